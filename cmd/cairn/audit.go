@@ -1,12 +1,8 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -162,25 +158,6 @@ func auditCall(c *cobra.Command, method, path string, result any) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), auditCallTime)
-	defer cancel()
-	response, err := at.do(ctx, method, "/api/v1"+path, http.Header{"Content-Type": {"application/json"}}, nil)
-	if err != nil {
-		return unreachable("cairn's HTTP API", at.at, "--http", err)
-	}
-	defer func() { _ = response.Body.Close() }() // read-only
-	body := json.NewDecoder(io.LimitReader(response.Body, auditBytesMax))
-	if response.StatusCode == http.StatusOK {
-		return body.Decode(result)
-	}
-	var problem struct{ Code, Message string }
-	_ = body.Decode(&problem) // a response that is not JSON is described by its status
-	switch message := cmp.Or(problem.Message, response.Status); {
-	case response.StatusCode == http.StatusNotFound && cmp.Or(problem.Code, "unknown_route") == "unknown_route":
-		return fmt.Errorf("%s has no audit trails; it may run an older release of cairn", at.at)
-	case response.StatusCode == http.StatusServiceUnavailable:
-		return &exitError{exitUnready, errors.New(message)}
-	default:
-		return &statusError{response.StatusCode, message}
-	}
+	area := apiArea{feature: "audit trails", timeout: auditCallTime, responseBytesMax: auditBytesMax}
+	return area.call(c.Context(), at, method, path, nil, result)
 }

@@ -1,15 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -122,53 +118,22 @@ func connectorCall(c *cobra.Command, method, path string, body, result any) erro
 	if err != nil {
 		return err
 	}
-	var data []byte
-	if body != nil {
-		if host, _, _ := net.SplitHostPort(at.at); at.client == web && !isLoopback(host) {
-			return usage("the settings would be sent to %s unencrypted; use --user and --ca, or run the command on the node's machine", at.at)
-		}
-		if data, err = json.Marshal(body); err != nil {
-			return err
-		}
+	if host, _, _ := net.SplitHostPort(at.at); body != nil && at.client == web && !isLoopback(host) {
+		return usage("the settings would be sent to %s unencrypted; use --user and --ca, or run the command on the node's machine", at.at)
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), connectorCallTime)
-	defer cancel()
-	response, err := at.do(ctx, method, "/api/v1"+path, http.Header{"Content-Type": {"application/json"}}, bytes.NewReader(data))
-	if err != nil {
-		return unreachable("cairn's HTTP API", at.at, "--http", err)
-	}
-	defer func() { _ = response.Body.Close() }() // read-only
-	if data, err = io.ReadAll(io.LimitReader(response.Body, answerBytesMax)); err != nil {
-		return err
-	}
-	if response.StatusCode >= http.StatusMultipleChoices {
-		return connectorError(at.at, response.StatusCode, data)
-	}
-	if result == nil {
-		return nil
-	}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	return decoder.Decode(result)
+	area := apiArea{feature: "connectors", timeout: connectorCallTime, responseBytesMax: answerBytesMax, explain: connectorError}
+	return area.call(c.Context(), at, method, path, body, result)
 }
 
-func connectorError(address string, status int, body []byte) error {
-	var problem struct{ Code, Message string }
-	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
-		problem.Message = fmt.Sprintf("status %d: %.300s", status, bytes.TrimSpace(body))
-	}
-	switch {
-	case problem.Code == "invalid_config":
-		if strings.Contains(problem.Message, "\n") {
-			problem.Message = "invalid settings:\n  " + strings.ReplaceAll(problem.Message, "\n", "\n  ")
+func connectorError(code, message string) error {
+	switch code {
+	case "invalid_config":
+		if strings.Contains(message, "\n") {
+			message = "invalid settings:\n  " + strings.ReplaceAll(message, "\n", "\n  ")
 		}
-		return usage("%s", problem.Message)
-	case problem.Code == "connector_not_found":
+		return usage("%s", message)
+	case "connector_not_found":
 		return errors.New("no such connector; `cairn connect list` shows the existing ones")
-	case status == http.StatusNotFound:
-		return fmt.Errorf("%s does not support connectors; it may run an older release of cairn", address)
-	case status == http.StatusServiceUnavailable:
-		return &exitError{exitUnready, errors.New(problem.Message)}
 	}
-	return &statusError{status, problem.Message}
+	return nil
 }

@@ -3,14 +3,13 @@ package main
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -160,23 +159,7 @@ func (g *keyGetter) print(r *keyRecord) error {
 }
 
 func (g *keyGetter) get(ctx context.Context, route string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, getTimeout)
-	defer cancel()
-	resp, err := g.node.do(ctx, http.MethodGet, "/api/v1/topics/"+url.PathEscape(g.topic)+route+"?"+g.query.Encode(), nil, nil)
-	if err != nil {
-		return unreachable("cairn's HTTP API", g.node.at, "--http", err)
-	}
-	defer func() { _ = resp.Body.Close() }() // read-only
-	if resp.StatusCode == http.StatusOK {
-		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
-			return fmt.Errorf("read from %s: %w", g.node.at, err)
-		}
-		return nil
-	}
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-	var problem struct{ Message string }
-	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
-		return fmt.Errorf("%s responds with %s: %s", g.node.at, resp.Status, strings.TrimSpace(string(body)))
-	}
-	return errors.New(problem.Message)
+	area := apiArea{feature: "key indexes", timeout: getTimeout, responseBytesMax: math.MaxInt64}
+	path := "/topics/" + url.PathEscape(g.topic) + route + "?" + g.query.Encode()
+	return area.call(ctx, g.node, http.MethodGet, path, nil, into)
 }

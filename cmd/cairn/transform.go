@@ -2,8 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -197,49 +195,19 @@ func transformCall(c *cobra.Command, method, path string, body, result any) erro
 	if err != nil {
 		return err
 	}
-	contentType := "application/octet-stream"
-	data, raw := body.([]byte)
-	if !raw && body != nil {
-		var encoded bytes.Buffer
-		encoder := json.NewEncoder(&encoded)
-		if encoder.SetEscapeHTML(false); encoder.Encode(body) != nil {
-			return errors.New("cannot encode the request")
-		}
-		contentType, data = "application/json", encoded.Bytes()
+	area := apiArea{
+		feature: "transforms", timeout: transformCallTime, responseBytesMax: transformResponseBytesMax,
+		explain: transformError,
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), transformCallTime)
-	defer cancel()
-	response, err := at.do(ctx, method, "/api/v1"+path, http.Header{"Content-Type": {contentType}}, bytes.NewReader(data))
-	if err != nil {
-		return unreachable("cairn's HTTP API", at.at, "--http", err)
-	}
-	defer func() { _ = response.Body.Close() }() // read-only
-	if data, err = io.ReadAll(io.LimitReader(response.Body, transformResponseBytesMax)); err != nil {
-		return err
-	}
-	if response.StatusCode >= http.StatusMultipleChoices {
-		return transformError(at.at, response.StatusCode, data)
-	}
-	if result == nil {
-		return nil
-	}
-	return json.Unmarshal(data, result)
+	return area.call(c.Context(), at, method, path, body, result)
 }
 
-func transformError(address string, status int, body []byte) error {
-	var problem struct{ Code, Message string }
-	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
-		problem.Message = fmt.Sprintf("status %d: %.300s", status, bytes.TrimSpace(body))
-	}
-	switch {
-	case problem.Code == "invalid_transform" || problem.Code == "invalid_request":
-		return usage("%s", problem.Message)
-	case problem.Code == "transform_not_found":
+func transformError(code, message string) error {
+	switch code {
+	case "invalid_transform", "invalid_request":
+		return usage("%s", message)
+	case "transform_not_found":
 		return errors.New("no such transform; `cairn transform list` shows the existing ones")
-	case status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
-		return fmt.Errorf("%s does not support transforms; it may run an older release of cairn", address)
-	case status == http.StatusServiceUnavailable:
-		return &exitError{exitUnready, errors.New(problem.Message)}
 	}
-	return &statusError{status, problem.Message}
+	return nil
 }
