@@ -87,7 +87,7 @@ func Open(cfg Config, deps Deps) *Services {
 	}
 	s.api = api.New(api.Config{
 		NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: n.Appliance != nil, DataForAll: dataForAll(&cfg, &deps),
-		LargeBodiesMax: hostConfig.Limits.LargeBodiesMax, Routes: routes,
+		Routes: routes,
 	}, api.Deps{
 		Host: s.host, Users: deps.Accounts.Users, Log: deps.Observer.Log, Now: func() time.Duration { return deps.Clock.Now().Mono },
 	})

@@ -1,11 +1,8 @@
 package api
 
 import (
-	"context"
 	"io"
-	"time"
 
-	"cairn/engine/internal/services/host"
 	"cairn/engine/limits"
 )
 
@@ -13,22 +10,17 @@ import (
 // its size, so it must take one of a few slots to grow beyond limits.APIBodyBytesMax.
 type bufferedBody struct {
 	io.ReadCloser
-	ctx   context.Context
-	slots chan struct{}
-	read  int
-	taken bool
+	reserve func() (free func(), err error)
+	free    func() // nil until a slot is reserved
+	read    int
 }
 
 // Read implements io.Reader. It returns host.ErrBusy if no slot becomes free in time.
 func (b *bufferedBody) Read(p []byte) (int, error) {
-	if b.read > limits.APIBodyBytesMax && !b.taken {
-		select {
-		case b.slots <- struct{}{}:
-			b.taken = true
-		case <-time.After(limits.ServiceWaitMax):
-			return 0, host.ErrBusy
-		case <-b.ctx.Done():
-			return 0, context.Cause(b.ctx)
+	if b.read > limits.APIBodyBytesMax && b.free == nil {
+		var err error
+		if b.free, err = b.reserve(); err != nil {
+			return 0, err
 		}
 	}
 	n, err := b.ReadCloser.Read(p)
@@ -38,7 +30,7 @@ func (b *bufferedBody) Read(p []byte) (int, error) {
 
 // release frees the slot. The request's handler must have returned.
 func (b *bufferedBody) release() {
-	if b.taken {
-		<-b.slots
+	if b.free != nil {
+		b.free()
 	}
 }

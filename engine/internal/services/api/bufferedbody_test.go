@@ -7,14 +7,17 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cairn/engine/internal/policy"
+	"cairn/engine/internal/services/host"
 	"cairn/engine/limits"
 )
 
 func TestLargeBodiesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slots := make(chan struct{}, 1)
+		h := host.New(host.Config{Limits: limits.Services{LargeBodiesMax: 1}}, host.Deps{})
+		reserve := func() (func(), error) { return h.ReserveLargeBody(t.Context(), &policy.Principal{}) }
 		read := func(size int) (*bufferedBody, error) {
-			b := &bufferedBody{ReadCloser: io.NopCloser(bytes.NewReader(make([]byte, size))), ctx: t.Context(), slots: slots}
+			b := &bufferedBody{ReadCloser: io.NopCloser(bytes.NewReader(make([]byte, size))), reserve: reserve}
 			data, err := ReadBody(b)
 			if err == nil && len(data) != size {
 				t.Errorf("read %d of %d bytes", len(data), size)

@@ -27,8 +27,6 @@ type Config struct {
 	Appliance bool
 	// DataForAll reports whether callers other than admins may use the routes for Kafka and ZooKeeper.
 	DataForAll func(context.Context) (bool, error)
-	// LargeBodiesMax is limits.Services.LargeBodiesMax. Zero means 1.
-	LargeBodiesMax int
 	// Routes adds all routes. It is called on the first request.
 	Routes func(*Table)
 }
@@ -50,13 +48,11 @@ type API struct {
 	sessions sessions
 	tickets  tickets
 	logLimit observe.Seldom
-	// largeBodies holds one element for each bufferedBody that has a slot.
-	largeBodies chan struct{}
 }
 
 // New returns the API. It holds no resources and needs no Close.
 func New(cfg Config, deps Deps) *API {
-	a := &API{cfg: cfg, deps: deps, largeBodies: make(chan struct{}, max(cfg.LargeBodiesMax, 1))}
+	a := &API{cfg: cfg, deps: deps}
 	a.table = sync.OnceValue(func() *Table {
 		t := &Table{mux: http.NewServeMux(), files: http.NewServeMux(), serve: a.serve, openAPI: newOpenAPI()}
 		t.mux.HandleFunc("/", t.serveUnknown)
@@ -156,7 +152,9 @@ func (a *API) run(op *operation, c *call) error {
 		r.Body = &slowBody{ReadCloser: r.Body, control: c.out.control, end: time.Now().Add(op.Timeout)}
 	}
 	if op.BodyBytesMax > limits.APIBodyBytesMax && op.input.buffersBody() {
-		body := &bufferedBody{ReadCloser: r.Body, ctx: ctx, slots: a.largeBodies}
+		body := &bufferedBody{ReadCloser: r.Body, reserve: func() (func(), error) {
+			return a.deps.Host.ReserveLargeBody(ctx, &c.caller.Principal)
+		}}
 		defer body.release()
 		r.Body = body
 	}

@@ -65,6 +65,7 @@ type Host struct {
 	cfg               Config
 	deps              Deps
 	requests, streams *slots
+	largeBodies       *slots
 	forwarded         atomic.Int32 // open connections from other nodes
 	answers           sync.Map     // the name of a query → its Answer
 
@@ -75,6 +76,7 @@ type Host struct {
 // New returns a host.
 func New(cfg Config, deps Deps) *Host {
 	h := &Host{cfg: cfg, deps: deps, requests: newSlots(cfg.Limits.RequestsMax), streams: newSlots(cfg.Limits.StreamsMax)}
+	h.largeBodies = newSlots(max(cfg.Limits.LargeBodiesMax, 1))
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
@@ -144,6 +146,12 @@ func (h *Host) Begin(ctx context.Context, q Request) (*Lease, error) {
 	l.closers = []func(){release, func() { stop() }}
 	time.AfterFunc(recheckInterval, l.recheck)
 	return l, nil
+}
+
+// ReserveLargeBody waits briefly until the principal may hold a large request body in memory. The
+// error is ErrBusy or ctx's.
+func (h *Host) ReserveLargeBody(ctx context.Context, p *policy.Principal) (release func(), err error) {
+	return h.largeBodies.take(ctx, holder{p.Name(), p.Address}, limits.ServiceWaitMax)
 }
 
 func (h *Host) takeSlot(ctx context.Context, q *Request) (release func(), err error) {
