@@ -30,6 +30,7 @@ func efi(suffix string) bootFiles {
 			{Name: unifiedName, Data: unified},
 			{Name: "EFI/BOOT/BOOT" + strings.ToUpper(suffix) + ".EFI", Data: loader},
 			{Name: "loader/loader.conf", Data: []byte(slot.LoaderConf)},
+			trialEntry(slot.A), trialEntry(slot.B),
 		}, nil
 	}
 }
@@ -67,4 +68,9 @@ func (s *system) unified(stub []byte, version, cmdline string) ([]byte, error) {
 		{Name: ".linux", Body: s.kernel},
 		{Name: ".initrd", Body: s.initrd},
 	})
+}
+
+func trialEntry(s slot.Slot) fat.File {
+	name, text := slot.TrialEntry(s)
+	return fat.File{Name: name, Data: []byte(text)}
 }

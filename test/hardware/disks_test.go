@@ -144,6 +144,9 @@ func TestMovesFromSettings(t *testing.T) {
 	// This version finds no first program.
 	broken := update(t, "broken", "--cmdline", "console=ttyS0,115200 panic=1 loglevel=6 gpt rootfstype=ramfs rdinit=/none")
 	a.refused("rolled back", "cluster", "update", broken)
+	if attempts := v.said("Kernel panic - not syncing"); attempts < 3 {
+		t.Errorf("the broken version had %d boot attempts, want 3", attempts)
+	}
 	v.serves()
 	a.run("cluster", "update", update(t, "next"))
 	if got := a.run("machine", "status"); !strings.Contains(got, "version next") || strings.Contains(got, "trial") {

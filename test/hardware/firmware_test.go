@@ -173,7 +173,8 @@ func TestFirmwareSecureBoot(t *testing.T) {
 
 	// An update that the firmware refuses after all, here on its last attempt, gives way to slot a.
 	stuck := flashedFile(t, image, "")
-	run(t, "mcopy", "-i", stuck+"@@4M", extracted(t, unsigned, unifiedImage), "::EFI/Linux/cairn-b+1-2.efi")
+	run(t, "mcopy", "-i", stuck+"@@4M", extracted(t, unsigned, unifiedImage), "::EFI/Linux/cairn-b+0-0.efi")
+	run(t, "mren", "-i", stuck+"@@4M", "::loader/entries/cairn-b+0.conf", "::loader/entries/cairn-b+1-2.conf")
 	back := refuses(t, v, secureBoard("amd64"), stuck)
 	back.on()
 	back.await("Linux version")

@@ -33,18 +33,23 @@
 //	b, rejected    any            b       GoBack interrupted     finishes GoBack
 //	b, rejected    any            a       b was rolled back      records the failure
 //
-// # Assumptions about systemd-boot 252 (src/boot/efi/boot.c)
+// # Assumptions about systemd-boot 252 and 257 (boot.c)
 //
-//   - It boots the entry that matches "default" in loader.conf, or else the first entry in its
-//     list. LoaderConf's pattern matches any slot with attempts left, so a new version is tried
-//     even if its version number is not higher.
-//   - Without a match, entries with no attempts left sort last. The other entries sort by
-//     descending version and then by descending name. The previous version therefore gets +0;
-//     otherwise it would boot again if its version number were higher.
+// A new version must be tried even if its version number is not higher. An update does not replace
+// the loader or its configuration, so both of the following ways are in use.
+//
+//   - It boots the entry whose id matches "default" in loader.conf, or else the first entry in its
+//     list. Machines that were flashed with 1fd5b15 have version 252, whose ids include the boot
+//     counter. There, LoaderConf's pattern matches any slot with attempts left.
+//   - The ids of version 257.13 omit the counter, so no pattern can do that. Current images have
+//     trial entries, whose sort key puts them first. An entry whose file is missing is not listed.
+//   - Entries with no attempts left sort last. The other entries sort by sort key, by descending
+//     version and then by descending id. The previous version therefore gets +0; otherwise it would
+//     boot again if its version number were higher.
 //   - An entry with no attempts left is not excluded. It boots if there is no other entry.
 //   - It updates the counters in NAME+LEFT-DONE before it boots an entry, so the third attempt runs
 //     as +0-3.
-//   - The variable LoaderEntrySelected holds the name from before that rename, in lower case.
+//   - The variable LoaderEntrySelected holds the entry's id from before that rename.
 //   - If an image cannot be loaded, control returns to the firmware without a reboot. A slot is
 //     therefore verified before it becomes bootable.
 //

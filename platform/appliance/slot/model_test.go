@@ -29,6 +29,7 @@ type build struct {
 	number  int // orders versions for systemd-boot
 	index   uint64
 	fate    fate
+	boots   int
 }
 
 // file is an entry of the modelled FAT. One whose build is nil has no content.
@@ -40,8 +41,8 @@ type file struct {
 // world is a machine with a boot partition, META and a boot loader. The power fails at some of its
 // operations on the disk. How says what such an operation leaves: nothing of it, half or all.
 type world struct {
-	t        testing.TB
-	loader   Loader
+	t testing.TB
+	platform
 	files    map[string]file
 	text     map[string]string
 	meta     []byte
@@ -57,15 +58,28 @@ type world struct {
 
 type cut struct{}
 
-func newWorld(t testing.TB, loader Loader, cuts map[int]int) *world {
-	w := &world{t: t, loader: loader, cuts: cuts, meta: make([]byte, metaDistance+metaCopy), failures: map[string]string{}}
+// platform is a boot loader and what the image was flashed with.
+type platform struct {
+	loader       Loader
+	shortIDs     bool // systemd-boot's ids omit the boot counter, as in version 257.13
+	trialEntries bool
+}
+
+func newWorld(t testing.TB, p platform, cuts map[int]int) *world {
+	w := &world{t: t, platform: p, cuts: cuts, meta: make([]byte, metaDistance+metaCopy), failures: map[string]string{}}
 	first := file{&build{version: "first", number: 5, index: 5}, true}
-	if loader == (Tryboot{}) {
+	if p.loader == (Tryboot{}) {
 		w.files = map[string]file{"cairn-a": first}
 		text := "arm_64bit=1\nos_prefix=cairn-a/\n"
 		w.text = map[string]string{"config.txt": text, "tryboot.txt": text}
 	} else {
 		w.files = map[string]file{"EFI/Linux/cairn-a.efi": first}
+	}
+	if p.trialEntries {
+		for _, s := range []Slot{A, B} {
+			name, text := TrialEntry(s)
+			w.files[name] = file{&build{version: text}, true} // the model keeps a file's text as its version
+		}
 	}
 	return w
 }
@@ -166,47 +180,67 @@ func (w *world) machine() Machine {
 
 // entry is one that systemd-boot found. left is -1 without a counter.
 type entry struct {
-	name       string
-	left, done int
+	path, id, sortKey string
+	left, done        int
 	file
 }
 
-// systemdBoot does what boot.c of systemd 252 does, written from its source and not from the rules.
+// entryOf returns the boot entry that a file defines, if any.
+func (w *world) entryOf(name string, f file) (e entry, ok bool) {
+	e = entry{path: name, id: path.Base(name), sortKey: "cairn", left: -1, done: -1, file: f}
+	switch {
+	case f.build == nil:
+		return e, false
+	case path.Ext(name) == ".conf":
+		for line := range strings.Lines(f.version) {
+			switch key, value, _ := strings.Cut(strings.TrimSpace(line), " "); key {
+			case "sort-key":
+				e.sortKey = value
+			case "efi":
+				e.file = w.files[strings.TrimPrefix(value, "/")]
+			}
+		}
+	case path.Ext(name) != ".efi":
+		return e, false
+	}
+	if i := strings.LastIndexByte(e.id, '+'); i >= 0 {
+		e.done = 0
+		if n, _ := fmt.Sscanf(e.id[i:], "+%d-%d", &e.left, &e.done); n == 0 {
+			w.t.Fatalf("no counter in %s", name)
+		}
+		if w.shortIDs {
+			e.id = e.id[:i] + path.Ext(name)
+		}
+	}
+	return e, e.build != nil
+}
+
+// systemdBoot does what systemd's boot.c does, written from its source and not from the rules.
 func (w *world) systemdBoot() *build {
 	var entries []entry
 	for name, f := range w.files {
-		if f.build == nil || !strings.HasSuffix(name, ".efi") {
-			continue
+		if e, ok := w.entryOf(name, f); ok {
+			entries = append(entries, e)
 		}
-		e := entry{name: path.Base(name), left: -1, done: -1, file: f}
-		if i := strings.LastIndexByte(e.name, '+'); i >= 0 {
-			e.done = 0
-			if n, _ := fmt.Sscanf(e.name[i:], "+%d-%d.efi", &e.left, &e.done); n == 0 {
-				w.t.Fatalf("no counter in %s", name)
-			}
-		}
-		entries = append(entries, e)
 	}
 	slices.SortFunc(entries, func(a, b entry) int {
-		if (a.left == 0) != (b.left == 0) {
-			return cmp.Compare(b2i(a.left == 0), b2i(b.left == 0))
-		}
-		return cmp.Or(-cmp.Compare(a.number, b.number), -cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(b2i(a.left == 0), b2i(b.left == 0)), cmp.Compare(a.sortKey, b.sortKey),
+			-cmp.Compare(a.number, b.number), -cmp.Compare(a.id, b.id))
 	})
 	_, pattern, _ := strings.Cut(LoaderConf, "\ndefault ")
 	pattern, _, _ = strings.Cut(pattern, "\n")
-	chosen := slices.IndexFunc(entries, func(e entry) bool { ok, _ := path.Match(pattern, e.name); return ok })
+	chosen := slices.IndexFunc(entries, func(e entry) bool { ok, _ := path.Match(pattern, e.id); return ok })
 	if len(entries) == 0 {
 		return nil
 	}
 	e := entries[max(chosen, 0)]
 	if e.left >= 0 {
-		base, _, _ := strings.Cut(e.name, "+")
-		w.rename("EFI/Linux/"+e.name, fmt.Sprintf("EFI/Linux/%s+%d-%d.efi", base, max(e.left-1, 0), e.done+1))
+		base, _, _ := strings.Cut(e.path, "+")
+		w.rename(e.path, fmt.Sprintf("%s+%d-%d%s", base, max(e.left-1, 0), e.done+1, path.Ext(e.path)))
 	}
-	w.booted = Selected(strings.ToLower(e.name))
+	w.booted = Selected(strings.ToLower(e.id))
 	if !e.whole {
-		w.t.Fatalf("%s starts, which is not whole", e.name)
+		w.t.Fatalf("%s starts, which is not whole", e.path)
 	}
 	return e.build
 }
@@ -248,7 +282,7 @@ func (w *world) life(updates *[]*build) (runs *build) {
 	if now == nil {
 		w.t.Fatal("nothing starts")
 	}
-	if now.fate == crashes {
+	if now.boots++; now.fate == crashes {
 		return nil
 	}
 	w.running = Update{now.version, now.index}
@@ -314,19 +348,24 @@ func (w *world) live(updates []*build) *build {
 	return nil
 }
 
-var loaders = []Loader{SystemdBoot{}, Tryboot{}}
+var platforms = []platform{
+	{loader: SystemdBoot{}},
+	{loader: SystemdBoot{}, trialEntries: true},
+	{loader: SystemdBoot{}, trialEntries: true, shortIDs: true},
+	{loader: Tryboot{}},
+}
 
 // Each update is cut at every operation, and once more at every later one.
 func TestPowerCutsAtEveryOperation(t *testing.T) {
-	for _, loader := range loaders {
+	for _, loader := range platforms {
 		for f := range fates {
 			for number := 4; number <= 6; number++ { // older, the same and newer than what runs
 				for how := range 3 {
-					uncut := cutTwice(t, loader, &build{"second", number, 5, f}, map[int]int{})
+					uncut := cutTwice(t, loader, secondBuild(number, f), map[int]int{})
 					for first, ops := 1, uncut; first <= ops; first++ {
-						ops = cutTwice(t, loader, &build{"second", number, 5, f}, map[int]int{first: how})
+						ops = cutTwice(t, loader, secondBuild(number, f), map[int]int{first: how})
 						for second := first + 1; second <= ops; second++ {
-							cutTwice(t, loader, &build{"second", number, 5, f}, map[int]int{first: how, second: how})
+							cutTwice(t, loader, secondBuild(number, f), map[int]int{first: how, second: how})
 						}
 					}
 				}
@@ -335,16 +374,23 @@ func TestPowerCutsAtEveryOperation(t *testing.T) {
 	}
 }
 
+func secondBuild(number int, f fate) *build {
+	return &build{version: "second", number: number, index: 5, fate: f}
+}
+
 // cutTwice updates to b with cuts, and returns how many operations that took.
-func cutTwice(t *testing.T, loader Loader, b *build, cuts map[int]int) int {
+func cutTwice(t *testing.T, loader platform, b *build, cuts map[int]int) int {
 	t.Helper()
 	w := newWorld(t, loader, cuts)
 	now := w.live([]*build{b})
 	if b.fate != works && (now == b || w.tried && w.failures["second"] == "") {
-		t.Fatalf("%T, cuts %v: %s runs, and the failure is %q", loader, cuts, now.version, w.failures["second"])
+		t.Fatalf("%#v, cuts %v: %s runs, and the failure is %q", loader, cuts, now.version, w.failures["second"])
 	}
 	if b.fate == works && len(cuts) == 0 && now != b {
-		t.Fatalf("%T: the update to a version with number %d was not kept: %v", loader, b.number, w.failures)
+		t.Fatalf("%#v: the update to a version with number %d was not kept: %v", loader, b.number, w.failures)
+	}
+	if b.fate == crashes && len(cuts) == 0 && !loader.loader.Once() && b.boots != 3 {
+		t.Fatalf("%#v: a version with number %d got %d attempts", loader, b.number, b.boots)
 	}
 	return w.ops
 }
@@ -354,12 +400,12 @@ func TestUpdatesAndPowerCuts(t *testing.T) {
 		var updates []*build
 		for i := range rapid.IntRange(1, 6).Draw(rt, "updates") {
 			updates = append(updates, &build{
-				fmt.Sprintf("update %d", i), rapid.IntRange(3, 7).Draw(rt, "number"),
-				rapid.Uint64Range(4, 7).Draw(rt, "index"), fate(rapid.IntRange(0, int(fates)-1).Draw(rt, "fate")),
+				version: fmt.Sprintf("update %d", i), number: rapid.IntRange(3, 7).Draw(rt, "number"),
+				index: rapid.Uint64Range(4, 7).Draw(rt, "index"), fate: fate(rapid.IntRange(0, int(fates)-1).Draw(rt, "fate")),
 			})
 		}
 		cuts := rapid.MapOfN(rapid.IntRange(1, 100), rapid.IntRange(0, 2), 0, 20).Draw(rt, "cuts")
-		w := newWorld(t, rapid.SampledFrom(loaders).Draw(rt, "loader"), maps.Clone(cuts))
+		w := newWorld(t, rapid.SampledFrom(platforms).Draw(rt, "loader"), maps.Clone(cuts))
 		w.live(updates)
 	})
 }

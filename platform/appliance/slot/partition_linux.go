@@ -33,10 +33,10 @@ func (p Partition) change(f func() error) error {
 // value for Machine.Files.
 func (p Partition) Files() ([]File, error) {
 	var files []File
-	for _, dir := range []string{"", entryDir} {
+	for _, dir := range []string{"", entryDir, trialEntryDir} {
 		entries, err := os.ReadDir(filepath.Join(p.Root, dir))
 		if dir != "" && errors.Is(err, os.ErrNotExist) {
-			continue // a Raspberry Pi has no EFI
+			continue // a Raspberry Pi has neither, and older images have no trial entries
 		}
 		if err != nil {
 			return nil, fmt.Errorf("list the boot partition: %w", err)

@@ -1,14 +1,16 @@
 package slot
 
 import (
+	"cmp"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// LoaderConf is the loader/loader.conf of an image that boots with systemd-boot. The update logic
-// depends on its "default" pattern, which matches any slot with boot attempts left (see the package
-// comment).
+// LoaderConf is the loader/loader.conf of an image that boots with systemd-boot. On a machine
+// without trial entries, its "default" pattern selects the slot that has boot attempts left (see the
+// package comment).
 const LoaderConf = `timeout 0
 default cairn-?+[1-9]*.efi
 editor no
@@ -24,9 +26,43 @@ auto-firmware no
 //	EFI/Linux/cairn-b+0-3.efi  Spare: all attempts used
 //	EFI/Linux/cairn-a+0.efi    Spare: the previous version
 //	EFI/Linux/cairn-b.efi      Proven
+//
+// If the boot partition has trial entries (see TrialEntry), these count the attempts instead:
+//
+//	EFI/Linux/cairn-b+0-0.efi        Trying
+//	loader/entries/cairn-b+2-1.conf  boots that file, and has two attempts left
 type SystemdBoot struct{}
 
-const entryDir = "EFI/Linux/"
+const (
+	entryDir      = "EFI/Linux/"
+	trialEntryDir = "loader/entries/"
+	// trialCounter marks a slot that its trial entry boots. The loader never writes this counter.
+	trialCounter = "+0-0"
+)
+
+// TrialEntry returns the path and the content of the boot entry that starts a slot on trial. An image
+// has one for each slot. The entry sorts before all others while it has attempts left, and the loader
+// ignores it while the slot is not on trial, because the file that it names does not exist then.
+func TrialEntry(s Slot) (name, text string) {
+	base := "cairn-" + s.String()
+	return trialEntryDir + base + "+0.conf",
+		"title cairn (update on trial)\nsort-key a-trial\nefi /" + entryDir + base + trialCounter + ".efi\n"
+}
+
+// trialEntrySlot returns the slot of a file name in loader/entries, or zero.
+func trialEntrySlot(name string) Slot {
+	base, ok := strings.CutSuffix(strings.ToLower(name), ".conf")
+	if !ok {
+		return 0
+	}
+	s, _ := entryStanding(base + ".efi")
+	return s
+}
+
+func isTrialEntry(f File, s Slot) bool {
+	dir, name := path.Split(f.Name)
+	return strings.EqualFold(dir, trialEntryDir) && trialEntrySlot(name) == s
+}
 
 var entryName = regexp.MustCompile(`(?i)^cairn-([ab])(\+[0-9]+)?(-[0-9]+)?\.efi$`)
 
@@ -42,7 +78,7 @@ func entryStanding(name string) (Slot, Standing) {
 		return s, Proven
 	case m[2] == "":
 		return 0, Empty
-	case left == "":
+	case left == "" && m[2]+m[3] != trialCounter:
 		return s, Spare
 	}
 	return s, Trying
@@ -64,13 +100,16 @@ func (l SystemdBoot) Set(files []File, s Slot, to Standing) (steps []Step) {
 	name := entryDir + "cairn-" + s.String()
 	switch to {
 	case Trying:
-		return []Step{Rename{l.Place(s), name + "+3.efi"}}
+		return l.try(files, s)
 	case Proven:
 		name += ".efi"
 	case Spare:
 		name += "+0.efi"
 	}
 	for _, f := range files {
+		if to == Empty && f.Size == 0 && isTrialEntry(f, s) { // left by an interrupted rename
+			steps = append(steps, Remove{f.Name})
+		}
 		dir, base := path.Split(f.Name)
 		if !strings.EqualFold(dir, entryDir) {
 			continue
@@ -86,6 +125,19 @@ func (l SystemdBoot) Set(files []File, s Slot, to Standing) (steps []Step) {
 	return steps
 }
 
+// try returns the steps that give the new version in a slot three boot attempts.
+func (l SystemdBoot) try(files []File, s Slot) (steps []Step) {
+	base := "cairn-" + s.String()
+	i := slices.IndexFunc(files, func(f File) bool { return f.Size > 0 && isTrialEntry(f, s) })
+	if i < 0 {
+		return []Step{Rename{l.Place(s), entryDir + base + "+3.efi"}}
+	}
+	if name := trialEntryDir + base + "+3.conf"; !strings.EqualFold(files[i].Name, name) {
+		steps = append(steps, Rename{files[i].Name, name})
+	}
+	return append(steps, Rename{l.Place(s), entryDir + base + trialCounter + ".efi"})
+}
+
 func (SystemdBoot) Place(s Slot) string { return entryDir + "cairn-" + s.String() + ".tmp" }
 
 func (SystemdBoot) Once() bool { return false }
@@ -94,5 +146,5 @@ func (SystemdBoot) Once() bool { return false }
 // records the entry that it booted. It returns zero if the entry is not a slot.
 func Selected(entry string) Slot {
 	s, _ := entryStanding(entry)
-	return s
+	return cmp.Or(s, trialEntrySlot(entry))
 }
