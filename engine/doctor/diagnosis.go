@@ -289,8 +289,8 @@ func lostBy(s *catalog.Snapshot, p *catalog.Partition) bool {
 	return len(eligible) > 0 && !slices.ContainsFunc(eligible, func(r int32) bool { return s.Broker(r) == nil || s.ReplicaOnline(p, r) })
 }
 
-// brokers reports each broker's failed log directories and offline replicas, and whether automatic
-// rebalancing is paused.
+// brokers reports each broker's failed log directories, offline replicas and drain, and whether
+// automatic rebalancing is paused.
 func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		for _, dir := range b.LogDirs {
@@ -300,6 +300,9 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 		}
 		if n := len(b.Offline); n > 0 {
 			d.addf(Bad, "node %d cannot serve its replicas of %s: see the node's log for the reason", b.ID, plural.Count(n, "topic"))
+		}
+		if s.Draining(b.ID) {
+			d.addf(Note, "node %d is draining, so its replicas move to other nodes: if the drain was interrupted, run `cairn cluster drain` on that node to finish it, or add --cancel", b.ID)
 		}
 	}
 	if s.Rebalance.Paused {
