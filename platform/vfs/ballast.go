@@ -27,12 +27,33 @@ type Ballast struct {
 func OpenBallast(fs FS, prefix string, pieces int, pieceBytes int64) *Ballast {
 	b := &Ballast{fs: fs, prefix: prefix, piece: pieceBytes, held: make([]bool, pieces)}
 	for i := range b.held {
-		_, err := fs.Stat(b.name(i))
-		if b.held[i] = err == nil; err != nil {
+		if b.held[i] = b.adopt(b.name(i)); !b.held[i] {
 			b.lacks.Add(pieceBytes)
 		}
 	}
 	return b
+}
+
+// allocator is implemented by file systems that report how much space a file occupies.
+type allocator interface {
+	allocated(name string) (bytes int64, err error)
+}
+
+// adopt reports whether a placeholder file exists and occupies its space. A copy of the file
+// occupies none, because its length is zero; a file from a smaller disk occupies too little. adopt
+// removes such a file.
+func (b *Ballast) adopt(name string) bool {
+	a, ok := b.fs.(allocator)
+	if !ok {
+		_, err := b.fs.Stat(name)
+		return err == nil
+	}
+	bytes, err := a.allocated(name)
+	if err == nil && bytes < b.piece/2 {
+		_ = b.fs.Remove(name) // on failure, Refill extends the file
+		return false
+	}
+	return err == nil
 }
 
 func (b *Ballast) name(i int) string { return fmt.Sprint(b.prefix, i) }

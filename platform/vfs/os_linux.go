@@ -96,6 +96,12 @@ func (osFS) Stat(name string) (Info, error) {
 	return infoOf(info), nil
 }
 
+func (osFS) allocated(name string) (int64, error) {
+	var s unix.Stat_t
+	err := unix.Stat(name, &s)
+	return s.Blocks * 512, err // stat(2) always counts 512-byte blocks
+}
+
 func (osFS) Modified(name string) (time.Time, error) {
 	info, err := os.Stat(name)
 	if err != nil {

@@ -163,3 +163,26 @@ func TestPositionsBeyond4GiB(t *testing.T) {
 		t.Fatalf("size %d, %v", size, err)
 	}
 }
+
+// A copied data directory has placeholder files that occupy no space.
+func TestBallastReplacesCopiedFiles(t *testing.T) {
+	const piece = 64 << 10
+	prefix := t.TempDir() + "/ballast"
+	OpenBallast(OS(), prefix, 2, piece).Refill(0)
+	if bytes, _ := (osFS{}).allocated(prefix + "0"); bytes < piece {
+		t.Skip("this file system does not preallocate")
+	}
+	wantErr(t, os.Remove(prefix+"1"), nil)
+	wantErr(t, os.WriteFile(prefix+"1", nil, 0o600), nil)
+	b := OpenBallast(OS(), prefix, 2, piece)
+	if b.Lacks() != piece {
+		t.Fatalf("with one copied file, the reserve lacks %d bytes", b.Lacks())
+	}
+	b.Refill(0)
+	if bytes, err := (osFS{}).allocated(prefix + "1"); bytes < piece || b.Lacks() != 0 {
+		t.Fatalf("after a refill the file occupies %d bytes, %v", bytes, err)
+	}
+	if b := OpenBallast(OS(), prefix, 2, 4*piece); b.Lacks() != 8*piece {
+		t.Fatalf("on a larger disk, the reserve lacks %d bytes", b.Lacks())
+	}
+}
