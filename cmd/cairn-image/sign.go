@@ -59,8 +59,8 @@ func secureBootKeyCommand() *cobra.Command {
 
 // signOptions are the flags of the sign command.
 type signOptions struct {
-	key, certificate, out string
-	xz                    bool
+	key, certificate, passwordFile, out string
+	xz                                  bool
 }
 
 func signCommand() *cobra.Command {
@@ -77,8 +77,9 @@ Signing a signed image with another key adds a second signature.`,
 		RunE:    func(c *cobra.Command, args []string) error { return o.run(c.OutOrStdout(), args[0]) },
 	}
 	f := c.Flags()
-	f.StringVar(&o.key, "key", "", "PEM file with the private RSA key, and usually its certificate")
+	f.StringVar(&o.key, "key", "", "file with the private RSA key in PEM, DER or PKCS #12 format, and usually its certificate")
 	f.StringVar(&o.certificate, "certificate", "", "file with the key's certificate, if --key does not contain it")
+	f.StringVar(&o.passwordFile, "password-file", "", "file with the password of an encrypted key")
 	f.StringVar(&o.out, "out", "", "file to write the signed image to; may be IMAGE")
 	f.BoolVar(&o.xz, "xz", false, "also write an xz-compressed copy, with the suffix .xz")
 	require(c, "key", "out")
@@ -88,6 +89,9 @@ Signing a signed image with another key adds a second signature.`,
 func (o *signOptions) run(out io.Writer, image string) error {
 	if ext := path.Ext(o.out); ext == ".xz" || ext == ".zst" {
 		return fmt.Errorf("--out %s: the signed image is not compressed; give a name that ends in .img, and add --xz", o.out)
+	}
+	if o.key == "" {
+		return errors.New("--key is empty: name the file with the private key")
 	}
 	key, err := o.readKey()
 	if err != nil {
@@ -111,23 +115,18 @@ func (o *signOptions) run(out io.Writer, image string) error {
 	return err
 }
 
-func (o *signOptions) readKey() (signing.Key, error) {
-	var files [][]byte
-	for _, name := range []string{o.key, o.certificate} {
-		if name == "" {
+func (o *signOptions) readKey() (_ signing.Key, err error) {
+	files := []signing.File{{Name: o.key}, {Name: o.certificate}, {Name: o.passwordFile}}
+	for i, f := range files {
+		if f.Name == "" {
 			continue
 		}
-		file, err := plaintext.ReadFile(name)
-		if err != nil {
+		if files[i].Content, err = plaintext.ReadFile(f.Name); err != nil {
 			return signing.Key{}, err
 		}
-		files = append(files, file)
 	}
-	key, err := signing.Parse(files...)
-	if err != nil {
-		return key, fmt.Errorf("--key %s: %w", o.key, err)
-	}
-	return key, nil
+	password, _ := plaintext.Decode(files[2].Content)
+	return signing.Parse(files[0], files[1], strings.TrimRight(string(password), "\r\n"))
 }
 
 // signImage signs the EFI executables of an image, and replaces the files for enrolment.

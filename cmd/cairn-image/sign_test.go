@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func newSecureBootKey(t *testing.T) (file string, _ signing.Key) {
 	if err := execute("secure-boot-key", file); err != nil {
 		t.Fatal(err)
 	}
-	key, err := signing.Parse(read(t, file))
+	key, err := signing.Parse(signing.File{Name: file, Content: read(t, file)}, signing.File{}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,19 +112,53 @@ func TestSecureBootKeyFiles(t *testing.T) {
 		"certificate first": {append(bytes.Clone(certificate), private...), nil, ""},
 		"BOM and CRLF":      {append([]byte("\ufeff"), bytes.ReplaceAll(whole, []byte("\n"), []byte("\r\n"))...), nil, ""},
 		"UTF-16":            {utf16, nil, ""},
+		"DER key":           {block.Bytes, key.Certificate.Raw, ""},
+		"indented":          {bytes.ReplaceAll(whole, []byte("\n"), []byte("\n  ")), nil, ""},
+		"no line between":   {append(bytes.Clone(bytes.TrimSpace(private)), certificate...), nil, ""},
+		"truncated":         {private[:900], certificate, "no matching END line"},
+		"other text":        {[]byte("hello"), nil, "no private key"},
 		"no certificate":    {private, nil, "--certificate"},
 		"no key":            {certificate, nil, "no private key"},
-		"empty":             {nil, nil, "no private key"},
-		"other certificate": {private, other.Certificate.Raw, "another key"},
+		"empty":             {nil, nil, "is empty"},
+		"other certificate": {private, other.Certificate.Raw, "no certificate matches"},
 		"update key":        {read(t, update), certificate, "not an RSA key"},
-		"encrypted":         {bytes.ReplaceAll(whole, []byte("PRIVATE KEY"), []byte("ENCRYPTED PRIVATE KEY")), nil, "encrypted"},
+		"encrypted":         {bytes.ReplaceAll(whole, []byte("PRIVATE KEY"), []byte("ENCRYPTED PRIVATE KEY")), nil, "--password-file"},
 	} {
-		got, err := signing.Parse(c.key, c.certificate)
+		var second signing.File
+		if c.certificate != nil {
+			second = signing.File{Name: "certificate", Content: c.certificate}
+		}
+		got, err := signing.Parse(signing.File{Name: "key", Content: c.key}, second, "")
 		if c.refusal == "" && (err != nil || !got.Certificate.Equal(key.Certificate)) || c.refusal != "" && (err == nil || !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.refusal)
 		}
 	}
 	if key.Certificate.SignatureAlgorithm != x509.SHA256WithRSA {
 		t.Errorf("firmware may not support %v", key.Certificate.SignatureAlgorithm)
+	}
+}
+
+// Windows exports a key as PKCS #12, with a password.
+func TestEncryptedSecureBootKey(t *testing.T) {
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("needs openssl")
+	}
+	file, key := newSecureBootKey(t)
+	password := file + ".password"
+	if err := os.WriteFile(password, []byte("secret\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"pkcs12 -export", "pkcs8 -topk8"} {
+		o := signOptions{key: file + ".encrypted", certificate: file}
+		if out, err := exec.Command("openssl", append(strings.Fields(command), "-in", file, "-out", o.key, "-passout", "pass:secret")...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		if _, err := o.readKey(); err == nil || !strings.Contains(err.Error(), "--password-file") {
+			t.Errorf("%s, without the password: %v", command, err)
+		}
+		o.passwordFile = password
+		if got, err := o.readKey(); err != nil || !got.Certificate.Equal(key.Certificate) {
+			t.Errorf("%s: %v", command, err)
+		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"cairn/platform/appliance/bundle"
+	"cairn/platform/keystore"
 	"cairn/platform/plaintext"
 )
 
@@ -51,64 +53,67 @@ func Generate(name string, now time.Time) ([]byte, error) {
 	return append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})...), nil
 }
 
-// Parse finds a private key and its certificate in the contents of files. The key must be in PEM
-// format. The certificate may also be a file of its own in DER format.
-func Parse(files ...[]byte) (k Key, err error) {
-	var certificates []*x509.Certificate
-	for _, block := range blocks(files) {
-		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
-			k.private, err = parsePrivate(block)
-		} else if block.Type == "CERTIFICATE" {
-			var c *x509.Certificate
-			c, err = x509.ParseCertificate(block.Bytes)
-			certificates = append(certificates, c)
-		}
-		if err != nil {
-			return Key{}, err
-		}
-	}
-	if k.private == nil {
-		return Key{}, errors.New("found no private key in PEM format; `cairn-image secure-boot-key FILE` creates one")
-	}
-	if len(certificates) == 0 {
-		return Key{}, errors.New("found no certificate; if it is in another file, add --certificate FILE")
-	}
-	for _, k.Certificate = range certificates {
-		if k.private.PublicKey.Equal(k.Certificate.PublicKey) {
-			return k, nil
-		}
-	}
-	return Key{}, fmt.Errorf("the certificate %q belongs to another key", k.Certificate.Subject)
+// File is the content of a file, and its name for messages.
+type File struct {
+	Name    string
+	Content []byte
 }
 
-func blocks(files [][]byte) (all []*pem.Block) {
-	for _, file := range files {
-		if _, err := x509.ParseCertificate(file); err == nil {
-			all = append(all, &pem.Block{Type: "CERTIFICATE", Bytes: file})
-			continue
-		}
-		text, _ := plaintext.Decode(file)
-		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-			all = append(all, block)
-		}
-	}
-	return all
-}
+var errNotRSA = errors.New("not an RSA key, which firmware requires; the key that signs updates cannot be used for Secure Boot")
 
-func parsePrivate(block *pem.Block) (*rsa.PrivateKey, error) {
-	if strings.Contains(block.Type+block.Headers["Proc-Type"], "ENCRYPTED") {
-		return nil, errors.New("the private key is encrypted; decrypt it with `openssl pkey`")
-	}
-	key, err := x509.ParsePKCS1PrivateKey(block.Bytes)
+// Parse reads a private key in PEM, DER or PKCS #12 format. The key's certificate is in the same
+// file, or else in a PEM or DER file of its own. Without such a file, certificate is the zero File.
+func Parse(key, certificate File, password string) (Key, error) {
+	store, err := join(key, certificate)
 	if err != nil {
-		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // nil after an error
-		var ok bool
-		if key, ok = parsed.(*rsa.PrivateKey); !ok {
-			return nil, errors.New("not an RSA key, which firmware requires; the key that signs updates cannot be used for Secure Boot")
+		return Key{}, err
+	}
+	store.Password = password
+	pairs, err := store.Certificates()
+	switch {
+	case errors.Is(err, keystore.ErrNoPassword):
+		return Key{}, fmt.Errorf("%s is encrypted: add --password-file FILE", key.Name)
+	case errors.Is(err, keystore.ErrUnknownFormat):
+		return Key{}, fmt.Errorf("%s has no private key in PEM, DER or PKCS #12 format; `cairn-image secure-boot-key FILE` creates one", key.Name)
+	case err != nil && certificate.Name == "" && strings.Contains(err.Error(), "only a private key"):
+		return Key{}, fmt.Errorf("%s has no certificate; if that is in another file, add --certificate FILE", key.Name)
+	case err != nil:
+		return Key{}, err
+	case len(pairs) > 1:
+		return Key{}, fmt.Errorf("%s has %d keys, want one", key.Name, len(pairs))
+	}
+	private, ok := pairs[0].PrivateKey.(*rsa.PrivateKey)
+	if !ok {
+		return Key{}, fmt.Errorf("%s: %w", key.Name, errNotRSA)
+	}
+	if bits := private.N.BitLen(); bits < keyBits || bits > keyBitsMax {
+		return Key{}, fmt.Errorf("%s: the RSA key has %d bits, but firmware requires %d to %d", key.Name, bits, keyBits, keyBitsMax)
+	}
+	return Key{private, pairs[0].Leaf}, nil
+}
+
+// join returns one store with the key and the certificate.
+func join(key, certificate File) (store keystore.Source, _ error) {
+	for _, f := range []File{key, certificate} {
+		if f.Name != "" && len(f.Content) == 0 {
+			return store, fmt.Errorf("%s is empty", f.Name)
 		}
 	}
-	if bits := key.N.BitLen(); bits < keyBits || bits > keyBitsMax {
-		return nil, fmt.Errorf("the RSA key has %d bits, but firmware requires %d to %d", bits, keyBits, keyBitsMax)
+	if _, err := bundle.ParseSigner(key.Content); err == nil {
+		return store, fmt.Errorf("%s: %w", key.Name, errNotRSA)
 	}
-	return key, nil
+	content, _ := plaintext.Decode(key.Content)
+	_, notPKCS1 := x509.ParsePKCS1PrivateKey(content)
+	if _, notPKCS8 := x509.ParsePKCS8PrivateKey(content); notPKCS1 == nil || notPKCS8 == nil {
+		content = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: content})
+	}
+	store = keystore.Source{Path: key.Name, Content: string(content)}
+	if certificate.Name == "" || !strings.Contains(store.Content, "BEGIN") { // PKCS #12 has its own certificate
+		return store, nil
+	}
+	all, err := keystore.Source{Path: certificate.Name, Content: string(certificate.Content)}.Trusted()
+	for _, c := range all {
+		store.Content += "\n" + string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
+	}
+	return store, err
 }
