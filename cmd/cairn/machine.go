@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -27,7 +28,19 @@ func machineCommand() *cobra.Command {
 		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
 		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
 		machineReset())
+	for _, sub := range c.Commands() {
+		run := sub.RunE
+		sub.RunE = func(c *cobra.Command, args []string) error { return explainMissingRoute(run(c, args)) }
+	}
 	return c
+}
+
+// explainMissingRoute replaces the error of a node that lacks a machine's route.
+func explainMissingRoute(err error) error {
+	if refused, ok := errors.AsType[*statusError](err); ok && refused.status == http.StatusNotFound {
+		return &statusError{refused.status, "this node does not run the cairn image, or runs an older image that lacks this command"}
+	}
+	return err
 }
 
 func machineStatus() *cobra.Command {
