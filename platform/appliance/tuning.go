@@ -13,9 +13,16 @@ import (
 	"cairn/platform/vfs"
 )
 
-// tune adjusts the kernel's settings for cairn, and enables compressed swap on a machine with
-// little memory.
+// openFilesMax is the limit on open files, as in the package's systemd unit. The kernel starts PID 1
+// with 4096.
+const openFilesMax = 1 << 20
+
+// tune adjusts the kernel's settings and limits for cairn, and enables compressed swap on a machine
+// with little memory.
 func (m *machine) tune() {
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: openFilesMax, Max: openFilesMax}); err != nil {
+		m.log.Warn("cannot raise the limit on open files", "error", err)
+	}
 	if err := compressMemory(host.This.MemoryNow().Total); err != nil {
 		m.log.Warn("cannot enable compressed swap", "error", err)
 	}
