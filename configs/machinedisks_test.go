@@ -10,9 +10,14 @@ func TestDisksTable(t *testing.T) {
 	if err != nil || s.Disks.Install != "auto" || s.Disks.Data != "sd1234" || len(s.Disks.Erase) != 1 || strings.Contains(string(s.Node), "disks") {
 		t.Errorf("%+v, %v", s, err)
 	}
+	if _, err := ForMachine([]byte("[disks]\ndata = \"vdisk\"\n")); err != nil {
+		t.Errorf("a serial number that starts like a device name: %v", err)
+	}
 	for table, want := range map[string]string{
 		`install = "/dev/sda"`:                "device name",
 		`data = "nvme0n1"`:                    "device name",
+		`data = "sdb1"`:                       "device name",
+		`data = "nvme0n1p2"`:                  "device name",
 		`data = "mmcblk1"`:                    "device name",
 		"install = \"auto\"\ndata = \"AUTO\"": "install alone",
 		`erase = ["3f9a-07c2-b5e1"]`:          "no effect",

@@ -80,7 +80,9 @@ func armCrashFile(name string, report func(trace string)) error {
 	if len(trace) > 0 {
 		report(plaintext.EscapeText(strings.TrimSpace(string(trace))))
 	}
-	if len(trace) > 0 || len(text) < crashBytes {
+	var stat unix.Stat_t
+	sparse := unix.Fstat(int(f.Fd()), &stat) == nil && stat.Blocks*512 < crashBytes // after a move to another disk
+	if len(trace) > 0 || len(text) < crashBytes || sparse {
 		_, err := f.WriteAt(make([]byte, crashBytes), 0)
 		if err = errors.Join(err, f.Truncate(crashBytes), vfs.OS().SyncDir(filepath.Dir(name))); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -130,13 +131,16 @@ func describeDrive(dir string) (move.Disk, bool) {
 func diskOf(d move.Disk) disk { return disk{d.Name, d.Size / gpt.SectorSize, d.Table} }
 
 // narrowBootDisks picks among cairn disks on a machine whose boot loader does not name its
-// partition. A Raspberry Pi 4 or 5 tells the bus, as a digit of BOOT_ORDER. If a disk from which
-// cairn was installed remains, that disk is chosen: running the other disk's node with this disk's
-// kernel would bypass updates.
+// partition. A Raspberry Pi 4 or 5 reports the bus, as a digit of BOOT_ORDER. A Pi 3 reports
+// nothing, but tries its SD card first. If a disk from which cairn was installed remains, that disk
+// is chosen: running the other disk's node with this disk's kernel would bypass updates.
 func narrowBootDisks(found []disk, all []move.Disk, proc string) (left []disk) {
 	bus := ""
+	_, notPi := os.Stat(filepath.Join(proc, "device-tree/chosen/os_prefix"))
 	if mode, err := os.ReadFile(filepath.Join(proc, "device-tree/chosen/bootloader/boot-mode")); err == nil && len(mode) == 4 {
 		bus = map[uint32]string{1: "mmc", 4: "usb", 5: "usb", 6: "nvme"}[binary.BigEndian.Uint32(mode)]
+	} else if notPi == nil && slices.ContainsFunc(found, func(d disk) bool { return strings.HasPrefix(d.name, "mmcblk") }) {
+		bus = "mmc"
 	}
 	for _, candidate := range found {
 		d, err := move.Named(all, candidate.name)

@@ -68,6 +68,17 @@ func TestBootDiskOfARaspberryPi(t *testing.T) {
 	}
 }
 
+// A Pi 3 that cannot boot from USB boots from a new card, and uses the installed disk for its data.
+func TestBootDiskOfARaspberryPi3(t *testing.T) {
+	all, proc := []move.Disk{{Name: "sda", Bus: "usb"}, {Name: "mmcblk0", Bus: "mmc"}}, t.TempDir()
+	writeTree(t, proc, map[string]string{"device-tree/chosen/os_prefix": "a/\x00"})
+	for want, found := range map[string][]disk{"mmcblk0": {{name: "sda"}, {name: "mmcblk0"}}, "sda": {{name: "sda"}}} {
+		if got, err := selectBootDisk(narrowBootDisks(found, all, proc), ""); got.name != want {
+			t.Errorf("got %q, %v; want %q", got.name, err, want)
+		}
+	}
+}
+
 func TestPreferredBootDisk(t *testing.T) {
 	f, boot := firmware(t.TempDir()), gpt.Partition{ID: randomGUID(), First: 8192, Last: 9999}
 	writeTree(t, string(f), map[string]string{

@@ -15,6 +15,7 @@ import (
 	"cairn/platform/appliance/gpt"
 	"cairn/platform/appliance/internal/move"
 	"cairn/platform/appliance/internal/treecopy"
+	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"
 	"cairn/platform/vfs"
 )
@@ -33,7 +34,7 @@ const (
 type moveState struct {
 	Order *move.Order        `json:"order,omitempty"` // the move in progress
 	Last  *status.MoveStatus `json:"last,omitempty"`
-	// Followed are the keys of the requests in the settings that became orders.
+	// Followed holds the move.Keys of all orders.
 	Followed []string `json:"followed,omitempty"`
 	// Machine is the ID of the first system disk. MAC addresses may be derived from it.
 	Machine string `json:"machine,omitempty"`
@@ -48,7 +49,8 @@ type copied struct {
 // mover holds the state of moves to other disks, and is their move.Host.
 type mover struct {
 	drives
-	dataDisk string // device name
+	dataDisk string         // device name
+	wanted   settings.Disks // the table [disks] of the settings in effect
 
 	mu     sync.Mutex // protects what follows; held while a request is checked
 	state  moveState
@@ -144,7 +146,7 @@ func (v *mover) CopyData(target move.Disk) error {
 		err = withTarget(target, func() error { return c.Verify(v.ctx) })
 	}
 	if err != nil {
-		return fmt.Errorf("copy the data to %s: %w", target, err)
+		return move.Explain(v, target, fmt.Errorf("copy the data to %s: %w", target, err))
 	}
 	v.files = c.Files
 	return nil

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,11 +22,14 @@ import (
 // serves, and restarts once the cluster can do without the node. The second copies what has changed
 // and commits, before it starts the network or anything else that writes to the data partition.
 
+// errSystemRemoved can occur while a node runs from a data disk.
+var errSystemRemoved = errors.New("the system disk was disconnected or has failed: reconnect it, and then run `cairn machine restart`")
+
 // snapshot surveys the machine's disks.
 func (m *machine) snapshot() (s move.Machine, err error) {
 	s.Disks = m.moves.list(true)
 	if s.System, err = move.Named(s.Disks, m.disk.name); err != nil {
-		return s, err
+		return s, errSystemRemoved
 	}
 	if s.Data, err = move.Named(s.Disks, m.moves.dataDisk); err != nil {
 		return s, err
@@ -77,7 +81,7 @@ func (m *machine) requestMove(body io.Reader) error {
 	if err := json.NewDecoder(body).Decode(&q); err != nil {
 		return err
 	}
-	if err := m.accept(move.Request{Purpose: q.Purpose, Disk: q.Disk, Erase: []string{q.Erase}}, false); err != nil {
+	if err := m.accept(move.Request{Purpose: q.Purpose, Disk: q.Disk, Erase: []string{q.Erase}}); err != nil {
 		return err
 	}
 	m.startCopy()
@@ -87,7 +91,7 @@ func (m *machine) requestMove(body io.Reader) error {
 var errMoving = errors.New("the machine is moving to another disk: wait until `cairn machine disks` shows the result")
 
 // accept checks a request, and stores it as the order.
-func (m *machine) accept(r move.Request, fromSettings bool) error {
+func (m *machine) accept(r move.Request) error {
 	v := &m.moves
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -107,9 +111,9 @@ func (m *machine) accept(r move.Request, fromSettings bool) error {
 	}
 	return v.store(func(state *moveState) {
 		state.Order, state.Machine = &o, cmp.Or(state.Machine, m.disk.table.ID.String())
-		if fromSettings {
-			state.Followed = append(state.Followed, r.Key())
-		}
+		state.Followed = slices.Concat(state.Followed, move.Keys(s, v.wanted, r.Purpose))
+		slices.Sort(state.Followed)
+		state.Followed = slices.Compact(state.Followed)
 	})
 }
 
@@ -245,6 +249,7 @@ func (m *machine) conclude(o move.Order, cause error) {
 // copy and nothing to serve. After a commit it does not return.
 func (m *machine) finishMoves() error {
 	v := &m.moves
+	v.wanted = m.settingsStore.settings.Disks
 	if err := v.load(); err != nil {
 		m.log.Error("cannot read the record of moves to other disks", "error", err)
 	}

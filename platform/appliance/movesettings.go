@@ -56,7 +56,7 @@ func (m *machine) followSettingsFirst() error {
 		if err := m.adopt(r); err != nil {
 			return err
 		}
-		if refusal = m.accept(r, true); r.Purpose == status.PurposeData && errors.Is(refusal, move.ErrMissing) {
+		if refusal = m.accept(r); r.Purpose == status.PurposeData && errors.Is(refusal, move.ErrMissing) {
 			return refusal
 		}
 		return nil
@@ -114,7 +114,7 @@ func (m *machine) watchMoves(disks settings.Disks) {
 		if m.ending.ctx.Err() != nil {
 			return
 		}
-		if err = m.accept(r, true); !errors.Is(err, move.ErrMissing) || time.Since(began) > lateDisk {
+		if err = m.accept(r); !errors.Is(err, move.ErrMissing) || time.Since(began) > lateDisk {
 			break
 		}
 	}

@@ -41,7 +41,13 @@ const (
 func (m *machine) watchData() {
 	probed := time.Now()
 	var stall stallDetector
+	// The node can run without its system disk, if the data are on another disk.
+	system, watchSystem := volume{dir: bootDir, sys: m.data.sys}, m.boot != nil && m.moves.dataDisk != m.disk.name
 	for m.ending.wait(attachedInterval); m.ending.ctx.Err() == nil; m.ending.wait(attachedInterval) {
+		if watchSystem && system.attached() != nil {
+			watchSystem = false
+			m.log.Error("the node keeps serving, but cannot restart or be updated", "error", errSystemRemoved)
+		}
 		err := m.data.attached()
 		switch {
 		case err != nil:

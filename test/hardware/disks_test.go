@@ -177,6 +177,12 @@ func TestDisksDataDisk(t *testing.T) {
 	a.run("machine", "data-disk", "store")
 	v.await(saysDone)
 	v.serves()
+	if v.said("limit on open files") > 0 {
+		t.Error("the image has a low limit on open files")
+	}
+	check(t, v.Unplug(stick))
+	v.await("the system disk was disconnected")
+	a.refused("the system disk was disconnected", "machine", "disks")
 	v.use("-keep", "after")
 
 	v.restart(drives, stick)

@@ -159,14 +159,18 @@ func (t Table) Write(w io.WriterAt) error {
 }
 
 // Read reads the table of a disk with the given number of sectors. It falls back to the backup if
-// the primary copy is damaged.
+// the primary copy is damaged. A table that is intact but fails Check is returned with the error:
+// other systems' partitions need not be in order.
 func Read(r io.ReaderAt, sectors int64) (Table, error) {
 	t, err := readEither(r, sectors, 1)
 	if err != nil {
-		var other error
-		if t, other = readEither(r, sectors, largeBlock); other != nil {
-			return Table{}, err
+		large, other := readEither(r, sectors, largeBlock)
+		if other == nil || large.Sectors > 0 {
+			t, err = large, other
 		}
+	}
+	if err != nil {
+		return t, err
 	}
 	mbr := make([]byte, SectorSize)
 	if _, err := r.ReadAt(mbr, 0); err != nil {
@@ -184,9 +188,12 @@ func readEither(r io.ReaderAt, sectors, block int64) (Table, error) {
 		t.Damaged = other != nil
 		return t, nil
 	}
-	t, err = readAt(r, sectors-block, block)
-	t.Damaged = true
-	return t, err
+	backup, other := readAt(r, sectors-block, block)
+	if other != nil && t.Sectors > 0 {
+		return t, err
+	}
+	backup.Damaged = true
+	return backup, other
 }
 
 // header encodes a GPT header (UEFI specification, table 5.5). The parameters sector, other and

@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -36,13 +37,8 @@ func (d Disks) check() error {
 	return errors.Join(errs...)
 }
 
-// isDeviceName reports whether a text is one of Linux's names for a disk, such as sda or nvme0n1.
+// isDeviceName reports whether a text is one of Linux's names for a disk or a partition, such as sda,
+// sda1 or nvme0n1.
 func isDeviceName(name string) bool {
-	const letters, digits = "abcdefghijklmnopqrstuvwxyz", "0123456789"
-	for _, kind := range [][2]string{{"sd", letters}, {"vd", letters}, {"xvd", letters}, {"nvme", digits + "n"}, {"mmcblk", digits}} {
-		if rest, ok := strings.CutPrefix(name, kind[0]); ok && rest != "" && len(rest) <= 4 && strings.Trim(rest, kind[1]) == "" {
-			return true
-		}
-	}
-	return strings.HasPrefix(name, "/dev/")
+	return regexp.MustCompile(`^(/dev/.*|(sd|vd|xvd)[a-z]{1,2}\d?|nvme\d+n\d+(p\d+)?|mmcblk\d+(p\d+)?)$`).MatchString(name)
 }

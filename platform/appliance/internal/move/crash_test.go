@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 	"testing"
 
 	"cairn/platform/appliance/gpt"
@@ -49,7 +50,7 @@ func newWorld(t *testing.T, s scenario, seed uint64) *world {
 	m := h.snapshot(w.stick)
 	d, _ := Named(m.Disks, w.target.Name)
 	var err error
-	w.order, err = Choose(m, Request{s.purpose, "target", []string{d.Code(m.System.ID)}}, h.guid())
+	w.order, err = Choose(m, Request{Purpose: s.purpose, Disk: "target", Erase: []string{d.Code(m.System.ID)}}, h.guid())
 	must(t, err)
 	w.serve()
 	return w
@@ -204,4 +205,27 @@ func TestFailingTargetIsNotCommitted(t *testing.T) {
 	}
 	w.snapshot(w.stick)
 	w.serve()
+}
+
+func TestDisconnectedTargetIsNamed(t *testing.T) {
+	w := newWorld(t, scenarios[0], 1)
+	m := w.snapshot(w.stick)
+	w.left, w.target.unplugged = 0, true
+	if _, err := Stage(w, w.order, m, w.target.Disk); err == nil || !strings.Contains(err.Error(), "target) was disconnected") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// e2fsck replaces the forward record with a backup of the superblock.
+func TestRepairedSuperblockDoesNotReviveOldData(t *testing.T) {
+	for purpose, want := range map[string]Action{status.PurposeInstall: Retire, status.PurposeData: Mount} {
+		h := newHost(t, 1)
+		stick, target := h.stick(false), h.blank("target")
+		superblock := stick.get(dataAt+superblockAt, gpt.SectorSize)
+		h.move(stick, purpose, target)
+		stick.put(dataAt+superblockAt, superblock)
+		if l, err := Resolve(h, stick.Name); err != nil || l.Action != want || l.Disk.Name != target.Name {
+			t.Errorf("%s: got action %d on %s, %v", purpose, l.Action, l.Disk, err)
+		}
+	}
 }

@@ -63,6 +63,7 @@ type Disk struct {
 	// Survey sets these.
 	Blank       bool
 	Holds       string
+	unused      bool   // the file system is as flashed, so its ID is not final
 	fingerprint []byte // nil if the disk is unreadable
 }
 
@@ -98,7 +99,7 @@ func (f Forward) encode() []byte {
 	return b
 }
 
-// decodeForward returns nil unless a sector is a record.
+// decodeForward returns nil unless b begins with a record.
 func decodeForward(b []byte) *Forward {
 	if string(b[:8]) != forwardMagic || binary.BigEndian.Uint32(b[508:]) != crc32.ChecksumIEEE(b[:508]) {
 		return nil
@@ -117,21 +118,26 @@ func (d *Disk) Inspect(r io.ReaderAt) error {
 		d.claim = gpt.GUID(sector[8:24])
 		return nil // any table is a remnant
 	}
-	d.Table, _ = gpt.Read(r, d.Size/gpt.SectorSize) // without a table there are no partitions
+	var err error
+	if d.Table, err = gpt.Read(r, d.Size/gpt.SectorSize); err != nil {
+		return nil //nolint:nilerr // cairn has not written this table; Survey lists any partitions
+	}
 	roles := map[string]Role{gpt.DataName: System, volumeName: Volume, stagedName: Staged}
 	i := slices.IndexFunc(d.Table.Partitions, func(p gpt.Partition) bool { return roles[p.Name] != Foreign })
 	if i < 0 {
 		return nil
 	}
 	p := d.Table.Partitions[i]
-	if _, err := r.ReadAt(sector, p.Offset()+superblockAt); err != nil {
+	start := make([]byte, superblockAt+gpt.SectorSize)
+	if _, err := r.ReadAt(start, p.Offset()); err != nil {
 		return fmt.Errorf("read %s: %w", d.Name, err)
 	}
 	d.Role, d.Number = roles[p.Name], i+1
-	if d.Forward = decodeForward(sector); d.Forward != nil {
+	superblock := start[superblockAt:]
+	if d.Forward = cmp.Or(decodeForward(superblock), decodeForward(start)); d.Forward != nil {
 		d.ID = d.Forward.Self
-	} else if string(sector[0x38:0x3a]) == extMagic {
-		d.ID = gpt.GUID(sector[0x68:0x78])
+	} else if string(superblock[0x38:0x3a]) == extMagic {
+		d.ID = gpt.GUID(superblock[0x68:0x78])
 	}
 	return nil
 }

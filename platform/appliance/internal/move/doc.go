@@ -25,6 +25,10 @@
 // The commit thus also makes the stale file system unmountable for older versions, which do not know
 // the record. It survives `cairn-image flash --keep-data`, which rewrites the META partition.
 //
+// e2fsck would restore the superblock from a backup, and the node would then start from stale data.
+// After the commit, the record is therefore copied to byte 0 of the partition, which ext4 and its
+// tools do not use.
+//
 //	0    8    "cairnFWD"
 //	8    1    1 if the system has moved, 0 if only the data have
 //	16   16   Self

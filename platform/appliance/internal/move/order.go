@@ -33,6 +33,9 @@ type Request struct {
 	Purpose string
 	Disk    string   // a serial number, a device name or settings.AutoDisk
 	Erase   []string // erase codes
+	// Except is the serial number of a disk that settings.AutoDisk must not choose, because the
+	// settings name it for the other purpose.
+	Except string
 }
 
 func (r Request) confirms(code string) bool {
@@ -61,7 +64,7 @@ func Choose(m Machine, r Request, id gpt.GUID) (Order, error) {
 	if r.Purpose != status.PurposeInstall && r.Purpose != status.PurposeData {
 		return Order{}, fmt.Errorf("the purpose is %q, want %s or %s", r.Purpose, status.PurposeInstall, status.PurposeData)
 	}
-	d, err := m.find(r.Disk)
+	d, err := m.find(r)
 	if err != nil {
 		return Order{}, err
 	}
@@ -80,11 +83,11 @@ func Choose(m Machine, r Request, id gpt.GUID) (Order, error) {
 	return o, err
 }
 
-// find returns the one disk that a name stands for.
-func (m Machine) find(name string) (Disk, error) {
-	name = strings.TrimSpace(name)
+// find returns the one disk that a request names.
+func (m Machine) find(r Request) (Disk, error) {
+	name := strings.TrimSpace(r.Disk)
 	if isAuto(name) {
-		others := m.internal()
+		others := m.automatic(r)
 		switch blank := filter(others, func(d Disk) bool { return d.Blank }); {
 		case len(others) == 0:
 			return Disk{}, fmt.Errorf("%w: the machine has no unused internal disk%s", ErrMissing, m.list())
@@ -95,7 +98,7 @@ func (m Machine) find(name string) (Disk, error) {
 		}
 	}
 	found := filter(m.Disks, func(d Disk) bool {
-		return name != "" && (strings.EqualFold(d.Serial, name) || d.Name == strings.TrimPrefix(name, "/dev/"))
+		return d.hasSerial(name) || d.Name == strings.TrimPrefix(name, "/dev/")
 	})
 	switch len(found) {
 	case 0:
@@ -108,16 +111,23 @@ func (m Machine) find(name string) (Disk, error) {
 
 func isAuto(name string) bool { return strings.EqualFold(strings.TrimSpace(name), settings.AutoDisk) }
 
-// internal returns the unused disks that a user is unlikely to have plugged in for another reason.
-func (m Machine) internal() []Disk {
-	return filter(m.Disks, func(d Disk) bool { return !m.InUse(d) && !d.Removable && d.Bus != "usb" })
+// hasSerial compares a serial number as a user has typed it, or as another system reports it.
+func (d Disk) hasSerial(serial string) bool {
+	return d.Serial != "" && strings.EqualFold(d.Serial, Printable(serial))
+}
+
+// automatic returns the disks that settings.AutoDisk may stand for. It omits USB and removable
+// disks, which a user may have connected for another reason.
+func (m Machine) automatic(r Request) []Disk {
+	return filter(m.Disks, func(d Disk) bool { return !m.InUse(d) && !d.Removable && d.Bus != "usb" && !d.hasSerial(r.Except) })
 }
 
 // list names the unused disks at the end of an error.
 func (m Machine) list() (text string) {
-	for _, d := range m.Disks {
-		if !m.InUse(d) {
-			text += fmt.Sprintf("; %s holds %s", d, d.Holds)
+	for _, d := range filter(m.Disks, func(d Disk) bool { return !m.InUse(d) }) {
+		text += fmt.Sprintf("; %s holds %s", d, d.Holds)
+		if code := d.Code(m.System.ID); code != "" && !d.Blank {
+			text += " (erase code " + code + ")"
 		}
 	}
 	return text
@@ -176,48 +186,4 @@ func (o Order) Target(m Machine) (Disk, error) {
 		return found[0], o.fits(m, found[0])
 	}
 	return Disk{}, fmt.Errorf("the disks %s cannot be told apart: disconnect one of them", names(found))
-}
-
-// Key identifies a request of the settings, so that the machine follows it only once.
-func (r Request) Key() string {
-	return strings.ToLower(strings.Join(append([]string{r.Purpose, strings.TrimSpace(r.Disk)}, r.Erase...), " "))
-}
-
-// Wanted returns the next move that the settings ask for. The keys are those of the requests that
-// the machine has followed.
-func Wanted(m Machine, s settings.Disks, followed []string) (Request, bool) {
-	for _, c := range []struct {
-		purpose, name string
-		current       Disk
-		moved         bool
-	}{
-		{status.PurposeData, s.Data, m.Data, m.Data.Name != m.System.Name},
-		{status.PurposeInstall, s.Install, m.System, m.System.Partition().Attributes&installedAttribute != 0},
-	} {
-		r, name := Request{c.purpose, c.name, s.Erase}, strings.TrimSpace(c.name)
-		satisfied := name == "" || strings.EqualFold(name, c.current.Serial) || isAuto(name) && c.moved
-		if !satisfied && !slices.Contains(followed, r.Key()) {
-			return r, true
-		}
-	}
-	return Request{}, false
-}
-
-// Adoptable returns the disk with cairn's data that a request names, unless the request confirms
-// that the disk may be erased. A machine that has no data yet continues with those data.
-func Adoptable(m Machine, r Request) (Disk, bool, error) {
-	if r.Purpose != status.PurposeData {
-		return Disk{}, false, nil
-	}
-	found := filter(m.Disks, func(d Disk) bool {
-		named := isAuto(r.Disk) && d.Role == Volume || strings.EqualFold(d.Serial, strings.TrimSpace(r.Disk))
-		return named && !r.confirms(d.Code(m.System.ID)) && !m.InUse(d) && (d.Role == Volume || d.Role == System) && d.Forward == nil && d.ID != gpt.GUID{}
-	})
-	switch len(found) {
-	case 0:
-		return Disk{}, false, nil
-	case 1:
-		return found[0], true, nil
-	}
-	return Disk{}, false, fmt.Errorf("%w: the disks %s hold cairn's data: disconnect all but one", ErrAmbiguous, names(found))
 }

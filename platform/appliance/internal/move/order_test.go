@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -28,6 +29,7 @@ func TestChoose(t *testing.T) {
 	for serial, change := range map[string]func(*memory){
 		"small": func(d *memory) { d.Size = 300 * mebibyte }, "large": func(d *memory) { d.BlockSize = 4096 },
 		"locked": func(d *memory) { d.ReadOnly = true }, "same": func(*memory) {}, "SAME": func(*memory) {},
+		"A B?": func(*memory) {},
 	} {
 		d := h.blank(serial)
 		d.Bus = "usb"
@@ -40,21 +42,23 @@ func TestChoose(t *testing.T) {
 		Request
 		want string // part of the error, or of the target's description
 	}{
-		{Request{install, " new ", nil}, "serial number NEW"},
-		{Request{install, "Auto", nil}, "serial number NEW"},
-		{Request{data, "/dev/sdc", nil}, "serial number NEW"},
-		{Request{data, "large", nil}, "serial number large"},
-		{Request{install, "win", []string{"other", strings.ToUpper(code) + " "}}, "serial number WIN"},
-		{Request{install, "win", []string{""}}, "error: it holds partitions: Windows NTFS. To erase it, confirm with the erase code " + code},
-		{Request{install, "win", []string{"0000-0000-0000"}}, "error: The given code is for another disk"},
-		{Request{install, "large", nil}, "error: it can be a data disk"},
-		{Request{data, "small", nil}, "error: too small: at least 403 MB"},
-		{Request{data, "locked", nil}, "error: write-protected"},
-		{Request{data, "same", nil}, "error: have the same serial number"},
-		{Request{data, "stick", nil}, "error: the machine runs from this disk"},
-		{Request{data, "", nil}, "error: no such disk"},
-		{Request{data, "typo", nil}, "error: serial number NEW) holds nothing"},
-		{Request{"format", "new", nil}, "error: the purpose"},
+		{Request{Purpose: install, Disk: " new "}, "serial number NEW"},
+		{Request{Purpose: install, Disk: "Auto"}, "serial number NEW"},
+		{Request{Purpose: data, Disk: "/dev/sdc"}, "serial number NEW"},
+		{Request{Purpose: data, Disk: "large"}, "serial number large"},
+		{Request{Purpose: install, Disk: "win", Erase: []string{"other", strings.ToUpper(code) + " "}}, "serial number WIN"},
+		{Request{Purpose: install, Disk: "win", Erase: []string{""}}, "error: it holds partitions: Windows NTFS. To erase it, confirm with the erase code " + code},
+		{Request{Purpose: install, Disk: "win", Erase: []string{"0000-0000-0000"}}, "error: The given code is for another disk"},
+		{Request{Purpose: install, Disk: "large"}, "error: it can be a data disk"},
+		{Request{Purpose: data, Disk: "small"}, "error: too small: at least 403 MB"},
+		{Request{Purpose: data, Disk: "locked"}, "error: write-protected"},
+		{Request{Purpose: data, Disk: "same"}, "error: have the same serial number"},
+		{Request{Purpose: data, Disk: "stick"}, "error: the machine runs from this disk"},
+		{Request{Purpose: data, Disk: ""}, "error: no such disk"},
+		{Request{Purpose: data, Disk: "typo"}, "error: serial number NEW) holds nothing"},
+		{Request{Purpose: data, Disk: "typo"}, "error: holds partitions: Windows NTFS (erase code " + code + ")"},
+		{Request{Purpose: data, Disk: "a  b\u00fc"}, "serial number A B?"},
+		{Request{Purpose: "format", Disk: "new"}, "error: the purpose"},
 	} {
 		o, err := Choose(m, c.Request, h.guid())
 		got := o.Disk
@@ -66,7 +70,7 @@ func TestChoose(t *testing.T) {
 		}
 	}
 	h.blank("second")
-	if _, err := Choose(h.snapshot(stick), Request{install, "auto", nil}, h.guid()); err == nil {
+	if _, err := Choose(h.snapshot(stick), Request{Purpose: install, Disk: "auto"}, h.guid()); err == nil {
 		t.Error("auto chose one of two blank disks")
 	}
 }
@@ -75,7 +79,7 @@ func TestEraseCodeWorksOnce(t *testing.T) {
 	h := newHost(t, 1)
 	stick, other, windows := h.stick(false), h.stick(false), h.windows("WIN")
 	m := h.snapshot(stick)
-	r := Request{data, "WIN", []string{codeOf(m, windows)}}
+	r := Request{Purpose: data, Disk: "WIN", Erase: []string{codeOf(m, windows)}}
 	o, err := Choose(m, r, h.guid())
 	must(t, err)
 	if _, err := Choose(h.snapshot(other), r, h.guid()); err == nil {
@@ -86,7 +90,7 @@ func TestEraseCodeWorksOnce(t *testing.T) {
 	}
 	clone := h.blank("CLONE")
 	clone.medium = maps.Clone(windows.medium)
-	if _, err := Choose(h.snapshot(stick), Request{data, "CLONE", r.Erase}, h.guid()); err == nil {
+	if _, err := Choose(h.snapshot(stick), Request{Purpose: data, Disk: "CLONE", Erase: r.Erase}, h.guid()); err == nil {
 		t.Error("the code works for another disk with the same content")
 	}
 	windows.put(mebibyte+5000, []byte("mounted again"))
@@ -108,8 +112,8 @@ func TestSettingsAreFollowedOnce(t *testing.T) {
 		return r
 	}
 	first := next(stick)
-	if first.Purpose != data || next(stick, first.Key()).Purpose != install {
-		t.Fatalf("got %+v and then %+v", first, next(stick, first.Key()))
+	if second := next(stick, Keys(h.snapshot(stick), s, data)...); first.Purpose != data || second.Purpose != install {
+		t.Fatalf("got %+v and then %+v", first, second)
 	}
 	h.move(stick, data, disk)
 	if r := next(stick); r.Purpose != install {
@@ -139,7 +143,7 @@ func TestDataDiskIsMissingClonedAdoptedOrErased(t *testing.T) {
 
 	stick = h.stick(false)
 	m := h.snapshot(stick)
-	if _, found, _ := Adoptable(m, Request{data, "HDD", []string{codeOf(m, disk)}}); found {
+	if _, found, _ := Adoptable(m, Request{Purpose: data, Disk: "HDD", Erase: []string{codeOf(m, disk)}}); found {
 		t.Error("a disk that the user wants erased is adopted")
 	}
 	for _, name := range []string{"auto", "hdd"} {
@@ -186,6 +190,27 @@ func TestSurvey(t *testing.T) {
 	must(t, errors.Join(d.Inspect(d), d.Survey(d)))
 	if d.Holds != "partitions: [2J??" {
 		t.Errorf("got %q", d.Holds)
+	}
+}
+
+// Windows and Linux installers often number partitions in another order than that on the disk.
+func TestSurveyOfUnorderedPartitions(t *testing.T) {
+	h := newHost(t, 1)
+	d := h.partitioned("x", false, span("Windows", mebibyte, mebibyte), span(gpt.DataName, 2*mebibyte, mebibyte))
+	d.put(mebibyte, []byte("\xeb\x52\x90NTFS    "))
+	le := binary.LittleEndian
+	for _, at := range []int64{gpt.SectorSize, d.Size - gpt.SectorSize} {
+		header := d.get(at, 92)
+		entriesAt := int64(le.Uint64(header[72:])) * gpt.SectorSize
+		d.put(entriesAt, append(d.get(entriesAt+128, 128), d.get(entriesAt, 128)...))
+		le.PutUint32(header[88:], crc32.ChecksumIEEE(d.get(entriesAt, 128*128)))
+		le.PutUint32(header[16:], 0)
+		le.PutUint32(header[16:], crc32.ChecksumIEEE(header))
+		d.put(at, header)
+	}
+	must(t, errors.Join(d.Inspect(d), d.Survey(d)))
+	if d.Holds != "partitions: cairn-data, Windows NTFS" || d.Role != Foreign {
+		t.Errorf("got %q, role %d", d.Holds, d.Role)
 	}
 }
 

@@ -46,9 +46,18 @@ func change(h Host, d Disk, f func(Device) error) error {
 		err = errors.Join(err, dev.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", d, err)
+		return Explain(h, d, fmt.Errorf("%s: %w", d, err))
 	}
 	return nil
+}
+
+// Explain replaces an I/O error if the disk has disappeared. Linux then reports that the disk is
+// full, or that a file is missing.
+func Explain(h Host, d Disk, err error) error {
+	if _, missing := Named(h.Disks(), d.Name); missing != nil {
+		return fmt.Errorf("%s was disconnected", d)
+	}
+	return err
 }
 
 func flush(h Host, d Disk) error { return change(h, d, func(Device) error { return nil }) }
@@ -119,8 +128,7 @@ func wipe(dev Device, d Disk, order gpt.GUID) error {
 // format writes an empty file system, or a record that points to the data disk.
 func format(dev Device, o Order, m Machine, at int64) error {
 	if !o.CopiesData(m) {
-		_, err := dev.WriteAt(Forward{Self: o.ID, To: m.Data.ID, Disk: m.Data.String()}.encode(), at+superblockAt)
-		return err
+		return Forward{Self: o.ID, To: m.Data.ID, Disk: m.Data.String()}.write(dev, at)
 	}
 	partition := struct {
 		io.ReaderAt
@@ -168,10 +176,16 @@ func Point(h Host, system, data Disk) error {
 }
 
 func writeForward(h Host, d Disk, f Forward) error {
-	return change(h, d, func(dev Device) error {
-		_, err := dev.WriteAt(f.encode(), d.Partition().Offset()+superblockAt)
+	return change(h, d, func(dev Device) error { return f.write(dev, d.Partition().Offset()) })
+}
+
+// write writes the record, and then its copy, to the partition at an offset.
+func (f Forward) write(dev Device, at int64) error {
+	if _, err := (inOrder{dev}).WriteAt(f.encode(), at+superblockAt); err != nil {
 		return err
-	})
+	}
+	_, err := dev.WriteAt(f.encode(), at)
+	return err
 }
 
 // activateTarget writes the final partition table. A repetition writes the same bytes, so it cannot

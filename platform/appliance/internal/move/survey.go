@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/platform/appliance/ext4"
 	"cairn/platform/appliance/gpt"
 )
 
@@ -54,10 +55,10 @@ func fileSystem(head []byte) string {
 }
 
 // Survey describes the content of an inspected disk, and takes its fingerprint. It reads both ends
-// of the disk, samples between them, and the start of each partition, where a file system notes
-// each mount.
+// of the disk, samples between them, and the start of each partition, where most file systems
+// record each mount.
 func (d *Disk) Survey(r io.ReaderAt) error {
-	d.Blank, d.Holds, d.fingerprint = false, "unreadable", nil
+	d.Blank, d.Holds, d.unused, d.fingerprint = false, "unreadable", false, nil
 	sum := sha256.New()
 	var failure error
 	read := func(at, size int64) []byte {
@@ -87,9 +88,13 @@ func (d *Disk) Survey(r io.ReaderAt) error {
 	var parts []string
 	for _, p := range d.partitions(head) {
 		kind := fileSystem(read(p.Offset(), signatureSize))
-		if text := Printable(p.Name + " " + kind); len(parts) < describedMax {
-			parts = append(parts, cmp.Or(text, "unknown"))
-		}
+		parts = append(parts, cmp.Or(Printable(p.Name+" "+kind), "unknown"))
+	}
+	if more := len(parts) - describedMax; more > 0 {
+		parts = append(parts[:describedMax], fmt.Sprintf("and %d more", more))
+	}
+	if d.Role == System && d.Forward == nil {
+		d.unused, _ = ext4.Fresh(io.NewSectionReader(r, d.Partition().Offset(), ext4.Size)) // false after an error
 	}
 	if failure != nil {
 		return failure
@@ -132,6 +137,8 @@ func (d *Disk) describe(whole string, parts []string) string {
 		return "cairn system"
 	case d.Forward != nil:
 		return "old cairn files, moved to " + d.Forward.Disk
+	case d.unused:
+		return "a cairn image that has never started"
 	case d.Role == System:
 		return "cairn system and data"
 	case d.Role == Volume:
