@@ -12,7 +12,7 @@ import (
 const (
 	// lateDisk is how long the machine looks for a disk before it reports that the disk is missing.
 	lateDisk = 30 * time.Second
-	// drivePoll is the pause between two looks at all disks.
+	// drivePoll is the pause between two scans of all disks.
 	drivePoll = 500 * time.Millisecond
 )
 
@@ -33,14 +33,14 @@ func (m *machine) locateData() (move.Disk, error) {
 	return l.Disk, err
 }
 
-// awaitDisk repeats look for as long as the user must connect or disconnect a disk. The node must not
+// awaitDisk retries find for as long as the user must connect or disconnect a disk. The node must not
 // start without its data, so the wait ends only in a reboot, or in the rollback of a version on
 // trial, which may lack the disk's driver.
-func (m *machine) awaitDisk(look func() error) error {
+func (m *machine) awaitDisk(find func() error) error {
 	reported := false
 	for began := time.Now(); ; m.ending.wait(drivePoll) {
 		m.expectProgress(stopMax)
-		err := look()
+		err := find()
 		waited := time.Since(began)
 		switch {
 		case !errors.Is(err, move.ErrMissing) && !errors.Is(err, move.ErrAmbiguous):

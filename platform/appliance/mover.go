@@ -60,7 +60,7 @@ type mover struct {
 	// These belong to the one goroutine that copies.
 	ctx   context.Context
 	files map[string]treecopy.File
-	alive func() // tells the watchdog of progress; nil while the node does that
+	alive func() // reports progress to the watchdog; nil while the node does that
 
 	done, total atomic.Int64 // bytes
 	waiting     atomic.Bool  // the first pass is complete

@@ -117,7 +117,7 @@ func (m *machine) accept(r move.Request) error {
 	})
 }
 
-// mayMove refuses a move while the machine may next boot another version, which may know nothing of
+// mayMove refuses a move while the machine may next boot another version, which may not support
 // moves.
 func (m *machine) mayMove() error {
 	meta, _ := m.versions.meta() // without a record, nothing is pending
@@ -239,7 +239,7 @@ func (m *machine) conclude(o move.Order, cause error) {
 	defer v.mu.Unlock()
 	change := func(state *moveState) { state.Order, state.Last = nil, last }
 	if err := v.store(change); err != nil {
-		m.log.Error("move: the next boot will take it up again", "error", err)
+		m.log.Error("move: the next boot will retry it", "error", err)
 		change(&v.state)
 	}
 }

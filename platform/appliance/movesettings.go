@@ -129,8 +129,8 @@ func (m *machine) watchMoves(disks settings.Disks) {
 	m.moves.state.Last = &status.MoveStatus{Purpose: r.Purpose, Disk: r.Disk, State: status.MoveFailed, Error: "cairn.toml: " + err.Error()}
 }
 
-// isKept reports whether the confirmed settings have this table. That settings are no longer on
-// trial does not tell, because they may have expired.
+// isKept reports whether the confirmed settings have this table. The end of the trial does not
+// prove that, because unconfirmed settings expire.
 func (w *settingsStore) isKept(disks settings.Disks) bool {
 	text, err := os.ReadFile(w.kept)
 	if err != nil {

@@ -61,7 +61,7 @@ func (a *admin) refused(want string, args ...string) {
 func unchanged(t *testing.T, d *disk.Disk) {
 	t.Helper()
 	if writes := d.Written(d.Size()); len(writes) > 0 {
-		t.Fatalf("a disk got %d writes that nobody confirmed", len(writes))
+		t.Fatalf("a disk got %d writes without a confirmation", len(writes))
 	}
 }
 

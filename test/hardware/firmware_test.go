@@ -149,7 +149,7 @@ func TestFirmwareSecureBoot(t *testing.T) {
 	unsigned := built("cairn-amd64.img")
 	for want, image := range map[string]string{
 		"not signed for Secure Boot":  unsigned,
-		"which is not enrolled":       signed(t, unsigned, secureBootKey(t, "a stranger")),
+		"which is not enrolled":       signed(t, unsigned, secureBootKey(t, "another owner")),
 		"does not match its contents": modified(t, image),
 	} {
 		wantText(t, sendUpdate(v, bundled(t, image)), want)

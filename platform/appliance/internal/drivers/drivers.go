@@ -124,7 +124,7 @@ func unboundPlatform(sys fs.FS) (all []Device) {
 	return all
 }
 
-// Firmware is a file that a driver requested in vain.
+// Firmware is a file that a driver requested but could not load.
 type Firmware struct{ Driver, Device, File string }
 
 // MissingFirmware returns the failed firmware requests in a kernel log in the format of dmesg(1).

@@ -49,7 +49,7 @@ type Order struct {
 	System  gpt.GUID `json:"system"` // of the system disk's data partition when the order was given
 	// Code is the target's erase code, which identifies it until Stage has claimed it.
 	Code     string `json:"code"`
-	Device   string `json:"device"` // tells apart blank disks that have no serial number
+	Device   string `json:"device"` // distinguishes blank disks that have no serial number
 	Disk     string `json:"disk"`   // describes the target
 	Attempts int    `json:"attempts"`
 }
@@ -185,5 +185,5 @@ func (o Order) Target(m Machine) (Disk, error) {
 	case 1:
 		return found[0], o.fits(m, found[0])
 	}
-	return Disk{}, fmt.Errorf("the disks %s cannot be told apart: disconnect one of them", names(found))
+	return Disk{}, fmt.Errorf("the disks %s are indistinguishable: disconnect one of them", names(found))
 }

@@ -100,7 +100,7 @@ func Stage(h Host, o Order, m Machine, target Disk) (Disk, error) {
 	}
 	staged, err := Named(h.Disks(), target.Name)
 	if err == nil && (!o.IsStaged(staged) || staged.Table.Damaged) {
-		err = fmt.Errorf("%s does not keep what is written to it", target)
+		err = fmt.Errorf("%s reads back differently from what was written: the disk may be failing", target)
 	}
 	return staged, err
 }
