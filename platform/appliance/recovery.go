@@ -44,7 +44,7 @@ func (m *machine) watchData() {
 	// The node can run without its system disk, if the data are on another disk.
 	system, watchSystem := volume{dir: bootDir, sys: m.data.sys}, m.boot != nil && m.moves.dataDisk != m.disk.name
 	for m.ending.wait(attachedInterval); m.ending.ctx.Err() == nil; m.ending.wait(attachedInterval) {
-		if watchSystem && system.attached() != nil {
+		if watchSystem && system.attached() != nil && m.ending.ctx.Err() == nil {
 			watchSystem = false
 			m.log.Error("the node keeps serving, but cannot restart or be updated", "error", errSystemRemoved)
 		}
@@ -58,7 +58,7 @@ func (m *machine) watchData() {
 			probed = time.Now()
 			err = m.probe(stopMax)
 		}
-		if err != nil {
+		if err != nil && m.ending.ctx.Err() == nil {
 			m.log.Error("stopping the node", "error", err)
 			m.expectProgress(stopMax)
 			m.ending.now(reboot)

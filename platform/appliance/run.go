@@ -110,6 +110,7 @@ func Run(program Program) {
 	m.expectProgress(stopMax)
 	m.moves.stop()
 	m.afterExit(code)
+	m.ending.stop() // background tasks must not mistake the unmounting below for a failed disk
 	// Read the exit action only now, because the power button may have been pressed while afterExit
 	// was waiting.
 	if how := m.ending.get(); how >= reboot {

@@ -201,6 +201,9 @@ func TestDisksDataDisk(t *testing.T) {
 
 	a.run("machine", "reset", "--keep-settings", "--i-know-that-data-are-lost")
 	v.await("factory reset: erasing the data disk")
+	if v.said("was disconnected") > 0 {
+		t.Error("an orderly reboot is reported as a disconnected disk")
+	}
 	v.serves()
 	if topics := run(t, "cairn", "topic", "list", "--bootstrap", v.Address+":9092"); strings.Contains(topics, "after") {
 		t.Errorf("after a factory reset, the topics are %s", topics)
