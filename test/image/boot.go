@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"cairn/test/image/disk"
@@ -40,9 +42,24 @@ func (s *suite) armv7(ctx context.Context, dir string) error {
 	return s.start(ctx, dir, start{board: "armv7", memory: 256, direct: "console=ttyAMA0,115200" + showTasks, most: 30 * time.Second})
 }
 
-// start switches a machine on, uses it, switches it off at its button, and finds everything there when
-// it is on again.
+// errEmulator marks a boot that qemu has spoiled. With a thread for each CPU, one x86 CPU can still
+// execute a breakpoint that the other has removed while patching the kernel's code. The kernel then
+// panics and reboots, so the time of that boot says nothing about the image.
+var errEmulator = errors.New("the emulated kernel hit a stale breakpoint")
+
+// start runs startOnce, and repeats it once after errEmulator.
 func (s *suite) start(ctx context.Context, dir string, one start) error {
+	err := s.startOnce(ctx, dir, one)
+	if errors.Is(err, errEmulator) {
+		fmt.Printf("again  %v\n", err)
+		return s.startOnce(ctx, dir+"-again", one)
+	}
+	return err
+}
+
+// startOnce switches a machine on, uses it, switches it off at its button, and finds everything there
+// when it is on again.
+func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	board := one.board
@@ -77,6 +94,9 @@ func (s *suite) start(ctx context.Context, dir string, one start) error {
 		}
 		if err := s.use(ctx, m, turn.leave, "kept"); err != nil {
 			return err
+		}
+		if slices.ContainsFunc(m.Serial.Lines(), func(line string) bool { return strings.Contains(line, "Oops: int3") }) {
+			return errEmulator
 		}
 		if one.board == "amd64" {
 			s.alone = max(s.alone, m.Up())
