@@ -48,10 +48,11 @@ func (m *machine) watchData() {
 			watchSystem = false
 			m.log.Error("the node keeps serving, but cannot restart or be updated", "error", errSystemRemoved)
 		}
+		kernelStat, _ := os.ReadFile("/proc/stat") // on error, the disk's own statistics remain
 		err := m.data.attached()
 		switch {
 		case err != nil:
-		case stall.observe(time.Since(m.began), m.data.statistics()) >= stallMax:
+		case stall.observe(time.Since(m.began), m.data.statistics(), string(kernelStat)) >= stallMax:
 			m.log.Warn("the disk has stopped completing I/O requests: running a write test", "for", stallMax)
 			err = m.probe(stalledProbeTimeout)
 		case time.Since(probed) >= probeInterval:

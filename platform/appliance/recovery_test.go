@@ -170,21 +170,24 @@ func TestHungStepStarvesTheWatchdog(t *testing.T) {
 func TestStallDetector(t *testing.T) {
 	var d stallDetector
 	for i, c := range []struct {
-		reads, writes, inFlight int
-		want                    time.Duration
+		reads, writes, inFlight, blocked int
+		want                             time.Duration
 	}{
-		{5, 5, 0, 0}, {5, 5, 0, 0}, // idle
-		{5, 5, 2, 0}, {5, 5, 3, time.Minute}, {5, 5, 3, 2 * time.Minute}, // hung
-		{5, 6, 3, 0}, {6, 6, 3, 0}, // busy
-		{6, 6, 3, time.Minute},
+		{5, 5, 0, 0, 0}, {5, 5, 0, 0, 0}, // idle
+		{5, 5, 2, 0, 0}, {5, 5, 3, 0, time.Minute}, {5, 5, 3, 1, 2 * time.Minute}, // hung
+		{5, 6, 3, 1, 0}, {6, 6, 3, 1, 0}, // busy
+		{6, 6, 3, 0, time.Minute},
+		{6, 7, 0, 2, 0}, {6, 7, 0, 10, time.Minute}, // hung, and the request is not counted
+		{6, 7, 0, 0, 0},
 	} {
 		// The times in the queue, which follow inFlight, keep growing on a hung disk.
 		stat := fmt.Sprintf("%8d 0 8 1 %8d 0 8 1 %8d %d %[4]d 0 0 0 0 1 1\n", c.reads, c.writes, c.inFlight, i)
-		if got := d.observe(time.Duration(i+1)*time.Minute, stat); got != c.want {
+		kernelStat := fmt.Sprintf("procs_running 1\nprocs_blocked %d\nsoftirq 0\n", c.blocked)
+		if got := d.observe(time.Duration(i+1)*time.Minute, stat, kernelStat); got != c.want {
 			t.Errorf("sample %d: stalled for %v, want %v", i, got, c.want)
 		}
 	}
-	if got := d.observe(time.Hour, ""); got != 0 {
+	if got := d.observe(time.Hour, "", ""); got != 0 {
 		t.Errorf("a disk without statistics is stalled for %v", got)
 	}
 }

@@ -20,10 +20,15 @@ type stallDetector struct {
 	since     time.Duration
 }
 
-// observe takes the text of the disk's stat file, and returns for how long the disk has stalled.
-func (d *stallDetector) observe(now time.Duration, stat string) time.Duration {
+// observe takes the texts of the disk's stat file and of /proc/stat, and returns for how long the
+// disk has stalled. Any task that waits for I/O counts as a request in flight, because Linux 6.12
+// can report no request for a hung disk. If the task waits for another disk, the result is only an
+// unnecessary write test.
+func (d *stallDetector) observe(now time.Duration, stat, kernelStat string) time.Duration {
+	_, blocked, found := strings.Cut(kernelStat, "\nprocs_blocked ")
+	waiting := found && !strings.HasPrefix(blocked, "0")
 	completed := ""
-	if fields := strings.Fields(stat); len(fields) > statInFlight && fields[statInFlight] != "0" {
+	if fields := strings.Fields(stat); len(fields) > statInFlight && (fields[statInFlight] != "0" || waiting) {
 		completed = fields[statReads] + " " + fields[statWrites]
 	}
 	if completed == "" || completed != d.completed {
