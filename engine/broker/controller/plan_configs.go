@@ -56,7 +56,7 @@ func (a *alteration) step(w *work, f *facts) outcome {
 		if w.full() {
 			return again
 		}
-		err := a.resource(w, r)
+		err := a.resource(w, f, r)
 		if err == multiFull {
 			return again
 		}
@@ -68,7 +68,7 @@ func (a *alteration) step(w *work, f *facts) outcome {
 // resource plans the changes to one resource's settings. The order of the checks and their messages
 // match Kafka (ConfigAdminManager, ConfigurationControlManager). It returns multiFull if the
 // changes do not fit in the current metadata transaction.
-func (a *alteration) resource(w *work, r ResourceChange) *Error {
+func (a *alteration) resource(w *work, f *facts, r ResourceChange) *Error {
 	if a.times[resourceKey{r.Type, r.Name}] > 1 {
 		return refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
 	}
@@ -77,7 +77,7 @@ func (a *alteration) resource(w *work, r ResourceChange) *Error {
 	}
 	switch r.Type {
 	case TopicResource:
-		return a.topic(w, r)
+		return a.topic(w, f, r)
 	case BrokerResource:
 		return a.broker(w, r)
 	case BrokerLoggerResource:
@@ -164,7 +164,7 @@ func notAppendable(c ConfigChange, topic bool) *Error {
 	return refuse(kerr.InvalidConfig, "Config value %s is not allowed for config key: %s", strings.ToLower(op), c.Name)
 }
 
-func (a *alteration) topic(w *work, r ResourceChange) *Error {
+func (a *alteration) topic(w *work, f *facts, r ResourceChange) *Error {
 	if r.Name == "" {
 		return refuse(kerr.InvalidRequest, "Default topic resources are not allowed.")
 	}
@@ -176,7 +176,7 @@ func (a *alteration) topic(w *work, r ResourceChange) *Error {
 		return refused
 	}
 	t := w.now.Topic(r.Name)
-	if next, refused = topicOverrides(w.now, r.Name, t, next); refused != nil {
+	if next, refused = topicOverrides(w.now, f, r.Name, t, next); refused != nil {
 		return refused
 	}
 	if t == nil || t.Deleting {

@@ -132,7 +132,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	if err := checkName(w.now, t.req.Name); err != nil {
 		return refused(err)
 	}
-	overrides, err := newOverrides(w.now, t.req.Name, t.req.Configs)
+	overrides, err := newOverrides(w.now, f, t.req.Name, t.req.Configs)
 	if err != nil {
 		return refused(err)
 	}
@@ -187,7 +187,7 @@ func (t *topicCreation) created(topic *catalog.Topic) *CreatedTopic {
 }
 
 // newOverrides validates and returns the settings of a new topic.
-func newOverrides(s *catalog.Snapshot, name string, configs []ConfigValue) (map[string]string, *Error) {
+func newOverrides(s *catalog.Snapshot, f *facts, name string, configs []ConfigValue) (map[string]string, *Error) {
 	var null []string
 	overrides := map[string]string{}
 	for _, c := range configs {
@@ -203,7 +203,7 @@ func newOverrides(s *catalog.Snapshot, name string, configs []ConfigValue) (map[
 	if err := checkSize(overrides); err != nil {
 		return nil, err
 	}
-	return topicOverrides(s, name, nil, overrides)
+	return topicOverrides(s, f, name, nil, overrides)
 }
 
 // CheckName returns an error if name is invalid, is taken, or collides with another topic. Names
