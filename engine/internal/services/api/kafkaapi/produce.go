@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -167,8 +168,14 @@ func (s *service) produce(ctx context.Context, client *kgo.Client, name string, 
 // records are stored, because a script that only checks the status would overlook a 207.
 func produceProblem(outcomes []records.Outcome, first error) error {
 	p := *api.ProblemOf(first)
-	if errors.Is(first, kerr.PolicyViolation) { // a conditional append has lost
+	if errors.Is(first, kerr.PolicyViolation) {
 		p.Status = http.StatusConflict
+		// The retry of a stored batch conflicts with that batch. After a 409, a writer would make the
+		// same change a second time.
+		if slices.ContainsFunc(outcomes, func(o records.Outcome) bool { return o.Uncertain }) {
+			p.Status, p.Code = http.StatusServiceUnavailable, "possibly_stored"
+			p.Message = "look for their cairn-id in the keys' histories, because an earlier attempt of this request may have caused the conflict: " + p.Message
+		}
 	}
 	uncertain := 0
 	for i, o := range outcomes {
