@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -27,6 +28,13 @@ type apiArea struct {
 
 // call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be nil.
 func (a apiArea) call(ctx context.Context, at *consoleClient, method, path string, body, result any) error {
+	// The node would redirect such a path to another route.
+	route, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "?")
+	for name := range strings.SplitSeq(route, "/") {
+		if name == "" || name == "." || name == ".." {
+			return usage("%q is not a valid name", name)
+		}
+	}
 	contentType, data, err := encodeBody(body)
 	if err != nil {
 		return fmt.Errorf("encode the request: %w", err)
@@ -81,6 +89,8 @@ func (a apiArea) errorOf(address string, status int, body []byte) error {
 	switch {
 	case status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
 		return fmt.Errorf("%s does not support %s; it may run an older release of cairn", address, a.feature)
+	case status == http.StatusRequestHeaderFieldsTooLarge:
+		return &statusError{status, "the key or name is too long for an HTTP request"}
 	case status == http.StatusServiceUnavailable:
 		return &exitError{exitUnready, errors.New(problem.Message)}
 	}

@@ -23,18 +23,20 @@ func TestGet(t *testing.T) {
 		code int
 		text string
 	}{
-		"accounts alice":                          {0, "paid\n"},
-		"accounts YWxpY2U= --base64":              {0, "paid\n"},
-		"accounts alice --history":                {0, "opened\npaid\n"},
-		"accounts alice --history -f %o%h{%k=%v}": {0, "0cairn-id=1cairn-after=1cairn-id=2cairn-after=1"},
-		"accounts alice --at 1h":                  {1, `no record with the key "alice" at or before that time`},
-		"accounts bob --history":                  {1, `no record with the key "bob"`},
-		"accounts alice --at noon":                {2, "--at"},
-		"plain alice":                             {1, "set cairn.key.index=true"},
+		"accounts alice":                           {0, "paid\n"},
+		"accounts YWxpY2U= --base64":               {0, "paid\n"},
+		"accounts alice --history":                 {0, "opened\npaid\n"},
+		"accounts alice --history -f %o%h{%k=%v}":  {0, "0cairn-id=1cairn-after=1cairn-id=2cairn-after=1"},
+		"accounts alice --at 1h":                   {1, `no record with the key "alice" at or before that time`},
+		"accounts bob --history":                   {1, `no record with the key "bob"`},
+		"accounts alice --at noon":                 {2, "--at"},
+		".. alice":                                 {2, `".." is not a valid name`},
+		"accounts " + strings.Repeat("k", 100_000): {1, "the key or name is too long"},
+		"plain alice":                              {1, "set cairn.key.index=true"},
 	} {
 		r := cairn("", strings.Fields("get --http "+s.at["http"].String()+" "+args)...)
 		if r.code != want.code || want.code == 0 && r.out != want.text || want.code != 0 && !strings.Contains(r.errs, want.text) {
-			t.Errorf("%s: %+v", args, r)
+			t.Errorf("%.80s: %+v", args, r)
 		}
 	}
 }
