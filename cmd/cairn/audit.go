@@ -30,7 +30,7 @@ func auditCommand() *cobra.Command {
 	}
 	addHTTP(c)
 	group(c)
-	c.AddCommand(auditKey(), auditCheckpoint(), auditVerify(), auditProve())
+	c.AddCommand(auditKey(), auditCheckpoint(), auditVerify(), auditProve(), auditNewOrigins())
 	return c
 }
 
@@ -52,6 +52,23 @@ func auditKey() *cobra.Command {
 		return newPrinter(c).result(found.Key, map[string]any{"key": found.Key})
 	}
 	return c
+}
+
+func auditNewOrigins() *cobra.Command {
+	return &cobra.Command{
+		Use: "new-origins", Short: "Continue all audit trails under new origins, after a cold restore", Args: cobra.NoArgs,
+		Long: "A cold backup, a disk snapshot and `cairn cluster recover` roll back the stored checkpoints. Run\n" +
+			"this command before producers resume, so that no origin gets a second history. Each new origin\n" +
+			"keeps the tree, and names the last checkpoint of the old one. `cairn restore` does this itself.",
+		Example: "  cairn audit new-origins",
+		RunE: func(c *cobra.Command, _ []string) error {
+			var result struct{ Trails int }
+			if err := auditCall(c, http.MethodPost, "/audit/origins", &result); err != nil {
+				return err
+			}
+			return newPrinter(c).result("Started a new origin for "+count(result.Trails, "audit trail")+".", map[string]any{"trails": result.Trails})
+		},
+	}
 }
 
 // auditState is the response of the route for a topic's checkpoints.

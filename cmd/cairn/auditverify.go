@@ -5,10 +5,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/auditcheck"
-	"cairn/platform/plaintext"
 )
 
 // auditVerifier holds the flags and the state of `cairn audit verify`.
@@ -26,7 +23,7 @@ type auditVerifier struct {
 	files                                           []string
 	partitions                                      []int32
 	shift                                           int64
-	allowTrimmed                                    bool
+	allowTrimmed, noRetention                       bool
 
 	topic  string
 	key    auditcheck.Key
@@ -51,6 +48,7 @@ func auditVerify() *cobra.Command {
 	f.StringVar(&v.origin, "origin", "", "use only the checkpoints whose origin contains this text, such as a topic ID")
 	f.Int32SliceVarP(&v.partitions, "partition", "p", nil, "only these partitions")
 	f.BoolVar(&v.allowTrimmed, "allow-trimmed", false, "accept that DeleteRecords or the disk budget has deleted the oldest records")
+	f.BoolVar(&v.noRetention, "no-retention", false, "the topic keeps all records: fail unless every record of your checkpoints is verified")
 	f.StringVar(&v.copyOf, "copy-of", "", "TOPIC is an uplink's copy of the topic with this name, in any Kafka cluster")
 	f.Int64Var(&v.shift, "shift", 0, "with --copy-of: a record's original offset minus its offset in the copy")
 	f.StringVar(&v.proof, "proof", "", "check a file of cairn audit prove instead of a topic, or standard input if it is -")
@@ -67,6 +65,10 @@ func auditVerify() *cobra.Command {
 			return usage("--copy-of needs --checkpoints or --checkpoint-topic")
 		case v.copyOf == "" && v.shift != 0:
 			return usage("--shift needs --copy-of")
+		case v.noRetention && !hasCheckpoints:
+			return usage("--no-retention needs --checkpoints or --checkpoint-topic")
+		case v.noRetention && v.allowTrimmed:
+			return usage("--no-retention and --allow-trimmed exclude each other")
 		}
 		if err := v.loadKey(c); err != nil {
 			return fmt.Errorf("--key: %w", err)
@@ -80,36 +82,11 @@ func auditVerify() *cobra.Command {
 	return c
 }
 
-// readAuditFile returns the text of a file, or of standard input.
-func readAuditFile(c *cobra.Command, name string) ([]byte, error) {
-	in := c.InOrStdin()
-	if name != "-" {
-		file, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = file.Close() }() // read-only
-		in = file
-	}
-	data, err := io.ReadAll(io.LimitReader(in, auditBytesMax+1))
-	if err == nil && len(data) > auditBytesMax {
-		return nil, fmt.Errorf("%s is larger than %d MiB", name, auditBytesMax>>20)
-	}
-	text, _ := plaintext.Decode(data)
-	// Windows tools save the dash of a signature line in a legacy code page, or decode it as one.
-	for _, dash := range [...]string{"\x97 cairn-audit ", "â€” cairn-audit ", "ΓÇö cairn-audit ", "ÔÇö cairn-audit "} {
-		if bytes.Contains(text, []byte(dash)) {
-			text = bytes.ReplaceAll(text, []byte(dash), []byte("— cairn-audit "))
-		}
-	}
-	return text, err
-}
-
 func (v *auditVerifier) loadKey(c *cobra.Command) (err error) {
 	if v.key, err = auditcheck.ParseKey(v.keyFlag); err == nil {
 		return nil
 	}
-	text, err := readAuditFile(c, v.keyFlag)
+	text, err := readAuditFile(c, v.keyFlag, "key")
 	if err == nil {
 		v.key, err = auditcheck.ParseKey(string(text))
 	}
@@ -117,7 +94,7 @@ func (v *auditVerifier) loadKey(c *cobra.Command) (err error) {
 }
 
 func (v *auditVerifier) verifyProof(c *cobra.Command) error {
-	text, err := readAuditFile(c, v.proof)
+	text, err := readAuditFile(c, v.proof, "proof")
 	if err != nil {
 		return err
 	}
@@ -160,9 +137,13 @@ func (v *auditVerifier) loadCheckpoints(c *cobra.Command) error {
 	wanted := func(c *auditcheck.Checkpoint) bool {
 		return c.Topic == cmp.Or(v.copyOf, v.topic) && strings.Contains(c.Origin, v.origin)
 	}
+	selection := "the topic " + cmp.Or(v.copyOf, v.topic)
+	if v.origin != "" {
+		selection += fmt.Sprintf(" with %q in its origin", v.origin)
+	}
 	var all []*auditcheck.Checkpoint
 	for _, name := range v.files {
-		text, err := readAuditFile(c, name)
+		text, err := readAuditFile(c, name, "checkpoint")
 		if err != nil {
 			return err
 		}
@@ -171,7 +152,7 @@ func (v *auditVerifier) loadCheckpoints(c *cobra.Command) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		if !slices.ContainsFunc(found, wanted) {
-			return fmt.Errorf("%s has no checkpoint of the topic %s", name, cmp.Or(v.copyOf, v.topic))
+			return fmt.Errorf("%s has no checkpoint of %s", name, selection)
 		}
 		all = append(all, found...)
 	}
@@ -181,7 +162,7 @@ func (v *auditVerifier) loadCheckpoints(c *cobra.Command) error {
 			return err
 		}
 		if len(found) == 0 {
-			return fmt.Errorf("the topic %s has no checkpoint of the topic %s that is signed with this key", v.checkpointTopic, cmp.Or(v.copyOf, v.topic))
+			return fmt.Errorf("the topic %s has no checkpoint of %s that is signed with this key", v.checkpointTopic, selection)
 		}
 		all = append(all, found...)
 	}
@@ -217,6 +198,9 @@ func (v *auditVerifier) verifyTopic(c *cobra.Command, hasCheckpoints bool) (err 
 		result, err := v.verifyPartition(c, p, partitions)
 		if errors.As(err, new(*exitError)) {
 			return err
+		}
+		if err == nil && v.noRetention {
+			err = result.Complete(v.kept[p])
 		}
 		if err != nil {
 			failed++
@@ -285,7 +269,8 @@ func (v *auditVerifier) print(p printer, index int32, r auditcheck.Result, err e
 		return p.result(fmt.Sprintf("%s: %s: %v", name, verdict, err), fields)
 	}
 	maps.Copy(fields, map[string]any{
-		"records": r.Records, "from_offset": r.From, "to_offset": r.To, "checkpoints": r.Checkpoints, "expired_checkpoints": r.Expired, "unsigned_offsets": r.Unsigned,
+		"records": r.Records, "from_offset": r.From, "to_offset": r.To, "checkpoints": r.Checkpoints, "expired_checkpoints": r.Expired,
+		"earlier_offsets": r.Earlier, "unsigned_offsets": r.Unsigned,
 	})
 	text := fmt.Sprintf("%s: OK: no records from offset %d on", name, r.From)
 	if r.Records > 0 {
@@ -294,6 +279,9 @@ func (v *auditVerifier) print(p printer, index int32, r auditcheck.Result, err e
 	text += "; " + count(r.Checkpoints, "kept checkpoint") + " matched"
 	if r.Expired > 0 {
 		text += fmt.Sprintf(", %d too old to check", r.Expired)
+	}
+	if r.Earlier > 0 {
+		text += "; " + count(r.Earlier, "earlier offset") + " not covered"
 	}
 	if r.Unsigned > 0 {
 		text += "; " + count(r.Unsigned, "later offset") + " not covered"

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -64,9 +65,9 @@ func (c *cluster) open(signed string) *log.Checkpoint {
 	return checkpoint
 }
 
-// judge has transparency-dev/merkle check that a record is in the latest tree, and that this tree extends
-// an earlier one.
-func (c *cluster) judge(offset int64, earlier *log.Checkpoint) {
+// checkProofs has transparency-dev/merkle check that a record is in the latest tree, and that this tree
+// extends an earlier one.
+func (c *cluster) checkProofs(offset int64, earlier *log.Checkpoint) {
 	c.t.Helper()
 	text := c.run(fmt.Sprint("audit prove ledger ", offset))
 	var p proofs.TLogProof
@@ -235,16 +236,17 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 	c.eventually("the markers are written", func() error { return expect(c.checkpoint("kept").Size == 3019, "%+v", c.trail()) })
 	kept := c.checkpoint("kept")
 	c.awaitMatch(verify+"kept --checkpoints oldest", "OK: 3019 records at offsets 0 to 3027; 2 kept")
-	c.judge(1234, oldest)
+	c.checkProofs(1234, oldest)
 	c.fails("audit prove ledger 3012", "covers no such record") // aborted
 
 	t.Log("retention")
 	c.run("topic alter ledger --config retention.bytes=1500000")
 	start := c.awaitCut(10)
 	c.awaitMatch(verify+"kept --checkpoints oldest", "1 kept checkpoint matched, 1 too old to check")
+	c.fails(verify+"kept --no-retention", "can no longer be verified")
 	c.fails(verify+"oldest", "their records have expired")
 	c.fails("audit prove ledger 3", "expired")
-	c.judge(2999, kept)
+	c.checkProofs(2999, kept)
 
 	t.Log("failover")
 	first := c.leader("ledger", 0)
@@ -253,7 +255,7 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 	c.produce(plain, 1200, 1000)
 	c.awaitCut(start)
 	c.awaitMatch(verify+"kept", "1 kept checkpoint matched")
-	c.judge(4000, kept)
+	c.checkProofs(4000, kept)
 
 	t.Log("a new replica")
 	c.run("topic alter ledger --config retention.bytes=-1")
@@ -265,7 +267,7 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 	if last := c.checkpoint("last"); last.Origin != oldest.Origin || last.Size != 3019+100+1200+5 {
 		t.Errorf("%+v follows %+v", last, oldest)
 	}
-	c.judge(4330, kept)
+	c.checkProofs(4330, kept)
 	c.awaitMatch(verify+"kept --checkpoint-topic cairn-audit", "to 4332;") // every checkpoint that any node has published
 
 	t.Log("DeleteRecords")
@@ -283,7 +285,9 @@ func TestAnIdleTrailWritesNothingAndExpiresEntirely(t *testing.T) {
 	c.checkpoint("kept")
 	c.run("topic alter ledger --config retention.ms=1")
 	c.awaitCut(9)
-	c.awaitMatch(verify+"kept", "OK: no records from offset 10 on; 1 kept checkpoint matched")
+	c.fails(verify+"kept", "their records have expired")
+	c.checkpoint("last")
+	c.awaitMatch(verify+"last", "OK: no records from offset 10 on; 1 kept checkpoint matched")
 	written := func() string {
 		metrics, err := c.nodes[0].Get("/metrics")
 		c.must(err)
@@ -329,8 +333,46 @@ func TestARestoreBeginsALinkedOrigin(t *testing.T) {
 		t.Errorf("%q is not in\n%s", link, signed)
 	}
 	restored.awaitMatch(verify+"kept --checkpoints next", "2 kept checkpoints matched")
-	restored.judge(3003, last)
+	restored.checkProofs(3003, last)
 	restored.fails(verify+"later", "because the log was restored") // the backup lacks five records
+}
+
+func TestNewOriginsAfterAColdRestore(t *testing.T) {
+	c := startCluster(t, 1)
+	node, backup := c.nodes[0], filepath.Join(c.dir, "cold")
+	c.run("topic create ledger --partitions 1 --config cairn.audit=true")
+	c.run("topic create paused --partitions 40 --config cairn.audit=true") // more than one transaction
+	c.run("topic create plain")
+	c.produce(c.client(), 10, 10)
+	last := c.checkpoint("kept")
+	c.run("audit checkpoint paused")
+	c.run("topic alter paused --config cairn.audit=false")
+	c.must(node.Stop(patience))
+	c.must(exec.Command("cp", "-a", node.Data(), backup).Run())
+	c.must(node.Start(c.context()))
+	c.produce(c.client(), 5, 10)
+	c.checkpoint("lost")
+	c.must(node.Stop(patience))
+	c.must(os.RemoveAll(node.Data()))
+	c.must(os.Rename(backup, node.Data()))
+	c.must(node.Start(c.context()))
+
+	c.socket = true
+	c.awaitMatch("audit prove ledger 9", "index 9") // the partition has a leader
+	if out := c.run("audit new-origins"); !strings.Contains(out, "41 audit trails") {
+		t.Error(out)
+	}
+	c.produce(c.client(), 5, 20)
+	c.save("next", c.run("audit checkpoint ledger --json"))
+	if signed := c.run("audit checkpoint ledger"); c.open(signed).Origin == last.Origin || !strings.Contains(signed, "\nprevious "+last.Origin+" 10 ") {
+		t.Errorf("%s follows %+v", signed, last)
+	}
+	c.awaitMatch(verify+"kept --checkpoints next --no-retention", "OK: 15 records at offsets 0 to 14; 2 kept checkpoints matched")
+	c.fails(verify+"lost", "because the log was restored")
+	c.run("topic alter paused --config cairn.audit=true")
+	if signed := c.run("audit checkpoint paused"); strings.Count(signed, " restored\n") != 40 {
+		t.Error(signed)
+	}
 }
 
 func TestACopyIsVerifiedWithoutTheSite(t *testing.T) {

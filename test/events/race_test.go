@@ -197,7 +197,7 @@ func TestRacingWritersAreLinearizableWhileLeadersDie(t *testing.T) {
 		t.Errorf("the history of %d operations is not linearizable: %s", len(settled), verdict)
 	}
 
-	// The judge must notice two winners.
+	// The checker must detect two winners.
 	i := slices.IndexFunc(settled, func(o porcupine.Operation) bool { return o.Output == refused })
 	if settled[i].Output = accepted; porcupine.CheckOperationsTimeout(model, settled, patience) == porcupine.Ok {
 		t.Error("a history with two winners counts as linearizable")

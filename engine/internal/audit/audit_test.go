@@ -85,11 +85,11 @@ func raw(hashes []tlog.Hash) (all [][]byte) {
 	return all
 }
 
-// The judge is transparency-dev/merkle, which keeps every leaf.
+// The reference implementation is transparency-dev/merkle, which keeps every leaf.
 func TestTreesAndProofsAgreeWithAnotherImplementation(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		p, judge := newPartition(t, 1+random.IntN(8)), testonly.New(rfc6962.DefaultHasher)
+		p, reference := newPartition(t, 1+random.IntN(8)), testonly.New(rfc6962.DefaultHasher)
 		for range 25 {
 			for range random.IntN(3) {
 				p.produce(random.IntN(40))
@@ -109,8 +109,8 @@ func TestTreesAndProofsAgreeWithAnotherImplementation(t *testing.T) {
 				t.Fatalf("seed %d: retention up to %d leads to %+v", seed, p.log.Expired, s)
 			}
 			p.log.Start = s.StartOffset // the hold moves
-			judge.AppendData(p.leaves[judge.Size():]...)
-			if root := s.Tree.Root(); !bytes.Equal(root[:], judge.Hash()) || s.Origin != "origin1" || int(s.Tree.Start) != p.indexOf(s.StartOffset) {
+			reference.AppendData(p.leaves[reference.Size():]...)
+			if root := s.Tree.Root(); !bytes.Equal(root[:], reference.Hash()) || s.Origin != "origin1" || int(s.Tree.Start) != p.indexOf(s.StartOffset) {
 				t.Fatalf("seed %d: wrong state %+v", seed, s)
 			}
 			if n := len(s.Tree.Subtrees); n > p.step.Subtrees+30 {
@@ -118,15 +118,15 @@ func TestTreesAndProofsAgreeWithAnotherImplementation(t *testing.T) {
 			}
 			if retained := s.Tree.Size() - s.Tree.Start; retained > 0 {
 				index := s.Tree.Start + random.Int64N(retained)
-				checkProofs(p, judge, index, index+1+random.Int64N(s.Tree.Size()-index))
+				checkProofs(p, reference, index, index+1+random.Int64N(s.Tree.Size()-index))
 			}
 		}
 	}
 }
 
-func checkProofs(p *partition, judge *testonly.Tree, index, size int64) {
+func checkProofs(p *partition, reference *testonly.Tree, index, size int64) {
 	p.t.Helper()
-	tree, root := &p.state.Tree, judge.HashAt(uint64(size))
+	tree, root := &p.state.Tree, reference.HashAt(uint64(size))
 	in, err := tree.ProveRecord(p.offsets[index], size, p.log.Read)
 	if err == nil {
 		err = proof.VerifyInclusion(rfc6962.DefaultHasher, uint64(index), uint64(size), rfc6962.DefaultHasher.HashLeaf(in.Leaf), raw(in.Hashes), root)
@@ -137,7 +137,7 @@ func checkProofs(p *partition, judge *testonly.Tree, index, size int64) {
 	old := max(index, 1)
 	hashes, err := tree.ProveConsistency(old, size, p.log.Read)
 	if err == nil {
-		err = proof.VerifyConsistency(rfc6962.DefaultHasher, uint64(old), uint64(size), raw(hashes), judge.HashAt(uint64(old)), root)
+		err = proof.VerifyConsistency(rfc6962.DefaultHasher, uint64(old), uint64(size), raw(hashes), reference.HashAt(uint64(old)), root)
 	}
 	if err != nil {
 		p.t.Fatalf("from %d to %d: %v", old, size, err)

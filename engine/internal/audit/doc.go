@@ -27,6 +27,7 @@
 //	/cairn/secret/audit/subtrees/TOPIC-PARTITION   the other subtrees, which change less often
 //
 // A subtree is its level (1 byte), its offset (a uvarint) and its hash (32 bytes). The two znodes of
-// a partition change in one transaction, which checks the version of the head. A checkpoint is shown
-// to nobody before that transaction has committed, so an origin never has two histories.
+// a partition change in one transaction, which checks the version of the head. A checkpoint is not
+// published before that transaction has committed, so an origin has two histories only if the znodes
+// are rolled back, as by a cold restore.
 package audit

@@ -11,6 +11,7 @@ var auditRows = []row{
 	{ID: "signAudit", Path: "/topics/audited/audit", Want: statuses{401, 403, 403, 200}, Prepare: func(c *cluster) { createAudited(c.as("admin"), "audited") }},
 	{ID: "getAuditKey", Path: "/audit/key", Want: statuses{401, 200, 200, 200}},
 	{ID: "rotateAuditKey", Path: "/audit/key", Want: forAdmins(200)},
+	{ID: "startAuditOrigins", Path: "/audit/origins", Want: forAdmins(200)},
 	{ID: "getAudit", Path: "/topics/audited/audit", Want: statuses{401, 403, 403, 200}},
 	{ID: "getAuditTree", Path: "/topics/audited/audit/0/tree", Want: statuses{401, 403, 403, 200}},
 	{ID: "proveRecord", Path: "/topics/audited/audit/0/proof?offset=0", Want: statuses{401, 403, 403, 200}},
@@ -32,7 +33,10 @@ func TestAuditRoutesNameWhatIsMissing(t *testing.T) {
 	h.do("POST", "/topics", fields{"name": "plain"}).want(201)
 	h.do("POST", "/topics/plain/audit", nil).wantError(409, "not_audited")
 	h.do("GET", "/topics/plain/audit/0/tree", nil).wantError(409, "not_audited")
-	h.do("GET", "/topics/missing/audit", nil).wantError(404, "unknown_topic_or_partition")
+	missing := h.do("GET", "/topics/missing/audit", nil)
+	if missing.wantError(404, "unknown_topic_or_partition"); !strings.Contains(string(missing.Body), "topic missing does not exist") {
+		t.Errorf("%s", missing.Body)
+	}
 	if state := fetchJSON[auditapi.Audit](h, "GET", "/topics/plain/audit", nil); state.Enabled || len(state.Partitions) > 0 {
 		t.Errorf("%+v", state)
 	}

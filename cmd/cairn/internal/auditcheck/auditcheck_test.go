@@ -120,6 +120,28 @@ func TestARewriteThatIsSignedAgainFailsOnlyAgainstAKeptCheckpoint(t *testing.T) 
 	}
 }
 
+// A cluster can change its first records, keep their old hashes, and move the start of the trail past them.
+func TestRecordsBeforeTheStartOfTheTrailDoNotCountAsVerified(t *testing.T) {
+	s := newSite(0)
+	kept := []*Checkpoint{s.checkpoint(10, 0, 0)}
+	r, err := Original(t.Context(), s, s.checkpoint(20, 0, 0), s.leaves(), kept, false)
+	if err != nil || r.Complete(kept) != nil || r.Complete(nil) == nil {
+		t.Errorf("unchanged: %+v, %v", r, err)
+	}
+	s.records[5].Value = []byte("x")
+	r, err = Original(t.Context(), s, s.checkpoint(20, 6, 0), s.leaves(), kept, false)
+	if err != nil || r.Earlier != 6 || !IsFailure(r.Complete(append(kept, s.checkpoint(20, 6, 0)))) {
+		t.Errorf("a start within the checkpoint: %+v, %v", r, err)
+	}
+	if r, err := Original(t.Context(), s, s.checkpoint(20, 10, 0), s.leaves(), kept, false); err == nil {
+		t.Errorf("a start at the checkpoint's end: %+v", r)
+	}
+	empty := []*Checkpoint{s.checkpoint(10, 10, 0)}
+	if r, err := Original(t.Context(), s, s.checkpoint(20, 10, 0), s.leaves(), empty, false); err != nil || r.Checkpoints != 1 {
+		t.Errorf("a checkpoint that retained no records: %+v, %v", r, err)
+	}
+}
+
 func TestDeletedRecords(t *testing.T) {
 	s := newSite(0)
 	s.start = 7

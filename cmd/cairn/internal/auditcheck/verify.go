@@ -34,8 +34,22 @@ type Result struct {
 	// Checkpoints counts those of the caller that match. Expired counts those that cannot be checked,
 	// because the log no longer has any of their records.
 	Checkpoints, Expired int
-	// Unsigned is the number of offsets after To.
-	Unsigned int64
+	// Earlier is the number of the log's offsets before From, and Unsigned the number after To. Consumers
+	// receive the records at those offsets, but nothing has been checked about them.
+	Earlier, Unsigned int64
+}
+
+// Complete returns a Failure unless the verification has begun where all kept checkpoints begin. The
+// cluster chooses where its trail starts, so without this check it can exclude the oldest records.
+func (r Result) Complete(kept []*Checkpoint) error {
+	if len(kept) == 0 {
+		return errors.New("there is no kept checkpoint of this partition")
+	}
+	first := slices.MinFunc(kept, func(a, b *Checkpoint) int { return cmp.Compare(a.StartOffset, b.StartOffset) })
+	if r.From > first.StartOffset {
+		return failf("the checkpoint %s covers the offsets from %d on, but those below %d can no longer be verified", first.describe(), first.StartOffset, r.From)
+	}
+	return nil
 }
 
 // Subtree is a complete subtree of a cluster's tree.
@@ -72,7 +86,7 @@ func Original(ctx context.Context, log Log, latest *Checkpoint, subtrees []Subtr
 				"if DeleteRecords or the disk budget explains that, pass --allow-trimmed", c.describe(), latest.StartOffset)
 		}
 	}
-	return v.run(ctx, end, kept, func(to int64, visit func(*Record) error) error { return log.Read(ctx, v.from, to, visit) })
+	return v.run(ctx, start, end, kept, func(to int64, visit func(*Record) error) error { return log.Read(ctx, v.from, to, visit) })
 }
 
 // Copy verifies a partition that an uplink has written. A record's original offset is its offset in the
@@ -101,7 +115,7 @@ func Copy(ctx context.Context, log Log, shift int64, kept []*Checkpoint) (Result
 		v.tree, _ = frontierOf(c.Size, c.Frontier)
 		v.from = c.Offset
 	}
-	return v.run(ctx, end+shift, kept, func(to int64, visit func(*Record) error) error {
+	return v.run(ctx, start+shift, end+shift, kept, func(to int64, visit func(*Record) error) error {
 		return log.Read(ctx, v.from-shift, to-shift, func(r *Record) error {
 			r.uncopy(shift)
 			return visit(r)
@@ -130,23 +144,26 @@ type verifier struct {
 	hint     string
 }
 
-func (v *verifier) run(ctx context.Context, end int64, kept []*Checkpoint, read func(to int64, visit func(*Record) error) error) (Result, error) {
+func (v *verifier) run(ctx context.Context, start, end int64, kept []*Checkpoint, read func(to int64, visit func(*Record) error) error) (Result, error) {
 	for _, c := range kept {
-		if c.Offset < v.from || c.Offset == v.from && c.Size != v.tree.size {
-			v.result.Expired++
-		} else {
+		if c.Offset > v.from || c.Offset == v.from && c.Size == v.tree.size {
 			v.pending = append(v.pending, c)
 		}
+		// A checkpoint that ends where the trail starts confirms the subtrees, but none of its records.
+		if c.Offset < v.from || c.Offset == v.from && (c.Size != v.tree.size || c.StartSize < c.Size) {
+			v.result.Expired++
+		}
 	}
-	if len(kept) > 0 && len(v.pending) == 0 {
+	if v.result.Checkpoints = len(kept) - v.result.Expired; len(kept) > 0 && v.result.Checkpoints == 0 {
 		return v.result, fmt.Errorf("no checkpoint can be checked, because their records have expired: the trail now starts at offset %d", v.from)
 	}
-	if v.result.Checkpoints = len(v.pending); v.latest != nil {
+	if v.latest != nil {
 		v.pending = append(v.pending, v.latest)
 	}
 	slices.SortStableFunc(v.pending, byOffset)
 	last := v.pending[len(v.pending)-1]
 	v.result.From, v.result.To, v.result.Unsigned = v.from, last.Offset, max(end-last.Offset, 0)
+	v.result.Earlier = max(min(v.from, end)-start, 0)
 	var leaf []byte
 	err := read(min(end, last.Offset), func(r *Record) error {
 		if err := cmp.Or(ctx.Err(), v.compare(r.Offset)); err != nil {

@@ -171,7 +171,7 @@ func (a *Auditor) advance(ctx context.Context, t *records.Topic, j *job, step au
 		return err
 	}
 	log.Start, log.End, log.Read, j.end = r.Start, r.End, a.reader(ctx, t, j.index, r.End), r.End
-	// The random part keeps the origins of one partition apart.
+	// The random part distinguishes the origins of one partition.
 	step.Origin = fmt.Sprintf("cairn/%s/%d/%s/%s", j.topic, j.index, j.id, strings.ToLower(rand.Text()[:10]))
 	step.Now = a.deps.Clock.Now().Wall
 	if j.after, err = j.before.Advance(log, step); err != nil {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/mod/sumdb/tlog"
 
 	"cairn/engine/ensemble"
@@ -30,6 +31,10 @@ func (s *Service) Routes(t *api.Table) {
 	rotate := route("rotateAuditKey", "POST", "/audit/key", "Replace the key that signs checkpoints", "The trails continue. Earlier checkpoints need the earlier key.", 0)
 	rotate.Access = api.Admins
 	api.Handle(t, rotate, s.rotateKey)
+	origins := route("startAuditOrigins", "POST", "/audit/origins", "Continue all audit trails under new origins",
+		"Call it after a cold backup or a disk snapshot was restored, before producers resume.", readTimeout)
+	origins.Access = api.Admins
+	api.Handle(t, origins, s.newOrigins)
 	api.Handle(t, route("getAudit", "GET", topic, "Get the latest checkpoints of a topic", "", 0), s.status)
 	api.Handle(t, route("signAudit", "POST", topic, "Sign a topic's new records now",
 		"The checkpoints cover all records that were committed before the request.", readTimeout), s.sign)
@@ -44,6 +49,11 @@ func (s *Service) Routes(t *api.Table) {
 // AuditKey is the cluster's public key.
 type AuditKey struct {
 	Key string `json:"key" doc:"An Ed25519 verifier key for signed notes (c2sp.org/signed-note)."`
+}
+
+// AuditOrigins is the result of starting new origins.
+type AuditOrigins struct {
+	Trails int32 `json:"trails" doc:"The number of partitions whose trail continues under a new origin."`
 }
 
 // Audit is the state of a topic's audit trails.
@@ -121,10 +131,22 @@ func (s *Service) key(ctx context.Context, _ *struct{}) (out AuditKey, err error
 
 func (s *Service) rotateKey(ctx context.Context, _ *struct{}) (out AuditKey, err error) {
 	if s.auditor == nil {
-		return out, api.WithStatus(http.StatusNotImplemented, errors.New("this node does not serve Kafka"))
+		return out, noKafka()
 	}
 	out.Key, err = s.auditor.RotateKey(ctx)
 	return out, problemOf(err)
+}
+
+func (s *Service) newOrigins(ctx context.Context, _ *struct{}) (AuditOrigins, error) {
+	if s.auditor == nil {
+		return AuditOrigins{}, noKafka()
+	}
+	trails, err := s.auditor.NewOrigins(ctx)
+	return AuditOrigins{int32(trails)}, problemOf(err)
+}
+
+func noKafka() error {
+	return api.WithStatus(http.StatusNotImplemented, errors.New("this node does not serve Kafka"))
 }
 
 // open checks that the caller may read a topic, and returns the selected partitions.
@@ -140,6 +162,8 @@ func (s *Service) open(ctx context.Context, name string, only *int32) (t *record
 		err = t.CheckRead()
 	}
 	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return nil, nil, api.Errorf(http.StatusNotFound, "unknown_topic_or_partition", "topic %s does not exist", name)
 	case err != nil:
 		return nil, nil, problemOf(err)
 	case only != nil && *only >= t.Partitions():

@@ -12,6 +12,7 @@ export type ApplianceTime = { time_ms: string | number }
 export type Audit = { enabled: boolean; key?: string; partitions: Array<AuditPartition> }
 export type AuditKey = { key: string }
 export type AuditLink = { origin: string; reason: "restored" | "truncated" | "changed"; root: string; size: string }
+export type AuditOrigins = { trails: number }
 export type AuditPartition = { checkpoint: string; offset: string; origin: string; partition: number; previous?: AuditLink; root: string; signed_ms: string; size: string; start_offset: string; trimmed: string }
 export type AuditProof = { checkpoint?: string; hashes: Array<string>; index?: string; leaf?: string; size: string }
 export type AuditSubtree = { hash: string; level: number; offset: string }
@@ -174,6 +175,7 @@ export interface Routes {
   "POST /appliance/update": { args: {  }; result: undefined }
   "GET /audit/key": { args: {  }; result: AuditKey }
   "POST /audit/key": { args: {  }; result: AuditKey }
+  "POST /audit/origins": { args: {  }; result: AuditOrigins }
   "POST /backup": { args: {  }; result: undefined }
   "GET /ca": { args: {  }; result: ClusterCA }
   "GET /clients": { args: {  }; result: ClientChoices }
