@@ -109,6 +109,7 @@ func Diagnose(f *Facts) []Finding {
 		d.partitions(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
 		d.topics(f.Catalog)
+		d.olderReleases(f.Catalog)
 	}
 	if f.Late.Count > 0 {
 		d.addf(Bad, "hanging transactions block read_committed consumers in %s: %s; find and abort them with `cairn transaction hanging` and `cairn transaction abort`",
