@@ -170,6 +170,7 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 		{line: "topic alter t --config max.message.bytes=4096 --unset retention.ms --partitions 3"},
 		{line: "topic describe t", out: []string{"2 1 0 [1] [1] 0 0", "max.message.bytes 4096"}},
 		{line: "topic alter t --partitions 1", code: exitFailed, errs: "add partitions to t"},
+		{line: "topic alter t --config max.message.bytes=4096 --partitions 1", code: exitFailed, errs: "changed the settings of t, but"},
 		{line: "topic alter t", code: exitUsage, errs: "nothing to change"},
 		{line: "topic trim t --partition 0 --before 2 --json", out: []string{`"start":2`}},
 		{line: "topic trim t --partition 0 --before 99", code: exitFailed, errs: "trim t-0"},

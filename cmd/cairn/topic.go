@@ -244,13 +244,17 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 	if partitions == 0 {
 		return nil
 	}
+	failed := "add partitions to " + topic
+	if len(changes) > 0 {
+		failed = "changed the settings of " + topic + ", but cannot add partitions"
+	}
 	responses, err := adm.UpdatePartitions(ctx, partitions, topic)
 	if err != nil {
-		return fmt.Errorf("add partitions to %s: %w", topic, err)
+		return fmt.Errorf("%s: %w", failed, err)
 	}
 	for _, r := range responses.Sorted() {
 		if r.Err != nil {
-			return fmt.Errorf("add partitions to %s: %w", topic, explained(r.Err, r.ErrMessage))
+			return fmt.Errorf("%s: %w", failed, explained(r.Err, r.ErrMessage))
 		}
 	}
 	return nil
