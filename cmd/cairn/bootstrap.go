@@ -82,6 +82,10 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
 				l.announcement.set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
 			}
+			if expected(l.cfg) != l.cfg.Expect {
+				l.log.Info("this node will only join an existing cluster, because join does not list its link-advertise",
+					"link_advertise", l.cfg.LinkAdvertise, "join", strings.Join(l.cfg.Join, ","))
+			}
 			go l.reportWaiting(ctx, waits)
 		},
 		Find: func(found func(string)) {
@@ -99,7 +103,8 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 // name all initial members and does not name this node's link-advertise, the node only joins. All
 // nodes can then share one configuration, and those that are added later cannot form a second cluster.
 func expected(cfg *configs.Config) int {
-	if cfg.LinkAdvertise != "" && len(cfg.Join) >= cfg.Expect && !slices.Contains(cfg.Join, cfg.LinkAdvertise) {
+	listed := slices.ContainsFunc(cfg.Join, func(address string) bool { return strings.EqualFold(address, cfg.LinkAdvertise) })
+	if cfg.LinkAdvertise != "" && len(cfg.Join) >= cfg.Expect && !listed {
 		return 0
 	}
 	return cfg.Expect

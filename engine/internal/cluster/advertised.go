@@ -26,6 +26,12 @@ func (m *Manager) AdvertisedHosts() []string {
 	return hosts
 }
 
+// StableHost returns the host of the setting link-advertise, or "" if it is not set.
+func (m *Manager) StableHost() string {
+	host, _, _ := net.SplitHostPort(m.cfg.Advertise)
+	return host
+}
+
 // serverAt returns the server.N entry of a node with the given host:port. The address may come from
 // another node, so it must survive the syntax of a configuration unchanged.
 func serverAt(node int64, address string) (quorum.Server, error) {

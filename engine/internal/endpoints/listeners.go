@@ -199,10 +199,15 @@ func (d *Directory) advertised(ctx context.Context, bound net.Addr, advertisedHo
 	return joinHostPort(cmp.Or(advertisedHost, host), cmp.Or(advertisedPort, int32(port)))
 }
 
-// ownHost returns the address to give for a listener on all interfaces. If ctx belongs to an HTTP
-// request from the network, that is the address at which the request arrived. Otherwise it is the
-// machine's best address.
+// ownHost returns the host to give for a listener on all interfaces. It is the first of these:
+//
+//  1. The host of link-advertise, because a container's own address is private or temporary.
+//  2. The address at which the request arrived, if ctx belongs to an HTTP request from the network.
+//  3. The machine's best address.
 func (d *Directory) ownHost(ctx context.Context) string {
+	if host := d.deps.Cluster.StableHost(); host != "" {
+		return host
+	}
 	if at, ok := ctx.Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && at.IP.IsGlobalUnicast() {
 		return at.IP.String()
 	}
