@@ -3,6 +3,9 @@
 # Number of nodes. Lowering it drains the surplus nodes before they stop. 0 stops the cluster.
 replicas: 3
 
+# Each pod needs a Service. This many more are created in advance, for `kubectl scale`.
+spareServices: 2
+
 image:
   repository: cairn
   # Defaults to the version that the chart was packaged with. "latest" is refused.
@@ -35,9 +38,9 @@ resources:
 # required: one node per machine. preferred: nodes share a machine if they must. none: no rule.
 antiAffinity: required
 
-# How long a rolling upgrade waits after a node has caught up. Keep it at least as long as DNS
-# records are cached, so that clients can reach that node before the next one stops.
-minReadySeconds: 30
+# How long a rolling upgrade waits after a node has caught up, so that clients have reconnected to
+# that node before the next one stops.
+minReadySeconds: 10
 
 # How long a scale-down may take to drain a node. An ordinary stop takes seconds.
 terminationGracePeriodSeconds: 3600

@@ -40,9 +40,28 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "cairn.name" .) | dig "spec" "replicas" 0 }}
 {{- end }}
 
-{{/* The number of pods that need an external address. A pod that is being drained keeps its own. */}}
-{{- define "cairn.externalPods" -}}
-{{ max .Values.replicas (include "cairn.currentReplicas" .) }}
+{{/*
+The number of pods that may exist after this installation or upgrade. It includes the pods that are
+being drained, even by an earlier upgrade, because clients must still reach them.
+*/}}
+{{- define "cairn.pods" -}}
+{{- $pods := max (int .Values.replicas | default 3) (include "cairn.currentReplicas" .) -}}
+{{- $prefix := printf "%s-" (include "cairn.name" .) -}}
+{{- range lookup "v1" "Pod" .Release.Namespace "" | dig "items" list -}}
+  {{- if regexMatch (printf "^%s[0-9]{1,3}$" $prefix) .metadata.name -}}
+    {{- $pods = max $pods (trimPrefix $prefix .metadata.name | atoi | add1) -}}
+  {{- end -}}
+{{- end -}}
+{{- $pods -}}
+{{- end }}
+
+{{/*
+The number of pods that have a Service. A cluster of fewer than three nodes gets no spare Services,
+because only Helm can raise the number of nodes that a bootstrap waits for.
+*/}}
+{{- define "cairn.podServices" -}}
+{{- $replicas := int .Values.replicas | default 3 -}}
+{{- max (include "cairn.pods" .) (ternary (add $replicas .Values.spareServices) 0 (ge $replicas 3)) -}}
 {{- end }}
 
 {{/* The external host:port of a pod, given (list $ ORDINAL). The ordinal -1 is the bootstrap address. */}}
@@ -55,10 +74,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end }}
 
-{{/* The content of cairn.toml, given (list $ BROKER-SETTINGS). JSON's scalars are valid TOML. */}}
+{{/* The content of cairn.toml, given (list $ SETTINGS BROKER-SETTINGS). JSON's scalars are valid TOML. */}}
 {{- define "cairn.toml" -}}
 {{- $values := (first .).Values -}}
-{{- range $key, $value := $values.settings }}
+{{- range $key, $value := merge (index . 1) ($values.settings | default dict) }}
 {{ toJson $key }} = {{ toJson $value }}
 {{- end }}
 {{- with merge (last .) ($values.kafka | default dict) }}

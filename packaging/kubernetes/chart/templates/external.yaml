@@ -4,7 +4,7 @@
 {{- end }}
 {{- $name := include "cairn.name" . }}
 {{- /* One Service for the bootstrap address (ordinal -1), and one for each pod. */}}
-{{- range $ordinal := untilStep -1 (int (include "cairn.externalPods" .)) 1 }}
+{{- range $ordinal := untilStep -1 (int (include "cairn.pods" .)) 1 }}
 {{- $address := include "cairn.externalAddress" (list $ $ordinal) | splitList ":" }}
 {{- $annotations := deepCopy $.Values.external.annotations }}
 {{- if eq $.Values.external.type "LoadBalancer" }}

@@ -29,7 +29,7 @@ spec:
             - kubernetes
             - setup
             - {{ quote .Values.security.admin }}
-            - --node={{ $name }}-nodes:9601
+            - --node={{ $name }}-0:9601
             - --secret-file=/etc/cairn-secret/join-secret
             - --password-file=/etc/cairn-secret/admin-password
             - --no-acls={{ not .Values.security.acls }}

@@ -4,10 +4,6 @@
 {{- if and (gt $replicas 0) (lt $replicas 3) (lt $replicas $current) }}
 {{- fail (printf "cannot scale from %d to %d nodes: a drain keeps every partition's replication factor, so at least %d nodes must remain" $current $replicas (min $current 3)) }}
 {{- end }}
-{{- /* Only the first pods may bootstrap the cluster. Scaling beyond three must not restart them. */}}
-{{- $initial := int (min ($replicas | default 3) 3) }}
-{{- $join := list (printf "%s-nodes:9601" $name) }}
-{{- range until $initial }}{{ $join = append $join (printf "%s-%d.%s-nodes:9601" $name . $name) }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -58,16 +54,8 @@ spec:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: CAIRN_SECRET_FILE, value: /etc/cairn-secret/join-secret}
-            - {name: CAIRN_JOIN, value: {{ join "," $join | quote }}}
-            - {name: CAIRN_EXPECT, value: {{ quote $initial }}}
-            # A pod that has lost its volume replaces the node that had the same name.
-            - {name: CAIRN_LINK_ADVERTISE, value: "$(POD).{{ $name }}-nodes:9601"}
-            {{- if .Values.external.enabled }}
+            # Everything that depends on replicas is in this file, so scaling restarts no pod.
             - {name: CAIRN_CONFIG, value: "/etc/cairn/$(POD).toml"}
-            {{- else }}
-            - {name: CAIRN_CONFIG, value: /etc/cairn/cairn.toml}
-            - {name: CAIRN_KAFKA_ADVERTISE, value: "$(POD).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:9092"}
-            {{- end }}
             {{- if not .Values.security.enabled }}
             # A listener with an explicit address does not require authentication.
             - {name: CAIRN_KAFKA_LISTEN, value: ":9092"}
