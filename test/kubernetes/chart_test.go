@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -64,8 +65,28 @@ func TestChartDefaults(t *testing.T) {
 		must(t, err)
 		return strings.TrimSpace(out[strings.Index(out, "  template:"):])
 	}
-	if three := template("3"); template("7") != three || template("0") != three {
+	if three := template("3"); template("7") != three || template("1") != three || template("0") != three {
 		t.Error("the pod template depends on replicas")
+	}
+}
+
+// A pod that clients could not reach must not start, so it must not have a configuration file.
+func TestChartConfiguresOnlyReachablePods(t *testing.T) {
+	for values, want := range map[string]int{
+		"replicas=3": 5, "replicas=0": 5, "replicas=1": 1, "replicas=4,spareServices=0": 4,
+		"external.enabled=true,external.host=lan": 3,
+	} {
+		m := renderManifests(t, values)
+		files := m.ofKind("ConfigMap")[0].Data
+		if len(files) != want {
+			t.Errorf("%s: %d pods are configured, want %d", values, len(files), want)
+		}
+		for file := range files {
+			pod := strings.TrimSuffix(file, ".toml")
+			if !slices.ContainsFunc(m.ofKind("Service"), func(s object) bool { return s.Metadata.Name == pod && s.Spec.Selector[podNameLabel] == pod }) {
+				t.Errorf("%s: pod %s has no Service", values, pod)
+			}
+		}
 	}
 }
 
@@ -99,11 +120,12 @@ external: {enabled: true, type: LoadBalancer, domain: example.com}
 `)
 	out, err := render("--values", values, "--show-only", "templates/configmap.yaml")
 	must(t, err)
-	for file, want := range map[string]string{"cairn.toml": "= 2592000000\n", "cairn-2.toml": "EXTERNAL://cairn-2.example.com:9094"} {
+	secret := write(t, filepath.Join(dir, "secret"), run(t, cairn, "cluster", "secret", "new"))
+	for file, want := range map[string]string{"cairn-0.toml": "= 2592000000\n", "cairn-2.toml": "EXTERNAL://cairn-2.example.com:9094"} {
 		text := field(t, out, file)
 		if !strings.Contains(text, want) {
 			t.Errorf("%s lacks %q:\n%s", file, want, text)
 		}
-		run(t, cairn, "start", "--check", "--lan", "--data", filepath.Join(dir, "data"), "--config", write(t, filepath.Join(dir, file), text))
+		run(t, cairn, "start", "--check", "--lan", "--secret-file", secret, "--data", filepath.Join(dir, "data"), "--config", write(t, filepath.Join(dir, file), text))
 	}
 }

@@ -132,18 +132,56 @@ func checkReplicas(ctx context.Context, c *kgo.Client, n int, spread bool) error
 	if len(brokers) != n {
 		return fmt.Errorf("%d brokers, want %d", len(brokers), n)
 	}
-	var holders []int32
+	holders, err := holdersOf(all)
+	if err == nil && spread && len(holders) != n {
+		err = fmt.Errorf("only brokers %v have replicas", holders)
+	}
+	return err
+}
+
+// checkHolders returns an error unless all replicas are in sync, and are on exactly n brokers.
+func checkHolders(ctx context.Context, c *kgo.Client, n int) error {
+	_, all, err := metadata(ctx, c)
+	if err != nil {
+		return err
+	}
+	holders, err := holdersOf(all)
+	if err == nil && len(holders) != n {
+		err = fmt.Errorf("brokers %v have replicas", holders)
+	}
+	return err
+}
+
+// holdersOf returns the brokers that have replicas, or an error unless each partition has three
+// replicas that are in sync.
+func holdersOf(all []kmsg.MetadataResponseTopicPartition) (holders []int32, err error) {
 	for _, p := range all {
 		if len(p.Replicas) != 3 || len(p.ISR) != 3 || p.Leader < 0 {
-			return fmt.Errorf("partition %d has leader %d, replicas %v and ISR %v", p.Partition, p.Leader, p.Replicas, p.ISR)
+			return nil, fmt.Errorf("partition %d has leader %d, replicas %v and ISR %v", p.Partition, p.Leader, p.Replicas, p.ISR)
 		}
 		holders = append(holders, p.Replicas...)
 	}
 	slices.Sort(holders)
-	if holders = slices.Compact(holders); spread && len(holders) != n {
-		return fmt.Errorf("only brokers %v have replicas", holders)
+	return slices.Compact(holders), nil
+}
+
+// checkExternal fails the test unless the brokers advertise only external addresses, and a client can
+// write to every partition.
+func (a access) checkExternal(t *testing.T, external func(kmsg.MetadataResponseBroker) bool) {
+	t.Helper()
+	c := a.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(waitTimeout))
+	eventually(t, "a client outside Kubernetes", func() error {
+		brokers, _, err := metadata(t.Context(), c)
+		for _, b := range brokers {
+			if !external(b) {
+				t.Fatalf("broker %d advertises %s:%d", b.NodeID, b.Host, b.Port)
+			}
+		}
+		return err
+	})
+	for p := range int32(partitions) {
+		must(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: p}).FirstErr())
 	}
-	return nil
 }
 
 // checkClosed fails the test if the cluster serves a client without credentials.

@@ -117,6 +117,11 @@ func TestCompose(t *testing.T) {
 		if out := run(t, append([]string{cairn, "consume", "readings", "--from-beginning", "--max", "1"}, login...)...); !strings.Contains(out, "21.5") {
 			t.Errorf("consumed %q", out)
 		}
+		for client, want := range map[string]string{"java": a.kafka, "kazoo": "10.51.0.9:2181"} {
+			if out, err := c.exec("", "client-config", "--user", "admin", "--for", client); err != nil || !strings.Contains(out, want) {
+				t.Errorf("the settings for %s lack %s: %v\n%s", client, want, err, out)
+			}
+		}
 	})
 
 	t.Run("three machines", func(t *testing.T) {
@@ -136,14 +141,14 @@ func TestCompose(t *testing.T) {
 			eventually(t, "all replicas", func() error { return checkReplicas(t.Context(), l.admin, 3, true) })
 		}
 		whole()
-		l.phase(t, "lose a volume", true, func() {
+		l.phase(t, "lose a volume", guarded, func() {
 			all[1].Kill()
 			must(t, os.RemoveAll(filepath.Join(all[1].data, "data")))
 			all[1].start(t, secret)
 			eventually(t, "the new node", func() error { return probe("http://10.51.0.2:9600/readyz?replicas=in-sync") })
 			whole()
 		})
-		l.phase(t, "restart all", false, func() {
+		l.phase(t, "restart all", unguarded, func() {
 			for _, c := range all {
 				c.Kill()
 			}

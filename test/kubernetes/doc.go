@@ -7,7 +7,9 @@
 //
 // TestKubernetes runs a real control plane, and the kubelet in a virtual machine, because the kubelet
 // changes sysctls and cgroups. TestProcesses follows the same scenario (scenario_test.go) with plain
-// processes, which is much faster. To boot Kubernetes only once for many runs:
+// processes that get their settings and Services from the rendered chart, which is much faster. Both
+// log the events during a long write stall (timeline_test.go). To boot Kubernetes only once for many
+// runs:
 //
 //	TEST_CLUSTER=/tmp/cluster test/kubernetes/run -run TestHold -timeout 0 &
 //	TEST_CLUSTER=/tmp/cluster test/kubernetes/run

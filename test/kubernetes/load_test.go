@@ -23,6 +23,8 @@ const (
 	minISR     = 2
 	// pace is the delay between two records of a partition, and between two samples of the ISRs.
 	pace = 250 * time.Millisecond
+	// explainedStall is the duration from which a phase logs the events of its longest stall.
+	explainedStall = 2 * time.Second
 )
 
 // load writes to every partition with acks=all, one record at a time, and watches the ISRs.
@@ -31,15 +33,30 @@ type load struct {
 	admin   *kgo.Client
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	// starved, if not nil, reports whether running nodes have timed out for lack of CPU since a time.
-	starved func(since time.Time) bool
+	// timeline has the client's events. nodeEvents, if not nil, returns the cluster's since a time.
+	timeline   timeline
+	nodeEvents func(since time.Time) []event
 
 	mu      sync.Mutex
 	offsets [partitions][]int64 // of the acknowledged records, whose values count up from 0
-	stall   time.Duration       // the longest wait for an acknowledgement in this phase
-	below   string              // a partition that was below minISR in this phase
+	stall   stall               // the longest in this phase
+	drops   []drop              // in this phase
 	samples int                 // of the ISRs in this phase
+	sampled [partitions]sample  // the last one in this phase
 	failure error
+}
+
+// stall is the wait for one acknowledgement.
+type stall struct {
+	partition int32
+	began     time.Time
+	took      time.Duration
+}
+
+// sample is the last known state of a partition.
+type sample struct {
+	text  string
+	below bool
 }
 
 // startLoad creates the topic, and returns once every partition has taken a record.
@@ -52,7 +69,9 @@ func startLoad(t *testing.T, a access) *load {
 		}
 		return err
 	})
-	producer := a.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1))
+	producer := a.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1),
+		kgo.AlwaysRetryEOF(), // or a record fails if its broker stops during a handshake
+		kgo.WithLogger(&l.timeline), kgo.WithHooks(&l.timeline))
 	ctx, stop := context.WithCancel(t.Context())
 	l.stop = stop
 	for p := range int32(partitions) {
@@ -78,27 +97,38 @@ func (l *load) produce(ctx context.Context, c *kgo.Client, partition int32) {
 	record := &kgo.Record{Topic: topic, Partition: partition, Value: []byte(strconv.Itoa(len(l.offsets[partition])))}
 	began := time.Now()
 	err := c.ProduceSync(ctx, record).FirstErr()
+	took := time.Since(began)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
 		l.failure = fmt.Errorf("produce to partition %d: %w", partition, err)
 		return
 	}
-	l.offsets[partition], l.stall = append(l.offsets[partition], record.Offset), max(l.stall, time.Since(began))
+	l.offsets[partition] = append(l.offsets[partition], record.Offset)
+	if took > l.stall.took {
+		l.stall = stall{partition, began, took}
+	}
 }
 
 func (l *load) sample(ctx context.Context) {
 	_, all, err := metadata(ctx, l.admin)
 	if err != nil {
+		l.timeline.add("metadata: request failed", err.Error())
 		return // the broker is stopping; the next request goes to another one
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.samples++
 	for _, p := range all {
-		if len(p.ISR) < minISR && l.below == "" {
-			l.below = fmt.Sprintf("partition %d had replicas %v and ISR %v at %s", p.Partition, p.Replicas, p.ISR, time.Now().Format(time.TimeOnly))
+		last := &l.sampled[p.Partition]
+		now := sample{fmt.Sprintf("has leader %d, replicas %v and ISR %v", p.Leader, p.Replicas, p.ISR), len(p.ISR) < minISR}
+		if now.text != last.text {
+			l.timeline.add(fmt.Sprint("metadata: partition ", p.Partition), now.text)
 		}
+		if now.below && !last.below {
+			l.drops = append(l.drops, drop{time.Now(), p.Partition, p.Replicas, p.ISR})
+		}
+		*last = now
 	}
 }
 
@@ -121,27 +151,31 @@ func (l *load) awaitWrites(t *testing.T) {
 	})
 }
 
-// phase runs one step of a scenario, and logs its longest write stall. If guarded is set, no
-// partition may fall below minISR.
-func (l *load) phase(t *testing.T, name string, guarded bool, step func()) {
+// phase runs one step of a scenario, checks the ISRs, and logs the longest write stall. For a long
+// stall, it also logs what the client and the cluster did meanwhile.
+func (l *load) phase(t *testing.T, name string, g guard, step func()) {
 	t.Helper()
 	l.mu.Lock()
-	l.stall, l.below, l.samples = 0, "", 0
+	l.stall, l.drops, l.samples, l.sampled = stall{}, nil, 0, [partitions]sample{}
 	l.mu.Unlock()
 	began := time.Now()
 	step()
 	l.awaitWrites(t)
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	t.Logf("%s: took %s; longest write stall %s", name, time.Since(began).Round(time.Second), l.stall.Round(10*time.Millisecond))
-	switch {
-	case !guarded:
-	case l.samples == 0:
-		t.Errorf("%s: no broker has reported the ISRs", name)
-	case l.below != "" && l.starved != nil && l.starved(began):
-		t.Logf("%s: INCONCLUSIVE, because running nodes timed out: %s", name, l.below)
-	case l.below != "":
-		t.Errorf("%s: %s", name, l.below)
+	longest, drops, samples := l.stall, l.drops, l.samples
+	l.mu.Unlock()
+	t.Logf("%s: took %s; %d samples of the ISRs; longest write stall %s", name, time.Since(began).Round(time.Second), samples, longest.took.Round(10*time.Millisecond))
+
+	events := l.timeline.all()
+	if l.nodeEvents != nil && (longest.took >= explainedStall || len(drops) > 0) {
+		events = append(events, l.nodeEvents(began)...)
+	}
+	if longest.took >= explainedStall {
+		t.Logf("partition %d stalled at %s; the events, in seconds since then:\n%s", longest.partition, longest.began.Format(time.TimeOnly),
+			report(events, longest.began, longest.began.Add(longest.took)))
+	}
+	if g != unguarded {
+		checkISRs(t, name, g, samples, drops, events)
 	}
 }
 
@@ -152,7 +186,7 @@ func (l *load) verify(t *testing.T) {
 	l.stop()
 	l.running.Wait()
 	must(t, l.failure)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	consumer := l.access.client(t, kgo.ConsumeTopics(topic))
 	defer consumer.Close()

@@ -18,9 +18,9 @@ import (
 	"cairn/test/nodes/process"
 )
 
-// patience limits each wait. It is shorter than cairn.rebalance.away.ms, so that no test passes only
+// waitTimeout limits each wait. It is shorter than cairn.rebalance.away.ms, so that no test passes only
 // because the cluster has given up on an offline node.
-const patience = 8 * time.Minute
+const waitTimeout = 8 * time.Minute
 
 var (
 	downloads = os.Getenv("TEST_DOWNLOADS") // the output of the script fetch
@@ -77,7 +77,7 @@ func prepare(dir string) error {
 
 // try runs a command with the given standard input, and returns its standard output.
 func try(input string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	var stderr bytes.Buffer
 	c := exec.CommandContext(ctx, args[0], args[1:]...)
@@ -114,7 +114,7 @@ func must(t *testing.T, err error) {
 // eventually waits until check succeeds.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(500 * time.Millisecond) {
 		err := check()
 		if err == nil {
 			return

@@ -12,51 +12,114 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"cairn/test/nodes/process"
 )
 
-// hostsCacheTime is how long Go's resolver caches /etc/hosts. It stands for the TTL of a cluster's DNS.
-const hostsCacheTime = 5 * time.Second
-
-// processes is a statefulSet of plain processes with the chart's settings, each in its own network
-// namespace.
+// processes is a statefulSet of plain processes, each in its own network namespace. Their environment,
+// their files and their Services come from the rendered chart.
 type processes struct {
 	t         *testing.T
 	dir       string
+	values    []string
+	release   manifests
+	network   *podNetwork
 	pods      [5]*process.Process
 	addresses [5]string // empty while the pod does not exist
+	links     [5]string // the names of the pods' network namespaces and interfaces
 	started   int
 }
 
-func newProcesses(t *testing.T) (*processes, access) {
-	s := &processes{t: t, dir: t.TempDir()}
-	bridge(t, "pods", "10.50.0.1/24")
-	overlay(t, "/etc/hosts", "")
-	overlay(t, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
-	a := access{kafka: "cairn.test.svc:9092", http: "cairn.test.svc:9600", password: "the admin's password"}
-	secret := write(t, filepath.Join(s.dir, "secret"), run(t, cairn, "cluster", "secret", "new"))
+// newProcesses installs the chart with an existing Secret and the given values.
+func newProcesses(t *testing.T, values ...string) (*processes, access) {
+	s := &processes{t: t, dir: t.TempDir(), network: newPodNetwork(t)}
+	host := "cairn." + podNamespace + ".svc"
+	a := access{kafka: port(host, 9092), http: port(host, 9600), password: "the admin's password"}
+	for _, dir := range []string{"/etc/cairn", "/etc/cairn-secret"} {
+		must(t, os.MkdirAll(s.mounted(dir), 0o700))
+	}
+	write(t, s.mounted("/etc/cairn-secret/join-secret"), run(t, cairn, "cluster", "secret", "new"))
+	write(t, s.mounted("/etc/cairn-secret/admin-password"), a.password+"\r\n")
 	for i := range s.pods {
 		s.pods[i] = daemon(t, s.log(i))
 	}
-	s.start(0, 1, 2)
-	for range 2 { // a repetition is harmless
-		_, err := try(a.password, cairn, "kubernetes", "setup", "admin", "--node", "cairn-nodes:9601", "--secret-file", secret)
-		must(t, err)
+	s.apply(append(values, "security.existingSecret=mine")...)
+	var initial []int
+	for i := range s.release.ofKind("StatefulSet")[0].Spec.Replicas {
+		initial = append(initial, i)
 	}
-	s.await(0, 1, 2)
-	a.ca = run(t, s.exec(0, "cluster", "ca")...)
+	s.start(initial...)
+	secured := len(s.release.ofKind("Job")) > 0
+	if secured {
+		job := []string{cairn}
+		for _, arg := range s.release.container("Job").Args {
+			job = append(job, s.mounted(arg))
+		}
+		run(t, job...)
+		run(t, job...) // a repetition is harmless
+	}
+	s.await(initial...)
+	if secured {
+		a.ca = run(t, s.exec(0, "cluster", "ca")...)
+	}
 	return s, a
 }
 
 func TestProcesses(t *testing.T) {
 	s, a := newProcesses(t)
-	scenario(t, s, a, nil)
+	scenario(t, s, a, guarded)
+
+	// The upgrade has enabled the load balancers and the ServiceMonitor.
+	outside := a
+	outside.kafka = "cairn." + externalDomain + ":9094"
+	outside.checkExternal(t, func(b kmsg.MetadataResponseBroker) bool {
+		return strings.HasSuffix(b.Host, externalDomain) && b.Port == 9094
+	})
+	must(t, probe("http://"+port(s.addresses[0], 9600)+"/metrics"))
 
 	// Three nodes cannot spare one, and a refused drain leaves the node as it was.
 	if _, err := try("", s.exec(2, "cluster", "drain")...); err == nil || !strings.Contains(err.Error(), "only 2 nodes would remain") {
 		t.Errorf("draining one of three nodes: %v", err)
 	}
 	eventually(t, "all members", func() error { return a.checkMembers(3) })
+}
+
+// A single node without security grows to a cluster while it runs, and a drain can be canceled.
+func TestProcessesGrowWithoutSecurity(t *testing.T) {
+	s, a := newProcesses(t, "security.enabled=false", "replicas=1")
+	run(t, cairn, "produce", "readings", "21.5", "--bootstrap", a.kafka)
+	run(t, cairn, "zk", "ls", "/", "--servers", "cairn-0:2181")
+	s.apply("replicas=4")
+	s.start(1, 2, 3)
+	s.await(1, 2, 3)
+	l := startLoad(t, a)
+	spread := func() error { return checkReplicas(t.Context(), l.admin, 4, true) }
+	eventually(t, "replicas on all nodes", spread)
+
+	// This is the first request of `cairn cluster drain`, as if the command were interrupted then.
+	eventually(t, "the drain to begin", func() error {
+		out, err := try("", "ip", "netns", "exec", s.links[3], "curl", "--silent", "--json", "{}", "http://127.0.0.1:9600/cluster/drain")
+		if err == nil && !strings.Contains(out, "replica") {
+			err = errors.New(out)
+		}
+		return err
+	})
+	awaitDoctor := func(draining bool) {
+		eventually(t, "the doctor's report", func() error {
+			out, _ := try("", s.exec(0, "doctor")...) // the exit status depends on the machine too
+			if !strings.Contains(out, "voters") || strings.Contains(out, "is draining") != draining {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
+	awaitDoctor(true)
+	eventually(t, "the node to lose its replicas", func() error { return checkHolders(t.Context(), l.admin, 3) })
+	run(t, s.exec(3, "cluster", "drain", "--cancel")...)
+	awaitDoctor(false)
+	run(t, s.exec(0, "topic", "create", "everywhere", "--partitions", "1", "--replicas", "4")...)
+	l.verify(t)
 }
 
 // A node that is still copying after a restart passes /readyz, but not /readyz?replicas=in-sync.
@@ -100,30 +163,45 @@ func (s *processes) exec(i int, args ...string) []string {
 	return append([]string{"env", "CAIRN_DATA=" + s.data(i), cairn}, args...)
 }
 
-// publish writes the names that the DNS of Kubernetes would have.
-func (s *processes) publish() {
-	var hosts strings.Builder
-	for i, address := range s.addresses {
-		if address != "" {
-			fmt.Fprintf(&hosts, "%s cairn-%d.cairn-nodes cairn-%[2]d.cairn-nodes.test.svc cairn-nodes cairn.test.svc\n", address, i)
-		}
-	}
-	write(s.t, "/etc/hosts", hosts.String())
+// mounted maps the paths of the pods' ConfigMap and Secret to the test's directory.
+func (s *processes) mounted(text string) string {
+	return strings.ReplaceAll(text, "/etc/cairn", s.dir+"/etc/cairn")
 }
+
+// apply is `helm upgrade --reuse-values --set`, without its effect on the pods.
+func (s *processes) apply(values ...string) {
+	s.values = append(s.values, values...)
+	s.release = renderManifests(s.t, s.values...)
+	for name, content := range s.release.ofKind("ConfigMap")[0].Data {
+		write(s.t, s.mounted("/etc/cairn/"+name), content)
+	}
+	s.publish() // Helm creates the Services before the pods
+	s.network.awaitNames()
+}
+
+func (s *processes) publish() { s.network.publish(s.release, s.addresses[:]) }
 
 func (s *processes) start(ordinals ...int) {
 	for _, i := range ordinals {
 		s.started++
-		namespace, name := fmt.Sprintf("pod%d", s.started), fmt.Sprintf("cairn-%d.cairn-nodes", i)
-		s.addresses[i] = fmt.Sprintf("10.50.0.%d", s.started+1)
-		attach(s.t, namespace, "pods", s.addresses[i]+"/24")
-		must(s.t, s.pods[i].Start(s.log(i), []string{
-			"CAIRN_DATA=" + s.data(i), "CAIRN_LAN=true", "CAIRN_MEMORY=128MiB", "CAIRN_SECRET_FILE=" + filepath.Join(s.dir, "secret"), "CAIRN_EXPECT=3",
-			"CAIRN_JOIN=cairn-nodes:9601,cairn-0.cairn-nodes:9601,cairn-1.cairn-nodes:9601,cairn-2.cairn-nodes:9601",
-			"CAIRN_LINK_ADVERTISE=" + name + ":9601", "CAIRN_KAFKA_ADVERTISE=" + name + ".test.svc:9092",
-		}, "ip", "netns", "exec", namespace, cairn, "start"))
+		s.links[i], s.addresses[i] = fmt.Sprint("pod", s.started), fmt.Sprint("10.50.0.", s.started+1)
+		attach(s.t, s.links[i], "pods", s.addresses[i]+"/24")
+		run(s.t, "ip", "-n", s.links[i], "route", "add", "default", "via", gateway)
+		env := []string{"CAIRN_DATA=" + s.data(i), "CAIRN_LAN=true", "CAIRN_MEMORY=128MiB"} // from the image and the memory limit
+		for _, e := range s.release.container("StatefulSet").Env {
+			env = append(env, e.Name+"="+s.mounted(strings.ReplaceAll(e.Value, "$(POD)", fmt.Sprint("cairn-", i))))
+		}
+		must(s.t, s.pods[i].Start(s.log(i), env, "ip", "netns", "exec", s.links[i], cairn, "start"))
 	}
 	s.publish()
+}
+
+func (s *processes) events(time.Time) (events []event) {
+	for i := range s.pods {
+		log, _ := os.ReadFile(s.log(i)) // the pod may never have run
+		events = append(events, parseLogs(strings.ReplaceAll("\n"+string(log), "\n", fmt.Sprintf("\ncairn-%d ", i)))...)
+	}
+	return events
 }
 
 // inParallel calls f for each pod at the same time.
@@ -137,9 +215,12 @@ func (s *processes) inParallel(ordinals []int, f func(i int) error) {
 	must(s.t, errors.Join(errs...))
 }
 
+// terminate stops a pod. Its address then stops responding, as the address of a deleted pod does.
 func (s *processes) terminate(i int) error {
 	s.addresses[i] = ""
-	return s.pods[i].Stop(s.pods[i].PID(), patience)
+	stopErr := s.pods[i].Stop(s.pods[i].PID(), waitTimeout)
+	_, err := try("", "ip", "link", "set", s.links[i], "down")
+	return errors.Join(stopErr, err)
 }
 
 func (s *processes) stop(ordinals ...int) {
@@ -158,14 +239,16 @@ func (s *processes) await(ordinals ...int) {
 	}
 }
 
+// upgrade does not wait for minReadySeconds, so the readiness probe alone must protect the ISRs.
 func (s *processes) upgrade() {
+	s.apply("serviceMonitor.enabled=true", "external.enabled=true", "external.type=LoadBalancer", "external.domain="+externalDomain)
 	for i := 2; i >= 0; i-- {
 		s.deletePods(i)
-		time.Sleep(hostsCacheTime) // minReadySeconds
 	}
 }
 
 func (s *processes) scale(replicas int) {
+	s.apply(fmt.Sprint("replicas=", replicas))
 	if replicas == len(s.pods) {
 		s.start(3, 4)
 		s.await(3, 4)
