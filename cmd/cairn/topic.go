@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/settings"
+	"cairn/engine/limits"
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
 )
@@ -103,7 +104,7 @@ func topicList() *cobra.Command {
 		}
 		var rows [][]any
 		for _, t := range topics.Sorted() {
-			if !t.IsInternal || *internal {
+			if *internal || !t.IsInternal && !strings.HasPrefix(t.Topic, limits.TransformPrefix) {
 				rows = append(rows, []any{t.Topic, len(t.Partitions), t.Partitions.NumReplicas()})
 			}
 		}

@@ -129,8 +129,8 @@ func transformCreate() *cobra.Command {
 func transformUpdate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "update NAME", Aliases: []string{"alter"}, Short: "Change the steps or the topics of a transform", Args: cobra.ExactArgs(1),
-		Long: "Change what the flags name, and keep the rest. The transform goes on from its position. A step keeps\n" +
-			"its state unless the change alters what that state means. Another input starts afresh.",
+		Long: "Change what the flags name, and keep the rest. The transform continues from its position. A step keeps\n" +
+			"its state unless the change alters what that state means. Changing --from discards both.",
 		Example: "  cairn transform update hot --jq 'select(.temp > 75)'",
 	}
 	addTransformFlags(c)

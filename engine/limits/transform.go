@@ -38,6 +38,9 @@ type Transform struct {
 	RunningMax int
 	// HelpersMax is the maximum number of further child processes, for previews and validation.
 	HelpersMax int
+	// UploadsMax is the maximum number of models that are being uploaded. Like HelpersMax, it includes
+	// one that is reserved for admins.
+	UploadsMax int
 	// ChildBytes is the memory that one child process may allocate.
 	ChildBytes int64
 }
@@ -45,5 +48,5 @@ type Transform struct {
 // TransformOf returns the limits of a node's transforms. A typical child process takes a few megabytes.
 // The kernel kills child processes first if several approach their limit together.
 func TransformOf(l Limits) Transform {
-	return Transform{RunningMax: int(clamp(l.Memory/(32<<20), 4, ConnectorsMax)), HelpersMax: 2, ChildBytes: int64(clamp(l.Memory/4, 96<<20, 256<<20))}
+	return Transform{RunningMax: int(clamp(l.Memory/(32<<20), 4, ConnectorsMax)), HelpersMax: 2, UploadsMax: 2, ChildBytes: int64(clamp(l.Memory/4, 96<<20, 256<<20))}
 }

@@ -180,6 +180,19 @@ func TestRuntimeDuringARollingUpgrade(t *testing.T) {
 		}
 		return nil
 	})
+	// The older nodes would serve a transform's state and the models to users with wildcard ACLs.
+	s.nodes[0].cairn("topic", "create", "readings")
+	for _, args := range [][]string{
+		{"transform", "create", "copy", "--from", "readings", "--to", "copies", "--jq", "."},
+		{"model", "upload", "m", "../../engine/internal/services/transform/onnx/testdata/ridge.onnx"},
+	} {
+		eventually(t, "a refusal that names an older node", func() error {
+			if out, err := s.nodes[0].try(args...); !strings.Contains(fmt.Sprint(out, err), "upgrade node") {
+				return fmt.Errorf("%s gives %q and %w", args, out, err)
+			}
+			return nil
+		})
+	}
 	for _, n := range s.nodes[1:] {
 		if err := n.Stop(patience); err != nil {
 			t.Fatal(err)

@@ -117,7 +117,7 @@ func TestCommitsAreRare(t *testing.T) {
 		must(t, client.ProduceSync(t.Context(), readings(0, 1)...).FirstErr())
 	}
 	n.drain("copy")
-	state := regexp.MustCompile(`__cairn_transform\.copy\.\w+`).FindString(n.cairn("topic", "list"))
+	state := regexp.MustCompile(`__cairn_transform\.copy\.\w+`).FindString(n.cairn("topic", "list", "--internal"))
 	checkpoints := n.readAll(state)
 	for i := 1; i < len(checkpoints); i++ {
 		if gap := checkpoints[i].Timestamp.Sub(checkpoints[i-1].Timestamp); gap < 990*time.Millisecond {

@@ -190,3 +190,30 @@ func TestChildrenAreBounded(t *testing.T) {
 	n.cairn("transform", "pause", "a")
 	n.drain("e")
 }
+
+// The state of all partitions shares one child. When it has outgrown that, the error's advice must work.
+func TestLoweringMaxKeysRecoversAnOversizedState(t *testing.T) {
+	const keys, steps = 90_000, "[[step]]\ntype = 'anomaly'\nfield = 'n'\n"
+	n := startNode(t, "--memory", "64MiB")
+	n.createTopic("in", 12)
+	records := numbered("in", 0, keys)
+	for _, r := range records {
+		r.Key = r.Value
+	}
+	n.produce(records...)
+	n.cairn("transform", "create", "many", "--from", "in", "--to", "out", "--steps", writeFile(t, "steps.toml", steps))
+	n.await("many", func(s status) bool {
+		return strings.Contains(s.Error, "lower max_keys") || s.Progress.Lag == 0 && strings.Contains(fmt.Sprint(s.Findings), "lower max_keys")
+	})
+	n.kill()
+	n.start()
+	n.await("many", func(s status) bool { return strings.Contains(s.Error, "lower max_keys") })
+	n.cairn("transform", "update", "many", "--steps", writeFile(t, "steps.toml", steps+"max_keys = 1000"))
+	n.produce(numbered("in", 0, 1)...)
+	if n.drain("many"); len(n.readAll("out")) != keys+1 {
+		t.Errorf("the output has %d records, want %d", len(n.readAll("out")), keys+1)
+	}
+	if listed := n.cairn("topic", "list"); strings.Contains(listed, "__cairn") || !strings.Contains(n.cairn("topic", "list", "--internal"), "__cairn_transform.many.") {
+		t.Errorf("the state topic must be listed only with --internal; the default list is\n%s", listed)
+	}
+}

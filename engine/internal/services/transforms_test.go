@@ -303,3 +303,42 @@ func TestModelIsReplacedWhileRunning(t *testing.T) {
 	h.do("DELETE", "/models/m", nil).want(204)
 	h.on(3).do("GET", "/models/m", nil).wantError(404, "model_not_found")
 }
+
+func TestTransformAuthenticatesToItsInferenceServer(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); r.Header.Get("Authorization") != "Bearer s3cret" {
+			w.WriteHeader(http.StatusUnauthorized)
+		} else if strings.Contains(string(body), `"data":[2]`) {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		_, _ = io.WriteString(w, `{"outputs":[{"name":"y","shape":[1],"data":[10]}]}`)
+	}))
+	defer server.Close()
+	c := newCluster(t, clusterOptions{})
+	h := c.anonymous()
+	c.newTopic("in", 1)
+	c.feed("in", `{"n":2}`, `{"n":3}`)
+	steps := fmt.Sprintf("[[step]]\ntype='inference'\nurl='%s/v2/models/m/infer'\nfields=['n']\nbatch=1\n[[step]]\ntype='jq'\nexpr='.n + .prediction.y'", server.URL)
+	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": steps}).want(201)
+	h.awaitTransform("t", func(s *transformapi.Transform) bool {
+		return strings.Contains(fmt.Sprint(s.Findings), "inference.token")
+	})
+	set := func(settings fields) *result { return h.do("PATCH", "/connectors/t/config", fields{"set": settings}) }
+	set(fields{"inference.token": "s3cret"}).want(400)
+	set(fields{"inference.token": "s3cret", "inference.server": server.URL}).want(200)
+	set(fields{"inference.server": "http://server.invalid"}).want(400)
+	h.do("PATCH", "/transforms/t", fields{"steps": steps + "\n"}).want(200)
+	c.wantCommitted("out", "13")
+	if dead := c.committed("out.dead-letters", 1)[0]; string(dead.Value) != `{"n":2}` || !strings.Contains(fmt.Sprintf("%s", dead.Headers), "500") {
+		t.Errorf("the dead letter is %s with %s", dead.Value, dead.Headers)
+	}
+	var p transformapi.TransformPreview
+	if h.do("POST", "/transform-previews", fields{"name": "t"}).want(200).into(&p); len(p.Records) != 1 || len(p.Errors) != 1 {
+		t.Errorf("the preview is %+v", p)
+	}
+	if config := h.do("GET", "/connectors/t/config", nil).want(200); strings.Contains(string(config.Body), "s3cret") {
+		t.Errorf("the token is not masked: %s", config.Body)
+	}
+}

@@ -29,6 +29,15 @@ func (s *snapshot) findToChange(ctx context.Context, name string) (*connector, e
 	return c, err
 }
 
+// Unmask replaces the masks in a connector's settings by its stored secrets, for use inside the node. It
+// fails if a secret is not stored, or if the settings would send it to another destination.
+func (r *Runtime) Unmask(name string, settings map[string]string) error {
+	if s := r.latest.Load(); s != nil && s.connectors[name] != nil && s.connectors[name].typ != nil {
+		return unmask(s.connectors[name].typ, settings, s.connectors[name])
+	}
+	return errNotFound(name)
+}
+
 // peers returns the connectors of a type, except for the named one.
 func (r *Runtime) peers(s *snapshot, typeName, except string) (list []task.Peer) {
 	for _, c := range s.byName() {

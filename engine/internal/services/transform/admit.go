@@ -37,6 +37,9 @@ func (n *Node) admit(ctx context.Context, config task.Config, peers []task.Peer)
 	} else if err != nil {
 		return fmt.Errorf("topic %s: %w", s.From, err)
 	}
+	if err := n.checkUpgraded(); err != nil {
+		return err
+	}
 	others := specsOf(peers, "")
 	if err := errors.Join(checkCount(id.caller(), others), s.checkCycle(others)); err != nil {
 		return err
@@ -46,7 +49,7 @@ func (n *Node) admit(ctx context.Context, config task.Config, peers []task.Peer)
 		return err
 	}
 	defer end()
-	if err := n.withHelper(ctx, func(p *child.Process) error { return prepare(ctx, p, &s, id.caller(), open) }); err != nil {
+	if err := n.withHelper(ctx, id.caller(), func(p *child.Process) error { return prepare(ctx, p, &s, id.caller(), open) }); err != nil {
 		return err
 	}
 	if err := id.createOutputs(ctx, &s, topics); err != nil {

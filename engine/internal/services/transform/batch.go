@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,17 +13,38 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/transform/child"
-	"cairn/engine/internal/services/transform/inference"
 	"cairn/engine/internal/services/transform/steps"
 	"cairn/engine/limits"
 )
 
-// The size of a batch adapts, so that it takes well below the child's time limit.
+// The size of a batch adapts, so that the steps take well below the child's time limit, and the requests
+// to inference servers well below their own timeout and that of the transaction.
 const (
 	batchRecordsMax = 512
 	batchInputBytes = 128 << 10
 	batchTime       = limits.TransformCallTime / 4
+	batchWaitTime   = transactionTimeout / 8
 )
+
+// cost is the time that a batch has taken.
+type cost struct {
+	// elapsed includes waited, which is the time spent on requests to inference servers.
+	elapsed, waited time.Duration
+	// timeoutShare is the largest fraction of its timeout that one request has used.
+	timeoutShare float64
+}
+
+// nextSize returns the maximum size of the next batch, after one with the given number of records.
+func (c cost) nextSize(size, records int) int {
+	load := max(float64(c.elapsed-c.waited)/float64(batchTime), float64(c.waited)/float64(batchWaitTime), 2*c.timeoutShare)
+	switch {
+	case load > 1:
+		return max(records/2, 1)
+	case load < 0.5 && records == size:
+		return min(2*size, batchRecordsMax)
+	}
+	return size
+}
 
 // pending describes the records that the child has received, but not processed.
 type pending struct {
@@ -33,6 +52,7 @@ type pending struct {
 	first, last    int64
 	records, bytes int
 	headers        []steps.Header // reused for each record
+	cost           cost
 }
 
 // consume processes the records of a fetch response.
@@ -52,7 +72,7 @@ func (s *session) consume(p *partition, result *kmsg.FetchResponseTopicPartition
 // add adds a borrowed record to the batch, and processes the batch if that is full.
 func (s *session) add(r *records.Record) error {
 	b := &s.batch
-	alone, reason := s.suspects.judge(r.Partition, r.Offset)
+	alone, reason := s.suspects.lookup(r.Partition, r.Offset)
 	in := recordOf(r, b.headers[:0])
 	b.headers = in.Headers
 	if reason = cmp.Or(r.Unreadable, reason); reason != "" {
@@ -91,19 +111,20 @@ func (s *session) process() error {
 		return nil
 	}
 	began := s.env.Clock.Now()
-	s.nowMs = began.Wall.UnixMilli()
+	s.nowMs, b.cost = began.Wall.UnixMilli(), cost{}
 	outcome, err := s.child.Process(b.partition.index, s)
 	if crash, ok := errors.AsType[*child.Crash](err); ok {
-		s.suspects.crashed(b.partition.index, b.first, b.last, crash.Reason, crash.Killed)
+		if crash.Located && b.first <= crash.Offset && crash.Offset <= b.last {
+			s.suspects.skip(b.partition.index, crash.Offset, crash.Reason)
+		} else {
+			s.suspects.crashed(b.partition.index, b.first, b.last, crash.Reason, crash.Killed)
+		}
 		return marked{crash, errRestart}
 	} else if err != nil {
 		return err
 	}
-	if took := s.now() - began.Mono; took > batchTime {
-		s.batchMax = max(b.records/2, 1)
-	} else if took < batchTime/2 && b.records == s.batchMax {
-		s.batchMax = min(2*s.batchMax, batchRecordsMax)
-	}
+	b.cost.elapsed = s.now() - began.Mono
+	s.batchMax = b.cost.nextSize(s.batchMax, b.records)
 	s.count(outcome)
 	n := b.records
 	b.records, b.bytes = 0, 0
@@ -139,7 +160,7 @@ func (s *session) closeIdle(p *partition, at time.Time) error {
 		before := s.totals
 		s.nowMs = s.env.Clock.Now().Wall.UnixMilli()
 		outcome, err := s.child.CloseIdle(p.index, at, s)
-		if crash, ok := errors.AsType[*child.Crash](err); ok && !crash.Killed { // no record is to blame
+		if crash, ok := errors.AsType[*child.Crash](err); ok && !crash.Killed { // no input record has caused it
 			s.idleBroken = true
 			s.status.set(noteIdle, "it no longer closes idle windows, because "+crash.Reason+" on one of them; correct the steps after the window")
 			return marked{crash, errRestart}
@@ -188,44 +209,4 @@ func (s *session) kafkaRecord(from *steps.Record) *kgo.Record {
 		r.Headers = append(r.Headers, kgo.RecordHeader(h))
 	}
 	return r
-}
-
-// Infer implements child.Handler. It waits for a server that is down. A transaction must not stay open
-// meanwhile, and cannot be committed in the middle of a batch, so the session then starts again.
-func (s *session) Infer(call steps.Call) ([]byte, error) {
-	if !slices.Contains(s.spec.Outline.URLs(), call.URL) {
-		return nil, errUnknownServer
-	}
-	for tries := 0; ; tries++ {
-		body, err := inference.Post(s.ctx, s.http, call)
-		if _, rejected := errors.AsType[*steps.Rejection](err); err == nil || rejected {
-			s.status.set(noteInference, "")
-			return body, err
-		}
-		if s.ctx.Err() == nil {
-			s.env.Meters.Retries.Add(1)
-			s.status.set(noteInference, "it waits for its inference server: "+s.env.ExplainTLS(err).Error())
-		}
-		if s.dirty || s.transaction.open {
-			task.Sleep(s.ctx, max(s.nextCommit-s.now(), 0)) // then the next session commits its first record
-			return nil, errRestart
-		}
-		if !task.Sleep(s.ctx, min(task.Backoff(tries), refreshInterval)) {
-			return nil, s.ctx.Err()
-		}
-		if !s.identity.caller().Admin {
-			return nil, errRestart
-		}
-	}
-}
-
-var errUnknownServer = errors.New("the child process has asked for a server that the steps do not name")
-
-// inferenceClient returns a client with the transform's TLS settings.
-func inferenceClient(env *task.Env) (*http.Client, error) {
-	config, err := env.ClientTLS()
-	if err != nil {
-		return nil, err
-	}
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: config, IdleConnTimeout: time.Minute}}, nil
 }

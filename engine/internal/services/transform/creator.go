@@ -155,9 +155,11 @@ func (id *identity) close() {
 }
 
 // caller returns the creator with its current role.
-func (id *identity) caller() *Caller {
-	user, _ := id.node.deps.Users.Find(id.User)
-	return &Caller{Creator: id.Creator, Admin: id.User == "" || user.Role() == access.Admin}
+func (id *identity) caller() *Caller { return id.node.callerAs(id.Creator) }
+
+func (n *Node) callerAs(c Creator) *Caller {
+	user, _ := n.deps.Users.Find(c.User)
+	return &Caller{Creator: c, Admin: c.User == "" || user.Role() == access.Admin}
 }
 
 // authorize checks that the creator may run the transform now, and returns the metadata of its topics.

@@ -14,8 +14,8 @@
 //
 // Any failure ends the session, and the next one starts from the last commit. So no error needs its own
 // recovery, and a commit with an unknown outcome is harmless. After a crash of the child, the next
-// session repeats the batch record by record, and a record that crashes it again becomes a dead letter
-// (suspects.go).
+// session repeats the batch record by record, and a record that crashes it again becomes a dead letter.
+// An endless loop needs no second crash, because the child names its record (suspects.go).
 //
 // The output and the state share a transaction, so one producer with full access writes both. The task
 // therefore asks a broker for the creator's rights before each write.

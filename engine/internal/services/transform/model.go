@@ -44,11 +44,15 @@ func (n *Node) Models(ctx context.Context) (map[string]Model, error) {
 // PutModel validates a file in a child, and stores it. A replacement keeps the model's owner, and must
 // fit the transforms that use it.
 func (n *Node) PutModel(ctx context.Context, c *Caller, name string, body io.Reader, transforms []Spec) (Model, error) {
-	if err := take(ctx, n.uploads); err != nil { // before the body is read, so that one file is in memory
+	if err := n.checkUpgraded(); err != nil {
 		return Model{}, err
 	}
-	defer func() { <-n.uploads }()
-	file, err := io.ReadAll(body)
+	release, err := n.uploads.acquire(ctx, c) // before the body is read, so that few files are in memory
+	if err != nil {
+		return Model{}, err
+	}
+	defer release()
+	file, err := models.ReadFile(body)
 	if err == nil && len(file) == 0 {
 		err = fmt.Errorf("%w: the file is empty", ErrInvalidModel)
 	}
@@ -62,7 +66,7 @@ func (n *Node) PutModel(ctx context.Context, c *Caller, name string, body io.Rea
 	defer end()
 	all, _, err := models.Store(open).List(ctx)
 	if err == nil {
-		_, err = placeModel(c, name, int64(len(file)), all) // another user's transforms must not show in an error
+		_, err = placeModel(c, name, file.Size(), all) // another user's transforms must not show in an error
 	}
 	if err != nil {
 		return Model{}, err
@@ -71,11 +75,20 @@ func (n *Node) PutModel(ctx context.Context, c *Caller, name string, body io.Rea
 	if err != nil {
 		return Model{}, err
 	}
-	return models.Store(open).Change(ctx, name, file, func(all map[string]Model) (Model, error) {
-		m, err := placeModel(c, name, int64(len(file)), all)
+	return n.changeModel(ctx, open, name, file, func(all map[string]Model) (Model, error) {
+		m, err := placeModel(c, name, file.Size(), all)
 		m.Features, m.Outputs, m.Operators, m.Uploaded = info.Features, info.Outputs, info.Operators, n.deps.Clock.Now().Wall.UnixMilli()
 		return m, err
 	})
+}
+
+// changeModel makes one change at a time, because each one ends the transaction of the one before.
+func (n *Node) changeModel(ctx context.Context, open opener, name string, file models.File, plan func(map[string]Model) (Model, error)) (Model, error) {
+	if err := take(ctx, n.changing); err != nil {
+		return Model{}, err
+	}
+	defer func() { <-n.changing }()
+	return models.Store(open).Change(ctx, name, file, plan)
 }
 
 // placeModel returns a model with the owner that an upload gives it, or refuses the upload.
@@ -105,9 +118,12 @@ func placeModel(c *Caller, name string, size int64, all map[string]Model) (Model
 	return Model{Owner: c.User, OwnerID: c.ID}, nil
 }
 
-func (n *Node) checkModel(ctx context.Context, c *Caller, name string, file []byte, transforms []Spec) (info child.ModelInfo, err error) {
-	err = n.withHelper(ctx, func(p *child.Process) error {
-		p.AddModelPart(int64(len(file)), file)
+func (n *Node) checkModel(ctx context.Context, c *Caller, name string, file models.File, transforms []Spec) (info child.ModelInfo, err error) {
+	err = n.withHelper(ctx, c, func(p *child.Process) error {
+		size := file.Size()
+		for _, part := range file {
+			p.AddModelPart(size, part)
+		}
 		if info, err = p.LoadModel(name); err != nil {
 			return err
 		}
@@ -132,10 +148,6 @@ func (n *Node) checkModel(ctx context.Context, c *Caller, name string, file []by
 
 // DeleteModel deletes a model that none of the transforms uses.
 func (n *Node) DeleteModel(ctx context.Context, c *Caller, name string, transforms []Spec) error {
-	if err := take(ctx, n.uploads); err != nil {
-		return err
-	}
-	defer func() { <-n.uploads }()
 	open, end, err := n.owner(ctx)
 	if err != nil {
 		return err
@@ -155,7 +167,7 @@ func (n *Node) DeleteModel(ctx context.Context, c *Caller, name string, transfor
 		_, err = plan(all) // a refused request must neither create the topic nor end another change
 	}
 	if err == nil {
-		_, err = models.Store(open).Change(ctx, name, nil, plan)
+		_, err = n.changeModel(ctx, open, name, nil, plan)
 	}
 	return err
 }

@@ -8,11 +8,11 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/access"
+	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/policy"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/transform/child"
@@ -28,40 +28,42 @@ type Deps struct {
 	Host  Host
 	Users *access.Users
 	Clock clock.Clock
+	// Catalog returns the cluster's metadata. It is nil if this node does not serve Kafka.
+	Catalog func() *catalog.Snapshot
 }
 
 // Node is what the transforms of one node share. It holds no resources, and is safe for concurrent use.
 type Node struct {
 	limits limits.Transform
 	deps   Deps
-	// helpers has a value for each child that serves a request, and uploads for the change of a model.
-	helpers, uploads chan struct{}
+	// helpers limits the children that serve requests, and uploads the models' files in memory.
+	helpers, uploads pool
+	changing         chan struct{} // has a value during the change of a model
 
 	mu      sync.Mutex // protects running; nothing is called while it is held
-	running map[*status]bool
+	running map[*status]slot
 }
 
 // NewNode returns the transforms' part of a node.
 func NewNode(l limits.Transform, deps Deps) *Node {
-	return &Node{limits: l, deps: deps, helpers: make(chan struct{}, l.HelpersMax), uploads: make(chan struct{}, 1)}
+	return &Node{limits: l, deps: deps, helpers: newPool(l.HelpersMax), uploads: newPool(l.UploadsMax), changing: make(chan struct{}, 1)}
 }
 
-// enter counts a task as running until leave is called.
-func (n *Node) enter(s *status) (leave func(), err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if len(n.running) >= n.limits.RunningMax {
-		return nil, fmt.Errorf("this node already runs %d transforms, as many as its memory allows: pause one, or raise the setting memory", len(n.running))
+// ErrOutdated matches the error that names a node that must be upgraded first.
+var ErrOutdated = errors.New("transforms and models need all nodes to run this release")
+
+// checkUpgraded fails while a node would serve the state or the models to any user with a wildcard ACL.
+// The release that protects them is also the first with the feature catalog.Events.
+func (n *Node) checkUpgraded() error {
+	if n.deps.Catalog == nil {
+		return nil // the request fails for lack of Kafka
 	}
-	if n.running == nil {
-		n.running = map[*status]bool{}
+	for b := range n.deps.Catalog().Brokers() {
+		if b.Features[catalog.Events][1] < 1 {
+			return fmt.Errorf("%w: upgrade node %d", ErrOutdated, b.ID)
+		}
 	}
-	n.running[s] = true
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		delete(n.running, s)
-	}, nil
+	return nil
 }
 
 // WriteMetrics writes the metrics of the running transforms in the Prometheus text format.
@@ -79,30 +81,18 @@ func (n *Node) WriteMetrics(w io.Writer) {
 }
 
 // withHelper calls f with a child that ends when f returns.
-func (n *Node) withHelper(ctx context.Context, f func(*child.Process) error) error {
-	if err := take(ctx, n.helpers); err != nil {
+func (n *Node) withHelper(ctx context.Context, c *Caller, f func(*child.Process) error) error {
+	release, err := n.helpers.acquire(ctx, c)
+	if err != nil {
 		return err
 	}
-	defer func() { <-n.helpers }()
+	defer release()
 	p, err := child.Start(ctx, n.limits.ChildBytes)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
 	return f(p)
-}
-
-func take(ctx context.Context, slots chan struct{}) error {
-	timeout := time.NewTimer(2 * limits.ServiceWaitMax)
-	defer timeout.Stop()
-	select {
-	case slots <- struct{}{}:
-		return nil
-	case <-timeout.C:
-		return host.ErrBusy
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // opener opens Kafka clients with full access.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,10 +80,10 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config task.Config, input
 		if !c.Admin {
 			return nil, denied(s.textSetting, "only admins can name an inference server")
 		}
-		if v.http, err = inferenceClient(&task.Env{Config: config, Clock: n.deps.Clock}); err != nil {
+		if v.inference, err = inferenceClient(&task.Env{Config: config, Clock: n.deps.Clock}, &s); err != nil {
 			return nil, err
 		}
-		defer v.http.CloseIdleConnections()
+		defer v.inference.Transport.CloseIdleConnections()
 		v.batchMax = previewInferenceBatch
 	}
 	open, end, err := n.owner(ctx)
@@ -92,7 +91,7 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config task.Config, input
 		return nil, err
 	}
 	defer end()
-	err = n.withHelper(ctx, func(p *child.Process) error {
+	err = n.withHelper(ctx, c, func(p *child.Process) error {
 		if err := prepare(ctx, p, &s, c, open); err != nil {
 			return err
 		}
@@ -104,12 +103,12 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config task.Config, input
 // previewer collects a preview.
 type previewer struct {
 	Preview
-	ctx      context.Context
-	spec     *Spec
-	http     *http.Client
-	batchMax int
-	current  Sample // the first record of the call in progress
-	bytes    int
+	ctx       context.Context
+	spec      *Spec
+	inference *inference.Client
+	batchMax  int
+	current   Sample // the first record of the call in progress
+	bytes     int
 }
 
 func (v *previewer) run(p *child.Process, input []Sample) error {
@@ -180,10 +179,10 @@ func (v *previewer) DeadLetter(d steps.DeadLetter) error {
 
 // Infer implements child.Handler.
 func (v *previewer) Infer(call steps.Call) ([]byte, error) {
-	if !slices.Contains(v.spec.Outline.URLs(), call.URL) {
-		return nil, errUnknownServer
+	if v.inference == nil {
+		return nil, inference.ErrUnknownServer
 	}
-	body, err := inference.Post(v.ctx, v.http, call)
+	body, err := v.inference.Post(v.ctx, call)
 	if _, rejected := errors.AsType[*steps.Rejection](err); err != nil && !rejected {
 		err = task.Invalid(v.spec.textSetting, "the inference server has failed: %v", err)
 	}

@@ -1,21 +1,27 @@
 package transform
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"cairn/engine/internal/services/host"
+	"cairn/engine/limits"
 )
 
 // Whatever the batches and the signals, exactly the records that crash the child are skipped.
-func TestSuspectsSkipOnlyGuiltyRecords(t *testing.T) {
+func TestSuspectsSkipOnlyFaultyRecords(t *testing.T) {
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		const end = 60
-		var guilty, skipped []int64
+		var faulty, skipped []int64
 		for offset := range int64(end) {
 			if random.IntN(10) == 0 {
-				guilty = append(guilty, offset)
+				faulty = append(faulty, offset)
 			}
 		}
 		s, signals, committed := suspects{}, killsMax-1, int64(0)
@@ -25,7 +31,7 @@ func TestSuspectsSkipOnlyGuiltyRecords(t *testing.T) {
 			}
 			var pending []int64
 			for next := committed; next < end; {
-				alone, reason := s.judge(0, next)
+				alone, reason := s.lookup(0, next)
 				last := next
 				if !alone {
 					last = min(next+random.Int64N(16), end-1)
@@ -36,8 +42,12 @@ func TestSuspectsSkipOnlyGuiltyRecords(t *testing.T) {
 					s.crashed(0, next, last, "killed", true)
 					signals--
 					break
-				} else if slices.ContainsFunc(guilty, func(g int64) bool { return next <= g && g <= last }) {
-					s.crashed(0, next, last, "too slow", false)
+				} else if slices.ContainsFunc(faulty, func(g int64) bool { return next <= g && g <= last }) {
+					if first, _ := slices.BinarySearch(faulty, next); random.IntN(2) == 0 {
+						s.skip(0, faulty[first], "endless loop")
+					} else {
+						s.crashed(0, next, last, "too slow", false)
+					}
 					break
 				}
 				if next = last + 1; next == end || random.IntN(3) == 0 {
@@ -46,8 +56,8 @@ func TestSuspectsSkipOnlyGuiltyRecords(t *testing.T) {
 				}
 			}
 		}
-		if !slices.Equal(skipped, guilty) || len(s) != 0 {
-			t.Fatalf("seed %d: skipped %v, want %v; %d partitions are still suspected", seed, skipped, guilty, len(s))
+		if !slices.Equal(skipped, faulty) || len(s) != 0 {
+			t.Fatalf("seed %d: skipped %v, want %v; %d partitions are still suspected", seed, skipped, faulty, len(s))
 		}
 	}
 }
@@ -92,5 +102,54 @@ func TestEntryKeys(t *testing.T) {
 		if _, _, ok := parseEntryKey([]byte(stored)); ok {
 			t.Errorf("%q is taken for an entry", stored)
 		}
+	}
+}
+
+func TestBatchSizeSettles(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name                          string
+		perRecord, perRequest, perRow time.Duration
+		rowsMax, wantLeast, wantMost  int
+	}{
+		{"fast steps", ms / 100, 0, 0, 64, 512, 512},
+		{"slow steps", 20 * ms, 0, 0, 64, 6, 12},
+		{"a distant server", ms / 100, 300 * ms, 0, 64, 512, 512},
+		{"a slow model", 0, 0, 200 * ms, 64, 12, 25},
+		{"one record a request", 0, time.Second, 0, 1, 3, 7},
+	} {
+		size := 1
+		for range 20 {
+			request := c.perRequest + time.Duration(min(size, c.rowsMax))*c.perRow
+			waited := request * time.Duration((size+c.rowsMax-1)/c.rowsMax)
+			size = cost{waited + time.Duration(size)*c.perRecord, waited, request.Seconds() / 10}.nextSize(size, size)
+		}
+		if size < c.wantLeast || size > c.wantMost {
+			t.Errorf("%s: a batch has %d records, want %d to %d", c.name, size, c.wantLeast, c.wantMost)
+		}
+	}
+}
+
+func TestUsersCannotLockOutAdmins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, user, admin := newPool(2), &Caller{}, &Caller{Admin: true}
+		release, first := p.acquire(t.Context(), user)
+		_, second := p.acquire(t.Context(), user)
+		_, reserved := p.acquire(t.Context(), admin)
+		_, third := p.acquire(t.Context(), admin)
+		release()
+		if _, again := p.acquire(t.Context(), user); errors.Join(first, reserved, again) != nil || !errors.Is(second, host.ErrBusy) || !errors.Is(third, host.ErrBusy) {
+			t.Errorf("users get %v, %v and %v; admins get %v and %v", first, second, again, reserved, third)
+		}
+	})
+
+	n, preempted := NewNode(limits.TransformOf(limits.Limits{}), Deps{}), 0
+	enter := func(admin bool) bool {
+		_, err := n.enter(&status{}, slot{admin, func(error) { preempted++ }})
+		return err == nil
+	}
+	got := []bool{enter(false), enter(true), enter(false), enter(true), enter(false), enter(true), enter(true), enter(true)}
+	if !slices.Equal(got, []bool{true, true, true, true, false, true, true, false}) || preempted != 2 || len(n.running) != 4 {
+		t.Errorf("the tasks enter as %v; %d are preempted, and %d run", got, preempted, len(n.running))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +13,7 @@ import (
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/transform/child"
+	"cairn/engine/internal/services/transform/inference"
 )
 
 // errRestart ends a session that the next one can replace without a failure of the task.
@@ -21,11 +21,11 @@ var errRestart = errors.New("the session must start again")
 
 // runner is what the sessions of a task share.
 type runner struct {
-	node   *Node
-	env    *task.Env
-	spec   Spec
-	status *status
-	http   *http.Client // nil without inference steps
+	node      *Node
+	env       *task.Env
+	spec      Spec
+	status    *status
+	inference *inference.Client // nil without inference steps
 
 	suspects suspects
 	// nextCommit is the earliest time for a commit, on the monotonic clock.
@@ -47,16 +47,19 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 	if err != nil {
 		return err
 	}
-	leave, err := n.enter(r.status)
+	if err := r.checkStateIsProtected(ctx); err != nil {
+		return err
+	}
+	leave, err := n.enter(r.status, slot{admin: n.callerAs(r.spec.Creator).Admin, fail: env.Fail})
 	if err != nil {
 		return err
 	}
 	defer leave()
 	if len(r.spec.Outline.URLs()) > 0 {
-		if r.http, err = inferenceClient(env); err != nil {
+		if r.inference, err = inferenceClient(env, &r.spec); err != nil {
 			return err
 		}
-		defer r.http.CloseIdleConnections()
+		defer r.inference.Transport.CloseIdleConnections()
 	}
 	env.OnReport(r.status.report)
 	for _, topic := range append(r.spec.outputs(), r.spec.From) {
@@ -75,6 +78,24 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 			return ctx.Err()
 		}
 	}
+}
+
+// checkStateIsProtected fails if the state topic would have to be created while a node cannot protect
+// it. A transform that already has the topic keeps running.
+func (r *runner) checkStateIsProtected(ctx context.Context) error {
+	refusal := r.node.checkUpgraded()
+	if refusal == nil {
+		return nil
+	}
+	client, err := r.env.Kafka()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if _, err = task.DescribeTopic(ctx, client, r.stateTopic()); errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return refusal
+	}
+	return err
 }
 
 // runSession opens a session, runs it, and returns the cause of its end.
@@ -176,14 +197,13 @@ func (s *session) restore() error {
 	if err != nil {
 		return fmt.Errorf("load the state: %w", err)
 	}
-	occupied, err := s.child.Measure()
-	if err != nil {
+	if err := s.position(last, applies); err != nil {
+		return err
+	}
+	if err := s.evictExcess(); err != nil {
 		return fmt.Errorf("load the state: %w", err)
 	}
-	if limit := s.node.limits.ChildBytes; occupied > limit/2 { // otherwise innocent records would crash the child
-		return task.Permanent(fmt.Errorf("the state and the models take %d MiB, more than half of the child's %d MiB: lower max_keys, or raise the setting memory", occupied>>20, limit>>20))
-	}
-	return s.position(last, applies)
+	return s.measure(true)
 }
 
 // restoreEntry passes an entry of the state to the child, or deletes it if it belongs to another input.

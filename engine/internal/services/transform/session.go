@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/models"
+	"cairn/platform/heap"
 )
 
 const (
@@ -45,7 +46,9 @@ type session struct {
 	totals, saved Totals
 	writtenBytes  int64 // in the open transaction
 	dirty         bool  // there is something to commit
+	measured      int64 // totals.Read when the child's memory was last measured
 
+	garbage  heap.Early
 	streamer batch.Streamer
 	batch    pending
 	batchMax int
@@ -67,7 +70,9 @@ func (s *session) run() error {
 			err = s.accept(f)
 		case <-commit.C:
 		case <-refresh.C:
-			_, err = s.refresh()
+			if _, err = s.refresh(); err == nil {
+				err = s.measure(false)
+			}
 		case <-s.ctx.Done():
 			err = s.ctx.Err()
 		}
@@ -141,7 +146,9 @@ func (s *session) accept(f *fetch) error {
 		behind = behind || p.offset < p.end
 	}
 	s.env.Meters.BacklogRecords.Store(s.input.lag())
-	if f.results = nil; !behind {
+	if f.results = nil; behind {
+		s.garbage.Collect()
+	} else {
 		f.buffer = nil // an idle transform keeps no buffer
 	}
 	return s.fetchAgain(f, failure, behind)
@@ -194,7 +201,7 @@ func (s *session) skipDeleted(p *partition) error {
 }
 
 // refreshModels loads the models that were replaced. It runs after each fetch, so that every record
-// that was produced after an upload meets the new model.
+// that was produced after an upload is scored by the new model.
 func (s *session) refreshModels() error {
 	if len(s.spec.Outline.Models()) == 0 {
 		return nil
@@ -272,7 +279,7 @@ func (s *session) committed() {
 		s.status.set(noteLost, fmt.Sprintf("records were deleted before it could read them (%d in all); pause and resume it to clear this finding", s.totals.Lost))
 	}
 	if s.totals.Evicted > s.saved.Evicted {
-		s.status.set(noteEvicted, "a step has more keys than its max_keys, and so forgets some; raise max_keys")
+		s.status.set(noteEvicted, "a step has more keys than its max_keys, and so evicts some; raise max_keys")
 	}
 	s.status.commit(s.totals)
 	s.saved, s.writtenBytes, s.dirty = s.totals, 0, false

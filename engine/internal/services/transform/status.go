@@ -31,6 +31,7 @@ const (
 	// From here on, an operator must act.
 	noteInference
 	noteIdle
+	noteMemory
 	noteLost
 	noteCount
 )

@@ -1,13 +1,13 @@
 package transform
 
-// killsMax is how many signals must end the child on one record before that record is blamed. A signal
+// killsMax is how many signals must end the child on one record before that record is skipped. A signal
 // may come from an operator, or from the kernel because of another process.
 const killsMax = 3
 
 // suspects remembers, across sessions, the records on which the child has crashed. It is pure.
 //
 // The records of a batch that has crashed are repeated one by one. If a single record crashes the child
-// again, it is skipped from then on. It takes two crashes because the first may be the batch's fault.
+// again, it is skipped from then on. It takes two crashes because the batch's size may cause the first.
 type suspects map[int32]*suspicion
 
 type suspicion struct {
@@ -19,11 +19,7 @@ type suspicion struct {
 
 // crashed records a crash on the offsets from first to last.
 func (s suspects) crashed(partition int32, first, last int64, reason string, killed bool) {
-	p := s[partition]
-	if p == nil {
-		p = &suspicion{kills: map[int64]int{}, reasons: map[int64]string{}}
-		s[partition] = p
-	}
+	p := s.of(partition)
 	if first == last && first < p.end {
 		if p.kills[first]++; !killed || p.kills[first] >= killsMax {
 			p.reasons[first] = reason
@@ -32,8 +28,21 @@ func (s suspects) crashed(partition int32, first, last int64, reason string, kil
 	p.end = max(p.end, last+1)
 }
 
-// judge tells how to process a record: alone, or not at all if the reason is not empty.
-func (s suspects) judge(partition int32, offset int64) (alone bool, reason string) {
+// skip records that a record is known to crash the child.
+func (s suspects) skip(partition int32, offset int64, reason string) {
+	p := s.of(partition)
+	p.reasons[offset], p.end = reason, max(p.end, offset+1)
+}
+
+func (s suspects) of(partition int32) *suspicion {
+	if s[partition] == nil {
+		s[partition] = &suspicion{kills: map[int64]int{}, reasons: map[int64]string{}}
+	}
+	return s[partition]
+}
+
+// lookup tells how to process a record: alone, or not at all if the reason is not empty.
+func (s suspects) lookup(partition int32, offset int64) (alone bool, reason string) {
 	if p := s[partition]; p != nil && offset < p.end {
 		return true, p.reasons[offset]
 	}

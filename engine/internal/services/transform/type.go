@@ -59,10 +59,10 @@ func Type(n *Node) *task.Type {
 			{Name: addressSetting, Check: checkAddress, Doc: "The IP address to which ACLs for hosts apply."},
 			{Name: certifiedSetting, Kind: task.Bool, Default: "false", Doc: "Whether the user has logged in with a client certificate."},
 			{Name: proxiedSetting, Kind: task.Bool, Default: "false", Doc: "Whether the address is that of a reverse proxy."},
-		}, task.ClientTLSSettings()...),
+		}, inferenceSettings()...),
 		Validate: func(c task.Config) error {
 			_, err := SpecOf(c)
-			return errors.Join(err, task.ValidateTLS(c))
+			return errors.Join(err, validateInference(c))
 		},
 		Holds: func(c task.Config) (s hold.Selector) {
 			if c.Bool(HoldSetting) {
@@ -127,7 +127,7 @@ func (s *Spec) checkTopics() error {
 	case s.DeadLetters == s.To || slices.Contains(s.Outline.Topics(), s.DeadLetters):
 		return task.Invalid(task.DeadLettersSetting, "topic %s is also an output: dead letters need a topic of their own", s.DeadLetters)
 	case slices.Contains(s.outputs(), s.From):
-		return task.Invalid(s.settingOf(s.From), "topic %s is also the input, so the transform would read its own output for ever", s.From)
+		return task.Invalid(s.settingOf(s.From), "topic %s is also the input, so the transform would read its own output in a loop", s.From)
 	}
 	return nil
 }

@@ -101,8 +101,10 @@ func (c routes) draftSettings(ctx context.Context, caller *transform.Caller, dra
 			return nil, err
 		}
 		maps.Copy(settings, info.Config)
-		// A client certificate is useless without its key, which is masked here.
-		maps.DeleteFunc(settings, func(key, value string) bool { return value == task.Mask || isKeyStore(key) })
+		if !caller.Admin || c.runtime.Unmask(draft.Name, settings) != nil { // the secrets of cairn.toml are not stored
+			// A client certificate is useless without its key.
+			maps.DeleteFunc(settings, func(key, value string) bool { return value == task.Mask || isKeyStore(key) })
+		}
 	}
 	if draft.Steps != "" || draft.JQ != "" {
 		settings[transform.StepsSetting], settings[transform.JQSetting] = draft.Steps, draft.JQ

@@ -105,7 +105,7 @@ func problemOf(err error) error {
 		return api.Errorf(http.StatusConflict, "transform_exists", "a transform or a connector of this name already exists")
 	case errors.Is(err, connect.ErrReadOnly):
 		return problem(http.StatusConflict, "transform_read_only")
-	case errors.Is(err, connect.ErrUnavailable):
+	case errors.Is(err, connect.ErrUnavailable), errors.Is(err, transform.ErrOutdated):
 		return api.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return err

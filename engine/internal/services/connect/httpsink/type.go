@@ -46,11 +46,11 @@ func Type() *task.Type {
 			{Name: methodSetting, Default: http.MethodPost, OneOf: []string{http.MethodPost, http.MethodPut, http.MethodPatch}, Doc: "The request method."},
 			{Name: formatSetting, Default: string(recordsFormat), OneOf: []string{string(recordsFormat), string(jsonFormat), string(linesFormat), string(rawFormat)}, Doc: "The body: " +
 				"a JSON array of whole records, a JSON array of the values, one value per line, or one value per request."},
-			{Name: contentTypeSetting, Check: checkHeaderValue, Doc: "The Content-Type header. The default depends on the format."},
-			{Name: headerPrefix, Secret: true, Check: checkHeaderValue, Doc: "A further request header, as in header.X-Api-Key."},
+			{Name: contentTypeSetting, Check: task.CheckHeaderValue, Doc: "The Content-Type header. The default depends on the format."},
+			{Name: headerPrefix, Secret: true, Check: task.CheckHeaderValue, Doc: "A further request header, as in header.X-Api-Key."},
 			{Name: usernameSetting, Doc: "The user for Basic authentication."},
 			{Name: passwordSetting, Secret: true, Doc: "The password for Basic authentication."},
-			{Name: tokenSetting, Secret: true, Check: checkHeaderValue, Doc: "A bearer token."},
+			{Name: tokenSetting, Secret: true, Check: task.CheckHeaderValue, Doc: "A bearer token."},
 			{Name: compressionSetting, Default: "none", OneOf: []string{"none", "gzip"}, Doc: "The Content-Encoding of the body."},
 			{Name: recordsSetting, Kind: task.Int, Default: "500", Min: 1, Max: 100_000, Doc: "The maximum number of records in a request."},
 			{Name: bytesSetting, Kind: task.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
@@ -78,22 +78,11 @@ func checkURL(template string) error {
 	return nil
 }
 
-func checkHeaderValue(value string) error {
-	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
-		return errors.New("a header cannot contain line breaks or other control characters")
-	}
-	return nil
-}
-
 func checkHeaderName(name string) error {
-	if strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }) {
-		return errors.New("this is not a valid header name")
-	}
-	reserved := []string{"Connection", "Content-Encoding", "Content-Length", "Content-Type", "Host", idempotencyHeader, "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
-	if slices.Contains(reserved, http.CanonicalHeaderKey(name)) {
+	if slices.Contains([]string{"Content-Encoding", "Content-Type", idempotencyHeader}, http.CanonicalHeaderKey(name)) {
 		return fmt.Errorf("the connector sets this header itself; see the settings %s and %s", contentTypeSetting, compressionSetting)
 	}
-	return nil
+	return task.CheckHeaderName(name)
 }
 
 func validate(c task.Config) error {

@@ -64,7 +64,11 @@ type Deps struct {
 
 // Open opens the runtime, and adds it to the node's metrics and to `cairn doctor`.
 func Open(cfg Config, deps Deps) *Runtime {
-	transforms := transform.NewNode(limits.TransformOf(deps.Limits), transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock})
+	t := transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock}
+	if deps.Broker != nil {
+		t.Catalog = deps.Broker.Catalog
+	}
+	transforms := transform.NewNode(limits.TransformOf(deps.Limits), t)
 	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.On(transforms), Files: cfg.Files}
 	d := connect.Deps{
 		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready,

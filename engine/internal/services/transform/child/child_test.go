@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"cairn/engine/internal/services/transform/steps"
 )
@@ -114,14 +116,40 @@ func TestCrashesAreExplained(t *testing.T) {
 		if raceEnabled && strings.Contains(want, "memory") {
 			continue
 		}
-		p := start(t, steps.JQ(expr))
+		p := start(t, steps.JQ("if $offset == 7 then "+expr+" else . end"))
 		if expr == "." {
 			_ = syscall.Kill(p.PID(), syscall.SIGKILL)
 		}
-		p.Add(&steps.Record{Value: []byte("{}")})
+		for offset := range int64(9) {
+			p.Add(&steps.Record{Value: []byte("{}"), Offset: offset})
+		}
 		_, err := p.Process(0, &collector{})
-		if crash, ok := errors.AsType[*Crash](err); !ok || !strings.Contains(crash.Reason, want) || crash.Killed != (expr == ".") {
+		crash, ok := errors.AsType[*Crash](err)
+		if !ok || !strings.Contains(crash.Reason, want) || crash.Killed != (expr == ".") || crash.Located != (want == "CPU time") || crash.Located && crash.Offset != 7 {
 			t.Fatalf("%s: got %#v, want a crash with %q", expr, err, want)
+		}
+	}
+}
+
+// A record is named only if it has used a whole limit itself, and no request runs for much over two.
+func TestBudget(t *testing.T) {
+	const limit = 20 // in observations
+	for seed := range uint64(2000) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		b, now, exceeded, cause := budget{limit: limit, offset: -1}, time.Duration(0), false, int64(0)
+		for record := int64(0); !exceeded; record++ {
+			offset, length := record, []int{1, 1, 2, 4, 10, limit, 1000}[random.IntN(7)]
+			if random.IntN(5) == 0 {
+				offset = -1 // another type of step
+			}
+			began := now
+			for i := 0; i < length && !exceeded; i++ {
+				now++
+				exceeded, cause = b.observe(now, offset)
+			}
+			if endless := offset >= 0 && length > limit; exceeded && (now <= limit || now > 2*limit+2 || cause >= 0 && (cause != offset || !endless) || endless && began < limit/2 && cause < 0) {
+				t.Fatalf("seed %d: record %d runs from %d for %d; the request ends at %d with the cause %d", seed, offset, began, length, now, cause)
+			}
 		}
 	}
 }

@@ -8,9 +8,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
-	"time"
 )
 
 const (
@@ -23,14 +21,12 @@ const (
 	niceness = 5
 	// arenaBytes is the unit in which Go reserves address space.
 	arenaBytes = 64 << 20
-	// watchInterval is how often a busy child checks its CPU time.
-	watchInterval = 100 * time.Millisecond
 )
 
 // The child's exit codes. The Go runtime exits with 2.
 const (
 	exitBroken = 70 // it cannot confine itself, or has received a malformed message
-	exitTime   = 71 // a request has exceeded its CPU time
+	exitTime   = 71 // a request has exceeded its CPU time; standard error has the offset of the cause, or -1
 )
 
 // The child starts here and not in main, so that every program that contains a node can be its own
@@ -104,47 +100,4 @@ func lower(resource int, value uint64) error {
 		return fmt.Errorf("set resource limit %d: %w", resource, err)
 	}
 	return nil
-}
-
-// watchdog ends the process when a request has used up its CPU time. Elapsed time would make the
-// output depend on the machine's load. An idle watchdog has no timer.
-type watchdog struct {
-	mu       sync.Mutex // protects the fields below
-	deadline time.Duration
-	timer    *time.Timer
-}
-
-// allow gives the work that follows an amount of CPU time.
-func (w *watchdog) allow(d time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.deadline = cpuTime() + d; w.timer == nil {
-		w.timer = time.AfterFunc(watchInterval, w.check)
-	}
-}
-
-// rest ends the limit of the last call of allow.
-func (w *watchdog) rest() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.deadline = 0
-}
-
-func (w *watchdog) check() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch {
-	case w.deadline == 0:
-		w.timer = nil
-	case cpuTime() > w.deadline:
-		os.Exit(exitTime)
-	default:
-		w.timer.Reset(watchInterval)
-	}
-}
-
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -21,8 +21,11 @@ const stderrBytesMax = 1 << 10
 type Crash struct {
 	// Reason says what has happened to the steps, such as "the steps exceeded 1s of CPU time".
 	Reason string
-	// Killed means that the child has got a signal, which may have nothing to do with its work.
+	// Killed means that the child has received a signal, which may be unrelated to its work.
 	Killed bool
+	// Located means that the record at Offset has exceeded the time limit on its own.
+	Located bool
+	Offset  int64
 }
 
 func (c *Crash) Error() string { return c.Reason }
@@ -69,7 +72,7 @@ func (p *Process) start() error {
 	}
 	defer stdout.Close() //nolint:errcheck // likewise
 	p.files = append(p.files, responses)
-	p.pipe, p.cmd.Stdin, p.cmd.Stdout = newPipe(patientFile{responses}, patientFile{requests}), stdin, stdout
+	p.pipe, p.cmd.Stdin, p.cmd.Stdout = newPipe(timeoutFile{responses}, timeoutFile{requests}), stdin, stdout
 	return p.cmd.Start()
 }
 
@@ -103,30 +106,31 @@ func (p *Process) explain(err error, request kind) error {
 	if p.ctx.Err() != nil {
 		return context.Cause(p.ctx)
 	}
-	state, said := p.cmd.ProcessState, strings.TrimSpace(string(p.stderr))
-	switch first, _, _ := strings.Cut(said, "\n"); {
+	state, stderr := p.cmd.ProcessState, strings.TrimSpace(string(p.stderr))
+	switch first, _, _ := strings.Cut(stderr, "\n"); {
 	case state.ExitCode() == exitTime:
-		return &Crash{Reason: fmt.Sprintf("the steps exceeded %v of CPU time", timeFor(request))}
+		offset, err := strconv.ParseInt(first, 10, 64)
+		return &Crash{Reason: fmt.Sprintf("the steps exceeded %v of CPU time", timeFor(request)), Located: err == nil && offset >= 0, Offset: offset}
 	case state.ExitCode() == exitBroken:
 		return fmt.Errorf("the child process cannot run: %s", first)
-	case strings.Contains(said, "out of memory"), strings.Contains(said, "cannot allocate"), strings.Contains(said, "stack overflow"):
+	case strings.Contains(stderr, "out of memory"), strings.Contains(stderr, "cannot allocate"), strings.Contains(stderr, "stack overflow"):
 		return &Crash{Reason: fmt.Sprintf("the steps exceeded %d MiB of memory", p.memoryBytes>>20)}
-	case said == "":
+	case stderr == "":
 		return &Crash{Reason: fmt.Sprintf("the child process ended (%v); the machine may be out of memory", state), Killed: true}
 	default:
 		return &Crash{Reason: "the steps crashed: " + first}
 	}
 }
 
-// patientFile is a pipe on which each read and write has its own timeout.
-type patientFile struct{ file *os.File }
+// timeoutFile is a pipe on which each read and write has its own timeout.
+type timeoutFile struct{ file *os.File }
 
-func (f patientFile) Read(b []byte) (int, error) {
+func (f timeoutFile) Read(b []byte) (int, error) {
 	_ = f.file.SetReadDeadline(time.Now().Add(limits.TransformStallTime)) // if this fails, so will the read
 	return f.file.Read(b)
 }
 
-func (f patientFile) Write(b []byte) (int, error) {
+func (f timeoutFile) Write(b []byte) (int, error) {
 	_ = f.file.SetWriteDeadline(time.Now().Add(limits.TransformStallTime)) // if this fails, so will the write
 	return f.file.Write(b)
 }

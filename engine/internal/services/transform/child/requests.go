@@ -26,7 +26,7 @@ type Outcome struct {
 	steps.Counts
 	// Waiting means that the partition has windows that CloseIdle may close.
 	Waiting bool
-	// More means that CloseIdle or Flush has more windows to close now.
+	// More means that CloseIdle, Flush or EvictExcess has more windows to close now.
 	More bool
 }
 
@@ -89,6 +89,11 @@ func (p *Process) Flush(partition int32, h Handler) (Outcome, error) {
 	return p.run(kindFlush, p.fields().int(int64(partition)), h)
 }
 
+// EvictExcess evicts the restored keys above the steps' max_keys.
+func (p *Process) EvictExcess(partition int32, h Handler) (Outcome, error) {
+	return p.run(kindEvict, p.fields().int(int64(partition)), h)
+}
+
 // Changes calls visit for each entry of the state that has changed since the last call. A nil value
 // means that the entry is deleted. visit owns the slices.
 func (p *Process) Changes(visit func(partition int32, key, value []byte) error) error {
@@ -114,7 +119,7 @@ func (p *Process) run(request kind, f fields, h Handler) (Outcome, error) {
 				return h.DeadLetter(d)
 			}
 		case kindInfer:
-			if call := (steps.Call{URL: m.string(), Timeout: time.Duration(m.int()), Body: m.bytes()}); m.err == nil {
+			if call := (steps.Call{URL: m.string(), Timeout: time.Duration(m.int()), Body: m.bytes(), Probe: m.bytes()}); m.err == nil {
 				return p.infer(call, h)
 			}
 		}

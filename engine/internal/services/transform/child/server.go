@@ -69,7 +69,7 @@ func (s *server) respond(m *message) error {
 	if err == nil {
 		done, err = s.handle(m)
 	}
-	s.watchdog.rest()
+	s.watchdog.disarm()
 	if err != nil {
 		s.send(kindFailed, s.fields().string(err.Error()))
 	} else {
@@ -115,6 +115,8 @@ func (s *server) handle(m *message) (fields, error) {
 		result, err = p.CloseIdle(ctx, m.int())
 	case kindFlush:
 		result, err = p.Flush(ctx)
+	case kindEvict:
+		result, err = p.EvictExcess(ctx)
 	default:
 		err = errMalformed
 	}
@@ -174,7 +176,7 @@ func (s *server) pipeline(partition int32) (*steps.Pipeline, error) {
 	if s.definition == nil {
 		return nil, errors.New("the steps are not defined")
 	}
-	p, err := steps.New(s.definition, steps.Env{Topic: s.topic, Partition: partition, Models: s.models, Infer: s.infer})
+	p, err := steps.New(s.definition, steps.Env{Topic: s.topic, Partition: partition, Models: s.models, Infer: s.infer, Evaluating: s.watchdog.evaluating.Store})
 	if err == nil {
 		s.pipelines[partition] = p
 	}
@@ -202,10 +204,10 @@ func (s *server) sendChanges() {
 
 // infer asks the node to call an inference server. The node ends the child if the server is down.
 func (s *server) infer(_ context.Context, call steps.Call) ([]byte, error) {
-	if len(call.Body) > limits.TransformMessageBytesMax-len(call.URL)-64 {
-		return nil, &steps.Rejection{Reason: fmt.Sprintf("the request has %d bytes, and the limit is %d", len(call.Body), limits.TransformMessageBytesMax)}
+	if size := len(call.Body) + len(call.Probe); size > limits.TransformMessageBytesMax-len(call.URL)-64 {
+		return nil, &steps.Rejection{Reason: fmt.Sprintf("the request has %d bytes, and the limit is %d", size, limits.TransformMessageBytesMax)}
 	}
-	s.send(kindInfer, s.fields().string(call.URL).int(int64(call.Timeout)).bytes(call.Body))
+	s.send(kindInfer, s.fields().string(call.URL).int(int64(call.Timeout)).bytes(call.Body).bytes(call.Probe))
 	if err := s.out.Flush(); err != nil {
 		return nil, err
 	}

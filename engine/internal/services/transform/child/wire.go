@@ -31,6 +31,7 @@ const (
 	kindProcess                   // partition; the inputs so far are its records
 	kindCloseIdle                 // partition, time
 	kindFlush                     // partition
+	kindEvict                     // partition
 	kindChanges                   // no fields
 	kindMeasure                   // no fields
 	kindInferred                  // response body, reason for a rejection (null if there is none)
@@ -41,7 +42,7 @@ const (
 	kindOutput     kind = iota + 64 // record
 	kindDeadLetter                  // record, reason
 	kindEntry                       // partition, key, value
-	kindInfer                       // URL, timeout, request body
+	kindInfer                       // URL, timeout, request body, probe
 	kindDone                        // fields that depend on the request
 	kindFailed                      // reason
 )

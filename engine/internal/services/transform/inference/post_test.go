@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/engine/internal/services/transform/inference"
 	"cairn/engine/internal/services/transform/steps"
@@ -45,9 +46,7 @@ func run(t *testing.T, settings string, script []exchange, values ...string) (li
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, _ := steps.New(d, steps.Env{Infer: func(ctx context.Context, call steps.Call) ([]byte, error) {
-		return inference.Post(ctx, server.Client(), call)
-	}})
+	p, _ := steps.New(d, steps.Env{Infer: newClient(t, d.URLs()...).Post})
 	var records []steps.Record
 	for _, value := range values {
 		records = append(records, steps.Record{Value: []byte(value)})
@@ -66,6 +65,12 @@ func run(t *testing.T, settings string, script []exchange, values ...string) (li
 		t.Errorf("%d requests are missing", len(pending))
 	}
 	return lines
+}
+
+func newClient(t *testing.T, urls ...string) *inference.Client {
+	c := &inference.Client{Transport: &http.Transport{}, URLs: urls, Redact: strings.NewReplacer("s3cret", "[hidden]").Replace}
+	t.Cleanup(c.Transport.CloseIdleConnections)
+	return c
 }
 
 func expect(t *testing.T, got []string, want ...string) {
@@ -109,4 +114,50 @@ func TestOutagesLoseNoRecord(t *testing.T) {
 			t.Errorf("%v gives %q", e, got)
 		}
 	}
+}
+
+func TestStatus500IsTheRecordsFaultOnlyIfTheModelWorks(t *testing.T) {
+	const one, scored = `{"outputs":[{"name":"y","shape":[1],"data":[1]}]}`, `,"prediction":{"y":1}}`
+	const reason = `step 1 (inference): the inference server responds with 500 Internal Server Error: "bad"`
+	respond := func(value, status, times int) []exchange {
+		e := exchange{fmt.Sprintf(`{"inputs":[{"name":"input-0","shape":[1,1],"datatype":"FP32","data":[%d]}]}`, value), status, one}
+		if status != 200 {
+			e.response = "bad"
+		}
+		return slices.Repeat([]exchange{e}, times)
+	}
+	const settings, five, seven = "fields = 'a'\nbatch = 1", `{"a":5}`, `{"a":7}`
+	// The probe is an earlier request, or else a row of ones.
+	expect(t, run(t, settings, slices.Concat(respond(5, 200, 1), respond(7, 500, 3), respond(5, 200, 1), respond(7, 500, 2)), five, seven), `{"a":5`+scored, reason)
+	expect(t, run(t, settings, slices.Concat(respond(7, 500, 3), respond(1, 200, 1), respond(7, 500, 2), respond(5, 200, 1)), seven, five), `{"a":5`+scored, reason)
+	// A server that recovers, or that fails on everything, causes no dead letter.
+	expect(t, run(t, settings, slices.Concat(respond(7, 500, 3), respond(1, 200, 1), respond(7, 200, 1)), seven), `{"a":7`+scored)
+	expect(t, run(t, settings, slices.Concat(respond(5, 200, 1), respond(7, 500, 3), respond(5, 500, 1), respond(1, 500, 1)), five, seven), "failed: "+reason)
+}
+
+func TestCredentialsReachOnlyTheirServer(t *testing.T) {
+	echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprintf(w, "got <%s>", r.Header.Get("X-Key"))
+	})
+	own, other := httptest.NewServer(echo), httptest.NewServer(echo)
+	defer own.Close()
+	defer other.Close()
+	c := newClient(t, own.URL+"/infer", other.URL+"/infer?key=private")
+	c.Server, c.Credentials = strings.ToUpper(own.URL)+"/", http.Header{"X-Key": {"s3cret"}}
+	post := func(url string) string {
+		_, err := c.Post(t.Context(), steps.Call{URL: url, Timeout: time.Minute})
+		return fmt.Sprint(err)
+	}
+	const prefix = "the inference server responds with 401 Unauthorized: "
+	expect(t, []string{post(c.URLs[0]), post(c.URLs[1]), post(own.URL + "/other")}, prefix+`"got <[hidden]>"`,
+		prefix+`"got <>"; the transform has no credentials for it: set inference.server=`+other.URL+" and inference.token with `cairn connect update`",
+		inference.ErrUnknownServer.Error())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := c.Post(ctx, steps.Call{URL: c.URLs[1]}); err == nil || strings.Contains(err.Error(), "private") {
+		t.Errorf("a failed request gives %v", err)
+	}
+	expect(t, []string{inference.Origin("https://Host/a"), inference.Origin("http://[::1]"), inference.Origin("https://a:b@host"), inference.Origin("host:80")},
+		"https://host:443", "http://[::1]:80", "", "")
 }

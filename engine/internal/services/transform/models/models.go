@@ -15,7 +15,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"io"
 	"strconv"
 	"time"
 
@@ -59,6 +59,29 @@ type Model struct {
 	// Start and End are the range of offsets that has the parts.
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
+}
+
+// File is a model's file in the parts in which it is stored. Unlike one slice, it is never copied while
+// it grows, so an upload needs no more memory than its size.
+type File [][]byte
+
+// ReadFile reads a file to its end. An empty file is nil.
+func ReadFile(r io.Reader) (f File, _ error) {
+	for {
+		part, err := io.ReadAll(io.LimitReader(r, partBytes))
+		if err != nil || len(part) == 0 {
+			return f, err
+		}
+		f = append(f, part)
+	}
+}
+
+// Size returns the number of bytes.
+func (f File) Size() (n int64) {
+	for _, part := range f {
+		n += int64(len(part))
+	}
+	return n
 }
 
 // Store opens a Kafka client with full access. Each method closes the clients that it opens.
@@ -128,7 +151,7 @@ func (s Store) scan(ctx context.Context, choose func(*records.Topic) (records.Ra
 // Change stores a file under a name, or deletes the model if the file is nil. plan gets the current
 // models. It may refuse the change, or returns the description of the file, which Change completes. The
 // change is visible on every node when Change returns.
-func (s Store) Change(ctx context.Context, name string, file []byte, plan func(all map[string]Model) (Model, error)) (Model, error) {
+func (s Store) Change(ctx context.Context, name string, file File, plan func(all map[string]Model) (Model, error)) (Model, error) {
 	client, err := s(kgo.TransactionalID(Topic), kgo.TransactionTimeout(2*time.Minute), kgo.DefaultProduceTopic(Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	if err != nil {
@@ -165,7 +188,7 @@ func (s Store) Change(ctx context.Context, name string, file []byte, plan func(a
 }
 
 // write replaces the old model in one transaction, and returns the offset of its entry in the index.
-func write(ctx context.Context, client *kgo.Client, name string, file []byte, old Model, m *Model) (offset int64, err error) {
+func write(ctx context.Context, client *kgo.Client, name string, file File, old Model, m *Model) (offset int64, err error) {
 	if err := client.BeginTransaction(); err != nil {
 		return 0, err
 	}
@@ -175,20 +198,20 @@ func write(ctx context.Context, client *kgo.Client, name string, file []byte, ol
 			offset = r.Offset
 		}
 	}
-	parts := slices.Collect(slices.Chunk(file, partBytes))
-	for i, part := range parts {
+	sum := sha256.New()
+	for i, part := range file {
+		sum.Write(part)
 		if produce(filePartition, name+"/"+strconv.Itoa(i), part); i == 0 {
 			m.Start = offset
 		}
 		m.End = offset + 1
 	}
-	for i := len(parts); int64(i)*partBytes < old.Bytes; i++ {
+	for i := len(file); int64(i)*partBytes < old.Bytes; i++ {
 		produce(filePartition, name+"/"+strconv.Itoa(i), nil)
 	}
 	var entry []byte
 	if file != nil {
-		sum := sha256.Sum256(file)
-		m.Version, m.Bytes, m.SHA256 = old.Version+1, int64(len(file)), hex.EncodeToString(sum[:])
+		m.Version, m.Bytes, m.SHA256 = old.Version+1, file.Size(), hex.EncodeToString(sum.Sum(nil))
 		entry, _ = json.Marshal(m) // it has only numbers and strings
 	}
 	if produce(IndexPartition, name, entry); err != nil {

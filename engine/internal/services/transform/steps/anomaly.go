@@ -57,6 +57,9 @@ func (a *anomalyStage) process(r *run, in, out []item) ([]item, error) {
 		}
 		out = append(out, in[i])
 	}
+	for r.closing != nil && r.closing.excess && a.keys.overfull() {
+		a.keys.evictOldest(func(*entry[detector]) { r.result.Counts.Evicted++ })
+	}
 	return out, nil
 }
 

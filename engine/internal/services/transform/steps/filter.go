@@ -10,7 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// This file evaluates the commonest expression, select with comparisons of fields and literals, on a
+// This file evaluates the most common expression, select with comparisons of fields and literals, on a
 // value's text. That is several times faster than decoding the value and running gojq. Whatever it
 // is unsure of, including every error, it leaves to gojq. FuzzFilter checks that the two agree.
 
@@ -63,13 +63,13 @@ func selected(q *gojq.Query) *gojq.Query {
 	return t.Func.Args[0]
 }
 
-// either evaluates right only if left gives the verdict goOn.
-func either(left condition, goOn verdict, right condition) condition {
+// either evaluates right only if left gives the verdict proceed.
+func either(left condition, proceed verdict, right condition) condition {
 	if left == nil || right == nil {
 		return nil
 	}
 	return func(text string) verdict {
-		if v := left(text); v != goOn {
+		if v := left(text); v != proceed {
 			return v
 		}
 		return right(text)

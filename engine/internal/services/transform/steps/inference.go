@@ -23,6 +23,8 @@ type Call struct {
 	URL     string
 	Timeout time.Duration
 	Body    []byte
+	// Probe is a request with one made-up row of the same shape. It tests whether the model works.
+	Probe []byte
 }
 
 // Rejection is the error with which an inference server refuses the records of a request.
@@ -136,7 +138,7 @@ func (c *inferenceConfig) send(r *run, batch []*request) error {
 	if r.env.Infer == nil {
 		return errors.New("no inference server can be reached from here")
 	}
-	response, err := r.env.Infer(r.ctx, Call{c.url, c.timeout, c.body(batch)})
+	response, err := r.env.Infer(r.ctx, Call{c.url, c.timeout, c.body(batch), c.probe(batch[0].width)})
 	var outputs [][]byte
 	if err == nil {
 		outputs, err = splitResponse(response, len(batch))
@@ -160,6 +162,15 @@ func (c *inferenceConfig) send(r *run, batch []*request) error {
 		}
 	}
 	return nil
+}
+
+// probe returns a request with a row of ones, because zeros are more likely to make a model fail.
+func (c *inferenceConfig) probe(width int) []byte {
+	element := ",1"
+	if c.datatype == "BYTES" {
+		element = `,"1"`
+	}
+	return c.body([]*request{{data: bytes.Repeat([]byte(element), width), width: width}})
 }
 
 func (c *inferenceConfig) body(batch []*request) []byte {

@@ -112,6 +112,7 @@ func compile(s *settings, name, text string) (*gojq.Code, *gojq.Query) {
 func (c *jqConfig) start() (stage, stateful) { return c, nil }
 
 func (c *jqConfig) process(r *run, in, out []item) ([]item, error) {
+	defer r.env.Evaluating(-1)
 	for i := range in {
 		it, before := &in[i], len(out)
 		if !it.live() {
@@ -120,6 +121,7 @@ func (c *jqConfig) process(r *run, in, out []item) ([]item, error) {
 			continue
 		}
 		var err error
+		r.env.Evaluating(it.Offset)
 		if out, err = c.apply(r, it, out); err != nil {
 			if r.ctx.Err() != nil {
 				return nil, r.ctx.Err()
@@ -285,7 +287,7 @@ func (*jqConfig) setTime(it *item, value any) error {
 	if !ok || math.IsNaN(ms) || ms < 0 || ms >= timeMax {
 		return fmt.Errorf("%s is neither milliseconds since 1970 nor a time such as 2026-03-14T08:00:00Z", gojq.Preview(value))
 	}
-	it.Time = int64(ms)
+	it.Time, it.windowed = int64(ms), false
 	return nil
 }
 

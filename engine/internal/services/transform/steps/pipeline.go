@@ -57,7 +57,8 @@ type Result struct {
 	Records     []Record
 	DeadLetters []DeadLetter
 	Counts      Counts
-	// More says that CloseIdle or Flush has left windows that are due, and should be called again.
+	// More says that CloseIdle, Flush or EvictExcess has left windows that are due, and should be
+	// called again.
 	More bool
 }
 
@@ -70,9 +71,12 @@ type Env struct {
 	Partition int32
 	// Models must have every model that the definition names.
 	Models map[string]*onnx.Model
-	// Infer posts a request to an inference server and returns the response's body. A *Rejection blames
+	// Infer posts a request to an inference server and returns the response's body. A *Rejection refuses
 	// the records; any other error fails the call to the pipeline.
 	Infer func(ctx context.Context, call Call) ([]byte, error)
+	// Evaluating, if not nil, gets the offset of each record before jq expressions run on it, and -1 at
+	// the end of the step. It lets a watchdog identify the record in an endless loop.
+	Evaluating func(offset int64)
 }
 
 // item is a record on its way through the steps.
@@ -82,8 +86,12 @@ type item struct {
 	document document
 	// filtered and routed items have left the pipeline, but still tell later windows the time.
 	filtered, routed bool
-	// stale says what the steps since then would have changed. A window must not go by those parts.
+	// stale says what the steps since then would have changed. A window must not use those parts.
 	stale parts
+	// windowed means that the item comes from a window, and that no step has set its time since. A
+	// later window then uses windowStart instead of the timestamp.
+	windowed    bool
+	windowStart int64
 }
 
 // parts is a set of the parts of a record.
@@ -139,7 +147,9 @@ func New(d *Definition, env Env) (*Pipeline, error) {
 	if d.outline {
 		return nil, errors.New("an outline of the steps cannot run")
 	}
-	env.Models = maps.Clone(env.Models)
+	if env.Models = maps.Clone(env.Models); env.Evaluating == nil {
+		env.Evaluating = func(int64) {}
+	}
 	p := &Pipeline{definition: d, env: env, states: map[string]stateful{}, obsolete: map[string]bool{}}
 	for _, name := range d.Models() {
 		if err := d.CheckModel(name, env.Models[name]); err != nil {
@@ -180,6 +190,11 @@ func (p *Pipeline) CloseIdle(ctx context.Context, now int64) (Result, error) {
 // Flush closes all windows.
 func (p *Pipeline) Flush(ctx context.Context) (Result, error) {
 	return p.run(ctx, nil, &closing{all: true})
+}
+
+// EvictExcess evicts the restored keys above each step's max_keys, which an edit may have lowered.
+func (p *Pipeline) EvictExcess(ctx context.Context) (Result, error) {
+	return p.run(ctx, nil, &closing{excess: true})
 }
 
 // Waiting reports whether there are windows that CloseIdle may close.

@@ -11,7 +11,7 @@ import (
 )
 
 // settings reads the table of one step. It keeps the first error, and its getters then return values
-// that are harmless to go on with. Names ignore case, and "-" is "_".
+// with which parsing can continue. Names ignore case, and "-" is "_".
 type settings struct {
 	values map[string]any
 	known  []string // the names that were asked for

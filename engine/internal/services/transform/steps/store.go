@@ -77,9 +77,7 @@ func (s *store[S, P]) use(key []byte, evict func(*entry[S])) *entry[S] {
 		e.unlink()
 	} else {
 		for len(s.entries) >= s.keysMax {
-			oldest := s.ring.newer
-			evict(oldest)
-			s.remove(oldest)
+			s.evictOldest(evict)
 		}
 		e = &entry[S]{id: string(s.id)}
 		_, e.stored = s.changed[e.id] // a deletion that is still to be returned
@@ -90,6 +88,17 @@ func (s *store[S, P]) use(key []byte, evict func(*entry[S])) *entry[S] {
 	s.append(e)
 	s.change(e)
 	return e
+}
+
+// overfull reports whether more keys were restored than the store may keep.
+func (s *store[S, P]) overfull() bool { return len(s.entries) > s.keysMax }
+
+// evictOldest passes the least recently used entry to evict, and removes it.
+func (s *store[S, P]) evictOldest(evict func(*entry[S])) {
+	s.link()
+	oldest := s.ring.newer
+	evict(oldest)
+	s.remove(oldest)
 }
 
 func (s *store[S, P]) change(e *entry[S]) {

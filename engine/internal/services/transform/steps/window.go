@@ -18,8 +18,8 @@ const (
 	closingMax = 256
 	// idleMargin is added to a window's size and grace for the default idle time, in milliseconds.
 	idleMargin = 30_000
-	// A key starts anew after resetRecords records in a row that are all more than resetBehind
-	// milliseconds late. Otherwise one record from 2099 would silence its key for good.
+	// A key is reset after resetRecords records in a row that are all more than resetBehind
+	// milliseconds late. Otherwise one record from 2099 would make all later records of its key late.
 	resetRecords = 10
 	resetBehind  = 24 * 3600 * 1000
 )
@@ -64,7 +64,7 @@ func (c *windowConfig) layout() string {
 
 func (c *windowConfig) stateBytesMax() int64 {
 	open := 1 + (c.grace+c.size-1)/c.size
-	return int64(c.keysMax) * (entryBytes + open*int64(40+64*len(c.fields)))
+	return int64(c.keysMax) * (entryBytes + open*int64(48+64*len(c.fields)))
 }
 
 func (c *windowConfig) start() (stage, stateful) {
@@ -84,7 +84,10 @@ type series struct {
 
 type window struct {
 	start, count int64
-	fields       []aggregate
+	// timestamp is the highest timestamp of the window's records, and becomes that of its result. With
+	// the window's start, retention would delete the results of old data or of long windows at once.
+	timestamp int64
+	fields    []aggregate
 }
 
 func (s *series) fields(c *codec) {
@@ -98,17 +101,18 @@ func (s *series) fields(c *codec) {
 			s.open = append(s.open, window{fields: make([]aggregate, c.width)})
 		}
 		w := &s.open[i]
-		c.integers(&w.start, &w.count)
+		c.integers(&w.start, &w.count, &w.timestamp)
 		for j := range w.fields {
 			w.fields[j].fields(c)
 		}
 	}
 }
 
-// closing closes the windows of keys that are idle at a time, or all windows.
+// closing closes the windows of keys that are idle at a time, or all windows. With excess, it evicts
+// the keys above max_keys instead.
 type closing struct {
-	now int64
-	all bool
+	now         int64
+	all, excess bool
 }
 
 type windowStage struct {
@@ -137,7 +141,11 @@ func (w *windowStage) process(r *run, in, out []item) ([]item, error) {
 			}
 		}
 	}
-	if r.closing != nil && !r.result.More { // an earlier step may still add to this step's windows
+	switch {
+	case r.closing == nil || r.result.More: // an earlier step may still add to this step's windows
+	case r.closing.excess:
+		r.result.More = w.evictExcess(r)
+	default:
 		r.result.More = w.closeIdle(*r.closing)
 	}
 	out, w.out = w.out, nil
@@ -149,7 +157,10 @@ func (w *windowStage) locate(it *item) (key []byte, t int64, err error) {
 	if key, err = keyOf(it, w.key); err != nil {
 		return nil, 0, err
 	}
-	if t = it.Time; w.time != nil {
+	if t = it.Time; it.windowed {
+		t = it.windowStart
+	}
+	if w.time != nil {
 		var d document
 		if d, err = it.json(); err == nil {
 			t, err = w.time.time(d, w.unit)
@@ -235,9 +246,10 @@ func (w *windowStage) add(r *run, it *item) error {
 		at--
 	}
 	if at == len(s.open) || s.open[at].start != start {
-		s.open = slices.Insert(s.open, at, window{start: start, fields: make([]aggregate, len(w.fields))})
+		s.open = slices.Insert(s.open, at, window{start: start, timestamp: it.Time, fields: make([]aggregate, len(w.fields))})
 	}
 	s.open[at].count++
+	s.open[at].timestamp = max(s.open[at].timestamp, it.Time)
 	for i, v := range w.values {
 		if v.present {
 			s.open[at].fields[i].add(v.value, t)
@@ -251,8 +263,8 @@ func (w *windowStage) close(e *entry[series], until, offset int64) {
 	s := &e.state
 	for len(s.open) > 0 && s.open[0].start+w.size <= until {
 		first, key := s.open[0], e.key()
-		result := &Record{Key: key, Value: w.format(key, first), Time: first.start, Offset: offset}
-		w.out = append(w.out, item{Record: *result, source: result})
+		result := &Record{Key: key, Value: w.format(key, first), Time: first.timestamp, Offset: offset}
+		w.out = append(w.out, item{Record: *result, source: result, windowed: true, windowStart: first.start})
 		s.open, s.closed = slices.Delete(s.open, 0, 1), first.start+w.size
 		w.keys.change(e)
 	}
@@ -272,6 +284,13 @@ func (w *windowStage) closeIdle(c closing) (more bool) {
 		}
 	}
 	return more
+}
+
+func (w *windowStage) evictExcess(r *run) (more bool) {
+	for full := len(w.out) + closingMax; w.keys.overfull() && len(w.out) < full; r.result.Counts.Evicted++ {
+		w.keys.evictOldest(func(oldest *entry[series]) { w.close(oldest, 2*timeMax, -1) })
+	}
+	return w.keys.overfull()
 }
 
 func (w *windowStage) waiting() bool {

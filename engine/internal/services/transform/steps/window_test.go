@@ -8,7 +8,7 @@ import (
 )
 
 // brief shortens a window's result to "KEY START-SECOND COUNT".
-const brief = `type = "jq"; output = "text"; expr = '"\(.key) \($time / 1000) \(.count)"'`
+const brief = `type = "jq"; output = "text"; expr = '"\(.key) \(.start | fromdate) \(.count)"'`
 
 func at(key string, seconds ...int64) (records []Record) {
 	for _, s := range seconds {
@@ -135,5 +135,47 @@ func TestEvictionEmitsTheOldestKey(t *testing.T) {
 	}
 	if changes := p.Changes(); len(changes) != 2 {
 		t.Errorf("%d entries have changed, want those of a and c", len(changes))
+	}
+}
+
+// Retention uses the timestamp, so a result must not be older than the records that it summarizes.
+func TestResultHasTheNewestTimestampOfItsRecords(t *testing.T) {
+	const window, stamp = `type = "window"; size = "10s"; time = "t"; time_unit = "s"`, `type = "jq"; expr = '[.start[17:], .count, $time]'`
+	records := []Record{record("k", 700_000, `{"t":1}`), record("k", 900_000, `{"t":2}`), record("k", 800_000, `{"t":3}`), record("k", 990_000, `{"t":12}`)}
+	for text, want := range map[string][]string{
+		file(window, stamp): {`["00Z",3,900000]`, `["10Z",1,990000]`},
+		// A later window groups by the start, unless a step has set the time.
+		file(window, `type = "window"; size = "20s"`, stamp):                               {`["00Z",2,990000]`},
+		file(window, `type = "jq"; time = '.end'`, `type = "window"; size = "20s"`, stamp): {`["00Z",1,10000]`, `["20Z",1,20000]`},
+	} {
+		p, state := start(t, text, Env{}), stored{}
+		process(p, records[:3]...)
+		state.commit(p)
+		p = state.restart(t, text)
+		expect(t, append(process(p, records[3]), show(p.Flush(t.Context()))...), want...)
+	}
+}
+
+func TestLoweredMaxKeysEvictsRestoredKeys(t *testing.T) {
+	const keys, anomaly, window = 2*closingMax + 2, `type = "anomaly"; field = "v"`, `type = "window"; size = "10s"`
+	p, state := start(t, file(anomaly, window), Env{}), stored{}
+	var want, got []string
+	for i := range keys {
+		process(p, at(fmt.Sprint(i), 1)...)
+		want = append(want, fmt.Sprint(i, " 0 1"))
+	}
+	state.commit(p)
+	if r, _ := state.restart(t, file(anomaly, window)).EvictExcess(t.Context()); r.Counts.Evicted != 0 || r.More {
+		t.Fatalf("an unchanged max_keys gives %+v", r.Counts)
+	}
+	p = state.restart(t, file(anomaly+"; max_keys = 2", window+"; max_keys = 1", brief))
+	evicted := int64(0)
+	for more := true; more; {
+		r, err := p.EvictExcess(t.Context())
+		got, more, evicted = append(got, show(r, err)...), r.More, evicted+r.Counts.Evicted
+	}
+	expect(t, got, want[:keys-1]...)
+	if state.commit(p); len(state) != 3 || evicted != 2*keys-3 {
+		t.Errorf("%d entries remain, and %d were evicted", len(state), evicted)
 	}
 }
