@@ -160,7 +160,7 @@ var one = map[string][]string{
 	"github.com/leodido/go-syslog":      {"cairn/engine/internal/services/connect/syslog"},
 	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
 	"golang.org/x/mod":                  {"cairn/engine/internal/audit", "cairn/engine/internal/services/auditor", "cairn/engine/internal/services/api/auditapi", "cairn/cmd/cairn/internal/auditcheck"},
-	"github.com/transparency-dev":       {}, // a judge for tests
+	"github.com/transparency-dev":       {}, // a reference for tests
 	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }

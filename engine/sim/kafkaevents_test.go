@@ -225,7 +225,7 @@ func lookUp(v *replica.View, key string) ([]int64, error) {
 	return v.Keys.TryFind(q, func() {})
 }
 
-// lacks says what is missing before the run can be judged.
+// lacks says what is missing before the run can be verified.
 func (e *events) lacks() string {
 	switch {
 	case e == nil:
@@ -273,7 +273,7 @@ func readEvents(v *replica.View) (all []event, err error) {
 	return all, nil
 }
 
-func (e *events) judge() {
+func (e *events) verify() {
 	if e == nil {
 		return
 	}
@@ -283,7 +283,7 @@ func (e *events) judge() {
 			e.w.failf("%v: %v", eventPartition, err)
 			return
 		}
-		e.judgeLog(log)
+		e.verifyLog(log)
 		byKey := map[string][]int64{}
 		for offset, record := range log {
 			byKey[record.key] = append(byKey[record.key], int64(offset))
@@ -298,7 +298,7 @@ func (e *events) judge() {
 	}
 }
 
-func (e *events) judgeLog(log []event) {
+func (e *events) verifyLog(log []event) {
 	heads, successors := map[string]string{}, map[event]string{}
 	for offset, v := range log {
 		if v.after != heads[v.key] {

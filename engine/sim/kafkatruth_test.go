@@ -419,7 +419,7 @@ func (k *kafka) lacks(records bool) string {
 func (k *kafka) judge() {
 	k.judgeTransactions()
 	k.outages.judge()
-	k.events.judge()
+	k.events.verify()
 	for _, p := range k.partitions {
 		var boxes []uint64
 		var start int64 // from where on all have it
