@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -15,16 +14,7 @@ import (
 // readAuditFile returns the text of a file, or of standard input. If the file has JSON, as --json and
 // the HTTP API write it, the result has the values of the given field.
 func readAuditFile(c *cobra.Command, name, field string) ([]byte, error) {
-	in := c.InOrStdin()
-	if name != "-" {
-		file, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = file.Close() }() // read-only
-		in = file
-	}
-	data, err := io.ReadAll(io.LimitReader(in, auditBytesMax+1))
+	data, err := readInput(c, name, auditBytesMax)
 	if err == nil && len(data) > auditBytesMax {
 		return nil, fmt.Errorf("%s is larger than %d MiB", name, auditBytesMax>>20)
 	}

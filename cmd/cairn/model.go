@@ -3,9 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -64,16 +62,7 @@ func modelUpload() *cobra.Command {
 }
 
 func readModel(c *cobra.Command, name string) ([]byte, error) {
-	in := c.InOrStdin()
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = f.Close() }() // read-only
-		in = f
-	}
-	file, err := io.ReadAll(io.LimitReader(in, limits.ModelBytesMax+1))
+	file, err := readInput(c, name, limits.ModelBytesMax)
 	if len(file) > limits.ModelBytesMax {
 		return nil, fmt.Errorf("%s has more than %d MiB; serve a larger model from an inference server", name, limits.ModelBytesMax>>20)
 	}

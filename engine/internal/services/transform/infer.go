@@ -3,7 +3,6 @@ package transform
 import (
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"cairn/engine/internal/services/connect/task"
@@ -38,39 +37,18 @@ func checkServer(text string) error {
 	return nil
 }
 
-func validateInference(c task.Config) error {
-	errs := []error{task.ValidateTLS(c)}
-	refuse := func(wrong bool, setting, message string) {
-		if wrong {
-			errs = append(errs, task.Invalid(setting, "%s", message))
-		}
+func inferenceAuth() task.HTTPAuth {
+	return task.HTTPAuth{
+		Username: usernameSetting, Password: passwordSetting, Token: tokenSetting, HeaderPrefix: headerPrefix,
 	}
-	for name := range c.Prefixed(headerPrefix) {
-		if err := task.CheckHeaderName(name); err != nil {
-			refuse(true, headerPrefix+name, err.Error())
-		}
-		refuse(strings.EqualFold(name, "Authorization") && (c.Has(usernameSetting) || c.Has(tokenSetting)), headerPrefix+name, "a user name or a token also sets this header")
-	}
-	refuse(len(credentials(c)) > 0 && !c.Has(serverSetting), serverSetting, "name the server that may receive the credentials, as https://HOST:PORT")
-	refuse(c.Has(passwordSetting) && !c.Has(usernameSetting), usernameSetting, "a password needs a user")
-	refuse(strings.Contains(c.String(usernameSetting), ":"), usernameSetting, "Basic authentication allows no colon in the user's name")
-	refuse(c.Has(tokenSetting) && c.Has(usernameSetting), tokenSetting, "use either a token, or a user and a password")
-	return errors.Join(errs...)
 }
 
-// credentials returns the headers that authenticate a request.
-func credentials(c task.Config) http.Header {
-	header := http.Header{}
-	for name, value := range c.Prefixed(headerPrefix) {
-		header.Set(name, value)
+func validateInference(c task.Config) error {
+	errs := append([]error{task.ValidateTLS(c)}, inferenceAuth().Validate(c, task.CheckHeaderName)...)
+	if len(inferenceAuth().Header(c)) > 0 && !c.Has(serverSetting) {
+		errs = append(errs, task.Invalid(serverSetting, "name the server that may receive the credentials, as https://HOST:PORT"))
 	}
-	if c.Has(usernameSetting) {
-		(&http.Request{Header: header}).SetBasicAuth(c.String(usernameSetting), c.String(passwordSetting))
-	}
-	if c.Has(tokenSetting) {
-		header.Set("Authorization", "Bearer "+strings.TrimSpace(c.String(tokenSetting)))
-	}
-	return header
+	return errors.Join(errs...)
 }
 
 // inferenceClient returns a client for the servers that the steps name, with the transform's TLS
@@ -82,7 +60,7 @@ func inferenceClient(env *task.Env, s *Spec) (*inference.Client, error) {
 	}
 	return &inference.Client{
 		Transport: &http.Transport{TLSClientConfig: config, IdleConnTimeout: time.Minute}, URLs: s.Outline.URLs(),
-		Server: env.Config.String(serverSetting), Credentials: credentials(env.Config), Redact: env.Config.Redact,
+		Server: env.Config.String(serverSetting), Credentials: inferenceAuth().Header(env.Config), Redact: env.Config.Redact,
 	}, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -64,16 +65,8 @@ func newSender(env *task.Env) (*sender, error) {
 	}
 	// A redirect could take the records and the credentials to a server that no admin has chosen.
 	s.client = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	for name, value := range c.Prefixed(headerPrefix) {
-		s.header.Set(name, value)
-	}
+	maps.Copy(s.header, auth().Header(c))
 	s.header.Set("Content-Type", cmp.Or(c.String(contentTypeSetting), s.format.contentType()))
-	if c.Has(usernameSetting) {
-		(&http.Request{Header: s.header}).SetBasicAuth(c.String(usernameSetting), c.String(passwordSetting))
-	}
-	if c.Has(tokenSetting) {
-		s.header.Set("Authorization", "Bearer "+strings.TrimSpace(c.String(tokenSetting)))
-	}
 	if c.String(compressionSetting) == "gzip" {
 		s.header.Set("Content-Encoding", "gzip")
 	}

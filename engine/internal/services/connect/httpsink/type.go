@@ -85,26 +85,23 @@ func checkHeaderName(name string) error {
 	return task.CheckHeaderName(name)
 }
 
+func auth() task.HTTPAuth {
+	return task.HTTPAuth{
+		Username: usernameSetting, Password: passwordSetting, Token: tokenSetting, HeaderPrefix: headerPrefix,
+	}
+}
+
 func validate(c task.Config) error {
-	errs := []error{task.ValidateTLS(c)}
+	errs := append([]error{task.ValidateTLS(c)}, auth().Validate(c, checkHeaderName)...)
 	refuse := func(wrong bool, setting, message string) {
 		if wrong {
 			errs = append(errs, task.Invalid(setting, "%s", message))
 		}
 	}
-	for name := range c.Prefixed(headerPrefix) {
-		if err := checkHeaderName(name); err != nil {
-			refuse(true, headerPrefix+name, err.Error())
-		}
-		refuse(strings.EqualFold(name, "Authorization") && (c.Has(usernameSetting) || c.Has(tokenSetting)), headerPrefix+name, "username and token also set this header")
-	}
 	u, _ := peer.ParseURL(c.String(urlSetting), "http", "https") // checkURL has accepted it
 	secure := task.UsesTLSSettings(c)
 	refuse(secure != "" && u.Scheme != "https", secure, "this setting needs a URL that begins with https://")
 	refuse(strings.Contains(c.String(urlSetting), "{secret}") != c.Has(urlSecretSetting), urlSecretSetting, "this setting and {secret} in the URL need each other")
-	refuse(c.Has(passwordSetting) && !c.Has(usernameSetting), usernameSetting, "a password needs a user")
-	refuse(strings.Contains(c.String(usernameSetting), ":"), usernameSetting, "Basic authentication allows no colon in the user's name")
-	refuse(c.Has(tokenSetting) && c.Has(usernameSetting), tokenSetting, "use either a token, or username and password")
 	return errors.Join(errs...)
 }
 
