@@ -35,6 +35,11 @@ func TestAStrangerMayAsk(t *testing.T) {
 // Peers come, change their address, and go.
 func TestPeersChange(t *testing.T) {
 	a, b, roomA, roomB := pair(t)
+	// The end of a connection is reported only if something has arrived on it.
+	a.Send(Raft, 2, []byte("first"), true)
+	b.Send(Raft, 1, []byte("first"), true)
+	received := func(r *room) bool { return len(r.got) > 0 }
+	eventually(t, "both connections are in use", func() bool { return roomA.see(received) && roomB.see(received) })
 	third := &room{}
 	cfg := testConfig(3)
 	cfg.Peers = Peers{1: {a.Door().Address().String()}}

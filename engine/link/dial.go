@@ -7,6 +7,9 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"cairn/platform/identity"
+	"cairn/platform/sockio"
 )
 
 // Connection timeouts and limits.
@@ -20,12 +23,13 @@ const (
 	//
 	// The next step begins after fastAttempts failures. It also begins as soon as an attempt
 	// connects but times out in the handshake, because a slow node would never finish its handshake
-	// within the short timeouts.
-	fastAttempts   = 8
-	fastConnect    = 125 * time.Millisecond
-	fastDial       = 2 * fastConnect // timeout for the whole attempt, including the handshake
-	connectTimeout = 600 * time.Millisecond
-	dialTimeout    = 1500 * time.Millisecond
+	// within the short timeouts. A handshake times out early only if the node's kernel does not
+	// acknowledge it (see handshakeContext).
+	fastAttempts     = 8
+	fastConnect      = 125 * time.Millisecond
+	fastHandshake    = 2 * fastConnect
+	connectTimeout   = 600 * time.Millisecond
+	handshakeTimeout = 1500 * time.Millisecond
 
 	helloTimeout = 5 * time.Second
 	idleMax      = 5 * time.Second // a connection is closed if nothing arrives for this long, not even a heartbeat
@@ -64,13 +68,13 @@ type timeoutStep int
 // the handshake.
 func stepAfter(failed, slow int) timeoutStep { return timeoutStep(max(failed/fastAttempts, slow)) }
 
-// times returns the timeouts for the TCP connect and for the whole attempt.
-func (p timeoutStep) times() (connectMax, dialMax time.Duration) {
+// times returns the timeouts for the TCP connect and for the handshake.
+func (p timeoutStep) times() (connectMax, handshakeMax time.Duration) {
 	switch p {
 	case 0:
-		return fastConnect, fastDial
+		return fastConnect, fastHandshake
 	case 1:
-		return connectTimeout, dialTimeout
+		return connectTimeout, handshakeTimeout
 	}
 	return connectTimeout, helloTimeout
 }
@@ -80,18 +84,13 @@ var errSlow = errors.New("connected, but the handshake timed out")
 
 // dial opens a connection and sends this node's hello (the handshake message).
 func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutStep) (net.Conn, error) {
-	connectMax, dialMax := p.times()
-	ctx, cancel := context.WithTimeout(ctx, dialMax)
-	defer cancel()
-	connecting, connected := context.WithTimeout(ctx, connectMax)
-	defer connected()
 	h := hello{protocol: id.protocol, kind: id.kind, from: l.cfg.Box, to: id.to, process: l.process, cluster: l.cfg.Cluster, ensemble: l.ensembleNow()}
 	secure := l.onlyKeys()
-	c, err := l.greet(ctx, connecting, address, h, secure)
+	c, err := l.greet(ctx, address, h, secure, p)
 	switch {
 	case errors.Is(err, verdictVersion): // the peer runs a release from before ensembles had ids
 		h.unnamed = true
-		c, err = l.greet(ctx, connecting, address, h, secure)
+		c, err = l.greet(ctx, address, h, secure, p)
 	case secure && (err == nil || errors.Is(err, verdictDouble)):
 		l.mu.Lock()
 		if delete(l.doubledBy, id.to); err != nil {
@@ -100,25 +99,64 @@ func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutSte
 		l.mu.Unlock()
 	// The peer already requires TLS, but this node has not learned that yet. Retry with TLS.
 	case errors.Is(err, verdictKey) && !secure && l.machine != nil:
-		c, err = l.greet(ctx, connecting, address, h, true)
-	}
-	// The TCP connect has its own, shorter timeout. So if ctx has expired, the connect succeeded
-	// and the handshake was too slow.
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = errSlow
+		c, err = l.greet(ctx, address, h, true, p)
 	}
 	return c, err
 }
 
-// greet connects, sends the hello (the handshake message) and reads the peer's one-byte response.
-// The first context limits the whole attempt, and the second limits only the TCP connect.
-func (l *Link) greet(ctx, connecting context.Context, address string, h hello, secure bool) (net.Conn, error) {
-	c, err := l.connect(ctx, connecting, h.to, address, secure)
+// greet connects, and performs the handshake.
+func (l *Link) greet(ctx context.Context, address string, h hello, secure bool, p timeoutStep) (net.Conn, error) {
+	at := target{h.to, address}
+	if secure && l.isWrongNode(at) {
+		return nil, identity.ErrOther
+	}
+	connectMax, handshakeMax := p.times()
+	connecting, connected := context.WithTimeout(ctx, connectMax)
+	raw, err := l.deps.Dial(connecting, "tcp", address)
+	connected()
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	defer stop()
+	ctx, cancel := handshakeContext(ctx, raw, handshakeMax)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	c, err := l.handshake(raw, at, h, secure)
+	if !stop() {
+		return nil, context.Cause(ctx)
+	}
+	if err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// handshakeContext returns the context for a handshake on c. It is canceled with errSlow after the
+// timeout. While the peer's kernel acknowledges the handshake, the timeout is renewed for up to
+// helloTimeout in total, because a busy peer would be even slower in a second attempt.
+func handshakeContext(parent context.Context, c net.Conn, timeout time.Duration) (context.Context, context.CancelFunc) {
+	limited, stop := context.WithTimeoutCause(parent, helloTimeout, errSlow)
+	ctx, cancel := context.WithCancelCause(limited)
+	var check func()
+	check = func() {
+		if ctx.Err() == nil && sockio.Delivers(c, timeout) {
+			time.AfterFunc(timeout, check)
+		} else {
+			cancel(errSlow)
+		}
+	}
+	time.AfterFunc(timeout, check)
+	return ctx, stop
+}
+
+// handshake starts TLS on c if secure is true, sends the hello (the handshake message), and reads
+// the peer's one-byte response.
+func (l *Link) handshake(c net.Conn, at target, h hello, secure bool) (_ net.Conn, err error) {
+	if secure {
+		if c, err = l.startTLS(c, at); err != nil {
+			return nil, err
+		}
+	}
 	var answer [1]byte
 	if _, err = c.Write(h.append(nil)); err == nil {
 		_, err = io.ReadFull(c, answer[:])
@@ -129,15 +167,11 @@ func (l *Link) greet(ctx, connecting context.Context, address string, h hello, s
 	if err == nil && verdict(answer[0]) != verdictOK {
 		err = verdict(answer[0])
 	}
-	if err != nil {
-		_ = c.Close()
-		return nil, err
-	}
-	return c, nil
+	return c, err
 }
 
 // dialDedicated dials a separate connection for one call of Ask, Stream or Open. It tries each of
-// the node's addresses once, with the timeouts connectTimeout and dialTimeout.
+// the node's addresses once, with the timeouts connectTimeout and handshakeTimeout.
 func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 	l.mu.Lock()
 	addresses, closed := l.candidates(id.to, l.peers[id.to]), l.closed

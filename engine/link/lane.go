@@ -245,7 +245,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 			prober.hurry()
 			out.addProbe()
 		case <-prober.timer.C:
-			suspect, silent := prober.due()
+			suspect, silent := prober.due(c)
 			if silent {
 				w.l.deps.Observer.Log.Info("another node stopped responding to heartbeats", "box", w.id.to, "address", w.candidates()[0])
 				w.l.abort(w)

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cairn/platform/sockio"
 )
 
 // quietAfter is the time without a message after which a lane counts as quiet. A quiet lane is
@@ -60,13 +62,21 @@ func (p *prober) stop() probes {
 
 // due is called when the timer has fired. Unless the peer has been silent for too long, the caller
 // sends a probe. If the peer has just become suspect, the next response is signaled on answers.
-func (p *prober) due() (suspect, silent bool) {
+//
+// A missing response does not count against the connection c while the peer's kernel acknowledges
+// the probes, for up to idleMax. The peer is then slow, and would take a reset for this node's death.
+func (p *prober) due(c net.Conn) (suspect, silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	now := time.Now()
+	if p.probes.unanswered > 0 && now.Sub(p.probes.asked) < idleMax && sockio.Delivers(c, now.Sub(p.last)) {
+		p.restart(now)
+		return false, false
+	}
 	if p.probes.unanswered >= silentProbes+p.probes.more(p.interval) {
 		return false, true
 	}
-	p.send(time.Now())
+	p.send(now)
 	suspect = p.probes.unanswered == suspectProbes
 	p.notify = p.notify || suspect
 	return suspect, false
@@ -102,6 +112,11 @@ func (p *prober) accompanies() bool {
 // send counts a probe and restarts the timer. The caller holds mu.
 func (p *prober) send(now time.Time) {
 	p.probes.sent()
+	p.restart(now)
+}
+
+// restart sets the timer for the response to a probe. The caller holds mu.
+func (p *prober) restart(now time.Time) {
 	p.last, p.quiet = now, false
 	p.timer.Reset(p.interval)
 }

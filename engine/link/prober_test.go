@@ -29,7 +29,7 @@ func probed(d, messageInterval time.Duration, responds func(time.Duration) bool)
 			}
 			accompanied = append(accompanied, time.Since(began))
 		case <-p.timer.C:
-			if _, silent := p.due(); silent {
+			if _, silent := p.due(nil); silent {
 				return alone, accompanied, time.Since(began)
 			}
 			alone = append(alone, time.Since(began))

@@ -141,22 +141,14 @@ const (
 	wrongNodeMax   = 1024 // entries in Link.wrongNode
 )
 
-// connect opens a connection to a node. If secure is true, it uses TLS and verifies the node's key.
-func (l *Link) connect(ctx, connecting context.Context, to uint64, address string, secure bool) (net.Conn, error) {
-	at := target{to, address}
-	if secure && l.isWrongNode(at) {
-		return nil, identity.ErrOther
+// noteWrongNode records that a machine with the wrong key has responded at the target's address.
+func (l *Link) noteWrongNode(at target) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.wrongNode == nil || len(l.wrongNode) >= wrongNodeMax {
+		l.wrongNode = map[target]time.Time{}
 	}
-	c, err := l.secured(ctx, connecting, to, address, secure)
-	if errors.Is(err, identity.ErrOther) {
-		l.mu.Lock()
-		if l.wrongNode == nil || len(l.wrongNode) >= wrongNodeMax {
-			l.wrongNode = map[target]time.Time{}
-		}
-		l.wrongNode[at] = time.Now()
-		l.mu.Unlock()
-	}
-	return c, err
+	l.wrongNode[at] = time.Now()
 }
 
 // isWrongNode reports whether a machine with the wrong key has recently responded at the target's
@@ -168,22 +160,21 @@ func (l *Link) isWrongNode(at target) bool {
 	return ok && time.Since(answered) < wrongNodePause
 }
 
-func (l *Link) secured(ctx, connecting context.Context, to uint64, address string, secure bool) (net.Conn, error) {
-	c, err := l.deps.Dial(connecting, "tcp", address)
-	if err != nil || !secure {
-		return c, err
-	}
+// startTLS performs the client's TLS handshake on c, and verifies the node's key.
+func (l *Link) startTLS(c net.Conn, at target) (net.Conn, error) {
 	t := tls.Client(sockio.NewRecords(sockio.Direct(c)), l.machine.To(func(p identity.Public) bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.keys.holds(to, p)
+		return l.keys.holds(at.box, p)
 	}))
-	if err = t.HandshakeContext(ctx); err == nil {
-		key, err := identity.Shown(t)
-		return tlsConn{t, key}, err
+	if err := t.Handshake(); err != nil {
+		if errors.Is(err, identity.ErrOther) {
+			l.noteWrongNode(at)
+		}
+		return nil, fmt.Errorf("TLS: %w", l.noteRejection(at.box, err))
 	}
-	_ = c.Close()
-	return nil, fmt.Errorf("TLS: %w", l.noteRejection(to, err))
+	key, err := identity.Shown(t)
+	return tlsConn{t, key}, err
 }
 
 // noteRejection checks whether err means that the given node has rejected this machine's key, and

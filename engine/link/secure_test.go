@@ -436,12 +436,12 @@ func TestAnotherBoxAtItsAddress(t *testing.T) {
 	k.b.SetKeys(Keys{Of: map[uint64]identity.Public{2: k.keys[2]}, Only: true}) // it does not know the others yet
 	address := k.b.Door().Address().String()
 	for range 2 * attemptsAtOnceEach {
-		if c, err := k.a.connect(t.Context(), t.Context(), 3, address, true); !errors.Is(err, identity.ErrOther) {
+		if c, err := k.a.dial(t.Context(), laneID{3, Raft, kindBulk}, address, 1); !errors.Is(err, identity.ErrOther) {
 			t.Fatalf("%v, %v", c, err)
 		}
 	}
 	k.b.SetKeys(Keys{Of: k.keys, Only: true})
-	c, err := k.a.connect(t.Context(), t.Context(), 2, address, true)
+	c, err := k.a.dial(t.Context(), laneID{2, Raft, kindBulk}, address, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

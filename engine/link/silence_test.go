@@ -245,7 +245,7 @@ func TestABoxThatAnswersSlowly(t *testing.T) {
 			slow.Go(func() {
 				defer there.Close()
 				if _, err := readHello(there); err == nil {
-					time.Sleep(dialTimeout + 100*time.Millisecond)
+					time.Sleep(handshakeTimeout + 100*time.Millisecond)
 					_, _ = there.Write([]byte{byte(verdictOK)})
 				}
 			})

@@ -8,6 +8,7 @@
 //   - It sends the header in a separate packet from the file's bytes.
 //
 // Direct makes small reads and writes on a TCP connection cheaper for a mostly idle process.
+// Delivers tells whether the other machine acknowledges the data on a TCP connection.
 //
 // The package starts no goroutine. Send blocks the caller until all bytes are written, the
 // connection fails, or no progress is made for StallTimeout. The package must not depend on what it

@@ -1,0 +1,44 @@
+package sockio
+
+import (
+	"net"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Delivers reports whether the network currently carries the data written to c. That is the case if
+// the peer's kernel has acknowledged all of the data, or has sent an acknowledgement within the given
+// time, and nothing awaits retransmission. The result is false if c is not a TCP connection.
+//
+// A kernel acknowledges data even while the receiving process gets no CPU time. So Delivers
+// distinguishes a slow peer, for which a new connection would only be more work, from a lost packet.
+func Delivers(c net.Conn, within time.Duration) bool {
+	for {
+		inner, wrapped := c.(interface{ NetConn() net.Conn })
+		if !wrapped {
+			break
+		}
+		c = inner.NetConn()
+	}
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return false
+	}
+	var info *unix.TCPInfo
+	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	return closed == nil && err == nil && acknowledged(info, within)
+}
+
+// acknowledged implements Delivers for the kernel's statistics of a connection; see tcp(7).
+func acknowledged(info *unix.TCPInfo, within time.Duration) bool {
+	if info.Retransmits > 0 {
+		return false
+	}
+	return info.Unacked == 0 && info.Notsent_bytes == 0 || time.Duration(info.Last_ack_recv)*time.Millisecond < within
+}
