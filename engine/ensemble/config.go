@@ -86,8 +86,8 @@ type Config struct {
 	// 2 and 20 ticks, as in ZooKeeper.
 	SessionTimeoutMin, SessionTimeoutMax time.Duration
 	// HeartbeatInterval is the length of a raft tick. The election timeout is ten ticks, and
-	// doubles while nodes are slow (pace.go). The leader sends a heartbeat on every tick, or on
-	// every second tick while it is idle. Default 50 ms. A standalone node does not tick.
+	// grows up to fourfold while nodes are slow (pace.go). The leader sends a heartbeat on every
+	// tick, or on every second tick while it is idle. Default 50 ms. A standalone node does not tick.
 	HeartbeatInterval time.Duration
 	// FlushDelay is the longest time that a write waits for writes from other recently active
 	// sessions, so that they share one append and one flush (ZooKeeper's flushDelay). A negative

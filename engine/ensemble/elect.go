@@ -33,7 +33,8 @@ type elections struct {
 	foundAt          time.Duration   // when the current leader became known
 	unavailableSince time.Duration   // when writes became impossible for lack of a leader, or 0
 	ended            map[uint64]bool // servers that disconnected and have sent nothing since
-	slowUntil        time.Duration   // raft timeouts are doubled until this time (pace.go)
+	pace             pace
+	ranAt, resumedAt time.Duration // the raft loop's last step, and its last step after a pause
 
 	lastRaft map[uint64]raftContact // by server id
 

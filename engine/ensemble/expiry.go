@@ -12,7 +12,7 @@ import (
 const (
 	// nodeLease is how long another node may be silent before the leader expires that node's own
 	// session. The expiry deletes the ephemeral znodes that announce the node to the cluster (see
-	// Registration).
+	// Registration). It grows with the raft timeouts while nodes are slow (pace.go).
 	nodeLease = 1500 * time.Millisecond
 	// reportInterval is how often a follower tells the leader which sessions have been active. As
 	// long as the leader receives a follower's heartbeat responses, it assumes that the follower's
@@ -32,6 +32,18 @@ func newKeeper(c Config) (*keeper.Keeper, error) {
 		return nil, err
 	}
 	return keeper.New(k), nil
+}
+
+// adaptLease extends nodeLease like the raft timeouts.
+func (s *sessions) adaptLease(v *elections) { s.keep.SetLease(nodeLease << v.doublings()) }
+
+// excuseSilence restarts the timers of the nodes' sessions if a majority has been silent. The leader
+// itself may have been paused, and an expiry could be committed only once the silent nodes are back.
+func (s *sessions) excuseSilence(v *elections) {
+	if v.quorumSilence() >= slowTicks*s.e.cfg.HeartbeatInterval {
+		s.adaptLease(v)
+		s.keep.RenewLeases(s.now)
+	}
 }
 
 // runKeeper passes recent session activity to the session-expiry tracker, and proposes the

@@ -52,7 +52,7 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	o := &owner{loop: l, reads: reads{loop: l}, flushes: &flushes{loop: l, vote: r.HardState.Vote}}
 	gathering := gathering{delay: max(e.cfg.FlushDelay, 0)}
 	o.writes = &writes{loop: l, pending: make(map[origin]*proposal), gathering: gathering, up: uplink{gathering: gathering}}
-	o.elections = &elections{loop: l, writes: o.writes, ended: make(map[uint64]bool)}
+	o.elections = &elections{loop: l, writes: o.writes, ended: make(map[uint64]bool), pace: pace{heartbeat: e.cfg.HeartbeatInterval}}
 	o.sessions = &sessions{loop: l, writes: o.writes, reads: &o.reads, keep: keep}
 	o.trees = repair.NewTrees(e.cfg.Box, &l.raft)
 	o.snap = &snapshots{loop: l, reads: &o.reads, flushes: o.flushes, repair: memoryRepair{loop: l, flushes: o.flushes}}
@@ -99,6 +99,9 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	// Deferred ticks run before the messages, as they would have with a timer.
 	o.runTicks(min(now.Mono, o.lateUntil-1))
 	for i := range batch {
+		if superseded(batch[i:]) {
+			continue
+		}
 		o.take(&batch[i])
 		if o.over {
 			for j := i + 1; j < len(batch); j++ {
@@ -150,6 +153,7 @@ func (o *owner) tick() {
 	if o.salvager != nil {
 		o.salvager.ask()
 	}
+	o.enforceContact()
 	o.awaitLeader()
 	o.writes.answerSettled(false)
 	if !mute {
@@ -190,6 +194,9 @@ func (o *owner) wake() time.Duration {
 	}
 	if o.elections.campaignAt != 0 {
 		at(o.elections.campaignAt)
+	}
+	if deadline := o.elections.contactDeadline(); deadline > o.now.Mono {
+		at(deadline)
 	}
 	if o.raft.Ready {
 		at(o.sessions.nextKeep)
@@ -244,6 +251,7 @@ func (o *owner) maintain() {
 		o.do(o.members.Tend(o.writes.stampNow(), o.writes.reconfiguring()))
 		o.raiseRules()
 		if o.now.Mono >= o.sessions.nextKeep {
+			o.sessions.excuseSilence(o.elections)
 			o.sessions.runKeeper()
 		}
 	}

@@ -73,12 +73,19 @@ func (o *owner) takeRaft(m *message) {
 // heard is called for every message from another node, and notes that the node is alive.
 func (o *owner) heard(nodeID uint64) {
 	o.elections.measureSilence(nodeID)
+	if o.raft.Ready && o.members.Silence(nodeID) >= slowTicks*o.e.cfg.HeartbeatInterval {
+		o.sessions.excuseSilence(o.elections)
+	}
 	o.members.Hear(nodeID)
 	delete(o.elections.ended, nodeID)
 	if nodeID == o.raft.Leader() {
+		if o.elections.silence() >= o.e.cfg.silenceMax() {
+			o.reads.send() // a request that was sent during the silence may be lost
+		}
 		o.elections.leaderHeard = o.now.Mono
 	}
 	if o.raft.Ready {
+		o.sessions.adaptLease(o.elections)
 		o.sessions.keep.Heard(o.now, nodeID)
 	}
 }

@@ -19,7 +19,7 @@ type reads struct {
 	asked   []func(uint64, error) // callers that share the outstanding request
 	context uint64                // id of the outstanding request, or 0
 	count   uint64
-	waited  int    // ticks since the request was issued
+	waited  int    // ticks since the request was last sent
 	index   uint64 // the read index from raft; valid if known is set
 	known   bool
 }
@@ -48,22 +48,29 @@ func (r *reads) ask() {
 		return
 	}
 	r.count++
-	r.context, r.waited, r.known = r.count, 0, false
+	r.context, r.known = r.count, false
 	r.asked, r.next = r.next, nil
+	r.send()
+}
+
+// send sends the outstanding request, if there is one. A retry has the same id, so that a slow
+// response to an earlier attempt still counts.
+func (r *reads) send() {
+	if r.context == 0 || r.known {
+		return
+	}
+	r.waited = 0
 	r.node.ReadIndex(binary.BigEndian.AppendUint64(nil, r.context))
 }
 
 // tick retries a request that has timed out. Raft silently drops requests when the leader changes.
 func (r *reads) tick() {
-	if r.context == 0 || r.known {
-		return
-	}
 	if r.waited++; r.waited >= readRetryTicks {
-		r.again()
+		r.send()
 	}
 }
 
-// again requeues the callers of the outstanding request, after a timeout or a leader change.
+// again requeues the callers of the outstanding request after a leader change.
 func (r *reads) again() {
 	if r.context != 0 && !r.known {
 		r.next = append(r.asked, r.next...)
@@ -73,7 +80,7 @@ func (r *reads) again() {
 
 // confirmed records the read index returned by raft.
 func (r *reads) confirmed(context []byte, index uint64) {
-	if len(context) == 8 && binary.BigEndian.Uint64(context) == r.context {
+	if len(context) == 8 && binary.BigEndian.Uint64(context) == r.context && !r.known {
 		r.index, r.known = index, true
 	}
 }

@@ -62,6 +62,9 @@ func (o *owner) append(m *pb.Message) {
 	}
 	if m.Term != nil {
 		batch.HardState = &raftlog.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
+		if m.GetTerm() != o.term {
+			o.elections.pace.beganTerm(o.now.Mono)
+		}
 		if m.GetTerm() != o.term || m.GetVote() != o.flushes.vote {
 			promised, o.elections.voted = true, o.now.Mono
 			if v := m.GetVote(); v != raft.None && v != o.raft.ID {

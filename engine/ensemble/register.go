@@ -10,8 +10,8 @@ import (
 // Registration announces this node to the cluster with ephemeral znodes, as a Kafka broker
 // registers in ZooKeeper. The znodes belong to the node's own session, which lasts as long as this
 // process. In a cluster, the session also expires when the leader has not heard from the node for
-// nodeLease. On a standalone node, the session ends only when the restarted process registers
-// again.
+// nodeLease, or longer while nodes are slow. On a standalone node, the session ends only when the
+// restarted process registers again.
 type Registration struct {
 	// Ops are applied atomically and without ACL checks. The same transaction closes the session of
 	// the node's previous process and deletes that session's ephemeral znodes. Ephemeral znodes

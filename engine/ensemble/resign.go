@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// resignMax is how long a leader waits for a leadership transfer. Raft aborts the transfer after
-// one election timeout.
+// resignMax is how long a leader waits for a leadership transfer, unless the election timeout is
+// longer. Raft aborts the transfer after one election timeout.
 const resignMax = time.Second
 
 // resignation is a leadership transfer in progress. In the meantime, writes are queued for the next
@@ -20,8 +20,8 @@ type resignation struct {
 
 // Resign transfers leadership to the most up-to-date voter, so that stopping this node does not
 // cost an election timeout. The done callback is called as soon as this node is not the leader, or
-// after one second if the transfer fails. The callback runs on the ensemble's goroutine, or on the
-// caller's if the ensemble has stopped, and must not block.
+// after one second (up to two while nodes are slow) if the transfer fails. The callback runs on the
+// ensemble's goroutine, or on the caller's if the ensemble has stopped, and must not block.
 func (e *Ensemble) Resign(done func()) {
 	if err := e.send(message{kind: msgResign, extras: &extras{resigned: done}}); err != nil {
 		done()
@@ -42,7 +42,7 @@ func (v *elections) resign(done func()) {
 func (v *elections) startTransfer(to uint64, done func()) {
 	if len(v.leaving.done) == 0 {
 		v.writes.submitNow() // submit first, because raft drops proposals during a transfer
-		v.leaving.until = v.now.Mono + resignMax
+		v.leaving.until = v.now.Mono + max(resignMax, electionTicks*v.tickInterval())
 		v.node.TransferLeader(to)
 	}
 	v.leaving.done = append(v.leaving.done, done)

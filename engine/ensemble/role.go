@@ -58,7 +58,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 // other nodes may have continued without this node. A normal election is shorter, so clients stay
 // connected through it.
 //
-// While raft timeouts are doubled (pace.go), this node notices the loss of the leader late. It then
+// While raft timeouts are extended (pace.go), this node notices the loss of the leader late. It then
 // waits correspondingly less, so that the total time stays the same. The total matters because the
 // leader's session expiry assumes a fixed limit on how long a partitioned node keeps serving
 // (keeper.Config.BoxAnswers).
@@ -100,6 +100,7 @@ func (o *owner) notifyRole() {
 func (o *owner) becomeReady() {
 	o.raft.Ready, o.again, o.raft.ReadySince = true, true, max(o.now.Mono, 1)
 	o.elections.available()
+	o.sessions.adaptLease(o.elections)
 	o.sessions.keep.Lead(o.now, o.e.tree.Sessions(), o.elections.silence())
 	for nodeID := range o.elections.ended {
 		o.sessions.keep.Gone(o.now, nodeID)

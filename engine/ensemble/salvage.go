@@ -36,8 +36,8 @@ const (
 	salvagePause, salvagePauseMax = 250 * time.Millisecond, 8 * time.Second
 	// ledTicks is the number of heartbeats for which another server must stay the leader before
 	// this node gives up its corrupt log and rejoins. This is long enough to prove that the leader
-	// has a quorum. A leader without a quorum steps down within two election timeouts, and each
-	// timeout may be doubled on a slow network.
+	// has a quorum. A leader without a quorum steps down within two doubled election timeouts
+	// (see enforceContact).
 	ledTicks = 6 * electionTicks
 )
 

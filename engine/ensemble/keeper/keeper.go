@@ -88,7 +88,7 @@ func (k *Keeper) Touch(now clock.Now, id int64) bool {
 // assumed to arrive too.
 func (k *Keeper) Heard(now clock.Now, nodeID uint64) {
 	if k.leading {
-		k.leases.heard(nodeID, now.Mono+k.cfg.BoxLease)
+		k.leases.heard(nodeID, now.Mono+k.cfg.BoxLease, false)
 		k.sessions.hear(nodeID, now.Mono)
 	}
 }
@@ -97,7 +97,19 @@ func (k *Keeper) Heard(now clock.Now, nodeID uint64) {
 // instead of after Config.BoxLease.
 func (k *Keeper) Gone(now clock.Now, nodeID uint64) {
 	if k.leading {
-		k.leases.heard(nodeID, now.Mono)
+		k.leases.heard(nodeID, now.Mono, true)
+	}
+}
+
+// SetLease changes Config.BoxLease. A running timer uses the new value when it is next restarted.
+func (k *Keeper) SetLease(lease time.Duration) { k.cfg.BoxLease = lease }
+
+// RenewLeases restarts the expiry timers of the nodes' own sessions, except for nodes that are gone.
+func (k *Keeper) RenewLeases(now clock.Now) {
+	for i := range k.leases.list {
+		if a := &k.leases.list[i]; !a.over && !a.gone {
+			a.until = now.Mono + k.cfg.BoxLease
+		}
 	}
 }
 

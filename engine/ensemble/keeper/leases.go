@@ -18,6 +18,7 @@ type lease struct {
 	session     int64
 	until       time.Duration
 	self        bool // this node's own lease, which never expires
+	gone        bool // the node has disconnected
 	over        bool // expiry was proposed; only a new session restarts the timer
 }
 
@@ -47,9 +48,9 @@ func (l *leases) close(session int64) {
 	l.list = slices.DeleteFunc(l.list, func(a lease) bool { return a.session == session })
 }
 
-func (l *leases) heard(nodeID uint64, until time.Duration) {
+func (l *leases) heard(nodeID uint64, until time.Duration, gone bool) {
 	if i, found := l.find(nodeID); found && !l.list[i].over {
-		l.list[i].until = until
+		l.list[i].until, l.list[i].gone = until, gone
 	}
 }
 
