@@ -19,7 +19,7 @@ func testChart(t *testing.T, emulator string) {
 	r := newRelease(t, 7)
 	r.watchCPU(emulator)
 	// There is only one machine. All other values are the defaults.
-	r.helm("install", "--set", "antiAffinity=preferred,image.repository="+registry+"/cairn")
+	r.helm("install", "--set", "antiAffinity=preferred,image.repository="+repository)
 	r.await()
 	credentials := func() string { return r.kubectl("get", "secret", "cairn-credentials", "-o", "jsonpath={.data}") }
 	installed := credentials()
@@ -56,7 +56,7 @@ func testReleasedManifests(t *testing.T, emulator string) {
 	r := newRelease(t, 3)
 	r.watchCPU(emulator)
 	apply := func(yaml string) {
-		_, err := try(strings.ReplaceAll(yaml, "image: cairn:latest", "image: "+registry+"/cairn:latest"), "kubectl", "-n", r.namespace, "apply", "-f", "-")
+		_, err := try(strings.ReplaceAll(yaml, "image: cairn:latest", "image: "+repository+":latest"), "kubectl", "-n", r.namespace, "apply", "-f", "-")
 		must(t, err)
 		r.await()
 	}

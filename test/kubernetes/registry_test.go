@@ -20,6 +20,10 @@ const (
 	mediaType = "application/vnd.oci.image."
 )
 
+// repository is set by serveRegistry. Each build has its own, because the machine of TestHold would
+// otherwise keep running the image that it has pulled first.
+var repository string
+
 // descriptor refers to a blob of an OCI image.
 type descriptor struct {
 	MediaType   string            `json:"mediaType"`
@@ -61,11 +65,11 @@ func serveRegistry(t *testing.T) {
 		"config":{"Entrypoint":["/busybox","sh","-c","trap exit TERM; /busybox sleep 99999999 & wait"]}}`, layer.Digest))
 	manifest, err := json.Marshal(map[string]any{"schemaVersion": 2, "mediaType": mediaType + "manifest.v1+json", "config": config, "layers": []descriptor{layer}})
 	must(t, err)
-	tags := map[string]map[string]descriptor{
-		"pause": {"latest": put("manifest.v1+json", string(manifest))},
-		"cairn": readLayout(t, filepath.Join(packages, "image")),
-	}
-	tags["cairn"]["next"] = tags["cairn"]["latest"]
+	packaged := readLayout(t, filepath.Join(packages, "image"))
+	packaged["next"] = packaged["latest"]
+	name := "cairn-" + strings.TrimPrefix(packaged["latest"].Digest, "sha256:")[:12]
+	repository = registry + "/" + name
+	tags := map[string]map[string]descriptor{"pause": {"latest": put("manifest.v1+json", string(manifest))}, name: packaged}
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v2/{name}/{kind}/{reference}", func(w http.ResponseWriter, r *http.Request) {
