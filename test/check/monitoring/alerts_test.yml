@@ -26,6 +26,9 @@ tests:
       - {series: 'cairn_machine_strain{job="cairn", instance="a", by="disk"}', values: "1x120"} # has alerts of its own
       - {series: 'cairn_clock_synchronised{job="cairn", instance="a"}', values: "0x30 1x90"} # as after a boot
       - {series: 'cairn_group_lag_records{job="cairn", instance="a", group="g", topic="t", partition="0"}', values: "0x60 50000x20 0x40"}
+      - {series: 'cairn_connector_failed{job="cairn", instance="a", connector="c"}', values: "0x50 1x3 0x67"} # it was restarted
+      - {series: 'cairn_connector_unassigned{job="cairn", instance="a", connector="d"}', values: "0x120"}
+      - {series: 'cairn_connector_lost_records_total{job="cairn", instance="a", connector="c"}', values: "7x120"}
       - {series: 'digest_mismatches_count{job="cairn", instance="a"}', values: "0x120"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
@@ -57,6 +60,9 @@ tests:
       - {series: 'cairn_setting_without_effect{job="cairn", instance="a", setting="log.flush.interval.ms"}', values: "1x120"}
       - {series: 'cairn_group_lag_records{job="cairn", instance="a", group="g", topic="t", partition="0"}', values: "6000x120"}
       - {series: 'cairn_group_lag_records{job="cairn", instance="a", group="g", topic="t", partition="1"}', values: "6000x120"}
+      - {series: 'cairn_connector_failed{job="cairn", instance="a", connector="c"}', values: "1x120"}
+      - {series: 'cairn_connector_unassigned{job="cairn", instance="a", connector="d"}', values: "1x120"}
+      - {series: 'cairn_connector_lost_records_total{job="cairn", instance="a", connector="c"}', values: "0+1x120"}
       - {series: 'digest_mismatches_count{job="cairn", instance="a"}', values: "0x100 1x20"}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -79,6 +85,8 @@ tests:
           - {labels: '{alertname="CairnClockNotSynchronised"}', value: 1}
           - {labels: '{alertname="CairnSettingWithoutEffect"}', value: 1}
           - {labels: '{alertname="CairnConsumersBehind"}', value: 1}
+          - {labels: '{alertname="CairnConnectorDown"}', value: 2}
+          - {labels: '{alertname="CairnConnectorLosesRecords"}', value: 1}
           - {labels: '{alertname="CairnZnodesDiffer"}', value: 1}
     alert_rule_test:
       - alertname: CairnDiskNearlyFull
