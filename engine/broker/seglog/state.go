@@ -31,6 +31,17 @@ func (l *Log) SaveProducerState(offset int64, blob []byte) error {
 	if offset < 0 || offset > l.tail.next || len(blob) > l.dir.cfg.Limits.ProducerStateBytesMax {
 		return fmt.Errorf("save the producer state of %v at offset %d (log end offset %d, size %d): %w", l.tp, offset, l.tail.next, len(blob), ErrInvalid)
 	}
+	if offset < l.tail.next {
+		// The recovery point may be beyond this snapshot. Recovery then starts at the snapshot, and
+		// relies on the transaction indexes that the caller's replay has just rewritten.
+		err := ErrFull
+		if len(l.View().late) == 0 {
+			_, _, err = l.prepareCheckpoint()
+		}
+		if err != nil {
+			return fmt.Errorf("producer state of %v: %w", l.tp, err)
+		}
+	}
 	name := l.snapshotName(offset)
 	l.saving.Lock()
 	defer l.saving.Unlock()

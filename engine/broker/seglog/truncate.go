@@ -61,6 +61,9 @@ func (l *Log) truncate(offset int64) error {
 		// would hide the records appended next.
 		start = end
 	}
+	if err := l.View().moveAborted(i, end); err != nil {
+		return err
+	}
 	if err := l.journal.barrier(); err != nil {
 		return err
 	}

@@ -32,27 +32,13 @@ func (l *Log) writeAborted() error {
 	if len(late) == 0 {
 		return nil
 	}
-	sums, err := l.dir.files.Acquire(l.dir.fs, l.active.name(suffixTxnSum), vfs.Create)
-	if err != nil {
-		return l.dir.check("open transaction index", err)
-	}
-	defer sums.Release()
-	index, err := l.dir.files.Acquire(l.dir.fs, l.active.name(suffixTxn), vfs.Create)
-	if err != nil {
-		return l.dir.check("open transaction index", err)
-	}
-	defer index.Release()
-	if _, err := l.active.countRows(index.File(), l.active.rows.Load()); err != nil {
-		return l.View().indexError(l.view.segs[len(l.view.segs)-1], err)
-	}
 	var rows []byte
 	for _, txn := range late {
 		rows = txn.append(rows)
 	}
-	if err := appendRows(index.File(), sums.File(), rows); err != nil {
-		return l.dir.check("write transaction index", err)
+	if err := l.active.appendAborted(rows); err != nil {
+		return l.View().indexError(l.view.segs[len(l.view.segs)-1], l.dir.check("write transaction index", err))
 	}
-	l.active.rows.Add(int64(len(late)))
 	// Mark the index files as unsynced before clearing the buffered entries (view.late). In the
 	// other order, a concurrent checkpoint could advance the recovery point past entries that are
 	// not synced.
@@ -61,6 +47,36 @@ func (l *Log) writeAborted() error {
 	l.view.late = nil
 	l.mu.Unlock()
 	return nil
+}
+
+// appendAborted appends encoded entries to the transaction index, which it creates if necessary.
+func (f *segmentFiles) appendAborted(rows []byte) error {
+	sums, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxnSum), vfs.Create)
+	if err != nil {
+		return err
+	}
+	defer sums.Release()
+	index, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxn), vfs.Create)
+	if err != nil {
+		return err
+	}
+	defer index.Release()
+	if _, err := f.countRows(index.File(), f.rows.Load()); err != nil {
+		return err
+	}
+	if err := appendRows(index.File(), sums.File(), rows); err != nil {
+		return err
+	}
+	f.rows.Add(int64(len(rows) / abortedSize))
+	return nil
+}
+
+// markAbortsStale durably requests a rebuild of a partition's transaction indexes at the next open.
+func markAbortsStale(fs vfs.FS, path string) error {
+	if err := writeFile(fs, path+"/"+nameStaleAborts, nil); err != nil {
+		return err
+	}
+	return syncDir(fs, path)
 }
 
 // cutAborted truncates the transaction index. It removes the transactions that end at or beyond
@@ -112,7 +128,7 @@ func (v View) verifyBeforeReset(from int64) error {
 // given offset. The caller then replays the batches from that offset and appends the entries again.
 // This is needed after an unclean shutdown, when entries beyond the recovery point may be missing
 // or torn. The new entries go to the active segment's index, where look-ups for any offset also
-// find them.
+// find them; see txnmove.go.
 func (l *Log) ResetAborted(from int64) error {
 	if err := l.usable(); err != nil {
 		return err

@@ -86,7 +86,11 @@ func (q *abortQuery) visit(a AbortedTxn) {
 
 // abortedIn continues a look-up in one segment's transaction index.
 func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
-	if sum := s.files.aborts.Load(); sum != nil && sum.firstOfAll() >= q.to && !s.files.gone.Load() {
+	// Get the in-memory summary before opening the index. If the index changes during this look-up,
+	// that summary is discarded, so the stale values that this look-up adds to it cannot affect
+	// later look-ups.
+	summary := s.files.abortSummary()
+	if summary.firstOfAll() >= q.to && !s.files.gone.Load() {
 		return nil
 	}
 	expected := s.files.rows.Load()
@@ -99,17 +103,14 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 			return v.indexError(s, err)
 		}
 		if sealed {
-			s.files.abortSummary().seal(math.MaxInt64)
+			summary.seal(math.MaxInt64)
 		}
 		return nil
 	case err != nil:
 		return v.log.dir.check("open transaction index", err)
 	}
 	defer h.Release()
-	// Get the in-memory summary of the index before reading any entry. If the index changes during
-	// this look-up, that summary is discarded, so the stale values that this look-up adds to it
-	// cannot affect later look-ups.
-	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: s.files.abortSummary(), sealed: sealed, buf: q.buf}
+	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: summary, sealed: sealed, buf: q.buf}
 	x.checked = !v.log.recovery.AbortedUnchecked
 	if x.rows, err = s.files.countRows(x.file, expected); err != nil {
 		return v.indexError(s, err)
