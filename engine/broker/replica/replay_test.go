@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/broker/compact"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/logrepair"
@@ -24,6 +25,7 @@ import (
 type replayedLog struct {
 	t         *testing.T
 	fs        *vfs.Mem
+	faults    *vfs.Plan
 	clock     *clock.Virtual
 	sched     *mailbox.Scheduler
 	dir       *seglog.Dir
@@ -33,14 +35,16 @@ type replayedLog struct {
 
 // openReplayedLog opens the log as package topics does, but does not replay it yet.
 func openReplayedLog(t *testing.T, fs *vfs.Mem) *replayedLog {
-	r := &replayedLog{t: t, fs: fs, clock: clock.NewVirtual(time.Unix(1_700_000_000, 0))}
+	r := &replayedLog{t: t, fs: fs, faults: vfs.NewPlan(), clock: clock.NewVirtual(time.Unix(1_700_000_000, 0))}
 	r.sched = mailbox.NewScheduler(1, r.clock)
 	cfg := testConfig().Log
 	cfg.SegmentBytes = 500
 	var err error
 	r.dir, err = seglog.OpenDir(
 		seglog.DirConfig{Path: "/data", ClusterID: "c", NodeID: 1, Limits: limits.Derive(0).Storage},
-		seglog.Deps{FS: fs, Syncer: syncer.New(r.sched, syncer.Config{Name: "d"}), Random: rand.NewChaCha8([32]byte{})})
+		seglog.Deps{
+			FS: vfs.WithErrors(fs, r.faults), Syncer: syncer.New(r.sched, syncer.Config{Name: "d"}), Random: rand.NewChaCha8([32]byte{}),
+		})
 	r.must(err)
 	if r.log, err = r.dir.Open(tp, cfg); errors.Is(err, seglog.ErrNotExist) {
 		r.log, err = r.dir.Create(tp, seglog.ID{1}, cfg)
@@ -63,23 +67,65 @@ func (r *replayedLog) must(err error) {
 	}
 }
 
-// replay loads the producer state, and checks that every abort marker has its index entry.
+// replay loads the producer state as a restart does, and checks the index.
 func (r *replayedLog) replay(when string) {
 	r.t.Helper()
 	r.must(loadProducers(&r.producers, r.log, anyRow))
+	r.check(when)
+}
+
+// check checks that every abort marker has its index entry.
+func (r *replayedLog) check(when string) {
+	r.t.Helper()
 	end := r.log.View().EndOffset()
-	rows, err := r.log.View().Aborted(0, end)
-	r.must(err)
-	var got, want []int64
-	for _, row := range rows {
-		got = append(got, row.LastOffset)
-	}
+	var want []int64
 	for offset := int64(1); offset < end; offset += 2 {
 		want = append(want, offset)
 	}
-	if !slices.Equal(got, want) {
+	if got := indexedMarkers(r.t, r.log.View()); !slices.Equal(got, want) {
 		r.t.Fatalf("%s: the log ends at %d, and the index has the markers %v", when, end, got)
 	}
+}
+
+// indexedMarkers returns the marker offsets of a view's aborted transactions.
+func indexedMarkers(t *testing.T, v seglog.View) (offsets []int64) {
+	t.Helper()
+	rows, err := v.Aborted(0, v.EndOffset())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range rows {
+		offsets = append(offsets, row.LastOffset)
+	}
+	return offsets
+}
+
+// fillDisk makes writes to the transaction indexes fail until r.faults is disarmed.
+func (r *replayedLog) fillDisk() {
+	r.faults.Arm(vfs.Fault{Ops: vfs.OpWrite, Name: ".txnindex", Err: vfs.ErrNoSpace, Sticky: true})
+}
+
+// compact compacts the first n segments, without merging them, and lets the delete horizon pass.
+func (r *replayedLog) compact(n int) {
+	r.t.Helper()
+	view := r.log.View()
+	settings := compact.Settings{SegmentBytes: 1, IndexBytes: 1 << 20, IndexInterval: 4096, LagMax: -1}
+	now := compact.Time{Ms: r.clock.Now().UnixMilli(), Good: true}
+	look, err := compact.Examine(view, 0, view.Parts()[n-1].End, settings, now)
+	r.must(err)
+	pass := compact.NewPass(compact.Work{
+		View: view, Look: look, Settings: settings, Now: now,
+		Bounds: compact.Bounds{MapBytesMax: 1 << 16, MapLoad: 0.9, OpenBytesMax: 1 << 16},
+	})
+	for over := false; !over; {
+		var ready *seglog.Rewrite
+		ready, over, err = pass.Advance(1 << 20)
+		if r.must(err); ready != nil {
+			r.must(r.log.Replace(ready))
+			pass.Replaced()
+		}
+	}
+	r.sched.RunFor(time.Second)
 }
 
 func (r *replayedLog) append(batches int) {
@@ -114,8 +160,8 @@ func (r *replayedLog) flush() {
 	r.await(func(done func(error)) { r.log.Flush(false, func(_ int64, err error) { done(err) }) })
 }
 
-// A replay writes the index entries of earlier segments to the active segment. They must survive
-// the truncation that removes that segment, and a power failure at any sync.
+// The index entries that a replay writes must survive a truncation that removes the active segment,
+// and a power failure at any sync.
 func TestAbortedTransactionsSurviveReplaysAndTruncations(t *testing.T) {
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -139,7 +185,8 @@ func TestAbortedTransactionsSurviveReplaysAndTruncations(t *testing.T) {
 				r.append(1)
 				r.flush()
 				r.must(r.log.Truncate(max(r.log.View().EndOffset()-rng.Int64N(20), 0)))
-				r.replay("after a truncation")
+				r.must(loadProducers(&r.producers, r.log, r.log.View().EndOffset()))
+				r.check("after a truncation")
 				fs.OnSync(nil)
 				for _, image := range images {
 					openReplayedLog(t, image).replay("after a second power failure")
@@ -147,4 +194,61 @@ func TestAbortedTransactionsSurviveReplaysAndTruncations(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An index entry must disappear with its marker. A consumer that gets the entry without the marker
+// discards the producer's later, committed transactions.
+func TestCompactionRemovesReplayedAbortedTransactions(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		t.Run(fmt.Sprint("full=", full), func(t *testing.T) {
+			r := openReplayedLog(t, vfs.NewMem())
+			r.append(30)
+			r.flush()
+			if r = openReplayedLog(t, r.fs.CrashAll()); full {
+				r.fillDisk()
+			}
+			r.replay("after a restart")
+			r.faults.Disarm()
+			for range 3 { // the records go, the markers get a delete horizon, the markers go
+				r.compact(2)
+			}
+			r.append(2)
+			var markers []int64
+			r.must(r.log.View().Scan(0, 32, func(h *batch.Header, _ []byte) error {
+				if h.Attributes.Control() && h.Count > 0 {
+					markers = append(markers, h.BaseOffset)
+				}
+				return nil
+			}))
+			if got := indexedMarkers(t, r.log.View()); len(markers) == 16 || !slices.Equal(got, markers) {
+				t.Fatalf("the log has the markers %v, and the index has %v", markers, got)
+			}
+		})
+	}
+}
+
+// Recovery removes the segments after one that has lost its end. The index entries below the
+// newest producer snapshot must not depend on those segments.
+func TestAbortedTransactionsSurviveTheLossOfLaterSegments(t *testing.T) {
+	r := openReplayedLog(t, vfs.NewMem())
+	r.log.KeepState(nil) // no snapshots, as on a full disk
+	r.append(20)
+	r.flush()
+	r.await(r.dir.Checkpoint)
+	r.append(10)
+	r.replay("before the power failure")
+	for seed := range uint64(64) {
+		image := r.fs.Crash(rand.New(rand.NewPCG(seed, 1)))
+		openReplayedLog(t, image).replay(fmt.Sprint("after power failure ", seed))
+	}
+}
+
+// A replay must not append its entries behind those that a full disk has left in memory.
+func TestReplayReplacesBufferedAbortedTransactions(t *testing.T) {
+	r := openReplayedLog(t, vfs.NewMem())
+	r.append(2)
+	r.fillDisk()
+	r.append(2)
+	r.faults.Disarm()
+	r.replay("after a full disk")
 }

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"slices"
 	"testing"
 
 	"cairn/platform/vfs"
@@ -54,4 +55,31 @@ func TestAnAbortOnAFullDevice(t *testing.T) {
 	if err := l.Truncate(4); err != nil || rows(l) != 1 {
 		t.Errorf("%d rows after a cut: %v", rows(l), err)
 	}
+}
+
+// Buffered entries may be written to several segments during a look-up, which then finds the
+// entries of a later segment in its file, but those of an earlier segment only in memory.
+func TestLookUpWhileBufferedAbortsAreWritten(t *testing.T) {
+	plan := vfs.NewPlan()
+	a := newAborter(t, vfs.WithErrors(vfs.NewMem(), plan), 500)
+	a.short(10)
+	if err := a.l.ResetAborted(a.rows[1].LastOffset); err != nil {
+		t.Fatal(err)
+	}
+	plan.Arm(vfs.Fault{Ops: vfs.OpWrite, Name: suffixTxn, Err: vfs.ErrNoSpace, Sticky: true})
+	for _, row := range a.rows[1:] {
+		if err := a.l.AppendAborted(row); err != nil {
+			t.Fatal(err)
+		}
+	}
+	plan.Disarm()
+	var got []AbortedTxn
+	err := a.l.View().EachAborted(0, 20, func(row AbortedTxn) bool {
+		got = append(got, row)
+		return a.l.writeAborted() == nil
+	})
+	if err != nil || !slices.Equal(got, a.rows) {
+		t.Fatalf("got %v, %v; want %v", got, err, a.rows)
+	}
+	a.check(0, 20)
 }

@@ -63,6 +63,7 @@ func (l *Log) swapIn(w *Rewrite, i int) error {
 	l.mu.Lock()
 	segs := slices.Concat(l.view.segs[:i], []*segment{s}, l.view.segs[i+len(w.old):])
 	l.view.segs, l.view.sealedBytes = segs, sealedBytes(segs)
+	l.view.dropLate(s.base, w.end) // the new index has the entries that are still needed
 	l.dirtyDir = true
 	l.mu.Unlock()
 	for _, old := range w.old {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"cairn/engine/broker/batch"
 	"cairn/platform/clock"
@@ -60,9 +59,6 @@ func (l *Log) truncate(offset int64) error {
 		// The log start offset was inside a removed batch. Lower it to the new end offset, or it
 		// would hide the records appended next.
 		start = end
-	}
-	if err := l.View().moveAborted(i, end); err != nil {
-		return err
 	}
 	if err := l.journal.barrier(); err != nil {
 		return err
@@ -193,7 +189,7 @@ func (l *Log) forgetBeyond(end int64) error {
 		l.view.epochs, l.unsaved = cut, true
 	}
 	l.view.start = min(l.view.start, end)
-	l.view.late = slices.DeleteFunc(slices.Clone(l.view.late), func(a AbortedTxn) bool { return a.LastOffset >= end })
+	l.view.dropLate(end, math.MaxInt64)
 	return nil
 }
 

@@ -3,15 +3,17 @@ package seglog
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"cairn/engine/broker/batch"
 	"cairn/platform/vfs"
 )
 
-// AppendAborted adds an aborted transaction to the active segment's transaction index. Transactions
-// must be added in the order of their abort markers, which must already be in the log. If the disk
-// is full, the entry is kept in memory, and the recovery point does not advance past its marker.
+// AppendAborted adds an aborted transaction to the transaction index of the segment that holds its
+// abort marker. Transactions must be added in the order of their markers, which must already be in
+// the log. If the disk is full, the entry is kept in memory, and the recovery point does not advance
+// past its marker.
 func (l *Log) AppendAborted(txn AbortedTxn) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -26,27 +28,40 @@ func (l *Log) AppendAborted(txn AbortedTxn) error {
 }
 
 // writeAborted writes the aborted transactions that are buffered in memory to the transaction
-// index.
+// indexes. An entry goes to its marker's segment even if that is sealed, as in a replay. In a later
+// segment, a truncation or a crash could remove the entry and leave the marker, and compaction could
+// remove the marker and leave the entry.
 func (l *Log) writeAborted() error {
-	late := l.View().late
-	if len(late) == 0 {
-		return nil
+	for late := l.View().late; len(late) > 0; {
+		segs := l.view.segs
+		i := max(segmentFor(segs, late[0].LastOffset), 0) // retention may have deleted the marker
+		sealed := i < len(segs)-1
+		var rows []byte
+		for ; len(late) > 0 && (!sealed || late[0].LastOffset < segs[i+1].base); late = late[1:] {
+			rows = late[0].append(rows)
+		}
+		err := segs[i].files.appendAborted(rows)
+		if sealed {
+			segs[i].files.forgetAborted()
+		}
+		if err != nil {
+			return l.View().indexError(segs[i], l.dir.check("write transaction index", err))
+		}
+		// Mark the index files as unsynced before clearing the buffered entries (view.late). In the
+		// other order, a concurrent checkpoint could advance the recovery point past entries that
+		// are not synced.
+		l.markUnindexed(segs[i].files)
+		l.mu.Lock()
+		l.view.late = late
+		l.mu.Unlock()
 	}
-	var rows []byte
-	for _, txn := range late {
-		rows = txn.append(rows)
-	}
-	if err := l.active.appendAborted(rows); err != nil {
-		return l.View().indexError(l.view.segs[len(l.view.segs)-1], l.dir.check("write transaction index", err))
-	}
-	// Mark the index files as unsynced before clearing the buffered entries (view.late). In the
-	// other order, a concurrent checkpoint could advance the recovery point past entries that are
-	// not synced.
-	l.markUnindexed(l.active)
-	l.mu.Lock()
-	l.view.late = nil
-	l.mu.Unlock()
 	return nil
+}
+
+// dropLate drops the buffered aborted transactions whose markers are in [from, to). The caller
+// holds Log.mu.
+func (v *View) dropLate(from, to int64) {
+	v.late = slices.DeleteFunc(slices.Clone(v.late), func(a AbortedTxn) bool { return from <= a.LastOffset && a.LastOffset < to })
 }
 
 // appendAborted appends encoded entries to the transaction index, which it creates if necessary.
@@ -127,8 +142,7 @@ func (v View) verifyBeforeReset(from int64) error {
 // ResetAborted removes the transaction index entries of transactions that end at or beyond the
 // given offset. The caller then replays the batches from that offset and appends the entries again.
 // This is needed after an unclean shutdown, when entries beyond the recovery point may be missing
-// or torn. The new entries go to the active segment's index, where look-ups for any offset also
-// find them; see txnmove.go.
+// or torn. Look-ups miss the entries meanwhile, so the log must not have readers yet.
 func (l *Log) ResetAborted(from int64) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -147,5 +161,8 @@ func (l *Log) ResetAborted(from int64) error {
 			l.markUnindexed(files)
 		}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.view.dropLate(from, math.MaxInt64)
 	return nil
 }

@@ -46,6 +46,7 @@ func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 	buf := v.log.dir.buffer()
 	defer v.log.dir.putBuffer(buf)
 	q := abortQuery{next: from, to: to, yield: f, buf: *buf}
+	late := v.late
 	for i := max(segmentFor(v.segs, from), 0); i < len(v.segs) && !q.done; i++ {
 		s, sealed := v.segs[i].latest(), i < len(v.segs)-1
 		err := v.abortedIn(s, sealed, &q)
@@ -56,9 +57,11 @@ func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 		if err != nil {
 			return fmt.Errorf("aborted transactions of %v from offset %d: %w", v.log.tp, from, err)
 		}
-	}
-	for _, a := range v.late {
-		q.visit(a)
+		// List this segment's buffered entries before the next segment's file, which may have
+		// received its buffered entries since the view was taken.
+		for ; len(late) > 0 && (!sealed || late[0].LastOffset < v.segs[i+1].base); late = late[1:] {
+			q.visit(late[0])
+		}
 	}
 	return nil
 }
