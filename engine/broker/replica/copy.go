@@ -312,19 +312,21 @@ func (s *shard) startInside(r *Replica, batches []byte) error {
 	return nil
 }
 
-// reload rebuilds the in-memory state from the log, after a truncation or a partial append.
+// reload rebuilds the in-memory state from the log, after a truncation or a partial append. It
+// leaves the existing entries of the transaction index alone, because consumers and compaction may
+// be reading them.
 func (s *shard) reload(r *Replica) error {
 	o := &r.own
-	view := o.log.View()
+	view, was := o.log.View(), o.state.End()
 	o.changed = true
-	if end := view.EndOffset(); end > o.state.End() {
+	if end := view.EndOffset(); end > was {
 		o.state.Copied(end, view.LatestEpoch())
 	} else {
 		o.state.Truncated(end, view.LatestEpoch())
 	}
 	o.log.SetHighWatermark(o.state.HighWatermark())
 	defer o.rewindKeys() // with the last stable offset that the producer state gives
-	if err := loadProducers(&o.state.Producers, o.log, anyRow); err != nil {
+	if err := loadProducers(&o.state.Producers, o.log, was); err != nil {
 		s.fail(r, err)
 		return err
 	}

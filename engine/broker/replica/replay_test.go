@@ -252,3 +252,21 @@ func TestReplayReplacesBufferedAbortedTransactions(t *testing.T) {
 	r.faults.Disarm()
 	r.replay("after a full disk")
 }
+
+// A follower reloads its producer state after a failed append. Meanwhile consumers and compaction
+// still use earlier views, which must keep their aborted transactions.
+func TestFailedCopyKeepsAbortedTransactions(t *testing.T) {
+	mem, faults := vfs.NewMem(), vfs.NewPlan()
+	g := startOn(t, mem, vfs.WithErrors(mem, faults), 1, testConfig())
+	g.r.Resign(5)
+	g.sched.RunFor(time.Second)
+	g.copyAll(txnBatch(t, 7, 0), marker(t, 7, batch.Abort))
+	before := g.r.View()
+	faults.Arm(vfs.Fault{Ops: vfs.OpWrite, Name: tp.String(), Err: vfs.ErrNoSpace, Sticky: true})
+	if err := g.take(copied(t, before.Position(), 2, 5)); !errors.Is(err, seglog.ErrFull) {
+		t.Fatalf("copy on a full disk: %v", err)
+	}
+	if got := indexedMarkers(t, before.Log); !slices.Equal(got, []int64{1}) {
+		t.Fatalf("the earlier view has the markers %v", got)
+	}
+}

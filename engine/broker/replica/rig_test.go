@@ -44,7 +44,13 @@ func testConfig() *Config {
 // start opens the partition as a box that starts does, and leads it in an epoch above the log's.
 func start(t testing.TB, fs *vfs.Mem, seed uint64, cfg *Config) *rig {
 	t.Helper()
-	g := &rig{t: t, fs: fs, sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0)))}
+	return startOn(t, fs, fs, seed, cfg)
+}
+
+// startOn is like start, but accesses mem through fs, which may inject errors.
+func startOn(t testing.TB, mem *vfs.Mem, fs vfs.FS, seed uint64, cfg *Config) *rig {
+	t.Helper()
+	g := &rig{t: t, fs: mem, sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0)))}
 	g.syncer = syncer.New(g.sched, syncer.Config{Name: "d"})
 	dir, err := seglog.OpenDir(
 		seglog.DirConfig{Path: "/data", ClusterID: "c", NodeID: 1, Limits: limits.Derive(0).Storage},

@@ -144,8 +144,8 @@ const anyRow int64 = -1
 // The replay also restores what a crash or a truncation may have lost:
 //
 //   - Entries of the aborted transaction index. The last argument is the offset from which entries
-//     are missing. If it is anyRow, all entries for the replayed range are rewritten, and readers
-//     do not see them in the meantime.
+//     are missing. If it is anyRow, all entries for the replayed range are rewritten, and the log
+//     must not have readers yet.
 //   - The producer snapshot at the base offset of each segment. That snapshot can be rebuilt only
 //     from the earlier segments, so it must be saved before they are deleted.
 func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
