@@ -109,14 +109,14 @@ func Repair(req Request) (Outcome, error) {
 	if !ok {
 		return Outcome{}, fmt.Errorf("%w; the whole log will be copied once another in-sync replica is the leader", ErrNotRepairable)
 	}
-	r := &repair{Request: req, salvage: s}
+	r := &repair{Request: req, salvage: s, abortsChanged: blame.Aborted}
 	out := Outcome{State: damage.Repaired, Detail: "rebuilt from the log"}
 	if blame.Segment >= 0 {
 		if out, err = r.segment(blame.Segment); err != nil || out.State == damage.Waiting || out.State == damage.Unrepairable {
 			return out, err
 		}
 	}
-	if blame.Aborted || r.abortsChanged {
+	if r.abortsChanged {
 		err = RebuildAborted(req.Dir, req.Partition, req.Config, req.Stop)
 	}
 	return out, err

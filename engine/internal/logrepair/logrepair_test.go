@@ -388,6 +388,31 @@ func TestMissingFirstSegment(t *testing.T) {
 	}
 }
 
+// A missing segment has lost its transaction index too. The index must be rebuilt even if the
+// repair is interrupted after it has restored the batches.
+func TestPowerCutWhileRestoringAMissingSegment(t *testing.T) {
+	h := newHistory(1, 60)
+	n := newNodes(t, 2, h)[0]
+	n.stop()
+	_, err := n.mem.Stat("/data/orders-0/00000000000000000000.txnindex")
+	n.must(err)
+	for _, f := range n.files() {
+		if strings.Contains(f.Name, "/00000000000000000000.") {
+			n.must(n.mem.Remove(f.Name))
+		}
+	}
+	mem := n.mem
+	var images []*vfs.Mem
+	mem.OnSync(func(int, string) { images = append(images, mem.CrashAll(), mem.CrashStrict()) })
+	n.boot(mem)
+	n.heal()
+	for i, image := range images {
+		n.boot(image)
+		n.heal()
+		n.isWhole(h, 0, fmt.Sprint("image ", i))
+	}
+}
+
 // destroy removes a file, zeroes a text file, and empties any other.
 func destroy(n *node, f vfs.Info, remove bool) {
 	if remove {
