@@ -207,6 +207,10 @@ const (
 // no leader.
 func (c Config) silenceMax() time.Duration { return 2 * electionTicks * c.HeartbeatInterval }
 
+// partitionedMax returns how long a partitioned node can keep serving clients: it takes up to
+// silenceMax to notice that it has no leader, and then serves for another LeaderlessMax.
+func (c Config) partitionedMax() time.Duration { return c.silenceMax() + c.LeaderlessMax }
+
 func (c Config) withDefaults() Config {
 	if c.Box == 0 {
 		c.Box = 1

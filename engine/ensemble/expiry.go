@@ -23,9 +23,7 @@ const (
 func newKeeper(c Config) (*keeper.Keeper, error) {
 	k := keeper.Default()
 	k.Tick, k.SelfBox, k.BoxLease, k.BoxSilence = c.TickTime, c.Box, nodeLease, 2*reportInterval
-	// A partitioned node can keep serving clients for this long: it takes up to silenceMax to
-	// notice that it has no leader, and then serves for another LeaderlessMax.
-	k.BoxAnswers = c.silenceMax() + c.LeaderlessMax
+	k.BoxAnswers = c.partitionedMax()
 	k.ContainerCheckInterval, k.ContainersPerMinute = c.ReapInterval, c.ReapPerMinuteMax
 	k.ContainerNeverUsed = c.ContainerNeverUsedMax
 	if err := k.Validate(); err != nil {

@@ -112,7 +112,7 @@ func (v *elections) answered(m *pb.Message) {
 // expiry (keeper.Config.BoxAnswers) and log repair (ledTicks) rely on it. The result is 0 if raft's
 // own timeouts are short enough, which holds for up to one doubling.
 func (v *elections) contactDeadline() time.Duration {
-	limit, doubled := v.e.cfg.silenceMax()+v.e.cfg.LeaderlessMax, v.pace.until[1]
+	limit, doubled := v.e.cfg.partitionedMax(), v.pace.until[1]
 	if doubled == 0 || v.now.Mono >= doubled+limit {
 		return 0
 	}

@@ -1,19 +1,17 @@
 package door
 
-import "net"
+import (
+	"net"
+
+	"cairn/platform/internal/netconn"
+)
 
 // Abort closes a connection with a TCP reset, which is sent immediately. A normal close sends a
 // FIN, which would queue behind unacknowledged data. So if packets were lost in only one direction,
 // the peer would not learn that the connection has failed. For a TLS connection, Abort closes the
 // underlying TCP connection, because the close_notify alert would queue too.
 func Abort(c net.Conn) {
-	for {
-		inner, wrapped := c.(interface{ NetConn() net.Conn })
-		if !wrapped {
-			break
-		}
-		c = inner.NetConn()
-	}
+	c = netconn.Innermost(c)
 	if t, ok := c.(interface{ SetLinger(seconds int) error }); ok {
 		_ = t.SetLinger(0) // on failure the close is merely slower
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cairn/platform/internal/netconn"
 )
 
 // Delivers reports whether the network currently carries the data written to c. That is the case if
@@ -15,14 +17,7 @@ import (
 // A kernel acknowledges data even while the receiving process gets no CPU time. So Delivers
 // distinguishes a slow peer, for which a new connection would only be more work, from a lost packet.
 func Delivers(c net.Conn, within time.Duration) bool {
-	for {
-		inner, wrapped := c.(interface{ NetConn() net.Conn })
-		if !wrapped {
-			break
-		}
-		c = inner.NetConn()
-	}
-	socket, ok := c.(syscall.Conn)
+	socket, ok := netconn.Innermost(c).(syscall.Conn)
 	if !ok {
 		return false
 	}
