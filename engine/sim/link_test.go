@@ -146,7 +146,7 @@ func (l *link) Stream(p boxlink.Protocol, to uint64, head []byte, size int64, r 
 		}
 		err := h.Stream(l.p.box.id, head, size, r)
 		l.n.w.trace("stream of %d bytes from %d to %d: %v", size, l.p.box.id, to, err)
-		if l.n.w.snapshots++; err != nil && !harmless(err) && !other.p.faulty() {
+		if l.n.w.snapshots++; err != nil && !harmless(err) && !other.p.faulty() && !l.n.w.faults.own.corruptedStream(l.p.box, err) {
 			l.n.w.failf("box %d does not take a stream of box %d: %v", to, l.p.box.id, err)
 		}
 		reply(err)

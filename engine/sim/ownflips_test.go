@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/internal/damage"
 	"cairn/engine/internal/smallfile"
 	"cairn/platform/vfs"
@@ -106,6 +107,17 @@ func (o *ownFlips) excuses(b *box, err error) bool {
 	}
 	o.f.count("log salvaged or set aside", b.id)
 	return true
+}
+
+// corruptedStream reports whether err is the rejection of a snapshot that was corrupted on the sender,
+// after the sender had verified it.
+func (o *ownFlips) corruptedStream(sender *box, err error) bool {
+	var corrupt *raftlog.CorruptError
+	if !errors.As(err, &corrupt) {
+		return false
+	}
+	index, _, _ := strings.Cut(path.Base(corrupt.File), ".")
+	return o.hit[ownFile{sender.id, index + ".snap"}]
 }
 
 // judge checks that one scrub leaves no file of any node corrupt.
