@@ -34,6 +34,16 @@ type server struct {
 	at   map[string]net.Addr
 }
 
+// halfEmpty reports a disk as at most half full, so that the findings of cairn doctor do not depend
+// on the other files of the machine.
+type halfEmpty struct{ vfs.FS }
+
+func (h halfEmpty) Usage(dir string) (vfs.Usage, error) {
+	u, err := h.FS.Usage(dir)
+	u.Total = min(u.Total, 2*u.Free)
+	return u, err
+}
+
 // serveBox starts a box; settings are more of Kafka's.
 func serveBox(t *testing.T, settings ...map[string]string) *server {
 	t.Helper()
@@ -51,7 +61,7 @@ func serveBox(t *testing.T, settings ...map[string]string) *server {
 			ZooKeeper: &node.ZooKeeper{Listen: anyPort},
 		},
 		node.Deps{
-			Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader, Listen: net.Listen,
+			Runtime: mailbox.NewThreads(wall), Clock: wall, FS: halfEmpty{vfs.OS()}, Observer: observe.Discard(), Random: rand.Reader, Listen: net.Listen,
 			Socket: func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(s.data)) },
 		})
 	if err != nil {
