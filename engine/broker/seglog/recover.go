@@ -315,7 +315,7 @@ type foundFiles struct {
 	losses    []int64        // offsets of .lost files
 	// Sizes of the .txnindex, .txnsum and .snapshot files, by offset.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
-	staleAborts                       bool // a txnindex-stale file says that the transaction indexes must be rebuilt
+	staleAborts                       bool // a txnindex-stale file exists
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.

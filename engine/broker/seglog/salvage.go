@@ -235,7 +235,7 @@ func (s *Salvage) Commit(same bool) error {
 		if same && len(s.pending) == 1 {
 			return nil
 		}
-		return markAbortsStale(s.view.log.dir.fs, s.view.log.path)
+		return s.markAbortsStale()
 	})
 	if err == nil {
 		err = s.swap()
@@ -309,12 +309,20 @@ func (s *Salvage) ResetCleaned() error {
 	return d.writePoints(now)
 }
 
+func (s *Salvage) markAbortsStale() error {
+	l := s.view.log
+	if err := writeFile(l.dir.fs, l.path+"/"+nameStaleAborts, nil); err != nil {
+		return err
+	}
+	return syncDir(l.dir.fs, l.path)
+}
+
 // RewriteAborted replaces the transaction indexes of all segments. It calls the rows callback for
 // each segment in order. The callback must add the aborted transactions whose markers are in that
 // segment.
 func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) error) error) error {
 	l := s.view.log
-	if err := l.dir.retryWithBallast(func() error { return markAbortsStale(l.dir.fs, l.path) }); err != nil {
+	if err := l.dir.retryWithBallast(s.markAbortsStale); err != nil {
 		return l.dir.check("rebuild transaction indexes", err)
 	}
 	for i, seg := range s.view.segs {

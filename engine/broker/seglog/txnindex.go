@@ -35,13 +35,9 @@ func (l *Log) writeAborted() error {
 	for late := l.View().late; len(late) > 0; {
 		segs := l.view.segs
 		i := max(segmentFor(segs, late[0].LastOffset), 0) // retention may have deleted the marker
-		sealed := i < len(segs)-1
-		var rows []byte
-		for ; len(late) > 0 && (!sealed || late[0].LastOffset < segs[i+1].base); late = late[1:] {
-			rows = late[0].append(rows)
-		}
-		err := segs[i].files.appendAborted(rows)
-		if sealed {
+		n := countThrough(late, segs, i)
+		err := segs[i].files.appendAborted(late[:n])
+		if sealed := i < len(segs)-1; sealed {
 			segs[i].files.forgetAborted()
 		}
 		if err != nil {
@@ -51,6 +47,7 @@ func (l *Log) writeAborted() error {
 		// other order, a concurrent checkpoint could advance the recovery point past entries that
 		// are not synced.
 		l.markUnindexed(segs[i].files)
+		late = late[n:]
 		l.mu.Lock()
 		l.view.late = late
 		l.mu.Unlock()
@@ -58,14 +55,26 @@ func (l *Log) writeAborted() error {
 	return nil
 }
 
+// countThrough returns how many of txns, which are in marker order, have their markers in segs[i]
+// or before it.
+func countThrough(txns []AbortedTxn, segs []*segment, i int) int {
+	n := 0
+	for n < len(txns) && (i == len(segs)-1 || txns[n].LastOffset < segs[i+1].base) {
+		n++
+	}
+	return n
+}
+
 // dropLate drops the buffered aborted transactions whose markers are in [from, to). The caller
 // holds Log.mu.
 func (v *View) dropLate(from, to int64) {
-	v.late = slices.DeleteFunc(slices.Clone(v.late), func(a AbortedTxn) bool { return from <= a.LastOffset && a.LastOffset < to })
+	v.late = slices.DeleteFunc(slices.Clone(v.late), func(a AbortedTxn) bool {
+		return from <= a.LastOffset && a.LastOffset < to
+	})
 }
 
-// appendAborted appends encoded entries to the transaction index, which it creates if necessary.
-func (f *segmentFiles) appendAborted(rows []byte) error {
+// appendAborted appends entries to the transaction index, which it creates if necessary.
+func (f *segmentFiles) appendAborted(txns []AbortedTxn) error {
 	sums, err := f.dir.files.Acquire(f.dir.fs, f.name(suffixTxnSum), vfs.Create)
 	if err != nil {
 		return err
@@ -79,19 +88,15 @@ func (f *segmentFiles) appendAborted(rows []byte) error {
 	if _, err := f.countRows(index.File(), f.rows.Load()); err != nil {
 		return err
 	}
+	var rows []byte
+	for _, txn := range txns {
+		rows = txn.append(rows)
+	}
 	if err := appendRows(index.File(), sums.File(), rows); err != nil {
 		return err
 	}
-	f.rows.Add(int64(len(rows) / abortedSize))
+	f.rows.Add(int64(len(txns)))
 	return nil
-}
-
-// markAbortsStale durably requests a rebuild of a partition's transaction indexes at the next open.
-func markAbortsStale(fs vfs.FS, path string) error {
-	if err := writeFile(fs, path+"/"+nameStaleAborts, nil); err != nil {
-		return err
-	}
-	return syncDir(fs, path)
 }
 
 // cutAborted truncates the transaction index. It removes the transactions that end at or beyond

@@ -59,9 +59,11 @@ func (v View) EachAborted(from, to int64, f func(AbortedTxn) bool) error {
 		}
 		// List this segment's buffered entries before the next segment's file, which may have
 		// received its buffered entries since the view was taken.
-		for ; len(late) > 0 && (!sealed || late[0].LastOffset < v.segs[i+1].base); late = late[1:] {
-			q.visit(late[0])
+		n := countThrough(late, v.segs, i)
+		for _, a := range late[:n] {
+			q.visit(a)
 		}
+		late = late[n:]
 	}
 	return nil
 }
