@@ -125,25 +125,33 @@ func (r *replayedLog) compact(n int) {
 			pass.Replaced()
 		}
 	}
+	r.must(r.log.SetCleaned(view, view.Parts()[n-1].End))
 	r.sched.RunFor(time.Second)
 }
 
 func (r *replayedLog) append(batches int) {
 	for range batches {
 		offset := r.log.View().EndOffset()
-		raw, control := txnBatch(r.t, 7, int32(offset/2)), []byte(nil)
 		if offset%2 == 1 {
-			raw = marker(r.t, 7, batch.Abort)
-			control = raw
+			r.appendBatch(marker(r.t, 7, batch.Abort))
+		} else {
+			r.appendBatch(txnBatch(r.t, 7, int32(offset/2)))
 		}
-		batch.Stamp(raw, offset, 1)
-		_, err := r.log.Append(r.clock.Now(), raw)
-		r.must(err)
-		h, err := batch.Parse(raw)
-		r.must(err)
-		if row, ok := note(&r.producers, &h, control); ok {
-			r.must(r.log.AppendAborted(seglog.AbortedTxn(row)))
-		}
+	}
+}
+
+func (r *replayedLog) appendBatch(raw []byte) {
+	batch.Stamp(raw, r.log.View().EndOffset(), 1)
+	_, err := r.log.Append(r.clock.Now(), raw)
+	r.must(err)
+	h, err := batch.Parse(raw)
+	r.must(err)
+	var control []byte
+	if h.Attributes.Control() {
+		control = raw
+	}
+	if row, ok := note(&r.producers, &h, control); ok {
+		r.must(r.log.AppendAborted(seglog.AbortedTxn(row)))
 	}
 }
 
@@ -224,6 +232,31 @@ func TestCompactionRemovesReplayedAbortedTransactions(t *testing.T) {
 				t.Fatalf("the log has the markers %v, and the index has %v", markers, got)
 			}
 		})
+	}
+}
+
+// If the newest producer snapshot is damaged, an older one may show a transaction as open whose
+// marker compaction has since removed. That transaction would block read_committed consumers.
+func TestReplayDoesNotReopenACompactedTransaction(t *testing.T) {
+	r := openReplayedLog(t, vfs.NewMem())
+	fillSegment := func() {
+		for n := len(r.log.View().Parts()); len(r.log.View().Parts()) == n; {
+			r.appendBatch(records(t, -1, 0, 1))
+		}
+	}
+	r.appendBatch(txnBatch(t, 7, 0))
+	fillSegment()
+	r.appendBatch(marker(t, 7, batch.Abort))
+	fillSegment()
+	r.flush()
+	for range 3 {
+		r.compact(2)
+	}
+	newest := r.log.View().Parts()[1].End
+	r.must(r.fs.FlipBit(fmt.Sprintf("/data/%v/%020d.snapshot", tp, newest), 8, 0))
+	r.must(loadProducers(&r.producers, r.log, anyRow))
+	if first := r.producers.FirstUnstable(); first >= 0 {
+		t.Fatalf("the transaction at offset %d is open again", first)
 	}
 }
 

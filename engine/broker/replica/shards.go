@@ -139,7 +139,9 @@ const anyRow int64 = -1
 //
 // A snapshot from before the log's first segment is unusable, because a deleted batch may have
 // continued a sequence or ended a transaction. Without a snapshot, a producer is unknown and may
-// start at any sequence (Kafka: ProducerStateManager.truncateAndReload).
+// start at any sequence (Kafka: ProducerStateManager.truncateAndReload). A snapshot in the compacted
+// part of the log is unusable if it has an open transaction, because compaction may have removed
+// the marker that ends it.
 //
 // The replay also restores what a crash or a truncation may have lost:
 //
@@ -164,15 +166,12 @@ func loadProducers(p *partition.Producers, log *seglog.Log, lacks int64) error {
 			break
 		}
 		err = p.UnmarshalSnapshot(blob)
-		if err == nil {
+		if err == nil && (offset >= log.Cleaned() || p.FirstUnstable() < 0) {
 			from = offset
 			break
 		}
-		if !errors.Is(err, partition.ErrSnapshot) {
+		if err != nil && !errors.Is(err, partition.ErrSnapshot) {
 			return err
-		}
-		if offset == 0 {
-			break // torn by a crash, and there is no older snapshot: replay the whole log
 		}
 		atMost = offset - 1 // fall back to an older snapshot and replay more of the log
 	}
