@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"os"
 	"time"
 
@@ -18,6 +19,7 @@ type faults struct {
 	partitions bool
 	ended      bool
 	counts     map[string]int
+	history    []string // the faults up to the first failure
 	own        ownFlips
 	logs       logFlips
 }
@@ -104,6 +106,9 @@ func (w *world) expirySlack() time.Duration {
 func (f *faults) count(name string, args ...any) {
 	f.counts[name]++
 	f.w.trace("fault %s %v", name, args)
+	if f.w.failure == "" {
+		f.history = append(f.history, fmt.Sprintf("%v %s %v", f.w.now(), name, args))
+	}
 }
 
 // someBox is one that runs.

@@ -63,9 +63,12 @@ func (w *world) report(t *testing.T) {
 	if w.failure == "" {
 		return
 	}
-	end := w.recent[max(0, len(w.recent)-recentMax):]
-	t.Errorf("seed %d, %s\n\nthe last steps:\n%s\n\nreplay: go test ./engine/sim -run '%s$' -sim.seeds=1 -sim.from=%d -sim.seconds=%d",
-		w.cfg.seed, w.failure, strings.Join(end, "\n"), w.testName(), w.cfg.seed, w.cfg.seconds)
+	last := func(lines []string) string { return strings.Join(lines[max(0, len(lines)-recentMax):], "\n") }
+	t.Errorf("seed %d, %s\n\nthe last faults:\n%s\n\nthe last steps:\n%s\n\nreplay: go test ./engine/sim -run '%s$' -sim.seeds=1 -sim.from=%d -sim.seconds=%d",
+		w.cfg.seed, w.failure, last(w.faults.history), last(w.recent), w.testName(), w.cfg.seed, w.cfg.seconds)
+	if w.heldUp {
+		t.Log("a step took longer than the Go scheduler's time slice, so a replay may differ from this run")
+	}
 }
 
 // eachSeed runs what the flags ask for, in worlds of one kind. count adds what a run has to tell to

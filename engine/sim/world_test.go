@@ -65,7 +65,7 @@ type world struct {
 	ending []*process // being closed
 
 	lines  *strings.Builder // the whole trace, where a test wants it
-	recent []string         // its end
+	recent []string         // its end, up to the first failure
 	hash   uint64
 	steps  int
 
@@ -198,6 +198,9 @@ func (w *world) note(line string) {
 	w.hash = w.hash*1_099_511_628_211 ^ sum([]byte(line))
 	if w.lines != nil {
 		w.lines.WriteString(line + "\n")
+	}
+	if w.failure != "" {
+		return
 	}
 	if len(w.recent) >= 2*recentMax {
 		w.recent = append(w.recent[:0], w.recent[recentMax:]...)
