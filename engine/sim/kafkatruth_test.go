@@ -275,7 +275,7 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 		t.high[v.LeaderEpoch] = max(t.high[v.LeaderEpoch], v.HighWatermark)
 		t.ends = max(t.ends, v.HighWatermark)
 	}
-	if old != nil && old.Err == nil && v.HighWatermark < old.HighWatermark {
+	if old != nil && old.Err == nil && v.HighWatermark < old.HighWatermark && !k.w.faults.logs.epochFlipped(p, v.HighWatermark) {
 		k.w.failf("%v: the high watermark of box %d goes back from %d to %d", p, b.id, old.HighWatermark, v.HighWatermark)
 	}
 	if v.Start > t.deleting {
@@ -334,6 +334,9 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		}
 		if seglog.IsFiller(h) && b == k.journals.damaged && h.BaseOffset >= t.high[h.LeaderEpoch] {
 			return nil // the journal lost records that were never acknowledged, and a truncation follows
+		}
+		if k.w.faults.logs.epochFlipped(p, h.BaseOffset) {
+			return nil
 		}
 		at, is := place{h.LeaderEpoch, h.BaseOffset}, stamp{h.CRC, h.Length, b.id}
 		if was, ok := t.written[at]; ok && (was.crc != is.crc || was.length != is.length) {

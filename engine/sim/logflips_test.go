@@ -21,6 +21,8 @@ import (
 type logFlips struct {
 	f   *faults
 	hit map[string]bool // batches by partition and offset, other files by node and name
+	// epochs holds the keys of the batches whose leader epoch was hit.
+	epochs map[string]bool
 }
 
 // flipsLogs says whether a run has this fault: half of the seeds do.
@@ -30,7 +32,7 @@ func (c *config) flipsLogs() bool {
 
 func (l *logFlips) start(f *faults) {
 	if f.w.cfg.flipsLogs() {
-		l.f, l.hit = f, map[string]bool{}
+		l.f, l.hit, l.epochs = f, map[string]bool{}, map[string]bool{}
 		l.schedule()
 	}
 }
@@ -55,10 +57,17 @@ func (l *logFlips) flip() {
 	}
 	file := files[r.IntN(len(files))]
 	position, key := r.Int64N(file.Size), string(rune('0'+b.id))+file.Name
-	cached := false
+	cached, bits := false, uint(8)
 	if segment {
+		// In some seeds, hit the low bits of the last batch's leader epoch. No later batch can
+		// contradict that epoch, and the wrong value is often plausible.
+		lastEpoch := w.cfg.seed%8 == 6
+		if lastEpoch {
+			file = newestSegment(files, path.Dir(file.Name))
+			position, bits = file.Size-1, 3
+		}
 		var ok bool
-		if position, key, cached, ok = l.inBatch(b, file, position); !ok {
+		if position, key, cached, ok = l.inBatch(b, file, position, lastEpoch); !ok {
 			return
 		}
 	}
@@ -67,7 +76,7 @@ func (l *logFlips) flip() {
 	}
 	l.hit[key] = true
 	l.f.count("log file flipped", b.id, file.Name, position)
-	if err := b.mem.FlipBit(file.Name, position, r.UintN(8)); err != nil {
+	if err := b.mem.FlipBit(file.Name, position, r.UintN(bits)); err != nil {
 		w.failf("%v", err)
 	}
 	if b.proc != nil && !b.stopping && (cached || r.IntN(6) == 0) {
@@ -76,10 +85,20 @@ func (l *logFlips) flip() {
 	}
 }
 
-// inBatch picks a byte of the batch at a position, often one outside the CRC. The batch must be
-// acknowledged, and another running node must have it. cached says that the node has just written
-// or verified it, and serves it from the page cache: a flip on the device shows only after a restart.
-func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key string, cached, ok bool) {
+func newestSegment(segments []vfs.Info, dir string) (newest vfs.Info) {
+	for _, f := range segments {
+		if path.Dir(f.Name) == dir && f.Name > newest.Name {
+			newest = f
+		}
+	}
+	return newest
+}
+
+// inBatch picks a byte of the batch at a position: the low byte of its leader epoch if epoch is set,
+// and otherwise often one outside the CRC. The batch must be acknowledged, and another running node
+// must have it. cached says that the node has just written or verified it, and serves it from the
+// page cache: a flip on the device shows only after a restart.
+func (l *logFlips) inBatch(b *box, file vfs.Info, position int64, epoch bool) (at int64, key string, cached, ok bool) {
 	content, err := vfs.ReadFile(b.mem, file.Name, 1<<30)
 	s := batch.Scan(content)
 	for ok = err == nil && s.Next(); ok && int64(s.Position()+s.Header().Size()) <= position; {
@@ -102,10 +121,30 @@ func (l *logFlips) inBatch(b *box, file vfs.Info, position int64) (at int64, key
 			})
 		}
 	}
-	if r := l.f.w.rand(); r.IntN(3) == 0 {
+	if r := l.f.w.rand(); epoch {
+		position = int64(s.Position()) + epochPosition + 3
+	} else if r.IntN(3) == 0 {
 		position = int64(s.Position()) + r.Int64N(batch.ChecksumStart)
 	}
-	return position, string(binary.AppendVarint([]byte(partition), h.BaseOffset)), cached, copied
+	key = batchKey(partition, h.BaseOffset)
+	if in := position - int64(s.Position()); copied && !l.hit[key] && in >= epochPosition && in < epochPosition+4 {
+		l.epochs[key] = true
+	}
+	return position, key, cached, copied
+}
+
+// epochPosition is the position of the four bytes of the leader epoch in a batch.
+const epochPosition = 12
+
+func batchKey(partition string, offset int64) string {
+	return string(binary.AppendVarint([]byte(partition), offset))
+}
+
+// epochFlipped reports whether a bit has flipped in the leader epoch of the batch at an offset. Beyond
+// the recovery point, the wrong epoch may be plausible. The replicas then seem to diverge at that
+// batch, and a follower truncates its log there and fetches the records again.
+func (l *logFlips) epochFlipped(p partitionName, offset int64) bool {
+	return l.epochs[batchKey(p.String(), offset)]
 }
 
 // excuses reports whether the simulation's own look at a log has met a flipped bit.

@@ -136,6 +136,10 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 		return s.resetLog(r, c.LogStart)
 	case c.Diverging != nil:
 		return s.truncate(r, *c.Diverging)
+	case c.Behind && lastEpochRaised(o.log.View(), c):
+		s.deps.Observer.Log.Warn("fetching the last batch again because its leader epoch is corrupt",
+			"topic", r.tp.Topic, "partition", r.tp.Partition, "end", c.Asked.Offset, "epoch", c.Asked.LastEpoch)
+		return s.truncate(r, partition.EpochEnd{Epoch: c.Asked.LastEpoch - 1, End: c.Asked.Offset})
 	}
 	if err := s.copyBatches(r, c); err != nil {
 		return err
@@ -151,6 +155,27 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 		o.leadStart, o.changed = c.LogStart, true
 	}
 	return s.followStart(r)
+}
+
+// lastEpochRaised reports whether corruption has raised the leader epoch of the log's last batch:
+// that batch alone has its epoch, and the leader's next batch has a lower one. The CRC does not
+// cover the epoch, and after a crash no checkpoint may cover it either. Such a follower would reject
+// all further batches as out of order.
+//
+// The fetched batch may be the corrupt one instead, so only a follower outside the ISR may truncate
+// its log for this reason.
+func lastEpochRaised(log seglog.View, c *CopyRequest) bool {
+	next, err := batch.Parse(c.Batches)
+	if err != nil || next.BaseOffset < c.Asked.Offset || next.LeaderEpoch < 0 || next.LeaderEpoch >= c.Asked.LastEpoch {
+		return false
+	}
+	_, start := log.EpochEnd(c.Asked.LastEpoch - 1)
+	alone := false
+	err = log.Scan(start, start+1, func(h *batch.Header, _ []byte) error {
+		alone = h.NextOffset() == c.Asked.Offset
+		return nil
+	})
+	return err == nil && alone
 }
 
 // position returns the replica's current fetch position.

@@ -101,6 +101,39 @@ func TestAFollowerTakesWhatItAskedFor(t *testing.T) {
 	g.close()
 }
 
+// A flipped bit may raise the leader epoch of a follower's last batch. The leader sees no divergence,
+// and its next batch has a lower epoch.
+func TestAFollowerRefetchesALastBatchWithARaisedEpoch(t *testing.T) {
+	for name, c := range map[string]struct {
+		more   []int32 // epochs of the batches that follow those of epochs 1, 1 and 3
+		behind bool
+		end    int64
+		want   error
+	}{
+		"outside the ISR":           {behind: true, end: 2},
+		"in the ISR":                {end: 3, want: batch.ErrCorrupt},
+		"two batches in that epoch": {more: []int32{3}, behind: true, end: 4, want: batch.ErrCorrupt},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := following(t)
+			if err := g.take(copied(t, g.r.View().Position(), 2, c.more...)); err != nil {
+				t.Fatal(err)
+			}
+			next := copied(t, g.r.View().Position(), 4, 1)
+			next.Behind = c.behind
+			if err := g.take(next); !errors.Is(err, c.want) || g.r.View().End != c.end {
+				t.Fatalf("error %v, log end offset %d", err, g.r.View().End)
+			}
+			if c.want != nil {
+				return
+			}
+			if err := g.take(copied(t, g.r.View().Position(), 4, 1, 1)); err != nil || g.r.View().End != 4 {
+				t.Fatalf("the next fetch: error %v, log end offset %d", err, g.r.View().End)
+			}
+		})
+	}
+}
+
 // What a leader cannot have is refused, and nothing of it is in the log.
 func TestAFollowerTakesNothingDamaged(t *testing.T) {
 	g := following(t)
