@@ -25,7 +25,8 @@ func (w *writes) removePending(from origin) *proposal {
 
 // complete delivers the outcome of a proposal to its caller.
 func (w *writes) complete(p *proposal, outcome znode.Outcome) {
-	if p.write.Entry.Kind == znode.KindReconfig && outcome.Err == jute.OK && len(p.write.Entry.Data) > 0 && !w.members.Settled() {
+	// The leader's own reconfig must not wait: raft's membership changes only after it has completed.
+	if !p.own && p.write.Entry.Kind == znode.KindReconfig && outcome.Err == jute.OK && len(p.write.Entry.Data) > 0 && !w.members.Settled() {
 		w.settling = append(w.settling, settling{p, outcome, w.now.Mono + settleMax})
 		return
 	}

@@ -38,6 +38,8 @@ type proposal struct {
 	kept time.Duration
 	// sent is when the write was forwarded to the leader, or 0 if this node proposed it.
 	sent time.Duration
+	// own is true for a write of the raft loop itself, for which no caller waits.
+	own bool
 }
 
 // writes tracks this node's in-flight writes and, on the leader, those forwarded by other nodes.
@@ -389,7 +391,7 @@ func (w *writes) internal(e znode.Entry, done func(Applied, error)) {
 		done = func(Applied, error) {}
 	}
 	e.Flags |= znode.FlagInternal
-	w.propose(&proposal{write: Write{Entry: e}, done: done})
+	w.propose(&proposal{write: Write{Entry: e}, done: done, own: true})
 }
 
 // ensureSecret gives a new tree the secret from which session passwords are derived.

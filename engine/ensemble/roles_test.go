@@ -78,6 +78,24 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 	a.has(lost, "/without-the-leader")
 }
 
+// Raft's voters follow the leader's own change of the configuration at once. Until they do, the loss
+// of a second server costs the quorum.
+func TestAReplacementVotesAtOnce(t *testing.T) {
+	a := admitting(t, 73, 3)
+	a.begin(1, 2, 3)
+	a.begin(4)
+	a.become("1p 2p 3p 4o")
+	leader := a.leader(t)
+	lost := leader.cfg.Box%3 + 1
+	a.stop(lost)
+	a.s.RunFor(leader.cfg.VoterAwayMax - 10*time.Second)
+	a.become(strings.Replace("1p 2p 3p 4p", fmt.Sprint(lost, "p"), fmt.Sprint(lost, "o"), 1))
+	a.s.RunFor(time.Second)
+	if voters := leader.Status().Voters; !slices.Contains(voters, 4) || slices.Contains(voters, lost) {
+		t.Fatalf("server 4 replaces server %d, but raft's voters are %v", lost, voters)
+	}
+}
+
 // While a person has paused it, nobody's role changes; a person's word about a role stands.
 func TestAPersonDecidesWhoVotes(t *testing.T) {
 	a := admitting(t, 72, 3)

@@ -274,5 +274,8 @@ func (s *processes) loseVolume(i int) {
 	if existed {
 		s.start(i)
 		s.await(i)
+		if out := run(s.t, s.exec(i, "cluster", "status")...); !strings.Contains(out, "3 of 3 voters alive") {
+			s.t.Errorf("the new node is ready before it votes:\n%s", out)
+		}
 	}
 }

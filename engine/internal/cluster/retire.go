@@ -79,11 +79,14 @@ func (m *Manager) Predecessors() (list []Predecessor, err error) {
 		return nil, err
 	}
 	c, err := m.store.Servers()
-	for _, s := range c.Servers {
+	voters := m.ensemble.Status().Voters // raft's voters change after the configuration
+	for _, old := range slices.Sorted(maps.Keys(drains)) {
+		s, member := c.Server(old)
+		votes := member && !s.Observer || slices.Contains(voters, uint64(old))
 		// A replacement has a higher ID than the node that it replaces, so the chain ends.
-		for node := s.ID; drains[node] > node; node = drains[node] {
-			if drains[node] == int64(m.cfg.NodeID) {
-				list = append(list, Predecessor{int32(s.ID), !s.Observer})
+		for node := old; drains[node] > node; node = drains[node] {
+			if drains[node] == int64(m.cfg.NodeID) && (member || votes) {
+				list = append(list, Predecessor{int32(old), votes})
 			}
 		}
 	}
