@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -173,6 +174,9 @@ func (f *flasher) target(device string, size int64) (flash.Disk, error) {
 		return flash.Disk{}, err
 	}
 	d, err := flash.Find(disks, device)
+	if err != nil && filepath.Ext(device) != "" {
+		return d, fmt.Errorf("%s is not a disk; the name of a virtual machine's disk file must end in .img or .qcow2", device)
+	}
 	if err != nil {
 		return d, err
 	}

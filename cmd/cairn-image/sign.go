@@ -90,6 +90,9 @@ func (o *signOptions) run(out io.Writer, image string) error {
 	if ext := path.Ext(o.out); ext == ".xz" || ext == ".zst" {
 		return fmt.Errorf("--out %s: the signed image is not compressed; give a name that ends in .img, and add --xz", o.out)
 	}
+	if virtualFormat(o.out) == "qcow2" {
+		return fmt.Errorf("--out %s: the signed image is raw; give a name that ends in .img, and convert it with `cairn-image flash`", o.out)
+	}
 	if o.key == "" {
 		return errors.New("--key is empty: name the file with the private key")
 	}

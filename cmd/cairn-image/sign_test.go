@@ -120,7 +120,8 @@ func TestSecureBootKeyFiles(t *testing.T) {
 		"no certificate":    {private, nil, "--certificate"},
 		"no key":            {certificate, nil, "no private key"},
 		"empty":             {nil, nil, "is empty"},
-		"other certificate": {private, other.Certificate.Raw, "no certificate matches"},
+		"other certificate": {private, other.Certificate.Raw, "certificate: no certificate matches"},
+		"OpenSSH key":       {bytes.ReplaceAll(whole, []byte("PRIVATE KEY"), []byte("OPENSSH PRIVATE KEY")), nil, "is an OpenSSH key"},
 		"update key":        {read(t, update), certificate, "not an RSA key"},
 		"encrypted":         {bytes.ReplaceAll(whole, []byte("PRIVATE KEY"), []byte("ENCRYPTED PRIVATE KEY")), nil, "--password-file"},
 	} {

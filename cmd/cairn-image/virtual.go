@@ -29,7 +29,7 @@ func virtualFormat(target string) string {
 // file creates a disk image file for a virtual machine.
 func (f *flasher) file(path, name string) (err error) {
 	if f.keep {
-		return fmt.Errorf("--keep-data requires a device, but %s would be a new file", name)
+		return fmt.Errorf("--keep-data requires a device, but %s is a file name: attach the disk to another virtual machine, and flash it there", name)
 	}
 	format, size := virtualFormat(name), int64(disk.Size)
 	if f.size != "" || format == "qcow2" {

@@ -25,6 +25,23 @@ func TestSizeRequiresAFile(t *testing.T) {
 	}
 }
 
+func TestOtherDiskFormatsAreNamed(t *testing.T) {
+	input := filepath.Join(t.TempDir(), "machine.qcow2")
+	if err := os.WriteFile(input, []byte("QFI\xFB\x00\x00\x00\x03"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := execute("inspect", input); err == nil || !strings.Contains(err.Error(), "is a qcow2 disk") {
+		t.Errorf("qcow2 as input: %v", err)
+	}
+	if err := execute("sign", "--key", "key.pem", "--out", "signed.qcow2", "cairn.img"); err == nil || !strings.Contains(err.Error(), "is raw") {
+		t.Errorf("qcow2 as the output of sign: %v", err)
+	}
+	f := flasher{host: newDesk(t)}
+	if _, err := f.target("machine.vmdk", 1); err == nil || !strings.Contains(err.Error(), ".img or .qcow2") {
+		t.Errorf("vmdk as the target of flash: %v", err)
+	}
+}
+
 // The hardware suite installs qemu-img, and also boots such a file.
 func TestQcow2EqualsTheRawDisk(t *testing.T) {
 	if _, err := exec.LookPath("qemu-img"); err != nil || testing.Short() {

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -63,6 +64,8 @@ func decompressed(r *bufio.Reader) (io.Reader, error) {
 		return xz.NewReader(r)
 	case string(magic[:4]) == "\x28\xB5\x2F\xFD":
 		return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(1<<30))
+	case string(magic[:4]) == "QFI\xFB":
+		return nil, errors.New("the file is a qcow2 disk; use the raw or compressed image from which it was made")
 	}
 	return r, nil
 }

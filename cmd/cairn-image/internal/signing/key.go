@@ -4,6 +4,7 @@
 package signing
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -77,6 +78,10 @@ func Parse(key, certificate File, password string) (Key, error) {
 		return Key{}, fmt.Errorf("%s has no private key in PEM, DER or PKCS #12 format; `cairn-image secure-boot-key FILE` creates one", key.Name)
 	case err != nil && certificate.Name == "" && strings.Contains(err.Error(), "only a private key"):
 		return Key{}, fmt.Errorf("%s has no certificate; if that is in another file, add --certificate FILE", key.Name)
+	case err != nil && strings.Contains(err.Error(), "no certificate matches"):
+		return Key{}, fmt.Errorf("%s: no certificate matches the private key in %s", cmp.Or(certificate.Name, key.Name), key.Name)
+	case err != nil && strings.Contains(store.Content, "OPENSSH PRIVATE KEY"):
+		return Key{}, fmt.Errorf("%s is an OpenSSH key; `cairn-image secure-boot-key FILE` creates a key for Secure Boot", key.Name)
 	case err != nil:
 		return Key{}, err
 	case len(pairs) > 1:
