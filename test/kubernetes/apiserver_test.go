@@ -33,6 +33,13 @@ func TestAPIServer(t *testing.T) {
 		}
 	})
 
+	t.Run("an installation needs a node to secure", func(t *testing.T) {
+		_, err := try("", "helm", "install", "cairn", chart, "--namespace", newNamespace(t, 0), "--set", "replicas=0")
+		if err == nil || !strings.Contains(err.Error(), "cannot install with replicas=0") {
+			t.Errorf("got %v", err)
+		}
+	})
+
 	t.Run("every pod has a Service", func(t *testing.T) {
 		r := newRelease(t, 0)
 		expect := func(when string, services int) {

@@ -93,6 +93,8 @@ func TestChartConfiguresOnlyReachablePods(t *testing.T) {
 func TestChartRefusesUnsafeValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"image.tag=latest":            "set a version tag",
+		"image.repository=cairn:1.0":  "must not include a tag",
+		"kafka.listeners=x":           "the chart manages",
 		"replica=5":                   "replica",
 		"replicas=-1":                 "replicas",
 		"antiAffinity=hard":           "antiAffinity",
@@ -108,6 +110,9 @@ func TestChartRefusesUnsafeValues(t *testing.T) {
 			t.Errorf("%s: %v", values, err)
 		}
 	}
+	if _, err := render("--set-json", `kafka={"log.retention.ms": 9223372036854775807}`); err == nil || !strings.Contains(err.Error(), "in quotes") {
+		t.Errorf("a number that Helm rounds: %v", err)
+	}
 }
 
 // Values reach cairn.toml with their types, including large numbers, which Helm reads as floats.
@@ -115,7 +120,8 @@ func TestChartWritesValidSettings(t *testing.T) {
 	dir := t.TempDir()
 	values := write(t, filepath.Join(dir, "values.yaml"), `
 settings: {log-level: debug, http-hosts: [console.example.com], linearizable-reads: true}
-kafka: {log.retention.ms: 2592000000, auto.create.topics.enable: false}
+kafka: {log.retention.ms: 2592000000, log.flush.interval.messages: "9223372036854775807", auto.create.topics.enable: false}
+image: {repository: "registry.lan:5000/cairn"}
 external: {enabled: true, type: LoadBalancer, domain: example.com}
 `)
 	out, err := render("--values", values, "--show-only", "templates/configmap.yaml")

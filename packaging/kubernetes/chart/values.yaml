@@ -68,11 +68,11 @@ serviceMonitor:
 external:
   enabled: false
   type: NodePort
-  # NodePort: a name or address at which clients reach the Kubernetes machines. The bootstrap port is
-  # nodePort, and pod N has the port nodePort + 1 + N.
+  # NodePort: a name or IPv4 address at which clients reach the Kubernetes machines. The bootstrap
+  # port is nodePort, and pod N has the port nodePort + 1 + N.
   host: ""
   nodePort: 31090
-  # LoadBalancer: the bootstrap address is RELEASE.DOMAIN:9094, and each pod has POD.DOMAIN:9094.
+  # LoadBalancer: the bootstrap address is SERVICE.DOMAIN:9094, and each pod has POD.DOMAIN:9094.
   domain: ""
   annotations: {}
 

@@ -22,7 +22,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{- define "cairn.image" -}}
 {{- $tag := .Values.image.tag | default .Chart.AppVersion | replace "+" "_" -}}
-{{- if .Values.image.digest -}}
+{{- if regexMatch "@|:[^/]*$" .Values.image.repository -}}
+{{ fail "image.repository must not include a tag or digest: set image.tag or image.digest" }}
+{{- else if .Values.image.digest -}}
 {{ .Values.image.repository }}@{{ .Values.image.digest }}
 {{- else if eq $tag "latest" -}}
 {{ fail "image.tag is latest, so a restarted pod could run another version than the others: set a version tag or image.digest" }}
@@ -71,6 +73,20 @@ because only Helm can raise the number of nodes that a bootstrap waits for.
 {{ required "external.host is required with type NodePort: set it to a name or address at which clients reach the Kubernetes machines" $external.host }}:{{ add $external.nodePort 1 $ordinal }}
 {{- else -}}
 {{ include "cairn.name" $root }}{{ if ge $ordinal 0 }}-{{ $ordinal }}{{ end }}.{{ required "external.domain is required with type LoadBalancer: set it to the DNS zone of the load balancers' names" $external.domain }}:9094
+{{- end -}}
+{{- end }}
+
+{{/* Checks the values `settings` or `kafka`, given (list NAME VALUES RESERVED-KEYS). */}}
+{{- define "cairn.checkSettings" -}}
+{{- $name := first . }}{{ $reserved := splitList " " (last .) -}}
+{{- range $key, $value := index . 1 -}}
+  {{- if has $key $reserved -}}
+    {{- fail (printf "%s.%s cannot be set, because the chart manages these keys: %s" $name $key (join ", " $reserved)) -}}
+  {{- end -}}
+  {{- /* Helm reads numbers as floats, which are exact only below 2^53. */ -}}
+  {{- if and (kindIs "float64" $value) (or (ge $value 9e15) (le $value -9e15)) -}}
+    {{- fail (printf "%s.%s is too large for Helm to read exactly: put the number in quotes" $name $key) -}}
+  {{- end -}}
 {{- end -}}
 {{- end }}
 

@@ -1,3 +1,7 @@
+{{- /* To `helm template` every run is an installation. It is told apart by its empty lookups. */}}
+{{- if and .Values.security.enabled .Release.IsInstall (not .Values.replicas) (lookup "v1" "Pod" .Release.Namespace "") }}
+{{- fail "cannot install with replicas=0, because only the installation creates the admin and enables the security policy: install first, and then scale to 0" }}
+{{- end }}
 {{- if and .Values.security.enabled .Values.replicas }}
 {{- $name := include "cairn.name" . }}
 # Creates the admin and enables the security policy. Until then, no client can authenticate.
