@@ -26,6 +26,7 @@ const (
 	blockSize = 4096
 	chunkSize = 256 << 10
 	seekData  = 3 // SEEK_DATA of lseek(2)
+	seekHole  = 4 // SEEK_HOLE
 )
 
 // File is what a pass remembers of a regular file.
@@ -158,14 +159,19 @@ func (c *Copy) file(ctx context.Context, name string) error {
 
 // read returns the checksum of the first size bytes of a file, and writes them to a copy unless that
 // is nil. The checksum covers each block that is not zero with its position, so it does not depend
-// on where the file has holes.
+// on where the file has holes. Zeros are written too: the commit journal relies on overwriting them
+// without allocating blocks, which saves a file system commit for each flush.
 func (c *Copy) read(ctx context.Context, f *os.File, size int64, to io.WriterAt) (sum uint32, err error) {
 	if c.buffer == nil {
 		c.buffer = make([]byte, chunkSize)
 	}
 	table := crc32.MakeTable(crc32.Castagnoli)
-	for at := int64(0); at < size; at += chunkSize {
+	for at := int64(0); at < size; {
 		next, err := f.Seek(at, seekData)
+		hole := size
+		if err == nil {
+			hole, err = f.Seek(next, seekHole)
+		}
 		if errors.Is(err, syscall.ENXIO) || err == nil && next >= size { // only a hole follows
 			break
 		}
@@ -173,25 +179,25 @@ func (c *Copy) read(ctx context.Context, f *os.File, size int64, to io.WriterAt)
 			return 0, err
 		}
 		at = next &^ (blockSize - 1)
-		b := c.buffer[:min(chunkSize, size-at)]
+		b := c.buffer[:min(chunkSize, size-at, (max(hole, next+1)-at+blockSize-1)&^(blockSize-1))]
 		n, err := f.ReadAt(b, at)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return 0, err
 		}
 		clear(b[n:]) // the file was truncated meanwhile
-		end := 0
 		for i := 0; i < len(b); i += blockSize {
 			if block := b[i:min(i+blockSize, len(b))]; bytes.Count(block, []byte{0}) != len(block) {
 				sum = crc32.Update(sum, table, binary.BigEndian.AppendUint64(nil, uint64(at)+uint64(i)))
-				sum, end = crc32.Update(sum, table, block), i+len(block)
+				sum = crc32.Update(sum, table, block)
 			}
 		}
 		if to != nil {
-			if _, err := to.WriteAt(b[:end], at); err != nil {
+			if _, err := to.WriteAt(b, at); err != nil {
 				return 0, err
 			}
 		}
 		c.Progress(int64(len(b)))
+		at += int64(len(b))
 	}
 	return sum, nil
 }

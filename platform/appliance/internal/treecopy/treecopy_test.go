@@ -93,6 +93,25 @@ func TestLastPassCatchesUp(t *testing.T) {
 	}
 }
 
+func TestZerosAndHolesAreKept(t *testing.T) {
+	const size = 3 * chunkSize
+	c, _ := newCopy(t, 0)
+	must(t, errors.Join(writeAt(c.From+"/zeros", 0, "header"+strings.Repeat("\x00", size)), writeAt(c.From+"/holes", 0, "a"), writeAt(c.From+"/holes", size, "z")))
+	must(t, errors.Join(c.Pass(t.Context()), c.Verify(t.Context())))
+	firstHole := func(name string) int64 {
+		f, err := os.Open(name)
+		must(t, err)
+		at, err := f.Seek(0, seekHole)
+		must(t, errors.Join(err, f.Close()))
+		return at
+	}
+	for _, name := range []string{"/zeros", "/holes"} {
+		if got, want := firstHole(c.To+name), firstHole(c.From+name); got != want {
+			t.Errorf("%s: the copy's first hole is at byte %d, want %d", name, got, want)
+		}
+	}
+}
+
 func TestOnlyQuietFilesAreSkipped(t *testing.T) {
 	for age, want := range map[time.Duration]int64{0: 2 * (5 + 7), 2 * quietTime: 2 * 7} {
 		c, read := newCopy(t, age)
