@@ -121,6 +121,7 @@ func usb(name string, d *disk.Disk) *machine.Drive {
 
 // nvme attaches a disk as an NVMe drive whose serial number is its name.
 func nvme(name string, d *disk.Disk) *machine.Drive {
+	d.RestoreFUA = true
 	return &machine.Drive{Name: name, Disk: d, Device: "nvme,serial=" + name}
 }
 

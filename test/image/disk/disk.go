@@ -27,6 +27,10 @@ var errOff = errors.New("the disk is off")
 type Disk struct {
 	image io.ReaderAt
 	size  int64
+	// RestoreFUA treats the commit blocks and the superblock of an ext4 journal as FUA writes, which
+	// is how Linux sends them. Set it before Serve for qemu's NVMe controller, which ignores the flag
+	// (nvme_do_write in hw/nvme/ctrl.c), so that a completed fsync could be lost.
+	RestoreFUA bool
 
 	mu      sync.Mutex // protects what follows; a leaf
 	off     bool

@@ -118,7 +118,7 @@ func (d *Disk) serve(c net.Conn) error {
 		case head.Type == commandRead:
 			_, err = d.ReadAt(body, int64(head.At))
 		case head.Type == commandWrite:
-			err = d.take(write{at: int64(head.At), data: body, forced: head.Flags&flagFUA != 0})
+			err = d.take(write{at: int64(head.At), data: body, forced: head.Flags&flagFUA != 0 || d.RestoreFUA && isJournalCommit(body)})
 			body = nil
 		default:
 			code = errorInvalid
@@ -135,6 +135,13 @@ func (d *Disk) serve(c net.Conn) error {
 			return err
 		}
 	}
+}
+
+// isJournalCommit reports whether a write is a commit block (type 2) or a superblock (type 4) of an
+// ext4 journal (Documentation/filesystems/ext4/journal.rst).
+func isJournalCommit(b []byte) bool {
+	const magic = "\xc0\x3b\x39\x98\x00\x00\x00"
+	return len(b) > len(magic) && len(b) <= pageSize && string(b[:len(magic)]) == magic && (b[len(magic)] == 2 || b[len(magic)] == 4)
 }
 
 // greet agrees with a client on the disk. There is one, whatever name the client gives.

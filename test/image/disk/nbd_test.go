@@ -66,6 +66,8 @@ func TestMachineUsesDiskUntilItsPowerIsCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := New(bytes.NewReader(sector(9)), sectors*SectorSize)
+	d.RestoreFUA = true
+	commit := append([]byte("\xc0\x3b\x39\x98\x00\x00\x00\x02"), sector(4)[8:]...)
 	served := make(chan error, 1)
 	go func() { served <- d.Serve(l) }()
 
@@ -75,6 +77,7 @@ func TestMachineUsesDiskUntilItsPowerIsCut(t *testing.T) {
 	c.ask(0, commandFlush, 0, 0, nil, 0, nil)
 	c.ask(0, commandWrite, 0, SectorSize, sector(2), 0, nil)
 	c.ask(flagFUA, commandWrite, SectorSize, SectorSize, sector(3), 0, nil)
+	c.ask(0, commandWrite, 2*SectorSize, SectorSize, commit, 0, nil)
 	c.ask(0, commandRead, 0, 2*SectorSize, nil, 0, append(sector(2), sector(3)...))
 	c.ask(0, commandRead, sectors*SectorSize, 1, nil, errorInvalid, nil)
 	c.ask(0, 9, 0, 0, nil, errorInvalid, nil)
@@ -91,6 +94,7 @@ func TestMachineUsesDiskUntilItsPowerIsCut(t *testing.T) {
 
 	c = connect(t, socket)
 	c.ask(0, commandRead, 0, 2*SectorSize, nil, 0, append(sector(1), sector(3)...))
+	c.ask(0, commandRead, 2*SectorSize, SectorSize, nil, 0, commit)
 	_ = c.conn.Close()
 	_ = l.Close()
 	if err := <-served; err != nil {
