@@ -96,6 +96,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 		}
 		return 0
 	}
+	o.elections.notePause()
 	// Deferred ticks run before the messages, as they would have with a timer.
 	o.runTicks(min(now.Mono, o.lateUntil-1))
 	for i := range batch {

@@ -32,6 +32,7 @@ type pace struct {
 	heartbeat time.Duration               // the length of a tick while no node is slow
 	until     [doublingsMax]time.Duration // when each doubling ends; never later than the one before
 	terms     int                         // the terms that have begun since a leader last lasted
+	unpaused  time.Duration               // the end of the last doubling, before this node's latest pause
 }
 
 // doublings returns how often the timeouts are doubled at the given time.
@@ -57,10 +58,39 @@ func (p *pace) waited(now, gap time.Duration) {
 
 // beganTerm is called for each new term. A term begins only with the pre-votes of a majority, so a
 // series of short terms means that a majority is reachable, but too slow for the timeouts.
-func (p *pace) beganTerm(now time.Duration) {
-	if p.terms++; p.terms >= failedTermsMax {
-		p.waited(now, slowTicks*p.heartbeat<<p.doublings(now))
+//
+// A term that had a leader causes only the first doubling, because that leader may simply have
+// stopped. After the second doubling, clients are disconnected before a stopped leader is replaced.
+func (p *pace) beganTerm(now time.Duration, hadLeader bool) {
+	gap := slowTicks * p.heartbeat
+	if !hadLeader {
+		gap <<= p.doublings(now)
 	}
+	if p.terms++; p.terms >= failedTermsMax {
+		p.waited(now, gap)
+	}
+}
+
+// discountPause is called when this node loses leadership. If it has just resumed from a pause,
+// the other nodes have replaced it as stopped, and the pause does not justify the last doubling.
+func (v *elections) discountPause() {
+	if v.justResumed() {
+		last := &v.pace.until[doublingsMax-1]
+		*last = min(*last, max(v.pace.unpaused, v.now.Mono))
+	}
+}
+
+// notePause is called at the start of each step, and detects whether this process was paused.
+func (v *elections) notePause() {
+	if v.now.Mono-v.ranAt >= slowTicks*v.e.cfg.HeartbeatInterval {
+		v.resumedAt, v.pace.unpaused = v.now.Mono, v.pace.until[doublingsMax-1]
+	}
+	v.ranAt = v.now.Mono
+}
+
+// justResumed reports whether this process was paused less than an election timeout ago.
+func (v *elections) justResumed() bool {
+	return v.now.Mono-v.resumedAt < electionTicks*v.e.cfg.HeartbeatInterval
 }
 
 // doublings returns how often the timeouts are currently doubled.
@@ -127,10 +157,6 @@ func (v *elections) contactDeadline() time.Duration {
 // whose own process has just been paused first gets time to read the messages that are waiting.
 func (o *owner) enforceContact() {
 	v := o.elections
-	if o.now.Mono-v.ranAt >= slowTicks*o.e.cfg.HeartbeatInterval {
-		v.resumedAt = o.now.Mono
-	}
-	v.ranAt = o.now.Mono
 	if deadline := v.contactDeadline(); deadline == 0 || o.now.Mono < deadline {
 		return
 	}
@@ -138,7 +164,7 @@ func (o *owner) enforceContact() {
 		o.e.deps.Observer.Log.Error("no leader; disconnecting clients", "reason", "the other nodes respond too slowly, or are unreachable")
 		o.stopServing(ErrNoQuorum)
 	}
-	if !o.raft.Leads() || o.now.Mono-v.resumedAt < electionTicks*o.e.cfg.HeartbeatInterval {
+	if !o.raft.Leads() || v.justResumed() {
 		return
 	}
 	// Raft has no call for stepping down, but checks the quorum once per election timeout.

@@ -63,7 +63,7 @@ func (o *owner) append(m *pb.Message) {
 	if m.Term != nil {
 		batch.HardState = &raftlog.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
 		if m.GetTerm() != o.term {
-			o.elections.pace.beganTerm(o.now.Mono)
+			o.elections.pace.beganTerm(o.now.Mono, o.elections.foundAt >= o.elections.voted)
 		}
 		if m.GetTerm() != o.term || m.GetVote() != o.flushes.vote {
 			promised, o.elections.voted = true, o.now.Mono

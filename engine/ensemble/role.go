@@ -18,6 +18,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 		o.writes.dropParkedForwards()
 		o.sessions.keep.Follow()
 		o.members.Deposed()
+		o.elections.discountPause()
 		o.writes.holdProposed()
 	}
 	switch {

@@ -66,6 +66,25 @@ func TestVerySlowNodesElectALeader(t *testing.T) {
 	}
 }
 
+// Leaders that stop until they are replaced do not show that the other nodes are slow. The election
+// timeout must stay short enough for those nodes to keep their clients.
+func TestFollowersServeWhileEachLeaderFreezes(t *testing.T) {
+	for seed := uint64(1); seed <= seedCount(6); seed++ {
+		net := three(t, seed, limits.ZooKeeper{})
+		for round := range 10 {
+			leader, a, b := net.followers(t)
+			net.processes[leader.cfg.Box].Pause(true)
+			serving := func() bool { return a.Serving() && b.Serving() }
+			net.s.RunUntil(5*time.Second, func() bool { return !serving() || a.Status().Role == "leader" || b.Status().Role == "leader" })
+			if net.s.RunFor(100 * time.Millisecond); !serving() {
+				t.Fatalf("seed %d: a follower disconnected its clients in round %d", seed, round)
+			}
+			net.processes[leader.cfg.Box].Pause(false)
+			net.s.RunFor(200 * time.Millisecond)
+		}
+	}
+}
+
 // Session expiry and log repair rely on this limit, however long the election timeout is.
 func TestVerySlowNodesDisconnectTheirClientsInTime(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(20); seed++ {
