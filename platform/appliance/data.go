@@ -82,6 +82,11 @@ func (m *machine) openData() (size int64, _ error) {
 		}
 	}
 	device := d.device(found.Number)
+	if repaired, err := repairSuperblock(device); err != nil {
+		m.log.Error("cannot repair the data file system", "error", err)
+	} else if repaired {
+		m.log.Warn("repaired the data file system's superblock after an interrupted write or a flipped bit")
+	}
 	if err := identify(device); err != nil {
 		m.log.Warn("cannot give the data file system a unique UUID", "error", err)
 	}

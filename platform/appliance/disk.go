@@ -171,6 +171,19 @@ func resize(f *os.File, p gpt.Partition, number int) error {
 	return nil
 }
 
+// repairSuperblock applies ext4.RepairSuperblock to a partition, unless that is already mounted.
+func repairSuperblock(device string) (repaired bool, err error) {
+	if mounted(dataDir) {
+		return false, nil
+	}
+	f, err := os.OpenFile(device, os.O_RDWR|unix.O_SYNC, 0)
+	if err != nil {
+		return false, err
+	}
+	repaired, err = ext4.RepairSuperblock(f)
+	return repaired, errors.Join(err, f.Close())
+}
+
 // identify gives the data partition's file system a unique UUID and directory hash seed, because
 // all images start with the same values. It does nothing if the file system has been mounted
 // before.

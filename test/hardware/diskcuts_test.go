@@ -29,7 +29,10 @@ var (
 	seedFlag = flag.Uint64("hardware.seed", 0, "seed of the power cuts; 0 picks one")
 )
 
-const ledgerTopic = "ledger"
+const (
+	ledgerTopic          = "ledger"
+	superblockChecksumAt = 2044 // in an ext4 partition
+)
 
 // ledger is a producer that remembers each acknowledged record by its offset.
 type ledger struct {
@@ -206,13 +209,16 @@ func TestPowerCutsDuringMoves(t *testing.T) {
 	}
 	stop()
 	producer.Wait()
-	v.restart(drives, system, store)
+	table, err := gpt.Read(store.Disk, store.Disk.Size()/gpt.SectorSize)
+	check(t, err)
+	// Few cuts tear a write of the superblock, so imitate one: its checksum is that of another version.
+	v.off()
+	check(t, store.Disk.Overwrite(table.Partitions[0].Offset()+superblockChecksumAt, []byte("torn")))
+	v.onWith(drives, system, store)
 	v.serves()
 	v.use("-find", "kept")
 	c.ledger.verify(t)
 	v.off()
-	table, err := gpt.Read(store.Disk, store.Disk.Size()/gpt.SectorSize)
-	check(t, err)
 	checkFileSystem(t, store.Disk, table.Partitions[0].Offset())
 	t.Logf("each of %d acknowledged records is there after %d power cuts", c.ledger.count(), c.cuts)
 }

@@ -69,6 +69,11 @@ func unchanged(t *testing.T, d *disk.Disk) {
 func (v *vm) restart(all []*machine.Drive, plugged ...*machine.Drive) {
 	v.t.Helper()
 	v.off()
+	v.onWith(all, plugged...)
+}
+
+func (v *vm) onWith(all []*machine.Drive, plugged ...*machine.Drive) {
+	v.t.Helper()
 	for _, d := range all {
 		d.Unplugged = !slices.Contains(plugged, d)
 	}

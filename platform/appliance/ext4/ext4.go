@@ -118,11 +118,10 @@ func readSuper(r io.ReaderAt) ([]byte, error) {
 	if _, err := r.ReadAt(super, superAt); err != nil {
 		return nil, fmt.Errorf("read the superblock: %w", err)
 	}
-	le := binary.LittleEndian
-	if magic := le.Uint16(super[magicAt:]); magic != superMagic {
+	if magic := binary.LittleEndian.Uint16(super[magicAt:]); magic != superMagic {
 		return nil, fmt.Errorf("not an ext4 file system: magic number %#x, expected %#x", magic, superMagic)
 	}
-	if le.Uint32(super[checksumAt:]) != checksum(super) {
+	if !checksumMatches(super) {
 		return nil, errors.New("the superblock is corrupt: checksum mismatch")
 	}
 	return super, nil

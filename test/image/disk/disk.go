@@ -181,6 +181,13 @@ func (d *Disk) lose(random *rand.Rand) error {
 	return d.apply(write{flush: true})
 }
 
+// Overwrite durably replaces bytes of the disk, while no machine uses it.
+func (d *Disk) Overwrite(at int64, data []byte) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return errors.Join(d.put(at, data), d.apply(write{flush: true}))
+}
+
 // Hang has the disk answer no more, as a card does that is worn out, until Resume.
 func (d *Disk) Hang() {
 	d.mu.Lock()
