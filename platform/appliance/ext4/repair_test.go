@@ -49,6 +49,11 @@ func TestRepairTornSuperblock(t *testing.T) {
 	run(t, "resize2fs", "-f", f.Name(), "3G")
 	check(superOf(t, f), identified)
 	run(t, "e2fsck", "-fn", f.Name())
+	garbled := superOf(t, f)
+	garbled[hashSeedAt] ^= 0xFF
+	if repaired, err := repair(t, f, garbled); repaired || err == nil {
+		t.Errorf("a hash seed that differs from the backup's: repaired %v, %v", repaired, err)
+	}
 }
 
 func TestRepairFlippedBitInSuperblock(t *testing.T) {
@@ -67,7 +72,9 @@ func TestRepairFlippedBitInSuperblock(t *testing.T) {
 func TestRepairLeavesOtherCorruption(t *testing.T) {
 	f := written(t)
 	intact := superOf(t, f)
-	for name, damaged := range map[string][2]int{"first sector": {0, 512}, "second sector": {512, superSize}, "block count": {blocksAt, blocksAt + 4}} {
+	for name, damaged := range map[string][2]int{
+		"first sector": {0, 512}, "second sector": {512, superSize}, "block count": {blocksAt, blocksAt + 4}, "features": {0x60, 0x61},
+	} {
 		for _, fill := range []byte{0, 0xFF} {
 			super := bytes.Clone(intact)
 			copy(super[damaged[0]:], bytes.Repeat([]byte{fill}, damaged[1]-damaged[0]))
