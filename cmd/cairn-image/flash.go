@@ -174,7 +174,7 @@ func (f *flasher) target(device string, size int64) (flash.Disk, error) {
 		return flash.Disk{}, err
 	}
 	d, err := flash.Find(disks, device)
-	if err != nil && filepath.Ext(device) != "" {
+	if err != nil && filepath.Ext(device) != "" && !strings.HasPrefix(device, "/dev/") && !strings.HasPrefix(device, `\\.\`) {
 		return d, fmt.Errorf("%s is not a disk; the name of a virtual machine's disk file must end in .img or .qcow2", device)
 	}
 	if err != nil {

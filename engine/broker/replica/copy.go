@@ -159,7 +159,7 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 
 // lastEpochRaised reports whether corruption has raised the leader epoch of the log's last batch:
 // that batch alone has its epoch, and the leader's next batch has a lower one. The CRC does not
-// cover the epoch, and after a crash no checkpoint may cover it either. Such a follower would reject
+// cover the epoch, and after a crash it may not be in a checkpoint. Such a follower would reject
 // all further batches as out of order.
 //
 // The fetched batch may be the corrupt one instead, so only a follower outside the ISR may truncate
@@ -284,7 +284,7 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 		return s.outdated(r, fmt.Errorf("%w: the log is compacted beyond offset %d, where it diverges from the leader's log", partition.ErrOutdated, to))
 	}
 	if to < o.state.HighWatermark() {
-		s.deps.Observer.Log.Error("truncating acknowledged records because the elected leader does not have them",
+		s.deps.Observer.Log.Error("truncating acknowledged records because they do not match the leader's log",
 			"topic", r.tp.Topic, "partition", r.tp.Partition, "from", to, "high_watermark", o.state.HighWatermark())
 	}
 	if err := o.log.Truncate(to); err != nil {

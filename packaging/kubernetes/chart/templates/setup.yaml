@@ -1,4 +1,4 @@
-{{- /* To `helm template` every run is an installation. It is told apart by its empty lookups. */}}
+{{- /* `helm template` always sets IsInstall, but its lookups are empty, so it skips this check. */}}
 {{- if and .Values.security.enabled .Release.IsInstall (not .Values.replicas) (lookup "v1" "Pod" .Release.Namespace "") }}
 {{- fail "cannot install with replicas=0, because only the installation creates the admin and enables the security policy: install first, and then scale to 0" }}
 {{- end }}
