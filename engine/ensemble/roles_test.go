@@ -49,17 +49,25 @@ func (a *asking) become(want string) {
 	}
 }
 
-// A voter that restarts keeps its vote. One that stays away gives it to an observer, and observes
-// when it is back; no third server is lost with the two that are left.
-func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
-	a := admitting(t, 71, 3)
+// withVoterAway starts three voters and the observer 4, and stops a voter. It returns ten seconds
+// before that voter is due to be replaced.
+func withVoterAway(t *testing.T, seed uint64) (a *asking, leader *box, lost uint64) {
+	t.Helper()
+	a = admitting(t, seed, 3)
 	a.begin(1, 2, 3)
 	a.begin(4)
 	a.become("1p 2p 3p 4o")
-	leader := a.leader(t)
-	lost := leader.cfg.Box%3 + 1
+	leader = a.leader(t)
+	lost = leader.cfg.Box%3 + 1
 	a.stop(lost)
 	a.s.RunFor(leader.cfg.VoterAwayMax - 10*time.Second)
+	return a, leader, lost
+}
+
+// A voter that restarts keeps its vote. One that stays away gives it to an observer, and observes
+// when it is back; no third server is lost with the two that are left.
+func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
+	a, leader, lost := withVoterAway(t, 71)
 	if got := a.roles(); got != "1p 2p 3p 4o" {
 		t.Fatalf("the roles become %s before the voter had time to restart", got)
 	}
@@ -81,14 +89,7 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 // Raft's voters follow the leader's own change of the configuration at once. Until they do, the loss
 // of a second server costs the quorum.
 func TestAReplacementVotesAtOnce(t *testing.T) {
-	a := admitting(t, 73, 3)
-	a.begin(1, 2, 3)
-	a.begin(4)
-	a.become("1p 2p 3p 4o")
-	leader := a.leader(t)
-	lost := leader.cfg.Box%3 + 1
-	a.stop(lost)
-	a.s.RunFor(leader.cfg.VoterAwayMax - 10*time.Second)
+	a, leader, lost := withVoterAway(t, 73)
 	a.become(strings.Replace("1p 2p 3p 4p", fmt.Sprint(lost, "p"), fmt.Sprint(lost, "o"), 1))
 	a.s.RunFor(time.Second)
 	if voters := leader.Status().Voters; !slices.Contains(voters, 4) || slices.Contains(voters, lost) {

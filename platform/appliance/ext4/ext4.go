@@ -106,7 +106,7 @@ func SetIdentity(f interface {
 	}
 	copy(super[uuidAt:], id.UUID[:])
 	copy(super[hashSeedAt:], id.HashSeed[:])
-	binary.LittleEndian.PutUint32(super[checksumAt:], checksum(super))
+	setChecksum(super)
 	if _, err := f.WriteAt(super, superAt); err != nil {
 		return fmt.Errorf("write the superblock: %w", err)
 	}
@@ -132,6 +132,12 @@ func readSuper(r io.ReaderAt) ([]byte, error) {
 func checksum(super []byte) uint32 {
 	return ^crc32.Checksum(super[:checksumAt], crc32.MakeTable(crc32.Castagnoli))
 }
+
+func checksumMatches(super []byte) bool {
+	return binary.LittleEndian.Uint32(super[checksumAt:]) == checksum(super)
+}
+
+func setChecksum(super []byte) { binary.LittleEndian.PutUint32(super[checksumAt:], checksum(super)) }
 
 // used returns the number of blocks in use. They are contiguous from block 0, and end with the
 // journal.

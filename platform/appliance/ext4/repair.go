@@ -65,16 +65,12 @@ func RepairSuperblock(f interface {
 		if !plausible(super, blocks[0][superAt:]) || !matchesBackup(f, super) {
 			return false, errors.New("the superblock is corrupt, and an interrupted write does not explain it")
 		}
-		binary.LittleEndian.PutUint32(super[checksumAt:], checksum(super))
+		setChecksum(super)
 	}
 	if _, err := f.WriteAt(super, superAt); err != nil {
 		return false, fmt.Errorf("write the superblock: %w", err)
 	}
 	return true, nil
-}
-
-func checksumMatches(super []byte) bool {
-	return binary.LittleEndian.Uint32(super[checksumAt:]) == checksum(super)
 }
 
 // correctBit inverts the one bit that makes the checksum match, and reports whether there is one.
