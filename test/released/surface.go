@@ -146,23 +146,27 @@ func lookAtThree(ctx context.Context, dir, server, tool string, lines []string) 
 	return f, errors.Join(readPages(ctx, others[0].HTTP, f), readWords(others[0].Client, f))
 }
 
-// allVote waits until a server that was added votes: it begins as an observer, and is shown as one.
+// allVote waits until the added server, which starts as an observer, is a voter on every page. The
+// leader's list of observers lags the configuration by up to 100 ms, so it is checked second.
 func allVote(ctx context.Context, address string, servers int) error {
 	ctx, cancel := context.WithTimeout(ctx, serveMax)
 	defer cancel()
 	return clients.Until(ctx, func() error {
-		_, _, text, err := get(ctx, "http://"+address+"/commands/voting_view")
-		if err != nil {
-			return err
+		var state struct {
+			Voters    map[string]any `json:"current_config"`
+			Observers []any          `json:"observers"`
 		}
-		var view struct {
-			Voters map[string]any `json:"current_config"`
+		for _, command := range []string{"voting_view", "observers"} {
+			_, _, text, err := get(ctx, "http://"+address+"/commands/"+command)
+			if err != nil {
+				return err
+			}
+			if err := json.Unmarshal([]byte(text), &state); err != nil {
+				return err
+			}
 		}
-		if err := json.Unmarshal([]byte(text), &view); err != nil {
-			return err
-		}
-		if len(view.Voters) != servers {
-			return fmt.Errorf("%d servers are to vote, and these do: %s", servers, text)
+		if len(state.Voters) != servers || len(state.Observers) > 0 {
+			return fmt.Errorf("want %d voters, have voters %v and observers %v", servers, state.Voters, state.Observers)
 		}
 		return nil
 	})
