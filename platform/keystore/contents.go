@@ -38,7 +38,7 @@ type chainFunc func(leaf *x509.Certificate, all []*x509.Certificate) []*x509.Cer
 func (c *contents) addKey(key crypto.PrivateKey, certs []*x509.Certificate, chain chainFunc) {
 	i := slices.IndexFunc(certs, func(cert *x509.Certificate) bool { return matches(key, cert) })
 	if i < 0 {
-		c.skipped = append(c.skipped, errors.New("no certificate matches the private key"))
+		c.skipped = append(c.skipped, ErrKeyMismatch)
 		return
 	}
 	pair := tls.Certificate{PrivateKey: key, Leaf: certs[i]}

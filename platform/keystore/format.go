@@ -22,6 +22,12 @@ var ErrNoPassword = errors.New("no password is configured")
 // ErrUnknownFormat means that a file is in none of the binary formats, and has no PEM block either.
 var ErrUnknownFormat = errors.New("no PEM certificate found")
 
+// ErrOnlyKey means that a PEM file has a private key, but no certificate.
+var ErrOnlyKey = errors.New("the file contains only a private key")
+
+// ErrKeyMismatch means that a private key belongs to none of the certificates in its store.
+var ErrKeyMismatch = errors.New("no certificate matches the private key")
+
 // secrets holds the passwords for opening a store. If its keys field is false, private keys are
 // skipped.
 type secrets struct {

@@ -67,7 +67,7 @@ func noCertificate(blocks []*pem.Block, damaged []error) error {
 		case "PKCS7":
 			return errors.New(problem + ": the file contains a PKCS #7 bundle; convert it with openssl pkcs7 -print_certs")
 		case "PRIVATE KEY", "ENCRYPTED PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY":
-			return errors.New(problem + ": the file contains only a private key; append the certificate and its chain to the file")
+			return fmt.Errorf("%s: %w; append the certificate and its chain to the file", problem, ErrOnlyKey)
 		}
 	}
 	return errors.New(problem)

@@ -76,9 +76,9 @@ func Parse(key, certificate File, password string) (Key, error) {
 		return Key{}, fmt.Errorf("%s is encrypted: add --password-file FILE", key.Name)
 	case errors.Is(err, keystore.ErrUnknownFormat):
 		return Key{}, fmt.Errorf("%s has no private key in PEM, DER or PKCS #12 format; `cairn-image secure-boot-key FILE` creates one", key.Name)
-	case err != nil && certificate.Name == "" && strings.Contains(err.Error(), "only a private key"):
+	case errors.Is(err, keystore.ErrOnlyKey) && certificate.Name == "":
 		return Key{}, fmt.Errorf("%s has no certificate; if that is in another file, add --certificate FILE", key.Name)
-	case err != nil && strings.Contains(err.Error(), "no certificate matches"):
+	case errors.Is(err, keystore.ErrKeyMismatch):
 		return Key{}, fmt.Errorf("%s: no certificate matches the private key in %s", cmp.Or(certificate.Name, key.Name), key.Name)
 	case err != nil && strings.Contains(store.Content, "OPENSSH PRIVATE KEY"):
 		return Key{}, fmt.Errorf("%s is an OpenSSH key; `cairn-image secure-boot-key FILE` creates a key for Secure Boot", key.Name)
