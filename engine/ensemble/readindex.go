@@ -3,9 +3,14 @@ package ensemble
 import (
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"go.etcd.io/raft/v3"
 )
+
+// promotionMax is how long a configured voter that has caught up waits for its promotion before it
+// serves clients anyway. The leader can postpone a promotion indefinitely (quorum.Next).
+const promotionMax = 2 * time.Second
 
 // reads batches ReadIndex calls. Only one read index request is outstanding in raft at a time. All
 // calls that arrive in the meantime share the next request.
@@ -22,6 +27,8 @@ type reads struct {
 	waited  int    // ticks since the request was last sent
 	index   uint64 // the read index from raft; valid if known is set
 	known   bool
+
+	promotionBy time.Duration // when the wait for this node's promotion ends, or 0
 }
 
 // waiting returns the number of waiting callers.
@@ -86,20 +93,34 @@ func (r *reads) confirmed(context []byte, index uint64) {
 }
 
 // due completes the outstanding read index request and returns the callbacks that wait for it. It
-// returns false until both of these hold:
+// returns false until all of these hold:
 //
 //   - This node has applied the log up to the read index.
 //   - The tree contains the secret from which session passwords are derived. Callers use ReadIndex
 //     to wait until the node serves clients, and the node cannot serve sessions without that
 //     secret.
+//   - This node is not waiting for its promotion.
 func (r *reads) due() (asked []func(uint64, error), ok bool) {
-	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() {
+	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() || r.awaitsPromotion() {
 		return nil, false
 	}
 	asked = r.asked
 	r.asked, r.context = nil, 0
-	r.fresh = true
+	r.fresh, r.promotionBy = true, 0
 	return asked, true
+}
+
+// awaitsPromotion reports whether this node must become a voter before it starts serving clients.
+// As in ZooKeeper, a configured voter that serves clients then counts towards the quorum, so that
+// another server can be stopped.
+func (r *reads) awaitsPromotion() bool {
+	if r.fresh || !r.members.PromotionPending() {
+		return false
+	}
+	if r.promotionBy == 0 {
+		r.promotionBy = r.now.Mono + promotionMax
+	}
+	return r.now.Mono < r.promotionBy
 }
 
 // answerReads completes the ReadIndex calls whose index has been applied. It starts serving clients
