@@ -1,6 +1,7 @@
 package ensemble
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -32,15 +33,57 @@ func TestAServerWithAnEmptyDirectoryVotesBeforeItServes(t *testing.T) {
 	}
 }
 
-// The leader does not go from three voters to four while the fifth server is offline. The fourth
-// server must serve clients nevertheless.
-func TestAServerServesIfItsPromotionIsPostponed(t *testing.T) {
-	a := newAsking(t, 2450, 1, 2, 3)
+// withPostponedPromotion adds the voters 4 and 5 to three others. Server 5 is offline, and the leader
+// does not go from three voters to four.
+func withPostponedPromotion(t *testing.T, seed uint64) *asking {
+	t.Helper()
+	a := newAsking(t, seed, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.start(4)
 	a.reconfig("server.4="+serverLine(4).Text()+",server.5="+serverLine(5).Text(), "")
+	return a
+}
+
+func TestAServerServesIfItsPromotionIsPostponed(t *testing.T) {
+	a := withPostponedPromotion(t, 2450)
 	a.serving(4)
 	if voters := a.boxes[4].Status().Voters; slices.Contains(voters, 4) {
 		t.Fatalf("the voters are %v, want the first three servers", voters)
+	}
+}
+
+// With automatic membership, the third server of a cluster joins as an observer.
+func TestTheThirdServerVotesBeforeItServes(t *testing.T) {
+	for seed := range seedCount(10) {
+		a := admitting(t, 2460+seed, 1)
+		a.begin(1)
+		a.begin(2)
+		a.s.RunFor(time.Duration(a.s.Rand().IntN(1000)) * time.Millisecond)
+		a.start(3)
+		a.serving(3)
+		a.stop(1)
+		a.put("/after")
+		a.has(3, "/after")
+	}
+}
+
+// A server that loses its leader while it waits must catch up with the next leader before it serves.
+func TestTheWaitForAPromotionLeavesNoStaleTree(t *testing.T) {
+	a := withPostponedPromotion(t, 2451)
+	a.until("server 4 follows the leader", func() bool { return a.boxes[4].Status().Leader != 0 })
+	a.s.RunFor(promotionMax / 10)
+	for id := uint64(1); id <= 3; id++ {
+		a.deaf[[2]uint64{id, 4}], a.deaf[[2]uint64{4, id}] = true, true
+	}
+	for n := range 50 {
+		a.put(fmt.Sprint("/n", n))
+	}
+	a.s.RunFor(2 * promotionMax)
+	want := a.leader(t).Status().Zxid
+	a.slowBulk = 200 * time.Millisecond // entries arrive later than heartbeats
+	clear(a.deaf)
+	a.serving(4)
+	if got := a.boxes[4].Status().Zxid; got < want {
+		t.Fatalf("server 4 serves clients at zxid %d, want at least %d", got, want)
 	}
 }

@@ -3,14 +3,9 @@ package ensemble
 import (
 	"encoding/binary"
 	"fmt"
-	"time"
 
 	"go.etcd.io/raft/v3"
 )
-
-// promotionMax is how long a configured voter that has caught up waits for its promotion before it
-// serves clients anyway. The leader can postpone a promotion indefinitely (quorum.Next).
-const promotionMax = 2 * time.Second
 
 // reads batches ReadIndex calls. Only one read index request is outstanding in raft at a time. All
 // calls that arrive in the meantime share the next request.
@@ -28,7 +23,7 @@ type reads struct {
 	index   uint64 // the read index from raft; valid if known is set
 	known   bool
 
-	promotionBy time.Duration // when the wait for this node's promotion ends, or 0
+	promotion promotionWait
 }
 
 // waiting returns the number of waiting callers.
@@ -47,7 +42,7 @@ func (r *reads) add(done func(uint64, error)) {
 // waits until it has applied an entry of its own term. Without that wait, raft would answer a sole
 // voter immediately, with a commit index that may be stale after a restart.
 func (r *reads) ask() {
-	if r.context != 0 || len(r.next) == 0 && r.fresh {
+	if r.context != 0 || len(r.next) == 0 && r.fresh || r.promotion.running(r.loop) {
 		return
 	}
 	leads := r.raft.Leads()
@@ -79,10 +74,16 @@ func (r *reads) tick() {
 
 // again requeues the callers of the outstanding request after a leader change.
 func (r *reads) again() {
+	r.promotion.until = 0 // the next leader gets the full time
 	if r.context != 0 && !r.known {
-		r.next = append(r.asked, r.next...)
-		r.asked, r.context = nil, 0
+		r.requeue()
 	}
+}
+
+// requeue drops the outstanding request. Its callers wait for the next one.
+func (r *reads) requeue() {
+	r.next = append(r.asked, r.next...)
+	r.asked, r.context = nil, 0
 }
 
 // confirmed records the read index returned by raft.
@@ -101,26 +102,17 @@ func (r *reads) confirmed(context []byte, index uint64) {
 //     secret.
 //   - This node is not waiting for its promotion.
 func (r *reads) due() (asked []func(uint64, error), ok bool) {
-	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() || r.awaitsPromotion() {
+	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() {
+		return nil, false
+	}
+	if r.promotion.begin(r.loop) {
+		r.requeue() // the read index would be stale after the wait
 		return nil, false
 	}
 	asked = r.asked
 	r.asked, r.context = nil, 0
-	r.fresh, r.promotionBy = true, 0
+	r.fresh, r.promotion.over = true, true
 	return asked, true
-}
-
-// awaitsPromotion reports whether this node must become a voter before it starts serving clients.
-// As in ZooKeeper, a configured voter that serves clients then counts towards the quorum, so that
-// another server can be stopped.
-func (r *reads) awaitsPromotion() bool {
-	if r.fresh || !r.members.PromotionPending() {
-		return false
-	}
-	if r.promotionBy == 0 {
-		r.promotionBy = r.now.Mono + promotionMax
-	}
-	return r.now.Mono < r.promotionBy
 }
 
 // answerReads completes the ReadIndex calls whose index has been applied. It starts serving clients

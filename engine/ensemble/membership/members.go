@@ -342,11 +342,6 @@ func (m *Members) Goes(id uint64) bool {
 	return len(m.roster.Members) > 0 && !slices.Contains(m.roster.Voters(m.servers), id)
 }
 
-// PromotionPending reports whether this node is a voter in the configuration, but not yet in raft.
-func (m *Members) PromotionPending() bool {
-	return !m.raft.Votes() && slices.Contains(m.roster.Voters(m.servers), m.raft.ID)
-}
-
 // Settled reports whether every raft voter is also a voter in the configuration, and no joint
 // change is in progress.
 func (m *Members) Settled() bool {

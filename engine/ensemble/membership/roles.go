@@ -75,6 +75,31 @@ func (m *Members) assign(stamp int64) Action {
 	return m.proposeServers(m.servers.Voting(votes), stamp, why)
 }
 
+// PromotionPending reports whether the leader is expected to make this node a voter, and has not
+// completed that change.
+func (m *Members) PromotionPending() bool {
+	if m.raft.Votes() {
+		outgoing := m.raft.Conf.VotersOutgoing
+		return len(outgoing) > 0 && !slices.Contains(outgoing, m.raft.ID)
+	}
+	if slices.Contains(m.roster.Voters(m.servers), m.raft.ID) {
+		return true
+	}
+	eligible := m.eligible()
+	more := min(len(eligible), quorum.VotersMost) - m.servers.Participants() // voters are added in pairs
+	return m.cfg.Admit && more >= 2 && slices.Contains(eligible, m.cfg.Server)
+}
+
+// eligible returns the configured servers, except those that an operator made observers.
+func (m *Members) eligible() (servers []uint64) {
+	for _, s := range m.servers.Servers {
+		if member, _ := m.roster.Member(uint64(s.ID)); !member.Observes {
+			servers = append(servers, uint64(s.ID))
+		}
+	}
+	return servers
+}
+
 func (m *Members) seats() (all []quorum.Seat) {
 	peers := m.peers()
 	for _, s := range m.servers.Servers {
