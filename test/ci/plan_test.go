@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,9 +146,32 @@ func TestEverySuiteIsListed(t *testing.T) {
 	}
 	for _, script := range scripts {
 		command, _ := filepath.Rel(root, script)
-		listed := slices.ContainsFunc(suites(t), func(s suite) bool { return s.command == command })
+		listed := slices.ContainsFunc(suites(t), func(s suite) bool { return strings.Fields(s.command)[0] == command })
 		if !listed && command != "test/bench/run" { // benchmarks need an idle machine
 			t.Errorf("%s is not in .ci/suites", command)
 		}
+	}
+}
+
+// Several suites share the parts of test/image/run, so a new part could be left out of all of them.
+func TestEveryImagePartIsListed(t *testing.T) {
+	var listed []string
+	for _, s := range suites(t) {
+		if only, ok := strings.CutPrefix(s.command, "test/image/run --only "); ok {
+			listed = append(listed, strings.Split(only, ",")...)
+		}
+	}
+	source, err := os.ReadFile(filepath.Join(root, "test/image/main.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var parts []string // except those that only the long form runs
+	for _, found := range regexp.MustCompile(`\{"(\w+)", \(\*suite\)\.\w+, \w+, false\}`).FindAllSubmatch(source, -1) {
+		parts = append(parts, string(found[1]))
+	}
+	slices.Sort(listed)
+	slices.Sort(parts)
+	if len(parts) == 0 || !slices.Equal(listed, parts) {
+		t.Errorf(".ci/suites lists the parts %v, want %v", listed, parts)
 	}
 }

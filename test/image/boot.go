@@ -21,25 +21,27 @@ type start struct {
 	// direct leaves out firmware and boot loader: qemu starts the kernel itself, with this command line.
 	direct string
 	most   time.Duration // from the kernel's start until clients have used it
+	// ratio limits the same time on a slow host, as a multiple of the time of the kernel's own boot.
+	ratio int
 }
 
 // What the kernel needs besides to show its tasks.
 const showTasks = " panic=10 loglevel=6 gpt rootfstype=ramfs sysrq_always_enabled"
 
 func (s *suite) amd64(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "amd64", memory: 256, most: 15 * time.Second})
+	return s.start(ctx, dir, start{board: "amd64", memory: 256, most: 15 * time.Second, ratio: 4})
 }
 
 func (s *suite) arm64(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "arm64", memory: 256, most: 20 * time.Second})
+	return s.start(ctx, dir, start{board: "arm64", memory: 256, most: 20 * time.Second, ratio: 6})
 }
 
 func (s *suite) small(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "amd64", memory: 192, direct: "console=ttyS0,115200" + showTasks, most: 15 * time.Second})
+	return s.start(ctx, dir, start{board: "amd64", memory: 192, direct: "console=ttyS0,115200" + showTasks, most: 15 * time.Second, ratio: 4})
 }
 
 func (s *suite) armv7(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "armv7", memory: 256, direct: "console=ttyAMA0,115200" + showTasks, most: 30 * time.Second})
+	return s.start(ctx, dir, start{board: "armv7", memory: 256, direct: "console=ttyAMA0,115200" + showTasks, most: 30 * time.Second, ratio: 6})
 }
 
 // errEmulator marks a boot that qemu has spoiled. With a thread for each CPU, one x86 CPU can still
@@ -101,7 +103,7 @@ func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
 		if one.board == "amd64" {
 			s.alone = max(s.alone, m.Up())
 		}
-		if err := figure(fmt.Sprintf("%s start until clients have used it", turn.name), m.Alone(), one.most); err != nil {
+		if err := figure(fmt.Sprintf("%s start until clients have used it", turn.name), m.Alone(), s.bootMax(one, m)); err != nil {
 			return err
 		}
 		if one.direct != "" && turn.leave == "-find" {
@@ -123,6 +125,22 @@ func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
 		}
 	}
 	return nil
+}
+
+// kernelBooted matches a late message of the kernel's boot, shortly before it starts cairn
+// (load_system_certificate_list in certs/system_keyring.c).
+var kernelBooted = regexp.MustCompile(`\[ *([\d.]+)\] Loading compiled-in X\.509 certificates`)
+
+// bootMax returns the time limit for the machine's latest start. The speed of emulation differs
+// twofold between hosts, so only the long form requires the absolute limit on every host.
+func (s *suite) bootMax(one start, m *machine.Machine) time.Duration {
+	var kernel time.Duration
+	for _, line := range m.Serial.Lines() {
+		if found := kernelBooted.FindStringSubmatch(line); found != nil && !s.long {
+			kernel, _ = time.ParseDuration(found[1] + "s") // 0 leaves the absolute limit
+		}
+	}
+	return max(one.most, time.Duration(one.ratio)*kernel)
 }
 
 // task is what the kernel says of each task (sched_show_task in kernel/sched/core.c).

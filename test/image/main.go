@@ -61,7 +61,7 @@ func main() {
 	s := &suite{random: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))}
 	flag.StringVar(&s.built, "built", "", "directory with the programs and images")
 	flag.StringVar(&s.dir, "dir", "", "empty directory to work in")
-	flag.BoolVar(&s.long, "long", false, "cut the power again and again")
+	flag.BoolVar(&s.long, "long", false, "cut the power more often, and apply the absolute limits for boot times")
 	only := flag.String("only", "", "parts to run, with commas between; empty: all")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
