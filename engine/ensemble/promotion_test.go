@@ -87,3 +87,39 @@ func TestTheWaitForAPromotionLeavesNoStaleTree(t *testing.T) {
 		t.Fatalf("server 4 serves clients at zxid %d, want at least %d", got, want)
 	}
 }
+
+// The fourth server stays an observer until the fifth joins. Five voters tolerate two failures as
+// soon as the fifth server serves clients.
+func TestTheFifthServerVotesBeforeItServes(t *testing.T) {
+	for seed := range seedCount(10) {
+		a := admitting(t, 2480+seed, 3)
+		a.begin(1, 2, 3)
+		a.begin(4)
+		a.voting(4, 1, 2, 3)
+		a.begin(5)
+		if voters := a.boxes[5].Status().Voters; len(voters) != 5 {
+			t.Fatalf("seed %d: server 5 serves clients, but the voters are %v", 2480+seed, voters)
+		}
+		a.stop(1, 2)
+		a.put("/after")
+		a.has(5, "/after")
+	}
+}
+
+// The removal of one of three servers leaves two voters. The next server is promoted on its own.
+func TestAReplacementServerVotesBeforeItServes(t *testing.T) {
+	for seed := range seedCount(10) {
+		a := admitting(t, 2500+seed, 3)
+		a.begin(1, 2, 3)
+		a.reconfig("", "3")
+		a.voting(1, 1, 2)
+		a.stop(3)
+		a.begin(4)
+		if voters := a.boxes[4].Status().Voters; !slices.Contains(voters, 4) {
+			t.Fatalf("seed %d: server 4 serves clients, but the voters are %v", 2500+seed, voters)
+		}
+		a.stop(1)
+		a.put("/after")
+		a.has(4, "/after")
+	}
+}

@@ -69,7 +69,7 @@ func (m *Members) assign(stamp int64) Action {
 	roles := quorum.Roles{Seats: m.seats(), AwayMax: m.cfg.AwayMax, ThereMin: reachableMin, Rack: rack}
 	roles.Pending = m.servers.Participants() != len(m.raft.Conf.Voters)
 	votes, why := roles.Next(spread)
-	if votes == nil || m.deps.Paused != nil && m.deps.Paused() {
+	if votes == nil || m.paused() {
 		return Action{}
 	}
 	return m.proposeServers(m.servers.Voting(votes), stamp, why)
@@ -86,9 +86,16 @@ func (m *Members) PromotionPending() bool {
 		return true
 	}
 	eligible := m.eligible()
-	more := min(len(eligible), quorum.VotersMost) - m.servers.Participants() // voters are added in pairs
-	return m.cfg.Admit && more >= 2 && slices.Contains(eligible, m.cfg.Server)
+	target := min(len(eligible), quorum.VotersMost)
+	if target%2 == 0 {
+		target-- // the leader grows the voters only to an odd number (quorum.Roles)
+	}
+	return m.cfg.Admit && target > m.servers.Participants() &&
+		slices.Contains(eligible, m.cfg.Server) && !m.paused()
 }
+
+// paused reports whether an operator has paused automatic changes of voters.
+func (m *Members) paused() bool { return m.deps.Paused != nil && m.deps.Paused() }
 
 // eligible returns the configured servers, except those that an operator made observers.
 func (m *Members) eligible() (servers []uint64) {
