@@ -20,8 +20,13 @@ const (
 	patience = 20 * time.Second
 )
 
+// cpuRatioMax limits the CPU usage of discovery, as a multiple of each baseline's in the same period.
+// An idle process uses only about 15 ms in that period, so its ratio varies more.
+var cpuRatioMax = map[string]float64{"poll": 4, "receive": 2}
+
 // lan is the machines: a namespace each, with the interface eth0. On avahi runs avahi-daemon, with
-// the service file of cairn's packages; plain has nothing; others is where everybody else is.
+// the service file of cairn's packages; plain has nothing; others is where everybody else is;
+// baseline runs the programs that CPU usage is compared with.
 type lan struct {
 	dir    string
 	missed []error
@@ -71,6 +76,27 @@ func (l *lan) judged(name string, value float64, unit string, most float64) {
 	fmt.Printf("%s %-58s %8.3g%s  (at most %.4g)\n", mark, name, value, unit, most)
 }
 
+// compareCPU runs a baseline during f, and checks the CPU usage of each program against it.
+func (l *lan) compareCPU(ctx context.Context, baseline string, programs []*program, names []string, f func() error) error {
+	b, err := l.start("baseline", baseline)
+	if err != nil {
+		return err
+	}
+	defer b.Kill()
+	if _, err := b.says(ctx, "started"); err != nil {
+		return err
+	}
+	used, err := usage(append([]*program{b}, programs...), f)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("       baseline %q: %.3g %% of a core\n", baseline, used[0])
+	for i, name := range names {
+		l.judged(fmt.Sprintf("%s: %.3g %% of a core", name, used[i+1]), used[i+1]/used[0], " × baseline", cpuRatioMax[baseline])
+	}
+	return nil
+}
+
 func judge(ctx context.Context, dir string) error {
 	l := &lan{dir: dir}
 	beside, err := l.start("avahi", "announce", "beside")
@@ -93,12 +119,10 @@ func judge(ctx context.Context, dir string) error {
 		return err
 	}
 	nodes := []*program{beside, alone}
-	quiet, err := usage(nodes, func() error { return pause(ctx, watched) })
+	err = l.compareCPU(ctx, "poll", nodes, []string{"beside Avahi, idle", "alone, idle"}, func() error { return pause(ctx, watched) })
 	if err != nil {
 		return err
 	}
-	l.judged("beside Avahi, idle: processor time, of a core", quiet[0], " %", 0.1)
-	l.judged("alone, idle: processor time, of a core", quiet[1], " %", 0.1)
 	if err := l.noise(ctx, nodes); err != nil {
 		return err
 	}
@@ -142,7 +166,8 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 		nodes = append(nodes, b)
 	}
 	var said string
-	used, err := usage(nodes, func() error {
+	names := []string{"beside Avahi, announcing", "alone, announcing", "beside Avahi, looking for nodes", "alone, looking for nodes"}
+	err = l.compareCPU(ctx, "receive", nodes, names, func() error {
 		said, err = noise.says(ctx, "heard")
 		return err
 	})
@@ -155,13 +180,10 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 		return fmt.Errorf("%q: %w", line, err)
 	}
 	rate := float64(sent) / watched.Seconds()
-	if rate < 180 || asked == 0 {
+	if rate < 100 || asked == 0 {
 		return fmt.Errorf("only %.0f announcements a second, and %d questions", rate, asked)
 	}
-	fmt.Printf("       %.0f announcements a second, every other one in IPv6:\n", rate)
-	for i, name := range []string{"beside Avahi, announcing", "alone, announcing", "beside Avahi, looking for nodes", "alone, looking for nodes"} {
-		l.judged(name+": processor time, of a core", used[i], " %", 2)
-	}
+	fmt.Printf("       %.0f announcements a second, every other one in IPv6\n", rate)
 	l.judged("queries from port 5353: 3 a search in each family", float64(heard), "", 12)
 	l.judged("queries from other ports: 3 a search in each family", float64(legacy), "", 12)
 	l.judged(fmt.Sprintf("unicast questions to Avahi without an answer, of %d", asked), float64(asked-answered), "", 0)

@@ -25,10 +25,14 @@ func main() {
 		err = browse(ctx)
 	case "noise":
 		err = noise(ctx, arguments[1])
+	case "poll":
+		err = poll(ctx)
+	case "receive":
+		err = receive(ctx)
 	case "judge":
 		err = judge(ctx, arguments[1])
 	default:
-		err = errors.New("usage: lan announce NAME | browse | noise ADDRESS | judge DIRECTORY")
+		err = errors.New("usage: lan announce NAME | browse | noise ADDRESS | poll | receive | judge DIRECTORY")
 	}
 	stop()
 	if err != nil {

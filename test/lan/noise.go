@@ -18,30 +18,37 @@ const noisePause = 5 * time.Millisecond
 
 var groups = []*net.UDPAddr{{IP: net.IPv4(224, 0, 0, 251), Port: 5353}, {IP: net.ParseIP("ff02::fb"), Port: 5353, Zone: "eth0"}}
 
+// joinGroups opens one socket for each of groups. The sockets do not receive their own packets.
+func joinGroups() ([]*net.UDPConn, error) {
+	on, err := net.InterfaceByName("eth0")
+	if err != nil {
+		return nil, err
+	}
+	v4, err := net.ListenMulticastUDP("udp4", on, groups[0])
+	if err != nil {
+		return nil, err
+	}
+	v6, err := net.ListenMulticastUDP("udp6", on, groups[1])
+	if err != nil {
+		return nil, errors.Join(err, v4.Close())
+	}
+	return []*net.UDPConn{v4, v6}, nil
+}
+
 // noise is a machine that announces ever other services, for as long as is watched. It also asks
 // the Avahi at an address for its name, by unicast, and prints how many questions were asked, how
 // many were answered, and how many questions it heard from others.
 func noise(ctx context.Context, avahi string) error {
 	ctx, cancel := context.WithTimeout(ctx, watched)
 	defer cancel()
-	on, err := net.InterfaceByName("eth0")
+	senders, err := joinGroups()
 	if err != nil {
 		return err
 	}
 	var heard [2]atomic.Int32 // from port 5353, and from other ports
 	var work sync.WaitGroup
-	var senders []*net.UDPConn
-	for _, group := range groups {
-		network := "udp4"
-		if group.IP.To4() == nil {
-			network = "udp6"
-		}
-		c, err := net.ListenMulticastUDP(network, on, group) // its own packets do not come back
-		if err != nil {
-			return err
-		}
+	for _, c := range senders {
 		defer c.Close()
-		senders = append(senders, c)
 		work.Go(func() { listen(c, &heard) })
 	}
 	to, err := netip.ParseAddr(avahi)
