@@ -2,6 +2,7 @@ package link
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -86,7 +87,7 @@ func (l *Link) serve(in *incoming) {
 	v := l.admit(in, h, err)
 	if _, werr := c.Write([]byte{byte(v)}); err != nil || werr != nil || v != verdictOK {
 		if v != verdictOK && v != verdictUnnamed && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && l.shouldLog(h.from, v) {
-			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", errors.Join(err, v))
+			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", cmp.Or[error](err, v))
 		}
 		return
 	}
