@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -9,8 +10,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// drainPollInterval is the delay between two requests that advance a drain.
-const drainPollInterval = 500 * time.Millisecond
+const (
+	// drainPollInterval is the delay between two requests that advance a drain.
+	drainPollInterval = 500 * time.Millisecond
+	// drainRequestTimeout limits one of these requests.
+	drainRequestTimeout = 2 * time.Minute
+)
 
 func clusterDrain() *cobra.Command {
 	c := &cobra.Command{
@@ -35,8 +40,32 @@ func clusterDrain() *cobra.Command {
 	return c
 }
 
+// drainUntilRefused is like drain, but retries after any failure except a usage error and the node's
+// refusal. Kubernetes stops a pod as soon as its preStop hook exits, and never repeats the hook.
+func drainUntilRefused(c *cobra.Command) error {
+	for {
+		err := drain(c)
+		refusal, responded := errors.AsType[*statusError](err)
+		exit, coded := errors.AsType[*exitError](err)
+		if err == nil || responded && refusal.status == http.StatusConflict || coded && exit.code == exitUsage {
+			return err
+		}
+		note(c, "the drain request failed, and is retried: %v", err)
+		select {
+		case <-time.After(drainPollInterval):
+		case <-c.Context().Done():
+			return err
+		}
+	}
+}
+
 // drain repeats the drain request until the node has left its cluster.
 func drain(c *cobra.Command) error {
+	// Select the node once: the probe of its socket can time out while the drain keeps it busy.
+	at, err := consoleOf(c)
+	if err != nil {
+		return err
+	}
 	reported := ""
 	for {
 		var status struct {
@@ -44,7 +73,7 @@ func drain(c *cobra.Command) error {
 			Left    bool   `json:"left"`
 			Waiting string `json:"waiting"`
 		}
-		if err := consoleCallWithin(2*time.Minute, c, http.MethodPost, "/cluster/drain", []byte("{}"), &status); err != nil {
+		if err := at.callWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", []byte("{}"), &status); err != nil {
 			return err
 		}
 		if status.Left {

@@ -119,7 +119,12 @@ func consoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), limit)
+	return at.callWithin(c.Context(), limit, method, path, body, into)
+}
+
+// callWithin is like call with a timeout. If into is not nil, the JSON response is decoded into it.
+func (at *consoleClient) callWithin(ctx context.Context, limit time.Duration, method, path string, body []byte, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	respBody, err := at.call(ctx, method, path, body)
 	if err != nil || into == nil {

@@ -21,7 +21,7 @@ import (
 
 const (
 	// scaleTimeout limits how long an unreachable API server delays the stop of a pod.
-	scaleTimeout = 30 * time.Second
+	scaleTimeout = time.Minute
 	// setupRetryInterval is the delay between attempts to set up a cluster that is not ready yet.
 	setupRetryInterval = 2 * time.Second
 )
@@ -37,8 +37,9 @@ func kubernetesPreStop() *cobra.Command {
 	c := &cobra.Command{
 		Use: "pre-stop [POD]", Short: "Drain this pod's node if its StatefulSet has been scaled down", Args: cobra.MaximumNArgs(1),
 		Long: "Ask the Kubernetes API server whether the pod's StatefulSet still includes the pod. If it does\n" +
-			"not, run `cairn cluster drain`. A restart, a scale to zero and an uninstall do not drain. POD\n" +
-			"defaults to the host name. The service account must be allowed to get statefulsets/scale.",
+			"not, run `cairn cluster drain`, and retry until the node has left or refuses. A restart, a scale\n" +
+			"to zero and an uninstall do not drain. POD defaults to the host name. The service account must\n" +
+			"be allowed to get statefulsets/scale.",
 	}
 	addHTTP(c)
 	account := c.Flags().String("service-account-dir", pod.ServiceAccountDir, "directory with the files token, ca.crt and namespace")
@@ -56,7 +57,7 @@ func kubernetesPreStop() *cobra.Command {
 		if !scaledDown {
 			return newPrinter(c).result("The StatefulSet was not scaled down, so the node stays a member.", map[string]any{"left": false})
 		}
-		return drain(c)
+		return drainUntilRefused(c)
 	}
 	return c
 }

@@ -25,7 +25,7 @@ import (
 const ServiceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 const (
-	requestTimeout   = 10 * time.Second
+	requestTimeout   = 30 * time.Second
 	retryInterval    = time.Second
 	responseBytesMax = 1 << 20
 )
