@@ -2,12 +2,12 @@
 // root, and is behind the build tag kubernetes. The script run starts it in network and mount
 // namespaces of its own, which have no route to another machine:
 //
-//	test/kubernetes/run                        # TestKubernetes
+//	test/kubernetes/run                        # TestKubernetesRestarts and TestKubernetesScaling
 //	test/kubernetes/run -skip TestKubernetes   # the other tests
 //
-// TestKubernetes runs a real control plane, and the kubelet in a virtual machine, because the kubelet
+// The first two run a real control plane, and the kubelet in a virtual machine, because the kubelet
 // changes sysctls and cgroups. TestProcesses follows the same scenario (scenario_test.go) with plain
-// processes that get their settings and Services from the rendered chart, which is much faster. Both
+// processes that get their settings and Services from the rendered chart, which is much faster. All
 // log the events during a long write stall (timeline_test.go). To boot Kubernetes only once for many
 // runs:
 //

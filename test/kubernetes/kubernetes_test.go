@@ -9,35 +9,56 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestKubernetes(t *testing.T) {
+// The scenario is split into two tests, because on a slow host each takes most of a suite's budget.
+
+func TestKubernetesRestarts(t *testing.T) {
 	emulator := useKubernetes(t)
 	t.Run("chart", func(t *testing.T) { testChart(t, emulator) })
 	t.Run("released manifests", func(t *testing.T) { testReleasedManifests(t, emulator) })
 }
 
-func testChart(t *testing.T, emulator string) {
+func TestKubernetesScaling(t *testing.T) {
+	r, a := installChart(t, useKubernetes(t), "--set", "external.enabled=true,external.host="+machine)
+	s := startScenario(t, r, a)
+	s.scale(guardedUnlessStarved)
+	s.verify()
+	checkNodePorts(t, a)
+}
+
+// installChart installs three nodes, with further arguments for Helm.
+func installChart(t *testing.T, emulator string, args ...string) (*release, access) {
 	r := newRelease(t, 7)
 	r.watchCPU(emulator)
 	// There is only one machine. All other values are the defaults.
-	r.helm("install", "--set", "antiAffinity=preferred,image.repository="+repository)
+	r.helm("install", append([]string{"--set", "antiAffinity=preferred,image.repository=" + repository}, args...)...)
 	r.await()
-	credentials := func() string { return r.kubectl("get", "secret", "cairn-credentials", "-o", "jsonpath={.data}") }
-	installed := credentials()
 	host := "cairn." + r.namespace + ".svc"
-	a := access{
+	return r, access{
 		kafka: port(host, 9092), http: port(host, 9600), ca: r.kubectl("exec", "cairn-0", "--", "/cairn", "cluster", "ca"),
 		password: r.kubectl("get", "secret", "cairn-credentials", "-o", `go-template={{index .data "admin-password" | base64decode}}`),
 	}
-	scenario(t, r, a, guardedUnlessStarved)
-	if credentials() != installed {
-		t.Error("an upgrade has replaced the credentials")
-	}
+}
 
-	// The upgrade has enabled the external listener, which must advertise only the machine's ports.
+// checkNodePorts checks that the external listener advertises only the machine's ports.
+func checkNodePorts(t *testing.T, a access) {
 	a.kafka = port(machine, 31090)
 	a.checkExternal(t, func(b kmsg.MetadataResponseBroker) bool {
 		return b.Host == machine && b.Port >= 31091 && b.Port <= 31093
 	})
+}
+
+func testChart(t *testing.T, emulator string) {
+	r, a := installChart(t, emulator)
+	credentials := func() string { return r.kubectl("get", "secret", "cairn-credentials", "-o", "jsonpath={.data}") }
+	installed := credentials()
+	s := startScenario(t, r, a)
+	s.upgrade() // also enables the external listener
+	s.fail()
+	s.verify()
+	if credentials() != installed {
+		t.Error("an upgrade has replaced the credentials")
+	}
+	checkNodePorts(t, a)
 
 	_, err := try("", "helm", "-n", r.namespace, "upgrade", "cairn", chart, "--reuse-values", "--set", "replicas=2")
 	if err == nil || !strings.Contains(err.Error(), "cannot scale from 3 to 2") {

@@ -68,7 +68,11 @@ func newProcesses(t *testing.T, values ...string) (*processes, access) {
 
 func TestProcesses(t *testing.T) {
 	s, a := newProcesses(t)
-	scenario(t, s, a, guarded)
+	steps := startScenario(t, s, a)
+	steps.upgrade()
+	steps.scale(guarded)
+	steps.fail()
+	steps.verify()
 
 	// The upgrade has enabled the load balancers and the ServiceMonitor.
 	outside := a

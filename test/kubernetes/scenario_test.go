@@ -20,47 +20,66 @@ type statefulSet interface {
 	events(since time.Time) []event
 }
 
-// scenario takes a new cluster of three nodes through its life, under load. The last argument is the
-// guard of the phases that have five nodes.
-func scenario(t *testing.T, set statefulSet, a access, scaling guard) {
-	a.checkClosed(t)
-	l := startLoad(t, a)
-	l.nodeEvents = set.events
-	whole := func(n int, spread bool) {
-		t.Helper()
-		eventually(t, "all members", func() error { return a.checkMembers(n) })
-		eventually(t, "all replicas", func() error { return checkReplicas(t.Context(), l.admin, n, spread) })
-	}
-	whole(3, true)
+// scenario changes a new cluster of three nodes under load. Each step ends with three nodes.
+type scenario struct {
+	t      *testing.T
+	set    statefulSet
+	access access
+	load   *load
+}
 
-	l.phase(t, "rolling upgrade", guarded, func() {
-		set.upgrade()
-		whole(3, true)
+func startScenario(t *testing.T, set statefulSet, a access) *scenario {
+	a.checkClosed(t)
+	s := &scenario{t: t, set: set, access: a, load: startLoad(t, a)}
+	s.load.nodeEvents = set.events
+	s.whole(3, true)
+	return s
+}
+
+// whole waits until the cluster has n members, and all replicas are in sync.
+func (s *scenario) whole(n int, spread bool) {
+	s.t.Helper()
+	eventually(s.t, "all members", func() error { return s.access.checkMembers(n) })
+	eventually(s.t, "all replicas", func() error { return checkReplicas(s.t.Context(), s.load.admin, n, spread) })
+}
+
+func (s *scenario) upgrade() {
+	s.load.phase(s.t, "rolling upgrade", guarded, func() {
+		s.set.upgrade()
+		s.whole(3, true)
 	})
-	l.phase(t, "scale from 3 to 5", scaling, func() {
-		set.scale(5)
-		whole(5, true)
+}
+
+func (s *scenario) scale(g guard) {
+	s.load.phase(s.t, "scale from 3 to 5", g, func() {
+		s.set.scale(5)
+		s.whole(5, true)
 	})
-	l.phase(t, "scale from 5 to 3", scaling, func() {
-		set.scale(3)
-		whole(3, true)
+	s.load.phase(s.t, "scale from 5 to 3", g, func() {
+		s.set.scale(3)
+		s.whole(3, true)
 	})
-	l.phase(t, "scale to 5 with an old and a new volume, and back", scaling, func() {
-		set.loseVolume(4)
-		set.scale(5)
-		whole(5, false)
-		set.scale(3)
-		whole(3, true)
+	s.load.phase(s.t, "scale to 5 with an old and a new volume, and back", g, func() {
+		s.set.loseVolume(4)
+		s.set.scale(5)
+		s.whole(5, false)
+		s.set.scale(3)
+		s.whole(3, true)
 	})
-	l.phase(t, "delete all pods", unguarded, func() {
-		set.deletePods(0, 1, 2)
-		whole(3, true)
+}
+
+func (s *scenario) fail() {
+	s.load.phase(s.t, "delete all pods", unguarded, func() {
+		s.set.deletePods(0, 1, 2)
+		s.whole(3, true)
 	})
 	// Once the new node is ready, the cluster must tolerate the next restart.
-	l.phase(t, "lose a volume, then restart another pod", guarded, func() {
-		set.loseVolume(1)
-		set.deletePods(0)
-		whole(3, true)
+	s.load.phase(s.t, "lose a volume, then restart another pod", guarded, func() {
+		s.set.loseVolume(1)
+		s.set.deletePods(0)
+		s.whole(3, true)
 	})
-	l.verify(t)
 }
+
+// verify stops the load, and checks that no acknowledged record is lost.
+func (s *scenario) verify() { s.load.verify(s.t) }
