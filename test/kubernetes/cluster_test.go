@@ -96,7 +96,7 @@ func boot(t *testing.T, dir string) {
 	vm := daemon(t, log)
 	must(t, vm.Start(log, nil, "qemu-system-x86_64", "-accel", "tcg,thread=multi", "-M", "q35", "-cpu", "Nehalem", "-smp", "2", "-m", "2560",
 		"-display", "none", "-serial", "stdio", "-no-reboot", "-kernel", filepath.Join(downloads, "vmlinuz"), "-initrd", filepath.Join(downloads, "initrd"),
-		"-append", "console=ttyS0 quiet mitigations=off panic=1", "-drive", "file="+at("disk")+",format=raw,if=virtio,cache=unsafe",
+		"-append", "console=ttyS0 quiet mitigations=off tsc=reliable panic=1", "-drive", "file="+at("disk")+",format=raw,if=virtio,cache=unsafe",
 		"-nic", "tap,ifname=tap0,script=no,downscript=no,model=virtio-net-pci"))
 	write(t, at("machine.pid"), strconv.Itoa(vm.PID()))
 

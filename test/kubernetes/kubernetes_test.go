@@ -18,7 +18,9 @@ func TestKubernetesRestarts(t *testing.T) {
 }
 
 func TestKubernetesScaling(t *testing.T) {
-	r, a := installChart(t, useKubernetes(t), "--set", "external.enabled=true,external.host="+machine)
+	// Five nodes share two emulated CPUs. With more threads, they spend that time waking each other.
+	r, a := installChart(t, useKubernetes(t), "--set", "external.enabled=true,external.host="+machine,
+		"--set-string", "extraEnv[0].name=GOMAXPROCS,extraEnv[0].value=1")
 	s := startScenario(t, r, a)
 	s.scale(guardedUnlessStarved)
 	s.verify()
