@@ -84,9 +84,14 @@ func (l *Link) serve(in *incoming) {
 	}
 	c := in.talk
 	h, err := readHello(said)
+	if _, rejected := errors.AsType[verdict](err); err != nil && !rejected && !errors.Is(err, errWrongProtocol) {
+		// Send no verdict: after verdictVersion, the peer would retry with the hello of an older release.
+		l.refuse(in, fmt.Errorf("read the handshake: %w", err))
+		return
+	}
 	v := l.admit(in, h, err)
 	if _, werr := c.Write([]byte{byte(v)}); err != nil || werr != nil || v != verdictOK {
-		if v != verdictOK && v != verdictUnnamed && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && l.shouldLog(h.from, v) {
+		if v != verdictOK && v != verdictUnnamed && l.shouldLog(h.from, v) {
 			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", cmp.Or[error](err, v))
 		}
 		return

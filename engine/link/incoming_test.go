@@ -16,11 +16,11 @@ func TestARejectedHelloIsLoggedWithItsCause(t *testing.T) {
 	good := hello{protocol: Raft, kind: kindBulk, from: 2, to: 1, cluster: "test"}.append(nil)
 	for name, c := range map[string]struct {
 		sent   string
-		reason error
+		reason string
 	}{
-		"truncated":        {string(good[:12]), io.ErrUnexpectedEOF},
-		"another protocol": {"GET / HTTP/1.1\r\n\r\n", errWrongProtocol},
-		"another version":  {helloMagic + "\x09", verdictVersion},
+		"truncated":        {string(good[:12]), "read the handshake: unexpected EOF"},
+		"another protocol": {"GET / HTTP/1.1\r\n\r\n", errWrongProtocol.Error()},
+		"another version":  {helloMagic + "\x09", verdictVersion.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			logged, deps := make(lines, 10), testDeps()
@@ -30,12 +30,24 @@ func TestARejectedHelloIsLoggedWithItsCause(t *testing.T) {
 			_ = hail(t, l, []byte(c.sent)).(*net.TCPConn).CloseWrite() // fails if the node has already closed it
 			select {
 			case line := <-logged:
-				if !strings.HasSuffix(line, `reason="`+c.reason.Error()+"\"\n") {
+				if !strings.HasSuffix(line, `reason="`+c.reason+"\"\n") {
 					t.Errorf("logged %q, want only the reason %q", line, c.reason)
 				}
 			case <-time.After(10 * time.Second):
 				t.Fatal("the rejection is not logged")
 			}
 		})
+	}
+}
+
+func TestATruncatedHelloGetsNoVerdict(t *testing.T) {
+	l := beginOn(t, testConfig(1), testDeps(), &room{})
+	l.Start()
+	c := hail(t, l, []byte(helloMagic+string(rune(helloVersion))+"x"))
+	if err := c.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	if response, err := io.ReadAll(c); err != nil || len(response) != 0 {
+		t.Errorf("response %x, error %v", response, err)
 	}
 }
