@@ -2,12 +2,16 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"cairn/platform/unixsocket"
 )
 
 const (
@@ -29,10 +33,14 @@ func clusterDrain() *cobra.Command {
 	}
 	cancel := c.Flags().Bool("cancel", false, "cancel the drain, so that the node gets replicas again")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if !*cancel {
-			return drain(c)
+		at, err := drainTarget(c)
+		if err != nil {
+			return err
 		}
-		if err := clusterPost(c, "/drain/cancel", struct{}{}); err != nil {
+		if !*cancel {
+			return drain(c, at)
+		}
+		if err := at.callWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain/cancel", []byte("{}"), nil); err != nil {
 			return err
 		}
 		return newPrinter(c).result("The node is not draining.", map[string]any{"ok": true})
@@ -40,17 +48,29 @@ func clusterDrain() *cobra.Command {
 	return c
 }
 
-// drainUntilRefused is like drain, but retries after any failure except a usage error and the node's
-// refusal. Kubernetes stops a pod as soon as its preStop hook exits, and never repeats the hook.
-func drainUntilRefused(c *cobra.Command) error {
+// drainTarget returns a client for the node to drain. If CAIRN_DATA selects the node, only the socket
+// in that directory is used: the default port and the service's socket may belong to another node,
+// which the drain would remove.
+func drainTarget(c *cobra.Command) (*consoleClient, error) {
+	if data := os.Getenv("CAIRN_DATA"); data != "" && !requiresTCP(c, "http", "CAIRN_HTTP") {
+		return localSocket(unixsocket.Paths(data)[0]).console(), nil
+	}
+	return consoleOf(c)
+}
+
+// drainUntilRefused is like drain, but retries after temporary failures. Kubernetes stops a pod as soon
+// as its preStop hook exits, and never repeats the hook.
+func drainUntilRefused(c *cobra.Command, at *consoleClient) error {
+	reported := ""
 	for {
-		err := drain(c)
-		refusal, responded := errors.AsType[*statusError](err)
-		exit, coded := errors.AsType[*exitError](err)
-		if err == nil || responded && refusal.status == http.StatusConflict || coded && exit.code == exitUsage {
+		err := drain(c, at)
+		if err == nil || isPermanentDrainError(err) {
 			return err
 		}
-		note(c, "the drain request failed, and is retried: %v", err)
+		if err.Error() != reported {
+			reported = err.Error()
+			note(c, "retrying the drain request: %s", reported)
+		}
 		select {
 		case <-time.After(drainPollInterval):
 		case <-c.Context().Done():
@@ -59,13 +79,19 @@ func drainUntilRefused(c *cobra.Command) error {
 	}
 }
 
-// drain repeats the drain request until the node has left its cluster.
-func drain(c *cobra.Command) error {
-	// Select the node once: the probe of its socket can time out while the drain keeps it busy.
-	at, err := consoleOf(c)
-	if err != nil {
-		return err
+// isPermanentDrainError reports whether the same request would fail again.
+func isPermanentDrainError(err error) bool {
+	if response, ok := errors.AsType[*statusError](err); ok {
+		return response.status < http.StatusInternalServerError &&
+			response.status != http.StatusRequestTimeout && response.status != http.StatusTooManyRequests
 	}
+	exit, ok := errors.AsType[*exitError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted || ok && exit.code == exitUsage
+}
+
+// drain repeats the drain request until the node has left its cluster.
+func drain(c *cobra.Command, at *consoleClient) error {
 	reported := ""
 	for {
 		var status struct {

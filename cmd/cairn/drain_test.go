@@ -27,19 +27,19 @@ var (
 	drainLeft    = drainResponse{http.StatusOK, `{"node":4,"left":true}`}
 )
 
-// mockDrain serves the responses in turn on the local node's socket. It counts the probes of that socket.
-func mockDrain(t *testing.T, responses ...drainResponse) *atomic.Int32 {
+// mockDrain serves the responses in turn on the local node's socket. The node is too busy to respond
+// to the probe of that socket.
+func mockDrain(t *testing.T, responses ...drainResponse) {
 	data := t.TempDir()
 	t.Setenv("CAIRN_DATA", data)
 	listener, err := unixsocket.Listen(unixsocket.Paths(data)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	var probes, requests atomic.Int32
+	var requests atomic.Int32
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == node.Local {
-			probes.Add(1)
-			_, _ = io.WriteString(w, "{}")
+			<-r.Context().Done()
 			return
 		}
 		response := drainResponse{http.StatusConflict, "one request too many"}
@@ -54,7 +54,6 @@ func mockDrain(t *testing.T, responses ...drainResponse) *atomic.Int32 {
 	})}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { _ = server.Close() })
-	return &probes
 }
 
 // preStop runs the hook for the fourth pod of a StatefulSet that has been scaled to three.
@@ -84,16 +83,40 @@ func TestPreStopRetriesUntilTheNodeHasLeft(t *testing.T) {
 }
 
 func TestPreStopEndsWhenTheNodeRefuses(t *testing.T) {
-	mockDrain(t, drainResponse{http.StatusConflict, `{"error":"only 2 nodes would remain"}`}, drainLeft)
-	if got := preStop(t); got.code != exitFailed || !strings.Contains(got.errs, "only 2 nodes would remain") {
+	for _, status := range []int{http.StatusConflict, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound} {
+		mockDrain(t, drainResponse{status, `{"error":"the reason"}`}, drainLeft)
+		if got := preStop(t); got.code != exitFailed || !strings.Contains(got.errs, "the reason") {
+			t.Errorf("status %d: exit code %d\n%s%s", status, got.code, got.out, got.errs)
+		}
+	}
+}
+
+func TestPreStopReportsARepeatedFailureOnce(t *testing.T) {
+	busy := drainResponse{http.StatusTooManyRequests, "busy"}
+	mockDrain(t, busy, busy, drainLeft)
+	if got := preStop(t); got.code != exitOK || strings.Count(got.errs, "busy") != 1 {
 		t.Errorf("exit code %d\n%s%s", got.code, got.out, got.errs)
 	}
 }
 
-// A later probe that times out would send the next request to the TCP port, which may need a login.
-func TestDrainProbesTheSocketOnce(t *testing.T) {
-	probes := mockDrain(t, drainWaiting, drainLeft)
-	if got := cairn("", "cluster", "drain"); got.code != exitOK || probes.Load() != 1 {
-		t.Errorf("exit code %d after %d probes\n%s%s", got.code, probes.Load(), got.out, got.errs)
+// The default TCP port may belong to another node.
+func TestDrainUsesOnlyTheSocketOfTheSelectedNode(t *testing.T) {
+	data := t.TempDir()
+	t.Setenv("CAIRN_DATA", data)
+	at, err := drainTarget(clusterDrain())
+	if want := filepath.Join(data, "cairn.sock"); err != nil || at.at != want {
+		t.Fatalf("got %+v and error %v, want the socket %s", at, err, want)
+	}
+	for _, args := range [][]string{{"cluster", "drain"}, {"cluster", "drain", "--cancel"}} {
+		if got := cairn("", args...); got.code != exitUnready || !strings.Contains(got.errs, data) {
+			t.Errorf("%v: exit code %d\n%s%s", args, got.code, got.out, got.errs)
+		}
+	}
+}
+
+func TestCommandsUseTheSelectedNodeWhenItIsBusy(t *testing.T) {
+	mockDrain(t)
+	if got, _ := localNode(t.Context()); filepath.Dir(string(got)) != os.Getenv("CAIRN_DATA") {
+		t.Errorf("selected the socket %q", got)
 	}
 }

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// scaleTimeout limits how long an unreachable API server delays the stop of a pod.
+	// scaleTimeout limits how long an unreachable API server delays the stop of a pod. The chart's
+	// grace periods must leave the node time to stop after it.
 	scaleTimeout = time.Minute
 	// setupRetryInterval is the delay between attempts to set up a cluster that is not ready yet.
 	setupRetryInterval = 2 * time.Second
@@ -57,7 +58,11 @@ func kubernetesPreStop() *cobra.Command {
 		if !scaledDown {
 			return newPrinter(c).result("The StatefulSet was not scaled down, so the node stays a member.", map[string]any{"left": false})
 		}
-		return drainUntilRefused(c)
+		at, err := drainTarget(c)
+		if err != nil {
+			return err
+		}
+		return drainUntilRefused(c, at)
 	}
 	return c
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -36,9 +37,7 @@ const localTimeout = 2 * time.Second
 //   - Nothing listens at the default TCP address.
 //   - CAIRN_DATA selects the node, so the default TCP address may belong to a different node.
 func findLocalSocket(c *cobra.Command, flag, variable string) localSocket {
-	user, _ := c.Flags().GetString("user")
-	own, _ := c.Flags().GetString("cert")
-	if user != "" || own != "" || c.Flags().Changed(flag) || os.Getenv(variable) != "" {
+	if requiresTCP(c, flag, variable) {
 		return ""
 	}
 	n, is := localNode(c.Context())
@@ -48,15 +47,27 @@ func findLocalSocket(c *cobra.Command, flag, variable string) localSocket {
 	return n
 }
 
+// requiresTCP reports whether the user specified credentials, or an address in the flag or variable.
+func requiresTCP(c *cobra.Command, flag, variable string) bool {
+	user, _ := c.Flags().GetString("user")
+	own, _ := c.Flags().GetString("cert")
+	return user != "" || own != "" || c.Flags().Changed(flag) || os.Getenv(variable) != ""
+}
+
 // localNode returns the socket of the node on this machine, and the status that the node reports on
-// that socket. The socket is "" if this process cannot open it.
+// that socket. The socket is "" if this process cannot open it. If CAIRN_DATA selects a node that
+// responds late, the status is empty: the command waits for that node, and does not go to another.
 func localNode(ctx context.Context) (n localSocket, is node.Nearby) {
 	data, err := dataDir("", string(host.This))
 	if err != nil {
 		return "", is
 	}
 	for _, path := range unixsocket.Paths(data) {
-		if n := localSocket(path); n.trusted() && n.ask(ctx, &is) == nil {
+		n := localSocket(path)
+		if !n.trusted() {
+			continue
+		}
+		if err := n.ask(ctx, &is); err == nil || errors.Is(err, context.DeadlineExceeded) && os.Getenv("CAIRN_DATA") != "" {
 			return n, is
 		}
 	}

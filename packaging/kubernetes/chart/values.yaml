@@ -42,7 +42,8 @@ antiAffinity: required
 # that node before the next one stops.
 minReadySeconds: 10
 
-# How long a scale-down may take to drain a node. An ordinary stop takes seconds.
+# How long a scale-down may take to drain a node. An ordinary stop takes seconds, or a minute more
+# while the Kubernetes API is unreachable.
 terminationGracePeriodSeconds: 3600
 
 podDisruptionBudget:

@@ -80,7 +80,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
-            terminationGracePeriodSeconds: 60
+            terminationGracePeriodSeconds: 90
           readinessProbe:
             httpGet: {path: "/readyz?replicas=in-sync", port: http}
             periodSeconds: 5
@@ -90,7 +90,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-            terminationGracePeriodSeconds: 60
+            terminationGracePeriodSeconds: 90
           lifecycle:
             preStop:
               exec: {command: [/cairn, kubernetes, pre-stop]}
