@@ -1,4 +1,5 @@
-// Package ci tests how .ci/plan chooses suites. It has no other code.
+// Package ci tests how .ci/plan chooses suites, and that suites pin their Python packages. It has
+// no other code.
 package ci
 
 import (

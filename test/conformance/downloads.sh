@@ -59,23 +59,25 @@ jars() {
 	classpath=$(ls "$cache/$name/libs"/*.jar | paste -sd: -)
 }
 
+# python_env NAME [REQUIREMENT] sets "venv" to a virtual environment with exactly the packages of
+# test/python/NAME.txt. REQUIREMENT then replaces one of them.
+python_env() {
+	local lock="$root/test/python/$1.txt" name
+	name=python-$1-$({ cat "$lock" && echo "${2:-}"; } | cksum | cut -d" " -f1)
+	venv=$cache/$name
+	cached "$name" fetch_python "$lock" "${2:-}"
+}
+
+# fetch_python LOCK REQUIREMENT FOLDER. The check fails if LOCK omits an indirect dependency.
+fetch_python() {
+	need python3 python3-venv && python3 -m venv "$3" || return 1
+	"$3/bin/pip" install --no-deps --no-compile --quiet --disable-pip-version-check -r "$1" || return 1
+	[ -z "$2" ] || "$3/bin/pip" install --no-deps --quiet --disable-pip-version-check "$2" || return 1
+	"$3/bin/pip" check >"$3/check.log" || { cat "$3/check.log" >&2 && return 1; }
+}
+
 # prepare_kazoo sets "venv", a virtual environment of Python with kazoo.
-prepare_kazoo() {
-	venv=$cache/kazoo${KAZOO_VERSION:-}
-	cached "kazoo${KAZOO_VERSION:-}" fetch_kazoo
-}
+prepare_kazoo() { python_env kazoo "${KAZOO_VERSION:+kazoo==$KAZOO_VERSION}"; }
 
-fetch_kazoo() {
-	python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check "kazoo${KAZOO_VERSION:+==$KAZOO_VERSION}"
-}
-
-# prepare_kazoo_tests sets "venv", with kazoo and what its own tests need. They make certificates as later
-# releases of pyOpenSSL do not.
-prepare_kazoo_tests() {
-	venv=$cache/kazoo-tests${KAZOO_VERSION:-}
-	cached "kazoo-tests${KAZOO_VERSION:-}" fetch_kazoo_tests
-}
-
-fetch_kazoo_tests() {
-	python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check "kazoo[sasl,test]${KAZOO_VERSION:+==$KAZOO_VERSION}" 'pyOpenSSL<24.3'
-}
+# prepare_kazoo_tests sets "venv", with kazoo and what its own tests need.
+prepare_kazoo_tests() { python_env kazoo-tests "${KAZOO_VERSION:+kazoo==$KAZOO_VERSION}"; }

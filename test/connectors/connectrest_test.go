@@ -19,7 +19,12 @@ const connectVersion = "4.3.1"
 
 // downloaded runs shell commands with the functions of the suites' download cache, and returns its path.
 func downloaded(t *testing.T, commands string) string {
-	out := run(t, "bash", "-ec", `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"; `+commands+`; echo; printf %s "$cache"`)
+	return downloadedInto(t, "cache", commands)
+}
+
+// downloadedInto is like downloaded, but returns the directory in the named shell variable.
+func downloadedInto(t *testing.T, variable, commands string) string {
+	out := run(t, "bash", "-ec", `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"; `+commands+`; echo; printf %s "$`+variable+`"`)
 	return out[strings.LastIndex(out, "\n")+1:]
 }
 
@@ -221,9 +226,7 @@ func TestConnectRESTBesideKafkaConnect(t *testing.T) {
 }
 
 func TestKafkaConnectPy(t *testing.T) {
-	need(t, "python3", "python3-venv")
-	const name = "kafka-connect-py-1.0.0"
-	venv := filepath.Join(downloaded(t, `fetch() { python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check kafka-connect-py==1.0.0; }; cached `+name+` fetch`), name)
+	venv := downloadedInto(t, "venv", "python_env kafka-connect-py")
 	n := startNode(t, "")
 	n.cairn("topic", "create", "lines")
 	w := cairnWorker(t, n)

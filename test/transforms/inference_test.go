@@ -37,7 +37,7 @@ func freePorts(t *testing.T, count int) (ports []int) {
 
 // TestInferenceWithMLServer starts the transform before the server, so it also rides out an outage.
 func TestInferenceWithMLServer(t *testing.T) {
-	interpreter, folder := python(t, "testdata/requirements-mlserver.txt"), t.TempDir()
+	interpreter, folder := python(t, "mlserver"), t.TempDir()
 	data := decode[struct {
 		Rows [][]float64
 		Want []any

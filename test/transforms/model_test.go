@@ -40,7 +40,7 @@ func comparePredictions(t *testing.T, name string, records []*kgo.Record, want [
 
 func TestModelsAgreeWithOnnxruntime(t *testing.T) {
 	const script = "testdata/models.py"
-	folder := cachedFolder(t, "models", `OMP_NUM_THREADS=1 "`+python(t, requirements)+`" `+script+` "$1"`, script, requirements)
+	folder := cachedFolder(t, "models", `OMP_NUM_THREADS=1 "`+python(t, "models")+`" `+script+` "$1"`, script, "../python/models.txt")
 	n := startNode(t)
 	n.produceRows("rows", decodeFile[[][]float64](t, filepath.Join(folder, "rows.json")))
 	for _, name := range []string{"ridge", "logistic", "forest", "boosting-classifier", "boosting-regressor", "isolation-forest", "mlp", "autoencoder"} {

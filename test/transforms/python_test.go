@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -43,14 +42,11 @@ func cachedFolder(t testing.TB, name, script string, files ...string) string {
 		fill() { `+script+`; }; cached "$0" fill >&2; printf %s "$cache/$0"`, fmt.Sprintf("transforms-%s-%.6x", name, hash.Sum(nil)))
 }
 
-const requirements = "testdata/requirements.txt"
-
-// python returns the interpreter of a virtual environment with the given requirements.
-func python(t testing.TB, requirements string) string {
+// python returns the interpreter of the virtual environment that test/python/NAME.txt describes.
+func python(t testing.TB, name string) string {
 	t.Helper()
-	install := `need python3 python3-venv && python3 -m venv "$1" &&
-		"$1/bin/pip" install --quiet --disable-pip-version-check --no-compile -r ` + requirements
-	return filepath.Join(cachedFolder(t, "python", install, requirements), "bin", "python")
+	return output(t, "", "bash", "-ec", `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"
+		python_env "$0" >&2; printf %s "$venv/bin/python"`, name)
 }
 
 func decode[T any](t testing.TB, text string) (value T) {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestSensorTutorial(t *testing.T) {
-	tools := filepath.Dir(python(t, requirements))
+	tools := filepath.Dir(python(t, "models"))
 	edge, central, dir := startNode(t), startNode(t), t.TempDir()
 	program, err := filepath.Abs(binary(t))
 	must(t, err, os.Symlink(program, filepath.Join(dir, "cairn")))

@@ -15,7 +15,7 @@ import (
 // TestWindowsAgreeWithPandas has readings that are out of order, late and incomplete, from sensors
 // whose clocks are hours apart.
 func TestWindowsAgreeWithPandas(t *testing.T) {
-	interpreter, n, random := python(t, requirements), startNode(t), rand.New(rand.NewPCG(3, 4))
+	interpreter, n, random := python(t, "models"), startNode(t), rand.New(rand.NewPCG(3, 4))
 	n.createTopic("in", 3)
 	var lines []string
 	var records []*kgo.Record
