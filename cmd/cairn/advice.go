@@ -71,11 +71,14 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 		return fmt.Errorf("%w In a topic with cairn.append=conditional, each record needs a key, a unique header cairn-id, "+
 			"and a header cairn-after with the cairn-id of the key's last record (empty for a new key): see `cairn get TOPIC KEY --json`", err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && autoCreationDisabled(ctx, client) {
+		return fmt.Errorf("%w The broker setting auto.create.topics.enable is false: run `cairn topic create` first", err)
+	}
 	if r == nil || len(r.Key) > 0 || !errors.Is(err, kerr.InvalidRecord) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	configs, askErr := kadm.NewClient(client).DescribeTopicConfigs(ctx, r.Topic)
 	if askErr != nil {
 		return err

@@ -47,6 +47,12 @@ func (h halfEmpty) Usage(dir string) (vfs.Usage, error) {
 // serveBox starts a box; settings are more of Kafka's.
 func serveBox(t *testing.T, settings ...map[string]string) *server {
 	t.Helper()
+	return serveOn(t, vfs.OS(), settings...)
+}
+
+// serveOn is like serveBox, on the given file system.
+func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *server {
+	t.Helper()
 	kafka := map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"}
 	for _, more := range settings {
 		maps.Copy(kafka, more)
@@ -61,7 +67,7 @@ func serveBox(t *testing.T, settings ...map[string]string) *server {
 			ZooKeeper: &node.ZooKeeper{Listen: anyPort},
 		},
 		node.Deps{
-			Runtime: mailbox.NewThreads(wall), Clock: wall, FS: halfEmpty{vfs.OS()}, Observer: observe.Discard(), Random: rand.Reader, Listen: net.Listen,
+			Runtime: mailbox.NewThreads(wall), Clock: wall, FS: halfEmpty{fs}, Observer: observe.Discard(), Random: rand.Reader, Listen: net.Listen,
 			Socket: func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(s.data)) },
 		})
 	if err != nil {

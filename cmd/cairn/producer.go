@@ -165,7 +165,11 @@ func (p *producer) send(ctx context.Context, r *kgo.Record) {
 	r.Topic = p.topic
 	p.mu.Lock()
 	p.sent++
+	first := p.sent == 1
 	p.mu.Unlock()
+	if first { // not earlier, so that an empty or invalid input creates no topic
+		awaitTopic(ctx, p.client, p.topic)
+	}
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
