@@ -61,7 +61,7 @@ func TestMachinesFoundACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.form(secret, 3, nil, 1, 2, 3)
-	produce(t, s.kafka(kgo.AllowAutoTopicCreation()), "t", 0, 20)
+	produce(t, s.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)), "t", 0, 20)
 	numbers := map[int32]bool{}
 	for _, n := range s.nodes {
 		numbers[n.id.Number] = true

@@ -48,7 +48,7 @@ func TestBoxesJoinByThemselves(t *testing.T) {
 	s.joined(1)
 	s.open(1)
 	s.ready(1)
-	produce(t, s.kafka(kgo.AllowAutoTopicCreation()), "t", 0, 20)
+	produce(t, s.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)), "t", 0, 20)
 	restart := func() {
 		t.Helper()
 		if err := s.nodes[1].Close(); err != nil {

@@ -131,7 +131,7 @@ func TestMachinesJoinByASecret(t *testing.T) {
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
-	produce(t, s.kafka(kgo.AllowAutoTopicCreation()), "t", 0, 20)
+	produce(t, s.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)), "t", 0, 20)
 	for id := uint64(2); id <= 3; id++ {
 		wrong, err := identity.NewSecret(rand.Reader)
 		if err != nil {

@@ -78,7 +78,7 @@ func TestJournalWaitsForAnUpdateOnTrial(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer closeNode(t, n)
-		client := kafkaClient(t, n, kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond))
+		client := kafkaClient(t, n, kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(-1))
 		defer client.Close()
 		for ctx, rounds := inTime(t), 0; !done(rounds); rounds++ {
 			if produce(t, client, "readings", 0, 10*partitions); ctx.Err() != nil {

@@ -111,7 +111,7 @@ func (n *node) awaitConnectorStatus(name, text string) {
 
 func (n *node) produceAll(records ...*kgo.Record) {
 	n.t.Helper()
-	client := n.kafka(kgo.AllowAutoTopicCreation())
+	client := n.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	defer client.Close()
 	if err := client.ProduceSync(n.t.Context(), records...).FirstErr(); err != nil {
 		n.t.Fatal(err)

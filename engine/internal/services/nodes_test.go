@@ -104,7 +104,7 @@ func TestHistoryShowsTraffic(t *testing.T) {
 	skipIfShort(t)
 	c := newCluster(t, clusterOptions{})
 	record := &kgo.Record{Topic: "t", Value: make([]byte, 1000)}
-	if err := c.kafka(kgo.AllowAutoTopicCreation()).ProduceSync(t.Context(), record).FirstErr(); err != nil {
+	if err := c.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)).ProduceSync(t.Context(), record).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	c.anonymous().createZnode("/a", "")
@@ -128,7 +128,7 @@ func TestBackupIsACompleteArchive(t *testing.T) {
 	c := openCluster(t)
 	c.anonymous().do("POST", "/backup", nil).wantError(403, "forbidden")
 	c = newCluster(t, clusterOptions{})
-	if err := c.kafka(kgo.AllowAutoTopicCreation()).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("precious")}).FirstErr(); err != nil {
+	if err := c.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("precious")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	r := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup", nil).want(200).Body), 16<<20))(t)
