@@ -1,7 +1,7 @@
 # Sourced by sh and bash, with "root" set: what suites install and download. Each download is made once
 # and kept in $cache, for later runs too. Suites that run side by side wait for each other.
 
-cache=${CAIRN_CACHE:-$HOME/.cache/cairn-conformance}
+cache=${CAIRN_CACHE:-${TEST_CAIRN_CACHE:-$HOME/.cache/cairn-conformance}}
 unset CAIRN_CACHE # cairn takes every CAIRN_ variable for a setting
 mkdir -p "$cache"
 cache=$(cd "$cache" && pwd)
