@@ -130,7 +130,7 @@ func policyAnonymous(l *policyLAN, m int) (served []string) {
 // steps in docs/security.md. A fourth node then joins with default settings.
 func TestPolicySecuresARunningCluster(t *testing.T) {
 	l := newPolicyLAN(t, 4, func() []string {
-		prepare := exec.Command("bash", "-c", `. test/conformance/downloads.sh && prepare_kazoo >&2 && printf %s "$venv"`)
+		prepare := exec.Command("bash", "-c", `root=$PWD && . test/conformance/downloads.sh && prepare_kazoo >&2 && printf %s "$venv"`)
 		prepare.Dir = "../.."
 		venv, err := output(prepare, "")
 		must(t, err)
