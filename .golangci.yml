@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [ageing, connectors, console, corruption, events, hardware, httpapi, kubernetes, security, transforms, uplink]
+  build-tags: [ageing, connectors, console, corruption, events, hardware, httpapi, kubernetes, security, site, transforms, uplink]
 linters:
   default: standard
   enable:

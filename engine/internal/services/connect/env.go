@@ -38,7 +38,7 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 		}
 	})()
 	env := &task.Env{
-		Name: name, Config: config, ClusterID: clusterID, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
+		Name: name, Config: config, ClusterID: clusterID, Origin: clusterID, Ledger: &task.Totals{}, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
 		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters, NodeLog: logtap.Of(r.deps.Log),
 		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail,
 		Peers: func(ctx context.Context) ([]task.Peer, error) {

@@ -50,8 +50,12 @@ type TransformAnomaly struct {
 
 // TransformFinding is a problem of a transform.
 type TransformFinding struct {
-	Bad  bool   `json:"bad" doc:"Data is at risk, or an operator must act."`
-	Text string `json:"text"`
+	Code    task.Code   `json:"code" doc:"The kind of finding, which never changes."`
+	Subject string      `json:"subject" doc:"What the finding is about, such as connector/cloud."`
+	Bad     bool        `json:"bad" doc:"Data is at risk, or an operator must act."`
+	Text    string      `json:"text"`
+	Effect  task.Effect `json:"effect,omitempty" enum:"dropped,gap,repeated,altered" doc:"What has happened to records. Such a finding stays for seven days, or until it is acknowledged."`
+	Records int64       `json:"records,omitempty" doc:"The number of those records, if it is known."`
 }
 
 // TransformProgress counts what a transform has committed since its creation.

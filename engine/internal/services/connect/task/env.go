@@ -39,7 +39,10 @@ type Env struct {
 	// ClusterID and NodeID identify this cluster and this node.
 	ClusterID string
 	NodeID    int32
-	Clock     clock.Clock
+	// Origin is the ID of the cluster in which the connector was created. It differs from ClusterID
+	// after a restore. Names that a remote system remembers derive from it.
+	Origin string
+	Clock  clock.Clock
 	// Log names the connector in each line, and masks its secrets.
 	Log *slog.Logger
 	// NodeLog has the latest lines of the node's own log. It is nil if the node keeps none.
@@ -51,6 +54,8 @@ type Env struct {
 	Holder Holder
 	// Meters outlive a restart of the task on this node.
 	Meters *Meters
+	// Ledger is for Incident.
+	Ledger Ledger
 
 	// Kafka returns a new client of this cluster with full access. The options override the defaults.
 	// Broker(id).Request sends a raw request to one broker. The client is closed when the call that
@@ -67,9 +72,14 @@ type Env struct {
 	deadLetters deadLetters
 }
 
+// RestoredKey is present in the state of a single task that has come from a backup. The other keys
+// are older than the restored topics, whose offsets are the same but whose IDs and leader epochs are
+// new. Older backups have no other keys. The task deletes this key in the commit that adapts them.
+const RestoredKey = "cairn.restored"
+
 // State is a task's durable key-value store in the replicated tree. A task has loaded all of it when
 // it starts, and is its only writer. It survives a restart, a pause, a change of the configuration
-// and a failover. It is deleted with the connector, and backups omit it.
+// and a failover. It is deleted with the connector, and backups contain that of a single task.
 type State interface {
 	// Get returns the value of a key, or nil. The caller must not modify it.
 	Get(key string) []byte

@@ -22,21 +22,30 @@ type Report struct {
 // Finding is a problem of a connector. Its text says what is wrong and what to do. The runtime adds
 // the connector's name.
 type Finding struct {
+	Code Code `json:"code"`
+	// Subject tells a task's findings of one code apart, such as "topic/sensors". It may be empty. The
+	// runtime puts "connector/NAME" in front.
+	Subject string `json:"subject"`
 	// Bad means that data is at risk, or that an operator must act. Other findings are notes.
 	Bad  bool   `json:"bad"`
 	Text string `json:"text"`
+	// The runtime sets Effect and Records if the finding is a sum of incidents.
+	Effect  Effect `json:"effect,omitempty"`
+	Records int64  `json:"records,omitempty"`
 }
 
 // Meters are the metrics of a task on one node. The counters start at zero with the node.
 type Meters struct {
+	// Inputs, Delivered and Filtered are the sums of the outcomes. Env.Settle increments them.
+	Inputs, Delivered, Filtered atomic.Int64
 	// Records and Bytes count what has been delivered. Bytes are those of keys and values.
 	Records, Bytes atomic.Int64
 	// DeadLetters counts the records in the dead letter topic. Env.DeadLetter increments it.
 	DeadLetters atomic.Int64
 	// Lost counts the records that are known to be lost, such as dropped datagrams or unsent records
-	// that retention has deleted.
+	// that retention has deleted. Env.Incident increments it.
 	Lost atomic.Int64
-	// Repeated counts the records that may have been delivered twice.
+	// Repeated counts the records that may have been delivered twice. Env.Incident increments it.
 	Repeated atomic.Int64
 	// Retries counts the failed attempts to reach the remote system.
 	Retries atomic.Int64

@@ -29,6 +29,7 @@ func NewEnv(t testing.TB, typ *task.Type, settings map[string]string, brokers ..
 	env := &task.Env{
 		Name: "test", Config: config, ClusterID: "test-cluster", NodeID: 1, Clock: clock.System(), MemoryBytes: 4 << 20,
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)), State: &State{}, Meters: &task.Meters{},
+		Origin: "test-cluster", Ledger: &task.Totals{},
 		Kafka: func(options ...kgo.Opt) (*kgo.Client, error) {
 			if len(brokers) == 0 {
 				return nil, errors.New("this test has no broker")
@@ -147,3 +148,6 @@ func (s *State) TakeOver() *State {
 	s.fenced = true
 	return &State{values: maps.Clone(s.values)}
 }
+
+// Incidents returns the sum of the incidents of each code, for an environment from NewEnv.
+func Incidents(env *task.Env) map[task.Code]task.Incident { return env.Ledger.(*task.Totals).All() }
