@@ -10,4 +10,6 @@ const (
 	MQTTInFlightMax = 1024
 	// HTTPSinkResponseBytesMax is how much of a response an HTTP sink reads.
 	HTTPSinkResponseBytesMax = 64 << 10
+	// ProxyResponseBytesMax is the maximum size of a proxy's response to CONNECT.
+	ProxyResponseBytesMax = 16 << 10
 )
