@@ -55,51 +55,8 @@ func (c *Cluster) Describe(ctx context.Context, names []string) error {
 // Topic returns the metadata of a topic, after Describe has succeeded for it.
 func (c *Cluster) Topic(name string) *kafkaclient.Topic { return c.topics[name] }
 
-// Create creates a topic and describes it. It succeeds if the topic exists. The replication factor is
-// the cluster's default or, if that is refused, 3. Settings that are refused are left out.
-func (c *Cluster) Create(ctx context.Context, name string, partitions int32, settings map[string]string) error {
-	if err := c.negotiateTopic(ctx, name, partitions, settings, false); err != nil {
-		return err
-	}
-	return c.Describe(ctx, []string{name})
-}
-
-// CanCreate returns the error that Create would return, and creates nothing.
-func (c *Cluster) CanCreate(ctx context.Context, name string) error {
-	return c.negotiateTopic(ctx, name, 1, nil, true)
-}
-
-func (c *Cluster) negotiateTopic(ctx context.Context, name string, partitions int32, settings map[string]string, validateOnly bool) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1}
-	for key, value := range settings {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
-	err := c.create(ctx, topic, validateOnly)
-	if kafkaclient.Is(err, kerr.PolicyViolation, kerr.InvalidReplicationFactor, kerr.InvalidRequest) {
-		topic.ReplicationFactor = 3
-		err = c.create(ctx, topic, validateOnly)
-	}
-	if len(settings) > 0 && kafkaclient.Is(err, kerr.InvalidConfig, kerr.PolicyViolation) {
-		topic.Configs = nil
-		err = c.create(ctx, topic, validateOnly)
-	}
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", name, err)
-	}
-	return nil
-}
-
-func (c *Cluster) create(ctx context.Context, topic kmsg.CreateTopicsRequestTopic, validateOnly bool) error {
-	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 15_000, ValidateOnly: validateOnly}
-	resp, err := kafkaclient.Request[*kmsg.CreateTopicsResponse](ctx, c.Client, c.Client.Controller(), req)
-	if err != nil {
-		return err
-	}
-	if len(resp.Topics) != 1 {
-		return kafkaclient.ErrOmitted
-	}
-	return kafkaclient.Error(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
-}
+// Forget makes the next Describe ask for a topic again.
+func (c *Cluster) Forget(name string) { delete(c.topics, name) }
 
 // NewProducer implements Target.
 func (c *Cluster) NewProducer(ctx context.Context) (Producer, error) {
@@ -148,7 +105,7 @@ func (c *Cluster) Produce(ctx context.Context, flights []*Flight) []kafkaclient.
 				<-slots
 			}()
 			for j, ack := range c.Client.Produce(ctx, r.broker, r.batches, r.records <= ExplainedCountMax) {
-				acks[r.flights[j]] = ack
+				acks[r.flights[j]], flights[r.flights[j]].RequestBytes = ack, r.payload
 			}
 		})
 	}
@@ -170,6 +127,8 @@ type request struct {
 	batches        []kafkaclient.Batch
 	flights        []int
 	bytes, records int
+	payload        int  // the size of the batches
+	closed         bool // to further batches
 }
 
 // pack puts each batch into the first request for its leader that has room.
@@ -177,13 +136,15 @@ func (c *Cluster) pack(flights []*Flight) (requests []*request) {
 	const overhead = 16
 	for i, f := range flights {
 		broker, size := c.topics[f.Topic].LeaderOf(f.Index).Broker, len(f.Data)+len(f.Topic)+overhead
-		at := slices.IndexFunc(requests, func(r *request) bool { return r.broker == broker && r.bytes+size <= c.RequestBytes })
+		at := slices.IndexFunc(requests, func(r *request) bool {
+			return !f.Alone && !r.closed && r.broker == broker && r.bytes+size <= c.RequestBytes
+		})
 		if at < 0 {
-			at, requests = len(requests), append(requests, &request{broker: broker})
+			at, requests = len(requests), append(requests, &request{broker: broker, closed: f.Alone})
 		}
 		r := requests[at]
-		r.batches, r.flights = append(r.batches, kafkaclient.Batch{Partition: f.Partition, Data: f.Data}), append(r.flights, i)
-		r.bytes, r.records = r.bytes+size, r.records+int(f.Count)
+		r.batches, r.flights = append(r.batches, kafkaclient.Batch{Partition: f.Partition, Data: f.Data, Patience: f.Patience}), append(r.flights, i)
+		r.bytes, r.records, r.payload = r.bytes+size, r.records+int(f.Count), r.payload+len(f.Data)
 	}
 	return requests
 }
@@ -207,14 +168,20 @@ func (c *Cluster) Ask(ctx context.Context, q Question, list []*Evidence) {
 		}
 	}
 	for _, e := range list {
-		if q != AskEnd && kafkaclient.Is(e.Err, kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnsupportedVersion,
-			kerr.UnsupportedForMessageFormat, kerr.InvalidRequest, kerr.OffsetOutOfRange, kafkaclient.ErrUnsupported) {
-			e.Err = nil // the target does not tell
+		if q != AskEnd && Withheld(e.Err) {
+			e.Err = nil
 		}
 		if e.Err != nil {
 			delete(c.topics, e.Plan.Topic)
 		}
 	}
+}
+
+// Withheld reports whether an error means that the target does not give the information, so that
+// a retry is useless.
+func Withheld(err error) bool {
+	return kafkaclient.Is(err, kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnsupportedVersion,
+		kerr.UnsupportedForMessageFormat, kerr.InvalidRequest, kerr.OffsetOutOfRange, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 func (c *Cluster) leader(e *Evidence) int32 {
@@ -289,26 +256,31 @@ func (c *Cluster) askProducer(ctx context.Context, list []*Evidence) {
 func (c *Cluster) searchLog(ctx context.Context, e *Evidence) (Presence, error) {
 	s, buffer := search{plan: e.Plan, next: e.Start()}, []byte(nil)
 	for read, step := 0, 64<<10; !s.found && s.next < e.End && read < limits.UplinkScanBytesMax; step = min(2*step, 1<<20) {
-		results, err := c.Client.Fetch(ctx, c.leader(e), kafkaclient.Fetch{
-			Reads: []kafkaclient.Read{{Partition: e.Plan.Partition, LeaderEpoch: -1, Offset: s.next}}, BytesMax: step, PartitionBytesMax: step, Buffer: &buffer,
-		})
-		switch {
-		case errors.Is(err, kafkaclient.ErrUnreadable):
-			return Unknown, nil
-		case err != nil:
+		data, err := c.Read(ctx, e.Plan.Partition, s.next, step, &buffer)
+		if err != nil {
 			return Unknown, err
-		case results[0] == nil:
-			return Unknown, kafkaclient.ErrOmitted
-		case results[0].ErrorCode != 0:
-			return Unknown, kafkaclient.Error(results[0].ErrorCode, nil)
 		}
 		before := s.next
-		for scan := batch.Scan(results[0].RecordBatches); !s.found && scan.Next(); {
+		for scan := batch.Scan(data); !s.found && scan.Next(); {
 			s.observe(scan.Header())
 		}
-		if read += len(results[0].RecordBatches); s.next == before {
+		if read += len(data); s.next == before {
 			break
 		}
 	}
 	return s.result(e.End), nil
+}
+
+// Read fetches batches of a described topic. They are valid until the next use of the buffer.
+func (c *Cluster) Read(ctx context.Context, p kafkaclient.Partition, offset int64, bytes int, buffer *[]byte) ([]byte, error) {
+	results, err := c.Client.Fetch(ctx, c.topics[p.Topic].LeaderOf(p.Index).Broker, kafkaclient.Fetch{
+		Reads: []kafkaclient.Read{{Partition: p, LeaderEpoch: -1, Offset: offset}}, BytesMax: bytes, PartitionBytesMax: bytes, Buffer: buffer,
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case results[0] == nil:
+		return nil, kafkaclient.ErrOmitted
+	}
+	return results[0].RecordBatches, kafkaclient.Error(results[0].ErrorCode, nil)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -44,6 +45,13 @@ type Flight struct {
 	Stage Stage
 	// Err is the reason for the last failure.
 	Err error
+	// After is an offset of the target at or below all later batches, once this one is Delivered.
+	After int64
+	// Alone gives the batch a request of its own. Patience extends that request's timeout.
+	Alone    bool
+	Patience time.Duration
+	// RequestBytes is the size of all batches in the flight's last request.
+	RequestBytes int
 
 	verdict  verdict // of the last examination, until the next attempt has ended
 	end      int64   // of the partition at that examination
@@ -68,9 +76,14 @@ type Sender struct {
 	Ledger
 	target Target
 	// producer is given to new lanes. No partition without a lane has ever seen it.
-	producer *Producer
-	lanes    map[kafkaclient.Partition]*lane
+	producer  *Producer
+	lanes     map[kafkaclient.Partition]*lane
+	withdrawn map[kafkaclient.Partition]withdrawal
 }
+
+// withdrawal describes batches that were missing when a partition ended at end, but may have been on
+// their way. The partition's next delivery shows whether it has grown enough to have one of them.
+type withdrawal struct{ end, least, sum int64 }
 
 // lane is the producer's state in one partition.
 type lane struct {
@@ -82,7 +95,7 @@ type lane struct {
 
 // NewSender returns a Sender that continues the given Ledger.
 func NewSender(target Target, ledger Ledger) *Sender {
-	return &Sender{Ledger: ledger, target: target, lanes: map[kafkaclient.Partition]*lane{}}
+	return &Sender{Ledger: ledger, target: target, lanes: map[kafkaclient.Partition]*lane{}, withdrawn: map[kafkaclient.Partition]withdrawal{}}
 }
 
 // Resume returns the Flight for a stored plan.
@@ -191,6 +204,28 @@ func (s *Sender) Drop(f *Flight) {
 	}
 }
 
+// Withdraw drops an examined, Ready flight whose requests have failed with the given error, and reports
+// true. It keeps a flight that has reached the leader. The records get a new producer ID: under the
+// same sequence numbers, the target could take other records for a retry of these.
+func (s *Sender) Withdraw(f *Flight, cause error) bool {
+	switch count := int64(f.Count); {
+	case f.verdict == remembered:
+		return false
+	case f.verdict == doubtful: // it is counted
+	case errors.Is(cause, kafkaclient.ErrStalled): // a proxy can still deliver it at any time
+		s.PossiblyTwice += count
+	default:
+		w, ok := s.withdrawn[f.Partition]
+		if !ok {
+			w = withdrawal{end: f.end, least: count}
+		}
+		s.withdrawn[f.Partition] = withdrawal{w.end, min(w.least, count), w.sum + count}
+	}
+	s.Drop(f)
+	f.Err = cause
+	return true
+}
+
 // Send sends Ready flights once, and sets their next Stage.
 func (s *Sender) Send(ctx context.Context, flights []*Flight) {
 	for _, f := range flights {
@@ -237,7 +272,13 @@ func (s *Sender) settle(f *Flight, ack kafkaclient.Ack) {
 }
 
 func (s *Sender) delivered(f *Flight, end int64) {
-	f.Stage, f.Err = Delivered, nil
+	f.Stage, f.Err, f.After = Delivered, nil, end
+	if w, ok := s.withdrawn[f.Partition]; ok {
+		if others := end - int64(f.Count) - w.end; others >= w.least {
+			s.PossiblyTwice += min(others, w.sum)
+		}
+		delete(s.withdrawn, f.Partition)
+	}
 	if f.lane != nil {
 		f.lane.sequence, f.lane.end = batch.AddSequence(f.Sequence, f.Count), end
 	}

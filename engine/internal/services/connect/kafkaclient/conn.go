@@ -47,6 +47,8 @@ type call struct {
 	body [][]byte
 	// wait is how long the broker may hold the request back on purpose.
 	wait time.Duration
+	// patience is added to Config.Stall.
+	patience time.Duration
 	// buffer, if not nil, is reused for the response.
 	buffer *[]byte
 	// bytesMax limits the response. Zero means limits.UplinkResponseBytesMax.
@@ -88,7 +90,7 @@ func (c *Client) connect(ctx context.Context, address string) (*conn, error) {
 	}
 	cn := &conn{cfg: &c.cfg, address: address, raw: raw, stream: raw}
 	if c.cfg.Secure != nil {
-		end := cn.guard(ctx, 0)
+		end := cn.guard(ctx, 0, c.cfg.Stall)
 		cn.stream, err = c.cfg.Secure(ctx, raw, address)
 		err = end(err)
 	}
@@ -181,7 +183,7 @@ func (cn *conn) exchange(ctx context.Context, c call) (kmsg.Response, error) {
 		}
 		c.req.SetVersion(high)
 	}
-	end := cn.guard(ctx, c.wait)
+	end := cn.guard(ctx, c.wait, cn.cfg.Stall+c.patience)
 	var frame []byte
 	err := cn.write(c)
 	if err == nil {
@@ -259,7 +261,7 @@ func (cn *conn) read(buffer *[]byte, bytesMax int) ([]byte, error) {
 
 // guard closes the connection if the context ends, or if nothing moves for too long. The returned
 // function ends the guard, and replaces an error with the reason for closing.
-func (cn *conn) guard(ctx context.Context, wait time.Duration) (end func(error) error) {
+func (cn *conn) guard(ctx context.Context, wait, stall time.Duration) (end func(error) error) {
 	const checks = 3
 	var stalled, ended atomic.Bool
 	var timer atomic.Pointer[time.Timer]
@@ -271,15 +273,15 @@ func (cn *conn) guard(ctx context.Context, wait time.Duration) (end func(error) 
 		switch now := cn.progress(); {
 		case ended.Load():
 		case now != mark:
-			arm(cn.cfg.Stall/checks, now, 0)
+			arm(stall/checks, now, 0)
 		case misses+1 < checks:
-			arm(cn.cfg.Stall/checks, now, misses+1)
+			arm(stall/checks, now, misses+1)
 		default:
 			stalled.Store(true)
 			cn.close()
 		}
 	}
-	arm(wait+cn.cfg.Stall/checks, cn.progress(), 0)
+	arm(wait+stall/checks, cn.progress(), 0)
 	stop := context.AfterFunc(ctx, cn.close)
 	return func(err error) error {
 		ended.Store(true)
@@ -288,7 +290,7 @@ func (cn *conn) guard(ctx context.Context, wait time.Duration) (end func(error) 
 		case !stop():
 			return ctx.Err()
 		case stalled.Load():
-			return fmt.Errorf("%w for %v", ErrStalled, cn.cfg.Stall)
+			return fmt.Errorf("%w for %v", ErrStalled, stall)
 		}
 		return err
 	}

@@ -32,6 +32,8 @@ type Partition struct {
 type Batch struct {
 	Partition
 	Data []byte
+	// Patience is added to the time for which the request may make no progress.
+	Patience time.Duration
 }
 
 // Ack is the result of producing a batch.
@@ -57,6 +59,9 @@ func (c *Client) Supports(ctx context.Context, key kmsg.Key, version int16) (boo
 // each invalid record, which for a large batch is many times the size of the request.
 func (c *Client) Produce(ctx context.Context, broker int32, batches []Batch, explain bool) []Ack {
 	request := call{req: kmsg.NewPtrProduceRequest(), versionMax: 7, body: produceBody(batches, c.cfg.Stall*2/3), bytesMax: produceResponseBytesMax}
+	for _, b := range batches {
+		request.patience = max(request.patience, b.Patience)
+	}
 	if explain {
 		request.versionMax = 8
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,7 +53,7 @@ func test(ctx context.Context, env *task.Env, d direction) []task.Check {
 		return checks
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics))[:min(len(topics), checkedTopicsMax)] {
-		write := checkTarget(ctx, c, target, targetName(c, name))
+		write := checkTarget(ctx, c, source, target, topics[name])
 		if remote.Cluster() == env.ClusterID && targetName(c, name) == name {
 			write.Err, write.Note = errOwnTopic, ""
 		}
@@ -99,7 +100,8 @@ func checkSource(ctx context.Context, source *kafkaclient.Client, name string) t
 	return check
 }
 
-func checkTarget(ctx context.Context, c task.Config, target *delivery.Cluster, name string) task.Check {
+func checkTarget(ctx context.Context, c task.Config, source *kafkaclient.Client, target *delivery.Cluster, from *kafkaclient.Topic) task.Check {
+	name := targetName(c, from.Name)
 	check := task.Check{Name: "write to topic " + name}
 	err := target.Describe(ctx, []string{name})
 	switch t := target.Topic(name); {
@@ -108,8 +110,11 @@ func checkTarget(ctx context.Context, c task.Config, target *delivery.Cluster, n
 	case errors.Is(t.Err, kerr.UnknownTopicOrPartition) && !c.Bool("create.topics"):
 		check.Err = errors.New("it does not exist, and create.topics is false")
 	case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
-		if check.Err = target.CanCreate(ctx, name); check.Err == nil {
-			check.Note = "it will be created"
+		settings, _ := topicSettings(ctx, source, from.Name) // checkSource reports a missing topic
+		p := delivery.Proposal{Name: name, Partitions: int32(max(len(from.Leaders), 1)), Settings: alternatives(settings), ValidateOnly: true}
+		a, err := target.Negotiate(ctx, p)
+		if check.Err = err; err == nil {
+			check.Note = strings.TrimSpace("it will be created " + concessions(p, a))
 		}
 	case errors.Is(t.Err, kerr.TopicAuthorizationFailed), t.Err == nil && denied(t, kmsg.ACLOperationWrite):
 		check.Err = errors.New("the user lacks the permission Write")

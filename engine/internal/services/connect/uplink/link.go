@@ -47,6 +47,9 @@ func (r *runner) connect(ctx context.Context) error {
 			r.link.since = time.Now()
 			r.env.Log.Warn("the link is down", "error", err)
 		}
+		for _, s := range r.streams {
+			s.acquit()
+		}
 		r.link.err, r.link.failures = err, r.link.failures+1
 		r.env.Meters.Retries.Add(1)
 		return nil
@@ -70,7 +73,7 @@ func (r *runner) connect(ctx context.Context) error {
 
 func (r *runner) switchCluster(id string) {
 	if r.RemoteCluster != "" {
-		r.record(false, fmt.Sprintf("the remote cluster has changed from %s to %s", r.RemoteCluster, id))
+		r.note(codeChanged, fmt.Sprintf("the remote cluster has changed from %s to %s", r.RemoteCluster, id))
 		for _, t := range r.topics {
 			for _, s := range t.streams {
 				if s.flight != nil && r.direction == up { // its producer ID may belong to another producer there

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
@@ -85,8 +86,10 @@ func usesTLS(c task.Config) bool { return strings.HasSuffix(c.String("security.p
 func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
 	c := env.Config
 	meter := &kafkaclient.Meter{BytesPerSecond: c.Int("max.bytes.per.second"), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
+	proxied := peer.ProxyDialer(c, func(ctx context.Context, _, address string) (net.Conn, error) { return meter.Dial(ctx, address) })
+	dial := func(ctx context.Context, address string) (net.Conn, error) { return proxied(ctx, "tcp", address) }
 	cfg := kafkaclient.Config{
-		Seeds: c.List("bootstrap.servers"), Dial: meter.Dial, ClientID: c.String("client.id"), PinCluster: true,
+		Seeds: c.List("bootstrap.servers"), Dial: dial, ClientID: c.String("client.id"), PinCluster: true,
 		ResponseBytesMax: limits.UplinkResponseBytesMax + int(c.Int("max.record.bytes")),
 	}
 	var base *tls.Config
@@ -116,7 +119,7 @@ func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
 	case "SCRAM-SHA-512":
 		cfg.SASL = checked{scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), checkIterations}
 	case "OAUTHBEARER":
-		tokens := newTokenSource(env, base, meter)
+		tokens := newTokenSource(env, base, proxied)
 		cfg.SASL = checked{oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
 			token, err := tokens.get(ctx)
 			return oauth.Auth{Token: token, Extensions: c.Prefixed(extensionsSetting)}, err

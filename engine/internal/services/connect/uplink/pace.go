@@ -1,6 +1,7 @@
 package uplink
 
 import (
+	"cmp"
 	"time"
 
 	"cairn/engine/limits"
@@ -26,6 +27,33 @@ func resize(size, sent int, took time.Duration) int {
 		size = min(max(size, fitting), 4*size)
 	}
 	return min(max(size, requestBytesMin), requestBytesMax)
+}
+
+// ceiling keeps requests below a size that has failed without a reason. The cause may pass, so the
+// ceiling rises again, but more slowly each time that this was in vain. The zero value has no effect.
+type ceiling struct {
+	bytes int
+	// passed counts the successful rounds since the last change, and needed those for the next rise.
+	passed, needed int
+}
+
+func (c *ceiling) limit(size int) int { return min(size, cmp.Or(c.bytes, size)) }
+
+func (c *ceiling) lower(failed int) {
+	const roundsMin, roundsMax = 8, 1024
+	if c.passed > 0 || c.needed == 0 {
+		c.needed = min(max(2*c.needed, roundsMin), roundsMax)
+	}
+	c.bytes, c.passed = c.limit(max(failed/2, requestBytesMin)), 0
+}
+
+func (c *ceiling) succeeded() {
+	if c.passed++; c.passed > c.needed {
+		c.bytes, c.passed = 2*c.bytes, 1
+	}
+	if c.bytes > 2*requestBytesMax {
+		*c = ceiling{}
+	}
 }
 
 // usage counts the link's bytes in the current calendar month. The clock may be wrong in any way, and

@@ -35,6 +35,7 @@ type piece struct {
 	first     int64 // the offset of the batch's first record
 	oldest    int64 // its lowest timestamp
 	restamped int
+	skipped   int64 // to prevent a loop
 	// payload is the size of the keys and values, and stored the size of the range in the source.
 	payload, stored int64
 }
@@ -170,6 +171,8 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 			b.oldest = min(b.oldest, out.Timestamp)
 		}
 		b.count, b.payload = b.count+1, b.payload+int64(len(r.Key)+len(r.Value))
+	} else {
+		b.skipped++
 	}
 	b.to, b.opened = after, b.opened+int64(size)
 	return nil

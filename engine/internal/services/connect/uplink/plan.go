@@ -13,6 +13,7 @@ import (
 
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
 
@@ -33,7 +34,7 @@ func (m *room) left() bool { return m.bytes > m.batchBytes/2 && m.batches > 0 }
 // newRoom divides a round among the connections that the streams can use.
 func (r *runner) newRoom(streams int) room {
 	connections := min(max(streams, 1), r.target.Connections)
-	bytes := min(r.requestBytes*connections, limits.UplinkInFlightBytes(r.env.MemoryBytes), r.allowance())
+	bytes := min(r.ceiling.limit(r.requestBytes)*connections, limits.UplinkInFlightBytes(r.env.MemoryBytes), r.allowance())
 	return room{bytes, limits.UplinkRoundBatchesMax, max(bytes/connections, min(bytes, requestBytesMin))}
 }
 
@@ -74,10 +75,7 @@ func (r *runner) transfer(ctx context.Context) (progress bool, err error) {
 	if err == nil && len(sending) > 0 && ctx.Err() == nil {
 		err = r.send(ctx, sending, m.batchBytes)
 	}
-	if twice := r.sender.PossiblyTwice; twice > r.tally.repeated {
-		r.env.Meters.Repeated.Add(twice - r.tally.repeated)
-		r.tally.repeated = twice
-	}
+	r.reportRepeats()
 	return r.turn != turn, err
 }
 
@@ -99,7 +97,11 @@ func (r *runner) recoverFlights(ctx context.Context, m *room) (sending []*stream
 	}
 	r.sender.Examine(ctx, uncertain)
 	for _, s := range due {
-		if s.flight.Stage == delivery.Ready && m.left() && r.restore(ctx, s) {
+		if s.flight.Stage == delivery.Uncertain {
+			s.acquit()
+		}
+		ready := s.flight.Stage == delivery.Ready && m.left() && r.restore(ctx, s)
+		if ready && (!s.trial.condemned() || !r.sender.Withdraw(s.flight, s.trial.cause)) {
 			sending = append(sending, s)
 			m.take(len(s.flight.Data))
 		} else if err := r.settle(ctx, s); err != nil {
@@ -172,7 +174,7 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 			}
 		case p.data == nil:
 			s.next = nil
-			r.pass(s, p)
+			r.pass(s, p, task.Outcome{})
 		case r.link.up && r.assign(ctx, s) && !taken[s.destination().Partition]:
 			taken[s.destination().Partition] = true
 			picked, destinations = append(picked, s), append(destinations, s.destination())
@@ -288,7 +290,9 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 	case !slices.ContainsFunc(flights, func(f *delivery.Flight) bool { return f.Stage != delivery.Delivered }):
 		requests := min((bytes+requestBytes-1)/requestBytes, r.target.Connections)
 		r.requestBytes = resize(r.requestBytes, bytes/requests, took)
+		r.ceiling.succeeded()
 	}
+	r.weigh(ctx, streams)
 	for _, s := range streams {
 		if err := r.settle(ctx, s); err != nil {
 			return err

@@ -276,6 +276,9 @@ func (l *link) status() (s status) {
 	report := l.env.Report()
 	json.Unmarshal(must(json.Marshal(report.Details))(l.t), &s)
 	s.findings = report.Findings
+	for _, i := range tasktest.Incidents(l.env) {
+		s.findings = append(s.findings, task.Finding{Code: i.Code, Effect: i.Effect, Records: i.Records, Text: i.Text})
+	}
 	return s
 }
 

@@ -51,6 +51,7 @@ type runner struct {
 
 	link         link
 	requestBytes int
+	ceiling      ceiling
 	turn         uint64
 	tally        tally
 
@@ -62,12 +63,12 @@ type tally struct {
 	// passed counts the source's stored bytes that are delivered or skipped, and offsets their offsets.
 	passed, offsets int64
 	// rate is the passed bytes per second while there is a backlog.
-	rate              float64
-	repeated          int64 // the part of PossiblyTwice that is in the meters
-	stateBytes        int   // of the last write
-	active, committed time.Time
-	oldTopic          string // a topic whose records were older than a week, at oldAt
-	oldAt             time.Time
+	rate               float64
+	repeated           int64 // the part of PossiblyTwice that has an incident
+	stateBytes         int   // of the last write
+	active, committed  time.Time
+	oldTopic           string // a topic whose records were older than a week, at oldAt
+	oldAt, restampedAt time.Time
 }
 
 func run(ctx context.Context, env *task.Env, d direction) error {
@@ -132,7 +133,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 		r.builder.codec = batch.None
 	}
 	r.link = link{metered: env.Meters.NetworkBytes.Load(), accounted: time.Now(), saved: r.Usage.Bytes}
-	r.tally.repeated = r.PossiblyTwice
+	r.tally.repeated = r.PossiblyTwice - r.Unreported
 	for _, t := range r.sortedTopics() {
 		if r.selection.matcher.Matches(t.name) {
 			r.streams = append(r.streams, t.streams...)
@@ -159,9 +160,10 @@ func (r *runner) loop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if r.sender.Cloned { // as an event, the finding expires
+		if r.sender.Cloned {
 			r.sender.Cloned = false
-			r.record(true, "another copy of this cluster's disk has run this connector, so records from before the copy can arrive twice; if both copies stay in use, give each its own site")
+			r.incident(task.Incident{Code: codeCloned, Effect: task.Repeated,
+				Text: "another copy of this cluster's disk has run this connector, so records from before the copy can arrive twice; if both copies stay in use, give each its own site"})
 		}
 		again := progress && slices.ContainsFunc(r.streams, (*stream).hasWork)
 		if rate := float64(r.tally.passed-passed) / time.Since(began).Seconds(); again && rate > 0 {
@@ -213,7 +215,7 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 func (r *runner) follow(ctx context.Context) {
 	if !time.Now().Before(r.discoverAt) {
 		if err := r.discover(ctx); err != nil {
-			r.notes, r.link.up = []task.Finding{{Text: err.Error()}}, r.link.up && r.direction == up
+			r.notes, r.link.up = []task.Finding{{Code: codeTopicNotCopied, Text: err.Error()}}, r.link.up && r.direction == up
 			r.scheduleDiscovery(false)
 			return
 		}
@@ -310,7 +312,7 @@ func (r *runner) rest(ctx context.Context) error {
 // commit writes the state. The usage in it includes the bytes that are about to be sent.
 func (r *runner) commit(ctx context.Context, sending int) (err error) {
 	r.account()
-	r.Ledger = r.sender.Ledger
+	r.Ledger, r.Unreported = r.sender.Ledger, r.sender.PossiblyTwice-r.tally.repeated
 	sums := r.totals
 	if r.direction == up {
 		sums.Usage.Bytes += int64(sending)
@@ -334,11 +336,4 @@ func (r *runner) keep() {
 	}
 	r.env.Holder.Keep(positions)
 	r.status.kept(r.tally.passed)
-}
-
-// record logs an event, and keeps it for the status.
-func (r *runner) record(bad bool, text string) {
-	r.env.Log.Warn(text)
-	r.events = append(slices.Clone(r.events[max(len(r.events)+1-eventsMax, 0):]), event{r.env.Clock.Now().Wall.UTC().Truncate(time.Second), bad, text})
-	r.dirty, r.urgent = true, true
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -39,7 +40,7 @@ func Downlink() *task.Type {
 
 func newType(d direction, template string) *task.Type {
 	return &task.Type{
-		Placement: task.Once, Settings: slices.Concat(copySettings(template), loginSettings(), task.ClientTLSSettings()),
+		Placement: task.Once, Settings: slices.Concat(copySettings(template), loginSettings(), task.ClientTLSSettings(), peer.ProxySettings()),
 		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
 		Test: func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
 		Run:  func(ctx context.Context, env *task.Env) error { return run(ctx, env, d) },
@@ -78,7 +79,7 @@ func checkClientID(id string) error {
 }
 
 func validate(c task.Config) error {
-	errs := []error{validateTemplate(c), validateLogin(c)}
+	errs := []error{validateTemplate(c), validateLogin(c), peer.ValidateProxy(c)}
 	for _, address := range c.List("bootstrap.servers") {
 		if host, port, _ := net.SplitHostPort(address); task.CheckAddress(address) != nil || host == "" || port == "0" {
 			errs = append(errs, task.Invalid("bootstrap.servers", "%q is not an address of the form HOST:PORT, such as kafka.example.com:9092", address))

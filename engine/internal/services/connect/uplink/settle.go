@@ -28,6 +28,10 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		r.targetFailed(s, f.Err)
 		return nil
 	case delivery.Delivered:
+		s.trial.judge.Succeeded(requestOf(f))
+		if s.trial.next(); p.to.offset >= s.trial.splitEnd {
+			s.acquit()
+		}
 		s.flight, s.piece = nil, nil
 		r.delivered(s, p)
 		return nil
@@ -40,22 +44,19 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 	s.end = max(s.end, p.to.offset)
 	switch refusal := delivery.RefusalOf(f.Err); {
 	case f.Err == nil:
+		s.acquit()
+	case delivery.Unanswered(f.Err):
+		verdict := s.trial.verdict
+		s.trial.next()
+		return r.reject(ctx, s, f, p, verdict)
 	case refusal == delivery.BadCodec && r.lowerCodec(f.Data):
 	case refusal == delivery.BadCodec:
 		r.targetFailed(s, fmt.Errorf("%w; check compression.type and enable.idempotence", f.Err))
 	case refusal == delivery.NotRefused:
 		r.targetFailed(s, f.Err)
 	case refusal == delivery.BadTimestamp && r.narrowWindow(s, p, f.Err):
-	case p.count > 1:
-		s.countMax = p.count / 2
-		if refusal == delivery.TooLarge {
-			r.learn(s.topic)
-			s.topic.bytesMax = max(len(f.Data)/2, 512)
-		}
 	default:
-		record := r.builder.onlyRecord(f.Data)
-		record.Offset, s.countMax = p.first, 1
-		return r.deadLetter(ctx, s, p, record, fmt.Errorf("topic %s refuses the record: %w", s.topic.target, f.Err))
+		return r.reject(ctx, s, f, p, s.trial.judge.Failed(requestOf(f), signalOf(f.Err)))
 	}
 	return nil
 }
@@ -72,14 +73,17 @@ func (r *runner) delivered(s *stream, p *piece) {
 	if p.oldest > 0 && p.oldest < r.env.Clock.Now().Wall.Add(-oldAge).UnixMilli() {
 		r.tally.oldTopic, r.tally.oldAt = s.topic.target, time.Now()
 	}
-	r.pass(s, p)
+	if p.restamped > 0 {
+		r.tally.restampedAt = time.Now()
+	}
+	r.pass(s, p, task.Outcome{Delivered: int64(p.count)})
 }
 
-// pass moves a stream to the end of a piece.
-func (r *runner) pass(s *stream, p *piece) {
-	if p.dead == nil {
-		r.Skipped += p.to.records - p.from.records - int64(p.count)
-	}
+// pass moves a stream to the end of a piece. The outcome is that of the records that were not skipped.
+func (r *runner) pass(s *stream, p *piece, o task.Outcome) {
+	o.Inputs, o.Filtered = p.to.records-p.from.records, p.skipped
+	r.Skipped, r.Dead = r.Skipped+o.Filtered, r.Dead+o.DeadLettered
+	r.env.Settle(o)
 	r.tally.passed, r.tally.offsets = r.tally.passed+p.stored, r.tally.offsets+p.to.offset-p.from.offset
 	s.at, s.err, s.failures, s.retryAt = p.to, nil, 0, time.Time{}
 	// Without a plan, nothing else would write the position while skipped records keep coming.
@@ -103,12 +107,11 @@ func (r *runner) deadLetter(ctx context.Context, s *stream, p *piece, record *kg
 			return nil
 		}
 	}
+	o := task.Outcome{DeadLettered: 1}
 	if s.next = nil; p.dead != nil {
-		r.Dead += p.to.records - p.from.records
-	} else {
-		r.Dead++
+		o.DeadLettered = p.to.records - p.from.records
 	}
-	r.pass(s, p)
+	r.pass(s, p, o)
 	return nil
 }
 

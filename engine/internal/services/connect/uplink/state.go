@@ -65,6 +65,8 @@ type totals struct {
 	// Inexact means that Lost includes offsets that may not have held a record.
 	Inexact bool  `json:"inexact,omitempty"`
 	Usage   usage `json:"usage"`
+	// Unreported is the part of PossiblyTwice that has no incident yet.
+	Unreported int64 `json:"unreported,omitempty"`
 }
 
 // event is something that an operator should learn of, even after a restart.
@@ -72,6 +74,8 @@ type event struct {
 	Time time.Time `json:"time"`
 	Bad  bool      `json:"bad"`
 	Text string    `json:"text"`
+	// Code is empty if an older release has stored the event. A bad event with a code has an incident.
+	Code task.Code `json:"code,omitempty"`
 }
 
 type chunk struct {
@@ -128,6 +132,7 @@ type stream struct {
 	next *piece
 	// countMax, if not zero, limits the next batch after a refusal.
 	countMax int
+	trial    trial
 	// served orders the streams of one priority.
 	served uint64
 	// err is why the stream waits until retryAt.
@@ -231,6 +236,7 @@ func (s *stream) load(row []int64) {
 	s.at, s.partition = position{row[0], int32(row[1]), row[2]}, int32(row[3])
 	if len(row) == plannedFields {
 		s.piece = &piece{from: s.at, to: position{row[4], int32(row[5]), row[6]}, count: int(row[10])}
+		s.piece.skipped = row[6] - row[2] - row[10]
 		s.flight = delivery.Resume(delivery.Plan{
 			Destination: s.destination(), Producer: delivery.Producer{ID: row[7], Epoch: int16(row[8])},
 			Sequence: int32(row[9]), Count: int32(row[10]), End: row[11], MaxTimestamp: row[12], Exclusive: row[13] == 1,

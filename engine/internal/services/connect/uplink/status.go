@@ -1,10 +1,12 @@
 package uplink
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"sync"
@@ -205,18 +207,18 @@ func (st *status) report() task.Report {
 	switch {
 	case v.exhausted:
 		parts[0] = "the month's limit is reached"
-		findings = append(findings, task.Finding{Bad: true, Text: fmt.Sprintf("the link has carried %d bytes this month, and waits for the next month; raise max.bytes.per.month to continue", d.MonthBytes)})
+		findings = append(findings, task.Finding{Code: codeMonthLimit, Bad: true, Text: fmt.Sprintf("the link has carried %d bytes this month, and waits for the next month; raise max.bytes.per.month to continue", d.MonthBytes)})
 	case d.Error != "":
 		parts[0] = "disconnected for " + roughly(int64(time.Since(v.downSince)/time.Second))
-		findings = append(findings, task.Finding{Bad: v.linkBad || d.RemoteCluster == "", Text: "the link is down: " + d.Error})
+		findings = append(findings, task.Finding{Code: codeDown, Bad: v.linkBad || d.RemoteCluster == "", Text: "the link is down: " + d.Error})
 	case !d.Connected:
 		parts[0] = "connecting"
 	}
 	if urgent && (v.exhausted || d.Error != "") {
-		findings = append(findings, task.Finding{Bad: true, Text: disk + "; then unsent records are deleted, or writes refused (cairn.full)"})
+		findings = append(findings, task.Finding{Code: codeDiskFilling, Bad: true, Text: disk + "; then unsent records are deleted, or writes refused (cairn.full)"})
 	}
 	if unseen := d.Lost - v.Lost; unseen > 0 {
-		findings = append(findings, task.Finding{Bad: true, Text: plural.Count(unseen, "unsent record") + " had to be deleted; restore the link or add disk space"})
+		findings = append(findings, task.Finding{Code: codeBacklogDeleted, Bad: true, Text: plural.Count(unseen, "unsent record") + " had to be deleted; restore the link or add disk space"})
 	}
 	switch backlog := plural.Count(d.BacklogRecords, "record") + " to send"; {
 	case d.BacklogRecords == 0:
@@ -238,42 +240,40 @@ func (st *status) report() task.Report {
 // findings returns the problems that the task knows of, except those of the link as a whole.
 func (r *runner) findings() []task.Finding {
 	list := slices.Clone(r.notes)
-	add := func(bad bool, format string, args ...any) {
-		list = append(list, task.Finding{Bad: bad, Text: fmt.Sprintf(format, args...)})
+	add := func(code task.Code, subject string, bad bool, format string, args ...any) {
+		list = append(list, task.Finding{Code: code, Subject: subject, Bad: bad, Text: fmt.Sprintf(format, args...)})
 	}
 	var shown *topic
 	for _, s := range r.streams {
 		if s.err != nil && (s.waiting() || s.hasWork()) && s.failures >= failuresShown && s.topic != shown && r.link.err == nil && len(list) < findingsMax {
-			add(needsOperator(s.err) || s.failures > 10, "topic %s waits: %v", s.topic.name, s.err)
+			add(codeTopicWaiting, "topic/"+s.topic.name, needsOperator(s.err) || s.failures > 10, "topic %s waits: %v", s.topic.name, s.err)
 			shown = s.topic
 		}
 	}
 	for _, e := range r.events {
-		if r.env.Clock.Now().Wall.Sub(e.Time).Abs() < eventShown {
-			add(e.Bad, "%s: %s", e.Time.Format(time.RFC3339), e.Text)
+		if (e.Code == "" || !e.Bad) && r.env.Clock.Now().Wall.Sub(e.Time).Abs() < eventShown {
+			subject := fmt.Sprintf("event/%d-%08x", e.Time.Unix(), crc32.ChecksumIEEE([]byte(e.Text)))
+			add(cmp.Or(e.Code, codeChanged), subject, e.Bad, "%s: %s", e.Time.Format(time.RFC3339), e.Text)
 		}
 	}
-	if n := r.sender.PossiblyTwice; n > 0 && r.target.Idempotent {
-		add(false, "%s may have arrived twice, because the target could not tell whether it had them; grant Read on the target topics", plural.Count(n, "record"))
-	}
 	if !r.target.Idempotent {
-		add(false, "delivery is at least once, because the target has no idempotent producers or enable.idempotence is false")
+		add(codeAtLeastOnce, "", false, "delivery is at least once, because the target has no idempotent producers or enable.idempotence is false")
 	}
-	if r.Restamped > 0 {
-		add(false, "%s got a new timestamp, because the target would have refused or expired the original, which is in the header %s; check the clocks",
+	if time.Since(r.tally.restampedAt) < 24*time.Hour {
+		add(codeRestamped, "", false, "%s got a new timestamp, because the target would have refused or expired the original, which is in the header %s; check the clocks",
 			plural.Count(r.Restamped, "record"), timestampHeader)
 	}
 	if r.tally.oldTopic != "" && time.Since(r.tally.oldAt) < 24*time.Hour {
-		add(false, "topic %s has received records that are more than 7 days old; its retention may delete them at once, unless it has message.timestamp.type=LogAppendTime", r.tally.oldTopic)
+		add(codeOldRecords, "", false, "topic %s has received records that are more than 7 days old; its retention may delete them at once, unless it has message.timestamp.type=LogAppendTime", r.tally.oldTopic)
 	}
 	return list
 }
 
 func sourceFinding(topic string, err error) task.Finding {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return task.Finding{Text: fmt.Sprintf("source topic %s does not exist yet", topic)}
+		return task.Finding{Code: codeTopicMissing, Subject: "topic/" + topic, Text: fmt.Sprintf("source topic %s does not exist yet", topic)}
 	}
-	return task.Finding{Bad: !kerr.IsRetriable(err), Text: fmt.Sprintf("source topic %s is not copied: %v", topic, err)}
+	return task.Finding{Code: codeTopicNotCopied, Subject: "topic/" + topic, Bad: !kerr.IsRetriable(err), Text: fmt.Sprintf("source topic %s is not copied: %v", topic, err)}
 }
 
 // needsOperator reports whether waiting is unlikely to end an error.

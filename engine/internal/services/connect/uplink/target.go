@@ -5,16 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/internal/services/connect/kafkaclient"
 )
-
-// messageBytesDefault is Kafka's default for max.message.bytes.
-const messageBytesDefault = 1048588
 
 var errOwnTopic = errors.New("the target is the source topic itself, which would get each record twice; correct bootstrap.servers or topic.template")
 
@@ -65,7 +60,11 @@ func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, erro
 	case !r.env.Config.Bool("create.topics"):
 		return nil, fmt.Errorf("create the topic in the target, or set create.topics=true: %w", meta.Err)
 	}
-	err := r.target.Create(ctx, t.target, int32(len(t.streams)), r.topicSettings(ctx, t.name))
+	settings, err := topicSettings(ctx, r.source.client, t.name)
+	if err != nil && !t.gone {
+		return nil, err
+	}
+	err = r.create(ctx, t, settings)
 	if _, refused := errors.AsType[*kerr.Error](err); refused {
 		err = fmt.Errorf("%w; create it in the target, or grant Create", err)
 		meta.Err = err // the topic's other partitions need not try again in this round
@@ -75,29 +74,6 @@ func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, erro
 	}
 	meta = r.target.Topic(t.target)
 	return meta, meta.Err
-}
-
-// topicSettings returns the settings that a new target topic takes from its source. Retention is not
-// among them: a site keeps records for days, and the center for as long as it sees fit.
-func (r *runner) topicSettings(ctx context.Context, name string) map[string]string {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"cleanup.policy", "max.message.bytes"},
-	}}
-	settings := map[string]string{}
-	resp, err := kafkaclient.Request[*kmsg.DescribeConfigsResponse](ctx, r.source.client, kafkaclient.AnyBroker, req)
-	if err != nil || len(resp.Resources) != 1 { // a remote source need not grant DescribeConfigs
-		return settings
-	}
-	for _, c := range resp.Resources[0].Configs {
-		if c.Value == nil {
-			continue
-		}
-		if n, _ := strconv.Atoi(*c.Value); c.Name == "cleanup.policy" || c.Name == "max.message.bytes" && n > messageBytesDefault {
-			settings[c.Name] = *c.Value
-		}
-	}
-	return settings
 }
 
 // assign reports whether a stream has a target partition. The choice is stored, and stays when either
@@ -121,7 +97,7 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 			return false
 		}
 		if t.targetID != [16]byte{} {
-			r.record(false, fmt.Sprintf("target topic %s was replaced; the records that were sent before are not sent again", t.target))
+			r.note(codeChanged, fmt.Sprintf("target topic %s was replaced; the records that were sent before are not sent again", t.target))
 		}
 		t.targetID = meta.ID
 		r.unassign(t)

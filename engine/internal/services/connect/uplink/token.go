@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/internal/oauth"
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -51,10 +51,9 @@ type tokenSource struct {
 }
 
 // newTokenSource trusts the brokers' CAs and the public ones, since the issuer is often a public service.
-func newTokenSource(env *task.Env, brokers *tls.Config, meter *kafkaclient.Meter) *tokenSource {
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return meter.Dial(ctx, address) }
+func newTokenSource(env *task.Env, brokers *tls.Config, dial peer.DialFunc) *tokenSource {
 	dialTLS := func(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {
-		raw, err := meter.Dial(ctx, address)
+		raw, err := dial(ctx, "tcp", address)
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,91 @@
+package uplink
+
+import (
+	"slices"
+	"time"
+
+	"cairn/engine/internal/services/connect/task"
+)
+
+// The codes of conditions.
+const (
+	// An uplink or downlink cannot reach the remote cluster, or cannot authenticate. Records wait.
+	codeDown task.Code = "link-down"
+	// The link has used up `max.bytes.per.month`. Records wait for the next month or a higher limit.
+	codeMonthLimit task.Code = "link-month-limit"
+	// The link is not sending, and the disk has room for less than a day of its backlog.
+	codeDiskFilling task.Code = "link-disk-filling"
+	// Unsent records have been deleted while the link is not sending. They count as `input-deleted`
+	// once it continues.
+	codeBacklogDeleted task.Code = "link-backlog-deleted"
+	// A topic cannot be read or written, and the link retries. Its other topics continue.
+	codeTopicWaiting task.Code = "link-topic-waiting"
+	// A selected source topic does not exist, or no topic matches the setting `topics`.
+	codeTopicMissing task.Code = "link-topic-missing"
+	// The link cannot list or follow source topics, for example because a permission is missing.
+	codeTopicNotCopied task.Code = "link-topic-not-copied"
+	// The link has no idempotent producer, so a record can arrive twice after a failure.
+	codeAtLeastOnce task.Code = "link-at-least-once"
+	// In the last day, the link has replaced timestamps that the target would refuse. Check the clocks.
+	codeRestamped task.Code = "link-timestamps-replaced"
+	// In the last day, the link has sent records so old that the target's retention may delete them.
+	codeOldRecords task.Code = "link-old-records"
+)
+
+// The codes of events that have harmed no record.
+const (
+	// In the last week, a topic or the remote cluster of a link was deleted or replaced. Events that
+	// an older release has recorded have this code too.
+	codeChanged task.Code = "link-changed"
+	// In the last week, a link has created a target topic without a setting that the target refuses,
+	// or with fewer than three replicas.
+	codeSettingRefused task.Code = "link-setting-refused"
+)
+
+// The codes of incidents.
+const (
+	// The target has refused to compact the copy of a compacted topic. Its retention can delete the
+	// last value of a key.
+	codeCompactionRefused task.Code = "link-compaction-refused"
+	// Partitions of a compacted topic share a target partition, and the order of a key that moved
+	// between them is uncertain. Produce the current values again.
+	codeKeyOrder task.Code = "link-key-order"
+	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive twice.
+	codeCloned task.Code = "link-cloned"
+)
+
+// note records a harmless event, which the status shows as a finding for a week.
+func (r *runner) note(code task.Code, text string) { r.store(event{Code: code, Text: text}) }
+
+// incident reports an incident, and records it as an event.
+func (r *runner) incident(i task.Incident) {
+	r.env.Incident(i)
+	r.store(event{Code: i.Code, Bad: true, Text: i.Text})
+}
+
+// record records a change in the source. If it is bad, it already has an incident.
+func (r *runner) record(bad bool, text string) {
+	r.store(event{Code: codeChanged, Bad: bad, Text: text})
+}
+
+// store logs an event, and keeps it for the status.
+func (r *runner) store(e event) {
+	r.env.Log.Warn(e.Text)
+	e.Time = r.env.Clock.Now().Wall.UTC().Truncate(time.Second)
+	r.events = append(slices.Clone(r.events[max(len(r.events)+1-eventsMax, 0):]), e)
+	r.dirty, r.urgent = true, true
+}
+
+// reportRepeats reports what the sender has counted. It waits for the end of a round, because the
+// response to a repeated batch can prove that the target has stored it once.
+func (r *runner) reportRepeats() {
+	if n := r.sender.PossiblyTwice - r.tally.repeated; n > 0 {
+		text := "the target could not tell whether it had them; grant Read on the target topics"
+		if !r.target.Idempotent {
+			text = "a request failed, and the link has no idempotent producer"
+		}
+		r.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: n, Text: text})
+		r.dirty, r.urgent = true, true
+	}
+	r.tally.repeated = r.sender.PossiblyTwice
+}

@@ -1,0 +1,120 @@
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/peer"
+)
+
+const (
+	// extraProbes is high, because a probe stores nothing.
+	extraProbes = 2
+	// A proxy's buffer hides the progress of a request. So each timeout gives the next attempt more
+	// time, until that suffices for slowestRate bytes per second.
+	patienceStep = 30 * time.Second
+	slowestRate  = 500
+)
+
+// trial is the evidence against a stream's batch. A peer.Judge weighs it.
+type trial struct {
+	judge peer.Judge
+	// verdict is applied once the target has been asked whether the batch has arrived after all.
+	verdict peer.Verdict
+	// unanswered counts the requests in a row without a response, and cause is the last one's error.
+	unanswered int
+	cause      error
+	// splitEnd is the end offset of the batch that was split.
+	splitEnd int64
+}
+
+func signalOf(err error) peer.Signal {
+	switch refusal := delivery.RefusalOf(err); {
+	case refusal == delivery.TooLarge:
+		return peer.Oversized
+	case refusal == delivery.Invalid, refusal == delivery.BadTimestamp:
+		return peer.Invalid
+	case delivery.Unanswered(err):
+		return peer.Unexplained
+	}
+	return peer.Unavailable
+}
+
+func requestOf(f *delivery.Flight) peer.Request {
+	return peer.Request{Records: int(f.Count), Bytes: len(f.Data)}
+}
+
+// acquit discards the evidence against a stream's batch, after a sign of an outage.
+func (s *stream) acquit() {
+	s.trial.judge.Reset()
+	if s.trial = (trial{judge: s.trial.judge}); s.flight != nil {
+		s.flight.Alone, s.flight.Patience = false, 0
+	}
+}
+
+// weigh passes the results of a round's requests to the judges. The first probe that fails stands for
+// the rest, so that an outage does not cost a timeout for each partition.
+func (r *runner) weigh(ctx context.Context, streams []*stream) {
+	probing := true
+	for _, s := range streams {
+		f, t := s.flight, &s.trial
+		if f.Stage == delivery.Delivered {
+			continue
+		}
+		if signalOf(f.Err) != peer.Unexplained {
+			s.acquit()
+			continue
+		}
+		t.unanswered, t.cause, t.judge.ExtraProbes = t.unanswered+1, f.Err, extraProbes
+		if errors.Is(f.Err, kafkaclient.ErrStalled) {
+			f.Patience = min(2*f.Patience+patienceStep, time.Duration(f.RequestBytes/slowestRate)*time.Second)
+		}
+		if t.unanswered > 1 && f.RequestBytes > len(f.Data) {
+			r.ceiling.lower(f.RequestBytes)
+		}
+		f.Alone = t.unanswered > 2
+		if t.verdict = t.judge.Failed(requestOf(f), peer.Unexplained); t.verdict == peer.Probe && f.RequestBytes == len(f.Data) {
+			probing = probing && r.target.Probe(ctx, f)
+			t.judge.Probed(probing)
+		}
+		if t.judge.Confirming() || t.condemned() {
+			s.failures = min(s.failures, failuresShown-1)
+		}
+	}
+}
+
+// next begins the trial of the following batch.
+func (t *trial) next() { *t = trial{judge: t.judge, splitEnd: t.splitEnd} }
+
+func (t *trial) condemned() bool { return t.verdict != peer.Retry && t.verdict != peer.Probe }
+
+// reject acts on the verdict against a batch that will not be sent again.
+func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *piece, verdict peer.Verdict) error {
+	unanswered := delivery.Unanswered(f.Err)
+	if verdict == peer.Split {
+		s.countMax, s.trial.splitEnd = p.count/2, max(s.trial.splitEnd, p.to.offset)
+		if unanswered {
+			r.ceiling.lower(len(f.Data))
+		} else if signalOf(f.Err) == peer.Oversized {
+			r.learn(s.topic)
+			s.topic.bytesMax = max(len(f.Data)/2, 512)
+		}
+		return nil
+	}
+	reason := fmt.Errorf("topic %s refuses the record: %w", s.topic.target, f.Err)
+	if unanswered {
+		reason = fmt.Errorf("requests with this record fail repeatedly, while other requests succeed: %w", f.Err)
+	}
+	if unanswered && verdict == peer.BadRecord {
+		r.ceiling = ceiling{} // the size was not the cause
+	} else if unanswered {
+		reason = fmt.Errorf("%d bytes are too large for the link or the target; lower max.record.bytes to save the attempts: %w", len(f.Data), reason)
+	}
+	record := r.builder.onlyRecord(f.Data)
+	record.Offset, s.countMax = p.first, 1
+	return r.deadLetter(ctx, s, p, record, reason)
+}
