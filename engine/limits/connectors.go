@@ -9,7 +9,13 @@ const (
 	// and that are not yet acknowledged.
 	MQTTInFlightMax = 1024
 	// HTTPSinkResponseBytesMax is how much of a response an HTTP sink reads.
-	HTTPSinkResponseBytesMax = 64 << 10
+	HTTPSinkResponseBytesMax = 256 << 10
+	// SinkAheadMax is how many records a sink remembers as delivered ahead of its position.
+	SinkAheadMax = 2 * MQTTInFlightMax
+	// MQTTCopiesMax is how many messages an MQTT source remembers while it expects further copies.
+	MQTTCopiesMax = 256
+	// MQTTRetainedMax is how many retained messages of overlapping filters an MQTT source remembers.
+	MQTTRetainedMax = 32 << 10
 	// ProxyResponseBytesMax is the maximum size of a proxy's response to CONNECT.
 	ProxyResponseBytesMax = 16 << 10
 )

@@ -2,9 +2,12 @@ package transform
 
 import (
 	"errors"
+	"net"
 	"net/http"
+	"slices"
 	"time"
 
+	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/inference"
 	"cairn/engine/internal/services/transform/steps"
@@ -21,13 +24,13 @@ const (
 )
 
 func inferenceSettings() []task.Setting {
-	return append([]task.Setting{
+	return slices.Concat([]task.Setting{
 		{Name: serverSetting, Destination: true, Check: checkServer, Doc: "The only inference server that receives the credentials below, as https://HOST:PORT."},
 		{Name: usernameSetting, Doc: "The user for Basic authentication."},
 		{Name: passwordSetting, Secret: true, Doc: "The password for Basic authentication."},
 		{Name: tokenSetting, Secret: true, Check: task.CheckHeaderValue, Doc: "A bearer token."},
 		{Name: headerPrefix, Secret: true, Check: task.CheckHeaderValue, Doc: "A further request header, as in inference.header.X-Api-Key."},
-	}, task.ClientTLSSettings()...)
+	}, task.ClientTLSSettings(), peer.ProxySettings())
 }
 
 func checkServer(text string) error {
@@ -44,7 +47,7 @@ func inferenceAuth() task.HTTPAuth {
 }
 
 func validateInference(c task.Config) error {
-	errs := append([]error{task.ValidateTLS(c)}, inferenceAuth().Validate(c, task.CheckHeaderName)...)
+	errs := append([]error{task.ValidateTLS(c), peer.ValidateProxy(c)}, inferenceAuth().Validate(c, task.CheckHeaderName)...)
 	if len(inferenceAuth().Header(c)) > 0 && !c.Has(serverSetting) {
 		errs = append(errs, task.Invalid(serverSetting, "name the server that may receive the credentials, as https://HOST:PORT"))
 	}
@@ -58,9 +61,11 @@ func inferenceClient(env *task.Env, s *Spec) (*inference.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	dial := peer.ProxyDialer(env.Config, new(net.Dialer).DialContext)
 	return &inference.Client{
-		Transport: &http.Transport{TLSClientConfig: config, IdleConnTimeout: time.Minute}, URLs: s.Outline.URLs(),
-		Server: env.Config.String(serverSetting), Credentials: inferenceAuth().Header(env.Config), Redact: env.Config.Redact,
+		Transport: &http.Transport{DialContext: dial, TLSClientConfig: config, IdleConnTimeout: time.Minute},
+		URLs:      s.Outline.URLs(),
+		Server:    env.Config.String(serverSetting), Credentials: inferenceAuth().Header(env.Config), Redact: env.Config.Redact,
 	}, nil
 }
 

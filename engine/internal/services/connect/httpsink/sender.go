@@ -58,6 +58,9 @@ func newSender(env *task.Env) (*sender, error) {
 		Proxy: http.ProxyFromEnvironment, DialContext: s.peer.Dial, TLSHandshakeTimeout: peer.DialTimeout, IdleConnTimeout: idleTimeout,
 		DisableCompression: true, MaxResponseHeaderBytes: limits.HTTPSinkResponseBytesMax,
 	}
+	if peer.ProxyURL(c) != nil {
+		transport.Proxy = nil // the dialer opens the tunnel
+	}
 	if u.Scheme == "https" {
 		if transport.TLSClientConfig, err = env.ClientTLS(); err != nil {
 			return nil, err

@@ -40,7 +40,7 @@ const (
 func Type() *task.Type {
 	return sink.Define(&task.Type{
 		Name: "http-sink", Doc: "Sends records to an HTTP server in batches, in order and at least once.",
-		Settings: append([]task.Setting{
+		Settings: slices.Concat([]task.Setting{
 			{Name: urlSetting, Required: true, Destination: true, Check: checkURL, Doc: "The http:// or https:// URL. Its path and query may contain {topic}, {partition} and {secret}."},
 			{Name: urlSecretSetting, Secret: true, Doc: "The text for {secret} in the URL, such as a webhook's token."},
 			{Name: methodSetting, Default: http.MethodPost, OneOf: []string{http.MethodPost, http.MethodPut, http.MethodPatch}, Doc: "The request method."},
@@ -56,7 +56,7 @@ func Type() *task.Type {
 			{Name: bytesSetting, Kind: task.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
 			{Name: lingerSetting, Kind: task.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long records gather after a request, unless there is a backlog."},
 			{Name: timeoutSetting, Kind: task.Duration, Default: "60000", Min: int64(100 * time.Millisecond), Doc: "The time after which a request is retried."},
-		}, task.ClientTLSSettings()...),
+		}, task.ClientTLSSettings(), peer.ProxySettings()),
 		Validate: validate, Test: test, Run: run,
 	})
 }
@@ -92,7 +92,7 @@ func auth() task.HTTPAuth {
 }
 
 func validate(c task.Config) error {
-	errs := append([]error{task.ValidateTLS(c)}, auth().Validate(c, checkHeaderName)...)
+	errs := append([]error{task.ValidateTLS(c), peer.ValidateProxy(c)}, auth().Validate(c, checkHeaderName)...)
 	refuse := func(wrong bool, setting, message string) {
 		if wrong {
 			errs = append(errs, task.Invalid(setting, "%s", message))

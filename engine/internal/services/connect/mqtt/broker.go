@@ -51,7 +51,7 @@ const (
 const reconnectDelayMin = 500 * time.Millisecond
 
 func brokerSettings() []task.Setting {
-	return []task.Setting{
+	return append([]task.Setting{
 		{Name: urlSetting, Required: true, Destination: true, Doc: "The broker: mqtt://HOST[:1883], or mqtts://HOST[:8883] for TLS.", Check: func(text string) error {
 			_, err := parseURL(text)
 			return err
@@ -62,7 +62,7 @@ func brokerSettings() []task.Setting {
 		{Name: clientIDSetting, Check: checkString, Doc: "The client identifier, which must be unique at the broker. The default consists of the cluster's ID and the connector's name."},
 		{Name: usernameSetting, Check: checkString, Doc: "The user at the broker."},
 		{Name: passwordSetting, Secret: true, Doc: "The user's password."},
-	}
+	}, peer.ProxySettings()...)
 }
 
 func checkString(text string) error {
@@ -96,7 +96,7 @@ func parseURL(text string) (*url.URL, error) {
 }
 
 func validateBroker(c task.Config) error {
-	errs := []error{task.ValidateTLS(c)}
+	errs := []error{task.ValidateTLS(c), peer.ValidateProxy(c)}
 	u, _ := parseURL(c.String(urlSetting)) // the setting's Check has accepted it
 	if setting := task.UsesTLSSettings(c); setting != "" && u.Scheme != "mqtts" {
 		errs = append(errs, task.Invalid(setting, "this setting needs a URL that begins with mqtts://"))

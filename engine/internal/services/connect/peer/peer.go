@@ -1,9 +1,11 @@
-// Package peer is a connector's view of a remote server: it dials with the task's meters, and keeps
-// track of an outage for the backoff and the status. It starts no goroutine.
+// Package peer is a connector's view of a remote server. It dials with the task's meters and through
+// its proxy, judges failed requests, and keeps track of an outage for the backoff and the status. It
+// starts no goroutine.
 package peer
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/engine/internal/services/connect/task"
@@ -24,6 +27,10 @@ const (
 	// outageGrace is how long an outage lasts before it counts as a problem.
 	outageGrace = time.Minute
 )
+
+// The remote server is unreachable, or fails every request. The connector retries, and its records
+// wait. This is a note for the first minute.
+const codeUnavailable task.Code = "remote-unavailable"
 
 // ParseURL parses the URL of a server. Its errors do not quote the text, which may contain a password.
 func ParseURL(text string, schemes ...string) (*url.URL, error) {
@@ -56,8 +63,12 @@ type Peer struct {
 // New returns the peer at a URL.
 func New(env *task.Env, u *url.URL) *Peer { return &Peer{Name: u.Scheme + "://" + u.Host, env: env} }
 
-// Dial opens a connection that counts in the task's meters. It also resolves mDNS names.
+// Dial opens a connection that counts in the task's meters. Without a proxy, it also resolves mDNS names.
 func (p *Peer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return ProxyDialer(p.env.Config, p.dialDirectly)(ctx, network, address)
+}
+
+func (p *Peer) dialDirectly(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
 	c, err := new(discovery.Network).DialContext(ctx, network, address)
@@ -70,8 +81,21 @@ func (p *Peer) Dial(ctx context.Context, network, address string) (net.Conn, err
 
 type meteredConn struct {
 	net.Conn
-	meters *task.Meters
-	closed sync.Once
+	meters  *task.Meters
+	closed  sync.Once
+	written atomic.Int64
+}
+
+// Sent returns how many bytes have reached the other end of a connection from Dial, with or without
+// TLS. It leaves out the kernel's send buffer, which on a slow link can hold minutes of data.
+func Sent(c net.Conn) int64 {
+	switch c := c.(type) {
+	case *tls.Conn:
+		return Sent(c.NetConn())
+	case *meteredConn:
+		return c.written.Load() - Unacknowledged(c.Conn)
+	}
+	return 0
 }
 
 // Read implements io.Reader.
@@ -82,10 +106,14 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 }
 
 // Write implements io.Writer.
-func (c *meteredConn) Write(b []byte) (int, error) {
-	n, err := c.Conn.Write(b)
-	c.meters.NetworkBytes.Add(int64(n))
-	return n, err
+func (c *meteredConn) Write(b []byte) (written int, err error) {
+	const stepBytes = 16 << 10 // so that Sent follows a long write
+	for n := 0; written < len(b) && err == nil; written += n {
+		n, err = c.Conn.Write(b[written:min(written+stepBytes, len(b))])
+		c.written.Add(int64(n))
+		c.meters.NetworkBytes.Add(int64(n))
+	}
+	return written, err
 }
 
 // Close implements io.Closer.
@@ -135,7 +163,10 @@ func (p *Peer) Report() (report task.Report, details map[string]any) {
 	if p.err != nil {
 		outage := (p.env.Clock.Now().Mono - p.since).Round(time.Second)
 		report.Summary = fmt.Sprintf("retrying %s for %v", p.Name, outage)
-		report.Findings = []task.Finding{{Bad: outage >= outageGrace, Text: fmt.Sprintf("%s has been failing for %v: %v", p.Name, outage, p.err)}}
+		report.Findings = []task.Finding{{
+			Code: codeUnavailable, Bad: outage >= outageGrace,
+			Text: fmt.Sprintf("%s has been failing for %v: %v", p.Name, outage, p.err),
+		}}
 	}
 	return report, details
 }

@@ -14,30 +14,25 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
+	"github.com/tidwall/gjson"
+
+	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/transform/steps"
 	"cairn/engine/limits"
 )
 
-// A request is rejected if it gets the status 500 on triesBefore attempts, a probe then succeeds, and
-// triesAfter more attempts fail. The attempts are consecutive, so that one broken replica behind a
-// round-robin balancer cannot receive all of them.
-const (
-	triesBefore = 3
-	triesAfter  = 2
-	// probeBytes is the size up to which an accepted request replaces an earlier one as the probe.
-	probeBytes = 4 << 10
-)
+// probeBytes is the size up to which an accepted request replaces an earlier one as the probe.
+const probeBytes = 4 << 10
 
 // ErrUnknownServer means that a call has an address that the steps do not name.
 var ErrUnknownServer = errors.New("the child process has asked for a server that the steps do not name")
-
-// errInternal matches the status 500, with which servers report both their own failures and input on
-// which a model fails.
-var errInternal = errors.New("500 Internal Server Error")
 
 // Client posts the requests of one transform. It follows no redirect, since only an admin may name an
 // address. It is not safe for concurrent use.
@@ -51,7 +46,14 @@ type Client struct {
 	// Redact masks the secrets in a server's error message.
 	Redact func(string) string
 
-	accepted map[string][]byte // a request that has succeeded, by URL
+	models map[string]*model // by URL
+}
+
+// model is what the client has learned about one address.
+type model struct {
+	judge    peer.Judge
+	accepted []byte // a request that has succeeded
+	failing  []byte // the request that the judge's evidence is about
 }
 
 // Origin returns the scheme, the host and the port of an HTTP address, or "" if it is invalid.
@@ -74,49 +76,97 @@ func (c *Client) Post(ctx context.Context, call steps.Call) ([]byte, error) {
 	if !slices.Contains(c.URLs, call.URL) {
 		return nil, ErrUnknownServer
 	}
-	for tries := 1; ; tries++ {
-		body, err := c.send(ctx, call, call.Body)
-		switch {
-		case err == nil:
-			c.remember(call)
+	m := c.model(call.URL)
+	size := peer.Request{Records: int(gjson.GetBytes(call.Body, "inputs.0.shape.0").Int()), Bytes: len(call.Body)}
+	for began := time.Now(); ; {
+		body, signal, err := c.send(ctx, call, http.MethodPost, call.Body)
+		if err == nil {
+			m.succeeded(call.Body, size)
 			return body, nil
-		case !errors.Is(err, errInternal), tries == triesBefore && !c.probe(ctx, call):
+		}
+		if ctx.Err() != nil {
 			return nil, err
-		case tries == triesBefore+triesAfter:
+		}
+		switch m.failed(call.Body, size, signal) {
+		case peer.Split, peer.BadRecord, peer.TooLarge:
+			m.failing = nil
 			return nil, &steps.Rejection{Reason: err.Error()}
+		case peer.Probe:
+			works := c.probe(ctx, call, m, signal)
+			if m.judge.Probed(works); !works {
+				return nil, err
+			}
+		case peer.Retry:
+		}
+		// The caller may have an open transaction. The evidence is kept for its next call.
+		if signal == peer.Unavailable || time.Since(began) >= call.Timeout {
+			return nil, err
 		}
 	}
 }
 
-func (c *Client) remember(call steps.Call) {
-	if c.accepted == nil {
-		c.accepted = map[string][]byte{}
+func (c *Client) model(address string) *model {
+	if c.models == nil {
+		c.models = map[string]*model{}
 	}
-	if old := c.accepted[call.URL]; old == nil || len(call.Body) <= max(len(old), probeBytes) {
-		c.accepted[call.URL] = call.Body
+	if c.models[address] == nil {
+		c.models[address] = &model{judge: peer.Judge{ExtraProbes: 1}}
 	}
+	return c.models[address]
+}
+
+func (m *model) succeeded(body []byte, size peer.Request) {
+	// A session that starts again repeats the requests before the failing one.
+	if m.failing == nil || bytes.Equal(body, m.failing) {
+		m.failing = nil
+		m.judge.Succeeded(size)
+	}
+	if m.accepted == nil || len(body) <= max(len(m.accepted), probeBytes) {
+		m.accepted = body
+	}
+}
+
+func (m *model) failed(body []byte, size peer.Request, signal peer.Signal) peer.Verdict {
+	if !bytes.Equal(body, m.failing) {
+		m.failing = body
+		m.judge.Reset()
+	}
+	return m.judge.Failed(size, signal)
 }
 
 // probe reports whether the model works for other input: an earlier request, or else a made-up one.
-func (c *Client) probe(ctx context.Context, call steps.Call) bool {
-	for _, body := range [][]byte{c.accepted[call.URL], call.Probe} {
+// The made-up row has the failing row's shape, which may be what the server rejects. So until a
+// request has succeeded, the protocol's readiness check decides about a rejection.
+func (c *Client) probe(ctx context.Context, call steps.Call, m *model, failure peer.Signal) bool {
+	for _, body := range [][]byte{m.accepted, call.Probe} {
 		if body == nil || bytes.Equal(body, call.Body) {
 			continue
 		}
-		if _, err := c.send(ctx, call, body); err == nil {
+		if _, _, err := c.send(ctx, call, http.MethodPost, body); err == nil {
 			return true
 		}
 	}
-	return false
+	u, err := url.Parse(call.URL)
+	if err != nil || m.accepted != nil || failure != peer.Rejected {
+		return false
+	}
+	call.URL = u.JoinPath("..", "ready").String()
+	body, _, err := c.send(ctx, call, http.MethodGet, nil)
+	return err == nil && gjson.GetBytes(body, "ready").Type != gjson.False
 }
 
-func (c *Client) send(ctx context.Context, call steps.Call, body []byte) ([]byte, error) {
+func (c *Client) send(ctx context.Context, call steps.Call, method string, body []byte) ([]byte, peer.Signal, error) {
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { connected.Store(false) },
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	})
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	origin := Origin(call.URL) // errors omit the rest of the address, because viewers see them
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, call.URL, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, call.URL, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("the address of %s is invalid", origin)
+		return nil, peer.Unavailable, fmt.Errorf("the address of %s is invalid", origin)
 	}
 	authenticated := len(c.Credentials) > 0 && origin == Origin(c.Server)
 	if authenticated {
@@ -125,23 +175,23 @@ func (c *Client) send(ctx context.Context, call steps.Call, body []byte) ([]byte
 	request.Header.Set("Content-Type", "application/json")
 	response, err := c.Transport.RoundTrip(request)
 	if err != nil {
-		return nil, fmt.Errorf("request to %s: %w", origin, err)
+		return nil, peer.SignalOfError(err, connected.Load()), fmt.Errorf("request to %s: %w", origin, err)
 	}
 	defer response.Body.Close()
 	body, err = io.ReadAll(io.LimitReader(response.Body, limits.InferenceBytesMax+1))
 	switch status := response.StatusCode; {
 	case err != nil:
-		return nil, fmt.Errorf("read the inference server's response: %w", err)
-	case status == http.StatusBadRequest || status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity:
-		return nil, &steps.Rejection{Reason: c.explain(status, body).Error()}
+		return nil, peer.Unexplained, fmt.Errorf("read the inference server's response: %w", err)
 	case (status == http.StatusUnauthorized || status == http.StatusForbidden) && !authenticated:
-		return nil, fmt.Errorf("%w; the transform has no credentials for it: set inference.server=%s and inference.token with `cairn connect update`", c.explain(status, body), origin)
+		return nil, peer.Unavailable, fmt.Errorf("%w; the transform has no credentials for it: set inference.server=%s and inference.token with `cairn connect update`", c.explain(status, body), origin)
+	case status == http.StatusNotFound, status != http.StatusOK && status/100 == 2: // no such model, or no result
+		return nil, peer.Unavailable, c.explain(status, body)
 	case status != http.StatusOK:
-		return nil, c.explain(status, body)
+		return nil, peer.SignalOfStatus(status), c.explain(status, body)
 	case len(body) > limits.InferenceBytesMax:
-		return nil, &steps.Rejection{Reason: fmt.Sprintf("the inference server's response is larger than %d MiB", limits.InferenceBytesMax>>20)}
+		return nil, peer.Oversized, fmt.Errorf("the inference server's response is larger than %d MiB", limits.InferenceBytesMax>>20)
 	}
-	return body, nil
+	return body, peer.Accepted, nil
 }
 
 // explain quotes the protocol's error object, or else the start of the body.
@@ -150,9 +200,6 @@ func (c *Client) explain(status int, body []byte) error {
 	if json.Unmarshal(body, &failure) != nil || failure.Error == "" {
 		failure.Error = string(body)
 	}
-	cause := errInternal
-	if status != http.StatusInternalServerError {
-		cause = fmt.Errorf("%d %s", status, http.StatusText(status))
-	}
-	return fmt.Errorf("the inference server responds with %w: %.300q", cause, c.Redact(failure.Error))
+	return fmt.Errorf("the inference server responds with %d %s: %.300q",
+		status, http.StatusText(status), c.Redact(failure.Error))
 }

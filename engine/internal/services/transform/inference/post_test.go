@@ -2,12 +2,14 @@ package inference_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -103,7 +105,8 @@ func TestTextAndVectors(t *testing.T) {
 func TestRejectedBatchIsRetriedRecordByRecord(t *testing.T) {
 	const one = `{"outputs":[{"name":"y","shape":[1],"data":[1]}]}`
 	for _, first := range []exchange{{"", 400, ""}, {"", 200, one}, {"", 200, strings.Repeat(" ", 5<<20)}} {
-		expect(t, run(t, "fields = 'a'", []exchange{first, {"", 422, `{"error":"negative"}`}, {"", 200, one}}, `{"a":-1}`, `{"a":1}`),
+		bad, good := exchange{"", 422, `{"error":"negative"}`}, exchange{"", 200, one}
+		expect(t, run(t, "fields = 'a'", []exchange{first, bad, good, bad, good, bad, bad, good}, `{"a":-1}`, `{"a":1}`),
 			`{"a":1,"prediction":{"y":1}}`, `step 1 (inference): the inference server responds with 422 Unprocessable Entity: "negative"`)
 	}
 }
@@ -128,11 +131,48 @@ func TestStatus500IsTheRecordsFaultOnlyIfTheModelWorks(t *testing.T) {
 	}
 	const settings, five, seven = "fields = 'a'\nbatch = 1", `{"a":5}`, `{"a":7}`
 	// The probe is an earlier request, or else a row of ones.
-	expect(t, run(t, settings, slices.Concat(respond(5, 200, 1), respond(7, 500, 3), respond(5, 200, 1), respond(7, 500, 2)), five, seven), `{"a":5`+scored, reason)
-	expect(t, run(t, settings, slices.Concat(respond(7, 500, 3), respond(1, 200, 1), respond(7, 500, 2), respond(5, 200, 1)), seven, five), `{"a":5`+scored, reason)
+	expect(t, run(t, settings, slices.Concat(respond(5, 200, 1), respond(7, 500, 3), slices.Repeat(append(respond(5, 200, 1), respond(7, 500, 2)...), 2)), five, seven), `{"a":5`+scored, reason)
+	expect(t, run(t, settings, slices.Concat(respond(7, 500, 3), slices.Repeat(append(respond(1, 200, 1), respond(7, 500, 2)...), 2), respond(5, 200, 1)), seven, five), `{"a":5`+scored, reason)
 	// A server that recovers, or that fails on everything, causes no dead letter.
 	expect(t, run(t, settings, slices.Concat(respond(7, 500, 3), respond(1, 200, 1), respond(7, 200, 1)), seven), `{"a":7`+scored)
 	expect(t, run(t, settings, slices.Concat(respond(5, 200, 1), respond(7, 500, 3), respond(5, 500, 1), respond(1, 500, 1)), five, seven), "failed: "+reason)
+}
+
+func TestOnlyAWorkingModelRejectsARecord(t *testing.T) {
+	for name, fail := range map[string]http.HandlerFunc{
+		"400":   func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(400) },
+		"502":   func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) },
+		"reset": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var loading atomic.Bool
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				body, _ := io.ReadAll(r.Body)
+				if loading.Load() || !strings.HasPrefix(string(body), "good") && r.URL.Path != "/m/ready" {
+					fail(w, r)
+				}
+			}))
+			defer server.Close()
+			c := newClient(t, server.URL+"/m/infer")
+			want := func(body string, rejected bool) {
+				t.Helper()
+				for range 10 {
+					_, err := c.Post(t.Context(), steps.Call{URL: c.URLs[0], Timeout: time.Minute, Body: []byte(body), Probe: []byte("ones")})
+					if _, got := errors.AsType[*steps.Rejection](err); got != rejected {
+						t.Fatalf("%s, loading %v: %v", body, loading.Load(), err)
+					}
+				}
+			}
+			loading.Store(true)
+			want("good", false)
+			loading.Store(false)
+			want("first", name == "400")
+			want("good", false)
+			want("bad", true)
+			loading.Store(true)
+			want("good too", false)
+		})
+	}
 }
 
 func TestCredentialsReachOnlyTheirServer(t *testing.T) {
