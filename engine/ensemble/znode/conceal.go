@@ -69,8 +69,8 @@ func (t *Tree) hiddenDescendants(path string, who Access) (n int32) {
 	if path != "" && path != "/" && path != PathCairn {
 		return 0
 	}
-	for _, root := range [...]string{PathSecret, PathKafka} {
-		if id := t.find(root); id != 0 && hidden(root, who) {
+	for _, root := range [...]string{PathSecret, PathKafka, pathHolds} {
+		if id := t.find(root); id != 0 && Hidden(root, who) {
 			t.walk(id, func(nodeID) bool { n++; return true })
 		}
 	}

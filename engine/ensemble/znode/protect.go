@@ -7,12 +7,14 @@ import (
 )
 
 // The subtree that holds cairn's own metadata. No client may write to it, regardless of its
-// credentials. No client may read /cairn/secret. If the cluster has user accounts, an
-// unauthenticated client may not read /cairn/kafka either (Access.Barred).
+// credentials. No client may read /cairn/secret. If the cluster has user accounts, a client
+// without a role may not read /cairn/kafka and /cairn/holds either (Access.Barred), because they name
+// topics and connectors.
 const (
 	PathCairn  = "/cairn"
 	PathSecret = "/cairn/secret"
 	PathKafka  = "/cairn/kafka"
+	pathHolds  = "/cairn/holds"
 )
 
 // within reports whether path is root or one of its descendants.
@@ -26,7 +28,7 @@ func (x *txn) mayNotWrite(path string) bool { return !x.acc.Internal && within(p
 // Hidden reports whether a requester is denied access to path, regardless of its ACL and whether it
 // exists.
 func Hidden(path string, who Access) bool {
-	return hidden(path, who) || !who.Internal && isCairnUsage(path)
+	return hidden(path, who) || !who.Internal && (isCairnUsage(path) || who.Barred && within(path, pathHolds))
 }
 
 // hidden is the part of Hidden that also applies to writes. It must be the same in all releases.

@@ -260,6 +260,25 @@ func TestCairnsOwnZnodesStayHidden(t *testing.T) {
 	}
 }
 
+func TestHoldsAreHiddenFromPlainUsers(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, clusterOptions{Settings: authorizer, Users: true})
+	c.owner().do("POST", "/topics", `{"name":"payroll","settings":{"cairn.audit":"true"}}`).want(201)
+	awaitJSON(c.as("viewer"), "/znodes/search?path=/cairn&text=payroll", func(s znodeapi.ZnodeSearch) bool {
+		return slices.ContainsFunc(s.Items, func(m znodeapi.ZnodeMatch) bool { return strings.HasPrefix(m.Path, "/cairn/holds/") })
+	})
+	for _, path := range []string{"/cairn/holds", "/cairn/holds/topics", "/cairn/holds/topics/missing"} {
+		c.as("alice").do("GET", "/znodes?path="+path, nil).wantError(403, "no_auth")
+		c.as("alice").do("GET", "/znodes/children?path="+path, nil).wantError(403, "no_auth")
+	}
+	for _, route := range []string{"/znodes/search?text=payroll&path=/cairn", "/znodes/export?skip_denied=true&path=/cairn"} {
+		if r := c.as("alice").do("GET", route, nil).want(200); bytes.Contains(r.Body, []byte("payroll")) || bytes.Contains(r.Body, []byte("/holds/")) {
+			t.Errorf("%s: %s", route, r.Body)
+		}
+	}
+}
+
 func TestSearchResumesWhereItStopped(t *testing.T) {
 	h, root := openCluster(t).anonymous(), newZnode()
 	// "a-b" sorts before "a/…" as a path, but after the subtree of "a" in a walk.
