@@ -1,5 +1,10 @@
 package access
 
+import "errors"
+
+// ErrSecured means that an initial admin was not created, because the cluster has been set up before.
+var ErrSecured = errors.New("the cluster already has a security policy")
+
 // AdminEntry returns the key and the stored entry of an admin. It skips the user with the given
 // key.
 func (u *Users) AdminEntry(except string) (key string, e Entry, ok bool) {

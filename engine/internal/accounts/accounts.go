@@ -103,6 +103,10 @@ type UserChange struct {
 	// change sets neither, the user keeps the earlier choice.
 	ZooKeeper   bool `json:"zookeeper,omitempty"`
 	NoZooKeeper bool `json:"no_zookeeper,omitempty"`
+	// Initial applies to a creation with the join secret. The user is then created only if the cluster
+	// has never had a security policy. Otherwise the error has the text of access.ErrSecured. With a
+	// node that is too old for this, the error matches errors.ErrUnsupported.
+	Initial bool `json:"-"`
 }
 
 // CreateUser creates a user with the request's name, password and role.

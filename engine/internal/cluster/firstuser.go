@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"net"
 
+	"cairn/engine/access"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/policy"
 	"cairn/engine/link"
 	"cairn/platform/identity"
 )
@@ -20,6 +23,8 @@ import (
 type userRequest struct {
 	User     *accounts.UserChange `json:"user,omitempty"`
 	Password *accounts.UserChange `json:"passwd,omitempty"`
+	// Initial is a User with accounts.UserChange.Initial. An older node ignores it.
+	Initial *accounts.UserChange `json:"initial,omitempty"`
 	// CA requests only the CA certificate. The response to a User request includes it too.
 	CA bool `json:"ca,omitempty"`
 }
@@ -28,13 +33,16 @@ type userRequest struct {
 type userResponse struct {
 	Authority string `json:"authority,omitempty"` // the CA certificate in PEM format
 	Error     string `json:"error,omitempty"`
-	// Changed confirms a Password request. An older node ignores that part of the request.
+	// Changed confirms a Password or Initial request, which an older node ignores.
 	Changed bool `json:"changed,omitempty"`
 }
 
 // CreateUser creates a user in a remote cluster, authenticated by the join secret. It returns the
 // cluster's CA certificate in PEM format.
 func CreateUser(ctx context.Context, dial Dial, address string, s identity.Secret, q accounts.UserChange) (string, error) {
+	if q.Initial {
+		return userRequest{Initial: &q, CA: true}.send(ctx, dial, address, s)
+	}
 	return userRequest{User: &q}.send(ctx, dial, address, s)
 }
 
@@ -67,6 +75,9 @@ func (q userRequest) send(ctx context.Context, dial Dial, address string, s iden
 	if response.Error != "" {
 		return "", errors.New(response.Error)
 	}
+	if q.Initial != nil && !response.Changed {
+		return "", fmt.Errorf("create the initial user on the node at %s: %w", address, errors.ErrUnsupported)
+	}
 	if q.Password != nil && !response.Changed {
 		return "", fmt.Errorf("the node at %s runs a version that cannot change a password with the join secret: upgrade that node, or create a second admin with `cairn user create --secret-file`", address)
 	}
@@ -80,12 +91,15 @@ func (m *Manager) handleUserRequest(ctx context.Context, from net.Addr, request 
 		return nil
 	}
 	var err error
-	if q.User != nil {
+	if q.Initial != nil {
+		q.User, err = q.Initial, m.checkNeverSecured(ctx)
+	}
+	if q.User != nil && err == nil {
 		if err = m.accounts.CreateUser(ctx, *q.User); err == nil {
 			m.log.Info("created a user for a client that presented the join secret", "user", q.User.Name, "from", from)
 		}
 	}
-	changed := false
+	changed := q.Initial != nil && err == nil
 	if q.Password != nil && err == nil {
 		if err = m.accounts.SetPassword(ctx, *q.Password); err == nil {
 			changed = true
@@ -105,4 +119,18 @@ func (m *Manager) handleUserRequest(ctx context.Context, from net.Addr, request 
 		return nil
 	}
 	return b
+}
+
+// checkNeverSecured returns access.ErrSecured if the cluster has a security policy, even a disabled
+// one. The policy is the last step of a setup in every release, and its znode is never deleted.
+func (m *Manager) checkNeverSecured(ctx context.Context) error {
+	if err := m.store.Sync(ctx); err != nil {
+		return err
+	}
+	secured := false
+	err := m.store.View(func(t *znode.Tree) { _, _, secured = t.Peek(policy.Path) })
+	if secured {
+		return access.ErrSecured
+	}
+	return err
 }
