@@ -122,7 +122,7 @@ func topicDescribe() *cobra.Command {
 			return err
 		}
 		defer adm.Close()
-		topics, err := adm.ListTopics(c.Context(), names...)
+		topics, err := adm.ListTopicsWithInternal(c.Context(), names...)
 		if err != nil {
 			return fmt.Errorf("describe topics: %w", err)
 		}

@@ -313,7 +313,7 @@ func (b *Broker) openServer() error {
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Listen: b.deps.Listen,
 		Catalog: b.catalog, Replicas: kafkaserver.LocalReplicas(b.topics), Policy: b.deps.Policy,
 		PolicyTLS:   authority.Lenient{Policy: authority.Optional(b.deps.Certificates.Own, b.deps.Certificates.Authority, b.deps.Users)},
-		ProducerIDs: b.producerIDs, Transactions: b.transactions, AutoCreator: b.controller,
+		ProducerIDs: b.producerIDs, Transactions: b.transactions, CheckHanging: b.transactions.checkHanging, AutoCreator: b.controller,
 		LogDirs: local{b}, Groups: b.groups, Controller: forwarding{b}, ACLs: forwarding{b}, Configs: b.catalog,
 		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.readIndex, AwaitLeader: b.topics.AwaitLeader,
 		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, TrackProducers: b.clientState.track, PauseCompaction: b.care.PauseCompaction,

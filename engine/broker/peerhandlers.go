@@ -45,6 +45,7 @@ func (b *Broker) handlers() *peer.Handlers {
 			hold.QueryName:          peer.Answer(b.topics.Unsent),
 			rpcForward:              peer.Answer(b.handleForward),
 			rpcJoin:                 peer.Answer(b.handleJoin),
+			rpcHanging:              peer.Answer(b.transactions.handleHanging),
 			rpcMark:                 peer.Answer(b.handleMark),
 			rpcClientState:          peer.Answer(b.clientState.handle),
 			rpcIntact:               peer.Answer(intactBatches{b}.handle),

@@ -56,8 +56,9 @@ const transactionPartitionsMax = 10_000
 
 // Requests between brokers about transactions.
 const (
-	rpcJoin = "transaction join" // adds partitions to a transaction, or verifies that they are in it
-	rpcMark = "transaction mark" // writes transaction markers to partitions
+	rpcJoin    = "transaction join"    // adds partitions to a transaction, or verifies that they are in it
+	rpcMark    = "transaction mark"    // writes transaction markers to partitions
+	rpcHanging = "transaction hanging" // confirms that a coordinator does not know a transaction
 )
 
 type (
@@ -122,6 +123,24 @@ func (b *Broker) handleJoin(_ int32, q joinRequest, done func(joined, error)) {
 			return
 		}
 		done(joined{a.Missing}, nil)
+	})
+}
+
+// checkHanging implements kafkaserver.Deps.CheckHanging.
+func (t transactions) checkHanging(broker int32, q txn.Hanging, done func(error)) {
+	if broker == t.b.cfg.ID || t.b.deps.Peers == nil {
+		t.CheckHanging(t.b.running, q, done)
+		return
+	}
+	peer.Ask(t.b.deps.Peers, broker, rpcHanging, q, func(_ nothing, err error) { done(err) })
+}
+
+func (t transactions) handleHanging(_ int32, q txn.Hanging, done func(nothing, error)) {
+	t.CheckHanging(t.b.running, q, func(err error) {
+		if kind, ok := errors.AsType[*kerr.Error](err); ok {
+			err = &controller.Error{Kind: kind}
+		}
+		done(nothing{}, err)
 	})
 }
 

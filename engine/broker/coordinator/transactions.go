@@ -88,6 +88,35 @@ func (t *Transactions) ListOpen(ctx context.Context, done func([]*txn.Described,
 	t.list(ctx, (*txn.Transactions).AllOpen, done)
 }
 
+// CheckHanging calls done once: with INVALID_TXN_STATE if this node coordinates the transaction, with
+// nil if it does not, and with a retriable error if it has not loaded all partitions in q.Epochs.
+func (t *Transactions) CheckHanging(ctx context.Context, q txn.Hanging, done func(error)) {
+	t.ListOpen(ctx, func(open []*txn.Described, err *kerr.Error) {
+		switch {
+		case err != nil:
+			done(err)
+		case slices.ContainsFunc(open, q.Matches):
+			done(kerr.InvalidTxnState)
+		case !t.leads(q.Epochs):
+			done(kerr.CoordinatorLoadInProgress)
+		default:
+			done(nil)
+		}
+	})
+}
+
+// leads reports whether the coordinator has the partitions, in the given leader epochs or later ones.
+// It must run on the coordinator's goroutine.
+func (t *Transactions) leads(epochs map[int32]int32) bool {
+	found := 0
+	for _, p := range t.owner.parts {
+		if epoch, ok := epochs[p.id]; ok && p.epoch >= epoch {
+			found++
+		}
+	}
+	return found == len(epochs)
+}
+
 func (t *Transactions) list(ctx context.Context, each func(*txn.Transactions, func(*txn.Described)), done func([]*txn.Described, *kerr.Error)) {
 	err := t.owner.box.Put(ctx, txnMessage{what: msgDo, do: func() {
 		var all []*txn.Described

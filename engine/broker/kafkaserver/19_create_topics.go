@@ -21,11 +21,16 @@ func (s *Server) handle19CreateTopics(r *request) {
 	req := r.body.(*kmsg.CreateTopicsRequest)
 	ask := controller.CreateTopics{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
 	denied := named[string]{}
+	var reserved []controller.CreatedTopic
 	everywhere := r.permitsCluster(acl.Create)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if !everywhere && !r.may(acl.Create, acl.Topic, t.Topic) {
 			denied.first(t.Topic)
+			continue
+		}
+		if r.isReservedName(t.Topic) {
+			reserved = append(reserved, controller.CreatedTopic{Name: t.Topic, Err: errReservedName})
 			continue
 		}
 		topic := controller.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
@@ -41,6 +46,7 @@ func (s *Server) handle19CreateTopics(r *request) {
 	r.createTopics(ask, func(topics []controller.CreatedTopic) {
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		snap := s.deps.Catalog.Current()
+		topics = append(topics, reserved...)
 		for i := range topics {
 			resp.Topics = append(resp.Topics, createdTopic(snap, &topics[i], r.version, sees(topics[i].Name)))
 		}

@@ -15,10 +15,15 @@ func (s *Server) handle37CreatePartitions(r *request) {
 	req := r.body.(*kmsg.CreatePartitionsRequest)
 	ask := controller.CreatePartitions{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
 	denied := named[string]{}
+	var protected []controller.TopicResult
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if !r.may(acl.Alter, acl.Topic, t.Topic) {
 			denied.first(t.Topic)
+			continue
+		}
+		if r.isProtected(t.Topic) {
+			protected = append(protected, controller.TopicResult{Topic: t.Topic, Err: errStatePartitions})
 			continue
 		}
 		more := controller.MorePartitions{Topic: t.Topic, Count: t.Count}
@@ -32,7 +37,7 @@ func (s *Server) handle37CreatePartitions(r *request) {
 	}
 	r.createPartitions(ask, func(topics []controller.TopicResult) {
 		resp := kmsg.NewPtrCreatePartitionsResponse()
-		for _, t := range topics {
+		for _, t := range append(topics, protected...) {
 			out := kmsg.NewCreatePartitionsResponseTopic()
 			out.Topic = t.Topic
 			out.ErrorCode, out.ErrorMessage = refusal(t.Err)

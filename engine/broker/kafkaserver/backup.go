@@ -80,14 +80,7 @@ func (s *Server) followBackupInstruction(r *request, req *kmsg.ListTransactionsR
 func (s *Server) awaitRecentForBackup(r *request, resp *kmsg.ListTransactionsResponse) {
 	ctx, cancel := context.WithTimeout(r.context(), leaderWaitMax)
 	defer cancel()
-	done := make(chan error, 1)
-	s.deps.Recent(func(err error) { done <- err })
-	select {
-	case err := <-done:
-		resp.ErrorCode = s.codeOf(err)
-	case <-ctx.Done():
-		resp.ErrorCode = kerr.RequestTimedOut.Code
-	}
+	resp.ErrorCode = s.codeOf(awaitCall(ctx, s.deps.Recent))
 }
 
 // backupPauses holds what running backups have paused on this broker. The zero value has paused

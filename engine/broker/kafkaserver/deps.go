@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/broker/txn"
 	"cairn/engine/internal/policy"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
@@ -72,6 +73,9 @@ type Deps struct {
 	// expires. In the callback, late[i] is true if starts[i] is not yet durable on all those
 	// replicas. AwaitStarts is nil if there are no other nodes.
 	AwaitStarts func(ctx context.Context, starts []LogStart, wait time.Duration, done func(late []bool))
+	// CheckHanging calls coordinator.Transactions.CheckHanging on the given broker. If it is nil,
+	// WriteTxnMarkers trusts the client.
+	CheckHanging func(broker int32, q txn.Hanging, done func(error))
 	// SessionID generates the id of a new fetch session: any positive number that does not repeat
 	// soon.
 	SessionID func() int32

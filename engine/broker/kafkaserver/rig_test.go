@@ -122,7 +122,7 @@ func newRig(t testing.TB, options ...rigOption) *rig {
 	}
 	deps.Groups, deps.GoodClock, deps.Serving = cfg.deps.Groups, cfg.deps.GoodClock, cfg.deps.Serving
 	deps.Recent, deps.AwaitLeader, deps.Users, deps.Policy = cfg.deps.Recent, cfg.deps.AwaitLeader, cfg.deps.Users, cfg.deps.Policy
-	deps.Transactions = newLedger(r)
+	deps.Transactions, deps.CheckHanging = newLedger(r), cfg.deps.CheckHanging
 	if cfg.deps.ProducerIDs != nil {
 		deps.ProducerIDs = cfg.deps.ProducerIDs
 	}

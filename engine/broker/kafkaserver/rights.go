@@ -184,6 +184,9 @@ func (r *request) mayAlterSettings(change *controller.ResourceChange) error {
 	if err := r.mayConfigure(acl.AlterConfigs, change.Type, change.Name); err != nil {
 		return err
 	}
+	if change.Type == controller.TopicResource && r.isProtected(change.Name) && !r.isHarmless(change) {
+		return errStateSettings
+	}
 	trust := slices.ContainsFunc(change.Changes, func(c controller.ConfigChange) bool {
 		return strings.Contains(strings.ToLower(c.Name), "ssl.truststore.")
 	})

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,6 +94,20 @@ type Described struct {
 	Timeout    time.Duration
 	Started    int64 // Unix milliseconds; -1 if no transaction has begun
 	Partitions []Partition
+}
+
+// Hanging asks a node to confirm that it coordinates no open transaction of a producer that includes
+// a partition.
+type Hanging struct {
+	Producer  int64
+	Partition Partition
+	// Epochs has the leader epoch of each partition of __transaction_state that the node must lead.
+	Epochs map[int32]int32
+}
+
+// Matches reports whether d is the transaction in question.
+func (h Hanging) Matches(d *Described) bool {
+	return d.Producer == h.Producer && slices.Contains(d.Partitions, h.Partition)
 }
 
 func refusal(err *kerr.Error) Answer { return Answer{Err: err, Producer: noProducer, Epoch: noEpoch} }

@@ -66,8 +66,8 @@ type Request struct {
 	// File is the damaged file, as a seglog.CorruptionError names it.
 	File  string
 	Peers []Peer
-	// Internal marks the topic of a group or transaction coordinator. Its damaged records are
-	// discarded only if AcceptLoss is set.
+	// Internal marks the topic of a group or transaction coordinator, or of a transform. Its
+	// damaged records are discarded only if AcceptLoss is set.
 	Internal bool
 	// AcceptLoss discards damaged records of which no reachable replica has a copy.
 	AcceptLoss bool

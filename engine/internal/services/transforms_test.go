@@ -80,7 +80,7 @@ func (c *cluster) endOffset(topic string) int64 {
 func (c *cluster) stateTopics() []string {
 	client := c.kafka()
 	defer client.Close() // tests poll, and the node limits its connections
-	names := must(kadm.NewClient(client).ListTopics(c.t.Context()))(c.t).Names()
+	names := must(kadm.NewClient(client).ListTopicsWithInternal(c.t.Context()))(c.t).Names()
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, limits.TransformPrefix+".") })
 }
 

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,7 @@ import (
 
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
+	"cairn/engine/limits"
 )
 
 // TopicCreation describes a topic to create.
@@ -98,6 +100,9 @@ func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (api.No
 	t, err := only(resp.Topics)
 	if err == nil {
 		err = failure(t.ErrorCode, t.ErrorMessage, "delete topic %s", in.Topic)
+	}
+	if errors.Is(err, kerr.InvalidTopicException) && strings.HasPrefix(in.Topic, limits.TransformPrefix) {
+		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "%v", err)
 	}
 	if err == nil {
 		awaitTopic(ctx, client, in.Topic, func(found *kmsg.MetadataResponseTopic) bool { return found == nil })
