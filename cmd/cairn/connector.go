@@ -24,6 +24,7 @@ func connectCommand() *cobra.Command {
 		connectAction("resume", "resumed", "Resume paused or stopped connectors"),
 		connectAction("stop", "stopped", "Stop connectors, so that their offsets can be changed"),
 		connectAction("restart", "restarted", "Restart the tasks of connectors"),
+		connectAction("acknowledge", "acknowledged", "Clear the findings about records that connectors have lost or repeated"),
 		connectAction("delete", "deleted", "Delete connectors, with their secrets and positions"))
 	return c
 }
@@ -106,7 +107,11 @@ func connectAction(verb, done, short string) *cobra.Command {
 				if err := connectorCall(c, method, path+suffix, nil, nil); err != nil {
 					return err
 				}
-				return newPrinter(c).result("Connector "+name+" is "+done+".", map[string]any{"name": name, done: true})
+				text := "Connector " + name + " is " + done + "."
+				if verb == "acknowledge" {
+					text = "The incidents of connector " + name + " are acknowledged."
+				}
+				return newPrinter(c).result(text, map[string]any{"name": name, done: true})
 			})
 		},
 	}

@@ -18,18 +18,25 @@ import (
 // connectorStatus is the state of a connector. With json.Number, the API's decimal strings are printed
 // as numbers, as by the other commands.
 type connectorStatus struct {
-	Name      string  `json:"name"`
-	Type      string  `json:"type"`
-	Direction string  `json:"direction"`
-	Placement string  `json:"placement"`
-	State     string  `json:"state"`
-	Target    string  `json:"target"`
-	Files     []int32 `json:"files"`
-	Findings  []struct {
-		Bad  bool   `json:"bad"`
-		Text string `json:"text"`
-	} `json:"findings"`
-	Tasks []connectorTask `json:"tasks"`
+	Name      string             `json:"name"`
+	Type      string             `json:"type"`
+	Direction string             `json:"direction"`
+	Placement string             `json:"placement"`
+	State     string             `json:"state"`
+	Target    string             `json:"target"`
+	Files     []int32            `json:"files"`
+	Findings  []connectorFinding `json:"findings"`
+	Tasks     []connectorTask    `json:"tasks"`
+}
+
+// connectorFinding is a problem of a connector or a transform.
+type connectorFinding struct {
+	Bad     bool        `json:"bad"`
+	Text    string      `json:"text"`
+	Code    string      `json:"code"`
+	Subject string      `json:"subject"`
+	Effect  string      `json:"effect,omitempty"`
+	Records json.Number `json:"records,omitempty"`
 }
 
 type connectorTask struct {

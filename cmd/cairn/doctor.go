@@ -14,6 +14,19 @@ import (
 	"cairn/engine/ensemble"
 )
 
+const (
+	// The node has rejected the credentials or the role of `cairn doctor`.
+	codeAccessDenied doctor.Code = "access-denied"
+	// `cairn doctor` finds no cairn node at the HTTP address.
+	codeHTTPUnreachable doctor.Code = "http-unreachable"
+	// The node has an older release that cannot report more.
+	codeReleaseTooOld doctor.Code = "release-too-old"
+	// `cairn doctor` cannot connect to the `--bootstrap` address.
+	codeKafkaUnreachable doctor.Code = "kafka-unreachable"
+	// Passed: `cairn doctor` can connect to the `--bootstrap` address.
+	codeKafkaReachable doctor.Code = "kafka-reachable"
+)
+
 func doctorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor", Short: "Diagnose a running node and its cluster; exit code 1 if there is a problem", Args: cobra.NoArgs,
@@ -71,9 +84,9 @@ func examine(ctx context.Context, at *consoleClient) []doctor.Finding {
 	case errors.Is(err, errUnknownPath):
 		return examineOlder(ctx, at)
 	case errors.Is(err, errAccessDenied):
-		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf("%s: %v", at.at, err)}}
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeAccessDenied, Subject: "address/" + at.at, Text: fmt.Sprintf("%s: %v", at.at, err)}}
 	case err != nil:
-		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf(
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.at, Text: fmt.Sprintf(
 			"cannot reach a node at %s: %v; start one with `cairn start`, or set another address with --http", at.at, err)}}
 	}
 	return got.Findings
@@ -87,7 +100,8 @@ func examineOlder(ctx context.Context, at *consoleClient) []doctor.Finding {
 		Error string `json:"error"`
 	}
 	if err := at.get(ctx, "/readyz", &ready); err != nil {
-		return []doctor.Finding{{Grade: doctor.Bad, Text: fmt.Sprintf("%s is not a cairn node: %v", at.at, err)}}
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.at,
+			Text: fmt.Sprintf("%s is not a cairn node: %v", at.at, err)}}
 	}
 	var c ensemble.Cluster
 	if !ready.OK {
@@ -95,7 +109,8 @@ func examineOlder(ctx context.Context, at *consoleClient) []doctor.Finding {
 	} else if err := at.get(ctx, "/cluster", &c); err != nil {
 		c = ensemble.Cluster{Leader: 1} // a standalone node of that version has no /cluster
 	}
-	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Text: "the node at " + at.at + " runs an older version of cairn that cannot report more: upgrade it"})
+	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Code: codeReleaseTooOld, Subject: "address/" + at.at,
+		Text: "the node at " + at.at + " runs an older version of cairn that cannot report more: upgrade it"})
 }
 
 // errUnknownPath means that the server responded with 404.
@@ -128,8 +143,8 @@ func (at *consoleClient) get(ctx context.Context, path string, into any) error {
 func reachKafka(c *cobra.Command) doctor.Finding {
 	client, err := kafka(c)
 	if err != nil {
-		return doctor.Finding{Grade: doctor.Bad, Text: err.Error()}
+		return doctor.Finding{Grade: doctor.Bad, Code: codeKafkaUnreachable, Subject: "cluster", Text: err.Error()}
 	}
 	client.Close()
-	return doctor.Finding{Grade: doctor.Fine, Text: "Kafka is reachable"}
+	return doctor.Finding{Grade: doctor.Fine, Code: codeKafkaReachable, Subject: "cluster", Text: "Kafka is reachable"}
 }

@@ -32,6 +32,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"reference/settings.md": settingsPage(),
 		"reference/commands.md": commandsPage(),
 		"reference/metrics.md":  metricsPage(t, asked.metrics),
+		"reference/findings.md": findingsPage(t),
 		"reference/apis.md":     apisPage(asked),
 		"sizing.md":             withTable(t, "sizing.md", limitsTable()),
 	} {

@@ -22,18 +22,21 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 				repaired = append(repaired, r.Subject())
 				continue
 			}
+			code := codeDataLost
 			if r.State != damage.Lost {
-				d.corrupt = append(d.corrupt, r.Partition)
+				code, d.corrupt = codeDataCorrupt, append(d.corrupt, r.Partition)
 			}
 			if open++; open <= damagedMax {
-				d.addf(Bad, "node %d: %s", n.Node, DescribeDamage(r))
+				d.addf(Bad, code, about(n.Node, "data", r.Subject()), "node %d: %s", n.Node, DescribeDamage(r))
 			}
 		}
 		if open > damagedMax {
-			d.addf(Bad, "node %d has more corruption: `cairn scrub --status` lists it", n.Node)
+			d.addf(Bad, codeCorruptionUnlisted, about(n.Node),
+				"node %d has more corruption: `cairn scrub --status` lists it", n.Node)
 		}
 		if len(repaired) > 0 {
-			d.addf(Note, "node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, abbreviate(slices.Compact(slices.Sorted(slices.Values(repaired)))))
+			d.addf(Note, codeCorruptionRepaired, about(n.Node),
+				"node %d has repaired corruption in %s; nothing was lost, but replace its disk if this recurs", n.Node, abbreviate(slices.Compact(slices.Sorted(slices.Values(repaired)))))
 		}
 	}
 }

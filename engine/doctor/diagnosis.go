@@ -33,6 +33,14 @@ type Report struct {
 type Finding struct {
 	Grade Grade  `json:"grade"`
 	Text  string `json:"text"`
+	// Code is the kind of finding. Subject is what it is about, such as "cluster", "node/2" or
+	// "connector/cloud". Unlike Text, both stay the same while the finding lasts.
+	Code    Code   `json:"code"`
+	Subject string `json:"subject"`
+	// Effect says what has happened to records of a connector, such as "dropped". Records is their
+	// number, or 0 if it is unknown.
+	Effect  string `json:"effect,omitempty"`
+	Records int64  `json:"records,omitempty"`
 }
 
 // Grade is the severity of a finding.
@@ -48,6 +56,7 @@ const (
 // Facts is the state of the node and its cluster from which a diagnosis is made. A field whose
 // value is unknown is left at zero.
 type Facts struct {
+	Node     int32 // the ID of this node
 	Failed   error // the fatal error that stopped the node, if any
 	Unready  error // why the node is not serving clients; nil if it is
 	Cluster  ensemble.Cluster
@@ -87,7 +96,7 @@ type Facts struct {
 	ClientState []budget.Usage
 	// KeyIndexes lists the key indexes on this node that need attention.
 	KeyIndexes []KeyIndex
-	// Connectors holds the findings of the connector runtime.
+	// Connectors holds the findings of the connector runtime. An empty subject means this node.
 	Connectors []Finding
 }
 
@@ -99,7 +108,7 @@ const membersBehindMax = 1000
 
 // Diagnose returns all findings, the most severe first.
 func Diagnose(f *Facts) []Finding {
-	d := &diagnosis{}
+	d := &diagnosis{node: f.Node}
 	d.process(f)
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
@@ -112,14 +121,19 @@ func Diagnose(f *Facts) []Finding {
 		d.olderReleases(f.Catalog)
 	}
 	if f.Late.Count > 0 {
-		d.addf(Bad, "hanging transactions block read_committed consumers in %s: %s; find and abort them with `cairn transaction hanging` and `cairn transaction abort`",
+		d.addf(Bad, codeTransactionsHanging, about(d.node),
+			"hanging transactions block read_committed consumers in %s: %s; find and abort them with `cairn transaction hanging` and `cairn transaction abort`",
 			plural.Count(f.Late.Count, "partition"), f.Late)
 	}
 	if f.Long.Count > 0 {
-		d.addf(Note, "read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
+		d.addf(Note, codeTransactionsLong, about(d.node),
+			"read_committed consumers are blocked by %s open for over a minute: %s", plural.Count(f.Long.Count, "transaction"), f.Long)
 	}
 	d.keyIndexes(f.KeyIndexes)
-	d.found = append(d.found, f.Connectors...)
+	for _, found := range f.Connectors {
+		found.Subject = cmp.Or(found.Subject, about(d.node))
+		d.found = append(d.found, found)
+	}
 	d.security(f.Security)
 	d.settings(f)
 	d.space(f)
@@ -127,7 +141,7 @@ func Diagnose(f *Facts) []Finding {
 	d.machine(&f.Machine)
 	d.wear(f)
 	for _, problem := range f.Devices {
-		d.addf(Note, "%s", problem)
+		d.addf(Note, codeDeviceUnsupported, about(d.node), "%s", problem)
 	}
 	d.time(f)
 	d.certificate(f)
@@ -149,28 +163,30 @@ func Members(c ensemble.Cluster) []Finding {
 
 // diagnosis collects findings. Its methods are called in order of urgency.
 type diagnosis struct {
+	node    int32
 	found   []Finding
 	corrupt []string // partitions with a replica that is waiting for repair
 }
 
-func (d *diagnosis) addf(g Grade, format string, args ...any) {
-	d.found = append(d.found, Finding{g, fmt.Sprintf(format, args...)})
+func (d *diagnosis) addf(g Grade, code Code, subject, format string, args ...any) {
+	d.found = append(d.found, Finding{Grade: g, Code: code, Subject: subject, Text: fmt.Sprintf(format, args...)})
 }
 
 func (d *diagnosis) process(f *Facts) {
 	switch {
 	case f.Failed != nil:
-		d.addf(Bad, "this node has failed and must be restarted: %v", f.Failed)
+		d.addf(Bad, codeNodeFailed, about(d.node), "this node has failed and must be restarted: %v", f.Failed)
 	case f.Unready != nil:
-		d.addf(Bad, "this node is not serving clients: %v", f.Unready)
+		d.addf(Bad, codeNodeNotServing, about(d.node), "this node is not serving clients: %v", f.Unready)
 	default:
-		d.addf(Fine, "this node is serving clients")
+		d.addf(Fine, codeNodeServing, about(d.node), "this node is serving clients")
 	}
 	if f.Ensemble.Differs {
-		d.addf(Bad, "this node's znodes differ from those of the other nodes and are being resynchronised: check its memory and its disk")
+		d.addf(Bad, codeZnodesDiffer, about(d.node),
+			"this node's znodes differ from those of the other nodes and are being resynchronised: check its memory and its disk")
 	}
 	if err := f.Ensemble.Snapshot.Err; err != nil {
-		d.addf(Bad, "the last snapshot of the znodes failed and will be retried: %v", err)
+		d.addf(Bad, codeSnapshotFailed, about(d.node), "the last snapshot of the znodes failed and will be retried: %v", err)
 	}
 }
 
@@ -178,7 +194,7 @@ func (d *diagnosis) process(f *Facts) {
 // tolerates.
 func (d *diagnosis) members(c ensemble.Cluster) {
 	if c.Trouble != "" && c.Leader == 0 {
-		d.addf(Bad, "the cluster cannot accept writes: %s", c.Trouble)
+		d.addf(Bad, codeQuorumLost, wholeCluster, "the cluster cannot accept writes: %s", c.Trouble)
 	}
 	voters, alive := 0, 0
 	var builds []string
@@ -191,31 +207,38 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 		}
 		switch {
 		case m.State == "waiting":
-			d.addf(Note, "node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
+			d.addf(Note, codeNodeNotJoined, about(m.Server),
+				"node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
 		case !m.Alive:
-			d.addf(Bad, "node %d at %s is unreachable: start it, or check its network connection to the other nodes", m.Server, m.Peer)
+			d.addf(Bad, codeNodeUnreachable, about(m.Server),
+				"node %d at %s is unreachable: start it, or check its network connection to the other nodes", m.Server, m.Peer)
 		case m.State == "joining":
-			d.addf(Note, "node %d is joining and does not vote yet", m.Server)
+			d.addf(Note, codeNodeJoining, about(m.Server), "node %d is joining and does not vote yet", m.Server)
 		case m.Behind > membersBehindMax:
-			d.addf(Note, "node %d is %d raft log entries behind: it is catching up, or is too slow", m.Server, m.Behind)
+			d.addf(Note, codeNodeLagging, about(m.Server),
+				"node %d is %d raft log entries behind: it is catching up, or is too slow", m.Server, m.Behind)
 		}
 		if m.Build != "" && !slices.Contains(builds, m.Build) {
 			builds = append(builds, m.Build)
 		}
 	}
 	if len(builds) > 1 {
-		d.addf(Note, "the nodes run different builds of cairn: %s", strings.Join(builds, ", "))
+		d.addf(Note, codeBuildsDiffer, wholeCluster,
+			"the nodes run different builds of cairn: %s", strings.Join(builds, ", "))
 	}
 	spare := alive - quorum.Majority(voters)
 	switch {
 	case len(c.Members) < 2 || c.Leader == 0:
 	case voters == 1:
-		d.addf(Note, "only one of %d nodes is a voter: writes stop if node %d fails; a cluster of three nodes tolerates the failure of any one", len(c.Members), c.Leader)
+		d.addf(Note, codeSingleVoter, wholeCluster,
+			"only one of %d nodes is a voter: writes stop if node %d fails; a cluster of three nodes tolerates the failure of any one", len(c.Members), c.Leader)
 	case spare == 0:
-		d.addf(Note, "%d of %d voters are online, the minimum for a quorum: writes stop if one more fails", alive, voters)
+		d.addf(Note, codeQuorumAtMinimum, wholeCluster,
+			"%d of %d voters are online, the minimum for a quorum: writes stop if one more fails", alive, voters)
 	default:
-		d.addf(Fine, "%d of %d voters are online: the cluster tolerates %s", alive, voters, plural.Count(spare, "more failure"))
+		d.addf(Fine, codeQuorumRedundant, wholeCluster,
+			"%d of %d voters are online: the cluster tolerates %s", alive, voters, plural.Count(spare, "more failure"))
 	}
 }
 
@@ -262,24 +285,28 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 	for _, x := range []struct {
 		names []string
 		grade Grade
+		code  Code
 		text  string
 	}{
-		{offline, Bad, "no leader, so reads and writes fail"},
-		{corrupt, Bad, "no leader until corruption is repaired"},
-		{lost, Bad, "no leader: the nodes that had a complete copy are online, but without that data. If those disks are permanently lost, " + repair.advice() +
+		{offline, Bad, codePartitionsLeaderless, "no leader, so reads and writes fail"},
+		{corrupt, Bad, codePartitionsCorrupt, "no leader until corruption is repaired"},
+		{lost, Bad, codePartitionsLost, "no leader: the nodes that had a complete copy are online, but without that data. If those disks are permanently lost, " + repair.advice() +
 			". To do this automatically for a topic in the future, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
-		{refused, Bad, "fewer in-sync replicas than min.insync.replicas, so writes with acks=all are rejected"},
-		{lacking, Note, "fewer in-sync replicas than the replication factor; the other replicas catch up once their nodes are online"},
+		{refused, Bad, codePartitionsUnderMinISR, "fewer in-sync replicas than min.insync.replicas, so writes with acks=all are rejected"},
+		{lacking, Note, codePartitionsUnderReplicated, "fewer in-sync replicas than the replication factor; the other replicas catch up once their nodes are online"},
 	} {
 		if len(x.names) > 0 {
-			d.addf(x.grade, "%s %s %s: %s", plural.Count(len(x.names), "partition"), plural.Choose(len(x.names), "has", "have"), x.text, abbreviate(x.names))
+			d.addf(x.grade, x.code, wholeCluster,
+				"%s %s %s: %s", plural.Count(len(x.names), "partition"), plural.Choose(len(x.names), "has", "have"), x.text, abbreviate(x.names))
 		}
 	}
 	if len(offline) > 0 && len(lost) == 0 {
-		d.addf(Note, "start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
+		d.addf(Note, codePartitionsNeedNodes, wholeCluster,
+			"start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
 	}
 	if len(offline)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
-		d.addf(Fine, "every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
+		d.addf(Fine, codePartitionsInSync, wholeCluster,
+			"every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
 	}
 }
 
@@ -296,18 +323,22 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		for _, dir := range b.LogDirs {
 			if dir.Failed {
-				d.addf(Bad, "node %d cannot use its log directory %s: check that disk and the node's log", b.ID, dir.Path)
+				d.addf(Bad, codeLogDirectoryFailed, about(b.ID, "directory", dir.Path),
+					"node %d cannot use its log directory %s: check that disk and the node's log", b.ID, dir.Path)
 			}
 		}
 		if n := len(b.Offline); n > 0 {
-			d.addf(Bad, "node %d cannot serve its replicas of %s: see the node's log for the reason", b.ID, plural.Count(n, "topic"))
+			d.addf(Bad, codeReplicasOffline, about(b.ID),
+				"node %d cannot serve its replicas of %s: see the node's log for the reason", b.ID, plural.Count(n, "topic"))
 		}
 		if s.Draining(b.ID) {
-			d.addf(Note, "node %d is draining, so its replicas move to other nodes: if the drain was interrupted, run `cairn cluster drain` on that node to finish it, or add --cancel", b.ID)
+			d.addf(Note, codeNodeDraining, about(b.ID),
+				"node %d is draining, so its replicas move to other nodes: if the drain was interrupted, run `cairn cluster drain` on that node to finish it, or add --cancel", b.ID)
 		}
 	}
 	if s.Rebalance.Paused {
-		d.addf(Note, "automatic rebalancing of replicas and voters is paused: resume it with `cairn cluster rebalance resume`")
+		d.addf(Note, codeRebalancingPaused, wholeCluster,
+			"automatic rebalancing of replicas and voters is paused: resume it with `cairn cluster rebalance resume`")
 	}
 }
 
@@ -325,7 +356,8 @@ func (d *diagnosis) unreachable(c ensemble.Cluster, s *catalog.Snapshot) {
 		}
 	}
 	if len(nodes) > 0 {
-		d.addf(Bad, "Kafka clients on other machines cannot reach the partitions led by these nodes, which advertise only loopback: %s; start the nodes with --lan or --kafka-listen", strings.Join(nodes, ", "))
+		d.addf(Bad, codeLoopbackAdvertised, wholeCluster,
+			"Kafka clients on other machines cannot reach the partitions led by these nodes, which advertise only loopback: %s; start the nodes with --lan or --kafka-listen", strings.Join(nodes, ", "))
 	}
 }
 
@@ -346,10 +378,12 @@ func (d *diagnosis) topics(s *catalog.Snapshot) {
 		}
 	}
 	if len(unflushed) > 0 {
-		d.addf(Note, "a power failure can lose acknowledged records in %s with cairn.durability=replicated: %s", plural.Count(len(unflushed), "topic"), abbreviate(unflushed))
+		d.addf(Note, codeTopicsUnflushed, wholeCluster,
+			"a power failure can lose acknowledged records in %s with cairn.durability=replicated: %s", plural.Count(len(unflushed), "topic"), abbreviate(unflushed))
 	}
 	if len(unclean) > 0 {
-		d.addf(Note, "a leader election can lose acknowledged records in %s with unclean.leader.election.enable=true: %s", plural.Count(len(unclean), "topic"), abbreviate(unclean))
+		d.addf(Note, codeUncleanElectionEnabled, wholeCluster,
+			"a leader election can lose acknowledged records in %s with unclean.leader.election.enable=true: %s", plural.Count(len(unclean), "topic"), abbreviate(unclean))
 	}
 }
 
@@ -359,15 +393,16 @@ func (d *diagnosis) settings(f *Facts) {
 	for _, u := range f.Unkept {
 		switch {
 		case u.Grave:
-			d.addf(Bad, "the setting %s is not applied: %s", u.Name, u.Why)
+			d.addf(Bad, codeSettingNotApplied, about(d.node, "setting", u.Name), "the setting %s is not applied: %s", u.Name, u.Why)
 		case u.Why != "":
-			d.addf(Note, "the setting %s has no effect: %s", u.Name, u.Why)
+			d.addf(Note, codeSettingIgnored, about(d.node, "setting", u.Name), "the setting %s has no effect: %s", u.Name, u.Why)
 		default:
 			harmless = append(harmless, u.Name)
 		}
 	}
 	if len(harmless) > 0 {
-		d.addf(Note, "these Kafka settings have no effect in cairn: %s", strings.Join(harmless, ", "))
+		d.addf(Note, codeSettingIgnored, about(d.node),
+			"these Kafka settings have no effect in cairn: %s", strings.Join(harmless, ", "))
 	}
 	if f.Catalog == nil {
 		return
@@ -379,25 +414,30 @@ func (d *diagnosis) settings(f *Facts) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		d.addf(Note, "the setting %s has no effect, but is set on these topics: %s", name, abbreviate(topics[name]))
+		d.addf(Note, codeTopicSettingIgnored, "setting/"+name,
+			"the setting %s has no effect, but is set on these topics: %s", name, abbreviate(topics[name]))
 	}
 }
 
 func (d *diagnosis) space(f *Facts) {
 	switch s := f.Space; {
 	case s.Waits:
-		d.addf(Bad, "the disk is full, and this node cannot write: free some space, and the node resumes automatically")
+		d.addf(Bad, codeRaftDiskFull, about(d.node),
+			"the disk is full, and this node cannot write: free some space, and the node resumes automatically")
 	case s.Out():
-		d.addf(Bad, "the disk is full, and ZooKeeper clients cannot add data: delete topics, znodes or other files")
+		d.addf(Bad, codeRaftDiskFull, about(d.node),
+			"the disk is full, and ZooKeeper clients cannot add data: delete topics, znodes or other files")
 	case s.Short():
-		d.addf(Bad, "the disk is nearly full, and ZooKeeper writes are limited to 4 KiB each: delete topics, znodes or other files")
+		d.addf(Bad, codeRaftDiskFull, about(d.node),
+			"the disk is nearly full, and ZooKeeper writes are limited to 4 KiB each: delete topics, znodes or other files")
 	}
 	if most := f.Ensemble.TreeBytesMax; most > 0 {
 		switch used := f.Ensemble.TreeBytes * 100 / most; {
 		case used >= strain.FullPercentFailing:
-			d.addf(Bad, "znodes use %d %% of their memory limit: delete some, or give cairn more memory with --memory", used)
+			d.addf(Bad, codeLimitUsage, about(d.node, "limit", LimitZnodeBytes),
+				"znodes use %d %% of their memory limit: delete some, or give cairn more memory with --memory", used)
 		case used >= strain.FullPercentLow:
-			d.addf(Note, "znodes use %d %% of their memory limit", used)
+			d.addf(Note, codeLimitUsage, about(d.node, "limit", LimitZnodeBytes), "znodes use %d %% of their memory limit", used)
 		}
 	}
 }
@@ -407,9 +447,9 @@ func (d *diagnosis) machine(m *strain.Machine) {
 	for _, need := range strain.Needs {
 		switch f := found[need]; f.Level {
 		case strain.Failing:
-			d.addf(Bad, "%s", f.Text)
+			d.addf(Bad, needCodes[need], about(d.node), "%s", f.Text)
 		case strain.Low:
-			d.addf(Note, "%s", f.Text)
+			d.addf(Note, needCodes[need], about(d.node), "%s", f.Text)
 		}
 	}
 }
@@ -417,11 +457,13 @@ func (d *diagnosis) machine(m *strain.Machine) {
 func (d *diagnosis) time(f *Facts) {
 	switch {
 	case f.GoodClock:
-		d.addf(Fine, "the clock is synchronised or trusted")
+		d.addf(Fine, codeClockSynchronised, about(d.node), "the clock is synchronised or trusted")
 	case !f.Credible:
-		d.addf(Bad, "the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
+		d.addf(Bad, codeClockWrong, about(d.node),
+			"the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
 	default:
-		d.addf(Note, "the kernel does not report the clock as synchronised; run an NTP client, or start with --clock trusted")
+		d.addf(Note, codeClockUnsynchronised, about(d.node),
+			"the kernel does not report the clock as synchronised; run an NTP client, or start with --clock trusted")
 	}
 }
 
@@ -430,23 +472,27 @@ const certificateSoon = 30 * 24 * time.Hour
 
 func (d *diagnosis) certificate(f *Facts) {
 	for _, text := range f.ListenerFailures {
-		d.addf(Bad, "%s", text)
+		d.addf(Bad, codeListenerFailing, about(d.node), "%s", text)
 	}
 	for _, text := range f.ListenerWarnings {
-		d.addf(Note, "%s", text)
+		d.addf(Note, codeListenerWarning, about(d.node), "%s", text)
 	}
 	if len(f.NeedsClock) > 0 && !f.GoodClock {
-		d.addf(Bad, "logins with %s are refused while the clock is not synchronised: run an NTP client, or start with --clock trusted", strings.Join(f.NeedsClock, " or "))
+		d.addf(Bad, codeAuthenticationNeedsClock, about(d.node),
+			"logins with %s are refused while the clock is not synchronised: run an NTP client, or start with --clock trusted", strings.Join(f.NeedsClock, " or "))
 	}
 	switch left := f.Certificate.Sub(f.Clock); {
 	case f.Certificate.IsZero() || !f.Credible || left > certificateSoon:
 	case left <= 0:
-		d.addf(Bad, "the server's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
+		d.addf(Bad, codeCertificateExpired, about(d.node),
+			"the server's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
 	default:
-		d.addf(Note, "the server's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
+		d.addf(Note, codeCertificateExpiring, about(d.node),
+			"the server's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
 	}
 	if !f.GoodClock && !f.Certificate.IsZero() {
-		d.addf(Note, "the validity dates of client certificates are not checked while the clock is not synchronised")
+		d.addf(Note, codeCertificateDatesUnchecked, about(d.node),
+			"the validity dates of client certificates are not checked while the clock is not synchronised")
 	}
 }
 
@@ -471,11 +517,12 @@ func (d *diagnosis) exposure(listeners map[string]net.Addr) {
 	slices.Sort(open)
 	switch {
 	case len(open) > 0:
-		d.addf(Note, "these listeners are open to the network without authentication, so any client can read and write: %s", strings.Join(open, ", "))
+		d.addf(Note, codeListenersUnauthenticated, about(d.node),
+			"these listeners are open to the network without authentication, so any client can read and write: %s", strings.Join(open, ", "))
 	case login:
-		d.addf(Fine, "all listeners that are open to the network require authentication")
+		d.addf(Fine, codeListenersAuthenticated, about(d.node), "all listeners that are open to the network require authentication")
 	default:
-		d.addf(Fine, "this node accepts clients only from this machine")
+		d.addf(Fine, codeListenersLocal, about(d.node), "this node accepts clients only from this machine")
 	}
 }
 

@@ -24,7 +24,8 @@ func (d *diagnosis) olderReleases(s *catalog.Snapshot) {
 	if len(nodes) > 0 && len(topics) > 0 {
 		slices.Sort(nodes)
 		slices.Sort(topics)
-		d.addf(Bad, "cairn.append=conditional or cairn.audit=true is set on %s (%s), but an older release would neither check nor sign the records as their leader; upgrade or stop these nodes: %s",
+		d.addf(Bad, codeTopicFeatureUnsupported, wholeCluster,
+			"cairn.append=conditional or cairn.audit=true is set on %s (%s), but an older release would neither check nor sign the records as their leader; upgrade or stop these nodes: %s",
 			plural.Count(len(topics), "topic"), abbreviate(topics), abbreviate(nodes))
 	}
 }

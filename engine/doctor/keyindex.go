@@ -22,11 +22,13 @@ func (d *diagnosis) keyIndexes(all []KeyIndex) {
 		}
 	}
 	if len(failing) > 0 {
-		d.addf(Bad, "this node cannot update the key index of %s (%s), so conditional appends and `cairn get` fail for the partitions that it leads: %v",
+		d.addf(Bad, codeKeyIndexFailing, about(d.node),
+			"this node cannot update the key index of %s (%s), so conditional appends and `cairn get` fail for the partitions that it leads: %v",
 			plural.Count(len(failing), "partition"), abbreviate(failing), cause)
 	}
 	if len(building) > 0 {
-		d.addf(Note, "this node is building the key index of %s (%s), with %d offsets to go; until then, conditional appends and `cairn get` are delayed for the partitions that it leads",
+		d.addf(Note, codeKeyIndexBuilding, about(d.node),
+			"this node is building the key index of %s (%s), with %d offsets to go; until then, conditional appends and `cairn get` are delayed for the partitions that it leads",
 			plural.Count(len(building), "partition"), abbreviate(building), behind)
 	}
 }

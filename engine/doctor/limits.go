@@ -49,9 +49,11 @@ func (d *diagnosis) limits(f *Facts) {
 		switch {
 		case !ok || l.Max <= 0:
 		case l.Used >= l.Max:
-			d.addf(Bad, "the limit of %d %s is reached, and new ones are refused: %s", l.Max, text.what, text.advice)
+			d.addf(Bad, codeLimitUsage, about(d.node, "limit", l.Name),
+				"the limit of %d %s is reached, and new ones are refused: %s", l.Max, text.what, text.advice)
 		case l.Used*100/l.Max >= strain.FullPercentLow:
-			d.addf(Note, "there are %d %s, %d %% of the limit of %d: %s", l.Used, text.what, l.Used*100/l.Max, l.Max, text.advice)
+			d.addf(Note, codeLimitUsage, about(d.node, "limit", l.Name),
+				"there are %d %s, %d %% of the limit of %d: %s", l.Used, text.what, l.Used*100/l.Max, l.Max, text.advice)
 		}
 	}
 	for _, u := range f.ClientState {
@@ -64,19 +66,22 @@ func (d *diagnosis) limits(f *Facts) {
 // clients are rejected.
 func (d *diagnosis) clientState(u budget.Usage) {
 	if u.EvictingEarly {
-		d.addf(Bad, "node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
-			"give it as much --memory as the other nodes", u.Node)
+		d.addf(Bad, codeProducerStateEvicted, about(u.Node),
+			"node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
+				"give it as much --memory as the other nodes", u.Node)
 	}
 	if u.Limit <= 0 || u.Used*100/u.Limit < strain.FullPercentLow {
 		return
 	}
+	subject := about(u.Node, "limit", string(u.Kind))
 	use := fmt.Sprintf("on node %d use %d %% of their %.1f MiB", u.Node, u.Used*100/u.Limit, float64(u.Limit)/(1<<20))
 	if u.Kind == budget.Groups {
 		const advice = "delete idle groups with `cairn group delete --idle 24h`, or " + moreMemory
 		if u.Refusing || u.Used >= u.Limit {
-			d.addf(Bad, "consumer groups %s, and new groups are refused: %s", use, advice)
+			d.addf(Bad, codeLimitUsage, subject, "consumer groups %s, and new groups are refused: %s", use, advice)
 		} else {
-			d.addf(Note, "consumer groups %s, and new groups are refused at 100 %%: %s", use, advice)
+			d.addf(Note, codeLimitUsage, subject,
+				"consumer groups %s, and new groups are refused at 100 %%: %s", use, advice)
 		}
 		return
 	}
@@ -85,9 +90,11 @@ func (d *diagnosis) clientState(u budget.Usage) {
 		what = "transactional ids"
 	}
 	if u.Refusing {
-		d.addf(Bad, "%s %s, and new ones had to wait in the last ten minutes: make applications reuse their %s, lower cairn.retry.window.ms, or %s",
+		d.addf(Bad, codeLimitUsage, subject,
+			"%s %s, and new ones had to wait in the last ten minutes: make applications reuse their %s, lower cairn.retry.window.ms, or %s",
 			what, use, what, moreMemory)
 	} else {
-		d.addf(Note, "%s %s; idle ones are evicted as needed (%d so far)", what, use, u.Evicted)
+		d.addf(Note, codeLimitUsage, subject,
+			"%s %s; idle ones are evicted as needed (%d so far)", what, use, u.Evicted)
 	}
 }

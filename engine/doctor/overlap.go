@@ -21,10 +21,11 @@ func (d *diagnosis) overlap(o *CAOverlap) {
 	if o == nil {
 		return
 	}
-	d.addf(Note, "a CA rotation is in progress, and the old CA's key is still valid: "+
+	d.addf(Note, codeCARotating, wholeCluster, "a CA rotation is in progress, and the old CA's key is still valid: "+
 		"give every client the output of `cairn cluster ca`, and then run `cairn security rotate-ca --finish`")
 	if n := len(o.Reissue); n > 0 {
-		d.addf(Note, "%s %s no client certificate from the new CA yet (%s): run `cairn user certificate NAME`",
+		d.addf(Note, codeCertificatesFromOldCA, wholeCluster,
+			"%s %s no client certificate from the new CA yet (%s): run `cairn user certificate NAME`",
 			plural.Count(n, "user"), plural.Choose(n, "has", "have"), abbreviate(o.Reissue))
 	}
 }

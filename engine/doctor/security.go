@@ -37,21 +37,26 @@ func (d *diagnosis) security(s Security) {
 		return
 	}
 	for _, id := range s.Silent {
-		d.addf(Bad, "node %d does not confirm the security policy; if it runs an older release, it ignores the policy and may serve anonymous clients: upgrade or stop that node", id)
+		d.addf(Bad, codePolicyUnconfirmed, about(id),
+			"node %d does not confirm the security policy; if it runs an older release, it ignores the policy and may serve anonymous clients: upgrade or stop that node", id)
 	}
 	if s.NoAdmin {
-		d.addf(Bad, "the cluster has a security policy but no admin, so it cannot be administered remotely: run `cairn user create NAME --role admin` on a node's machine")
+		d.addf(Bad, codeAdminMissing, wholeCluster,
+			"the cluster has a security policy but no admin, so it cannot be administered remotely: run `cairn user create NAME --role admin` on a node's machine")
 	}
 	if s.NodePort == policy.Off {
-		d.addf(Bad, "the port for traffic between nodes is unauthenticated, so a client that reaches it can bypass the security policy: run `cairn security enable` without --open-node-port")
+		d.addf(Bad, codeNodePortUnauthenticated, wholeCluster,
+			"the port for traffic between nodes is unauthenticated, so a client that reaches it can bypass the security policy: run `cairn security enable` without --open-node-port")
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		if s.Nodes[id].SkipsZnodeACLs && s.Policy.ACLs != policy.Off {
-			d.addf(Bad, "node %d has skipACL=yes in its zoo.cfg, although the security policy requires ACLs: remove that setting", id)
+			d.addf(Bad, codeZnodeACLsSkipped, about(id),
+				"node %d has skipACL=yes in its zoo.cfg, although the security policy requires ACLs: remove that setting", id)
 		}
 	}
 	if s.Policy.InTransition() {
-		d.addf(Note, "the security policy is in its transition period, so it does not protect the cluster yet: run `cairn security enable` once the clients are reconfigured")
+		d.addf(Note, codePolicyInTransition, wholeCluster,
+			"the security policy is in its transition period, so it does not protect the cluster yet: run `cairn security enable` once the clients are reconfigured")
 	}
 }
 
@@ -86,7 +91,8 @@ func (d *diagnosis) differences(s Security) {
 		remedy = "give all nodes the same security settings"
 	}
 	for _, p := range order {
-		d.addf(Bad, "the nodes differ in security: unlike %s, %s %s not %s; %s", p.strong, p.weak, plural.Choose(count[p], "does", "do"), strings.Join(lacks[p], ", or "), remedy)
+		d.addf(Bad, codeSecurityDiffers, wholeCluster,
+			"the nodes differ in security: unlike %s, %s %s not %s; %s", p.strong, p.weak, plural.Choose(count[p], "does", "do"), strings.Join(lacks[p], ", or "), remedy)
 	}
 }
 

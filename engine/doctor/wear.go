@@ -10,7 +10,7 @@ func (d *diagnosis) wear(f *Facts) {
 	}
 	for _, flash := range f.Machine.Flash {
 		if advice := flash.Advice(interval); advice != "" {
-			d.addf(Note, "%s", advice)
+			d.addf(Note, codeFlashWriteRate, about(d.node, "device", flash.Name), "%s", advice)
 		}
 	}
 }

@@ -28,6 +28,9 @@ import (
 	"cairn/platform/identity"
 )
 
+// The node waits to create or join a cluster.
+const codeNodeWithoutCluster doctor.Code = "node-without-cluster"
+
 // Reconfig is the request body of POST /cluster/reconfig. Joining and Leaving have the syntax of
 // ZooKeeper's reconfig command.
 type Reconfig struct {
@@ -100,7 +103,7 @@ func Bootstrap(waitingFor func() string, refused func() bool) []console.Section 
 			if refused() {
 				grade = doctor.Bad
 			}
-			return doctor.Report{Findings: []doctor.Finding{{Grade: grade, Text: trouble()}}}
+			return doctor.Report{Findings: []doctor.Finding{{Grade: grade, Code: codeNodeWithoutCluster, Subject: "cluster", Text: trouble()}}}
 		})},
 		{Path: "/healthz", Handler: httpjson.Probe(func() error { return nil })},
 		api.Unavailable(fail),

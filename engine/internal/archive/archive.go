@@ -62,7 +62,9 @@ type Header struct {
 
 // Topic is a topic's definition, and the offsets of its partitions at the consistency point.
 type Topic struct {
-	Name              string `json:"name"`
+	Name string `json:"name"`
+	// ID is the topic ID, to which the positions of connectors refer. Older backups lack it.
+	ID                []byte `json:"id,omitempty"`
 	ReplicationFactor int    `json:"replication_factor"`
 	// AutoReplication is true if the replication factor follows the number of nodes.
 	AutoReplication bool `json:"auto_replication,omitempty"`

@@ -250,7 +250,7 @@ func (p *point) describe(m *archive.Manifest) {
 	}
 	for _, t := range p.topics {
 		topic := archive.Topic{
-			Name: t.Name, ReplicationFactor: t.ReplicationFactor(), AutoReplication: t.AutoReplication,
+			Name: t.Name, ID: t.ID[:], ReplicationFactor: t.ReplicationFactor(), AutoReplication: t.AutoReplication,
 			Settings: t.Overrides, Retention: retentionOf(s.Settings, t.Overrides),
 		}
 		for _, r := range t.ranges {

@@ -20,7 +20,7 @@ func (r *Reporter) Facts() *doctor.Facts {
 	d := &r.deps
 	now := d.Clock.Now().Wall
 	f := &doctor.Facts{
-		Failed: d.Failed(), Unready: r.CheckReady(), Ensemble: d.Ensemble.Status(), Doors: d.Addresses(),
+		Node: r.cfg.NodeID, Failed: d.Failed(), Unready: r.CheckReady(), Ensemble: d.Ensemble.Status(), Doors: d.Addresses(),
 		Clock: now, Credible: d.ClockPlausible(now), GoodClock: d.ClockSynchronised(),
 	}
 	// Gather the additional facts concurrently, so that the timeouts for unreachable nodes do not

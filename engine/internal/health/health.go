@@ -98,6 +98,9 @@ func (r *Reporter) Add(metrics func(io.Writer), facts FactSource) {
 	r.deps.Metrics, r.deps.Facts = append(r.deps.Metrics, metrics), append(r.deps.Facts, facts)
 }
 
+// ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.
+func (r *Reporter) ClockSynchronised() bool { return r.deps.ClockSynchronised() }
+
 // Sections returns the routes /healthz, /readyz and /doctor.
 func (r *Reporter) Sections() []console.Section {
 	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: doctor.Diagnose(r.Facts())} }

@@ -13,6 +13,9 @@ import (
 	"cairn/engine/limits"
 )
 
+// The security settings of the other nodes cannot be read.
+const codeSecurityUnknown doctor.Code = "security-unknown"
+
 // Status is the response to GET /security.
 type Status struct {
 	// Policy is nil if the cluster has never had a policy.
@@ -215,7 +218,7 @@ func (s *Service) Status(ctx context.Context) Status {
 	facts, nodes, err := s.facts(ctx)
 	status := Status{Policy: savedOf(facts.Policy).Policy, NodePort: facts.NodePort, Nodes: nodes, Findings: facts.Findings()}
 	if err != nil {
-		status.Findings = append([]doctor.Finding{{Grade: doctor.Bad, Text: err.Error()}}, status.Findings...)
+		status.Findings = append([]doctor.Finding{{Grade: doctor.Bad, Code: codeSecurityUnknown, Subject: "cluster", Text: err.Error()}}, status.Findings...)
 	}
 	status.Findings = append(status.Findings, s.deps.Accounts.Overlap().Findings()...)
 	return status

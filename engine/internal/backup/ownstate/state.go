@@ -83,22 +83,19 @@ type change struct {
 }
 
 // Plan validates cairn's own znodes from a backup, and compares them with the cluster's.
-func Plan(saved []archive.Znode, store *metastore.Store, usersMax int) (*State, error) {
+func Plan(m *archive.Manifest, store *metastore.Store, usersMax int) (*State, error) {
 	current, err := Read(store)
 	if err != nil {
 		return nil, err
 	}
-	var taken []string
-	if err := store.View(func(t *znode.Tree) { taken = connectorNames(t) }); err != nil {
-		return nil, err
-	}
-	s, err := mergeState(current, saved, usersMax)
+	s, err := mergeState(current, m.State, usersMax)
 	if err != nil {
 		return nil, err
 	}
 	last := s.changes // they include the CA and the policy, which must be written last
 	s.changes = nil
-	err = errors.Join(s.mergeConnectors(saved, taken), s.mergeAudit(current, saved))
+	unread := store.View(func(t *znode.Tree) { err = s.mergeConnectors(m, t) })
+	err = errors.Join(unread, err, s.mergeAudit(current, m.State))
 	s.changes = append(s.changes, last...)
 	return s, err
 }
@@ -171,6 +168,7 @@ func validateState(saved []archive.Znode) error {
 	for _, z := range saved {
 		var err error
 		switch {
+		case isTaskState(z):
 		case len(z.Path)+len(z.Data) > changeBytesMax:
 			err = errors.New("it is too large")
 		case z.Path == accounts.CAPath:

@@ -10,7 +10,19 @@ import (
 
 	"cairn/engine/internal/audit"
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/observe"
+)
+
+const (
+	// A topic's records no longer match its audit trail, so a new trail began.
+	codeAuditTrailBroken task.Code = "audit-trail-broken"
+	// Audit checkpoints cannot be signed or published.
+	codeAuditFailing task.Code = "audit-failing"
+	// Records left an audit trail by DeleteRecords or the disk budget.
+	codeAuditTrimmed task.Code = "audit-trimmed"
+	// `cairn.audit` is set on the topic of the checkpoints, where it has no effect.
+	codeAuditIgnored task.Code = "audit-ignored"
 )
 
 const (
@@ -19,12 +31,6 @@ const (
 	// brokenFor is how long a broken trail is reported.
 	brokenFor = 7 * 24 * time.Hour
 )
-
-// Finding is a statement for `cairn doctor`.
-type Finding struct {
-	Bad  bool
-	Text string
-}
 
 // topicHealth sums up the partitions of a topic that this node leads.
 type topicHealth struct {
@@ -74,28 +80,30 @@ func (a *Auditor) WriteMetrics(w io.Writer) {
 
 // Findings returns the problems of the partitions that this node leads, and the number of topics that
 // have none.
-func (a *Auditor) Findings() (list []Finding, healthy int) {
+func (a *Auditor) Findings() (list []task.Finding, healthy int) {
 	all := a.health()
 	for _, topic := range slices.Sorted(maps.Keys(all)) {
 		h, before := all[topic], len(list)
-		add := func(bad bool, format string, args ...any) {
-			list = append(list, Finding{bad, "topic " + topic + ": " + strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ")})
+		add := func(code task.Code, bad bool, format string, args ...any) {
+			list = append(list, task.Finding{Code: code, Subject: "topic/" + topic, Bad: bad,
+				Text: "topic " + topic + ": " + strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ")})
 		}
 		if h.broken > 0 {
-			add(true, "%s, so a new audit trail began; run `cairn audit verify %s` with a checkpoint that you have kept", h.breach, topic)
+			add(codeAuditTrailBroken, true, "%s, so a new audit trail began; run `cairn audit verify %s` with a checkpoint that you have kept", h.breach, topic)
 		}
 		if h.failing > 0 {
-			add(true, "the audit checkpoints of %s cannot be signed or published (%s); retention waits for unsigned records", plural.Count(h.failing, "partition"), h.failure)
+			add(codeAuditFailing, true, "the audit checkpoints of %s cannot be signed or published (%s); retention waits for unsigned records", plural.Count(h.failing, "partition"), h.failure)
 		}
 		if h.trimmed > 0 {
-			add(false, "%s left the audit trail by DeleteRecords or the disk budget; cairn.full=refuse prevents the latter", plural.Count(h.trimmed, "offset"))
+			add(codeAuditTrimmed, false, "%s left the audit trail by DeleteRecords or the disk budget; cairn.full=refuse prevents the latter", plural.Count(h.trimmed, "offset"))
 		}
 		if len(list) == before {
 			healthy++
 		}
 	}
 	if t := a.deps.Catalog().Topic(CheckpointTopic); t != nil && t.Settings.Audit {
-		list = append(list, Finding{Text: "cairn.audit has no effect on the topic " + CheckpointTopic + ", which holds the checkpoints"})
+		list = append(list, task.Finding{Code: codeAuditIgnored, Subject: "topic/" + CheckpointTopic,
+			Text: "cairn.audit has no effect on the topic " + CheckpointTopic + ", which holds the checkpoints"})
 	}
 	return list, healthy
 }

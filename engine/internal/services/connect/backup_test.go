@@ -3,16 +3,23 @@ package connect_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
+	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/unixsocket"
 )
@@ -45,26 +52,67 @@ func (r *rig) post(path, contentType string, body []byte) []byte {
 	return data
 }
 
-func TestBackupHasDefinitionsButNoState(t *testing.T) {
-	from, ctx := newRig(t, 1, map[int]map[string]map[string]string{1: {"file": table("machine", "")}}), t.Context()
-	from.next()
+func TestARestoredConnectorResumes(t *testing.T) {
+	files := map[int]map[string]map[string]string{1: {"file": table("machine", "")}}
+	from, ctx := newRig(t, 1, files), t.Context()
+	from.ok(from.next().put("line", "12"))
+	topic, err := kadm.NewClient(from.Kafka(1)).CreateTopic(ctx, 1, 1, nil, "held")
+	from.ok(err)
+	from.ok(from.Kafka(1).ProduceSync(ctx, &kgo.Record{Topic: "held"}).FirstErr())
 	from.Create("a", "once", map[string]string{"password": password})
-	from.ok(from.next().put("producer", "id-4711"))
+	original := from.next()
+	original.drop(3)
+	state := map[string][]byte{} // more than one transaction can move
+	for i := range 300 {
+		state[fmt.Sprint("position ", i, "/%")] = bytes.Repeat([]byte{byte(i)}, 1000)
+	}
+	from.ok(original.State.Commit(ctx, task.Change{Put: state}))
+	state["large"] = make([]byte, 400<<10)
+	from.ok(original.put("large", string(state["large"])))
 	from.Create("taken", "every", nil)
-	backup := from.post("/backup", "application/json", []byte("{}"))
+
+	// The connectors never run in the first restored cluster, but its topic grows.
+	between := startRig(t, 1, nil)
+	between.post("/restore", "application/octet-stream", from.post("/backup", "application/json", []byte("{}")))
+	connecttest.Eventually(t, "the state is in place", func() bool { return len(between.znodes(1, stored.Restored)) == 1 })
+	between.ok(between.Kafka(1).ProduceSync(ctx, &kgo.Record{Topic: "held"}).FirstErr())
+	backup := between.post("/backup", "application/json", []byte("{}"))
 
 	to := startRig(t, 1, nil)
-	_, err := to.Runtime(1).Create(ctx, "taken", map[string]string{task.TypeSetting: "once"}, connect.Stopped)
+	_, err = to.Runtime(1).Create(ctx, "taken", map[string]string{task.TypeSetting: "once"}, connect.Stopped)
 	to.ok(err)
-	to.contains(string(to.post("/restore", "application/octet-stream", backup)), "connector taken was not restored", "resume NAME`: a")
+	to.contains(string(to.post("/restore", "application/octet-stream", backup)), "connector taken was not restored", "resume NAME`: a", "their tables: file")
 	list, err := to.Runtime(1).List(ctx)
-	if err != nil || len(list) != 2 || list[0].Target != connect.Paused || list[1].Type != "once" {
+	if err != nil || len(list) != 3 || list[0].Target != connect.Paused || list[2].Type != "once" {
 		t.Fatalf("the restored cluster has %+v (%v)", list, err)
 	}
 	to.contains(to.request(1, "/doctor"), "connector a: it was restored from a backup")
 	connecttest.Eventually(t, "the paused connector has its hold", func() bool { return len(to.znodes(1, hold.SelectorPath("a"))) > 0 })
 	to.ok(to.Runtime(1).SetTarget(ctx, "a", connect.Running))
-	if run := to.next(); run.Config.String("password") != password || len(run.State.Keys()) > 0 {
-		t.Fatalf("the restored task has the keys %q, or lacks its secret", run.State.Keys())
+	run := to.next()
+	if run.Config.String("password") != password || run.Origin != original.ClusterID || run.ClusterID == run.Origin {
+		t.Fatalf("the restored task has the origin %s, or lacks its secret", run.Origin)
+	}
+	for key, value := range state {
+		if !bytes.Equal(run.State.Get(key), value) {
+			t.Fatalf("the key %q differs", key)
+		}
+	}
+	var facts stored.Restore
+	to.ok(json.Unmarshal(run.State.Get(task.RestoredKey), &facts))
+	topics, err := kadm.NewClient(to.Kafka(1)).ListTopics(ctx)
+	to.ok(err)
+	id := topics["held"].ID
+	if want := (stored.RestoredTopic{ID: id[:], Was: topic.ID[:], Ends: []int64{1}}); facts.Cluster != run.Origin || !reflect.DeepEqual(facts.Topics["held"], want) {
+		t.Fatalf("got %+v, want %+v", facts, want)
+	}
+	to.Await(1, "a", reports("input-deleted=3"))
+
+	to.ok(to.Runtime(1).Delete(ctx, "a"))
+	to.Stop(1)
+	to.files = files
+	to.Open(1)
+	if run = to.next(); string(run.State.Get("line")) != "12" || run.State.Get(task.RestoredKey) == nil || run.Origin != original.ClusterID {
+		t.Fatalf("the connector of cairn.toml has the keys %q and the origin %s", run.State.Keys(), run.Origin)
 	}
 }

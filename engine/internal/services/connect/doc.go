@@ -14,7 +14,10 @@
 // A runner first raises the version of its task's state znode, and each commit checks that version
 // (state.go). So a former owner cannot write, even if it does not know that it was replaced.
 //
-// The status of a task exists only in the memory of its node. Other nodes ask for it over the link
-// (peer.go), so that an idle connector writes nothing. Without connectors, the package has no
+// The runtime keeps each task's account (package ledger). Incidents are stored with the task's commits
+// (incidents.go), and a goroutine beside each task watches its backlog (stall.go).
+//
+// The other status of a task exists only in the memory of its node. Other nodes ask for it over the
+// link (peer.go), so that an idle connector writes nothing. Without connectors, the package has no
 // goroutine and writes nothing. It does not authorize callers, and must not import any type.
 package connect

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/logtap"
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -38,9 +40,9 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 		}
 	})()
 	env := &task.Env{
-		Name: name, Config: config, ClusterID: clusterID, Origin: clusterID, Ledger: &task.Totals{}, NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
+		Name: name, Config: config, ClusterID: clusterID, Origin: clusterID, Ledger: ledger.NewAccount(), NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
 		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters, NodeLog: logtap.Of(r.deps.Log),
-		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail,
+		Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Fail: fail, Running: r.runningTasks,
 		Peers: func(ctx context.Context) ([]task.Peer, error) {
 			s, err := r.readLatest(ctx)
 			if err != nil {
@@ -48,6 +50,9 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 			}
 			return r.peers(s, config.String(task.TypeSetting), ""), nil
 		},
+	}
+	if s := r.latest.Load(); s != nil && s.connectors[name] != nil {
+		env.Origin = cmp.Or(s.connectors[name].Origin, clusterID)
 	}
 	err := func() error {
 		defer env.Recover()

@@ -44,11 +44,12 @@ func (r *Runtime) restoreHolds(ctx context.Context, s *snapshot) (err error) {
 }
 
 // attachHolder gives a task the means to move its hold, and returns the function that ends that.
-func (r *Runtime) attachHolder(c *connector, env *task.Env) (detach func()) {
-	if !c.holds() {
+func (n *runner) attachHolder(env *task.Env) (detach func()) {
+	if !n.connector.holds() {
 		return func() {}
 	}
-	h := r.deps.Kafka.Holds.Open(c.name)
+	h := n.runtime.deps.Kafka.Holds.Open(n.connector.name)
+	n.update(func(p *phase) { p.holder = h })
 	env.Holder = h
 	return h.Close
 }
@@ -78,6 +79,7 @@ func (r *Runtime) addBacklog(ctx context.Context, c *connector, t *TaskStatus) {
 		t.Summary = fmt.Sprintf("retention keeps %s for it", plural.Count(backlog.Offsets, "unsent record"))
 	}
 	if backlog.Lost > 0 {
-		t.Findings = append(t.Findings, task.Finding{Bad: true, Text: plural.Count(backlog.Lost, "unsent record") + " had to be deleted while it was not running"})
+		t.Findings = append(t.Findings, task.Finding{Code: codeBacklogDeleted, Bad: true, Records: backlog.Lost,
+			Text: plural.Count(backlog.Lost, "unsent record") + " had to be deleted while it was not running"})
 	}
 }

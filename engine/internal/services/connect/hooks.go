@@ -48,6 +48,23 @@ func (r *Runtime) peers(s *snapshot, typeName, except string) (list []task.Peer)
 	return list
 }
 
+// runningTasks implements task.Env.Running.
+func (r *Runtime) runningTasks(ctx context.Context, typeName string) (list []task.Running, _ error) {
+	s, err := r.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := r.survey(ctx, s, "")
+	for _, c := range s.byName() {
+		for _, node := range v.placed[c.name] {
+			if t := v.task(c, node); c.typ != nil && c.Type == typeName && t.State == Running {
+				list = append(list, task.Running{Name: c.name, Config: r.looseConfig(c), Report: task.Report{Summary: t.Summary, Details: t.Details, Findings: t.Findings}})
+			}
+		}
+	}
+	return list, nil
+}
+
 // keepsTopics reports whether the connector's position is in topics, and so also in backups.
 func (c *connector) keepsTopics() bool { return c.typ != nil && c.typ.Purge != nil }
 

@@ -141,7 +141,7 @@ func (r *Runtime) checkWritable(name string, c *connector) error {
 // saveOps returns the operations that store a definition, its secrets and its retention hold.
 func (r *Runtime) saveOps(name string, old *connector, d stored.Definition, secrets map[string]string) []jute.Op {
 	if d.Instance = strings.ToLower(rand.Text()[:instanceLength]); old != nil {
-		d.Instance = old.Instance
+		d.Instance, d.Origin = old.Instance, old.Origin
 	}
 	next := &connector{Definition: d, name: name, secrets: secrets, typ: r.typeOf(d.Type)}
 	holds := holdOps(next)

@@ -84,6 +84,9 @@ type TaskStatus struct {
 
 // Counters are the values of a task's task.Meters.
 type Counters struct {
+	Inputs         int64 `json:"inputs"`
+	Delivered      int64 `json:"delivered"`
+	Filtered       int64 `json:"filtered"`
 	Records        int64 `json:"records"`
 	Bytes          int64 `json:"bytes"`
 	DeadLetters    int64 `json:"dead_letters"`

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,18 +9,17 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/observe"
 )
 
 // WriteMetrics writes the metrics of this node's tasks in the Prometheus text format.
 func (r *Runtime) WriteMetrics(w io.Writer) {
-	tasks, s := r.localTasks(), r.latest.Load()
+	tasks, s := r.localTasks(), r.current()
 	if s == nil {
 		return
 	}
-	placed := place(s)
+	placed, local := place(s), r.localStatuses("")
 	for _, c := range s.byName() {
 		write := func(metric string, value int64) {
 			_, _ = fmt.Fprintf(w, "%s %d\n", observe.Series(metric, "connector", c.name, "type", c.Type), value) // w is a buffer
@@ -33,6 +33,11 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 		}
 		flag("cairn_connector_paused", State(c.Target) != Running)
 		flag("cairn_connector_unassigned", State(c.Target) == Running && len(placed[c.name]) == 0)
+		found := c.incidentFindings(map[int32]peerResponse{r.cfg.NodeID: local})
+		if own := local.Tasks[c.name]; own.Connector == c.id {
+			found = append(found, c.taskFindings(r.cfg.NodeID, own.Findings, found)...)
+		}
+		writeFindings(w, c, found)
 		t := tasks[c.name]
 		if t == nil || t.runner.connector.id != c.id {
 			continue
@@ -44,6 +49,9 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 		flag("cairn_connector_running", state == Running)
 		flag("cairn_connector_failed", state == Failed && t.runner.ctx.Err() == nil)
 		write("cairn_connector_failures_total", t.history.restarts.Load())
+		write("cairn_connector_inputs_total", n.Inputs)
+		write("cairn_connector_delivered_inputs_total", n.Delivered)
+		write("cairn_connector_filtered_inputs_total", n.Filtered)
 		write("cairn_connector_records_total", n.Records)
 		write("cairn_connector_bytes_total", n.Bytes)
 		write("cairn_connector_dead_letters_total", n.DeadLetters)
@@ -57,28 +65,53 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 	}
 }
 
-// Findings returns the problems of all connectors for `cairn doctor`, and the number of connectors
-// that run without one.
-func (r *Runtime) Findings() (list []task.Finding, healthy int) {
+func writeFindings(w io.Writer, c *connector, found []task.Finding) {
+	values := map[string]int64{}
+	for _, f := range found {
+		labels, grade := []string{"connector", c.name, "type", c.Type, "code", string(f.Code)}, "note"
+		if f.Bad {
+			grade = "bad"
+		}
+		values[observe.Series("cairn_connector_findings", append(labels, "grade", grade)...)]++
+		if f.Effect != "" {
+			values[observe.Series("cairn_connector_incident_records", append(labels, "effect", string(f.Effect))...)] += f.Records
+		}
+	}
+	for _, series := range slices.Sorted(maps.Keys(values)) {
+		_, _ = fmt.Fprintf(w, "%s %d\n", series, values[series]) // w is a buffer
+	}
+}
+
+// current returns this node's copy of the connectors, or nil if there are none. Waiting for the latest
+// tree would delay the doctor when it is needed most.
+func (r *Runtime) current() *snapshot {
 	r.mu.Lock()
 	working := r.working
 	r.mu.Unlock()
 	if !working {
+		return nil
+	}
+	if s, err := r.load(); err == nil {
+		return s
+	}
+	return r.latest.Load()
+}
+
+// Findings returns the problems of all connectors for `cairn doctor`, and the number of connectors
+// that run without one.
+func (r *Runtime) Findings() (list []task.Finding, healthy int) {
+	s := r.current()
+	if s == nil {
 		return nil, 0
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, writeTimeout)
 	defer cancel()
-	s, err := r.load() // waiting for the latest tree would delay the doctor when it is needed most
-	if err != nil {
-		if s = r.latest.Load(); s == nil {
-			return nil, 0
-		}
-	}
 	v := r.survey(ctx, s, "")
 	for _, node := range slices.Sorted(maps.Keys(v.responses)) {
 		unpublished := v.responses[node].Unpublished
 		for _, name := range slices.Sorted(maps.Keys(unpublished)) {
-			list = append(list, task.Finding{Bad: true, Text: fmt.Sprintf("[connector.%s] in the cairn.toml of node %d cannot run: %s", name, node, unpublished[name])})
+			list = append(list, task.Finding{Code: codeUnpublished, Subject: subject(name, node, ""), Bad: true,
+				Text: fmt.Sprintf("[connector.%s] in the cairn.toml of node %d cannot run: %s", name, node, unpublished[name])})
 		}
 	}
 	for _, c := range s.byName() {
@@ -94,7 +127,7 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 		}
 	}
 	if without != nil {
-		list = append(list, task.Finding{Text: fmt.Sprintf("connectors do not run on %s: a node with an older release runs none, and its retention "+
+		list = append(list, task.Finding{Code: codeNoWorker, Subject: "cluster", Text: fmt.Sprintf("connectors do not run on %s: a node with an older release runs none, and its retention "+
 			"does not spare unsent records; upgrade it, unless it is just starting", nodeList(without))})
 	}
 	return list, healthy
@@ -102,34 +135,33 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 
 // diagnose returns the findings of one connector, each beginning with its name.
 func diagnose(s Status) (list []task.Finding) {
-	prefix := "connector " + s.Name
-	add := func(bad bool, format string, args ...any) {
-		list = append(list, task.Finding{Bad: bad, Text: prefix + strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ")})
+	prefix, slot := "connector "+s.Name, int32(0)
+	add := func(separator string, findings ...task.Finding) {
+		for _, f := range findings {
+			f.Subject, f.Text = cmp.Or(f.Subject, subject(s.Name, slot, "")), prefix+separator+strings.ReplaceAll(f.Text, "\n", "; ")
+			list = append(list, f)
+		}
 	}
-	for _, f := range s.Findings {
-		add(f.Bad, ": %s", f.Text)
-	}
-	if s.Target != Running && list == nil {
-		add(false, " is %s; `cairn connect resume %s` starts it", strings.ToLower(string(s.Target)), s.Name)
+	add(": ", s.Findings...)
+	if s.Target != Running && !slices.ContainsFunc(list, func(f task.Finding) bool { return f.Effect == "" }) {
+		add(" ", task.Finding{Code: codePaused, Text: fmt.Sprintf("is %s; `cairn connect resume %s` starts it", strings.ToLower(string(s.Target)), s.Name)})
 	}
 	for _, t := range s.Tasks {
 		if len(s.Tasks) > 1 {
 			prefix = fmt.Sprintf("connector %s on node %d", s.Name, t.Node)
 		}
+		if s.Placement != task.Once {
+			slot = t.Node
+		}
 		switch {
 		case t.State == Failed:
-			add(true, " has failed: %s", t.Error)
+			add(" ", task.Finding{Code: codeFailed, Bad: true, Text: "has failed: " + t.Error})
 		case t.State == Unassigned && t.Error != "":
-			add(true, " does not run: %s", t.Error)
+			add(" ", task.Finding{Code: codeUnassigned, Bad: true, Text: "does not run: " + t.Error})
 		case t.State == Unassigned:
-			add(false, " is starting")
+			add(" ", task.Finding{Code: codeStarting, Text: "is starting"})
 		}
-		for _, f := range t.Findings {
-			add(f.Bad, ": %s", f.Text)
-		}
-		if n := t.Counters.DeadLetters; n > 0 {
-			add(false, " has written %s to its dead letter topic; their headers give the reasons", plural.Count(int(n), "record"))
-		}
+		add(": ", t.Findings...)
 	}
 	return list
 }

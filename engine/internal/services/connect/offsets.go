@@ -180,6 +180,8 @@ func (r *Runtime) readStopped(ctx context.Context, name string) (*connector, err
 	c, err := s.find(name)
 	if err == nil && State(c.Target) != Stopped {
 		err = fmt.Errorf("%w: stop %s before changing its offsets", ErrNotStopped, name)
+	} else if err == nil && c.adopting {
+		err = fmt.Errorf("%w: the positions of %s are being restored", ErrUnavailable, name)
 	}
 	return c, err
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -33,6 +34,7 @@ const (
 	opRestart     = "restart"
 	opResetTopics = "reset-topics"
 	opTest        = "test"
+	opSave        = "save-incidents"
 )
 
 type peerRequest struct {
@@ -55,6 +57,8 @@ type peerStatus struct {
 	TaskStatus
 	// Connector is the connector's ID.
 	Connector int64 `json:"connector"`
+	// Incidents is the book of a running task, which may be ahead of the tree.
+	Incidents ledger.Book `json:"incidents,omitempty"`
 }
 
 type peerCheck struct {
@@ -86,6 +90,10 @@ func (r *Runtime) respond(ctx context.Context, request peerRequest) (response pe
 	case opResetTopics:
 		if t != nil {
 			t.history.meters.ResetTopics()
+		}
+	case opSave:
+		if t != nil {
+			t.runner.saveNow(ctx)
 		}
 	case opTest:
 		var err error

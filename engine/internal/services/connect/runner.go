@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/holder"
 	"cairn/platform/observe"
 )
 
@@ -46,6 +48,9 @@ type phase struct {
 	failure   string
 	failed    time.Duration
 	permanent bool
+	failures  ledger.Failures
+	holder    *holder.Holder // of the latest attempt; nil unless the type has Holds
+	stalls    []task.Finding
 }
 
 func (r *Runtime) newRunner(c *connector, values map[string]string, h *history) *runner {
@@ -77,6 +82,12 @@ func (n *runner) phase() phase {
 	return n.current
 }
 
+func (n *runner) update(change func(*phase)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change(&n.current)
+}
+
 func (n *runner) enter(state State, change func(*phase)) {
 	now := n.runtime.deps.Clock.Now().Wall
 	n.mu.Lock()
@@ -102,6 +113,13 @@ func (n *runner) run(previous *runner) {
 			log.Error("the previous task of a connector does not stop; starting the next one anyway")
 		}
 	}
+	if invalid == nil {
+		ctx, cancel := context.WithCancel(n.ctx)
+		var watching sync.WaitGroup
+		watching.Go(func() { n.watchBacklog(ctx, config) })
+		defer watching.Wait()
+		defer cancel()
+	}
 	var seldom observe.Seldom
 	for failures := 0; n.ctx.Err() == nil; failures++ {
 		began, err := r.deps.Clock.Now().Mono, task.Permanent(invalid)
@@ -113,7 +131,10 @@ func (n *runner) run(previous *runner) {
 		}
 		now, text, permanent := r.deps.Clock.Now().Mono, describe(err, config), errors.Is(err, task.ErrPermanent)
 		n.history.restarts.Add(1)
-		n.enter(Failed, func(p *phase) { p.failure, p.failed, p.permanent = text, now, permanent })
+		n.enter(Failed, func(p *phase) {
+			p.failure, p.failed, p.permanent = text, now, permanent
+			p.failures.Add(now)
+		})
 		if permanent {
 			log.Error("a connector has failed, and waits for a restart or a new configuration", "error", text)
 			return
@@ -138,11 +159,13 @@ func (n *runner) attempt(config task.Config, first bool) error {
 		if err != nil {
 			return err
 		}
-		n.state = acquired
+		n.history.account.Load(acquired.book)
+		n.state, acquired.account, acquired.stamp = acquired, n.history.account, r.stamp
 	}
 	return r.call(n.ctx, c.name, config, n.state, &n.history.meters, func(ctx context.Context, env *task.Env) error {
-		env.Instance = c.Instance
-		defer r.attachHolder(c, env)()
+		env.Instance, env.Ledger = c.Instance, n.history.account
+		defer n.attachHolder(env)()
+		defer saveIncidents(ctx, n.state, env)()
 		defer n.history.meters.Connections.Store(0)
 		n.enter(Running, func(p *phase) { p.env = env })
 		if first {

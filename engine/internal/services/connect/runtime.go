@@ -13,6 +13,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/holder"
@@ -35,6 +36,8 @@ type Deps struct {
 	Ensemble *ensemble.Ensemble
 	Clock    clock.Clock
 	Log      *slog.Logger
+	// ClockSynchronised reports whether the wall clock is reliable.
+	ClockSynchronised func() bool
 	// Ready is closed when the node has started.
 	Ready <-chan struct{}
 	// MayStoreSecrets fails while a member of the cluster would show secrets to ZooKeeper clients.
@@ -70,6 +73,7 @@ type Runtime struct {
 	unsubscribe func()
 	changed     chan struct{} // holds a value if the worker has something new to look at
 	running     sync.WaitGroup
+	ages        ledger.Ages[entryVersion] // of the open incidents; used only by the worker
 
 	mu      sync.Mutex // protects the fields below; only a runner's lock is taken while it is held
 	working bool       // the worker goroutine runs
@@ -90,7 +94,7 @@ func Open(cfg Config, deps Deps) *Runtime {
 			_, stat, _ := b.Tree.Peek(p)
 			return stat.NumChildren > 0
 		}
-		r.wake(len(cfg.Files) > 0 || hasChildren(stored.Definitions) || hasChildren(stored.States))
+		r.wake(len(cfg.Files) > 0 || hasChildren(stored.Definitions) || hasChildren(stored.States) || hasChildren(stored.Restored))
 	})
 	return r
 }

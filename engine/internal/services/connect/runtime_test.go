@@ -242,7 +242,7 @@ func TestProducerAndDeadLetters(t *testing.T) {
 	if status.Counters.Records != 3 || status.Counters.DeadLetters != 2 || !slices.Equal(status.Topics, []string{"out"}) {
 		t.Fatalf("status: %+v", status)
 	}
-	r.contains(r.request(1, "/doctor"), "connector a has written 2 records to its dead letter topic")
+	r.contains(r.request(1, "/doctor"), "connector a: 2 records were written to its dead letter topic")
 }
 
 func table(typ, note string) map[string]string {

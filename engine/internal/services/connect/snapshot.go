@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/services/connect/stored"
@@ -23,6 +24,10 @@ type snapshot struct {
 	workers    map[int32]worker
 	// garbage lists the IDs of deleted connectors whose state remains.
 	garbage []int64
+	// restored has the znodes below stored.Restored, by connector and path. staging means that a
+	// restore may still add some.
+	restored map[string]map[string][]byte
+	staging  bool
 }
 
 // connector is a stored connector.
@@ -36,6 +41,9 @@ type connector struct {
 
 	owner        stored.Owner
 	ownerVersion int32
+
+	incidents map[int32]incidents // by slot
+	adopting  bool                // its restored state is not in place yet
 }
 
 // worker is a registered node.
@@ -53,17 +61,27 @@ type rawZnode struct {
 func (r *Runtime) load() (*snapshot, error) {
 	raw := map[string]rawZnode{}
 	var states []string
+	var staging bool
 	err := r.store.View(func(t *znode.Tree) {
 		t.Walk(stored.Cluster, func(p string, data []byte, stat jute.Stat) bool {
 			raw[p] = rawZnode{data, stat}
 			return true
 		})
-		states = childrenOf(t, stored.States)
+		t.Walk(stored.States, func(p string, data []byte, stat jute.Stat) bool {
+			if parent, name := path.Split(p); parent == stored.States+"/" {
+				states = append(states, name)
+			} else if name == stored.IncidentsName || name == stored.MarksName {
+				raw[p] = rawZnode{data, stat}
+			}
+			return true
+		})
+		_, _, staging = t.Peek(catalog.RestorePath)
 	})
 	if err != nil {
 		return nil, err
 	}
 	s := parseSnapshot(raw, states, r.typeOf)
+	s.staging = staging
 	r.latest.Store(s)
 	return s, nil
 }
@@ -81,12 +99,13 @@ func childrenOf(t *znode.Tree, parent string) (names []string) {
 // parseSnapshot ignores decoding errors. A definition that cannot be decoded has no known type, so
 // that it does not run but can be deleted.
 func parseSnapshot(raw map[string]rawZnode, states []string, typeOf func(string) *task.Type) *snapshot {
-	s := &snapshot{connectors: map[string]*connector{}, workers: map[int32]worker{}}
-	live := map[int64]bool{}
+	s := &snapshot{connectors: map[string]*connector{}, workers: map[int32]worker{}, restored: map[string]map[string][]byte{}}
+	live := map[int64]*connector{}
 	for p, z := range raw {
 		switch name := path.Base(p); path.Dir(p) {
 		case stored.Definitions:
-			c := &connector{name: name, id: z.stat.Czxid, version: z.stat.Version, ownerVersion: absent}
+			c := &connector{name: name, id: z.stat.Czxid, version: z.stat.Version, ownerVersion: absent, incidents: map[int32]incidents{}}
+			_, c.adopting = raw[stored.Restored+"/"+name]
 			if json.Unmarshal(z.data, &c.Definition) == nil {
 				c.typ = typeOf(c.Type)
 			}
@@ -95,7 +114,7 @@ func parseSnapshot(raw map[string]rawZnode, states []string, typeOf func(string)
 				_ = json.Unmarshal(owner.data, &c.owner)
 				c.ownerVersion = owner.stat.Version
 			}
-			s.connectors[name], live[c.id] = c, true
+			s.connectors[name], live[c.id] = c, c
 		case stored.Workers:
 			w := worker{session: z.stat.Czxid}
 			if node, err := strconv.ParseInt(name, 10, 32); err == nil && json.Unmarshal(z.data, &w.Worker) == nil {
@@ -103,8 +122,18 @@ func parseSnapshot(raw map[string]rawZnode, states []string, typeOf func(string)
 			}
 		}
 	}
+	for p, z := range raw {
+		if id, slot, name, ok := stored.SplitState(p); ok && name == stored.IncidentsName && live[id] != nil {
+			live[id].incidents[slot] = parseIncidents(raw, path.Dir(p))
+		} else if connector, _, _, _ := stored.SplitRestored(p); connector != "" {
+			if s.restored[connector] == nil {
+				s.restored[connector] = map[string][]byte{}
+			}
+			s.restored[connector][p] = z.data
+		}
+	}
 	for _, name := range states {
-		if id, err := strconv.ParseInt(name, 10, 64); err == nil && !live[id] {
+		if id, err := strconv.ParseInt(name, 10, 64); err == nil && live[id] == nil {
 			s.garbage = append(s.garbage, id)
 		}
 	}

@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +16,8 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -42,6 +45,11 @@ type tree interface {
 type state struct {
 	tree tree // nil if the state is read-only
 	path string
+	// account, if not nil, is stored with each commit, and stamp dates its entries.
+	account *ledger.Account
+	stamp   func() ledger.Stamp
+	// book is what the slot had when it was acquired.
+	book ledger.Book
 
 	writing sync.Mutex // serializes commits, and protects the fields below
 	owner   string     // random
@@ -66,7 +74,11 @@ func acquire(ctx context.Context, t tree, slot string, checks ...jute.Op) (*stat
 	if err := s.write(ctx, checks); err != nil {
 		return nil, err
 	}
-	return s, t.View(func(z *znode.Tree) { s.values = readValues(z, slot) })
+	return s, t.View(func(z *znode.Tree) {
+		s.values = readValues(z, slot)
+		data, _, _ := z.Peek(slot + "/" + stored.IncidentsName)
+		_ = json.Unmarshal(data, &s.book) // most tasks have none
+	})
 }
 
 // acquireForTask acquires the state for a runner, if the connector is still this node's to run.
@@ -128,17 +140,26 @@ func (s *state) Commit(ctx context.Context, c task.Change) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	put, err := c.Effective(s.values) // only a commit changes the values and the error
+	dirty := s.account != nil && s.account.Dirty()
 	switch {
 	case s.tree == nil:
 		return errReadOnlyState
 	case s.broken != nil:
 		return s.broken
-	case err != nil || len(put) == 0:
+	case err != nil || len(put) == 0 && !dirty:
 		return err
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	err = s.write(ctx, s.operations(put))
+	ops, saved := s.operations(put), func() {}
+	if dirty {
+		var book ledger.Book
+		book, saved = s.account.Prepare(s.stamp())
+		ops = append(ops, metastore.Upsert(s.path+"/"+stored.IncidentsName, stored.Marshal(book))...)
+	}
+	if err = s.write(ctx, ops); err == nil {
+		saved()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

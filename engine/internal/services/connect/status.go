@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -72,14 +75,16 @@ func taskNodes(c *connector, placed placement) []int32 {
 }
 
 func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
-	status := Status{Info: r.info(c, v.placed), Tasks: []TaskStatus{}, Findings: v.findings(c)}
+	status := Status{Info: r.info(c, v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c)...)}
 	for id, node := range taskNodes(c, v.placed) {
 		t := v.task(c, node)
 		if t.ID, t.Node = id, node; t.State != Running {
 			r.addBacklog(ctx, c, &t)
 		}
+		t.Findings = c.taskFindings(node, t.Findings, status.Findings)
 		if n := t.Counters.BacklogRecords; c.Held && n > 0 && (t.State == Paused || t.State == Stopped) {
-			status.Findings = append(status.Findings, task.Finding{Text: fmt.Sprintf("it is %s, and retention keeps %s for it; `cairn connect resume %s` sends them, and `cairn connect delete %[3]s` releases them",
+			status.Findings = append(status.Findings, task.Finding{Code: codePaused, Subject: subject(c.name, 0, ""), Text: fmt.Sprintf(
+				"it is %s, and retention keeps %s for it; `cairn connect resume %s` sends them, and `cairn connect delete %[3]s` releases them",
 				strings.ToLower(string(t.State)), plural.Count(n, "unsent record"), c.name)})
 		}
 		if t.State == Stopped { // Kafka Connect shows no task either
@@ -89,6 +94,19 @@ func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
 		}
 	}
 	return status
+}
+
+// taskFindings completes the findings that a node has reported. Acknowledging the dead letters also
+// clears the finding about their share, which would otherwise stay for as long as no input arrives.
+func (c *connector) taskFindings(node int32, reported, incidents []task.Finding) (list []task.Finding) {
+	open := slices.ContainsFunc(incidents, func(f task.Finding) bool { return f.Code == ledger.CodeDeadLetters })
+	for _, f := range reported {
+		if open || f.Code != ledger.CodeDeadLetterShare {
+			f.Code, f.Subject = cmp.Or(f.Code, codeOlderRelease), subject(c.name, c.slot(node), f.Subject)
+			list = append(list, f)
+		}
+	}
+	return list
 }
 
 // task returns the status of a connector's task on a node, which is 0 if it has none.
@@ -136,16 +154,18 @@ func (v *survey) whyUnplaced(c *connector, node int32) string {
 
 // findings returns the problems of a connector as a whole.
 func (v *survey) findings(c *connector) (list []task.Finding) {
-	add := func(bad bool, format string, args ...any) {
-		list = append(list, task.Finding{Bad: bad, Text: fmt.Sprintf(format, args...)})
+	add := func(code task.Code, bad bool, format string, args ...any) {
+		list = append(list, task.Finding{Code: code, Subject: subject(c.name, 0, ""), Bad: bad, Text: fmt.Sprintf(format, args...)})
 	}
-	if c.orphaned() {
-		add(false, "its table was removed from cairn.toml, but its position is kept: restore the table, or run `cairn connect delete %s`", c.name)
+	if c.orphaned() && c.Origin != "" {
+		add(codeOrphaned, false, "its position was restored from a backup: add its table to cairn.toml, or run `cairn connect delete %s`", c.name)
+	} else if c.orphaned() {
+		add(codeOrphaned, false, "its table was removed from cairn.toml, but its position is kept: restore the table, or run `cairn connect delete %s`", c.name)
 	}
 	if c.Restored && c.keepsTopics() {
-		add(false, "it was restored from a backup with its position; `cairn connect resume %s` starts it", c.name)
+		add(codeRestored, false, "it was restored from a backup with its position; `cairn connect resume %s` starts it", c.name)
 	} else if c.Restored {
-		add(false, "it was restored from a backup without its position: make sure that the original no longer runs, then run `cairn connect resume %s`", c.name)
+		add(codeRestored, false, "it was restored from a backup: make sure that the original no longer runs, then run `cairn connect resume %s`", c.name)
 	}
 	var outdated, full []int32
 	for _, node := range slices.Sorted(maps.Keys(c.Files)) {
@@ -154,7 +174,7 @@ func (v *survey) findings(c *connector) (list []task.Finding) {
 		}
 	}
 	if outdated != nil {
-		add(false, "cairn.toml has older settings for it on %s, so it cannot fail over there", nodeList(outdated))
+		add(codeOutdated, false, "cairn.toml has older settings for it on %s, so it cannot fail over there", nodeList(outdated))
 	}
 	for _, node := range slices.Sorted(maps.Keys(v.workers)) {
 		if !c.single() && c.Digest == "" && len(v.placed[c.name]) > 0 && !slices.Contains(v.placed[c.name], node) {
@@ -162,7 +182,7 @@ func (v *survey) findings(c *connector) (list []task.Finding) {
 		}
 	}
 	if full != nil {
-		add(true, "it does not run on %s, for lack of memory or of its type", nodeList(full))
+		add(codeIncomplete, true, "it does not run on %s, for lack of memory or of its type", nodeList(full))
 	}
 	return list
 }
@@ -183,7 +203,11 @@ func (r *Runtime) localStatuses(name string) peerResponse {
 	response := peerResponse{Tasks: map[string]peerStatus{}}
 	for n, t := range r.localTasks() {
 		if name == "" || n == name {
-			response.Tasks[n] = peerStatus{r.localStatus(t), t.runner.connector.id}
+			status := peerStatus{TaskStatus: r.localStatus(t), Connector: t.runner.connector.id}
+			if status.State == Running {
+				status.Incidents = t.history.account.Book()
+			}
+			response.Tasks[n] = status
 		}
 	}
 	r.mu.Lock()
@@ -204,17 +228,30 @@ func (r *Runtime) localStatus(t *localTask) TaskStatus {
 		status.Error = p.failure
 	case p.env != nil:
 		addReport(&status, p.env.Report(), p.env.Config)
-		if p.failure != "" && r.deps.Clock.Now().Mono-p.failed < stableAfter {
-			status.Findings = append(status.Findings, task.Finding{Text: "it was restarted in the last minute, after this failure: " + p.failure})
-		}
+	}
+	if t.runner.ctx.Err() == nil && !p.permanent {
+		status.Findings = slices.Concat(status.Findings, t.history.account.Findings(), p.stalls, p.restarts(r.deps.Clock.Now().Mono))
 	}
 	return status
+}
+
+// restarts returns a finding if the task has failed recently.
+func (p *phase) restarts(now time.Duration) []task.Finding {
+	switch span, looping := p.failures.Looping(now); {
+	case looping:
+		return []task.Finding{{Code: codeRestartLoop, Bad: true, Text: fmt.Sprintf("it is in a restart loop, with %d failures in %v; the latest: %s",
+			ledger.LoopFailures, span.Round(time.Second), p.failure)}}
+	case p.env != nil && p.failure != "" && now-p.failed < stableAfter:
+		return []task.Finding{{Code: codeRestarted, Text: "it was restarted in the last minute, after this failure: " + p.failure}}
+	}
+	return nil
 }
 
 func addReport(status *TaskStatus, report task.Report, config task.Config) {
 	status.Summary = shorten(config.Redact(report.Summary))
 	for _, f := range report.Findings[:min(len(report.Findings), findingsMax)] {
-		status.Findings = append(status.Findings, task.Finding{Bad: f.Bad, Text: shorten(config.Redact(f.Text))})
+		f.Subject, f.Text = shorten(config.Redact(f.Subject)), shorten(config.Redact(f.Text))
+		status.Findings = append(status.Findings, f)
 	}
 	if data, err := json.Marshal(report.Details); err == nil && report.Details != nil && len(data) <= detailsBytesMax {
 		status.Details = redactJSON(data, config)
@@ -244,6 +281,7 @@ func redactJSON(data []byte, config task.Config) (clean []byte) {
 
 func countersOf(m *task.Meters) Counters {
 	return Counters{
+		Inputs: m.Inputs.Load(), Delivered: m.Delivered.Load(), Filtered: m.Filtered.Load(),
 		Records: m.Records.Load(), Bytes: m.Bytes.Load(), DeadLetters: m.DeadLetters.Load(), Lost: m.Lost.Load(), Repeated: m.Repeated.Load(),
 		Retries: m.Retries.Load(), NetworkBytes: m.NetworkBytes.Load(),
 		BacklogRecords: m.BacklogRecords.Load(), BacklogBytes: m.BacklogBytes.Load(), Connections: m.Connections.Load(),

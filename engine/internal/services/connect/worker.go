@@ -12,6 +12,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/observe"
@@ -43,6 +44,8 @@ func (r *Runtime) work() {
 	}
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
+	expiry := time.NewTicker(expiryInterval)
+	defer expiry.Stop()
 	var seldom observe.Seldom
 	var seen conditions
 	for due := true; ; {
@@ -59,6 +62,8 @@ func (r *Runtime) work() {
 		}
 		select {
 		case <-r.changed:
+			due = true
+		case <-expiry.C:
 			due = true
 		case <-poll.C:
 		case <-r.ctx.Done():
@@ -92,14 +97,14 @@ func (r *Runtime) reconcile(now conditions) (idle bool, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, writeTimeout)
 	defer cancel()
 	_, registered := s.workers[r.cfg.NodeID]
-	idle = len(s.connectors) == 0 && len(r.cfg.Files) == 0 && len(r.localTasks()) == 0
+	idle = len(s.connectors) == 0 && len(s.restored) == 0 && len(r.cfg.Files) == 0 && len(r.localTasks()) == 0
 	switch {
 	case idle && registered:
 		err = r.store.Write(ctx, deleteOp(r.workerPath()))
 	case len(s.connectors) > 0 && !registered:
 		err = r.register(ctx)
 	}
-	err = errors.Join(err, r.claim(ctx, s, placed), r.publishFiles(ctx, s), r.restoreHolds(ctx, s))
+	err = errors.Join(err, r.claim(ctx, s, placed), r.publishFiles(ctx, s), r.restoreHolds(ctx, s), r.adoptRestored(ctx, s), r.expireIncidents(ctx, s))
 	for _, id := range s.garbage {
 		err = errors.Join(err, r.purge(ctx, id))
 	}
@@ -172,7 +177,7 @@ func (r *Runtime) adjustTasks(s *snapshot, placed placement, now conditions) {
 	}
 	for name, c := range s.connectors {
 		values, wanted := r.settingsOf(c)
-		wanted = wanted && State(c.Target) == Running && !now.restoring && slices.Contains(placed[name], self)
+		wanted = wanted && State(c.Target) == Running && !now.restoring && !c.adopting && slices.Contains(placed[name], self)
 		if c.single() {
 			// Without a quorum, this node cannot know whether another one has taken over.
 			wanted = wanted && now.quorum && s.owned(c)
@@ -197,7 +202,7 @@ func (r *Runtime) settingsOf(c *connector) (map[string]string, bool) {
 
 // start starts a runner, which first waits for the connector's previous one on this node.
 func (r *Runtime) start(c *connector, values map[string]string, previous *localTask) *localTask {
-	t := &localTask{history: &history{}}
+	t := &localTask{history: &history{account: ledger.NewAccount()}}
 	var after *runner
 	if previous != nil {
 		if after = previous.runner; after.connector.id == c.id {
@@ -243,5 +248,6 @@ type localTask struct {
 // history is what a task keeps across its restarts on one node.
 type history struct {
 	meters   task.Meters
+	account  *ledger.Account
 	restarts atomic.Int64
 }

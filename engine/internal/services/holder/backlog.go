@@ -2,6 +2,7 @@ package holder
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -20,11 +21,17 @@ type sum struct {
 	mu      sync.Mutex // protects the fields below
 	backlog hold.Backlog
 	topics  map[string]hold.TopicBacklog
+	// waiting, if not nil, gets the offset of each partition that has a backlog.
+	waiting map[string]int64
 }
 
 // Backlog asks all brokers for a hold's backlog. If live is nil, it uses the stored positions, which
 // lag behind a running task's by up to limits.HoldWriteInterval.
 func (h *Holds) Backlog(ctx context.Context, name string, live []hold.Position) (hold.Backlog, error) {
+	return h.measure(ctx, name, live, nil)
+}
+
+func (h *Holds) measure(ctx context.Context, name string, live []hold.Position, waiting map[string]int64) (hold.Backlog, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	held, err := h.named(ctx, name)
@@ -36,7 +43,7 @@ func (h *Holds) Backlog(ctx context.Context, name string, live []hold.Position) 
 		positions = hold.Sorted(live)
 	}
 	s, table := h.catalog(), h.table()
-	total := sum{backlog: hold.Backlog{RoomBytes: -1}, topics: map[string]hold.TopicBacklog{}}
+	total := sum{backlog: hold.Backlog{RoomBytes: -1}, topics: map[string]hold.TopicBacklog{}, waiting: waiting}
 	for p, topic := range table.Deleted(held.ID) {
 		if lost := hold.ResumeDeleted(positions.Of(p), table.Marks(held.ID, p)); lost.Records > 0 {
 			total.add(hold.TopicBacklog{Name: topic, Lost: lost.Records})
@@ -88,7 +95,11 @@ func (total *sum) addReport(s *catalog.Snapshot, page []hold.Position, r hold.Re
 	for i, u := range r.Partitions {
 		b.Partial = b.Partial || !u.Led
 		_, lost := hold.Resume(page[i], u.Start)
-		total.add(hold.TopicBacklog{Name: s.TopicByID(page[i].TopicID).Name, Bytes: u.Bytes, Offsets: u.Offsets, Lost: lost.Records})
+		name := s.TopicByID(page[i].TopicID).Name
+		if total.waiting != nil && u.Offsets > 0 {
+			total.waiting[fmt.Sprintf("%s-%d", name, page[i].Index)] = page[i].Offset
+		}
+		total.add(hold.TopicBacklog{Name: name, Bytes: u.Bytes, Offsets: u.Offsets, Lost: lost.Records})
 	}
 }
 

@@ -126,10 +126,21 @@ func (k *Holder) write(ctx context.Context) (err error) {
 
 // Backlog is Holds.Backlog with the positions that were last given to Keep.
 func (k *Holder) Backlog(ctx context.Context) (hold.Backlog, error) {
+	return k.holds.Backlog(ctx, k.name, k.live())
+}
+
+// Waiting returns the offset of each partition that has a backlog, by names such as "sensors-0". It
+// works after Close too.
+func (k *Holder) Waiting(ctx context.Context) (map[string]int64, error) {
+	waiting := map[string]int64{}
+	_, err := k.holds.measure(ctx, k.name, k.live(), waiting)
+	return waiting, err
+}
+
+func (k *Holder) live() hold.Positions {
 	k.mu.Lock()
-	live := k.latest
-	k.mu.Unlock()
-	return k.holds.Backlog(ctx, k.name, live)
+	defer k.mu.Unlock()
+	return k.latest
 }
 
 // Close stores the latest positions if it can do so quickly, and stops writing. The hold remains.

@@ -20,6 +20,9 @@ import (
 	"cairn/engine/internal/services/host"
 )
 
+// Passed: the node signs audit checkpoints.
+const codeAuditSigning doctor.Code = "audit-signing"
+
 // Service is the auditor of a node, with its routes.
 type Service struct {
 	auditor *auditor.Auditor // nil if Kafka is disabled; routes with the access rule Kafka are then never reached
@@ -73,10 +76,10 @@ func findingsOf(a *auditor.Auditor) (list []doctor.Finding) {
 		if f.Bad {
 			grade = doctor.Bad
 		}
-		list = append(list, doctor.Finding{Grade: grade, Text: f.Text})
+		list = append(list, doctor.Finding{Grade: grade, Code: doctor.Code(f.Code), Subject: f.Subject, Text: f.Text})
 	}
 	if healthy > 0 {
-		list = append(list, doctor.Finding{Grade: doctor.Fine, Text: "this node signs the audit checkpoints of " + plural.Count(healthy, "topic")})
+		list = append(list, doctor.Finding{Grade: doctor.Fine, Code: codeAuditSigning, Text: "this node signs the audit checkpoints of " + plural.Count(healthy, "topic")})
 	}
 	return list
 }

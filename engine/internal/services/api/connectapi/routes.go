@@ -44,6 +44,7 @@ func Routes(t *api.Table, runtime *connect.Runtime) {
 	api.Handle(t, route("resumeConnector", http.MethodPost, one+"/resume", "Resume a paused or stopped connector", api.Admins), c.setTarget(connect.Running))
 	api.Handle(t, route("stopConnector", http.MethodPost, one+"/stop", "Stop a connector, so that its offsets can be changed", api.Admins), c.setTarget(connect.Stopped))
 	api.Handle(t, route("restartConnector", http.MethodPost, one+"/restart", "Restart a connector's tasks", api.Admins), c.restart)
+	api.Handle(t, route("acknowledgeConnector", http.MethodPost, one+"/acknowledge", "Clear the findings about a connector's lost or repeated records", api.Admins), c.acknowledge)
 	r = route("testConnector", http.MethodPost, one+"/test", "Test a connector's connections and permissions", api.Admins)
 	r.Timeout = testTimeout
 	api.Handle(t, r, c.testStored)
@@ -69,6 +70,10 @@ func (c routes) setTarget(target connect.State) func(context.Context, *Connector
 
 func (c routes) restart(ctx context.Context, in *ConnectorName) (api.None, error) {
 	return api.None{}, ProblemOf(c.runtime.Restart(ctx, in.Name, connect.Restart{Task: connect.AllTasks}))
+}
+
+func (c routes) acknowledge(ctx context.Context, in *ConnectorName) (api.None, error) {
+	return api.None{}, ProblemOf(c.runtime.Acknowledge(ctx, in.Name))
 }
 
 // ProblemOf gives a status to an error of the connector runtime. It returns nil for nil.

@@ -28,8 +28,13 @@ type ConnectorFinding struct {
 	Subject string      `json:"subject" doc:"What the finding is about, such as connector/cloud."`
 	Bad     bool        `json:"bad" doc:"Data is at risk, or an operator must act."`
 	Text    string      `json:"text"`
-	Effect  task.Effect `json:"effect,omitempty" enum:"dropped,gap,repeated,altered" doc:"What has happened to records. Such a finding stays for seven days, or until it is acknowledged."`
-	Records int64       `json:"records,omitempty" doc:"The number of those records, if it is known."`
+	Effect  task.Effect `json:"effect,omitempty" enum:"dropped,gap,repeated,altered,dead-lettered" doc:"What has happened to records. Such a finding stays for seven days, or until it is acknowledged."`
+	Records api.Int64   `json:"records,omitempty" doc:"The number of those records, if it is known."`
+}
+
+// FindingOf converts a finding of the runtime.
+func FindingOf(f task.Finding) ConnectorFinding {
+	return ConnectorFinding{f.Code, f.Subject, f.Bad, f.Text, f.Effect, api.Int64(f.Records)}
 }
 
 // ConnectorTask is the state of a task.
@@ -48,6 +53,9 @@ type ConnectorTask struct {
 
 // ConnectorCounters are the metrics of a task since its node started.
 type ConnectorCounters struct {
+	Inputs         api.Int64 `json:"inputs" doc:"The inputs that the task has moved past. Each was delivered, filtered, dead-lettered or dropped."`
+	Delivered      api.Int64 `json:"delivered"`
+	Filtered       api.Int64 `json:"filtered" doc:"The inputs that a rule of the user has left out."`
 	Records        api.Int64 `json:"records"`
 	Bytes          api.Int64 `json:"bytes"`
 	DeadLetters    api.Int64 `json:"dead_letters"`
@@ -98,8 +106,8 @@ func connectorOf(s *connect.Status) Connector {
 
 func (c *Connector) addFindings(findings []task.Finding) {
 	for _, f := range findings {
-		if !slices.Contains(c.Findings, ConnectorFinding(f)) {
-			c.Findings = append(c.Findings, ConnectorFinding(f))
+		if !slices.Contains(c.Findings, FindingOf(f)) {
+			c.Findings = append(c.Findings, FindingOf(f))
 		}
 	}
 }
@@ -110,6 +118,7 @@ func taskOf(t *connect.TaskStatus) ConnectorTask {
 		ID: int32(t.ID), Node: t.Node, State: string(t.State), Error: t.Error, Restarts: api.Int64(t.Restarts), Summary: t.Summary,
 		Topics: append([]string{}, t.Topics...),
 		Counters: ConnectorCounters{
+			api.Int64(n.Inputs), api.Int64(n.Delivered), api.Int64(n.Filtered),
 			api.Int64(n.Records), api.Int64(n.Bytes), api.Int64(n.DeadLetters), api.Int64(n.Lost), api.Int64(n.Repeated), api.Int64(n.Retries),
 			api.Int64(n.NetworkBytes), api.Int64(n.BacklogRecords), api.Int64(n.BacklogBytes), api.Int64(n.Connections),
 		},

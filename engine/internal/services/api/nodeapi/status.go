@@ -123,14 +123,20 @@ type DoctorReport struct {
 
 // Finding is one result of the diagnosis.
 type Finding struct {
-	Grade string `json:"grade" enum:"bad,note,ok"`
-	Text  string `json:"text"`
+	Grade   string    `json:"grade" enum:"bad,note,ok"`
+	Text    string    `json:"text"`
+	Code    string    `json:"code" doc:"The kind of finding, which never changes."`
+	Subject string    `json:"subject" doc:"What the finding is about, such as cluster, node/2 or connector/cloud."`
+	Effect  string    `json:"effect,omitempty" doc:"What has happened to records of a connector."`
+	Records api.Int64 `json:"records,omitempty" doc:"The number of those records, if it is known."`
 }
 
 func (n *Node) diagnose(context.Context, *struct{}) (DoctorReport, error) {
 	findings := doctor.Diagnose(n.Health.Facts())
 	return DoctorReport{
-		Healthy:  !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Grade == doctor.Bad }),
-		Findings: convert(findings, func(f doctor.Finding) Finding { return Finding{string(f.Grade), f.Text} }),
+		Healthy: !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Grade == doctor.Bad }),
+		Findings: convert(findings, func(f doctor.Finding) Finding {
+			return Finding{string(f.Grade), f.Text, string(f.Code), f.Subject, f.Effect, api.Int64(f.Records)}
+		}),
 	}, nil
 }

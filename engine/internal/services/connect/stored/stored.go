@@ -9,12 +9,17 @@
 //	cluster/workers/NODE       a Worker; ephemeral
 //	state/ID/SLOT              a task's fence; SLOT is the node's ID, or 0 for a single task
 //	state/ID/SLOT/KEY          one value of that task's state; KEY is escaped
+//	state/ID/SLOT/incidents    the task's ledger.Book
+//	state/ID/SLOT/closed       the ledger.Marks of that book
+//	cluster/restored/NAME      the state from a backup, until a worker has moved it
+//	cluster/restored/NAME/SLOT.CHILD
 //
 // A definition and its secrets change in one transaction. A state whose ID belongs to no definition
 // is garbage, which any node deletes.
 package stored
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,6 +39,13 @@ const (
 	Owners      = Cluster + "/owners"
 	Workers     = Cluster + "/workers"
 	States      = "/cairn/secret/connect/state"
+	Restored    = Cluster + "/restored"
+)
+
+// Names of a slot's children that are not keys. Older releases ignore them.
+const (
+	IncidentsName = "incidents"
+	MarksName     = "closed"
 )
 
 // Definition is what an operator has asked for.
@@ -53,6 +65,8 @@ type Definition struct {
 	Held bool `json:"held,omitempty"`
 	// Restored means that the connector came from a backup and has not been resumed since.
 	Restored bool `json:"restored,omitempty"`
+	// Origin is the ID of the cluster in which a restored connector was created, and otherwise "".
+	Origin string `json:"origin,omitempty"`
 }
 
 // Owner names the node that runs a single task.
@@ -80,6 +94,30 @@ func StatePath(id int64) string { return States + "/" + strconv.FormatInt(id, 10
 // SlotPath returns the path of a task's fence.
 func SlotPath(id int64, slot int32) string { return StatePath(id) + "/" + strconv.Itoa(int(slot)) }
 
+// SplitState parses the path of a slot's child.
+func SplitState(p string) (id int64, slot int32, child string, ok bool) {
+	_, err := fmt.Sscanf(p, States+"/%d/%d/%s", &id, &slot, &child)
+	return id, slot, child, err == nil
+}
+
+// RestoredPath returns the path that a slot's child has in a backup.
+func RestoredPath(connector string, slot int32, child string) string {
+	return fmt.Sprintf("%s/%s/%d.%s", Restored, connector, slot, child)
+}
+
+// SplitRestored is the inverse of RestoredPath. It returns the connector of any path below Restored.
+func SplitRestored(p string) (connector string, slot int32, child string, ok bool) {
+	rest, below := strings.CutPrefix(p, Restored+"/")
+	if !below {
+		return "", 0, "", false
+	}
+	connector, rest, _ = strings.Cut(rest, "/")
+	number, child, _ := strings.Cut(rest, ".")
+	n, err := strconv.ParseUint(number, 10, 31)
+	_, isKey := KeyOf(child)
+	return connector, int32(n), child, err == nil && !strings.Contains(child, "/") && (isKey || child == IncidentsName || child == MarksName)
+}
+
 // KeyName returns the name of the znode for a key of a task's state. The prefix avoids "." and "..".
 func KeyName(key string) string { return "k" + url.QueryEscape(key) }
 
@@ -103,8 +141,9 @@ func CheckName(name string) error {
 }
 
 // Restorable validates a definition or its secrets from a backup, and returns the data to restore.
-// A restored connector is paused: it may have lost its position, and the original may still be running.
-func Restorable(znode string, data []byte) ([]byte, error) {
+// A restored connector is paused, because the original may still be running. One from cairn.toml waits
+// for its table instead. clusterID is that of the backup.
+func Restorable(znode string, data []byte, clusterID string) ([]byte, error) {
 	if err := CheckName(path.Base(znode)); err != nil {
 		return nil, err
 	}
@@ -118,10 +157,11 @@ func Restorable(znode string, data []byte) ([]byte, error) {
 	if err := json.Unmarshal(data, &d); err != nil {
 		return nil, err
 	}
-	if d.Target != "STOPPED" {
+	if d.Restored = d.Digest == ""; d.Restored && d.Target != "STOPPED" {
 		d.Target = "PAUSED"
 	}
-	return Marshal(Definition{Type: d.Type, Instance: d.Instance, Settings: d.Settings, Target: d.Target, Restored: true}), nil
+	d.Files, d.Held, d.Origin = nil, false, cmp.Or(d.Origin, clusterID)
+	return Marshal(d), nil
 }
 
 // FromFile reports whether the data of a definition came from cairn.toml.

@@ -66,6 +66,8 @@ func (e *Env) Incident(i Incident) {
 type Ledger interface {
 	// Add records an incident, and returns the number of records that had not been counted before.
 	Add(Incident) int64
+	// Settle records the dead letters among some inputs.
+	Settle(Outcome)
 }
 
 // Outcome says what has become of the inputs that a task has moved past. All others are waiting.
@@ -84,6 +86,7 @@ func (e *Env) Settle(o Outcome) {
 	m.Inputs.Add(o.Inputs)
 	m.Delivered.Add(o.Delivered)
 	m.Filtered.Add(o.Filtered)
+	e.Ledger.Settle(o)
 	if missing := o.Inputs - o.Delivered - o.Filtered - o.DeadLettered - o.Dropped; missing > 0 {
 		e.Incident(Incident{Code: CodeUnaccounted, Effect: Dropped, Records: missing,
 			Text: fmt.Sprintf("a batch of %d inputs has no outcome for them; this is a bug in cairn", o.Inputs)})

@@ -15,6 +15,7 @@ const (
 	TypeSetting        = "connector.class"
 	TasksSetting       = "tasks.max"
 	DeadLettersSetting = "errors.deadletterqueue.topic.name"
+	StallSetting       = "stall.timeout.ms"
 )
 
 // Mask stands for a secret in responses and logs.
@@ -27,6 +28,7 @@ func CommonSettings() []Setting {
 		{Name: TypeSetting, Doc: "The connector's type."},
 		{Name: TasksSetting, Kind: Int, Default: "1", Min: 1, Doc: "Accepted for Kafka Connect's tools. The type decides on the number of tasks."},
 		{Name: DeadLettersSetting, Kind: Topic, Default: "_dead_letters", Doc: "The topic for records that the connector cannot deliver. It is created when first needed."},
+		{Name: StallSetting, Kind: Duration, Default: "15m", Min: int64(time.Second), Max: int64(365 * 24 * time.Hour), Doc: "How long a backlog may make no progress before that is a finding."},
 	}
 }
 

@@ -36,6 +36,8 @@ type Env struct {
 	Instance string
 	// Peers returns the connectors of the same type, including this one. It needs a quorum.
 	Peers func(context.Context) ([]Peer, error)
+	// Running returns the running tasks of a type, on all nodes. It may be nil in tests.
+	Running func(ctx context.Context, typeName string) ([]Running, error)
 	// ClusterID and NodeID identify this cluster and this node.
 	ClusterID string
 	NodeID    int32
@@ -72,14 +74,15 @@ type Env struct {
 	deadLetters deadLetters
 }
 
-// RestoredKey is present in the state of a single task that has come from a backup. The other keys
+// RestoredKey is present in the state of a task that has come from a backup. The other keys
 // are older than the restored topics, whose offsets are the same but whose IDs and leader epochs are
 // new. Older backups have no other keys. The task deletes this key in the commit that adapts them.
+// Its value is a stored.Restore.
 const RestoredKey = "cairn.restored"
 
 // State is a task's durable key-value store in the replicated tree. A task has loaded all of it when
 // it starts, and is its only writer. It survives a restart, a pause, a change of the configuration
-// and a failover. It is deleted with the connector, and backups contain that of a single task.
+// and a failover. It is deleted with the connector, and backups contain it.
 type State interface {
 	// Get returns the value of a key, or nil. The caller must not modify it.
 	Get(key string) []byte

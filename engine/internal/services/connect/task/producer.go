@@ -23,6 +23,9 @@ const (
 	stalledAfter = 30 * time.Second
 )
 
+// A source's topic has accepted no record for 30 seconds, for example because a disk is full.
+const codeWritesStalled Code = "connector-writes-stalled"
+
 // Producer writes records to one topic of this cluster, with acks=all, in order for each partition,
 // and in bounded memory. It retries for as long as the cluster is unavailable. It is safe for
 // concurrent use.
@@ -92,7 +95,11 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(error))
 		r.Timestamp = p.env.Clock.Now().Wall.Truncate(time.Millisecond)
 	}
 	if reason := p.refusal(r); reason != nil {
-		p.complete(p.env.DeadLetter(ctx, DeadLetter{Record: r, Reason: reason}), done)
+		err := p.env.DeadLetter(ctx, DeadLetter{Record: r, Reason: reason})
+		if err == nil {
+			p.env.Settle(Outcome{Inputs: 1, DeadLettered: 1})
+		}
+		p.complete(err, done)
 		return
 	}
 	if p.pending.Add(1) == 1 {
@@ -103,6 +110,7 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(error))
 		p.progress.Store(int64(p.env.Clock.Now().Mono))
 		p.pending.Add(-1)
 		if err == nil {
+			p.env.Settle(Outcome{Inputs: 1, Delivered: 1})
 			p.env.Meters.Records.Add(1)
 			p.env.Meters.Bytes.Add(int64(len(r.Key) + len(r.Value)))
 		}
@@ -142,7 +150,7 @@ func (p *Producer) stall() []Finding {
 	if p.pending.Load() == 0 || waited < stalledAfter {
 		return nil
 	}
-	return []Finding{{Bad: true, Text: fmt.Sprintf("topic %s has accepted no record for %v; the cause may be a full disk or offline replicas", p.topic, waited.Round(time.Second))}}
+	return []Finding{{Code: codeWritesStalled, Subject: "topic/" + p.topic, Bad: true, Text: fmt.Sprintf("topic %s has accepted no record for %v; the cause may be a full disk or offline replicas", p.topic, waited.Round(time.Second))}}
 }
 
 // Flush waits until all records are complete. It returns nil if every record so far is durable.

@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 
 	"cairn/engine/internal/hold"
 )
@@ -46,6 +47,8 @@ type Type struct {
 	// Holds, if not nil, returns the local topics that the connector delivers. Retention keeps their
 	// unsent records from the connector's creation to its deletion. Only for Placement Once.
 	Holds func(Config) hold.Selector
+	// Linger, if not nil, returns how long records may wait on purpose. It extends StallSetting.
+	Linger func(Config) time.Duration
 
 	// Offsets, if not nil, returns the positions that a task's state holds.
 	Offsets func(Config, State) ([]Offset, error)
@@ -58,6 +61,13 @@ type Type struct {
 type Peer struct {
 	Name, Instance string
 	Config         Config
+}
+
+// Running is a task that runs on some node. The Details of its Report are a json.RawMessage.
+type Running struct {
+	Name   string
+	Config Config
+	Report Report
 }
 
 // Direction tells which way a connector's records flow.

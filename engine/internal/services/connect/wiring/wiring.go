@@ -19,6 +19,13 @@ import (
 	"cairn/engine/limits"
 )
 
+const (
+	// Passed: this number of connectors and transforms has no finding.
+	codeConnectorsHealthy doctor.Code = "connectors-healthy"
+	// Every user of the machine can read a connector's secret in `cairn.toml`.
+	codeConnectorSecretReadable doctor.Code = "connector-secret-readable"
+)
+
 // Check validates the connectors of cairn.toml. kafka tells whether the node serves Kafka.
 func Check(files map[string]map[string]string, kafka bool) error {
 	switch {
@@ -71,7 +78,7 @@ func Open(cfg Config, deps Deps) *Runtime {
 	transforms := transform.NewNode(limits.TransformOf(deps.Limits), t)
 	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.On(transforms), Files: cfg.Files}
 	d := connect.Deps{
-		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready,
+		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready, ClockSynchronised: deps.Health.ClockSynchronised,
 		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate,
 	}
 	if b := deps.Broker; b != nil {
@@ -94,7 +101,7 @@ func Open(cfg Config, deps Deps) *Runtime {
 	deps.Health.Add(metrics, func() func(*doctor.Facts) {
 		findings := findingsOf(r)
 		for _, text := range Warnings(cfg.Files, cfg.Path) {
-			findings = append(findings, doctor.Finding{Grade: doctor.Note, Text: text})
+			findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeConnectorSecretReadable, Text: text})
 		}
 		return func(f *doctor.Facts) { f.Connectors = findings }
 	})
@@ -108,10 +115,11 @@ func findingsOf(r *connect.Runtime) (list []doctor.Finding) {
 		if f.Bad {
 			grade = doctor.Bad
 		}
-		list = append(list, doctor.Finding{Grade: grade, Text: f.Text})
+		list = append(list, doctor.Finding{Grade: grade, Text: f.Text, Code: doctor.Code(f.Code), Subject: f.Subject, Effect: string(f.Effect), Records: f.Records})
 	}
 	if healthy > 0 {
-		list = append(list, doctor.Finding{Grade: doctor.Fine, Text: plural.Count(healthy, "connector") + plural.Choose(healthy, " runs", " run") + " without problems"})
+		list = append(list, doctor.Finding{Grade: doctor.Fine, Code: codeConnectorsHealthy, Subject: "cluster",
+			Text: plural.Count(healthy, "connector") + plural.Choose(healthy, " runs", " run") + " without problems"})
 	}
 	return list
 }

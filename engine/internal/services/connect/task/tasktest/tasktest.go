@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/clock"
 )
@@ -29,7 +30,7 @@ func NewEnv(t testing.TB, typ *task.Type, settings map[string]string, brokers ..
 	env := &task.Env{
 		Name: "test", Config: config, ClusterID: "test-cluster", NodeID: 1, Clock: clock.System(), MemoryBytes: 4 << 20,
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)), State: &State{}, Meters: &task.Meters{},
-		Origin: "test-cluster", Ledger: &task.Totals{},
+		Origin: "test-cluster", Ledger: ledger.NewAccount(),
 		Kafka: func(options ...kgo.Opt) (*kgo.Client, error) {
 			if len(brokers) == 0 {
 				return nil, errors.New("this test has no broker")
@@ -150,4 +151,12 @@ func (s *State) TakeOver() *State {
 }
 
 // Incidents returns the sum of the incidents of each code, for an environment from NewEnv.
-func Incidents(env *task.Env) map[task.Code]task.Incident { return env.Ledger.(*task.Totals).All() }
+func Incidents(env *task.Env) map[task.Code]task.Incident {
+	all := map[task.Code]task.Incident{}
+	for code, e := range env.Ledger.(*ledger.Account).Book() {
+		if code != ledger.CodeDeadLetters {
+			all[code] = task.Incident{Code: code, Effect: e.Effect, Records: e.Records, Text: e.Text}
+		}
+	}
+	return all
+}

@@ -1,0 +1,55 @@
+package connect
+
+import (
+	"strconv"
+
+	"cairn/engine/internal/services/connect/task"
+)
+
+// The codes of the findings that the runtime has for connectors of any type.
+const (
+	// The task has ended with an error. It is restarted, unless a retry cannot help.
+	codeFailed task.Code = "connector-failed"
+	// The task was restarted in the last minute, after a failure.
+	codeRestarted task.Code = "connector-restarted"
+	// The task has failed five times within an hour, and has not recovered yet.
+	codeRestartLoop task.Code = "connector-restart-loop"
+	// A backlog has made no progress for `stall.timeout.ms`.
+	codeStalled task.Code = "connector-stalled"
+	// No node can run the task.
+	codeUnassigned task.Code = "connector-unassigned"
+	// The task is starting.
+	codeStarting task.Code = "connector-starting"
+	// The connector is paused or stopped. Retention keeps its unsent records.
+	codePaused task.Code = "connector-paused"
+	// Unsent records were deleted while the connector was not running. This becomes `input-deleted`
+	// when it runs again.
+	codeBacklogDeleted task.Code = "connector-backlog-deleted"
+	// The connector was restored from a backup, and waits for `cairn connect resume`.
+	codeRestored task.Code = "connector-restored"
+	// No `cairn.toml` has the connector's table, but its position is kept.
+	codeOrphaned task.Code = "connector-table-missing"
+	// Some nodes have older settings for the connector in `cairn.toml`, so it cannot fail over to them.
+	codeOutdated task.Code = "connector-table-outdated"
+	// A connector of `cairn.toml` cannot run, for example because its name is taken.
+	codeUnpublished task.Code = "connector-table-refused"
+	// A connector for every node does not run on some, for lack of memory or of its type.
+	codeIncomplete task.Code = "connector-not-on-all-nodes"
+	// Some nodes run no connectors, because they are starting or have an older release.
+	codeNoWorker task.Code = "connectors-unsupported"
+	// The task runs on a node with an older release, whose findings have no codes.
+	codeOlderRelease task.Code = "connector-finding-without-code"
+)
+
+// subject returns the subject of a finding. slot is 0 unless it is about the task of one node among
+// many. part is the subject that the task has given, if any.
+func subject(name string, slot int32, part string) string {
+	s := "connector/" + name
+	if slot != 0 {
+		s += "/node/" + strconv.Itoa(int(slot))
+	}
+	if part != "" {
+		s += "/" + part
+	}
+	return s
+}
