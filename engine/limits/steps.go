@@ -19,6 +19,12 @@ const (
 	StepResultBytesMax = 4 << 20
 	// StepGraceWindowsMax is the maximum length of a window step's grace period, in windows.
 	StepGraceWindowsMax = 16
+	// StepTimelinesMax is the number of different clocks that a window step tracks for a key, and
+	// StepExtraWindowsMax the number of windows that they may keep open beyond the grace period.
+	StepTimelinesMax    = 5
+	StepExtraWindowsMax = 12
+	// StepMissingFieldsMax is the maximum number of missing fields that a transform reports.
+	StepMissingFieldsMax = 8
 	// InferenceRowsMax is the maximum number of records in one request to an inference server, and
 	// InferenceBytesMax the maximum size of the response.
 	InferenceRowsMax  = 1024

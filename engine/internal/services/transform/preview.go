@@ -37,6 +37,8 @@ type Preview struct {
 	Read            int
 	Counts          steps.Counts
 	Records, Errors []Sample
+	// Warnings are the findings that a transform would have after these records.
+	Warnings []task.Finding
 	// Truncated means that the preview has ended before the end of its input.
 	Truncated bool
 }
@@ -112,7 +114,12 @@ type previewer struct {
 }
 
 func (v *previewer) run(p *child.Process, input []Sample) error {
+	var summary child.Summary
 	err := v.feed(p, input)
+	if err == nil {
+		summary, err = p.Summarize(1)
+	}
+	v.Warnings = warningsOf(v.Counts.Harm, summary.Missing)
 	if crash, ok := errors.AsType[*child.Crash](err); ok {
 		v.current.Reason = crash.Reason
 		v.Errors, err = append(v.Errors, v.current), errFull
@@ -151,9 +158,7 @@ func (v *previewer) feed(p *child.Process, input []Sample) error {
 }
 
 func (v *previewer) count(o child.Outcome, err error) (more bool, _ error) {
-	v.Counts.Filtered += o.Filtered
-	v.Counts.Late += o.Late
-	v.Counts.Anomalies += o.Anomalies
+	v.Counts.Add(o.Counts)
 	return o.More, err
 }
 

@@ -30,6 +30,14 @@ type Outcome struct {
 	More bool
 }
 
+// Summary describes the state of all partitions. steps.Group and steps.Survey explain its fields.
+type Summary struct {
+	Checksum uint32
+	Obsolete int64
+	Survey   []byte
+	Missing  []steps.Missing
+}
+
 // ModelInfo describes a model.
 type ModelInfo struct {
 	Features  int      `json:"features"`
@@ -63,6 +71,28 @@ func (p *Process) LoadModel(name string) (info ModelInfo, err error) {
 // Restore sends an entry of a partition's state. The next request reports an error.
 func (p *Process) Restore(partition int32, key, value []byte) {
 	p.send(kindRestore, p.fields().int(int64(partition)).bytes(key).bytes(value))
+}
+
+// ResumeSurvey continues the search for missing fields from an earlier Summary.Survey.
+func (p *Process) ResumeSurvey(saved []byte) error {
+	_, err := p.call(kindResume, p.fields().bytes(saved), nil)
+	return err
+}
+
+// MoveKeys lets the state of a key follow its records to another partition from now on.
+func (p *Process) MoveKeys() error {
+	_, err := p.call(kindMoveKeys, nil, nil)
+	return err
+}
+
+// Summarize describes the state after Restore or Changes. A field is missing if it was never found
+// in at least the given number of records.
+func (p *Process) Summarize(records int) (s Summary, err error) {
+	done, err := p.call(kindSummary, p.fields().int(int64(records)), nil)
+	if err == nil {
+		err = json.Unmarshal(done.bytes(), &s)
+	}
+	return s, err
 }
 
 // Measure returns the bytes of memory that the steps, their models and their state occupy.
@@ -128,8 +158,11 @@ func (p *Process) run(request kind, f fields, h Handler) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	counts := steps.Counts{Filtered: done.int(), Late: done.int(), Evicted: done.int(), Anomalies: done.int()}
-	outcome := Outcome{counts, done.int() != 0, done.int() != 0}
+	var outcome Outcome
+	for _, n := range outcome.All() {
+		*n = done.int()
+	}
+	outcome.Waiting, outcome.More = done.int() != 0, done.int() != 0
 	return outcome, done.err
 }
 

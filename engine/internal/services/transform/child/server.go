@@ -17,11 +17,14 @@ import (
 	"cairn/engine/limits"
 )
 
+var errUndefined = errors.New("the steps are not defined")
+
 // server is the child's state.
 type server struct {
 	*pipe
 	watchdog   watchdog
 	definition *steps.Definition // nil before kindDefine
+	group      *steps.Group      // likewise
 	topic      string
 	models     map[string]*onnx.Model
 	pipelines  map[int32]*steps.Pipeline // by partition
@@ -82,7 +85,7 @@ func (s *server) respond(m *message) error {
 
 // timeFor returns the CPU time that a request may take.
 func timeFor(k kind) time.Duration {
-	if k == kindModel || k == kindChanges || k == kindMeasure {
+	if k == kindModel || k == kindChanges || k == kindMeasure || k == kindSummary {
 		return limits.TransformLoadTime
 	}
 	return limits.TransformCallTime
@@ -97,6 +100,8 @@ func (s *server) handle(m *message) (fields, error) {
 	case kindChanges:
 		s.sendChanges()
 		return nil, nil
+	case kindResume, kindMoveKeys, kindSummary:
+		return s.handleGroup(m)
 	case kindMeasure:
 		debug.FreeOSMemory() // loading has left garbage
 		var stats runtime.MemStats
@@ -130,8 +135,27 @@ func (s *server) handle(m *message) (fields, error) {
 		d := &result.DeadLetters[i]
 		s.send(kindDeadLetter, s.fields().record(&d.Record).string(d.Reason))
 	}
-	n := result.Counts
-	return s.fields().int(n.Filtered).int(n.Late).int(n.Evicted).int(n.Anomalies).bool(p.Waiting()).bool(result.More), nil
+	done := s.fields()
+	for _, n := range result.Counts.All() {
+		done = done.int(*n)
+	}
+	return done.bool(p.Waiting()).bool(result.More), nil
+}
+
+// handleGroup handles the requests that concern all partitions.
+func (s *server) handleGroup(m *message) (fields, error) {
+	switch g := s.group; {
+	case g == nil:
+		return nil, errUndefined
+	case m.kind == kindResume:
+		g.Survey.Restore(m.bytes())
+	case m.kind == kindMoveKeys:
+		g.KeysMove = true
+	default:
+		summary, err := json.Marshal(Summary{g.Checksum(), g.Obsolete(), g.Survey.Save(), g.Survey.Missing(int(m.int()))})
+		return s.fields().bytes(summary), err
+	}
+	return nil, nil
 }
 
 // define replaces the steps, and checks them against the models that are loaded.
@@ -140,7 +164,7 @@ func (s *server) define(text, topic string) (err error) {
 	if s.definition, err = steps.Parse(text); err != nil {
 		return err
 	}
-	s.topic = topic
+	s.topic, s.group = topic, steps.NewGroup(s.definition)
 	for _, name := range s.definition.Models() {
 		if model := s.models[name]; model != nil {
 			err = errors.Join(err, s.definition.CheckModel(name, model))
@@ -174,9 +198,9 @@ func (s *server) pipeline(partition int32) (*steps.Pipeline, error) {
 		return p, nil
 	}
 	if s.definition == nil {
-		return nil, errors.New("the steps are not defined")
+		return nil, errUndefined
 	}
-	p, err := steps.New(s.definition, steps.Env{Topic: s.topic, Partition: partition, Models: s.models, Infer: s.infer, Evaluating: s.watchdog.evaluating.Store})
+	p, err := steps.New(s.definition, steps.Env{Topic: s.topic, Partition: partition, Group: s.group, Models: s.models, Infer: s.infer, Evaluating: s.watchdog.evaluating.Store})
 	if err == nil {
 		s.pipelines[partition] = p
 	}

@@ -34,6 +34,9 @@ const (
 	kindEvict                     // partition
 	kindChanges                   // no fields
 	kindMeasure                   // no fields
+	kindResume                    // saved survey
+	kindMoveKeys                  // no fields
+	kindSummary                   // number of records from which a field is missing
 	kindInferred                  // response body, reason for a rejection (null if there is none)
 )
 

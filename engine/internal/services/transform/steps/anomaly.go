@@ -37,6 +37,8 @@ func (c *anomalyConfig) stateBytesMax() int64 {
 	return int64(c.keysMax) * (entryBytes + 24 + 32*blocks)
 }
 
+func (c *anomalyConfig) expects() []expected { return expectAll(c.field, c.key) }
+
 func (c *anomalyConfig) start() (stage, stateful) {
 	a := &anomalyStage{c, newStore[detector](c.keysMax, 0)}
 	return a, a.keys
@@ -58,7 +60,7 @@ func (a *anomalyStage) process(r *run, in, out []item) ([]item, error) {
 		out = append(out, in[i])
 	}
 	for r.closing != nil && r.closing.excess && a.keys.overfull() {
-		a.keys.evictOldest(func(*entry[detector]) { r.result.Counts.Evicted++ })
+		a.keys.evictOldest(r.evictDetector)
 	}
 	return out, nil
 }
@@ -76,12 +78,20 @@ func (a *anomalyStage) mark(r *run, it *item) error {
 	if err != nil {
 		return err
 	}
-	alarm := a.keys.use(key, func(*entry[detector]) { r.result.Counts.Evicted++ }).state.observe(value, a.anomalyConfig)
+	if r.env.Group.KeysMove {
+		a.keys.follow(r, key, func(*detector) bool { return true }, r.evictDetector)
+	}
+	alarm := a.keys.use(key, r.evictDetector).state.observe(value, a.anomalyConfig)
 	if alarm {
 		r.result.Counts.Anomalies++
 	}
 	it.setValue(d.with(a.into, strconv.AppendBool(nil, alarm)))
 	return nil
+}
+
+func (r *run) evictDetector(*entry[detector]) {
+	r.result.Counts.Evicted++
+	r.result.Counts.Harm.Evicted++
 }
 
 // detector is the state of one key.

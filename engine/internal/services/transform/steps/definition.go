@@ -24,6 +24,8 @@ type Definition struct {
 type config interface {
 	// start returns a new stage, and its state if it has any.
 	start() (stage, stateful)
+	// expects returns the fields that the step reads.
+	expects() []expected
 }
 
 // keyed is the config of a step that keeps state per key.
@@ -33,10 +35,17 @@ type keyed interface {
 	stateBytesMax() int64
 }
 
+// router is the config of a step that can send records to further topics.
+type router interface {
+	config
+	routes() []string
+}
+
 type step struct {
 	config
 	typ, title string
 	prefix     string // of its entries, if it is keyed
+	expected   []expected
 }
 
 // Anomaly names the field that an anomaly step watches, and the field that it adds.
@@ -98,6 +107,7 @@ func parseStep(number int, table map[string]any, outline bool) (step, error) {
 	if err := s.finish(); err != nil {
 		return step{}, fmt.Errorf("%s: %w", result.title, err)
 	}
+	result.expected = result.expects()
 	return result, nil
 }
 
@@ -124,9 +134,9 @@ func collect[C config, T comparable](d *Definition, of func(C) []T) (list []T) {
 	return list
 }
 
-// Topics returns the topics to which jq steps may route, besides the default output.
+// Topics returns the topics to which steps may route, besides the default output.
 func (d *Definition) Topics() []string {
-	return collect(d, func(c *jqConfig) []string { return c.topics })
+	return collect(d, router.routes)
 }
 
 // Models returns the names of the models that the steps use.

@@ -21,6 +21,8 @@ type document struct {
 	// plain says that gjson decodes the text exactly as encoding/json does: it is shallow, valid UTF-8,
 	// and has no escapes.
 	plain bool
+	// original is the value with its non-finite numbers, which text replaces, or nil if it has none.
+	original *string
 }
 
 // json returns the item's value as JSON, and checks it on first use. A tombstone is null.
@@ -29,18 +31,27 @@ func (it *item) json() (document, error) {
 		return it.document, nil
 	}
 	if it.Value == nil {
-		return document{"null", true}, nil
+		return document{text: "null", plain: true}, nil
 	}
-	text := strings.Trim(strings.TrimPrefix(string(it.Value), "\ufeff"), " \t\r\n")
-	plain := strings.IndexByte(text, '\\') < 0 && strings.Count(text, "{")+strings.Count(text, "[") <= bracketsMax &&
-		utf8.ValidString(text) && gjson.Valid(text)
-	if !plain {
-		if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil {
-			return document{}, fmt.Errorf("the value is not JSON: %w", err)
-		}
+	var err error
+	it.document, err = parseDocument(string(it.Value))
+	return it.document, err
+}
+
+func parseDocument(text string) (document, error) {
+	text = strings.Trim(strings.TrimPrefix(text, "\ufeff"), " \t\r\n")
+	if strings.IndexByte(text, '\\') < 0 && strings.Count(text, "{")+strings.Count(text, "[") <= bracketsMax &&
+		utf8.ValidString(text) && gjson.Valid(text) {
+		return document{text: text, plain: true}, nil
 	}
-	it.document = document{text, plain}
-	return it.document, nil
+	if json.Valid([]byte(text)) {
+		return document{text: text}, nil
+	}
+	strict := strictJSON(text)
+	if err := json.Unmarshal([]byte(strict), new(json.RawMessage)); err != nil {
+		return document{}, fmt.Errorf("the value is not JSON: %w", err)
+	}
+	return document{text: strict, original: new(text)}, nil
 }
 
 func (it *item) setValue(value []byte) { it.Value, it.document = value, document{} }
@@ -49,6 +60,9 @@ func (it *item) setValue(value []byte) { it.Value, it.document = value, document
 func (d document) decode() (value any) {
 	if d.plain {
 		return decodePlain(gjson.Parse(d.text))
+	}
+	if d.original != nil {
+		return d.decodeNonFinite()
 	}
 	decoder := json.NewDecoder(strings.NewReader(d.text))
 	decoder.UseNumber()

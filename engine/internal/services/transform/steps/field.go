@@ -78,7 +78,7 @@ func (f *field) errNot(what string, r gjson.Result) error {
 func numberOf(r gjson.Result) (float64, bool) {
 	switch r.Type {
 	case gjson.Number:
-		return r.Num, !math.IsInf(r.Num, 0)
+		return r.Num, math.Abs(r.Num) < math.MaxFloat64 // jq writes an infinity as that number
 	case gjson.True:
 		return 1, true
 	case gjson.False:
@@ -88,6 +88,13 @@ func numberOf(r gjson.Result) (float64, bool) {
 		return n, err == nil && !math.IsNaN(n) && !math.IsInf(n, 0)
 	}
 	return 0, false
+}
+
+// isBlank reports whether a value that numberOf refuses stands for no measurement: null, an empty
+// cell of a CSV file, NaN or an infinity.
+func isBlank(r gjson.Result) bool {
+	_, isWord := nonFinite(strings.TrimSpace(r.Str))
+	return isWord || r.Type == gjson.Null || r.Type == gjson.Number || r.Raw == `""`
 }
 
 func (f *field) number(d document) (float64, error) {

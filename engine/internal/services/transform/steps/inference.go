@@ -199,7 +199,7 @@ func splitResponse(body []byte, rows int) ([][]byte, error) {
 			Data  any
 		}
 	}
-	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder := json.NewDecoder(strings.NewReader(strictJSON(string(body))))
 	decoder.UseNumber()
 	if err := decoder.Decode(&response); err != nil || len(response.Outputs) == 0 {
 		return nil, fmt.Errorf("the server's response is not one of the Open Inference Protocol: %.100q", body)

@@ -30,6 +30,7 @@ type jqConfig struct {
 	textIn, textOut                 bool
 	readsHeaders                    bool
 	changes                         parts
+	expected                        []expected
 }
 
 func parseJQ(s *settings, outline bool) *jqConfig {
@@ -63,11 +64,17 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 	if query == nil || c.textIn || c.textOut || !keepsValue(query) {
 		c.changes |= valuePart
 	}
-	if c.key, _ = compile(s, "key", key); c.key != nil {
-		c.changes |= keyPart
+	if !c.textIn {
+		c.expected = expectedBy(query, expected{})
 	}
-	if c.time, _ = compile(s, "time", time); c.time != nil {
-		c.changes |= timePart
+	if c.key, query = compile(s, "key", key); c.key != nil {
+		c.changes, c.expected = c.changes|keyPart, append(c.expected, expectedBy(query, expected{inResult: true})...)
+	}
+	if c.time, query = compile(s, "time", time); c.time != nil {
+		// A record without its time gives no result, so only an unchanged input can show the field.
+		if c.changes |= timePart; c.changes&valuePart == 0 {
+			c.expected = append(c.expected, expectedBy(query, expected{guarded: expr != ""})...)
+		}
 	}
 	c.topic, _ = compile(s, "topic", topic)
 	c.headers, _ = compile(s, "headers", headers)
@@ -99,9 +106,13 @@ func compile(s *settings, name, text string) (*gojq.Code, *gojq.Query) {
 		s.fail(name, "must be an expression, and cannot import modules")
 		return nil, nil
 	}
-	whole, _ := gojq.Parse(prelude) // it is valid
+	definitions := prelude
+	if strings.Contains(text, "fromjson") || strings.Contains(text, "tonumber") {
+		definitions = lenientParsers + prelude
+	}
+	whole, _ := gojq.Parse(definitions) // it is valid
 	whole.Term = &gojq.Term{Type: gojq.TermTypeQuery, Query: query}
-	code, err := gojq.Compile(whole, gojq.WithVariables([]string{"$value", "$key", "$headers", "$time", "$topic", "$partition", "$offset"}))
+	code, err := gojq.Compile(whole, withNonFinite(), gojq.WithVariables([]string{"$value", "$key", "$headers", "$time", "$topic", "$partition", "$offset"}))
 	if err != nil {
 		s.fail(name, "is not valid jq: %v", err)
 		return nil, nil
@@ -110,6 +121,11 @@ func compile(s *settings, name, text string) (*gojq.Code, *gojq.Query) {
 }
 
 func (c *jqConfig) start() (stage, stateful) { return c, nil }
+func (c *jqConfig) routes() []string         { return c.topics }
+
+func (c *jqConfig) expects() []expected {
+	return c.expected[:min(len(c.expected), limits.StepFieldsMax)]
+}
 
 func (c *jqConfig) process(r *run, in, out []item) ([]item, error) {
 	defer r.env.Evaluating(-1)
@@ -130,8 +146,8 @@ func (c *jqConfig) process(r *run, in, out []item) ([]item, error) {
 			out = out[:before] // all of a record's results, or none
 			r.fail(it, err)
 		} else if len(out) == before {
-			it.filtered, it.stale = true, c.changes
 			out = append(out, *it)
+			out[before].filtered, out[before].stale = true, c.changes
 			r.result.Counts.Filtered++
 		}
 	}
@@ -154,7 +170,9 @@ func (c *jqConfig) apply(r *run, it *item, out []item) ([]item, error) {
 		case no:
 			return out, nil
 		}
-		input = d.decode()
+		if input = d.decode(); d.original != nil {
+			it.Value = []byte(d.text) // a value that is passed on must be JSON
+		}
 	}
 	variables := c.variables(r.env, it, input)
 	results, count, bytes := c.expr.RunWithContext(r.ctx, input, variables...), 0, 0

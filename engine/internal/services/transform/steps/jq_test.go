@@ -107,11 +107,12 @@ func TestFilterAgreesWithGojq(t *testing.T) {
 func FuzzFilter(f *testing.F) {
 	f.Add(`{"a":{"b":2.5e1},"b":"x","c":[1, {"d":null} ,true,[]]}`)
 	f.Add(`{"a":1,"a":{"b":-0},"":"é"}`)
+	f.Add(`{"a":{"b":-nan},"b":"\"inf","c":[Infinity, NaN]}`)
 	f.Fuzz(func(t *testing.T, value string) {
 		checkFilter(t, `select(.a.b > 1 or .b == "x" and .c)`, value)
 		it := item{Record: record("", 0, value)}
 		d, err := it.json()
-		if valid := json.Valid([]byte(strings.TrimPrefix(value, "\ufeff"))); valid != (err == nil) {
+		if valid := json.Valid([]byte(strings.TrimPrefix(value, "\ufeff"))); valid != (err == nil && d.original == nil) {
 			t.Fatalf("%q: valid is %v, but the error is %v", value, valid, err)
 		}
 		if err == nil && !slices.Equal(encode(d.decode()), encode(document{text: d.text}.decode())) {

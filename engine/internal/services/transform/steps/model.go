@@ -24,6 +24,8 @@ func parseFeatures(s *settings) features {
 	return f
 }
 
+func (f features) expects() []expected { return append(expectAll(f.fields...), expectAll(f.vector)...) }
+
 // row appends a document's features.
 func (f features) row(row []float64, d document) ([]float64, error) {
 	for _, field := range f.fields {

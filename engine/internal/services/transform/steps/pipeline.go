@@ -44,14 +44,6 @@ type DeadLetter struct {
 	Reason string
 }
 
-// Counts are the events of one call.
-type Counts struct {
-	Filtered  int64 // records for which a jq step gave no result
-	Late      int64 // records whose window was closed
-	Evicted   int64 // keys whose state was dropped to make room
-	Anomalies int64
-}
-
 // Result is the output of one call. It may refer to the input's bytes, and is valid until the next call.
 type Result struct {
 	Records     []Record
@@ -69,6 +61,8 @@ type Entry struct{ Key, Value []byte }
 type Env struct {
 	Topic     string
 	Partition int32
+	// Group has the pipelines of the other partitions. It may be nil.
+	Group *Group
 	// Models must have every model that the definition names.
 	Models map[string]*onnx.Model
 	// Infer posts a request to an inference server and returns the response's body. A *Rejection refuses
@@ -91,6 +85,7 @@ type item struct {
 	// windowed means that the item comes from a window, and that no step has set its time since. A
 	// later window then uses windowStart instead of the timestamp.
 	windowed    bool
+	input       int32 // the number of its input record, from 1, or 0 after a window
 	windowStart int64
 }
 
@@ -113,7 +108,8 @@ type stage interface {
 
 // stateful is the state of a stage, whatever it keeps for a key.
 type stateful interface {
-	restore(id string, value []byte) error
+	restore(id string, stored Entry, isExtension bool) error
+	checksum() uint32
 	changes(prefix string, list []Entry) []Entry
 }
 
@@ -121,14 +117,18 @@ type stateful interface {
 type run struct {
 	ctx    context.Context
 	env    *Env
-	step   string // the title of the current step
+	step   *step  // the current one
+	fates  []fate // by item.input
 	result Result
 	// closing is nil, or says when a window step closes windows whose end no record has passed.
 	closing *closing
 }
 
+func (r *run) settle(it *item, f fate) { r.fates[it.input] = max(r.fates[it.input], f) }
+
 func (r *run) fail(it *item, err error) {
-	r.result.DeadLetters = append(r.result.DeadLetters, DeadLetter{*it.source, r.step + ": " + shorten(err.Error())})
+	r.settle(it, fateDeadLettered)
+	r.result.DeadLetters = append(r.result.DeadLetters, DeadLetter{*it.source, r.step.title + ": " + shorten(err.Error())})
 }
 
 // Pipeline runs a definition on one partition. Only one goroutine may use it.
@@ -137,9 +137,15 @@ type Pipeline struct {
 	env        Env
 	stages     []stage
 	states     map[string]stateful // by the prefix of their entries
-	obsolete   map[string]bool     // restored entries of steps that no longer exist
+	obsolete   map[string]obsolete // by key
 	buffers    [2][]item
 	records    []Record
+}
+
+// obsolete is a restored entry of a step that no longer exists.
+type obsolete struct {
+	checksum uint32
+	records  int64 // in its open windows
 }
 
 // New returns a pipeline without state.
@@ -150,7 +156,10 @@ func New(d *Definition, env Env) (*Pipeline, error) {
 	if env.Models = maps.Clone(env.Models); env.Evaluating == nil {
 		env.Evaluating = func(int64) {}
 	}
-	p := &Pipeline{definition: d, env: env, states: map[string]stateful{}, obsolete: map[string]bool{}}
+	if env.Group == nil {
+		env.Group = NewGroup(d)
+	}
+	p := &Pipeline{definition: d, env: env, states: map[string]stateful{}, obsolete: map[string]obsolete{}}
 	for _, name := range d.Models() {
 		if err := d.CheckModel(name, env.Models[name]); err != nil {
 			return nil, err
@@ -162,6 +171,7 @@ func New(d *Definition, env Env) (*Pipeline, error) {
 			p.states[s.prefix] = state
 		}
 	}
+	env.Group.pipelines = append(env.Group.pipelines, p)
 	return p, nil
 }
 
@@ -206,27 +216,31 @@ func (p *Pipeline) Waiting() bool {
 }
 
 func (p *Pipeline) run(ctx context.Context, records []Record, c *closing) (Result, error) {
-	r := &run{ctx: ctx, env: &p.env, closing: c}
+	r := &run{ctx: ctx, env: &p.env, closing: c, fates: make([]fate, 1+len(records))}
 	in, spare := reuse(p.buffers[0]), p.buffers[1]
 	for i := range records {
-		in = append(in, item{Record: records[i], source: &records[i]})
+		in = append(in, item{Record: records[i], source: &records[i], input: int32(i + 1)})
 		in[i].Topic = ""
 	}
 	for i, s := range p.stages {
-		r.step = p.definition.steps[i].title
+		r.step = &p.definition.steps[i]
 		out, err := s.process(r, in, reuse(spare))
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return Result{}, fmt.Errorf("%s: %w", r.step, err)
+			return Result{}, fmt.Errorf("%s: %w", r.step.title, err)
 		}
+		p.env.Group.Survey.observe(i, in, out)
 		in, spare = out, in
 	}
 	p.buffers, p.records = [2][]item{in, spare}, reuse(p.records)
 	for i := range in {
-		if !in[i].filtered {
+		if in[i].filtered {
+			r.settle(&in[i], fateFiltered)
+		} else {
+			r.settle(&in[i], fateDelivered)
 			p.records = append(p.records, in[i].Record)
 		}
 	}
-	r.result.Records = p.records
+	r.result.Records, r.result.Counts.Inputs = p.records, inputsOf(r.fates[1:])
 	// Steps run one after the other on the whole batch. Sorting hides the batch's bounds.
 	slices.SortStableFunc(r.result.DeadLetters, func(a, b DeadLetter) int { return cmp.Compare(a.Record.Offset, b.Record.Offset) })
 	return r.result, nil
@@ -240,12 +254,12 @@ func reuse[T any](buffer []T) []T {
 
 // Restore sets or deletes an entry that Changes returned. Call it before any record is processed.
 func (p *Pipeline) Restore(key, value []byte) error {
-	prefix := key[:min(len(key), prefixBytes)]
-	if state := p.states[string(prefix)]; state != nil {
-		return state.restore(string(key[prefixBytes:]), value)
+	rest, isExtension := bytes.CutPrefix(key, []byte(extensionPrefix))
+	if state := p.states[string(rest[:min(len(rest), prefixBytes)])]; state != nil {
+		return state.restore(string(rest[prefixBytes:]), Entry{key, value}, isExtension)
 	}
 	if delete(p.obsolete, string(key)); value != nil {
-		p.obsolete[string(key)] = true
+		p.obsolete[string(key)] = obsolete{Entry{key, value}.checksum(), OpenRecords(value)}
 	}
 	return nil
 }

@@ -41,15 +41,18 @@ func TestBatchesAndRestartsChangeNothing(t *testing.T) {
 		`type = "window"; size = "30s"; fields = "v.sum"`)
 	rapid.Check(t, func(t *rapid.T) {
 		var records []Record
-		now := int64(3 * resetBehind)
+		now := int64(3 * distant)
 		for i := range rapid.IntRange(0, 150).Draw(t, "records") {
-			now += rapid.SampledFrom([]int64{0, 1000, 4000, 9000, -20000, 30000, 1000, 1000, -resetBehind / 4, resetBehind}).Draw(t, "step")
+			now += rapid.SampledFrom([]int64{0, 1000, 4000, 9000, -20000, 30000, 1000, 1000, -distant / 4, distant}).Draw(t, "step")
 			r := Record{Time: now, Offset: int64(i), Key: rapid.SampledFrom([][]byte{nil, {}, {'a'}, {'b'}}).Draw(t, "key")}
 			r.Value = fmt.Appendf(nil, `{"v":%s}`, rapid.SampledFrom([]string{"1", "2", "3", "4", "0.1", "-7", "90", `"x"`}).Draw(t, "v"))
 			records = append(records, r)
 		}
 		run := func(p *Pipeline, records []Record, into *[2][]string) {
 			r, _ := p.Process(context.Background(), records)
+			if n := r.Counts.Inputs; n.Filtered+n.Delivered+n.Dropped+n.DeadLettered != int64(len(records)) {
+				t.Fatalf("%d records have the fates %+v", len(records), n)
+			}
 			for _, record := range r.Records {
 				into[0] = append(into[0], fmt.Sprintf("%q %s %d", record.Key, record.Value, record.Offset))
 			}
@@ -68,7 +71,10 @@ func TestBatchesAndRestartsChangeNothing(t *testing.T) {
 			run(p, records[:n], &got)
 			if records = records[n:]; rapid.Bool().Draw(t, "commit") {
 				if state.commit(p); rapid.Bool().Draw(t, "restart") {
-					p = state.restart(t, text)
+					sum := p.env.Group.Checksum()
+					if p = state.restart(t, text); p.env.Group.Checksum() != sum {
+						t.Fatalf("the restored state has another checksum")
+					}
 				}
 			}
 		}
@@ -120,6 +126,7 @@ func FuzzRestore(f *testing.F) {
 		f.Add(e.Key, e.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
+		OpenRecords(value)
 		p, _ := New(p.definition, Env{})
 		if p.Restore(key, value) == nil {
 			if _, err := p.Process(context.Background(), at("k", 2, 5)); err != nil {

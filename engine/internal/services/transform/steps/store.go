@@ -2,10 +2,9 @@ package steps
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"maps"
-	"math"
 	"slices"
 )
 
@@ -13,7 +12,17 @@ import (
 //
 //	key:   prefix of the step (8) | nothing for the null key, or "k" and the key
 //	value: version (1) | sequence number of the last use | the step's own fields
-const stateVersion = 1
+//
+// Older releases refuse a longer value, so further fields are in an extension. Those releases take
+// it for an entry of a removed step, and delete it in their first commit. So it is never outdated.
+//
+//	key:   "extended" | the key of the entry
+//	value: its own version (1) | the step's further fields, as varints
+const (
+	stateVersion     = 1
+	extensionVersion = 2
+	extensionPrefix  = "extended"
+)
 
 // entryBytes estimates the memory of an entry, with a key of usual length and without its state.
 const entryBytes = 200
@@ -27,11 +36,18 @@ type state[S any] interface {
 	fields(c *codec)
 }
 
+// extended is a state that has an extension.
+type extended interface {
+	extension(c *codec)
+	clearExtension()
+}
+
 type entry[S any] struct {
 	state        S
 	id           string
 	sequence     uint64 // stored, so that a restored store evicts in the same order
 	older, newer *entry[S]
+	sums         [2]uint32 // the checksums of the stored entry and of its extension
 	dirty        bool
 	stored       bool // Changes has returned it, so its eviction must be returned too
 }
@@ -46,6 +62,7 @@ type store[S any, P state[S]] struct {
 	// first use, because entries are restored in any order.
 	ring     entry[S]
 	sequence uint64
+	sum      uint32 // of the entries' sums
 	id       []byte
 }
 
@@ -109,10 +126,15 @@ func (s *store[S, P]) change(e *entry[S]) {
 
 func (s *store[S, P]) remove(e *entry[S]) {
 	e.unlink()
-	delete(s.entries, e.id)
+	s.forget(e)
 	if delete(s.changed, e.id); e.stored {
 		s.changed[e.id] = nil
 	}
+}
+
+func (s *store[S, P]) forget(e *entry[S]) {
+	delete(s.entries, e.id)
+	s.sum -= e.sums[0] + e.sums[1]
 }
 
 func (e *entry[S]) unlink() { e.older.newer, e.newer.older = e.newer, e.older }
@@ -143,26 +165,45 @@ func (s *store[S, P]) all(yield func(*entry[S]) bool) {
 	}
 }
 
-func (s *store[S, P]) restore(id string, value []byte) error {
+func (s *store[S, P]) restore(id string, stored Entry, isExtension bool) error {
 	s.ring = entry[S]{}
-	if value == nil {
-		delete(s.entries, id)
-		return nil
+	e := s.entries[id]
+	if e == nil {
+		if stored.Value == nil {
+			return nil
+		}
+		e = &entry[S]{id: id, stored: true}
+		s.entries[id] = e
 	}
-	if len(value) == 0 || value[0] != stateVersion {
+	x, hasExtension := any(&e.state).(extended)
+	c := &codec{decoding: true, bytes: stored.Value[min(len(stored.Value), 1):], width: s.width}
+	switch {
+	case stored.Value == nil && !isExtension:
+		s.forget(e)
+	case stored.Value == nil && hasExtension:
+		x.clearExtension()
+		s.setSum(&e.sums[1], stored)
+	case len(stored.Value) == 0:
+		return errState
+	case !isExtension && stored.Value[0] == stateVersion:
+		c.bits(&e.sequence)
+		P(&e.state).fields(c)
+		s.setSum(&e.sums[0], stored)
+	case isExtension && hasExtension && stored.Value[0] == extensionVersion:
+		x.extension(c)
+		s.setSum(&e.sums[1], stored)
+	default:
 		return errState
 	}
-	e, c := &entry[S]{id: id, stored: true}, &codec{decoding: true, bytes: value[1:], width: s.width}
-	c.bits(&e.sequence)
-	if P(&e.state).fields(c); c.failed || len(c.bytes) > 0 {
+	if !c.complete() {
 		return errState
 	}
-	s.entries[id] = e
 	return nil
 }
 
 func (s *store[S, P]) changes(prefix string, list []Entry) []Entry {
 	c := &codec{width: s.width}
+	_, hasExtension := any(P(nil)).(extended)
 	for id, e := range s.changed {
 		change := Entry{Key: []byte(prefix + id)}
 		if e != nil {
@@ -170,6 +211,16 @@ func (s *store[S, P]) changes(prefix string, list []Entry) []Entry {
 			c.bits(&e.sequence)
 			P(&e.state).fields(c)
 			change.Value, e.dirty, e.stored = slices.Clone(c.bytes), false, true
+			s.setSum(&e.sums[0], change)
+		}
+		if list = append(list, change); !hasExtension {
+			continue
+		}
+		if change.Key = []byte(extensionPrefix + prefix + id); e != nil {
+			c.bytes = append(c.bytes[:0], extensionVersion)
+			any(&e.state).(extended).extension(c)
+			change.Value = slices.Clone(c.bytes)
+			s.setSum(&e.sums[1], change)
 		}
 		list = append(list, change)
 	}
@@ -177,36 +228,17 @@ func (s *store[S, P]) changes(prefix string, list []Entry) []Entry {
 	return list
 }
 
-// codec appends fields to bytes or, when decoding, takes them from bytes.
-type codec struct {
-	bytes            []byte
-	width            int // the number of fields that the step aggregates
-	decoding, failed bool
+func (s *store[S, P]) checksum() uint32 { return s.sum }
+
+func (s *store[S, P]) setSum(sum *uint32, stored Entry) {
+	s.sum -= *sum
+	*sum = stored.checksum()
+	s.sum += *sum
 }
 
-func (c *codec) bits(v *uint64) {
-	switch {
-	case !c.decoding:
-		c.bytes = binary.LittleEndian.AppendUint64(c.bytes, *v)
-	case len(c.bytes) < 8:
-		c.failed = true
-	default:
-		*v, c.bytes = binary.LittleEndian.Uint64(c.bytes), c.bytes[8:]
+func (e Entry) checksum() uint32 {
+	if e.Value == nil {
+		return 0
 	}
-}
-
-func (c *codec) integers(list ...*int64) {
-	for _, v := range list {
-		bits := uint64(*v)
-		c.bits(&bits)
-		*v = int64(bits)
-	}
-}
-
-func (c *codec) floats(list ...*float64) {
-	for _, v := range list {
-		bits := math.Float64bits(*v)
-		c.bits(&bits)
-		*v = math.Float64frombits(bits)
-	}
+	return crc32.Update(crc32.ChecksumIEEE(e.Key), crc32.IEEETable, e.Value)
 }

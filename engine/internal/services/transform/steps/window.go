@@ -1,112 +1,17 @@
 package steps
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/tidwall/gjson"
 
 	"cairn/engine/limits"
 )
 
-const (
-	keysDefault = 10_000
-	// closingMax is the number of windows after which CloseIdle and Flush return, so that one call's work
-	// in the later steps is bounded.
-	closingMax = 256
-	// idleMargin is added to a window's size and grace for the default idle time, in milliseconds.
-	idleMargin = 30_000
-	// A key is reset after resetRecords records in a row that are all more than resetBehind
-	// milliseconds late. Otherwise one record from 2099 would make all later records of its key late.
-	resetRecords = 10
-	resetBehind  = 24 * 3600 * 1000
-)
-
-// windowConfig aggregates fields in tumbling windows. Each key has its own time, so that one wrong
-// clock affects no other key. Durations are in milliseconds.
-type windowConfig struct {
-	size, grace int64
-	idle        int64 // 0 is never
-	fields      []*field
-	key, time   *field // nil for the record's own
-	unit        string
-	keepLate    bool // as dead letters
-	keysMax     int
-}
-
-func parseWindow(s *settings) *windowConfig {
-	s.require("size")
-	c := &windowConfig{size: s.duration("size", 1, 1), fields: s.fields("fields", 64), key: s.field("key"), time: s.field("time")}
-	c.unit = s.choice("time_unit", "auto", "s", "ms", "us", "ns")
-	if c.grace = s.duration("grace", 0, 0); c.grace > limits.StepGraceWindowsMax*c.size {
-		s.fail("grace", "must be at most %d times the size", limits.StepGraceWindowsMax)
-	}
-	if idle, _ := s.get("idle").(string); !strings.EqualFold(idle, "never") {
-		c.idle = s.duration("idle", c.size+c.grace+idleMargin, 1)
-	}
-	c.keepLate = s.choice("late", "drop", "dead-letter") != "drop"
-	c.keysMax = s.integer("max_keys", keysDefault, 1, 1_000_000)
-	names := []string{"key", "start", "end", "count"}
-	for _, f := range c.fields {
-		if slices.Contains(names, f.name) {
-			s.fail("fields", "would give the result two fields named %q: rename the field in a jq step", f.name)
-		}
-		names = append(names, f.name)
-	}
-	return c
-}
-
-func (c *windowConfig) layout() string {
-	return fmt.Sprintf("window %d %q %q %q %s", c.size, c.fields, c.key, c.time, c.unit)
-}
-
-func (c *windowConfig) stateBytesMax() int64 {
-	open := 1 + (c.grace+c.size-1)/c.size
-	return int64(c.keysMax) * (entryBytes + open*int64(48+64*len(c.fields)))
-}
-
-func (c *windowConfig) start() (stage, stateful) {
-	w := &windowStage{windowConfig: c, keys: newStore[series](c.keysMax, len(c.fields))}
-	return w, w.keys
-}
-
-// series is the state of one key.
-type series struct {
-	closed  int64    // windows that start before this time are closed
-	farLate int64    // the number of records in a row that were more than resetBehind late
-	open    []window // by start; none starts before closed
-	// silentSince is the time of the first CloseIdle after the last record, if silent. It is not stored.
-	silentSince int64
-	silent      bool
-}
-
-type window struct {
-	start, count int64
-	// timestamp is the highest timestamp of the window's records, and becomes that of its result. With
-	// the window's start, retention would delete the results of old data or of long windows at once.
-	timestamp int64
-	fields    []aggregate
-}
-
-func (s *series) fields(c *codec) {
-	count := int64(len(s.open))
-	if c.integers(&s.closed, &s.farLate, &count); count < 0 || count > 2*limits.StepGraceWindowsMax {
-		c.failed = true
-		return
-	}
-	for i := range int(count) {
-		if c.decoding {
-			s.open = append(s.open, window{fields: make([]aggregate, c.width)})
-		}
-		w := &s.open[i]
-		c.integers(&w.start, &w.count, &w.timestamp)
-		for j := range w.fields {
-			w.fields[j].fields(c)
-		}
-	}
-}
+// closingMax is the number of windows after which CloseIdle and Flush return, so that one call's work
+// in the later steps is bounded.
+const closingMax = 256
 
 // closing closes the windows of keys that are idle at a time, or all windows. With excess, it evicts
 // the keys above max_keys instead.
@@ -133,9 +38,10 @@ func (w *windowStage) process(r *run, in, out []item) ([]item, error) {
 		switch it := &in[i]; {
 		case !it.live():
 			w.observe(it)
-			it.stale = keyPart | timePart | valuePart
-			w.out = append(w.out, *it)
-		case it.Value != nil:
+			w.pass(*it, it.Topic)
+		case it.Value == nil:
+			r.settle(it, fateFiltered)
+		default:
 			if err := w.add(r, it); err != nil {
 				r.fail(it, err)
 			}
@@ -150,6 +56,12 @@ func (w *windowStage) process(r *run, in, out []item) ([]item, error) {
 	}
 	out, w.out = w.out, nil
 	return out, nil
+}
+
+// pass passes on an item that is in no window.
+func (w *windowStage) pass(it item, topic string) {
+	it.Topic, it.routed, it.stale = topic, topic != "", keyPart|timePart|valuePart
+	w.out = append(w.out, it)
 }
 
 // locate returns an item's key and time.
@@ -173,18 +85,31 @@ func (w *windowStage) locate(it *item) (key []byte, t int64, err error) {
 }
 
 // observe lets a record that has left the pipeline close the windows that end before it. Otherwise a
-// window would stay open until the next record passes the filter. Unlike add, it closes no later
-// window in advance, so a filter can remove records with a wrong time.
+// window would stay open until the next record passes the filter.
 func (w *windowStage) observe(it *item) {
 	if it.stale&(partOf(w.key, keyPart)|partOf(w.time, timePart)) != 0 {
 		return
 	}
-	if key, t, err := w.locate(it); err == nil {
-		if e := w.keys.find(key); e != nil {
-			e.state.silent = false
-			w.close(e, t-w.grace, it.Offset)
+	key, t, err := w.locate(it)
+	e := w.keys.find(key)
+	if err != nil || e == nil || len(e.state.open) == 0 {
+		return
+	}
+	s := &e.state
+	s.silent = false
+	if index, late := w.placeItem(s, it, t); !late {
+		w.keys.change(e)
+		if w.closeDue(e, w.advance(s, index, t), it.Offset); len(s.open) == 0 {
+			s.endTimelines() // they are not advanced from here on
 		}
 	}
+}
+
+func (w *windowStage) placeItem(s *series, it *item, t int64) (index int, late bool) {
+	if s.upgrade(); w.time == nil {
+		return w.place(s, t, timeMax)
+	}
+	return w.place(s, t, it.Time)
 }
 
 // partOf returns the part of a record that a setting reads: the value if it names a field.
@@ -205,7 +130,7 @@ func (w *windowStage) read(it *item) error {
 		}
 		found := f.in(d)
 		value, ok := numberOf(found)
-		if !ok && found.Type != gjson.Null && found.Raw != `""` { // "" is an empty cell of a CSV file
+		if !ok && !isBlank(found) {
 			return f.errNot("a number", found)
 		}
 		w.values = append(w.values, sample{value, ok})
@@ -221,31 +146,55 @@ func (w *windowStage) add(r *run, it *item) error {
 	if err := w.read(it); err != nil {
 		return err
 	}
-	e := w.keys.use(key, func(oldest *entry[series]) {
-		r.result.Counts.Evicted++
-		w.close(oldest, 2*timeMax, it.Offset)
-	})
-	s, start := &e.state, floorTo(t, w.size)
-	if s.farLate++; t >= s.closed-resetBehind {
-		s.farLate = 0
+	e := w.use(r, it, key, t)
+	s := &e.state
+	index, late := w.placeItem(s, it, t)
+	s.silent, s.records = false, min(s.records+1, confirmRecords)
+	if late && !s.setBack(t) {
+		return w.refuse(r, it, t, max(s.timelines[0].closed, floorTo(t, w.size)+w.size))
 	}
-	if s.silent = false; s.farLate >= resetRecords {
-		w.close(e, 2*timeMax, it.Offset)
-		s.closed, s.farLate = 0, 0
+	s.farLate, s.lastLate = 0, 0
+	w.insert(r, s, it, t)
+	w.closeDue(e, w.advance(s, index, t), it.Offset)
+	r.settle(it, fateDelivered)
+	return nil
+}
+
+// use returns the entry of an item's key.
+func (w *windowStage) use(r *run, it *item, key []byte, t int64) *entry[series] {
+	evict := func(oldest *entry[series]) { w.evict(r, oldest, it.Offset) }
+	// A record's own key is in two partitions if those were added before the transform was created.
+	if r.env.Group.KeysMove || len(key) > 0 && it.input > 0 && bytes.Equal(key, it.source.Key) {
+		w.keys.follow(r, key, func(s *series) bool {
+			_, late := w.placeItem(s, it, t)
+			return !late
+		}, evict)
 	}
-	if start < s.closed {
-		if r.result.Counts.Late++; w.keepLate {
-			return fmt.Errorf("the record of %s is late: this key's windows before %s are closed", formatTime(t), formatTime(s.closed))
+	return w.keys.use(key, evict)
+}
+
+// refuse disposes of a late record.
+func (w *windowStage) refuse(r *run, it *item, t, closed int64) error {
+	switch r.result.Counts.Late++; {
+	case w.keepLate:
+		return fmt.Errorf("the record of %s is late: this key's windows before %s are closed", formatTime(t), formatTime(closed))
+	case w.lateTopic != "":
+		w.pass(*it, w.lateTopic)
+	default:
+		r.result.Counts.Harm.Late++
+		r.settle(it, fateDropped)
+	}
+	return nil
+}
+
+// insert adds w.values to the window of a time.
+func (w *windowStage) insert(r *run, s *series, it *item, t int64) {
+	start := floorTo(t, w.size)
+	at, found := s.search(start)
+	if !found {
+		if s.hasWritten(start) {
+			r.result.Counts.Harm.Reopened++
 		}
-		return nil
-	}
-	w.close(e, t-w.grace, it.Offset)
-	s.closed = max(s.closed, floorTo(t-w.grace, w.size))
-	at := len(s.open)
-	for at > 0 && s.open[at-1].start >= start {
-		at--
-	}
-	if at == len(s.open) || s.open[at].start != start {
 		s.open = slices.Insert(s.open, at, window{start: start, timestamp: it.Time, fields: make([]aggregate, len(w.fields))})
 	}
 	s.open[at].count++
@@ -255,19 +204,54 @@ func (w *windowStage) add(r *run, it *item) error {
 			s.open[at].fields[i].add(v.value, t)
 		}
 	}
-	return nil
 }
 
-// close emits a key's windows that end at or before a time.
-func (w *windowStage) close(e *entry[series], until, offset int64) {
+// closeDue emits the windows that are due after a call of advance.
+func (w *windowStage) closeDue(e *entry[series], due, offset int64) {
 	s := &e.state
-	for len(s.open) > 0 && s.open[0].start+w.size <= until {
-		first, key := s.open[0], e.key()
-		result := &Record{Key: key, Value: w.format(key, first), Time: first.timestamp, Offset: offset}
-		w.out = append(w.out, item{Record: *result, source: result, windowed: true, windowStart: first.start})
-		s.open, s.closed = slices.Delete(s.open, 0, 1), first.start+w.size
-		w.keys.change(e)
+	for i := 0; i < len(s.open); {
+		if w.isDue(s, s.open[i].start, due) {
+			w.emit(e, i, offset)
+		} else {
+			i++
+		}
 	}
+	if extra := int64(len(s.open) - limits.StepExtraWindowsMax); extra > 0 && extra > w.openWindows() {
+		w.emit(e, s.surplus(), offset)
+	}
+	s.compact()
+}
+
+// closeAll emits all windows of a key. Later records for them are late.
+func (w *windowStage) closeAll(e *entry[series], offset int64) {
+	s := &e.state
+	for s.upgrade(); len(s.open) > 0; {
+		w.emit(e, 0, offset)
+	}
+	for i := range s.timelines {
+		s.timelines[i].closed = max(s.timelines[i].closed, s.timelines[i].written)
+	}
+	s.endTimelines()
+}
+
+func (w *windowStage) emit(e *entry[series], index int, offset int64) {
+	s, key := &e.state, e.key()
+	done := s.open[index]
+	result := &Record{Key: key, Value: w.format(key, done), Time: done.timestamp, Offset: offset}
+	w.out = append(w.out, item{Record: *result, source: result, windowed: true, windowStart: done.start})
+	s.open = slices.Delete(s.open, index, index+1)
+	for i := range s.timelines {
+		if l := &s.timelines[i]; l.from <= done.start && done.start <= l.latest {
+			l.written = max(l.written, done.start+w.size)
+		}
+	}
+	w.keys.change(e)
+}
+
+func (w *windowStage) evict(r *run, e *entry[series], offset int64) {
+	r.result.Counts.Evicted++
+	r.result.Counts.Harm.Evicted += e.state.openRecords()
+	w.closeAll(e, offset)
 }
 
 func (w *windowStage) closeIdle(c closing) (more bool) {
@@ -279,7 +263,7 @@ func (w *windowStage) closeIdle(c closing) (more bool) {
 		}
 		if len(s.open) > 0 && (c.all || w.idle > 0 && c.now-s.silentSince >= w.idle) {
 			if more = len(w.out) >= full; !more {
-				w.close(e, 2*timeMax, -1)
+				w.closeAll(e, -1)
 			}
 		}
 	}
@@ -287,8 +271,8 @@ func (w *windowStage) closeIdle(c closing) (more bool) {
 }
 
 func (w *windowStage) evictExcess(r *run) (more bool) {
-	for full := len(w.out) + closingMax; w.keys.overfull() && len(w.out) < full; r.result.Counts.Evicted++ {
-		w.keys.evictOldest(func(oldest *entry[series]) { w.close(oldest, 2*timeMax, -1) })
+	for full := len(w.out) + closingMax; w.keys.overfull() && len(w.out) < full; {
+		w.keys.evictOldest(func(oldest *entry[series]) { w.evict(r, oldest, -1) })
 	}
 	return w.keys.overfull()
 }

@@ -52,30 +52,21 @@ func TestTimeField(t *testing.T) {
 func TestGraceAndLateRecords(t *testing.T) {
 	p := start(t, file(`type = "window"; size = "10s"; grace = "5s"; late = "dead-letter"`, brief), Env{})
 	expect(t, process(p, at("k", 1, 14, 9)...))
-	r, err := p.Process(context.Background(), at("k", 15, 9, 100, 80))
+	r, err := p.Process(context.Background(), at("k", 15, 9, 25, 19))
 	expect(t, show(r, err), "k 0 2", "k 10 2",
 		"step 1 (window): the record of 1970-01-01T00:00:09Z is late: this key's windows before 1970-01-01T00:00:10Z are closed",
-		"step 1 (window): the record of 1970-01-01T00:01:20Z is late: this key's windows before 1970-01-01T00:01:30Z are closed")
+		"step 1 (window): the record of 1970-01-01T00:00:19Z is late: this key's windows before 1970-01-01T00:00:20Z are closed")
 	if r.Counts.Late != 2 {
 		t.Errorf("%d records are late, want 2", r.Counts.Late)
 	}
-}
-
-func TestWrongClock(t *testing.T) {
-	const year2099 = int64(4070908800)
-	p := start(t, file(`type = "window"; size = "10s"`, brief), Env{})
-	process(p, at("good", 1)...)
-	expect(t, process(p, at("bad", 1, year2099)...), "bad 0 1")
-	expect(t, process(p, at("good", 2, 10)...), "good 0 2")
-	expect(t, process(p, at("bad", 11, 12, 13, 14, 15, 16, 17, 18, 19)...))
-	expect(t, process(p, at("bad", 20, 21, 30)...), fmt.Sprint("bad ", year2099, " 1"), "bad 20 2")
 }
 
 func TestFilteredRecordsMoveTime(t *testing.T) {
 	const window = `type = "window"; size = "10s"`
 	p := start(t, file(`type = "jq"; expr = 'select(.v == 1) | {}'`, window, brief), Env{})
 	expect(t, process(p, record("k", 1000, `{"v":1}`), record("other", 20000, `{}`)))
-	expect(t, process(p, record("k", 9e12, `{}`)), "k 0 1")
+	expect(t, process(p, record("k", 9e12, `{}`), record("k", 2000, `{"v":1}`)))
+	expect(t, process(p, record("k", 10_000, `{}`)), "k 0 2")
 	expect(t, process(p, at("k", 9, 11, 20)...), "k 10 1")
 
 	// The filtered record's own time says nothing where a step replaces it.
@@ -133,8 +124,8 @@ func TestEvictionEmitsTheOldestKey(t *testing.T) {
 	if expect(t, show(r, err), "b 0 1"); r.Counts.Evicted != 1 {
 		t.Errorf("%d keys are evicted", r.Counts.Evicted)
 	}
-	if changes := p.Changes(); len(changes) != 2 {
-		t.Errorf("%d entries have changed, want those of a and c", len(changes))
+	if changes := p.Changes(); len(changes) != 4 {
+		t.Errorf("%d entries have changed, want those of a and c with their extensions", len(changes))
 	}
 }
 
@@ -175,7 +166,7 @@ func TestLoweredMaxKeysEvictsRestoredKeys(t *testing.T) {
 		got, more, evicted = append(got, show(r, err)...), r.More, evicted+r.Counts.Evicted
 	}
 	expect(t, got, want[:keys-1]...)
-	if state.commit(p); len(state) != 3 || evicted != 2*keys-3 {
+	if state.commit(p); len(state) != 4 || evicted != 2*keys-3 {
 		t.Errorf("%d entries remain, and %d were evicted", len(state), evicted)
 	}
 }

@@ -1,0 +1,67 @@
+package steps
+
+// Group is what the pipelines of a topic's partitions share. Only one goroutine may use them all.
+type Group struct {
+	Survey *Survey
+	// KeysMove means that partitions were added to the topic. The state of a key then follows its
+	// records to another partition. Otherwise the partitions are independent, so that the results do
+	// not depend on the order in which they are read.
+	KeysMove bool
+
+	pipelines []*Pipeline
+}
+
+// NewGroup returns a group without pipelines. New adds them.
+func NewGroup(d *Definition) *Group { return &Group{Survey: NewSurvey(d)} }
+
+// Checksum returns the sum of the checksums of all stored entries. It is valid after Restore, and
+// after Changes of every pipeline. So it reveals a restored entry that is missing or outdated.
+func (g *Group) Checksum() (sum uint32) {
+	for _, p := range g.pipelines {
+		for _, state := range p.states {
+			sum += state.checksum()
+		}
+		for _, o := range p.obsolete {
+			sum += o.checksum
+		}
+	}
+	return sum
+}
+
+// Obsolete returns the number of records in the restored windows of steps that no longer exist.
+// Changes deletes those windows.
+func (g *Group) Obsolete() (records int64) {
+	for _, p := range g.pipelines {
+		for _, o := range p.obsolete {
+			records += o.records
+		}
+	}
+	return records
+}
+
+// follow moves the state of a key that the store lacks from another partition, if keys move and
+// the state fits the current record. If the state stays there, it counts the key as split.
+func (s *store[S, P]) follow(r *run, key []byte, fits func(*S) bool, evict func(*entry[S])) {
+	group := r.env.Group
+	if len(group.pipelines) == 1 || s.find(key) != nil {
+		return
+	}
+	var holder *store[S, P]
+	holders := 0
+	for _, p := range group.pipelines {
+		if other := p.states[r.step.prefix].(*store[S, P]); other.find(key) != nil {
+			holder, holders = other, holders+1
+		}
+	}
+	if holders == 0 {
+		return
+	}
+	e := holder.find(key)
+	if !group.KeysMove || holders > 1 || !fits(&e.state) {
+		r.result.Counts.Harm.Split++
+		return
+	}
+	holder.link()
+	holder.remove(e)
+	s.use(key, evict).state = e.state
+}
