@@ -35,6 +35,7 @@ func transformCommand() *cobra.Command {
 	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformTest(),
 		transformAction("transform", "pause", "paused", "Pause transforms; they keep their positions and their state"),
 		transformAction("transform", "resume", "resumed", "Resume paused transforms, or restart failed ones"),
+		transformAction("transform", "acknowledge", "acknowledged", "Clear the findings about records that transforms have lost or altered"),
 		transformAction("transform", "delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"))
 	return c
 }
@@ -169,7 +170,11 @@ func transformAction(noun, verb, done, short string) *cobra.Command {
 				if err := transformCall(c, method, path+suffix, nil, nil); err != nil {
 					return err
 				}
-				return newPrinter(c).result(fmt.Sprintf("%s%s %s is %s.", strings.ToUpper(noun[:1]), noun[1:], name, done), map[string]any{"name": name, done: true})
+				text := fmt.Sprintf("%s%s %s is %s.", strings.ToUpper(noun[:1]), noun[1:], name, done)
+				if verb == "acknowledge" {
+					text = "The incidents of transform " + name + " are acknowledged."
+				}
+				return newPrinter(c).result(text, map[string]any{"name": name, done: true})
 			})
 		},
 	}

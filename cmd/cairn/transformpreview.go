@@ -67,6 +67,7 @@ type previewOutput struct {
 type preview struct {
 	Read, Filtered, Late, Anomalies int
 	Records, Errors                 []previewOutput
+	Warnings                        []connectorFinding
 	Truncated                       bool
 }
 
@@ -196,6 +197,9 @@ func (v *preview) print(c *cobra.Command, lines []int) error {
 		note(c, "%s: %s", origin, oneLine(e.Reason))
 	}
 	note(c, "read %s and would write %d; filtered: %d, late: %d, anomalies: %d", count(v.Read, "record"), len(v.Records), v.Filtered, v.Late, v.Anomalies)
+	for _, w := range v.Warnings {
+		note(c, "warning: %s", oneLine(w.Text))
+	}
 	if v.Truncated {
 		note(c, "the preview has ended early, because a record or the size of the output has exceeded a limit")
 	}

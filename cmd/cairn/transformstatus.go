@@ -15,26 +15,23 @@ import (
 // transformStatus is the state of a transform. With json.Number, the API's decimal strings are printed
 // as numbers.
 type transformStatus struct {
-	Name             string      `json:"name"`
-	From             string      `json:"from"`
-	To               string      `json:"to"`
-	Routes           []string    `json:"routes"`
-	DeadLetters      string      `json:"dead_letters"`
-	Steps            string      `json:"steps,omitempty"`
-	StepTypes        []string    `json:"step_types"`
-	Models           []string    `json:"models"`
-	Start            string      `json:"start"`
-	CommitIntervalMs json.Number `json:"commit_interval_ms"`
-	Creator          string      `json:"creator"`
-	Files            []int32     `json:"files"`
-	State            string      `json:"state"`
-	Node             int32       `json:"node"`
-	Error            string      `json:"error,omitempty"`
-	Findings         []struct {
-		Bad  bool   `json:"bad"`
-		Text string `json:"text"`
-	} `json:"findings"`
-	Progress map[string]json.Number `json:"progress,omitempty"`
+	Name             string                 `json:"name"`
+	From             string                 `json:"from"`
+	To               string                 `json:"to"`
+	Routes           []string               `json:"routes"`
+	DeadLetters      string                 `json:"dead_letters"`
+	Steps            string                 `json:"steps,omitempty"`
+	StepTypes        []string               `json:"step_types"`
+	Models           []string               `json:"models"`
+	Start            string                 `json:"start"`
+	CommitIntervalMs json.Number            `json:"commit_interval_ms"`
+	Creator          string                 `json:"creator"`
+	Files            []int32                `json:"files"`
+	State            string                 `json:"state"`
+	Node             int32                  `json:"node"`
+	Error            string                 `json:"error,omitempty"`
+	Findings         []connectorFinding     `json:"findings"`
+	Progress         map[string]json.Number `json:"progress,omitempty"`
 }
 
 // allTransforms needs one request, because a page has room for the maximum number of transforms.

@@ -209,7 +209,7 @@ func (n *node) readAll(topic string) (records []*kgo.Record) {
 type status struct {
 	State, Error string
 	Node         int
-	Findings     []struct{ Text string }
+	Findings     []struct{ Code, Text string }
 	// Progress is nil if the node cannot read it.
 	Progress *struct {
 		Lag, Read, Written, Filtered, Errors, Late, Evicted, Anomalies, Lost int64

@@ -33,8 +33,9 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		}
 		add(sensor, start+int64(sensor)*3600_000+int64(i/5)*1000-int64(random.ExpFloat64()*8)*1000, fields)
 	}
-	for sensor := range sensors { // closes the last windows; pandas does not get these
-		add(sensor, start+24*3600_000, "")
+	const closers = 10 * sensors // they confirm a gap, which closes the last windows; pandas does not get them
+	for i := range closers {
+		add(i%sensors, start+24*3600_000, "")
 	}
 	n.produce(records...)
 	for i, c := range []struct {
@@ -46,7 +47,7 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		want := decode[struct {
 			Late    int64
 			Windows []map[string]any
-		}](t, output(t, strings.Join(lines[:len(lines)-sensors], "\n"), interpreter, "testdata/windows.py", fmt.Sprint(c.sizeMs), fmt.Sprint(c.graceMs)))
+		}](t, output(t, strings.Join(lines[:len(lines)-closers], "\n"), interpreter, "testdata/windows.py", fmt.Sprint(c.sizeMs), fmt.Sprint(c.graceMs)))
 		if len(results) != len(want.Windows) || s.Progress.Late != want.Late || want.Late == 0 {
 			t.Fatalf("%d windows and %d late records; pandas has %d and %d", len(results), s.Progress.Late, len(want.Windows), want.Late)
 		}

@@ -123,6 +123,7 @@ var transformRows = func() []row {
 		{ID: "getTransform", Path: "/transforms/roles-t", Want: statuses{401, 404, 200, 200}},
 		{ID: "updateTransform", Path: "/transforms/roles-t", Body: fields{"jq": "."}, Want: changes(200)},
 		{ID: "pauseTransform", Path: "/transforms/roles-t/pause", Want: changes(204)},
+		{ID: "acknowledgeTransform", Path: "/transforms/roles-t/acknowledge", Want: changes(204)},
 		{ID: "previewTransform", Path: "/transform-previews", Body: fields{"name": "roles-t"}, Want: statuses{401, 404, 404, 200}},
 		{ID: "deleteTransform", Path: "/transforms/roles-t", Want: changes(204)},
 		{ID: "resumeTransform", Path: "/transforms/roles-t/resume", Want: changes(404)},

@@ -70,7 +70,8 @@ func Type(n *Node) *task.Type {
 			}
 			return s
 		},
-		Admit: n.admit, Run: n.run, Purge: purge,
+		Linger: func(c task.Config) time.Duration { return c.Duration(IntervalSetting) },
+		Admit:  n.admit, Run: n.run, Purge: purge,
 	}
 }
 

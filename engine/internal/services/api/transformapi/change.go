@@ -155,3 +155,11 @@ func (c routes) resume(ctx context.Context, in *TransformName) (api.None, error)
 	}
 	return api.None{}, problemOf(err)
 }
+
+func (c routes) acknowledge(ctx context.Context, in *TransformName) (api.None, error) {
+	ctx, _, err := c.owning(ctx)
+	if err == nil {
+		err = c.runtime.Acknowledge(ctx, in.Name)
+	}
+	return api.None{}, problemOf(err)
+}

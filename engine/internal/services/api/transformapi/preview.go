@@ -45,13 +45,14 @@ type TransformHeader struct {
 
 // TransformPreview is what steps make of some records.
 type TransformPreview struct {
-	Read      int32             `json:"read"`
-	Filtered  int32             `json:"filtered"`
-	Late      int32             `json:"late"`
-	Anomalies int32             `json:"anomalies"`
-	Records   []TransformOutput `json:"records"`
-	Errors    []TransformOutput `json:"errors" doc:"The records that would be dead letters."`
-	Truncated bool              `json:"truncated" doc:"The output has reached a limit, or a record has exceeded the limits of the child process."`
+	Read      int32              `json:"read"`
+	Filtered  int32              `json:"filtered"`
+	Late      int32              `json:"late"`
+	Anomalies int32              `json:"anomalies"`
+	Records   []TransformOutput  `json:"records"`
+	Errors    []TransformOutput  `json:"errors" doc:"The records that would be dead letters."`
+	Truncated bool               `json:"truncated" doc:"The output has reached a limit, or a record has exceeded the limits of the child process."`
+	Warnings  []TransformFinding `json:"warnings" doc:"The findings that a transform would have after these records."`
 }
 
 // TransformOutput is a record that a preview has produced, or that has failed.
@@ -87,6 +88,7 @@ func (c routes) preview(ctx context.Context, in *struct{ Body TransformDraft }) 
 	}
 	return TransformPreview{
 		int32(p.Read), int32(p.Counts.Filtered), int32(p.Counts.Late), int32(p.Counts.Anomalies), outputsOf(p.Records), outputsOf(p.Errors), p.Truncated,
+		findingsOf(p.Warnings),
 	}, nil
 }
 

@@ -51,6 +51,7 @@ func Routes(t *api.Table, runtime *connect.Runtime, node *transform.Node) {
 	api.Handle(t, route("deleteTransform", http.MethodDelete, one, "Delete a transform, with its position and state"), c.remove)
 	api.Handle(t, route("pauseTransform", http.MethodPost, one+"/pause", "Pause a transform"), c.pause)
 	api.Handle(t, route("resumeTransform", http.MethodPost, one+"/resume", "Resume a paused transform, or restart a failed one"), c.resume)
+	api.Handle(t, route("acknowledgeTransform", http.MethodPost, one+"/acknowledge", "Clear the findings about a transform's lost or altered records"), c.acknowledge)
 	r = route("previewTransform", http.MethodPost, "/transform-previews", "Run steps on given or recent records, and write nothing")
 	r.Timeout, r.BodyBytesMax = limits.PreviewTime, 2*limits.PreviewBytesMax
 	api.Handle(t, r, c.preview)

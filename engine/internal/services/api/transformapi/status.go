@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/api/connectapi"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform"
@@ -49,13 +50,14 @@ type TransformAnomaly struct {
 }
 
 // TransformFinding is a problem of a transform.
-type TransformFinding struct {
-	Code    task.Code   `json:"code" doc:"The kind of finding, which never changes."`
-	Subject string      `json:"subject" doc:"What the finding is about, such as connector/cloud."`
-	Bad     bool        `json:"bad" doc:"Data is at risk, or an operator must act."`
-	Text    string      `json:"text"`
-	Effect  task.Effect `json:"effect,omitempty" enum:"dropped,gap,repeated,altered" doc:"What has happened to records. Such a finding stays for seven days, or until it is acknowledged."`
-	Records int64       `json:"records,omitempty" doc:"The number of those records, if it is known."`
+type TransformFinding connectapi.ConnectorFinding
+
+func findingsOf(findings []task.Finding) []TransformFinding {
+	list := make([]TransformFinding, len(findings))
+	for i, f := range findings {
+		list[i] = TransformFinding(connectapi.FindingOf(f))
+	}
+	return list
 }
 
 // TransformProgress counts what a transform has committed since its creation.
@@ -129,7 +131,7 @@ func (c routes) describe(ctx context.Context, caller *transform.Caller, status *
 	s := c.specOf(&status.Info)
 	t := Transform{
 		Name: status.Name, From: s.From, To: s.To, DeadLetters: s.DeadLetters, Start: "earliest", CommitIntervalMs: api.Int64(s.Interval.Milliseconds()),
-		Routes: []string{}, StepTypes: []string{}, Models: []string{}, Anomalies: []TransformAnomaly{}, Findings: []TransformFinding{},
+		Routes: []string{}, StepTypes: []string{}, Models: []string{}, Anomalies: []TransformAnomaly{},
 		Creator: s.Creator.User, Editable: caller.Owns(s.Creator), Files: append([]int32{}, status.Files...), State: string(status.Target),
 	}
 	if s.Latest {
@@ -148,9 +150,7 @@ func (c routes) describe(ctx context.Context, caller *transform.Caller, status *
 	for _, task := range status.Tasks { // there is at most one
 		t.State, t.Node, t.Error, findings = string(task.State), task.Node, task.Error, slices.Concat(findings, task.Findings)
 	}
-	for _, f := range findings {
-		t.Findings = append(t.Findings, TransformFinding(f))
-	}
+	t.Findings = findingsOf(findings)
 	if p, err := c.node.Progress(ctx, status.Name, status.Instance, &s); err == nil {
 		t.Progress = &TransformProgress{
 			api.Int64(p.Lag), api.Int64(p.Read), api.Int64(p.Written), api.Int64(p.Filtered), api.Int64(p.Errors), api.Int64(p.Late),
