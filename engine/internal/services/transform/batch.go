@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/transform/child"
@@ -49,6 +49,7 @@ func (c cost) nextSize(size, records int) int {
 // pending describes the records that the child has received, but not processed.
 type pending struct {
 	partition      *partition
+	fetched        *reader.Result[*partition]
 	first, last    int64
 	records, bytes int
 	headers        []steps.Header // reused for each record
@@ -56,15 +57,17 @@ type pending struct {
 }
 
 // consume processes the records of a fetch response.
-func (s *session) consume(p *partition, result *kmsg.FetchResponseTopicPartition) error {
-	s.batch.partition = p
-	rest := records.Range{Partition: p.index, Start: p.offset, End: math.MaxInt64}
-	err := records.WalkFetched(s.ctx, &s.streamer, result, &rest, s.add)
+func (s *session) consume(res *reader.Result[*partition]) error {
+	p := res.Partition
+	s.batch.partition, s.batch.fetched = p, res
+	defer func() { s.batch.fetched = nil }()
+	rest := records.Range{Partition: p.index, Start: p.At.Offset, End: math.MaxInt64}
+	err := records.WalkFetched(s.ctx, &s.streamer, res.Response, &rest, s.add)
 	if err == nil {
 		err = s.process()
 	}
-	if err == nil && rest.Start > p.offset && rest.Start < rest.End { // it has passed markers or aborted records
-		p.offset, s.dirty = rest.Start, true
+	if err == nil && rest.Start > p.At.Offset && rest.Start < rest.End { // it has passed markers or aborted records
+		p.At, s.dirty = res.Advance(p.At, rest.Start, 0), true
 	}
 	return err
 }
@@ -134,7 +137,7 @@ func (s *session) process() error {
 // advance moves the position past n records, the last of which has the given offset.
 func (s *session) advance(last int64, n int) error {
 	p := s.batch.partition
-	p.offset, p.records, s.dirty = last+1, p.records+int64(n), true
+	p.At, s.dirty = s.batch.fetched.Advance(p.At, last+1, int64(n)), true
 	s.totals.Read += int64(n)
 	return s.commitIfDue()
 }

@@ -1,136 +1,164 @@
 package transform
 
 import (
-	"context"
-	"fmt"
+	"cmp"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
 
 // partition is the progress in one partition of the input.
 type partition struct {
-	index, leader int32
-	// offset is the next offset to process, and records counts the records before it.
-	offset, records int64
-	// committed is the offset in the last checkpoint, and end the last stable offset as last seen.
-	committed, end int64
+	reader.Cursor
+	index int32
+	// committed is the offset in the last checkpoint.
+	committed int64
 	// waiting means that the steps may have idle windows to close. closed is when they last did.
 	waiting bool
 	closed  time.Duration
-}
-
-// fetch is the series of requests to one leader. While a request runs, its goroutine owns the fields.
-type fetch struct {
-	leader     int32
-	partitions []*partition
-	buffer     []byte
-	failures   int
-
-	results  []*kmsg.FetchResponseTopicPartition // by position in partitions; an element may be nil
+	// failures counts the reads that have failed in a row, the last one with err.
+	failures int
 	err      error
-	received time.Time
 }
 
-// input fetches the partitions of a topic, with one request at a time for each leader.
+// input is the topic that a session reads.
 type input struct {
-	env        *task.Env
-	kafka      *kafkaclient.Client
-	topic      string
+	*reader.Reader[*partition]
 	id         [16]byte
 	partitions []*partition
-
-	// fetched receives each fetch whose request has ended. It does not run again until next is called.
-	fetched chan *fetch
-	ctx     context.Context // of the current fetches
-	cancel  context.CancelFunc
-	running sync.WaitGroup
 }
 
-// follow starts the fetches, or starts them again if the leaders or the partitions have changed. It
-// reports whether it did. A new partition starts at offset 0.
-func (in *input) follow(ctx context.Context, t *kafkaclient.Topic) (restarted bool) {
-	same := slices.EqualFunc(in.partitions, t.Leaders, func(p *partition, l kafkaclient.Leader) bool { return p.leader == l.Broker })
-	if same && in.cancel != nil {
-		return false
+func newInput(env *task.Env, client *kafkaclient.Client, t *kafkaclient.Topic) *input {
+	cfg := reader.Config{Env: env, Client: client}
+	if env.Config.Bool(HoldSetting) {
+		cfg.Holder = env.Holder
 	}
-	in.stop()
-	in.grow(t)
-	in.ctx, in.cancel = context.WithCancel(ctx)
-	for _, led := range kafkaclient.GroupBy(in.partitions, func(p *partition) int32 { return p.leader }) {
-		in.next(&fetch{leader: led[0].leader, partitions: led}, 0)
-	}
-	return true
+	in := &input{Reader: reader.New[*partition](cfg), id: t.ID}
+	in.follow(t)
+	return in
 }
 
-func (in *input) grow(t *kafkaclient.Topic) {
-	for i, l := range t.Leaders {
+// follow takes the input's metadata. A new partition starts at offset 0.
+func (in *input) follow(t *kafkaclient.Topic) {
+	for i := range t.Leaders {
 		if i == len(in.partitions) {
-			in.partitions = append(in.partitions, &partition{index: int32(i)})
+			in.partitions = append(in.partitions, &partition{Cursor: reader.NewCursor(t.Name, t.ID, i, reader.At(0)), index: int32(i)})
 		}
-		in.partitions[i].leader = l.Broker
+		in.partitions[i].Follow(t)
 	}
-}
-
-func (in *input) stop() {
-	if in.cancel != nil {
-		in.cancel()
-		in.running.Wait()
-	}
-}
-
-// next sends a fetch's next request after a delay.
-func (in *input) next(f *fetch, delay time.Duration) {
-	f.partitions = append(f.partitions[1:], f.partitions[0]) // the first one can fill the response
-	request := kafkaclient.Fetch{
-		BytesMax: limits.RecordFetchBytes, PartitionBytesMax: limits.RecordFetchBytes, Wait: refreshInterval, Committed: true, Buffer: &f.buffer,
-	}
-	for _, p := range f.partitions {
-		request.Reads = append(request.Reads, kafkaclient.Read{Partition: kafkaclient.Partition{Topic: in.topic, Index: p.index}, TopicID: in.id, LeaderEpoch: -1, Offset: p.offset})
-		if p.waiting {
-			request.Wait = idleInterval
-		}
-	}
-	ctx := in.ctx
-	in.env.Go(&in.running, func() {
-		if !task.Sleep(ctx, delay) {
-			return
-		}
-		f.results, f.err = in.kafka.Fetch(ctx, f.leader, request)
-		f.received = in.env.Clock.Now().Wall
-		select {
-		case in.fetched <- f:
-		case <-ctx.Done():
-		}
-	})
-}
-
-// lookup returns the committed offset of each partition for kafkaclient.Earliest or kafkaclient.Latest.
-func (in *input) lookup(ctx context.Context, partitions []*partition, timestamp int64) ([]int64, error) {
-	lookups := make([]*kafkaclient.Lookup, len(partitions))
-	for i, p := range partitions {
-		lookups[i] = &kafkaclient.Lookup{Partition: kafkaclient.Partition{Topic: in.topic, Index: p.index}, Broker: p.leader, Timestamp: timestamp}
-	}
-	in.kafka.ListOffsets(ctx, lookups, true)
-	offsets := make([]int64, len(lookups))
-	for i, l := range lookups {
-		if offsets[i] = l.Offset; l.Err != nil {
-			return nil, fmt.Errorf("list the offsets of %s-%d: %w", in.topic, l.Index, l.Err)
-		}
-	}
-	return offsets, nil
 }
 
 // lag returns the number of offsets between the last checkpoint and the ends that were last seen.
 func (in *input) lag() (n int64) {
 	for _, p := range in.partitions {
-		n += max(p.end-p.committed, 0)
+		n += max(p.Latest-p.committed, 0)
 	}
 	return n
+}
+
+// watch fetches the partitions after a delay, unless they are being fetched.
+func (s *session) watch(delay time.Duration) {
+	s.input.Watch(s.ctx, s.input.partitions, reader.Request{Bytes: limits.RecordFetchBytes, Wait: s.input.wait(), Delay: delay, Reuse: true})
+}
+
+// wait returns how long a broker may hold a fetch.
+func (in *input) wait() time.Duration {
+	if slices.ContainsFunc(in.partitions, func(p *partition) bool { return p.waiting }) {
+		return idleInterval
+	}
+	return refreshInterval
+}
+
+// repair moves the positions that the input's logs have lost, and returns the first failure.
+func (s *session) repair() (err error) {
+	for _, res := range s.input.Repair(s.ctx, s.input.partitions) {
+		if err = cmp.Or(err, res.Err); res.Err != nil {
+			s.readFailed(res.Partition, res.Err)
+			continue
+		}
+		if res.Rewound {
+			delete(s.suspects, res.Partition.index)
+		}
+		s.totals.Lost += res.Lost.Records
+		res.Partition.failures, s.dirty = 0, true
+	}
+	return err
+}
+
+// readFailed brings the next refresh forward, and returns the delay for the next fetch.
+func (s *session) readFailed(p *partition, err error) time.Duration {
+	delay := min(task.Backoff(p.failures), 2*time.Second)
+	p.failures, p.err, s.nextRefresh = p.failures+1, err, min(s.nextRefresh, s.now()+delay)
+	return delay
+}
+
+// reportInput shows whether reads keep failing.
+func (s *session) reportInput() {
+	text := ""
+	if i := slices.IndexFunc(s.input.partitions, func(p *partition) bool { return p.failures > 3 }); i >= 0 {
+		text = "cannot read the input at the moment: " + s.input.partitions[i].err.Error()
+	}
+	s.status.set(noteInput, text)
+}
+
+// resume takes the positions of a checkpoint, and reports whether they refer to the input.
+func (s *session) resume(last *checkpoint) (applies bool, err error) {
+	s.totals, s.saved = last.Totals, last.Totals
+	stored := last.partitions()
+	if last.Topic != s.spec.From || len(stored) == 0 {
+		return false, nil
+	}
+	if last.restored(s.stateID) {
+		if s.repeated, err = s.input.Restore(s.ctx, stored); err != nil {
+			return false, err
+		}
+	}
+	if stored[0].TopicID != s.input.id {
+		harm, err := s.input.Retire(s.ctx, last.Topic, stored)
+		s.totals.Lost += harm.Lost.Records
+		return false, err
+	}
+	if len(stored) > len(s.input.partitions) {
+		return false, errRestart // the metadata is older than the checkpoint
+	}
+	for i, from := range stored {
+		p := s.input.partitions[i]
+		p.At, p.committed, p.waiting = from.At, from.At.Offset, s.spec.Outline.Stateful()
+	}
+	return true, nil
+}
+
+// position sets the offsets of the partitions that the last checkpoint lacks, and stores them.
+func (s *session) position(last *checkpoint, applies bool) error {
+	s.status.commit(s.saved)
+	if !applies {
+		if clear(s.suspects); last != nil {
+			s.env.Log.Warn("the input of a transform is a different topic now; discarding the state", "topic", s.spec.From)
+		}
+		start := reader.At(reader.Earliest)
+		if s.spec.Latest && (last == nil || last.Topic != s.spec.From) {
+			start = reader.At(reader.Latest)
+		}
+		for _, p := range s.input.partitions {
+			p.At = start
+		}
+		if err := s.repair(); err != nil {
+			return err
+		}
+	}
+	if !applies || len(last.Offsets) < len(s.input.partitions) || last.restored(s.stateID) {
+		s.input.Resumed(s.repeated)
+		if err := s.commit(); err != nil { // a crash must not make the next session choose other offsets
+			return err
+		}
+	}
+	s.keep()
+	if s.env.State.Get(task.RestoredKey) == nil {
+		return nil
+	}
+	return s.env.State.Commit(s.ctx, task.Change{Put: map[string][]byte{task.RestoredKey: nil}})
 }

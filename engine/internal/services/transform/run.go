@@ -116,8 +116,7 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 		return err
 	}
 	s := &session{runner: r, ctx: ctx, identity: id, batchMax: 1, models: modelSet{spec: &r.spec, open: r.env.Kafka}}
-	s.input = &input{env: r.env, kafka: id.kafka, topic: r.spec.From, id: source.ID, fetched: make(chan *fetch)}
-	s.input.grow(source)
+	s.input = newInput(r.env, id.kafka, source)
 	if s.rules, err = describeOutputs(ctx, r.env.Kafka, &r.spec); err != nil {
 		return err
 	}
@@ -144,7 +143,7 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 	if err := s.restore(); err != nil {
 		return err
 	}
-	defer s.input.stop()
+	defer s.input.Stop()
 	return s.run()
 }
 
@@ -191,7 +190,9 @@ func (s *session) restore() error {
 		if err != nil || last == nil {
 			return err
 		}
-		applies = last.appliesTo(s.spec.From, s.input.id, s.stateID)
+		if applies, err = s.resume(last); err != nil {
+			return err
+		}
 		return rd.Scan(s.ctx, &all, func(r *records.Record) error { return s.restoreEntry(r, applies) })
 	})
 	if err != nil {
@@ -217,45 +218,5 @@ func (s *session) restoreEntry(r *records.Record, applies bool) error {
 	case ok && r.Value != nil:
 		return s.saveEntry(partition, key, nil)
 	}
-	return nil
-}
-
-// position sets the offsets at which the session starts.
-func (s *session) position(last *checkpoint, applies bool) error {
-	fresh := s.input.partitions
-	if last != nil {
-		s.totals, s.saved = last.Totals, last.Totals
-	}
-	if applies {
-		for i := range min(len(fresh), len(last.Offsets)) {
-			p := s.input.partitions[i]
-			p.offset, p.committed, p.records, p.waiting = last.Offsets[i], last.Offsets[i], last.Records[i], s.spec.Outline.Stateful()
-			fresh = fresh[1:]
-		}
-		if len(last.Offsets) > len(s.input.partitions) {
-			return errRestart // the metadata is older than the checkpoint
-		}
-	} else {
-		clear(s.suspects)
-	}
-	if last != nil && !applies {
-		s.env.Log.Warn("the input of a transform is a different topic now; discarding the state", "topic", s.spec.From)
-	}
-	start := int64(kafkaclient.Earliest)
-	if s.spec.Latest && (last == nil || last.Topic != s.spec.From) {
-		start = kafkaclient.Latest
-	}
-	offsets, err := s.input.lookup(s.ctx, fresh, start)
-	if err != nil {
-		return err
-	}
-	for i, p := range fresh {
-		p.offset, p.committed = offsets[i], offsets[i]
-	}
-	s.status.commit(s.totals)
-	if len(fresh) > 0 || string(last.StateID) != string(s.stateID[:]) {
-		return s.commit() // a crash must not make the next session choose other offsets
-	}
-	s.keep()
 	return nil
 }

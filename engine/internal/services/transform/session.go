@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/models"
@@ -44,9 +44,11 @@ type session struct {
 
 	// totals include the open transaction, and saved are those of the last checkpoint.
 	totals, saved Totals
-	writtenBytes  int64 // in the open transaction
-	dirty         bool  // there is something to commit
-	measured      int64 // totals.Read when the child's memory was last measured
+	writtenBytes  int64         // in the open transaction
+	dirty         bool          // there is something to commit
+	measured      int64         // totals.Read when the child's memory was last measured
+	repeated      int64         // the records that a restore may repeat
+	nextRefresh   time.Duration // on the monotonic clock
 
 	garbage  heap.Early
 	streamer batch.Streamer
@@ -57,24 +59,26 @@ type session struct {
 
 // run processes the input until an error occurs.
 func (s *session) run() error {
-	refresh, commit := time.NewTicker(refreshInterval), time.NewTimer(0)
-	defer refresh.Stop()
-	defer commit.Stop()
-	_, err := s.refresh()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	err := s.refresh()
 	for err == nil {
-		if commit.Stop(); s.dirty {
-			commit.Reset(s.nextCommit - s.now())
+		wake := s.nextRefresh
+		if s.dirty {
+			wake = min(wake, s.nextCommit)
 		}
+		timer.Reset(wake - s.now())
 		select {
-		case f := <-s.input.fetched:
-			err = s.accept(f)
-		case <-commit.C:
-		case <-refresh.C:
-			if _, err = s.refresh(); err == nil {
-				err = s.measure(false)
-			}
+		case w := <-s.input.Woken:
+			err = s.accept(w)
+		case <-timer.C:
 		case <-s.ctx.Done():
 			err = s.ctx.Err()
+		}
+		if err == nil && s.now() >= s.nextRefresh {
+			if err = s.refresh(); err == nil {
+				err = s.measure(false)
+			}
 		}
 		if err == nil {
 			err = s.commitIfDue()
@@ -85,22 +89,26 @@ func (s *session) run() error {
 
 func (s *session) now() time.Duration { return s.env.Clock.Now().Mono }
 
-// refresh checks the creator's rights and follows the input's leaders. It reports whether it has
-// replaced the fetches.
-func (s *session) refresh() (restarted bool, err error) {
+// refresh checks the creator's rights, follows the input's leaders, and repairs the positions.
+func (s *session) refresh() error {
+	s.nextRefresh = s.now() + refreshInterval
 	topics, err := s.identity.authorize(s.ctx, &s.spec)
 	if err != nil {
-		return false, err
+		return err
 	}
 	source := topics[s.spec.From]
 	if source.Err != nil || source.ID != s.input.id {
-		return false, errRestart
+		return errRestart
 	}
 	s.status.set(noteLag, "")
 	if lag := s.input.lag(); lag > lagNoteMin {
 		s.status.set(noteLag, fmt.Sprintf("it is %d records behind its input", lag))
 	}
-	return s.input.follow(s.ctx, source), nil
+	s.input.follow(source)
+	_ = s.repair() // the other partitions continue, and reportInput shows it
+	s.reportInput()
+	s.watch(0)
+	return nil
 }
 
 // authorize checks the creator's rights before a write.
@@ -113,90 +121,38 @@ func (s *session) authorize(ctx context.Context) error {
 }
 
 // accept processes a fetch's response, and starts its next request.
-func (s *session) accept(f *fetch) error {
-	failure, behind, checked := f.err, false, false
-	for i, result := range f.results {
-		if result == nil {
+func (s *session) accept(w *reader.Watch[*partition]) (err error) {
+	delay, behind, checked := gatherDelay, false, false
+	for _, res := range s.input.Finish(w) {
+		p := res.Partition
+		if res.Err != nil {
+			delay = max(delay, s.readFailed(p, fmt.Errorf("read %s: %w", p, res.Err)))
+		}
+		if res.Response == nil {
 			continue
 		}
-		p, err := f.partitions[i], kerr.ErrorForCode(result.ErrorCode)
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			err, behind = s.skipDeleted(p), true
-			if err == nil {
-				continue
-			}
-		}
-		if err != nil {
-			failure = fmt.Errorf("read %s-%d: %w", s.spec.From, p.index, err)
-			continue
-		}
-		p.end = result.LastStableOffset
-		if !checked && (len(result.RecordBatches) > 0 || p.waiting) {
+		if p.failures = 0; !checked && (len(res.Response.RecordBatches) > 0 || p.waiting) {
 			checked, err = true, s.refreshModels()
 		}
 		if err == nil {
-			err = s.consume(p, result)
+			err = s.consume(&res)
 		}
-		if err == nil && p.offset >= p.end {
-			err = s.closeIdle(p, f.received)
+		if err == nil && p.At.Offset >= p.Latest {
+			err = s.closeIdle(p, w.Received)
 		}
 		if err != nil {
 			return err
 		}
-		behind = behind || p.offset < p.end
+		behind = behind || p.At.Offset < p.Latest
 	}
 	s.env.Meters.BacklogRecords.Store(s.input.lag())
-	if f.results = nil; behind {
+	if s.reportInput(); behind {
 		s.garbage.Collect()
+		delay = 0
 	} else {
-		f.buffer = nil // an idle transform keeps no buffer
+		s.input.Release() // an idle transform keeps no buffer
 	}
-	return s.fetchAgain(f, failure, behind)
-}
-
-func (s *session) fetchAgain(f *fetch, failure error, behind bool) error {
-	var delay time.Duration
-	switch {
-	case failure != nil:
-		if f.failures++; f.failures > 3 {
-			s.status.set(noteInput, "cannot read the input at the moment: "+failure.Error())
-		}
-		if restarted, err := s.refresh(); restarted || err != nil {
-			s.status.set(noteInput, "")
-			return err
-		}
-		delay = min(task.Backoff(f.failures), 2*time.Second)
-	case f.failures > 0:
-		f.failures = 0
-		s.status.set(noteInput, "")
-	case !behind:
-		delay = gatherDelay
-	}
-	s.input.next(f, delay)
-	return nil
-}
-
-// skipDeleted moves a position that is outside the log to the log's start.
-func (s *session) skipDeleted(p *partition) error {
-	start, err := s.input.lookup(s.ctx, []*partition{p}, kafkaclient.Earliest)
-	if err != nil {
-		return err
-	}
-	if lost := start[0] - p.offset; lost > 0 {
-		s.totals.Lost += lost
-		p.records += lost
-		s.env.Log.Warn("records were deleted before a transform could read them", "topic", s.spec.From, "partition", p.index, "offsets", lost)
-	} else {
-		end, err := s.input.lookup(s.ctx, []*partition{p}, kafkaclient.Latest)
-		if err != nil || end[0] >= p.offset {
-			return errors.Join(err, kerr.OffsetOutOfRange)
-		}
-		// An unclean election has truncated the log. New records may have replaced any of the old ones.
-		s.env.Log.Warn("the position is past the end of the partition; reading it from its start", "topic", s.spec.From, "partition", p.index, "offset", p.offset)
-		delete(s.suspects, p.index)
-		p.records = 0
-	}
-	p.offset, s.dirty = start[0], true
+	s.watch(delay)
 	return nil
 }
 
@@ -245,7 +201,7 @@ func (s *session) commit() error {
 	}
 	c := checkpoint{Topic: s.spec.From, TopicID: s.input.id[:], StateID: s.stateID[:], Totals: s.totals, TimeMs: s.env.Clock.Now().Wall.UnixMilli()}
 	for _, p := range s.input.partitions {
-		c.Offsets, c.Records = append(c.Offsets, p.offset), append(c.Records, p.records)
+		c.Offsets, c.Records, c.Proofs = append(c.Offsets, p.At.Offset), append(c.Records, p.At.Records), append(c.Proofs, p.Proof())
 	}
 	value, _ := json.Marshal(c) // it has only numbers and strings
 	err := s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: []byte(checkpointKey), Value: value})
@@ -266,18 +222,14 @@ func (s *session) saveEntry(partition int32, key, value []byte) error {
 // committed publishes what a commit has made durable.
 func (s *session) committed() {
 	for _, p := range s.input.partitions {
-		p.committed = p.offset
-		s.suspects.committed(p.index, p.offset)
+		p.committed = p.At.Offset
+		s.suspects.committed(p.index, p.At.Offset)
 	}
 	m := s.env.Meters
 	m.Records.Add(s.totals.Written - s.saved.Written)
 	m.Bytes.Add(s.writtenBytes)
 	m.DeadLetters.Add(s.totals.Errors - s.saved.Errors)
-	m.Lost.Add(s.totals.Lost - s.saved.Lost)
 	m.BacklogRecords.Store(s.input.lag())
-	if s.totals.Lost > s.saved.Lost {
-		s.status.set(noteLost, fmt.Sprintf("records were deleted before it could read them (%d in all); pause and resume it to clear this finding", s.totals.Lost))
-	}
 	if s.totals.Evicted > s.saved.Evicted {
 		s.status.set(noteEvicted, "a step has more keys than its max_keys, and so evicts some; raise max_keys")
 	}
@@ -286,14 +238,14 @@ func (s *session) committed() {
 	s.keep()
 }
 
-// keep moves the retention hold to the committed offsets.
+// keep moves the retention hold to the positions, which must be committed.
 func (s *session) keep() {
 	if !s.env.Config.Bool(HoldSetting) {
 		return
 	}
 	positions := make([]hold.Position, len(s.input.partitions))
 	for i, p := range s.input.partitions {
-		positions[i] = hold.Position{Partition: hold.Partition{TopicID: s.input.id, Index: p.index}, Offset: p.committed, Records: p.records}
+		positions[i] = p.Held()
 	}
 	s.env.Holder.Keep(positions)
 }

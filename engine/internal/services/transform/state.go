@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
@@ -63,7 +64,7 @@ type Totals struct {
 	Late      int64 `json:"late"`
 	Evicted   int64 `json:"evicted"`
 	Anomalies int64 `json:"anomalies"`
-	// Lost counts the offsets that were deleted before the transform could read them.
+	// Lost counts the records that were deleted before the transform could read them.
 	Lost int64 `json:"lost"`
 }
 
@@ -76,14 +77,32 @@ type checkpoint struct {
 	// Offsets has the next offset to read, and Records the count of hold.Position, by partition.
 	Offsets []int64 `json:"offsets"`
 	Records []int64 `json:"records"`
-	Totals  Totals  `json:"totals"`
-	TimeMs  int64   `json:"time_ms"`
+	// Proofs has reader.Cursor.Proof by partition. Older releases drop it.
+	Proofs [][]int64 `json:"proofs,omitempty"`
+	Totals Totals    `json:"totals"`
+	TimeMs int64     `json:"time_ms"`
 }
 
 // appliesTo reports whether the offsets refer to the given input. A restore from a backup gives all
 // topics new IDs, so the input's ID counts only while the state topic has kept its own.
 func (c *checkpoint) appliesTo(topic string, topicID, stateID [16]byte) bool {
-	return c.Topic == topic && (slices.Equal(c.TopicID, topicID[:]) || !slices.Equal(c.StateID, stateID[:]))
+	return c.Topic == topic && (slices.Equal(c.TopicID, topicID[:]) || c.restored(stateID))
+}
+
+// restored reports whether the checkpoint has come from a backup.
+func (c *checkpoint) restored(stateID [16]byte) bool { return !slices.Equal(c.StateID, stateID[:]) }
+
+// partitions returns the positions.
+func (c *checkpoint) partitions() (list []*partition) {
+	var id [16]byte
+	copy(id[:], c.TopicID)
+	for i, offset := range c.Offsets {
+		list = append(list, &partition{Cursor: reader.NewCursor(c.Topic, id, i, reader.Stored(offset, -1, c.Records[i]))})
+		if i < len(c.Proofs) {
+			list[i].LoadProof(c.Proofs[i])
+		}
+	}
+	return list
 }
 
 // lastCheckpoint returns the last checkpoint in a range of a state topic, or nil.

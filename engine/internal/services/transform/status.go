@@ -32,7 +32,6 @@ const (
 	noteInference
 	noteIdle
 	noteMemory
-	noteLost
 	noteCount
 )
 

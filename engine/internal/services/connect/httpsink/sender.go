@@ -123,7 +123,7 @@ func (s *sender) send(ctx context.Context, b *sink.Batch, items []item) error {
 		return err
 	case verdictOf(reply.status) == accepted:
 		for _, x := range items {
-			sink.Count(s.env, x.record)
+			b.Delivered(s.env, x.record)
 		}
 		return nil
 	case len(items) == 1:

@@ -113,6 +113,8 @@ type Read struct {
 	// LeaderEpoch makes the request fail if the leader has changed. It may be -1.
 	LeaderEpoch int32
 	Offset      int64
+	// BytesMax, if not zero, replaces Fetch.PartitionBytesMax.
+	BytesMax int
 }
 
 // Fetch describes a fetch request.
@@ -150,7 +152,7 @@ func (c *Client) Fetch(ctx context.Context, broker int32, f Fetch) ([]*kmsg.Fetc
 		}
 		for _, r := range reads {
 			p := kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = r.Index, r.LeaderEpoch, r.Offset, int32(f.PartitionBytesMax)
+			p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = r.Index, r.LeaderEpoch, r.Offset, int32(cmp.Or(r.BytesMax, f.PartitionBytesMax))
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		req.Topics = append(req.Topics, topic)

@@ -94,6 +94,7 @@ func (p *publisher) deliver(ctx context.Context, batches []*sink.Batch) (int, er
 		for i := range b.Records {
 			if loops(&b.Records[i], b.Topic, p.id, p.env.Config.Bool(relaySetting)) {
 				p.skipped.Add(1)
+				b.Filtered(&b.Records[i])
 			} else {
 				j.entries = append(j.entries, entry{b, &b.Records[i]})
 			}
@@ -161,7 +162,7 @@ func (p *publisher) publish(ctx context.Context, client *mqttclient.Client, vers
 		e := j.entries[next]
 		switch err := receipts[0](ctx); {
 		case err == nil:
-			sink.Count(p.env, e.record)
+			e.batch.Delivered(p.env, e.record)
 		case !errors.Is(err, errUnsendable) && !errors.Is(err, mqttclient.ErrRejected):
 			return err
 		default:

@@ -1,6 +1,7 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -24,40 +27,49 @@ const (
 	// named topic is missing or a read fails, retryInterval applies.
 	refreshInterval = 5 * time.Second
 	retryInterval   = 500 * time.Millisecond
-	// lastCommitTimeout limits the commit of a task that is ending.
+	idleFetchWait   = time.Minute
+	// A task that is ending has finishTimeout for the delivery in progress, and then lastCommitTimeout.
+	finishTimeout     = time.Second
 	lastCommitTimeout = 2 * time.Second
 )
 
-// reader is a running sink.
-type reader struct {
+// runner is a running sink.
+type runner struct {
 	env      *task.Env
 	target   Target
 	catalog  *catalog
+	input    *reader.Reader[*partition]
 	status   status
 	streamer batch.Streamer
-	group    sync.WaitGroup
+	// finishing ends finishTimeout after the task's context.
+	finishing context.Context
 
 	topics  map[string]*topic
-	changed map[string]bool // the topics that differ from the stored state
-	started bool            // start.from has been applied
-	lost    int64           // since the connector was created
-
-	fetches   map[int32]*fetch // by leader
-	completed chan *fetch
+	changed map[string]*topic // the topics that differ from the stored state; nil if deleted
+	started bool              // start.from has been applied
+	lost    int64             // since the connector was created
+	// restoring means that the positions are still those of a backup.
+	restoring bool
+	// sending means that this task needs sendingKey, and crashed that an earlier one has left it and is
+	// not yet accounted for. interrupted means that the last delivery is incomplete.
+	sending, crashed, interrupted bool
 
 	refreshAt, commitAt time.Time
-	uncommitted         int // records that are delivered
+	uncommitted         int64 // records that are delivered
 }
 
 // Run delivers the selected topics to the target until the context ends.
 func Run(ctx context.Context, env *task.Env, target Target) (err error) {
-	r := &reader{
-		env: env, target: target, topics: map[string]*topic{}, changed: map[string]bool{},
-		fetches: map[int32]*fetch{}, completed: make(chan *fetch), started: env.State.Get(startedKey) != nil,
+	r := &runner{
+		env: env, target: target, topics: map[string]*topic{}, changed: map[string]*topic{},
+		started: env.State.Get(startedKey) != nil, crashed: env.State.Get(sendingKey) != nil, restoring: env.State.Get(task.RestoredKey) != nil,
 	}
 	if r.catalog, err = openCatalog(env); err != nil {
 		return err
 	}
+	defer r.catalog.client.Close()
+	r.input = reader.New[*partition](reader.Config{Env: env, Client: r.catalog.client, Holder: env.Holder, Rewind: true})
+	defer r.input.Stop()
 	stored, err := loadTopics(env.State)
 	if err != nil {
 		return err
@@ -73,35 +85,46 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 	env.OnReport(r.report)
 
 	running, stop := context.WithCancel(ctx)
-	defer r.group.Wait()
+	var group sync.WaitGroup
+	defer group.Wait()
 	defer stop()
-	env.Go(&r.group, func() { r.measureBacklog(running) })
+	finishing, finish := context.WithCancel(context.WithoutCancel(ctx))
+	r.finishing = finishing
+	defer finish()
+	env.Go(&group, func() {
+		defer finish()
+		if <-running.Done(); !errors.Is(context.Cause(running), task.ErrFenced) {
+			task.Sleep(finishing, finishTimeout)
+		}
+	})
+	env.Go(&group, func() { r.measureBacklog(running) })
 	for err == nil {
 		err = r.step(running)
 	}
 	if !errors.Is(err, task.ErrFenced) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCommitTimeout)
 		defer cancel()
+		r.sending = r.sending && r.interrupted
 		_ = r.commit(last) // a failure only causes duplicates
 	}
 	return err
 }
 
 // step does what is due, and then waits for records and delivers them.
-func (r *reader) step(ctx context.Context) error {
+func (r *runner) step(ctx context.Context) error {
 	if !time.Now().Before(r.refreshAt) {
 		r.refreshAt = time.Now().Add(refreshInterval)
 		r.noteRead(r.refresh(ctx))
 	}
 	if !time.Now().Before(r.commitAt) {
-		if err := r.commit(ctx); err != nil {
+		if err := r.commit(r.finishing); err != nil {
 			return err
 		}
 	}
 	if repeated, err := r.repeatPlanned(ctx); repeated || err != nil {
 		return err
 	}
-	r.startFetches(ctx)
+	r.watch(ctx, 0)
 	wake := r.refreshAt
 	if len(r.changed) > 0 && r.commitAt.Before(wake) {
 		wake = r.commitAt
@@ -109,8 +132,8 @@ func (r *reader) step(ctx context.Context) error {
 	timer := time.NewTimer(time.Until(wake))
 	defer timer.Stop()
 	select {
-	case f := <-r.completed:
-		return r.drain(ctx, f)
+	case w := <-r.input.Woken:
+		return r.drain(ctx, r.input.Finish(w))
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
@@ -119,15 +142,15 @@ func (r *reader) step(ctx context.Context) error {
 }
 
 // noteRead records the result of a request to this cluster. All such errors are worth a retry.
-func (r *reader) noteRead(err error) {
+func (r *runner) noteRead(err error) {
 	if soon := time.Now().Add(retryInterval); err != nil && soon.Before(r.refreshAt) {
 		r.refreshAt = soon
 	}
 	r.status.change(func(s *status) { s.readErr = err })
 }
 
-// refresh follows changes of topics and leaders, and gives new partitions a position.
-func (r *reader) refresh(ctx context.Context) error {
+// refresh follows changes of topics and leaders, and repairs the positions.
+func (r *runner) refresh(ctx context.Context) error {
 	found, err := r.catalog.topics(ctx)
 	if err != nil {
 		return err
@@ -137,110 +160,99 @@ func (r *reader) refresh(ctx context.Context) error {
 	if len(missing) > 0 || len(found) == 0 {
 		r.refreshAt = time.Now().Add(2 * retryInterval)
 	}
-	var errs []error
-	for name, t := range r.topics {
-		if l, ok := found[name]; !ok || l.id != t.id() {
-			errs = append(errs, r.forgetIfDeleted(ctx, t))
-		}
-	}
-	for name, l := range found {
-		if r.topics[name] == nil {
-			r.topics[name] = newTopic(name, l.id)
-		}
-		if t := r.topics[name]; t.id() == l.id {
-			r.env.Meters.UseTopic(name)
-			errs = append(errs, r.follow(ctx, t, l))
-		}
-	}
-	for _, err := range errs {
-		if err != nil {
+	r.adopt(found)
+	if r.restoring {
+		if err := r.restore(ctx); err != nil {
 			return err
 		}
 	}
-	r.started = true
-	return nil
-}
-
-func (r *reader) follow(ctx context.Context, t *topic, l layout) (failure error) {
-	t.grow(len(l.leaders))
-	for i, leader := range l.leaders {
-		p := t.Partitions[i]
-		if p.leader = leader; p.Offset != unknown {
-			continue
-		}
-		if err := r.begin(ctx, p); err != nil {
-			failure = fmt.Errorf("find the start of %s-%d: %w", t.name, i, err)
+	for name, t := range r.topics {
+		if l := found[name]; l == nil || l.ID != t.id {
+			err = cmp.Or(err, r.retire(ctx, t))
 		}
 	}
-	return failure
-}
-
-// begin gives a partition its first position.
-func (r *reader) begin(ctx context.Context, p *partition) error {
-	if r.started || r.env.Config.String(startSetting) != "latest" {
-		return r.resume(ctx, p, p.position())
-	}
-	end, err := r.catalog.end(ctx, p)
-	if err == nil {
-		p.Offset = end
-		r.touch(p.topic, 0)
+	r.adopt(found) // again, for the topics that were restored or recreated
+	err = cmp.Or(err, r.repair(ctx))
+	if r.started = r.started || err == nil; r.crashed {
+		r.countCrash(ctx)
 	}
 	return err
 }
 
-// resume moves a partition to the first record that still exists at or after a position.
-func (r *reader) resume(ctx context.Context, p *partition, from hold.Position) error {
-	next, lost, err := r.env.Holder.Resume(ctx, from)
-	if err != nil || lost.Deleted { // refresh deals with a deleted topic
-		return err
+// adopt adds new topics and partitions, and gives all partitions their leaders.
+func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
+	for name, l := range found {
+		if r.topics[name] == nil {
+			r.topics[name] = newTopic(name, l.ID)
+		}
 	}
-	p.Offset, p.Records, p.Planned, p.fetched = next.Offset, next.Records, 0, nil
-	r.countLoss(p.topic, lost.Records)
-	return nil
+	for name, t := range r.topics {
+		l := found[name]
+		if l != nil && l.ID == t.id {
+			r.env.Meters.UseTopic(name)
+			t.grow(len(l.Leaders))
+		} else {
+			l = nil
+		}
+		for _, p := range t.partitions {
+			if p.Follow(l); p.At.Offset < 0 && !r.started && r.env.Config.String(startSetting) == "latest" {
+				p.At = reader.At(reader.Latest)
+			}
+		}
+	}
 }
 
-// forgetIfDeleted drops the state of a topic that the metadata lacks, unless the metadata is stale.
-func (r *reader) forgetIfDeleted(ctx context.Context, t *topic) error {
-	var total int64
-	for _, p := range t.Partitions {
-		p.leader = -1
-	}
-	for _, p := range t.Partitions {
-		_, lost, err := r.env.Holder.Resume(ctx, p.position())
-		if err != nil || !lost.Deleted {
-			return err
+func (r *runner) repair(ctx context.Context) (err error) {
+	for _, res := range r.input.Repair(ctx, r.partitions()) {
+		p := res.Partition
+		if err = cmp.Or(err, res.Err); res.Err != nil {
+			continue
 		}
-		total += lost.Records
+		if res.Rewound {
+			p.plan(p.At)
+			p.topic.renewStream()
+		}
+		p.plan(p.planned) // retention may have passed it
+		r.countLoss(p.topic, res.Lost.Records)
+	}
+	return err
+}
+
+// retire drops the state of a topic that the metadata lacks, unless the metadata is stale.
+func (r *runner) retire(ctx context.Context, t *topic) error {
+	harm, err := r.input.Retire(ctx, t.name, t.partitions)
+	if err != nil {
+		return err
 	}
 	r.env.Log.Info("a topic was deleted; a new topic of that name is read from its start", "topic", t.name)
 	delete(r.topics, t.name)
-	r.countLoss(t, total)
+	r.countLoss(t, harm.Lost.Records)
+	r.changed[t.name] = nil
 	return nil
 }
 
-func (r *reader) countLoss(t *topic, records int64) {
+func (r *runner) countLoss(t *topic, records int64) {
 	r.touch(t, 0)
-	if records == 0 {
-		return
-	}
-	r.env.Log.Warn("records were deleted before the connector could send them", "topic", t.name, "records", records)
-	r.env.Meters.Lost.Add(records)
 	r.lost += records
-	r.status.change(func(s *status) { s.lost, s.lostRecently = r.lost, s.lostRecently+records })
+	r.status.change(func(s *status) { s.lost = r.lost })
 }
 
 // touch schedules a commit of a topic's positions.
-func (r *reader) touch(t *topic, within time.Duration) {
+func (r *runner) touch(t *topic, within time.Duration) {
 	if due := time.Now().Add(within); len(r.changed) == 0 || due.Before(r.commitAt) {
 		r.commitAt = due
 	}
-	r.changed[t.name] = true
+	r.changed[t.name] = t
 }
 
-func (r *reader) commit(ctx context.Context) error {
+func (r *runner) commit(ctx context.Context) error {
 	put := map[string][]byte{}
-	if r.started && r.env.State.Get(startedKey) == nil {
-		put[startedKey] = []byte{1}
+	for key, set := range map[string]bool{startedKey: r.started, sendingKey: r.sending || r.crashed, task.RestoredKey: r.restoring} {
+		if stored := r.env.State.Get(key) != nil; set && !stored {
+			put[key] = []byte{1}
+		} else if stored && !set {
+			put[key] = nil
+		}
 	}
 	if len(r.changed)+len(put) == 0 {
 		return nil
@@ -248,9 +260,9 @@ func (r *reader) commit(ctx context.Context) error {
 	if r.lost > 0 {
 		put[lostKey] = strconv.AppendInt(nil, r.lost, 10)
 	}
-	for name := range r.changed {
-		if put[topicPrefix+name] = nil; r.topics[name] != nil {
-			put[topicPrefix+name] = r.topics[name].encode()
+	for name, t := range r.changed {
+		if put[topicPrefix+name] = nil; t != nil {
+			put[topicPrefix+name] = t.encode()
 		}
 	}
 	if err := r.env.State.Commit(ctx, task.Change{Put: put}); err != nil {
@@ -263,22 +275,18 @@ func (r *reader) commit(ctx context.Context) error {
 }
 
 // keep lets retention delete what is before the stored positions.
-func (r *reader) keep() {
+func (r *runner) keep() {
 	var positions []hold.Position
-	for _, t := range r.topics {
-		positions = t.appendPositions(positions)
+	for _, p := range r.partitions() {
+		if held := p.Held(); held.Offset != hold.Unseen {
+			held.Planned = p.planned.Offset
+			positions = append(positions, held)
+		}
 	}
 	r.env.Holder.Keep(positions)
 }
 
-// readable returns the partitions that have a position and a leader, in a fixed order.
-func (r *reader) readable() (all []*partition) {
-	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
-		for _, p := range r.topics[name].Partitions {
-			if p.Offset != unknown && p.leader >= 0 {
-				all = append(all, p)
-			}
-		}
-	}
-	return all
+// partitions returns the partitions of the selected topics.
+func (r *runner) partitions() []*partition {
+	return partitionsOf(slices.Collect(maps.Values(r.topics)))
 }

@@ -15,11 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 )
 
 const (
@@ -32,44 +29,19 @@ const (
 type Target struct {
 	// RecordsMax and BytesMax limit a batch. A larger record gets a batch of its own.
 	RecordsMax, BytesMax int
+	// BytesLimit, if not nil, may lower BytesMax for the next batch. Zero means no further limit.
+	BytesLimit func() int
 	// Linger is how long records gather after a read that has left no backlog.
 	Linger time.Duration
 	// Repeatable stores the bounds of each batch before it is delivered, so that a new task delivers
 	// the same batch again. That costs one write for each call of Deliver.
 	Repeatable bool
 	// Deliver delivers or dead-letters the batches in order, and retries for as long as it takes. With
-	// an error, it returns how many batches are complete.
+	// an error, it returns how many batches are complete. Its context outlives that of Run by a second,
+	// so that a task which is stopped need not repeat anything.
 	Deliver func(context.Context, []*Batch) (int, error)
 	// Report returns the target's status, and its Details as a map.
 	Report func() (task.Report, map[string]any)
-}
-
-// Batch is a run of records of one partition.
-type Batch struct {
-	Topic     string
-	Partition int32
-	// Stream identifies the partition's records for this connector. It changes when the topic is
-	// recreated, and when an operator changes the offsets.
-	Stream  string
-	Records []records.Record
-
-	from *partition
-	end  int64 // the offset after the batch, which includes skipped markers and aborted records
-}
-
-// DeadLetter writes one of the batch's records to the dead letter topic.
-func (b *Batch) DeadLetter(ctx context.Context, env *task.Env, r *records.Record, reason error) error {
-	letter := &kgo.Record{Topic: b.Topic, Partition: b.Partition, Offset: r.Offset, Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		letter.Headers = append(letter.Headers, kgo.RecordHeader(h))
-	}
-	return env.DeadLetter(ctx, task.DeadLetter{Record: letter, Reason: reason})
-}
-
-// Count counts a delivered record in the task's meters.
-func Count(env *task.Env, r *records.Record) {
-	env.Meters.Records.Add(1)
-	env.Meters.Bytes.Add(int64(len(r.Key) + len(r.Value)))
 }
 
 // Define completes a type with what all sinks have in common: the settings that select topics, the
@@ -139,6 +111,7 @@ func CheckTopics(ctx context.Context, env *task.Env) task.Check {
 		check.Err = err
 		return check
 	}
+	defer c.client.Close()
 	found, err := c.topics(ctx)
 	check.Err, check.Note = err, fmt.Sprintf("%d found", len(found))
 	if missing := c.missing(found); err == nil && len(missing) > 0 {

@@ -1,70 +1,116 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 )
 
-// The keys of a sink's state.
+// The keys of a sink's state. Those that begin with "target/" belong to the target.
 const (
 	topicPrefix = "topic/" // and the name; the value is a topic in JSON
 	startedKey  = "started"
 	lostKey     = "lost" // a decimal number of records
+	// sendingKey exists from the first delivery to a target that is not repeatable, until the task stops
+	// in order. So the next task knows whether it may repeat records.
+	sendingKey = "sending"
 )
-
-// unknown is the offset of a partition for which the sink has no position.
-const unknown = -1
 
 // topic is the sink's state of one topic.
 type topic struct {
-	ID []byte `json:"id"`
-	// Stream is random. See Batch.Stream.
-	Stream     string       `json:"stream"`
-	Partitions []*partition `json:"partitions"`
-
 	name string
+	id   [16]byte
+	// stream is random. See Batch.Stream.
+	stream     string
+	partitions []*partition
 }
 
-// partition is the position in one partition. The exported fields are those of hold.Position.
+// partition is the position in one partition.
 type partition struct {
+	reader.Cursor
+	topic *topic
+	// planned is the end of a batch that may have been delivered, or zero. plannedStream is that batch's
+	// stream, if the topic has another one by now.
+	planned       reader.Position
+	plannedStream string
+	// delivering is the offset after the batch that the target has, or 0.
+	delivering int64
+	// fetched has batches from the position on that are not yet delivered, or is nil.
+	fetched *reader.Result[*partition]
+}
+
+type storedTopic struct {
+	ID         []byte             `json:"id"`
+	Stream     string             `json:"stream"`
+	Partitions []*storedPartition `json:"partitions"`
+}
+
+// storedPartition has the fields of hold.Position, and others that older releases drop.
+type storedPartition struct {
 	Offset  int64 `json:"offset"`
 	Records int64 `json:"records,omitempty"`
 	Planned int64 `json:"planned,omitempty"`
 
-	topic         *topic
-	index, leader int32
-	// fetched has batches from Offset on that are not yet delivered, or is nil.
-	fetched *kmsg.FetchResponseTopicPartition
+	Proof         []int64 `json:"proof,omitempty"`
+	PlannedProof  []int64 `json:"planned_proof,omitempty"`
+	PlannedStream string  `json:"planned_stream,omitempty"`
 }
 
 func newTopic(name string, id [16]byte) *topic {
-	return &topic{name: name, ID: id[:], Stream: rand.Text()}
+	return &topic{name: name, id: id, stream: rand.Text()}
 }
 
 // grow adds partitions without a position until there are n.
 func (t *topic) grow(n int) {
-	for i := len(t.Partitions); i < n; i++ {
-		t.Partitions = append(t.Partitions, &partition{Offset: unknown, topic: t, index: int32(i), leader: -1})
+	for i := len(t.partitions); i < n; i++ {
+		t.partitions = append(t.partitions, &partition{Cursor: reader.NewCursor(t.name, t.id, i, reader.At(reader.Earliest)), topic: t})
 	}
 }
 
-func (t *topic) id() [16]byte { return [16]byte(t.ID) }
+// renewStream gives all records a new identity, except those of planned batches.
+func (t *topic) renewStream() {
+	for _, p := range t.partitions {
+		if p.hasPlan() {
+			p.plannedStream = cmp.Or(p.plannedStream, t.stream)
+		}
+	}
+	t.stream = rand.Text()
+}
 
 func (t *topic) encode() []byte {
-	data, _ := json.Marshal(t) // it has only numbers and strings
+	stored := storedTopic{ID: t.id[:], Stream: t.stream}
+	for _, p := range t.partitions {
+		s := &storedPartition{Offset: p.Held().Offset, Records: p.At.Records, Proof: p.Proof()}
+		if end := p.Ahead(p.planned); p.hasPlan() {
+			s.Planned, s.PlannedProof, s.PlannedStream = end.At.Offset, end.Proof(), p.plannedStream
+		}
+		stored.Partitions = append(stored.Partitions, s)
+	}
+	data, _ := json.Marshal(stored) // it has only numbers and strings
 	return data
 }
 
-func (p *partition) position() hold.Position {
-	return hold.Position{Partition: hold.Partition{TopicID: p.topic.id(), Index: p.index}, Offset: p.Offset, Records: p.Records, Planned: p.Planned}
+func (p *partition) hasPlan() bool { return p.planned.Offset > 0 }
+
+// plan sets the end of the planned batch. There is none unless the end is after the position.
+func (p *partition) plan(end reader.Position) {
+	if p.planned = end; end.Offset <= max(p.At.Offset, 0) {
+		p.planned, p.plannedStream = reader.Position{}, ""
+	}
+}
+
+func partitionsOf(topics []*topic) (all []*partition) {
+	for _, t := range topics {
+		all = append(all, t.partitions...)
+	}
+	return all
 }
 
 // loadTopics returns the topics of a state, ordered by name.
@@ -74,15 +120,19 @@ func loadTopics(state task.State) (topics []*topic, err error) {
 		if !ok {
 			continue
 		}
-		t := &topic{name: name}
-		valid := json.Unmarshal(state.Get(key), t) == nil && len(t.ID) == len([16]byte{})
-		for i, p := range t.Partitions {
-			if valid = valid && p != nil; valid {
-				p.topic, p.index, p.leader = t, int32(i), -1
-			}
-		}
-		if !valid {
+		var stored storedTopic
+		if json.Unmarshal(state.Get(key), &stored) != nil || len(stored.ID) != len([16]byte{}) || slices.Contains(stored.Partitions, nil) {
 			return nil, task.Permanent(fmt.Errorf("the stored position in topic %s is invalid; stop the connector and reset its offsets", name))
+		}
+		t := &topic{name: name, id: [16]byte(stored.ID), stream: stored.Stream}
+		t.grow(len(stored.Partitions))
+		for i, p := range t.partitions {
+			s := stored.Partitions[i]
+			p.At, p.plannedStream = reader.Stored(s.Offset, -1, s.Records), s.PlannedStream
+			p.LoadProof(s.Proof)
+			end := p.Ahead(reader.At(s.Planned))
+			end.LoadProof(s.PlannedProof)
+			p.plan(end.At)
 		}
 		topics = append(topics, t)
 	}
@@ -92,11 +142,11 @@ func loadTopics(state task.State) (topics []*topic, err error) {
 func offsets(_ task.Config, state task.State) (list []task.Offset, err error) {
 	topics, err := loadTopics(state)
 	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if p.Offset != unknown {
+		for _, p := range t.partitions {
+			if p.At.Offset >= 0 {
 				list = append(list, task.Offset{ // a topic's name needs no escapes
-					Partition: fmt.Appendf(nil, `{"kafka_partition":%d,"kafka_topic":%q}`, p.index, t.name),
-					Offset:    fmt.Appendf(nil, `{"kafka_offset":%d}`, p.Offset),
+					Partition: fmt.Appendf(nil, `{"kafka_partition":%d,"kafka_topic":%q}`, p.Name.Index, t.name),
+					Offset:    fmt.Appendf(nil, `{"kafka_offset":%d}`, p.At.Offset),
 				})
 			}
 		}
@@ -109,6 +159,7 @@ func alterOffsets(ctx context.Context, env *task.Env, changes []task.Offset) err
 	if err != nil {
 		return err
 	}
+	defer c.client.Close()
 	found, err := c.topics(ctx)
 	if err != nil {
 		return err
@@ -127,28 +178,22 @@ func alterOffsets(ctx context.Context, env *task.Env, changes []task.Offset) err
 			return err
 		}
 		l := found[name]
-		if index >= len(l.leaders) {
+		if l == nil || index >= len(l.Leaders) {
 			return task.Invalid("offsets", "the connector does not read partition %d of topic %q", index, name)
 		}
-		if t := topics[name]; t == nil || t.id() != l.id {
-			topics[name] = newTopic(name, l.id)
+		// After a restore, the other partitions keep their positions although the ID is new.
+		if t := topics[name]; t == nil || t.id != l.ID && env.State.Get(task.RestoredKey) == nil {
+			topics[name] = newTopic(name, l.ID)
 		}
 		t := topics[name]
-		t.grow(len(l.leaders))
-		p := t.Partitions[index]
-		t.Stream, p.Offset, p.Records, p.Planned = rand.Text(), offset, 0, 0
+		t.grow(len(l.Leaders))
+		p := t.partitions[index]
+		p.At = reader.At(offset)
+		p.plan(p.At)
+		t.renewStream()
 		put[topicPrefix+name] = t.encode()
 	}
 	return env.State.Commit(ctx, task.Change{Put: put})
-}
-
-func (t *topic) appendPositions(positions []hold.Position) []hold.Position {
-	for _, p := range t.Partitions {
-		if p.Offset != unknown {
-			positions = append(positions, p.position())
-		}
-	}
-	return positions
 }
 
 // parseOffset reads a position in Kafka Connect's format, in which numbers may be quoted.
@@ -163,7 +208,7 @@ func parseOffset(o task.Offset) (topic string, index int, offset int64, err erro
 		return "", 0, 0, task.Invalid("offsets", `a partition must have the form {"kafka_topic":"NAME","kafka_partition":0}`)
 	}
 	if o.Offset == nil {
-		return where.Topic, int(number), unknown, nil
+		return where.Topic, int(number), reader.Earliest, nil
 	}
 	var at struct {
 		Offset json.Number `json:"kafka_offset"`

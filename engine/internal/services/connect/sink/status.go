@@ -11,6 +11,13 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
+const (
+	// A topic that the sink should send does not exist. The sink starts reading it when it is created.
+	codeTopicMissing task.Code = "sink-topic-missing"
+	// The sink cannot read a partition of this cluster, usually because it has no leader. It retries.
+	codeInputUnavailable task.Code = "sink-input-unavailable"
+)
+
 // backlogInterval is how often a sink that is not idle measures its backlog.
 const backlogInterval = 2 * time.Second
 
@@ -19,11 +26,11 @@ type status struct {
 	busy   atomic.Bool // a delivery is in progress
 	active atomic.Bool // a delivery has ended since the last measurement
 
-	mu                 sync.Mutex // protects the fields below
-	readErr            error
-	missing            []string
-	noTopics           bool
-	lost, lostRecently int64
+	mu       sync.Mutex // protects the fields below
+	readErr  error
+	missing  []string
+	noTopics bool
+	lost     int64
 }
 
 func (s *status) change(apply func(*status)) {
@@ -34,7 +41,7 @@ func (s *status) change(apply func(*status)) {
 
 // measureBacklog updates the gauges. The backlog ends at the stored positions, so it includes the
 // deliveries of the last commitInterval.
-func (r *reader) measureBacklog(ctx context.Context) {
+func (r *runner) measureBacklog(ctx context.Context) {
 	meters := r.env.Meters
 	for known := false; ; {
 		if r.status.active.Swap(false) || r.status.busy.Load() || !known || meters.BacklogRecords.Load() > 0 {
@@ -50,10 +57,10 @@ func (r *reader) measureBacklog(ctx context.Context) {
 	}
 }
 
-func (r *reader) report() task.Report {
+func (r *runner) report() task.Report {
 	report, details := r.target.Report()
-	note := func(bad bool, format string, args ...any) {
-		report.Findings = append(report.Findings, task.Finding{Bad: bad, Text: fmt.Sprintf(format, args...)})
+	note := func(code task.Code, format string, args ...any) {
+		report.Findings = append(report.Findings, task.Finding{Code: code, Text: fmt.Sprintf(format, args...)})
 	}
 	s := &r.status
 	s.mu.Lock()
@@ -61,15 +68,12 @@ func (r *reader) report() task.Report {
 	details["lost_records"] = s.lost
 	switch {
 	case len(s.missing) > 0:
-		note(false, "waiting for topics that do not exist: %s", strings.Join(s.missing, ", "))
+		note(codeTopicMissing, "waiting for topics that do not exist: %s", strings.Join(s.missing, ", "))
 	case s.noTopics:
-		note(false, "no topic matches the connector's patterns yet")
+		note(codeTopicMissing, "no topic matches the connector's patterns yet")
 	}
 	if s.readErr != nil {
-		note(false, "cannot read from this cluster at the moment: %v", s.readErr)
-	}
-	if s.lostRecently > 0 {
-		note(true, "records were deleted before they could be sent (%d in all); restart the connector to clear this finding", s.lostRecently)
+		note(codeInputUnavailable, "cannot read from this cluster at the moment: %v", s.readErr)
 	}
 	return report
 }

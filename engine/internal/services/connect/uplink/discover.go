@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
@@ -77,7 +78,7 @@ func (sel *selection) priority(name string) int {
 
 // discover matches the state with the source's topics.
 func (r *runner) discover(ctx context.Context) error {
-	listed, err := r.selection.list(ctx, r.source.client)
+	listed, err := r.selection.list(ctx, r.source.Client)
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
 	}
@@ -150,9 +151,9 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 	case added > 0 && (*partitions+added > limits.UplinkPartitionsMax || r.topics[t.name] == nil && len(r.topics) >= limits.UplinkTopicsMax):
 		return fmt.Errorf("a connector copies at most %d topics and %d partitions; divide them among several connectors", limits.UplinkTopicsMax, limits.UplinkPartitionsMax)
 	}
-	start := int64(fromEarliest)
+	start := int64(reader.Earliest)
 	if !r.Started && r.env.Config.String("start.from") == "latest" {
-		start = fromLatest
+		start = reader.Latest
 	}
 	*partitions += added
 	t.grow(len(meta.Leaders), start)
@@ -162,9 +163,8 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 		r.touch(t.streams...)
 	}
 	for _, s := range t.streams {
-		if t.meta == nil || meta.LeaderOf(s.index) != s.leader() {
+		if s.Follow(meta) {
 			r.source.forget(s)
-			s.checked = unchecked
 		}
 	}
 	if t.meta == nil && r.direction == up {
@@ -179,28 +179,20 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 func (r *runner) retire(ctx context.Context, t *topic, recreated bool) bool {
 	t.meta, t.gone = nil, true
 	for _, s := range t.streams {
+		s.Follow(nil)
 		r.source.forget(s)
 	}
 	if t.inFlight() || r.direction == down && !recreated {
 		return !t.inFlight()
 	}
-	loss := hold.Loss{Exact: r.direction == up}
-	for _, s := range t.streams {
-		if r.direction == down {
-			loss.Records += max(s.latest-max(s.at.offset, 0), 0)
-			continue
-		}
-		_, lost, err := r.env.Holder.Resume(ctx, s.held())
-		if err != nil || !lost.Deleted {
-			return false
-		}
-		loss.Records, loss.Exact = loss.Records+lost.Records, loss.Exact && lost.Exact
+	harm, err := r.source.Retire(ctx, t.name, t.streams)
+	if err != nil {
+		return false
 	}
-	what := "was deleted"
 	if recreated {
-		what = "was deleted and created again, and the new topic is copied from its start"
+		harm.Cause += " and created again, and the new topic is copied from its start"
 	}
 	r.remove(t)
-	r.lose(loss, fmt.Sprintf("source topic %s %s", t.name, what))
+	r.noteHarm(harm)
 	return true
 }

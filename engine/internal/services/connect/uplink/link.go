@@ -89,8 +89,7 @@ func (r *runner) switchCluster(id string) {
 // sourceFailed and targetFailed make a stream wait before its next attempt.
 func (r *runner) sourceFailed(s *stream, err error) {
 	r.source.forget(s)
-	if errors.Is(err, kerr.OffsetOutOfRange) && !s.outOfRange {
-		s.outOfRange = true
+	if errors.Is(err, kerr.OffsetOutOfRange) && s.failures < failuresShown { // repair moves the position
 		r.failed(s, nil, false)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
@@ -25,8 +26,8 @@ func offsets(_ task.Config, from task.State) (list []task.Offset, err error) {
 	}
 	for _, t := range st.sortedTopics() {
 		for _, s := range t.streams {
-			if s.at.offset >= 0 {
-				list = append(list, task.Offset{Partition: encode(connectPartition{t.name, &s.index}), Offset: encode(connectOffset{&s.at.offset})})
+			if s.At.Offset >= 0 {
+				list = append(list, task.Offset{Partition: encode(connectPartition{t.name, &s.index}), Offset: encode(connectOffset{&s.At.Offset})})
 			}
 		}
 	}
@@ -50,7 +51,7 @@ func alterOffsets(ctx context.Context, env *task.Env, list []task.Offset) error 
 		if task.CheckTopic(p.Topic) != nil || !selected.Matches(p.Topic) {
 			return task.Invalid("partition", "the connector does not copy topic %.250q", p.Topic)
 		}
-		offset := int64(fromEarliest)
+		offset := int64(reader.Earliest)
 		if o.Offset != nil && string(o.Offset) != "null" {
 			var to connectOffset
 			if json.Unmarshal(o.Offset, &to) != nil || to.Offset == nil || *to.Offset < 0 {
@@ -62,9 +63,9 @@ func alterOffsets(ctx context.Context, env *task.Env, list []task.Offset) error 
 			st.topics[p.Topic] = &topic{name: p.Topic}
 		}
 		t := st.topics[p.Topic]
-		t.grow(int(*p.Partition)+1, fromEarliest)
+		t.grow(int(*p.Partition)+1, reader.Earliest)
 		s := t.streams[*p.Partition]
-		s.at, s.flight = position{offset, -1, 0}, nil
+		s.At, s.flight = reader.At(offset), nil
 		st.touch(s)
 	}
 	_, err = st.commit(ctx, env.State, st.totals)

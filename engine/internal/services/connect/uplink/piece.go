@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/limits"
 )
 
@@ -22,7 +23,7 @@ var errStop = errors.New("the piece is complete")
 
 // piece is a range of a source partition, and the batch that was built from it.
 type piece struct {
-	from, to position
+	from, to reader.Position
 	// data is nil if no record of the range is to be copied.
 	data  []byte
 	count int
@@ -65,23 +66,23 @@ type builder struct {
 }
 
 // build reads a piece of a stream. After an error, what was read before it is returned first.
-func (b *builder) build(ctx context.Context, src *source, s *stream, from position, q quota, w window) (*piece, error) {
+func (b *builder) build(ctx context.Context, src *source, s *stream, from reader.Position, q quota, w window) (*piece, error) {
 	b.start(from, q, s.topic.route, w)
-	for !b.full && (b.to.offset < q.end || !q.exact && b.to == from) {
-		before := b.to.offset
+	for !b.full && (b.to.Offset < q.end || !q.exact && b.to == from) {
+		before := b.to.Offset
 		data, err := src.batches(ctx, s, before)
 		if err != nil && (q.exact || b.to == from) {
 			return nil, err
 		}
 		rest := b.add(data)
-		if src.keep(s, b.to.offset, rest); b.to.offset == before {
+		if src.keep(s, b.to.Offset, rest); b.to.Offset == before || src.draining && !q.exact {
 			break
 		}
 	}
 	return b.finish(), nil
 }
 
-func (b *builder) start(from position, q quota, rt *route, w window) {
+func (b *builder) start(from reader.Position, q quota, rt *route, w window) {
 	b.piece, b.quota, b.route, b.window, b.opened = &piece{from: from, to: from, oldest: math.MaxInt64}, q, rt, w, 0
 	b.encoder.Reset(b.codec, q.bytes)
 }
@@ -97,20 +98,20 @@ func (b *builder) finish() *piece {
 // add consumes batches that committed has returned. It returns those that it has not finished.
 func (b *builder) add(data []byte) (rest []byte) {
 	for scan := batch.Scan(data); scan.Next(); {
-		h, before := scan.Header(), b.to.offset
+		h, before := scan.Header(), b.to.Offset
 		if h.NextOffset() <= before {
 			continue
 		}
 		if b.quota.exact && max(before, h.BaseOffset) >= b.quota.end {
-			b.to.offset, b.full = b.quota.end, true
+			b.to.Offset, b.full = b.quota.end, true
 		}
 		if !b.full && !h.Attributes.Control() && h.Count > 0 {
 			b.walk(h, scan.Bytes())
 		}
 		if !b.full {
-			b.to.offset, b.to.epoch = h.NextOffset(), h.LeaderEpoch
+			b.to = b.to.Advance(h.NextOffset(), h.LeaderEpoch, 0)
 		}
-		b.stored += int64(h.Size()) * max(b.to.offset-max(before, h.BaseOffset), 0) / (int64(h.LastOffsetDelta) + 1)
+		b.stored += int64(h.Size()) * max(b.to.Offset-max(before, h.BaseOffset), 0) / (int64(h.LastOffsetDelta) + 1)
 		if b.full {
 			return data[scan.Position():]
 		}
@@ -126,7 +127,7 @@ func (b *builder) walk(h *batch.Header, whole []byte) {
 		if opened += int64(size); opened-int64(size) > int64(limits.UplinkSourceOpenBytesMax+b.recordBytesMax) {
 			return fmt.Errorf("%w: it decompresses to more than %d bytes", batch.ErrTooLarge, limits.UplinkSourceOpenBytesMax)
 		}
-		if seen++; h.BaseOffset+int64(r.OffsetDelta) < b.to.offset {
+		if seen++; h.BaseOffset+int64(r.OffsetDelta) < b.to.Offset {
 			return nil
 		}
 		return b.addRecord(h, r, headers, size)
@@ -136,15 +137,15 @@ func (b *builder) walk(h *batch.Header, whole []byte) {
 	case err == errStop || b.to != b.from:
 		b.full = true
 	default:
-		b.dead = &kgo.Record{Offset: max(b.to.offset, h.BaseOffset), Value: bytes.Clone(whole)}
+		b.dead = &kgo.Record{Offset: max(b.to.Offset, h.BaseOffset), Value: bytes.Clone(whole)}
 		b.reason = fmt.Errorf("the rest of this batch cannot be read, so the value is the whole batch: %w", err)
-		b.to, b.full = position{h.NextOffset(), h.LeaderEpoch, b.to.records + int64(h.Count) - seen}, true
+		b.to, b.full = b.to.Advance(h.NextOffset(), h.LeaderEpoch, int64(h.Count)-seen), true
 	}
 }
 
 func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.HeaderField, size int) error {
 	offset := h.BaseOffset + int64(r.OffsetDelta)
-	after := position{offset + 1, h.LeaderEpoch, b.to.records + 1}
+	after := b.to.Advance(offset+1, h.LeaderEpoch, 1)
 	switch {
 	case b.quota.exact && offset >= b.quota.end, !b.quota.exact && (b.count >= b.quota.count || b.opened >= pieceOpenBytesMax):
 		return errStop

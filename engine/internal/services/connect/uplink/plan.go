@@ -13,6 +13,7 @@ import (
 
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
@@ -137,12 +138,12 @@ func (r *runner) restore(ctx context.Context, s *stream) bool {
 			r.sourceFailed(s, kerr.LeaderNotAvailable)
 			return false
 		}
-		p, err := r.build(ctx, s, s.at, quota{bytes: math.MaxInt32, end: want.to.offset, exact: true})
+		p, err := r.build(ctx, s, s.At, quota{bytes: math.MaxInt32, end: want.to.Offset, exact: true})
 		switch {
-		case err == nil && p.to == want.to && p.count == want.count:
+		case err == nil && p.to.Same(want.to) && p.count == want.count:
 			f.Data, p.data, s.piece = p.data, nil, p
 			return true
-		case err == nil && !p.full && p.to.offset < min(want.to.offset, s.latest):
+		case err == nil && !p.full && p.to.Offset < min(want.to.Offset, s.Latest):
 			err = kafkaclient.ErrOmitted
 			fallthrough
 		case err != nil && !errors.Is(err, kerr.OffsetOutOfRange):
@@ -199,6 +200,7 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 // takes the pieces of all other streams away, so that memory is bounded. It does not use the target.
 func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, taken map[kafkaclient.Partition]bool) (built []*stream) {
 	claimed, kept, lowest := map[kafkaclient.Partition]bool{}, map[*stream]bool{}, math.MaxInt
+	r.source.preferFetched(candidates)
 	for _, s := range candidates {
 		if !m.left() || s.topic.priority > lowest || ctx.Err() != nil {
 			break
@@ -208,6 +210,9 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 			continue
 		}
 		if s.next == nil || s.next.from != s.cursor() {
+			if s.stash == nil && len(built) > 0 && r.source.full() {
+				continue
+			}
 			q := quota{bytes: min(m.batchBytes, m.bytes, cmp.Or(s.topic.bytesMax, math.MaxInt32)), count: cmp.Or(s.countMax, math.MaxInt32), end: s.end}
 			var err error
 			if s.next, err = r.build(ctx, s, s.cursor(), q); err != nil {
@@ -217,7 +222,7 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 		}
 		p := s.next
 		if p.to == p.from { // the source returns nothing below its end, so leave the stream to a long poll
-			s.end = p.to.offset
+			s.end = p.to.Offset
 			continue
 		}
 		if m.take(len(p.data)); p.dead != nil {
@@ -236,7 +241,7 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 	return built
 }
 
-func (r *runner) build(ctx context.Context, s *stream, from position, q quota) (*piece, error) {
+func (r *runner) build(ctx context.Context, s *stream, from reader.Position, q quota) (*piece, error) {
 	t, c := s.topic, r.env.Config
 	if t.route == nil {
 		source, target := r.env.ClusterID, r.RemoteCluster

@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 )
@@ -135,12 +136,12 @@ func TestStateWritesOnlyWhatHasChangedAndLoadsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := st.topics["t"].streams[700]
-	s.partition, s.piece = 3, &piece{from: s.at, to: position{math.MaxInt64, 4, 9}, count: 8}
+	s.partition, s.piece = 3, &piece{from: s.At, to: s.At.Advance(math.MaxInt64, 4, 9), count: 8}
 	s.flight = delivery.Resume(delivery.Plan{
 		Destination: s.destination(), Producer: delivery.Producer{ID: 1 << 60, Epoch: 2}, Sequence: 5, Count: 8, End: 11, MaxTimestamp: 12, Exclusive: true,
 	})
 	st.touch(s)
-	if written, err := st.commit(t.Context(), store, st.totals); err != nil || written > 1000 {
+	if written, err := st.commit(t.Context(), store, st.totals); err != nil || written > 1200 {
 		t.Errorf("one plan takes %d bytes: %v", written, err)
 	}
 	loaded, err := loadState(store)
@@ -173,19 +174,19 @@ func FuzzPiece(f *testing.F) {
 		if data, err = committed(data, nil); err != nil {
 			t.Fatal(err)
 		}
-		build := func(from position, q quota) *piece {
+		build := func(from reader.Position, q quota) *piece {
 			b.start(from, q, newRoute("t", "s.t", "edge", "center", true), openWindow(2e12))
 			b.add(data)
 			return b.finish()
 		}
-		at := position{max(h.BaseOffset, 0), -1, 0}
-		for steps := 0; at.offset < h.NextOffset() && steps < 50; steps++ {
+		at := reader.At(max(h.BaseOffset, 0))
+		for steps := 0; at.Offset < h.NextOffset() && steps < 50; steps++ {
 			p := build(at, quota{bytes: 200, count: 2})
-			if p.to.offset <= at.offset || p.to.records-at.records < int64(p.count) {
+			if p.to.Offset <= at.Offset || p.to.Records-at.Records < int64(p.count) {
 				t.Fatalf("from %+v: %+v", at, p)
 			}
 			if p.count > 0 {
-				if again := build(at, quota{bytes: math.MaxInt32, end: p.to.offset, exact: true}); again.to == p.to && again.count != p.count {
+				if again := build(at, quota{bytes: math.MaxInt32, end: p.to.Offset, exact: true}); again.to == p.to && again.count != p.count {
 					t.Fatalf("%+v is built again as %+v", p, again)
 				}
 			}

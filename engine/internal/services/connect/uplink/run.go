@@ -11,6 +11,7 @@ import (
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/heap"
 )
@@ -81,7 +82,7 @@ func run(ctx context.Context, env *task.Env, d direction) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
-	defer r.source.stopWatches()
+	defer r.source.Stop()
 	defer cancel()
 	r.keep()
 	r.publish()
@@ -112,11 +113,13 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	if local, r.remote, err = clients(env); err != nil {
 		return nil, nil, err
 	}
-	r.source = &source{env: env, client: local, fetchBytes: 256 << 10, failed: r.sourceFailed, watches: map[int32]*watch{}, woken: make(chan *watch)}
+	r.source = &source{fetchBytes: 256 << 10, failed: r.sourceFailed, stashes: map[*stream]bool{}}
+	input := reader.Config{Env: env, Client: local, Holder: env.Holder}
 	r.target = &delivery.Cluster{Client: r.remote, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
 	if d == down {
-		r.source.client, r.source.fetchBytes, r.target.Client = r.remote, 1<<20, local
+		input, r.source.fetchBytes, r.target.Client = reader.Config{Env: env, Client: r.remote, Metered: true}, 1<<20, local
 	}
+	r.source.Reader = reader.New[*stream](input)
 	if rate := c.Int("max.bytes.per.second"); rate > 0 {
 		perRequest := int(min(rate*int64(requestTime/time.Second), 1<<30))
 		r.requestBytes = max(min(r.requestBytes, perRequest), requestBytesMin)
@@ -227,11 +230,11 @@ func (s *stream) waiting() bool { return !s.retryAt.IsZero() && time.Now().Befor
 
 // readable reports whether the stream has a position that its leader can serve.
 func (s *stream) readable() bool {
-	return s.topic.meta != nil && s.at.offset >= 0 && !s.outOfRange && s.checked == s.leader().Epoch && !s.waiting()
+	return s.topic.meta != nil && s.Readable() && !s.waiting()
 }
 
 // behind reports whether records are known to follow the cursor.
-func (s *stream) behind() bool { return s.next != nil || s.stash != nil || s.cursor().offset < s.end }
+func (s *stream) behind() bool { return s.next != nil || s.stash != nil || s.cursor().Offset < s.end }
 
 func (s *stream) hasWork() bool {
 	if s.flight != nil {
@@ -243,7 +246,7 @@ func (s *stream) hasWork() bool {
 // wait returns when there may be work.
 func (r *runner) wait(ctx context.Context) {
 	if exhausted := r.allowance() == 0; exhausted || r.link.failures > 0 {
-		r.source.stopWatches()
+		r.source.Stop()
 		pause := task.Backoff(r.link.failures - 1)
 		if exhausted {
 			pause = restTime
@@ -283,7 +286,7 @@ func (r *runner) wait(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
-	case w := <-r.source.woken:
+	case w := <-r.source.Woken:
 		pause := task.Backoff(0) // in case the broker does not wait
 		if r.source.finishWatch(w) {
 			r.pollDue = true
@@ -300,7 +303,7 @@ func (r *runner) rest(ctx context.Context) error {
 	limit, idle := r.env.Config.Int("max.bytes.per.month"), time.Since(r.tally.active) >= restTime
 	if idle {
 		r.builder.release()
-		r.source.buffer = nil
+		r.source.Release()
 	}
 	unsaved := limit > 0 && r.Usage.Bytes-r.link.saved >= min(limit/100, usageBytesUnsaved)
 	if ctx.Err() == nil && (r.urgent || unsaved || r.dirty && idle) {

@@ -29,7 +29,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		return nil
 	case delivery.Delivered:
 		s.trial.judge.Succeeded(requestOf(f))
-		if s.trial.next(); p.to.offset >= s.trial.splitEnd {
+		if s.trial.next(); p.to.Offset >= s.trial.splitEnd {
 			s.acquit()
 		}
 		s.flight, s.piece = nil, nil
@@ -41,7 +41,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 	r.source.forget(s)
 	r.touch(s)
 	r.serve(s)
-	s.end = max(s.end, p.to.offset)
+	s.end = max(s.end, p.to.Offset)
 	switch refusal := delivery.RefusalOf(f.Err); {
 	case f.Err == nil:
 		s.acquit()
@@ -81,11 +81,11 @@ func (r *runner) delivered(s *stream, p *piece) {
 
 // pass moves a stream to the end of a piece. The outcome is that of the records that were not skipped.
 func (r *runner) pass(s *stream, p *piece, o task.Outcome) {
-	o.Inputs, o.Filtered = p.to.records-p.from.records, p.skipped
+	o.Inputs, o.Filtered = p.to.Records-p.from.Records, p.skipped
 	r.Skipped, r.Dead = r.Skipped+o.Filtered, r.Dead+o.DeadLettered
 	r.env.Settle(o)
-	r.tally.passed, r.tally.offsets = r.tally.passed+p.stored, r.tally.offsets+p.to.offset-p.from.offset
-	s.at, s.err, s.failures, s.retryAt = p.to, nil, 0, time.Time{}
+	r.tally.passed, r.tally.offsets = r.tally.passed+p.stored, r.tally.offsets+p.to.Offset-p.from.Offset
+	s.At, s.err, s.failures, s.retryAt = p.to, nil, 0, time.Time{}
 	// Without a plan, nothing else would write the position while skipped records keep coming.
 	r.urgent = r.urgent || time.Since(r.tally.committed) > time.Minute && p.count == 0
 	r.touch(s)
@@ -109,7 +109,7 @@ func (r *runner) deadLetter(ctx context.Context, s *stream, p *piece, record *kg
 	}
 	o := task.Outcome{DeadLettered: 1}
 	if s.next = nil; p.dead != nil {
-		o.DeadLettered = p.to.records - p.from.records
+		o.DeadLettered = p.to.Records - p.from.Records
 	}
 	r.pass(s, p, o)
 	return nil

@@ -6,16 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/limits"
 )
 
@@ -24,127 +22,86 @@ const (
 	// hundred bytes, and it must end before a NAT device drops the connection.
 	watchTime  = time.Minute
 	watchBytes = 64 << 10
-	// watchesMax and watchResponseBytesMax bound the memory of concurrent long polls. Further brokers are
-	// polled every pollTime, and a larger batch is fetched on its own.
-	watchesMax, watchResponseBytesMax = 32, 1100 << 10
-	pollTime                          = 10 * time.Second
-	// unchecked is reading.checked before the position has been compared with the leader's log.
-	unchecked = -2
+	// watchesMax bounds the memory of concurrent long polls. Further brokers are polled every pollTime.
+	// With more than fewBrokers, a batch above watchResponseBytesMax is fetched on its own.
+	watchesMax, fewBrokers, watchResponseBytesMax = 32, 6, 1100 << 10
+	pollTime                                      = 10 * time.Second
 )
 
 // reading is what a source knows of a stream.
 type reading struct {
-	// latest is the last stable offset in the last response. end is its value when the round began, so
-	// that a round does not chase a busy producer.
-	latest, end int64
-	// checked is the leader epoch under which the position is known to be in the log.
-	checked int32
-	// outOfRange means that the log no longer has the position.
-	outOfRange bool
+	// end is the last stable offset when the round began, so that a round does not chase a busy producer.
+	end int64
 	// stash holds fetched batches, from the one that has the offset stashFrom.
 	stash     []byte
 	stashFrom int64
-	watch     *watch
 }
 
-func newReading() reading { return reading{checked: unchecked} }
-
-// source fetches committed records. Only its watches run on other goroutines.
+// source keeps fetched batches until they are built into pieces, so that none is fetched twice.
 type source struct {
-	env        *task.Env
-	client     *kafkaclient.Client
+	*reader.Reader[*stream]
 	fetchBytes int
-	buffer     []byte
+	stashes    map[*stream]bool
 	stashed    int // the size of all stashes
+	// draining means that the stashes were full when the round began, so pieces end where they do.
+	draining bool
 	// spare has the memory of stashes that were read. lent is the stash that batches has returned last.
 	spare delivery.Buffers
 	lent  []byte
 	// failed is told why a stream cannot be read.
 	failed func(*stream, error)
-
-	watches  map[int32]*watch // by broker
-	woken    chan *watch
-	watching sync.WaitGroup
 }
 
-// watch is a long poll of one broker.
-type watch struct {
-	broker  int32
-	streams []*stream
-	reads   []kafkaclient.Read
-	cancel  context.CancelFunc
-
-	results []*kmsg.FetchResponseTopicPartition
-	err     error
-}
-
-func (s *stream) leader() kafkaclient.Leader { return s.topic.meta.LeaderOf(s.index) }
-
-func (s *stream) broker() int32 { return s.leader().Broker }
-
-func (s *stream) partitionName() kafkaclient.Partition {
-	return kafkaclient.Partition{Topic: s.topic.name, Index: s.index}
-}
-
-// unread returns the first offset that is in no batch yet.
-func (s *stream) unread() int64 {
+// Unread returns the first offset that is in no batch yet.
+func (s *stream) Unread() int64 {
 	if s.next != nil {
-		return s.next.to.offset
+		return s.next.to.Offset
 	}
-	return s.cursor().offset
+	return s.cursor().Offset
 }
 
-func (s *stream) readAt(offset int64) kafkaclient.Read {
-	return kafkaclient.Read{Partition: s.partitionName(), TopicID: s.topic.id, LeaderEpoch: s.leader().Epoch, Offset: offset}
-}
-
-// poll finds out which streams have records, and fetches the first of them.
+// poll finds out which streams have records, and fetches the first of them. Over a metered link, it
+// fetches nothing that a long poll will bring, or that cannot be kept.
 func (src *source) poll(ctx context.Context, streams []*stream) {
+	for src.Metered && src.finishEnded() {
+	}
 	var asking []*stream
 	for _, s := range streams {
-		if s.end = s.latest; s.stash == nil {
+		if s.end = s.Latest; s.stash == nil && (!src.Metered || !s.behind() && !src.Watched(s)) {
 			asking = append(asking, s)
 		}
 	}
-	for _, group := range kafkaclient.GroupBy(asking, (*stream).broker) {
-		room := max(min(src.fetchBytes, limits.UplinkRoundBytesMax-src.stashed), 1)
-		f := kafkaclient.Fetch{BytesMax: room, PartitionBytesMax: room, Committed: true, Buffer: &src.buffer}
-		for _, s := range group {
-			f.Reads = append(f.Reads, s.readAt(s.unread()))
-		}
-		results, err := src.client.Fetch(ctx, group[0].broker(), f)
-		for i, s := range group {
-			if err != nil {
-				src.failed(s, err)
-				continue
+	for _, group := range reader.ByLeader(asking) {
+		room := min(src.fetchBytes, limits.UplinkRoundBytesMax-src.stashed)
+		if src.Metered && room <= 0 && src.Measure(ctx, group) == nil {
+			for _, s := range group {
+				s.end = s.Latest
 			}
-			src.absorb(s, f.Reads[i].Offset, results[i])
+			continue
+		}
+		for _, res := range src.Fetch(ctx, group, reader.Request{Bytes: max(room, 1)}) {
+			src.absorb(&res)
 		}
 	}
 }
 
-func (src *source) absorb(s *stream, offset int64, result *kmsg.FetchResponseTopicPartition) {
-	data, err := s.accept(result)
+func (src *source) absorb(res *reader.Result[*stream]) {
+	s := res.Partition
+	data, err := batchesOf(res)
 	if err != nil {
 		src.failed(s, err)
 		return
 	}
-	s.end = s.latest
-	src.keep(s, offset, data)
+	s.end = s.Latest
+	src.keep(s, res.Offset, data)
 }
 
-// accept returns the complete batches of a response. It disguises aborted ones as control batches.
-func (s *stream) accept(result *kmsg.FetchResponseTopicPartition) ([]byte, error) {
-	if result == nil {
-		return nil, nil
+// batchesOf returns the complete batches of a response. It disguises aborted ones as control batches.
+func batchesOf(res *reader.Result[*stream]) ([]byte, error) {
+	if res.Response == nil {
+		return nil, res.Err
 	}
-	if result.ErrorCode != 0 {
-		return nil, kerr.ErrorForCode(result.ErrorCode)
-	}
-	if s.latest = result.LastStableOffset; s.latest < 0 {
-		s.latest = result.HighWatermark
-	}
-	return committed(result.RecordBatches, result.AbortedTransactions)
+	return committed(res.Response.RecordBatches, res.Response.AbortedTransactions)
 }
 
 // committed verifies fetched batches, and sets the control bit in those of aborted transactions. So any
@@ -181,25 +138,50 @@ func committed(data []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTra
 	return data[:scan.Position()], nil
 }
 
-// keep copies batches for the next read of the stream, if there is room. A remote source would
-// otherwise send them twice.
+// keep copies batches for the next read of the stream. A local source can fetch them again if there is
+// no room. A remote one keeps batches of any size, in addition to the limit for all other streams.
 func (src *source) keep(s *stream, offset int64, data []byte) {
 	src.drop(s)
-	if len(data) > 0 && src.stashed+len(data) <= limits.UplinkRoundBytesMax {
-		s.stash, s.stashFrom = append(src.spare.Get(len(data)), data...), offset
-		src.stashed += len(data)
+	if len(data) == 0 || !src.Metered && src.stashed+len(data) > limits.UplinkRoundBytesMax {
+		return
 	}
+	for other := range src.stashes {
+		if src.stashed <= limits.UplinkRoundBytesMax {
+			break
+		}
+		src.drop(other)
+	}
+	s.stash, s.stashFrom, src.stashes[s] = append(src.spare.Get(len(data)), data...), offset, true
+	src.stashed += len(data)
 }
 
 func (src *source) drop(s *stream) {
 	src.stashed -= len(s.stash)
 	s.stash = nil
+	delete(src.stashes, s)
 }
 
 // forget discards everything that was read ahead.
 func (src *source) forget(s *stream) {
 	src.drop(s)
-	s.next, s.watch = nil, nil
+	s.next = nil
+}
+
+// full reports whether another fetch would displace batches that have crossed a metered link.
+func (src *source) full() bool { return src.Metered && src.stashed > limits.UplinkRoundBytesMax }
+
+// preferFetched moves the streams whose records would otherwise be discarded to the front of their
+// priority.
+func (src *source) preferFetched(streams []*stream) {
+	if src.draining = src.full(); !src.Metered {
+		return
+	}
+	rank := func(s *stream) int {
+		return slices.Index([]bool{s.next != nil, s.stash != nil && src.draining, true}, true)
+	}
+	slices.SortStableFunc(streams, func(a, b *stream) int {
+		return cmp.Or(cmp.Compare(a.topic.priority, b.topic.priority), cmp.Compare(rank(a), rank(b)))
+	})
 }
 
 // batches returns batches from the one that has the offset. They are valid until the next call, or
@@ -210,81 +192,44 @@ func (src *source) batches(ctx context.Context, s *stream, offset int64) ([]byte
 	if src.drop(s); src.lent != nil && s.stashFrom == offset {
 		return src.lent, nil
 	}
-	results, err := src.client.Fetch(ctx, s.broker(), kafkaclient.Fetch{
-		Reads: []kafkaclient.Read{s.readAt(offset)}, BytesMax: src.fetchBytes, PartitionBytesMax: src.fetchBytes, Committed: true, Buffer: &src.buffer,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return s.accept(results[0])
+	return batchesOf(src.FetchAt(ctx, s, offset, reader.Request{Bytes: src.fetchBytes}))
 }
 
-// startWatches makes sure that a long poll covers each of the streams. A poll stays open across rounds,
-// because ending it early closes its connection. The result is false if there are too many brokers.
+// startWatches makes sure that a long poll covers each of the streams, unless there are too many brokers.
 func (src *source) startWatches(ctx context.Context, streams []*stream) (covered bool) {
-	covered = true
-	for _, group := range kafkaclient.GroupBy(streams, (*stream).broker) {
-		old := src.watches[group[0].broker()]
-		if old != nil && !slices.ContainsFunc(group, func(s *stream) bool { return s.watch != old }) {
-			continue
-		}
-		if old != nil {
-			old.cancel()
-		} else if len(src.watches) >= watchesMax {
-			covered = false
-			continue
-		}
-		watching, cancel := context.WithCancel(ctx)
-		w := &watch{broker: group[0].broker(), streams: group, cancel: cancel}
-		for _, s := range group {
-			w.reads, s.watch = append(w.reads, s.readAt(s.unread())), w
-		}
-		src.watches[w.broker] = w
-		src.env.Go(&src.watching, func() {
-			defer cancel()
-			w.results, w.err = src.client.Fetch(watching, w.broker, kafkaclient.Fetch{
-				Reads: w.reads, BytesMax: watchBytes, PartitionBytesMax: watchBytes, Wait: watchTime, Committed: true, ResponseBytesMax: watchResponseBytesMax,
-			})
-			select {
-			case src.woken <- w:
-			case <-watching.Done():
-			}
-		})
+	q := reader.Request{Bytes: watchBytes, Wait: watchTime, BrokersMax: watchesMax}
+	if !src.Metered || len(reader.ByLeader(streams)) > fewBrokers {
+		q.ResponseBytesMax = watchResponseBytesMax
 	}
-	return covered
+	return src.Watch(ctx, streams, q)
+}
+
+// finishEnded finishes a long poll that has ended, if there is one and its batches can be kept.
+func (src *source) finishEnded() bool {
+	if src.full() {
+		return false
+	}
+	select {
+	case w := <-src.Woken:
+		src.finishWatch(w)
+		return true
+	default:
+		return false
+	}
 }
 
 // finishWatch takes the results of a long poll, and reports whether it has ended before its time.
-func (src *source) finishWatch(w *watch) (early bool) {
-	if src.watches[w.broker] != w {
-		return false
-	}
-	delete(src.watches, w.broker)
-	for i, s := range w.streams {
-		current := s.watch == w && s.topic.meta != nil && w.reads[i] == s.readAt(s.unread()) && s.stash == nil
-		switch {
-		case errors.Is(w.err, kafkaclient.ErrUnreadable): // the next poll takes a larger response, or reports this
-			early = true
-		case w.err != nil:
-			if current && !errors.Is(w.err, context.Canceled) {
-				src.failed(s, w.err)
-			}
-		case w.results[i] != nil:
-			early = early || len(w.results[i].RecordBatches) > 0
-			if current {
-				s.err, s.failures = nil, 0
-				src.absorb(s, w.reads[i].Offset, w.results[i])
-			}
+func (src *source) finishWatch(w *reader.Watch[*stream]) (early bool) {
+	for _, res := range src.Finish(w) {
+		switch s := res.Partition; {
+		case errors.Is(res.Err, kafkaclient.ErrUnreadable):
+			early = true // the next poll takes a larger response, or reports this
+		case res.Err != nil:
+			src.failed(s, res.Err)
+		case res.Response != nil && s.stash == nil:
+			s.err, s.failures, early = nil, 0, early || len(res.Response.RecordBatches) > 0
+			src.absorb(&res)
 		}
 	}
-	w.results, w.reads, w.streams = nil, nil, nil
 	return early
-}
-
-func (src *source) stopWatches() {
-	for _, w := range src.watches {
-		w.cancel()
-	}
-	clear(src.watches)
-	src.watching.Wait()
 }

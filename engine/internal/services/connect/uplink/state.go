@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
@@ -35,21 +36,6 @@ const (
 	rowFields, plannedFields = 4, 14
 	eventsMax                = 10
 )
-
-// Offsets of a partition that has not been read yet.
-const (
-	fromEarliest = -1
-	fromLatest   = -2
-)
-
-// position is a place in a source partition.
-type position struct {
-	offset int64
-	// epoch is the leader epoch of the record before the offset, or -1.
-	epoch int32
-	// records counts the committed records before the offset, as hold.Position.Records does.
-	records int64
-}
 
 // totals is the state that belongs to no topic.
 type totals struct {
@@ -83,6 +69,8 @@ type chunk struct {
 	Target   string    `json:"target,omitempty"`
 	TargetID []byte    `json:"target_id"`
 	Rows     [][]int64 `json:"rows"`
+	// Proofs has reader.Cursor.Proof for each row. Older releases drop it.
+	Proofs [][]int64 `json:"proofs,omitempty"`
 }
 
 // state is the durable state of a task, and what the task attaches to it.
@@ -116,13 +104,12 @@ type topic struct {
 
 // stream is a source partition.
 type stream struct {
+	reader.Cursor
 	topic *topic
 	index int32
-	// at is the first position that is not delivered.
-	at position
 	// partition is the target partition, or -1.
 	partition int32
-	// flight, if not nil, holds the records of piece, which begins at the position at.
+	// flight, if not nil, holds the records of piece, which begins at the position At.
 	flight *delivery.Flight
 	piece  *piece
 	dirty  bool
@@ -142,14 +129,12 @@ type stream struct {
 	retryAt  time.Time
 }
 
-func (s *stream) String() string { return fmt.Sprintf("%s-%d", s.topic.name, s.index) }
-
 // cursor returns where the stream's next batch begins.
-func (s *stream) cursor() position {
+func (s *stream) cursor() reader.Position {
 	if s.flight != nil {
 		return s.piece.to
 	}
-	return s.at
+	return s.At
 }
 
 func (s *stream) destination() delivery.Destination {
@@ -158,7 +143,7 @@ func (s *stream) destination() delivery.Destination {
 
 func (t *topic) grow(partitions int, offset int64) {
 	for i := len(t.streams); i < partitions; i++ {
-		t.streams = append(t.streams, &stream{topic: t, index: int32(i), at: position{offset, -1, 0}, partition: -1, reading: newReading()})
+		t.streams = append(t.streams, &stream{Cursor: reader.NewCursor(t.name, t.id, i, reader.At(offset)), topic: t, index: int32(i), partition: -1})
 	}
 }
 
@@ -222,20 +207,25 @@ func (st *state) loadChunk(key string, value []byte) error {
 	t.target = c.Target
 	copy(t.id[:], c.ID)
 	copy(t.targetID[:], c.TargetID)
-	t.grow(n*chunkPartitions+len(c.Rows), fromEarliest)
+	t.grow(n*chunkPartitions+len(c.Rows), reader.Earliest)
 	for i, row := range c.Rows {
 		if len(row) != rowFields && len(row) != plannedFields {
 			return fmt.Errorf("row %d has %d fields", i, len(row))
 		}
-		t.streams[n*chunkPartitions+i].load(row)
+		var proof []int64
+		if i < len(c.Proofs) {
+			proof = c.Proofs[i]
+		}
+		t.streams[n*chunkPartitions+i].load(row, proof)
 	}
 	return nil
 }
 
-func (s *stream) load(row []int64) {
-	s.at, s.partition = position{row[0], int32(row[1]), row[2]}, int32(row[3])
+func (s *stream) load(row, proof []int64) {
+	s.At, s.partition = reader.Stored(row[0], int32(row[1]), row[2]), int32(row[3])
+	s.LoadProof(proof)
 	if len(row) == plannedFields {
-		s.piece = &piece{from: s.at, to: position{row[4], int32(row[5]), row[6]}, count: int(row[10])}
+		s.piece = &piece{from: s.At, to: s.At.Advance(row[4], int32(row[5]), row[6]-row[2]), count: int(row[10])}
 		s.piece.skipped = row[6] - row[2] - row[10]
 		s.flight = delivery.Resume(delivery.Plan{
 			Destination: s.destination(), Producer: delivery.Producer{ID: row[7], Epoch: int16(row[8])},
@@ -245,10 +235,10 @@ func (s *stream) load(row []int64) {
 }
 
 func (s *stream) row() []int64 {
-	row := []int64{s.at.offset, int64(s.at.epoch), s.at.records, int64(s.partition)}
+	row := []int64{s.At.Offset, int64(s.At.Epoch), s.At.Records, int64(s.partition)}
 	if f := s.flight; f != nil {
 		to := s.piece.to
-		row = append(row, to.offset, int64(to.epoch), to.records, f.Producer.ID, int64(f.Producer.Epoch), int64(f.Sequence), int64(f.Count), f.End, f.MaxTimestamp, 0)
+		row = append(row, to.Offset, int64(to.Epoch), to.Records, f.Producer.ID, int64(f.Producer.Epoch), int64(f.Sequence), int64(f.Count), f.End, f.MaxTimestamp, 0)
 		if f.Exclusive {
 			row[plannedFields-1] = 1
 		}
@@ -291,7 +281,7 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 		}
 		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:]}
 		for _, s := range streams {
-			c.Rows, s.dirty = append(c.Rows, s.row()), false
+			c.Rows, c.Proofs, s.dirty = append(c.Rows, s.row()), append(c.Proofs, s.Proof()), false
 		}
 		if changed == nil {
 			changed = map[string][]byte{}

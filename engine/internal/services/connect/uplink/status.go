@@ -116,8 +116,8 @@ func (r *runner) publish() {
 		v.Error, v.downSince, v.linkBad = r.link.err.Error(), r.link.since, needsOperator(r.link.err)
 	}
 	for _, s := range r.streams {
-		if s.topic.meta != nil && s.at.offset >= 0 {
-			v.BacklogRecords += max(s.latest-s.at.offset, 0)
+		if s.topic.meta != nil && s.At.Offset >= 0 {
+			v.BacklogRecords += max(s.Latest-s.At.Offset, 0)
 		}
 		v.caughtUp = v.caughtUp && s.flight == nil && (s.topic.meta == nil || s.readable())
 	}

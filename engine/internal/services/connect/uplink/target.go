@@ -60,7 +60,7 @@ func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, erro
 	case !r.env.Config.Bool("create.topics"):
 		return nil, fmt.Errorf("create the topic in the target, or set create.topics=true: %w", meta.Err)
 	}
-	settings, err := topicSettings(ctx, r.source.client, t.name)
+	settings, err := topicSettings(ctx, r.source.Client, t.name)
 	if err != nil && !t.gone {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (t *trial) condemned() bool { return t.verdict != peer.Retry && t.verdict !
 func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *piece, verdict peer.Verdict) error {
 	unanswered := delivery.Unanswered(f.Err)
 	if verdict == peer.Split {
-		s.countMax, s.trial.splitEnd = p.count/2, max(s.trial.splitEnd, p.to.offset)
+		s.countMax, s.trial.splitEnd = p.count/2, max(s.trial.splitEnd, p.to.Offset)
 		if unanswered {
 			r.ceiling.lower(len(f.Data))
 		} else if signalOf(f.Err) == peer.Oversized {
