@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -71,7 +72,8 @@ func kubernetesSetup() *cobra.Command {
 	c := &cobra.Command{
 		Use: "setup ADMIN", Short: "Wait for a new cluster, create its first admin, and enable the security policy", Args: cobra.ExactArgs(1),
 		Long: "The command authenticates with the join secret, and retries until it succeeds. It is safe to\n" +
-			"repeat: if the user exists with another password, it changes nothing.",
+			"repeat: it changes nothing if the cluster has ever had a security policy, or if the user exists\n" +
+			"with another password or role.",
 		Example: "  cairn kubernetes setup admin --node cairn-nodes:9601 --secret-file secret --password-file password",
 	}
 	f := c.Flags()
@@ -116,9 +118,14 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 	for {
 		err := s.attempt(c.Context())
 		refused, ok := errors.AsType[*statusError](err)
+		secured := err != nil && strings.Contains(err.Error(), access.ErrSecured.Error())
 		switch {
-		case err == nil:
+		case err == nil, secured && s.created: // the response to an earlier attempt may have been lost
 			return newPrinter(c).result("User "+s.admin.user+" is an admin, and the security policy is enabled.", map[string]any{"changed": true})
+		case secured:
+			return newPrinter(c).result("The cluster has been set up before, so nothing was changed.", map[string]any{"changed": false})
+		case ok && refused.status == http.StatusForbidden && strings.Contains(refused.message, "requires the role"):
+			return newPrinter(c).result("User "+s.admin.user+" exists with another role, so nothing was changed.", map[string]any{"changed": false})
 		case ok && refused.status == http.StatusUnauthorized && !s.created:
 			return newPrinter(c).result("User "+s.admin.user+" exists with another password, so nothing was changed.", map[string]any{"changed": false})
 		case err.Error() != reported:
@@ -136,7 +143,10 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 func (s *clusterSetup) attempt(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	_, err := node.CreateUser(ctx, site.DialContext, s.node, s.secret, node.UserChange{Name: s.admin.user, Password: s.admin.password, Role: "admin"})
+	_, err := node.CreateUser(ctx, site.DialContext, s.node, s.secret, node.UserChange{Name: s.admin.user, Password: s.admin.password, Role: "admin", Initial: true})
+	if errors.Is(err, errors.ErrUnsupported) {
+		return fmt.Errorf("the node at %s must be upgraded first, because its release cannot tell whether the cluster has been set up", s.node)
+	}
 	if err != nil && !strings.Contains(err.Error(), access.ErrExists.Error()) { // only the error's text crosses the network
 		return err
 	}
