@@ -138,3 +138,17 @@ func TestChangeReplicas(t *testing.T) {
 	must("", "topic reassign t", "No reassignment")
 	must("", "consume t --to-end -p 0", "a\nb\n")
 }
+
+func TestRiskyTopicChanges(t *testing.T) {
+	const models = "__cairn_transform_models"
+	s := serveBox(t)
+	s.onSocket(exitOK, "", "topic create "+models)
+	s.onSocket(exitFailed, "cairn model delete", "topic delete "+models)
+	s.tell([]step{
+		{line: "topic describe " + models, out: []string{"PARTITION"}},
+		{line: "consume -e " + models},
+		{line: "topic delete --discard-transform-state " + models},
+		{line: "topic create t"},
+		{line: "topic alter t --partitions 2 --json", errs: "keys of t now move"},
+	})
+}

@@ -122,7 +122,7 @@ func topicDescribe() *cobra.Command {
 			return err
 		}
 		defer adm.Close()
-		topics, err := adm.ListTopicsWithInternal(c.Context(), names...)
+		topics, err := adm.ListTopics(c.Context(), names...)
 		if err != nil {
 			return fmt.Errorf("describe topics: %w", err)
 		}
@@ -222,6 +222,10 @@ func topicAlter() *cobra.Command {
 		if err := alterTopic(c.Context(), kadm.NewClient(client), args[0], changes, *partitions); err != nil {
 			return err
 		}
+		if *partitions > 0 {
+			note(c, "warning: keys of %s now move to other partitions, but their existing records stay.\n"+
+				"This affects the order of a key's records, compaction, and the windows of transforms.", args[0])
+		}
 		if move.client, move.topic = client, args[0]; *factor > 0 {
 			return move.resize(*factor)
 		}
@@ -262,15 +266,20 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 }
 
 func topicDelete() *cobra.Command {
-	return &cobra.Command{
+	var discard bool
+	c := &cobra.Command{
 		Use: "delete TOPIC…", Short: "Delete topics and all of their records", Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			adm, err := admin(c)
+			var opts []kgo.Opt
+			if discard {
+				opts = append(opts, kgo.ClientID("__admin_client")) // Kafka's client ID for changing internal topics
+			}
+			client, err := kafka(c, opts...)
 			if err != nil {
 				return err
 			}
-			defer adm.Close()
-			deleted, err := adm.DeleteTopics(c.Context(), names...)
+			defer client.Close()
+			deleted, err := kadm.NewClient(client).DeleteTopics(c.Context(), names...)
 			if err != nil {
 				return fmt.Errorf("delete topics: %w", err)
 			}
@@ -285,6 +294,8 @@ func topicDelete() *cobra.Command {
 			return errors.Join(failed...)
 		},
 	}
+	c.Flags().BoolVar(&discard, "discard-transform-state", false, "allow deleting the internal topics of transforms and models; a transform without its state repeats its output")
+	return c
 }
 
 func topicTrim() *cobra.Command {

@@ -257,8 +257,13 @@ func abortHanging(ctx context.Context, client *kgo.Client, p topicPartition, sta
 		ProducerID: hanging[i].ProducerID, ProducerEpoch: hanging[i].ProducerEpoch, CoordinatorEpoch: max(hanging[i].CoordinatorEpoch, 0), Topics: partitions,
 	})
 	responses.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, r.Err) })
-	if err != nil {
-		return fmt.Errorf("abort the transaction at offset %d of %s: %w", start, p, err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kerr.InvalidTxnState):
+		return fmt.Errorf("the transaction at offset %d of %s is not hanging: it has ended, or your ACLs hide its transactional ID", start, p)
+	case errors.Is(err, kerr.UnsupportedVersion):
+		err = fmt.Errorf("all transaction coordinators must confirm that it hangs, so finish the rolling upgrade first: %w", err)
 	}
-	return nil
+	return fmt.Errorf("abort the transaction at offset %d of %s: %w", start, p, err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -112,5 +113,13 @@ func TestNoLeaderSplitsALiveTransaction(t *testing.T) {
 	}
 	if err := producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestAddingPartitionsWarns(t *testing.T) {
+	h := openCluster(t).anonymous()
+	_, topic := h.newTopic(1, nil)
+	if got := h.do("POST", topic+"/partitions", fields{"partition_count": 2}).want(204).Header.Get("Warning"); !strings.Contains(got, "same key") {
+		t.Errorf("the warning is %q", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,6 +40,11 @@ type call struct {
 type callKey struct{}
 
 func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
+
+// Warn adds a Warning header with the code 299 to the response. The text must be printable ASCII.
+func Warn(ctx context.Context, text string) {
+	callOf(ctx).out.w.Header().Add("Warning", "299 - "+strconv.Quote(text))
+}
 
 // CallerOf returns the caller of the request whose handler was given ctx. On a Public route, that
 // caller is anonymous.

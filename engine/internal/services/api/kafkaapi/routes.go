@@ -56,7 +56,7 @@ func topicRoutes(t *api.Table) {
 	handle(t, route("getTopicSettings", "GET", "/topics/{topic}/settings", "List a topic's settings", ""), topicSettings)
 	handle(t, route("changeTopicSettings", "PATCH", "/topics/{topic}/settings", "Change a topic's settings", ""), changeTopicSettings)
 	handle(t, route("addPartitions", "POST", "/topics/{topic}/partitions", "Add partitions",
-		"Existing records stay where they are, but new records with the same key may go to another partition."), addPartitions)
+		keysMove+" A Warning header of the response says so."), addPartitions)
 	handle(t, route("setReplicationFactor", "PUT", "/topics/{topic}/replication-factor", "Change the replication factor",
 		"Returns once the reassignment has started. The topic's description marks the replicas that are still being added or removed."), setReplicationFactor)
 	handle(t, route("trimTopic", "POST", "/topics/{topic}/trim", "Delete the oldest records", ""), trimTopic)

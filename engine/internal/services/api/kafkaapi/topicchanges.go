@@ -120,6 +120,8 @@ type addPartitionsInput struct {
 	Body PartitionCountChange
 }
 
+const keysMove = "Existing records stay where they are, but new records with the same key may go to another partition."
+
 func addPartitions(ctx context.Context, client *kgo.Client, in *addPartitionsInput) (api.None, error) {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.Topics, req.TimeoutMillis = []kmsg.CreatePartitionsRequestTopic{{Topic: in.Topic, Count: in.Body.PartitionCount}}, adminTimeoutMillis
@@ -132,6 +134,7 @@ func addPartitions(ctx context.Context, client *kgo.Client, in *addPartitionsInp
 		err = failure(t.ErrorCode, t.ErrorMessage, "add partitions to %s", in.Topic)
 	}
 	if err == nil {
+		api.Warn(ctx, keysMove)
 		awaitTopic(ctx, client, in.Topic, func(found *kmsg.MetadataResponseTopic) bool {
 			return found == nil || len(found.Partitions) >= int(in.Body.PartitionCount)
 		})
