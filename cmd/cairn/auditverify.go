@@ -42,7 +42,7 @@ func auditVerify() *cobra.Command {
 	}
 	addBootstrap(c)
 	v, f := new(auditVerifier), c.Flags()
-	f.StringVar(&v.keyFlag, "key", "", "file with public keys, one a line as cairn audit key prints them, or a key itself")
+	f.StringVar(&v.keyFlag, "key", "", "file with public keys, one a line as cairn audit key prints them, or - for standard input, or a key itself")
 	f.StringArrayVar(&v.files, "checkpoints", nil, "file with checkpoints that you have kept, or - for standard input; can be repeated")
 	f.StringVar(&v.checkpointTopic, "checkpoint-topic", "", "topic with checkpoints, in the same cluster as TOPIC")
 	f.StringVar(&v.origin, "origin", "", "use only the checkpoints whose origin contains this text, such as a topic ID")

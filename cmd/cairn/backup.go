@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -37,7 +38,7 @@ func backupCommand() *cobra.Command {
 	}
 	addBackupFlags(c)
 	addFullBackupFlags(c)
-	to := c.Flags().String("to", "", "file to write the backup to; an existing file is replaced once the backup is complete")
+	to := c.Flags().String("to", "", "file to write the backup to, or - for standard output; an existing file is replaced once the backup is complete")
 	zookeeper := c.Flags().String("to-zookeeper", "", "write the backup in ZooKeeper's format to this dataDir, which must not contain snapshots or logs")
 	users := c.Flags().Bool("users", false, "include the cluster's users in the backup, so that their passwords still work after a restore (only with --to)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -145,25 +146,40 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 		return fmt.Errorf("backup: the node's response has a missing or invalid header: %w", err)
 	}
 	to := name(zxid)
-	whole, err := filepath.Abs(to)
-	if err != nil {
-		return fmt.Errorf("backup: %w", err)
-	}
-	size := int64(0)
-	err = vfs.ReplaceFile(vfs.OS(), whole, func(w io.Writer) (err error) {
-		size, err = io.Copy(w, resp.Body)
-		return err
-	})
+	size, err := saveSnapshot(c, to, resp.Body)
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
 	out := newPrinter(c)
 	out.line(fmt.Sprintf("Wrote %s: %s, %s, as of zxid 0x%x. Skipped %s.",
-		to, count(nodes, "znode"), count(size, "byte"), zxid, count(left, "ephemeral znode")))
+		outputName(to), count(nodes, "znode"), count(size, "byte"), zxid, count(left, "ephemeral znode")))
 	if out.json {
 		return out.object(map[string]any{"file": to, "nodes": nodes, "bytes": size, "zxid": fmt.Sprintf("0x%x", zxid), "ephemerals_left_out": left})
 	}
 	return nil
+}
+
+// saveSnapshot copies a snapshot to a file or to standard output, and returns its size.
+func saveSnapshot(c *cobra.Command, to string, snapshot io.Reader) (size int64, err error) {
+	if isStdout(to) {
+		out, err := takeStdout(c)
+		if err != nil {
+			return 0, err
+		}
+		return io.Copy(out, snapshot)
+	}
+	if info, err := os.Stat(to); err == nil && !info.Mode().IsRegular() { // the rename would replace it
+		return 0, fmt.Errorf("%s is a directory, a pipe or a device: give the name of a file, or - for standard output", to)
+	}
+	whole, err := filepath.Abs(to)
+	if err != nil {
+		return 0, err
+	}
+	err = vfs.ReplaceFile(vfs.OS(), whole, func(w io.Writer) (err error) {
+		size, err = io.Copy(w, snapshot)
+		return err
+	})
+	return size, err
 }
 
 // backupToZooKeeper writes a snapshot into a ZooKeeper data directory. It fails if the directory

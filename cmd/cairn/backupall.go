@@ -147,7 +147,7 @@ func postStream(ctx context.Context, at *consoleClient, path, kind string, body 
 	return nil, errors.New(strings.TrimSpace(string(text)))
 }
 
-// backupAll writes a full backup to a file.
+// backupAll writes a full backup to a file or to standard output.
 func backupAll(c *cobra.Command, to string) error {
 	encryption, err := encryptionOf(c)
 	if err != nil {
@@ -157,6 +157,13 @@ func backupAll(c *cobra.Command, to string) error {
 	if err != nil {
 		return err
 	}
+	if isStdout(to) {
+		out, err := takeStdout(c)
+		if err != nil {
+			return err
+		}
+		return downloadBackup(c.Context(), c, at, to, backupfile.NewStream(out), encryption)
+	}
 	ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM) // to delete the temporary file
 	defer stop()
 	file, err := backupfile.Create(to)
@@ -164,6 +171,15 @@ func backupAll(c *cobra.Command, to string) error {
 		return err
 	}
 	defer file.Discard()
+	return downloadBackup(ctx, c, at, to, file, encryption)
+}
+
+// backupOutput is a backupfile.Output or a backupfile.Stream.
+type backupOutput interface {
+	Save(io.Reader, backupfile.Encryption, backupfile.Progress) (broker.BackupSummary, int64, error)
+}
+
+func downloadBackup(ctx context.Context, c *cobra.Command, at *consoleClient, to string, file backupOutput, encryption backupfile.Encryption) error {
 	body, err := postStream(ctx, at, "/backup", "application/json", nil)
 	var summary broker.BackupSummary
 	var size int64
@@ -179,7 +195,7 @@ func backupAll(c *cobra.Command, to string) error {
 	case err != nil:
 		return err
 	}
-	return printSummary(c, fmt.Sprintf("Wrote %s (%s)", to, mebibytes(size)), summary, map[string]any{"file": to, "bytes": size})
+	return printSummary(c, fmt.Sprintf("Wrote %s (%s)", outputName(to), mebibytes(size)), summary, map[string]any{"file": to, "bytes": size})
 }
 
 // printSummary describes a full backup after the given words. With --json it adds the fields to the

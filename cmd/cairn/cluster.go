@@ -390,6 +390,9 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 		text, err := node.Authority(c.Context(), new(discovery.Network).DialContext, address, s)
 		return []byte(text), err
 	}
+	if at != "" {
+		return nil, errNodeWithoutSecret
+	}
 	console, err := consoleOf(c)
 	if err != nil {
 		return nil, err

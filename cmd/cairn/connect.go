@@ -97,6 +97,10 @@ func envOr(name, value string) string {
 // kafka connects to the Kafka cluster that the flags select.
 func kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 	addresses, _ := c.Flags().GetString("bootstrap")
+	socket, err := selectSocket(c, "bootstrap")
+	if err != nil {
+		return nil, err
+	}
 	logins, err := kafkaLogins(c)
 	if err != nil {
 		return nil, err
@@ -106,11 +110,12 @@ func kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 		return nil, err
 	}
 	dial = explainAdvertised(dial, strings.Split(addresses, ","))
-	if n := findLocalSocket(c, "bootstrap", "CAIRN_BOOTSTRAP"); n != "" {
-		addresses, dial = localKafkaSeed, n.kafka
+	seeds := strings.Split(addresses, ",")
+	if socket != "" {
+		addresses, seeds, dial = string(socket), []string{localKafkaSeed}, socket.kafka
 	}
 	opts = append([]kgo.Opt{
-		kgo.SeedBrokers(strings.Split(addresses, ",")...),
+		kgo.SeedBrokers(seeds...),
 		kgo.ClientID("cairn-cli"),
 		kgo.SoftwareNameAndVersion("cairn", "1"),
 		kgo.Dialer(dial),

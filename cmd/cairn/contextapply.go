@@ -154,7 +154,7 @@ func applyAddresses(c *cobra.Command, name string, settings contexts.Context) er
 			if err := c.Flags().Set(flag, settings[flag]); err != nil {
 				return usage("context %s: %w", name, err)
 			}
-		case flag != "bootstrap" || connectionFlag(c, "http") == nil: // doctor needs only --http
+		case flag != "bootstrap" || c.Name() != "doctor" && !c.Flags().Changed("proof"): // these do not need Kafka
 			return usage("context %s has no address for this command: add it with `cairn context set %[1]s --%s HOST`, or use --context %s", name, flag, contexts.None)
 		}
 	}

@@ -52,8 +52,9 @@ func clusterDrain() *cobra.Command {
 // in that directory is used: the default port and the service's socket may belong to another node,
 // which the drain would remove.
 func drainTarget(c *cobra.Command) (*consoleClient, error) {
-	if data := os.Getenv("CAIRN_DATA"); data != "" && !requiresTCP(c, "http", "CAIRN_HTTP") {
-		return localSocket(unixsocket.Paths(data)[0]).console(), nil
+	if data := os.Getenv("CAIRN_DATA"); data != "" && !requiresTCP(c, "http") {
+		n := localSocket(unixsocket.Paths(data)[0])
+		return n.console(), checkTarget(c, "http", n)
 	}
 	return consoleOf(c)
 }

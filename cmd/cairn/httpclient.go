@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -44,7 +43,11 @@ func dialBuffered(ctx context.Context, network, address string) (net.Conn, error
 
 // consoleOf returns a client for the node that the flags select.
 func consoleOf(c *cobra.Command) (*consoleClient, error) {
-	if n := findLocalSocket(c, "http", "CAIRN_HTTP"); n != "" {
+	n, err := selectSocket(c, "http")
+	if err != nil {
+		return nil, err
+	}
+	if n != "" {
 		return n.console(), nil
 	}
 	address, _ := c.Flags().GetString("http")
@@ -69,9 +72,9 @@ func consoleOf(c *cobra.Command) (*consoleClient, error) {
 // command is about, rather than the user to authenticate as. On the node's own machine it uses the
 // unix socket, which needs no authentication.
 func localConsoleOf(c *cobra.Command) (*consoleClient, error) {
-	if !c.Flags().Changed("http") && os.Getenv("CAIRN_HTTP") == "" {
+	if _, given := addressGiven(c, "http"); !given {
 		if n, _ := localNode(c.Context()); n != "" {
-			return n.console(), nil
+			return n.console(), checkTarget(c, "http", n)
 		}
 	}
 	return consoleOf(c)

@@ -57,7 +57,12 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 		Version:       version,
 
-		PersistentPreRunE: applyContext,
+		PersistentPreRunE: func(c *cobra.Command, args []string) error {
+			if err := applyContext(c, args); err != nil {
+				return err
+			}
+			return refuseDash(c, args)
+		},
 	}
 	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)

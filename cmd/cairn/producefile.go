@@ -91,6 +91,8 @@ func openSeekable(name string) (*os.File, int64, error) {
 	return spool(f)
 }
 
+var errSpoolFull = errors.New("a pipe is limited to 1 GiB; save the input to a file")
+
 // spool copies a stream to a temporary file that has no name, and so disappears with the process.
 func spool(r io.Reader) (*os.File, int64, error) {
 	f, err := os.CreateTemp("", "cairn-produce")
@@ -102,7 +104,7 @@ func spool(r io.Reader) (*os.File, int64, error) {
 		size, err = io.Copy(f, io.LimitReader(r, spoolBytesMax+1))
 	}
 	if err == nil && size > spoolBytesMax {
-		err = errors.New("a pipe is limited to 1 GiB; save the input to a file, or omit --file to stream it")
+		err = fmt.Errorf("%w, or omit --file to stream it", errSpoolFull)
 	}
 	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())

@@ -30,7 +30,8 @@ func restoreCommand() *cobra.Command {
 		Long: "Restore a full backup (from `cairn backup --all`) into a running cluster of any size that has no\n" +
 			"topics. This requires an admin or the node's Unix socket. The whole file is verified before\n" +
 			"anything changes. Kafka clients are refused until the restore has completed. If it is\n" +
-			"interrupted, repeat it, or end it with --cancel.\n\n" +
+			"interrupted, repeat it, or end it with --cancel. If FILE is -, the backup is read from standard\n" +
+			"input, through a temporary file of at most 1 GiB.\n\n" +
 			"Any other backup, a ZooKeeper snapshot, or the data directory of a stopped ZooKeeper 3.8 or 3.9\n" +
 			"replaces the znodes as follows. The replacement is atomic across all nodes. Ephemeral znodes,\n" +
 			"sessions and /zookeeper/config are not imported.\n\n" +
@@ -61,7 +62,15 @@ func restoreCommand() *cobra.Command {
 		}
 		r := &restorer{c: c, data: *data, from: *from, logs: *logs, memory: *memory}
 		if len(args) == 1 {
-			r.file = args[0]
+			r.file, r.path = args[0], args[0]
+		}
+		if r.file == "-" {
+			path, release, err := stdinAsFile(c)
+			if err != nil {
+				return fmt.Errorf("restore: %w", err)
+			}
+			defer release()
+			r.file, r.path = "standard input", path
 		}
 		if err := r.run(); err != nil {
 			return fmt.Errorf("restore: %w", err)
@@ -74,7 +83,7 @@ func restoreCommand() *cobra.Command {
 // restorer is the state of one run of `cairn restore`.
 type restorer struct {
 	c                  *cobra.Command
-	file               string
+	file, path         string // the name in messages, and where the backup is
 	from, logs         string
 	data, memory       string
 	report             carry.Report
@@ -83,7 +92,7 @@ type restorer struct {
 }
 
 func (r *restorer) run() error {
-	if full, err := restoreIfFull(r.c, r.file); full {
+	if full, err := restoreIfFull(r.c, r.file, r.path); full {
 		return err
 	}
 	var err error
@@ -134,7 +143,7 @@ func absolute(dir, logs string) (string, string, error) {
 }
 
 func (r *restorer) open() (vfs.File, io.Reader, error) {
-	f, err := vfs.OS().Open(r.file, vfs.ReadOnly)
+	f, err := vfs.OS().Open(r.path, vfs.ReadOnly)
 	if err != nil {
 		return nil, nil, err
 	}

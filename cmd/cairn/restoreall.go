@@ -30,12 +30,12 @@ func addFullRestoreFlags(c *cobra.Command) {
 
 // restoreIfFull restores a file if it is a full backup. It returns false if the caller should restore
 // znodes instead: the name is empty or is not that of a readable full backup, and no flag asks for one.
-func restoreIfFull(c *cobra.Command, name string) (full bool, err error) {
+func restoreIfFull(c *cobra.Command, name, path string) (full bool, err error) {
 	flag := firstSet(c, fullRestoreFlags...)
 	if name == "" && flag != "" {
 		return true, usage("--%s applies only to a full backup", flag)
 	}
-	in, err := backupfile.Open(name)
+	in, err := backupfile.Open(path)
 	if err != nil {
 		return flag != "", err
 	}

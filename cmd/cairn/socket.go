@@ -30,28 +30,59 @@ type localSocket string
 const localTimeout = 2 * time.Second
 
 // findLocalSocket returns the local node's Unix socket if the command should use it instead of TCP,
-// and "" otherwise. The socket is never used if the user specified an address or credentials, or if
-// this process cannot open it. Otherwise it is used in any of these cases:
+// and "" otherwise. The socket is never used if the user specified an address or credentials.
+// Otherwise it is used in any of these cases, in the first two only if this process can open it:
 //
 //   - The node's TCP ports require a login.
 //   - Nothing listens at the default TCP address.
 //   - CAIRN_DATA selects the node, so the default TCP address may belong to a different node.
-func findLocalSocket(c *cobra.Command, flag, variable string) localSocket {
-	if requiresTCP(c, flag, variable) {
+func findLocalSocket(c *cobra.Command, flag string) localSocket {
+	if requiresTCP(c, flag) {
 		return ""
 	}
 	n, is := localNode(c.Context())
-	if usual, _ := c.Flags().GetString(flag); n == "" || !is.Login && os.Getenv("CAIRN_DATA") == "" && listens(usual) {
+	usual, _ := c.Flags().GetString(flag)
+	if selected := selectedSocket(); n == "" && selected != "" && (flag != "http" || !awaitsCluster(c.Context(), usual)) {
+		return selected // the command reports that this node is unreachable
+	}
+	if n == "" || !is.Login && os.Getenv("CAIRN_DATA") == "" && listens(usual) {
 		return ""
 	}
 	return n
 }
 
 // requiresTCP reports whether the user specified credentials, or an address in the flag or variable.
-func requiresTCP(c *cobra.Command, flag, variable string) bool {
+func requiresTCP(c *cobra.Command, flag string) bool {
+	_, given := addressGiven(c, flag)
+	return given || hasCredentials(c)
+}
+
+func hasCredentials(c *cobra.Command) bool {
 	user, _ := c.Flags().GetString("user")
 	own, _ := c.Flags().GetString("cert")
-	return user != "" || own != "" || c.Flags().Changed(flag) || os.Getenv(variable) != ""
+	return user != "" || own != ""
+}
+
+// selectedSocket returns the socket in CAIRN_DATA, if the variable rules out the machine's default
+// node. The installed service's directory does not, and neither does an empty one: the container
+// image sets the variable also when it runs as a client.
+func selectedSocket() localSocket {
+	data := os.Getenv("CAIRN_DATA")
+	if data == "" || isServiceData(data, string(host.This)) {
+		return ""
+	}
+	if entries, err := os.ReadDir(data); err == nil && len(entries) == 0 {
+		return ""
+	}
+	return localSocket(unixsocket.Paths(data)[0])
+}
+
+// awaitsCluster reports whether the node at an HTTP address has yet to form or join a cluster. Such a
+// node has no socket, and only reports what it is waiting for.
+func awaitsCluster(ctx context.Context, address string) bool {
+	at := consoleClient{client: web, base: "http://" + address, at: address}
+	refused, ok := errors.AsType[*statusError](at.callWithin(ctx, localTimeout, http.MethodGet, "/listeners", nil, nil))
+	return ok && refused.status == http.StatusServiceUnavailable
 }
 
 // localNode returns the socket of the node on this machine, and the status that the node reports on
@@ -62,7 +93,11 @@ func localNode(ctx context.Context) (n localSocket, is node.Nearby) {
 	if err != nil {
 		return "", is
 	}
-	for _, path := range unixsocket.Paths(data) {
+	paths := unixsocket.Paths(data)
+	if selectedSocket() != "" {
+		paths = paths[:1] // the service is another node
+	}
+	for _, path := range paths {
 		n := localSocket(path)
 		if !n.trusted() {
 			continue

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -56,7 +58,7 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 // the flag of the same name with the suffix -password-file. Either file may be a pipe.
 func readStore[T any](c *cobra.Command, flag string, parse func(keystore.Source) (T, error)) (entries T, err error) {
 	path, _ := c.Flags().GetString(flag)
-	content, err := plaintext.ReadFile(path)
+	content, err := readOnce(c, path)
 	if err == nil && len(content) == 0 {
 		err = fmt.Errorf("%s contains no PEM certificate: the file is empty", path)
 	}
@@ -65,7 +67,7 @@ func readStore[T any](c *cobra.Command, flag string, parse func(keystore.Source)
 	}
 	source := keystore.Source{Path: path, Content: string(content)}
 	if file, _ := c.Flags().GetString(flag + "-password-file"); file != "" {
-		text, err := plaintext.ReadFile(file)
+		text, err := readOnce(c, file)
 		if err != nil {
 			return entries, usage("--%s-password-file: %w", flag, err)
 		}
@@ -81,4 +83,22 @@ func readStore[T any](c *cobra.Command, flag string, parse func(keystore.Source)
 		return entries, usage("--%s: %w", flag, err)
 	}
 	return entries, nil
+}
+
+// fileKey is the context key for the content of a file.
+type fileKey string
+
+// readOnce reads a file. It keeps the content of a pipe, because a command may connect repeatedly.
+func readOnce(c *cobra.Command, name string) ([]byte, error) {
+	if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() || c.Context() == nil {
+		return plaintext.ReadFile(name)
+	}
+	if content, ok := c.Context().Value(fileKey(name)).([]byte); ok {
+		return content, nil
+	}
+	content, err := plaintext.ReadFile(name)
+	if err == nil {
+		c.SetContext(context.WithValue(c.Context(), fileKey(name), content))
+	}
+	return content, err
 }

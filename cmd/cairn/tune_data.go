@@ -54,3 +54,18 @@ func movedTo(file string) string {
 	}
 	return ""
 }
+
+// isServiceData reports whether dir is the data directory of the service that is installed under root.
+func isServiceData(dir, root string) bool {
+	service := movedTo(filepath.Join(root, serviceMoved))
+	if service == "" {
+		cfg := configs.Defaults()
+		if cfg.ReadFile(filepath.Join(root, serviceSettings)) != nil {
+			return false
+		}
+		service = cfg.Data
+	}
+	a, errA := os.Stat(dir)
+	b, errB := os.Stat(service)
+	return filepath.Clean(dir) == filepath.Clean(service) || errA == nil && errB == nil && os.SameFile(a, b)
+}

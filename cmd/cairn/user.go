@@ -63,6 +63,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 		if _, err := access.ParseRole(*role); err != nil {
 			return usage("--role: %w", err)
 		}
+		if *at != "" && *secret == "" {
+			return errNodeWithoutSecret
+		}
 		password, err := askPassword(c, *file)
 		if err != nil {
 			return err
@@ -122,6 +125,9 @@ func userBySecret(ctx context.Context, verb, file, at, saved string, q node.User
 	}
 	return nil
 }
+
+// errNodeWithoutSecret keeps a command from ignoring --node and using another cluster.
+var errNodeWithoutSecret = usage("--node requires --secret-file; without the join secret, give the node's address with --http")
 
 // bySecret reads the join secret from a file, and returns it together with a node's address. If the
 // address argument (at) is empty, it discovers a node on the LAN.
@@ -219,6 +225,19 @@ func userRole() *cobra.Command {
 // keyFile returns the default name of the file with a user's key and certificate.
 func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + ".pem" }
 
+// issueCertificate writes a user's new key and certificate in PEM format.
+func issueCertificate(c *cobra.Command, q node.UserChange, to io.Writer) error {
+	request, err := json.Marshal(q)
+	var got node.Certificate
+	if err == nil {
+		err = consoleCall(c, http.MethodPost, "/users/certificate", request, &got)
+	}
+	if err == nil {
+		_, err = io.WriteString(to, got.Key)
+	}
+	return err
+}
+
 func userCertificate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "certificate NAME", Short: "Issue a private key and a client certificate for mTLS authentication", Args: cobra.ExactArgs(1),
@@ -226,9 +245,13 @@ func userCertificate() *cobra.Command {
 			"as the user. Kafka clients present it on listeners that request client certificates.",
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",
 	}
-	to := c.Flags().String("to", "", "new file to write the key and certificate to; it must not exist yet (default: NAME.pem)")
+	to := c.Flags().String("to", "", "new file to write the key and certificate to, or - for standard output; the file must not exist yet (default: NAME.pem)")
 	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; open connections are not closed")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		q := node.UserChange{Name: args[0], Others: *renew}
+		if isStdout(*to) {
+			return issueCertificate(c, q, c.OutOrStdout())
+		}
 		file, err := os.OpenFile(cmp.Or(*to, keyFile(args[0])), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if errors.Is(err, os.ErrExist) {
 			return fmt.Errorf("%w: it may be in use; choose another file with --to", err)
@@ -236,14 +259,7 @@ func userCertificate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		question, err := json.Marshal(node.UserChange{Name: args[0], Others: *renew})
-		var got node.Certificate
-		if err == nil {
-			err = consoleCall(c, http.MethodPost, "/users/certificate", question, &got)
-		}
-		if err == nil {
-			_, err = io.WriteString(file, got.Key)
-		}
+		err = issueCertificate(c, q, file)
 		if err = errors.Join(err, file.Close()); err != nil {
 			return errors.Join(fmt.Errorf("user %s: %w", args[0], err), os.Remove(file.Name()))
 		}

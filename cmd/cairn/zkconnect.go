@@ -36,7 +36,12 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := findLocalSocket(c, "servers", "CAIRN_SERVERS"); n != "" {
+	n, err := selectSocket(c, "servers")
+	if err != nil {
+		return nil, err
+	}
+	if n != "" {
+		text = string(n)
 		dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return n.speak(ctx, "zookeeper", node.LocalZooKeeper)
 		}

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/broker/catalog"
+)
+
+// clusterIDAt returns the ID of the cluster at an address, or "" if the server does not tell it. Of
+// the command's login flags, the connection uses only the given ones.
+func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string {
+	// Read pipes and prompt on behalf of the command itself, which keeps the results.
+	_, err := tlsOf(c)
+	if err == nil && slices.Contains(loginFlags, "user") {
+		_, err = loginOf(c)
+	}
+	probe := &cobra.Command{}
+	for _, flag := range loginFlags {
+		probe.PersistentFlags().AddFlag(connectionFlag(c, flag))
+	}
+	probe.PersistentFlags().Var(&servers{port: defaultPorts[at.flag]}, at.flag, "")
+	if err != nil || probe.ParseFlags([]string{"--" + at.flag, at.text}) != nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), 2*dialTime)
+	defer cancel()
+	probe.SetContext(ctx)
+	switch at.flag {
+	case "bootstrap":
+		return kafkaClusterID(probe)
+	case "servers":
+		return zooKeeperClusterID(probe)
+	}
+	var cluster localCluster
+	if consoleCall(probe, http.MethodGet, "/api/v1/cluster", nil, &cluster) != nil {
+		return ""
+	}
+	return cluster.ID
+}
+
+// kafkaClusterID asks only the bootstrap servers: advertised addresses may lead to another cluster.
+func kafkaClusterID(c *cobra.Command) string {
+	client, err := kafka(c)
+	if err != nil {
+		return ""
+	}
+	defer client.Close()
+	for _, seed := range client.SeedBrokers() {
+		request := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+		if response, err := request.RequestWith(c.Context(), seed); err == nil && response.ClusterID != nil {
+			return *response.ClusterID
+		}
+	}
+	return ""
+}
+
+func zooKeeperClusterID(c *cobra.Command) string {
+	conn, err := zooKeeper(c)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	var cluster struct{ ID string }
+	if data, _, err := conn.Get(catalog.ClusterIDPath); err != nil || json.Unmarshal(data, &cluster) != nil {
+		return ""
+	}
+	return cluster.ID
+}

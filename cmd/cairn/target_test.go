@@ -1,0 +1,130 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// address returns the server's address for a flag.
+func (s *server) address(flag string) string {
+	return s.at[strings.ToLower(protocolNames[flag])].String()
+}
+
+// runWithDefault runs a command as if the flag had the given default address.
+func runWithDefault(t *testing.T, flag, address, line string) error {
+	root, args := rootCommand(), strings.Fields(line)
+	c, _, _ := root.Find(args)
+	if _, given := addressGiven(c, flag); !given {
+		if err := connectionFlag(c, flag).Value.Set(address); err != nil {
+			t.Fatal(err)
+		}
+	}
+	root.SetArgs(args)
+	root.SetOut(io.Discard)
+	return root.ExecuteContext(withCertificateNote(t.Context()))
+}
+
+func wantOtherCluster(t *testing.T, err error, source string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), source+" is ") {
+		t.Errorf("got %v, want a refusal because of %s", err, source)
+	}
+}
+
+func TestAddressesOfOtherProtocols(t *testing.T) {
+	withoutContexts(t)
+	local, remote := serveBox(t), serveBox(t)
+	lines := map[string]string{"bootstrap": "topic list", "http": "connect list", "servers": "zk ls /"}
+	for own, line := range lines {
+		for other := range lines {
+			for via, data := range map[string]string{"port": "", "socket": local.data} {
+				if other == own {
+					continue
+				}
+				t.Run(own+" "+other+" "+via, func(t *testing.T) {
+					run := func(variable, value string) error {
+						t.Setenv(variable, value)
+						return runWithDefault(t, own, local.address(own), line)
+					}
+					t.Setenv("CAIRN_DATA", data)
+					if err := run(variableOf(other), local.address(other)); err != nil {
+						t.Errorf("the same cluster: %v", err)
+					}
+					wantOtherCluster(t, run(variableOf(other), remote.address(other)), variableOf(other))
+					if err := run(variableOf(own), local.address(own)); err != nil {
+						t.Errorf("the command's own address: %v", err)
+					}
+				})
+			}
+		}
+	}
+	wantOtherCluster(t, runWithDefault(t, "http", local.address("http"), "doctor -b "+remote.address("bootstrap")), "--bootstrap")
+	t.Setenv("CAIRN_BOOTSTRAP", remote.address("bootstrap"))
+	for _, line := range []string{"cluster drain", "restore --cancel", "client-config --for java"} {
+		local.onSocket(exitUsage, "CAIRN_BOOTSTRAP is", line)
+	}
+	local.onSocket(exitUsage, "requires --secret-file", "user create anna --node "+remote.address("http"))
+
+	// The socket's owner needs no login at the named address.
+	t.Setenv("CAIRN_BOOTSTRAP", "")
+	local.onSocket(exitOK, "", "user create anna")
+	t.Setenv("CAIRN_HTTP", local.address("http"))
+	local.onSocket(exitOK, "", "topic list")
+}
+
+func TestAnUnnamedServerGetsNoCredentialsOrChanges(t *testing.T) {
+	withoutContexts(t)
+	named := serveBox(t)
+	unnamed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet || r.Header.Get("Authorization") != "" {
+			t.Errorf("%s %s with %v", r.Method, r.URL, r.Header)
+		}
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer unnamed.Close()
+	address, stopped := unnamed.Listener.Addr().String(), t.TempDir()
+	login := " --user anna --password-file " + writeFile(t, stopped, "password", "correct horse")
+	for _, v := range [][2]string{{"CAIRN_BOOTSTRAP", named.address("bootstrap")}, {"CAIRN_DATA", named.data}, {"CAIRN_DATA", stopped}} {
+		t.Setenv(v[0], v[1])
+		wantOtherCluster(t, runWithDefault(t, "http", address, "user delete bert"+login), v[0])
+		t.Setenv(v[0], "")
+	}
+	for _, data := range []string{stopped, filepath.Join(stopped, "typo")} {
+		t.Setenv("CAIRN_DATA", data)
+		if err := runWithDefault(t, "http", address, "user delete bert"); err == nil || !strings.Contains(err.Error(), data) {
+			t.Errorf("CAIRN_DATA=%s: %v", data, err)
+		}
+	}
+	t.Setenv("CAIRN_DATA", named.data)
+	if err := runWithDefault(t, "http", named.address("http"), "user list"+login); err != nil {
+		t.Errorf("the default address of the selected node: %v", err)
+	}
+}
+
+func TestAddressesOfTheLocalCluster(t *testing.T) {
+	var c localCluster
+	if err := json.Unmarshal([]byte(`{"node": 1, "nodes": [
+		{"id": 1, "summary": {"http": "[::]:1", "kafka": "127.0.0.1:9"}},
+		{"id": 2, "address": "peer:9601", "summary": {"http": "0.0.0.0:2"}},
+		{"id": 3, "address": "192.0.2.3:9601", "summary": {"http": "127.0.0.1:3"}},
+		{"id": 4, "address": "192.0.2.1:9602", "summary": {"http": "127.0.0.1:4"}}]}`), &c); err != nil {
+		t.Fatal(err)
+	}
+	hosts := map[string][]netip.Addr{"own": {netip.MustParseAddr("192.0.2.1")}, "peer": {netip.MustParseAddr("192.0.2.2")}}
+	m := machineNetwork{hosts["own"], func(_ context.Context, host string) ([]netip.Addr, error) { return hosts[host], nil }}
+	for address, want := range map[string]bool{
+		"127.0.0.1:1": true, "own:1": true, "192.0.2.2:2": true, "unknown:2,peer:2": true, "127.0.0.1:4": true,
+		"peer:1": false, "unknown:1": false, "127.0.0.1:2": false, "127.0.0.1:3": false, "127.0.0.2:4": false, "127.0.0.1:9": false,
+	} {
+		if got := c.serves(t.Context(), m, givenAddress{flag: "http", text: address}); got != want {
+			t.Errorf("%s: %v, want %v", address, got, want)
+		}
+	}
+}
