@@ -26,6 +26,9 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		records = append(records, &kgo.Record{Topic: "in", Key: fmt.Append(nil, "s", sensor), Value: []byte(value), Timestamp: time.UnixMilli(ms)})
 		lines = append(lines, value)
 	}
+	for i := range 10 * sensors { // until a key has 10 records, the step also accepts much older ones
+		add(i%sensors, start+int64(i%sensors)*3600_000, "")
+	}
 	for i := range 20_000 {
 		sensor, fields := random.IntN(sensors), fmt.Sprintf(`,"temp":%g`, 20+5*random.NormFloat64())
 		if random.IntN(10) == 0 {

@@ -61,12 +61,15 @@ func (s *session) consume(res *reader.Result[*partition]) error {
 	p := res.Partition
 	s.batch.partition, s.batch.fetched = p, res
 	defer func() { s.batch.fetched = nil }()
-	rest := records.Range{Partition: p.index, Start: p.At.Offset, End: math.MaxInt64}
+	rest := records.Range{Partition: p.index, Start: p.At.Offset, End: s.input.limit(p)}
+	if rest.Start >= rest.End {
+		return nil
+	}
 	err := records.WalkFetched(s.ctx, &s.streamer, res.Response, &rest, s.add)
 	if err == nil {
 		err = s.process()
 	}
-	if err == nil && rest.Start > p.At.Offset && rest.Start < rest.End { // it has passed markers or aborted records
+	if err == nil && rest.Start > p.At.Offset && rest.Start < math.MaxInt64 { // it has passed markers or aborted records
 		p.At, s.dirty = res.Advance(p.At, rest.Start, 0), true
 	}
 	return err
@@ -86,6 +89,7 @@ func (s *session) add(r *records.Record) error {
 		if err != nil {
 			return err
 		}
+		s.counts.Inputs.DeadLettered++
 		return s.advance(r.Offset, 1)
 	}
 	if b.records == 0 {
@@ -122,6 +126,9 @@ func (s *session) process() error {
 		} else {
 			s.suspects.crashed(b.partition.index, b.first, b.last, crash.Reason, crash.Killed)
 		}
+		if _, reason := s.suspects.lookup(b.partition.index, b.first); crash.Located || reason != "" {
+			s.skipped++
+		}
 		return marked{crash, errRestart}
 	} else if err != nil {
 		return err
@@ -144,6 +151,7 @@ func (s *session) advance(last int64, n int) error {
 
 func (s *session) count(o child.Outcome) {
 	s.batch.partition.waiting = o.Waiting
+	s.counts.Add(o.Counts)
 	s.totals.Filtered += o.Filtered
 	s.totals.Late += o.Late
 	s.totals.Evicted += o.Evicted
@@ -155,7 +163,7 @@ func (s *session) closeIdle(p *partition, at time.Time) error {
 	if s.idleBroken {
 		p.waiting = false
 	}
-	if !p.waiting || s.now()-p.closed < idleInterval {
+	if !p.waiting || s.input.growing() || s.now()-p.closed < idleInterval {
 		return nil
 	}
 	s.batch.partition, p.closed = p, s.now()

@@ -7,10 +7,13 @@
 //  1. Check the creator's rights, and create the missing output topics as the creator (creator.go).
 //  2. Start a child, and give it the steps and the models.
 //  3. Initialize the transactional producer, which fences the former task and aborts its transaction.
-//  4. Read the checkpoint and the state from the transform's compacted topic (state.go).
+//  4. Read the checkpoint and the state from the transform's compacted topic (state.go), and verify
+//     that nothing is lost (restore.go).
 //  5. Fetch committed records as the creator (input.go), and pass them to the child in batches
-//     (session.go). Its results join the open transaction (output.go).
-//  6. At most once a second, add the changed state and a new checkpoint, and commit.
+//     (session.go). Its results join the open transaction (output.go). Added partitions wait for
+//     the older records of their keys (growth.go).
+//  6. At most once a second, add the changed state and a new checkpoint, and commit. Then account
+//     for the inputs (findings.go).
 //
 // Any failure ends the session, and the next one starts from the last commit. So no error needs its own
 // recovery, and a commit with an unknown outcome is harmless. After a crash of the child, the next

@@ -30,10 +30,46 @@ const (
 const (
 	// No record has had a field that a step reads. Its name is probably misspelled.
 	codeFieldMissing task.Code = "transform-field-missing"
+	// The transform's input does not exist, or cannot be read at the moment.
+	codeInputUnavailable task.Code = "transform-input-unavailable"
+	// A commit is waiting for the brokers. An output may lack replicas or disk space.
+	codeCommitSlow task.Code = "transform-commit-slow"
+	// The transform is more than 100,000 records behind its input.
+	codeLag task.Code = "transform-lag"
+	// The transform is waiting for its inference server. It loses no record meanwhile.
+	codeInferenceUnavailable task.Code = "inference-unavailable"
+	// A step after a window has exceeded a limit, so the windows of idle keys stay open. Correct the step.
+	codeIdleBroken task.Code = "transform-idle-windows-stuck"
+	// The state approaches the size at which the transform cannot start. Lower `max_keys`.
+	codeStateLarge task.Code = "transform-state-large"
+	// The transform's child process has ended in the last minute, and was replaced.
+	codeCrash task.Code = "transform-child-restarted"
+	// The transform's child process crashes again and again, because of its steps or for lack of memory.
+	codeCrashLoop task.Code = "transform-child-crash-loop"
 )
 
 // missingRecordsMin is the number of records without a field from which a running transform reports it.
 const missingRecordsMin = 20
+
+// settle accounts for the inputs of the transaction that has just been committed.
+func (s *session) settle() {
+	in := s.counts.Inputs
+	// The other dead letters are results, of records that the steps have counted as delivered.
+	dead := s.totals.Errors - s.saved.Errors
+	s.env.Settle(task.Outcome{
+		Inputs: s.totals.Read - s.saved.Read, Delivered: max(in.Delivered-(dead-in.DeadLettered), 0),
+		Filtered: in.Filtered, DeadLettered: dead, Dropped: in.Dropped,
+	})
+	s.counts = steps.Counts{Harm: s.counts.Harm}
+	s.reportHarm()
+}
+
+// reportHarm reports the totals, which must be committed.
+func (s *session) reportHarm() {
+	for _, i := range incidentsOf(s.counts.Harm) {
+		s.env.Incident(i)
+	}
+}
 
 // incidentsOf returns an incident for each total, including those that are 0.
 func incidentsOf(h steps.Harm) []task.Incident {

@@ -30,6 +30,7 @@ type input struct {
 	*reader.Reader[*partition]
 	id         [16]byte
 	partitions []*partition
+	growth     growth
 }
 
 func newInput(env *task.Env, client *kafkaclient.Client, t *kafkaclient.Topic) *input {
@@ -37,7 +38,7 @@ func newInput(env *task.Env, client *kafkaclient.Client, t *kafkaclient.Topic) *
 	if env.Config.Bool(HoldSetting) {
 		cfg.Holder = env.Holder
 	}
-	in := &input{Reader: reader.New[*partition](cfg), id: t.ID}
+	in := &input{Reader: reader.New[*partition](cfg), id: t.ID, growth: growth{ordered: len(t.Leaders)}}
 	in.follow(t)
 	return in
 }
@@ -62,7 +63,7 @@ func (in *input) lag() (n int64) {
 
 // watch fetches the partitions after a delay, unless they are being fetched.
 func (s *session) watch(delay time.Duration) {
-	s.input.Watch(s.ctx, s.input.partitions, reader.Request{Bytes: limits.RecordFetchBytes, Wait: s.input.wait(), Delay: delay, Reuse: true})
+	s.input.Watch(s.ctx, s.due(), reader.Request{Bytes: limits.RecordFetchBytes, Wait: s.input.wait(), Delay: delay, Reuse: true})
 }
 
 // wait returns how long a broker may hold a fetch.

@@ -11,7 +11,6 @@ import (
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/inference"
 )
@@ -28,6 +27,8 @@ type runner struct {
 	inference *inference.Client // nil without inference steps
 
 	suspects suspects
+	// skipped counts the records that were found to crash the child.
+	skipped int
 	// nextCommit is the earliest time for a commit, on the monotonic clock.
 	nextCommit time.Duration
 	// idleBroken means that closing idle windows has crashed the child, and is not tried again.
@@ -36,7 +37,7 @@ type runner struct {
 
 // run implements task.Type.Run.
 func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
-	r := &runner{node: n, env: env, status: &status{name: env.Name, meters: env.Meters}, suspects: suspects{}}
+	r := &runner{node: n, env: env, status: &status{name: env.Name, meters: env.Meters, clock: env.Clock}, suspects: suspects{}}
 	if r.spec, err = SpecOf(env.Config); err != nil {
 		return task.Permanent(err)
 	}
@@ -66,15 +67,17 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 		env.Meters.UseTopic(topic)
 	}
 	for {
+		skipped, retries := r.skipped, 0
 		err := r.runSession(ctx)
 		if crash, ok := errors.AsType[*child.Crash](err); ok && (crash.Killed || errors.Is(err, errRestart)) {
-			if r.status.crashed(crash.Reason) {
+			var log bool
+			if retries, log = r.status.crashed(crash.Reason, !crash.Killed && r.skipped > skipped); log {
 				env.Log.Warn("the child process of a transform has ended; starting another one", "reason", crash.Reason)
 			}
 		} else if !kafkaclient.Is(err, errRestart, host.ErrRevoked, host.ErrClosed) {
 			return err
 		}
-		if !task.Sleep(ctx, task.Backoff(0)) {
+		if !task.Sleep(ctx, task.Backoff(retries)) {
 			return ctx.Err()
 		}
 	}
@@ -169,54 +172,3 @@ func (r *runner) awaitTopics(ctx context.Context, id *identity) (*kafkaclient.To
 }
 
 func (r *runner) stateTopic() string { return stateTopic(r.env.Name, r.env.Instance) }
-
-// restore loads the last checkpoint, and gives the child the state that goes with it.
-func (s *session) restore() error {
-	client, err := s.env.Kafka()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	var last *checkpoint
-	applies := false
-	err = readState(s.ctx, client, s.stateTopic(), true, func(rd *records.Reader, all records.Range) error {
-		topics, err := s.owner.Metadata(s.ctx, []string{s.stateTopic()})
-		if err == nil {
-			s.stateID, err = topics[s.stateTopic()].ID, topics[s.stateTopic()].Err
-		}
-		if err == nil {
-			last, err = lastCheckpoint(s.ctx, rd, all)
-		}
-		if err != nil || last == nil {
-			return err
-		}
-		if applies, err = s.resume(last); err != nil {
-			return err
-		}
-		return rd.Scan(s.ctx, &all, func(r *records.Record) error { return s.restoreEntry(r, applies) })
-	})
-	if err != nil {
-		return fmt.Errorf("load the state: %w", err)
-	}
-	if err := s.position(last, applies); err != nil {
-		return err
-	}
-	if err := s.evictExcess(); err != nil {
-		return fmt.Errorf("load the state: %w", err)
-	}
-	return s.measure(true)
-}
-
-// restoreEntry passes an entry of the state to the child, or deletes it if it belongs to another input.
-func (s *session) restoreEntry(r *records.Record, applies bool) error {
-	partition, key, ok := parseEntryKey(r.Key)
-	switch {
-	case r.Unreadable != "":
-		return errors.New(r.Unreadable)
-	case ok && applies:
-		s.child.Restore(partition, key, r.Value)
-	case ok && r.Value != nil:
-		return s.saveEntry(partition, key, nil)
-	}
-	return nil
-}

@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/models"
+	"cairn/engine/internal/services/transform/steps"
 	"cairn/platform/heap"
 )
 
@@ -44,11 +45,13 @@ type session struct {
 
 	// totals include the open transaction, and saved are those of the last checkpoint.
 	totals, saved Totals
-	writtenBytes  int64         // in the open transaction
-	dirty         bool          // there is something to commit
-	measured      int64         // totals.Read when the child's memory was last measured
-	repeated      int64         // the records that a restore may repeat
-	nextRefresh   time.Duration // on the monotonic clock
+	// counts are those of the open transaction, except that Harm is a total.
+	counts       steps.Counts
+	writtenBytes int64         // in the open transaction
+	dirty        bool          // there is something to commit
+	measured     int64         // totals.Read when the child's memory was last measured
+	repeated     int64         // the records that a restore may repeat
+	nextRefresh  time.Duration // on the monotonic clock
 
 	garbage  heap.Early
 	streamer batch.Streamer
@@ -106,6 +109,9 @@ func (s *session) refresh() error {
 	}
 	s.input.follow(source)
 	_ = s.repair() // the other partitions continue, and reportInput shows it
+	if err := s.planGrowth(source); err != nil {
+		return err
+	}
 	s.reportInput()
 	s.watch(0)
 	return nil
@@ -122,6 +128,9 @@ func (s *session) authorize(ctx context.Context) error {
 
 // accept processes a fetch's response, and starts its next request.
 func (s *session) accept(w *reader.Watch[*partition]) (err error) {
+	if err := s.noticeGrowth(); err != nil {
+		return err
+	}
 	delay, behind, checked := gatherDelay, false, false
 	for _, res := range s.input.Finish(w) {
 		p := res.Partition
@@ -199,18 +208,27 @@ func (s *session) commit() error {
 	if err := s.child.Changes(s.saveEntry); err != nil {
 		return err
 	}
-	c := checkpoint{Topic: s.spec.From, TopicID: s.input.id[:], StateID: s.stateID[:], Totals: s.totals, TimeMs: s.env.Clock.Now().Wall.UnixMilli()}
+	summary, err := s.child.Summarize(missingRecordsMin)
+	if err != nil {
+		return err
+	}
+	c := checkpoint{
+		Topic: s.spec.From, TopicID: s.input.id[:], StateID: s.stateID[:], Totals: s.totals, TimeMs: s.env.Clock.Now().Wall.UnixMilli(),
+		Harm: s.counts.Harm, Checksum: &summary.Checksum, Survey: summary.Survey,
+		Ordered: s.input.growth.ordered, KeysMove: s.input.growth.keysMove,
+	}
 	for _, p := range s.input.partitions {
 		c.Offsets, c.Records, c.Proofs = append(c.Offsets, p.At.Offset), append(c.Records, p.At.Records), append(c.Proofs, p.Proof())
 	}
 	value, _ := json.Marshal(c) // it has only numbers and strings
-	err := s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: []byte(checkpointKey), Value: value})
+	err = s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: []byte(checkpointKey), Value: value})
 	if err == nil {
 		err = s.transaction.commit(s.ctx)
 	}
 	if s.nextCommit = s.now() + s.spec.Interval; err != nil {
 		return err
 	}
+	s.status.setMissing(summary.Missing)
 	s.committed()
 	return nil
 }
@@ -230,9 +248,7 @@ func (s *session) committed() {
 	m.Bytes.Add(s.writtenBytes)
 	m.DeadLetters.Add(s.totals.Errors - s.saved.Errors)
 	m.BacklogRecords.Store(s.input.lag())
-	if s.totals.Evicted > s.saved.Evicted {
-		s.status.set(noteEvicted, "a step has more keys than its max_keys, and so evicts some; raise max_keys")
-	}
+	s.settle()
 	s.status.commit(s.totals)
 	s.saved, s.writtenBytes, s.dirty = s.totals, 0, false
 	s.keep()

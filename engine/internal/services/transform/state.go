@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/services/transform/steps"
 	"cairn/engine/limits"
 )
 
@@ -81,6 +82,16 @@ type checkpoint struct {
 	Proofs [][]int64 `json:"proofs,omitempty"`
 	Totals Totals    `json:"totals"`
 	TimeMs int64     `json:"time_ms"`
+
+	// Older releases drop the following fields too. Checksum and Survey are those of child.Summary,
+	// and Ordered and KeysMove those of growth.
+	Harm     steps.Harm `json:"harm,omitzero"`
+	Checksum *uint32    `json:"checksum,omitempty"`
+	Survey   []byte     `json:"survey,omitempty"`
+	Ordered  int        `json:"ordered,omitempty"`
+	KeysMove bool       `json:"keys_move,omitempty"`
+
+	offset int64 // in the state topic
 }
 
 // appliesTo reports whether the offsets refer to the given input. A restore from a backup gives all
@@ -114,8 +125,8 @@ func lastCheckpoint(ctx context.Context, rd *records.Reader, all records.Range) 
 			if string(r.Key) != checkpointKey {
 				return nil
 			}
-			found = &checkpoint{}
-			if json.Unmarshal(r.Value, found) != nil || len(found.Records) != len(found.Offsets) {
+			found = &checkpoint{offset: r.Offset}
+			if json.Unmarshal(r.Value, found) != nil || len(found.Records) != len(found.Offsets) || found.Ordered < 0 {
 				return task.Permanent(errors.New("the stored position is invalid: delete the transform and create it again"))
 			}
 			return nil

@@ -4,21 +4,19 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/transform/steps"
+	"cairn/platform/clock"
 	"cairn/platform/observe"
 )
 
-const (
-	// lagNoteMin is the lag above which the doctor mentions it.
-	lagNoteMin = 100_000
-	// crashNoteTime is how long a crash of the child is mentioned, and keeps further ones out of the log.
-	crashNoteTime = time.Minute
-)
+// lagNoteMin is the lag above which the doctor mentions it.
+const lagNoteMin = 100_000
 
 // note is a kind of finding. Viewers see findings, so their texts must not quote records.
 type note int
@@ -27,7 +25,6 @@ const (
 	noteInput note = iota
 	noteCommit
 	noteLag
-	noteEvicted
 	// From here on, an operator must act.
 	noteInference
 	noteIdle
@@ -35,20 +32,24 @@ const (
 	noteCount
 )
 
+var noteCodes = [noteCount]task.Code{
+	noteInput: codeInputUnavailable, noteCommit: codeCommitSlow, noteLag: codeLag,
+	noteInference: codeInferenceUnavailable, noteIdle: codeIdleBroken, noteMemory: codeStateLarge,
+}
+
 // status is what a running task shows to other goroutines.
 type status struct {
 	name   string
 	meters *task.Meters
+	clock  clock.Clock
 	pid    atomic.Int64 // of the child, or 0
 
 	mu      sync.Mutex // protects the fields below; nothing is called while it is held
 	loaded  bool       // totals are known
 	totals  Totals
 	notes   [noteCount]string
-	crashes int64
-	// crash is the reason for the last crash, at crashTime. logTime is when one was last logged.
-	crash              string
-	crashTime, logTime time.Time
+	missing []steps.Missing
+	crashes crashes
 }
 
 // set sets a finding, or clears it if the text is empty.
@@ -64,20 +65,22 @@ func (s *status) commit(t Totals) {
 	s.loaded, s.totals = true, t
 }
 
-// crashed counts a crash of the child, and reports whether to log it.
-func (s *status) crashed(reason string) (log bool) {
-	now := time.Now()
+func (s *status) setMissing(fields []steps.Missing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.crashes, s.crash, s.crashTime = s.crashes+1, reason, now
-	if log = now.Sub(s.logTime) >= crashNoteTime; log {
-		s.logTime = now
-	}
-	return log
+	s.missing = fields
+}
+
+// crashed calls crashes.add.
+func (s *status) crashed(reason string, blamed bool) (retries int, log bool) {
+	now := s.clock.Now().Mono
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.crashes.add(now, reason, blamed)
 }
 
 func (s *status) report() (r task.Report) {
-	now, lag := time.Now(), s.meters.BacklogRecords.Load()
+	now, lag := s.clock.Now().Mono, s.meters.BacklogRecords.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.Summary = "starting"
@@ -86,18 +89,16 @@ func (s *status) report() (r task.Report) {
 	}
 	for n, text := range s.notes {
 		if text != "" {
-			r.Findings = append(r.Findings, task.Finding{Bad: note(n) >= noteInference, Text: text})
+			r.Findings = append(r.Findings, task.Finding{Code: noteCodes[n], Bad: note(n) >= noteInference, Text: text})
 		}
 	}
-	if now.Sub(s.crashTime) < crashNoteTime {
-		r.Findings = append(r.Findings, task.Finding{Text: "its child process was restarted in the last minute: " + s.crash})
-	}
+	r.Findings = slices.Concat(r.Findings, findingsOf(s.missing), s.crashes.findings(now))
 	return r
 }
 
 func (s *status) writeMetrics(w io.Writer) {
 	s.mu.Lock()
-	loaded, t, crashes := s.loaded, s.totals, s.crashes
+	loaded, t, crashes := s.loaded, s.totals, s.crashes.count
 	s.mu.Unlock()
 	write := func(metric string, value int64) {
 		_, _ = fmt.Fprintf(w, "%s %d\n", observe.Series(metric, "transform", s.name), value) // w is a buffer

@@ -1,0 +1,147 @@
+package services_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/services/api/transformapi"
+)
+
+// minuteCounts returns steps that count the records of each minute, with further settings.
+func minuteCounts(settings string) string {
+	return "[[step]]\ntype='window'\nsize='1m'\ntime='t'\ntime_unit='s'\nidle='never'\n" + settings + "\n[[step]]\ntype='jq'\nexpr='.count'"
+}
+
+func briefFindings(findings []transformapi.TransformFinding) (list []string) {
+	for _, f := range findings {
+		list = append(list, fmt.Sprint(f.Code, " ", int64(f.Records)))
+	}
+	slices.Sort(list)
+	return list
+}
+
+// runsWithFindings waits for findings in the form "CODE RECORDS".
+func runsWithFindings(want ...string) func(*transformapi.Transform) bool {
+	return func(s *transformapi.Transform) bool {
+		return s.State == "RUNNING" && drained(s) && slices.Equal(briefFindings(s.Findings), want)
+	}
+}
+
+func (h client) whileTransformPaused(name string, do func()) {
+	h.do("POST", "/transforms/"+name+"/pause", nil).want(204)
+	h.awaitTransform(name, func(s *transformapi.Transform) bool { return s.State == "PAUSED" })
+	do()
+	h.do("POST", "/transforms/"+name+"/resume", nil).want(204)
+}
+
+func TestTransformReportsWhatItsStepsLose(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, clusterOptions{})
+	h := c.anonymous()
+	c.newTopic("in", 1)
+	c.feed("in", append(slices.Repeat([]string{`{"t":10}`}, 20), `{"t":70}`, `{"t":5}`, `{"t":6}`)...)
+	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": minuteCounts("fields='v'")}).want(201)
+	want := []string{"transform-field-missing 0", "transform-late-records 2"}
+	h.awaitTransform("t", runsWithFindings(want...))
+	h.whileTransformPaused("t", func() {
+		var p transformapi.TransformPreview
+		if h.do("POST", "/transform-previews", fields{"name": "t"}).want(200).into(&p); !slices.Equal(briefFindings(p.Warnings), want) {
+			t.Errorf("the preview warns of %v", p.Warnings)
+		}
+	})
+	h.awaitTransform("t", runsWithFindings(want...))
+
+	h.do("POST", "/transforms/t/acknowledge", nil).want(204)
+	update := func(changes fields) {
+		h.whileTransformPaused("t", func() { h.do("PATCH", "/transforms/t", changes).want(200) })
+	}
+	update(fields{"steps": minuteCounts("fields='v'\nlate_topic='late'")})
+	c.feed("in", `{"t":7}`, `{"t":71,"v":1}`)
+	c.wantCommitted("late", `{"t":7}`)
+	h.awaitTransform("t", runsWithFindings())
+
+	update(fields{"steps": minuteCounts("key='id'\nmax_keys=1")})
+	c.feed("in", `{"t":80,"id":1}`, `{"t":80,"id":2}`)
+	h.awaitTransform("t", runsWithFindings("transform-state-discarded 2", "transform-state-evicted 1"))
+	update(fields{"from": "late", "jq": "."})
+	h.awaitTransform("t", runsWithFindings("transform-state-discarded 3", "transform-state-evicted 1"))
+}
+
+// From two partitions to three, keys also move between the old ones.
+func TestWindowsSurviveAddedPartitions(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	const keys = 30
+	c := newCluster(t, clusterOptions{})
+	h, admin, began := c.anonymous(), kadm.NewClient(c.kafka()), time.Now().Add(-time.Hour)
+	c.newTopic("in", 2)
+	send := func(partitions, from, to int) {
+		var records []*kgo.Record
+		for i := from * keys; i < to*keys; i++ {
+			records = append(records, &kgo.Record{
+				Topic: "in", Partition: int32(i % keys % partitions), Key: fmt.Append(nil, i%keys),
+				Value: fmt.Appendf(nil, `{"t":%d}`, i/keys), Timestamp: began.Add(time.Duration(i) * time.Millisecond),
+			})
+		}
+		if err := c.kafka(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	grow := func(partitions int) {
+		must(admin.UpdatePartitions(t.Context(), partitions, "in"))(t)
+		catalog := c.node(1).Rooms(t).Catalog
+		eventually(t, "the node knows the partitions", func() bool { return len(catalog().Topic("in").Partitions) == partitions })
+	}
+	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": minuteCounts("")}).want(201)
+	send(2, 0, 30)
+	h.awaitTransform("t", drained)
+	grow(3)
+	send(3, 30, 90)
+	h.awaitTransform("t", drained)
+	h.whileTransformPaused("t", func() {
+		send(3, 90, 270)
+		grow(5)
+		send(5, 270, 481)
+	})
+	c.wantCommitted("out", slices.Repeat([]string{"60"}, 8*keys)...)
+	h.awaitTransform("t", runsWithFindings())
+}
+
+func TestTransformStopsWhenItsStateIsLost(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, clusterOptions{})
+	h, privileged := c.anonymous(), kgo.ClientID("__admin_client")
+	c.newTopic("in", 1)
+	c.feed("in", `{"t":10}`, `{"t":70}`)
+	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": minuteCounts("")}).want(201)
+	h.awaitTransform("t", drained)
+	state := c.stateTopics()[0]
+	entry := c.committed(state, 2)[1]
+	h.whileTransformPaused("t", func() {
+		must(c.kafka(privileged).ProduceSync(t.Context(), &kgo.Record{Topic: state, Key: entry.Key}).First())(t)
+	})
+	h.awaitTransform("t", failedWith("has lost a part of the steps' state"))
+
+	h.whileTransformPaused("t", func() { // a transaction without its checkpoint
+		client := c.kafka(privileged, kgo.TransactionalID("other"))
+		must(0, client.BeginTransaction())(t)
+		must(client.ProduceSync(t.Context(), &kgo.Record{Topic: state, Key: entry.Key, Value: entry.Value}).First())(t)
+		end := c.endOffset(state)
+		must(0, client.EndTransaction(t.Context(), kgo.TryCommit))(t)
+		eventually(t, "the marker is written", func() bool { return c.endOffset(state) > end })
+	})
+	h.awaitTransform("t", failedWith("has lost its last checkpoint"))
+
+	h.whileTransformPaused("t", func() {
+		must(kadm.NewClient(c.kafka(privileged)).DeleteTopic(t.Context(), state))(t)
+	})
+	h.awaitTransform("t", failedWith("has lost all its records"))
+	c.wantCommitted("out", "1")
+}
