@@ -15,7 +15,7 @@ import (
 
 const (
 	root       = "../.."
-	minutesMax = 60
+	minutesMax = 45
 )
 
 type suite struct {
@@ -66,31 +66,32 @@ func (r repository) run(name string, args ...string) string {
 	return string(out)
 }
 
-// plan returns the suites that run with each reason. It checks the time limit, and that every other
-// suite is listed as skipped.
-func (r repository) plan(commits int) map[string][]string {
-	out := r.run("bash", ".ci/plan", strconv.Itoa(commits))
+// plan returns the suites with each reason. It checks the time limit, that the same suites always
+// run, and that every other suite is listed as skipped.
+func (r repository) plan() map[string][]string {
+	out := r.run("bash", ".ci/plan")
 	byReason, listed, sum := map[string][]string{}, 0, 0
 	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); f[0] {
 		case "run":
 			minutes, _ := strconv.Atoi(f[2])
-			sum, byReason[f[4]] = sum+minutes, append(byReason[f[4]], f[1])
+			sum, byReason["always"] = sum+minutes, append(byReason["always"], f[1])
 			listed++
 		case "skip":
+			byReason[f[4]] = append(byReason[f[4]], f[1])
 			listed++
 		}
 	}
 	if sum == 0 || sum > minutesMax || listed != len(suites(r.t)) {
 		r.t.Fatalf("%d suites are listed, and the budgets add up to %d minutes:\n%s", listed, sum, out)
 	}
-	if want := []string{"tests", "build", "lint", "released"}; !slices.Equal(byReason["always"], want) {
+	if want := []string{"tests", "build", "lint", "released", "site"}; !slices.Equal(byReason["always"], want) {
 		r.t.Fatalf("%v always run, want %v", byReason["always"], want)
 	}
 	return byReason
 }
 
-func TestChangedPathsChooseSuites(t *testing.T) {
+func TestChangedPathsMarkSuites(t *testing.T) {
 	for file, want := range map[string][]string{
 		"docs/start.md":                   nil,
 		"test/lan/main.go":                {"lan"},
@@ -99,32 +100,9 @@ func TestChangedPathsChooseSuites(t *testing.T) {
 		"platform/tune/plan_test.go":      {"race"},
 		"test/corruption/flips_test.go":   {"corruption"},
 	} {
-		got := newRepository(t, file).plan(7)["changed"]
+		got := newRepository(t, file).plan()["changed"]
 		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Errorf("a change of %s runs %v, want %v", file, got, want)
-		}
-	}
-}
-
-// Rotation reaches every suite, both when none is affected and when more are affected than fit.
-func TestEverySuiteHasItsTurn(t *testing.T) {
-	t.Parallel()
-	all := suites(t)
-	var everything []string
-	for _, s := range all {
-		everything = append(everything, s.paths[min(1, len(s.paths)-1)]+"/file")
-	}
-	for _, changed := range [][]string{nil, everything} {
-		r, seen := newRepository(t, changed...), map[string]bool{}
-		for commits := range len(all) {
-			for _, names := range r.plan(commits) {
-				for _, name := range names {
-					seen[name] = true
-				}
-			}
-		}
-		if len(seen) != len(all) {
-			t.Errorf("with %d changed files, only %v run", len(changed), seen)
+			t.Errorf("a change of %s affects %v, want %v", file, got, want)
 		}
 	}
 }
