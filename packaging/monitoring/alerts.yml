@@ -158,6 +158,14 @@ groups:
           summary: "Connector {{ $labels.connector }} has lost records on {{ $labels.instance }}"
           description: Run `cairn connect status {{ $labels.connector }}` for the cause.
 
+      - alert: CairnConnectorNeedsAttention
+        expr: max without (instance) (cairn_connector_findings{grade="bad"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Connector {{ $labels.connector }} has the finding {{ $labels.code }}"
+          description: Run `cairn connect status {{ $labels.connector }}` for the details.
+
       - alert: CairnZnodesDiffer
         expr: increase(digest_mismatches_count[1h]) > 0
         labels: {severity: warning}

@@ -18,6 +18,7 @@ PATIENCE = 60  # seconds until the last query must have an answer
 # Queries of the dashboard, or metrics, that a healthy node on any machine may have no data for: a part of the text, and
 # why.
 ABSENT = {
+    "cairn_connector_findings": "only while a connector has a finding",
     "cairn_setting_without_effect": "only while a setting has no effect",
     "cairn_machine_temperature_celsius": "a virtual machine has no sensor",
     "cairn_disk_written_bytes_per_logged_byte": "a container may not see its disk",
