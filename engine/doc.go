@@ -65,6 +65,7 @@
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share
+//	    connect/ledger      a task's incidents, their expiry, and the rules for common findings
 //	    connect/stored      the znodes of connectors
 //	    connect/builtin     the list of connector types
 //	    connect/sink        reads topics for a type that delivers at least once, and keeps positions
