@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/clock"
 )
 
 // Tree is the tree of a state.
@@ -12,4 +13,17 @@ type Tree = tree
 // Acquire acquires a slot on a tree that a test can make unreliable.
 func Acquire(ctx context.Context, t Tree, slot string) (task.State, error) {
 	return acquire(ctx, t, slot)
+}
+
+// Expirer returns a function that looks for expired incidents, as a worker with another clock would.
+func (r *Runtime) Expirer(c clock.Clock) func(context.Context) error {
+	other := &Runtime{deps: r.deps, store: r.store, types: r.types}
+	other.deps.Clock = c
+	return func(ctx context.Context) error {
+		s, err := other.readLatest(ctx)
+		if err != nil {
+			return err
+		}
+		return other.expireIncidents(ctx, s)
+	}
 }

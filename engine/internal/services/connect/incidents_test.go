@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +17,7 @@ import (
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/clock"
 )
 
 // reports matches a connector whose findings are exactly these, as "code" or "code=records".
@@ -68,6 +70,26 @@ func TestALossStaysUntilItIsAcknowledged(t *testing.T) {
 	r.Await(1, "a", reports("input-deleted=2"))
 	r.ok(r.Runtime(1).Acknowledge(ctx, "a"))
 	r.Await(1, "a", reports())
+}
+
+func TestALossExpiresAWeekAfterItsLatestIncident(t *testing.T) {
+	r, virtual := newRig(t, 1, nil), clock.NewVirtual(time.Now())
+	r.Create("a", "once", nil)
+	run, expire := r.next(), r.Runtime(1).Expirer(virtual)
+	after := func(days time.Duration, want ...string) {
+		virtual.Advance(days * 24 * time.Hour)
+		virtual.JumpWall(-days * 24 * time.Hour) // the stamps come from the node's real clock
+		r.ok(run.State.Commit(t.Context(), task.Change{}))
+		r.ok(expire(t.Context()))
+		r.Await(1, "a", reports(want...))
+	}
+	run.drop(1)
+	after(0, "input-deleted=1")
+	after(6, "input-deleted=1")
+	run.drop(2)
+	after(0, "input-deleted=3")
+	after(6, "input-deleted=3")
+	after(1)
 }
 
 func TestALossMovesWithItsTask(t *testing.T) {
