@@ -142,7 +142,7 @@ func (t defaultTarget) belongsTo(c *cobra.Command, other givenAddress) bool {
 
 func (t defaultTarget) refusal(source, value string) error {
 	flag, code := t.address.flag, exitUsage
-	if t.socket == "" && !listens(t.address.text) {
+	if t.cluster == nil && (t.socket != "" || !listens(t.address.text)) {
 		code = exitUnready
 	}
 	return &exitError{code, fmt.Errorf("%s is %s, but this command uses %s, and its default on this machine is not known to belong to that cluster: "+
