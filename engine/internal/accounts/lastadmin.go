@@ -1,10 +1,14 @@
 package accounts
 
 import (
+	"context"
 	"errors"
 	"path"
 
+	"cairn/engine/access"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/policy"
 )
 
@@ -33,4 +37,18 @@ func (a *Accounts) keepLastAdmin(live *policy.Live) func(key string, data []byte
 		}
 		return []jute.Op{check}, nil
 	}
+}
+
+// CheckNeverSecured returns access.ErrSecured if the cluster has a security policy, even a disabled
+// one. The policy is the last step of a setup in every release, and its znode is never deleted.
+func CheckNeverSecured(ctx context.Context, store *metastore.Store) error {
+	if err := store.Sync(ctx); err != nil {
+		return err
+	}
+	secured := false
+	err := store.View(func(t *znode.Tree) { _, _, secured = t.Peek(policy.Path) })
+	if secured {
+		return access.ErrSecured
+	}
+	return err
 }

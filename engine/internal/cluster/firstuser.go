@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"net"
 
-	"cairn/engine/access"
-	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/accounts"
-	"cairn/engine/internal/policy"
 	"cairn/engine/link"
 	"cairn/platform/identity"
 )
@@ -92,7 +89,7 @@ func (m *Manager) handleUserRequest(ctx context.Context, from net.Addr, request 
 	}
 	var err error
 	if q.Initial != nil {
-		q.User, err = q.Initial, m.checkNeverSecured(ctx)
+		q.User, err = q.Initial, accounts.CheckNeverSecured(ctx, m.store)
 	}
 	if q.User != nil && err == nil {
 		if err = m.accounts.CreateUser(ctx, *q.User); err == nil {
@@ -119,18 +116,4 @@ func (m *Manager) handleUserRequest(ctx context.Context, from net.Addr, request 
 		return nil
 	}
 	return b
-}
-
-// checkNeverSecured returns access.ErrSecured if the cluster has a security policy, even a disabled
-// one. The policy is the last step of a setup in every release, and its znode is never deleted.
-func (m *Manager) checkNeverSecured(ctx context.Context) error {
-	if err := m.store.Sync(ctx); err != nil {
-		return err
-	}
-	secured := false
-	err := m.store.View(func(t *znode.Tree) { _, _, secured = t.Peek(policy.Path) })
-	if secured {
-		return access.ErrSecured
-	}
-	return err
 }
