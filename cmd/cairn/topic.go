@@ -294,7 +294,7 @@ func topicDelete() *cobra.Command {
 			return errors.Join(failed...)
 		},
 	}
-	c.Flags().BoolVar(&discard, "discard-transform-state", false, "allow deleting the internal topics of transforms and models; a transform without its state repeats its output")
+	c.Flags().BoolVar(&discard, "discard-transform-state", false, "allow deleting the internal topics of transforms and models; a transform cannot continue without its state")
 	return c
 }
 
