@@ -23,6 +23,19 @@ const (
 	LogBatchRecords = 8192
 	// LogFilesMax is the number of files that one connector follows. Each takes a file descriptor.
 	LogFilesMax = 512
+	// LogBatchFiles is the number of files in one write. Their positions are saved in one commit.
+	LogBatchFiles = 128
+	// LogRotatedFilesMax is the number of rotated files that one connector recognizes by their content.
+	// Each takes 21 bytes of its state.
+	LogRotatedFilesMax = 8192
+	// LogHistoryRecords is how many of a topic's last records are compared with a file that has become
+	// shorter. Each takes 8 bytes of memory.
+	LogHistoryRecords = 128 << 10
+	// LogRestoredRecords is how many records of a backup are recognized when their source reads them
+	// again.
+	LogRestoredRecords = 32 << 10
+	// JournalBootsMax is the number of boots for which a connector keeps a position in the journal.
+	JournalBootsMax = 2048
 	// RELPWindowMax is the number of unacknowledged messages at which a RELP connection is no longer
 	// read. rsyslog sends 128 by default.
 	RELPWindowMax = 1024

@@ -20,6 +20,10 @@ const (
 	idleTime = 30 * time.Second
 )
 
+// The connector's topic refuses its log entries, for example because a disk is full or replicas are
+// offline. The connector retries.
+const codeUnwritable task.Code = "log-topic-unwritable"
+
 // Writer writes a task's entries exactly once to one partition of its topic. Only Annotate is safe for
 // concurrent use.
 type Writer struct {
@@ -30,6 +34,7 @@ type Writer struct {
 	failure atomic.Pointer[error] // that is being retried
 	// deadRecords and deadBytes count the dead letters of the current write.
 	deadRecords, deadBytes int
+	restored               surplus
 }
 
 // OpenWriter resumes from the task's state. The keys that changes returns are saved together with the
@@ -46,16 +51,26 @@ func OpenWriter(ctx context.Context, env *task.Env, changes func() map[string][]
 	}
 	w, topic := &Writer{env: env, changes: changes}, env.Config.String("topic")
 	env.Meters.UseTopic(topic)
+	restored := slices.Contains(env.State.Keys(), task.RestoredKey)
 	w.Writer, err = delivery.Open(ctx, delivery.Config{
-		Client: kafkaclient.Local(client), Topic: topic, Key: Hostname(), State: env.State.Get(writerKey), Replay: replay,
+		Client: kafkaclient.Local(client), Topic: topic, Key: Hostname(), State: env.State.Get(writerKey), Restored: restored, Replay: replay,
 		Save: func(ctx context.Context, state []byte) error {
 			put := changes()
 			put[writerKey] = state
+			if n := delivery.PossiblyTwiceOf(state) - delivery.PossiblyTwiceOf(env.State.Get(writerKey)); n > 0 {
+				env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: n,
+					Text: "topic " + topic + " could not tell whether it had a batch, which was then written again"})
+			}
 			return env.State.Commit(ctx, task.Change{Put: put})
 		},
 		DeadLetter: w.deadLetter,
 		OnRetry:    func(err error) { w.failure.Store(&err) },
 	})
+	if err == nil && restored {
+		if err = w.resumeRestored(ctx); err != nil {
+			w.Close()
+		}
+	}
 	return w, err
 }
 
@@ -73,9 +88,10 @@ func (w *Writer) deadLetter(ctx context.Context, r delivery.Record, cause error)
 
 // Write is like delivery.Writer's, and counts the records.
 func (w *Writer) Write(ctx context.Context, records []delivery.Record, position func(n int) []byte) error {
-	twice := w.PossiblyTwice()
 	w.deadRecords, w.deadBytes = 0, 0
-	if err := w.Writer.Write(ctx, records, position); err != nil {
+	before := w.Delivered()
+	skipped, err := w.writeNew(ctx, records, position)
+	if err != nil {
 		return err
 	}
 	size := 0
@@ -84,7 +100,7 @@ func (w *Writer) Write(ctx context.Context, records []delivery.Record, position 
 	}
 	w.env.Meters.Records.Add(int64(len(records) - w.deadRecords))
 	w.env.Meters.Bytes.Add(int64(size - w.deadBytes))
-	w.env.Meters.Repeated.Add(w.PossiblyTwice() - twice)
+	w.env.Settle(task.Outcome{Inputs: int64(len(records)), Delivered: w.Delivered() - before + int64(skipped), DeadLettered: int64(w.deadRecords)})
 	w.wrote = w.env.Clock.Now().Mono
 	return nil
 }
@@ -106,7 +122,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 // Annotate adds the failure that the writer is retrying to a report.
 func (w *Writer) Annotate(r task.Report) task.Report {
 	if err := w.failure.Load(); err != nil && *err != nil {
-		r.Findings = append(slices.Clip(r.Findings), task.Finding{Bad: true, Text: (*err).Error()})
+		r.Findings = append(slices.Clip(r.Findings), task.Finding{Code: codeUnwritable, Bad: true, Text: (*err).Error()})
 	}
 	return r
 }

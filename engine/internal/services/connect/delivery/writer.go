@@ -26,6 +26,8 @@ type Config struct {
 	Topic, Key string
 	// State is what Save has stored last, or nil.
 	State []byte
+	// Restored means that State is from a backup, so the target cannot tell the fate of its last batch.
+	Restored bool
 	// Save stores the state durably. It must fail once another Writer has been opened with that state.
 	Save func(ctx context.Context, state []byte) error
 	// Replay returns the records between two positions again. Open calls it if a batch was in flight.
@@ -40,14 +42,15 @@ type Config struct {
 // Writer writes the records of one source to one partition. The source's positions are opaque. After
 // an error, the Writer can only be closed. It is not safe for concurrent use.
 type Writer struct {
-	cfg      Config
-	sender   *Sender
-	encoder  Encoder
-	codec    batch.Codec
-	state    writerState
-	saved    []byte
-	countMax int // of the next batch; it is halved by a refusal and doubled by a success
-	failures int
+	cfg       Config
+	sender    *Sender
+	encoder   Encoder
+	codec     batch.Codec
+	state     writerState
+	saved     []byte
+	countMax  int // of the next batch; it is halved by a refusal and doubled by a success
+	failures  int
+	delivered int64
 	// locate returns the topic's metadata, and pause waits before a retry.
 	locate    func(ctx context.Context, topic string) (*kafkaclient.Topic, error)
 	pause     func(ctx context.Context, failures int) bool
@@ -59,6 +62,8 @@ type writerState struct {
 	Position  []byte `json:"position,omitempty"`
 	Topic     string `json:"topic,omitempty"`
 	Partition int32  `json:"partition,omitempty"`
+	// End is an offset of the partition at or below the records that follow Position.
+	End int64 `json:"end,omitempty"`
 	// Plan is the batch in flight, which holds the records from Position to To.
 	Plan *Plan  `json:"plan,omitempty"`
 	To   []byte `json:"to,omitempty"`
@@ -71,6 +76,13 @@ func PositionOf(state []byte) []byte {
 		return nil
 	}
 	return s.Position
+}
+
+// PossiblyTwiceOf returns Ledger.PossiblyTwice of a Writer's stored state, or 0.
+func PossiblyTwiceOf(state []byte) int64 {
+	var l Ledger
+	_ = json.Unmarshal(state, &l) // Open reports a state that is invalid
+	return l.PossiblyTwice
 }
 
 // Open returns a Writer, once it has settled the batch that was in flight.
@@ -102,6 +114,9 @@ func (w *Writer) open(ctx context.Context, target Target) error {
 	}
 	w.saved, _ = json.Marshal(w.state) // it has no type that can fail
 	w.sender, w.countMax = NewSender(target, w.state.Ledger), math.MaxInt32
+	if w.cfg.Restored && w.state.Plan != nil {
+		w.state.End, w.state.Plan, w.state.To = w.state.Plan.End, nil, nil
+	}
 	if w.state.Plan == nil {
 		return nil
 	}
@@ -123,6 +138,15 @@ func (w *Writer) Close() { w.cfg.Client.Close() }
 
 // Position returns the position after the last record that is written, or nil.
 func (w *Writer) Position() []byte { return w.state.Position }
+
+// End returns the partition, whose topic is empty before the first write, and an offset at or below
+// the records that follow Position.
+func (w *Writer) End() (kafkaclient.Partition, int64) {
+	return kafkaclient.Partition{Topic: w.state.Topic, Index: w.state.Partition}, w.state.End
+}
+
+// Delivered returns the number of records that the target has committed since Open.
+func (w *Writer) Delivered() int64 { return w.delivered }
 
 // PossiblyTwice returns an upper bound of the records that have been written twice.
 func (w *Writer) PossiblyTwice() int64 { return w.sender.PossiblyTwice }
@@ -234,7 +258,8 @@ func (w *Writer) deliver(ctx context.Context, f *Flight) error {
 		if w.failures > 0 && w.cfg.OnRetry != nil {
 			w.cfg.OnRetry(nil)
 		}
-		w.state.Position, w.failures = w.state.To, 0
+		w.state.Position, w.state.End, w.failures = w.state.To, f.After, 0
+		w.delivered += int64(f.Count)
 	}
 	w.state.Plan, w.state.To = nil, nil
 	return nil

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +18,14 @@ import (
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/logline"
+)
+
+// The codes of incidents.
+const (
+	// The node logged lines faster than they could be stored. They are only in its ordinary log.
+	codeDropped task.Code = "node-log-lines-dropped"
+	// The task stopped before its topic had accepted some lines. They are in the node's ordinary log.
+	codeUnstored task.Code = "node-log-lines-unstored"
 )
 
 // Type returns the connector type.
@@ -46,23 +55,39 @@ func run(ctx context.Context, env *task.Env) error {
 	defer abort()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, abort) })()
 	host, node := []byte(collect.Hostname()), []byte(strconv.Itoa(int(env.NodeID)))
+	var unstored atomic.Int64
+	stored := func(err error) {
+		if err == nil {
+			unstored.Add(-1)
+		}
+	}
 	for ctx.Err() == nil {
 		lines, missed := env.NodeLog.Read(ctx, env.Name)
-		env.Meters.Lost.Add(missed)
+		if missed > 0 {
+			env.Incident(task.Incident{Code: codeDropped, Effect: task.Dropped, Records: missed,
+				Text: "the node logged more lines than it keeps while the connector was paused or its topic was slow; they are in its ordinary log"})
+			env.Settle(task.Outcome{Inputs: missed, Dropped: missed})
+		}
 		for _, line := range lines {
 			if collect.Echo(line.Text, env.Name) {
+				env.Settle(task.Outcome{Inputs: 1, Filtered: 1})
 				continue
 			}
 			level, ok := logline.GuessLevel(line.Text)
 			if !ok {
 				level = logline.Info
 			}
+			unstored.Add(1)
 			p.Produce(writing, &kgo.Record{Timestamp: line.Time, Key: host, Value: line.Text, Headers: []kgo.RecordHeader{
 				{Key: logline.Host, Value: host}, {Key: logline.Severity, Value: []byte(level.String())},
 				{Key: logline.App, Value: []byte("cairn")}, {Key: "node", Value: node},
-			}}, nil)
+			}}, stored)
 		}
 	}
 	_ = p.Flush(writing) // the producer has reported any failure
+	if n := unstored.Load(); n > 0 {
+		env.Incident(task.Incident{Code: codeUnstored, Effect: task.Gap, Records: n,
+			Text: "the task stopped before its topic had accepted the last lines; they are in the node's ordinary log"})
+	}
 	return nil
 }
