@@ -157,3 +157,23 @@ func TestOwnLogDoesNotFeedItself(t *testing.T) {
 		t.Errorf("the topic has lines about its own writes:\n%s", out)
 	}
 }
+
+// TestAFileThatComesBackShorter takes the end of a file while the node is down, as a power cut does.
+func TestAFileThatComesBackShorter(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "app.log")
+	appendTo(t, log, numbered(0, 20_000))
+	n := startNode(t, fmt.Sprintf("[connector.app]\ntype = \"file\"\npaths = [%q]\ntopic = \"logs\"\n\"poll.ms\" = 20\n", log))
+	n.await("logs", hasNumber(19_999))
+	n.kill()
+	if err := os.Truncate(log, int64(len(numbered(0, 12_345))+5)); err != nil {
+		t.Fatal(err)
+	}
+	appendTo(t, log, append(make([]byte, 100), numbered(20_000, 30_000)...))
+	n.start()
+	if all := n.await("logs", hasNumber(29_999)); checkNumbers(t, all, 30_000) > 0 || len(all) != 30_000 {
+		t.Errorf("30000 lines gave %d records", len(all))
+	}
+	if status := n.cairn("connect", "status", "app", "--json"); !strings.Contains(status, "file-truncated") {
+		t.Errorf("the status is %s", status)
+	}
+}

@@ -28,7 +28,7 @@ const (
 	File     = "file"
 	// TextStart is the position in the value at which the message follows the syslog header.
 	TextStart = "text.start"
-	// Part numbers the records of an oversized entry, from 1.
+	// Part numbers the records of an oversized entry, or of a line that was stored unfinished, from 1.
 	Part = "part"
 	// Truncated is the original size of an entry whose end is missing.
 	Truncated = "truncated"

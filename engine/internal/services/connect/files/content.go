@@ -1,20 +1,20 @@
 package files
 
 import (
-	"bytes"
-	"compress/gzip"
+	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/fnv"
 	"io"
-	"math"
 	"os"
-	"strings"
 	"syscall"
 )
 
-// markBytes is the most that one hash of a file's identity covers.
-const markBytes = 1024
+const (
+	// markBytes is the most that one hash of a file's identity covers.
+	markBytes = 1024
+	// fingerprintBytes is how much of a file its fingerprint covers.
+	fingerprintBytes = 64 << 10
+)
 
 // progress is how far a file has been read, and what recognizes that file under any name. Device and
 // inode are not enough, because inodes are reused and copytruncate keeps them. The first bytes are
@@ -22,12 +22,15 @@ const markBytes = 1024
 type progress struct {
 	Offset int64 `json:"offset"`
 	// Head is the hash of the first HeadBytes, and Tail that of up to markBytes before Offset.
-	HeadBytes int      `json:"head_bytes,omitempty"`
-	Head      uint64   `json:"head,omitempty"`
-	Tail      uint64   `json:"tail,omitempty"`
-	Encoding  encoding `json:"encoding,omitempty"`
-	// Part counts the parts of an unfinished oversized entry.
+	HeadBytes int    `json:"head_bytes,omitempty"`
+	Head      uint64 `json:"head,omitempty"`
+	Tail      uint64 `json:"tail,omitempty"`
+	format
+	// Part counts the parts of an unfinished entry.
 	Part int `json:"part,omitempty"`
+	// Records counts the file's records, and Last is the sum of the last one's digest.
+	Records int64  `json:"records,omitempty"`
+	Last    uint32 `json:"last,omitempty"`
 }
 
 func hash(b []byte) uint64 {
@@ -47,16 +50,17 @@ func inodeOf(info os.FileInfo) inode {
 	return inode{stat.Dev, stat.Ino}
 }
 
-func isCompressed(path string) bool { return strings.HasSuffix(path, ".gz") }
-
 // content is an open file. Offsets in a gzip file are those of the decompressed bytes.
 type content struct {
 	file       *os.File
 	compressed bool
+	failure    error // of the latest read, which then says nothing about the content
 	// A compressed file can be read only forward. window holds the bytes before the stream's position.
-	stream      *gzip.Reader
+	stream      *inflater
 	window      []byte
 	windowStart int64
+	restart     member // spares a growing file the decompression of its earlier members
+	unfinished  bool   // the last member is incomplete
 }
 
 var errReplaced = errors.New("the file has just been replaced")
@@ -79,50 +83,23 @@ func openContent(path string, want inode) (*content, error) {
 
 func (c *content) close() { _ = c.file.Close() } // read-only
 
-// rest frees the memory of decompression.
-func (c *content) rest() { c.stream, c.window, c.windowStart = nil, nil, 0 }
-
 // read returns n bytes from an offset, or fewer at the end of the file or after an error. The result
 // is never overwritten.
 func (c *content) read(offset int64, n int) ([]byte, error) {
 	if c.compressed {
-		return c.decompress(offset, n)
+		data, err := c.decompress(offset, n)
+		if c.failure = nil; errors.As(err, new(*os.PathError)) {
+			c.failure = err
+		}
+		return data, err
 	}
 	buf := make([]byte, n)
 	n, err := c.file.ReadAt(buf, offset)
 	if err == io.EOF {
 		err = nil
 	}
+	c.failure = err
 	return buf[:n], err
-}
-
-func (c *content) decompress(offset int64, n int) (_ []byte, err error) {
-	if c.stream == nil || offset < c.windowStart {
-		c.rest()
-		if c.stream, err = gzip.NewReader(io.NewSectionReader(c.file, 0, math.MaxInt64)); err != nil {
-			return nil, fmt.Errorf("decompress %s: %w", c.file.Name(), err)
-		}
-	}
-	skip := offset - c.windowStart
-	buf := append(make([]byte, 0, n), c.window[min(skip, int64(len(c.window))):]...)
-	if gap := skip - int64(len(c.window)); gap > 0 {
-		_, err = io.CopyN(io.Discard, c.stream, gap)
-	}
-	for len(buf) < n && err == nil {
-		var got int
-		got, err = c.stream.Read(buf[len(buf):n])
-		buf = buf[:len(buf)+got]
-	}
-	if c.window, c.windowStart = buf, offset; err == nil {
-		return buf[:n], nil
-	}
-	if len(buf) == 0 || err != io.EOF {
-		c.rest()
-	}
-	if err != io.EOF {
-		return buf, fmt.Errorf("decompress %s: %w", c.file.Name(), err)
-	}
-	return buf, nil
 }
 
 // startsLike reports whether the content has the first bytes that were read.
@@ -144,8 +121,18 @@ func (c *content) continues(p progress) bool {
 	return len(tail) == int(n) && hash(tail) == p.Tail
 }
 
+func (c *content) deleted() bool {
+	info, err := c.file.Stat()
+	return err == nil && info.Sys().(*syscall.Stat_t).Nlink == 0
+}
+
+func (c *content) endsAt(offset int64) bool {
+	next, err := c.read(offset, 1)
+	return err == nil && len(next) == 0
+}
+
 // end returns the progress of a reader that has reached the content's end.
-func (c *content) end() (p progress, err error) {
+func (c *content) end(text charset) (p progress, err error) {
 	if p.Offset, err = c.size(); err != nil || p.Offset == 0 {
 		return progress{}, err
 	}
@@ -153,7 +140,7 @@ func (c *content) end() (p progress, err error) {
 	if err != nil {
 		return progress{}, err
 	}
-	if p.Encoding = detect(head); p.Encoding != plainBytes {
+	if p.format = text.detect(head); p.Units != plainBytes {
 		p.Offset &^= 1
 	}
 	n := min(p.Offset, markBytes)
@@ -167,22 +154,26 @@ func (c *content) size() (int64, error) {
 	if !c.compressed {
 		return c.file.Seek(0, io.SeekEnd)
 	}
-	stream, err := gzip.NewReader(io.NewSectionReader(c.file, 0, math.MaxInt64))
-	if err != nil {
-		return 0, err
+	n, err := io.Copy(io.Discard, newInflater(c.file, member{}))
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = nil
 	}
-	return io.Copy(io.Discard, stream)
+	return n, err
 }
 
-// isPrefixOf reports whether the first size bytes begin and end like those of another file.
-func (c *content) isPrefixOf(other *content, size int64) bool {
-	n := min(size, markBytes)
-	for _, offset := range []int64{0, size - n} {
-		mine, _ := c.read(offset, int(n))
-		theirs, _ := other.read(offset, int(n))
-		if !bytes.Equal(mine, theirs) {
-			return false
-		}
+// fingerprint identifies a file of the given size by the start and the length of its content. It stays
+// the same when the file is compressed, because gzip ends with that length (RFC 1952, ISIZE).
+func (c *content) fingerprint(size int64) uint64 {
+	defer c.rest()
+	start, _ := c.read(0, fingerprintBytes) // a damaged file is identified by what can be read
+	length := binary.LittleEndian.AppendUint32(nil, uint32(size))
+	if !c.compressed {
+		start = start[:min(int64(len(start)), size)]
+	} else {
+		_, _ = c.file.ReadAt(length, size-int64(len(length)))
 	}
-	return true
+	if len(start) < fingerprintBytes {
+		return hash(start)
+	}
+	return hash(start) ^ hash(length)
 }

@@ -13,7 +13,7 @@ import (
 
 // splitAll feeds data to a splitter in reads of the given sizes. A "+" marks a part with more to come.
 func splitAll(s splitter, data []byte, readSize func() int) (texts []string) {
-	e := detect(data)
+	e := decoder{format: charset{}.detect(data)}
 	for start, end := 0, 0; ; {
 		next := s.next(data[start:end], e, end == len(data))
 		switch start += next.size; {
@@ -38,11 +38,13 @@ func encodeUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 
 func TestAFileGivesTheSameEntriesHoweverItIsSaved(t *testing.T) {
 	const clean = "12:00 zu heiß Ċਊ 🔥\n  at pump\n\n  at main\n\n12:01 ok\n"
+	holed := strings.Replace(clean, "main\n\n", "main"+hole, 1)
 	windows := strings.ReplaceAll(clean, "\n", "\r\n")
 	for name, data := range map[string][]byte{
 		"clean": []byte(clean), "CRLF": []byte(windows), "BOM": []byte("\ufeff" + clean), "no last newline": []byte(strings.TrimSpace(clean)),
 		"UTF-16LE": encodeUTF16("\ufeff"+windows, binary.LittleEndian), "UTF-16BE": encodeUTF16("\ufeff"+clean, binary.BigEndian),
 		"UTF-16 without BOM": encodeUTF16(windows, binary.LittleEndian), "hole": append(make([]byte, 5000), clean...),
+		"CR": []byte(strings.ReplaceAll(clean, "\n", "\r")), "hole in a line": []byte(holed), "hole in UTF-16": encodeUTF16(holed, binary.LittleEndian),
 	} {
 		for start, want := range map[*regexp.Regexp]string{
 			nil:                          `["12:00 zu heiß Ċਊ 🔥" "  at pump" "  at main" "12:01 ok"]`,
@@ -73,14 +75,14 @@ func checkSplit(t interface{ Fatalf(string, ...any) }, data []byte, multiline bo
 	if fmt.Sprintf("%q", whole) != fmt.Sprintf("%q", piecewise) {
 		t.Fatalf("read at once: %q; in pieces: %q", whole, piecewise)
 	}
-	if detect(data) == plainBytes && strings.Count(strings.Join(whole, ""), "b") != strings.Count(string(data), "b") {
+	if (charset{}).detect(data).Units == plainBytes && strings.Count(strings.Join(whole, ""), "b") != strings.Count(string(data), "b") {
 		t.Fatalf("bytes are lost or repeated: %q", whole)
 	}
 }
 
 func TestEntriesDoNotDependOnReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		words := rapid.SliceOf(rapid.SampledFrom([]string{"a", "b", "\n", "\r\n", "é", "\xff", "\x00", "bbbbbbbbbbb"})).Draw(t, "words")
+		words := rapid.SliceOf(rapid.SampledFrom([]string{"a", "b", "\n", "\r\n", "é", "\xff", "\x00", "\r", hole, "bbbbbbbbbbb"})).Draw(t, "words")
 		checkSplit(t, []byte(strings.Join(words, "")), rapid.Bool().Draw(t, "multiline"), func() int { return rapid.IntRange(1, 20).Draw(t, "read") })
 	})
 }
@@ -89,9 +91,7 @@ func FuzzFileEntries(f *testing.F) {
 	f.Add([]byte("\ufeffa\r\n b\n\nab"), true)
 	f.Add(encodeUTF16("\ufeffa🔥🔥🔥🔥🔥\nb", binary.BigEndian), false)
 	f.Fuzz(func(t *testing.T, data []byte, multiline bool) {
-		if !strings.Contains(string(data), strings.Repeat("\x00", 15)) { // a hole is recognized only if it is longer than this test's entries
-			checkSplit(t, data, multiline, func() int { return 5 })
-		}
+		checkSplit(t, data, multiline, func() int { return 5 })
 	})
 }
 

@@ -1,12 +1,13 @@
 // Package files is the connector that follows log files, and stores each entry once as a record in
 // the layout of package logline. It handles rotation by renaming, by copytruncate and with gzip, also
-// when that happens while the node is down.
+// when that happens while the node is down. A file's content decides what is new, not its time.
 //
 // A task polls on the runtime's goroutine, and starts no other. It only reads, and only the paths that
 // cairn.toml names, with their rotated files.
 package files
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,6 +24,8 @@ import (
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/logline"
+	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
 
@@ -37,6 +40,10 @@ func Type() *task.Type {
 			{
 				Name: "multiline.start", Check: func(pattern string) error { _, err := regexp.Compile(pattern); return err },
 				Doc: "A regular expression for the first line of an entry. Other lines are added to the entry before them.",
+			},
+			{
+				Name: "encoding", Default: "auto", Check: func(name string) error { _, err := parseCharset(name); return err },
+				Doc: "The encoding of the files, such as windows-1252, iso-8859-2, shift_jis or utf-16le. Entries are converted to UTF-8. auto recognizes UTF-16, and stores other bytes as they are.",
 			},
 			{Name: "poll.ms", Kind: task.Duration, Default: "1000", Min: int64(10 * time.Millisecond), Max: int64(time.Minute), Doc: "How often the files are checked."},
 			{Name: "flush.ms", Kind: task.Duration, Default: "5000", Max: int64(time.Hour), Doc: "How long a file must be idle before its incomplete last entry is stored."},
@@ -63,8 +70,8 @@ func validate(c task.Config) error {
 
 func test(ctx context.Context, env *task.Env) (checks []task.Check) {
 	found, readable := problems{}, 0
-	for _, c := range list(patternsOf(env.Config), nil, found).all {
-		if opened, err := openContent(c.path, inodeOf(c.info)); err != nil && c.matched {
+	for _, c := range list(patternsOf(env.Config), &table{}, found).all {
+		if opened, err := c.open(); err != nil && c.matched {
 			found.unreadable(c.path, err)
 		} else if err == nil {
 			if opened.close(); c.matched {
@@ -83,19 +90,13 @@ func test(ctx context.Context, env *task.Env) (checks []task.Check) {
 	return append(checks, collect.CheckTopic(ctx, env))
 }
 
-func (p problems) findings() (list []task.Finding) {
-	for _, cause := range slices.Sorted(maps.Keys(p)) {
-		list = append(list, task.Finding{Bad: p[cause].bad, Text: p[cause].text})
-	}
-	return list
-}
-
 func newFollower(env *task.Env) (_ *follower, err error) {
 	c := env.Config
 	r := &follower{
 		patterns: patternsOf(c), splitter: splitter{bytesMax: limits.LogEntryBytes}, flushAfter: c.Duration("flush.ms"),
-		skipStored: c.String("start.from") == "latest", host: []byte(collect.Hostname()), log: env.Log,
+		skipStored: c.String("start.from") == "latest", host: []byte(collect.Hostname()), incident: env.Incident,
 	}
+	r.charset, _ = parseCharset(c.String("encoding")) // the setting's check has parsed it
 	if c.Has("multiline.start") {
 		r.splitter.start = regexp.MustCompile(c.String("multiline.start")) // the setting's check has compiled it
 	}
@@ -135,6 +136,15 @@ func run(ctx context.Context, env *task.Env) error {
 	if err := r.resume(w.Position()); err != nil {
 		return task.Permanent(err)
 	}
+	r.history = func(name path, n int, visit func([]byte)) (bool, error) {
+		want := name.header()
+		isFile := func(h records.Header) bool { return h.Key == logline.File && bytes.Equal(h.Value, want) }
+		return w.Latest(ctx, n, func(record *records.Record) {
+			if bytes.Equal(record.Key, r.host) && slices.ContainsFunc(record.Headers, isFile) {
+				visit(record.Value)
+			}
+		})
+	}
 	var report atomic.Pointer[task.Report]
 	report.Store(&task.Report{Summary: "starting"})
 	env.OnReport(func() task.Report { return w.Annotate(*report.Load()) })
@@ -150,7 +160,11 @@ func (r *follower) follow(ctx context.Context, env *task.Env, w *collect.Writer,
 			nextScan = now.Mono + interval
 		}
 		g := r.gather(now.Mono, now.Wall)
-		publish(r.report(env.Meters, now.Mono))
+		publish(r.report(env.Meters))
+		if g.undecodable > 0 {
+			env.Incident(task.Incident{Code: codeUndecodable, Effect: task.Altered, Records: g.undecodable, Text: fmt.Sprintf(
+				"%s has bytes that are not valid in %s; check the setting encoding", g.undecodableIn, env.Config.String("encoding"))})
+		}
 		var err error
 		if len(g.chunks) > 0 {
 			if err = w.Write(ctx, g.records, func(n int) []byte { return g.position(n).encode() }); err == nil {
@@ -185,21 +199,17 @@ type details struct {
 	BacklogBytes int64 `json:"backlog_bytes"`
 }
 
-func (r *follower) report(meters *task.Meters, now time.Duration) *task.Report {
+func (r *follower) report(meters *task.Meters) *task.Report {
 	var d details
 	for _, f := range r.files {
 		if f.content != nil {
-			if d.Files++; !f.content.compressed {
+			if d.Files++; !f.content.compressed && !f.drained { // an incomplete entry waits for its writer
 				d.BacklogBytes += max(f.info.Size()-f.Offset, 0)
 			}
 		}
 	}
 	meters.BacklogBytes.Store(d.BacklogBytes)
-	report := &task.Report{Details: d, Findings: r.problems.findings(), Summary: fmt.Sprintf("files: %d, entries: %d, unread bytes: %d", d.Files, meters.Records.Load(), d.BacklogBytes)}
-	if r.lost != "" && now-r.lostAt < 24*time.Hour {
-		report.Findings = append(report.Findings, task.Finding{Text: r.lost + " was truncated or removed, and no copy of it was found; its last entries may be lost"})
-	}
-	return report
+	return &task.Report{Details: d, Findings: r.problems.findings(), Summary: fmt.Sprintf("files: %d, entries: %d, unread bytes: %d", d.Files, meters.Records.Load(), d.BacklogBytes)}
 }
 
 func offsets(c task.Config, state task.State) (list []task.Offset, _ error) {

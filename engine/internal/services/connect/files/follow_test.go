@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,8 +15,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"pgregory.net/rapid"
 
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
@@ -29,13 +28,15 @@ type failer interface {
 
 // rig drives a follower on real files with a clock of its own, and stands in for the writer.
 type rig struct {
-	t        failer
-	env      *task.Env
-	dir      string
-	follower *follower
-	now      time.Duration
-	stamp    time.Time // of the latest change to a file
-	stored   []delivery.Record
+	t          failer
+	env        *task.Env
+	dir        string
+	follower   *follower
+	now        time.Duration
+	stamp      time.Time // of the latest change to a file
+	stored     []delivery.Record
+	position   []byte
+	topicError error // fails each read of the stored records
 }
 
 func newRig(t *testing.T, settings map[string]string) *rig {
@@ -67,6 +68,8 @@ func (r *rig) poll(after time.Duration) {
 	if r.follower == nil {
 		r.follower, err = newFollower(r.env)
 		r.must(err)
+		r.follower.history = r.history
+		r.must(r.follower.resume(r.position))
 	}
 	r.now += after
 	r.follower.scan(r.now)
@@ -88,6 +91,9 @@ func (r *rig) poll(after time.Duration) {
 			if again.close(); !slices.Equal(values(got), values(g.records[half:])) {
 				r.t.Fatalf("the replay has %.40q, want %.40q", values(got), values(g.records[half:]))
 			}
+		}
+		if len(g.chunks) > 0 {
+			r.position = g.position(len(g.records)).encode()
 		}
 		r.stored = append(r.stored, g.records...)
 		r.follower.advance(g.position(len(g.records)))
@@ -138,10 +144,7 @@ func (r *rig) read(name string) []byte {
 
 // compress calls pause while the output is incomplete. Like logrotate, it keeps the file's time.
 func (r *rig) compress(name string, pause func()) {
-	var b bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&b, gzip.HuffmanOnly)
-	w.Write(r.read(name))
-	w.Close()
+	b := bytes.NewBufferString(gzipped(string(r.read(name))))
 	r.append(name+".gz", string(b.Next(b.Len()/2)))
 	pause()
 	r.append(name+".gz", b.String())
@@ -149,67 +152,49 @@ func (r *rig) compress(name string, pause func()) {
 	r.must(errors.Join(err, os.Chtimes(r.path(name+".gz"), info.ModTime(), info.ModTime()), os.Remove(r.path(name))))
 }
 
-// TestEveryLineOnceThroughRotationsAndRestarts rotates as logrotate does, with polls and restarts at
-// any of its steps.
-func TestEveryLineOnceThroughRotationsAndRestarts(t *testing.T) {
-	outer := t
-	rapid.Check(t, func(t *rapid.T) {
-		r := newRig(outer, map[string]string{"paths": rapid.SampledFrom([]string{"app.log", "app.log*"}).Draw(t, "paths")})
-		defer os.RemoveAll(r.dir)
-		defer r.stop()
-		r.t = t
-		copying, compression := rapid.Bool().Draw(t, "copytruncate"), rapid.SampledFrom([]string{"none", "at once", "delayed"}).Draw(t, "compression")
-		var written []string
-		write := func(name string) {
-			for range rapid.IntRange(0, 2).Draw(t, "lines") {
-				written = append(written, fmt.Sprint("line ", len(written), strings.Repeat(".", rapid.SampledFrom([]int{0, 700}).Draw(t, "length"))))
-				r.append(name, written[len(written)-1]+"\n")
-			}
+func gzipped(text string) string {
+	var b bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&b, gzip.HuffmanOnly)
+	w.Write([]byte(text))
+	w.Close()
+	return b.String()
+}
+
+func (r *rig) truncate(name string, size int) {
+	r.must(os.Truncate(r.path(name), int64(size)))
+	r.touch(name)
+}
+
+func (r *rig) rename(from, to string) { r.must(os.Rename(r.path(from), r.path(to))) }
+
+func (r *rig) openForWriting(name string) *os.File {
+	f, err := os.OpenFile(r.path(name), os.O_WRONLY, 0)
+	r.must(err)
+	return f
+}
+
+func (r *rig) history(name path, n int, visit func([]byte)) (bool, error) {
+	for _, record := range r.stored[max(len(r.stored)-n, 0):] {
+		if bytes.Equal(record.Headers[1].Value, name.header()) {
+			visit(record.Value)
 		}
-		pause := func() {
-			switch rapid.SampledFrom([]string{"", "", "poll", "stop"}).Draw(t, "pause") {
-			case "poll":
-				r.poll(time.Second)
-			case "stop":
-				r.stop()
-			}
-		}
-		r.append("app.log", "")
-		r.poll(time.Second)
-		for generation := range rapid.IntRange(1, 4).Draw(t, "rotations") {
-			write("app.log")
-			if pause(); rapid.Bool().Draw(t, "idle") {
-				r.settle()
-			}
-			if compression == "delayed" && generation > 0 {
-				r.compress("app.log.1", pause)
-			}
-			for i := generation; i > 0; i-- {
-				for _, suffix := range []string{"", ".gz"} {
-					os.Rename(r.path(fmt.Sprint("app.log.", i, suffix)), r.path(fmt.Sprint("app.log.", i+1, suffix)))
-				}
-			}
-			if pause(); copying {
-				data := r.read("app.log")
-				r.append("app.log.1", string(data[:len(data)/2]))
-				pause()
-				r.append("app.log.1", string(data[len(data)/2:]))
-				pause()
-				r.must(os.Truncate(r.path("app.log"), 0))
-			} else {
-				r.must(os.Rename(r.path("app.log"), r.path("app.log.1")))
-				pause()
-				r.append("app.log", "")
-				pause()
-				write("app.log.1") // the writer has not reopened its log yet
-			}
-			if pause(); compression == "at once" {
-				r.compress("app.log.1", pause)
-			}
-		}
-		write("app.log")
-		r.want(written...)
-	})
+	}
+	return n >= len(r.stored), r.topicError
+}
+
+func (r *rig) wantIncidents(codes ...task.Code) {
+	if all := tasktest.Incidents(r.env); !slices.Equal(slices.Sorted(maps.Keys(all)), codes) {
+		r.t.Fatalf("the incidents are %v, want %v", all, codes)
+	}
+}
+
+func (r *rig) wantIdle() {
+	commits := r.env.State.(*tasktest.State).Commits()
+	r.settle()
+	r.stop()
+	if r.settle(); r.env.State.(*tasktest.State).Commits() != commits {
+		r.t.Fatalf("an idle connector writes its state")
+	}
 }
 
 func TestFilesWithTheSameBannerAreDistinct(t *testing.T) {
@@ -227,9 +212,7 @@ func TestFilesWithTheSameBannerAreDistinct(t *testing.T) {
 	r.must(os.Truncate(r.path("a.log"), 0))
 	r.append("a.log", banner+"\nnew\n")
 	r.want(banner, "a", banner, "a", banner, "new")
-	if findings := r.follower.report(r.env.Meters, r.now).Findings; len(findings) != 1 || !strings.Contains(findings[0].Text, "a.log was truncated") {
-		t.Errorf("findings: %v", findings)
-	}
+	r.wantIncidents(codeLost, codeReadAgain)
 }
 
 func TestEntriesReadAfterTheCopyAreNotRepeated(t *testing.T) {
@@ -273,10 +256,7 @@ func TestIncompleteEntriesWaitUntilTheFileIsIdle(t *testing.T) {
 	if got := fmt.Sprintf("%s", r.stored[0].Headers[1:]); got != "[{file "+r.path("app.log")+"} {severity err}]" {
 		t.Errorf("headers: %s", got)
 	}
-	commits := r.env.State.(*tasktest.State).Commits()
-	if r.settle(); r.env.State.(*tasktest.State).Commits() != commits {
-		t.Error("an idle connector writes its state")
-	}
+	r.wantIdle()
 }
 
 func TestHugeLinesAndBacklogs(t *testing.T) {

@@ -49,7 +49,7 @@ func TestOnlyLinksOfTheOwnerAreFollowed(t *testing.T) {
 		t.Skip("only root can give a link to another user")
 	}
 	r.want("entry")
-	if p := r.follower.problems["read"]; !p.bad || !strings.Contains(p.text, "planted.log belongs to user 1234") {
+	if p := r.follower.problems[string(codeUnreadable)]; !p.Bad || !strings.Contains(p.Text, "planted.log belongs to user 1234") {
 		t.Errorf("the problems are %v", r.follower.problems)
 	}
 }

@@ -1,18 +1,23 @@
 package files
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/logline"
 	"cairn/engine/limits"
 )
+
+// readBytes is the size of one read. It holds an entry of any size, with the line after it.
+const readBytes = 2 * limits.LogEntryBytes
 
 // chunk is the entries of one read of one file.
 type chunk struct {
@@ -27,11 +32,17 @@ type chunk struct {
 }
 
 // cut is a place between two entries of a chunk.
-type cut struct{ size, part int }
+type cut struct {
+	size, part, records int
+	last                []byte // the value of the last record
+}
 
 func (c *chunk) mark(at cut) mark {
 	p, read := c.from, c.data[:c.lead+at.size]
 	p.Offset, p.Part, p.Tail = p.Offset+int64(at.size), at.part, hash(read[max(len(read)-markBytes, 0):])
+	if at.records > 0 {
+		p.Records, p.Last = p.Records+int64(at.records), digestOf(at.last).sum
+	}
 	return mark{c.id, p}
 }
 
@@ -41,10 +52,13 @@ type gathered struct {
 	chunks  []*chunk
 	bytes   int
 	time    int64 // in milliseconds
+	// undecodable counts the records with invalid bytes, the last of which is from undecodableIn.
+	undecodable   int64
+	undecodableIn path
 }
 
 func (g *gathered) full() bool {
-	return g.bytes >= limits.LogBatchBytes || len(g.records) >= limits.LogBatchRecords
+	return g.bytes >= limits.LogBatchBytes || len(g.records) >= limits.LogBatchRecords || len(g.chunks) >= limits.LogBatchFiles
 }
 
 // position returns the position after the first n records.
@@ -74,13 +88,12 @@ func (r *follower) gather(now time.Duration, wall time.Time) *gathered {
 		files := byOrigin[origins[(i+r.turn)%len(origins)]]
 		slices.SortFunc(files, olderFirst)
 		for j, f := range files {
-			// An incomplete entry ends when its file is idle, or when the log has moved on to the next file.
-			final := f.content.compressed || now-f.changedAt >= r.flushAfter || f.rotated() && files[len(files)-1].info.Size() > 0 && j < len(files)-1
+			superseded := f.rotated() && files[len(files)-1].info.Size() > 0 && j < len(files)-1
 			if g.full() {
 				return g
 			}
-			if !f.drained || final {
-				r.readNext(g, f, final)
+			if !f.drained || r.endingOf(f, superseded, now) != unended {
+				r.readNext(g, f, superseded, now)
 			}
 			if !f.drained {
 				break
@@ -92,20 +105,20 @@ func (r *follower) gather(now time.Duration, wall time.Time) *gathered {
 
 func olderFirst(a, b *file) int {
 	current := func(f *file) int {
-		if f.Path == f.Origin && !f.unlinked {
+		if f.current() {
 			return 1
 		}
 		return 0
 	}
-	return cmp.Or(current(a)-current(b), a.info.ModTime().Compare(b.info.ModTime()), cmp.Compare(a.ID, b.ID))
+	return cmp.Or(current(a)-current(b), cmp.Compare(a.ID, b.ID))
 }
 
-func (r *follower) readNext(g *gathered, f *file, final bool) {
-	n := 2 * limits.LogEntryBytes
+func (r *follower) readNext(g *gathered, f *file, superseded bool, now time.Duration) {
+	n := readBytes
 	if !f.content.compressed {
 		n = int(min(int64(n), max(f.info.Size()-f.Offset, 0)))
 	}
-	c, err := load(f, f.progress, n)
+	c, err := r.load(f, f.progress, n)
 	if c == nil { // the next scan looks for a copy
 		if f.content.compressed {
 			f.inode = inode{} // a scan checks only the first bytes of a compressed file
@@ -113,18 +126,21 @@ func (r *follower) readNext(g *gathered, f *file, final bool) {
 		f.close()
 		return
 	}
-	atEnd := len(c.data)-c.lead < 2*limits.LogEntryBytes
-	complete := r.split(g, f, c, atEnd && final && err == nil, true)
-	if f.drained, f.leftover = atEnd && complete, len(c.data)-c.lead-c.end.size; err != nil {
+	f.trimPadding(c)
+	atEnd, how := len(c.data)-c.lead < readBytes, unended
+	if f.inLine = c.from.endsInLine(c.data[c.lead:]); atEnd && err == nil {
+		how = r.endingOf(f, superseded, now)
+	}
+	complete := r.split(g, f, c, how, true)
+	if f.drained, f.leftover, f.failure = atEnd && complete, len(c.data)-c.lead-c.end.size, err; err != nil {
 		r.problems.unreadable(string(f.Path), err)
-		r.log.Warn("cannot read a log file to its end", "file", f.Path, "error", err)
 		f.leftover = 0
 	}
 	if f.drained && f.content.compressed {
 		f.content.rest()
 	}
 	// The last records must be acknowledged before the file is saved as complete.
-	if f.content.compressed && f.drained && err == nil {
+	if f.content.compressed && f.drained && err == nil && f.leftover == 0 && !f.content.unfinished {
 		if f.Complete, f.drained = c.end.size == 0, c.end.size == 0; f.Complete {
 			r.set(f.key(), f)
 		}
@@ -133,7 +149,7 @@ func (r *follower) readNext(g *gathered, f *file, final bool) {
 
 // load reads up to n bytes. It returns nil if the bytes before them are not those that were read.
 // Checking them in the same read detects a truncation at any moment.
-func load(f *file, from progress, n int) (*chunk, error) {
+func (r *follower) load(f *file, from progress, n int) (*chunk, error) {
 	lead := int(min(from.Offset, markBytes))
 	data, err := f.content.read(from.Offset-int64(lead), lead+n)
 	if len(data) < lead || lead > 0 && hash(data[:lead]) != from.Tail {
@@ -143,27 +159,35 @@ func load(f *file, from progress, n int) (*chunk, error) {
 		return &chunk{id: f.ID, from: from}, err
 	}
 	if from.Offset == 0 {
-		from.Encoding = detect(data)
+		from.format = r.charset.detect(data)
+	} else if from.Offset <= markBytes {
+		from.CR = from.CR || from.Units.onlyCR(data)
 	}
-	return &chunk{id: f.ID, from: from, data: data, lead: lead, end: cut{0, from.Part}}, err
+	return &chunk{id: f.ID, from: from, data: data, lead: lead, end: cut{part: from.Part}}, err
 }
 
+func (p path) header() []byte { return []byte(strings.ToValidUTF8(string(p), "\ufffd")) }
+
 // split adds a chunk's entries to the write. It returns false if it has stopped at the write's limit.
-func (r *follower) split(g *gathered, f *file, c *chunk, final, limited bool) (complete bool) {
-	name := []byte(strings.ToValidUTF8(string(f.Name), "\ufffd"))
+func (r *follower) split(g *gathered, f *file, c *chunk, how ending, limited bool) (complete bool) {
+	name, d := f.Name.header(), r.charset.decoder(c.from.format)
 	plain := []batch.HeaderField{{Key: logline.Host, Value: r.host}, {Key: logline.File, Value: name}}
 	var leveled [logline.Debug + 1][]batch.HeaderField
 	headers := plain
 	for !limited || !g.full() {
-		e := r.splitter.next(c.data[c.lead+c.end.size:], c.from.Encoding, final)
+		e := r.splitter.next(c.data[c.lead+c.end.size:], d, how != unended)
 		if complete = e.size == 0; complete {
 			break
+		}
+		e.more = e.more || how == paused && len(e.text) > 0 && c.end.size+e.size == d.Units.whole(len(c.data)-c.lead)
+		if d.page != nil && bytes.Contains(e.text, []byte(string(utf8.RuneError))) {
+			g.undecodable, g.undecodableIn = g.undecodable+1, f.Name
 		}
 		if c.from.HeadBytes == 0 {
 			c.from.HeadBytes = min(e.size, markBytes)
 			c.from.Head = hash(c.data[:c.from.HeadBytes])
 		}
-		if c.end.part == 0 {
+		if c.end.part == 0 || c.end.size == 0 { // after a pause, the writer may have begun a new entry
 			headers = plain
 			if l, ok := logline.GuessLevel(e.text); ok {
 				if leveled[l] == nil {
@@ -176,10 +200,11 @@ func (r *follower) split(g *gathered, f *file, c *chunk, final, limited bool) (c
 		if c.end.part > 0 || e.more {
 			record.Headers = append(slices.Clip(headers), batch.HeaderField{Key: logline.Part, Value: strconv.AppendInt(nil, int64(c.end.part+1), 10)})
 		}
-		if c.end = (cut{c.end.size + e.size, c.end.part + 1}); !e.more {
+		if c.end.size, c.end.part = c.end.size+e.size, c.end.part+1; !e.more {
 			c.end.part = 0
 		}
-		if g.bytes += e.size; len(e.text) > 0 {
+		if g.bytes += max(e.size, len(e.text)); len(e.text) > 0 {
+			c.end.records, c.end.last = c.end.records+1, e.text
 			g.records, c.ends = append(g.records, record), append(c.ends, c.end)
 		}
 	}
@@ -195,8 +220,12 @@ func (r *follower) replay(to position, wall time.Time) []delivery.Record {
 	for _, m := range to {
 		if f := r.files[m.ID]; f != nil && f.content != nil && m.Offset > f.Offset {
 			n := int(m.Offset - f.Offset)
-			if c, err := load(f, f.progress, n); c != nil && err == nil && len(c.data)-c.lead == n && c.mark(cut{size: n}).Tail == m.Tail {
-				r.split(g, f, c, true, false)
+			if c, err := r.load(f, f.progress, n); c != nil && err == nil && len(c.data)-c.lead == n && c.mark(cut{size: n}).Tail == m.Tail {
+				how := ended
+				if c.from.format = m.format; m.Part > 0 {
+					how = paused
+				}
+				r.split(g, f, c, how, false)
 			}
 		}
 	}

@@ -1,15 +1,13 @@
 package files
 
 import (
-	"log/slog"
+	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"cairn/engine/limits"
+	"cairn/engine/internal/services/connect/task"
 )
 
 const (
@@ -21,8 +19,6 @@ const (
 	// missesMax is the number of scans after which a file counts as lost. One scan can miss a file that
 	// is being renamed.
 	missesMax = 2
-	// finishedMax is the number of finished files that a family remembers.
-	finishedMax = 4
 )
 
 // follower decides which files to read, and reads them. One goroutine owns it.
@@ -33,12 +29,13 @@ type follower struct {
 	flushAfter time.Duration
 	skipStored bool // the first scan starts at the end of each file
 	host       []byte
-	log        *slog.Logger
+	charset    charset
+	history    history
+	incident   func(task.Incident)
 
-	problems problems // of the latest scan, and of the reads since
-	lost     string   // the latest file that vanished before it was read to its end
-	lostAt   time.Duration
-	turn     int // rotates the order in which logs are read
+	problems  problems // of the latest scan, and of the reads since
+	sightings map[inode]*sighting
+	turn      int // rotates the order in which logs are read
 }
 
 func (r *follower) close() {
@@ -51,31 +48,26 @@ func (r *follower) close() {
 //
 //  1. A file is found by its inode, if it still has the bytes that were read.
 //  2. Otherwise it continues in a copy that has those bytes, as copytruncate and compression make.
-//  3. A rotated file that is finished, or a file that has vanished, is forgotten.
-//  4. The remaining selected files are new. So are rotated files that were never seen, as after two
-//     rotations during a downtime.
+//  3. Otherwise it continues where a file differs from what was read (rewind.go).
+//  4. A rotated file that is finished, or a file that has vanished, is forgotten.
+//  5. The remaining selected files are new, unless they are copies. So are rotated files whose content
+//     was never seen, as after two rotations during a downtime (adopt.go).
 func (r *follower) scan(now time.Duration) {
 	for _, f := range r.files {
 		if f.content == nil && f.Offset == 0 { // nothing tells it from another file that reuses its inode
-			r.forget(f, now)
+			r.forget(f)
 		}
 	}
 	l, first := r.locate(now), r.nextID == 0
+	for _, id := range slices.Sorted(maps.Keys(r.files)) {
+		r.review(r.files[id], l, now)
+	}
 	byOrigin := map[string][]*file{}
 	for _, f := range r.files {
-		if r.isOver(f, l, now) {
-			r.forget(f, now)
-		} else {
-			byOrigin[string(f.Origin)] = append(byOrigin[string(f.Origin)], f)
-		}
+		byOrigin[string(f.Origin)] = append(byOrigin[string(f.Origin)], f)
 	}
-	for _, c := range l.all {
-		if c.taken {
-			continue
-		}
-		if f := r.adopt(c, l, byOrigin[c.origin], first && r.skipStored, now); f != nil {
-			byOrigin[c.origin] = append(byOrigin[c.origin], f)
-		}
+	for _, origin := range l.origins {
+		r.adoptAll(origin, l, byOrigin[origin], first && r.skipStored, now)
 	}
 	for origin, log := range r.families {
 		if byOrigin[origin] == nil && l.byOrigin[origin] == nil {
@@ -91,11 +83,13 @@ func (r *follower) scan(now time.Duration) {
 // locate does the first two steps of scan.
 func (r *follower) locate(now time.Duration) *listing {
 	r.problems = problems{}
-	l := list(r.patterns, r.families, r.problems)
+	l := list(r.patterns, r.table, r.problems)
+	r.recall(l, now)
 	ids := slices.Sorted(maps.Keys(r.files))
 	for _, id := range ids {
 		r.findByInode(r.files[id], l, now)
 	}
+	ids = slices.DeleteFunc(ids, func(id int64) bool { return r.release(r.files[id], l) })
 	for _, id := range ids {
 		// An unlinked file is read to its end first, because its copy may lack the last entries.
 		if f := r.files[id]; f.content == nil && f.misses > 0 || f.unlinked && f.drained {
@@ -110,9 +104,11 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 		f.changedAt = now
 	}
 	c := l.byInode[f.inode]
-	if c == nil && f.misses == 0 && !f.unlinked {
-		if path, info := findInode(filepath.Dir(string(f.Path)), f.inode); info != nil {
-			c = &candidate{path: path, info: info, origin: string(f.Origin)}
+	for _, near := range []path{f.Path, f.Target} {
+		if c == nil && near != "" && f.misses == 0 && !f.unlinked {
+			if path, info := findInode(filepath.Dir(string(near)), f.inode); info != nil {
+				c = &candidate{path: path, info: info, origin: string(f.Origin)}
+			}
 		}
 	}
 	if f.content == nil && c != nil && !c.taken {
@@ -124,8 +120,11 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 		}
 	}
 	if f.content == nil || c != nil && c.taken || !r.check(f, now) {
+		if f.misses++; f.content != nil && f.content.failure != nil && c != nil {
+			r.problems.unreadable(c.path, f.content.failure)
+			c.taken, f.misses = true, 0
+		}
 		f.close()
-		f.misses++
 		return
 	}
 	if c == nil && !f.unlinked || c != nil && f.Path != path(c.path) {
@@ -139,23 +138,36 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 // check reports whether an open file still has the bytes that were read.
 func (r *follower) check(f *file, now time.Duration) bool {
 	info, err := f.content.file.Stat()
-	switch {
-	case err != nil:
+	if err != nil {
 		return false
-	case f.info != nil && info.Size() == f.info.Size() && info.ModTime().Equal(f.info.ModTime()):
+	}
+	changed := f.info == nil || info.Size() != f.info.Size() || !info.ModTime().Equal(f.info.ModTime()) || f.paddingFilled()
+	if changed {
+		f.resize(info.Size())
+		f.Complete = f.Complete && f.info == nil
+		f.info, f.changedAt, f.drained = info, now, f.Complete
+	}
+	if !f.content.compressed {
+		f.drained = f.drained && f.failure == nil // an I/O error may pass
+		intact := f.content.continues(f.progress)
+		f.drained = f.drained && intact
+		return intact
+	}
+	if !changed {
 		return true
 	}
-	f.info, f.changedAt, f.drained = info, now, f.Complete
-	if f.content.compressed { // its last bytes are checked when it is read
-		defer f.content.rest()
-		return f.content.startsLike(f.progress)
-	}
-	return f.content.continues(f.progress)
+	f.content.rest()
+	defer f.content.rest()
+	return f.content.startsLike(f.progress) // its last bytes are checked when it is read
 }
 
 // bind records where a file is now.
 func (r *follower) bind(f *file, c *candidate) {
 	c.taken, f.matched = true, c.matched
+	if c.target != "" && f.Target != path(c.target) {
+		f.Target = path(c.target)
+		r.set(f.key(), f)
+	}
 	if f.Path == path(c.path) && f.inode == inodeOf(c.info) {
 		return
 	}
@@ -165,40 +177,62 @@ func (r *follower) bind(f *file, c *candidate) {
 	r.set(f.key(), f)
 }
 
-// incomplete reports whether a compressor is still writing a file: its input exists.
-func (l *listing) incomplete(c *candidate) bool {
-	return isCompressed(c.path) && l.paths[strings.TrimSuffix(c.path, ".gz")] && strings.TrimSuffix(c.path, ".gz") != c.origin
+// findCopy moves a file's position to a copy. The copy may have the name of another log only if the
+// file was truncated in place, or if that name derives from the file's.
+func (r *follower) findCopy(f *file, l *listing, now time.Duration) {
+	if f.Offset == 0 {
+		return
+	}
+	log, candidates := r.familyOf(string(f.Origin), l), oldestFirst(l.byOrigin[string(f.Origin)])
+	truncated := l.byInode[f.inode] != nil && l.byInode[f.inode].path == string(f.Path)
+	for _, c := range l.all {
+		if !c.taken && c.matched && c.origin != string(f.Origin) && (truncated || namedAfter(c.path, f.Origin)) {
+			candidates = append(candidates, c)
+		}
+	}
+	for _, c := range candidates {
+		if c.taken || l.incomplete(c) {
+			continue
+		}
+		copied, err := c.open()
+		if err != nil {
+			continue
+		}
+		// An earlier file of the log can begin with all that was read.
+		if !copied.continues(f.progress) || log.ByContent && log.isPast(c) && !copied.endsAt(f.Offset) {
+			copied.close()
+			continue
+		}
+		f.close()
+		f.content, f.misses, f.Complete = copied, 0, false
+		r.check(f, now)
+		r.bind(f, c)
+		return
+	}
 }
 
-// findCopy moves a file's position to a copy. The second pass accepts a copy that ends before the
-// position: the entries between were written after the copy was made, and have been read.
-func (r *follower) findCopy(f *file, l *listing, now time.Duration) {
-	log := r.familyOf(string(f.Origin), l)
-	for _, shorter := range []bool{false, true} {
-		for _, c := range l.byOrigin[string(f.Origin)] {
-			if f.Offset == 0 || c.taken || l.incomplete(c) || shorter && (c.path == c.origin || c.modified() <= log.Seen) {
-				continue
-			}
-			copied, err := openContent(c.path, inodeOf(c.info))
-			if err != nil {
-				continue
-			}
-			p, found := f.progress, !shorter && copied.continues(f.progress)
-			if shorter && copied.startsLike(p) {
-				p, err = copied.end()
-				found = err == nil && p.Offset < f.Offset
-			}
-			if !found {
-				copied.close()
-				continue
-			}
-			f.close()
-			f.content, f.progress, f.misses, f.Complete = copied, p, 0, false
-			r.check(f, now)
-			r.bind(f, c)
+// review does the third and the fourth step of scan for one file.
+func (r *follower) review(f *file, l *listing, now time.Duration) {
+	if f.Offset > 0 && (f.content == nil && f.misses >= missesMax || f.unlinked && f.drained && f.content.deleted()) {
+		if err := r.rewind(f, l, now); err != nil {
+			r.problems.unreadable(string(f.Path), err)
 			return
 		}
 	}
+	if f.failure != nil {
+		r.problems.unreadable(string(f.Path), f.failure)
+	}
+	if r.files[f.ID] == nil || !r.isOver(f, l, now) {
+		return
+	}
+	if f.content != nil {
+		r.finish(f, l)
+	}
+	if f.content == nil && f.Offset > 0 && !f.drained && !f.Complete || f.content != nil && (f.failure != nil || f.content.unfinished) {
+		r.incident(task.Incident{Code: codeLost, Effect: task.Gap, Text: fmt.Sprintf(
+			"%s was truncated, damaged or removed, and no copy of it was found; any entries after byte %d are lost", f.Name, f.Offset)})
+	}
+	r.forget(f)
 }
 
 func (r *follower) isOver(f *file, l *listing, now time.Duration) bool {
@@ -211,93 +245,19 @@ func (r *follower) isOver(f *file, l *listing, now time.Duration) bool {
 	return f.misses >= missesMax && (l.byOrigin[string(f.Origin)] != nil || now-f.changedAt >= absentWait)
 }
 
-func (r *follower) forget(f *file, now time.Duration) {
-	switch log := r.families[string(f.Origin)]; {
-	case f.content == nil && f.Offset > 0 && !f.drained:
-		r.lost, r.lostAt = string(f.Name), now
-		r.log.Warn("a log file was truncated or removed, and no copy of it was found; any entries after the offset are lost", "file", f.Name, "offset", f.Offset)
-	case f.content != nil && log != nil:
-		if log.Seen = max(log.Seen, f.info.ModTime().UnixNano()); f.Offset > 0 {
-			log.Finished = append(log.Finished[max(len(log.Finished)+1-finishedMax, 0):], f.progress)
-		}
-		r.set(log.key(), log)
+// release forgets a file that was empty when it was found, once it has content that may be a copy.
+func (r *follower) release(f *file, l *listing) bool {
+	c := l.byInode[f.inode]
+	if !f.wasEmpty || f.content == nil || f.Offset > 0 || f.Size == 0 || c == nil || !f.current() {
+		return false
 	}
+	c.taken = false
+	r.forget(f)
+	return true
+}
+
+func (r *follower) forget(f *file) {
 	f.close()
 	delete(r.files, f.ID)
 	r.set(f.key(), nil)
-}
-
-// familyOf returns a log's family. A new one leaves the rotated files that exist already alone, unless
-// the patterns select them.
-func (r *follower) familyOf(origin string, l *listing) *family {
-	log := r.families[origin]
-	if log == nil {
-		log = &family{ID: r.newID(), Origin: path(origin)}
-		for _, c := range l.byOrigin[origin] {
-			if !c.matched {
-				log.Seen = max(log.Seen, c.modified())
-			}
-		}
-		r.families[origin] = log
-		r.set(log.key(), log)
-	}
-	return log
-}
-
-// adopt begins to follow a candidate, if it is new. The relatives are the known files of its log.
-func (r *follower) adopt(c *candidate, l *listing, relatives []*file, atEnd bool, now time.Duration) *file {
-	if len(r.files) >= limits.LogFilesMax {
-		r.problems.add("limit", true, "%s is not read, because a connector follows at most %d files; remove old files, narrow paths, or add a connector", c.path, limits.LogFilesMax)
-		return nil
-	}
-	log := r.familyOf(c.origin, l)
-	// A file that only has the name of a rotated one is not read while its log shows no sign of rotation.
-	unrotated := len(relatives) == 1 && !relatives[0].rotated() && relatives[0].Offset > 0
-	if l.incomplete(c) || !c.matched && (c.modified() <= log.Seen || unrotated) || c.path != c.origin && c.info.Size() == 0 {
-		return nil
-	}
-	opened, err := openContent(c.path, inodeOf(c.info))
-	if err != nil {
-		r.problems.unreadable(c.path, err)
-		return nil
-	}
-	f := &file{Origin: path(c.origin), Name: path(c.origin), content: opened}
-	if c.matched {
-		f.Name = path(c.path)
-	}
-	for _, finished := range log.Finished {
-		if c.path != c.origin && finished.Offset > f.Offset && opened.continues(finished) {
-			f.progress = finished
-		}
-	}
-	if atEnd {
-		f.progress, err = opened.end()
-	}
-	if err != nil || slices.ContainsFunc(relatives, func(known *file) bool { return known.mayContinueIn(opened, c.info) }) {
-		opened.close()
-		return nil
-	}
-	f.ID = r.newID()
-	r.files[f.ID] = f
-	r.check(f, now)
-	r.bind(f, c)
-	return f
-}
-
-// mayContinueIn reports whether a new file may be a copy of f. A later scan then decides, so that its
-// entries are not read twice.
-func (f *file) mayContinueIn(other *content, info os.FileInfo) bool {
-	switch {
-	case f.content == nil:
-		return f.misses > 0
-	case f.unlinked && f.Offset > 0 && !f.drained && other.startsLike(f.progress):
-		return true
-	case f.content.compressed:
-		return false
-	case f.unlinked && f.Offset == 0 && other.compressed:
-		return !f.drained
-	case !other.compressed && !f.rotated() && info.Size() > 0 && other.isPrefixOf(f.content, info.Size()):
-		return true
-	}
-	return !f.content.continues(f.progress) // it was truncated during this scan
 }

@@ -43,10 +43,16 @@ type file struct {
 	Origin path `json:"origin"`
 	Name   path `json:"name"`
 	Path   path `json:"path"`
+	// Target is where Origin led, if that is a symbolic link.
+	Target path `json:"target,omitempty"`
 	inode
 	// progress covers only acknowledged records.
 	progress
-	// Complete means that the file is compressed, and has been read to its end.
+	Trail trail `json:"trail,omitempty"`
+	// Size is the file's size at its last check. Blocks means that it grew to that by whole blocks.
+	Size   int64 `json:"size,omitempty"`
+	Blocks bool  `json:"blocks,omitempty"`
+	// Complete means that the file is compressed, and has been read up to Size.
 	Complete bool `json:"complete,omitempty"`
 
 	content   *content    // nil until the file is found, and after its content has changed
@@ -59,27 +65,23 @@ type file struct {
 	// incomplete one.
 	drained  bool
 	leftover int
+	inLine   bool // the incomplete entry ends in the middle of a line
+	padding  padding
+	wasEmpty bool  // so it may still turn out to be a copy
+	failure  error // of the latest read
 }
 
 // rotated reports whether the file is no longer the one that its log writes to.
 func (f *file) rotated() bool { return f.unlinked || f.Name == f.Origin && f.Path != f.Origin }
 
+// current reports whether the file has the name of its log.
+func (f *file) current() bool { return !f.unlinked && f.Path == f.Origin }
+
 func (f *file) close() {
 	if f.content != nil {
 		f.content.close()
 	}
-	f.content, f.info, f.unlinked = nil, nil, false
-}
-
-// family is a log with its rotated files. It remembers which of those must not be read again.
-type family struct {
-	ID     int64 `json:"id"`
-	Origin path  `json:"origin"`
-	// Seen is the latest modification time, in nanoseconds, of a rotated file that is finished or is
-	// older than the connector.
-	Seen int64 `json:"seen"`
-	// Finished are the last finished files. A late write or a compressor can give one a new time.
-	Finished []progress `json:"finished,omitempty"`
+	f.content, f.info, f.unlinked, f.padding, f.failure = nil, nil, false, padding{}, nil
 }
 
 // table is the files and families that a task follows.
@@ -172,6 +174,7 @@ func decodePosition(encoded []byte) (p position, err error) {
 func (t *table) advance(p position) {
 	for _, m := range p {
 		if f := t.files[m.ID]; f != nil && m.Offset > f.Offset {
+			f.Trail = f.Trail.add(f.progress)
 			f.progress, t.unsaved[f.key()] = m.progress, f
 		}
 	}
