@@ -2,7 +2,7 @@
 // record in the layout of package logline.
 //
 // A task runs journalctl as a child process, which ends with the task and with the node. One goroutine
-// parses its output, and the runtime's goroutine writes the records.
+// parses its output, one watches the journal's files, and the runtime's goroutine writes the records.
 package journal
 
 import (
@@ -10,8 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"sync"
 	"time"
 
 	"cairn/engine/internal/services/connect/collect"
@@ -22,6 +20,17 @@ import (
 
 // flushTime is how long a task is idle before it saves the last acknowledgement.
 const flushTime = 30 * time.Second
+
+// The codes of findings.
+const (
+	// The journal has deleted or lost entries that the connector may not have read: by its size limit, in
+	// a power cut, or at a reboot if it is kept in memory.
+	codeGap task.Code = "journal-gap"
+	// Messages of the journal were larger than 2 MiB, and only their start is stored.
+	codeTruncated task.Code = "journal-message-truncated"
+	// The journal has more boots than the connector can keep positions for, and some are not read.
+	codeBoots task.Code = "journal-too-many-boots"
+)
 
 // Type returns the connector type.
 func Type() *task.Type {
@@ -48,9 +57,9 @@ func checkAbsolute(path string) error {
 
 func test(ctx context.Context, env *task.Env) []task.Check {
 	j := journalctlOf(env.Config)
-	cursor, err := j.firstCursor(ctx, append([]string{"--lines=1"}, j.filters...)...)
+	e, err := j.first(ctx, append([]string{"--lines=1"}, j.filters...)...)
 	check := task.Check{Name: "read the journal", Err: err}
-	if err == nil && cursor == "" {
+	if err == nil && !e.cursor().exists() {
 		check.Note = "there is no entry yet"
 	}
 	return []task.Check{check, collect.CheckTopic(ctx, env)}
@@ -64,47 +73,20 @@ func offsets(_ task.Config, state task.State) ([]task.Offset, error) {
 	return []task.Offset{{Partition: []byte(`{"source":"journal"}`), Offset: saved}}, nil
 }
 
-// source reads the records that follow a position.
-type source struct {
-	journalctl
-	converter
-	connector string
-}
-
-func (s *source) read(ctx context.Context, after position, follow bool, visit func(record) error) error {
-	args := slices.Concat(from(after.Cursor), s.filters)
-	if follow {
-		args = append(args, "--follow")
-	}
-	return s.each(ctx, args, func(e *entry) error {
-		if string(e.get("_COMM")) == "cairn" && collect.Echo(e.message, s.connector) {
-			return nil
-		}
-		list := s.records(e)
-		if list[0].after.Cursor == after.Cursor {
-			if after.Parts == 0 {
-				return nil
-			}
-			list = list[min(after.Parts, len(list)):]
-		}
-		for _, r := range list {
-			if err := visit(r); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// pending is the records of one write.
+// pending is the records of one write. They are from one boot.
 type pending struct {
-	records []delivery.Record
-	after   []position
-	bytes   int
+	records   []delivery.Record
+	after     []position
+	bytes     int
+	boot      string
+	truncated int64
 }
 
 // add returns false if the write is full.
 func (p *pending) add(r record) bool {
+	if r.truncated {
+		p.truncated++
+	}
 	p.records, p.after, p.bytes = append(p.records, r.Record), append(p.after, r.after), p.bytes+r.size()
 	return p.bytes < limits.LogBatchBytes && len(p.records) < limits.LogBatchRecords
 }
@@ -116,8 +98,10 @@ func (s *source) replay(ctx context.Context, from, to []byte) (records []deliver
 		return nil, task.Permanent(err)
 	}
 	var p pending
-	err := s.read(ctx, start, false, func(r record) error {
-		if fits := p.add(r); r.after == end {
+	s.marks.advance(start)
+	last := parseCursor(end.Cursor)
+	err := s.read(ctx, last.boot, s.marks[last.boot].position, false, func(r record) error {
+		if fits := p.add(r); r.after.Parts == end.Parts && parseCursor(r.after.Cursor).same(last) {
 			records = p.records
 		} else if fits {
 			return nil
@@ -127,101 +111,34 @@ func (s *source) replay(ctx context.Context, from, to []byte) (records []deliver
 	return records, err
 }
 
+func newSource(env *task.Env) (s *source, err error) {
+	s = &source{journalctl: journalctlOf(env.Config), converter: converter{[]byte(collect.Hostname()), env.Config.List("fields")}, env: env, own: ownBoot()}
+	s.marks, err = loadMarks(env.State)
+	return s, err
+}
+
 func run(ctx context.Context, env *task.Env) error {
-	s := &source{journalctlOf(env.Config), converter{[]byte(collect.Hostname()), env.Config.List("fields")}, env.Name}
-	last, err := s.firstCursor(ctx, "--lines=1") // also finds a lack of permission, which --follow does not end for
+	s, err := newSource(env)
 	if err != nil {
+		return task.Permanent(err)
+	}
+	if _, err := s.first(ctx, "--lines=1"); err != nil { // finds a lack of permission, which --follow does not end for
 		return err
 	}
-	w, err := collect.OpenWriter(ctx, env, nil, s.replay)
+	out := &output{source: s, unsaved: unsaved{}}
+	w, err := collect.OpenWriter(ctx, env, out.unsaved.take, s.replay)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	if w.Position() == nil && env.Config.String("start.from") == "latest" {
-		if err := errors.Join(w.Write(ctx, nil, func(int) []byte { return position{Cursor: last}.encode() }), w.Flush(ctx)); err != nil {
-			return err
-		}
-	}
-	start, err := decodePosition(w.Position())
-	if err != nil {
-		return task.Permanent(err)
-	}
-	findings, err := s.findGap(ctx, env, start)
-	if err != nil {
-		return err
-	}
 	env.OnReport(func() task.Report {
-		return w.Annotate(task.Report{Summary: fmt.Sprintf("entries: %d", env.Meters.Records.Load()), Findings: findings})
+		r := task.Report{Summary: fmt.Sprintf("entries: %d", env.Meters.Records.Load())}
+		if s.tooMany.Load() {
+			r.Findings = []task.Finding{{Code: codeBoots, Bad: true, Text: fmt.Sprintf(
+				"only %d boots of the journal are read; delete old ones with `journalctl --vacuum-time`, and restart the connector", limits.JournalBootsMax)}}
+		}
+		return w.Annotate(r)
 	})
-	return s.follow(ctx, env, w, start)
-}
-
-// findGap reports whether the journal has deleted the last entry that was read, and so perhaps later ones.
-func (s *source) findGap(ctx context.Context, env *task.Env, start position) ([]task.Finding, error) {
-	if start.Cursor == "" {
-		return nil, nil
-	}
-	if first, err := s.firstCursor(ctx, from(start.Cursor)...); err != nil || first == start.Cursor {
-		return nil, err
-	}
-	const text = "the journal no longer has the last entry that was read, so later entries may be lost; a journal that is kept in memory loses them at a reboot"
-	env.Log.Warn(text)
-	return []task.Finding{{Text: text}}, nil
-}
-
-func (s *source) follow(ctx context.Context, env *task.Env, w *collect.Writer, start position) error {
-	reading, stop := context.WithCancelCause(ctx)
-	var reader sync.WaitGroup
-	defer reader.Wait()
-	defer stop(nil)
-	records := make(chan record) // the pipe from journalctl is the only queue
-	env.Go(&reader, func() {
-		err := s.read(reading, start, true, func(r record) error {
-			select {
-			case records <- r:
-				return nil
-			case <-reading.Done():
-				return errEnough
-			}
-		})
-		if err == nil {
-			err = errors.New("journalctl has exited")
-		}
-		stop(err)
-	})
-	due := time.NewTimer(flushTime)
-	defer due.Stop()
-	for p := (pending{}); ; {
-		select {
-		case r := <-records:
-			if len(p.records) == 0 {
-				due.Reset(env.Config.Duration("linger.ms"))
-			}
-			if p.add(r) {
-				continue
-			}
-		case <-due.C:
-		case <-reading.Done():
-			if ctx.Err() != nil {
-				return nil
-			}
-			return errors.Join(context.Cause(reading), p.write(ctx, w))
-		}
-		if len(p.records) > 0 {
-			due.Reset(flushTime)
-		}
-		if err := p.write(ctx, w); err != nil {
-			return err
-		}
-		p = pending{}
-	}
-}
-
-// write writes the records, or saves the last acknowledgement if there are none.
-func (p *pending) write(ctx context.Context, w *collect.Writer) error {
-	if len(p.records) == 0 {
-		return w.Flush(ctx)
-	}
-	return w.Write(ctx, p.records, func(n int) []byte { return p.after[n-1].encode() })
+	out.writer = w
+	return out.run(ctx)
 }

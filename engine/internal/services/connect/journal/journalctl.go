@@ -22,16 +22,12 @@ var errEnough = errors.New("no further entry is needed")
 // journalctl runs the program of that name. Reading the journal's files directly would need cgo, and
 // its JSON output replaces long messages with null.
 type journalctl struct {
-	common  []string // arguments of every run
-	filters []string
+	directory string // "" for the machine's own journal
+	filters   []string
 }
 
 func journalctlOf(c task.Config) journalctl {
-	// Without --merge, --follow shows only the current boot, even after a cursor of an earlier one.
-	j := journalctl{common: []string{"--output=export", "--all", "--no-pager", "--merge"}}
-	if c.Has("directory") {
-		j.common = append(j.common, "--directory="+c.String("directory"))
-	}
+	j := journalctl{directory: c.String("directory")}
 	for _, unit := range c.List("units") {
 		j.filters = append(j.filters, "--unit="+unit)
 	}
@@ -41,13 +37,30 @@ func journalctlOf(c task.Config) journalctl {
 	return j
 }
 
-// from returns the arguments that begin at the entry of a cursor. --after-cursor would skip an entry
-// if the cursor's own has been deleted.
-func from(cursor string) []string {
-	if cursor == "" {
-		return []string{"--no-tail"}
+func (j journalctl) roots() []string {
+	if j.directory != "" {
+		return []string{j.directory}
 	}
-	return []string{"--no-tail", "--cursor=" + cursor}
+	return []string{"/run/log/journal", "/var/log/journal"}
+}
+
+// everywhere returns the arguments that select all files, also those of other machines.
+func (j journalctl) everywhere() []string {
+	if j.directory != "" {
+		return []string{"--merge", "--directory=" + j.directory}
+	}
+	return []string{"--merge"}
+}
+
+// from returns the arguments that read one boot, from the entry of a cursor on. --after-cursor would
+// skip an entry if the cursor's own has been deleted. The cursor is passed without its wall time, so
+// that journalctl cannot fall back to that.
+func from(boot string, c cursor) []string {
+	args := []string{"--no-tail", "_BOOT_ID=" + boot}
+	if c.exists() {
+		args = append(args, fmt.Sprintf("--cursor=s=%s;i=%x;b=%s;m=%x", c.series, c.number, c.boot, c.monotonic))
+	}
+	return args
 }
 
 // firstBytes keeps the start of what is written to it.
@@ -60,10 +73,21 @@ func (f *firstBytes) Write(b []byte) (int, error) {
 
 // each calls visit for each entry, until the output ends or visit returns an error.
 func (j journalctl) each(ctx context.Context, args []string, visit func(*entry) error) error {
+	return execute(ctx, append(args, j.everywhere()...), func(r *bufio.Reader) error {
+		e, err := readEntry(r)
+		if err == nil && e.get("__CURSOR") != nil {
+			err = visit(&e)
+		}
+		return err
+	})
+}
+
+// execute runs journalctl, and calls next until that returns an error, which is io.EOF at the end.
+func execute(ctx context.Context, args []string, next func(*bufio.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var stderr firstBytes
-	cmd := exec.CommandContext(ctx, "journalctl", append(args, j.common...)...)
+	cmd := exec.CommandContext(ctx, "journalctl", append(args, "--output=export", "--all", "--no-pager")...)
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH")} // without the node's secrets, and its socket to systemd
 	cmd.Stderr, cmd.WaitDelay, cmd.SysProcAttr = &stderr, time.Second, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	stdout, err := cmd.StdoutPipe()
@@ -76,10 +100,7 @@ func (j journalctl) each(ctx context.Context, args []string, visit func(*entry) 
 		return fmt.Errorf("start journalctl: %w", err)
 	}
 	for r := bufio.NewReaderSize(stdout, 16<<10); err == nil; {
-		var e entry
-		if e, err = readEntry(r); err == nil && e.get("__CURSOR") != nil {
-			err = visit(&e)
-		}
+		err = next(r)
 	}
 	ended := err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF)
 	if !ended {
@@ -97,11 +118,47 @@ func (j journalctl) each(ctx context.Context, args []string, visit func(*entry) 
 	return err
 }
 
-// firstCursor returns the cursor of the first entry of a run without filters, or "" if there is none.
-func (j journalctl) firstCursor(ctx context.Context, args ...string) (cursor string, _ error) {
+// first returns the first entry of a run, which is empty if there is none.
+func (j journalctl) first(ctx context.Context, args ...string) (*entry, error) {
+	found := &entry{}
 	err := j.each(ctx, args, func(e *entry) error {
-		cursor = string(e.get("__CURSOR"))
+		found = e
 		return errEnough
 	})
-	return cursor, err
+	return found, err
+}
+
+// last returns the last entry of a boot.
+func (j journalctl) last(ctx context.Context, boot string) (cursor, error) {
+	e, err := j.first(ctx, "--reverse", "--lines=1", "_BOOT_ID="+boot)
+	return e.cursor(), err
+}
+
+// seek returns the entry of a cursor as the journal has it now, or else the boot's next entry.
+func (j journalctl) seek(ctx context.Context, boot string, at cursor) (found cursor, _ error) {
+	err := j.each(ctx, from(boot, at), func(e *entry) error {
+		if c := e.cursor(); !at.exists() || c.same(at) || c.compare(at) > 0 {
+			found = c
+			return errEnough
+		}
+		return nil
+	})
+	return found, err
+}
+
+// boots returns the IDs of the boots in one file, or in all files for "". --list-boots would omit boots
+// whose times overlap.
+func (j journalctl) boots(ctx context.Context, file string) (boots []string, _ error) {
+	args := j.everywhere()
+	if file != "" {
+		args = []string{"--file=" + file}
+	}
+	err := execute(ctx, append(args, "--field=_BOOT_ID"), func(r *bufio.Reader) error {
+		line, err := r.ReadSlice('\n')
+		if id := strings.TrimSpace(string(line)); len(id) == 32 && strings.Trim(id, "0123456789abcdef") == "" {
+			boots = append(boots, id)
+		}
+		return err
+	})
+	return boots, err
 }

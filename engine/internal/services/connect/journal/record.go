@@ -11,13 +11,17 @@ import (
 	"cairn/engine/limits"
 )
 
-// position is a place in the journal. The zero value is its start.
+// position is a place in one boot. The zero value is its start.
 type position struct {
 	// Cursor names the last entry that was read.
 	Cursor string `json:"cursor,omitempty"`
 	// Parts is the number of that entry's records that were written, or 0 for all.
 	Parts int `json:"parts,omitempty"`
+	// ByBoot is false in the position of an older release, which stands for all boots.
+	ByBoot bool `json:"by_boot,omitempty"`
 }
+
+func positionAfter(cursor string) position { return position{Cursor: cursor, ByBoot: true} }
 
 func (p position) encode() []byte {
 	encoded, _ := json.Marshal(p) // this type always encodes
@@ -34,7 +38,8 @@ func decodePosition(encoded []byte) (p position, err error) {
 // record is a record with the position after it.
 type record struct {
 	delivery.Record
-	after position
+	after     position
+	truncated bool // it is the last part of a message whose end is missing
 }
 
 func (r *record) size() int {
@@ -112,7 +117,7 @@ func (c converter) records(e *entry) (list []record) {
 		rest = []byte{} // a null value would be a tombstone
 	}
 	for part := 1; part == 1 || len(rest) > 0; part++ {
-		r := record{delivery.Record{Timestamp: max(micros/1000, 0), Key: host, Value: rest, Headers: headers}, position{Cursor: cursor}}
+		r := record{delivery.Record{Timestamp: max(micros/1000, 0), Key: host, Value: rest, Headers: headers}, positionAfter(cursor), false}
 		if len(rest) > limits.LogEntryBytes {
 			r.Value, r.after.Parts = rest[:logline.Cut(rest, limits.LogEntryBytes)], part
 		}
@@ -121,5 +126,6 @@ func (c converter) records(e *entry) (list []record) {
 		}
 		list, rest = append(list, r), rest[len(r.Value):]
 	}
+	list[len(list)-1].truncated = e.messageSize > int64(len(e.message))
 	return list
 }
