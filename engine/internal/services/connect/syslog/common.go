@@ -9,7 +9,7 @@ import (
 //
 //	Mmm dd hh:mm:ss HOST TAG[PID]: TEXT
 //
-// It is a shortcut for parseBSD that allocates only once. FuzzSyslog checks that both agree.
+// It is a shortcut for grammar.parse that allocates only once. FuzzSyslog compares it with a library.
 func parseCommon(f *fields, rest []byte) bool {
 	const stampBytes, hostBytesMax, tagBytesMax = len("Mar 14 08:00:01"), 255, 48
 	if len(rest) <= stampBytes || rest[stampBytes] != ' ' || !isStamp(rest) {
@@ -22,6 +22,11 @@ func parseCommon(f *fields, rest []byte) bool {
 	}
 	tagEnd := nameEnd(rest, hostEnd+1, tagBytesMax)
 	if tagEnd < 0 {
+		return false
+	}
+	// A number is a year or Cisco's counter. A tag in capitals with a slash is Huawei's, and CEF is none.
+	tag := rest[hostEnd+1 : tagEnd]
+	if isNumber(rest[host:hostEnd]) || isNumber(tag) || tag[0] <= 'Z' && bytes.IndexByte(tag, '/') > 0 || string(tag) == "CEF" {
 		return false
 	}
 	end := tagEnd
@@ -40,6 +45,11 @@ func parseCommon(f *fields, rest []byte) bool {
 	}
 	f.textStart += end + len(": ")
 	return true
+}
+
+func isNumber(b []byte) bool {
+	_, digits := number(b)
+	return digits == len(b)
 }
 
 // nameEnd returns the position of the byte after a name, or -1 if there is no such name or byte.

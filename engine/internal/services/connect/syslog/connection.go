@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 	"cairn/platform/door"
 )
@@ -37,6 +39,7 @@ type connection struct {
 	buf     []byte // small, or a large buffer
 	pending []byte // the part of buf that has been read, but not consumed
 	ended   bool   // the sender has closed the connection, or it has failed
+	broken  bool   // it has failed
 }
 
 func newConnection(s *server, raw *net.TCPConn) *connection {
@@ -55,6 +58,8 @@ func (c *connection) serve(reading, writing context.Context) error {
 	c.small, c.parser = make([]byte, limits.SyslogBufferBytes), newParser()
 	c.buf = c.small
 	defer c.useSmallBuffer()
+	keepOpen := context.AfterFunc(writing, func() { _ = c.raw.Close() })
+	defer keepOpen()
 	protocol, err := c.detect(reading)
 	switch {
 	case err != nil || len(c.pending) == 0:
@@ -64,12 +69,31 @@ func (c *connection) serve(reading, writing context.Context) error {
 	case protocol == relp || protocol == tlsRELP:
 		return c.serveRELP(reading, writing)
 	}
-	return c.each(reading, &streamFramer{}, func(p piece) error {
+	keepOpen()
+	return c.serveStream(reading, writing)
+}
+
+// serveStream reads messages that the sender will not repeat. So a stopping task still reads those
+// that the kernel has received: it stores them until stopTime, and then counts them.
+func (c *connection) serveStream(reading, writing context.Context) error {
+	draining, stop := context.WithCancel(context.Background())
+	defer stop()
+	defer context.AfterFunc(reading, func() { time.AfterFunc(stopTime+countTime, stop) })()
+	defer context.AfterFunc(draining, func() { _ = c.raw.Close() })()
+	err := c.each(draining, &streamFramer{}, func(p piece) error {
+		if p.missing > 0 || p.unended && (c.broken || reading.Err() != nil) {
+			c.server.env.Incident(task.Incident{Code: codeTruncated, Effect: task.Altered, Records: 1,
+				Text: "the connection from " + c.peer + " ended in the middle of a message, of which only the start is stored"})
+		}
 		if len(p.data) > 0 {
 			c.server.produce(writing, c.record(p), nil)
 		}
 		return nil
 	})
+	if !c.ended || draining.Err() != nil && c.broken {
+		c.server.noteUnstored(0)
+	}
+	return err
 }
 
 func notEnabled(protocol string) error {
@@ -150,7 +174,7 @@ func (c *connection) fill(nulEndsLine bool) supply {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return quiet
 	}
-	if c.ended = err != nil; c.ended && n == 0 {
+	if c.ended, c.broken = err != nil, err != nil && err != io.EOF; c.ended && n == 0 {
 		return closed
 	}
 	return more

@@ -22,6 +22,10 @@ const (
 type piece struct {
 	data        []byte
 	first, last bool
+	// missing is the number of bytes of a counted message that have never arrived, and unended means
+	// that the stream has ended in place of a trailer.
+	missing int
+	unended bool
 	// txn and command are those of a RELP frame.
 	txn     int
 	command string
@@ -79,7 +83,7 @@ func (f *streamFramer) countedPiece(buf []byte, start, length int, s supply) (pi
 	p, n := piece{first: start > 0, last: true}, min(length, len(buf)-start)
 	switch {
 	case n == length || s == closed:
-		f.remaining = 0
+		f.remaining, p.missing = 0, length-n
 	case s == full:
 		n = logline.Cut(buf[start:], n-1)
 		p.last, f.remaining = false, length-n
@@ -100,6 +104,7 @@ func (f *streamFramer) linePiece(buf []byte, s supply) (piece, int) {
 		p.data = bytes.TrimSuffix(line, []byte("\r"))
 	case s == closed || s == quiet:
 		p.data, n = bytes.TrimSuffix(line, []byte{0}), len(line)
+		p.unended = len(p.data) == n
 	case s == full:
 		n = logline.Cut(line, len(line)-1) // the last byte may begin a trailer
 		p.data, p.last = line[:n], false

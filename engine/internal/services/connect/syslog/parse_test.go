@@ -3,11 +3,13 @@ package syslog
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/leodido/go-syslog/v4/rfc3164"
 	"pgregory.net/rapid"
 
 	"cairn/engine/internal/services/logline"
@@ -70,9 +72,13 @@ func TestHeadersOfRealSenders(t *testing.T) {
 }
 
 func checkShortcut(t interface{ Fatalf(string, ...any) }, rest []byte) {
-	var short, long fields
-	if p := newParser(); parseCommon(&short, rest) && (!p.parseBSD(&long, p.bsd, "<0>", rest) || fmt.Sprint(short) != fmt.Sprint(long)) {
-		t.Fatalf("%q: the shortcut gives %+v, and the library %+v", rest, short, long)
+	var short fields
+	if !parseCommon(&short, rest) {
+		return
+	}
+	parsed, err := rfc3164.NewMachine().Parse(fmt.Appendf(nil, "<0>%stext", rest[:short.textStart]))
+	if m, ok := parsed.(*rfc3164.SyslogMessage); err != nil || !ok || text(m.Hostname) != short.host || text(m.Appname) != short.app || text(m.ProcID) != short.pid {
+		t.Fatalf("%q: the shortcut gives %+v, and the library %+v, %v", rest, short, parsed, err)
 	}
 }
 
@@ -83,7 +89,7 @@ func TestShortcutAgreesWithTheLibrary(t *testing.T) {
 
 // FuzzSyslog passes a stream through both framers and the parser.
 func FuzzSyslog(f *testing.F) {
-	for _, s := range samples {
+	for _, s := range slices.Concat(samples, deviceSamples) {
 		f.Add([]byte(s[0]))
 		f.Add(fmt.Appendf(nil, "%d %s%[2]s\n", len(s[0]), s[0]))
 		f.Add(fmt.Appendf(nil, "1 open 0\n2 syslog %d %s\n", len(s[0]), s[0]))

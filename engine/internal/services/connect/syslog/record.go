@@ -48,12 +48,13 @@ type assembler struct {
 	peer   string
 	fields fields
 	part   int // of the current message; 0 if it is not split
+	size   int // of the current message so far
 }
 
 // record returns a record that shares no memory with the piece.
 func (a *assembler) record(p piece) *envelope {
 	if p.first {
-		a.fields, a.part = a.parser.parse(p.data), 0
+		a.fields, a.part, a.size = a.parser.parse(p.data), 0, 0
 	} else {
 		a.fields.textStart, a.fields.data = 0, nil
 	}
@@ -64,6 +65,10 @@ func (a *assembler) record(p piece) *envelope {
 	all := [...][2]string{
 		{logline.Host, cmp.Or(f.host, a.peer)}, {logline.Severity}, {logline.Facility}, {logline.App, f.app}, {logline.PID, f.pid},
 		{logline.MsgID, f.msgID}, {logline.Time, f.time}, {logline.Peer, a.peer}, {logline.TextStart, positive(f.textStart)}, {logline.Part, positive(a.part)},
+		{logline.Truncated},
+	}
+	if a.size += len(p.data); p.missing > 0 {
+		all[len(all)-1][1] = positive(a.size + p.missing)
 	}
 	if f.priority >= 0 {
 		all[1][1], all[2][1] = logline.Level(f.priority%8).String(), logline.FacilityName(f.priority/8)

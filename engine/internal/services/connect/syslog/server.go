@@ -21,10 +21,25 @@ import (
 const (
 	// stopTime is how long a stopping task may take to store and acknowledge what it has read.
 	stopTime = 2500 * time.Millisecond
+	// countTime is how long it then takes at most to count the messages that it could not store.
+	countTime = 500 * time.Millisecond
 	// evictAfter is how long a connection must have been silent before a new one may replace it.
 	evictAfter = time.Minute
-	// recent is how long the doctor mentions a drop or a refusal.
+	// recent is how long the doctor mentions a refusal.
 	recent = time.Hour
+)
+
+// The codes of findings.
+const (
+	// UDP datagrams arrived faster than they could be stored, and the kernel dropped them.
+	codeDropped task.Code = "syslog-datagrams-dropped"
+	// The task stopped before it could store the messages that it had received over UDP, TCP or TLS.
+	codeUnstored task.Code = "syslog-messages-unstored"
+	// A connection ended in the middle of a message, of which only the start is stored.
+	codeTruncated task.Code = "syslog-message-truncated"
+	// Connections were refused within the last hour: for their protocol, their certificate, or the limit
+	// `max.connections`.
+	codeRefused task.Code = "syslog-connections-refused"
 )
 
 // producer is the part of task.Producer that a server uses. Tests replace it.
@@ -44,15 +59,18 @@ type server struct {
 	largeBuffers   chan struct{} // holds a token for each large buffer that is in use
 	group          sync.WaitGroup
 	dropped        atomic.Int64
-	envelopes      sync.Pool
-	seldom         observe.Seldom
+	// unstored counts the records that are not durable, and that no sender will repeat. stored is their
+	// callback.
+	unstored  atomic.Int64
+	stored    func(error)
+	envelopes sync.Pool
+	seldom    observe.Seldom
 
 	mu          sync.Mutex // protects the fields below; only sockets are called while it is held
 	connections map[*connection]struct{}
 	refused     int64
 	refusal     string        // the latest reason
-	refusedAt   time.Duration // by the monotonic clock, like droppedAt
-	droppedAt   time.Duration
+	refusedAt   time.Duration // by the monotonic clock
 }
 
 func run(ctx context.Context, env *task.Env) error {
@@ -65,6 +83,9 @@ func run(ctx context.Context, env *task.Env) error {
 	s.producer, err = env.NewProducer(ctx, env.Config.String("topic"),
 		kgo.ProducerLinger(env.Config.Duration("linger.ms")), kgo.ProducerBatchCompression(kgo.SnappyCompression()))
 	if err != nil {
+		if n := s.discardQueued(); n > 0 {
+			s.noteUnstored(n)
+		}
 		return err
 	}
 	s.serve(ctx)
@@ -75,6 +96,11 @@ func newServer(ctx context.Context, env *task.Env) (s *server, err error) {
 	s = &server{
 		env: env, protocols: env.Config.List("protocols"), connectionsMax: env.MemoryBytes / (16 << 10), connections: map[*connection]struct{}{},
 		largeBuffers: make(chan struct{}, env.MemoryBytes/4/limits.SyslogMessageBytes),
+	}
+	s.stored = func(err error) {
+		if err == nil {
+			s.unstored.Add(-1)
+		}
 	}
 	if env.Config.Has("max.connections") {
 		s.connectionsMax = int(env.Config.Int("max.connections"))
@@ -102,18 +128,31 @@ func (s *server) serve(ctx context.Context) {
 	}
 	<-ctx.Done()
 	defer time.AfterFunc(stopTime, abort).Stop()
-	s.countDrops()
-	s.sockets.close()
+	sockets{stream: s.sockets.stream}.close()
+	if s.sockets.datagram != nil {
+		_ = s.sockets.datagram.SetReadDeadline(time.Now()) // receive empties the socket, and closes it
+	}
 	var flushing sync.WaitGroup
 	s.env.Go(&flushing, func() { _ = s.producer.Flush(writing) }) // ends the linger, for which RELP senders wait
 	s.group.Wait()
 	_ = s.producer.Flush(writing) // the producer has reported any failure
 	flushing.Wait()
+	if n := s.unstored.Load(); n > 0 {
+		s.noteUnstored(n)
+	}
 }
 
-// produce blocks while the producer's buffer is full. done may be nil.
+func (s *server) noteUnstored(n int64) {
+	s.env.Incident(task.Incident{Code: codeUnstored, Effect: task.Gap, Records: n,
+		Text: "the task stopped before topic " + s.env.Config.String("topic") + " had accepted all received messages; only RELP senders repeat them"})
+}
+
+// produce blocks while the producer's buffer is full. done is nil if the sender gets no acknowledgement.
 func (s *server) produce(ctx context.Context, e *envelope, done func(error)) {
-	e.then = done
+	if e.then = done; done == nil {
+		e.then = s.stored
+		s.unstored.Add(1)
+	}
 	s.producer.Produce(ctx, &e.Record, e.done)
 }
 
@@ -139,7 +178,6 @@ func (s *server) accept(reading, writing context.Context) {
 			defer s.release(c)
 			// Closing only the reading side lets the last acknowledgements leave.
 			defer context.AfterFunc(reading, func() { _ = raw.CloseRead() })()
-			defer context.AfterFunc(writing, func() { _ = raw.Close() })()
 			if err := c.serve(reading, writing); err != nil && reading.Err() == nil {
 				s.refuse(c.peer, err)
 			}
@@ -205,12 +243,8 @@ func (s *server) report() task.Report {
 	d, now := details{len(s.connections), s.refused, s.dropped.Load()}, s.env.Clock.Now().Mono
 	r := task.Report{Details: d, Summary: fmt.Sprintf("listening on %s (%s); connections: %d, messages: %d, dropped datagrams: %d",
 		s.env.Config.String("listen"), strings.Join(s.protocols, ", "), d.Connections, s.env.Meters.Records.Load(), d.DroppedDatagrams)}
-	if d.DroppedDatagrams > 0 && now-s.droppedAt < recent {
-		r.Findings = append(r.Findings, task.Finding{Bad: true, Text: fmt.Sprintf(
-			"UDP datagrams arrived faster than they could be stored (dropped: %d); send over RELP or TCP, or raise net.core.rmem_max", d.DroppedDatagrams)})
-	}
 	if s.refused > 0 && now-s.refusedAt < recent {
-		r.Findings = append(r.Findings, task.Finding{Text: fmt.Sprintf("connections were refused (%d), most recently from %s", s.refused, s.refusal)})
+		r.Findings = append(r.Findings, task.Finding{Code: codeRefused, Text: fmt.Sprintf("connections were refused (%d), most recently from %s", s.refused, s.refusal)})
 	}
 	return r
 }

@@ -42,6 +42,8 @@ type rig struct {
 	*server
 	t       *testing.T
 	records handOver
+	stop    func()
+	done    chan struct{}
 }
 
 func start(t *testing.T, settings map[string]string) *rig {
@@ -55,10 +57,11 @@ func start(t *testing.T, settings map[string]string) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, done := &rig{s, t, make(handOver)}, make(chan struct{})
+	ctx, stop := context.WithCancel(t.Context())
+	r := &rig{s, t, make(handOver), stop, make(chan struct{})}
 	s.producer = r.records
-	go func() { s.serve(t.Context()); close(done) }()
-	t.Cleanup(func() { <-done })
+	go func() { s.serve(ctx); close(r.done) }()
+	t.Cleanup(func() { <-r.done })
 	return r
 }
 
@@ -153,8 +156,41 @@ func TestEveryDatagramIsStoredOrCounted(t *testing.T) {
 			t.Fatalf("%d stored; %s", stored, r.report().Summary)
 		}
 	}
-	if lost := r.env.Meters.Lost.Load(); lost == 0 || stored+lost != sent || !r.report().Findings[0].Bad {
+	if lost := r.env.Meters.Lost.Load(); lost == 0 || stored+lost != sent || tasktest.Incidents(r.env)[codeDropped].Records != lost {
 		t.Errorf("%d stored and %d lost of %d", stored, lost, sent)
+	}
+}
+
+func TestAStoppingTaskStoresOrCountsWhatHasArrived(t *testing.T) {
+	for _, network := range []string{"udp", "tcp"} {
+		for _, accepted := range []int64{2, 10} {
+			t.Run(fmt.Sprint(network, accepted), func(t *testing.T) {
+				r := start(t, map[string]string{"protocols": network})
+				c := r.dial(network, "first\n")
+				r.next().done(nil)
+				for range 10 {
+					io.WriteString(c, strings.Repeat("x", 2000)+"\n")
+				}
+				r.stop()
+				for range accepted {
+					r.next().done(nil)
+				}
+				<-r.done
+				gap, reported := tasktest.Incidents(r.env)[codeUnstored]
+				if reported != (accepted < 10) || gap.Records != 10-accepted {
+					t.Errorf("%d of 10 messages are stored, and the incident is %+v", accepted, gap)
+				}
+			})
+		}
+	}
+}
+
+func TestAMessageThatIsCutShortIsMarkedAndCounted(t *testing.T) {
+	r := start(t, map[string]string{"protocols": "tcp"})
+	r.dial("tcp", "99 <1>cut short").Close()
+	p := r.next()
+	if last := p.Headers[len(p.Headers)-1]; last.Key != "truncated" || string(last.Value) != "99" || tasktest.Incidents(r.env)[codeTruncated].Records != 1 {
+		t.Errorf("the headers are %q, and the incidents %v", p.Headers, tasktest.Incidents(r.env))
 	}
 }
 

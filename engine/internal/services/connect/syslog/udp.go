@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 	"time"
 	"unsafe"
@@ -13,18 +14,29 @@ import (
 	"cairn/engine/limits"
 )
 
-// dropsInterval is how often the metric of dropped datagrams is updated.
-const dropsInterval = 5 * time.Second
+const (
+	// dropsInterval is how often dropped datagrams are counted.
+	dropsInterval = 5 * time.Second
+	// discardedMax ends the counting of queued datagrams if senders keep the queue full.
+	discardedMax = 1 << 16
+)
 
-// receive stores each datagram as one message (RFC 5426).
+// receive stores each datagram as one message (RFC 5426). When the socket's deadline expires, it stores
+// those that are queued, and closes the socket.
 func (s *server) receive(ctx context.Context) {
 	_ = s.sockets.datagram.SetReadBuffer(s.env.MemoryBytes / 2) // the kernel may grant less
 	buf, a := make([]byte, limits.SyslogMessageBytes), assembler{parser: newParser(), pool: &s.envelopes}
 	var last netip.Addr
-	for {
+	defer sockets{datagram: s.sockets.datagram}.close()
+	defer func() { s.unstored.Add(s.discardQueued()) }()
+	for draining := false; !draining || s.queued(); {
 		n, from, err := s.sockets.datagram.ReadFromUDPAddrPort(buf)
 		switch {
-		case errors.Is(err, net.ErrClosed):
+		case errors.Is(err, os.ErrDeadlineExceeded) && !draining:
+			draining = true
+			_ = s.sockets.datagram.SetReadDeadline(time.Now().Add(stopTime))
+			continue
+		case errors.Is(err, os.ErrDeadlineExceeded):
 			return
 		case err != nil:
 			s.env.Fail(err)
@@ -39,34 +51,55 @@ func (s *server) receive(ctx context.Context) {
 	}
 }
 
+func (s *server) queued() bool {
+	queuedBytes, _, _ := socketCounters(s.sockets.datagram)
+	return queuedBytes > 0
+}
+
+// discardQueued empties the socket before it is closed, and returns the number of datagrams.
+func (s *server) discardQueued() (n int64) {
+	if s.sockets.datagram == nil {
+		return 0
+	}
+	defer s.countDrops()
+	_ = s.sockets.datagram.SetReadDeadline(time.Now().Add(countTime))
+	for buf := make([]byte, 1); n < discardedMax && s.queued(); n++ {
+		if _, err := s.sockets.datagram.Read(buf); err != nil {
+			break
+		}
+	}
+	return n
+}
+
 func (s *server) watchDrops(ctx context.Context) {
 	for task.Sleep(ctx, dropsInterval) {
 		s.countDrops()
 	}
 }
 
-// countDrops adds the datagrams that the kernel has dropped since the last call to the meters.
+// countDrops reports the datagrams that the kernel has dropped since the last call.
 func (s *server) countDrops() {
 	if s.sockets.datagram == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	total, ok := socketDrops(s.sockets.datagram)
+	_, total, ok := socketCounters(s.sockets.datagram)
 	if added := int64(total - uint32(s.dropped.Load())); ok && added > 0 { // the kernel's counter wraps
 		s.dropped.Add(added)
-		s.env.Meters.Lost.Add(added)
-		s.droppedAt = s.env.Clock.Now().Mono
+		s.env.Incident(task.Incident{Code: codeDropped, Effect: task.Dropped, Records: added,
+			Text: "UDP datagrams arrived faster than they could be stored; send over RELP or TCP, or raise net.core.rmem_max"})
+		s.env.Settle(task.Outcome{Inputs: added, Dropped: added})
 	}
 }
 
-// socketDrops reads SK_MEMINFO_DROPS by the socket option SO_MEMINFO. The option SO_RXQ_OVFL would
-// report drops only with the next datagram, which may never come.
-func socketDrops(c *net.UDPConn) (drops uint32, ok bool) {
+// socketCounters reads SK_MEMINFO_RMEM_ALLOC and SK_MEMINFO_DROPS by the socket option SO_MEMINFO. The
+// option SO_RXQ_OVFL would report drops only with the next datagram, which may never come.
+func socketCounters(c *net.UDPConn) (queuedBytes, drops uint32, ok bool) {
 	const soMeminfo, dropsIndex = 55, 8
 	raw, err := c.SyscallConn()
 	if err != nil {
-		return 0, false
+		return 0, 0, false
 	}
 	var info [dropsIndex + 1]uint32
 	size := uint32(unsafe.Sizeof(info))
@@ -74,5 +107,5 @@ func socketDrops(c *net.UDPConn) (drops uint32, ok bool) {
 		_, _, errno := syscall.Syscall6(syscall.SYS_GETSOCKOPT, fd, syscall.SOL_SOCKET, soMeminfo, uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
 		ok = errno == 0
 	})
-	return info[dropsIndex], ok && err == nil
+	return info[0], info[dropsIndex], ok && err == nil
 }
