@@ -189,9 +189,12 @@ func (r *rig) wantIncidents(codes ...task.Code) {
 }
 
 func (r *rig) wantIdle() {
-	commits := r.env.State.(*tasktest.State).Commits()
-	r.settle()
+	stored := len(r.stored)
 	r.stop()
+	if r.settle(); len(r.stored) != stored {
+		r.t.Fatalf("a restart stores %.60q", values(r.stored[stored:]))
+	}
+	commits := r.env.State.(*tasktest.State).Commits()
 	if r.settle(); r.env.State.(*tasktest.State).Commits() != commits {
 		r.t.Fatalf("an idle connector writes its state")
 	}
