@@ -163,6 +163,9 @@ func TestDelivery(t *testing.T) {
 		"retries": retriesKeepOrderAndKey, "rejections": onlyRejectedRecordsAreDeadLetters, "restart": aNewTaskRepeatsTheSameRequest,
 		"losses": lossesAreCounted, "transactions": onlyCommittedRecordsAreSent, "offsets": offsetsCanBeChanged, "partitions": manyPartitionsInOrder,
 		"decompressed": oversizedAfterDecompression,
+		"conflict":     aConflictAfterALostResponseKeepsTheKey, "outage": rejectingEverythingIsAnOutage, "bulk": bulkErrorsAreNotSilent,
+		"bad-400": aBadRecordIsPassed(400, "1", "a", "b", "bad"), "bad-409": aBadRecordIsPassed(409, "9", "a", "b", "bad"),
+		"bad-500": aBadRecordIsPassed(500, "1", "bad", "bad", "a", "b"), "bad-reset": aBadRecordIsPassed(0, "9", "a", "bad", "b"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

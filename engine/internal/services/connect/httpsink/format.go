@@ -6,6 +6,7 @@ import (
 	"errors"
 	"unicode/utf8"
 
+	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/records"
 )
 
@@ -58,20 +59,20 @@ func (f format) encode(topic string, r *records.Record) ([]byte, error) {
 }
 
 // join returns the body that consists of the encoded records.
-func (f format) join(items []item) []byte {
+func (f format) join(items []dispatch.Item) []byte {
 	if f == rawFormat {
-		return items[0].encoded
+		return items[0].Data
 	}
 	size := 1
 	for _, x := range items {
-		size += len(x.encoded) + 1
+		size += len(x.Data) + 1
 	}
 	body, separator := make([]byte, 0, size), byte('\n')
 	if f != linesFormat {
 		body, separator = append(body, '['), ','
 	}
 	for _, x := range items {
-		body = append(append(body, x.encoded...), separator)
+		body = append(append(body, x.Data...), separator)
 	}
 	if f != linesFormat {
 		body[len(body)-1] = ']'

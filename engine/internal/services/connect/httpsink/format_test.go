@@ -9,6 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"cairn/engine/internal/services/connect/dispatch"
+	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
 )
@@ -19,11 +21,11 @@ func TestValuesCannotChangeTheStructureOfABody(t *testing.T) {
 		rapid.SampledFrom([]string{`1,2`, `],[`, "{\n \"a\": 1\r\n}\n", "a\nb", "m v=1\n", `"\xff"`, "\uFEFF{}", ""}), func(s string) []byte { return []byte(s) }))
 	rapid.Check(t, func(t *rapid.T) {
 		f := rapid.SampledFrom([]format{recordsFormat, jsonFormat, linesFormat}).Draw(t, "format")
-		var items []item
+		var items []dispatch.Item
 		for _, value := range rapid.SliceOfN(values, 1, 5).Draw(t, "values") {
 			r := &records.Record{Value: value}
 			if encoded, err := f.encode("t", r); err == nil {
-				items = append(items, item{r, encoded})
+				items = append(items, dispatch.Item{Record: r, Data: encoded})
 			} else if f == recordsFormat {
 				t.Fatal(err)
 			}
@@ -54,10 +56,13 @@ func TestRecordsFormat(t *testing.T) {
 }
 
 func TestVerdicts(t *testing.T) {
-	for want, statuses := range map[verdict][]int{accepted: {200, 202, 204}, retry: {301, 307, 401, 403, 404, 407, 408, 429, 500, 503}, rejected: {400, 409, 413, 415, 422}} {
+	for want, statuses := range map[peer.Signal][]int{
+		peer.Accepted: {200, 202, 204}, peer.Unavailable: {301, 307, 401, 407, 429, 503}, peer.Oversized: {413},
+		peer.Unexplained: {403, 404, 408, 409, 500, 502}, peer.Rejected: {400, 415, 422},
+	} {
 		for _, status := range statuses {
-			if got := verdictOf(status); got != want {
-				t.Errorf("status %d: verdict %d, want %d", status, got, want)
+			if got := peer.SignalOfStatus(status); got != want {
+				t.Errorf("status %d: signal %d, want %d", status, got, want)
 			}
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/engine/internal/services/connect/peer"
 )
 
 // retryAfterMax limits the delay that a server can ask for.
@@ -18,31 +20,6 @@ type reply struct {
 	body       string
 }
 
-// verdict is what a status means for the records of a request.
-type verdict uint8
-
-const (
-	accepted verdict = iota
-	// retry is for faults of the server, and for those of the connector's settings. Neither is a
-	// reason to give up a record.
-	retry
-	rejected
-)
-
-func verdictOf(status int) verdict {
-	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusProxyAuthRequired, http.StatusRequestTimeout, http.StatusTooManyRequests:
-		return retry
-	}
-	switch status / 100 {
-	case 2:
-		return accepted
-	case 4:
-		return rejected
-	}
-	return retry
-}
-
 func (r *reply) asError() error {
 	advice := ""
 	switch {
@@ -50,6 +27,8 @@ func (r *reply) asError() error {
 		advice = "; redirects are not followed, so set url to the final address"
 	case r.status == http.StatusUnauthorized || r.status == http.StatusForbidden:
 		advice = "; check the credentials"
+	case peer.SignalOfStatus(r.status) == peer.Rejected:
+		advice = "; if it rejects every record, check format and content.type"
 	case r.status == http.StatusNotFound:
 		advice = "; check the URL's path"
 	}

@@ -5,18 +5,18 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
@@ -29,6 +29,11 @@ const (
 	idleTimeout       = 90 * time.Second
 	// excerptRunes is how much of a response's body a dead letter quotes.
 	excerptRunes = 300
+	// timeoutDoublingsMax limits how often the timeout of a request doubles. A proxy that buffers the
+	// upload hides its progress.
+	timeoutDoublingsMax = 3
+	// runningTimeouts is for how many timeouts a 409 can mean that an earlier attempt still runs.
+	runningTimeouts = 10
 )
 
 // sender sends a task's requests.
@@ -39,12 +44,11 @@ type sender struct {
 	format format
 	header http.Header
 	gzip   *gzip.Writer // created on first use
-}
 
-// item is a record with its part of a body.
-type item struct {
-	record  *records.Record
-	encoded []byte
+	dispatcher *dispatch.Dispatcher
+	// took is the duration of the last accepted request.
+	took         time.Duration
+	loggedErrors bool
 }
 
 func newSender(env *task.Env) (*sender, error) {
@@ -73,6 +77,10 @@ func newSender(env *task.Env) (*sender, error) {
 	if c.String(compressionSetting) == "gzip" {
 		s.header.Set("Content-Encoding", "gzip")
 	}
+	s.dispatcher = dispatch.New(env, s.peer, dispatch.Link{
+		Encode: func(b *sink.Batch, r *records.Record) ([]byte, error) { return s.format.encode(b.Topic, r) },
+		Send:   s.send, Route: s.route, Responds: s.responds, AcceptsEmpty: s.acceptsEmpty,
+	})
 	return s, nil
 }
 
@@ -81,23 +89,27 @@ func (s *sender) urlOf(topic string, partition int32) string {
 	return expandURL(c.String(urlSetting), topic, strconv.Itoa(int(partition)), c.String(urlSecretSetting))
 }
 
+func (s *sender) route(b *sink.Batch) string { return s.urlOf(b.Topic, b.Partition) }
+
 // deliver implements sink.Target.
 func (s *sender) deliver(ctx context.Context, batches []*sink.Batch) (int, error) {
-	for done, b := range batches {
-		if err := s.deliverBatch(ctx, b); err != nil {
-			return done, err
+	return s.dispatcher.Deliver(ctx, batches, func() (int, error) {
+		for done, b := range batches {
+			if err := s.deliverBatch(ctx, b); err != nil {
+				return done, err
+			}
 		}
-	}
-	return len(batches), nil
+		return len(batches), nil
+	})
 }
 
 func (s *sender) deliverBatch(ctx context.Context, b *sink.Batch) error {
-	items := make([]item, 0, len(b.Records))
+	items := make([]dispatch.Item, 0, len(b.Records))
 	for i := range b.Records {
 		r := &b.Records[i]
 		encoded, err := s.format.encode(b.Topic, r)
 		if err == nil {
-			items = append(items, item{r, encoded})
+			items = append(items, dispatch.Item{Batch: b, Record: r, Data: encoded})
 		} else if err := b.DeadLetter(ctx, s.env, r, err); err != nil {
 			return err
 		}
@@ -107,60 +119,101 @@ func (s *sender) deliverBatch(ctx context.Context, b *sink.Batch) error {
 		size = 1
 	}
 	for part := range slices.Chunk(items, size) {
-		if err := s.send(ctx, b, part); err != nil {
+		if err := s.dispatcher.Send(ctx, part); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// send retries a request until the server accepts or rejects it. It halves a rejected request, so
-// that only the records which the server rejects on their own become dead letters.
-func (s *sender) send(ctx context.Context, b *sink.Batch, items []item) error {
-	reply, err := s.sendUntilFinal(ctx, b, items)
-	switch {
-	case err != nil:
-		return err
-	case verdictOf(reply.status) == accepted:
-		for _, x := range items {
-			b.Delivered(s.env, x.record)
+// send implements dispatch.Link.
+func (s *sender) send(ctx context.Context, items []dispatch.Item, a dispatch.Attempt) dispatch.Result {
+	b, body := items[0].Batch, s.format.join(items)
+	q, began := s.newRequest(b, idempotencyKey(b, items, body), body), time.Now()
+	timeout := q.timeout
+	q.timeout = min(max(timeout, 2*s.took)<<min(a.Timeouts, timeoutDoublingsMax), timeout<<timeoutDoublingsMax)
+	response, err := s.do(ctx, q)
+	if err != nil {
+		return dispatch.Result{
+			Signal: peer.SignalOfError(err, q.conn.Load() != nil), Err: err,
+			Unanswered: q.connections.Load() > 0, TimedOut: errors.Is(err, errTimeout) && q.conn.Load() != nil,
 		}
-		return nil
-	case len(items) == 1:
-		return b.DeadLetter(ctx, s.env, items[0].record, fmt.Errorf("%w: %.*q", reply.asError(), excerptRunes, s.redact(reply.body)))
 	}
-	if err := s.send(ctx, b, items[:len(items)/2]); err != nil {
-		return err
+	r, resent := s.resultOf(response), q.connections.Load() > 1
+	switch {
+	case r.Signal == peer.Accepted:
+		if s.took = time.Since(began); reportsErrors(response.body) {
+			r = s.judgeErrors(items, response)
+		}
+	case response.status == http.StatusConflict && (a.Unsettled || resent) && a.Age < max(runningTimeouts*timeout, time.Minute):
+		r.Signal = peer.Unavailable // as the IETF's draft for Idempotency-Key has it
 	}
-	return s.send(ctx, b, items[len(items)/2:])
+	r.MaybeStored = r.MaybeStored || resent
+	return r
 }
 
-func (s *sender) sendUntilFinal(ctx context.Context, b *sink.Batch, items []item) (reply, error) {
-	body := s.format.join(items)
-	key, target := idempotencyKey(b, items, body), s.urlOf(b.Topic, b.Partition)
+func (s *sender) resultOf(response reply) dispatch.Result {
+	status := response.status
+	r := dispatch.Result{Signal: peer.SignalOfStatus(status), Delay: response.retryAfter}
+	if r.Signal == peer.Accepted {
+		return r
+	}
+	r.Err = response.asError()
+	r.Reason = fmt.Errorf("%w: %s", r.Err, s.excerpt(response))
+	r.Denied = status == http.StatusForbidden || status == http.StatusNotFound
+	// InfluxDB stores the valid lines of a request that it rejects.
+	r.MaybeStored = status/100 == 5 && r.Signal == peer.Unexplained || strings.Contains(response.body, "partial write")
+	switch {
+	case slices.Contains(s.env.Config.List(statusesSetting), strconv.Itoa(status)):
+		r.Signal = peer.Invalid
+	case response.retryAfter > 0:
+		r.Signal = peer.Unavailable
+	}
+	return r
+}
+
+func (s *sender) newRequest(b *sink.Batch, key string, body []byte) *request {
 	if s.header.Get("Content-Encoding") != "" {
 		body = s.compress(body)
 	}
-	for {
-		r, err := s.request(ctx, s.env.Config.String(methodSetting), target, key, body)
-		if err == nil && verdictOf(r.status) != retry {
-			s.peer.Succeeded()
-			return r, nil
-		}
-		if err == nil {
-			err = r.asError()
-		}
-		if !s.peer.Failed(ctx, err, r.retryAfter) {
-			return r, ctx.Err()
-		}
+	return &request{method: s.env.Config.String(methodSetting), url: s.route(b), key: key, body: body, timeout: s.timeout()}
+}
+
+// timeout is capped, so that its multiples cannot overflow.
+func (s *sender) timeout() time.Duration {
+	const year = 365 * 24 * time.Hour
+	return min(s.env.Config.Duration(timeoutSetting), year)
+}
+
+func (s *sender) head(ctx context.Context, url string) (reply, error) {
+	return s.do(ctx, &request{method: http.MethodHead, url: url, timeout: s.timeout()})
+}
+
+// responds implements dispatch.Link.
+func (s *sender) responds(ctx context.Context, b *sink.Batch) bool {
+	_, err := s.head(ctx, s.route(b))
+	return err == nil
+}
+
+// acceptsEmpty implements dispatch.Link. An empty body is a record in the format raw, and with PUT or
+// PATCH it could erase a resource. The key is new, so that no stored response is returned.
+func (s *sender) acceptsEmpty(ctx context.Context, b *sink.Batch) bool {
+	if s.format == rawFormat || s.env.Config.String(methodSetting) != http.MethodPost {
+		return false
 	}
+	var body []byte
+	if s.format != linesFormat {
+		body = []byte("[]")
+	}
+	response, err := s.do(ctx, s.newRequest(b, strconv.Quote(rand.Text()), body))
+	return err == nil && response.status/100 == 2
 }
 
 // idempotencyKey is the same exactly for the same records in the same body. It is a quoted string, as
 // the IETF's draft for the header requires.
-func idempotencyKey(b *sink.Batch, items []item, body []byte) string {
+func idempotencyKey(b *sink.Batch, items []dispatch.Item, body []byte) string {
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%s %d %d %d\n", b.Stream, b.Partition, items[0].record.Offset, items[len(items)-1].record.Offset)
+	_, _ = fmt.Fprintf(h, "%s %d %d %d\n", b.Stream, b.Partition, items[0].Record.Offset, items[len(items)-1].Record.Offset)
 	h.Write(body)
 	sum := h.Sum(nil)
 	return fmt.Sprintf(`"%x-%x-%x-%x-%x"`, sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
@@ -177,34 +230,7 @@ func (s *sender) compress(body []byte) []byte {
 	return out.Bytes()
 }
 
-func (s *sender) request(ctx context.Context, method, target, key string, body []byte) (reply, error) {
-	timeout := s.env.Config.Duration(timeoutSetting)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (%s)", timeout, timeoutSetting))
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
-	if err != nil {
-		return reply{}, withoutURL(err)
-	}
-	if request.Header = s.header.Clone(); key != "" {
-		request.Header.Set(idempotencyHeader, key)
-	}
-	response, err := s.client.Do(request)
-	if err != nil {
-		return reply{}, withoutURL(err)
-	}
-	defer func() { _ = response.Body.Close() }() // read-only
-	// The status decides. Reading the body only lets the connection be reused.
-	text, _ := io.ReadAll(io.LimitReader(response.Body, limits.HTTPSinkResponseBytesMax))
-	return reply{response.StatusCode, retryAfter(response.Header, s.env.Clock.Now().Wall), string(text)}, nil
-}
-
-// withoutURL removes the URL from an error, because viewers can read the status.
-func withoutURL(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
-}
+func (s *sender) excerpt(r reply) string { return fmt.Sprintf("%.*q", excerptRunes, s.redact(r.body)) }
 
 // redact masks the secrets in a response, which may quote the request. That includes the forms in which
 // they were sent, and a token without its scheme.

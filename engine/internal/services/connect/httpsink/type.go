@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,6 +34,7 @@ const (
 	recordsSetting     = "batch.max.records"
 	bytesSetting       = "batch.max.bytes"
 	lingerSetting      = "linger.ms"
+	statusesSetting    = "bad.record.statuses"
 	timeoutSetting     = "request.timeout.ms"
 )
 
@@ -55,9 +57,11 @@ func Type() *task.Type {
 			{Name: recordsSetting, Kind: task.Int, Default: "500", Min: 1, Max: 100_000, Doc: "The maximum number of records in a request."},
 			{Name: bytesSetting, Kind: task.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
 			{Name: lingerSetting, Kind: task.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long records gather after a request, unless there is a backlog."},
-			{Name: timeoutSetting, Kind: task.Duration, Default: "60000", Min: int64(100 * time.Millisecond), Doc: "The time after which a request is retried."},
+			{Name: timeoutSetting, Kind: task.Duration, Default: "60000", Min: int64(100 * time.Millisecond), Doc: "The time without progress or a response after which a request is retried."},
+			{Name: statusesSetting, Kind: task.List, Doc: "The statuses that always mean a bad record. They make dead letters even if the server accepts nothing else."},
 		}, task.ClientTLSSettings(), peer.ProxySettings()),
 		Validate: validate, Test: test, Run: run,
+		Linger: func(c task.Config) time.Duration { return c.Duration(lingerSetting) },
 	})
 }
 
@@ -102,6 +106,10 @@ func validate(c task.Config) error {
 	secure := task.UsesTLSSettings(c)
 	refuse(secure != "" && u.Scheme != "https", secure, "this setting needs a URL that begins with https://")
 	refuse(strings.Contains(c.String(urlSetting), "{secret}") != c.Has(urlSecretSetting), urlSecretSetting, "this setting and {secret} in the URL need each other")
+	for _, text := range c.List(statusesSetting) {
+		status, _ := strconv.Atoi(text)
+		refuse(len(text) != 3 || status < 400 || status > 599, statusesSetting, "expected statuses from 400 to 599")
+	}
 	return errors.Join(errs...)
 }
 
@@ -114,7 +122,7 @@ func run(ctx context.Context, env *task.Env) error {
 	c := env.Config
 	return sink.Run(ctx, env, sink.Target{
 		RecordsMax: int(c.Int(recordsSetting)), BytesMax: int(c.Int(bytesSetting)), Linger: c.Duration(lingerSetting),
-		Repeatable: true, Deliver: s.deliver, Report: s.peer.Report,
+		Repeatable: true, BytesLimit: s.dispatcher.BytesLimit, Deliver: s.deliver, Report: s.peer.Report,
 	})
 }
 
@@ -130,7 +138,7 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	if names := env.Config.List("topics"); len(names) > 0 && task.CheckTopic(names[0]) == nil {
 		topic = names[0]
 	}
-	reply, err := s.request(ctx, http.MethodHead, s.urlOf(topic, 0), "", nil)
+	reply, err := s.head(ctx, s.urlOf(topic, 0))
 	checks := []task.Check{topics, {Name: "connect to " + s.peer.Name, Err: env.ExplainTLS(err)}}
 	if err != nil {
 		return checks

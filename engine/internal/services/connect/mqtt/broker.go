@@ -11,7 +11,6 @@ package mqtt
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -23,6 +22,11 @@ import (
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
+)
+
+const (
+	sourceType = "mqtt-source"
+	sinkType   = "mqtt-sink"
 )
 
 const (
@@ -59,7 +63,7 @@ func brokerSettings() []task.Setting {
 		{Name: versionSetting, Default: "auto", OneOf: []string{"auto", "3.1.1", "5"}, Doc: "The protocol version. With auto, it is 5 unless the broker refuses that."},
 		{Name: qosSetting, Default: "1", OneOf: []string{"0", "1"}, Doc: "The quality of service: 1 for at least once, or 0, which can lose messages."},
 		{Name: keepAliveSetting, Kind: task.Duration, Default: "60s", Min: int64(2 * time.Second), Max: int64(18 * time.Hour), Doc: "The time between pings on an idle connection."},
-		{Name: clientIDSetting, Check: checkString, Doc: "The client identifier, which must be unique at the broker. The default consists of the cluster's ID and the connector's name."},
+		{Name: clientIDSetting, Check: checkString, Doc: "The client identifier, which must be unique at the broker. The default consists of the cluster's ID and the connector's name, and survives a restore."},
 		{Name: usernameSetting, Check: checkString, Doc: "The user at the broker."},
 		{Name: passwordSetting, Secret: true, Doc: "The user's password."},
 	}, peer.ProxySettings()...)
@@ -123,11 +127,12 @@ func newBroker(env *task.Env) (*broker, error) {
 		return nil, err
 	}
 	const clusterIDBytes = 8
-	cluster := env.ClusterID[:min(len(env.ClusterID), clusterIDBytes)]
+	cluster := env.Origin[:min(len(env.Origin), clusterIDBytes)]
 	return &broker{Peer: peer.New(env, u), env: env, url: u, qos: c.String(qosSetting)[0] - '0', config: mqttclient.Config{
 		ClientID: cmp.Or(c.String(clientIDSetting), "cairn-"+cluster+"-"+env.Name),
 		Username: c.String(usernameSetting), Password: c.String(passwordSetting), KeepAlive: c.Duration(keepAliveSetting),
 		PacketBytesMax: env.MemoryBytes / 2, WindowMessages: limits.MQTTInFlightMax, WindowBytes: env.MemoryBytes / 4,
+		Sent: peer.Sent,
 	}}, nil
 }
 
@@ -145,21 +150,26 @@ func (b *broker) connect(ctx context.Context) (*mqttclient.Client, mqttclient.Ve
 }
 
 func (b *broker) connectWith(ctx context.Context, version mqttclient.Version) (*mqttclient.Client, error) {
-	conn, err := b.Dial(ctx, "tcp", b.url.Host)
+	conn, err := b.open(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if b.url.Scheme == "mqtts" {
-		secure, err := b.handshake(ctx, conn)
-		if err != nil {
-			_ = conn.Close() // the handshake's error matters
-			return nil, err
-		}
-		conn = secure
 	}
 	config := b.config
 	config.Version = version
 	return mqttclient.Connect(ctx, conn, config)
+}
+
+func (b *broker) open(ctx context.Context) (net.Conn, error) {
+	conn, err := b.Dial(ctx, "tcp", b.url.Host)
+	if err != nil || b.url.Scheme != "mqtts" {
+		return conn, err
+	}
+	secure, err := b.handshake(ctx, conn)
+	if err != nil {
+		_ = conn.Close() // the handshake's error matters
+		return nil, err
+	}
+	return secure, nil
 }
 
 func (b *broker) handshake(ctx context.Context, conn net.Conn) (net.Conn, error) {
@@ -172,41 +182,4 @@ func (b *broker) handshake(ctx context.Context, conn net.Conn) (net.Conn, error)
 	defer cancel()
 	secure := tls.Client(conn, config)
 	return secure, secure.HandshakeContext(ctx)
-}
-
-// stayConnected calls use with one connection after another, until the context ends.
-func (b *broker) stayConnected(ctx context.Context, use func(context.Context, *mqttclient.Client, mqttclient.Version) error) {
-	for {
-		client, version, err := b.connect(ctx)
-		if err == nil {
-			err = use(ctx, client, version)
-			client.Close()
-		}
-		if !b.Failed(ctx, err, reconnectDelayMin) {
-			return
-		}
-	}
-}
-
-// test connects, and lets more add checks. It uses another client ID, because the broker would
-// disconnect the running connector and discard its session.
-func test(ctx context.Context, env *task.Env, more func(*broker, *mqttclient.Client) []task.Check) []task.Check {
-	b, err := newBroker(env)
-	if err != nil {
-		return []task.Check{{Name: "read the settings", Err: err}}
-	}
-	const suffixBytes = 6
-	b.config.ClientID += "-test-" + rand.Text()[:suffixBytes]
-	check := task.Check{Name: "connect and authenticate to " + b.Name}
-	client, version, err := b.connect(ctx)
-	if err != nil {
-		check.Err = env.ExplainTLS(err)
-		return []task.Check{check}
-	}
-	defer client.Close()
-	check.Note = "MQTT 5"
-	if version == mqttclient.V311 {
-		check.Note = "MQTT 3.1.1"
-	}
-	return append([]task.Check{check}, more(b, client)...)
 }

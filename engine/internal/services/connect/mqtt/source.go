@@ -20,6 +20,15 @@ const (
 	filtersSetting    = "mqtt.topics"
 	kafkaTopicSetting = "topic"
 	expirySetting     = "mqtt.session.expiry"
+	mergeSetting      = "mqtt.topics.merge"
+)
+
+const (
+	// An MQTT message was too large for the connector's memory. Its dead letter has only its beginning.
+	codeTruncated task.Code = "mqtt-message-truncated"
+	// Equal MQTT messages arrived in a row for overlapping subscriptions without identifiers. They may be
+	// copies of one message, and all were stored.
+	codeOverlapRepeated task.Code = "mqtt-overlap-repeated"
 )
 
 // stopGrace is how long a stopping source waits for records to become durable, so that it can
@@ -29,11 +38,12 @@ const stopGrace = 1500 * time.Millisecond
 // Source returns the connector type mqtt-source.
 func Source() *task.Type {
 	return &task.Type{
-		Name: "mqtt-source", Doc: "Subscribes to an MQTT broker, and writes each message to a topic.", Direction: task.Source, Placement: task.Once,
+		Name: sourceType, Doc: "Subscribes to an MQTT broker, and writes each message to a topic.", Direction: task.Source, Placement: task.Once,
 		Settings: slices.Concat([]task.Setting{
 			{Name: filtersSetting, Kind: task.List, Required: true, Doc: "The MQTT topic filters, such as plant/+/temperature or sensors/#."},
 			{Name: kafkaTopicSetting, Kind: task.Topic, Required: true, Doc: "The topic for the records. It is created if it does not exist."},
 			{Name: expirySetting, Kind: task.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is away."},
+			{Name: mergeSetting, Kind: task.Bool, Default: "true", Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers."},
 		}, brokerSettings(), task.ClientTLSSettings()),
 		Validate: validateSource, Test: testSource, Run: runSource,
 	}
@@ -49,40 +59,6 @@ func validateSource(c task.Config) error {
 	return errors.Join(errs...)
 }
 
-func testSource(ctx context.Context, env *task.Env) []task.Check {
-	return test(ctx, env, func(b *broker, client *mqttclient.Client) (checks []task.Check) {
-		ctx, cancel := context.WithCancel(ctx)
-		var group sync.WaitGroup
-		defer group.Wait()
-		defer cancel()
-		env.Go(&group, func() { discard(ctx, client) })
-		for _, filter := range env.Config.List(filtersSetting) {
-			check := task.Check{Name: "subscribe to " + filter}
-			// Joining a shared subscription would take messages from the running connector.
-			if parts := strings.SplitN(filter, "/", 3); len(parts) == 3 && parts[0] == "$share" {
-				filter = parts[2]
-			}
-			granted, err := client.Subscribe(ctx, filter, b.qos)
-			if check.Err = err; err == nil && granted < b.qos {
-				check.Note = "the broker grants only QoS 0, which can lose messages"
-			}
-			checks = append(checks, check)
-		}
-		return checks
-	})
-}
-
-func discard(ctx context.Context, client *mqttclient.Client) {
-	for {
-		select {
-		case d := <-client.Deliveries():
-			client.Ack(d)
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // source is a running mqtt-source.
 type source struct {
 	*broker
@@ -91,6 +67,11 @@ type source struct {
 	// writing outlives the task's context by stopGrace.
 	writing       context.Context
 	subscriptions subscriptions
+
+	// The goroutine of Run owns the fields below.
+	copies       copies
+	handover     handover
+	redelivering bool // a message that is marked as a duplicate may have been stored
 }
 
 func runSource(ctx context.Context, env *task.Env) error {
@@ -98,7 +79,7 @@ func runSource(ctx context.Context, env *task.Env) error {
 	if err != nil {
 		return err
 	}
-	s := &source{broker: b, topic: env.Config.String(kafkaTopicSetting), subscriptions: subscriptions{broker: b, running: ctx}}
+	s := &source{broker: b, topic: env.Config.String(kafkaTopicSetting), subscriptions: subscriptions{broker: b, refused: map[string]bool{}}}
 	if s.producer, err = env.NewProducer(ctx, s.topic); err != nil {
 		return err
 	}
@@ -106,6 +87,7 @@ func runSource(ctx context.Context, env *task.Env) error {
 	var cancel context.CancelFunc
 	s.writing, cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	s.subscriptions.writing = s.writing
 	context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })
 	env.OnReport(func() task.Report {
 		report, details := b.Report()
@@ -113,8 +95,30 @@ func runSource(ctx context.Context, env *task.Env) error {
 		report.Findings = append(report.Findings, s.subscriptions.findings()...)
 		return report
 	})
-	b.stayConnected(ctx, s.receive)
-	return ctx.Err()
+	if err := s.takeOver(); err != nil {
+		return err
+	}
+	return s.stayConnected(ctx)
+}
+
+// stayConnected receives on one connection after another, until the context ends.
+func (s *source) stayConnected(ctx context.Context) error {
+	for {
+		client, version, err := s.connect(ctx)
+		if err == nil {
+			acknowledged := s.receive(ctx, client, version)
+			err = client.Err()
+			if client.Close(); err == nil && acknowledged {
+				return errors.Join(ctx.Err(), s.handOver())
+			}
+			if err := s.interrupted(); err != nil {
+				return err
+			}
+		}
+		if !s.Failed(ctx, err, reconnectDelayMin) {
+			return ctx.Err()
+		}
+	}
 }
 
 // unacknowledged is a message whose record is on its way.
@@ -124,58 +128,95 @@ type unacknowledged struct {
 }
 
 // receive stores the messages of one connection. It returns when they are all complete, so that the
-// next connection's messages cannot overtake them.
-func (s *source) receive(ctx context.Context, client *mqttclient.Client, version mqttclient.Version) error {
+// next connection's messages cannot overtake them, and reports whether it has acknowledged them.
+func (s *source) receive(ctx context.Context, client *mqttclient.Client, version mqttclient.Version) (acknowledged bool) {
 	ctx, cancel := context.WithCancel(ctx)
-	pending := make(chan unacknowledged, limits.MQTTInFlightMax)
+	pending, result := make(chan unacknowledged, limits.MQTTInFlightMax), make(chan bool, 1)
 	var group sync.WaitGroup
 	defer group.Wait()
-	defer close(pending)
 	defer cancel()
+	s.copies.reconnect()
+	s.subscriptions.resume(client)
 	s.env.Go(&group, func() { s.subscriptions.maintain(ctx, client, version) })
-	s.env.Go(&group, func() { s.acknowledge(client, pending) })
-	for {
+	s.env.Go(&group, func() {
+		defer close(result)
+		result <- s.acknowledge(client, pending)
+	})
+	for ctx.Err() == nil && client.Err() == nil {
 		select {
 		case d := <-client.Deliveries():
 			pending <- s.store(d) // the client's window leaves room
-			continue
 		case <-client.Done():
 		case <-ctx.Done():
 		}
-		for range len(client.Deliveries()) { // the broker will send the others again
-			if d := <-client.Deliveries(); d.QoS == 0 {
-				pending <- s.store(d)
-			}
-		}
-		return errors.Join(client.Err(), ctx.Err())
 	}
+	for range len(client.Deliveries()) { // the broker will send the others again
+		if d := <-client.Deliveries(); d.QoS == 0 {
+			pending <- s.store(d)
+		}
+	}
+	close(pending)
+	return <-result
 }
 
 func (s *source) store(d *mqttclient.Delivery) unacknowledged {
-	u, record := unacknowledged{d, make(chan error, 1)}, recordOf(&d.Message, s.topic)
-	if d.Fault == nil {
-		s.producer.Produce(s.writing, record, func(err error) { u.durable <- err })
+	u, disposition := unacknowledged{d, make(chan error, 1)}, s.copies.classify(s.subscriptions.selection.Load(), d)
+	if disposition == keepPossibleCopy {
+		s.env.Incident(task.Incident{Code: codeOverlapRepeated, Effect: task.Repeated, Records: 1,
+			Text: s.Name + " may have sent a copy for each matching filter; use MQTT 5, or filters that do not overlap"})
+	}
+	err := s.arrived(d, disposition != skip)
+	switch {
+	case err != nil:
+	case disposition == skip:
+		s.env.Settle(task.Outcome{Inputs: 1, Filtered: 1})
+	case d.Fault != nil:
+		err = s.deadLetter(d)
+	default:
+		s.producer.Produce(s.writing, recordOf(&d.Message, s.topic), func(err error) { u.durable <- err })
 		return u
 	}
-	err := s.env.DeadLetter(s.writing, task.DeadLetter{Record: record, Reason: fmt.Errorf("invalid MQTT message: %w", d.Fault)})
 	if u.durable <- err; err != nil {
 		s.env.Fail(err)
 	}
 	return u
 }
 
+func (s *source) deadLetter(d *mqttclient.Delivery) error {
+	letter := task.DeadLetter{Record: recordOf(&d.Message, s.topic), Reason: fmt.Errorf("invalid MQTT message: %w", d.Fault)}
+	if err := s.env.DeadLetter(s.writing, letter); err != nil {
+		return err
+	}
+	if d.Truncated {
+		s.env.Incident(task.Incident{Code: codeTruncated, Effect: task.Dropped, Records: 1,
+			Text: d.Fault.Error() + ", as a dead letter"})
+	}
+	s.env.Settle(task.Outcome{Inputs: 1, DeadLettered: 1})
+	return nil
+}
+
 // acknowledge acknowledges messages in the order of their arrival. After a failure, which also ends the
 // task, it acknowledges nothing more.
-func (s *source) acknowledge(client *mqttclient.Client, pending <-chan unacknowledged) {
-	for u := range pending {
+func (s *source) acknowledge(client *mqttclient.Client, pending <-chan unacknowledged) (all bool) {
+	for {
+		var u unacknowledged
+		var more bool
+		select {
+		case u, more = <-pending:
+		case <-s.writing.Done():
+			return false
+		}
+		if !more {
+			return true
+		}
 		select {
 		case err := <-u.durable:
 			if err != nil {
-				return
+				return false
 			}
 			client.Ack(u.delivery)
 		case <-s.writing.Done():
-			return
+			return false
 		}
 	}
 }

@@ -7,12 +7,26 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"cairn/engine/internal/services/connect/mqtt/mqttclient"
 	"cairn/engine/internal/services/connect/task"
 )
 
-const sessionKey = "session"
+const (
+	// The MQTT broker no longer had the source's session, so the messages from the time without a
+	// connection are missing. Enable the broker's persistence, and check `mqtt.session.expiry`.
+	codeSessionLost task.Code = "mqtt-session-lost"
+	// The MQTT broker refuses to add or remove a subscription. Check the user's permissions there.
+	codeSubscriptionRefused task.Code = "mqtt-subscription-refused"
+	// The MQTT broker grants only QoS 0 for a filter, which can lose messages.
+	codeQoSLowered task.Code = "mqtt-qos-lowered"
+)
+
+const (
+	sessionKey    = "session"
+	filterSubject = "filter/"
+)
 
 // session is what the source knows of its session at the broker. MQTT has no request that lists a
 // session's subscriptions, so the source stores them, in order to remove those that are no longer set.
@@ -21,6 +35,8 @@ type session struct {
 	Owner string `json:"owner"`
 	// Filters has the granted QoS of each filter, or unconfirmed.
 	Filters map[string]int `json:"filters"`
+	// Merged are those of Filters that stand for several of the connector's filters, which are the values.
+	Merged map[string][]string `json:"merged,omitempty"`
 }
 
 // unconfirmed marks a filter that the broker may or may not have.
@@ -29,18 +45,72 @@ const unconfirmed = -1
 // subscriptions keeps the session's subscriptions equal to the connector's settings.
 type subscriptions struct {
 	*broker
-	running context.Context // the task's
+	writing   context.Context // see source
+	selection atomic.Pointer[selection]
 
-	mu          sync.Mutex // protects the fields below
-	problems    []task.Finding
-	sessionLost bool
+	// resume and then maintain own these fields.
+	known   session
+	refused map[string]bool
+	// possible are the subscriptions for which this connection can receive messages.
+	possible []string
+
+	mu       sync.Mutex // protects problems
+	problems []task.Finding
+}
+
+// resume loads the session for a new connection, before its first message is classified.
+func (s *subscriptions) resume(client *mqttclient.Client) {
+	s.known = s.load(client.SessionPresent)
+	first := &selection{wanted: s.env.Config.List(filtersSetting), merged: slices.Collect(maps.Keys(s.known.Merged))}
+	s.possible = slices.Collect(maps.Keys(s.known.Filters))
+	for filter, qos := range s.known.Filters {
+		switch parts, merged := s.known.Merged[filter]; {
+		case qos == unconfirmed, unshared(filter) != filter: // a shared subscription gets no retained messages
+		case merged:
+			first.served = append(first.served, parts...)
+		default:
+			first.served = append(first.served, filter)
+		}
+	}
+	s.selection.Store(first)
+	s.plan(client)
+}
+
+// plan returns the subscriptions that the session should have, and publishes their selection.
+func (s *subscriptions) plan(client *mqttclient.Client) []string {
+	next := *s.selection.Load()
+	plan := planFilters(next.wanted, !client.Identifiers && s.env.Config.Bool(mergeSetting), s.refused)
+	for _, filter := range plan {
+		old, wasMerged := s.known.Merged[filter]
+		parts := slices.DeleteFunc(slices.Clone(next.wanted), func(part string) bool { return !covers(filter, part) })
+		qos, exists := s.known.Filters[filter]
+		if !exists || qos == unconfirmed || wasMerged && !slices.Equal(old, parts) { // new parts need their retained messages
+			s.known.Filters[filter], next.added = unconfirmed, including(next.added, filter)
+		}
+		if delete(s.known.Merged, filter); !slices.Contains(next.wanted, filter) {
+			s.known.Merged[filter], next.merged = parts, including(next.merged, filter)
+		}
+		s.possible = including(s.possible, filter)
+	}
+	if next.overlaps = overlapping(s.possible); client.Identifiers {
+		next.identified = slices.DeleteFunc(slices.Clone(plan), func(f string) bool { return !slices.Contains(next.overlaps, f) })
+	}
+	s.selection.Store(&next)
+	return plan
+}
+
+// including returns a list that has the filter. It does not modify the given one.
+func including(filters []string, filter string) []string {
+	if slices.Contains(filters, filter) {
+		return filters
+	}
+	return append(slices.Clip(filters), filter)
 }
 
 // maintain subscribes, and retries what the broker refuses. The other filters deliver meanwhile.
 func (s *subscriptions) maintain(ctx context.Context, client *mqttclient.Client, version mqttclient.Version) {
-	known := s.load(client.SessionPresent)
 	for tries := 0; ; tries++ {
-		problems, complete, err := s.update(ctx, client, &known, version == mqttclient.V5 && tries == 0)
+		problems, complete, err := s.update(ctx, client, version == mqttclient.V5 && tries == 0)
 		if ctx.Err() != nil || client.Err() != nil {
 			return
 		}
@@ -58,16 +128,15 @@ func (s *subscriptions) maintain(ctx context.Context, client *mqttclient.Client,
 }
 
 func (s *subscriptions) load(present bool) session {
-	var known session
-	owner := s.Name + " " + s.config.ClientID
+	known, owner := session{Merged: map[string][]string{}}, s.Name+" "+s.config.ClientID
 	if json.Unmarshal(s.env.State.Get(sessionKey), &known) != nil || known.Filters == nil {
-		return session{owner, map[string]int{}}
+		return session{owner, map[string]int{}, map[string][]string{}}
 	}
-	if !present && known.Owner == owner {
+	subscribed := slices.ContainsFunc(slices.Collect(maps.Values(known.Filters)), func(qos int) bool { return qos != unconfirmed })
+	if !present && known.Owner == owner && subscribed {
 		s.env.Log.Warn("the MQTT broker has lost the connector's session; messages may be missing", "server", s.Name)
-		s.mu.Lock()
-		s.sessionLost = true
-		s.mu.Unlock()
+		s.env.Incident(task.Incident{Code: codeSessionLost, Effect: task.Gap,
+			Text: s.Name + " has lost the connector's session; enable the broker's persistence, and check " + expirySetting})
 	}
 	if !present || known.Owner != owner { // another address may still lead to the same session
 		for filter := range known.Filters {
@@ -80,61 +149,68 @@ func (s *subscriptions) load(present bool) session {
 
 // update makes one attempt. With again, it also repeats the confirmed subscriptions. That is harmless in
 // MQTT 5, but in 3.1.1 the broker would repeat the retained messages. The error is that of the state.
-func (s *subscriptions) update(ctx context.Context, client *mqttclient.Client, known *session, again bool) (problems []task.Finding, complete bool, err error) {
-	wanted := s.env.Config.List(filtersSetting)
-	for _, filter := range wanted {
-		if _, ok := known.Filters[filter]; !ok {
-			known.Filters[filter] = unconfirmed
-		}
-	}
+func (s *subscriptions) update(ctx context.Context, client *mqttclient.Client, again bool) (problems []task.Finding, complete bool, err error) {
+	plan, known := s.plan(client), &s.known
 	if err := s.save(known); err != nil { // first, so that a crash cannot leave an unknown subscription
 		return nil, false, err
 	}
 	complete = true
 	fail := func(verb, filter string, err error) {
-		problems, complete = append(problems, task.Finding{Bad: true, Text: fmt.Sprintf("cannot %s %s: %v", verb, filter, err)}), false
+		text := fmt.Sprintf("cannot %s %s: %v", verb, filter, err)
+		problems, complete = append(problems, task.Finding{Code: codeSubscriptionRefused, Subject: filterSubject + filter, Bad: true, Text: text}), false
 	}
-	for _, filter := range wanted {
-		if !again && known.Filters[filter] == int(s.qos) {
+	for _, filter := range plan {
+		if !again && known.Filters[filter] == int(s.qos) || client.Err() != nil {
 			continue
 		}
-		granted, err := client.Subscribe(ctx, filter, s.qos)
-		if err != nil {
+		if err := s.subscribe(ctx, client, filter); err != nil {
 			fail("subscribe to", filter, err)
-			continue
+		} else if known.Filters[filter] < int(s.qos) {
+			text := fmt.Sprintf("the broker grants only QoS 0 for %s, which can lose messages", filter)
+			problems = append(problems, task.Finding{Code: codeQoSLowered, Subject: filterSubject + filter, Text: text})
 		}
-		if known.Filters[filter] = int(granted); granted < s.qos {
-			problems = append(problems, task.Finding{Text: fmt.Sprintf("the broker grants only QoS 0 for %s, which can lose messages", filter)})
-		}
+	}
+	if !slices.Equal(plan, s.plan(client)) { // the old subscriptions stay until their replacements exist
+		return nil, false, s.save(known)
 	}
 	for _, filter := range slices.Sorted(maps.Keys(known.Filters)) {
-		if slices.Contains(wanted, filter) {
+		if slices.Contains(plan, filter) {
 			continue
 		}
 		known.Filters[filter] = unconfirmed
-		if err := client.Unsubscribe(ctx, filter); err != nil {
+		if err := client.Unsubscribe(ctx, filter); err != nil && !s.refused[filter] {
 			fail("unsubscribe from", filter, err)
 			continue
 		}
 		delete(known.Filters, filter)
+		delete(known.Merged, filter)
 	}
 	return problems, complete, s.save(known)
+}
+
+// subscribe also counts a disconnect as a refusal of a new filter, because some brokers refuse that way.
+func (s *subscriptions) subscribe(ctx context.Context, client *mqttclient.Client, filter string) error {
+	id := 0
+	if slices.Contains(s.selection.Load().identified, filter) {
+		id = identifierOf(filter)
+	}
+	granted, err := client.Subscribe(ctx, filter, s.qos, id)
+	if err == nil {
+		s.known.Filters[filter] = int(granted)
+	}
+	s.refused[filter] = s.known.Filters[filter] == unconfirmed
+	return err
 }
 
 // save writes nothing if the session is unchanged. The end of a connection must not interrupt it,
 // because all later commits would fail.
 func (s *subscriptions) save(known *session) error {
 	data, _ := json.Marshal(known) // it has only strings and numbers
-	return s.env.State.Commit(s.running, task.Change{Put: map[string][]byte{sessionKey: data}})
+	return s.env.State.Commit(s.writing, task.Change{Put: map[string][]byte{sessionKey: data}})
 }
 
 func (s *subscriptions) findings() []task.Finding {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	findings := slices.Clone(s.problems)
-	if s.sessionLost {
-		findings = append(findings, task.Finding{Text: "the broker has lost the connector's session, so messages from the time without a connection may be " +
-			"missing; enable the broker's persistence, and check " + expirySetting})
-	}
-	return findings
+	return slices.Clone(s.problems)
 }

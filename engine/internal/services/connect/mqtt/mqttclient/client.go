@@ -30,14 +30,33 @@ const (
 const responseTimeout = time.Minute
 
 var (
-	// ErrRejected means that the broker will never accept this message.
-	ErrRejected = errors.New("the MQTT broker rejects the message")
 	// ErrVersion means that the broker does not speak the requested protocol version.
 	ErrVersion = errors.New("the MQTT broker does not support this protocol version")
 
 	errClosed  = errors.New("the MQTT connection was closed")
 	errTimeout = errors.New("the MQTT broker did not respond within a minute")
 )
+
+// Reason codes (MQTT 5, section 2.4). Those up to ImplementationError name no cause.
+const (
+	ImplementationError = 0x83
+	NotAuthorized       = 0x87
+	TopicInvalid        = 0x90
+	TooLarge            = 0x95
+	PayloadInvalid      = 0x99
+)
+
+// Refusal is the reason code with which the broker has refused a message, or would refuse it.
+type Refusal struct {
+	Code byte
+	// Disconnected means that the code came in a DISCONNECT, so any message in flight can be the cause.
+	Disconnected bool
+
+	error
+}
+
+// SeveralSubscriptions is Delivery.Subscription for a message that has more than one identifier.
+const SeveralSubscriptions = -1
 
 // Config configures a connection.
 type Config struct {
@@ -52,6 +71,8 @@ type Config struct {
 	// WindowMessages and WindowBytes limit the incoming messages that are not yet acknowledged. At
 	// either limit, the client stops reading from the network.
 	WindowMessages, WindowBytes int
+	// Sent, if not nil, returns how many bytes have reached the broker. No timeout applies while it grows.
+	Sent func(net.Conn) int64
 }
 
 // Property is a user property of MQTT 5.
@@ -74,6 +95,12 @@ type Delivery struct {
 	Message
 	// Fault, if not nil, says why the message is incomplete. Payload then has what could be kept.
 	Fault error
+	// Truncated means that the fault is the message's size.
+	Truncated bool
+	// Duplicate means that the broker has tried to send the message before.
+	Duplicate bool
+	// Subscription is the identifier of the subscription that has matched, or 0.
+	Subscription int
 
 	cost int // its share of the window
 	ack  func()
@@ -86,7 +113,7 @@ type Receipt func(context.Context) error
 // protocol is one of Paho's clients.
 type protocol interface {
 	connect(ctx context.Context) (sessionPresent bool, err error)
-	subscribe(ctx context.Context, filter string, qos byte) (granted byte, err error)
+	subscribe(ctx context.Context, filter string, qos byte, id int) (granted byte, err error)
 	unsubscribe(ctx context.Context, filter string) error
 	publish(ctx context.Context, m *Message) (Receipt, error)
 	disconnect()
@@ -96,6 +123,8 @@ type protocol interface {
 type Client struct {
 	// SessionPresent reports whether the broker has resumed an earlier session.
 	SessionPresent bool
+	// Identifiers reports whether the broker supports subscription identifiers.
+	Identifiers bool
 
 	conn     *conn
 	protocol protocol
@@ -115,6 +144,9 @@ func Connect(ctx context.Context, network net.Conn, cfg Config) (*Client, error)
 		c.conn.fail(err)
 		return nil, err
 	}
+	if v, ok := c.protocol.(*v5); ok {
+		c.Identifiers = v.identifiers
+	}
 	return c, nil
 }
 
@@ -128,9 +160,10 @@ func (c *Client) Ack(d *Delivery) {
 	c.conn.inlet.window.release(d.cost)
 }
 
-// Subscribe subscribes to a topic filter, and returns the QoS that the broker has granted.
-func (c *Client) Subscribe(ctx context.Context, filter string, qos byte) (byte, error) {
-	return c.protocol.subscribe(ctx, filter, qos)
+// Subscribe subscribes to a topic filter, and returns the QoS that the broker has granted. id is the
+// subscription identifier, or 0.
+func (c *Client) Subscribe(ctx context.Context, filter string, qos byte, id int) (byte, error) {
+	return c.protocol.subscribe(ctx, filter, qos, id)
 }
 
 // Unsubscribe removes a topic filter from the session.
@@ -139,10 +172,10 @@ func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
 }
 
 // Publish sends a message without waiting for its acknowledgement. Messages are sent in the order
-// of the calls. The error, or that of the receipt, wraps ErrRejected if a retry is pointless.
+// of the calls. The error, or that of the receipt, is a *Refusal if the reason is known.
 func (c *Client) Publish(ctx context.Context, m *Message) (Receipt, error) {
 	if err := CheckTopic(m.Topic); err != nil {
-		return nil, errors.Join(ErrRejected, err)
+		return nil, &Refusal{Code: TopicInvalid, error: err}
 	}
 	// A write can block for as long as the broker does not read.
 	defer context.AfterFunc(ctx, func() { c.conn.fail(context.Cause(ctx)) })()
@@ -155,10 +188,14 @@ func (c *Client) Done() <-chan struct{} { return c.conn.ctx.Done() }
 // Err returns why the connection has ended, or nil.
 func (c *Client) Err() error { return context.Cause(c.conn.ctx) }
 
+// Abort ends the connection at once. Close must still be called.
+func (c *Client) Abort(err error) { c.conn.fail(err) }
+
 // Close sends the pending acknowledgements and disconnects, within a few seconds.
 func (c *Client) Close() {
 	giveUp := time.AfterFunc(2*closeTimeout, func() { c.conn.fail(errClosed) })
 	defer giveUp.Stop()
+	c.conn.leaving.Store(true)
 	c.protocol.disconnect()
 	c.conn.fail(errClosed)
 }

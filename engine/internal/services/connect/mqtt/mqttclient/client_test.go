@@ -189,3 +189,11 @@ func TestTopicsAndFilters(t *testing.T) {
 		}
 	}
 }
+
+func TestSubscriptionIdentifiers(t *testing.T) {
+	for want, properties := range map[int][]byte{0: {2, 1, 1}, 7: {4, 11, 7, 1, 1}, SeveralSubscriptions: {4, 11, 7, 11, 8}} {
+		if got, err := readProperties(properties); got != want || err != nil {
+			t.Errorf("%v gives %d, %v", properties, got, err)
+		}
+	}
+}

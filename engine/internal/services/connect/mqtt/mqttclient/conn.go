@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -30,6 +31,9 @@ type conn struct {
 	inlet      *inlet
 	deliveries chan *Delivery // has room for the whole window
 
+	received                    atomic.Int64 // bytes
+	pinging, leaving, delivered atomic.Bool
+
 	dirty  chan struct{}
 	mu     sync.Mutex // protects writer
 	writer *bufio.Writer
@@ -41,9 +45,16 @@ func newConn(network net.Conn, cfg *Config) *conn {
 		dirty: make(chan struct{}, 1), writer: bufio.NewWriterSize(network, bufferBytes),
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.inlet = newInlet(c.ctx, network, cfg)
+	c.inlet = newInlet(c.ctx, countedReads{c}, cfg)
 	go c.flushLoop()
 	return c
+}
+
+func (c *conn) sent() int64 {
+	if sent := c.inlet.cfg.Sent; sent != nil {
+		return sent(c.Conn)
+	}
+	return 0
 }
 
 // Read implements io.Reader.
@@ -91,6 +102,10 @@ func (c *conn) Close() error {
 	defer giveUp.Stop()
 	_ = c.flush() // unsent acknowledgements only cause duplicates
 	c.inlet.window.close()
+	if c.leaving.Load() && c.delivered.Load() {
+		// Closing with unread data resets the connection, and the broker loses the last acknowledgements.
+		_, _ = io.Copy(io.Discard, c.Conn)
+	}
 	return c.Conn.Close()
 }
 
@@ -104,6 +119,7 @@ func (c *conn) fail(err error) {
 func (c *conn) deliver(m Message, ack func()) {
 	d := c.inlet.complete(m)
 	d.ack = ack
+	c.delivered.Store(true)
 	select {
 	case c.deliveries <- d:
 	case <-c.ctx.Done():
@@ -129,16 +145,27 @@ func await[T any](ctx context.Context, c *conn, response <-chan T) (value T, err
 		return value, nil
 	default:
 	}
-	timeout := time.NewTimer(responseTimeout)
+	timeout := time.NewTicker(responseTimeout)
 	defer timeout.Stop()
-	select {
-	case value = <-response:
-		return value, nil
-	case <-ctx.Done():
-		return value, context.Cause(ctx)
-	case <-c.ctx.Done():
-		return value, context.Cause(c.ctx)
-	case <-timeout.C:
-		return value, errTimeout
+	for moved := c.sent() + c.received.Load(); ; {
+		select {
+		case value = <-response:
+			return value, nil
+		case <-ctx.Done():
+			return value, context.Cause(ctx)
+		case <-c.ctx.Done():
+			select {
+			case value = <-response: // it came just before the end
+				return value, nil
+			default:
+				return value, context.Cause(c.ctx)
+			}
+		case <-timeout.C:
+		}
+		const progressBytesMin = 4 << 10 // more than a minute's pings
+		before := moved
+		if moved = c.sent() + c.received.Load(); moved-before < progressBytesMin {
+			return value, errTimeout
+		}
 	}
 }

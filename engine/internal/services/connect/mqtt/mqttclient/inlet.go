@@ -114,16 +114,18 @@ func (in *inlet) nextPublish(first byte, size int) ([]byte, error) {
 	if !ok {
 		return nil, errors.New("the MQTT broker sent a PUBLISH packet with an invalid header")
 	}
-	d := &Delivery{cost: kept}
+	const duplicateFlag = 1 << 3
+	d := &Delivery{cost: kept, Duplicate: first&duplicateFlag != 0, Truncated: size > in.cfg.PacketBytesMax}
+	if in.cfg.Version == V5 {
+		d.Subscription, d.Fault = readProperties(rest)
+	}
 	switch {
-	case size > in.cfg.PacketBytesMax:
+	case d.Truncated:
 		d.Fault = fmt.Errorf("the message has %d bytes, and the limit is %d; only its beginning is kept", size, in.cfg.PacketBytesMax)
 		rest = in.withoutProperties(rest)
 		rest = rest[:min(len(rest), excerptBytes)]
 	case topic == "" || !utf8.ValidString(topic) || strings.ContainsRune(topic, 0):
 		d.Fault, rest = errors.New("the MQTT topic is empty, or is not valid UTF-8"), in.withoutProperties(rest)
-	case in.cfg.Version == V5:
-		d.Fault = checkProperties(rest)
 	}
 	if d.Fault != nil {
 		d.Topic, d.Payload, packet = topic, rest, in.placeholder(first, id)
@@ -160,23 +162,31 @@ func (in *inlet) withoutProperties(rest []byte) []byte {
 	return rest[n+int(size):]
 }
 
-// checkProperties returns an error unless Paho accepts the properties with which rest begins.
-func checkProperties(rest []byte) error {
+// readProperties returns Delivery.Subscription, or an error unless Paho accepts the properties with
+// which rest begins.
+func readProperties(rest []byte) (int, error) {
 	size, n := binary.Uvarint(rest)
 	if n <= 0 || n > lengthBytesMax || size > uint64(len(rest)-n) {
-		return errors.New("the length of the message's properties is invalid")
+		return 0, errors.New("the length of the message's properties is invalid")
 	}
 	if size == 0 && n == 1 {
-		return nil
+		return 0, nil
 	}
 	var p packets.Properties
 	if err := p.Unpack(bytes.NewBuffer(rest), packets.PUBLISH); err != nil {
-		return fmt.Errorf("the message's properties are malformed: %w", err)
+		return 0, fmt.Errorf("the message's properties are malformed: %w", err)
 	}
 	if p.TopicAlias != nil {
-		return errors.New("the message has a topic alias, which the client has not allowed")
+		return 0, errors.New("the message has a topic alias, which the client has not allowed")
 	}
-	return nil
+	if p.SubscriptionIdentifier == nil {
+		return 0, nil
+	}
+	// Paho keeps only the last identifier, so further ones show in the length.
+	if packed, err := p.Pack(packets.PUBLISH); err != nil || uint64(len(packed)) < size {
+		return SeveralSubscriptions, err
+	}
+	return *p.SubscriptionIdentifier, nil
 }
 
 // splitPublish splits the body of a PUBLISH packet (MQTT 5, section 3.3.2). With QoS 0, id is empty.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/url"
 
@@ -22,7 +23,7 @@ func newV311(c *conn, cfg *Config) *v311 {
 	o := mqtt.NewClientOptions().AddBroker("tcp://unused:1883") // Paho needs an address, but gets the open connection
 	o.SetCustomOpenConnectionFn(func(*url.URL, mqtt.ClientOptions) (net.Conn, error) { return c, nil })
 	o.SetProtocolVersion(uint(V311)).SetClientID(cfg.ClientID).SetUsername(cfg.Username).SetPassword(cfg.Password)
-	o.SetCleanSession(cfg.SessionExpiry == 0).SetKeepAlive(cfg.KeepAlive).SetPingTimeout(cfg.KeepAlive).SetConnectTimeout(responseTimeout)
+	o.SetCleanSession(cfg.SessionExpiry == 0).SetKeepAlive(cfg.KeepAlive).SetPingTimeout(math.MaxInt64).SetConnectTimeout(responseTimeout)
 	o.SetAutoReconnect(false).SetAutoAckDisabled(true).SetOrderMatters(true).SetStore(noStore{})
 	o.Logger = slog.New(slog.DiscardHandler)
 	o.SetConnectionLostHandler(func(_ mqtt.Client, err error) { c.fail(err) })
@@ -69,10 +70,15 @@ func (v *v311) connect(ctx context.Context) (bool, error) {
 	case token.(*mqtt.ConnectToken).ReturnCode() != packets.Accepted: // a code for which Paho has no error
 		return false, errors.New("the MQTT broker refused the connection")
 	}
+	go func() {
+		if err := v.conn.keepAlive(v.conn.ctx, v.conn.inlet.cfg.KeepAlive, false); err != nil {
+			v.conn.fail(err)
+		}
+	}()
 	return token.(*mqtt.ConnectToken).SessionPresent(), nil
 }
 
-func (v *v311) subscribe(ctx context.Context, filter string, qos byte) (byte, error) {
+func (v *v311) subscribe(ctx context.Context, filter string, qos byte, _ int) (byte, error) {
 	token, err := v.start(ctx, func() mqtt.Token { return v.client.Subscribe(filter, qos, nil) })
 	if err == nil {
 		err = v.wait(ctx, token)

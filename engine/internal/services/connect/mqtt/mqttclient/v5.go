@@ -19,9 +19,7 @@ import (
 const (
 	reasonFailure            = 0x80 // and all above it
 	reasonUnsupportedVersion = 0x84
-	reasonTopicInvalid       = 0x90
-	reasonTooLarge           = 0x95
-	reasonPayloadInvalid     = 0x99
+	reasonQoSUnsupported     = 0x9B
 )
 
 // v5 is Paho's client for MQTT 5.
@@ -31,6 +29,7 @@ type v5 struct {
 	client         *paho.Client
 	session        *v5Session
 	packetBytesMax int64 // the broker's limit
+	identifiers    bool  // the broker supports subscription identifiers
 }
 
 // v5Session is Paho's session state, with two changes. Paho's own manual acknowledgement sends on a
@@ -72,9 +71,11 @@ func newV5(c *conn, cfg *Config) *v5 {
 	v := &v5{conn: c, cfg: cfg, session: &v5Session{State: state.NewInMemory()}, packetBytesMax: math.MaxInt64}
 	v.client = paho.NewClient(paho.ClientConfig{
 		Conn: c, Session: v.session, AuthHandler: noAuth{}, PacketTimeout: responseTimeout, OnClientError: c.fail,
+		PingHandler:       pinger{paho.NewDefaultPinger(), c},
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){v.receive},
 		OnServerDisconnect: func(d *paho.Disconnect) {
-			c.fail(fmt.Errorf("%w: %s", errBrokerClosed, reason(d.ReasonCode, (&packets.Disconnect{ReasonCode: d.ReasonCode}).Reason())))
+			text := reason(d.ReasonCode, (&packets.Disconnect{ReasonCode: d.ReasonCode}).Reason())
+			c.fail(&Refusal{d.ReasonCode, true, fmt.Errorf("%w: %s", errBrokerClosed, text)})
 		},
 	})
 	return v
@@ -109,6 +110,7 @@ func (v *v5) connect(ctx context.Context) (bool, error) {
 	if ack.Properties != nil && ack.Properties.MaximumPacketSize != nil {
 		v.packetBytesMax = int64(*ack.Properties.MaximumPacketSize)
 	}
+	v.identifiers = ack.Properties == nil || ack.Properties.SubIDAvailable
 	return ack.SessionPresent, nil
 }
 
@@ -133,9 +135,13 @@ func (v *v5) receive(r paho.PublishReceived) (bool, error) {
 	return true, nil
 }
 
-func (v *v5) subscribe(ctx context.Context, filter string, qos byte) (byte, error) {
+func (v *v5) subscribe(ctx context.Context, filter string, qos byte, id int) (byte, error) {
 	const retainedIfNew = 1 // send retained messages only if the subscription does not exist yet
-	ack, err := v.client.Subscribe(ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: filter, QoS: qos, RetainHandling: retainedIfNew}}})
+	request := &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: filter, QoS: qos, RetainHandling: retainedIfNew}}}
+	if id != 0 {
+		request.Properties = &paho.SubscribeProperties{SubscriptionIdentifier: &id}
+	}
+	ack, err := v.client.Subscribe(ctx, request)
 	switch {
 	case ack == nil:
 		return 0, v.conn.explain(ctx, err)
@@ -161,12 +167,12 @@ func (v *v5) publish(ctx context.Context, m *Message) (Receipt, error) {
 	}
 	if v.packetBytesMax < math.MaxInt64 {
 		if size, _ := p.Packet().WriteTo(io.Discard); size > v.packetBytesMax {
-			return nil, fmt.Errorf("%w: it has %d bytes, and the broker's limit is %d", ErrRejected, size, v.packetBytesMax)
+			return nil, &Refusal{Code: TooLarge, error: fmt.Errorf("the message has %d bytes, and the MQTT broker's limit is %d", size, v.packetBytesMax)}
 		}
 	}
 	switch _, err := v.client.PublishWithOptions(ctx, p, paho.PublishOptions{Method: paho.PublishMethod_AsyncSend}); {
 	case errors.Is(err, paho.ErrInvalidArguments): // the broker lacks the QoS, or retained messages
-		return nil, err
+		return nil, &Refusal{Code: reasonQoSUnsupported, error: err}
 	case err != nil:
 		return nil, v.conn.explain(ctx, err)
 	case m.QoS == 0:
@@ -186,17 +192,12 @@ func (v *v5) publish(ctx context.Context, m *Message) (Receipt, error) {
 	}, nil
 }
 
-// publishError distinguishes faults of the message from those that an administrator can repair.
 func publishError(ack *packets.Puback) error {
-	switch code := ack.ReasonCode; {
-	case code < reasonFailure:
+	if ack.ReasonCode < reasonFailure {
 		return nil
-	case code == reasonTooLarge:
-		return fmt.Errorf("%w: it is too large", ErrRejected)
-	case code == reasonTopicInvalid, code == reasonPayloadInvalid:
-		return fmt.Errorf("%w: %s", ErrRejected, reason(code, ack.Reason()))
 	}
-	return fmt.Errorf("the MQTT broker refused a message: %s", reason(ack.ReasonCode, ack.Reason()))
+	text := reason(ack.ReasonCode, ack.Reason())
+	return &Refusal{Code: ack.ReasonCode, error: fmt.Errorf("the MQTT broker refused a message: %s", text)}
 }
 
 func (v *v5) disconnect() {

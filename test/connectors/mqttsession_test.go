@@ -1,0 +1,82 @@
+//go:build connectors
+
+package connectors
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// wantValues waits for the last value in topic "in". Connector c must then have no incident.
+func (n *node) wantValues(want ...string) {
+	n.t.Helper()
+	all := n.await("in", func(all []*kgo.Record) bool { return slices.Contains(recordValues(all), want[len(want)-1]) })
+	if got := recordValues(all); !slices.Equal(got, want) {
+		n.t.Fatalf("%d values %.300q, want %d", len(got), strings.Join(got, " "), len(want))
+	}
+	if status := n.cairn("connect", "status", "c", "--json"); strings.Contains(status, `"code":"mqtt-`) || !strings.Contains(status, `"retries":0`) {
+		n.t.Errorf("the status shows a fault: %s", status)
+	}
+}
+
+func TestMQTTOverlappingFiltersStoreOnce(t *testing.T) {
+	eachMQTTVersion(t, func(t *testing.T, version string) {
+		m, n := startMosquitto(t, "allow_duplicate_messages true"), startNode(t, "")
+		m.publish("", "-t", "p/a/temp", "-r", "-m", "retained")
+		n.cairn("topic", "create", "in", "--partitions", "1")
+		const filters = "mqtt.topics=p/+/temp,p/a/#,p/a/temp"
+		n.cairn("connect", "create", "c", "--type", "mqtt-source", m.url(), version, filters, "topic=in")
+		n.awaitConnectorStatus("c", `"connected":true`)
+		m.publish("same\nsame\n", "-t", "p/a/temp", "-l")
+		m.publish("", "-t", "p/b/other", "-r", "-m", "later")
+		m.publish("", "-t", "p/b/temp", "-m", "b")
+		want := []string{"retained", "same", "same", "b"}
+		n.wantValues(want...)
+
+		n.cairn("connect", "update", "c", filters+",p/+/+")
+		want = append(want, "later")
+		n.wantValues(want...)
+
+		// Clean stops in the middle of a backlog separate a message from its copies.
+		n.cairn("connect", "pause", "c")
+		m.publish(strings.Join(decimals(0, 10_000), "\n")+"\n", "-t", "p/a/temp", "-l")
+		n.cairn("connect", "resume", "c")
+		for range 3 {
+			n.awaitConnectorStatus("c", `"connected":true`)
+			n.cairn("connect", "restart", "c")
+		}
+		n.wantValues(append(want, decimals(0, 10_000)...)...)
+	})
+}
+
+func TestMQTTTestLeavesTheUsersSessionAlone(t *testing.T) {
+	eachMQTTVersion(t, func(t *testing.T, version string) {
+		m, n := startMosquitto(t, "use_username_as_clientid true"), startNode(t, "")
+		n.cairn("connect", "create", "c", "--type", "mqtt-source", m.url(), version, "mqtt.topics=a", "topic=in", "username=site")
+		test := func() {
+			n.cairn("connect", "test", "c")
+			n.cairn("connect", "test", "other", "--type", "mqtt-sink", m.url(), version, "topics=in", "username=site")
+		}
+		n.awaitConnectorStatus("c", `"connected":true`)
+		test()
+		n.cairn("connect", "pause", "c")
+		m.awaitTrace("Received DISCONNECT from site", 1)
+		m.publish(strings.Join(decimals(0, 50), "\n")+"\n", "-u", "device", "-t", "a", "-l")
+		test()
+		n.cairn("connect", "resume", "c")
+		n.wantValues(decimals(0, 50)...)
+	})
+}
+
+func TestMQTTSinkPassesAMessageForWhichTheBrokerDisconnects(t *testing.T) {
+	m, n := startMosquitto(t, "max_packet_size 5000"), startNode(t, "")
+	read := m.subscribe("out", "%p")
+	n.cairn("topic", "create", "out", "--partitions", "1")
+	n.produceAll(recordsWith("out", []string{"a", strings.Repeat("x", 6000), "b", "c"})...)
+	n.cairn("connect", "create", "c", "--type", "mqtt-sink", m.url(), "mqtt.version=3.1.1", "topics=out")
+	awaitLines(t, read, "a", "b", "c")
+	n.awaitConnectorStatus("c", `"dead_letters":1`)
+}
