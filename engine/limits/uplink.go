@@ -17,6 +17,13 @@ const (
 	UplinkSourceOpenBytesMax = 256 << 20
 	// UplinkScanBytesMax is the most that is read from a target to find a batch whose response was lost.
 	UplinkScanBytesMax = 16 << 20
+	// UplinkComparedRecordsMax is how many records of a target are compared at a time after a restore.
+	UplinkComparedRecordsMax = 1 << 16
+	// UplinkOrderedKeysMax and UplinkOrderedBytesMax limit the backlog that is searched for keys that
+	// have moved to another partition. UplinkTurnsMax limits the parts in which it is then sent.
+	UplinkOrderedKeysMax  = 1 << 15
+	UplinkOrderedBytesMax = 256 << 20
+	UplinkTurnsMax        = 256
 	// UplinkResponseBytesMax limits a response of another cluster, not counting the largest record.
 	// UplinkDecodedBytesMax limits the memory that a response may decode into.
 	UplinkResponseBytesMax = 4 << 20

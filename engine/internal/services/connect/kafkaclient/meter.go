@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+"cairn/engine/internal/services/connect/peer"
 )
 
 // Meter opens TCP connections, counts the bytes that they send and receive, and limits their rate.
@@ -91,7 +93,7 @@ func (c *meteredConn) Close() error {
 	c.closing.Do(func() {
 		c.cancel()
 		c.meter.Connections.Add(-1)
-		if tcp, ok := c.Conn.(*net.TCPConn); ok && unacknowledged(c.Conn) > 0 {
+		if tcp, ok := c.Conn.(*net.TCPConn); ok && peer.Unacknowledged(c.Conn) > 0 {
 			_ = tcp.SetLinger(0) // or the kernel would deliver an abandoned request when the link returns
 		}
 	})
@@ -100,4 +102,4 @@ func (c *meteredConn) Close() error {
 
 // Progress does not count what is still in the kernel's send buffer, which on a slow link can hold
 // minutes of data.
-func (c *meteredConn) Progress() int64 { return c.moved.Load() - unacknowledged(c.Conn) }
+func (c *meteredConn) Progress() int64 { return c.moved.Load() - peer.Unacknowledged(c.Conn) }

@@ -124,7 +124,7 @@ func TestRecreatedSourceTopic(t *testing.T) {
 	from.create("t", 1)
 	from.produce("t", numbered("new", 1500)...)
 	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Running))(t)
-	await(t, get, func(s status) bool { return s.Sent == 2500 && s.Lost == 7 && s.says("7 unsent records are lost") })
+	await(t, get, func(s status) bool { return s.Sent == 2500 && s.Lost == 7 && s.says("7 records were dropped") })
 	to.want("s.t", slices.Concat(numbered("old", 1000), numbered("new", 1500))...)
 }
 
@@ -227,7 +227,7 @@ func TestFullDisk(t *testing.T) {
 	await(t, get, says("had to be deleted"))
 	link.down.Store(false)
 	s := await(t, get, func(s status) bool { return s.Connected && s.BacklogRecords == 0 && s.Sent+s.Lost >= int64(written) })
-	if arrived := must(to.admin.ListEndOffsets(t.Context(), "s.t"))(t)["s.t"][0].Offset; s.Sent != arrived || s.Lost != int64(written)-arrived || !s.LostExact || !s.says("are lost") {
+	if arrived := must(to.admin.ListEndOffsets(t.Context(), "s.t"))(t)["s.t"][0].Offset; s.Sent != arrived || s.Lost != int64(written)-arrived || !s.LostExact || !s.says("were dropped") {
 		t.Errorf("%d of %d records have arrived, and the status is %+v", arrived, written, s)
 	}
 }

@@ -50,6 +50,9 @@ const (
 	// Partitions of a compacted topic share a target partition, and the order of a key that moved
 	// between them is uncertain. Produce the current values again.
 	codeKeyOrder task.Code = "link-key-order"
+	// A link with `start.from=latest` has resumed from a backup without positions, and has skipped the
+	// records that were waiting.
+	codeRestoreSkipped task.Code = "link-restore-skipped"
 	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive twice.
 	codeCloned task.Code = "link-cloned"
 )

@@ -78,6 +78,11 @@ func (sel *selection) priority(name string) int {
 
 // discover matches the state with the source's topics.
 func (r *runner) discover(ctx context.Context) error {
+	if r.restored != nil {
+		if err := r.mapRestored(ctx); err != nil {
+			return err
+		}
+	}
 	listed, err := r.selection.list(ctx, r.source.Client)
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
@@ -106,12 +111,15 @@ func (r *runner) discover(ctx context.Context) error {
 		settled = settled && !kafkaclient.Is(err, kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable)
 	}
 	if len(listed) == 0 {
-		r.notes, settled = append(r.notes, task.Finding{Text: "no topic of the source matches the setting topics"}), false
+		r.notes, settled = append(r.notes, task.Finding{Code: codeTopicMissing, Text: "no topic of the source matches the setting topics"}), false
 	}
 	for _, t := range r.sortedTopics() {
 		if r.selection.matcher.Matches(t.name) {
 			r.streams = append(r.streams, t.streams...)
 		}
+	}
+	if r.restored != nil {
+		r.markOverlaps()
 	}
 	if !r.Started {
 		r.Started, r.dirty = true, true

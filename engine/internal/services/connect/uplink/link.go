@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -95,6 +96,9 @@ func (r *runner) sourceFailed(s *stream, err error) {
 	}
 	if errors.Is(err, kafkaclient.ErrUnreadable) {
 		err = fmt.Errorf("%w; if the topic has such large batches, raise max.record.bytes", err)
+	}
+	if r.direction == down && delivery.Unanswered(err) && s.failures > 0 && s.At.Offset != s.Latest {
+		r.ceiling.lower(r.source.fetchBytes) // the link works, but not for such a response
 	}
 	r.discoverAt = time.Time{}
 	r.failed(s, fmt.Errorf("read topic %s: %w", s.topic.name, err), r.direction == down)

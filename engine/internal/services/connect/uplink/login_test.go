@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"cairn/engine/internal/services/connect/connecttest"
+	"cairn/engine/internal/services/connect/peer/peertest"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/node"
 	"cairn/platform/clock"
@@ -135,6 +136,23 @@ func TestLogins(t *testing.T) {
 			}
 			s.start(nil, login).await(sent(2))
 			s.center.want(s.target, "a", "b")
+		})
+	}
+
+	for _, scheme := range []string{"http", "socks5"} {
+		t.Run(scheme, func(t *testing.T) {
+			s, proxy := newScene(t, edge, center), peertest.Proxy(t, scheme, "shop", secret)
+			login := with(oauth, "proxy.url", proxy.URL, "proxy.username", "shop", "proxy.password", secret)
+			s.edge.create(s.topic, 1)
+			s.center.create(s.target, 1)
+			s.edge.produce(s.topic, "a")
+			if got := failuresOf(s.typ.Test(t.Context(), s.env(login))); got != "" || proxy.Tunnels.Load() != 2 {
+				t.Errorf("the test reports %q, with %d tunnels for the broker and the issuer", got, proxy.Tunnels.Load())
+			}
+			l := s.start(nil, with(login, "proxy.password", "wrong"))
+			l.await(says("through proxy"))
+			s.start(l.shutDown(), login).await(sent(1))
+			s.center.want(s.target, "a")
 		})
 	}
 

@@ -34,8 +34,10 @@ type piece struct {
 	reason error
 
 	first     int64 // the offset of the batch's first record
+	last      int64 // and that of its last one
 	oldest    int64 // its lowest timestamp
 	restamped int
+	visited   int64 // what quota.visit has accepted
 	skipped   int64 // to prevent a loop
 	// payload is the size of the keys and values, and stored the size of the range in the source.
 	payload, stored int64
@@ -47,6 +49,15 @@ type quota struct {
 	// end is the offset below which to fetch. With exact, the piece must not go beyond it.
 	end   int64
 	exact bool
+	// stop, if not zero, is the offset of the first record that the piece must not have.
+	stop int64
+	// visit, if not nil, borrows each record instead of the batch. The piece ends before one that it refuses.
+	visit func(offset int64, r *delivery.Record) bool
+}
+
+// visiting returns the quota for a look at the records below an offset.
+func visiting(end int64, visit func(int64, *delivery.Record) bool) quota {
+	return quota{count: math.MaxInt32, end: end, stop: end, visit: visit}
 }
 
 // builder turns the batches of a source into a piece. It keeps its decoders and its encoder.
@@ -149,6 +160,11 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 	switch {
 	case b.quota.exact && offset >= b.quota.end, !b.quota.exact && (b.count >= b.quota.count || b.opened >= pieceOpenBytesMax):
 		return errStop
+	case b.quota.stop > 0 && offset >= b.quota.stop:
+		if b.count == 0 { // a batch must end where it would if it were built again
+			b.to.Offset = max(b.to.Offset, b.quota.stop)
+		}
+		return errStop
 	case size > b.recordBytesMax || r.HeaderCount() > limits.RecordHeadersMax:
 		if b.to == b.from {
 			b.dead, b.to = &kgo.Record{Offset: offset, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}, after
@@ -158,12 +174,20 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 		return errStop
 	}
 	out := delivery.Record{Timestamp: r.Timestamp(h), Key: r.Key, Value: r.Value, Headers: append(b.headers[:0], headers...)}
-	if b.route.pass(&out) {
+	switch {
+	case !b.route.pass(&out):
+		b.skipped++
+	case b.quota.visit != nil:
+		if b.headers = out.Headers; !b.quota.visit(offset, new(out)) { // a copy keeps out off the heap
+			return errStop
+		}
+		b.visited++
+	default:
 		restamped := b.window.restamp(&out)
 		if b.headers = out.Headers; !b.encoder.Add(&out) {
 			return errStop
 		}
-		if b.count == 0 {
+		if b.last = offset; b.count == 0 {
 			b.first = offset
 		}
 		if restamped {
@@ -172,8 +196,6 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 			b.oldest = min(b.oldest, out.Timestamp)
 		}
 		b.count, b.payload = b.count+1, b.payload+int64(len(r.Key)+len(r.Value))
-	} else {
-		b.skipped++
 	}
 	b.to, b.opened = after, b.opened+int64(size)
 	return nil

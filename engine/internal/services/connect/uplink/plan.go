@@ -69,6 +69,7 @@ func (r *runner) transfer(ctx context.Context) (progress bool, err error) {
 	turn, m := r.turn, r.newRoom(contenders(due))
 	sending, err := r.recoverFlights(ctx, &m)
 	if err == nil && r.link.up {
+		r.resolveOverlaps(ctx)
 		var planned []*stream
 		planned, err = r.plan(ctx, &m)
 		sending = append(sending, planned...)
@@ -169,6 +170,7 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 	r.describeTargets(ctx, slices.DeleteFunc(slices.Clone(built), func(s *stream) bool { return s.next.data == nil }))
 	for _, s := range built {
 		switch p := s.next; {
+		case p == nil: // ordering the topic has discarded it
 		case p.dead != nil:
 			if err := r.deadLetter(ctx, s, p, p.dead, p.reason); err != nil {
 				return nil, err
@@ -176,7 +178,7 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 		case p.data == nil:
 			s.next = nil
 			r.pass(s, p, task.Outcome{})
-		case r.link.up && r.assign(ctx, s) && !taken[s.destination().Partition]:
+		case r.link.up && r.assign(ctx, s) && r.inTurn(ctx, s) && !taken[s.destination().Partition]:
 			taken[s.destination().Partition] = true
 			picked, destinations = append(picked, s), append(destinations, s.destination())
 		}
@@ -206,14 +208,14 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 			break
 		}
 		target := s.destination().Partition
-		if s.partition >= 0 && (taken[target] || claimed[target]) {
+		if s.partition >= 0 && (taken[target] || claimed[target]) || s.overlap.end > 0 || s.cursor().Offset >= s.turnEnd() {
 			continue
 		}
 		if s.next == nil || s.next.from != s.cursor() {
 			if s.stash == nil && len(built) > 0 && r.source.full() {
 				continue
 			}
-			q := quota{bytes: min(m.batchBytes, m.bytes, cmp.Or(s.topic.bytesMax, math.MaxInt32)), count: cmp.Or(s.countMax, math.MaxInt32), end: s.end}
+			q := quota{bytes: min(m.batchBytes, m.bytes, cmp.Or(s.topic.bytesMax, math.MaxInt32)), count: cmp.Or(s.countMax, math.MaxInt32), end: s.end, stop: s.turnEnd()}
 			var err error
 			if s.next, err = r.build(ctx, s, s.cursor(), q); err != nil {
 				r.sourceFailed(s, err)
@@ -249,6 +251,9 @@ func (r *runner) build(ctx context.Context, s *stream, from reader.Position, q q
 			source, target = target, source
 		}
 		t.route = newRoute(t.name, targetName(c, t.name), source, target, c.Bool("relay"))
+		if r.direction == down {
+			t.route.former = r.Former
+		}
 	}
 	if !t.learned.IsZero() && time.Since(t.learned) > lessonTime {
 		t.bytesMax, t.window, t.guesses, t.learned = 0, nil, 0, time.Time{}

@@ -34,6 +34,8 @@ type proxy struct {
 	// intercept, if not nil, may respond in the node's place. alter may change the node's response.
 	intercept func(kmsg.Request) kmsg.Response
 	alter     func(kmsg.Response)
+	// hangUp, if not nil, may close the connection instead of passing on a frame of either direction.
+	hangUp func(kmsg.Request, []byte) bool
 }
 
 func newProxy(t *testing.T, upstream string) *proxy {
@@ -95,15 +97,26 @@ func (p *proxy) serve(client net.Conn) {
 		if err := req.ReadFrom(body); err != nil {
 			panic(err)
 		}
+		if p.hangsUp(req, frame) {
+			return
+		}
 		resp := p.respond(req, frame, node)
 		if resp == nil {
 			return
 		}
 		resp.SetVersion(req.GetVersion())
 		out := wire.AppendResponse(nil, int32(binary.BigEndian.Uint32(frame[4:])), resp)
+		if p.hangsUp(nil, out) {
+			return
+		}
 		p.bytes.Add(int64(len(out)))
 		client.Write(out)
 	}
+}
+
+func (p *proxy) hangsUp(req kmsg.Request, frame []byte) (yes bool) {
+	p.set(func() { yes = p.hangUp != nil && p.hangUp(req, frame) })
+	return yes
 }
 
 // respond returns nil to close the connection. The request's batches point into the frame.

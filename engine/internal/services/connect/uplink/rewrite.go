@@ -26,11 +26,12 @@ type route struct {
 	topic, targetTopic []byte
 	source, target     []byte // cluster IDs
 	relay              bool
-	first              []byte // the path of a record that was produced in the source cluster
+	first              []byte   // the path of a record that was produced in the source cluster
+	former             []string // earlier IDs of the target cluster
 }
 
 func newRoute(topic, targetTopic, source, target string, relay bool) *route {
-	return &route{[]byte(topic), []byte(targetTopic), []byte(source), []byte(target), relay, []byte(targetTopic + " " + source)}
+	return &route{[]byte(topic), []byte(targetTopic), []byte(source), []byte(target), relay, []byte(targetTopic + " " + source), nil}
 }
 
 // pass reports whether a record is to be copied, and if so sets its path.
@@ -42,7 +43,8 @@ func (rt *route) pass(r *delivery.Record) bool {
 		}
 		// A path for another topic was copied by an application, which has made a new record.
 		if topic, clusters, _ := bytes.Cut(h.Value, []byte(" ")); bytes.Equal(topic, rt.topic) {
-			if !rt.relay || containsWord(clusters, rt.target) {
+			if !rt.relay || containsWord(clusters, rt.target) ||
+				slices.ContainsFunc(rt.former, func(id string) bool { return containsWord(clusters, []byte(id)) }) {
 				return false
 			}
 			path = bytes.Join([][]byte{rt.targetTopic, clusters, rt.source}, []byte(" "))

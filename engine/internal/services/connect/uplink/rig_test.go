@@ -1,6 +1,7 @@
 package uplink_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -205,7 +206,7 @@ func statusOf(t *testing.T, c *connecttest.Cluster, name string) func() status {
 	return func() (s status) {
 		if all, err := c.Runtime(1).Status(t.Context(), name); err == nil && len(all.Tasks) > 0 {
 			json.Unmarshal(all.Tasks[0].Details, &s)
-			s.findings = all.Tasks[0].Findings
+			s.findings = append(all.Tasks[0].Findings, all.Findings...)
 		}
 		return s
 	}
@@ -221,6 +222,8 @@ type scene struct {
 	topic, target string
 	typ           *task.Type
 	clock         clock.Clock
+	// cluster, if not empty, replaces the ID of the edge.
+	cluster string
 }
 
 // link is one run of a task.
@@ -243,7 +246,7 @@ func (s *scene) env(extra settings) *task.Env {
 	all := settings{"bootstrap.servers": s.proxy.address(), "topics": s.topic, "site": "shop7", "linger.ms": "10", task.DeadLettersSetting: "dead." + s.topic}
 	maps.Copy(all, extra)
 	env := tasktest.NewEnv(s.t, s.typ, all, s.edge.address)
-	env.Clock = s.clock
+	env.Clock, env.ClusterID = s.clock, cmp.Or(s.cluster, env.ClusterID)
 	return env
 }
 

@@ -136,7 +136,8 @@ func TestStateWritesOnlyWhatHasChangedAndLoadsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := st.topics["t"].streams[700]
-	s.partition, s.piece = 3, &piece{from: s.At, to: s.At.Advance(math.MaxInt64, 4, 9), count: 8}
+	s.partition, s.piece = 3, &piece{from: s.At, to: s.At.Advance(math.MaxInt64, 4, 9), count: 8, skipped: 1}
+	s.written, s.overlap.end, s.topic.merge.before = 10, 20, 500
 	s.flight = delivery.Resume(delivery.Plan{
 		Destination: s.destination(), Producer: delivery.Producer{ID: 1 << 60, Epoch: 2}, Sequence: 5, Count: 8, End: 11, MaxTimestamp: 12, Exclusive: true,
 	})

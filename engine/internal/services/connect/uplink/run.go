@@ -3,6 +3,7 @@ package uplink
 import (
 	"cmp"
 	"context"
+	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
+	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/heap"
 )
@@ -21,6 +23,7 @@ const (
 	restTime = 5 * time.Second
 	// stateBytesPerLinger is how much state may be written for each linger.ms without a backlog.
 	stateBytesPerLinger = 4 << 10
+	lingersMax          = 10
 	// usageBytesUnsaved is the most that a crash can take off the month's count.
 	usageBytesUnsaved = 1 << 20
 	lastCommitTimeout = 2 * time.Second
@@ -44,6 +47,10 @@ type runner struct {
 	notes      []task.Finding // from the last discovery
 	discoverAt time.Time
 	unsettled  int
+	// restored is not nil until the state of a backup is adapted.
+	restored *stored.Restore
+	// seed is for the hashes of keys and records.
+	seed maphash.Seed
 	// pollDue means that the source probably has new records.
 	pollDue bool
 	polled  time.Time
@@ -52,6 +59,7 @@ type runner struct {
 
 	link         link
 	requestBytes int
+	fetchBytes   int
 	ceiling      ceiling
 	turn         uint64
 	tally        tally
@@ -103,7 +111,7 @@ func run(ctx context.Context, env *task.Env, d direction) error {
 
 func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client, err error) {
 	c := env.Config
-	r = &runner{env: env, direction: d, pollDue: true, requestBytes: requestBytesFirst, status: newStatus(env)}
+	r = &runner{env: env, direction: d, pollDue: true, requestBytes: requestBytesFirst, status: newStatus(env), seed: maphash.MakeSeed()}
 	if r.state, err = loadState(env.State); err != nil {
 		return nil, nil, task.Permanent(err)
 	}
@@ -127,6 +135,8 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 			r.source.fetchBytes = min(r.source.fetchBytes, perRequest)
 		}
 	}
+	r.fetchBytes = r.source.fetchBytes
+	r.loadRestore()
 	r.sender = delivery.NewSender(r.target, r.Ledger)
 	r.builder = builder{codec: batch.Zstd, recordBytesMax: int(c.Int("max.record.bytes"))}
 	switch c.String("compression.type") {
@@ -206,6 +216,7 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 	}
 	if r.direction == down {
 		r.follow(ctx)
+		r.source.fetchBytes = r.ceiling.limit(r.fetchBytes)
 	}
 	if r.pollDue {
 		r.pollDue, r.polled = false, time.Now()
@@ -224,13 +235,17 @@ func (r *runner) follow(ctx context.Context) {
 		}
 	}
 	r.repair(ctx)
+	for _, t := range r.topics {
+		r.endTurns(t)
+	}
 }
 
 func (s *stream) waiting() bool { return !s.retryAt.IsZero() && time.Now().Before(s.retryAt) }
 
-// readable reports whether the stream has a position that its leader can serve.
+// readable reports whether the stream has a position that its leader can serve, and whether it
+// is its turn.
 func (s *stream) readable() bool {
-	return s.topic.meta != nil && s.Readable() && !s.waiting()
+	return s.topic.meta != nil && s.Readable() && !s.waiting() && s.turnEnd() > 0
 }
 
 // behind reports whether records are known to follow the cursor.
@@ -290,7 +305,7 @@ func (r *runner) wait(ctx context.Context) {
 		pause := task.Backoff(0) // in case the broker does not wait
 		if r.source.finishWatch(w) {
 			r.pollDue = true
-			pause = r.env.Config.Duration("linger.ms") * time.Duration(min(1+r.tally.stateBytes/stateBytesPerLinger, 10))
+			pause = r.env.Config.Duration("linger.ms") * time.Duration(min(1+r.tally.stateBytes/stateBytesPerLinger, lingersMax))
 			r.publish()
 		}
 		task.Sleep(ctx, pause)
@@ -322,6 +337,11 @@ func (r *runner) commit(ctx context.Context, sending int) (err error) {
 	}
 	if r.tally.stateBytes, err = r.state.commit(ctx, r.env.State, sums); err != nil {
 		return err
+	}
+	if r.restored == nil && r.env.State.Get(task.RestoredKey) != nil {
+		if err := r.env.State.Commit(ctx, task.Change{Put: map[string][]byte{task.RestoredKey: nil}}); err != nil {
+			return err
+		}
 	}
 	r.urgent, r.link.saved, r.tally.committed = false, sums.Usage.Bytes, time.Now()
 	r.keep()

@@ -42,8 +42,9 @@ func newType(d direction, template string) *task.Type {
 	return &task.Type{
 		Placement: task.Once, Settings: slices.Concat(copySettings(template), loginSettings(), task.ClientTLSSettings(), peer.ProxySettings()),
 		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
-		Test: func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
-		Run:  func(ctx context.Context, env *task.Env) error { return run(ctx, env, d) },
+		Linger: func(c task.Config) time.Duration { return lingersMax * c.Duration("linger.ms") },
+		Test:   func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
+		Run:    func(ctx context.Context, env *task.Env) error { return run(ctx, env, d) },
 	}
 }
 

@@ -32,7 +32,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		if s.trial.next(); p.to.Offset >= s.trial.splitEnd {
 			s.acquit()
 		}
-		s.flight, s.piece = nil, nil
+		s.flight, s.piece, s.written = nil, nil, f.After
 		r.delivered(s, p)
 		return nil
 	case delivery.Dropped:
@@ -88,6 +88,9 @@ func (r *runner) pass(s *stream, p *piece, o task.Outcome) {
 	s.At, s.err, s.failures, s.retryAt = p.to, nil, 0, time.Time{}
 	// Without a plan, nothing else would write the position while skipped records keep coming.
 	r.urgent = r.urgent || time.Since(r.tally.committed) > time.Minute && p.count == 0
+	if s.At.Offset >= s.turnEnd() {
+		r.endTurns(s.topic)
+	}
 	r.touch(s)
 	r.serve(s)
 }

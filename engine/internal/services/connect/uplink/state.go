@@ -35,12 +35,16 @@ const (
 	chunkPartitions          = 32
 	rowFields, plannedFields = 4, 14
 	eventsMax                = 10
+
+	unknownOffset = -1
 )
 
 // totals is the state that belongs to no topic.
 type totals struct {
 	delivery.Ledger
 	RemoteCluster string `json:"remote_cluster,omitempty"`
+	// Former has the IDs that this cluster had before restores.
+	Former []string `json:"former,omitempty"`
 	// Started means that start.from has been applied.
 	Started   bool  `json:"started,omitempty"`
 	Sent      int64 `json:"sent,omitempty"`
@@ -71,6 +75,10 @@ type chunk struct {
 	Rows     [][]int64 `json:"rows"`
 	// Proofs has reader.Cursor.Proof for each row. Older releases drop it.
 	Proofs [][]int64 `json:"proofs,omitempty"`
+	// They also drop stream.written and overlap.end of each row, and merge.before.
+	Written  []int64       `json:"written,omitempty"`
+	Overlaps map[int]int64 `json:"overlaps,omitempty"`
+	Before   int           `json:"before,omitempty"`
 }
 
 // state is the durable state of a task, and what the task attaches to it.
@@ -89,6 +97,7 @@ type topic struct {
 	name, target string
 	id, targetID [16]byte
 	streams      []*stream
+	merge        merge
 
 	// meta is nil until the source has listed this topic, and while it is gone: deleted or replaced.
 	meta     *kafkaclient.Topic
@@ -109,6 +118,10 @@ type stream struct {
 	index int32
 	// partition is the target partition, or -1.
 	partition int32
+	// written is an offset of the target partition that separates the records before At from the later
+	// ones, or unknownOffset.
+	written int64
+	overlap overlap
 	// flight, if not nil, holds the records of piece, which begins at the position At.
 	flight *delivery.Flight
 	piece  *piece
@@ -204,7 +217,7 @@ func (st *state) loadChunk(key string, value []byte) error {
 		t = &topic{name: name}
 		st.topics[name] = t
 	}
-	t.target = c.Target
+	t.target, t.merge.before = c.Target, max(t.merge.before, c.Before)
 	copy(t.id[:], c.ID)
 	copy(t.targetID[:], c.TargetID)
 	t.grow(n*chunkPartitions+len(c.Rows), reader.Earliest)
@@ -216,7 +229,13 @@ func (st *state) loadChunk(key string, value []byte) error {
 		if i < len(c.Proofs) {
 			proof = c.Proofs[i]
 		}
-		t.streams[n*chunkPartitions+i].load(row, proof)
+		s := t.streams[n*chunkPartitions+i]
+		s.load(row, proof)
+		if s.overlap.end = c.Overlaps[i]; i < len(c.Written) {
+			s.written = c.Written[i]
+		} else if s.partition >= 0 {
+			s.written = unknownOffset
+		}
 	}
 	return nil
 }
@@ -279,8 +298,11 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 		if !slices.ContainsFunc(streams, func(s *stream) bool { return s.dirty }) {
 			continue
 		}
-		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:]}
-		for _, s := range streams {
+		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Overlaps: map[int]int64{}, Before: t.merge.before}
+		for i, s := range streams {
+			if c.Written = append(c.Written, s.written); s.overlap.end > 0 {
+				c.Overlaps[i] = s.overlap.end
+			}
 			c.Rows, c.Proofs, s.dirty = append(c.Rows, s.row()), append(c.Proofs, s.Proof()), false
 		}
 		if changed == nil {

@@ -1,10 +1,12 @@
 package uplink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -44,8 +46,11 @@ func (r *runner) rename(t *topic) {
 
 func (r *runner) unassign(t *topic) {
 	for _, s := range t.streams {
-		s.partition = -1
+		if s.partition >= 0 {
+			s.partition, s.written = -1, 0
+		}
 	}
+	t.merge.turns = nil
 	r.touch(t.streams...)
 }
 
@@ -102,14 +107,39 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 		t.targetID = meta.ID
 		r.unassign(t)
 	}
-	for _, sibling := range t.streams {
-		if sibling.flight == nil && (sibling.partition < 0 || int(sibling.partition) >= len(meta.Leaders)) {
-			sibling.partition = targetPartition(r.env.Config.String("site"), sibling.index, len(t.streams), len(meta.Leaders))
-			r.touch(sibling)
-		}
+	if err := r.mapPartitions(ctx, t, len(meta.Leaders)); err != nil {
+		r.sourceFailed(s, err)
+		return false
 	}
 	if r.direction == down {
 		r.env.Meters.UseTopic(t.target)
 	}
 	return true
+}
+
+// mapPartitions gives a target partition to each stream that lacks one. An added partition of a
+// compacted topic joins the one that its keys come from if the count was multiplied, so that their new
+// values replace the old ones. Growing the target would leave the old values there for ever.
+func (r *runner) mapPartitions(ctx context.Context, t *topic, targetCount int) (err error) {
+	unmapped := func(s *stream) bool { return s.flight == nil && (s.partition < 0 || int(s.partition) >= targetCount) }
+	before, joining := slices.IndexFunc(t.streams, unmapped), false
+	if before < 0 {
+		return nil
+	}
+	if before > 0 && len(t.streams) != targetCount {
+		if joining, err = r.compacted(ctx, t); err != nil {
+			return err
+		}
+	}
+	for i, s := range t.streams {
+		if joining && unmapped(s) {
+			s.partition = t.streams[i%before].partition
+		}
+		if unmapped(s) {
+			s.partition = targetPartition(r.env.Config.String("site"), s.index, len(t.streams), targetCount)
+		}
+	}
+	t.merge = merge{before: cmp.Or(t.merge.before, before, len(t.streams))}
+	r.touch(t.streams...)
+	return nil
 }

@@ -1,0 +1,65 @@
+package uplink
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/maphash"
+	"math/rand/v2"
+	"testing"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/delivery"
+)
+
+// appendCopy appends a batch with a record as a link from the given cluster writes it.
+func appendCopy(log []byte, offset int64, cluster string, r delivery.Record) []byte {
+	newRoute("t", "t", cluster, "center", false).pass(&r)
+	openWindow(2e12).restamp(&r)
+	var e delivery.Encoder
+	e.Reset(batch.None, 1<<10)
+	e.Add(&r)
+	data := e.Finish()
+	binary.BigEndian.PutUint64(data, uint64(offset))
+	binary.BigEndian.PutUint32(data[17:], batch.Checksum(data))
+	return append(log, data...)
+}
+
+// Another site writes equal records to the same partition, and compaction leaves holes.
+func TestCopiesSkipOnlyWhatWasSentAndBoundTheRest(t *testing.T) {
+	record := func(i int) delivery.Record { return delivery.Record{Timestamp: int64(i), Value: fmt.Append(nil, i%3)} }
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		sent, hole, end, log := r.IntN(20), r.IntN(40), int64(0), []byte(nil)
+		for i := range 20 {
+			if r.IntN(2) == 0 {
+				log, end = appendCopy(log, end, "other", record(i)), end+1
+			}
+			if i < sent && i != hole {
+				log = appendCopy(log, end, "edge", record(i))
+			}
+			if i < sent {
+				end++
+			}
+		}
+		c, taken := copies{seed: maphash.MakeSeed(), clusters: []string{"edge"}}, 0
+		for c.read(&batch.Streamer{}, log, 1<<10); c.take(new(record(taken))); {
+			taken++
+		}
+		if bound := end - c.taken - c.foreign; taken != min(sent, hole) || bound != int64(sent-taken) {
+			t.Fatalf("seed %d: of %d records with a hole at %d, %d are found and %d counted", seed, sent, hole, taken, bound)
+		}
+	}
+}
+
+func FuzzCopies(f *testing.F) {
+	f.Add(appendCopy(nil, 7, "edge", delivery.Record{Key: []byte("k")}))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) >= batch.HeaderSize {
+			binary.BigEndian.PutUint32(data[17:], batch.Checksum(data))
+		}
+		c := copies{seed: maphash.MakeSeed(), clusters: []string{"edge"}, next: 5}
+		if c.read(&batch.Streamer{}, data, 1<<10); c.foreign < 0 || c.foreign+int64(len(c.list)) > c.next-5 {
+			t.Fatalf("%+v has more records than offsets", c)
+		}
+	})
+}
