@@ -44,7 +44,10 @@ test('transforms: preview, create, see anomalies and errors, edit, pause and del
   await t.see(/2 anomalous values among 499 values/)
   assert.equal(await t.field('Key').inputValue(), 'boiler')
   await t.page.locator('figcaption', { hasText: 'Anomaly 41' }).waitFor()
+  await t.see(/1 record was written to its dead letter topic/)
   await t.check('transform')
+  await t.button('Acknowledge').click()
+  await t.button('Acknowledge').waitFor({ state: 'detached' })
 
   await t.button('Pause').click()
   await t.see('Paused')

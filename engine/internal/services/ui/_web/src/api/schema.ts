@@ -32,10 +32,10 @@ export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: bo
 export type Connector = { direction: string; files: Array<number>; findings: Array<ConnectorFinding>; name: string; placement: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; target: "RUNNING" | "PAUSED" | "STOPPED"; tasks: Array<ConnectorTask>; type: string }
 export type ConnectorCheck = { error?: string; name: string; note?: string; ok: boolean }
 export type ConnectorConfig = { config: { [key: string]: string }; name: string; type: string }
-export type ConnectorCounters = { backlog_bytes: string; backlog_records: string; bytes: string; connections: string; dead_letters: string; lost: string; network_bytes: string; records: string; repeated: string; retries: string }
+export type ConnectorCounters = { backlog_bytes: string; backlog_records: string; bytes: string; connections: string; dead_letters: string; delivered: string; filtered: string; inputs: string; lost: string; network_bytes: string; records: string; repeated: string; retries: string }
 export type ConnectorCreation = { config?: { [key: string]: string }; name: string; target?: "RUNNING" | "PAUSED" | "STOPPED"; type: string }
 export type ConnectorDraft = { config?: { [key: string]: string }; name?: string; type: string }
-export type ConnectorFinding = { bad: boolean; text: string }
+export type ConnectorFinding = { bad: boolean; code: string; effect?: "dropped" | "gap" | "repeated" | "altered" | "dead-lettered"; records?: string; subject: string; text: string }
 export type ConnectorSetting = { choices: Array<string>; default?: string; doc: string; file_only: boolean; kind: string; name: string; required: boolean; secret: boolean }
 export type ConnectorSettings = { config?: { [key: string]: string }; type: string }
 export type ConnectorTask = { counters: ConnectorCounters; details?: { [key: string]: unknown }; error?: string; id: number; node: number; restarts: string; since_ms?: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; summary?: string; topics: Array<string> }
@@ -46,7 +46,7 @@ export type ConnectorUpdate = { set?: { [key: string]: string }; unset?: Array<s
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
 export type DownloadTicket = { expires_seconds: number; url: string }
-export type Finding = { grade: "bad" | "note" | "ok"; text: string }
+export type Finding = { code: string; effect?: string; grade: "bad" | "note" | "ok"; records?: string; subject: string; text: string }
 export type Group = { lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
@@ -129,11 +129,11 @@ export type Transform = { anomalies: Array<TransformAnomaly>; commit_interval_ms
 export type TransformAnomaly = { field: string; into: string }
 export type TransformCreation = { commit_interval_ms?: string | number; dead_letters?: string; from?: string; jq?: string; name: string; paused?: boolean; start?: "earliest" | "latest"; steps?: string; to?: string }
 export type TransformDraft = { from?: string; jq?: string; limit?: number; name?: string; records?: Array<TransformInput>; steps?: string }
-export type TransformFinding = { bad: boolean; text: string }
+export type TransformFinding = { bad: boolean; code: string; effect?: "dropped" | "gap" | "repeated" | "altered" | "dead-lettered"; records?: string; subject: string; text: string }
 export type TransformHeader = { key: string; value?: Bytes }
 export type TransformInput = { headers?: Array<TransformHeader>; key?: Bytes; timestamp_ms?: string | number; value?: Bytes }
 export type TransformOutput = { headers: Array<TransformHeader>; key?: Bytes; offset: string; partition: number; reason?: string; timestamp_ms: string; topic?: string; value?: Bytes }
-export type TransformPreview = { anomalies: number; errors: Array<TransformOutput>; filtered: number; late: number; read: number; records: Array<TransformOutput>; truncated: boolean }
+export type TransformPreview = { anomalies: number; errors: Array<TransformOutput>; filtered: number; late: number; read: number; records: Array<TransformOutput>; truncated: boolean; warnings: Array<TransformFinding> }
 export type TransformProgress = { anomalies: string; committed_ms: string; errors: string; evicted: string; filtered: string; lag: string; late: string; lost: string; read: string; written: string }
 export type TransformUpdate = { commit_interval_ms?: string | number; dead_letters?: string; from?: string; jq?: string; steps?: string; take_over?: boolean; to?: string }
 export type Trim = { all?: boolean; before_offset?: string | number; before_timestamp_ms?: string | number; dry_run?: boolean; partitions?: Array<number> }
@@ -192,6 +192,7 @@ export interface Routes {
   "POST /connectors": { args: { body: ConnectorCreation }; result: ConnectorConfig }
   "DELETE /connectors/{name}": { args: { path: { name: string } }; result: undefined }
   "GET /connectors/{name}": { args: { path: { name: string } }; result: Connector }
+  "POST /connectors/{name}/acknowledge": { args: { path: { name: string } }; result: undefined }
   "GET /connectors/{name}/config": { args: { path: { name: string } }; result: ConnectorConfig }
   "PATCH /connectors/{name}/config": { args: { path: { name: string }; body: ConnectorUpdate }; result: ConnectorConfig }
   "PUT /connectors/{name}/config": { args: { path: { name: string }; body: ConnectorSettings }; result: ConnectorConfig }
@@ -263,6 +264,7 @@ export interface Routes {
   "DELETE /transforms/{name}": { args: { path: { name: string } }; result: undefined }
   "GET /transforms/{name}": { args: { path: { name: string } }; result: Transform }
   "PATCH /transforms/{name}": { args: { path: { name: string }; body: TransformUpdate }; result: Transform }
+  "POST /transforms/{name}/acknowledge": { args: { path: { name: string } }; result: undefined }
   "POST /transforms/{name}/pause": { args: { path: { name: string } }; result: undefined }
   "POST /transforms/{name}/resume": { args: { path: { name: string } }; result: undefined }
   "GET /users": { args: { query?: { limit?: number | string; after?: string } }; result: PageUser }

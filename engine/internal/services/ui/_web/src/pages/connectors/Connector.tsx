@@ -5,28 +5,9 @@ import type { ConnectorTask, ConnectorTest, Connector as Status } from '../../ap
 import { bytes, capitalize, count, missing, words } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { useSession } from '../../lib/session'
-import {
-  Badge,
-  Button,
-  Card,
-  confirm,
-  Empty,
-  ErrorNotice,
-  Facts,
-  Load,
-  Menu,
-  Message,
-  Notice,
-  Page,
-  Stat,
-  Stats,
-  Table,
-  Text,
-  Time,
-  toast,
-} from '../../ui'
+import { Badge, Button, Card, confirm, Empty, ErrorNotice, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
 import { ConnectorForm } from './ConnectorForm'
-import { backlog, State, TestResult, total } from './status'
+import { backlog, Findings, State, TestResult, total } from './status'
 
 export function Connector({ params: { name = '' } }: PageProps) {
   const { admin } = useSession()
@@ -38,7 +19,8 @@ export function Connector({ params: { name = '' } }: PageProps) {
     setResult(await api('POST /connectors/{name}/test', { path }))
   })
   const connector = query.data
-  const control = (verb: 'pause' | 'resume' | 'stop' | 'restart') => api(`POST /connectors/{name}/${verb}`, { path }).then(query.reload)
+  const control = (verb: 'pause' | 'resume' | 'stop' | 'restart' | 'acknowledge') =>
+    api(`POST /connectors/{name}/${verb}`, { path }).then(query.reload)
   const remove = () =>
     confirm({
       title: `Delete connector ${name}?`,
@@ -85,11 +67,7 @@ export function Connector({ params: { name = '' } }: PageProps) {
       <Load query={query}>
         {(data) => (
           <>
-            {data.findings.map((f) => (
-              <Notice key={f.text} tone={f.bad ? 'bad' : 'warn'}>
-                <Message text={capitalize(f.text)} />
-              </Notice>
-            ))}
+            <Findings findings={data.findings} acknowledge={admin && (() => control('acknowledge'))} />
             <Counters connector={data} />
             <Tasks tasks={data.tasks} />
             {admin && <Settings connector={data} />}
@@ -106,6 +84,7 @@ function Counters({ connector }: { connector: Status }) {
     <Stats>
       <Stat label="Records" value={count(sum('records'))} hint={bytes(sum('bytes'))} />
       <Stat label="Backlog" value={count(sum('backlog_records'))} hint={bytes(sum('backlog_bytes'))} />
+      {sum('filtered') > 0 && <Stat label="Filtered" value={count(sum('filtered'))} />}
       <Stat label="Retries" value={count(sum('retries'))} hint={`${count(sum('repeated'))} possibly repeated`} />
       <Stat label="Dead letters" value={count(sum('dead_letters'))} tone={sum('dead_letters') > 0 ? 'warn' : undefined} />
       <Stat label="Lost" value={count(sum('lost'))} tone={sum('lost') > 0 ? 'bad' : undefined} />

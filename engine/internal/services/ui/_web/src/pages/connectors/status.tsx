@@ -1,6 +1,6 @@
-import type { Connector, ConnectorCounters, ConnectorTest } from '../../api/schema'
+import type { Connector, ConnectorCounters, ConnectorFinding, ConnectorTest } from '../../api/schema'
 import { bytes, capitalize, missing, plural, words } from '../../lib/format'
-import { Badge, Message, Notice } from '../../ui'
+import { Badge, Button, Message, Notice } from '../../ui'
 
 const tones = { RUNNING: 'ok', PAUSED: 'warn', STOPPED: 'neutral', FAILED: 'bad', UNASSIGNED: 'warn' } as const
 
@@ -13,6 +13,44 @@ export const total = (connector: Connector, counter: keyof ConnectorCounters) =>
 /** Describes what still waits to be delivered. Some types count only records, and others only bytes. */
 export function backlog(records: bigint | string, size: bigint | string): string {
   return [Number(records) > 0 && plural(records, 'record'), Number(size) > 0 && bytes(size)].filter(Boolean).join(', ') || missing
+}
+
+interface FindingsProps {
+  findings: Pick<ConnectorFinding, 'bad' | 'text' | 'effect'>[]
+  /** Clears all incidents. It is false if the user may not do that. */
+  acknowledge: false | (() => Promise<unknown>)
+}
+
+/** Lists the findings of a connector or a transform. Incidents share a notice, because one request clears them all. */
+export function Findings({ findings, acknowledge }: FindingsProps) {
+  const incidents = findings.filter((f) => f.effect)
+  const action = acknowledge && (
+    <Button small onClick={acknowledge}>
+      Acknowledge
+    </Button>
+  )
+  return (
+    <>
+      {findings
+        .filter((f) => !f.effect)
+        .map((f) => (
+          <Notice key={f.text} tone={f.bad ? 'bad' : 'warn'}>
+            <Message text={capitalize(f.text)} />
+          </Notice>
+        ))}
+      {incidents.length > 0 && (
+        <Notice tone={incidents.some((f) => f.bad) ? 'bad' : 'warn'} title="Recent incidents" action={action}>
+          <ul>
+            {incidents.map((f) => (
+              <li key={f.text}>
+                <Message text={capitalize(f.text)} />
+              </li>
+            ))}
+          </ul>
+        </Notice>
+      )}
+    </>
+  )
 }
 
 export function TestResult({ test }: { test: ConnectorTest }) {

@@ -1,6 +1,7 @@
 import type { Bytes, TransformPreview } from '../../api/schema'
 import { capitalize, count, plural } from '../../lib/format'
 import { Badge, BytesView, Empty, Notice, Table, Text } from '../../ui'
+import { Findings } from '../connectors/status'
 import { Glimpse } from '../kafka/RecordTable'
 
 /** Shows why a record has failed, and its value. */
@@ -13,7 +14,11 @@ export const Failure = ({ reason, value }: { reason: string; value?: Bytes }) =>
   </div>
 )
 
-export function Preview({ result: { read, filtered, late, anomalies, records, errors, truncated } }: { result: TransformPreview }) {
+export function Preview({
+  result: { read, filtered, late, anomalies, records, errors, truncated, warnings },
+}: {
+  result: TransformPreview
+}) {
   const summary = [
     `Read ${plural(read, 'record')}`,
     plural(records.length, 'result'),
@@ -27,6 +32,7 @@ export function Preview({ result: { read, filtered, late, anomalies, records, er
     <>
       <p role="status">{summary.filter(Boolean).join(' · ')}</p>
       {truncated && <Notice tone="warn">The preview has stopped at a limit, so it is incomplete.</Notice>}
+      <Findings findings={warnings.map(({ text }) => ({ bad: false, text }))} acknowledge={false} />
       <Table
         label="Preview"
         rows={rows}

@@ -4,8 +4,8 @@ import { useLoad, useQuery } from '../../api/hooks'
 import type { Record as KafkaRecord, Transform as Status, TransformProgress } from '../../api/schema'
 import { capitalize, count, missing } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
-import { Button, Card, Code, confirm, Facts, Load, Menu, Message, Notice, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
-import { State } from '../connectors/status'
+import { Button, Card, Code, confirm, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
+import { Findings, State } from '../connectors/status'
 import { Glimpse } from '../kafka/RecordTable'
 import { Anomalies } from './Anomalies'
 import { Failure } from './Preview'
@@ -57,7 +57,10 @@ export function Transform({ params: { name = '' } }: PageProps) {
       <Load query={query}>
         {(t) => (
           <>
-            <Problems transform={t} />
+            <Findings
+              findings={problems(t)}
+              acknowledge={t.editable && (() => api('POST /transforms/{name}/acknowledge', { path }).then(query.reload))}
+            />
             <Counters transform={t} />
             {t.anomalies.map((a) => (
               <Anomalies key={`${t.to} ${a.field} ${a.into}`} topic={t.to} anomaly={a} empty={t.progress?.written === '0'} />
@@ -72,18 +75,8 @@ export function Transform({ params: { name = '' } }: PageProps) {
   )
 }
 
-function Problems({ transform: { error, findings } }: { transform: Status }) {
-  const all = error && !findings.some((f) => f.text.includes(error)) ? [{ bad: true, text: error }, ...findings] : findings
-  return (
-    <>
-      {all.map((f) => (
-        <Notice key={f.text} tone={f.bad ? 'bad' : 'warn'}>
-          <Message text={capitalize(f.text)} />
-        </Notice>
-      ))}
-    </>
-  )
-}
+const problems = ({ error, findings }: Status) =>
+  error && !findings.some((f) => f.text.includes(error)) ? [{ bad: true, text: error }, ...findings] : findings
 
 function Counters({ transform: { progress, step_types, anomalies } }: { transform: Status }) {
   const value = (name: keyof TransformProgress) => (progress ? count(progress[name]) : missing)
