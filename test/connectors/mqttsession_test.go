@@ -3,7 +3,9 @@
 package connectors
 
 import (
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -49,6 +51,27 @@ func TestMQTTOverlappingFiltersStoreOnce(t *testing.T) {
 			n.cairn("connect", "restart", "c")
 		}
 		n.wantValues(append(want, decimals(0, 10_000)...)...)
+	})
+}
+
+func TestMQTTSourceCountsWhatACrashRepeats(t *testing.T) {
+	eachMQTTVersion(t, func(t *testing.T, version string) {
+		const messages = 10_000
+		m, n := startMosquitto(t, ""), startNode(t, "")
+		n.cairn("connect", "create", "c", "--type", "mqtt-source", m.url(), version, "mqtt.topics=a", "topic=in")
+		n.awaitConnectorStatus("c", `"connected":true`)
+		n.kill()
+		m.publish(strings.Join(decimals(0, messages), "\n")+"\n", "-t", "a", "-l")
+		n.start()
+		n.await("in", func(all []*kgo.Record) bool { return len(all) > 100 })
+		n.kill()
+		n.start()
+		all := n.await("in", func(all []*kgo.Record) bool { return inSequence(t, recordValues(all)) == messages })
+		status := n.cairn("connect", "status", "c", "--json")
+		counted, _ := strconv.Atoi(regexp.MustCompile(`"repeated":(\d+)`).FindStringSubmatch(status)[1])
+		if t.Logf("%d repeated, %d counted", len(all)-messages, counted); counted < len(all)-messages {
+			t.Error("too few are counted")
+		}
 	})
 }
 

@@ -1,6 +1,6 @@
-// Package dispatch sends a sink's records until each is delivered or is a dead letter. It carries out
-// the verdicts of peer.Judge for protocols that have no harmless request to probe with: the probe is
-// one of the waiting records, which is then skipped when its turn comes.
+// Package dispatch sends a sink's records until each is delivered or is a dead letter. It carries
+// out the verdicts of peer.Judge for protocols that have no harmless request to probe with: the
+// probe is one of the waiting records, which is then skipped when its turn comes.
 //
 // A Dispatcher runs on the goroutine of sink.Target.Deliver, and starts none.
 package dispatch

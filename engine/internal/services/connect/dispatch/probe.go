@@ -24,7 +24,8 @@ type evidence struct {
 	// suspects have failed as probes. The value is true once a later probe has succeeded, so one good
 	// record convicts a whole run of bad ones.
 	suspects map[recordID]bool
-	// borrowed has the routes that were judged by another route's record, and have accepted nothing since.
+	// borrowed has the routes that were judged by another route's record, and have accepted nothing
+	// since.
 	borrowed map[string]bool
 	// impatient means that the last unexplained failure was a record's fault.
 	impatient bool
@@ -128,8 +129,8 @@ func (d *Dispatcher) waiting(ctx context.Context, t *trial, items []Item, route 
 	return same, others
 }
 
-// sendProbes sends records alone until one succeeds. Each round begins with the first candidate, which
-// disturbs the order least, and then continues where the last round has ended.
+// sendProbes sends records alone until one succeeds. Each round begins with the first candidate,
+// which disturbs the order least, and then continues where the last round has ended.
 func (d *Dispatcher) sendProbes(ctx context.Context, t *trial, candidates []Item) bool {
 	rest := candidates[1:]
 	if t.next >= len(rest) {

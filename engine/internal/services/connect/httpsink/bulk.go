@@ -13,8 +13,8 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
-// The HTTP server responded with a 2xx status, but the body reports errors without naming the records.
-// The node's log has the beginning of the response.
+// The HTTP server responded with a 2xx status, but the body reports errors without naming the
+// records. The node's log has the beginning of the response.
 const codeErrorsInResponse task.Code = "http-errors-in-response"
 
 // reportsErrors reports whether a body is a JSON object with one of the fields in which common APIs

@@ -195,8 +195,8 @@ func (s *sender) responds(ctx context.Context, b *sink.Batch) bool {
 	return err == nil
 }
 
-// acceptsEmpty implements dispatch.Link. An empty body is a record in the format raw, and with PUT or
-// PATCH it could erase a resource. The key is new, so that no stored response is returned.
+// acceptsEmpty implements dispatch.Link. An empty body is a record in the format raw, and with PUT
+// or PATCH it could erase a resource. The key is new, so that no stored response is returned.
 func (s *sender) acceptsEmpty(ctx context.Context, b *sink.Batch) bool {
 	if s.format == rawFormat || s.env.Config.String(methodSetting) != http.MethodPost {
 		return false

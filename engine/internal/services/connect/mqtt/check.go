@@ -25,8 +25,8 @@ func testSource(ctx context.Context, env *task.Env) []task.Check {
 	return test(ctx, env, env.Config.Duration(expirySetting), env.Config.List(filtersSetting))
 }
 
-// test connects under a random client ID, and subscribes to the filters. A broker may replace that ID
-// with the user's name, as Mosquitto's use_username_as_clientid does. So with credentials:
+// test connects under a random client ID, and subscribes to the filters. A broker may replace that
+// ID with the user's name, as Mosquitto's use_username_as_clientid does. So with credentials:
 //
 //  1. If a running connector is connected with them, the test does not log in, which could displace it.
 //  2. Otherwise it asks to resume a session. One that is present belongs to a connector, and the test
@@ -84,7 +84,8 @@ func credentialsOf(c task.Config) credentials {
 	return found
 }
 
-// connectedTwin returns a connector that is connected to the same broker with the same credentials, or nil.
+// connectedTwin returns a connector that is connected to the same broker with the same credentials,
+// or nil.
 func (b *broker) connectedTwin(ctx context.Context) (twin *task.Running, err error) {
 	for _, typeName := range []string{sourceType, sinkType} {
 		running, err := b.env.Running(ctx, typeName)

@@ -34,8 +34,9 @@ const (
 
 // copies recognizes the messages that overlapping subscriptions repeat. It is pure.
 //
-// It skips a message only if an equal one was stored for another subscription. Keeping just the copy of
-// one chosen subscription would need no state, but lose the message whenever a broker omits that copy.
+// It skips a message only if an equal one was stored for another subscription. Keeping just the
+// copy of one chosen subscription would need no state, but lose the message whenever a broker omits
+// that copy.
 type copies struct {
 	open     []copySet
 	retained map[uint64]bool

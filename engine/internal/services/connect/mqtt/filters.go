@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// A broker may send a message once for each subscription that it matches (MQTT 5, section 3.3.4; MQTT
-// 3.1.1, section 3.3.5). The functions here choose subscriptions for which that does no harm.
+// A broker may send a message once for each subscription that it matches (MQTT 5, section 3.3.4;
+// MQTT 3.1.1, section 3.3.5). The functions here choose subscriptions for which that does no harm.
 
 // unshared returns a filter without the prefix of a shared subscription.
 func unshared(filter string) string {
@@ -47,7 +47,8 @@ func matching(filters []string, topic string) (n int) {
 	return n
 }
 
-// union reports whether a topic matches both filters, and then returns a narrow filter that covers both.
+// union reports whether a topic matches both filters, and then returns a narrow filter that covers
+// both.
 func union(first, second string) (filter string, overlap bool) {
 	if strings.HasPrefix(first, "$") != strings.HasPrefix(second, "$") {
 		return "", false

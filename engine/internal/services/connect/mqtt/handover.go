@@ -21,8 +21,8 @@ const (
 
 const handoverKey = "handover"
 
-// handover is what a source leaves for the next task. It is stored before the first message and after a
-// clean stop, so a crash shows, and an idle task writes nothing.
+// handover is what a source leaves for the next task. It is stored before the first message and
+// after a clean stop, so a crash shows, and an idle task writes nothing.
 type handover struct {
 	// Unacknowledged means that stored messages may lack their acknowledgement. A broker also marks
 	// messages as duplicates that a clean stop has left unread.

@@ -31,8 +31,9 @@ func (p *publisher) encode(b *sink.Batch, r *records.Record) ([]byte, error) {
 	return []byte(topic), nil
 }
 
-// publish completes the items in order, and returns how many are complete. An item that fails in the
-// pipeline goes to the dispatcher, which sends it alone: a DISCONNECT does not name its message.
+// publish completes the items in order, and returns how many are complete. An item that fails in
+// the pipeline goes to the dispatcher, which sends it alone: a DISCONNECT does not name its
+// message.
 func (p *publisher) publish(ctx context.Context, items []dispatch.Item) (done int, err error) {
 	for ; done < len(items); done++ {
 		if done += p.pipeline(ctx, items[done:]); done == len(items) {
@@ -54,9 +55,9 @@ func (p *publisher) publish(ctx context.Context, items []dispatch.Item) (done in
 	return done, nil
 }
 
-// pipeline publishes a window of messages at a time, up to the first item that needs other handling.
-// It returns how many it has delivered. After a failure the window starts small, so that a bad
-// link does not repeat a whole window each time.
+// pipeline publishes a window of messages at a time, up to the first item that needs other
+// handling. It returns how many it has delivered. After a failure the window starts small, so that
+// a bad link does not repeat a whole window each time.
 func (p *publisher) pipeline(ctx context.Context, items []dispatch.Item) (done int) {
 	var receipts []mqttclient.Receipt // of the items from next on
 	windowMax, open := int(p.env.Config.Int(inFlightSetting)), p.connected()

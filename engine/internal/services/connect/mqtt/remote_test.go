@@ -18,8 +18,8 @@ import (
 	"cairn/engine/internal/services/connect/task/tasktest"
 )
 
-// serve starts an MQTT 5 broker for one connection at a time. respond returns false to ignore the rest
-// of a connection.
+// serve starts an MQTT 5 broker for one connection at a time. respond returns false to ignore the
+// rest of a connection.
 func serve(t *testing.T, respond func(net.Conn, packets.Packet) bool) (url string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

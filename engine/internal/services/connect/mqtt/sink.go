@@ -21,7 +21,8 @@ const (
 	bytesSetting    = "max.message.bytes"
 )
 
-// An MQTT sink has skipped records that an MQTT source wrote, to prevent a loop. `relay=true` sends them.
+// An MQTT sink has skipped records that an MQTT source wrote, to prevent a loop. `relay=true` sends
+// them.
 const codeLoopSkipped task.Code = "mqtt-loop-skipped"
 
 // Sink returns the connector type mqtt-sink.

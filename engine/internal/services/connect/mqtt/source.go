@@ -24,10 +24,11 @@ const (
 )
 
 const (
-	// An MQTT message was too large for the connector's memory. Its dead letter has only its beginning.
+	// An MQTT message was too large for the connector's memory. Its dead letter has only its
+	// beginning.
 	codeTruncated task.Code = "mqtt-message-truncated"
-	// Equal MQTT messages arrived in a row for overlapping subscriptions without identifiers. They may be
-	// copies of one message, and all were stored.
+	// Equal MQTT messages arrived in a row for overlapping subscriptions without identifiers. They may
+	// be copies of one message, and all were stored.
 	codeOverlapRepeated task.Code = "mqtt-overlap-repeated"
 )
 

@@ -35,7 +35,8 @@ type session struct {
 	Owner string `json:"owner"`
 	// Filters has the granted QoS of each filter, or unconfirmed.
 	Filters map[string]int `json:"filters"`
-	// Merged are those of Filters that stand for several of the connector's filters, which are the values.
+	// Merged are those of Filters that stand for several of the connector's filters, which are the
+	// values.
 	Merged map[string][]string `json:"merged,omitempty"`
 }
 
@@ -188,7 +189,8 @@ func (s *subscriptions) update(ctx context.Context, client *mqttclient.Client, a
 	return problems, complete, s.save(known)
 }
 
-// subscribe also counts a disconnect as a refusal of a new filter, because some brokers refuse that way.
+// subscribe also counts a disconnect as a refusal of a new filter, because some brokers refuse that
+// way.
 func (s *subscriptions) subscribe(ctx context.Context, client *mqttclient.Client, filter string) error {
 	id := 0
 	if slices.Contains(s.selection.Load().identified, filter) {

@@ -1,7 +1,7 @@
 package peer
 
-// Signal is what the result of a request says about its records. Each protocol maps its statuses and
-// errors to signals, and a Judge decides what follows from them.
+// Signal is what the result of a request says about its records. Each protocol maps its statuses
+// and errors to signals, and a Judge decides what follows from them.
 type Signal uint8
 
 // The signals.
@@ -119,8 +119,8 @@ func (j *Judge) Probed(succeeded bool) {
 // a short backoff.
 func (j *Judge) Confirming() bool { return j.probes > 0 }
 
-// Reset forgets the evidence against the current request. Call it when the request is abandoned, and
-// when all parts of a split request are done.
+// Reset forgets the evidence against the current request. Call it when the request is abandoned,
+// and when all parts of a split request are done.
 func (j *Judge) Reset() { j.failures, j.probes, j.searching = 0, 0, false }
 
 func (j *Judge) failuresNeeded(s Signal) int {

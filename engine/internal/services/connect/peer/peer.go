@@ -1,6 +1,6 @@
-// Package peer is a connector's view of a remote server. It dials with the task's meters and through
-// its proxy, judges failed requests, and keeps track of an outage for the backoff and the status. It
-// starts no goroutine.
+// Package peer is a connector's view of a remote server. It dials with the task's meters and
+// through its proxy, judges failed requests, and keeps track of an outage for the backoff and the
+// status. It starts no goroutine.
 package peer
 
 import (
@@ -63,7 +63,8 @@ type Peer struct {
 // New returns the peer at a URL.
 func New(env *task.Env, u *url.URL) *Peer { return &Peer{Name: u.Scheme + "://" + u.Host, env: env} }
 
-// Dial opens a connection that counts in the task's meters. Without a proxy, it also resolves mDNS names.
+// Dial opens a connection that counts in the task's meters. Without a proxy, it also resolves mDNS
+// names.
 func (p *Peer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return ProxyDialer(p.env.Config, p.dialDirectly)(ctx, network, address)
 }

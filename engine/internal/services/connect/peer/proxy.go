@@ -86,9 +86,9 @@ func ProxyURL(c task.Config) *url.URL {
 	return u
 }
 
-// ProxyDialer returns a function that connects through the connector's proxy, or dial itself if there
-// is none. It never falls back to a direct connection. Its connections are those that dial has
-// returned, so they keep their type.
+// ProxyDialer returns a function that connects through the connector's proxy, or dial itself if
+// there is none. It never falls back to a direct connection. Its connections are those that dial
+// has returned, so they keep their type.
 func ProxyDialer(c task.Config, dial DialFunc) DialFunc {
 	u := ProxyURL(c)
 	if u == nil {

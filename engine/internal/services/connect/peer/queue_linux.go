@@ -6,7 +6,8 @@ import (
 	"unsafe"
 )
 
-// Unacknowledged returns how many written bytes the peer has not acknowledged yet (SIOCOUTQ, tcp(7)).
+// Unacknowledged returns how many written bytes the peer has not acknowledged yet (SIOCOUTQ,
+// tcp(7)).
 func Unacknowledged(c net.Conn) int64 {
 	socket, ok := c.(syscall.Conn)
 	if !ok {

@@ -49,7 +49,8 @@ const (
 // Refusal is the reason code with which the broker has refused a message, or would refuse it.
 type Refusal struct {
 	Code byte
-	// Disconnected means that the code came in a DISCONNECT, so any message in flight can be the cause.
+	// Disconnected means that the code came in a DISCONNECT, so any message in flight can be the
+	// cause.
 	Disconnected bool
 
 	error
@@ -71,7 +72,8 @@ type Config struct {
 	// WindowMessages and WindowBytes limit the incoming messages that are not yet acknowledged. At
 	// either limit, the client stops reading from the network.
 	WindowMessages, WindowBytes int
-	// Sent, if not nil, returns how many bytes have reached the broker. No timeout applies while it grows.
+	// Sent, if not nil, returns how many bytes have reached the broker. No timeout applies while it
+	// grows.
 	Sent func(net.Conn) int64
 }
 
@@ -160,8 +162,8 @@ func (c *Client) Ack(d *Delivery) {
 	c.conn.inlet.window.release(d.cost)
 }
 
-// Subscribe subscribes to a topic filter, and returns the QoS that the broker has granted. id is the
-// subscription identifier, or 0.
+// Subscribe subscribes to a topic filter, and returns the QoS that the broker has granted. id is
+// the subscription identifier, or 0.
 func (c *Client) Subscribe(ctx context.Context, filter string, qos byte, id int) (byte, error) {
 	return c.protocol.subscribe(ctx, filter, qos, id)
 }

@@ -16,8 +16,8 @@ const pingBytesMax = 128
 var errSilent = errors.New("the MQTT broker does not respond to pings")
 
 // keepAlive sends pings until the connection stands still for two intervals. Paho would give up as
-// soon as a response is late, although on a slow link it waits behind the messages. Without whenIdle,
-// Paho pings an idle connection itself.
+// soon as a response is late, although on a slow link it waits behind the messages. Without
+// whenIdle, Paho pings an idle connection itself.
 func (c *conn) keepAlive(ctx context.Context, interval time.Duration, whenIdle bool) error {
 	if interval == 0 {
 		return nil

@@ -1,5 +1,5 @@
-// Package peertest has a proxy on the loopback interface. It is for tests only, and its goroutines end
-// with the test.
+// Package peertest has a proxy on the loopback interface. It is for tests only, and its goroutines
+// end with the test.
 package peertest
 
 import (
@@ -24,7 +24,8 @@ type Server struct {
 	user, password string
 }
 
-// Proxy starts a proxy with the scheme http or socks5. It requires the credentials unless they are empty.
+// Proxy starts a proxy with the scheme http or socks5. It requires the credentials unless they are
+// empty.
 func Proxy(t testing.TB, scheme, user, password string) *Server {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
