@@ -134,7 +134,7 @@ func (r *follower) isCopy(c *candidate, opened *content, l *listing, now time.Du
 func (c *candidate) repeats(opened, original *content) bool {
 	defer original.rest()
 	if c.sighting.end == nil {
-		if head, _ := opened.read(0, markBytes); !original.startsLike(progress{Offset: 1, HeadBytes: len(head), Head: hash(head)}) {
+		if head, _ := opened.read(0, markBytes); !original.startsWith(head) {
 			return false
 		}
 		end, err := opened.end(charset{})

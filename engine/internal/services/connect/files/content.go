@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
@@ -100,6 +101,11 @@ func (c *content) read(offset int64, n int) ([]byte, error) {
 	}
 	c.failure = err
 	return buf[:n], err
+}
+
+func (c *content) startsWith(start []byte) bool {
+	own, _ := c.read(0, len(start))
+	return bytes.Equal(own, start)
 }
 
 // startsLike reports whether the content has the first bytes that were read.

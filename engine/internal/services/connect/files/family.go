@@ -26,6 +26,8 @@ const (
 type family struct {
 	ID     int64 `json:"id"`
 	Origin path  `json:"origin"`
+	// Target is where Origin last led, if that is a symbolic link. The link dangles during a rotation.
+	Target path `json:"target,omitempty"`
 	// Known has a key for each such file, the oldest first. It is complete if ByContent is set.
 	Known     []uint64 `json:"known,omitempty"`
 	ByContent bool     `json:"by_content,omitempty"`

@@ -41,6 +41,17 @@ func TestAShorterFileContinuesAtItsFirstNewEntry(t *testing.T) {
 	}
 }
 
+func TestAShorterFileComesBeforeItsCopy(t *testing.T) {
+	for _, copied := range []int{900, 1000} {
+		r := following(t, "app.log", 1000)
+		r.stop()
+		r.append("app.log.1", text(0, copied))
+		r.truncate("app.log", len(text(0, 900)))
+		r.append("app.log", text(1000, 1010))
+		r.want(readings(0, 1010)...)
+	}
+}
+
 func TestWithoutTheTopicRepeatsAreFewAndCounted(t *testing.T) {
 	r := following(t, "app.log", 100)
 	for i := 100; i < 5000; i += 50 {
@@ -161,6 +172,19 @@ func TestAReadErrorKeepsThePosition(t *testing.T) {
 	r.append("app.log", text(2, 4))
 	r.want(readings(0, 4)...)
 	r.wantIncidents()
+}
+
+func TestALinkMayDangleDuringARotation(t *testing.T) {
+	r := newRig(t, map[string]string{"paths": "*.log"})
+	r.must(errors.Join(os.Mkdir(r.path("pod"), 0o700), os.Symlink("pod/0.log", r.path("web.log"))))
+	r.append("pod/0.log", "")
+	r.want()
+	r.stop()
+	r.append("pod/0.log", "a\n")
+	r.rename("pod/0.log", "pod/0.log.20260314-080001")
+	r.want("a")
+	r.append("pod/0.log", "b\n")
+	r.want("a", "b")
 }
 
 func TestFingerprintsOfDeletedFilesAreForgotten(t *testing.T) {

@@ -111,8 +111,10 @@ func (l *listing) addSelected(paths []string, known *table, problems problems) {
 			l.logs[string(f.Target)] = string(f.Origin)
 		}
 	}
-	for origin := range known.families {
-		l.logs[origin] = origin
+	for origin, log := range known.families {
+		if l.logs[origin] = origin; log.Target != "" && known.families[string(log.Target)] == nil {
+			l.logs[string(log.Target)] = origin
+		}
 	}
 	for _, path := range paths {
 		l.logs[path] = path
@@ -149,7 +151,7 @@ func (l *listing) add(c *candidate, problems problems) {
 	var err error
 	if c.info, err = os.Lstat(c.path); err == nil && c.info.Mode()&os.ModeSymlink != 0 {
 		if c.info, err = os.Stat(c.path); c.path == c.origin {
-			c.target, _ = filepath.EvalSymlinks(c.path) // for a dangling link, file.Target has the former one
+			c.target, _ = filepath.EvalSymlinks(c.path) // for a dangling link, the family has the former one
 		}
 	}
 	if err != nil {

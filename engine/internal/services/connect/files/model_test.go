@@ -180,7 +180,11 @@ func (m *machine) verify() {
 		slices.Sort(m.expected)
 	}
 	if !slices.Equal(got, m.expected) {
-		m.t.Fatalf("stored %.9q\n  want %.9q", got, m.expected)
+		i := 0
+		for i < min(len(got), len(m.expected)) && got[i] == m.expected[i] {
+			i++
+		}
+		m.t.Fatalf("from record %d on, stored %.9q\n  want %.9q", i, got[i:], m.expected[i:])
 	}
 	incidents := maps.Clone(tasktest.Incidents(m.env))
 	if m.cuts > 0 {

@@ -54,7 +54,8 @@ func (r *follower) rewind(f *file, l *listing, now time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if o.Offset > best.Offset || in == nil && o.repeats > 0 {
+		// The file itself comes before a copy of it, which may be in progress.
+		if o.Offset > best.Offset || o.Offset > 0 && o.Offset == best.Offset && c.path == string(f.Path) || in == nil && o.repeats > 0 {
 			best, in = o, c
 		}
 	}

@@ -166,6 +166,10 @@ func (r *follower) bind(f *file, c *candidate) {
 	c.taken, f.matched = true, c.matched
 	if c.target != "" && f.Target != path(c.target) {
 		f.Target = path(c.target)
+		if log := r.families[c.origin]; log != nil {
+			log.Target = f.Target
+			r.set(log.key(), log)
+		}
 		r.set(f.key(), f)
 	}
 	if f.Path == path(c.path) && f.inode == inodeOf(c.info) {
@@ -203,12 +207,28 @@ func (r *follower) findCopy(f *file, l *listing, now time.Duration) {
 			copied.close()
 			continue
 		}
+		if truncated && copied.endsAt(f.Offset) && l.byInode[f.inode].keepsStartOf(copied) { // it has lost only its end
+			copied.close()
+			r.remember(log, c.fingerprint()+wasRead, l)
+			continue
+		}
 		f.close()
 		f.content, f.misses, f.Complete = copied, 0, false
 		r.check(f, now)
 		r.bind(f, c)
 		return
 	}
+}
+
+// keepsStartOf reports whether a file shares far more than a banner with its copy.
+func (c *candidate) keepsStartOf(copied *content) bool {
+	opened, err := c.open()
+	if err != nil {
+		return false
+	}
+	defer opened.close()
+	start, _ := copied.read(0, 4*bannerBytes)
+	return len(start) == 4*bannerBytes && opened.startsWith(start)
 }
 
 // review does the third and the fourth step of scan for one file.

@@ -43,7 +43,7 @@ type file struct {
 	Origin path `json:"origin"`
 	Name   path `json:"name"`
 	Path   path `json:"path"`
-	// Target is where Origin led, if that is a symbolic link.
+	// Target is the family's Target while the file was current.
 	Target path `json:"target,omitempty"`
 	inode
 	// progress covers only acknowledged records.
