@@ -47,12 +47,12 @@ func (r *Reader[P]) recreated(c *Cursor) Harm {
 }
 
 func (r *Reader[P]) truncated(c *Cursor, from, to int64, exact bool) Harm {
-	records, cause := from-to, fmt.Sprintf("the log of %s was cut back from offset %d to %d", c, from, to)
+	cause := fmt.Sprintf("the log of %s was cut back from offset %d to %d", c, from, to)
 	if !exact {
-		records, cause = 0, cause+" or earlier"
+		cause += " or earlier"
 	}
 	cause += fmt.Sprintf(", and reading continues at %d; the target keeps the records that the log has lost", to)
-	r.raise(task.CodeInputTruncated, task.Gap, records, cause)
+	r.raise(task.CodeInputTruncated, task.Gap, from-to, cause)
 	return Harm{Rewound: true, Cause: cause}
 }
 

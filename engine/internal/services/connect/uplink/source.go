@@ -43,7 +43,7 @@ type source struct {
 	fetchBytes int
 	stashes    map[*stream]bool
 	stashed    int // the size of all stashes
-	// draining means that the stashes were full when the round began, so pieces end where they do.
+	// draining means that the stashes have been full in this round, so pieces end where they do.
 	draining bool
 	// spare has the memory of stashes that were read. lent is the stash that batches has returned last.
 	spare delivery.Buffers
@@ -79,6 +79,7 @@ func (src *source) poll(ctx context.Context, streams []*stream) {
 			}
 			continue
 		}
+		src.makeRoom()
 		for _, res := range src.Fetch(ctx, group, reader.Request{Bytes: max(room, 1)}) {
 			src.absorb(&res)
 		}
@@ -139,20 +140,15 @@ func committed(data []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTra
 }
 
 // keep copies batches for the next read of the stream. A local source can fetch them again if there is
-// no room. A remote one keeps batches of any size, in addition to the limit for all other streams.
+// no room. A remote one keeps batches of any size, and calls makeRoom before each response.
 func (src *source) keep(s *stream, offset int64, data []byte) {
 	src.drop(s)
 	if len(data) == 0 || !src.Metered && src.stashed+len(data) > limits.UplinkRoundBytesMax {
 		return
 	}
-	for other := range src.stashes {
-		if src.stashed <= limits.UplinkRoundBytesMax {
-			break
-		}
-		src.drop(other)
-	}
 	s.stash, s.stashFrom, src.stashes[s] = append(src.spare.Get(len(data)), data...), offset, true
 	src.stashed += len(data)
+	src.draining = src.draining || src.full()
 }
 
 func (src *source) drop(s *stream) {
@@ -169,6 +165,16 @@ func (src *source) forget(s *stream) {
 
 // full reports whether another fetch would displace batches that have crossed a metered link.
 func (src *source) full() bool { return src.Metered && src.stashed > limits.UplinkRoundBytesMax }
+
+// makeRoom discards stashes until they are within their limit.
+func (src *source) makeRoom() {
+	for s := range src.stashes {
+		if !src.full() {
+			return
+		}
+		src.drop(s)
+	}
+}
 
 // preferFetched moves the streams whose records would otherwise be discarded to the front of their
 // priority.
@@ -192,6 +198,7 @@ func (src *source) batches(ctx context.Context, s *stream, offset int64) ([]byte
 	if src.drop(s); src.lent != nil && s.stashFrom == offset {
 		return src.lent, nil
 	}
+	src.makeRoom()
 	return batchesOf(src.FetchAt(ctx, s, offset, reader.Request{Bytes: src.fetchBytes}))
 }
 
@@ -220,6 +227,7 @@ func (src *source) finishEnded() bool {
 
 // finishWatch takes the results of a long poll, and reports whether it has ended before its time.
 func (src *source) finishWatch(w *reader.Watch[*stream]) (early bool) {
+	src.makeRoom()
 	for _, res := range src.Finish(w) {
 		switch s := res.Partition; {
 		case errors.Is(res.Err, kafkaclient.ErrUnreadable):
