@@ -136,7 +136,7 @@ func (s *site) wantIncident(code task.Code, records int64) {
 	s.t.Helper()
 	for _, name := range []string{"sink", "transform"} {
 		s.Await(1, name, func(st connect.Status) bool {
-			return len(st.Tasks) > 0 && slices.ContainsFunc(st.Tasks[0].Findings, func(f task.Finding) bool {
+			return slices.ContainsFunc(st.Findings, func(f task.Finding) bool {
 				return f.Code == code && f.Records == records
 			})
 		})

@@ -105,7 +105,9 @@ func (r *runner) sourceFailed(s *stream, err error) {
 }
 
 func (r *runner) targetFailed(s *stream, err error) {
-	r.source.forget(s) // a stream that waits must not keep the others from reading ahead
+	if !r.source.Metered {
+		r.source.forget(s) // a stream that waits must not keep the others from reading ahead
+	}
 	r.failed(s, fmt.Errorf("write to topic %s: %w", s.topic.target, err), r.direction == up)
 }
 

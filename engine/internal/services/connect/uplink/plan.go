@@ -199,7 +199,7 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 }
 
 // gather gives the most urgent streams a next piece, while the round has room, and returns them. It
-// takes the pieces of all other streams away, so that memory is bounded. It does not use the target.
+// trims the pieces of all other streams, so that memory is bounded. It does not use the target.
 func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, taken map[kafkaclient.Partition]bool) (built []*stream) {
 	claimed, kept, lowest := map[kafkaclient.Partition]bool{}, map[*stream]bool{}, math.MaxInt
 	r.source.preferFetched(candidates)
@@ -235,11 +235,7 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 		}
 		claimed[target], kept[s], built = true, true, append(built, s)
 	}
-	for _, s := range r.streams {
-		if !kept[s] {
-			s.next = nil
-		}
-	}
+	r.source.trim(r.streams, kept)
 	return built
 }
 

@@ -163,6 +163,21 @@ func (src *source) forget(s *stream) {
 	s.next = nil
 }
 
+// trim discards the pieces that were built ahead for streams that are not kept. Of those that have
+// crossed a metered link, a round's worth waits for its turn.
+func (src *source) trim(streams []*stream, kept map[*stream]bool) {
+	room := limits.UplinkRoundBytesMax
+	for _, s := range streams {
+		switch {
+		case s.next == nil || kept[s]:
+		case src.Metered && room > 0 && s.next.data != nil && s.next.from == s.cursor():
+			room -= len(s.next.data)
+		default:
+			s.next = nil
+		}
+	}
+}
+
 // full reports whether another fetch would displace batches that have crossed a metered link.
 func (src *source) full() bool { return src.Metered && src.stashed > limits.UplinkRoundBytesMax }
 
@@ -183,7 +198,13 @@ func (src *source) preferFetched(streams []*stream) {
 		return
 	}
 	rank := func(s *stream) int {
-		return slices.Index([]bool{s.next != nil, s.stash != nil && src.draining, true}, true)
+		switch {
+		case s.next != nil:
+			return 0
+		case s.stash != nil && src.draining:
+			return 1
+		}
+		return 2
 	}
 	slices.SortStableFunc(streams, func(a, b *stream) int {
 		return cmp.Or(cmp.Compare(a.topic.priority, b.topic.priority), cmp.Compare(rank(a), rank(b)))
