@@ -4,6 +4,7 @@
 //	go test -tags uplink ./test/uplink                                                # 2 minutes
 //	go test -tags uplink ./test/uplink -run Outage -uplink.full -timeout 30m          # 11 minutes
 //	go test -tags uplink ./test/uplink -run '^$' -bench MirrorMaker -timeout 30m      # 5 minutes
+//	go test -tags uplink ./test/uplink -run '^$' -bench Baseline -uplink.baseline BIN # 2 minutes
 //
 // The tests and cairn run in one network namespace, and Kafka in another. Two links join them: the
 // tests use a direct one, and the connectors use one whose packets the tests delay or drop.

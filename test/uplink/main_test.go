@@ -46,7 +46,10 @@ func TestMain(m *testing.M) {
 // prepare installs and downloads what the tests need. Its argument is the work directory.
 const prepare = `set -e; root=$(cd ../.. && pwd)
 . "$root/test/conformance/downloads.sh"; . "$root/test/conformance/kafka/reference.sh"
-need java openjdk-17-jre-headless; need ip iproute2
+if [ -n "$3" ]; then cp "$3" "$1/cairn"; else CGO_ENABLED=0 go build -trimpath -o "$1/cairn" cairn/cmd/cairn; fi
+need ip iproute2
+if [ "$2" = Baseline ]; then exit; fi
+need java openjdk-17-jre-headless
 kafka_jars
 ln -s "$cache/kafka-$kafka_version" "$1/kafka"
 if [ -n "$2" ]; then
@@ -55,8 +58,7 @@ if [ -n "$2" ]; then
 fi
 build_release() { "$root/test/check/build-commit" 1fd5b15 "$1/cairn"; }
 cached "cairn-1fd5b15-$(go env GOVERSION)" build_release
-ln -s "$cache/cairn-1fd5b15-$(go env GOVERSION)/cairn" "$1/released"
-if [ -n "$3" ]; then cp "$3" "$1/cairn"; else CGO_ENABLED=0 go build -trimpath -o "$1/cairn" cairn/cmd/cairn; fi`
+ln -s "$cache/cairn-1fd5b15-$(go env GOVERSION)/cairn" "$1/released"`
 
 // runIsolated prepares a work directory, and runs this program again in new namespaces. Every
 // process and mount ends with that program.

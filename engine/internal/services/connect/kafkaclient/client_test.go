@@ -40,7 +40,7 @@ func fakeBroker(t *testing.T, pause time.Duration, respond func(correlation int3
 				moved.Add(1)
 			}
 			if head[5] == wire.KeyApiVersions {
-				c.Write(wire.AppendResponse(nil, correlation, &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: 3, MaxVersion: 12}}}))
+				c.Write(wire.AppendResponse(nil, correlation, &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: 0, MaxVersion: 7}, {ApiKey: 3, MaxVersion: 12}}}))
 			} else if frame := respond(correlation); frame != nil {
 				c.Write(frame)
 			}
@@ -71,6 +71,16 @@ func TestOnlyALackOfProgressIsATimeout(t *testing.T) {
 		began = time.Now()
 		if _, err := fakeBroker(t, 0, func(int32) []byte { return nil }).Metadata(t.Context(), nil); !errors.Is(err, ErrStalled) || time.Since(began) > 40*time.Second {
 			t.Errorf("a request without a response ends after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestPatienceExtendsTheTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := fakeBroker(t, 0, func(int32) []byte { return nil }), time.Now()
+		err := c.Produce(t.Context(), AnyBroker, []Batch{{Patience: time.Minute}}, false)[0].Err
+		if took := time.Since(began); !errors.Is(err, ErrStalled) || took < 90*time.Second || took > 2*time.Minute {
+			t.Errorf("the request ends after %v: %v", took, err)
 		}
 	})
 }
