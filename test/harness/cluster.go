@@ -1,0 +1,202 @@
+package harness
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"cairn/test/nodes/box"
+)
+
+const (
+	// Admin is the user that a secured cluster starts with.
+	Admin = "admin"
+	// Password is the password of Admin, and of each user from CreateUser.
+	Password = "a-test-password"
+)
+
+// Config describes a cluster. The zero value is one node without users.
+type Config struct {
+	Name      string   // tells the logs of several clusters apart
+	Nodes     int      // several nodes list each other in --join
+	Binary    string   // the default is Binary(t)
+	Flags     []string // further flags of `cairn start`
+	Prefix    []string // a command that executes each node, such as env or prlimit
+	TOML      string   // each node's cairn.toml, until Node.Configure replaces it
+	Secure    bool     // creates Admin, and requires authentication, TLS and ACLs
+	DiskBytes int64    // gives each node a Disk of this size; needs MainIsolated
+}
+
+// Cluster is a set of nodes on loopback ports. A method that takes nodes applies to all of them if
+// it is given none.
+type Cluster struct {
+	Nodes []*Node
+	// CA is the CA's certificate as PEM, and TLS trusts it. Secure sets both.
+	CA  string
+	TLS *tls.Config
+
+	t testing.TB
+}
+
+// StartCluster starts a cluster, and waits until its nodes are ready.
+func StartCluster(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	if cfg.Binary == "" {
+		cfg.Binary = Binary(t)
+	}
+	c, members := &Cluster{t: t}, make([]string, max(cfg.Nodes, 1))
+	for i := range members {
+		members[i] = Address(t)
+	}
+	for i := range members {
+		c.Nodes = append(c.Nodes, newNode(t, cfg, i+1, members))
+	}
+	c.Start()
+	if cfg.Secure {
+		c.Secure()
+	}
+	return c
+}
+
+func newNode(t testing.TB, cfg Config, id int, members []string) *Node {
+	t.Helper()
+	n := &Node{ID: id, Dir: shortTempDir(t), t: t, binary: cfg.Binary, config: File(t, "cairn.toml", cfg.TOML)}
+	n.Log = newLog(t, fmt.Sprintf("%s-%d", cmp.Or(cfg.Name, "node"), id))
+	if cfg.DiskBytes > 0 {
+		n.Disk = NewDisk(t, n.Dir, cfg.DiskBytes)
+	}
+	flags := []string{"--config", n.config, "--clock", "trusted"}
+	if len(members) > 1 { // the first release has only --box
+		flags = append(flags, "--box", strconv.Itoa(id), "--join", strings.Join(members, ","))
+	}
+	var err error
+	n.Box, err = box.New(box.Config{
+		Binary: cfg.Binary, Data: filepath.Join(n.Dir, "data"), Log: n.Log, Prefix: cfg.Prefix, Flags: append(flags, cfg.Flags...),
+	})
+	Must(t, err)
+	t.Cleanup(n.Kill)
+	return n
+}
+
+// Start starts nodes that are not running, and waits until they are ready.
+func (c *Cluster) Start(nodes ...*Node) {
+	c.t.Helper()
+	for _, n := range c.orAll(nodes) {
+		Must(c.t, n.Spawn())
+	}
+	for _, n := range c.orAll(nodes) {
+		Eventually(c.t, fmt.Sprintf("node %d", n.ID), func() error {
+			if !n.Running() {
+				c.t.Fatalf("node %d has ended while starting", n.ID)
+			}
+			if !box.Ready(n.HTTP) {
+				return errors.New("it is not ready")
+			}
+			return nil
+		})
+	}
+}
+
+// Stop shuts nodes down with SIGTERM, all at once. Each must exit with status 0.
+func (c *Cluster) Stop(nodes ...*Node) {
+	c.t.Helper()
+	var wg sync.WaitGroup
+	errs := make([]error, len(c.orAll(nodes)))
+	for i, n := range c.orAll(nodes) {
+		wg.Go(func() { errs[i] = n.Stop(Timeout) })
+	}
+	wg.Wait()
+	Must(c.t, errors.Join(errs...))
+}
+
+// Kill ends nodes with SIGKILL. It freezes them first, so that none reacts to the end of another.
+// A node that has already ended fails the test, since a restart would hide its crash.
+func (c *Cluster) Kill(nodes ...*Node) {
+	c.t.Helper()
+	for _, n := range c.orAll(nodes) {
+		if !n.Running() {
+			c.t.Fatalf("node %d has ended before it was killed", n.ID)
+		}
+		Must(c.t, syscall.Kill(n.PID(), syscall.SIGSTOP))
+	}
+	for _, n := range c.orAll(nodes) {
+		n.Kill()
+	}
+}
+
+// Restart kills those of the nodes that run, and starts all of them.
+func (c *Cluster) Restart(nodes ...*Node) {
+	c.t.Helper()
+	var running []*Node
+	for _, n := range c.orAll(nodes) {
+		if n.Running() {
+			running = append(running, n)
+		}
+	}
+	if len(running) > 0 {
+		c.Kill(running...)
+	}
+	c.Start(nodes...)
+}
+
+// CutPower kills nodes, and discards what they have not flushed. It needs Config.DiskBytes.
+func (c *Cluster) CutPower(nodes ...*Node) {
+	c.t.Helper()
+	c.Kill(nodes...)
+	for _, n := range c.orAll(nodes) {
+		n.Disk.CutPower()
+	}
+}
+
+// Any returns the first running node.
+func (c *Cluster) Any() *Node {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		if n.Running() {
+			return n
+		}
+	}
+	c.t.Fatal("no node is running")
+	return nil
+}
+
+// CLI is Node.CLI on any running node.
+func (c *Cluster) CLI(args ...string) string {
+	c.t.Helper()
+	return c.Any().CLI(args...)
+}
+
+// CreateUser creates a user with Password. The flags are those of `cairn user create`.
+func (c *Cluster) CreateUser(name string, flags ...string) {
+	c.t.Helper()
+	Eventually(c.t, "the user "+name, func() error { // fails until all nodes have published their keys
+		_, err := c.Any().TryCLI(Password, append([]string{"user", "create", name}, flags...)...)
+		return err
+	})
+}
+
+// Secure creates Admin and enables the security policy. Later Kafka clients log in as Admin.
+func (c *Cluster) Secure() {
+	c.t.Helper()
+	c.CreateUser(Admin, "--role", "admin")
+	c.CLI("security", "enable", "--yes")
+	c.CA, c.TLS = c.CLI("cluster", "ca"), &tls.Config{RootCAs: x509.NewCertPool()}
+	if !c.TLS.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
+		c.t.Fatalf("cairn cluster ca has printed no certificate: %q", c.CA)
+	}
+}
+
+func (c *Cluster) orAll(nodes []*Node) []*Node {
+	if len(nodes) == 0 {
+		return c.Nodes
+	}
+	return nodes
+}
