@@ -180,6 +180,7 @@ type Broker struct {
 	stop              context.CancelFunc                       // cancels running
 	stopping          atomic.Bool                              // shutting down: do not register again
 	updating          atomic.Bool                              // updateRegistration has a write in flight
+	fullChecks        atomic.Uint32                            // calls of fullSoon; only the latest repeats
 	usedTenths        atomic.Int32                             // disk usage of the logs, from 0 to 10, as reported to the cluster
 	offline           atomic.Pointer[map[catalog.UUID][]int32] // offline partitions, as last reported by package topics
 	settled           func()                                   // called once startup has finished; set by Begin before metadata updates arrive

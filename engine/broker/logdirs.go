@@ -252,11 +252,19 @@ const fullTime = 2 * time.Second
 // fullSoon is called when a log directory fills up or has free space again. It reports the state to
 // the cluster after the delay fullTime. If the directory is still full then, other brokers take
 // over its partitions and stop waiting for its replicas.
+//
+// It repeats while a directory is full, since a follower then makes no append that would notice
+// free space.
 func (b *Broker) fullSoon() {
+	turn := b.fullChecks.Add(1)
 	time.AfterFunc(fullTime, func() {
-		if b.running.Err() == nil {
-			b.updateRegistration(b.catalog.Current())
+		if b.running.Err() != nil {
+			return
 		}
+		if turn == b.fullChecks.Load() && slices.ContainsFunc(b.opened(), (*seglog.Dir).Full) {
+			b.fullSoon()
+		}
+		b.updateRegistration(b.catalog.Current())
 	})
 }
 
