@@ -1,0 +1,205 @@
+//go:build site
+
+package site
+
+import (
+	"errors"
+	"slices"
+
+	"cairn/test/harness"
+	"cairn/test/site/ledger"
+)
+
+// cutAttemptsMax bounds the power cuts that lose nothing, because a periodic flush came just before.
+const cutAttemptsMax = 5
+
+// mayHarm lets a fault harm these records, if a finding counts them.
+func (s *site) mayHarm(connector string, effect ledger.Effect, code string, records []ledger.Entry) {
+	s.risks = append(s.risks, ledger.Risk{Subject: "connector/" + connector, Effect: effect, Code: code, IDs: ledger.IDs(records), Records: len(records)})
+}
+
+// mayReport lets a connector report an incident, but excuses no difference.
+func (s *site) mayReport(connector string, effect ledger.Effect, code string, records int) {
+	s.risks = append(s.risks, ledger.Risk{Subject: "connector/" + connector, Effect: effect, Code: code, Records: records})
+}
+
+// interrupted records that connectors may have lost an acknowledgement since the last audit. The
+// uplink, the transforms and the collectors must not be affected by that.
+func (s *site) interrupted(names ...string) {
+	readings := s.feeds["raw"].recent()
+	if slices.Contains(names, "plant") {
+		s.mayHarm("plant", ledger.Repeated, "mqtt-redelivered", readings)
+	}
+	if slices.Contains(names, "hook") { // the sink cannot know that the server ignores a repeated key
+		s.mayReport("hook", ledger.Repeated, "delivery-repeated", len(readings)/windowSeconds+len(s.feeds["fast"].recent()))
+	}
+}
+
+// mayRestart allows the note that stays for a minute after a task has failed and recovered.
+func (s *site) mayRestart() {
+	for _, name := range connectors {
+		s.mayReport(name, "", "connector-restarted", 0)
+	}
+}
+
+// whileDown runs do during an outage of a connector's link, or without one if the name is empty.
+func (s *site) whileDown(name string, do func()) {
+	s.t.Helper()
+	if name == "" {
+		do()
+		return
+	}
+	s.links[name].fail(s.t)
+	do()
+	s.links[name].repair(s.t)
+	s.interrupted(name)
+}
+
+// disturb injects a fault that can end any task, under load and during the step's outage.
+func (s *site) disturb(st step, do func()) {
+	s.t.Helper()
+	s.underLoad(func() {
+		s.whileDown(st.outage, do)
+		s.interrupted(connectors...)
+		s.mayRestart()
+	})
+}
+
+// killOne kills a node, and starts it only after the others have taken over its work.
+func (s *site) killOne(st step) {
+	s.disturb(st, func() {
+		s.Kill(s.Nodes[st.node])
+		s.burst("fast", 1, s.feeds["fast"].send)
+		s.awaitRecords(snapshot{"copy": s.feeds["fast"].recent()})
+		s.Start(s.Nodes[st.node])
+	})
+}
+
+func (s *site) killAll(st step) { s.disturb(st, func() { s.Restart() }) }
+
+// cutOne cuts the power of one node. The other replicas keep even the unflushed records.
+func (s *site) cutOne(st step) {
+	s.syncDisks()
+	s.disturb(st, func() {
+		s.feeds["logs"].stop()
+		s.CutPower(s.Nodes[st.node])
+		s.withdrawLostLines()
+		s.Start(s.Nodes[st.node])
+	})
+}
+
+// cutAll cuts the power of the site, so that the topic fast and the log file lose records that
+// their readers have already seen.
+func (s *site) cutAll(st step) {
+	overtake := st.random.IntN(2) == 0
+	for range cutAttemptsMax {
+		var records, lines int
+		s.syncDisks()
+		s.disturb(st, func() { records, lines = s.cutAfterReading(overtake) })
+		if s.t.Logf("       the power cut took %d records and %d lines", records, lines); records > 0 && lines > 0 {
+			return
+		}
+	}
+	s.t.Fatal("the power cuts do not lose unflushed data")
+}
+
+// cutAfterReading returns how much the power cut has taken. With overtake, the topic grows beyond
+// its old end before its readers return.
+func (s *site) cutAfterReading(overtake bool) (records, lines int) {
+	fast, logs, readers := s.feeds["fast"], s.feeds["logs"], []string{"copy", "cloud", "hook"}
+	fast.stop()
+	logs.stop()
+	unflushed := fast.recent()
+	s.awaitRecords(snapshot{"copy": unflushed, "logs": logs.recent()})
+	if overtake {
+		s.manage("pause", readers...)
+	}
+	s.burst("logs", 3, logs.send)
+	s.CutPower()
+	lines = s.withdrawLostLines()
+	s.Start()
+	harness.Eventually(s.t, "all replicas", s.inSync)
+	fast.send = s.newProducer("fast").numbers(0) // the application has lost its power too
+	if overtake {
+		s.burst("fast", len(unflushed)+5, fast.send)
+		s.manage("resume", readers...)
+	}
+	s.burst("fast", 1, fast.send) // whatever has survived is visible before this record
+	lost := without(unflushed, s.awaitRecords(snapshot{"fast": fast.recent()[len(unflushed):]})["fast"])
+	s.erase("fast", lost)
+	for _, name := range readers {
+		s.mayReport(name, ledger.Gap, "input-truncated", len(lost))
+	}
+	return len(lost), lines
+}
+
+// syncDisks makes all audited inputs durable, so that a power cut can take only later ones.
+func (s *site) syncDisks() {
+	for _, n := range s.Nodes {
+		n.Disk.Sync()
+	}
+}
+
+func (s *site) withdrawLostLines() int {
+	lost := without(s.feeds["logs"].recent(), s.log.lines(s.t))
+	if len(lost) > 0 {
+		s.feeds["logs"].withdraw(lost)
+		s.mayReport("app", ledger.Gap, "file-truncated", len(lost))
+	}
+	return len(lost)
+}
+
+// isolate takes all links down until the site reports its backlogs. The center loses its power too.
+func (s *site) isolate(step) {
+	setStallTimeout := func(value string) {
+		for name := range outbound {
+			s.retry("connect", "update", name, "stall.timeout.ms="+value)
+		}
+	}
+	setStallTimeout("2s")
+	s.underLoad(func() {
+		for _, l := range s.links {
+			l.fail(s.t)
+		}
+		s.center.CutPower()
+		s.center.Start()
+		for name := range outbound {
+			s.awaitFinding("connector/"+name, "connector-stalled")
+		}
+		for name, l := range s.links {
+			l.repair(s.t)
+			s.interrupted(name)
+		}
+	})
+	setStallTimeout("")
+}
+
+// fillDisks fills all disks while the uplink is down, until the nodes delete unsent records and
+// refuse writes.
+func (s *site) fillDisks(st step) {
+	bulk, large := s.feeds["bulk"], s.newProducer("bulk").numbers(256<<10)
+	s.underLoad(func() {
+		s.whileDown("cloud", func() {
+			s.burst("bulk", 8+st.random.IntN(8), large)
+			unsent := s.awaitRecords(snapshot{"bulk": bulk.recent()})["bulk"]
+			harness.Eventually(s.t, "the effects of full disks", func() error {
+				for _, n := range s.Nodes {
+					n.Disk.Fill()
+				}
+				if bulk.sendWith(large) == nil {
+					return errors.New("the site still accepts records")
+				}
+				left, err := s.read(s.local, "", "bulk")
+				if err == nil && len(without(unsent, left["bulk"])) == 0 {
+					err = errors.New("the site has deleted no records")
+				}
+				return err
+			})
+			for _, n := range s.Nodes {
+				n.Disk.Free()
+			}
+			s.mayHarm("cloud", ledger.Dropped, "input-deleted", bulk.recent())
+			s.mayRestart()
+		})
+	})
+}

@@ -1,0 +1,94 @@
+//go:build site
+
+package site
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"cairn/test/harness"
+	"cairn/test/site/ledger"
+)
+
+// restore takes a backup under load, lets the site go on, destroys it, and restores the backup. What
+// the site stored after the backup is gone. What the MQTT broker has queued since must arrive.
+func (s *site) restore(st step) {
+	// A connector stores the outcome of a batch with its next one. After a further round, the stored
+	// positions are therefore past all that is delivered now.
+	delivered := s.audited
+	s.underLoad(func() {})
+	s.acknowledge()
+	beforeBackup, file := s.audited, filepath.Join(s.t.TempDir(), "site.cairn")
+	passphrase := harness.File(s.t, "passphrase", harness.Password)
+	s.underLoad(func() {
+		s.whileDown(st.outage, func() { s.Nodes[st.node].CLI("backup", "--all", "--to", file, "--passphrase-file", passphrase) })
+	})
+	s.verifyTrail()
+
+	s.destroy()
+	s.burst("raw", 50, s.feeds["raw"].send)
+	s.Start()
+	s.retry("restore", file, "--passphrase-file", passphrase)
+	s.local = s.Kafka()
+	restored := s.awaitRecords(beforeBackup)
+	for topic := range topics {
+		if topic != "bulk" { // its hop starts at the feed, and the center has all of that
+			s.erase(topic, without(s.audited[topic], restored[topic]))
+		}
+	}
+	s.rebase()
+	for name, sent := range outbound {
+		var unsure []ledger.Entry
+		for _, topic := range sent {
+			unsure = append(unsure, without(restored[topic], delivered[topic])...)
+		}
+		s.mayHarm(name, ledger.Repeated, "restore-repeated", unsure)
+	}
+	s.mayReport("app", ledger.Repeated, "restore-repeated", len(without(restored["logs"], delivered["logs"])))
+	s.mayReport("app", ledger.Gap, "file-lost", 0)
+	s.mayReport("plant", ledger.Gap, "mqtt-restore-gap", 0)
+
+	s.restartClients(restored)
+	s.addCollectors()
+	s.manage("resume", connectors...)
+	s.awaitFinding("connector/plant", "mqtt-restore-gap")
+	s.underLoad(func() {})
+	s.keepCheckpoint()
+}
+
+// acknowledge clears all incidents, so that those of the restored site can be told from the backup's.
+func (s *site) acknowledge() {
+	s.manage("acknowledge", connectors...)
+	harness.Eventually(s.t, "the acknowledgement", func() error {
+		all, err := s.findings()
+		if slices.ContainsFunc(all, func(f ledger.Finding) bool { return f.Effect != "" }) {
+			return fmt.Errorf("the findings are %v", all)
+		}
+		return err
+	})
+	s.rebase()
+}
+
+// destroy replaces all machines with empty ones.
+func (s *site) destroy() {
+	s.Kill()
+	s.lock.conn.Close()
+	s.local.Close()
+	for _, n := range s.Nodes {
+		harness.Must(s.t, os.RemoveAll(n.Data()))
+		n.Configure("")
+	}
+	harness.Must(s.t, os.RemoveAll(filepath.Dir(string(s.log))))
+}
+
+// restartClients replaces the clients that remember the old cluster, as docs/backup.md asks.
+func (s *site) restartClients(restored snapshot) {
+	for _, topic := range []string{"fast", "bulk"} {
+		s.feeds[topic].send = s.newProducer(topic).numbers(0)
+	}
+	events := restored["events"]
+	*s.events = eventWriter{producer: s.newProducer("events"), last: events[len(events)-1].ID}
+	s.lock = s.acquireLock()
+}
