@@ -2,8 +2,9 @@
 // build and the new one:
 //
 //   - data.go: data that the released build wrote, and was killed over, is there in the new one
-//   - journal.go: the released build refuses a live commit journal, and has all records after a replay
+//   - journal.go: the released build replays or refuses a live commit journal, and loses no record
 //   - upgrade.go: nodes are upgraded one by one under load, and no client notices more than a lost connection
+//   - connectors.go: connectors and transforms continue after an upgrade, and after a restore
 //   - surface.go: every command, flag, setting, HTTP path and metric of the released build is there and does the same
 //
 // releases.txt lists the released commits, and differences.txt what is meant to differ, with the

@@ -40,6 +40,10 @@ var journalCases = []struct {
 
 // checkJournal crashes the new build while its commit journal holds records, and then downgrades.
 func (s *suite) checkJournal(ctx context.Context) error {
+	treats := "refuses"
+	if s.atLeast(thirdRelease) {
+		treats = "reads"
+	}
 	for i, c := range journalCases {
 		began, dir := time.Now(), filepath.Join(s.dir, fmt.Sprintf("journal-%d", i))
 		at, err := c.make(dir, c.nodes)
@@ -57,7 +61,7 @@ func (s *suite) checkJournal(ctx context.Context) error {
 			faults = strings.Split(err.Error(), "\n")
 		}
 		at.Kill()
-		s.outcome(c.name+": the release refuses a live journal, and has all records after a replay", began, faults)
+		s.outcome(c.name+": the release "+treats+" a live journal, and has all records after a replay", began, faults)
 	}
 	return nil
 }
@@ -73,15 +77,19 @@ type downgrade struct {
 
 func (d *downgrade) run(ctx context.Context) error {
 	crash := []func(context.Context) error{d.startWith(d.new), d.crash, d.refused}
-	steps := []struct {
+	type step struct {
 		what string
 		do   []func(context.Context) error
-	}{
+	}
+	steps := []step{
 		{"write with the release", []func(context.Context) error{d.startWith(d.old), d.write, d.kill}},
 		{"first crash", crash},
 		{"downgrade after a start and a clean stop", []func(context.Context) error{d.startWith(d.new), d.stop, d.startWith(d.old), d.stop}},
 		{"second crash", crash},
 		{"downgrade after cairn data replay", []func(context.Context) error{d.replay, d.startWith(d.old)}},
+	}
+	if d.atLeast(thirdRelease) {
+		steps = []step{steps[0], {"downgrade after a crash", []func(context.Context) error{d.startWith(d.new), d.crash, d.startWith(d.old)}}}
 	}
 	for _, step := range steps {
 		for _, do := range step.do {

@@ -19,6 +19,9 @@ var commandLines string
 //go:embed commands-1fd5b15.txt
 var secondReleaseLines string
 
+//go:embed commands-3a362fa.txt
+var thirdReleaseLines string
+
 //go:embed ensemble.txt
 var ensembleLines string
 
@@ -27,6 +30,7 @@ const lineMax = 60 * time.Second
 
 // preamble is what the lines can use beside cairn itself.
 const preamble = `
+exec 2>>stderr.log
 serve() {
 	cairn start "$@" >own.log 2>&1 &
 	local id=$! turns=300
@@ -43,6 +47,14 @@ serve() {
 	kill $id
 	wait $id
 }
+await() {
+	local out
+	until out=$(eval "$1"); do sleep 0.1; done
+	echo "$out"
+}
+on() { env -u CAIRN_BOOTSTRAP -u CAIRN_SERVERS -u CAIRN_HTTP CAIRN_DATA="$1" "${@:2}"; }
+try() { on "$@" >&2; echo $?; }
+api() { curl -fsS "http://$HTTP/api/v1/$1"; }
 `
 
 // linesOf are the lines of a script that are to be run.
@@ -61,6 +73,12 @@ func (f Facts) run(ctx context.Context, lines []string, binary, dir string, env 
 	if err := errors.Join(os.MkdirAll(bin, 0o755), os.Symlink(binary, filepath.Join(bin, "cairn"))); err != nil {
 		return err
 	}
+	repository, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	// The lines must neither use nor change the contexts of the user who runs the suite.
+	env = append(env, "HOME="+dir, "XDG_CONFIG_HOME="+dir, "REPOSITORY="+repository)
 	env = append(os.Environ(), append(env, "PATH="+bin+":"+os.Getenv("PATH"))...)
 	turns := map[string]int{}
 	for _, line := range lines {

@@ -28,6 +28,7 @@ var parts = []struct {
 	{"data", (*suite).checkData},
 	{"journal", (*suite).checkJournal},
 	{"upgrade", (*suite).checkUpgrades},
+	{"connectors", (*suite).checkConnectors},
 	{"settings", (*suite).checkSettings},
 	{"surface", (*suite).checkSurface},
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -95,5 +97,34 @@ func TestDifferences(t *testing.T) {
 	}
 	if _, err := readDifferences(differenceList, "cd9cfdc"); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAPIChanges(t *testing.T) {
+	const description = `{"paths": {"/a": {"post": {
+		"parameters": [{"name": "limit", "in": "query", "required": false, "schema": {"type": "integer"}}],
+		"requestBody": {"content": {"json": {"schema": {"required": ["name"]}}}},
+		"responses": {"200": {"content": {"json": {"schema": {"$ref": "#/Tree"}}}}}}}},
+		"components": {"schemas": {"Tree": {"required": ["state"], "properties": {
+			"state": {"type": "string", "enum": ["on"]}, "children": {"items": {"$ref": "#/Tree"}}}}}}}`
+	facts := func(text string) Facts {
+		a, f := &openAPI{}, Facts{}
+		if err := json.Unmarshal([]byte(text), a); err != nil {
+			t.Fatal(err)
+		}
+		a.facts(f)
+		return f
+	}
+	for _, c := range []struct {
+		from, to string
+		breaks   bool
+	}{
+		{"Tree", "Node", false}, {`["state"]`, `["state", "code"]`, false}, {`["on"]`, `["on", "off"]`, false},
+		{"post", "put", true}, {"limit", "max", true}, {"false", "true", true}, {`["name"]`, `["name", "type"]`, true},
+		{"children", "below", true}, {"string", "number", true}, {`["state"]`, `[]`, true}, {`["on"]`, `["ON"]`, true},
+	} {
+		if lost := facts(description).Lost(facts(strings.ReplaceAll(description, c.from, c.to))); (len(lost) > 0) != c.breaks {
+			t.Errorf("%s to %s loses %q", c.from, c.to, lost)
+		}
 	}
 }

@@ -12,6 +12,9 @@ var releaseList string
 // secondRelease is the first one with users, ACLs, quotas and transactions.
 const secondRelease = "1fd5b15"
 
+// thirdRelease is the first one with connectors, transforms, the commit journal and /api/v1.
+const thirdRelease = "3a362fa"
+
 // atLeast reports whether the released build is the given release or a later one.
 func (s *suite) atLeast(release string) bool {
 	var commits []string

@@ -27,6 +27,9 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	if s.atLeast(secondRelease) {
 		lines = append(lines, linesOf(secondReleaseLines)...)
 	}
+	if s.atLeast(thirdRelease) {
+		lines = append(lines, linesOf(thirdReleaseLines)...)
+	}
 	help, err := readHelp(ctx, s.old)
 	if err != nil {
 		return err
@@ -37,7 +40,7 @@ func (s *suite) checkSurface(ctx context.Context) error {
 		look func(ctx context.Context, dir, server, tool string) (Facts, error)
 	}{
 		{"one node", func(ctx context.Context, dir, server, tool string) (Facts, error) {
-			return look(ctx, dir, server, tool, lines)
+			return s.look(ctx, dir, server, tool, lines)
 		}},
 		{"three servers of a zoo.cfg", func(ctx context.Context, dir, server, tool string) (Facts, error) {
 			return lookAtThree(ctx, dir, server, tool, three)
@@ -74,7 +77,7 @@ func (s *suite) checkSurface(ctx context.Context) error {
 }
 
 // look starts one node, runs the lines, and notes everything that has a name.
-func look(ctx context.Context, dir, server, tool string, lines []string) (Facts, error) {
+func (s *suite) look(ctx context.Context, dir, server, tool string, lines []string) (Facts, error) {
 	f := Facts{}
 	help, err := readHelp(ctx, tool)
 	if err != nil {
@@ -98,7 +101,7 @@ func look(ctx context.Context, dir, server, tool string, lines []string) (Facts,
 		"KAFKA=" + node.Kafka, "ZOOKEEPER=" + node.ZooKeeper, "HTTP=" + node.HTTP,
 	}
 	own := map[string]string{}
-	for _, name := range []string{"KAFKA", "ZOOKEEPER", "HTTP", "LINK"} {
+	for _, name := range []string{"KAFKA", "ZOOKEEPER", "HTTP", "LINK", "SYSLOG"} {
 		if own[name], err = loopback.Address(); err != nil {
 			return nil, err
 		}
@@ -108,7 +111,10 @@ func look(ctx context.Context, dir, server, tool string, lines []string) (Facts,
 	if err := f.run(ctx, lines, tool, dir, env); err != nil {
 		return nil, err
 	}
-	return f, errors.Join(readPages(ctx, node.HTTP, f), readWords(node.ZooKeeper, f), readInterface(ctx, made.Kafka(), "sensors", f))
+	if s.atLeast(thirdRelease) {
+		err = readAPI(ctx, node.HTTP, f)
+	}
+	return f, errors.Join(err, readPages(ctx, node.HTTP, f), readWords(node.ZooKeeper, f), readInterface(ctx, made.Kafka(), "sensors", f))
 }
 
 // lookAtThree starts three servers that a zoo.cfg sets up, runs the lines, and notes the pages and
