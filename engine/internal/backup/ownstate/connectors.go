@@ -55,6 +55,11 @@ func isTaskState(z archive.Znode) bool {
 // has already stays as it is.
 func (s *State) mergeConnectors(m *archive.Manifest, t *znode.Tree) error {
 	definitions, taken := rowsOf(m.State, stored.Definitions), connectorNames(t)
+	taken = slices.DeleteFunc(taken, func(name string) bool {
+		_, _, interrupted := t.Peek(catalog.RestorePath)
+		_, _, leftover := t.Peek(stored.Restored + "/" + name)
+		return interrupted && leftover && definitions[name] != nil
+	})
 	var paused, files []string
 	for _, name := range definitions.Keys() {
 		if slices.Contains(taken, name) {

@@ -11,12 +11,17 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/hold"
+	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/stored"
@@ -69,6 +74,8 @@ func TestARestoredConnectorResumes(t *testing.T) {
 	from.ok(original.State.Commit(ctx, task.Change{Put: state}))
 	state["large"] = make([]byte, 400<<10)
 	from.ok(original.put("large", string(state["large"])))
+	from.Create("b", "once", nil)
+	from.ok(from.next().put("other", "1"))
 	from.Create("taken", "every", nil)
 
 	// The connectors never run in the first restored cluster, but its topic grows.
@@ -83,7 +90,7 @@ func TestARestoredConnectorResumes(t *testing.T) {
 	to.ok(err)
 	to.contains(string(to.post("/restore", "application/octet-stream", backup)), "connector taken was not restored", "resume NAME`: a", "their tables: file")
 	list, err := to.Runtime(1).List(ctx)
-	if err != nil || len(list) != 3 || list[0].Target != connect.Paused || list[2].Type != "once" {
+	if err != nil || len(list) != 4 || list[0].Target != connect.Paused || list[3].Type != "once" {
 		t.Fatalf("the restored cluster has %+v (%v)", list, err)
 	}
 	to.contains(to.request(1, "/doctor"), "connector a: it was restored from a backup")
@@ -97,6 +104,9 @@ func TestARestoredConnectorResumes(t *testing.T) {
 		if !bytes.Equal(run.State.Get(key), value) {
 			t.Fatalf("the key %q differs", key)
 		}
+	}
+	if keys := run.State.Keys(); len(keys) != len(state)+1 {
+		t.Fatalf("the state has %d keys, want %d", len(keys), len(state)+1)
 	}
 	var facts stored.Restore
 	to.ok(json.Unmarshal(run.State.Get(task.RestoredKey), &facts))
@@ -114,5 +124,32 @@ func TestARestoredConnectorResumes(t *testing.T) {
 	to.Open(1)
 	if run = to.next(); string(run.State.Get("line")) != "12" || run.State.Get(task.RestoredKey) == nil || run.Origin != original.ClusterID {
 		t.Fatalf("the connector of cairn.toml has the keys %q and the origin %s", run.State.Keys(), run.Origin)
+	}
+}
+
+// 3a362fa restored all connectors with one ID.
+func TestConnectorsWithOneIDAreSeparated(t *testing.T) {
+	r, ctx := newRig(t, 1, nil), t.Context()
+	store := metastore.New(r.Node(1).Rooms(t).Ensemble)
+	ops := metastore.Upsert(catalog.RestorePath, nil) // keeps the worker waiting until the state exists
+	for _, name := range []string{"a", "b", "c"} {
+		ops = append(ops, metastore.Upsert(stored.Definitions+"/"+name, stored.Marshal(stored.Definition{Type: "once", Target: "PAUSED"}))...)
+	}
+	r.ok(store.Write(ctx, ops...))
+	var stat jute.Stat
+	r.ok(store.View(func(t *znode.Tree) { _, stat, _ = t.Peek(stored.Definitions + "/a") }))
+	ops = metastore.Upsert(stored.SlotPath(stat.Czxid, 0)+"/"+stored.KeyName("position"), []byte("7"))
+	r.ok(store.Write(ctx, append(ops, jute.Op{Type: jute.OpDelete, Path: catalog.RestorePath, Version: -1})...))
+	connecttest.Eventually(t, "the state is copied", func() bool { return strings.Count(fmt.Sprint(r.znodes(1, stored.States)), "kposition") == 3 })
+	var runs []*run
+	for _, name := range []string{"a", "b", "c"} {
+		r.ok(r.Runtime(1).SetTarget(ctx, name, connect.Running))
+		runs = append(runs, r.next())
+	}
+	for _, run := range runs {
+		if keys := run.State.Keys(); len(keys) != 1 || string(run.State.Get("position")) != "7" {
+			t.Fatalf("%s has the keys %q", run.Name, keys)
+		}
+		r.ok(run.put("position", "8"))
 	}
 }

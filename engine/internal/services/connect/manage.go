@@ -188,6 +188,7 @@ func checkTarget(target State) error {
 // Delete deletes a connector with its secrets, its state and its retention hold. Its topics remain.
 func (r *Runtime) Delete(ctx context.Context, name string) error {
 	var deleted *connector
+	var shared bool // see separateIDs
 	err := r.change(ctx, func(s *snapshot) ([]jute.Op, error) {
 		c, err := s.findToChange(ctx, name)
 		if err == nil {
@@ -197,12 +198,15 @@ func (r *Runtime) Delete(ctx context.Context, name string) error {
 			return nil, err
 		}
 		deleted = c
+		shared = slices.ContainsFunc(s.byName(), func(other *connector) bool { return other != c && other.id == c.id })
 		return r.deleteOps(c), nil
 	})
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
-		_ = r.purge(ctx, deleted.id) // otherwise a worker does it
+		if !shared {
+			_ = r.purge(ctx, deleted.id) // otherwise a worker does it
+		}
 		r.purgeTopics(ctx, deleted)
 	}
 	return err

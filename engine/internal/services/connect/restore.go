@@ -24,7 +24,7 @@ func (r *Runtime) adoptRestored(ctx context.Context, s *snapshot) (err error) {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.restored)) {
-		if c := s.connectors[name]; c == nil || c.typ != nil {
+		if c := s.connectors[name]; c == nil || c.typ != nil && !c.duplicate {
 			err = errors.Join(err, r.store.Write(ctx, adoptOps(c, name, s.restored[name])...))
 		}
 	}
@@ -34,7 +34,9 @@ func (r *Runtime) adoptRestored(ctx context.Context, s *snapshot) (err error) {
 // adoptOps returns the next transaction for one connector, which is nil if it does not exist. Each
 // znode is deleted in the transaction that copies it, so only one worker succeeds.
 func adoptOps(c *connector, connectorName string, znodes map[string][]byte) (ops []jute.Op) {
-	adopt, marker := c != nil && c.Origin != "", stored.KeyName(task.RestoredKey)
+	parent := stored.Restored + "/" + connectorName
+	copied := string(znodes[parent]) == copiedState
+	adopt, marker := c != nil && (c.Origin != "" || copied), stored.KeyName(task.RestoredKey)
 	put := func(slot int32, name string, data []byte) {
 		if adopt {
 			ops = append(append(ops, c.check()), metastore.Upsert(stored.SlotPath(c.id, slot)+"/"+name, data)...)
@@ -45,7 +47,7 @@ func adoptOps(c *connector, connectorName string, znodes map[string][]byte) (ops
 	if len(paths) > 0 {
 		_, slot, _, _ = stored.SplitRestored(paths[0])
 	}
-	parent, earlier := stored.Restored+"/"+connectorName, stored.RestoredPath(connectorName, slot, marker)
+	earlier := stored.RestoredPath(connectorName, slot, marker)
 	size, moved := 0, 0
 	for _, p := range paths {
 		if _, of, name, _ := stored.SplitRestored(p); of == slot && p != earlier {
@@ -57,7 +59,7 @@ func adoptOps(c *connector, connectorName string, znodes map[string][]byte) (ops
 		}
 	}
 	// The slot is complete. An older backup has no values, but a single task must learn of the restore.
-	if len(paths) > 0 || adopt && c.single() {
+	if adopt && !copied && (len(paths) > 0 || c.single()) {
 		put(slot, marker, restoredValue(znodes[parent], znodes[earlier]))
 	}
 	if _, exists := znodes[earlier]; exists {

@@ -44,6 +44,7 @@ type connector struct {
 
 	incidents map[int32]incidents // by slot
 	adopting  bool                // its restored state is not in place yet
+	duplicate bool                // a connector with an earlier name has the same ID
 }
 
 // worker is a registered node.
@@ -114,12 +115,17 @@ func parseSnapshot(raw map[string]rawZnode, states []string, typeOf func(string)
 				_ = json.Unmarshal(owner.data, &c.owner)
 				c.ownerVersion = owner.stat.Version
 			}
-			s.connectors[name], live[c.id] = c, c
+			s.connectors[name] = c
 		case stored.Workers:
 			w := worker{session: z.stat.Czxid}
 			if node, err := strconv.ParseInt(name, 10, 32); err == nil && json.Unmarshal(z.data, &w.Worker) == nil {
 				s.workers[int32(node)] = w
 			}
+		}
+	}
+	for _, c := range s.byName() {
+		if c.duplicate = live[c.id] != nil; !c.duplicate {
+			live[c.id] = c
 		}
 	}
 	for p, z := range raw {

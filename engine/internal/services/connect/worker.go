@@ -104,7 +104,8 @@ func (r *Runtime) reconcile(now conditions) (idle bool, err error) {
 	case len(s.connectors) > 0 && !registered:
 		err = r.register(ctx)
 	}
-	err = errors.Join(err, r.claim(ctx, s, placed), r.publishFiles(ctx, s), r.restoreHolds(ctx, s), r.adoptRestored(ctx, s), r.expireIncidents(ctx, s))
+	err = errors.Join(err, r.claim(ctx, s, placed), r.publishFiles(ctx, s), r.restoreHolds(ctx, s),
+		r.separateIDs(ctx, s), r.adoptRestored(ctx, s), r.expireIncidents(ctx, s))
 	for _, id := range s.garbage {
 		err = errors.Join(err, r.purge(ctx, id))
 	}
@@ -114,7 +115,7 @@ func (r *Runtime) reconcile(now conditions) (idle bool, err error) {
 func (r *Runtime) workerPath() string { return stored.Workers + "/" + strconv.Itoa(int(r.cfg.NodeID)) }
 
 func (r *Runtime) ownWorker() stored.Worker {
-	w := stored.Worker{TasksMax: r.cfg.Limits.TasksMax}
+	w := stored.Worker{TasksMax: r.cfg.Limits.TasksMax, Adopts: true}
 	for _, t := range r.types() {
 		w.Types = append(w.Types, t.Name)
 	}

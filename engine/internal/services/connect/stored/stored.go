@@ -11,6 +11,7 @@
 //	state/ID/SLOT/KEY          one value of that task's state; KEY is escaped
 //	state/ID/SLOT/incidents    the task's ledger.Book
 //	state/ID/SLOT/closed       the ledger.Marks of that book
+//	state/ID/separated-NAME    NAME had this ID too, and has got a new one
 //	cluster/restored/NAME      the state from a backup, until a worker has moved it
 //	cluster/restored/NAME/SLOT.CHILD
 //
@@ -80,6 +81,8 @@ type Owner struct {
 type Worker struct {
 	Types    []string `json:"types"`
 	TasksMax int      `json:"tasks_max"`
+	// Adopts means that the node starts no task whose state is still below Restored.
+	Adopts bool `json:"adopts,omitempty"`
 }
 
 // Marshal encodes one of this package's types, or the secrets.
