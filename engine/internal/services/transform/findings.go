@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/steps"
 )
 
@@ -101,11 +102,24 @@ func findingsOf(missing []steps.Missing) (list []task.Finding) {
 	return list
 }
 
+func crashFindings(c *child.Crashes, now time.Duration) []task.Finding {
+	switch recent, looping := c.State(now); {
+	case looping:
+		return []task.Finding{{
+			Code: codeCrashLoop, Bad: true,
+			Text: "its child process keeps crashing: " + c.Reason + "; correct the steps, lower max_keys, or provide more memory",
+		}}
+	case recent:
+		return []task.Finding{{Code: codeCrash, Text: "its child process was restarted in the last minute: " + c.Reason}}
+	}
+	return nil
+}
+
 // warningsOf returns the findings that a transform would have after the records of a preview.
 func warningsOf(h steps.Harm, missing []steps.Missing) (list []task.Finding) {
 	for _, i := range incidentsOf(h) {
 		if i.Records > 0 {
-			text := fmt.Sprintf("%s would be %s: %s", plural.Count(int(i.Records), "record"), i.Effect, i.Text)
+			text := fmt.Sprintf("%d of the records would be %s: %s", i.Records, i.Effect, i.Text)
 			list = append(list, task.Finding{Code: i.Code, Bad: true, Effect: i.Effect, Records: i.Records, Text: text})
 		}
 	}

@@ -82,7 +82,7 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config task.Config, input
 		if !c.Admin {
 			return nil, denied(s.textSetting, "only admins can name an inference server")
 		}
-		if v.inference, err = inferenceClient(&task.Env{Config: config, Clock: n.deps.Clock}, &s); err != nil {
+		if v.inference, err = inference.NewClient(&task.Env{Config: config, Clock: n.deps.Clock}, s.Outline.URLs()); err != nil {
 			return nil, err
 		}
 		defer v.inference.Transport.CloseIdleConnections()

@@ -57,7 +57,7 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 	}
 	defer leave()
 	if len(r.spec.Outline.URLs()) > 0 {
-		if r.inference, err = inferenceClient(env, &r.spec); err != nil {
+		if r.inference, err = inference.NewClient(env, r.spec.Outline.URLs()); err != nil {
 			return err
 		}
 		defer r.inference.Transport.CloseIdleConnections()

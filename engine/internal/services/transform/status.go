@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/steps"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
@@ -49,7 +50,7 @@ type status struct {
 	totals  Totals
 	notes   [noteCount]string
 	missing []steps.Missing
-	crashes crashes
+	crashes child.Crashes
 }
 
 // set sets a finding, or clears it if the text is empty.
@@ -71,12 +72,12 @@ func (s *status) setMissing(fields []steps.Missing) {
 	s.missing = fields
 }
 
-// crashed calls crashes.add.
+// crashed calls child.Crashes.Add.
 func (s *status) crashed(reason string, blamed bool) (retries int, log bool) {
 	now := s.clock.Now().Mono
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.crashes.add(now, reason, blamed)
+	return s.crashes.Add(now, reason, blamed)
 }
 
 func (s *status) report() (r task.Report) {
@@ -92,13 +93,13 @@ func (s *status) report() (r task.Report) {
 			r.Findings = append(r.Findings, task.Finding{Code: noteCodes[n], Bad: note(n) >= noteInference, Text: text})
 		}
 	}
-	r.Findings = slices.Concat(r.Findings, findingsOf(s.missing), s.crashes.findings(now))
+	r.Findings = slices.Concat(r.Findings, findingsOf(s.missing), crashFindings(&s.crashes, now))
 	return r
 }
 
 func (s *status) writeMetrics(w io.Writer) {
 	s.mu.Lock()
-	loaded, t, crashes := s.loaded, s.totals, s.crashes.count
+	loaded, t, crashes := s.loaded, s.totals, s.crashes.Count
 	s.mu.Unlock()
 	write := func(metric string, value int64) {
 		_, _ = fmt.Fprintf(w, "%s %d\n", observe.Series(metric, "transform", s.name), value) // w is a buffer

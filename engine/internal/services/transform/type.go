@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/transform/inference"
 	"cairn/engine/internal/services/transform/steps"
 )
 
@@ -59,10 +60,10 @@ func Type(n *Node) *task.Type {
 			{Name: addressSetting, Check: checkAddress, Doc: "The IP address to which ACLs for hosts apply."},
 			{Name: certifiedSetting, Kind: task.Bool, Default: "false", Doc: "Whether the user has logged in with a client certificate."},
 			{Name: proxiedSetting, Kind: task.Bool, Default: "false", Doc: "Whether the address is that of a reverse proxy."},
-		}, inferenceSettings()...),
+		}, inference.Settings()...),
 		Validate: func(c task.Config) error {
 			_, err := SpecOf(c)
-			return errors.Join(err, validateInference(c))
+			return errors.Join(err, inference.Validate(c))
 		},
 		Holds: func(c task.Config) (s hold.Selector) {
 			if c.Bool(HoldSetting) {
