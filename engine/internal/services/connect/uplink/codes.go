@@ -83,7 +83,7 @@ func (r *runner) store(e event) {
 // response to a repeated batch can prove that the target has stored it once.
 func (r *runner) reportRepeats() {
 	if n := r.sender.PossiblyTwice - r.tally.repeated; n > 0 {
-		text := "the target could not tell whether it had them; grant Read on the target topics"
+		text := "a request got no response, and its outcome is unknown; unless the link was too slow, grant Read on the target topics"
 		if !r.target.Idempotent {
 			text = "a request failed, and the link has no idempotent producer"
 		}

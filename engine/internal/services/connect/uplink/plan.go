@@ -298,7 +298,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		r.requestBytes = resize(r.requestBytes, bytes/requests, took)
 		r.ceiling.succeeded()
 	}
-	r.weigh(ctx, streams)
+	r.weigh(ctx, streams, took)
 	for _, s := range streams {
 		if err := r.settle(ctx, s); err != nil {
 			return err

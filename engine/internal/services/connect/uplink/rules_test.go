@@ -151,6 +151,24 @@ func TestStateWritesOnlyWhatHasChangedAndLoadsAgain(t *testing.T) {
 	}
 }
 
+// Release 3a362fa has written these values.
+func TestReleasedStateLoadsAndKeepsItsRows(t *testing.T) {
+	const released = `{"id":"Tp5VdUo4R3eIV2RQPGPAjw==","target":"s.t","target_id":"QuBzrYkFR9O1Hr66pGgCCA==",` +
+		`"rows":[[293,0,293,0,326,0,326,0,0,293,33,293,1798457163575,1],[337,0,337,1],[337,0,337,2]]}`
+	st := &state{topics: map[string]*topic{}}
+	if err := st.loadChunk("topic/t/0", []byte(released)); err != nil {
+		t.Fatal(err)
+	}
+	streams := st.topics["t"].streams
+	if streams[0].flight.Count != 33 || streams[0].piece.skipped != 0 || streams[1].At.Offset != 337 || streams[1].written != unknownOffset {
+		t.Errorf("the streams are %+v and %+v", *streams[0], *streams[1])
+	}
+	st.touch(streams...)
+	if changed, _ := st.topics["t"].changes(); string(changed["topic/t/0"][:len(released)-1])+"}" != released {
+		t.Errorf("the chunk is written as %s", changed)
+	}
+}
+
 // Whatever a source sends, a piece moves forward, accounts for its records, and can be built again.
 func FuzzPiece(f *testing.F) {
 	for codec := batch.None; codec <= batch.Zstd; codec++ {

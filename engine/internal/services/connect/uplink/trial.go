@@ -58,7 +58,7 @@ func (s *stream) acquit() {
 
 // weigh passes the results of a round's requests to the judges. The first probe that fails stands for
 // the rest, so that an outage does not cost a timeout for each partition.
-func (r *runner) weigh(ctx context.Context, streams []*stream) {
+func (r *runner) weigh(ctx context.Context, streams []*stream, took time.Duration) {
 	probing := true
 	for _, s := range streams {
 		f, t := s.flight, &s.trial
@@ -77,7 +77,14 @@ func (r *runner) weigh(ctx context.Context, streams []*stream) {
 			r.ceiling.lower(f.RequestBytes)
 		}
 		f.Alone = t.unanswered > 2
-		if t.verdict = t.judge.Failed(requestOf(f), peer.Unexplained); t.verdict == peer.Probe && f.RequestBytes == len(f.Data) {
+		signal, alone := peer.Unexplained, f.RequestBytes == len(f.Data)
+		// Attempts on a slow link take minutes, so one probe is enough for a split, which blames nothing.
+		if alone && took > 2*requestTime && t.unanswered == 1 && f.Count > 1 && len(f.Data) > requestBytesMin {
+			if probing = probing && r.target.Probe(ctx, f); probing {
+				signal = peer.Oversized
+			}
+		}
+		if t.verdict = t.judge.Failed(requestOf(f), signal); t.verdict == peer.Probe && alone {
 			probing = probing && r.target.Probe(ctx, f)
 			t.judge.Probed(probing)
 		}
