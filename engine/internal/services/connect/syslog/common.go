@@ -2,17 +2,28 @@ package syslog
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
+	"time"
 )
 
 // parseCommon parses the header that most senders write, and returns false for any other:
 //
 //	Mmm dd hh:mm:ss HOST TAG[PID]: TEXT
+//	RFC3339-TIME HOST TAG[PID]: TEXT
 //
-// It is a shortcut for grammar.parse that allocates only once. FuzzSyslog compares it with a library.
+// It is a shortcut for grammar.parse that needs no pattern. FuzzSyslog compares it with a library.
 func parseCommon(f *fields, rest []byte) bool {
-	const stampBytes, hostBytesMax, tagBytesMax = len("Mar 14 08:00:01"), 255, 48
-	if len(rest) <= stampBytes || rest[stampBytes] != ' ' || !isStamp(rest) {
+	const hostBytesMax, tagBytesMax = 255, 48
+	stampBytes, stamp := len("Mar 14 08:00:01"), ""
+	if len(rest) > len(time.DateTime) && rest[len(time.DateOnly)] == 'T' {
+		stampBytes = max(bytes.IndexByte(rest[:min(len(rest), len(time.RFC3339Nano)+1)], ' '), 0)
+		t, err := time.Parse(time.RFC3339Nano, string(rest[:stampBytes]))
+		if err != nil {
+			return false
+		}
+		stamp = t.Format(time.RFC3339Nano)
+	} else if len(rest) <= stampBytes || rest[stampBytes] != ' ' || !isStamp(rest) {
 		return false
 	}
 	host := stampBytes + 1
@@ -40,7 +51,7 @@ func parseCommon(f *fields, rest []byte) bool {
 		return false
 	}
 	header := string(rest[:end])
-	if f.time, f.host, f.app = header[:stampBytes], header[host:hostEnd], header[hostEnd+1:tagEnd]; end > tagEnd {
+	if f.time, f.host, f.app = cmp.Or(stamp, header[:stampBytes]), header[host:hostEnd], header[hostEnd+1:tagEnd]; end > tagEnd {
 		f.pid = header[tagEnd+1 : end-1]
 	}
 	f.textStart += end + len(": ")

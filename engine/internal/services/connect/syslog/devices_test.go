@@ -71,3 +71,16 @@ func TestHostsAndApplicationsOfNetworkDevices(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkParse(b *testing.B) {
+	for name, header := range map[string]string{
+		"common": samples[0][0], "rsyslog": samples[1][0], "cisco": deviceSamples[0][0], "pairs": "<189>date=2026-03-14 devname=fg type=utm",
+	} {
+		b.Run(name, func(b *testing.B) {
+			p, message := newParser(), []byte(header+" from 192.0.2.7, port 22: see /var/log/auth.log for the details of this event")
+			for b.Loop() {
+				p.parse(message)
+			}
+		})
+	}
+}

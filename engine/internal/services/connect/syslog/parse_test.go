@@ -76,7 +76,11 @@ func checkShortcut(t interface{ Fatalf(string, ...any) }, rest []byte) {
 	if !parseCommon(&short, rest) {
 		return
 	}
-	parsed, err := rfc3164.NewMachine().Parse(fmt.Appendf(nil, "<0>%stext", rest[:short.textStart]))
+	header := string(rest[:short.textStart])
+	if short.time[0] <= '9' { // package time has parsed this form
+		header = "Mar 14 08:00:01" + header[strings.IndexByte(header, ' '):]
+	}
+	parsed, err := rfc3164.NewMachine().Parse([]byte("<0>" + header + "text"))
 	if m, ok := parsed.(*rfc3164.SyslogMessage); err != nil || !ok || text(m.Hostname) != short.host || text(m.Appname) != short.app || text(m.ProcID) != short.pid {
 		t.Fatalf("%q: the shortcut gives %+v, and the library %+v, %v", rest, short, parsed, err)
 	}
