@@ -187,6 +187,22 @@ func TestALinkMayDangleDuringARotation(t *testing.T) {
 	r.want("a", "b")
 }
 
+func TestOnlyTheRemovalOfACurrentFileIsAGap(t *testing.T) {
+	r := following(t, "app.log*", 2)
+	r.rename("app.log", "app.log.1")
+	r.append("app.log", text(2, 4))
+	r.settle()
+	r.stop()
+	r.must(os.Remove(r.path("app.log.1")))
+	r.settle()
+	r.wantIncidents()
+	r.stop()
+	r.must(os.Remove(r.path("app.log")))
+	r.append("app.log", text(4, 6))
+	r.want(readings(0, 6)...)
+	r.wantIncidents(codeLost)
+}
+
 func TestFingerprintsOfDeletedFilesAreForgotten(t *testing.T) {
 	r := following(t, "app.log", 1)
 	for i := 1; i < 4*absentMax; i++ {

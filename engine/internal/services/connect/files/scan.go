@@ -248,7 +248,7 @@ func (r *follower) review(f *file, l *listing, now time.Duration) {
 	if f.content != nil {
 		r.finish(f, l)
 	}
-	if f.content == nil && f.Offset > 0 && !f.drained && !f.Complete || f.content != nil && (f.failure != nil || f.content.unfinished) {
+	if r.mayHaveLost(f) {
 		r.incident(task.Incident{Code: codeLost, Effect: task.Gap, Text: fmt.Sprintf(
 			"%s was truncated, damaged or removed, and no copy of it was found; any entries after byte %d are lost", f.Name, f.Offset)})
 	}
@@ -263,6 +263,16 @@ func (r *follower) isOver(f *file, l *listing, now time.Duration) bool {
 		return f.misses > 0
 	}
 	return f.misses >= missesMax && (l.byOrigin[string(f.Origin)] != nil || now-f.changedAt >= absentWait)
+}
+
+// mayHaveLost reports whether a file that is over may have had entries that were not read.
+func (r *follower) mayHaveLost(f *file) bool {
+	if f.content != nil {
+		return f.failure != nil || f.content.unfinished
+	}
+	// A rotated file that the patterns select is followed until rotation deletes it.
+	expired := !f.current() && r.patterns.match(string(f.Path)) && (f.Complete || !isCompressed(string(f.Path)) && f.Size <= f.Offset)
+	return f.Offset > 0 && !expired && (!f.drained || f.Complete)
 }
 
 // release forgets a file that was empty when it was found, once it has content that may be a copy.
