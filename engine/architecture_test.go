@@ -85,6 +85,7 @@ var bans = []ban{
 	{"cairn/engine/internal/services/api", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
 	{"cairn/engine/internal/services/api", "cairn/engine/ensemble/zkserver", "routes use ZooKeeper as the caller, through package host"},
 	{"cairn", "cairn/engine/internal/services/connect/connecttest", "it is for tests and is not shipped"},
+	{"cairn", "cairn/engine/internal/services/connect/peer/peertest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/task/tasktest", "it is for tests and is not shipped"},
 	{"cairn/engine/internal/services/connect/task", "cairn/engine/ensemble", "a connector type gets its state through Env"},
 	{"cairn/engine/console", "cairn/engine/internal", "the console takes routes and knows no feature"},

@@ -68,8 +68,10 @@
 //	    connect/ledger      a task's incidents, their expiry, and the rules for common findings
 //	    connect/stored      the znodes of connectors
 //	    connect/builtin     the list of connector types
-//	    connect/sink        reads topics for a type that delivers at least once, and keeps positions
-//	    connect/peer        dials a type's remote server, and tracks its outages
+//	    connect/reader      reads topics for uplinks, sinks and transforms, and repairs positions
+//	    connect/sink        makes batches for a type that delivers at least once, and keeps positions
+//	    connect/dispatch    sends a sink's batches: retries, splits and dead letters
+//	    connect/peer        dials a remote server or its proxy; the rule for failed requests
 //	    connect/httpsink    the type http-sink
 //	    connect/mqtt        the types mqtt-source and mqtt-sink
 //	      mqtt/mqttclient   one connection in MQTT 3.1.1 or 5, in bounded memory

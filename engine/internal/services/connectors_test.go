@@ -28,6 +28,7 @@ var connectorRows = func() []row {
 		{ID: "pauseConnector", Path: "/connectors/roles/pause", Want: admins(204)},
 		{ID: "stopConnector", Path: "/connectors/roles/stop", Want: admins(204)},
 		{ID: "resumeConnector", Path: "/connectors/roles/resume", Want: admins(204)},
+		{ID: "acknowledgeConnector", Path: "/connectors/roles/acknowledge", Want: admins(204)},
 		{ID: "restartConnector", Path: "/connectors/roles/restart", Want: admins(204)},
 		{ID: "testConnector", Path: "/connectors/missing/test", Want: admins(404)},
 		{ID: "testConnectorConfig", Path: "/connector-tests", Body: `{"type":"http-sink"}`, Want: admins(400)},
