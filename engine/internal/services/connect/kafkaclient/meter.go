@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/services/connect/peer"
 )
 
 // Meter opens TCP connections, counts the bytes that they send and receive, and limits their rate.
