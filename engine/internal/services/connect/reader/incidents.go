@@ -22,6 +22,7 @@ type Harm struct {
 }
 
 func (r *Reader[P]) raise(code task.Code, effect task.Effect, records int64, text string) {
+	r.Env.Log.Warn(text, "code", code, "records", records)
 	r.Env.Incident(task.Incident{Code: code, Effect: effect, Records: records, Text: text})
 }
 
@@ -30,7 +31,7 @@ func (r *Reader[P]) deleted(loss hold.Loss, cause string) Harm {
 		r.raise(codeInputReplaced, task.Gap, 0, cause+", and may have had unread records")
 	}
 	if loss.Records > 0 {
-		r.raise(task.CodeInputDeleted, task.Dropped, loss.Records, cause+" before the connector had read them")
+		r.raise(task.CodeInputDeleted, task.Dropped, loss.Records, cause+", including unread records")
 		r.Env.Settle(task.Outcome{Inputs: loss.Records, Dropped: loss.Records})
 	} else if !loss.Deleted {
 		return Harm{}
@@ -67,6 +68,6 @@ func (r *Reader[P]) overshot(c *Cursor, to int64) Harm {
 // Resumed reports records that may be repeated because of a restore.
 func (r *Reader[P]) Resumed(repeated int64) {
 	if repeated > 0 {
-		r.raise(task.CodeRestoreRepeated, task.Repeated, repeated, "they were waiting at the time of the backup, and the original cluster may have delivered them since")
+		r.raise(task.CodeRestoreRepeated, task.Repeated, repeated, "the original cluster may have delivered the records that were waiting at the time of the backup")
 	}
 }

@@ -3,7 +3,6 @@ package reader_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -151,20 +150,17 @@ func (s *site) flush() {
 	s.Open(1)
 }
 
+// cutPower takes the input back to the last flush, and removes the evidence that more was durable.
 func (s *site) cutPower() {
 	s.Stop(1)
-	dir := s.inputDir()
-	s.check(nil, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(s.flushed))))
+	for _, name := range []string{"in-0", ".kafka_cleanshutdown", "leader-epoch-checksums", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"} {
+		s.check(nil, os.RemoveAll(filepath.Join(s.data, "topics", name)))
+	}
+	s.check(nil, os.CopyFS(s.inputDir(), os.DirFS(s.flushed)))
 	s.Open(1)
 }
 
-func (s *site) inputDir() string {
-	dirs, _ := filepath.Glob(filepath.Join(s.data, "*", "in-0"))
-	if len(dirs) != 1 {
-		s.t.Fatalf("the input has the directories %v", dirs)
-	}
-	return dirs[0]
-}
+func (s *site) inputDir() string { return filepath.Join(s.data, "topics", "in-0") }
 
 func (s *site) post(path, contentType string, body []byte) []byte {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return unixsocket.Dial(ctx, s.socket) }}
@@ -240,6 +236,7 @@ func TestTasksDoNotResumeBeyondTheRestoredEnd(t *testing.T) {
 	s.produce("5 6 7")
 	s.set(connect.Running)
 	s.want("1 2 3 4 5 6 7", "1 2 3 4 5 6 7")
+	s.wantIncident(task.CodeInputTruncated, 2)
 }
 
 func TestTasksReadARecreatedTopicFromItsStart(t *testing.T) {
