@@ -17,6 +17,10 @@ import (
 	"cairn/engine/limits"
 )
 
+// The sink has `start.from=latest`, and was restored from a backup without positions. It has skipped
+// the restored records, which the original may not have sent.
+const codeRestoreSkipped task.Code = "sink-restore-skipped"
+
 // restore adapts a state that has come from a backup. New records will take offsets that the original
 // has used, so each topic gets a new stream.
 func (r *runner) restore(ctx context.Context) error {
@@ -33,9 +37,18 @@ func (r *runner) restore(ctx context.Context) error {
 		return err
 	}
 	r.input.Resumed(repeated)
+	if slices.ContainsFunc(r.partitions(), func(p *partition) bool { return p.At.Offset == reader.Latest && p.Latest > 0 }) {
+		r.env.Incident(task.Incident{
+			Code: codeRestoreSkipped, Effect: task.Gap,
+			Text: "the backup has no positions, and start.from is latest; set the offsets to send the restored records",
+		})
+	}
 	for _, t := range slices.AppendSeq(stored, maps.Values(r.topics)) {
 		for _, p := range t.partitions {
-			t.id = t.partitions[0].TopicID
+			if p.At.Offset == reader.Latest {
+				p.At = reader.At(p.Latest) // no original has sent the records after the restored end
+			}
+			t.id = t.partitions[0].TopicID // also for a partition that the restored topic lacks
 			p.TopicID = t.id
 			p.plan(reader.At(min(p.planned.Offset, p.Latest)))
 		}

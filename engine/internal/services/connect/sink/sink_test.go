@@ -2,6 +2,7 @@ package sink_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -21,6 +22,7 @@ import (
 type rig struct {
 	*testing.T
 	address string
+	from    string // start.from
 	id      [16]byte
 	state   *tasktest.State
 	env     *task.Env
@@ -46,7 +48,7 @@ func (r *rig) start(target sink.Target, handle func(context.Context, *sink.Batch
 		}
 		return sink.Run(ctx, env, target)
 	}})
-	r.env = tasktest.NewEnv(r.T, typ, map[string]string{"topics": "t"}, r.address)
+	r.env = tasktest.NewEnv(r.T, typ, map[string]string{"topics": "t", "start.from": cmp.Or(r.from, "earliest")}, r.address)
 	r.env.State, r.batches = r.state, batches
 	r.stop, _ = tasktest.Start(r.T, typ, r.env)
 }
@@ -92,6 +94,7 @@ func TestSink(t *testing.T) {
 	for name, test := range map[string]func(*rig){
 		"outcomes": missingOutcomesAreIncidents, "peek": peekMovesNothing, "crash": onlyACrashRepeats,
 		"old-plan": anOldPlanKeepsItsStream, "cut-plan": aTruncatedPlanRenewsTheStream, "old-backup": aBackupWithoutPositions,
+		"latest": latestIsTheRestoredEnd,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&rig{T: t, address: c.Address(1, "kafka"), id: topic.ID, state: &tasktest.State{}})
@@ -157,5 +160,15 @@ func aBackupWithoutPositions(r *rig) {
 	r.want(<-r.batches, "abcde")
 	if r.stopWith(task.CodeRestoreRepeated, 4); err != nil || r.state.Get(task.RestoredKey) != nil {
 		r.Errorf("the state has the keys %v (%v)", r.state.Keys(), err)
+	}
+}
+
+func latestIsTheRestoredEnd(r *rig) {
+	err := r.state.Commit(r.Context(), task.Change{Put: map[string][]byte{task.RestoredKey: []byte(`{"topics":{"t":{"ends":[3]}}}`)}})
+	r.from = "latest"
+	r.start(sink.Target{}, nil)
+	r.want(<-r.batches, "de")
+	if got := tasktest.Incidents(r.env); err != nil || got["sink-restore-skipped"].Effect != task.Gap {
+		r.Errorf("the incidents are %v (%v)", got, err)
 	}
 }
