@@ -73,10 +73,10 @@ type console struct {
 	complaints map[string]bool
 }
 
-func (s *site) openConsole() *console {
+func (s *site) openConsole(interval time.Duration) *console {
 	c, turn := &console{complaints: map[string]bool{}}, 0
 	client := &http.Client{Timeout: harness.Timeout, Transport: &http.Transport{TLSClientConfig: s.TLS}}
-	c.stop = every(roundTime, func() {
+	c.stop = every(interval, func() {
 		turn++
 		for _, route := range []string{"doctor", "connectors", "topics"} {
 			url := fmt.Sprintf("https://%s:%s@%s/api/v1/%s", harness.Admin, harness.Password, s.Nodes[turn%nodeCount].HTTP, route)

@@ -151,12 +151,12 @@ func (s *site) withdrawLostLines() int {
 
 // isolate takes all links down until the site reports its backlogs. The center loses its power too.
 func (s *site) isolate(step) {
-	setStallTimeout := func(value string) {
+	setStallTimeout := func(timeout, linger string) { // the runtime adds a multiple of the second
 		for name := range outbound {
-			s.retry("connect", "update", name, "stall.timeout.ms="+value)
+			s.retry("connect", "update", name, "stall.timeout.ms="+timeout, "linger.ms="+linger)
 		}
 	}
-	setStallTimeout("2s")
+	setStallTimeout("2s", "100")
 	s.underLoad(func() {
 		for _, l := range s.links {
 			l.fail(s.t)
@@ -171,7 +171,7 @@ func (s *site) isolate(step) {
 			s.interrupted(name)
 		}
 	})
-	setStallTimeout("")
+	setStallTimeout("", "")
 }
 
 // fillDisks fills all disks while the uplink is down, until the nodes delete unsent records and

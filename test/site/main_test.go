@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 func TestNoFaults(t *testing.T) {
 	t.Parallel()
 	s := startSite(t)
-	console := s.openConsole()
+	console := s.openConsole(roundTime)
 	for range 5 {
 		s.underLoad(s.advance)
 	}
@@ -78,7 +78,7 @@ func runSeed(t *testing.T, seed uint64) {
 		t.Fatalf("-site.faults %s names none of the steps %v", *only, schedule(seed))
 	}
 	s, began := startSite(t), time.Now()
-	s.openConsole()
+	s.openConsole(5 * time.Second)
 	for _, st := range steps {
 		t.Logf("%3.0f s: %v", time.Since(began).Seconds(), st)
 		st.inject(s, st)

@@ -39,16 +39,7 @@ func (s *site) restore(st step) {
 		}
 	}
 	s.rebase()
-	for name, sent := range outbound {
-		var unsure []ledger.Entry
-		for _, topic := range sent {
-			unsure = append(unsure, without(restored[topic], delivered[topic])...)
-		}
-		s.mayHarm(name, ledger.Repeated, "restore-repeated", unsure)
-	}
-	s.mayReport("app", ledger.Repeated, "restore-repeated", len(without(restored["logs"], delivered["logs"])))
-	s.mayReport("app", ledger.Gap, "file-lost", 0)
-	s.mayReport("plant", ledger.Gap, "mqtt-restore-gap", 0)
+	s.mayResend(restored, delivered)
 
 	s.restartClients(restored)
 	s.addCollectors()
@@ -56,6 +47,34 @@ func (s *site) restore(st step) {
 	s.awaitFinding("connector/plant", "mqtt-restore-gap")
 	s.underLoad(func() {})
 	s.keepCheckpoint()
+
+	// A result that is written again is a new input of the uplink, so its transform must count it.
+	for _, name := range []string{"clean", "copy"} {
+		written := without(s.audited[name], restored[name])
+		again := len(written) - len(without(written, s.erased[name]))
+		if reported := s.ledger.Tallies["connector/"+name].Reported[ledger.Repeated]; reported < again {
+			s.t.Errorf("the transform %s has written %d results of the lost site again, and reports %d", name, again, reported)
+		}
+	}
+}
+
+// mayResend records the risks of a restore, for the records that were not delivered well before it.
+func (s *site) mayResend(restored, delivered snapshot) {
+	unsure := func(topics ...string) (all []ledger.Entry) {
+		for _, topic := range topics {
+			all = append(all, without(restored[topic], delivered[topic])...)
+		}
+		return all
+	}
+	for name, sent := range outbound {
+		s.mayHarm(name, ledger.Repeated, "restore-repeated", unsure(sent...))
+	}
+	for name, topic := range map[string]string{"clean": "raw", "windows": "clean", "copy": "fast", "app": "logs"} {
+		s.mayReport(name, ledger.Repeated, "restore-repeated", len(unsure(topic)))
+	}
+	s.mayReport("hook", ledger.Repeated, "delivery-repeated", len(unsure(outbound["hook"]...)))
+	s.mayReport("app", ledger.Gap, "file-lost", 0)
+	s.mayReport("plant", ledger.Gap, "mqtt-restore-gap", 0)
 }
 
 // acknowledge clears all incidents, so that those of the restored site can be told from the backup's.

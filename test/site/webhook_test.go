@@ -37,6 +37,9 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
+	if len(body) == 0 { // the sink probes a server whose requests fail
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key := r.Header.Get("Idempotency-Key")
