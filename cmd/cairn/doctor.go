@@ -19,6 +19,8 @@ const (
 	codeAccessDenied doctor.Code = "access-denied"
 	// `cairn doctor` finds no cairn node at the HTTP address.
 	codeHTTPUnreachable doctor.Code = "http-unreachable"
+	// `cairn doctor` has no HTTP address, and finds no node of the selected cluster on this machine.
+	codeHTTPUnknown doctor.Code = "http-address-unknown"
 	// The node has an older release that cannot report more.
 	codeReleaseTooOld doctor.Code = "release-too-old"
 	// `cairn doctor` cannot connect to the `--bootstrap` address.
@@ -38,11 +40,15 @@ func doctorCommand() *cobra.Command {
 	addBootstrap(c)
 	addHTTP(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		at, err := consoleOf(c)
-		if err != nil {
+		var findings []doctor.Finding
+		switch at, err := consoleOf(c); {
+		case errors.Is(err, errOtherCluster): // also if the node is down, which monitoring expects as a finding
+			findings = []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnknown, Subject: "cluster", Text: err.Error()}}
+		case err != nil:
 			return err
+		default:
+			findings = examine(c.Context(), at)
 		}
-		findings := examine(c.Context(), at)
 		if c.Flags().Changed("bootstrap") {
 			findings = append([]doctor.Finding{reachKafka(c)}, findings...)
 		}

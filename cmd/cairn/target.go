@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -20,6 +21,8 @@ import (
 
 // protocolNames has the protocol of each address flag.
 var protocolNames = map[string]string{"bootstrap": "Kafka", "http": "HTTP", "servers": "ZooKeeper"}
+
+var errOtherCluster = errors.New("its default on this machine is not known to belong to that cluster")
 
 // givenAddress is the value of an address flag, or of its variable.
 type givenAddress struct {
@@ -145,6 +148,6 @@ func (t defaultTarget) refusal(source, value string) error {
 	if t.cluster == nil && (t.socket != "" || !listens(t.address.text)) {
 		code = exitUnready
 	}
-	return &exitError{code, fmt.Errorf("%s is %s, but this command uses %s, and its default on this machine is not known to belong to that cluster: "+
-		"give the cluster's %[3]s address with --%s or %s", source, value, protocolNames[flag], flag, variableOf(flag))}
+	return &exitError{code, fmt.Errorf("%s is %s, but this command uses %s, and %w: "+
+		"give the cluster's %[3]s address with --%[5]s or %s", source, value, protocolNames[flag], errOtherCluster, flag, variableOf(flag))}
 }

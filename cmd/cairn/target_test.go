@@ -65,7 +65,7 @@ func TestAddressesOfOtherProtocols(t *testing.T) {
 			}
 		}
 	}
-	wantOtherCluster(t, runWithDefault(t, "http", local.address("http"), "doctor -b "+remote.address("bootstrap")), "--bootstrap")
+	local.onSocket(exitFailed, "1 problem found", "doctor -b "+remote.address("bootstrap"))
 	t.Setenv("CAIRN_BOOTSTRAP", remote.address("bootstrap"))
 	for _, line := range []string{"cluster drain", "restore --cancel", "client-config --for java"} {
 		local.onSocket(exitUsage, "CAIRN_BOOTSTRAP is", line)
