@@ -150,3 +150,20 @@ func TestARestartLoopIsAFinding(t *testing.T) {
 	}
 	r.Await(1, "a", reports("connector-restart-loop"))
 }
+
+func TestMetricsShowTheLossOfAPausedConnector(t *testing.T) {
+	r, ctx := newRig(t, 1, nil), t.Context()
+	admin := kadm.NewClient(r.Kafka(1))
+	topic, err := admin.CreateTopic(ctx, 1, 1, nil, "held")
+	r.ok(err)
+	r.ok(r.Kafka(1).ProduceSync(ctx, &kgo.Record{Topic: "held"}, &kgo.Record{Topic: "held"}).FirstErr())
+	r.Create("a", "once", nil)
+	r.next().Holder.Keep([]hold.Position{{Partition: hold.Partition{TopicID: topic.ID}, Offset: 1}})
+	r.ok(r.Runtime(1).SetTarget(ctx, "a", connect.Paused))
+	r.Await(1, "a", connecttest.In(connect.Paused))
+	_, err = admin.DeleteRecords(ctx, kadm.Offsets{"held": {0: {At: 2}}})
+	r.ok(err)
+	connecttest.Eventually(t, "the metrics have the finding", func() bool {
+		return strings.Contains(r.request(1, "/metrics"), `code="connector-backlog-deleted",grade="bad"} 1`)
+	})
+}

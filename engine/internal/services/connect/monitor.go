@@ -8,10 +8,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/observe"
 )
+
+// metricsTimeout is how long a scrape waits for the backlogs of the tasks that do not run.
+const metricsTimeout = time.Second
 
 // WriteMetrics writes the metrics of this node's tasks in the Prometheus text format.
 func (r *Runtime) WriteMetrics(w io.Writer) {
@@ -19,7 +23,10 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 	if s == nil {
 		return
 	}
-	placed, local := place(s), r.localStatuses("")
+	ctx, cancel := context.WithTimeout(r.ctx, metricsTimeout)
+	defer cancel()
+	placed := place(s)
+	v := &survey{s, r.conditions(), placed, map[int32]peerResponse{r.cfg.NodeID: r.localStatuses("")}, true}
 	for _, c := range s.byName() {
 		write := func(metric string, value int64) {
 			_, _ = fmt.Fprintf(w, "%s %d\n", observe.Series(metric, "connector", c.name, "type", c.Type), value) // w is a buffer
@@ -33,11 +40,7 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 		}
 		flag("cairn_connector_paused", State(c.Target) != Running)
 		flag("cairn_connector_unassigned", State(c.Target) == Running && len(placed[c.name]) == 0)
-		found := c.incidentFindings(map[int32]peerResponse{r.cfg.NodeID: local})
-		if own := local.Tasks[c.name]; own.Connector == c.id {
-			found = append(found, c.taskFindings(r.cfg.NodeID, own.Findings, found)...)
-		}
-		writeFindings(w, c, found)
+		writeFindings(w, c, diagnose(r.status(ctx, c, v)))
 		t := tasks[c.name]
 		if t == nil || t.runner.connector.id != c.id {
 			continue

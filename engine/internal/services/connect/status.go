@@ -49,6 +49,7 @@ type survey struct {
 	conditions
 	placed    placement
 	responses map[int32]peerResponse
+	local     bool // only this node was asked, so a status omits the tasks of the others
 }
 
 // survey asks all workers about one connector, or about all if the name is empty.
@@ -58,7 +59,7 @@ func (r *Runtime) survey(ctx context.Context, s *snapshot, name string) *survey 
 		nodes = append(nodes, r.cfg.NodeID)
 	}
 	responses, _ := r.askAll(ctx, nodes, peerRequest{Op: opStatus, Name: name}) // the status names a node that is missing
-	return &survey{s, r.conditions(), place(s), responses}
+	return &survey{s, r.conditions(), place(s), responses, false}
 }
 
 // taskNodes returns the node of each task, by the task's ID. The node is 0 if the task has none. A
@@ -77,6 +78,9 @@ func taskNodes(c *connector, placed placement) []int32 {
 func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
 	status := Status{Info: r.info(c, v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c)...)}
 	for id, node := range taskNodes(c, v.placed) {
+		if v.local && node != 0 && node != r.cfg.NodeID {
+			continue
+		}
 		t := v.task(c, node)
 		if t.ID, t.Node = id, node; t.State != Running {
 			r.addBacklog(ctx, c, &t)
