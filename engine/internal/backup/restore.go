@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/archive"
 	"cairn/engine/internal/backup/ownstate"
 )
@@ -110,7 +111,7 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 
 func errHasTopics(names []string) error {
 	return fmt.Errorf("a full backup can only be restored into a cluster without topics, and this cluster has the %s: "+
-		"use a new cluster, or delete the topics with `cairn topic delete`", nameTopics(names))
+		"use a new cluster, or pause the connectors and delete the topics with `cairn topic delete`", nameTopics(names))
 }
 
 // run changes the cluster. The restore holds the marker.
@@ -165,6 +166,7 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 	for _, step := range []func() error{
 		func() error { return skipProducerIDs(ctx, b, m, producerID) },
 		func() error { return r.restoreBrokerDefaults(ctx) },
+		func() error { return r.deleteTransformTopics(ctx) },
 		func() (err error) { l.ids, err = createTopics(ctx, b, m, r.plan.topics); return err },
 		func() error { return l.appendRecords(ctx) },
 		func() error { return l.moveStarts(ctx) },
@@ -179,6 +181,22 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 	}
 	r.noteExpired(l.oldest)
 	return nil
+}
+
+// deleteTransformTopics deletes the topics of transforms and models that the backup has too. They are
+// hidden and protected, so they remain in a cluster that an operator has emptied.
+func (r *restore) deleteTransformTopics(ctx context.Context) error {
+	var topics []*catalog.Topic
+	var names []string
+	for _, saved := range r.in.Manifest.Topics {
+		if t := r.brokers.Catalog().Topic(saved.Name); t != nil && catalog.IsTransformState(t.Name) {
+			topics, names = append(topics, t), append(names, t.Name)
+		}
+	}
+	if topics != nil {
+		r.notes = append(r.notes, nameTopics(names)+": the backup's models or transform state have replaced the cluster's")
+	}
+	return deleteTopics(ctx, r.brokers, r.marker, topics)
 }
 
 func (r *restore) restoreBrokerDefaults(ctx context.Context) error {

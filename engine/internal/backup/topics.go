@@ -18,7 +18,7 @@ import (
 )
 
 // sortTopics returns the topics that an unfinished restore has created, and the names of all other
-// topics. It ignores the internal topics.
+// topics. It ignores the internal topics, and those that transforms had before the restore.
 func sortTopics(ctx context.Context, b *brokers, store *metastore.Store) (restored []*catalog.Topic, others []string, err error) {
 	s, err := b.sync(ctx)
 	if err != nil {
@@ -31,7 +31,7 @@ func sortTopics(ctx context.Context, b *brokers, store *metastore.Store) (restor
 			case t.Internal() || !exists:
 			case t.Deleting || began != 0 && stat.Czxid > began:
 				restored = append(restored, t)
-			default:
+			case !catalog.IsTransformState(t.Name):
 				others = append(others, t.Name)
 			}
 		}

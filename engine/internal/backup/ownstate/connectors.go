@@ -51,37 +51,42 @@ func isTaskState(z archive.Znode) bool {
 	return ok && jute.ValidPath(z.Path) && len(z.Data) <= limits.TaskChangeBytesMax
 }
 
-// mergeConnectors adds the changes that restore a backup's connectors. A connector that the cluster
-// has already stays as it is.
+// mergeConnectors adds the changes that restore a backup's connectors. If the cluster has the same
+// connector, that keeps its settings and gets the backup's state. Another one of its name stays as it is.
 func (s *State) mergeConnectors(m *archive.Manifest, t *znode.Tree) error {
-	definitions, taken := rowsOf(m.State, stored.Definitions), connectorNames(t)
-	taken = slices.DeleteFunc(taken, func(name string) bool {
-		_, _, interrupted := t.Peek(catalog.RestorePath)
-		_, _, leftover := t.Peek(stored.Restored + "/" + name)
-		return interrupted && leftover && definitions[name] != nil
-	})
+	definitions, before := rowsOf(m.State, stored.Definitions), len(connectorNames(t))
+	_, _, interrupted := t.Peek(catalog.RestorePath)
+	total := before
 	var paused, files []string
 	for _, name := range definitions.Keys() {
-		if slices.Contains(taken, name) {
+		definition, secrets := archive.Znode{Path: stored.Definitions + "/" + name}, archive.Znode{Path: stored.Secrets + "/" + name}
+		for _, z := range []*archive.Znode{&secrets, &definition} {
+			var err error
+			if z.Data, err = stored.Restorable(z.Path, dataOf(m.State, z.Path), m.Header.ClusterID); err != nil {
+				return fmt.Errorf("cannot restore the connector %.200q: %w", name, err)
+			}
+		}
+		current, _, exists := t.Peek(definition.Path)
+		_, _, leftover := t.Peek(stored.Restored + "/" + name)
+		switch rewound := stored.Rewound(current, definition.Data); {
+		case !exists:
+			total++
+		case rewound != nil:
+			definition.Data = rewound
+			secrets.Data, _, _ = t.Peek(secrets.Path)
+		case !interrupted || !leftover:
 			s.Notes = append(s.Notes, fmt.Sprintf("connector %s was not restored, because the cluster has a connector of that name", name))
 			continue
 		}
 		s.mergeTaskStates(m.State, t, stored.Restored+"/"+name) // complete before the definition exists
-		for _, table := range connectorTables {
-			p := table + "/" + name
-			data, err := stored.Restorable(p, dataOf(m.State, p), m.Header.ClusterID)
-			if err != nil {
-				return fmt.Errorf("cannot restore the connector %.200q: %w", name, err)
-			}
-			s.changes = append(s.changes, change{Znode: archive.Znode{Path: p, Data: data}})
-		}
-		if stored.FromFile(definitions[name]) {
-			files = append(files, name)
-		} else {
+		s.changes = append(s.changes, change{Znode: secrets}, change{Znode: definition, recreate: true})
+		if stored.AwaitsResume(definition.Data) {
 			paused = append(paused, name)
+		} else {
+			files = append(files, name)
 		}
 	}
-	if total := len(paused) + len(files) + len(taken); total > max(limits.ConnectorsMax, len(taken)) {
+	if total > max(limits.ConnectorsMax, before) {
 		return fmt.Errorf("the cluster would have %d connectors, but the limit is %d: delete some first", total, limits.ConnectorsMax)
 	}
 	if paused != nil {

@@ -80,6 +80,8 @@ type State struct {
 type change struct {
 	archive.Znode
 	remove bool
+	// recreate gives an existing znode a new czxid.
+	recreate bool
 }
 
 // Plan validates cairn's own znodes from a backup, and compares them with the cluster's.
@@ -231,10 +233,14 @@ func (s *State) Write(ctx context.Context, write, release func(context.Context, 
 // operations returns the operations that make the changes to a tree.
 func operations(t *znode.Tree, changes []change) (ops []jute.Op) {
 	for _, c := range changes {
-		if !c.remove {
+		remove := jute.Op{Type: jute.OpDelete, Path: c.Path, Version: -1}
+		switch _, _, exists := t.Peek(c.Path); {
+		case c.recreate && exists:
+			ops = append(ops, remove, jute.Op{Type: jute.OpCreate2, Path: c.Path, Data: c.Data, ACL: metastore.OpenACL})
+		case !c.remove:
 			ops = append(ops, Put(t, c.Path, c.Data)...)
-		} else if _, _, exists := t.Peek(c.Path); exists {
-			ops = append(ops, jute.Op{Type: jute.OpDelete, Path: c.Path, Version: -1})
+		case exists:
+			ops = append(ops, remove)
 		}
 	}
 	return ops

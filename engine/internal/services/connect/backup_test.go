@@ -127,13 +127,62 @@ func TestARestoredConnectorResumes(t *testing.T) {
 	}
 }
 
+func TestARestoreRewindsTheConnectorsThatTheTargetHas(t *testing.T) {
+	files := map[int]map[string]map[string]string{1: {"file": table("once", "")}}
+	from, ctx := newRig(t, 1, files), t.Context()
+	file := from.next()
+	from.ok(file.put("position", "1"))
+	from.Create("a", "once", map[string]string{"password": password})
+	a := from.next()
+	from.ok(a.put("position", "1"))
+	backup := from.post("/backup", "application/json", []byte("{}"))
+	from.ok(a.put("position", "2"))
+	from.ok(a.put("later", "2"))
+
+	replacement := startRig(t, 1, files)
+	replacement.ok(replacement.next().put("later", "2"))
+	for to, original := range map[*rig]*run{from: a, replacement: file} {
+		to.contains(string(to.post("/restore", "application/octet-stream", backup)), "resume NAME`: a, file")
+		to.Await(1, original.Name, connecttest.In(connect.Paused))
+		to.ok(to.Runtime(1).SetTarget(ctx, original.Name, connect.Running))
+		run := to.next()
+		if string(run.State.Get("position")) != "1" || run.State.Get("later") != nil || run.State.Get(task.RestoredKey) == nil {
+			t.Fatalf("%s has the keys %q and the position %s", run.Name, run.State.Keys(), run.State.Get("position"))
+		}
+		if run.Instance != original.Instance || run.Origin != original.ClusterID || run.Config.String("password") != original.Config.String("password") {
+			t.Fatalf("%s has another instance, origin or secret", run.Name)
+		}
+	}
+}
+
+func TestTheTopicsOfTransformsDoNotPreventARestore(t *testing.T) {
+	const models, other = "__cairn_transform_models", "__cairn_transform.other"
+	r, ctx := newRig(t, 1, nil), t.Context()
+	write := func(topic string) {
+		client := r.Kafka(1, kgo.ClientID("__admin_client"))
+		_, err := task.EnsureTopic(ctx, client, topic, 1, nil)
+		r.ok(err)
+		r.ok(client.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
+	}
+	write(models)
+	backup := r.post("/backup", "application/json", []byte("{}"))
+	write(models)
+	write(other)
+	r.contains(string(r.post("/restore", "application/octet-stream", backup)), "topic "+models+": the backup's models")
+	ends, err := kadm.NewClient(r.Kafka(1)).ListEndOffsets(ctx, models, other)
+	if err != nil || ends[models][0].Offset != 1 || ends[other][0].Offset != 1 {
+		t.Fatalf("the topics end at %v (%v)", ends, err)
+	}
+}
+
 // 3a362fa restored all connectors with one ID.
 func TestConnectorsWithOneIDAreSeparated(t *testing.T) {
 	r, ctx := newRig(t, 1, nil), t.Context()
 	store := metastore.New(r.Node(1).Rooms(t).Ensemble)
 	ops := metastore.Upsert(catalog.RestorePath, nil) // keeps the worker waiting until the state exists
-	for _, name := range []string{"a", "b", "c"} {
-		ops = append(ops, metastore.Upsert(stored.Definitions+"/"+name, stored.Marshal(stored.Definition{Type: "once", Target: "PAUSED"}))...)
+	for name, neverRun := range map[string]bool{"0": true, "a": false, "b": false, "c": false, "z": true} {
+		d := stored.Definition{Type: "once", Target: "PAUSED", Restored: neverRun}
+		ops = append(ops, metastore.Upsert(stored.Definitions+"/"+name, stored.Marshal(d))...)
 	}
 	r.ok(store.Write(ctx, ops...))
 	var stat jute.Stat
@@ -151,5 +200,14 @@ func TestConnectorsWithOneIDAreSeparated(t *testing.T) {
 			t.Fatalf("%s has the keys %q", run.Name, keys)
 		}
 		r.ok(run.put("position", "8"))
+		r.Await(1, run.Name, reports("connector-positions-shared"))
+	}
+	connecttest.Eventually(t, "all are separated", func() bool { return strings.Count(fmt.Sprint(r.znodes(1, stored.States)), "separated-") == 4 })
+	for _, name := range []string{"0", "z"} {
+		r.ok(r.Runtime(1).SetTarget(ctx, name, connect.Running))
+		if keys := r.next().State.Keys(); len(keys) != 0 {
+			t.Fatalf("%s has the keys %q of other connectors", name, keys)
+		}
+		r.Await(1, name, reports())
 	}
 }

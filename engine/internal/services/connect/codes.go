@@ -27,6 +27,9 @@ const (
 	codeBacklogDeleted task.Code = "connector-backlog-deleted"
 	// The connector was restored from a backup, and waits for `cairn connect resume`.
 	codeRestored task.Code = "connector-restored"
+	// A restore by 3a362fa made several connectors share their positions, so they may have skipped or
+	// repeated records. Each now has its own.
+	codeSharedState task.Code = "connector-positions-shared"
 	// No `cairn.toml` has the connector's table, but its position is kept.
 	codeOrphaned task.Code = "connector-table-missing"
 	// Some nodes have older settings for the connector in `cairn.toml`, so it cannot fail over to them.

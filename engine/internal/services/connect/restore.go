@@ -36,7 +36,8 @@ func (r *Runtime) adoptRestored(ctx context.Context, s *snapshot) (err error) {
 func adoptOps(c *connector, connectorName string, znodes map[string][]byte) (ops []jute.Op) {
 	parent := stored.Restored + "/" + connectorName
 	copied := string(znodes[parent]) == copiedState
-	adopt, marker := c != nil && (c.Origin != "" || copied), stored.KeyName(task.RestoredKey)
+	// A node of 3a362fa drops Origin when it writes a definition.
+	adopt, marker := c != nil && (c.Origin != "" || c.Restored || copied), stored.KeyName(task.RestoredKey)
 	put := func(slot int32, name string, data []byte) {
 		if adopt {
 			ops = append(append(ops, c.check()), metastore.Upsert(stored.SlotPath(c.id, slot)+"/"+name, data)...)

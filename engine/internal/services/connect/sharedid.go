@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
+	"cairn/engine/internal/services/connect/task"
 )
 
 // A restore creates all definitions in one transaction, so they have the same czxid. Their tasks would
@@ -17,9 +21,9 @@ import (
 // copiedState is the data of a znode below stored.Restored whose children come from this cluster.
 const copiedState = "copy"
 
-// separateIDs gives a new ID to each connector that has the ID of an earlier one.
+// separateIDs gives a new ID to each connector that has the ID of another one.
 func (r *Runtime) separateIDs(ctx context.Context, s *snapshot) (err error) {
-	upgraded := true
+	upgraded, now := true, r.stamp()
 	for _, w := range s.workers {
 		upgraded = upgraded && w.Adopts
 	}
@@ -34,8 +38,8 @@ func (r *Runtime) separateIDs(ctx context.Context, s *snapshot) (err error) {
 			{Type: znode.OpEnsure, Path: root}, createOp(root+"/separated-"+c.name, nil),
 			{Type: jute.OpDelete, Path: c.path(), Version: c.version}, createOp(c.path(), stored.Marshal(c.Definition)),
 		}
-		if !c.adopting {
-			if err := r.store.View(func(t *znode.Tree) { ops = append(ops, copyOps(t, c)...) }); err != nil {
+		if !c.adopting && !c.stateless() {
+			if err := r.store.View(func(t *znode.Tree) { ops = slices.Concat(ops, copyOps(t, c), s.sharingOps(t, c, now)) }); err != nil {
 				return err
 			}
 		}
@@ -58,4 +62,32 @@ func copyOps(t *znode.Tree, c *connector) []jute.Op {
 		return true
 	})
 	return ops
+}
+
+// stateless reports whether 3a362fa has restored the connector, and it has neither run nor been stopped
+// to set its offsets. Any state under its ID is then that of other connectors.
+func (c *connector) stateless() bool {
+	return c.Restored && c.Origin == "" && State(c.Target) == Paused && !c.adopting
+}
+
+// sharingOps returns the operations that record an incident if other connectors may have overwritten
+// the positions of c. That also applies to the one that keeps the ID. They must follow copyOps.
+func (s *snapshot) sharingOps(t *znode.Tree, c *connector, now ledger.Stamp) (ops []jute.Op) {
+	writers := slices.DeleteFunc(s.byName(), func(o *connector) bool {
+		return o.id != c.id || o.stateless() || !o.single() || o.keepsTopics()
+	})
+	slot := stored.SlotPath(c.id, 0)
+	if _, stat, _ := t.Peek(slot); stat.NumChildren == 0 || len(writers) < 2 || !slices.Contains(writers, c) {
+		return nil
+	}
+	book := ledger.Book{codeSharedState: {
+		Sum: ledger.Sum{Incidents: 1, Uncounted: 1}, Effect: task.Gap, Stamp: now,
+		Text: "it shared its positions with other connectors since an older release restored them; compare its target with its source",
+	}}
+	for _, w := range writers {
+		if !w.duplicate {
+			ops = metastore.Upsert(slot+"/"+stored.IncidentsName, stored.Marshal(w.incidents[0].book.Merged(book)))
+		}
+	}
+	return append(ops, createOp(stored.RestoredPath(c.name, 0, stored.IncidentsName), stored.Marshal(book)))
 }

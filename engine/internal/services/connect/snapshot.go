@@ -44,7 +44,7 @@ type connector struct {
 
 	incidents map[int32]incidents // by slot
 	adopting  bool                // its restored state is not in place yet
-	duplicate bool                // a connector with an earlier name has the same ID
+	duplicate bool                // another connector has the same ID, and keeps it
 }
 
 // worker is a registered node.
@@ -124,9 +124,12 @@ func parseSnapshot(raw map[string]rawZnode, states []string, typeOf func(string)
 		}
 	}
 	for _, c := range s.byName() {
-		if c.duplicate = live[c.id] != nil; !c.duplicate {
+		if first := live[c.id]; first == nil || first.stateless() && !c.stateless() {
 			live[c.id] = c
 		}
+	}
+	for _, c := range s.connectors {
+		c.duplicate = live[c.id] != c
 	}
 	for p, z := range raw {
 		if id, slot, name, ok := stored.SplitState(p); ok && name == stored.IncidentsName && live[id] != nil {

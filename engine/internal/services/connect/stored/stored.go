@@ -160,15 +160,34 @@ func Restorable(znode string, data []byte, clusterID string) ([]byte, error) {
 	if err := json.Unmarshal(data, &d); err != nil {
 		return nil, err
 	}
-	if d.Restored = d.Digest == ""; d.Restored && d.Target != "STOPPED" {
-		d.Target = "PAUSED"
-	}
 	d.Files, d.Held, d.Origin = nil, false, cmp.Or(d.Origin, clusterID)
-	return Marshal(d), nil
+	return d.paused(), nil
 }
 
-// FromFile reports whether the data of a definition came from cairn.toml.
-func FromFile(data []byte) bool {
+// Rewound returns the definition with which an existing connector continues from a backup, or nil if
+// the backup has another connector of that name. saved is a result of Restorable.
+func Rewound(current, saved []byte) []byte {
+	var d, was Definition
+	if json.Unmarshal(current, &d) != nil || json.Unmarshal(saved, &was) != nil || d.Type != was.Type {
+		return nil
+	}
+	if fromFiles := d.Digest != "" && was.Digest != ""; !fromFiles && d.Instance != was.Instance {
+		return nil
+	}
+	d.Instance, d.Origin = was.Instance, was.Origin
+	return d.paused()
+}
+
+// paused encodes a restored definition so that it waits for a resume, unless it waits for its table.
+func (d Definition) paused() []byte {
+	if d.Restored = d.Digest == "" || len(d.Files) > 0; d.Restored && d.Target != "STOPPED" {
+		d.Target = "PAUSED"
+	}
+	return Marshal(d)
+}
+
+// AwaitsResume reports whether the data of a definition has Restored.
+func AwaitsResume(data []byte) bool {
 	var d Definition
-	return json.Unmarshal(data, &d) == nil && d.Digest != ""
+	return json.Unmarshal(data, &d) == nil && d.Restored
 }
