@@ -30,8 +30,10 @@ func (s *site) interrupted(names ...string) {
 	if slices.Contains(names, "plant") {
 		s.mayHarm("plant", ledger.Repeated, "mqtt-redelivered", readings)
 	}
-	if slices.Contains(names, "hook") { // the sink cannot know that the server ignores a repeated key
-		s.mayReport("hook", ledger.Repeated, "delivery-repeated", len(readings)/windowSeconds+len(s.feeds["fast"].recent()))
+	if slices.Contains(names, "hook") {
+		// For all that the sink knows, each request without a response has left a copy.
+		requests := 1 + int(s.links["hook"].unanswered.Swap(0))
+		s.mayReport("hook", ledger.Repeated, "delivery-repeated", requests*(len(readings)/windowSeconds+len(s.feeds["fast"].recent())))
 	}
 }
 

@@ -24,7 +24,8 @@ const (
 type link struct {
 	address, server  string
 	acknowledgements direction
-	failing          atomic.Bool // the next acknowledgement takes the link down
+	failing          atomic.Bool  // the next acknowledgement takes the link down
+	unanswered       atomic.Int32 // connections that it has accepted and closed while it was down
 
 	mu   sync.Mutex      // protects the fields below
 	up   context.Context // ends when the link goes down
@@ -79,6 +80,7 @@ func (l *link) serve(client net.Conn) {
 	up, drop := l.state()
 	server, err := new(net.Dialer).DialContext(up, "tcp", l.server)
 	if err != nil {
+		l.unanswered.Add(1)
 		return
 	}
 	defer server.Close()
