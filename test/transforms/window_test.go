@@ -26,9 +26,6 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		records = append(records, &kgo.Record{Topic: "in", Key: fmt.Append(nil, "s", sensor), Value: []byte(value), Timestamp: time.UnixMilli(ms)})
 		lines = append(lines, value)
 	}
-	for i := range 10 * sensors { // until a key has 10 records, the step also accepts much older ones
-		add(i%sensors, start+int64(i%sensors)*3600_000, "")
-	}
 	for i := range 20_000 {
 		sensor, fields := random.IntN(sensors), fmt.Sprintf(`,"temp":%g`, 20+5*random.NormFloat64())
 		if random.IntN(10) == 0 {
@@ -36,9 +33,8 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		}
 		add(sensor, start+int64(sensor)*3600_000+int64(i/5)*1000-int64(random.ExpFloat64()*8)*1000, fields)
 	}
-	const closers = 10 * sensors // they confirm a gap, which closes the last windows; pandas does not get them
-	for i := range closers {
-		add(i%sensors, start+24*3600_000, "")
+	for sensor := range sensors { // closes the last windows; pandas does not get these
+		add(sensor, start+24*3600_000, "")
 	}
 	n.produce(records...)
 	for i, c := range []struct {
@@ -50,7 +46,7 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		want := decode[struct {
 			Late    int64
 			Windows []map[string]any
-		}](t, output(t, strings.Join(lines[:len(lines)-closers], "\n"), interpreter, "testdata/windows.py", fmt.Sprint(c.sizeMs), fmt.Sprint(c.graceMs)))
+		}](t, output(t, strings.Join(lines[:len(lines)-sensors], "\n"), interpreter, "testdata/windows.py", fmt.Sprint(c.sizeMs), fmt.Sprint(c.graceMs)))
 		if len(results) != len(want.Windows) || s.Progress.Late != want.Late || want.Late == 0 {
 			t.Fatalf("%d windows and %d late records; pandas has %d and %d", len(results), s.Progress.Late, len(want.Windows), want.Late)
 		}

@@ -150,7 +150,7 @@ func (s *session) advance(last int64, n int) error {
 }
 
 func (s *session) count(o child.Outcome) {
-	s.batch.partition.waiting = o.Waiting
+	s.setWaiting(s.batch.partition, o)
 	s.counts.Add(o.Counts)
 	s.totals.Filtered += o.Filtered
 	s.totals.Late += o.Late
@@ -158,10 +158,15 @@ func (s *session) count(o child.Outcome) {
 	s.totals.Anomalies += o.Anomalies
 }
 
+func (s *session) setWaiting(p *partition, o child.Outcome) {
+	s.dirty = s.dirty || p.unconfirmed != o.Unconfirmed
+	p.waiting, p.unconfirmed = o.Waiting, o.Unconfirmed
+}
+
 // closeIdle closes the idle windows of a partition that had no further records at the given time.
 func (s *session) closeIdle(p *partition, at time.Time) error {
 	if s.idleBroken {
-		p.waiting = false
+		s.setWaiting(p, child.Outcome{})
 	}
 	if !p.waiting || s.input.growing() || s.now()-p.closed < idleInterval {
 		return nil

@@ -79,13 +79,14 @@ func incidentsOf(h steps.Harm) []task.Incident {
 	}
 	return []task.Incident{
 		total(codeLate, task.Dropped, h.Late,
-			"a window step takes no late records; send records oldest first, raise its grace, or keep them with late_topic"),
+			"they were late, because their window was already closed; send records oldest first, raise its grace, or keep them with late_topic"),
 		total(codeEvicted, task.Altered, h.Evicted,
 			"a step has evicted keys, which closes their windows early and restarts their anomaly detection; raise max_keys"),
 		total(codeDiscarded, task.Dropped, h.Discarded,
 			"open windows were discarded, because their step has changed or the input is another topic now"),
 		total(codeReopened, task.Altered, h.Reopened,
-			"a key's time has returned to a window that was already written, so the output has it in parts; check the devices' clocks"),
+			"a key's time has returned to a window that was already written, so the output has it in parts; "+
+				"a device's clock was wrong, or added partitions have reordered its records"),
 		total(codeSplit, task.Altered, h.Split,
 			"a key has records in several partitions, for example because partitions were added, so its windows may be written in parts"),
 	}

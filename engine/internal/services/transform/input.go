@@ -20,6 +20,8 @@ type partition struct {
 	// waiting means that the steps may have idle windows to close. closed is when they last did.
 	waiting bool
 	closed  time.Duration
+	// unconfirmed means that a record that was read may still close windows.
+	unconfirmed bool
 	// failures counts the reads that have failed in a row, the last one with err.
 	failures int
 	err      error
@@ -129,6 +131,8 @@ func (s *session) resume(last *checkpoint) (applies bool, err error) {
 	for i, from := range stored {
 		p := s.input.partitions[i]
 		p.At, p.committed, p.waiting = from.At, from.At.Offset, s.spec.Outline.Stateful()
+		p.unconfirmed = slices.Contains(last.Unconfirmed, p.index)
+		p.waiting = p.waiting || p.unconfirmed // an edit may have removed the step
 	}
 	return true, nil
 }

@@ -219,6 +219,9 @@ func (s *session) commit() error {
 	}
 	for _, p := range s.input.partitions {
 		c.Offsets, c.Records, c.Proofs = append(c.Offsets, p.At.Offset), append(c.Records, p.At.Records), append(c.Proofs, p.Proof())
+		if p.unconfirmed {
+			c.Unconfirmed = append(c.Unconfirmed, p.index)
+		}
 	}
 	value, _ := json.Marshal(c) // it has only numbers and strings
 	err = s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: []byte(checkpointKey), Value: value})

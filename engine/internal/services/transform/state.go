@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -90,6 +91,8 @@ type checkpoint struct {
 	Survey   []byte     `json:"survey,omitempty"`
 	Ordered  int        `json:"ordered,omitempty"`
 	KeysMove bool       `json:"keys_move,omitempty"`
+	// Unconfirmed lists the partitions in which a record that was read may still close windows.
+	Unconfirmed []int32 `json:"unconfirmed,omitempty"`
 
 	offset int64 // in the state topic
 }
@@ -154,7 +157,8 @@ func readState(ctx context.Context, client *kgo.Client, topic string, settled bo
 // Progress is how far a transform has committed.
 type Progress struct {
 	Totals
-	// Lag is the number of committed input offsets after the position.
+	// Lag is the number of committed input offsets after the position. At the end of the input, it
+	// counts the partitions with an unconfirmed record, so that 0 means that the output is complete.
 	Lag int64
 	// CommittedMs is the time of the last commit, or 0 if there was none.
 	CommittedMs int64
@@ -195,8 +199,9 @@ func (n *Node) Progress(ctx context.Context, name, instance string, s *Spec) (p 
 		for i := range min(len(ranges), len(c.Offsets)) {
 			ranges[i].Start = max(ranges[i].Start, c.Offsets[i])
 		}
+		p.Lag = int64(len(c.Unconfirmed))
 	}
-	p.Lag = records.Count(ranges)
+	p.Lag = cmp.Or(records.Count(ranges), p.Lag)
 	return p, err
 }
 

@@ -26,6 +26,8 @@ type Outcome struct {
 	steps.Counts
 	// Waiting means that the partition has windows that CloseIdle may close.
 	Waiting bool
+	// Unconfirmed is the result of steps.Pipeline.Unconfirmed.
+	Unconfirmed bool
 	// More means that CloseIdle, Flush or EvictExcess has more windows to close now.
 	More bool
 }
@@ -162,7 +164,7 @@ func (p *Process) run(request kind, f fields, h Handler) (Outcome, error) {
 	for _, n := range outcome.All() {
 		*n = done.int()
 	}
-	outcome.Waiting, outcome.More = done.int() != 0, done.int() != 0
+	outcome.Waiting, outcome.Unconfirmed, outcome.More = done.int() != 0, done.int() != 0, done.int() != 0
 	return outcome, done.err
 }
 

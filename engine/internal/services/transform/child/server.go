@@ -139,7 +139,7 @@ func (s *server) handle(m *message) (fields, error) {
 	for _, n := range result.Counts.All() {
 		done = done.int(*n)
 	}
-	return done.bool(p.Waiting()).bool(result.More), nil
+	return done.bool(p.Waiting()).bool(p.Unconfirmed()).bool(result.More), nil
 }
 
 // handleGroup handles the requests that concern all partitions.

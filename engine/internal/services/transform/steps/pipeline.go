@@ -190,9 +190,10 @@ func (p *Pipeline) Process(ctx context.Context, records []Record) (Result, error
 	return p.run(ctx, records, nil)
 }
 
-// CloseIdle closes the windows of keys that have been silent for their step's idle time. now is any
-// clock in milliseconds. Call it about once a second while Waiting, and only when the partition has
-// been read to its end: a key's silence counts from the first such call after its last record.
+// CloseIdle closes the windows of keys that have been silent for their step's idle time, and the
+// overdue windows before a jump in time. now is in milliseconds since 1970. Call it about once a
+// second while Waiting, and only when the partition has been read to its end: a key's silence counts
+// from the first such call after its last record.
 func (p *Pipeline) CloseIdle(ctx context.Context, now int64) (Result, error) {
 	return p.run(ctx, nil, &closing{now: now})
 }
@@ -212,6 +213,14 @@ func (p *Pipeline) Waiting() bool {
 	return slices.ContainsFunc(p.stages, func(s stage) bool {
 		w, ok := s.(*windowStage)
 		return ok && w.waiting()
+	})
+}
+
+// Unconfirmed reports whether a record has jumped in time, and may still close earlier windows.
+func (p *Pipeline) Unconfirmed() bool {
+	return slices.ContainsFunc(p.stages, func(s stage) bool {
+		w, ok := s.(*windowStage)
+		return ok && w.highestHold() == holdUnconfirmed
 	})
 }
 

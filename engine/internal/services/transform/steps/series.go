@@ -72,7 +72,7 @@ func (s *series) extension(c *codec) {
 	}
 	for i := range s.timelines {
 		l := &s.timelines[i]
-		c.varints(&l.from, &l.closed, &l.written, &l.latest, &l.pace, &l.records, &l.missed, &l.elapsed)
+		c.varints(&l.from, &l.closed, &l.written, &l.latest, &l.pace, &l.records, &l.missed, &l.elapsed, &l.stamp, &l.interval)
 	}
 }
 

@@ -45,6 +45,8 @@ type timeline struct {
 	// missed counts the key's records since the timeline's last one, and elapsed is the time that
 	// they span.
 	missed, elapsed int64
+	// stamp is the timestamp of the last record, and interval a decaying maximum of its increments.
+	stamp, interval int64
 }
 
 func (l *timeline) active() bool { return l.missed < confirmRecords }
@@ -58,10 +60,10 @@ func (l *timeline) fills(start int64) bool {
 	return l.active() && l.closed <= start && start <= l.latest
 }
 
-// refuses reports whether a time is late for the timeline. A steady clock that returns may continue
-// the window that was written in its absence.
+// refuses reports whether a time is late for the timeline. A clock that is steady or returns soon
+// may continue the window that was written in its absence.
 func (l *timeline) refuses(t int64) bool {
-	return t < l.closed || t < l.written && (t <= l.latest || !l.paced())
+	return t < l.closed || t < l.written && (t <= l.latest || !l.paced() && !l.active())
 }
 
 // tumbling is the shape of a step's windows.
@@ -72,9 +74,10 @@ func (g tumbling) watermark(t int64) int64 { return floorTo(t-g.grace, g.size) }
 
 func (g tumbling) near(l *timeline, t int64) bool {
 	if t <= l.latest {
-		return l.latest-t <= g.grace+max(min(jitter, g.size), 3*l.pace)
+		return l.latest-t <= g.grace+max(jitter, 3*l.pace)
 	}
-	return g.watermark(t)-l.latest <= g.size && (!l.paced() || t-l.latest <= g.grace+max(jitter, 3*l.pace))
+	skipped := g.watermark(t) - l.latest
+	return skipped <= g.size && (t-l.latest <= g.grace+max(jitter, 3*l.pace) || !l.paced() && skipped <= 0)
 }
 
 // place returns the index of the timeline that a time continues, or -1 for a new timeline, or that
@@ -137,9 +140,9 @@ func (s *series) setBack(t int64) bool {
 
 // advance adds a time to the timeline that place has chosen, and makes that timeline the first. It
 // returns the time before which windows are due.
-func (g tumbling) advance(s *series, index int, t int64) (due int64) {
+func (g tumbling) advance(s *series, index int, t, stamp int64) (due int64) {
 	if index < 0 {
-		s.endSparse(t)
+		g.endSparse(s, t)
 		index = len(s.timelines)
 		s.timelines = append(s.timelines, timeline{from: g.watermark(t), closed: g.watermark(t), latest: t})
 	}
@@ -150,6 +153,7 @@ func (g tumbling) advance(s *series, index int, t int64) (due int64) {
 		l.latest, l.pace = t, max(step, l.pace-l.pace/8)
 	}
 	l.records, l.missed, l.elapsed = min(l.records+1, confirmRecords), 0, 0
+	l.arrive(stamp)
 	due = g.watermark(l.latest)
 	for i := 1; i < len(s.timelines); i++ {
 		other := &s.timelines[i]
@@ -173,12 +177,12 @@ func (g tumbling) outlasted(l *timeline) bool { return l.elapsed >= g.size+g.gra
 
 // endSparse is called before a time starts a timeline. It ends the earlier timelines that were
 // short, because in sparse data each record or burst is a timeline of its own.
-func (s *series) endSparse(t int64) {
+func (g tumbling) endSparse(s *series, t int64) {
 	all := s.timelines
 	if len(all) < 2 || all[0].latest > t || t-all[0].latest > sparseGapMax {
 		return
 	}
-	if all[0].records == 1 && all[1].records == 1 && all[1].latest < all[0].latest {
+	if all[0].records == 1 && all[1].records == 1 && all[0].latest-all[1].latest >= g.size {
 		all[0].end()
 	}
 	for i := range all {

@@ -25,6 +25,9 @@ type windowStage struct {
 	keys   *store[series, *series]
 	values []sample // of the current record
 	out    []item   // of the current call
+	// hold is at least the highest hold of any key, once scanned. closeIdle lowers it.
+	hold    hold
+	scanned bool
 }
 
 type sample struct {
@@ -99,7 +102,7 @@ func (w *windowStage) observe(it *item) {
 	s.silent = false
 	if index, late := w.placeItem(s, it, t); !late {
 		w.keys.change(e)
-		if w.closeDue(e, w.advance(s, index, t), it.Offset); len(s.open) == 0 {
+		if w.closeDue(e, w.advance(s, index, t, it.Time), it.Offset); len(s.open) == 0 {
 			s.endTimelines() // they are not advanced from here on
 		}
 	}
@@ -155,7 +158,7 @@ func (w *windowStage) add(r *run, it *item) error {
 	}
 	s.farLate, s.lastLate = 0, 0
 	w.insert(r, s, it, t)
-	w.closeDue(e, w.advance(s, index, t), it.Offset)
+	w.closeDue(e, w.advance(s, index, t, it.Time), it.Offset)
 	r.settle(it, fateDelivered)
 	return nil
 }
@@ -220,6 +223,7 @@ func (w *windowStage) closeDue(e *entry[series], due, offset int64) {
 		w.emit(e, s.surplus(), offset)
 	}
 	s.compact()
+	w.hold = max(w.hold, w.holdOf(s))
 }
 
 // closeAll emits all windows of a key. Later records for them are late.
@@ -256,6 +260,7 @@ func (w *windowStage) evict(r *run, e *entry[series], offset int64) {
 
 func (w *windowStage) closeIdle(c closing) (more bool) {
 	full := len(w.out) + closingMax
+	w.hold, w.scanned = holdNone, true
 	for e := range w.keys.all {
 		s := &e.state
 		if !s.silent || c.now < s.silentSince {
@@ -266,8 +271,25 @@ func (w *windowStage) closeIdle(c closing) (more bool) {
 				w.closeAll(e, -1)
 			}
 		}
+		for !more && w.overdue(s, c.now) {
+			if more = len(w.out) >= full; !more {
+				w.emit(e, 0, -1)
+			}
+		}
+		w.hold = max(w.hold, w.holdOf(s))
 	}
 	return more
+}
+
+// highestHold returns w.hold, including the restored keys.
+func (w *windowStage) highestHold() hold {
+	if !w.scanned {
+		for _, e := range w.keys.entries {
+			w.hold = max(w.hold, w.holdOf(&e.state))
+		}
+		w.scanned = true
+	}
+	return w.hold
 }
 
 func (w *windowStage) evictExcess(r *run) (more bool) {
@@ -285,7 +307,7 @@ func (w *windowStage) waiting() bool {
 			}
 		}
 	}
-	return false
+	return w.highestHold() != holdNone
 }
 
 func (w *windowStage) format(key []byte, of window) []byte {
