@@ -39,6 +39,10 @@ import (
 // adminClientID is the only client id that Kafka allows to write to internal topics.
 const adminClientID = "__admin_client"
 
+// logsClientID is the client id of the connectors that collect logs. They flush their positions after
+// each write, so the leader flushes their records in any topic.
+const logsClientID = "cairn-logs"
+
 // produce is the state of an in-flight Produce request. It is pooled together with its slices.
 type produce struct {
 	s       *Server
@@ -198,6 +202,7 @@ func (p *produce) prepare() {
 			a.out.BaseOffset, a.out.LogAppendTime, a.out.LogStartOffset = -1, -1, -1
 			a.Batch, a.Acks, a.Timeout = in.Partitions[j].Records, p.acks, timeout
 			a.ExpectedEpoch, a.Internal, a.Verified, a.Restored = replica.Any, false, 0, p.r.fromBackup()
+			a.Flush = p.r.clientID == logsClientID
 			a.Taken, a.Kept, a.Answered = 0, 0, 0
 			if code != codeNone {
 				a.fail(code, nil)

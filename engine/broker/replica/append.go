@@ -397,6 +397,10 @@ func (s *shard) park(r *Replica, a *AppendRequest) {
 		o.written.put(a)
 		return
 	}
+	if a.Flush && o.config.Durability == partition.Replicated {
+		o.awaitingFlush.put(a)
+		return
+	}
 	o.parked.put(a)
 }
 

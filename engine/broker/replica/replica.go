@@ -42,6 +42,8 @@ type AppendRequest struct {
 	// the local flush, and with -1 after all in-sync replicas have flushed; -1 also enforces
 	// min.insync.replicas. With partition.Replicated durability, no flush is awaited.
 	Acks int16
+	// Flush makes an append with acks=all wait for the leader's flush with any durability.
+	Flush bool
 	// ExpectedEpoch is the leader epoch that the caller expects, or Any. The append fails if the
 	// current epoch differs.
 	ExpectedEpoch int32
@@ -130,6 +132,7 @@ type owned struct {
 	unnoted        []byte // markers not yet applied; used only by the injected bug NoteMarkersLate
 	parked         parked // acks=all appends, waiting for the high watermark
 	written        parked // acks=1 appends, waiting for the local flush
+	awaitingFlush  parked // appends with Flush, before they wait for the high watermark
 	waiters        []*Waiter
 	reportedOffset int64 // follower only: the last reported durable offset
 	reportedEpoch  int32 // leader epoch of that report; noEpoch if there was none

@@ -214,7 +214,7 @@ func (s *shard) settle(r *Replica) {
 	if !s.gathers(r) {
 		s.write(r)
 	}
-	if o.state.Flushed() < o.state.End() && o.config.Durability == partition.Flushed {
+	if o.state.Flushed() < o.state.End() && (o.config.Durability == partition.Flushed || len(o.awaitingFlush) > 0) {
 		s.flush(r, o.behind)
 	}
 	if o.changed {
@@ -282,6 +282,10 @@ func (r *Replica) publish() {
 // requires.
 func (s *shard) complete(r *Replica) {
 	o := &r.own
+	for len(o.awaitingFlush) > 0 && o.awaitingFlush[0].end <= o.state.Flushed() {
+		o.parked.put(o.awaitingFlush[0])
+		o.awaitingFlush[0], o.awaitingFlush = nil, o.awaitingFlush[1:]
+	}
 	own := o.state.Own()
 	o.written.markDurable(own, s.now.Mono)
 	o.parked.markDurable(own, s.now.Mono)
@@ -349,6 +353,7 @@ func (s *shard) refuse(r *Replica, err error) {
 	o.gathering.written(0)
 	o.written.refuse(err)
 	o.parked.refuse(err)
+	o.awaitingFlush.refuse(err)
 }
 
 func (s *shard) check(r *Replica) {
@@ -543,6 +548,7 @@ func (s *shard) onTick() {
 		s.propose(r)
 		o.written.timeOut(s.now.Mono)
 		o.parked.timeOut(s.now.Mono)
+		o.awaitingFlush.timeOut(s.now.Mono)
 		s.flushIfDue(r)
 		o.idle++
 		if o.keys != nil {

@@ -34,3 +34,19 @@ func TestReplicatedTopicsAreFlushedWithin30Seconds(t *testing.T) {
 		g.close()
 	}
 }
+
+func TestAnAppendCanRequireAFlushOfAReplicatedTopic(t *testing.T) {
+	cfg := testConfig()
+	cfg.Durability, cfg.Log.SegmentBytes = partition.Replicated, 1<<20
+	g := start(t, vfs.NewMem(), 1, cfg)
+	defer g.close()
+	for seq, flush := range []bool{false, true, false, true} {
+		done, flushed := false, false
+		a := &AppendRequest{Batch: records(t, 7, int32(seq), 1), Acks: -1, ExpectedEpoch: Any, Flush: flush}
+		a.Done = func(*AppendRequest) { done, flushed = true, g.r.own.log.FlushedEnd() > int64(seq) }
+		g.r.Append(t.Context(), a)
+		if !g.sched.RunUntil(time.Second, func() bool { return done }) || a.Err != nil || flushed != flush {
+			t.Fatalf("append %d: done %v, flushed %v, error %v", seq, done, flushed, a.Err)
+		}
+	}
+}
