@@ -61,7 +61,8 @@ func Hostname() string {
 	return "localhost"
 }
 
-// ClientID is the Kafka client ID of the connectors that can read the node's own log.
+// ClientID is the Kafka client ID of the connectors that can read the node's own log. A leader
+// flushes this client's records before it acknowledges them, whatever the topic's durability.
 const ClientID = "cairn-logs"
 
 // Echo reports whether a line of the node's own log may be the result of storing an earlier line.

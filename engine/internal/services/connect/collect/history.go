@@ -2,6 +2,7 @@ package collect
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"hash/fnv"
 
@@ -61,15 +62,7 @@ func (w *Writer) resumeRestored(ctx context.Context) error {
 	if end == 0 && w.Position() != nil {
 		recognized = 0
 	}
-	total, err := w.scan(ctx, end, recognized, func(r *records.Record) {
-		var file []byte
-		for _, h := range r.Headers {
-			if h.Key == logline.File {
-				file = h.Value
-			}
-		}
-		w.restored[identify(r.Key, file, r.Value)]++
-	})
+	total, err := w.scan(ctx, end, recognized, w.restored.add)
 	if err != nil {
 		return err
 	}
@@ -86,12 +79,26 @@ func (w *Writer) resumeRestored(ctx context.Context) error {
 // surplus counts the stored records that the source's position does not cover, by their hashes.
 type surplus map[uint64]int32
 
-func identify(key, file, value []byte) uint64 {
+// identify hashes a record. That of a file has the time of reading, and any other the entry's own.
+func identify(key, file, value []byte, timestamp int64) uint64 {
+	if file == nil {
+		file = binary.AppendVarint(nil, timestamp)
+	}
 	h := fnv.New64a()
 	for _, part := range [][]byte{key, file, value} {
 		_, _ = h.Write(part) // never fails
 	}
 	return h.Sum64()
+}
+
+func (s surplus) add(r *records.Record) {
+	var file []byte
+	for _, h := range r.Headers {
+		if h.Key == logline.File {
+			file = h.Value
+		}
+	}
+	s[identify(r.Key, file, r.Value, r.Timestamp)]++
 }
 
 // take reports whether a record is in the surplus, and removes it.
@@ -105,7 +112,7 @@ func (s surplus) take(r delivery.Record) bool {
 			file = h.Value
 		}
 	}
-	id := identify(r.Key, file, r.Value)
+	id := identify(r.Key, file, r.Value, r.Timestamp)
 	if s[id] == 0 {
 		return false
 	}

@@ -24,6 +24,10 @@ const (
 // offline. The connector retries.
 const codeUnwritable task.Code = "log-topic-unwritable"
 
+// The connector's topic lost log entries that it had acknowledged, for example in an unclean leader
+// election. The connector does not read them again.
+const codeTruncated task.Code = "log-topic-truncated"
+
 // Writer writes a task's entries exactly once to one partition of its topic. Only Annotate is safe for
 // concurrent use.
 type Writer struct {
@@ -35,6 +39,7 @@ type Writer struct {
 	// deadRecords and deadBytes count the dead letters of the current write.
 	deadRecords, deadBytes int
 	restored               surplus
+	earlier                earlier
 }
 
 // OpenWriter resumes from the task's state. The keys that changes returns are saved together with the
@@ -65,6 +70,10 @@ func OpenWriter(ctx context.Context, env *task.Env, changes func() map[string][]
 		},
 		DeadLetter: w.deadLetter,
 		OnRetry:    func(err error) { w.failure.Store(&err) },
+		OnLoss: func(n int64) {
+			env.Incident(task.Incident{Code: codeTruncated, Effect: task.Dropped, Records: n,
+				Text: "topic " + topic + " lost them after it had acknowledged them; the original log may still have them"})
+		},
 	})
 	if err == nil && restored {
 		if err = w.resumeRestored(ctx); err != nil {
@@ -89,6 +98,9 @@ func (w *Writer) deadLetter(ctx context.Context, r delivery.Record, cause error)
 // Write is like delivery.Writer's, and counts the records.
 func (w *Writer) Write(ctx context.Context, records []delivery.Record, position func(n int) []byte) error {
 	w.deadRecords, w.deadBytes = 0, 0
+	if err := w.countRepeats(ctx, records); err != nil {
+		return err
+	}
 	before := w.Delivered()
 	skipped, err := w.writeNew(ctx, records, position)
 	if err != nil {
@@ -110,6 +122,7 @@ func (w *Writer) Idle() bool { return w.env.Clock.Now().Mono-w.wrote >= idleTime
 
 // Flush saves the position and the other changes. It writes nothing if there are none.
 func (w *Writer) Flush(ctx context.Context) error {
+	w.earlier.expire(w.env.Clock.Now().Mono)
 	if err := w.Writer.Flush(ctx); err != nil {
 		return err
 	}

@@ -37,6 +37,8 @@ type Config struct {
 	DeadLetter func(ctx context.Context, r Record, cause error) error
 	// OnRetry, if not nil, is told each error that is retried, and nil once the target works again.
 	OnRetry func(error)
+	// OnLoss, if not nil, is told the number of acknowledged records that the target no longer has.
+	OnLoss func(records int64)
 }
 
 // Writer writes the records of one source to one partition. The source's positions are opaque. After
@@ -67,6 +69,8 @@ type writerState struct {
 	// Plan is the batch in flight, which holds the records from Position to To.
 	Plan *Plan  `json:"plan,omitempty"`
 	To   []byte `json:"to,omitempty"`
+	// Last is the latest batch that was acknowledged.
+	Last *Plan `json:"last,omitempty"`
 }
 
 // PositionOf returns the position in a Writer's stored state, or nil.
@@ -117,8 +121,11 @@ func (w *Writer) open(ctx context.Context, target Target) error {
 	if w.cfg.Restored && w.state.Plan != nil {
 		w.state.End, w.state.Plan, w.state.To = w.state.Plan.End, nil, nil
 	}
-	if w.state.Plan == nil {
-		return nil
+	if w.cfg.Restored {
+		w.state.Last = nil
+	}
+	if err := w.checkLast(ctx); err != nil || w.state.Plan == nil {
+		return err
 	}
 	f := Resume(*w.state.Plan)
 	if w.cfg.Topic == f.Topic {
@@ -158,12 +165,9 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 		w.state.Position = position(0)
 	}
 	for done := 0; done < len(records); {
-		d, err := w.prepare(ctx)
+		d, err := w.Destination(ctx)
 		if err != nil {
-			if err := w.retry(ctx, err); err != nil {
-				return err
-			}
-			continue
+			return err
 		}
 		data, n := w.encode(records[done:min(len(records), done+min(w.countMax, len(records)))], limits.UplinkRequestBytesMax)
 		f, to := w.sender.Plan(d, data, w.exclusive), position(done+n)
@@ -175,7 +179,9 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 		case f.Stage == Delivered:
 			done, w.countMax = done+n, max(w.countMax, 2*n)
 		case RefusalOf(f.Err) == NotRefused:
-			err = w.retry(ctx, f.Err)
+			if err = w.checkLast(ctx); err == nil { // a truncated log refuses the next sequence number
+				err = w.retry(ctx, f.Err)
+			}
 		case n > 1:
 			w.countMax = n / 2
 		default:
@@ -209,6 +215,19 @@ func (w *Writer) save(ctx context.Context) error {
 	return nil
 }
 
+// Destination waits until the partition for the next write is available.
+func (w *Writer) Destination(ctx context.Context) (Destination, error) {
+	for {
+		d, err := w.prepare(ctx)
+		if err == nil {
+			return d, nil
+		}
+		if err := w.retry(ctx, err); err != nil {
+			return d, err
+		}
+	}
+}
+
 func (w *Writer) prepare(ctx context.Context) (d Destination, err error) {
 	t, err := w.locate(ctx, w.cfg.Topic)
 	if err != nil {
@@ -240,7 +259,7 @@ func (w *Writer) deliver(ctx context.Context, f *Flight) error {
 			w.examine(ctx, f)
 		}
 		if f.Stage == Ready && f.Data == nil {
-			w.sender.Drop(f)
+			w.settleWithoutData(ctx, f)
 		}
 		if f.Stage == Ready {
 			if err := w.save(ctx); err != nil {
@@ -255,10 +274,8 @@ func (w *Writer) deliver(ctx context.Context, f *Flight) error {
 		}
 	}
 	if f.Stage == Delivered {
-		if w.failures > 0 && w.cfg.OnRetry != nil {
-			w.cfg.OnRetry(nil)
-		}
-		w.state.Position, w.state.End, w.failures = w.state.To, f.After, 0
+		w.recovered()
+		w.state.Position, w.state.End, w.state.Last = w.state.To, f.After, new(f.Plan)
 		w.delivered += int64(f.Count)
 	}
 	w.state.Plan, w.state.To = nil, nil
@@ -275,6 +292,13 @@ func (w *Writer) examine(ctx context.Context, f *Flight) {
 	default:
 		w.sender.Examine(ctx, []*Flight{f})
 	}
+}
+
+func (w *Writer) recovered() {
+	if w.failures > 0 && w.cfg.OnRetry != nil {
+		w.cfg.OnRetry(nil)
+	}
+	w.failures = 0
 }
 
 func (w *Writer) retry(ctx context.Context, cause error) error {

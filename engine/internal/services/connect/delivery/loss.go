@@ -1,0 +1,81 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+
+	"cairn/engine/broker/batch"
+)
+
+var errUncommitted = errors.New("the last batch is not replicated yet")
+
+// settleWithoutData decides about an examined flight whose batch the source cannot build again. If the
+// leader has the batch, planning its records again would repeat them.
+func (w *Writer) settleWithoutData(ctx context.Context, f *Flight) {
+	if f.verdict != remembered {
+		w.sender.Drop(f)
+		return
+	}
+	e := &Evidence{Plan: &f.Plan, End: f.end}
+	switch w.sender.target.Ask(ctx, AskLog, []*Evidence{e}); {
+	case e.Err != nil:
+		f.Stage, f.Err = Uncertain, e.Err
+	case e.Log == Absent:
+		f.Stage, f.Err = Uncertain, errUncommitted
+	case e.Log == Present || w.cfg.OnLoss != nil: // if the search gave up, checkLast finds a later loss
+		w.sender.delivered(f, f.end)
+	default:
+		w.sender.Drop(f)
+	}
+}
+
+// checkLast reports the acknowledged records that the partition has lost, as in an unclean election.
+func (w *Writer) checkLast(ctx context.Context) error {
+	if w.cfg.OnLoss == nil || w.state.Last == nil || w.state.Last.Topic != w.cfg.Topic {
+		return nil
+	}
+	lost, err := w.countLost(ctx, w.state.Last)
+	for err != nil {
+		if err := w.retry(ctx, err); err != nil {
+			return err
+		}
+		if lost, err = w.countLost(ctx, w.state.Last); err == nil {
+			w.recovered()
+		}
+	}
+	if lost == 0 {
+		return nil
+	}
+	w.cfg.OnLoss(lost)
+	w.state.Last = nil
+	return w.save(ctx)
+}
+
+// countLost compares sequence numbers, because other producers may have filled the lost offsets.
+func (w *Writer) countLost(ctx context.Context, last *Plan) (int64, error) {
+	t, err := w.locate(ctx, last.Topic)
+	if err != nil || t.ID != last.TopicID {
+		return 0, err
+	}
+	e := &Evidence{Plan: last}
+	ask := func(q Question) {
+		if e.Err == nil {
+			w.sender.target.Ask(ctx, q, []*Evidence{e})
+		}
+	}
+	ask(AskEnd)
+	if ask(AskProducer); e.Known {
+		const sequences = 1 << 31
+		if behind := (int64(batch.AddSequence(last.Sequence, last.Count-1)) - int64(e.LastSequence)) & (sequences - 1); behind < sequences/2 {
+			return behind, e.Err
+		}
+		return 0, e.Err
+	}
+	// The producer has expired, or all of its records are lost.
+	if e.End >= last.End+int64(last.Count) {
+		if ask(AskLog); e.Log != Absent {
+			return 0, e.Err
+		}
+	}
+	return int64(last.Sequence) + int64(last.Count), e.Err
+}
