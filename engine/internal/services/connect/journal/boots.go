@@ -72,7 +72,8 @@ func (c cursor) follows(o cursor) bool { return c.series == o.series && c.number
 // mark is the position in one boot.
 type mark struct {
 	position
-	// Missing means that the journal has lost the position's entry, and that this has been reported.
+	// Missing means that the journal may lack the position's entry without a further report: the
+	// loss has been reported, or the boot was read until its shutdown.
 	Missing bool `json:"missing,omitempty"`
 }
 

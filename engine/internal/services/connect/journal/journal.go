@@ -24,7 +24,7 @@ const flushTime = 30 * time.Second
 // The codes of findings.
 const (
 	// The journal has deleted or lost entries that the connector may not have read: by its size limit, in
-	// a power cut, or at a reboot if it is kept in memory.
+	// a power cut, or, if it is kept in memory, at a reboot while the connector was not running.
 	codeGap task.Code = "journal-gap"
 	// Messages of the journal were larger than 2 MiB, and only their start is stored.
 	codeTruncated task.Code = "journal-message-truncated"
@@ -125,7 +125,7 @@ func run(ctx context.Context, env *task.Env) error {
 	if _, err := s.first(ctx, "--lines=1"); err != nil { // finds a lack of permission, which --follow does not end for
 		return err
 	}
-	out := &output{source: s, unsaved: unsaved{}}
+	out := &output{source: s, unsaved: unsaved{}, stopTime: 2 * time.Second}
 	w, err := collect.OpenWriter(ctx, env, out.unsaved.take, s.replay)
 	if err != nil {
 		return err

@@ -26,6 +26,8 @@ type output struct {
 	writer  writer
 	unsaved unsaved
 	pending pending
+	// stopTime is how long a task that is told to stop may take to store its last entries.
+	stopTime time.Duration
 }
 
 // resume sets the source's marks, and returns the boot that was read last.
@@ -74,25 +76,33 @@ func (o *output) run(ctx context.Context) error {
 	env.Go(&reader, func() { stop(o.source.run(reading, lastBoot)) })
 	due := time.NewTimer(flushTime)
 	defer due.Stop()
+	writing, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(o.stopTime, abort) })()
 	for err == nil {
 		select {
 		case next := <-steps:
-			if err = o.accept(ctx, next); len(o.pending.records) == 1 {
+			if err = o.accept(writing, next); len(o.pending.records) == 1 {
 				due.Reset(env.Config.Duration("linger.ms"))
 			} else if len(o.pending.records) == 0 && next.record != nil {
 				due.Reset(flushTime)
 			}
 		case <-due.C:
 			if due.Reset(flushTime); len(o.pending.records) == 0 {
-				err = o.writer.Flush(ctx)
+				err = o.writer.Flush(writing)
 			} else {
-				err = o.write(ctx)
+				err = o.write(writing)
 			}
 		case <-reading.Done():
+			reader.Wait()
+			// At a shutdown, systemd may end journalctl before the node stops the task.
+			if err := o.finish(writing); err != nil {
+				env.Log.Debug("the journal was not read to its end", "error", err)
+			}
 			if ctx.Err() != nil {
 				return nil
 			}
-			err = errors.Join(context.Cause(reading), o.write(ctx))
+			err = context.Cause(reading)
 		}
 	}
 	return err

@@ -168,7 +168,7 @@ func (s *source) reportGap(ctx context.Context, at, next cursor) error {
 		return nil
 	}
 	gap := task.Incident{Code: codeGap, Effect: task.Gap, Text: fmt.Sprintf(
-		"the journal has lost the end of boot %s, with any entries that had not been read; without Storage=persistent in journald.conf, each reboot does that", at.boot)}
+		"the journal has lost the end of boot %s, with any entries that had not been read; to keep the journal across reboots, set Storage=persistent in journald.conf", at.boot)}
 	if next.exists() {
 		gap.Text = fmt.Sprintf("the journal deleted entries of boot %s before they were read; raise SystemMaxUse or RuntimeMaxUse in journald.conf", at.boot)
 	}

@@ -91,7 +91,7 @@ func (r *rig) Write(ctx context.Context, records []delivery.Record, position fun
 func (r *rig) start(own int) {
 	s, err := newSource(r.env)
 	r.must(err)
-	s.own, r.output = bootID(own), &output{source: s, writer: r, unsaved: unsaved{}}
+	s.own, r.output = bootID(own), &output{source: s, writer: r, unsaved: unsaved{}, stopTime: time.Minute}
 	_, err = r.output.resume(r.t.Context())
 	r.must(err)
 	ctx, cancel := context.WithCancel(r.t.Context())
@@ -170,6 +170,32 @@ func TestALostEndIsAGap(t *testing.T) {
 			r.start(boot)
 			r.want("b")
 			r.wantGap(true)
+		})
+	}
+}
+
+func TestACleanRebootIsNoGapInAVolatileJournal(t *testing.T) {
+	for name, fields := range map[string]string{
+		"logind":     "_UID=0\n" + shutdownBegun,
+		"target":     "_PID=1\nUNIT=multi-user.target\n" + unitStopped,
+		"other unit": "_PID=1\nUNIT=pump.service\n" + unitStopped,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, shutdown := newRig(t, map[string]string{"units": "a.service"}), name != "other unit"
+			r.add("one", 1, 10, "a1")
+			r.start(1)
+			r.want("a1")
+			if r.add("one", 1, 10, "x\n"+fields); shutdown {
+				r.add("one", 1, 10, "a2")
+			}
+			if r.stop(); shutdown {
+				r.want("a2")
+			}
+			r.remove("one")
+			r.add("two", 2, 11, "a3")
+			r.start(2)
+			r.want("a3")
+			r.wantGap(!shutdown)
 		})
 	}
 }
