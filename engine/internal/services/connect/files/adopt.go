@@ -2,7 +2,6 @@ package files
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"cairn/engine/limits"
@@ -30,7 +29,7 @@ func (r *follower) adoptAll(origin string, l *listing, relatives []*file, atEnd 
 			r.problems.add(codeLimit, "", "%s is not read, because a connector follows at most %d files; remove old files, narrow paths, or add a connector", c.path, limits.LogFilesMax)
 			return
 		}
-		if f := r.adopt(c, l, relatives, atEnd, now); f != nil {
+		if f := r.adopt(c, l, relatives, atEnd || c.sighting.skipped, now); f != nil {
 			relatives = append(relatives, f)
 		}
 	}
@@ -53,7 +52,7 @@ func (r *follower) mayBeNew(c *candidate, l *listing, relatives []*file) bool {
 
 // incomplete reports whether a compressor is still writing a file: its input exists.
 func (l *listing) incomplete(c *candidate) bool {
-	input, compressed := strings.CutSuffix(c.path, ".gz")
+	input, compressed := uncompressed(c.path)
 	return compressed && l.byPath[input] != nil && input != c.origin
 }
 

@@ -51,7 +51,7 @@ func inodeOf(info os.FileInfo) inode {
 	return inode{stat.Dev, stat.Ino}
 }
 
-// content is an open file. Offsets in a gzip file are those of the decompressed bytes.
+// content is an open file. Offsets in a compressed file are those of the decompressed bytes.
 type content struct {
 	file       *os.File
 	compressed bool
@@ -173,10 +173,15 @@ func (c *content) fingerprint(size int64) uint64 {
 	defer c.rest()
 	start, _ := c.read(0, fingerprintBytes) // a damaged file is identified by what can be read
 	length := binary.LittleEndian.AppendUint32(nil, uint32(size))
-	if !c.compressed {
+	switch {
+	case !c.compressed:
 		start = start[:min(int64(len(start)), size)]
-	} else {
+	case !isZstd(c.file.Name()):
 		_, _ = c.file.ReadAt(length, size-int64(len(length)))
+	case len(start) == fingerprintBytes: // zstd omits the length if it reads from a pipe
+		c.rest()
+		n, _ := c.size()
+		binary.LittleEndian.PutUint32(length, uint32(n))
 	}
 	if len(start) < fingerprintBytes {
 		return hash(start)

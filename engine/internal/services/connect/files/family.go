@@ -51,6 +51,7 @@ type sighting struct {
 	end                *progress // nil until it is needed
 	// separate is the path at which the file has grown while its supposed log was not rotated.
 	separate string
+	skipped  bool // see skipOldZstd
 }
 
 // recall attaches the sightings of the previous scan to a listing.

@@ -325,3 +325,19 @@ func TestTheStateOfAnOlderReleaseContinues(t *testing.T) {
 		r.want(readings(0, 80)...)
 	}
 }
+
+func TestEntriesWithInvalidBytesAreCounted(t *testing.T) {
+	r := newRig(t, map[string]string{"paths": "app.log", "encoding": "shift_jis"})
+	r.append("app.log", "a\xff\xff\n\x89\xb7\nb\xff\n")
+	r.want("a\ufffd\ufffd", "温", "b\ufffd")
+	r.wantIdle()
+	if got := tasktest.Incidents(r.env)[codeUndecodable]; got.Records != 2 || got.Effect != task.Altered {
+		t.Errorf("the incident is %+v", got)
+	}
+}
+
+func TestAnIdleFileIsReplacedWithTheSameSizeAndTime(t *testing.T) {
+	r := following(t, "app.log", 2)
+	r.must(errors.Join(os.WriteFile(r.path("app.log"), []byte(text(2, 4)), 0o600), os.Chtimes(r.path("app.log"), r.stamp, r.stamp)))
+	r.want(readings(0, 4)...)
+}

@@ -1,6 +1,6 @@
 // Package files is the connector that follows log files, and stores each entry once as a record in
-// the layout of package logline. It handles rotation by renaming, by copytruncate and with gzip, also
-// when that happens while the node is down. A file's content decides what is new, not its time.
+// the layout of package logline. It handles rotation by renaming, by copytruncate and with compression,
+// also when that happens while the node is down. A file's content decides what is new, not its time.
 //
 // A task polls on the runtime's goroutine, and starts no other. It only reads, and only the paths that
 // cairn.toml names, with their rotated files.
@@ -100,8 +100,11 @@ func newFollower(env *task.Env) (_ *follower, err error) {
 	if c.Has("multiline.start") {
 		r.splitter.start = regexp.MustCompile(c.String("multiline.start")) // the setting's check has compiled it
 	}
-	r.table, err = loadTable(env.State, r.patterns)
-	return r, err
+	if r.table, err = loadTable(env.State, r.patterns); err != nil {
+		return nil, err
+	}
+	r.upgraded = len(r.families) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(r.families)), func(log *family) bool { return log.ByContent })
+	return r, nil
 }
 
 // resume advances the table to an encoded position, and makes the next scan check each file again.
@@ -161,10 +164,6 @@ func (r *follower) follow(ctx context.Context, env *task.Env, w *collect.Writer,
 		}
 		g := r.gather(now.Mono, now.Wall)
 		publish(r.report(env.Meters))
-		if g.undecodable > 0 {
-			env.Incident(task.Incident{Code: codeUndecodable, Effect: task.Altered, Records: g.undecodable, Text: fmt.Sprintf(
-				"%s has bytes that are not valid in %s; check the setting encoding", g.undecodableIn, env.Config.String("encoding"))})
-		}
 		var err error
 		if len(g.chunks) > 0 {
 			if err = w.Write(ctx, g.records, func(n int) []byte { return g.position(n).encode() }); err == nil {

@@ -7,10 +7,19 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"strings"
 )
 
-func isCompressed(path string) bool { return strings.HasSuffix(path, ".gz") }
+func isCompressed(path string) bool { return strings.HasSuffix(path, ".gz") || isZstd(path) }
+
+// uncompressed returns the path from which a file was compressed, or else its own and false.
+func uncompressed(path string) (string, bool) {
+	if isZstd(path) {
+		return strings.CutSuffix(path, ".zst")
+	}
+	return strings.CutSuffix(path, ".gz")
+}
 
 // member is the start of a member of a gzip file (RFC 1952, section 2.2).
 type member struct {
@@ -18,8 +27,9 @@ type member struct {
 	offset   int64 // in the decompressed bytes
 }
 
-// inflater decompresses a gzip file from one of its members on.
+// inflater decompresses a gzip file from one of its members on, or a zstd file from its start.
 type inflater struct {
+	zstd   io.Reader // nil for gzip
 	file   *io.SectionReader
 	input  *bufio.Reader
 	stream gzip.Reader
@@ -28,7 +38,10 @@ type inflater struct {
 	offset int64
 }
 
-func newInflater(file io.ReaderAt, from member) *inflater {
+func newInflater(file *os.File, from member) *inflater {
+	if isZstd(file.Name()) {
+		return &inflater{zstd: newZstdReader(file)}
+	}
 	section := io.NewSectionReader(file, 0, math.MaxInt64)
 	_, _ = section.Seek(from.position, io.SeekStart) // fails only before the start
 	return &inflater{file: section, input: bufio.NewReader(section), member: from, offset: from.offset}
@@ -36,6 +49,9 @@ func newInflater(file io.ReaderAt, from member) *inflater {
 
 // Read implements io.Reader.
 func (z *inflater) Read(b []byte) (int, error) {
+	if z.zstd != nil {
+		return z.zstd.Read(b)
+	}
 	if !z.inside {
 		if err := z.begin(); err != nil {
 			return 0, err

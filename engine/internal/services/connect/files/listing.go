@@ -31,8 +31,8 @@ func (p patterns) expand(problems problems) (paths []string) {
 			problems.noMatch(pattern)
 		}
 		for _, path := range found {
-			if extension := filepath.Ext(path); slices.Contains([]string{".xz", ".bz2", ".zst", ".zip", ".lz4"}, extension) {
-				problems.add(codeCompression, extension, "files that end in %s are skipped; of the compressed formats, only gzip is read", extension)
+			if extension := filepath.Ext(path); slices.Contains([]string{".xz", ".bz2", ".zip", ".lz4"}, extension) {
+				problems.add(codeCompression, extension, "files that end in %s are skipped; of the compressed formats, only gzip and zstd are read", extension)
 			} else if p.match(path) {
 				paths = append(paths, path)
 			}
@@ -53,7 +53,8 @@ type candidate struct {
 	taken   bool
 	target  string // where the path leads, if it is a symbolic link
 	serial  string // the number or date of a rotated file
-	// uncommon means that a rotated file was found by unnumbered, or beside another name of its log.
+	// uncommon means that a rotated file is in zstd, or was found by unnumbered or beside another name
+	// of its log.
 	uncommon, doubtful bool
 	sighting           *sighting
 }
@@ -75,7 +76,11 @@ type listing struct {
 
 // list finds the selected files, and the rotated files of those and of the known logs.
 func list(p patterns, known *table, problems problems) *listing {
-	l := &listing{byInode: map[inode]*candidate{}, byOrigin: map[string][]*candidate{}, byPath: map[string]*candidate{}, logs: map[string]string{}}
+	n := len(known.files)
+	l := &listing{
+		byInode: make(map[inode]*candidate, n), byOrigin: make(map[string][]*candidate, n),
+		byPath: make(map[string]*candidate, n), logs: make(map[string]string, n),
+	}
 	l.addSelected(p.expand(problems), known, problems)
 	directories := map[string]bool{}
 	for name := range l.logs {
@@ -137,7 +142,7 @@ func (l *listing) classify(path string, matched bool) candidate {
 	c := candidate{path: path, origin: path, matched: matched}
 	for _, name := range unrotated(path) {
 		if origin, ok := l.logs[name]; ok {
-			c.origin, c.serial, c.uncommon = origin, serial(path, name), origin != name
+			c.origin, c.serial, c.uncommon = origin, serial(path, name), origin != name || isZstd(path)
 			return c
 		}
 	}

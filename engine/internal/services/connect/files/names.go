@@ -14,7 +14,7 @@ const dateDigits = len("20260314")
 //
 //	app.log.1  app.log.2.gz  app.log-20260314  app.log.gz  app-2026-03-14.log
 func unrotated(name string) (origins []string) {
-	name, compressed := strings.CutSuffix(name, ".gz")
+	name, compressed := uncompressed(name)
 	origins = stems(name, 1)
 	if extension := filepath.Ext(name); extension != "" {
 		for _, stem := range stems(strings.TrimSuffix(name, extension), dateDigits) {
@@ -49,7 +49,7 @@ func stems(text string, digitsMin int) (found []string) {
 //
 //	app.1.log  app.log.old  and, doubtful,  app-1.log  app_1.log  app.log.bak
 func unnumbered(name string) (origin string, doubtful bool) {
-	name = strings.TrimSuffix(name, ".gz")
+	name, _ = uncompressed(name)
 	extension := filepath.Ext(name)
 	name = strings.TrimSuffix(name, extension)
 	if slices.Contains([]string{".old", ".bak", ".backup", ".prev"}, extension) {
@@ -80,6 +80,9 @@ func serial(name, log string) string {
 // because the clock may have stepped. Dates ascend, and numbers descend as with logrotate. But some
 // libraries count upwards; that is assumed if all times agree, and the highest number is a new file.
 func oldestFirst(files []*candidate) []*candidate {
+	if len(files) == 1 {
+		return slices.Clip(files)
+	}
 	var dated, numbered, others, current []*candidate
 	for _, c := range files {
 		switch {

@@ -26,10 +26,10 @@ const (
 	codeNoMatch task.Code = "file-no-match"
 	// The file's permissions, or the sandbox of the systemd service, keep cairn from reading a log file.
 	codeDenied task.Code = "file-permission-denied"
-	// A log file cannot be read: the disk fails, its gzip data is damaged, or a symbolic link to it
-	// belongs to another user.
+	// A log file cannot be read: the disk fails, its compressed data is damaged, or a symbolic link
+	// to it belongs to another user.
 	codeUnreadable task.Code = "file-unreadable"
-	// The paths select files in a compressed format other than gzip. They are skipped.
+	// The paths select files in a compressed format other than gzip and zstd. They are skipped.
 	codeCompression task.Code = "file-compression-unsupported"
 	// The connector follows as many files as it can, and reads no new file. Remove old files.
 	codeLimit task.Code = "file-limit-reached"

@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/logline"
 	"cairn/engine/limits"
 )
@@ -82,7 +83,8 @@ func (r *follower) gather(now time.Duration, wall time.Time) *gathered {
 			byOrigin[f.Origin] = append(byOrigin[f.Origin], f)
 		}
 	}
-	g, origins := &gathered{time: wall.UnixMilli()}, slices.Sorted(maps.Keys(byOrigin))
+	g, origins := &gathered{time: wall.UnixMilli()}, oneZstdLog(slices.Sorted(maps.Keys(byOrigin)), byOrigin)
+	defer r.noteUndecodable(g)
 	r.turn++
 	for i := range origins {
 		files := byOrigin[origins[(i+r.turn)%len(origins)]]
@@ -101,6 +103,13 @@ func (r *follower) gather(now time.Duration, wall time.Time) *gathered {
 		}
 	}
 	return g
+}
+
+func (r *follower) noteUndecodable(g *gathered) {
+	if g.undecodable > 0 {
+		r.incident(task.Incident{Code: codeUndecodable, Effect: task.Altered, Records: g.undecodable,
+			Text: string(g.undecodableIn) + " has bytes that are not valid in the connector's encoding; check the setting encoding"})
+	}
 }
 
 func olderFirst(a, b *file) int {
@@ -227,6 +236,7 @@ func (r *follower) replay(to position, wall time.Time) []delivery.Record {
 				}
 				r.split(g, f, c, how, false)
 			}
+			f.content.rest()
 		}
 	}
 	return g.records

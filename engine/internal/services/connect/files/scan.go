@@ -19,6 +19,9 @@ const (
 	// missesMax is the number of scans after which a file counts as lost. One scan can miss a file that
 	// is being renamed.
 	missesMax = 2
+	// recheckTime is how often the content of an idle file is checked. It can be replaced without a change
+	// of its size and time.
+	recheckTime = 15 * time.Second
 )
 
 // follower decides which files to read, and reads them. One goroutine owns it.
@@ -28,6 +31,7 @@ type follower struct {
 	splitter   splitter
 	flushAfter time.Duration
 	skipStored bool // the first scan starts at the end of each file
+	upgraded   bool // the state is from a release that did not read zstd
 	host       []byte
 	charset    charset
 	history    history
@@ -59,10 +63,13 @@ func (r *follower) scan(now time.Duration) {
 		}
 	}
 	l, first := r.locate(now), r.nextID == 0
+	if r.upgraded {
+		r.skipOldZstd(l)
+	}
 	for _, id := range slices.Sorted(maps.Keys(r.files)) {
 		r.review(r.files[id], l, now)
 	}
-	byOrigin := map[string][]*file{}
+	byOrigin := make(map[string][]*file, len(r.files))
 	for _, f := range r.files {
 		byOrigin[string(f.Origin)] = append(byOrigin[string(f.Origin)], f)
 	}
@@ -148,7 +155,10 @@ func (r *follower) check(f *file, now time.Duration) bool {
 		f.info, f.changedAt, f.drained = info, now, f.Complete
 	}
 	if !f.content.compressed {
-		f.drained = f.drained && f.failure == nil // an I/O error may pass
+		if !changed && f.failure == nil && now-f.changedAt > recheckTime && now-f.checkedAt < recheckTime {
+			return true
+		}
+		f.checkedAt, f.drained = now, f.drained && f.failure == nil // an I/O error may pass
 		intact := f.content.continues(f.progress)
 		f.drained = f.drained && intact
 		return intact

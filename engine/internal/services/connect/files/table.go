@@ -58,9 +58,10 @@ type file struct {
 	content   *content    // nil until the file is found, and after its content has changed
 	info      os.FileInfo // as of the last check of the content
 	changedAt time.Duration
-	matched   bool // the patterns select its present path
-	unlinked  bool // it is open, but has no name that a scan finds
-	misses    int  // scans in a row that have found neither the file nor a copy
+	checkedAt time.Duration // of the last comparison of the content
+	matched   bool          // the patterns select its present path
+	unlinked  bool          // it is open, but has no name that a scan finds
+	misses    int           // scans in a row that have found neither the file nor a copy
 	// drained means that no complete entry is left until the file changes. leftover is the size of the
 	// incomplete one.
 	drained  bool
