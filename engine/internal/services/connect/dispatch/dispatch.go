@@ -50,8 +50,8 @@ type Result struct {
 	// response leaves open whether the server has stored them.
 	Unanswered, MaybeStored bool
 	TimedOut                bool
-	// Denied means that a permission or a resource is missing, which may affect a whole route.
-	Denied bool
+	// Unprocessable means that a rejection is about the content, so an outage is unlikely.
+	Unprocessable bool
 	// Stored, if not nil, tells for each item of a failed request whether the server has stored it.
 	Stored []bool
 }
@@ -68,7 +68,8 @@ type Link struct {
 	Responds func(context.Context, *sink.Batch) bool
 	// AcceptsEmpty, if not nil, reports whether the server accepts a request without records.
 	AcceptsEmpty func(context.Context, *sink.Batch) bool
-	// LastWins sends records again after a record that they have overtaken.
+	// LastWins sends records again after a record that they have overtaken. Each request must then
+	// have one record.
 	LastWins bool
 }
 
@@ -82,11 +83,13 @@ type Dispatcher struct {
 	batches []*sink.Batch // of the current call of Deliver
 	ledger
 	evidence
-	limit sizeLimit
+	postponed map[recordID]*postponedRecord
+	limit     sizeLimit
 
 	// Tests replace the calls that need a cluster.
 	peek       func(*sink.Batch, context.Context) []*sink.Batch
 	deadLetter func(*sink.Batch, context.Context, *task.Env, *records.Record, error) error
+	setAside   func(*sink.Batch, *records.Record, time.Duration, error) bool
 }
 
 // job is one call of Send.
@@ -103,7 +106,8 @@ type job struct {
 func New(env *task.Env, p *peer.Peer, link Link) *Dispatcher {
 	return &Dispatcher{
 		env: env, peer: p, link: link, ledger: loadLedger(env.State), evidence: newEvidence(),
-		peek: (*sink.Batch).Peek, deadLetter: (*sink.Batch).DeadLetter,
+		peek: (*sink.Batch).Peek, deadLetter: (*sink.Batch).DeadLetter, setAside: (*sink.Batch).Postpone,
+		postponed: map[recordID]*postponedRecord{},
 	}
 }
 
@@ -122,8 +126,8 @@ func (d *Dispatcher) Deliver(ctx context.Context, batches []*sink.Batch, send fu
 // BytesLimit implements sink.Target.
 func (d *Dispatcher) BytesLimit() int { return d.limit.bytes }
 
-// Send delivers or dead-letters consecutive items of one batch, in one request if it can. It may
-// modify the slice.
+// Send delivers, dead-letters or postpones consecutive items of one batch, in one request if it
+// can. It may modify the slice.
 func (d *Dispatcher) Send(ctx context.Context, items []Item) error {
 	j := &job{began: time.Now()}
 	err := d.send(ctx, j, items)
@@ -141,6 +145,7 @@ func (d *Dispatcher) send(ctx context.Context, j *job, items []Item) error {
 		}
 		attempt.Age = time.Since(j.began)
 		attempt.Unsettled = items[0].Batch.Repeat || d.resends[idOf(items[0])] > 0
+		sent := time.Now()
 		r, size := d.request(ctx, items, attempt), sizeOf(items)
 		if r.Signal == peer.Accepted {
 			d.judge.Succeeded(size)
@@ -153,8 +158,11 @@ func (d *Dispatcher) send(ctx context.Context, j *job, items []Item) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if r.TimedOut {
+		if t.took = time.Since(sent); r.TimedOut {
 			attempt.Timeouts++
+		}
+		if (r.Signal == peer.Rejected || r.Signal == peer.Unexplained) && d.postponeAgain(ctx, &t, items, r) {
+			return nil
 		}
 		switch verdict := d.judge.Failed(size, r.Signal); verdict {
 		case peer.Split:
@@ -167,7 +175,9 @@ func (d *Dispatcher) send(ctx context.Context, j *job, items []Item) error {
 			j.blamed, j.partAccepted = true, false
 			return d.blame(ctx, items[0], r, verdict)
 		case peer.Probe:
-			d.probe(ctx, &t, items, r)
+			if blocks := d.probe(ctx, &t, items, r); blocks && d.postpone(&t, items[0], r) {
+				return nil
+			}
 		case peer.Retry:
 		}
 		if err := d.pause(ctx, &t, r); err != nil {
@@ -219,6 +229,7 @@ func (d *Dispatcher) blame(ctx context.Context, x Item, r Result, verdict peer.V
 	}
 	delete(d.resends, idOf(x))
 	delete(d.suspects, idOf(x))
+	delete(d.postponed, idOf(x))
 	d.peer.Succeeded()
 	return d.deadLetter(x.Batch, ctx, d.env, x.Record, reason)
 }

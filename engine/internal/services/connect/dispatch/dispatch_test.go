@@ -179,16 +179,58 @@ func TestALinkThatCutsLargeRequestsGetsSmallOnes(t *testing.T) {
 	})
 }
 
-func TestAnotherRouteConvictsOnlyALoneRecord(t *testing.T) {
-	for failing, dead := range map[int][]int{1: {0}, 2: nil} {
+func TestAnAcceptedEmptyRequestDoesNotEndAnOutage(t *testing.T) {
+	for _, batch := range []int{1, 7, 40} {
 		synctest.Test(t, func(t *testing.T) {
 			until := time.Now().Add(time.Hour)
-			m := newModel(t, failing+1, 1, func(offsets []int) peer.Signal {
-				return map[bool]peer.Signal{true: peer.Unexplained}[offsets[0] < failing && time.Now().Before(until)]
+			m := newModel(t, 40, batch, func([]int) peer.Signal {
+				return map[bool]peer.Signal{true: peer.Rejected}[time.Now().Before(until)]
 			})
-			m.batches[failing].Topic = "other"
+			m.link.AcceptsEmpty = func(context.Context, *sink.Batch) bool { return true }
 			m.run(t, false)
-			m.want(t, numbers(failing + 1)[len(dead):], dead)
+			m.want(t, numbers(40), nil)
 		})
+	}
+}
+
+func TestALongRunOfRejectedRecordsNeedsFewBackoffs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(t, 1501, 500, func(offsets []int) peer.Signal {
+			return map[bool]peer.Signal{true: peer.Rejected}[offsets[0] < 1500]
+		})
+		m.run(t, false)
+		if m.want(t, []int{1500}, numbers(1500)); m.env.Meters.Retries.Load() > 12 {
+			t.Errorf("%d backoffs", m.env.Meters.Retries.Load())
+		}
+	})
+}
+
+// The share of the probes is the chance that one of them is the first to succeed.
+func TestSlowFailuresAreSeldomProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests, probes := 0, 0
+		m := newModel(t, 10, 10, func(offsets []int) peer.Signal {
+			if requests++; requests > 100 {
+				return peer.Accepted
+			}
+			if time.Sleep(30 * time.Second); len(offsets) == 1 {
+				probes++
+			}
+			return peer.Unexplained
+		})
+		if m.run(t, false); probes > 20 {
+			t.Errorf("%d of 100 requests were probes", probes)
+		}
+	})
+}
+
+func TestAnotherTopicsRecordConvictsNoSuspect(t *testing.T) {
+	m := newModel(t, 2, 1, nil)
+	d, a, b := New(m.env, peer.New(m.env, &url.URL{}), m.link), m.batches[0], m.batches[1]
+	b.Topic, b.Stream = "other", "other"
+	suspect := Item{Batch: a, Record: &a.Records[0]}
+	d.Suspect(suspect)
+	if d.DeliveredAhead(Item{Batch: b, Record: &b.Records[0]}); d.suspects[idOf(suspect)] {
+		t.Error("the suspect is convicted")
 	}
 }

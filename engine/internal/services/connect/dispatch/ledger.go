@@ -75,7 +75,9 @@ func (d *Dispatcher) DeliveredAhead(x Item) {
 	d.accepted([]Item{x})
 	d.ahead[idOf(x)], d.unsaved = true, true
 	for id := range d.suspects {
-		d.suspects[id] = true
+		if id.Stream == x.Batch.Stream { // another topic may have another route
+			d.suspects[id] = true
+		}
 	}
 }
 
@@ -93,8 +95,13 @@ func (d *Dispatcher) Skip(x Item) bool {
 
 func (d *Dispatcher) accepted(items []Item) {
 	d.peer.Succeeded()
-	if d.onlyEmpty = false; len(d.borrowed) > 0 {
-		delete(d.borrowed, d.link.Route(items[0].Batch))
+	if len(d.onlyEmpty)+len(d.postponed) > 0 {
+		route := d.link.Route(items[0].Batch)
+		delete(d.onlyEmpty, route)
+		delete(d.postponed, idOf(items[0]))
+		for _, p := range d.postponed {
+			p.routeWorks = p.routeWorks || p.route == route
+		}
 	}
 	if len(d.resends)+len(d.suspects)+len(d.ahead) == 0 {
 		return
@@ -147,7 +154,7 @@ func (d *Dispatcher) forget(batches []*sink.Batch) {
 		if n := len(b.Records); n > 0 {
 			end := recordID{b.Stream, b.Partition, b.Records[n-1].Offset + 1}
 			maps.DeleteFunc(d.ahead, func(id recordID, _ bool) bool { return end.follows(id) })
-			maps.DeleteFunc(d.resends, func(id recordID, _ int) bool { return end.follows(id) })
+			maps.DeleteFunc(d.resends, func(id recordID, _ int) bool { return end.follows(id) && d.postponed[id] == nil })
 		}
 	}
 	if len(d.ahead) > limits.SinkAheadMax {

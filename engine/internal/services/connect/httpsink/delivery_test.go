@@ -164,6 +164,7 @@ func TestDelivery(t *testing.T) {
 		"losses": lossesAreCounted, "transactions": onlyCommittedRecordsAreSent, "offsets": offsetsCanBeChanged, "partitions": manyPartitionsInOrder,
 		"decompressed": oversizedAfterDecompression,
 		"conflict":     aConflictAfterALostResponseKeepsTheKey, "outage": rejectingEverythingIsAnOutage, "bulk": bulkErrorsAreNotSilent,
+		"url-down": aLoneRecordBlocksNoOtherURL(false), "lone-bad": aLoneRecordBlocksNoOtherURL(true),
 		"bad-400": aBadRecordIsPassed(400, "1", "a", "b", "bad"), "bad-409": aBadRecordIsPassed(409, "9", "a", "b", "bad"),
 		"bad-500": aBadRecordIsPassed(500, "1", "bad", "bad", "a", "b"), "bad-reset": aBadRecordIsPassed(0, "9", "a", "bad", "b"),
 	} {

@@ -35,6 +35,37 @@ func aBadRecordIsPassed(status int, batch string, values ...string) func(*rig) {
 	}
 }
 
+// aLoneRecordBlocksNoOtherURL has a record that turns out to be bad, or else its URL recovers.
+func aLoneRecordBlocksNoOtherURL(bad bool) func(*rig) {
+	return func(r *rig) {
+		s := newServer(r.T, func(_ http.ResponseWriter, q *request) int {
+			if slices.Contains(q.values, "lone") {
+				return http.StatusInternalServerError
+			}
+			return http.StatusOK
+		})
+		other := &rig{r.T, r.c, r.kafka, r.topic + "-other"}
+		other.createTopic()
+		r.produce("lone")
+		r.c.Create(r.topic, "http-sink", r.settings(s, "url", s.URL+"/{topic}", "topics", r.topic+"*"))
+		r.await(func(t *connect.TaskStatus) bool { return t.Counters.Retries >= 6 })
+		other.produce("a")
+		s.want(r.T, "a")
+		postponed := func(t *connect.TaskStatus) bool { return strings.Contains(fmt.Sprint(*t), "keeps failing") }
+		r.await(postponed)
+		want := []string{"a", "b"}
+		if !bad {
+			want = []string{"a", "lone", "b"}
+			s.acceptAll()
+		}
+		r.produce("b")
+		s.want(r.T, want...)
+		r.await(func(t *connect.TaskStatus) bool {
+			return int(t.Counters.Records) == len(want) && int(t.Counters.DeadLetters) == 3-len(want) && !postponed(t)
+		})
+	}
+}
+
 func aConflictAfterALostResponseKeepsTheKey(r *rig) {
 	requests := 0
 	s := newServer(r.T, func(http.ResponseWriter, *request) int {

@@ -28,7 +28,7 @@ func (r *reply) asError() error {
 	case r.status == http.StatusUnauthorized || r.status == http.StatusForbidden:
 		advice = "; check the credentials"
 	case peer.SignalOfStatus(r.status) == peer.Rejected:
-		advice = "; if it rejects every record, check format and content.type"
+		advice = "; if it rejects every record, check format, content.type and " + statusesSetting
 	case r.status == http.StatusNotFound:
 		advice = "; check the URL's path"
 	}

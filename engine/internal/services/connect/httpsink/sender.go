@@ -80,6 +80,7 @@ func newSender(env *task.Env) (*sender, error) {
 	s.dispatcher = dispatch.New(env, s.peer, dispatch.Link{
 		Encode: func(b *sink.Batch, r *records.Record) ([]byte, error) { return s.format.encode(b.Topic, r) },
 		Send:   s.send, Route: s.route, Responds: s.responds, AcceptsEmpty: s.acceptsEmpty,
+		LastWins: c.String(methodSetting) == http.MethodPut && s.format == rawFormat,
 	})
 	return s, nil
 }
@@ -160,7 +161,7 @@ func (s *sender) resultOf(response reply) dispatch.Result {
 	}
 	r.Err = response.asError()
 	r.Reason = fmt.Errorf("%w: %s", r.Err, s.excerpt(response))
-	r.Denied = status == http.StatusForbidden || status == http.StatusNotFound
+	r.Unprocessable = status == http.StatusUnprocessableEntity
 	// InfluxDB stores the valid lines of a request that it rejects.
 	r.MaybeStored = status/100 == 5 && r.Signal == peer.Unexplained || strings.Contains(response.body, "partial write")
 	switch {

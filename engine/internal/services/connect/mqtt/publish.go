@@ -126,7 +126,7 @@ func (p *publisher) start(ctx context.Context, x dispatch.Item) (mqttclient.Rece
 func (p *publisher) failed(err error) dispatch.Result {
 	r := dispatch.Result{Signal: peer.Unexplained, Err: err, Unanswered: true}
 	if refusal, ok := errors.AsType[*mqttclient.Refusal](err); ok {
-		r.Signal, r.Denied, r.Unanswered = signalOf(refusal.Code), refusal.Code == mqttclient.NotAuthorized, refusal.Disconnected
+		r.Signal, r.Unanswered = signalOf(refusal.Code), refusal.Disconnected
 	}
 	if r.Unanswered {
 		r.Delay = reconnectDelayMin

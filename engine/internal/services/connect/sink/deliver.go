@@ -15,7 +15,8 @@ import (
 
 // watch fetches the partitions after a delay. One with a planned batch waits until that is repeated.
 func (r *runner) watch(ctx context.Context, delay time.Duration) {
-	r.input.Watch(ctx, slices.DeleteFunc(r.partitions(), (*partition).hasPlan), reader.Request{Bytes: limits.RecordFetchBytes, Wait: idleFetchWait, Delay: delay})
+	ready := slices.DeleteFunc(r.partitions(), func(p *partition) bool { return p.hasPlan() || p.postponed != nil })
+	r.input.Watch(ctx, ready, reader.Request{Bytes: limits.RecordFetchBytes, Wait: idleFetchWait, Delay: delay})
 }
 
 // drain delivers everything that a fetch has returned, and starts the next fetch.
@@ -25,7 +26,7 @@ func (r *runner) drain(ctx context.Context, results []reader.Result[*partition])
 	for _, res := range results {
 		if res.Err != nil {
 			failure = fmt.Errorf("read %s: %w", res.Partition, res.Err)
-		} else if res.Response != nil && len(res.Response.RecordBatches) > 0 {
+		} else if res.Response != nil && len(res.Response.RecordBatches) > 0 && res.Partition.postponed == nil {
 			res.Partition.fetched, pending = &res, append(pending, res.Partition)
 		}
 	}
@@ -97,7 +98,11 @@ func (r *runner) deliver(ctx context.Context, batches []*Batch) error {
 	}
 	done, err := r.deliverAndCommit(ctx, batches)
 	for _, b := range batches[:done] {
-		r.settle(b)
+		if b.from.postponed != nil {
+			b.from.setAside()
+		} else {
+			r.settle(b)
+		}
 	}
 	r.interrupted = done < len(batches)
 	return err

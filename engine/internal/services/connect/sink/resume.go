@@ -87,7 +87,7 @@ func (r *runner) countRepeated(n int64) {
 func (r *runner) repeatPlanned(ctx context.Context) (repeated bool, err error) {
 	defer r.input.Release()
 	for _, p := range r.partitions() {
-		if !p.hasPlan() || !p.Readable() {
+		if !p.hasPlan() || !p.Readable() || p.postponed != nil {
 			continue
 		}
 		b, err := r.reread(ctx, p)

@@ -104,7 +104,7 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 	if !errors.Is(err, task.ErrFenced) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCommitTimeout)
 		defer cancel()
-		r.sending = r.sending && r.interrupted
+		r.sending = r.sending && (r.interrupted || len(r.postponed()) > 0)
 		_ = r.commit(last) // a failure only causes duplicates
 	}
 	return err
@@ -120,6 +120,9 @@ func (r *runner) step(ctx context.Context) error {
 		if err := r.commit(r.finishing); err != nil {
 			return err
 		}
+	}
+	if err := r.retryPostponed(ctx); err != nil {
+		return err
 	}
 	if repeated, err := r.repeatPlanned(ctx); repeated || err != nil {
 		return err
@@ -207,6 +210,9 @@ func (r *runner) repair(ctx context.Context) (err error) {
 		p := res.Partition
 		if err = cmp.Or(err, res.Err); res.Err != nil {
 			continue
+		}
+		if w := p.postponed; w != nil && (res.Rewound || p.At.Offset != w.from) {
+			p.postponed, p.delivering = nil, 0
 		}
 		if res.Rewound {
 			p.plan(p.At)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -93,6 +94,7 @@ func TestSink(t *testing.T) {
 	}
 	for name, test := range map[string]func(*rig){
 		"outcomes": missingOutcomesAreIncidents, "peek": peekMovesNothing, "crash": onlyACrashRepeats,
+		"postpone": aPostponedRecordKeepsThePosition,
 		"old-plan": anOldPlanKeepsItsStream, "cut-plan": aTruncatedPlanRenewsTheStream, "old-backup": aBackupWithoutPositions,
 		"latest": latestIsTheRestoredEnd,
 	} {
@@ -121,6 +123,20 @@ func peekMovesNothing(r *rig) {
 	if r.want((<-peeked)[0], "e"); len(<-peeked) > 0 {
 		r.Error("Peek has found records behind the last batch")
 	}
+}
+
+func aPostponedRecordKeepsThePosition(r *rig) {
+	r.start(sink.Target{BytesLimit: func() int { return 2 }}, func(_ context.Context, b *sink.Batch) {
+		b.Delivered(r.env, &b.Records[0])
+		b.Postpone(&b.Records[1], time.Hour, errors.New("no"))
+	})
+	<-r.batches
+	if r.stopWith(task.CodeUnaccounted, 0); len(r.batches) > 0 {
+		r.Error("later records have overtaken the postponed one")
+	}
+	r.start(sink.Target{}, nil)
+	r.want(<-r.batches, "abcde")
+	r.stopWith(task.CodeDeliveryRepeated, 5)
 }
 
 func onlyACrashRepeats(r *rig) {

@@ -42,6 +42,8 @@ type partition struct {
 	plannedStream string
 	// delivering is the offset after the batch that the target has, or 0.
 	delivering int64
+	// postponed, if not nil, must be complete before the partition is read again.
+	postponed *postponement
 	// fetched has batches from the position on that are not yet delivered, or is nil.
 	fetched *reader.Result[*partition]
 }

@@ -31,6 +31,8 @@ type status struct {
 	missing  []string
 	noTopics bool
 	lost     int64
+
+	postponed []task.Finding
 }
 
 func (s *status) change(apply func(*status)) {
@@ -66,6 +68,7 @@ func (r *runner) report() task.Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	details["lost_records"] = s.lost
+	report.Findings = append(report.Findings, s.postponed...)
 	switch {
 	case len(s.missing) > 0:
 		note(codeTopicMissing, "waiting for topics that do not exist: %s", strings.Join(s.missing, ", "))
