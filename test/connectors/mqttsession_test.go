@@ -54,6 +54,35 @@ func TestMQTTOverlappingFiltersStoreOnce(t *testing.T) {
 	})
 }
 
+func TestMQTTUnwantedMessagesDoNotFillTheBrokersQueue(t *testing.T) {
+	m, n := startMosquitto(t, "max_queued_messages 1000\nallow_duplicate_messages false"), startNode(t, "")
+	noise := func() { m.publish(strings.Repeat("noise\n", 1500), "-t", "camera/1", "-l") }
+	m.publish("", "-t", "p/status", "-r", "-m", "retained")
+	n.cairn("topic", "create", "in", "--partitions", "1")
+	n.cairn("connect", "create", "c", "--type", "mqtt-source", m.url(), "mqtt.version=3.1.1", "mqtt.topics=p/#,+/status", "topic=in")
+	n.awaitConnectorStatus("c", `"connected":true`)
+	noise()
+	m.awaitTrace("Received UNSUBSCRIBE", 1)
+	m.publish("", "-t", "p/status", "-m", "a")
+	n.wantValues("retained", "a")
+	n.cairn("connect", "pause", "c")
+	noise()
+	m.publish("", "-t", "p/status", "-m", "b")
+	n.cairn("connect", "resume", "c")
+	n.wantValues("retained", "a", "b")
+}
+
+func TestMQTTAQueueOfUnwantedMessagesIsReported(t *testing.T) {
+	m, n := startMosquitto(t, ""), startNode(t, "")
+	n.cairn("connect", "create", "c", "--type", "mqtt-source", m.url(), "mqtt.version=3.1.1", "mqtt.topics=p/#,+/status", "topic=in")
+	n.awaitConnectorStatus("c", `"connected":true`)
+	n.cairn("connect", "pause", "c")
+	m.awaitTrace("Received DISCONNECT", 1)
+	m.publish(strings.Repeat("noise\n", 600), "-t", "camera/1", "-l")
+	n.cairn("connect", "resume", "c")
+	n.awaitConnectorStatus("c", "mqtt-queue-crowded")
+}
+
 func TestMQTTSourceCountsWhatACrashRepeats(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		const messages = 10_000

@@ -57,7 +57,7 @@ func (c *copies) reconnect() { *c = copies{open: c.open, retained: map[uint64]bo
 
 func (c *copies) classify(s *selection, d *mqttclient.Delivery) disposition {
 	switch {
-	case matching(s.merged, d.Topic) > 0 && matching(s.wanted, d.Topic) == 0,
+	case s.unwanted(d.Topic),
 		d.Retain && !d.Duplicate && matching(s.added, d.Topic) > 0 && matching(s.served, d.Topic) > 0:
 		return skip
 	case matching(s.overlaps, d.Topic) < 2:

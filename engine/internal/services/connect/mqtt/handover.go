@@ -40,6 +40,9 @@ func (s *source) takeOver() error {
 		s.handover = handover{Unacknowledged: true}
 		s.env.Incident(task.Incident{Code: codeRestoreGap, Effect: task.Gap,
 			Text: "topic " + s.topic + " lacks any messages that the original connector received after the backup"})
+		if err := s.subscriptions.markRestored(); err != nil {
+			return err
+		}
 	}
 	s.copies.open = s.handover.Copies
 	return s.interrupted()

@@ -44,7 +44,8 @@ func Source() *task.Type {
 			{Name: filtersSetting, Kind: task.List, Required: true, Doc: "The MQTT topic filters, such as plant/+/temperature or sensors/#."},
 			{Name: kafkaTopicSetting, Kind: task.Topic, Required: true, Doc: "The topic for the records. It is created if it does not exist."},
 			{Name: expirySetting, Kind: task.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is away."},
-			{Name: mergeSetting, Kind: task.Bool, Default: "true", Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers."},
+			{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers. " +
+				"With auto, that ends if most of the messages match no filter."},
 		}, brokerSettings(), task.ClientTLSSettings()),
 		Validate: validateSource, Test: testSource, Run: runSource,
 	}
@@ -72,7 +73,9 @@ type source struct {
 	// The goroutine of Run owns the fields below.
 	copies       copies
 	handover     handover
-	redelivering bool // a message that is marked as a duplicate may have been stored
+	surplus      int       // of unwanted messages over wanted ones
+	resumed      time.Time // when a connection last found its session
+	redelivering bool      // a message that is marked as a duplicate may have been stored
 }
 
 func runSource(ctx context.Context, env *task.Env) error {
@@ -88,7 +91,7 @@ func runSource(ctx context.Context, env *task.Env) error {
 	var cancel context.CancelFunc
 	s.writing, cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	s.subscriptions.writing = s.writing
+	s.subscriptions.writing, s.subscriptions.tooWide = s.writing, make(chan struct{}, 1)
 	context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })
 	env.OnReport(func() task.Report {
 		report, details := b.Report()
@@ -136,7 +139,9 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client, version
 	var group sync.WaitGroup
 	defer group.Wait()
 	defer cancel()
-	s.copies.reconnect()
+	if s.copies.reconnect(); client.SessionPresent {
+		s.resumed = time.Now()
+	}
 	s.subscriptions.resume(client)
 	s.env.Go(&group, func() { s.subscriptions.maintain(ctx, client, version) })
 	s.env.Go(&group, func() {
@@ -162,9 +167,10 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client, version
 
 func (s *source) store(d *mqttclient.Delivery) unacknowledged {
 	u, disposition := unacknowledged{d, make(chan error, 1)}, s.copies.classify(s.subscriptions.selection.Load(), d)
+	s.weigh(d)
 	if disposition == keepPossibleCopy {
 		s.env.Incident(task.Incident{Code: codeOverlapRepeated, Effect: task.Repeated, Records: 1,
-			Text: s.Name + " may have sent a copy for each matching filter; use MQTT 5, or filters that do not overlap"})
+			Text: s.Name + " may have sent a copy for each matching filter; use MQTT 5, filters that do not overlap, or " + mergeSetting + "=true"})
 	}
 	err := s.arrived(d, disposition != skip)
 	switch {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cairn/engine/internal/services/connect/mqtt/mqttclient"
 	"cairn/engine/internal/services/connect/task"
@@ -38,6 +39,28 @@ type session struct {
 	// Merged are those of Filters that stand for several of the connector's filters, which are the
 	// values.
 	Merged map[string][]string `json:"merged,omitempty"`
+	// Restored means that Filters are from a backup, after which the original may have removed some.
+	Restored bool `json:"restored,omitempty"`
+}
+
+// served returns the filters whose retained messages the broker has sent.
+func (s *session) served() (filters []string) {
+	for filter, qos := range s.Filters {
+		switch parts, merged := s.Merged[filter]; {
+		case qos == unconfirmed, unshared(filter) != filter: // a shared subscription gets no retained messages
+		case merged:
+			filters = append(filters, parts...)
+		default:
+			filters = append(filters, filter)
+		}
+	}
+	return filters
+}
+
+func (s *session) unconfirm() {
+	for filter := range s.Filters {
+		s.Filters[filter] = unconfirmed
+	}
 }
 
 // unconfirmed marks a filter that the broker may or may not have.
@@ -48,10 +71,13 @@ type subscriptions struct {
 	*broker
 	writing   context.Context // see source
 	selection atomic.Pointer[selection]
+	tooWide   chan struct{} // asks maintain to give up the merged subscriptions
 
 	// resume and then maintain own these fields.
 	known   session
 	refused map[string]bool
+	// separate means that mergeAuto merges no filters.
+	separate bool
 	// possible are the subscriptions for which this connection can receive messages.
 	possible []string
 
@@ -64,14 +90,12 @@ func (s *subscriptions) resume(client *mqttclient.Client) {
 	s.known = s.load(client.SessionPresent)
 	first := &selection{wanted: s.env.Config.List(filtersSetting), merged: slices.Collect(maps.Keys(s.known.Merged))}
 	s.possible = slices.Collect(maps.Keys(s.known.Filters))
-	for filter, qos := range s.known.Filters {
-		switch parts, merged := s.known.Merged[filter]; {
-		case qos == unconfirmed, unshared(filter) != filter: // a shared subscription gets no retained messages
-		case merged:
-			first.served = append(first.served, parts...)
-		default:
-			first.served = append(first.served, filter)
-		}
+	if declined := s.known.declinedMerges(first.wanted); len(declined) > 0 && !client.Identifiers {
+		s.separate, first.merged = true, append(first.merged, declined...) // their messages may still be queued
+	}
+	if first.served = s.known.served(); s.known.Restored {
+		s.known.Restored = false
+		s.known.unconfirm()
 	}
 	s.selection.Store(first)
 	s.plan(client)
@@ -80,7 +104,7 @@ func (s *subscriptions) resume(client *mqttclient.Client) {
 // plan returns the subscriptions that the session should have, and publishes their selection.
 func (s *subscriptions) plan(client *mqttclient.Client) []string {
 	next := *s.selection.Load()
-	plan := planFilters(next.wanted, !client.Identifiers && s.env.Config.Bool(mergeSetting), s.refused)
+	plan := planFilters(next.wanted, !client.Identifiers && s.merges(), s.refused)
 	for _, filter := range plan {
 		old, wasMerged := s.known.Merged[filter]
 		parts := slices.DeleteFunc(slices.Clone(next.wanted), func(part string) bool { return !covers(filter, part) })
@@ -122,16 +146,31 @@ func (s *subscriptions) maintain(ctx context.Context, client *mqttclient.Client,
 		s.mu.Lock()
 		s.problems = problems
 		s.mu.Unlock()
-		if s.Succeeded(); complete || !task.Sleep(ctx, task.Backoff(tries)) {
+		var retry <-chan time.Time
+		if s.Succeeded(); !complete {
+			retry = time.After(task.Backoff(tries))
+		}
+		select {
+		case <-retry:
+		case <-s.tooWide:
+			s.unmerge()
+		case <-ctx.Done():
 			return
 		}
 	}
 }
 
+// markRestored makes the next connection repeat the stored subscriptions.
+func (s *subscriptions) markRestored() error {
+	known := session{Restored: true}
+	_ = json.Unmarshal(s.env.State.Get(sessionKey), &known) // the key may be absent
+	return s.save(&known)
+}
+
 func (s *subscriptions) load(present bool) session {
 	known, owner := session{Merged: map[string][]string{}}, s.Name+" "+s.config.ClientID
 	if json.Unmarshal(s.env.State.Get(sessionKey), &known) != nil || known.Filters == nil {
-		return session{owner, map[string]int{}, map[string][]string{}}
+		return session{Owner: owner, Filters: map[string]int{}, Merged: map[string][]string{}}
 	}
 	subscribed := slices.ContainsFunc(slices.Collect(maps.Values(known.Filters)), func(qos int) bool { return qos != unconfirmed })
 	if !present && known.Owner == owner && subscribed {
@@ -140,9 +179,7 @@ func (s *subscriptions) load(present bool) session {
 			Text: s.Name + " has lost the connector's session; enable the broker's persistence, and check " + expirySetting})
 	}
 	if !present || known.Owner != owner { // another address may still lead to the same session
-		for filter := range known.Filters {
-			known.Filters[filter] = unconfirmed
-		}
+		known.unconfirm()
 	}
 	known.Owner = owner
 	return known
