@@ -122,6 +122,9 @@ type run struct {
 	result Result
 	// closing is nil, or says when a window step closes windows whose end no record has passed.
 	closing *closing
+	// overtaking has the results that were held behind an earlier window of their key. They close
+	// nothing in a later window step, because other keys may still hold that earlier window.
+	overtaking map[*Record]bool
 }
 
 func (r *run) settle(it *item, f fate) { r.fates[it.input] = max(r.fates[it.input], f) }

@@ -48,7 +48,7 @@ func (l *timeline) holds(start int64, lead *timeline) bool {
 
 // holdOf returns the hold on a key's first open window.
 func (g tumbling) holdOf(s *series) hold {
-	if len(s.timelines) < 2 || len(s.open) == 0 {
+	if len(s.timelines) == 0 || len(s.open) == 0 {
 		return holdNone
 	}
 	lead, start := s.lead(), s.open[0].start
@@ -85,4 +85,14 @@ func (g tumbling) expected(l, lead *timeline, now int64) bool {
 	}
 	span := g.size + g.grace
 	return l.stamp-skewMax <= now && now-l.stamp < min((l.missed+2)*min(interval, span), span)
+}
+
+// markOvertaking marks all but the first of a key's results that were held together.
+func (r *run) markOvertaking(results []item) {
+	for i := 1; i < len(results); i++ {
+		if r.overtaking == nil {
+			r.overtaking = map[*Record]bool{}
+		}
+		r.overtaking[results[i].source] = true
+	}
 }

@@ -139,8 +139,8 @@ func (s *series) setBack(t int64) bool {
 }
 
 // advance adds a time to the timeline that place has chosen, and makes that timeline the first. It
-// returns the time before which windows are due.
-func (g tumbling) advance(s *series, index int, t, stamp int64) (due int64) {
+// returns the time before which windows are due, which is at most limit.
+func (g tumbling) advance(s *series, index int, t, stamp, limit int64) (due int64) {
 	if index < 0 {
 		g.endSparse(s, t)
 		index = len(s.timelines)
@@ -154,7 +154,7 @@ func (g tumbling) advance(s *series, index int, t, stamp int64) (due int64) {
 	}
 	l.records, l.missed, l.elapsed = min(l.records+1, confirmRecords), 0, 0
 	l.arrive(stamp)
-	due = g.watermark(l.latest)
+	due = min(g.watermark(l.latest), limit)
 	for i := 1; i < len(s.timelines); i++ {
 		other := &s.timelines[i]
 		if other.missed++; index == 0 {

@@ -211,3 +211,22 @@ func TestLateTopic(t *testing.T) {
 		t.Errorf("the counts are %+v", r.Counts)
 	}
 }
+
+// A held window must not be late for a later step that combines the keys.
+func TestSteadyKeysCombineInALaterWindow(t *testing.T) {
+	for seed := range seeds() / 5 {
+		random, y := rand.New(rand.NewPCG(seed, 0)), tally{}
+		size, pace, keys := pick(random, 60, 300, hour), pick(random, 10, 60, 300, 600, hour), pick(random, 2, 3, 12)
+		window := fmt.Sprintf(`type = "window"; size = "%ds"`, size)
+		p := start(t, file(window, `type = "jq"; key = '"all"'`, window, brief), Env{})
+		from, gap := morning+random.Int64N(hour), pick(random, 0, 0, 5*hour)
+		for _, now := range slices.Concat(steady(from, pace, 20), steady(from+20*pace+gap, pace, 20)) {
+			for key := range keys {
+				y.add(p.Process(t.Context(), at(fmt.Sprint(key), now)))
+			}
+		}
+		if y.add(p.Flush(t.Context())); y.Harm != (Harm{}) {
+			t.Errorf("seed %d: size %d, pace %d, gap %d, %d keys: %+v", seed, size, pace, gap, keys, y.Harm)
+		}
+	}
+}

@@ -40,7 +40,7 @@ func (w *windowStage) process(r *run, in, out []item) ([]item, error) {
 	for i := range in {
 		switch it := &in[i]; {
 		case !it.live():
-			w.observe(it)
+			w.observe(r, it)
 			w.pass(*it, it.Topic)
 		case it.Value == nil:
 			r.settle(it, fateFiltered)
@@ -55,7 +55,7 @@ func (w *windowStage) process(r *run, in, out []item) ([]item, error) {
 	case r.closing.excess:
 		r.result.More = w.evictExcess(r)
 	default:
-		r.result.More = w.closeIdle(*r.closing)
+		r.result.More = w.closeIdle(r, *r.closing)
 	}
 	out, w.out = w.out, nil
 	return out, nil
@@ -89,7 +89,7 @@ func (w *windowStage) locate(it *item) (key []byte, t int64, err error) {
 
 // observe lets a record that has left the pipeline close the windows that end before it. Otherwise a
 // window would stay open until the next record passes the filter.
-func (w *windowStage) observe(it *item) {
+func (w *windowStage) observe(r *run, it *item) {
 	if it.stale&(partOf(w.key, keyPart)|partOf(w.time, timePart)) != 0 {
 		return
 	}
@@ -102,7 +102,7 @@ func (w *windowStage) observe(it *item) {
 	s.silent = false
 	if index, late := w.placeItem(s, it, t); !late {
 		w.keys.change(e)
-		if w.closeDue(e, w.advance(s, index, t, it.Time), it.Offset); len(s.open) == 0 {
+		if w.closeDue(r, e, it, index, t); len(s.open) == 0 {
 			s.endTimelines() // they are not advanced from here on
 		}
 	}
@@ -158,7 +158,7 @@ func (w *windowStage) add(r *run, it *item) error {
 	}
 	s.farLate, s.lastLate = 0, 0
 	w.insert(r, s, it, t)
-	w.closeDue(e, w.advance(s, index, t, it.Time), it.Offset)
+	w.closeDue(r, e, it, index, t)
 	r.settle(it, fateDelivered)
 	return nil
 }
@@ -209,18 +209,28 @@ func (w *windowStage) insert(r *run, s *series, it *item, t int64) {
 	}
 }
 
-// closeDue emits the windows that are due after a call of advance.
-func (w *windowStage) closeDue(e *entry[series], due, offset int64) {
-	s := &e.state
+// closeDue advances a timeline to an item's time, and emits the windows that are due then.
+func (w *windowStage) closeDue(r *run, e *entry[series], it *item, index int, t int64) {
+	s, limit, first := &e.state, int64(timeMax), len(w.out)
+	if it.input == 0 {
+		if limit = w.watermark(t); r.overtaking[it.source] {
+			limit = 0
+		}
+	}
+	held := w.holdOf(s) != holdNone
+	due := w.advance(s, index, t, it.Time, limit)
 	for i := 0; i < len(s.open); {
 		if w.isDue(s, s.open[i].start, due) {
-			w.emit(e, i, offset)
+			w.emit(e, i, it.Offset)
 		} else {
 			i++
 		}
 	}
 	if extra := int64(len(s.open) - limits.StepExtraWindowsMax); extra > 0 && extra > w.openWindows() {
-		w.emit(e, s.surplus(), offset)
+		w.emit(e, s.surplus(), it.Offset)
+	}
+	if held {
+		r.markOvertaking(w.out[first:])
 	}
 	s.compact()
 	w.hold = max(w.hold, w.holdOf(s))
@@ -258,7 +268,7 @@ func (w *windowStage) evict(r *run, e *entry[series], offset int64) {
 	w.closeAll(e, offset)
 }
 
-func (w *windowStage) closeIdle(c closing) (more bool) {
+func (w *windowStage) closeIdle(r *run, c closing) (more bool) {
 	full := len(w.out) + closingMax
 	w.hold, w.scanned = holdNone, true
 	for e := range w.keys.all {
@@ -271,11 +281,13 @@ func (w *windowStage) closeIdle(c closing) (more bool) {
 				w.closeAll(e, -1)
 			}
 		}
+		first := len(w.out)
 		for !more && w.overdue(s, c.now) {
 			if more = len(w.out) >= full; !more {
 				w.emit(e, 0, -1)
 			}
 		}
+		r.markOvertaking(w.out[first:])
 		w.hold = max(w.hold, w.holdOf(s))
 	}
 	return more
