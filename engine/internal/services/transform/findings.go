@@ -25,6 +25,8 @@ const (
 	// A key has records in several partitions, and its state could not follow it. Its windows may be
 	// written in parts.
 	codeSplit task.Code = "transform-key-split"
+	// An output with `cairn.durability=replicated` has lost committed results, probably in a power cut.
+	codeOutputLost task.Code = "transform-output-lost"
 )
 
 // The codes of conditions.
@@ -70,6 +72,10 @@ func (s *session) reportHarm() {
 	for _, i := range incidentsOf(s.counts.Harm) {
 		s.env.Incident(i)
 	}
+	s.env.Incident(task.Incident{
+		Code: codeOutputLost, Effect: task.Gap, Records: s.tails.Lost, Total: true,
+		Text: "an output with cairn.durability=replicated has lost committed results, probably in a power cut; set cairn.durability=flushed on it",
+	})
 }
 
 // incidentsOf returns an incident for each total, including those that are 0.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -43,6 +45,8 @@ type rules struct {
 	compacted  bool
 	// beforeMs and afterMs limit the distance of a timestamp from the clock, unless they are negative.
 	beforeMs, afterMs int64
+	// unflushed means that the topic acknowledges records before it flushes them.
+	unflushed bool
 }
 
 // refusal returns why the topic would refuse a record, or "".
@@ -104,7 +108,7 @@ func rulesIn(response *kmsg.DescribeConfigsResponse, s *Spec) (map[string]*rules
 		}
 		t := &rules{
 			int(min(max(number("max.message.bytes"), batchBytesMin), batchBytesMax)), strings.Contains(settings["cleanup.policy"], "compact"),
-			number("message.timestamp.before.max.ms"), number("message.timestamp.after.max.ms"),
+			number("message.timestamp.before.max.ms"), number("message.timestamp.after.max.ms"), settings["cairn.durability"] == "replicated",
 		}
 		switch {
 		case settings["cairn.append"] == "conditional":
@@ -128,6 +132,9 @@ type transaction struct {
 	buffered  int
 	failure   atomic.Pointer[error] // of the first record that has failed
 	onResult  func(*kgo.Record, error)
+	// ends has the end offsets in unflushed topics, or is nil without such topics. onResult writes it
+	// during a flush.
+	ends map[kafkaclient.Partition]int64
 }
 
 // openTransaction fences the earlier producers of the ID, and ends their transaction.
@@ -144,7 +151,14 @@ func openTransaction(ctx context.Context, open opener, id string, topics map[str
 		return nil, err
 	}
 	t := &transaction{client: client, authorize: authorize}
+	unflushed := maps.Clone(topics)
+	if maps.DeleteFunc(unflushed, func(_ string, r *rules) bool { return !r.unflushed }); len(unflushed) > 0 {
+		t.ends = map[kafkaclient.Partition]int64{}
+	}
 	t.onResult = func(r *kgo.Record, err error) {
+		if len(unflushed) > 0 && err == nil && unflushed[r.Topic] != nil {
+			t.ends[kafkaclient.Partition{Topic: r.Topic, Index: r.Partition}] = r.Offset + 1
+		}
 		if err != nil && t.failure.Load() == nil {
 			t.failure.CompareAndSwap(nil, new(fmt.Errorf("write topic %s: %w", r.Topic, err)))
 		}
@@ -197,6 +211,17 @@ func (t *transaction) flush(ctx context.Context) error {
 	}
 	t.buffered = 0
 	return err
+}
+
+// unflushedEnds returns where the records since its last call end in unflushed topics.
+func (t *transaction) unflushedEnds(ctx context.Context) (ends map[kafkaclient.Partition]int64, err error) {
+	if t.ends != nil {
+		if err = t.flush(ctx); err == nil {
+			ends = maps.Clone(t.ends)
+			clear(t.ends)
+		}
+	}
+	return ends, err
 }
 
 func (t *transaction) commit(ctx context.Context) error {

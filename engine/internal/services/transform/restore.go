@@ -32,7 +32,7 @@ func (s *session) restore() error {
 		if last, err = s.findCheckpoint(rd, all); err != nil || last == nil {
 			return err
 		}
-		s.counts.Harm = last.Harm
+		s.counts.Harm, s.tails = last.Harm, last.Tails
 		s.reportHarm() // the last session may have ended between its commit and its report
 		if applies, err = s.resume(last); err != nil {
 			return err

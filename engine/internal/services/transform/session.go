@@ -42,6 +42,7 @@ type session struct {
 	owner       *kafkaclient.Client // has full access
 	rules       map[string]*rules
 	stateID     [16]byte
+	tails       tails
 
 	// totals include the open transaction, and saved are those of the last checkpoint.
 	totals, saved Totals
@@ -107,6 +108,7 @@ func (s *session) refresh() error {
 	if lag := s.input.lag(); lag > lagNoteMin {
 		s.status.set(noteLag, fmt.Sprintf("it is %d records behind its input", lag))
 	}
+	s.verifyOutputs(topics)
 	s.input.follow(source)
 	_ = s.repair() // the other partitions continue, and reportInput shows it
 	if err := s.planGrowth(source); err != nil {
@@ -205,6 +207,9 @@ func (s *session) commit() error {
 	})
 	defer s.status.set(noteCommit, "")
 	defer slow.Stop()
+	if err := s.trackOutputs(); err != nil {
+		return err
+	}
 	if err := s.child.Changes(s.saveEntry); err != nil {
 		return err
 	}
@@ -215,7 +220,7 @@ func (s *session) commit() error {
 	c := checkpoint{
 		Topic: s.spec.From, TopicID: s.input.id[:], StateID: s.stateID[:], Totals: s.totals, TimeMs: s.env.Clock.Now().Wall.UnixMilli(),
 		Harm: s.counts.Harm, Checksum: &summary.Checksum, Survey: summary.Survey,
-		Ordered: s.input.growth.ordered, KeysMove: s.input.growth.keysMove,
+		Ordered: s.input.growth.ordered, KeysMove: s.input.growth.keysMove, Tails: s.tails,
 	}
 	for _, p := range s.input.partitions {
 		c.Offsets, c.Records, c.Proofs = append(c.Offsets, p.At.Offset), append(c.Records, p.At.Records), append(c.Proofs, p.Proof())

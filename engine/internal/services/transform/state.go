@@ -91,6 +91,7 @@ type checkpoint struct {
 	Survey   []byte     `json:"survey,omitempty"`
 	Ordered  int        `json:"ordered,omitempty"`
 	KeysMove bool       `json:"keys_move,omitempty"`
+	Tails    tails      `json:"tails,omitzero"`
 	// Unconfirmed lists the partitions in which a record that was read may still close windows.
 	Unconfirmed []int32 `json:"unconfirmed,omitempty"`
 
