@@ -390,7 +390,7 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 		text, err := node.Authority(c.Context(), new(discovery.Network).DialContext, address, s)
 		return []byte(text), err
 	}
-	if at != "" {
+	if _, given := addressGiven(c, "http"); at != "" && !given {
 		return nil, errNodeWithoutSecret
 	}
 	console, err := consoleOf(c)

@@ -65,7 +65,8 @@ func hasCredentials(c *cobra.Command) bool {
 
 // selectedSocket returns the socket in CAIRN_DATA, if the variable rules out the machine's default
 // node. The installed service's directory does not, and neither does an empty one: the container
-// image sets the variable also when it runs as a client.
+// image sets the variable also when it runs as a client. A user who may not open the socket has only
+// the default address to reach that node.
 func selectedSocket() localSocket {
 	data := os.Getenv("CAIRN_DATA")
 	if data == "" || isServiceData(data, string(host.This)) {
@@ -74,7 +75,12 @@ func selectedSocket() localSocket {
 	if entries, err := os.ReadDir(data); err == nil && len(entries) == 0 {
 		return ""
 	}
-	return localSocket(unixsocket.Paths(data)[0])
+	const writable = 2 // W_OK of access(2)
+	path := unixsocket.Paths(data)[0]
+	if errors.Is(syscall.Access(path, writable), os.ErrPermission) {
+		return ""
+	}
+	return localSocket(path)
 }
 
 // awaitsCluster reports whether the node at an HTTP address has yet to form or join a cluster. Such a

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -105,6 +106,22 @@ func TestAnUnnamedServerGetsNoCredentialsOrChanges(t *testing.T) {
 	t.Setenv("CAIRN_DATA", named.data)
 	if err := runWithDefault(t, "http", named.address("http"), "user list"+login); err != nil {
 		t.Errorf("the default address of the selected node: %v", err)
+	}
+}
+
+func TestOtherUsersReachTheSelectedNodeOverTCP(t *testing.T) {
+	withoutContexts(t)
+	s, data := serveBox(t), t.TempDir()
+	socket := filepath.Join(data, "cairn.sock")
+	if err := os.WriteFile(socket, nil, 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.ReadFile(socket); err == nil {
+		t.Skip("permissions do not apply to this user")
+	}
+	t.Setenv("CAIRN_DATA", data)
+	if err := runWithDefault(t, "bootstrap", s.address("bootstrap"), "topic list"); err != nil {
+		t.Error(err)
 	}
 }
 

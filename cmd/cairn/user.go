@@ -63,7 +63,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 		if _, err := access.ParseRole(*role); err != nil {
 			return usage("--role: %w", err)
 		}
-		if *at != "" && *secret == "" {
+		if _, given := addressGiven(c, "http"); *at != "" && *secret == "" && !given {
 			return errNodeWithoutSecret
 		}
 		password, err := askPassword(c, *file)
