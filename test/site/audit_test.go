@@ -86,6 +86,11 @@ func without(entries, others []ledger.Entry) (rest []ledger.Entry) {
 	return rest
 }
 
+// common returns the entries that have a counterpart in others.
+func common(entries, others []ledger.Entry) []ledger.Entry {
+	return without(entries, without(entries, others))
+}
+
 // erase records that a fault has taken records from a topic. Its readers may have seen them.
 func (s *site) erase(topic string, lost []ledger.Entry) {
 	if f := s.feeds[topic]; f != nil {

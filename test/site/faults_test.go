@@ -143,10 +143,20 @@ func (s *site) syncDisks() {
 }
 
 func (s *site) withdrawLostLines() int {
-	lost := without(s.feeds["logs"].recent(), s.log.lines(s.t))
-	if len(lost) > 0 {
-		s.feeds["logs"].withdraw(lost)
-		s.mayReport("app", ledger.Gap, "file-truncated", len(lost))
+	logs, lines := s.feeds["logs"], s.log.lines(s.t)
+	lost := without(logs.recent(), lines)
+	logs.withdraw(lost)
+	for file := range slices.Chunk(logs.inputs(), linesPerLogFile) {
+		kept, cut := common(file, lines), len(common(file, lost))
+		if cut == 0 {
+			continue
+		}
+		s.mayReport("app", ledger.Gap, "file-truncated", cut)
+		// A few first lines cannot be told from the banner of a new file, as docs/logs.md says.
+		if len(kept) <= 1 || 4*len(kept) < len(kept)+cut {
+			s.mayReport("app", ledger.Gap, "file-lost", cut)
+			s.mayHarm("app", ledger.Repeated, "file-read-again", kept)
+		}
 	}
 	return len(lost)
 }

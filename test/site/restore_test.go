@@ -50,8 +50,7 @@ func (s *site) restore(st step) {
 
 	// A result that is written again is a new input of the uplink, so its transform must count it.
 	for _, name := range []string{"clean", "copy"} {
-		written := without(s.audited[name], restored[name])
-		again := len(written) - len(without(written, s.erased[name]))
+		again := len(common(without(s.audited[name], restored[name]), s.erased[name]))
 		if reported := s.ledger.Tallies["connector/"+name].Reported[ledger.Repeated]; reported < again {
 			s.t.Errorf("the transform %s has written %d results of the lost site again, and reports %d", name, again, reported)
 		}
