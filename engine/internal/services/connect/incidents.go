@@ -90,11 +90,14 @@ func saveIncidents(ctx context.Context, s *state, env *task.Env) (stop func()) {
 
 // saveNow stores the incidents of a running task. The write continues if the context ends.
 func (n *runner) saveNow(ctx context.Context) {
-	env, done := n.phase().env, make(chan error, 1)
+	env, done := n.phase().env, make(chan struct{})
 	if env == nil {
 		return
 	}
-	go func() { done <- env.State.Commit(n.ctx, task.Change{}) }() // saveIncidents handles a failure
+	go func() {
+		defer close(done)
+		_ = env.State.Commit(n.ctx, task.Change{}) // saveIncidents handles a failure
+	}()
 	select {
 	case <-done:
 	case <-ctx.Done():

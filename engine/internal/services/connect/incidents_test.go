@@ -76,9 +76,9 @@ func TestALossExpiresAWeekAfterItsLatestIncident(t *testing.T) {
 	r, virtual := newRig(t, 1, nil), clock.NewVirtual(time.Now())
 	r.Create("a", "once", nil)
 	run, expire := r.next(), r.Runtime(1).Expirer(virtual)
-	after := func(days time.Duration, want ...string) {
-		virtual.Advance(days * 24 * time.Hour)
-		virtual.JumpWall(-days * 24 * time.Hour) // the stamps come from the node's real clock
+	after := func(days int, want ...string) {
+		virtual.Advance(time.Duration(days) * 24 * time.Hour)
+		virtual.JumpWall(-time.Duration(days) * 24 * time.Hour) // the stamps come from the node's real clock
 		r.ok(run.State.Commit(t.Context(), task.Change{}))
 		r.ok(expire(t.Context()))
 		r.Await(1, "a", reports(want...))

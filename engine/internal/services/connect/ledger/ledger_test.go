@@ -97,7 +97,7 @@ func TestShareOfDeadLetters(t *testing.T) {
 
 func TestAWrongClockExpiresNothing(t *testing.T) {
 	const day = 24 * time.Hour
-	at := func(days time.Duration, trusted bool) Stamp { return Stamp{time.Unix(0, 0).Add(days * day), trusted} }
+	at := func(days int, trusted bool) Stamp { return Stamp{time.Unix(0, 0).Add(time.Duration(days) * day), trusted} }
 	for name, c := range map[string]struct {
 		then, now Stamp
 		observed  time.Duration
@@ -132,9 +132,9 @@ func TestRestartLoop(t *testing.T) {
 		}
 	}
 	var daily Failures
-	for day := range time.Duration(9) {
-		daily.Add(day * 24 * time.Hour)
-		if _, looping := daily.Looping(day * 24 * time.Hour); looping {
+	for day := range 9 {
+		daily.Add(time.Duration(day) * 24 * time.Hour)
+		if _, looping := daily.Looping(time.Duration(day) * 24 * time.Hour); looping {
 			t.Fatal("one failure a day is a loop")
 		}
 	}

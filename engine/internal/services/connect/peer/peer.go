@@ -109,7 +109,8 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 // Write implements io.Writer.
 func (c *meteredConn) Write(b []byte) (written int, err error) {
 	const stepBytes = 16 << 10 // so that Sent follows a long write
-	for n := 0; written < len(b) && err == nil; written += n {
+	var n int
+	for ; written < len(b) && err == nil; written += n {
 		n, err = c.Conn.Write(b[written:min(written+stepBytes, len(b))])
 		c.written.Add(int64(n))
 		c.meters.NetworkBytes.Add(int64(n))

@@ -139,7 +139,7 @@ func httpConnect(conn net.Conn, address string, auth *proxy.Auth) error {
 		return err
 	}
 	header := bufio.NewReader(singleBytes{io.LimitReader(conn, limits.ProxyResponseBytesMax)})
-	response, err := http.ReadResponse(header, request) // its body is the tunnel, and stays open
+	response, err := http.ReadResponse(header, request) //nolint:bodyclose // its body is the tunnel, and stays open
 	if _, broken := errors.AsType[net.Error](err); broken {
 		return err
 	}

@@ -3,6 +3,7 @@ package uplink
 import (
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -17,7 +18,7 @@ func TestTurnsPutTheNewestValueLast(t *testing.T) {
 		logs, want, wrongClock := make([][]record, 1+r.IntN(3)), map[uint64]int64{}, seed%4 == 0
 		for serial := range int64(200) {
 			if r.IntN(70) == 0 {
-				logs = append(logs, make([][]record, 1+r.IntN(3))...)
+				logs = slices.Concat(logs, make([][]record, 1+r.IntN(3)))
 			}
 			next := record{r.Uint64N(30), serial, serial}
 			if wrongClock {

@@ -20,7 +20,7 @@ func TestNonFiniteNumbersAsInJQ(t *testing.T) {
 			expect(t, process(p, record("k", 0, value(word))), value(want[0]), want[1], want[0], want[0])
 		}
 	}
-	for _, value := range []string{"nan1", "-nan(ind)", "infinit", "--inf", "1nan", "{nan:1}", "[nan nan]", `["nan\`} {
+	for _, value := range []string{"nan1", "-nan(ind)", "infini", "--inf", "1nan", "{nan:1}", "[nan nan]", `["nan\`} {
 		if got := process(p, record("k", 0, value)); !strings.Contains(got[0], "the value is not JSON") {
 			t.Errorf("%s gives %s", value, got)
 		}
