@@ -17,17 +17,26 @@ import (
 // A kernel acknowledges data even while the receiving process gets no CPU time. So Delivers
 // distinguishes a slow peer, for which a new connection would only be more work, from a lost packet.
 func Delivers(c net.Conn, within time.Duration) bool {
+	info := tcpInfo(c)
+	return info != nil && acknowledged(info, within)
+}
+
+// tcpInfo returns the kernel's statistics of a connection, or nil.
+func tcpInfo(c net.Conn) *unix.TCPInfo {
 	socket, ok := netconn.Innermost(c).(syscall.Conn)
 	if !ok {
-		return false
+		return nil
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return false
+		return nil
 	}
 	var info *unix.TCPInfo
 	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	return closed == nil && err == nil && acknowledged(info, within)
+	if closed != nil || err != nil {
+		return nil
+	}
+	return info
 }
 
 // acknowledged implements Delivers for the kernel's statistics of a connection; see tcp(7).

@@ -69,7 +69,11 @@ func (r *rawSender) run(step func(fd uintptr) bool) error {
 			return err
 		}
 	}
-	if err := r.conn.Write(step); err != nil {
+	err := r.conn.Write(step)
+	for err != nil && r.w.resume(err) {
+		err = r.conn.Write(step)
+	}
+	if err != nil {
 		return err
 	}
 	return r.err

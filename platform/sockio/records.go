@@ -3,6 +3,7 @@ package sockio
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
 // Records is a connection that sits beneath TLS and batches TLS records. On its own, crypto/tls
@@ -10,6 +11,9 @@ import (
 // copyPiece bytes in one call.
 type Records struct {
 	net.Conn
+	// resume, if not nil, is Writer.resume. It applies while that Writer is sending.
+	resume  func(error) bool
+	sending atomic.Bool
 
 	mu   sync.Mutex // held during writes to the connection, as in crypto/tls
 	held *[]byte    // batch buffer; if nil, writes pass through
@@ -33,14 +37,14 @@ func (r *Records) Write(b []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.held == nil {
-		return r.Conn.Write(b)
+		return r.write(b)
 	}
 	if r.used+len(b) > len(*r.held) {
 		if err := r.flush(); err != nil {
 			return 0, err
 		}
 		if len(b) > len(*r.held) {
-			return r.Conn.Write(b)
+			return r.write(b)
 		}
 	}
 	r.used += copy((*r.held)[r.used:], b)
@@ -99,8 +103,18 @@ func (r *Records) flush() error {
 	if r.used = 0; n == 0 {
 		return nil
 	}
-	_, err := r.Conn.Write((*r.held)[:n])
+	_, err := r.write((*r.held)[:n])
 	return err
+}
+
+// write hides from TLS the timeouts that resume lifts, because TLS cannot continue after one.
+func (r *Records) write(b []byte) (written int, err error) {
+	for {
+		n, err := r.Conn.Write(b[written:])
+		if written += n; err == nil || !r.sending.Load() || r.resume == nil || !r.resume(err) {
+			return written, err
+		}
+	}
 }
 
 // recordsOf returns the Records beneath a TLS connection, or nil if there is none.

@@ -55,6 +55,9 @@ type Config struct {
 	// connection that is not plain TCP, such as TLS, it is the timeout for writing each 128 KiB
 	// chunk. Zero means no limit.
 	StallTimeout time.Duration
+	// Patient, if not nil, is called when StallTimeout expires although the peer still acknowledges
+	// data, as on a slow link. If it returns true, the timeout restarts.
+	Patient func() bool
 	// SendfileMin, if not 0, overrides the package's default minimum length for sendfile.
 	SendfileMin int64
 	// Counters, if not nil, receives the Writer's statistics. Many Writers may share one Counters.
@@ -92,10 +95,11 @@ type Writer struct {
 
 	// mu keeps two responses from interleaving. Send holds it while it waits for the peer.
 	mu     sync.Mutex
-	err    error      // the first failure; every later Send returns it
-	out    *gather    // data queued for the next write of the Send in progress
-	raw    rawSender  // raw.conn is nil unless conn is plain TCP
-	staged stagedSums // how many of the queued bytes came from memory, and how many from files
+	err    error         // the first failure; every later Send returns it
+	out    *gather       // data queued for the next write of the Send in progress
+	raw    rawSender     // raw.conn is nil unless conn is plain TCP
+	staged stagedSums    // how many of the queued bytes came from memory, and how many from files
+	acked  atomic.Uint64 // what the peer had acknowledged at the last timeout
 }
 
 // stagedSums holds byte counts that are added to Counters once the bytes are written.
@@ -116,6 +120,9 @@ func NewWriter(conn net.Conn, cfg Config) *Writer {
 	}
 	w := &Writer{conn: conn, records: recordsOf(conn), cfg: cfg}
 	w.raw.w = w
+	if w.records != nil && cfg.Patient != nil {
+		w.records.resume = w.resume
+	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			w.raw.init(raw)
@@ -313,7 +320,21 @@ func (w *Writer) writePiece(b []byte) (int, error) {
 	if w.records == nil {
 		return w.conn.Write(b)
 	}
+	w.records.sending.Store(true)
+	defer w.records.sending.Store(false)
 	return w.records.WriteBatched(w.conn, b)
+}
+
+// resume reports whether a write may continue after its error, and if so restarts the timeout. A
+// socket becomes writable only once much of its buffer is free, so writes alone do not show progress.
+func (w *Writer) resume(err error) bool {
+	const progressMin = 4 << 10
+	if w.cfg.Patient == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
+		return false
+	}
+	info := tcpInfo(w.conn)
+	return info != nil && info.Bytes_acked-w.acked.Swap(info.Bytes_acked) >= progressMin && w.cfg.Patient() &&
+		w.conn.SetWriteDeadline(w.cfg.Now().Add(w.cfg.StallTimeout)) == nil
 }
 
 // explain adds the peer's address to an error, and turns a missed deadline into ErrStalled.

@@ -109,6 +109,13 @@ func (b *budget) admit() {
 	}
 }
 
+// uncontended reports whether no request waits for memory.
+func (b *budget) uncontended() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.line)+len(b.more) == 0
+}
+
 // load returns the bytes in use and the number of waits so far.
 func (b *budget) load() (used, waits int64) {
 	b.mu.Lock()

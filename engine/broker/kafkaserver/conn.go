@@ -29,6 +29,7 @@ type conn struct {
 	server     *Server
 	listener   *listener
 	net        net.Conn
+	input      patientReader // beneath reader
 	reader     *bufio.Reader
 	writer     *sockio.Writer
 	clientAddr netip.Addr
@@ -79,11 +80,12 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 	}
 	c := &conn{
 		server: s, listener: l, net: nc, broker: -1,
-		reader: bufio.NewReaderSize(input, readerBytes),
-		writer: sockio.NewWriter(nc, sockio.Config{StallTimeout: s.limits.StallTimeout, Counters: &s.sent}),
+		writer: sockio.NewWriter(nc, sockio.Config{StallTimeout: s.limits.StallTimeout, Patient: s.budget.uncontended, Counters: &s.sent}),
 		work:   make(chan struct{}, 1),
 		moved:  make(chan struct{}, 1),
 	}
+	c.input = patientReader{conn: c, from: input}
+	c.reader = bufio.NewReaderSize(&c.input, readerBytes)
 	c.producers, c.login.mechanisms = s.deps.trackProducers(), l.config.Login
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.clientAddr = addrOf(nc.RemoteAddr())
@@ -136,6 +138,7 @@ func (c *conn) read() {
 
 // next reads one request and runs its handler.
 func (c *conn) next() error {
+	c.input.inFrame = false
 	if c.login.raw {
 		return c.rawStep()
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"time"
 
 	"cairn/engine/broker/wire"
@@ -76,8 +78,30 @@ func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, err
 // buffered.
 func (c *conn) expect(length int) {
 	if c.reader.Buffered() < 4+length {
+		c.input.inFrame, c.input.received = true, 0
 		slow := time.Duration(length/c.server.limits.FrameRateMin) * time.Second
 		_ = c.net.SetReadDeadline(time.Now().Add(c.server.limits.FrameTimeout + slow))
+	}
+}
+
+// patientReader extends the deadline of a frame that keeps arriving, so that a slow link can carry a
+// large record. The deadline protects the memory budget, so it stands if a request waits for memory.
+type patientReader struct {
+	conn     *conn
+	from     io.Reader
+	inFrame  bool
+	received int // since the deadline was set
+}
+
+func (p *patientReader) Read(b []byte) (int, error) {
+	const progressMin = 4 << 10
+	for c := p.conn; ; p.received = 0 {
+		n, err := p.from.Read(b)
+		p.received += n
+		if n > 0 || !p.inFrame || p.received < progressMin || !errors.Is(err, os.ErrDeadlineExceeded) || !c.server.budget.uncontended() {
+			return n, err
+		}
+		c.setReadDeadline(time.Now().Add(c.server.limits.FrameTimeout))
 	}
 }
 
