@@ -125,6 +125,8 @@ type Fetch struct {
 	BytesMax, PartitionBytesMax int
 	Wait                        time.Duration
 	Committed                   bool
+	// Patience is added to the time for which the request may make no progress.
+	Patience time.Duration
 	// ResponseBytesMax, if not zero, replaces Config.ResponseBytesMax.
 	ResponseBytesMax int
 	// Buffer, if not nil, is reused for the response. The records are then valid until its next use.
@@ -144,7 +146,7 @@ func (c *Client) Fetch(ctx context.Context, broker int32, f Fetch) ([]*kmsg.Fetc
 	if f.Committed {
 		req.IsolationLevel = 1
 	}
-	request, index := call{req: req, wait: f.Wait, buffer: f.Buffer, bytesMax: cmp.Or(f.ResponseBytesMax, c.cfg.ResponseBytesMax)}, map[key]int{}
+	request, index := call{req: req, wait: f.Wait, patience: f.Patience, buffer: f.Buffer, bytesMax: cmp.Or(f.ResponseBytesMax, c.cfg.ResponseBytesMax)}, map[key]int{}
 	for _, reads := range GroupBy(f.Reads, func(r Read) string { return r.Topic }) {
 		topic := kmsg.FetchRequestTopic{Topic: reads[0].Topic, TopicID: reads[0].TopicID}
 		if topic.TopicID == [16]byte{} {

@@ -15,6 +15,9 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
+// Each timeout gives the next fetch more time, until that suffices for 1 MB at 500 bytes per second.
+const patienceStep, patienceMax = 30 * time.Second, 2000 * time.Second
+
 // Request describes a fetch.
 type Request struct {
 	// Bytes limits the response, except for its first batch. ResponseBytesMax, if not zero, makes a
@@ -75,6 +78,13 @@ type Watch[P Partition] struct {
 
 	responses []*kmsg.FetchResponseTopicPartition
 	err       error
+	took      time.Duration
+}
+
+func (w *Watch[P]) run(ctx context.Context, client *kafkaclient.Client) {
+	began := time.Now()
+	w.responses, w.err = client.Fetch(ctx, w.broker, w.request)
+	w.took = time.Since(began)
 }
 
 // Fetch fetches partitions that have the same leader, and returns their results in order.
@@ -91,7 +101,7 @@ func (r *Reader[P]) FetchAt(ctx context.Context, p P, offset int64, q Request) *
 
 func (r *Reader[P]) fetch(ctx context.Context, w *Watch[P]) (results []Result[P]) {
 	w.request.Buffer = &r.buffer
-	w.responses, w.err = r.Client.Fetch(ctx, w.broker, w.request)
+	w.run(ctx, r.Client)
 	for i := range w.partitions {
 		results = append(results, r.accept(w, i))
 	}
@@ -134,7 +144,7 @@ func (r *Reader[P]) start(ctx context.Context, w *Watch[P], q Request) {
 		if !task.Sleep(ctx, q.Delay) {
 			return
 		}
-		w.responses, w.err = r.Client.Fetch(ctx, w.broker, w.request)
+		w.run(ctx, r.Client)
 		w.Received = r.Env.Clock.Now().Wall
 		select {
 		case r.Woken <- w:
@@ -175,6 +185,7 @@ func (r *Reader[P]) prepare(partitions []P, q Request) *Watch[P] {
 		read := p.base().readAt(p.Unread())
 		if r.Metered {
 			read.BytesMax = r.thrift.limit(p.base().sizes, q.Bytes)
+			w.request.Patience = max(w.request.Patience, p.base().patience)
 		}
 		w.request.Reads = append(w.request.Reads, read)
 	}
@@ -186,6 +197,9 @@ func (r *Reader[P]) accept(w *Watch[P], i int) Result[P] {
 	if w.err == nil && w.responses[i] != nil {
 		res.Err = kerr.ErrorForCode(w.responses[i].ErrorCode)
 	}
+	if errors.Is(res.Err, kafkaclient.ErrStalled) { // a gateway may pass on only whole responses
+		c.patience = min(2*c.patience+patienceStep, patienceMax)
+	}
 	if res.Err != nil || w.responses[i] == nil {
 		c.outOfRange = c.outOfRange || errors.Is(res.Err, kerr.OffsetOutOfRange)
 		return res
@@ -193,6 +207,11 @@ func (r *Reader[P]) accept(w *Watch[P], i int) Result[P] {
 	res.Response = w.responses[i]
 	if c.Latest = res.Response.LastStableOffset; c.Latest < 0 {
 		c.Latest = res.Response.HighWatermark
+	}
+	if res.Offset >= c.Latest {
+		c.patience = 0
+	} else if len(res.Response.RecordBatches) > 0 {
+		c.patience = min(c.patience, w.took)
 	}
 	if r.Metered {
 		r.thrift.observe(&c.sizes, res.Response.RecordBatches, w.request.BytesMax)
