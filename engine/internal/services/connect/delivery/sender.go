@@ -109,7 +109,7 @@ func (s *Sender) Prepare(ctx context.Context, destinations []Destination) []erro
 	var at []int
 	for i, d := range destinations {
 		if l := s.lanes[d.Partition]; l != nil && l.topicID != d.TopicID {
-			s.retire(d.Partition)
+			s.Retire(d.Partition)
 		}
 		if s.lanes[d.Partition] == nil {
 			unknown, at = append(unknown, &Evidence{Plan: &Plan{Destination: d}}), append(at, i)
@@ -136,8 +136,8 @@ func (s *Sender) Prepare(ctx context.Context, destinations []Destination) []erro
 	return errs
 }
 
-// retire makes the partition's next batch use a new producer ID.
-func (s *Sender) retire(p kafkaclient.Partition) {
+// Retire makes the partition's next batch use a new producer ID.
+func (s *Sender) Retire(p kafkaclient.Partition) {
 	delete(s.lanes, p)
 	s.producer = nil
 }
@@ -200,7 +200,7 @@ func (s *Sender) Drop(f *Flight) {
 	}
 	f.Stage = Dropped
 	if f.lane != nil {
-		s.retire(f.Partition)
+		s.Retire(f.Partition)
 	}
 }
 

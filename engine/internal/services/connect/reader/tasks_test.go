@@ -261,3 +261,61 @@ func TestTasksReadARecreatedTopicFromItsStart(t *testing.T) {
 		})
 	}
 }
+
+func TestDownlinkRefillsATruncatedTopic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+	t.Parallel()
+	edge, center := &site{t: t}, &site{t: t}
+	for _, s := range []*site{edge, center} {
+		s.startEmpty()
+		s.createInput()
+	}
+	set := func(state connect.State) {
+		edge.check(nil, edge.Runtime(1).SetTarget(t.Context(), "down", state))
+		edge.Await(1, "down", connecttest.In(state))
+	}
+	want := func(values string) {
+		t.Helper()
+		var got []string
+		for _, r := range edge.Consume("in", len(strings.Fields(values))) {
+			got = append(got, string(r.Value))
+		}
+		if strings.Join(got, " ") != values {
+			t.Fatalf("the topic has %v, want %s", got, values)
+		}
+	}
+	codes := func() (list []task.Code) {
+		st := edge.Await(1, "down", connecttest.In(connect.Running))
+		for _, f := range append(st.Findings, st.Tasks[0].Findings...) {
+			list = append(list, f.Code)
+		}
+		return slices.Compact(list)
+	}
+	edge.Create("down", "downlink", map[string]string{"bootstrap.servers": center.Address(1, "kafka"), "topics": "in", "linger.ms": "10"})
+	center.produce("1 2")
+	want("1 2")
+	edge.flush()
+	center.produce("2")
+	want("1 2 2")
+	center.produce("3")
+	want("1 2 2 3")
+	if got := codes(); len(got) > 0 {
+		t.Errorf("after a clean restart, the findings are %v", got)
+	}
+	edge.cutPower()
+	want("1 2 2 3")
+
+	center.produce("4")
+	want("1 2 2 3 4")
+	set(connect.Paused)
+	edge.cutPower()
+	edge.produce("2 a b c") // another producer takes the lost offsets
+	center.produce("5")
+	set(connect.Running)
+	want("1 2 2 a b c 2 3 4 5")
+	if got := codes(); !slices.Equal(got, []task.Code{"link-target-refilled"}) {
+		t.Errorf("the findings are %v", got)
+	}
+}

@@ -40,6 +40,9 @@ const (
 	// In the last week, a link has created a target topic without a setting that the target refuses,
 	// or with fewer than three replicas.
 	codeSettingRefused task.Code = "link-setting-refused"
+	// In the last week, a downlink's local topic has lost acknowledged records, for example in a power
+	// cut with `cairn.durability=replicated`. The downlink has copied them again.
+	codeTargetRefilled task.Code = "link-target-refilled"
 )
 
 // The codes of incidents.
@@ -53,6 +56,9 @@ const (
 	// A link with `start.from=latest` has resumed from a backup without positions, and has skipped the
 	// records that were waiting.
 	codeRestoreSkipped task.Code = "link-restore-skipped"
+	// A downlink's local topic has lost more than its latest records, for example in an unclean leader
+	// election. Lower the connector's offsets to copy the older ones again.
+	codeTargetGap task.Code = "link-target-gap"
 	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive twice.
 	codeCloned task.Code = "link-cloned"
 )

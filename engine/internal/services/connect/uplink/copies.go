@@ -53,8 +53,12 @@ type copied struct {
 // copies is a range of a target partition. Its methods are pure.
 type copies struct {
 	seed maphash.Seed
-	// clusters has the IDs of the source cluster.
+	// clusters has the IDs of the source cluster. Only copies from the last one can match: before an
+	// earlier restore, the same offsets had other records.
 	clusters []string
+	// exclusive means that the topic is this site's alone. A copy from an unknown cluster may then be
+	// from another restore of the same backup, so it does not count as foreign.
+	exclusive bool
 	// merged means that several source partitions write here. Only a record with a key and its own
 	// timestamp is then told from an equal one of another partition.
 	merged bool
@@ -91,20 +95,31 @@ func (c *copies) read(streamer *batch.Streamer, data []byte, recordBytesMax int)
 
 func (c *copies) add(offset int64, r *delivery.Record, stamped bool) {
 	c.next = offset + 1
-	if slices.ContainsFunc(r.Headers, func(h batch.HeaderField) bool {
-		return h.Key == pathHeader && slices.Contains(c.clusters, string(h.Value[bytes.LastIndexByte(h.Value, ' ')+1:]))
-	}) {
-		c.list = append(c.list, copied{fingerprintOf(c.seed, r), offset, c.foreign, stamped})
-	} else {
-		c.foreign++
+	origin := ""
+	for _, h := range r.Headers {
+		if h.Key == pathHeader {
+			origin = string(h.Value[bytes.LastIndexByte(h.Value, ' ')+1:])
+		}
 	}
+	switch i := slices.Index(c.clusters, origin); {
+	case origin == "", i < 0 && !c.exclusive:
+		c.foreign++
+	case i >= 0 && i == len(c.clusters)-1:
+		c.list = append(c.list, copied{fingerprintOf(c.seed, r), offset, c.foreign, stamped})
+	}
+}
+
+// inPlace reports whether a copy without its own timestamp is where the next record must be. Values
+// repeat, so it must not follow a hole. At the partition's start, it may be from a deleted source topic.
+func (c *copies) inPlace(have copied, want fingerprint) bool {
+	return !c.merged && have.offset-c.taken == have.foreign-c.base && (c.taken > 0 || have.timestamp >= want.timestamp)
 }
 
 // take reports whether the range has a copy of the source's next record, and moves past that copy.
 func (c *copies) take(r *delivery.Record) bool {
 	want := fingerprintOf(c.seed, r)
 	i := slices.IndexFunc(c.list, func(have copied) bool {
-		return have.fingerprint == want || have.content == want.content && have.stamped && !c.merged
+		return have.fingerprint == want || have.content == want.content && have.stamped && c.inPlace(have, want)
 	})
 	if i < 0 || c.merged && r.Key == nil {
 		return false

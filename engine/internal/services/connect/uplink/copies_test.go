@@ -51,6 +51,30 @@ func TestCopiesSkipOnlyWhatWasSentAndBoundTheRest(t *testing.T) {
 	}
 }
 
+// The target has replaced the timestamps, and has one record with the same value as the source's next.
+func TestAnEqualValueIsNotAlwaysACopy(t *testing.T) {
+	for name, test := range map[string]struct {
+		cluster                  string
+		written, offset, stamped int64
+		matches                  bool
+	}{
+		"copy":            {"second", 5, 5, 90, true},
+		"first copy":      {"second", 0, 0, 110, true},
+		"compacted":       {"second", 5, 7, 110, false},
+		"deleted topic":   {"second", 0, 0, 90, false},
+		"earlier restore": {"first", 5, 5, 110, false},
+		"other restore":   {"sibling", 5, 5, 110, false},
+	} {
+		c := copies{seed: maphash.MakeSeed(), clusters: []string{"first", "second"}, exclusive: true, taken: test.written}
+		have := delivery.Record{Timestamp: test.stamped, Value: []byte("on")}
+		newRoute("t", "t", test.cluster, "center", false).pass(&have)
+		c.add(test.offset, &have, true)
+		if got := c.take(&delivery.Record{Timestamp: 100, Value: []byte("on")}); got != test.matches || c.foreign != 0 {
+			t.Errorf("%s: the match is %t, and %d records are foreign", name, got, c.foreign)
+		}
+	}
+}
+
 func FuzzCopies(f *testing.F) {
 	f.Add(appendCopy(nil, 7, "edge", delivery.Record{Key: []byte("k")}))
 	f.Fuzz(func(t *testing.T, data []byte) {

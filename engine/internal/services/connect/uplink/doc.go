@@ -10,8 +10,9 @@
 //  4. Store all plans, and the results of the previous round, in one write (state.go).
 //  5. Send the batches on another goroutine, and meanwhile build the next ones.
 //
-// Three mechanisms apply only in special cases: the trial of a batch that gets no response (trial.go),
-// the order of merged partitions (order.go), and the resumption from a backup (restore.go, overlap.go).
+// Four mechanisms apply only in special cases: the trial of a batch that gets no response (trial.go),
+// the order of merged partitions (order.go), the resumption from a backup (restore.go, overlap.go),
+// and the refill of a downlink's truncated topic (refill.go).
 //
 // Without a backlog, the task waits in long polls (source.go), and then gathers records for linger.ms.
 // Another goroutine samples the backlog for the status (status.go).

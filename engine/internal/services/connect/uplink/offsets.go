@@ -65,7 +65,7 @@ func alterOffsets(ctx context.Context, env *task.Env, list []task.Offset) error 
 		t := st.topics[p.Topic]
 		t.grow(int(*p.Partition)+1, reader.Earliest)
 		s := t.streams[*p.Partition]
-		s.At, s.flight, s.written, s.overlap = reader.At(offset), nil, unknownOffset, overlap{}
+		s.At, s.flight, s.written, s.overlap, s.refill = reader.At(offset), nil, unknownOffset, overlap{}, nil
 		st.touch(s)
 	}
 	_, err = st.commit(ctx, env.State, st.totals)

@@ -1,6 +1,7 @@
 package uplink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -16,7 +17,7 @@ import (
 const comparedMax = 16
 
 // overlap is the part of a restored stream that the original connector may have delivered after the
-// backup. The stream sends nothing until that is resolved:
+// backup, or the part that a refill reads again. The stream sends nothing until that is resolved:
 //
 //  1. Skip the records that the target has after stream.written, as long as they match in order.
 //  2. Without the permission Read, skip as many records as a topic of this site alone has gained, if
@@ -86,17 +87,24 @@ func (r *runner) askTarget(ctx context.Context, s *stream, timestamp int64) *kaf
 	return l
 }
 
+// refilling reports whether a stream's overlap is from a refill. That of a restored downlink has no end.
+func (r *runner) refilling(s *stream) bool {
+	return r.direction == down && s.overlap.end < math.MaxInt64
+}
+
 // resend ends an overlap, of which the target has at most bound records, and returns the count.
 func (r *runner) resend(s *stream, bound int64, cause string) int64 {
-	end := s.overlap.end
-	if r.direction == down {
+	end, code, event := s.overlap.end, task.CodeRestoreRepeated, "the restore"
+	if r.refilling(s) {
+		code, event = task.CodeDeliveryRepeated, "a truncation"
+	} else if r.direction == down {
 		end = s.Latest
 	}
 	n := max(min(bound, end-s.At.Offset), 0)
 	if n > 0 {
 		r.sender.PossiblyTwice, r.tally.repeated = r.sender.PossiblyTwice+n, r.tally.repeated+n
-		r.env.Incident(task.Incident{Code: task.CodeRestoreRepeated, Effect: task.Repeated, Records: n,
-			Text: fmt.Sprintf("after the restore, records are sent to topic %s again, because %s", s.topic.target, cause)})
+		r.env.Incident(task.Incident{Code: code, Effect: task.Repeated, Records: n,
+			Text: fmt.Sprintf("after %s, records are sent to topic %s again, because %s", event, s.topic.target, cause)})
 	}
 	s.overlap, r.urgent = overlap{}, true
 	r.touch(s)
@@ -116,7 +124,7 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 		r.resend(s, unexplained, unmatched)
 		return nil
 	}
-	c := copies{seed: r.seed, clusters: r.Former, next: from, foreign: o.foreign, taken: s.written}
+	c := copies{seed: r.seed, clusters: r.Former, exclusive: r.direction == up && exclusive(r.env.Config), next: from, foreign: o.foreign, taken: s.written}
 	if r.direction == down {
 		c.clusters = []string{r.RemoteCluster}
 	}
@@ -173,11 +181,13 @@ func (r *runner) infer(ctx context.Context, s *stream, gained int64, shared bool
 	if p == nil {
 		return nil
 	}
-	switch l := r.askTarget(ctx, s, newest.timestamp); {
-	case l.Err != nil && !delivery.Withheld(l.Err):
-		return l.Err
-	case p.visited == 0 && p.to.Offset > s.At.Offset,
-		l.Err == nil && p.visited > 0 && last == newest.timestamp && newest == mark{l.Offset, l.Found}:
+	// Several records can have the newest timestamp. Another producer's in their place has a later one.
+	l, later := r.askTarget(ctx, s, newest.timestamp), r.askTarget(ctx, s, newest.timestamp+1)
+	matches := last == newest.timestamp && newest == mark{l.Offset, l.Found} && (later.Offset < 0 || later.Offset >= next)
+	switch err := cmp.Or(l.Err, later.Err); {
+	case err != nil && !delivery.Withheld(err):
+		return err
+	case p.visited == 0 && p.to.Offset > s.At.Offset, err == nil && p.visited > 0 && matches:
 		r.skip(s, p, next)
 	default:
 		r.resend(s, gained, unreadable)
@@ -202,6 +212,8 @@ func (r *runner) visit(ctx context.Context, s *stream, f func(int64, *delivery.R
 
 // skip moves a stream past records that the target has below the offset written.
 func (r *runner) skip(s *stream, p *piece, written int64) {
-	s.written, s.overlap, r.Sent = written, overlap{end: s.overlap.end}, r.Sent+p.visited
+	if s.written, s.overlap = written, (overlap{end: s.overlap.end}); !r.refilling(s) {
+		r.Sent += p.visited
+	}
 	r.pass(s, p, task.Outcome{Delivered: p.visited})
 }

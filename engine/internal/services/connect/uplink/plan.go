@@ -266,6 +266,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 	flights, bytes := make([]*delivery.Flight, len(streams)), 0
 	for i, s := range streams {
 		flights[i], bytes = s.flight, bytes+len(s.flight.Data)
+		s.flight.Patience = max(s.flight.Patience, min(r.lastRound, patienceFor(len(s.flight.Data))))
 	}
 	if r.dirty || r.sender.PossiblyTwice != r.PossiblyTwice {
 		if err := r.commit(ctx, bytes); err != nil {
@@ -279,6 +280,9 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		began := time.Now()
 		r.sender.Send(ctx, flights)
 		took = time.Since(began)
+		if r.direction == down {
+			_ = r.refreshTargets(ctx, streams) // otherwise the epochs from before the request apply
+		}
 	})
 	inRound := map[*stream]bool{}
 	for _, s := range streams {
@@ -297,6 +301,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		requests := min((bytes+requestBytes-1)/requestBytes, r.target.Connections)
 		r.requestBytes = resize(r.requestBytes, bytes/requests, took)
 		r.ceiling.succeeded()
+		r.lastRound = took.Truncate(2 * requestTime)
 	}
 	r.weigh(ctx, streams, took)
 	for _, s := range streams {

@@ -3,6 +3,7 @@ package uplink
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/plural"
@@ -43,6 +44,12 @@ func (r *runner) repair(ctx context.Context) {
 		if res.Moved {
 			r.source.forget(s)
 			s.end = s.Latest
+		}
+		if res.Moved && s.refill != nil {
+			s.refill.restartAt(s.checkpoint(s.written), time.Now())
+		}
+		if res.Rewound { // the following offsets have new records
+			s.overlap = overlap{}
 		}
 		if res.Cause != "" {
 			r.noteHarm(res.Harm)

@@ -35,7 +35,7 @@ func (r *runner) loadRestore() {
 	}
 	for _, t := range r.topics {
 		for _, s := range t.streams {
-			if s.flight != nil {
+			if s.refill = nil; s.flight != nil {
 				s.written, s.flight, s.piece = s.flight.End, nil, nil
 			}
 		}
@@ -61,6 +61,9 @@ func (r *runner) mapRestored(ctx context.Context) error {
 	for _, s := range streams {
 		if s.topic.id = s.topic.streams[0].TopicID; s.At.Offset < s.Latest {
 			s.overlap.end = s.Latest
+		}
+		if _, listed := r.restored.Topics[s.topic.name]; !listed { // the overlap can include new records
+			s.written = unknownOffset
 		}
 	}
 	return nil

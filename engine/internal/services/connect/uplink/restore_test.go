@@ -42,6 +42,8 @@ func (s *scene) restoreEdge(state *tasktest.State, end int) {
 type disaster struct {
 	delivered                                  int
 	writeOnly, shared, appendTime, old, latest bool
+	// followed means that another producer writes after the original's last record.
+	followed bool
 	// from is where the restored link starts to send, and counted how many repeats it reports.
 	from, counted int
 }
@@ -72,6 +74,10 @@ func (d disaster) run(t *testing.T, s *scene) {
 	l = s.start(state.TakeOver(), nil)
 	l.await(sent(d.delivered))
 	l.shutDown()
+	if want = append(want, values[100:d.delivered]...); d.followed {
+		s.center.produce(s.target, "other")
+		want = append(want, "other")
+	}
 	if write(d.delivered, 1000); d.old {
 		backup = &tasktest.State{}
 	}
@@ -83,7 +89,7 @@ func (d disaster) run(t *testing.T, s *scene) {
 
 	l = s.start(backup, config)
 	st := l.await(func(st status) bool { return st.Sent >= 1100 || d.latest && st.Sent >= 100 })
-	s.center.want(s.target, slices.Concat(want, values[100:d.delivered], values[d.from:])...)
+	s.center.want(s.target, slices.Concat(want, values[d.from:])...)
 	if st.PossiblyTwice != int64(d.counted) || tasktest.Incidents(l.env)[task.CodeRestoreRepeated].Records != st.PossiblyTwice ||
 		(len(st.findings) == 1) != (d.counted > 0 || d.latest) || backup.Get(task.RestoredKey) != nil {
 		t.Errorf("the status is %+v", st)
@@ -99,6 +105,8 @@ func TestRestore(t *testing.T) {
 		"write-only":        disaster{delivered: 700, from: 700, writeOnly: true}.run,
 		"write-only-beyond": disaster{delivered: 1050, from: 1000, writeOnly: true}.run,
 		"write-only-shared": disaster{delivered: 700, counted: 701, writeOnly: true, shared: true}.run,
+		"followed":          disaster{delivered: 702, from: 702, followed: true}.run,
+		"write-only-follow": disaster{delivered: 702, counted: 703, writeOnly: true, followed: true}.run,
 		"old-backup":        disaster{delivered: 700, counted: 700, old: true}.run,
 		"old-beyond":        disaster{delivered: 1050, counted: 1000, old: true}.run,
 		"old-latest":        disaster{delivered: 700, from: 1000, old: true, latest: true}.run,

@@ -63,6 +63,8 @@ type runner struct {
 	ceiling      ceiling
 	turn         uint64
 	tally        tally
+	// lastRound is about how long the last successful round took. The next one gets that much more time.
+	lastRound time.Duration
 
 	garbage heap.Early
 }
@@ -222,6 +224,9 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 		r.pollDue, r.polled = false, time.Now()
 		r.source.poll(ctx, r.byUrgency((*stream).readable))
 	}
+	if r.direction == down {
+		r.checkTargets(ctx)
+	}
 	r.publish()
 	return r.transfer(ctx)
 }
@@ -240,7 +245,9 @@ func (r *runner) follow(ctx context.Context) {
 	}
 }
 
-func (s *stream) waiting() bool { return !s.retryAt.IsZero() && time.Now().Before(s.retryAt) }
+func (s *stream) waiting() bool {
+	return !s.retryAt.IsZero() && time.Now().Before(s.retryAt) || s.refill != nil && s.refill.blocked
+}
 
 // readable reports whether the stream has a position that its leader can serve, and whether it
 // is its turn.

@@ -32,6 +32,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		if s.trial.next(); p.to.Offset >= s.trial.splitEnd {
 			s.acquit()
 		}
+		r.trackDelivery(s)
 		s.flight, s.piece, s.written = nil, nil, f.After
 		r.delivered(s, p)
 		return nil

@@ -75,10 +75,11 @@ type chunk struct {
 	Rows     [][]int64 `json:"rows"`
 	// Proofs has reader.Cursor.Proof for each row. Older releases drop it.
 	Proofs [][]int64 `json:"proofs,omitempty"`
-	// They also drop stream.written and overlap.end of each row, and merge.before.
-	Written  []int64       `json:"written,omitempty"`
-	Overlaps map[int]int64 `json:"overlaps,omitempty"`
-	Before   int           `json:"before,omitempty"`
+	// They also drop stream.written, overlap.end and refill of each row, and merge.before.
+	Written  []int64         `json:"written,omitempty"`
+	Overlaps map[int]int64   `json:"overlaps,omitempty"`
+	Refills  map[int]*refill `json:"refills,omitempty"`
+	Before   int             `json:"before,omitempty"`
 }
 
 // state is the durable state of a task, and what the task attaches to it.
@@ -122,6 +123,8 @@ type stream struct {
 	// ones, or unknownOffset.
 	written int64
 	overlap overlap
+	// refill is nil until a downlink has delivered a batch to the target partition.
+	refill *refill
 	// flight, if not nil, holds the records of piece, which begins at the position At.
 	flight *delivery.Flight
 	piece  *piece
@@ -231,6 +234,9 @@ func (st *state) loadChunk(key string, value []byte) error {
 		}
 		s := t.streams[n*chunkPartitions+i]
 		s.load(row, proof)
+		if s.refill = c.Refills[i]; s.refill != nil {
+			s.refill.restartAt(s.refill.Flushed, time.Now())
+		}
 		if s.overlap.end = c.Overlaps[i]; i < len(c.Written) {
 			s.written = c.Written[i]
 		} else if s.partition >= 0 {
@@ -298,10 +304,13 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 		if !slices.ContainsFunc(streams, func(s *stream) bool { return s.dirty }) {
 			continue
 		}
-		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Overlaps: map[int]int64{}, Before: t.merge.before}
+		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Before: t.merge.before}
 		for i, s := range streams {
 			if c.Written = append(c.Written, s.written); s.overlap.end > 0 {
 				c.Overlaps[i] = s.overlap.end
+			}
+			if s.refill != nil {
+				c.Refills[i] = s.refill
 			}
 			c.Rows, c.Proofs, s.dirty = append(c.Rows, s.row()), append(c.Proofs, s.Proof()), false
 		}

@@ -47,7 +47,7 @@ func (r *runner) rename(t *topic) {
 func (r *runner) unassign(t *topic) {
 	for _, s := range t.streams {
 		if s.partition >= 0 {
-			s.partition, s.written = -1, 0
+			s.partition, s.written, s.refill = -1, 0, nil
 		}
 	}
 	t.merge.turns = nil

@@ -20,6 +20,8 @@ const (
 	slowestRate  = 500
 )
 
+func patienceFor(bytes int) time.Duration { return time.Duration(bytes/slowestRate) * time.Second }
+
 // trial is the evidence against a stream's batch. A peer.Judge weighs it.
 type trial struct {
 	judge peer.Judge
@@ -71,7 +73,7 @@ func (r *runner) weigh(ctx context.Context, streams []*stream, took time.Duratio
 		}
 		t.unanswered, t.cause, t.judge.ExtraProbes = t.unanswered+1, f.Err, extraProbes
 		if errors.Is(f.Err, kafkaclient.ErrStalled) {
-			f.Patience = min(2*f.Patience+patienceStep, time.Duration(f.RequestBytes/slowestRate)*time.Second)
+			f.Patience = min(2*f.Patience+patienceStep, patienceFor(f.RequestBytes))
 		}
 		if t.unanswered > 1 && f.RequestBytes > len(f.Data) {
 			r.ceiling.lower(f.RequestBytes)
