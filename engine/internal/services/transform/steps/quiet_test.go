@@ -99,3 +99,14 @@ func TestOneWrongClockAmongLiveReadings(t *testing.T) {
 		}
 	}
 }
+
+// A held window would make the order of the output depend on the node's clock.
+func TestIrregularReadingsHoldNoWindow(t *testing.T) {
+	random, p, now := rand.New(rand.NewPCG(1, 0)), start(t, neverIdle(10, ""), Env{}), 1000*morning
+	for i := range 5000 {
+		now += int64(2500 * random.ExpFloat64())
+		if process(p, record("k", now, `{}`)); p.Waiting() {
+			t.Fatalf("reading %d holds a window", i)
+		}
+	}
+}

@@ -26,6 +26,8 @@ const (
 	paceRecords = 4
 	// jitter is a difference between two times that suggests no wrong clock, whatever the pace.
 	jitter = 60_000
+	// pauseIntervals is the length of an ordinary pause in irregular data, as a multiple of the pace.
+	pauseIntervals = 10
 	// awaitedWindows is how many windows a timeline may lag, and still be waited for.
 	awaitedWindows = 8
 	// distant is a difference between two timelines that the step does not wait out.
@@ -75,6 +77,9 @@ func (g tumbling) watermark(t int64) int64 { return floorTo(t-g.grace, g.size) }
 func (g tumbling) near(l *timeline, t int64) bool {
 	if t <= l.latest {
 		return l.latest-t <= g.grace+max(jitter, 3*l.pace)
+	}
+	if t-l.latest <= min(jitter, pauseIntervals*l.pace) {
+		return true
 	}
 	skipped := g.watermark(t) - l.latest
 	return skipped <= g.size && (t-l.latest <= g.grace+max(jitter, 3*l.pace) || !l.paced() && skipped <= 0)
