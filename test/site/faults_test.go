@@ -211,7 +211,9 @@ func (s *site) fillDisks(st step) {
 				n.Disk.Free()
 			}
 			s.mayHarm("cloud", ledger.Dropped, "input-deleted", bulk.recent())
-			s.mayRestart()
 		})
+		s.advance()
+		s.interrupted(connectors...) // the quorum can fail too while the disks are full
+		s.mayRestart()
 	})
 }

@@ -18,7 +18,7 @@ import (
 var (
 	firstSeed = flag.Uint64("site.seed", 1, "the first seed")
 	seedCount = flag.Uint64("site.seeds", 1, "the number of seeds")
-	parallel  = flag.Int("site.parallel", 7, "how many seeds run at once")
+	parallel  = flag.Int("site.parallel", 5, "how many seeds run at once")
 	only      = flag.String("site.faults", "", "run only these steps of a schedule, with commas between")
 )
 
