@@ -24,7 +24,7 @@ func TestPatientWriterContinuesWhileThePeerAcknowledges(t *testing.T) {
 			<-greeting
 			var got bytes.Buffer
 			reads := 0
-			w := NewWriter(server, Config{StallTimeout: 300 * time.Millisecond, Patient: func() bool {
+			w := NewWriter(server, Config{StallTimeout: 300 * time.Millisecond, AllowSlow: func() bool {
 				if reads++; reads <= 8 {
 					_ = client.SetReadDeadline(time.Now().Add(time.Second))
 					_, _ = io.CopyN(&got, client, step) // the socket buffers may hold less

@@ -55,9 +55,9 @@ type Config struct {
 	// connection that is not plain TCP, such as TLS, it is the timeout for writing each 128 KiB
 	// chunk. Zero means no limit.
 	StallTimeout time.Duration
-	// Patient, if not nil, is called when StallTimeout expires although the peer still acknowledges
+	// AllowSlow, if not nil, is called when StallTimeout expires although the peer still acknowledges
 	// data, as on a slow link. If it returns true, the timeout restarts.
-	Patient func() bool
+	AllowSlow func() bool
 	// SendfileMin, if not 0, overrides the package's default minimum length for sendfile.
 	SendfileMin int64
 	// Counters, if not nil, receives the Writer's statistics. Many Writers may share one Counters.
@@ -120,7 +120,7 @@ func NewWriter(conn net.Conn, cfg Config) *Writer {
 	}
 	w := &Writer{conn: conn, records: recordsOf(conn), cfg: cfg}
 	w.raw.w = w
-	if w.records != nil && cfg.Patient != nil {
+	if w.records != nil && cfg.AllowSlow != nil {
 		w.records.resume = w.resume
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
@@ -329,11 +329,11 @@ func (w *Writer) writePiece(b []byte) (int, error) {
 // socket becomes writable only once much of its buffer is free, so writes alone do not show progress.
 func (w *Writer) resume(err error) bool {
 	const progressMin = 4 << 10
-	if w.cfg.Patient == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
+	if w.cfg.AllowSlow == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
 	}
 	info := tcpInfo(w.conn)
-	return info != nil && info.Bytes_acked-w.acked.Swap(info.Bytes_acked) >= progressMin && w.cfg.Patient() &&
+	return info != nil && info.Bytes_acked-w.acked.Swap(info.Bytes_acked) >= progressMin && w.cfg.AllowSlow() &&
 		w.conn.SetWriteDeadline(w.cfg.Now().Add(w.cfg.StallTimeout)) == nil
 }
 

@@ -29,7 +29,7 @@ type conn struct {
 	server     *Server
 	listener   *listener
 	net        net.Conn
-	input      patientReader // beneath reader
+	input      frameReader // beneath reader
 	reader     *bufio.Reader
 	writer     *sockio.Writer
 	clientAddr netip.Addr
@@ -80,11 +80,11 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 	}
 	c := &conn{
 		server: s, listener: l, net: nc, broker: -1,
-		writer: sockio.NewWriter(nc, sockio.Config{StallTimeout: s.limits.StallTimeout, Patient: s.budget.uncontended, Counters: &s.sent}),
+		writer: sockio.NewWriter(nc, sockio.Config{StallTimeout: s.limits.StallTimeout, AllowSlow: s.budget.uncontended, Counters: &s.sent}),
 		work:   make(chan struct{}, 1),
 		moved:  make(chan struct{}, 1),
 	}
-	c.input = patientReader{conn: c, from: input}
+	c.input = frameReader{conn: c, from: input}
 	c.reader = bufio.NewReaderSize(&c.input, readerBytes)
 	c.producers, c.login.mechanisms = s.deps.trackProducers(), l.config.Login
 	c.ctx, c.cancel = context.WithCancel(s.ctx)

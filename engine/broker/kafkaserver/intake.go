@@ -84,16 +84,16 @@ func (c *conn) expect(length int) {
 	}
 }
 
-// patientReader extends the deadline of a frame that keeps arriving, so that a slow link can carry a
+// frameReader extends the deadline of a frame that keeps arriving, so that a slow link can carry a
 // large record. The deadline protects the memory budget, so it stands if a request waits for memory.
-type patientReader struct {
+type frameReader struct {
 	conn     *conn
 	from     io.Reader
 	inFrame  bool
 	received int // since the deadline was set
 }
 
-func (p *patientReader) Read(b []byte) (int, error) {
+func (p *frameReader) Read(b []byte) (int, error) {
 	const progressMin = 4 << 10
 	for c := p.conn; ; p.received = 0 {
 		n, err := p.from.Read(b)

@@ -30,7 +30,7 @@ func TestSlowFrame(t *testing.T) {
 			if test.stopped {
 				time.AfterFunc(10*time.Second, c.stop)
 			}
-			c.input = patientReader{conn: c, from: near}
+			c.input = frameReader{conn: c, from: near}
 			c.reader = bufio.NewReader(&c.input)
 			go func() {
 				defer near.Close()

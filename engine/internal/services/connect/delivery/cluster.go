@@ -143,7 +143,7 @@ func (c *Cluster) pack(flights []*Flight) (requests []*request) {
 			at, requests = len(requests), append(requests, &request{broker: broker, closed: f.Alone})
 		}
 		r := requests[at]
-		r.batches, r.flights = append(r.batches, kafkaclient.Batch{Partition: f.Partition, Data: f.Data, Patience: f.Patience}), append(r.flights, i)
+		r.batches, r.flights = append(r.batches, kafkaclient.Batch{Partition: f.Partition, Data: f.Data, ExtraTime: f.ExtraTime}), append(r.flights, i)
 		r.bytes, r.records, r.payload = r.bytes+size, r.records+int(f.Count), r.payload+len(f.Data)
 	}
 	return requests

@@ -29,7 +29,7 @@ func (c *Cluster) Probe(ctx context.Context, f *Flight) bool {
 		return false
 	}
 	send := func(data []byte) error {
-		b := kafkaclient.Batch{Partition: kafkaclient.Partition{Topic: f.Topic, Index: math.MaxInt32}, Data: data, Patience: f.Patience}
+		b := kafkaclient.Batch{Partition: kafkaclient.Partition{Topic: f.Topic, Index: math.MaxInt32}, Data: data, ExtraTime: f.ExtraTime}
 		return c.Client.Produce(ctx, c.topics[f.Topic].LeaderOf(f.Index).Broker, []kafkaclient.Batch{b}, false)[0].Err
 	}
 	var e Encoder

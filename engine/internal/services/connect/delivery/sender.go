@@ -47,9 +47,9 @@ type Flight struct {
 	Err error
 	// After is an offset of the target at or below all later batches, once this one is Delivered.
 	After int64
-	// Alone gives the batch a request of its own. Patience extends that request's timeout.
-	Alone    bool
-	Patience time.Duration
+	// Alone gives the batch a request of its own. ExtraTime extends that request's timeout.
+	Alone     bool
+	ExtraTime time.Duration
 	// RequestBytes is the size of all batches in the flight's last request.
 	RequestBytes int
 

@@ -1,5 +1,5 @@
 // Package dispatch sends a sink's records until each is delivered or is a dead letter. It carries
-// out the verdicts of peer.Judge for protocols that have no harmless request to probe with: the
+// out the verdicts of peer.Classifier for protocols that have no harmless request to probe with: the
 // probe is one of the waiting records, which is then skipped when its turn comes.
 //
 // A Dispatcher runs on the goroutine of sink.Target.Deliver, and starts none.
@@ -75,10 +75,10 @@ type Link struct {
 
 // Dispatcher sends the records of one task.
 type Dispatcher struct {
-	env   *task.Env
-	peer  *peer.Peer
-	link  Link
-	judge peer.Judge
+	env        *task.Env
+	peer       *peer.Peer
+	link       Link
+	classifier peer.Classifier
 
 	batches []*sink.Batch // of the current call of Deliver
 	ledger
@@ -131,7 +131,7 @@ func (d *Dispatcher) BytesLimit() int { return d.limit.bytes }
 func (d *Dispatcher) Send(ctx context.Context, items []Item) error {
 	j := &job{began: time.Now()}
 	err := d.send(ctx, j, items)
-	d.judge.Reset()
+	d.classifier.Reset()
 	d.limit.observe(j.largest, j.split && !j.blamed)
 	return err
 }
@@ -148,7 +148,7 @@ func (d *Dispatcher) send(ctx context.Context, j *job, items []Item) error {
 		sent := time.Now()
 		r, size := d.request(ctx, items, attempt), sizeOf(items)
 		if r.Signal == peer.Accepted {
-			d.judge.Succeeded(size)
+			d.classifier.Succeeded(size)
 			j.partAccepted, j.largest = true, max(j.largest, size.Bytes)
 			if d.Delivered(items...); t.failures > 0 {
 				d.acquit()
@@ -164,7 +164,7 @@ func (d *Dispatcher) send(ctx context.Context, j *job, items []Item) error {
 		if (r.Signal == peer.Rejected || r.Signal == peer.Unexplained) && d.postponeAgain(ctx, &t, items, r) {
 			return nil
 		}
-		switch verdict := d.judge.Failed(size, r.Signal); verdict {
+		switch verdict := d.classifier.Failed(size, r.Signal); verdict {
 		case peer.Split:
 			j.split = j.split || r.Signal == peer.Oversized || r.Signal == peer.Unexplained
 			if err := d.send(ctx, j, items[:len(items)/2]); err != nil {
@@ -205,7 +205,7 @@ func (d *Dispatcher) pause(ctx context.Context, t *trial, r Result) error {
 		return err
 	}
 	switch {
-	case !d.judge.Confirming():
+	case !d.classifier.Confirming():
 		if t.failures == 0 && r.Signal == peer.Rejected {
 			d.env.Log.Warn("the server rejects a record, and has accepted no other", "error", cmp.Or(r.Reason, r.Err))
 		}

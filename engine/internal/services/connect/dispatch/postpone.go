@@ -13,7 +13,7 @@ type postponedRecord struct {
 }
 
 func (d *Dispatcher) postpone(t *trial, x Item, r Result) bool {
-	if !d.setAside(x.Batch, x.Record, max(patience, restAfter(t.took)), r.Err) {
+	if !d.setAside(x.Batch, x.Record, max(probeAfter, restAfter(t.took)), r.Err) {
 		return false
 	}
 	delete(d.suspects, idOf(x))
@@ -29,7 +29,7 @@ func (d *Dispatcher) postponeAgain(ctx context.Context, t *trial, items []Item, 
 		return false
 	}
 	delete(d.postponed, idOf(items[0]))
-	t.partAccepted, t.began = p.routeWorks, time.Now().Add(-patience)
+	t.partAccepted, t.began = p.routeWorks, time.Now().Add(-probeAfter)
 	same, _ := d.waiting(ctx, t, items, p.route)
 	return len(same) == 0 && !p.routeWorks && d.postpone(t, items[0], r)
 }

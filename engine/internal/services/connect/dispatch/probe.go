@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// patience is how long an unexplained failure is only retried. Most are short outages, after which
+	// probeAfter is how long an unexplained failure is only retried. Most are short outages, after which
 	// the unchanged request keeps the order and its idempotency key.
-	patience = 10 * time.Second
+	probeAfter = 10 * time.Second
 	// A round of probes follows a failure at once, and is short, so that an outage seldom ends
 	// between the two. If it does, a record overtakes another.
 	roundProbesMax = 8
@@ -60,16 +60,16 @@ type trial struct {
 	restUntil time.Time     // no record is a probe before then
 }
 
-// probe tries to show that the server works, and tells the judge. It reports whether there is
+// probe tries to show that the server works, and tells the classifier. It reports whether there is
 // nothing to probe with, while other routes wait.
 func (d *Dispatcher) probe(ctx context.Context, t *trial, items []Item, r Result) (blocks bool) {
-	lasting := time.Since(t.began) >= patience
+	lasting := time.Since(t.began) >= probeAfter
 	if r.Signal == peer.Unexplained && (!d.impatient && !t.split && !lasting || time.Now().Before(t.restUntil)) {
 		return false
 	}
 	if id := idOf(items[0]); d.suspects[id] {
 		d.suspects[id] = len(items) > 1
-		d.judge.Probed(true)
+		d.classifier.Probed(true)
 		return false
 	}
 	b := items[0].Batch
@@ -80,7 +80,7 @@ func (d *Dispatcher) probe(ctx context.Context, t *trial, items []Item, r Result
 	// only if the status, or an accepted part of their request, also speaks against an outage.
 	route, supported := d.link.Route(b), r.Unprocessable || t.largest > 0
 	if supported && d.onlyEmpty[route] && d.acceptsEmpty(ctx, b, r) {
-		d.judge.Probed(true)
+		d.classifier.Probed(true)
 		return false
 	}
 	same, others := d.waiting(ctx, t, items, route)
@@ -88,10 +88,10 @@ func (d *Dispatcher) probe(ctx context.Context, t *trial, items []Item, r Result
 	case len(same) > 0:
 		works := d.sendProbes(ctx, t, same, lasting && r.Signal == peer.Rejected) || supported && d.acceptsEmpty(ctx, b, r)
 		t.partAccepted = t.partAccepted && works
-		d.judge.Probed(works)
+		d.classifier.Probed(works)
 	case t.partAccepted, (supported || lasting && !d.onlyEmpty[route]) && d.acceptsEmpty(ctx, b, r):
 		t.partAccepted = false
-		d.judge.Probed(true)
+		d.classifier.Probed(true)
 	default:
 		return lasting && len(items) == 1 && (others || len(d.postponed) > 0)
 	}
@@ -121,7 +121,7 @@ func (d *Dispatcher) mayProbe(ctx context.Context, t *trial, b *sink.Batch, r Re
 // records.
 func (d *Dispatcher) waiting(ctx context.Context, t *trial, items []Item, route string) (same []Item, others bool) {
 	first, enough := items[0], t.next+roundProbesMax
-	if time.Since(t.began) >= patience {
+	if time.Since(t.began) >= probeAfter {
 		enough = t.searched + searchProbesMax
 	}
 	add := func(batches []*sink.Batch) {

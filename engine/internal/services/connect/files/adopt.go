@@ -98,7 +98,7 @@ func (r *follower) adopt(c *candidate, l *listing, relatives []*file, atEnd bool
 }
 
 // isCopy reports whether a file only repeats the start of another, and its name or its age suggests
-// that it is a copy. It is judged again when it grows, so a log that begins like another is read whole.
+// that it is a copy. It is compared again when it grows, so a log that begins like another is read whole.
 func (r *follower) isCopy(c *candidate, opened *content, l *listing, now time.Duration) bool {
 	head, err := opened.read(0, markBytes)
 	if len(head) == 0 {

@@ -53,8 +53,8 @@ func bulkItems(body string, records int) []reply {
 	return items
 }
 
-// judgeErrors returns the result of a request whose 2xx response reports errors.
-func (s *sender) judgeErrors(items []dispatch.Item, response reply) (result dispatch.Result) {
+// classifyErrors returns the result of a request whose 2xx response reports errors.
+func (s *sender) classifyErrors(items []dispatch.Item, response reply) (result dispatch.Result) {
 	stored := make([]bool, len(items))
 	for i, item := range bulkItems(response.body, len(items)) {
 		if stored[i] = item.status/100 == 2; !stored[i] && result.Err == nil {

@@ -144,7 +144,7 @@ func (s *sender) send(ctx context.Context, items []dispatch.Item, a dispatch.Att
 	switch {
 	case r.Signal == peer.Accepted:
 		if s.took = time.Since(began); reportsErrors(response.body) {
-			r = s.judgeErrors(items, response)
+			r = s.classifyErrors(items, response)
 		}
 	case response.status == http.StatusConflict && (a.Unsettled || resent) && a.Age < max(runningTimeouts*timeout, time.Minute):
 		r.Signal = peer.Unavailable // as the IETF's draft for Idempotency-Key has it

@@ -75,10 +75,10 @@ func TestOnlyALackOfProgressIsATimeout(t *testing.T) {
 	})
 }
 
-func TestPatienceExtendsTheTimeout(t *testing.T) {
+func TestExtraTimeExtendsTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := fakeBroker(t, 0, func(int32) []byte { return nil }), time.Now()
-		err := c.Produce(t.Context(), AnyBroker, []Batch{{Patience: time.Minute}}, false)[0].Err
+		err := c.Produce(t.Context(), AnyBroker, []Batch{{ExtraTime: time.Minute}}, false)[0].Err
 		if took := time.Since(began); !errors.Is(err, ErrStalled) || took < 90*time.Second || took > 2*time.Minute {
 			t.Errorf("the request ends after %v: %v", took, err)
 		}

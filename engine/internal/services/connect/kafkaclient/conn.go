@@ -47,8 +47,8 @@ type call struct {
 	body [][]byte
 	// wait is how long the broker may hold the request back on purpose.
 	wait time.Duration
-	// patience is added to Config.Stall.
-	patience time.Duration
+	// extraTime is added to Config.Stall.
+	extraTime time.Duration
 	// buffer, if not nil, is reused for the response.
 	buffer *[]byte
 	// bytesMax limits the response. Zero means limits.UplinkResponseBytesMax.
@@ -183,7 +183,7 @@ func (cn *conn) exchange(ctx context.Context, c call) (kmsg.Response, error) {
 		}
 		c.req.SetVersion(high)
 	}
-	end := cn.guard(ctx, c.wait, cn.cfg.Stall+c.patience)
+	end := cn.guard(ctx, c.wait, cn.cfg.Stall+c.extraTime)
 	var frame []byte
 	err := cn.write(c)
 	if err == nil {

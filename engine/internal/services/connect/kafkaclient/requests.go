@@ -32,8 +32,8 @@ type Partition struct {
 type Batch struct {
 	Partition
 	Data []byte
-	// Patience is added to the time for which the request may make no progress.
-	Patience time.Duration
+	// ExtraTime is added to the time for which the request may make no progress.
+	ExtraTime time.Duration
 }
 
 // Ack is the result of producing a batch.
@@ -60,7 +60,7 @@ func (c *Client) Supports(ctx context.Context, key kmsg.Key, version int16) (boo
 func (c *Client) Produce(ctx context.Context, broker int32, batches []Batch, explain bool) []Ack {
 	request := call{req: kmsg.NewPtrProduceRequest(), versionMax: 7, body: produceBody(batches, c.cfg.Stall*2/3), bytesMax: produceResponseBytesMax}
 	for _, b := range batches {
-		request.patience = max(request.patience, b.Patience)
+		request.extraTime = max(request.extraTime, b.ExtraTime)
 	}
 	if explain {
 		request.versionMax = 8
@@ -125,8 +125,8 @@ type Fetch struct {
 	BytesMax, PartitionBytesMax int
 	Wait                        time.Duration
 	Committed                   bool
-	// Patience is added to the time for which the request may make no progress.
-	Patience time.Duration
+	// ExtraTime is added to the time for which the request may make no progress.
+	ExtraTime time.Duration
 	// ResponseBytesMax, if not zero, replaces Config.ResponseBytesMax.
 	ResponseBytesMax int
 	// Buffer, if not nil, is reused for the response. The records are then valid until its next use.
@@ -146,7 +146,7 @@ func (c *Client) Fetch(ctx context.Context, broker int32, f Fetch) ([]*kmsg.Fetc
 	if f.Committed {
 		req.IsolationLevel = 1
 	}
-	request, index := call{req: req, wait: f.Wait, patience: f.Patience, buffer: f.Buffer, bytesMax: cmp.Or(f.ResponseBytesMax, c.cfg.ResponseBytesMax)}, map[key]int{}
+	request, index := call{req: req, wait: f.Wait, extraTime: f.ExtraTime, buffer: f.Buffer, bytesMax: cmp.Or(f.ResponseBytesMax, c.cfg.ResponseBytesMax)}, map[key]int{}
 	for _, reads := range GroupBy(f.Reads, func(r Read) string { return r.Topic }) {
 		topic := kmsg.FetchRequestTopic{Topic: reads[0].Topic, TopicID: reads[0].TopicID}
 		if topic.TopicID == [16]byte{} {

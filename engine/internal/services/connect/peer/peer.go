@@ -1,5 +1,5 @@
 // Package peer is a connector's view of a remote server. It dials with the task's meters and
-// through its proxy, judges failed requests, and keeps track of an outage for the backoff and the
+// through its proxy, classifies failed requests, and keeps track of an outage for the backoff and the
 // status. It starts no goroutine.
 package peer
 

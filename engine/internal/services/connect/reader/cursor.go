@@ -34,8 +34,8 @@ type Cursor struct {
 	head      head
 	headFinal bool
 	sizes     sizes
-	// patience extends the timeout of the next fetch over a metered link.
-	patience time.Duration
+	// extraTime extends the timeout of the next fetch over a metered link.
+	extraTime time.Duration
 }
 
 // NewCursor returns a cursor that is not readable until Follow and Reader.Repair have been called.

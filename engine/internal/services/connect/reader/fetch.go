@@ -16,7 +16,7 @@ import (
 )
 
 // Each timeout gives the next fetch more time, until that suffices for 1 MB at 500 bytes per second.
-const patienceStep, patienceMax = 30 * time.Second, 2000 * time.Second
+const extraTimeStep, extraTimeMax = 30 * time.Second, 2000 * time.Second
 
 // Request describes a fetch.
 type Request struct {
@@ -185,7 +185,7 @@ func (r *Reader[P]) prepare(partitions []P, q Request) *Watch[P] {
 		read := p.base().readAt(p.Unread())
 		if r.Metered {
 			read.BytesMax = r.thrift.limit(p.base().sizes, q.Bytes)
-			w.request.Patience = max(w.request.Patience, p.base().patience)
+			w.request.ExtraTime = max(w.request.ExtraTime, p.base().extraTime)
 		}
 		w.request.Reads = append(w.request.Reads, read)
 	}
@@ -198,7 +198,7 @@ func (r *Reader[P]) accept(w *Watch[P], i int) Result[P] {
 		res.Err = kerr.ErrorForCode(w.responses[i].ErrorCode)
 	}
 	if errors.Is(res.Err, kafkaclient.ErrStalled) { // a gateway may pass on only whole responses
-		c.patience = min(2*c.patience+patienceStep, patienceMax)
+		c.extraTime = min(2*c.extraTime+extraTimeStep, extraTimeMax)
 	}
 	if res.Err != nil || w.responses[i] == nil {
 		c.outOfRange = c.outOfRange || errors.Is(res.Err, kerr.OffsetOutOfRange)
@@ -209,9 +209,9 @@ func (r *Reader[P]) accept(w *Watch[P], i int) Result[P] {
 		c.Latest = res.Response.HighWatermark
 	}
 	if res.Offset >= c.Latest {
-		c.patience = 0
+		c.extraTime = 0
 	} else if len(res.Response.RecordBatches) > 0 {
-		c.patience = min(c.patience, w.took)
+		c.extraTime = min(c.extraTime, w.took)
 	}
 	if r.Metered {
 		r.thrift.observe(&c.sizes, res.Response.RecordBatches, w.request.BytesMax)

@@ -266,7 +266,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 	flights, bytes := make([]*delivery.Flight, len(streams)), 0
 	for i, s := range streams {
 		flights[i], bytes = s.flight, bytes+len(s.flight.Data)
-		s.flight.Patience = max(s.flight.Patience, min(r.lastRound, patienceFor(len(s.flight.Data))))
+		s.flight.ExtraTime = max(s.flight.ExtraTime, min(r.lastRound, extraTimeFor(len(s.flight.Data))))
 	}
 	if r.dirty || r.sender.PossiblyTwice != r.PossiblyTwice {
 		if err := r.commit(ctx, bytes); err != nil {

@@ -28,7 +28,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		r.targetFailed(s, f.Err)
 		return nil
 	case delivery.Delivered:
-		s.trial.judge.Succeeded(requestOf(f))
+		s.trial.classifier.Succeeded(requestOf(f))
 		if s.trial.next(); p.to.Offset >= s.trial.splitEnd {
 			s.acquit()
 		}
@@ -57,7 +57,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		r.targetFailed(s, f.Err)
 	case refusal == delivery.BadTimestamp && r.narrowWindow(s, p, f.Err):
 	default:
-		return r.reject(ctx, s, f, p, s.trial.judge.Failed(requestOf(f), signalOf(f.Err)))
+		return r.reject(ctx, s, f, p, s.trial.classifier.Failed(requestOf(f), signalOf(f.Err)))
 	}
 	return nil
 }

@@ -16,15 +16,15 @@ const (
 	extraProbes = 2
 	// A proxy's buffer hides the progress of a request. So each timeout gives the next attempt more
 	// time, until that suffices for slowestRate bytes per second.
-	patienceStep = 30 * time.Second
-	slowestRate  = 500
+	extraTimeStep = 30 * time.Second
+	slowestRate   = 500
 )
 
-func patienceFor(bytes int) time.Duration { return time.Duration(bytes/slowestRate) * time.Second }
+func extraTimeFor(bytes int) time.Duration { return time.Duration(bytes/slowestRate) * time.Second }
 
-// trial is the evidence against a stream's batch. A peer.Judge weighs it.
+// trial is the evidence against a stream's batch. A peer.Classifier weighs it.
 type trial struct {
-	judge peer.Judge
+	classifier peer.Classifier
 	// verdict is applied once the target has been asked whether the batch has arrived after all.
 	verdict peer.Verdict
 	// unanswered counts the requests in a row without a response, and cause is the last one's error.
@@ -52,13 +52,13 @@ func requestOf(f *delivery.Flight) peer.Request {
 
 // acquit discards the evidence against a stream's batch, after a sign of an outage.
 func (s *stream) acquit() {
-	s.trial.judge.Reset()
-	if s.trial = (trial{judge: s.trial.judge}); s.flight != nil {
-		s.flight.Alone, s.flight.Patience = false, 0
+	s.trial.classifier.Reset()
+	if s.trial = (trial{classifier: s.trial.classifier}); s.flight != nil {
+		s.flight.Alone, s.flight.ExtraTime = false, 0
 	}
 }
 
-// weigh passes the results of a round's requests to the judges. The first probe that fails stands for
+// weigh passes the results of a round's requests to the classifiers. The first probe that fails stands for
 // the rest, so that an outage does not cost a timeout for each partition.
 func (r *runner) weigh(ctx context.Context, streams []*stream, took time.Duration) {
 	probing := true
@@ -71,9 +71,9 @@ func (r *runner) weigh(ctx context.Context, streams []*stream, took time.Duratio
 			s.acquit()
 			continue
 		}
-		t.unanswered, t.cause, t.judge.ExtraProbes = t.unanswered+1, f.Err, extraProbes
+		t.unanswered, t.cause, t.classifier.ExtraProbes = t.unanswered+1, f.Err, extraProbes
 		if errors.Is(f.Err, kafkaclient.ErrStalled) {
-			f.Patience = min(2*f.Patience+patienceStep, patienceFor(f.RequestBytes))
+			f.ExtraTime = min(2*f.ExtraTime+extraTimeStep, extraTimeFor(f.RequestBytes))
 		}
 		if t.unanswered > 1 && f.RequestBytes > len(f.Data) {
 			r.ceiling.lower(f.RequestBytes)
@@ -86,18 +86,18 @@ func (r *runner) weigh(ctx context.Context, streams []*stream, took time.Duratio
 				signal = peer.Oversized
 			}
 		}
-		if t.verdict = t.judge.Failed(requestOf(f), signal); t.verdict == peer.Probe && alone {
+		if t.verdict = t.classifier.Failed(requestOf(f), signal); t.verdict == peer.Probe && alone {
 			probing = probing && r.target.Probe(ctx, f)
-			t.judge.Probed(probing)
+			t.classifier.Probed(probing)
 		}
-		if t.judge.Confirming() || t.condemned() {
+		if t.classifier.Confirming() || t.condemned() {
 			s.failures = min(s.failures, failuresShown-1)
 		}
 	}
 }
 
 // next begins the trial of the following batch.
-func (t *trial) next() { *t = trial{judge: t.judge, splitEnd: t.splitEnd} }
+func (t *trial) next() { *t = trial{classifier: t.classifier, splitEnd: t.splitEnd} }
 
 func (t *trial) condemned() bool { return t.verdict != peer.Retry && t.verdict != peer.Probe }
 

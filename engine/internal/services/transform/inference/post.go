@@ -51,9 +51,9 @@ type Client struct {
 
 // model is what the client has learned about one address.
 type model struct {
-	judge    peer.Judge
-	accepted []byte // a request that has succeeded
-	failing  []byte // the request that the judge's evidence is about
+	classifier peer.Classifier
+	accepted   []byte // a request that has succeeded
+	failing    []byte // the request that the classifier's evidence is about
 }
 
 // Origin returns the scheme, the host and the port of an HTTP address, or "" if it is invalid.
@@ -93,7 +93,7 @@ func (c *Client) Post(ctx context.Context, call steps.Call) ([]byte, error) {
 			return nil, &steps.Rejection{Reason: err.Error()}
 		case peer.Probe:
 			works := c.probe(ctx, call, m, signal)
-			if m.judge.Probed(works); !works {
+			if m.classifier.Probed(works); !works {
 				return nil, err
 			}
 		case peer.Retry:
@@ -110,7 +110,7 @@ func (c *Client) model(address string) *model {
 		c.models = map[string]*model{}
 	}
 	if c.models[address] == nil {
-		c.models[address] = &model{judge: peer.Judge{ExtraProbes: 1}}
+		c.models[address] = &model{classifier: peer.Classifier{ExtraProbes: 1}}
 	}
 	return c.models[address]
 }
@@ -119,7 +119,7 @@ func (m *model) succeeded(body []byte, size peer.Request) {
 	// A session that starts again repeats the requests before the failing one.
 	if m.failing == nil || bytes.Equal(body, m.failing) {
 		m.failing = nil
-		m.judge.Succeeded(size)
+		m.classifier.Succeeded(size)
 	}
 	if m.accepted == nil || len(body) <= max(len(m.accepted), probeBytes) {
 		m.accepted = body
@@ -129,9 +129,9 @@ func (m *model) succeeded(body []byte, size peer.Request) {
 func (m *model) failed(body []byte, size peer.Request, signal peer.Signal) peer.Verdict {
 	if !bytes.Equal(body, m.failing) {
 		m.failing = body
-		m.judge.Reset()
+		m.classifier.Reset()
 	}
-	return m.judge.Failed(size, signal)
+	return m.classifier.Failed(size, signal)
 }
 
 // probe reports whether the model works for other input: an earlier request, or else a made-up one.

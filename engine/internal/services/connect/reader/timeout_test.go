@@ -26,8 +26,8 @@ func TestTimeoutsGiveAFetchMoreTime(t *testing.T) {
 		w := r.prepare(cursors, Request{Bytes: 1000})
 		w.responses, w.err, w.took = []*kmsg.FetchResponseTopicPartition{&step.response}, step.err, time.Minute
 		r.accept(w, 0)
-		if got := r.prepare(cursors, Request{Bytes: 1000}).request.Patience; got != step.want {
-			t.Errorf("step %d: the patience is %v, want %v", i, got, step.want)
+		if got := r.prepare(cursors, Request{Bytes: 1000}).request.ExtraTime; got != step.want {
+			t.Errorf("step %d: the extra time is %v, want %v", i, got, step.want)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package peer
 
 // Signal is what the result of a request says about its records. Each protocol maps its statuses
-// and errors to signals, and a Judge decides what follows from them.
+// and errors to signals, and a Classifier decides what follows from them.
 type Signal uint8
 
 // The signals.
@@ -28,7 +28,7 @@ type Verdict uint8
 const (
 	// Retry means to send the same request again after a backoff.
 	Retry Verdict = iota
-	// Probe means to send another, small request at once, to pass its result to Judge.Probed, and
+	// Probe means to send another, small request at once, to pass its result to Classifier.Probed, and
 	// then to retry. Without such a request, it is the same as Retry.
 	Probe
 	// Split means to send the records in smaller requests.
@@ -55,7 +55,7 @@ const (
 	largeBytes = 1 << 10
 )
 
-// Judge separates "this record is bad", "try later" and "too large for this link", for one sequence
+// Classifier separates "this record is bad", "try later" and "too large for this link", for one sequence
 // of requests. Unless the server names the cause, it blames a record only if:
 //
 //  1. the record has failed alone,
@@ -64,8 +64,8 @@ const (
 //
 // No probe succeeds during an outage, and the record succeeds after it, so an outage of any length
 // blames nothing. A server that fails at random can produce the pattern, so each sign of that makes
-// step 3 longer. A Judge is pure, and its zero value is ready.
-type Judge struct {
+// step 3 longer. A Classifier is pure, and its zero value is ready.
+type Classifier struct {
 	// ExtraProbes repeats steps 2 and 3. Set it where a probe has no side effect.
 	ExtraProbes int
 
@@ -77,72 +77,72 @@ type Judge struct {
 }
 
 // Succeeded records that the server has accepted the current request.
-func (j *Judge) Succeeded(r Request) {
-	if j.failures+j.probes > 0 {
-		j.doubt = min(j.doubt+doubtPerRecovery*(1+j.probes), doubtMax)
+func (c *Classifier) Succeeded(r Request) {
+	if c.failures+c.probes > 0 {
+		c.doubt = min(c.doubt+doubtPerRecovery*(1+c.probes), doubtMax)
 	} else {
-		j.doubt = max(j.doubt-1, 0)
+		c.doubt = max(c.doubt-1, 0)
 	}
-	j.failures, j.probes, j.largest = 0, 0, max(j.largest, r.Bytes)
+	c.failures, c.probes, c.largest = 0, 0, max(c.largest, r.Bytes)
 }
 
 // Failed records a failure of the current request. After Retry and Probe, the next call must be
 // about the same records.
-func (j *Judge) Failed(r Request, s Signal) Verdict {
+func (c *Classifier) Failed(r Request, s Signal) Verdict {
 	if s == Unavailable {
-		j.Reset()
+		c.Reset()
 		return Retry
 	}
 	several := r.Records > 1
-	if s == Invalid || s == Oversized || several && (s == Rejected || j.searching || j.probes > 0) {
-		return j.conclude(r, s)
+	if s == Invalid || s == Oversized || several && (s == Rejected || c.searching || c.probes > 0) {
+		return c.conclude(r, s)
 	}
-	switch j.failures++; {
-	case j.failures < j.failuresNeeded(s):
+	switch c.failures++; {
+	case c.failures < c.failuresNeeded(s):
 		return Retry
-	case j.probes <= j.ExtraProbes:
+	case c.probes <= c.ExtraProbes:
 		return Probe
 	}
-	return j.conclude(r, s)
+	return c.conclude(r, s)
 }
 
 // Probed records the result of the probe that Failed has asked for.
-func (j *Judge) Probed(succeeded bool) {
+func (c *Classifier) Probed(succeeded bool) {
 	if succeeded {
-		j.failures, j.probes = 0, j.probes+1
+		c.failures, c.probes = 0, c.probes+1
 	} else {
-		j.probes, j.searching, j.doubt = 0, false, min(j.doubt+1, doubtMax)
+		c.probes, c.searching, c.doubt = 0, false, min(c.doubt+1, doubtMax)
 	}
 }
 
 // Confirming reports whether a probe has shown that the server works, so that a retry needs only
 // a short backoff.
-func (j *Judge) Confirming() bool { return j.probes > 0 }
+func (c *Classifier) Confirming() bool { return c.probes > 0 }
 
 // Reset forgets the evidence against the current request. Call it when the request is abandoned,
 // and when all parts of a split request are done.
-func (j *Judge) Reset() { j.failures, j.probes, j.searching = 0, 0, false }
+func (c *Classifier) Reset() { c.failures, c.probes, c.searching = 0, 0, false }
 
-func (j *Judge) failuresNeeded(s Signal) int {
+func (c *Classifier) failuresNeeded(s Signal) int {
 	switch {
-	case j.probes > j.ExtraProbes:
-		return failuresAfterProbe + j.doubt
+	case c.probes > c.ExtraProbes:
+		return failuresAfterProbe + c.doubt
 	case s == Rejected:
 		return 1
-	case j.probes == 0:
+	case c.probes == 0:
 		return failuresBeforeProbe
 	}
 	return failuresAfterProbe
 }
 
-func (j *Judge) conclude(r Request, s Signal) Verdict {
-	j.Reset()
+func (c *Classifier) conclude(r Request, s Signal) Verdict {
+	c.Reset()
 	if r.Records > 1 {
-		j.searching = s == Unexplained
+		c.searching = s == Unexplained
 		return Split
 	}
-	j.doubt /= 2 // the server was consistent
-	if s == Oversized || s == Unexplained && r.Bytes > max(j.largest, largeBytes) {
+	c.doubt /= 2 // the server was consistent
+	if s == Oversized || s == Unexplained && r.Bytes > max(c.largest, largeBytes) {
 		return TooLarge
 	}
 	return BadRecord

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// judgeAll sends the records 0 to n-1 as a Judge directs. A probe has no records.
-func judgeAll(t *testing.T, j *Judge, n, batch int, server func(from, to int) Signal) (blamed []int) {
+// sendAll sends the records 0 to n-1 as a Classifier directs. A probe has no records.
+func sendAll(t *testing.T, j *Classifier, n, batch int, server func(from, to int) Signal) (blamed []int) {
 	t.Helper()
 	var send func(from, to int)
 	send = func(from, to int) {
@@ -48,7 +48,7 @@ func TestExactlyTheBadRecordsAreBlamedDespiteAnOutage(t *testing.T) {
 		refusal := []Signal{Invalid, Oversized, Rejected, Unexplained}[r.IntN(4)]
 		outage := []Signal{Unavailable, Rejected, Unexplained}[r.IntN(3)]
 		requests, start, length := 0, r.IntN(60), r.IntN(200)
-		blamed := judgeAll(t, &Judge{ExtraProbes: r.IntN(3)}, 40, 1+r.IntN(40), func(from, to int) Signal {
+		blamed := sendAll(t, &Classifier{ExtraProbes: r.IntN(3)}, 40, 1+r.IntN(40), func(from, to int) Signal {
 			if requests++; start < requests && requests <= start+length {
 				return outage
 			}
@@ -67,7 +67,7 @@ func TestBrokenReplicasBehindABalancerBlameNothing(t *testing.T) {
 	for replicas := 2; replicas <= 5; replicas++ {
 		for broken := 1; broken < replicas; broken++ {
 			requests := -1
-			blamed := judgeAll(t, &Judge{ExtraProbes: 2}, 50, 1, func(_, _ int) Signal {
+			blamed := sendAll(t, &Classifier{ExtraProbes: 2}, 50, 1, func(_, _ int) Signal {
 				if requests++; requests%replicas < broken {
 					return Unexplained
 				}
@@ -84,7 +84,7 @@ func TestRandomFailuresBlameNothing(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		share := 0.7 * r.Float64()
-		blamed := judgeAll(t, &Judge{ExtraProbes: 2}, 2000, 1, func(_, _ int) Signal {
+		blamed := sendAll(t, &Classifier{ExtraProbes: 2}, 2000, 1, func(_, _ int) Signal {
 			if r.Float64() < share {
 				return Unexplained
 			}
@@ -98,7 +98,7 @@ func TestRandomFailuresBlameNothing(t *testing.T) {
 
 func TestSizeIsBlamedOnlyAboveEveryAcceptedRequest(t *testing.T) {
 	for bytes, want := range map[int]Verdict{5000: BadRecord, 5001: TooLarge} {
-		var j Judge
+		var j Classifier
 		j.Succeeded(Request{10, 5000})
 		got := Retry
 		for got == Retry || got == Probe {
