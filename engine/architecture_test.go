@@ -150,7 +150,7 @@ var one = map[string][]string{
 	"github.com/vishvananda":            {"cairn/platform/appliance/network"},
 	"github.com/xdg-go/scram":           {}, // a client for tests
 	"github.com/xdg-go/stringprep":      {"cairn/engine/access"},
-	"github.com/klauspost/compress":     {"cairn/engine/broker/batch", "cairn/engine/internal/services/connect/delivery", "cairn/cmd/cairn-image/initramfs", "cairn/cmd/cairn-image/disk"},
+	"github.com/klauspost/compress":     {"cairn/engine/broker/batch", "cairn/engine/internal/services/connect/delivery", "cairn/engine/internal/services/connect/files", "cairn/cmd/cairn-image/initramfs", "cairn/cmd/cairn-image/disk"},
 	"github.com/pierrec/lz4":            {"cairn/engine/broker/batch"},
 	"github.com/spf13/cobra":            {"cairn/cmd/cairn", "cairn/cmd/cairn-image"},
 	"github.com/go-zookeeper/zk":        {"cairn/cmd/cairn"},
