@@ -82,6 +82,14 @@ func (z *inflater) begin() (err error) {
 	return nil
 }
 
+// trailer returns the hash of the last raw bytes of a file of the given size. In gzip, and by default
+// in zstd, they include a checksum of the content.
+func (c *content) trailer(size int64) uint64 {
+	last := make([]byte, min(size, markBytes))
+	n, _ := c.file.ReadAt(last, size-int64(len(last))) // an error gives another hash
+	return hash(last[:n])
+}
+
 // rest frees the memory of decompression.
 func (c *content) rest() { c.stream, c.window, c.windowStart = nil, nil, 0 }
 

@@ -130,7 +130,7 @@ func (r *follower) readNext(g *gathered, f *file, superseded bool, now time.Dura
 	c, err := r.load(f, f.progress, n)
 	if c == nil { // the next scan looks for a copy
 		if f.content.compressed {
-			f.inode = inode{} // a scan checks only the first bytes of a compressed file
+			f.inode = inode{} // a scan checks only the first bytes of an open compressed file
 		}
 		f.close()
 		return
@@ -151,6 +151,7 @@ func (r *follower) readNext(g *gathered, f *file, superseded bool, now time.Dura
 	// The last records must be acknowledged before the file is saved as complete.
 	if f.content.compressed && f.drained && err == nil && f.leftover == 0 && !f.content.unfinished {
 		if f.Complete, f.drained = c.end.size == 0, c.end.size == 0; f.Complete {
+			f.Trailer = f.content.trailer(f.Size)
 			r.set(f.key(), f)
 		}
 	}

@@ -65,7 +65,8 @@ func (r *follower) rewind(f *file, l *listing, now time.Duration) error {
 	// The entries that such a copy lacks were written between the copy and the truncation.
 	copied := best.whole && in.path != string(f.Path) && inodeOf(in.info) != f.inode
 	if !copied && !best.exceedsBanner(f.progress) {
-		if !f.unlinked {
+		// A later file with the banner of an expired one repeats nothing.
+		if later := r.mayExpire(f) && !best.whole && best.repeats == 0; !f.unlinked && !later {
 			r.noteRepeats(f, best.entries+best.repeats)
 		}
 		return nil

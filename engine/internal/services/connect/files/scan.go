@@ -126,7 +126,7 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 			return
 		}
 	}
-	if f.content == nil || c != nil && c.taken || !r.check(f, now) {
+	if f.content == nil || c != nil && c.taken || f.info == nil && !r.recognize(f, c) || !r.check(f, now) {
 		if f.misses++; f.content != nil && f.content.failure != nil && c != nil {
 			r.problems.unreadable(c.path, f.content.failure)
 			c.taken, f.misses = true, 0
@@ -140,6 +140,29 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 	if f.misses, f.unlinked = 0, c == nil; c != nil {
 		r.bind(f, c)
 	}
+}
+
+// recognize reports whether a file that has just been opened by its inode is still f. While it was
+// closed, the inode may have passed to another file with the same banner. This must be known before the
+// scan goes on, or the copy of f would count as new, and f would take the other file's size.
+func (r *follower) recognize(f *file, c *candidate) bool {
+	f.drained = false
+	if !f.content.compressed {
+		return f.content.continues(f.progress)
+	}
+	defer f.content.rest()
+	if !isCompressed(string(f.Path)) && f.Offset > 0 || !f.content.startsLike(f.progress) {
+		return false
+	}
+	if f.Complete && f.Trailer == f.content.trailer(c.info.Size()) {
+		return true
+	}
+	if read, _ := r.load(f, f.progress, 0); read == nil { // readNext reports a damaged file
+		f.inode = inode{} // spares later scans the decompression
+		return false
+	}
+	f.Complete = false
+	return true
 }
 
 // check reports whether an open file still has the bytes that were read.
@@ -280,9 +303,13 @@ func (r *follower) mayHaveLost(f *file) bool {
 	if f.content != nil {
 		return f.failure != nil || f.content.unfinished
 	}
-	// A rotated file that the patterns select is followed until rotation deletes it.
-	expired := !f.current() && r.patterns.match(string(f.Path)) && (f.Complete || !isCompressed(string(f.Path)) && f.Size <= f.Offset)
-	return f.Offset > 0 && !expired && (!f.drained || f.Complete)
+	return f.Offset > 0 && !r.mayExpire(f) && (!f.drained || f.Complete)
+}
+
+// mayExpire reports whether a rotated file has been read to its end, and is followed only because the
+// patterns select it. Its deletion is then no fault.
+func (r *follower) mayExpire(f *file) bool {
+	return !f.current() && r.patterns.match(string(f.Path)) && (f.Complete || !isCompressed(string(f.Path)) && f.Size <= f.Offset)
 }
 
 // release forgets a file that was empty when it was found, once it has content that may be a copy.

@@ -52,8 +52,10 @@ type file struct {
 	// Size is the file's size at its last check. Blocks means that it grew to that by whole blocks.
 	Size   int64 `json:"size,omitempty"`
 	Blocks bool  `json:"blocks,omitempty"`
-	// Complete means that the file is compressed, and has been read up to Size.
-	Complete bool `json:"complete,omitempty"`
+	// Complete means that the file is compressed, and has been read up to Size. Trailer then
+	// recognizes it without decompression.
+	Complete bool   `json:"complete,omitempty"`
+	Trailer  uint64 `json:"trailer,omitempty"`
 
 	content   *content    // nil until the file is found, and after its content has changed
 	info      os.FileInfo // as of the last check of the content
