@@ -11,8 +11,8 @@ import (
 // copyPiece bytes in one call.
 type Records struct {
 	net.Conn
-	// resume, if not nil, is Writer.resume. It applies while that Writer is sending.
-	resume  func(error) bool
+	// writer, if not nil, can lift timeouts while it is sending.
+	writer  *Writer
 	sending atomic.Bool
 
 	mu   sync.Mutex // held during writes to the connection, as in crypto/tls
@@ -107,11 +107,11 @@ func (r *Records) flush() error {
 	return err
 }
 
-// write hides from TLS the timeouts that resume lifts, because TLS cannot continue after one.
+// write hides from TLS the timeouts that the writer lifts, because TLS cannot continue after one.
 func (r *Records) write(b []byte) (written int, err error) {
 	for {
 		n, err := r.Conn.Write(b[written:])
-		if written += n; err == nil || !r.sending.Load() || r.resume == nil || !r.resume(err) {
+		if written += n; err == nil || !r.sending.Load() || r.writer == nil || !r.writer.resume(err) {
 			return written, err
 		}
 	}

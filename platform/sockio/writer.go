@@ -121,7 +121,7 @@ func NewWriter(conn net.Conn, cfg Config) *Writer {
 	w := &Writer{conn: conn, records: recordsOf(conn), cfg: cfg}
 	w.raw.w = w
 	if w.records != nil && cfg.AllowSlow != nil {
-		w.records.resume = w.resume
+		w.records.writer = w
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
