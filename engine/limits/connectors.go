@@ -8,8 +8,10 @@ const (
 	// MQTTInFlightMax is the maximum number of messages that an MQTT connector has received or sent,
 	// and that are not yet acknowledged.
 	MQTTInFlightMax = 1024
-	// HTTPSinkResponseBytesMax is how much of a response an HTTP sink reads.
-	HTTPSinkResponseBytesMax = 256 << 10
+	// HTTPSinkResponseBytesMax is the maximum size of the headers of a response to an HTTP sink.
+	HTTPSinkResponseBytesMax = 64 << 10
+	// HTTPSinkBodyBytesMax is how much of that response's body the sink reads.
+	HTTPSinkBodyBytesMax = 256 << 10
 	// SinkAheadMax is how many records a sink remembers as delivered ahead of its position.
 	SinkAheadMax = 2 * MQTTInFlightMax
 	// MQTTCopiesMax is how many messages an MQTT source remembers while it expects further copies.
