@@ -96,8 +96,8 @@ func TestChangedPathsMarkSuites(t *testing.T) {
 		"docs/start.md":                   nil,
 		"test/lan/main.go":                {"lan"},
 		"packaging/monitoring/alerts.yml": {"monitoring", "packages"},
-		"platform/tune/plan.go":           {"race", "tune"},
-		"platform/tune/plan_test.go":      {"race"},
+		"platform/tune/plan.go":           {"long", "race", "tune"},
+		"platform/tune/plan_test.go":      {"long", "race"},
 		"test/corruption/flips_test.go":   {"corruption"},
 	} {
 		got := newRepository(t, file).plan()["changed"]
