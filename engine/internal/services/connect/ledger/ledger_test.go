@@ -97,7 +97,9 @@ func TestShareOfDeadLetters(t *testing.T) {
 
 func TestAWrongClockExpiresNothing(t *testing.T) {
 	const day = 24 * time.Hour
-	at := func(days int, trusted bool) Stamp { return Stamp{time.Unix(0, 0).Add(time.Duration(days) * day), trusted} }
+	at := func(days int, trusted bool) Stamp {
+		return Stamp{time.Unix(0, 0).Add(time.Duration(days) * day), trusted}
+	}
 	for name, c := range map[string]struct {
 		then, now Stamp
 		observed  time.Duration
