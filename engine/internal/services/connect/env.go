@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,6 +107,7 @@ func (c *clients) open(options ...kgo.Opt) (*kgo.Client, error) {
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*50*time.Millisecond, time.Second) }),
 		kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(fetchBytes), kgo.DisableFetchSessions(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.AlwaysRetryEOF(), // a stopping node closes new connections, which kgo would take for a missing login
 	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("create a Kafka client: %w", err)
@@ -169,10 +172,31 @@ func dial(ctx context.Context, open func(uint64) (net.Conn, error), node int32) 
 		if r.err != nil {
 			return nil, &net.OpError{Op: "dial", Net: "link", Err: r.err} // kgo retries only errors of this type
 		}
-		return r.conn, nil
+		return linkConn{r.conn}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// linkConn marks the link's errors as those of a closed connection. After an error that it does not
+// know, kgo fails all buffered records, and so the task.
+type linkConn struct{ net.Conn }
+
+func (c linkConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	return n, asClosed(err)
+}
+
+func (c linkConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	return n, asClosed(err)
+}
+
+func asClosed(err error) error {
+	if err == nil || err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", net.ErrClosed, err)
 }
 
 func (r *Runtime) logger(name string, config task.Config) *slog.Logger {
