@@ -44,11 +44,15 @@ func Binary(t testing.TB) string {
 // ReleasedBinary returns the binary in TEST_CAIRN_BINARY_<commit>, or else builds that commit.
 func ReleasedBinary(t testing.TB, commit string) string {
 	t.Helper()
-	binary, err := buildOnce(binaryVariable+"_"+commit, "cairn-"+commit, func(to string) error {
-		return runInRoot("test/check/build-commit", commit, to)
-	})
+	binary, err := releasedBinary(commit)
 	Must(t, err)
 	return binary
+}
+
+func releasedBinary(commit string) (string, error) {
+	return buildOnce(binaryVariable+"_"+commit, "cairn-"+commit, func(to string) error {
+		return runInRoot("test/check/build-commit", commit, to)
+	})
 }
 
 func currentBinary() (string, error) {

@@ -33,6 +33,10 @@ type Config struct {
 	TOML      string   // each node's cairn.toml, until Node.Configure replaces it
 	Secure    bool     // creates Admin, and requires authentication, TLS and ACLs
 	DiskBytes int64    // gives each node a Disk of this size; needs MainIsolated
+
+	Cgroup      bool  // gives each node a cgroup, to limit and measure CPU and memory; needs root
+	MemoryBytes int64 // each node's memory limit; implies Cgroup
+	Descriptors int   // each node's hard limit of open files
 }
 
 // Cluster is a set of nodes on loopback ports. A method that takes nodes applies to all of them if
@@ -79,7 +83,7 @@ func newNode(t testing.TB, cfg Config, id int, members []string) *Node {
 	}
 	var err error
 	n.Box, err = box.New(box.Config{
-		Binary: cfg.Binary, Data: filepath.Join(n.Dir, "data"), Log: n.Log, Prefix: cfg.Prefix, Flags: append(flags, cfg.Flags...),
+		Binary: cfg.Binary, Data: filepath.Join(n.Dir, "data"), Log: n.Log, Prefix: n.confine(cfg), Flags: append(flags, cfg.Flags...),
 	})
 	Must(t, err)
 	t.Cleanup(n.Kill)

@@ -24,6 +24,7 @@ const (
 type Disk struct {
 	t          testing.TB
 	dir, image string
+	frozen     *os.File // the pipe to guardDisks; nil unless the disk is frozen
 }
 
 // NewDisk mounts an empty disk on dir until the test ends. It needs MainIsolated.

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"cairn/test/nodes/box"
+	"cairn/test/nodes/cgroup"
 )
 
 // Node is a cairn process, whose addresses and data stay the same when it restarts.
@@ -28,6 +29,9 @@ type Node struct {
 	t      testing.TB
 	binary string
 	config string // the path of cairn.toml
+
+	group       *cgroup.Group // nil without Config.Cgroup
+	descriptors string        // the path of a script that sets the limit of open files
 }
 
 // Use selects the binary for the node's next start, and for its commands.

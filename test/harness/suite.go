@@ -8,8 +8,11 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"sync"
 	"syscall"
 	"testing"
+
+	"cairn/test/nodes/cgroup"
 )
 
 // isolatedVariable is set in the process that MainIsolated starts.
@@ -29,6 +32,7 @@ func Main(m *testing.M, tools ...Tool) {
 // mounts and loop devices. It needs root.
 func MainIsolated(m *testing.M, tools ...Tool) {
 	if isolated() {
+		syscall.CloseOnExec(guardSocket)
 		exitOn(runInRoot("ip", "link", "set", "lo", "up"))
 		Main(m)
 		return
@@ -39,6 +43,12 @@ func MainIsolated(m *testing.M, tools ...Tool) {
 	tools = append(tools, Tool{"unshare", "util-linux"}, Tool{"ip", "iproute2"}, Tool{"mkfs.ext4", "e2fsprogs"})
 	exitOn(withTools(tools, rerunIsolated))
 }
+
+// releases lists the commits that MainIsolated builds while it still has the network.
+var releases []string
+
+// NeedRelease makes ReleasedBinary of a commit work in an isolated suite. Call it before MainIsolated.
+func NeedRelease(commit string) { releases = append(releases, commit) }
 
 func isolated() bool { return os.Getenv(isolatedVariable) != "" }
 
@@ -67,11 +77,27 @@ func rerunIsolated() error {
 	args := append([]string{"--pid", "--kill-child", "--mount-proc", "--net", "--"}, os.Args...)
 	cmd := exec.CommandContext(ctx, "unshare", args...)
 	cmd.Env = append(os.Environ(), isolatedVariable+"=1", binaryVariable+"="+binary, "TMPDIR="+builds.dir)
+	for _, commit := range releases {
+		released, err := releasedBinary(commit)
+		if err != nil {
+			return err
+		}
+		cmd.Env = append(cmd.Env, binaryVariable+"_"+commit+"="+released)
+	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	runtime.LockOSThread() // Pdeathsig is sent when the starting thread ends
 	defer runtime.UnlockOSThread()
-	return cmd.Run()
+	sockets, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	cmd.ExtraFiles = []*os.File{os.NewFile(uintptr(sockets[1]), "guard")}
+	var guard sync.WaitGroup
+	guard.Go(func() { guardDisks(sockets[0]) })
+	err = errors.Join(cmd.Run(), cmd.ExtraFiles[0].Close())
+	guard.Wait()
+	return errors.Join(err, cgroup.RemoveAll(cgroupPrefix(builds.dir)))
 }
 
 func exitOn(err error) {

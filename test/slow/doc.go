@@ -1,0 +1,11 @@
+// Package slow checks that real nodes keep serving on slow or hung hardware: with a frozen disk, a
+// small share of a core, a memory limit or few file descriptors.
+//
+// The suite is behind the build tag slow, and needs root, loop devices and cgroups:
+//
+//	go test -tags slow ./test/slow
+//	go test -tags slow ./test/slow -run '^$' -bench . -benchtime 1x -timeout 1h
+//
+// Benchmarks compare with release 3a362fa. The suite builds it, unless TEST_CAIRN_BINARY_3a362fa
+// names a binary.
+package slow
