@@ -14,6 +14,9 @@ KERNEL   := stable
 # Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
 RACE     := -race -tags invariants -timeout 20m -parallel 4
+# Whole nodes, the connector runtime, and the event loops and listeners below them.
+CONCURRENT := ./engine/node ./engine/internal/services/connect ./engine/broker ./engine/ensemble \
+	./engine/link ./platform/door ./platform/mailbox ./platform/syncer
 
 .DEFAULT_GOAL := help
 
@@ -89,6 +92,10 @@ test-long: ## Run all tests, with all their seeds and crash points
 race: ## Run the tests with the race detector and invariant checks (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test $(RACE) -short $$($(GO) list $(PACKAGES) | grep -vx cairn/engine/node)
 	CGO_ENABLED=1 $(GO) test $(RACE) ./engine/node
+
+.PHONY: race-short
+race-short: ## Run the race detector on the packages that share the most state between goroutines
+	CGO_ENABLED=1 $(GO) test $(RACE) -short $(CONCURRENT)
 
 .PHONY: check
 check: ## Run lint, test-long, race and 100 seeds of the simulation

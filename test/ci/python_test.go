@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -33,16 +32,13 @@ func TestPipResolvesNoDependencies(t *testing.T) {
 	}
 }
 
-func TestPythonEnvironmentsArePinnedAndWatched(t *testing.T) {
+func TestPythonEnvironmentsArePinned(t *testing.T) {
 	files, err := fs.Glob(os.DirFS(root), "test/python/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found %d environments, error: %v", len(files), err)
 	}
 	pinned := regexp.MustCompile(`^(#.*|[\w.-]+==[\w.]+)\n$`)
 	for _, file := range files {
-		if !slices.ContainsFunc(suites(t), func(s suite) bool { return slices.Contains(s.paths, file) }) {
-			t.Errorf("no suite in .ci/suites watches %s", file)
-		}
 		text, err := os.ReadFile(filepath.Join(root, file))
 		if err != nil {
 			t.Fatal(err)

@@ -7,13 +7,10 @@ import (
 	"time"
 
 	"cairn/test/bench/measure"
+	"cairn/test/budget"
 )
 
-const (
-	idleTargetMB   = 25
-	binaryTargetMB = 36 // the project's budget, including planned features
-	idleTime       = 10 * time.Second
-)
+const idleTime = 10 * time.Second
 
 // measureSize: memory of a fresh box that has been idle for 10 seconds, beside an idle floor
 // program, and the binary.
@@ -29,7 +26,8 @@ func measureSize(b *bench) ([]row, error) {
 	}
 	resident := row{name: "idle resident memory", unit: "MB", cairn: rss, floor: floorRSS, durable: "-",
 		note: "VmRSS 10 s after the start of a fresh box; floor: the echo program, as long idle"}
-	rows := []row{resident.absolute(idleTargetMB), {name: "of it RssAnon", unit: "MB", cairn: anon, floor: floorAnon, durable: "-"}}
+	anonymous := row{name: "of it RssAnon", unit: "MB", cairn: anon, floor: floorAnon, durable: "-"}
+	rows := []row{resident.absolute(budget.IdleResidentMB), anonymous.absolute(budget.IdleAnonymousMB)}
 	info, err := os.Stat(b.cairn)
 	if err != nil {
 		return rows, err
@@ -38,7 +36,7 @@ func measureSize(b *bench) ([]row, error) {
 	if err != nil {
 		return rows, err
 	}
-	binary := row{name: "binary, " + arch, unit: "MB", cairn: measure.Figures{megabytes(uint64(info.Size()))}, durable: "-"}.absolute(binaryTargetMB)
+	binary := row{name: "binary, " + arch, unit: "MB", cairn: measure.Figures{megabytes(uint64(info.Size()))}, durable: "-"}.absolute(budget.BinaryMB)
 	if !stripped {
 		binary.note = "not stripped: it has a symbol table, and the target is about a stripped one"
 	}

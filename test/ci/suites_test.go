@@ -1,0 +1,114 @@
+// Package ci tests .ci/run and its list of suites, and that suites pin their Python packages. It has
+// no other code.
+package ci
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const root = "../.."
+
+type suite struct {
+	name, tier, command string
+	minutes             int
+}
+
+func suites(t *testing.T) (all []suite) {
+	text, err := os.ReadFile(filepath.Join(root, ".ci/suites"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := regexp.MustCompile(`^([a-z]\S*) *\| (\w+) *\| +(\d+) \| (.+)`)
+	for line := range strings.Lines(string(text)) {
+		if f := row.FindStringSubmatch(line); f != nil {
+			minutes, _ := strconv.Atoi(f[3])
+			all = append(all, suite{f[1], f[2], f[4], minutes})
+		} else if line != "\n" && line[0] != '#' {
+			t.Fatalf(".ci/suites has a malformed line: %s", line)
+		}
+	}
+	return all
+}
+
+func TestTiersFitTheirTimeLimits(t *testing.T) {
+	minutes, previous := map[string]int{}, ""
+	var gate []string
+	for _, s := range suites(t) {
+		if s.tier != previous && minutes[s.tier] > 0 {
+			t.Errorf("%s is apart from the rest of %s, so it would get a time limit of its own", s.name, s.tier)
+		}
+		previous = s.tier
+		minutes[s.tier] += s.minutes
+		if s.tier == "gate" {
+			gate = append(gate, s.name)
+		}
+	}
+	for tier, sum := range minutes {
+		if sum > 60 || tier == "gate" && sum > 45 {
+			t.Errorf("%s takes %d minutes", tier, sum)
+		}
+	}
+	want := strings.Fields("tests build lint released race-short sim-short faults-short clients-short site")
+	if !slices.Equal(gate, want) {
+		t.Errorf("the gate has %v, want %v", gate, want)
+	}
+}
+
+// A suite is a folder with a script named run, or with tests behind a build tag of its name.
+func TestEverySuiteIsListed(t *testing.T) {
+	folders, err := os.ReadDir(filepath.Join(root, "test"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := suites(t)
+	for _, folder := range folders {
+		name := folder.Name()
+		command := "test/" + name + "/run"
+		if _, err := os.Stat(filepath.Join(root, command)); err != nil {
+			if command = "test/check/suite " + name; !hasTaggedTests(name) {
+				continue
+			}
+		}
+		listed := slices.ContainsFunc(all, func(s suite) bool { return strings.HasPrefix(s.command+" ", command+" ") })
+		if !listed && name != "bench" { // benchmarks need an idle machine
+			t.Errorf("%s is not in .ci/suites", command)
+		}
+	}
+}
+
+func hasTaggedTests(name string) bool {
+	files, _ := filepath.Glob(filepath.Join(root, "test", name, "*_test.go"))
+	return slices.ContainsFunc(files, func(file string) bool {
+		text, _ := os.ReadFile(file)
+		return strings.HasPrefix(string(text), "//go:build "+name)
+	})
+}
+
+// Several suites share the parts of test/image/run, so a new part could be left out of all of them.
+func TestEveryImagePartIsListed(t *testing.T) {
+	var listed []string
+	for _, s := range suites(t) {
+		if only, ok := strings.CutPrefix(s.command, "test/image/run --only "); ok {
+			listed = append(listed, strings.Split(only, ",")...)
+		}
+	}
+	source, err := os.ReadFile(filepath.Join(root, "test/image/main.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var parts []string // except those that only the long form runs
+	for _, found := range regexp.MustCompile(`\{"(\w+)", \(\*suite\)\.\w+, \w+, false\}`).FindAllSubmatch(source, -1) {
+		parts = append(parts, string(found[1]))
+	}
+	slices.Sort(listed)
+	slices.Sort(parts)
+	if len(parts) == 0 || !slices.Equal(listed, parts) {
+		t.Errorf(".ci/suites lists the parts %v, want %v", listed, parts)
+	}
+}
