@@ -2,11 +2,9 @@ package harness
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 )
@@ -88,8 +86,6 @@ func runInRoot(args ...string) (err error) {
 	if cmd.Dir, err = root(); err != nil {
 		return err
 	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)
-	}
-	return nil
+	_, err = Run(cmd, "")
+	return err
 }

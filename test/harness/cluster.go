@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -34,6 +35,9 @@ type Config struct {
 	Secure    bool     // creates Admin, and requires authentication, TLS and ACLs
 	DiskBytes int64    // gives each node a Disk of this size; needs MainIsolated
 
+	Remote    bool   // see Node.Remote
+	CLIBinary string // runs the commands; the default is each node's own binary
+
 	Cgroup      bool  // gives each node a cgroup, to limit and measure CPU and memory; needs root
 	MemoryBytes int64 // each node's memory limit; implies Cgroup
 	Descriptors int   // each node's hard limit of open files
@@ -43,6 +47,7 @@ type Config struct {
 // it is given none.
 type Cluster struct {
 	Nodes []*Node
+	Dir   string // the working and home directory of commands
 	// CA is the CA's certificate as PEM, and TLS trusts it. Secure sets both.
 	CA  string
 	TLS *tls.Config
@@ -53,16 +58,7 @@ type Cluster struct {
 // StartCluster starts a cluster, and waits until its nodes are ready.
 func StartCluster(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
-	if cfg.Binary == "" {
-		cfg.Binary = Binary(t)
-	}
-	c, members := &Cluster{t: t}, make([]string, max(cfg.Nodes, 1))
-	for i := range members {
-		members[i] = Address(t)
-	}
-	for i := range members {
-		c.Nodes = append(c.Nodes, newNode(t, cfg, i+1, members))
-	}
+	c := NewCluster(t, cfg)
 	c.Start()
 	if cfg.Secure {
 		c.Secure()
@@ -70,9 +66,35 @@ func StartCluster(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-func newNode(t testing.TB, cfg Config, id int, members []string) *Node {
+// NewCluster returns a cluster that has not started, and so ignores Config.Secure.
+func NewCluster(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
-	n := &Node{ID: id, Dir: shortTempDir(t), t: t, binary: cfg.Binary, config: File(t, "cairn.toml", cfg.TOML)}
+	c, members := &Cluster{Dir: t.TempDir(), t: t}, make([]string, max(cfg.Nodes, 1))
+	for i := range members {
+		members[i] = Address(t)
+	}
+	for range members {
+		c.add(cfg, members)
+	}
+	return c
+}
+
+// Add appends a standalone node that has not started. The test makes it a member.
+func (c *Cluster) Add(cfg Config) *Node {
+	c.t.Helper()
+	return c.add(cfg, nil)
+}
+
+func (c *Cluster) add(cfg Config, members []string) *Node {
+	t, id := c.t, len(c.Nodes)+1
+	t.Helper()
+	if cfg.Binary == "" {
+		cfg.Binary = Binary(t)
+	}
+	n := &Node{
+		Cluster: c, ID: id, Dir: shortTempDir(t), Remote: cfg.Remote,
+		t: t, binary: cfg.Binary, cliBinary: cfg.CLIBinary, config: File(t, "cairn.toml", cfg.TOML),
+	}
 	n.Log = newLog(t, fmt.Sprintf("%s-%d", cmp.Or(cfg.Name, "node"), id))
 	if cfg.DiskBytes > 0 {
 		n.Disk = NewDisk(t, n.Dir, cfg.DiskBytes)
@@ -87,6 +109,7 @@ func newNode(t testing.TB, cfg Config, id int, members []string) *Node {
 	})
 	Must(t, err)
 	t.Cleanup(n.Kill)
+	c.Nodes = append(c.Nodes, n)
 	return n
 }
 
@@ -97,7 +120,7 @@ func (c *Cluster) Start(nodes ...*Node) {
 		Must(c.t, n.Spawn())
 	}
 	for _, n := range c.orAll(nodes) {
-		Eventually(c.t, fmt.Sprintf("node %d", n.ID), func() error {
+		Promptly(c.t, pollIntervalMin, fmt.Sprintf("node %d", n.ID), func() error {
 			if !n.Running() {
 				c.t.Fatalf("node %d has ended while starting", n.ID)
 			}
@@ -178,6 +201,14 @@ func (c *Cluster) CLI(args ...string) string {
 	return c.Any().CLI(args...)
 }
 
+// File writes a private file into Dir, and returns its path.
+func (c *Cluster) File(name, content string) string {
+	c.t.Helper()
+	path := filepath.Join(c.Dir, name)
+	Must(c.t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
 // CreateUser creates a user with Password. The flags are those of `cairn user create`.
 func (c *Cluster) CreateUser(name string, flags ...string) {
 	c.t.Helper()
@@ -192,10 +223,18 @@ func (c *Cluster) Secure() {
 	c.t.Helper()
 	c.CreateUser(Admin, "--role", "admin")
 	c.CLI("security", "enable", "--yes")
-	c.CA, c.TLS = c.CLI("cluster", "ca"), &tls.Config{RootCAs: x509.NewCertPool()}
-	if !c.TLS.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
-		c.t.Fatalf("cairn cluster ca has printed no certificate: %q", c.CA)
+	c.CA = c.CLI("cluster", "ca")
+	c.TLS = Trusting(c.t, c.CA)
+}
+
+// Trusting returns a TLS configuration that trusts the CA certificates in a PEM text.
+func Trusting(t testing.TB, pem string) *tls.Config {
+	t.Helper()
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(pem)) {
+		t.Fatalf("no certificate in %q", pem)
 	}
+	return &tls.Config{RootCAs: roots}
 }
 
 func (c *Cluster) orAll(nodes []*Node) []*Node {

@@ -6,22 +6,38 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
+// Brokers returns the Kafka address of each node.
+func (c *Cluster) Brokers() (addresses []string) {
+	for _, n := range c.Nodes {
+		addresses = append(addresses, n.Kafka)
+	}
+	return addresses
+}
+
+// AwaitBrokers waits until a new topic can have a replica on each node.
+func (c *Cluster) AwaitBrokers() {
+	c.t.Helper()
+	client := c.Kafka()
+	defer client.Close()
+	Eventually(c.t, "the registration of all brokers", func() error {
+		brokers, err := kadm.NewClient(client).ListBrokers(Context(c.t))
+		return errors.Join(err, Expect(len(brokers) == len(c.Nodes), "the brokers are %v", brokers.NodeIDs()))
+	})
+}
+
 // KafkaOptions returns the options of a client that retries quickly, followed by more. In a secured
 // cluster, the client logs in as Admin.
 func (c *Cluster) KafkaOptions(more ...kgo.Opt) []kgo.Opt {
-	var seeds []string
-	for _, n := range c.Nodes {
-		seeds = append(seeds, n.Kafka)
-	}
 	const backoff = 250 * time.Millisecond
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(backoff), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(c.Brokers()...), kgo.MetadataMinAge(backoff), kgo.DisableClientMetrics(),
 		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }),
 	}
 	if c.TLS != nil {

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"cairn/test/nodes/box"
@@ -21,14 +21,21 @@ import (
 // Node is a cairn process, whose addresses and data stay the same when it restarts.
 type Node struct {
 	*box.Box
-	ID   int
-	Dir  string // holds the data directory; the mount point of Disk
-	Log  string // the file with the output of all its starts
-	Disk *Disk  // nil without Config.DiskBytes
+	Cluster *Cluster
+	ID      int
+	Dir     string // holds the data directory; the mount point of Disk
+	Log     string // the file with the output of all its starts
+	Disk    *Disk  // nil without Config.DiskBytes
 
-	t      testing.TB
-	binary string
-	config string // the path of cairn.toml
+	// Remote makes commands and requests use the node's ports without TLS, as User or anonymously.
+	// Otherwise they use the Unix socket, as the local operator, who has full access.
+	Remote bool
+	User   string // logs in with Password
+
+	t         testing.TB
+	binary    string
+	cliBinary string
+	config    string // the path of cairn.toml
 
 	group       *cgroup.Group // nil without Config.Cgroup
 	descriptors string        // the path of a script that sets the limit of open files
@@ -54,24 +61,39 @@ func (n *Node) CLI(args ...string) string {
 	return out
 }
 
-// TryCLI runs a cairn command as the node's local operator, who uses the Unix socket. It returns the
-// standard output. The error wraps an *exec.ExitError, and includes both output streams.
+// TryCLI runs a cairn command against the node. Its results are those of Run.
 func (n *Node) TryCLI(input string, args ...string) (string, error) {
-	// Without the socket, the command would fall back to whatever listens on the default ports.
-	conn, err := n.dialSocket(n.t.Context(), "", "")
-	if err != nil {
-		return "", err
+	if !n.Remote {
+		// Without the socket, the command would fall back to whatever listens on the default ports.
+		conn, err := n.dial(n.t.Context(), "", "")
+		if err != nil {
+			return "", err
+		}
+		conn.Close()
 	}
-	conn.Close()
-	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(Context(n.t), n.binary, args...)
-	cmd.Dir = filepath.Dir(n.config)
-	cmd.Env = []string{"HOME=" + cmd.Dir, "CAIRN_DATA=" + n.Data()}
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
-	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("cairn %s: %w\n%s%s", strings.Join(args, " "), err, &out, &errs)
+	return Run(n.Command(Context(n.t), cmp.Or(n.cliBinary, n.binary), args...), input)
+}
+
+// Command prepares a program whose environment leads cairn's commands to this node and no other.
+func (n *Node) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env = n.Cluster.Dir, []string{"HOME=" + n.Cluster.Dir}
+	if !n.Remote {
+		cmd.Env = append(cmd.Env, "CAIRN_DATA="+n.Data())
+		return cmd
 	}
-	return out.String(), nil
+	cmd.Env = append(cmd.Env, "CAIRN_HTTP="+n.HTTP, "CAIRN_BOOTSTRAP="+n.Kafka, "CAIRN_SERVERS="+n.ZooKeeper)
+	if n.User != "" {
+		cmd.Env = append(cmd.Env, "CAIRN_USER="+n.User, "CAIRN_PASSWORD_FILE="+File(n.t, "password", Password+"\n"))
+	}
+	return cmd
+}
+
+// As returns a Remote view of the node for a user, or for an anonymous client if user is empty.
+func (n *Node) As(user string) *Node {
+	view := *n
+	view.Remote, view.User = true, user
+	return &view
 }
 
 // StatusError is a response whose status is not 2xx.
@@ -82,8 +104,8 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d: %s", e.Status, e.Body) }
 
-// API calls a route below /api/v1 through the Unix socket, which has full access. It sends request
-// as JSON and decodes the result into response; either may be nil. The error may wrap a *StatusError.
+// API calls a route below /api/v1. It sends request as JSON and decodes the result into response;
+// either may be nil. The error may wrap a *StatusError.
 func (n *Node) API(method, path string, request, response any) error {
 	if err := n.call(method, path, request, response); err != nil {
 		return fmt.Errorf("%s %s on node %d: %w", method, path, n.ID, err)
@@ -98,13 +120,7 @@ func (n *Node) call(method, path string, request, response any) (err error) {
 			return err
 		}
 	}
-	r, err := http.NewRequestWithContext(n.t.Context(), method, "http://localhost/api/v1"+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Content-Type", "application/json")
-	client := http.Client{Timeout: Timeout, Transport: &http.Transport{DialContext: n.dialSocket, DisableKeepAlives: true}}
-	result, err := client.Do(r)
+	result, err := n.Request(method, "/api/v1"+path, "application/json", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -120,7 +136,24 @@ func (n *Node) call(method, path string, request, response any) (err error) {
 	return json.Unmarshal(body, response)
 }
 
-func (n *Node) dialSocket(ctx context.Context, _, _ string) (net.Conn, error) {
+// Request sends an HTTP request to any path, on a new connection.
+func (n *Node) Request(method, path, contentType string, body io.Reader) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.HTTP+path, body)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Content-Type", contentType)
+	if n.Remote && n.User != "" {
+		r.SetBasicAuth(n.User, Password)
+	}
+	client := http.Client{Timeout: Timeout, Transport: &http.Transport{DialContext: n.dial, DisableKeepAlives: true}}
+	return client.Do(r)
+}
+
+func (n *Node) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	if n.Remote {
+		return new(net.Dialer).DialContext(ctx, "tcp", n.HTTP)
+	}
 	return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(n.Data(), "cairn.sock"))
 }
 
