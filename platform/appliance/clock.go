@@ -1,10 +1,8 @@
 package appliance
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -43,11 +41,7 @@ func (m *machine) setClock(guessed bool) bool {
 }
 
 // setTime handles a status.TimeRequest.
-func (m *machine) setTime(body io.Reader) error {
-	var q status.TimeRequest
-	if err := json.NewDecoder(body).Decode(&q); err != nil {
-		return err
-	}
+func (m *machine) setTime(q status.TimeRequest) error {
 	done := make(chan error, 1)
 	select {
 	case m.clock.requests <- timekeeping.Request{Time: q.Time, Received: time.Now(), Done: done}:

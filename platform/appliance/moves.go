@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"slices"
 	"time"
@@ -41,11 +39,11 @@ func (m *machine) snapshot() (s move.Machine, err error) {
 	return s, err
 }
 
-// serveDisks lists the disks and the move.
-func (m *machine) serveDisks(w http.ResponseWriter) error {
+// listDisks lists the disks and the move.
+func (m *machine) listDisks() (status.DiskList, error) {
 	s, err := m.snapshot()
 	if err != nil {
-		return err
+		return status.DiskList{}, err
 	}
 	list := status.DiskList{Disks: []status.Disk{}, Move: m.moveStatus()}
 	for _, d := range s.Disks {
@@ -57,8 +55,7 @@ func (m *machine) serveDisks(w http.ResponseWriter) error {
 		}
 		list.Disks = append(list.Disks, shown)
 	}
-	w.Header().Set("Content-Type", "application/json")
-	return json.NewEncoder(w).Encode(list)
+	return list, nil
 }
 
 func (m *machine) moveStatus() *status.MoveStatus {
@@ -76,11 +73,7 @@ func (m *machine) moveStatus() *status.MoveStatus {
 }
 
 // requestMove handles an admin's request.
-func (m *machine) requestMove(body io.Reader) error {
-	var q status.MoveRequest
-	if err := json.NewDecoder(body).Decode(&q); err != nil {
-		return err
-	}
+func (m *machine) requestMove(q status.MoveRequest) error {
 	if err := m.accept(move.Request{Purpose: q.Purpose, Disk: q.Disk, Erase: []string{q.Erase}}); err != nil {
 		return err
 	}

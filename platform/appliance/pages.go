@@ -27,36 +27,53 @@ type Page struct {
 	Handler  http.Handler
 }
 
+// operations returns what an admin can do with the machine.
+func (m *machine) operations() status.Operations {
+	return status.Operations{
+		Status: m.describe, Log: kernelLog, Update: m.installUpdate, Time: m.setTime, Reset: m.reset, Disks: m.listDisks, Move: m.requestMove,
+		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
+		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
+	}
+}
+
 // pages returns the appliance's HTTP endpoints.
 func (m *machine) pages() []Page {
+	do := m.operations()
+	overview := status.MachineHandler{Handler: getJSON(func() (status.Status, error) { return do.Status(), nil }), Operations: do}
 	return []Page{
-		{Path: status.Machine, Title: "the machine's version, network and updates", Viewers: true, Handler: get(m.serveStatus)},
-		{Path: status.Log, Title: "the log of the kernel and cairn since boot", Handler: get(m.serveLog)},
+		{Path: status.Machine, Title: "the machine's version, network and updates", Viewers: true, Handler: overview},
+		{Path: status.Log, Title: "the log of the kernel and cairn since boot", Handler: getFile("text/plain; charset=utf-8", do.Log)},
 		{Path: status.Licences, Title: "the licences and source versions of the software in this image", Viewers: true, Handler: get(serveLicences)},
-		{Path: status.Update, BytesMax: status.UpdateBytesMax + 1<<20, Handler: post(status.UpdateType, func(body io.Reader) error {
-			if m.moves.order() != nil {
-				return errMoving
-			}
-			return m.versions.install(body, m.health())
-		})},
-		{Path: status.Settings, Handler: m.serveSettings()},
-		{Path: status.Confirm, Handler: post("", m.confirmSettings)},
-		{Path: status.Restart, Handler: post("", func(io.Reader) error { m.ending.whenSafe(reboot); return nil })},
-		{Path: status.Off, Handler: post("", func(io.Reader) error { m.ending.whenSafe(powerOff); return nil })},
-		{Path: status.Time, Handler: post("", m.setTime)},
-		{Path: status.Reset, Handler: post("", m.reset)},
-		{Path: status.Disks, Title: "the machine's disks", Handler: get(m.serveDisks)},
-		{Path: status.Move, Handler: post("", m.requestMove)},
+		{Path: status.Update, BytesMax: status.UpdateBytesMax + 1<<20, Handler: post(status.UpdateType, do.Update)},
+		{Path: status.Settings, Handler: serveSettings(do)},
+		{Path: status.Confirm, Handler: post("", func(io.Reader) error { return do.Confirm() })},
+		{Path: status.Restart, Handler: post("", func(io.Reader) error { do.Restart(); return nil })},
+		{Path: status.Off, Handler: post("", func(io.Reader) error { do.Off(); return nil })},
+		{Path: status.Time, Handler: postJSON(do.Time)},
+		{Path: status.Reset, Handler: postJSON(do.Reset)},
+		{Path: status.Disks, Title: "the machine's disks", Handler: getJSON(do.Disks)},
+		{Path: status.Move, Handler: postJSON(do.Move)},
 	}
+}
+
+func (m *machine) installUpdate(file io.Reader) error {
+	if m.moves.order() != nil {
+		return errMoving
+	}
+	return m.versions.install(file, m.health())
+}
+
+func (m *machine) trySettings(file []byte) error {
+	err := m.settingsStore.try(file)
+	if err == nil {
+		m.ending.whenSafe(restartNode)
+	}
+	return err
 }
 
 // reset schedules a factory reset for the next boot. If the request asks to keep the settings,
 // reset copies them to the boot partition, from which the next boot imports them again.
-func (m *machine) reset(body io.Reader) error {
-	var q status.Erasing
-	if err := json.NewDecoder(body).Decode(&q); err != nil {
-		return err
-	}
+func (m *machine) reset(q status.Erasing) error {
 	if m.versions.owner == nil {
 		return errNoUpdates
 	}
@@ -88,6 +105,38 @@ func get(show func(http.ResponseWriter) error) http.Handler {
 	})
 }
 
+func getFile(contentType string, read func() ([]byte, error)) http.Handler {
+	return get(func(w http.ResponseWriter) error {
+		file, err := read()
+		if err == nil {
+			w.Header().Set("Content-Type", contentType)
+			_, _ = w.Write(file) // fails only if the client has disconnected
+		}
+		return err
+	})
+}
+
+func getJSON[T any](read func() (T, error)) http.Handler {
+	return get(func(w http.ResponseWriter) error {
+		value, err := read()
+		if err != nil {
+			return err
+		}
+		w.Header().Set("Content-Type", "application/json")
+		return json.NewEncoder(w).Encode(value)
+	})
+}
+
+func postJSON[T any](do func(T) error) http.Handler {
+	return post("", func(body io.Reader) error {
+		var q T
+		if err := json.NewDecoder(body).Decode(&q); err != nil {
+			return err
+		}
+		return do(q)
+	})
+}
+
 // post returns a handler for a POST endpoint. Requests must have the Content-Type given in the
 // first argument, or application/json if that argument is empty. This prevents cross-site request
 // forgery, because a web page cannot send such a content type across origins
@@ -116,7 +165,7 @@ func post(kind string, do func(body io.Reader) error) http.Handler {
 	})
 }
 
-func (m *machine) serveStatus(w http.ResponseWriter) error {
+func (m *machine) describe() status.Status {
 	v := m.versions
 	s := status.Status{
 		Version: v.release.Version, Board: v.release.Board, Slot: v.booted.String(), Kept: true, Failure: v.failed.Load(),
@@ -132,40 +181,18 @@ func (m *machine) serveStatus(w http.ResponseWriter) error {
 	if n := m.network.Load(); n != nil {
 		s.Network = n.String()
 	}
-	w.Header().Set("Content-Type", "application/json")
-	return json.NewEncoder(w).Encode(s)
-}
-
-func (m *machine) serveLog(w http.ResponseWriter) error {
-	text, err := kernelLog()
-	if err != nil {
-		return err
-	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = w.Write(text) // fails only if the client has disconnected
-	return nil
+	return s
 }
 
 // serveSettings returns the settings on GET and replaces them on POST. The settings include the
 // join secret. That is acceptable because only admins may use this endpoint, and admins may see the
 // secret anyway.
-func (m *machine) serveSettings() http.Handler {
-	show := get(func(w http.ResponseWriter) error {
-		text, err := m.settingsStore.file()
-		if err != nil {
-			return err
-		}
-		w.Header().Set("Content-Type", status.SettingsType)
-		_, _ = w.Write(text) // fails only if the client has disconnected
-		return nil
-	})
+func serveSettings(do status.Operations) http.Handler {
+	show := getFile(status.SettingsType, do.Settings)
 	change := post(status.SettingsType, func(body io.Reader) error {
 		text, err := io.ReadAll(io.LimitReader(body, plaintext.BytesMax))
 		if err == nil {
-			err = m.settingsStore.try(text)
-		}
-		if err == nil {
-			m.ending.whenSafe(restartNode)
+			err = do.TrySettings(text)
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -134,6 +135,15 @@ func TestMessageLine(t *testing.T) {
 	} {
 		if got := messageLine(message); got != want {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestThePagesOfferEveryOperation(t *testing.T) {
+	operations := reflect.ValueOf(new(machine).pages()[0].Handler.(status.MachineHandler).Operations)
+	for i := range operations.NumField() {
+		if operations.Field(i).IsNil() {
+			t.Errorf("%s is missing", operations.Type().Field(i).Name)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package appliance
 
 import (
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -18,7 +17,7 @@ var errConfirmOnTrial = errors.New("settings cannot be confirmed while this vers
 
 // confirmSettings makes the settings on trial permanent. Unconfirmed settings do not survive the
 // reboot of a rollback.
-func (m *machine) confirmSettings(io.Reader) error {
+func (m *machine) confirmSettings() error {
 	if m.versions.waits.Load() != nil && m.settingsStore.left() > 0 {
 		return errConfirmOnTrial
 	}

@@ -30,11 +30,11 @@ func TestSettingsAreNotConfirmedDuringATrial(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.versions.wait("it has just started")
-	if err := m.confirmSettings(nil); !errors.Is(err, errConfirmOnTrial) || m.settingsStore.left() == 0 {
+	if err := m.confirmSettings(); !errors.Is(err, errConfirmOnTrial) || m.settingsStore.left() == 0 {
 		t.Errorf("during the trial: %v", err)
 	}
 	m.versions.waits.Store(nil)
-	if err := m.confirmSettings(nil); err != nil || m.settingsStore.left() != 0 {
+	if err := m.confirmSettings(); err != nil || m.settingsStore.left() != 0 {
 		t.Errorf("after the trial: %v", err)
 	}
 }

@@ -1,17 +1,17 @@
 package services
 
 import (
-	"net/http"
-
 	"cairn/engine/console"
 	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/platform/appliance/status"
 )
 
 // applianceOf returns nil unless the routes are those of the cairn image.
 func applianceOf(sections []console.Section) *nodeapi.Appliance {
-	pages := map[string]http.Handler{}
 	for _, s := range sections {
-		pages[s.Path] = s.Handler
+		if h, ok := s.Handler.(status.MachineHandler); ok {
+			return (*nodeapi.Appliance)(&h.Operations)
+		}
 	}
-	return nodeapi.ApplianceOf(pages)
+	return nil
 }

@@ -2,6 +2,8 @@ package services_test
 
 import (
 	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -91,32 +93,40 @@ func TestClientSettings(t *testing.T) {
 	}
 }
 
-func TestTheImagesRoutesReachItsPages(t *testing.T) {
+func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	requests := make(chan string, 1)
-	page := func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		switch {
-		case r.URL.Path == status.Machine:
-			_, _ = io.WriteString(w, `{"version":"2","undone_seconds":60,"time":"1970-01-01T00:00:01Z","failure":{"version":"3","why":"no quorum"}}`)
-		case r.URL.Path == status.Disks:
-			_, _ = io.WriteString(w, `{"disks":[{"name":"sda","bytes":8000000000000,"erase_code":"c"}],"move":{"purpose":"data","state":"copying","percent":7}}`)
-		case r.Method == http.MethodGet:
-			_, _ = io.WriteString(w, "\ufeffcontent of "+r.URL.Path)
-		case string(body) == "refused":
-			http.Error(w, `{"ok":false,"error":"not an update"}`, http.StatusConflict)
-		case len(body) > 100:
-			body = fmt.Appendf(nil, "%x", sha256.Sum256(body))
-			fallthrough
-		default:
-			requests <- fmt.Sprintf("%s %s %s", r.URL.Path, r.Header.Get("Content-Type"), body)
-		}
+	record := func(format string, args ...any) error {
+		requests <- fmt.Sprintf(format, args...)
+		return nil
+	}
+	machine := status.Operations{
+		Status: func() (s status.Status) {
+			_ = json.Unmarshal([]byte(`{"version":"2","undone_seconds":60,"time":"1970-01-01T00:00:01Z","failure":{"version":"3","why":"no quorum"}}`), &s)
+			return s
+		},
+		Disks: func() (status.DiskList, error) {
+			return status.DiskList{Disks: []status.Disk{{Name: "sda", Bytes: 8e12, EraseCode: "c"}}, Move: &status.MoveStatus{Percent: 7}}, nil
+		},
+		Update: func(r io.Reader) error {
+			if file, _ := io.ReadAll(r); string(file) != "refused" {
+				return record("update %x", sha256.Sum256(file))
+			}
+			return errors.New("not an update")
+		},
+		Log:         func() ([]byte, error) { return []byte("content of " + status.Log), nil },
+		Settings:    func() ([]byte, error) { return []byte("\ufeffcontent of " + status.Settings), nil },
+		TrySettings: func(file []byte) error { return record("try %s", file) },
+		Confirm:     func() error { return record("confirm") },
+		Restart:     func() { requests <- "restart" },
+		Off:         func() { requests <- "off" },
+		Time:        func(q status.TimeRequest) error { return record("time %d", q.Time.UnixMilli()) },
+		Reset:       func(q status.Erasing) error { return record("reset %v", q) },
+		Move:        func(q status.MoveRequest) error { return record("move %v", q) },
 	}
 	c := newCluster(t, clusterOptions{Configure: func(_ int, _ *node.Config, deps *node.Deps) {
-		for _, path := range []string{status.Machine, status.Log, status.Update, status.Settings, status.Confirm, status.Restart, status.Off, status.Reset, status.Time, status.Disks, status.Move} {
-			deps.Sections = append(deps.Sections, console.Section{Path: path, Handler: http.HandlerFunc(page)})
-		}
+		deps.Sections = []console.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: machine}}}
 	}})
 	h, update := c.anonymous(), make([]byte, 5<<20)
 	for _, x := range []struct {
@@ -124,14 +134,14 @@ func TestTheImagesRoutesReachItsPages(t *testing.T) {
 		body         any
 		want         string
 	}{
-		{"POST", "/update", update, fmt.Sprintf("/machine/update application/octet-stream %x", sha256.Sum256(update))},
-		{"PUT", "/settings", fields{"text": "lan = true"}, "/machine/settings application/toml lan = true"},
-		{"POST", "/settings/confirmation", nil, "/machine/settings/confirm application/json {}"},
-		{"POST", "/reboot", nil, "/machine/restart application/json {}"},
-		{"POST", "/power-off", nil, "/machine/off application/json {}"},
-		{"POST", "/reset", fields{"keep_settings": true}, `/machine/reset application/json {"keep_settings":true}`},
-		{"POST", "/disks/move", fields{"purpose": "data", "disk": "sda", "erase": "c"}, `/machine/disks/move application/json {"purpose":"data","disk":"sda","erase":"c"}`},
-		{"PUT", "/time", fields{"time_ms": "1500"}, `/machine/time application/json {"time":"1970-01-01T00:00:01.5Z"}`},
+		{"POST", "/update", update, fmt.Sprintf("update %x", sha256.Sum256(update))},
+		{"PUT", "/settings", fields{"text": "lan = true"}, "try lan = true"},
+		{"POST", "/settings/confirmation", nil, "confirm"},
+		{"POST", "/reboot", nil, "restart"},
+		{"POST", "/power-off", nil, "off"},
+		{"POST", "/reset", fields{"keep_settings": true}, "reset {true}"},
+		{"POST", "/disks/move", fields{"purpose": "data", "disk": "sda", "erase": "c"}, "move {data sda c}"},
+		{"PUT", "/time", fields{"time_ms": "1500"}, "time 1500"},
 	} {
 		h.do(x.method, "/appliance"+x.path, x.body).want(204)
 		if got := <-requests; got != x.want {

@@ -1,14 +1,9 @@
 package nodeapi
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"cairn/engine/internal/services/api"
@@ -16,64 +11,23 @@ import (
 	"cairn/platform/plaintext"
 )
 
-const (
-	jsonType = "application/json"
-	// updateTimeout allows an update of the maximum size over a link of 500 kbit/s.
-	updateTimeout = 30 * time.Minute
-)
+// updateTimeout allows an update of the maximum size over a link of 500 kbit/s.
+const updateTimeout = 30 * time.Minute
 
-// Appliance is the machine of a node that runs the cairn image. The image's init process gives the node
-// only the handlers of its unversioned routes, so the API calls these handlers.
-type Appliance struct{ pages map[string]http.Handler }
+// Appliance is the machine of a node that runs the cairn image.
+type Appliance status.Operations
 
-// ApplianceOf returns the appliance that has supplied the handlers, which are keyed by path. It returns
-// nil if they are not those of an appliance.
-func ApplianceOf(pages map[string]http.Handler) *Appliance {
-	if pages[status.Machine] == nil || pages[status.Update] == nil {
-		return nil
+var errNotAppliance = api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+
+// change runs an operation that the machine may refuse. The receiver may be nil.
+func (a *Appliance) change(do func() error) (api.None, error) {
+	if a == nil {
+		return api.None{}, errNotAppliance
 	}
-	return &Appliance{pages}
-}
-
-// pageResponse records the response of one of the appliance's handlers.
-type pageResponse struct {
-	bytes.Buffer
-	header http.Header
-	status int
-}
-
-func (r *pageResponse) Header() http.Header    { return r.header }
-func (r *pageResponse) WriteHeader(status int) { r.status = status }
-
-// call returns the body of a page's successful response. The receiver may be nil.
-func (a *Appliance) call(ctx context.Context, method, path, contentType string, body io.Reader) ([]byte, error) {
-	if a == nil || a.pages[path] == nil {
-		return nil, api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+	if err := do(); err != nil {
+		return api.None{}, api.WithStatus(http.StatusConflict, err)
 	}
-	request, err := http.NewRequestWithContext(ctx, method, path, body)
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Content-Type", contentType)
-	response := &pageResponse{header: http.Header{}, status: http.StatusOK}
-	if a.pages[path].ServeHTTP(response, request); response.status == http.StatusOK {
-		return response.Bytes(), nil
-	}
-	var refusal struct{ Error string }
-	_ = json.Unmarshal(response.Bytes(), &refusal) // otherwise the body is plain text
-	return nil, api.WithStatus(response.status, errors.New(cmp.Or(refusal.Error, strings.TrimSpace(response.String()))))
-}
-
-func (a *Appliance) get(ctx context.Context, path string) ([]byte, error) {
-	return a.call(ctx, http.MethodGet, path, "", http.NoBody)
-}
-
-func (a *Appliance) post(ctx context.Context, path string, value any) (api.None, error) {
-	body, err := json.Marshal(value)
-	if err == nil {
-		_, err = a.call(ctx, http.MethodPost, path, jsonType, bytes.NewReader(body))
-	}
-	return api.None{}, err
+	return api.None{}, nil
 }
 
 func (n *Node) addApplianceRoutes(t *api.Table) {
@@ -81,8 +35,8 @@ func (n *Node) addApplianceRoutes(t *api.Table) {
 	route := func(id, method, path, summary, description string) api.Route {
 		return api.Route{ID: id, Method: method, Path: "/appliance" + path, Summary: summary, Description: description, Tag: "The image", Access: api.Admins}
 	}
-	command := func(page string) func(context.Context, *struct{}) (api.None, error) {
-		return func(ctx context.Context, _ *struct{}) (api.None, error) { return a.post(ctx, page, struct{}{}) }
+	command := func(do func() error) func(context.Context, *struct{}) (api.None, error) {
+		return func(context.Context, *struct{}) (api.None, error) { return a.change(do) }
 	}
 	r := route("getAppliance", http.MethodGet, "", "Describe this machine's version, updates and network", "On other installations, these routes give status 404.")
 	r.Access = api.Viewers
@@ -97,10 +51,10 @@ func (n *Node) addApplianceRoutes(t *api.Table) {
 	r = route("setApplianceSettings", http.MethodPut, "/settings", "Try a new cairn.toml", "The node restarts, and rolls back unless the settings are confirmed.")
 	r.BodyBytesMax = plaintext.BytesMax
 	api.Handle(t, r, a.trySettings)
-	api.Handle(t, route("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(status.Confirm))
+	api.Handle(t, route("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(func() error { return a.Confirm() }))
 
-	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(status.Restart))
-	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(status.Off))
+	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(func() error { a.Restart(); return nil }))
+	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(func() error { a.Off(); return nil }))
 	api.Handle(t, route("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
 	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", ""), a.setTime)
 	api.Handle(t, route("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
@@ -129,12 +83,11 @@ type ApplianceFailure struct {
 	Why     string `json:"why"`
 }
 
-func (a *Appliance) describe(ctx context.Context, _ *struct{}) (ApplianceStatus, error) {
-	var s status.Status
-	body, err := a.get(ctx, status.Machine)
-	if err == nil {
-		err = json.Unmarshal(body, &s)
+func (a *Appliance) describe(_ context.Context, _ *struct{}) (ApplianceStatus, error) {
+	if a == nil {
+		return ApplianceStatus{}, errNotAppliance
 	}
+	s := a.Status()
 	out := ApplianceStatus{
 		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Network: s.Network, Rollback: int32(s.Undone), Up: int32(s.Up),
 		Time: api.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
@@ -142,11 +95,14 @@ func (a *Appliance) describe(ctx context.Context, _ *struct{}) (ApplianceStatus,
 	if f := s.Failure; f != nil {
 		out.Failure = &ApplianceFailure{f.Version, f.Why}
 	}
-	return out, err
+	return out, nil
 }
 
-func (a *Appliance) log(ctx context.Context, _ *struct{}, out *api.Download) error {
-	text, err := a.get(ctx, status.Log)
+func (a *Appliance) log(_ context.Context, _ *struct{}, out *api.Download) error {
+	if a == nil {
+		return errNotAppliance
+	}
+	text, err := a.Log()
 	if err == nil {
 		out.Start("text/plain; charset=utf-8", "cairn.log")
 		_, err = out.Write(text)
@@ -154,8 +110,8 @@ func (a *Appliance) log(ctx context.Context, _ *struct{}, out *api.Download) err
 	return err
 }
 
-func (a *Appliance) update(ctx context.Context, in *struct{ RawBody io.Reader }) (api.None, error) {
-	_, err := a.call(ctx, http.MethodPost, status.Update, status.UpdateType, in.RawBody)
+func (a *Appliance) update(_ context.Context, in *struct{ RawBody io.Reader }) (api.None, error) {
+	_, err := a.change(func() error { return a.Update(in.RawBody) })
 	if err != nil && a != nil {
 		_, _ = io.Copy(io.Discard, in.RawBody) // a browser reads the response only after it has sent the file
 	}
@@ -167,17 +123,19 @@ type ApplianceSettings struct {
 	Text string `json:"text"`
 }
 
-func (a *Appliance) settings(ctx context.Context, _ *struct{}) (ApplianceSettings, error) {
-	file, err := a.get(ctx, status.Settings)
+func (a *Appliance) settings(_ context.Context, _ *struct{}) (ApplianceSettings, error) {
+	if a == nil {
+		return ApplianceSettings{}, errNotAppliance
+	}
+	file, err := a.Settings()
 	if err == nil {
 		file, err = api.Text(file) // an editor may have saved it as UTF-16
 	}
 	return ApplianceSettings{string(file)}, err
 }
 
-func (a *Appliance) trySettings(ctx context.Context, in *struct{ Body ApplianceSettings }) (api.None, error) {
-	_, err := a.call(ctx, http.MethodPost, status.Settings, status.SettingsType, strings.NewReader(in.Body.Text))
-	return api.None{}, err
+func (a *Appliance) trySettings(_ context.Context, in *struct{ Body ApplianceSettings }) (api.None, error) {
+	return a.change(func() error { return a.TrySettings([]byte(in.Body.Text)) })
 }
 
 // ApplianceReset is the body of a request for a factory reset.
@@ -185,8 +143,8 @@ type ApplianceReset struct {
 	KeepSettings bool `json:"keep_settings" doc:"Whether cairn.toml survives the reset."`
 }
 
-func (a *Appliance) reset(ctx context.Context, in *struct{ Body ApplianceReset }) (api.None, error) {
-	return a.post(ctx, status.Reset, status.Erasing{KeepSettings: in.Body.KeepSettings})
+func (a *Appliance) reset(_ context.Context, in *struct{ Body ApplianceReset }) (api.None, error) {
+	return a.change(func() error { return a.Reset(status.Erasing{KeepSettings: in.Body.KeepSettings}) })
 }
 
 // ApplianceTime is the body of a request to set the clock.
@@ -194,10 +152,10 @@ type ApplianceTime struct {
 	Time api.Int64 `json:"time_ms"`
 }
 
-func (a *Appliance) setTime(ctx context.Context, in *struct{ Body ApplianceTime }) (api.None, error) {
+func (a *Appliance) setTime(_ context.Context, in *struct{ Body ApplianceTime }) (api.None, error) {
 	const yearTenThousand = 253402300800000 // JSON cannot hold later times
 	if in.Body.Time < 0 || in.Body.Time >= yearTenThousand {
 		return api.None{}, api.Invalid("time_ms is %d, want the milliseconds since 1970", in.Body.Time)
 	}
-	return a.post(ctx, status.Time, status.TimeRequest{Time: time.UnixMilli(int64(in.Body.Time)).UTC()})
+	return a.change(func() error { return a.Time(status.TimeRequest{Time: time.UnixMilli(int64(in.Body.Time)).UTC()}) })
 }

@@ -2,7 +2,6 @@ package nodeapi
 
 import (
 	"context"
-	"encoding/json"
 
 	"cairn/engine/internal/services/api"
 	"cairn/platform/appliance/status"
@@ -43,12 +42,11 @@ type ApplianceMoveRequest struct {
 	Erase   string `json:"erase,omitempty" doc:"The disk's erase code. Required unless the disk is blank."`
 }
 
-func (a *Appliance) disks(ctx context.Context, _ *struct{}) (ApplianceDisks, error) {
-	var list status.DiskList
-	body, err := a.get(ctx, status.Disks)
-	if err == nil {
-		err = json.Unmarshal(body, &list)
+func (a *Appliance) disks(_ context.Context, _ *struct{}) (ApplianceDisks, error) {
+	if a == nil {
+		return ApplianceDisks{}, errNotAppliance
 	}
+	list, err := a.Disks()
 	out := ApplianceDisks{Disks: []ApplianceDisk{}, Move: (*ApplianceMove)(list.Move)}
 	for _, d := range list.Disks {
 		out.Disks = append(out.Disks, ApplianceDisk{d.Name, d.Model, d.Serial, d.Bus, api.Int64(d.Bytes), d.Holds, d.System, d.Data, d.EraseCode})
@@ -56,6 +54,6 @@ func (a *Appliance) disks(ctx context.Context, _ *struct{}) (ApplianceDisks, err
 	return out, err
 }
 
-func (a *Appliance) move(ctx context.Context, in *struct{ Body ApplianceMoveRequest }) (api.None, error) {
-	return a.post(ctx, status.Move, status.MoveRequest(in.Body))
+func (a *Appliance) move(_ context.Context, in *struct{ Body ApplianceMoveRequest }) (api.None, error) {
+	return a.change(func() error { return a.Move(status.MoveRequest(in.Body)) })
 }
