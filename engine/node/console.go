@@ -10,6 +10,7 @@ import (
 	"cairn/engine/internal/backup"
 	"cairn/engine/internal/local"
 	"cairn/engine/internal/services"
+	"cairn/engine/internal/services/api/adminapi"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/platform/discovery"
 	"cairn/platform/door"
@@ -40,9 +41,10 @@ func (n *Node) openConsole() error {
 	cfg.HTTPData, cfg.NewDirectory = n.cfg.HTTPData, n.id.HTTPData
 	cfg.Connect.Files, cfg.Connect.Path, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.ConnectorFile, n.cfg.adjust.Connect
 	all := services.Open(cfg, services.Deps{
+		Routes:   adminapi.Node{Clock: n.deps.Clock, Security: n.security, Scrubber: n.scrub, Backups: backups}.Routes,
 		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Ready: n.ready, Sections: n.deps.Sections, Node: nodeapi.Node{
 			Clock: n.deps.Clock, Accounts: n.accounts, Cluster: n.cluster, Ensemble: n.ensemble, Health: n.health,
-			Machine: n.host.Sample, Backups: backups, Broker: n.broker, Endpoints: n.endpoints,
+			Machine: n.host.Sample, Broker: n.broker, Endpoints: n.endpoints,
 		},
 	})
 	defer n.onClose("services", all.Close) // they close first, so that no stream holds up the HTTP servers

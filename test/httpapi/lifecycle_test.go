@@ -53,6 +53,25 @@ func (n *node) awaitMembers(count int) {
 	})
 }
 
+func TestDraining(t *testing.T) {
+	first, second := newNode(t).start(), newNode(t).start()
+	second.await("POST", "/cluster/join", joining(t, first.invite()), nil)
+	second.awaitMembers(2)
+	second.await("POST", "/topics", `{"name":"kept","partition_count":2,"replication_factor":1}`, nil)
+	second.await("POST", "/topics/kept/records", `{"records":[{"partition":0,"value":{"text":"precious"}},{"partition":1,"value":{"text":"precious"}}]}`, nil)
+	second.want(200, "POST", "/cluster/drain", "")
+	second.want(204, "DELETE", "/cluster/drain", "")
+	eventually(t, "the node has left", func() bool {
+		return strings.Contains(second.want(200, "POST", "/cluster/drain", ""), `"left":true`)
+	})
+	second.want(409, "DELETE", "/cluster/drain", "")
+	second.Kill()
+	first.awaitMembers(1)
+	if export := first.want(200, "GET", "/topics/kept/export", ""); strings.Count(export, "precious") != 2 {
+		t.Error(export)
+	}
+}
+
 func TestJoiningAndEvicting(t *testing.T) {
 	first, second, third := newNode(t).start(), newNode(t).start(), newNode(t).start()
 	first.want(201, "POST", "/znodes", `{"path":"/kept","data":{"text":"precious"}}`)

@@ -17,10 +17,11 @@ var (
 
 // excluded lists the routes that Schemathesis cannot test.
 var excluded = map[string]string{
-	"inviteNodes": "restarts the node",
-	"tailLogs":    "never returns",
-	"tailRecords": "never returns",
-	"watchZnode":  "never returns",
+	"enableSecurity": "locks out the clients of the test",
+	"inviteNodes":    "restarts the node",
+	"tailLogs":       "never returns",
+	"tailRecords":    "never returns",
+	"watchZnode":     "never returns",
 }
 
 // configuration keeps Schemathesis from changing its own user, whose name it would find in responses.

@@ -22,10 +22,14 @@ type Members struct {
 }
 
 var (
-	errNoCA           = errors.New("the cluster has no CA yet, so there is nothing to replace")
-	errCAChanged      = errors.New("another command changed the CA at the same time: check `cairn doctor`, and then try again")
-	errNoQuorum       = errors.New("the CA was not changed, because the cluster has no quorum: start the offline nodes, and check `cairn cluster status`")
-	errUnknownOutcome = errors.New("the request timed out, and the CA may still change: check `cairn cluster ca` when the cluster has a quorum")
+	errNoCA      = errors.New("the cluster has no CA yet, so there is nothing to replace")
+	errCAChanged = errors.New("another command changed the CA at the same time: check `cairn doctor`, and then try again")
+)
+
+// The temporary errors of RotateCA.
+var (
+	ErrNoQuorum       = errors.New("the CA was not changed, because the cluster has no quorum: start the offline nodes, and check `cairn cluster status`")
+	ErrUnknownOutcome = errors.New("the request timed out, and the CA may still change: check `cairn cluster ca` when the cluster has a quorum")
 )
 
 // RotateCA takes one step of a CA rotation. Each step is a single write to the CA's znode, so an
@@ -35,7 +39,7 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, survey func(
 	defer cancel()
 	if err := a.CA.store.Sync(ctx); err != nil {
 		if ctx.Err() != nil {
-			return Rotation{}, errNoQuorum
+			return Rotation{}, ErrNoQuorum
 		}
 		return Rotation{}, fmt.Errorf("read the CA: %w", err)
 	}
@@ -54,7 +58,7 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, survey func(
 		return result, err
 	}
 	if err = a.CA.replace(ctx, before, after); err != nil && ctx.Err() != nil {
-		err = errUnknownOutcome
+		err = ErrUnknownOutcome
 	}
 	return result, err
 }

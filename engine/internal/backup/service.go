@@ -86,16 +86,15 @@ func New(cfg Config, deps Deps) *Service {
 // Sections returns the HTTP routes.
 func (s *Service) Sections() []console.Section {
 	return []console.Section{
-		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: s.guard(backupProperty, "application/json", s.serveBackup)},
-		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: s.guard(restoreProperty, "application/octet-stream", s.serveRestore)},
-		{Path: "/restore/cancel", StreamBytesMax: 1 << 10, Handler: s.guard("", "application/json", s.serveCancel)},
+		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveBackup)},
+		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveRestore)},
+		{Path: "/restore/cancel", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveCancel)},
 	}
 }
 
 // guard wraps a route's handler with the checks that all routes share. A backup holds the CA's private
 // key and a restore replaces that key, so the routes need an admin even in a cluster without users.
-// The property argument names the system property that disables the route.
-func (s *Service) guard(property, contentType string, serve func(http.ResponseWriter, *http.Request) error) http.Handler {
+func guard(contentType string, serve func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty after an error
 		switch {
@@ -108,16 +107,9 @@ func (s *Service) guard(property, contentType string, serve func(http.ResponseWr
 			httpjson.WriteStatus(w, fmt.Errorf("expected a POST request with Content-Type %s and no Origin header", contentType), http.StatusMethodNotAllowed)
 			return
 		}
-		if err := s.begin(property); errors.Is(err, ErrDisabled) {
+		if err := serve(w, r); errors.Is(err, ErrDisabled) {
 			httpjson.WriteStatus(w, err, http.StatusForbidden)
-			return
 		} else if err != nil {
-			httpjson.WriteStatus(w, err, http.StatusConflict)
-			return
-		}
-		defer s.end()
-		if err := serve(w, r); err != nil {
-			s.deps.Log.Warn("a full backup or restore failed", "route", r.URL.Path, "error", err)
 			httpjson.WriteStatus(w, err, http.StatusConflict)
 		}
 	})
@@ -153,6 +145,40 @@ func (s *Service) Write(ctx context.Context, w io.Writer, remote string) error {
 	return s.send(ctx, e, w, remote)
 }
 
+// Restore restores a full backup, and returns notes for the admin. See Write for the client, and
+// restoreOptions for totals and keepExpired.
+func (s *Service) Restore(ctx context.Context, file io.Reader, totals archive.Totals, keepExpired bool, remote string) ([]string, error) {
+	if err := s.begin(restoreProperty); err != nil {
+		return nil, err
+	}
+	defer s.end()
+	notes, err := s.restore(ctx, bufio.NewReaderSize(file, 64<<10), restoreOptions{totals: totals, keepExpired: keepExpired})
+	if err != nil {
+		return nil, s.failed("/restore", err)
+	}
+	s.deps.Log.Info("restored a full backup", "remote", remote)
+	return append([]string{}, notes...), nil
+}
+
+// CancelRestore deletes the topics of an unfinished restore. See Write for the client.
+func (s *Service) CancelRestore(ctx context.Context, remote string) error {
+	if err := s.begin(""); err != nil {
+		return err
+	}
+	defer s.end()
+	if err := s.cancel(ctx); err != nil {
+		return s.failed("/restore/cancel", err)
+	}
+	s.deps.Log.Info("canceled an unfinished restore", "remote", remote)
+	return nil
+}
+
+// failed logs and returns an error, which a client that has disconnected would never see.
+func (s *Service) failed(route string, err error) error {
+	s.deps.Log.Warn("a full backup or restore failed", "route", route, "error", err)
+	return err
+}
+
 // send writes an export to w. An error is also reported inside the stream.
 func (s *Service) send(ctx context.Context, e *export, w io.Writer, remote string) error {
 	out := archive.NewWriter(w)
@@ -167,9 +193,13 @@ func (s *Service) send(ctx context.Context, e *export, w io.Writer, remote strin
 
 // serveBackup streams a backup. Once the stream has begun, an error is reported inside the stream.
 func (s *Service) serveBackup(w http.ResponseWriter, r *http.Request) error {
+	if err := s.begin(backupProperty); err != nil {
+		return err
+	}
+	defer s.end()
 	e, err := s.beginExport(r.Context())
 	if err != nil {
-		return err
+		return s.failed(r.URL.Path, err)
 	}
 	defer e.close()
 	w.Header().Set("Content-Type", "application/octet-stream")
@@ -182,8 +212,8 @@ func (s *Service) serveBackup(w http.ResponseWriter, r *http.Request) error {
 // batch_bytes_max give the totals of its records, so that a backup that cannot fit is refused early.
 func (s *Service) serveRestore(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
-	opts := restoreOptions{keepExpired: query.Get("keep_expired") == "true"}
-	for name, into := range map[string]*int64{"bytes": &opts.totals.Bytes, "batch_bytes_max": &opts.totals.BatchBytesMax} {
+	var totals archive.Totals
+	for name, into := range map[string]*int64{"bytes": &totals.Bytes, "batch_bytes_max": &totals.BatchBytesMax} {
 		if query.Has(name) {
 			var err error
 			if *into, err = strconv.ParseInt(query.Get(name), 10, 64); err != nil {
@@ -191,20 +221,18 @@ func (s *Service) serveRestore(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	}
-	notes, err := s.restore(r.Context(), bufio.NewReaderSize(r.Body, 64<<10), opts)
+	notes, err := s.Restore(r.Context(), r.Body, totals, query.Get("keep_expired") == "true", r.RemoteAddr)
 	if err != nil {
 		return err
 	}
-	s.deps.Log.Info("restored a full backup", "remote", r.RemoteAddr)
-	httpjson.Write(w, map[string]any{"ok": true, "notes": append([]string{}, notes...)})
+	httpjson.Write(w, map[string]any{"ok": true, "notes": notes})
 	return nil
 }
 
 func (s *Service) serveCancel(w http.ResponseWriter, r *http.Request) error {
-	if err := s.cancel(r.Context()); err != nil {
+	if err := s.CancelRestore(r.Context(), r.RemoteAddr); err != nil {
 		return err
 	}
-	s.deps.Log.Info("canceled an unfinished restore", "remote", r.RemoteAddr)
 	httpjson.WriteStatus(w, nil, 0)
 	return nil
 }

@@ -101,6 +101,11 @@ func (s *Scrubber) StartCluster(r *http.Request) (Cluster, error) {
 	if err := body.Decode(&request); err != nil {
 		return Cluster{}, errors.Join(ErrInvalid, err)
 	}
+	return s.StartAll(request)
+}
+
+// StartAll starts a scrub pass on all nodes. It returns ErrInvalid for a bad request.
+func (s *Scrubber) StartAll(request Request) (Cluster, error) {
 	if err := s.validate(request); err != nil {
 		return Cluster{}, err
 	}

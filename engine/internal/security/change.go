@@ -51,7 +51,8 @@ type Change struct {
 }
 
 var (
-	errNoQuorum = errors.New("changing the security policy requires a majority of the voters to be online, and they did not respond in time; `cairn security status` shows whether the policy has changed")
+	// ErrNoQuorum means that a change has timed out, and may still take effect.
+	ErrNoQuorum = errors.New("changing the security policy requires a majority of the voters to be online, and they did not respond in time; `cairn security status` shows whether the policy has changed")
 	errNoAdmin  = errors.New("the cluster has no admin, so a security policy would lock out remote administration: first run `cairn user create NAME --role admin`")
 	errConflict = errors.New("the security policy or an admin user was changed at the same time: try again")
 )
@@ -68,7 +69,7 @@ func (s *Service) Enable(ctx context.Context, q Enabling) (Change, error) {
 	case q.OpenNodePort && !s.cfg.ZooCfg:
 		return Change{}, errors.New("the port for traffic between nodes can stay open only in an ensemble that is defined by zoo.cfg: add nodes to this cluster with `cairn join`")
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, ErrNoQuorum)
 	defer cancel()
 	current, err := s.read(ctx)
 	if err != nil {
@@ -128,7 +129,7 @@ func (s *Service) plan(ctx context.Context, target policy.Policy) (Change, error
 // The nodes keep authenticating each other, as after `cairn cluster invite`. An ensemble that is
 // defined by zoo.cfg is the exception: it has no join secret, so it could never add a server again.
 func (s *Service) Disable(ctx context.Context) (Change, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, ErrNoQuorum)
 	defer cancel()
 	current, err := s.read(ctx)
 	if err != nil {

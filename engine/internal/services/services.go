@@ -50,6 +50,7 @@ type Deps struct {
 	Pipes     *transport.Pipes   // nil on a standalone node
 	Ready     <-chan struct{}    // closed when the node has started
 	Sections  []console.Section  // the routes that the program adds, such as those of the image
+	Routes    func(*api.Table)   // adds the API routes of components that the services do not use
 }
 
 // Services are the running services of one node.
@@ -83,6 +84,7 @@ func Open(cfg Config, deps Deps) *Services {
 		s.audit.Routes(t)
 		znodeapi.Routes(t, znodeapi.Config{FrameBytesMax: hostConfig.ZooKeeperFrameBytesMax, ImportBytesMax: hostConfig.Limits.ImportBytesMax})
 		nodeapi.Routes(t, n)
+		deps.Routes(t)
 		wiring.Routes(t, s.connect)
 	}
 	s.api = api.New(api.Config{

@@ -73,3 +73,12 @@ func (b *Bytes) Decode() ([]byte, error) {
 	}
 	return data, nil
 }
+
+// Convert maps a slice, and never returns nil.
+func Convert[From, To any](list []From, f func(From) To) []To {
+	out := make([]To, len(list))
+	for i, item := range list {
+		out[i] = f(item)
+	}
+	return out
+}

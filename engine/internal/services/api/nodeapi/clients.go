@@ -35,7 +35,7 @@ type ClientListener struct {
 
 func (n *Node) listClients(ctx context.Context, _ *struct{}) (ClientChoices, error) {
 	all := n.Endpoints.Listeners(ctx)
-	c := ClientChoices{Listeners: convert(all.Kafka, func(l endpoints.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
+	c := ClientChoices{Listeners: api.Convert(all.Kafka, func(l endpoints.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
 	if c.Kafka, c.ZooKeeper = all.Clients(); len(all.Kafka) == 0 {
 		c.Kafka = []string{}
 	}

@@ -54,13 +54,13 @@ func (n *Node) ownMachine() NodeMachine {
 	return NodeMachine{
 		Node: n.ID, Appliance: n.Appliance != nil, UnderVoltage: m.UnderVoltage,
 		MemoryTotal: api.Int64(m.Total), MemoryAvailable: api.Int64(m.Available), MemoryOwn: api.Int64(m.Own), MemoryLimit: api.Int64(m.Limit),
-		Disks: convert(m.Disks, func(d strain.Disk) NodeDisk {
+		Disks: api.Convert(m.Disks, func(d strain.Disk) NodeDisk {
 			return NodeDisk{d.Path, api.Int64(d.Total), api.Int64(d.Free), d.Flush.Seconds()}
 		}),
-		Flash: convert(m.Flash, func(f strain.Flash) NodeFlash {
+		Flash: api.Convert(m.Flash, func(f strain.Flash) NodeFlash {
 			return NodeFlash{f.Name, f.Kind, int32(f.UsedPercent), f.Left.Seconds(), f.Spare, api.Int64(f.Load.Written)}
 		}),
-		Sensors: convert(m.Heat, func(h strain.Heat) NodeSensor { return NodeSensor{h.Sensor, h.Celsius, h.Slower} }),
+		Sensors: api.Convert(m.Heat, func(h strain.Heat) NodeSensor { return NodeSensor{h.Sensor, h.Celsius, h.Slower} }),
 	}
 }
 
@@ -86,7 +86,7 @@ func (n *Node) ownHistory(minutes int32) MetricHistory {
 	now := n.Clock.Now()
 	samples = slices.DeleteFunc(samples, func(s history.Sample) bool { return now.Mono-s.End > time.Duration(minutes)*time.Minute })
 	h := MetricHistory{Node: n.ID, IntervalSeconds: int32(history.Interval.Seconds())}
-	h.Times = convert(samples, func(s history.Sample) float64 { return (s.End - now.Mono).Seconds() })
+	h.Times = api.Convert(samples, func(s history.Sample) float64 { return (s.End - now.Mono).Seconds() })
 	for i, m := range history.Metrics {
 		values := make([]*float32, len(samples))
 		for j := range samples {

@@ -107,9 +107,9 @@ func (n *Node) listMachines(ctx context.Context, _ *struct{}) (NodeMachines, err
 	waiting, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	c, _ := n.Cluster.AwaitStatus(waiting) // if the ensemble does not respond, only this node is listed
-	ids := append(convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.ID)
+	ids := append(api.Convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.ID)
 	slices.Sort(ids)
-	results := convert(slices.Compact(ids), func(id int32) NodeMachineResult { return NodeMachineResult{Node: id} })
+	results := api.Convert(slices.Compact(ids), func(id int32) NodeMachineResult { return NodeMachineResult{Node: id} })
 	var asking sync.WaitGroup
 	for i := range results {
 		asking.Go(func() {

@@ -2,13 +2,10 @@ package nodeapi
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
-	"cairn/engine/access"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/cluster"
@@ -31,10 +28,9 @@ func (n *Node) addMemberRoutes(t *api.Table) {
 	api.Handle(t, route("evictNode", http.MethodPost, "/cluster/nodes/{id}/eviction", "Remove a stolen node, and replace the join secret", ""), n.evict)
 	api.Handle(t, route("transferLeadership", http.MethodPut, "/cluster/leader", "Ask a voter to become the raft leader", ""), n.transfer)
 
-	r := route("downloadBackup", http.MethodPost, "/backup", "Download a full backup",
-		"The backup holds the CA's private key, and is not encrypted. It needs an admin or the Unix socket, even in a cluster without users.")
-	r.Timeout = 0
-	api.HandleDownload(t, r, []string{"application/octet-stream"}, n.backUp)
+	api.Handle(t, route("drainNode", http.MethodPost, "/cluster/drain", "Move this node's replicas away, and then remove it from the cluster",
+		"Each request takes one step. Repeat it on the same node until the response has left, and then stop the node."), n.drain)
+	api.Handle(t, route("cancelDrain", http.MethodDelete, "/cluster/drain", "Cancel the drain of this node", ""), n.cancelDrain)
 }
 
 // ClusterInviting is the body of a request for an invitation.
@@ -56,7 +52,7 @@ func (n *Node) invite(ctx context.Context, in *struct{ Body *ClusterInviting }) 
 		q = cluster.Inviting{Address: in.Body.Address, Listen: in.Body.Listen}
 	}
 	invitation, err := n.Cluster.Invite(ctx, q)
-	return ClusterInvitation{invitation.Again, invitation.Secret, invitation.Address}, problemOf(err)
+	return ClusterInvitation{invitation.Again, invitation.Secret, invitation.Address}, ProblemOf(err)
 }
 
 // ClusterJoining is the body of a request to join a cluster.
@@ -73,7 +69,7 @@ func (n *Node) join(ctx context.Context, in *struct{ Body ClusterJoining }) (api
 	if err != nil {
 		return api.None{}, api.Invalid("%v", err)
 	}
-	return api.None{}, problemOf(n.Cluster.Join(ctx, cluster.Joining{Address: q.Address, Port: int(q.Port), Listen: q.Listen}, secret))
+	return api.None{}, ProblemOf(n.Cluster.Join(ctx, cluster.Joining{Address: q.Address, Port: int(q.Port), Listen: q.Listen}, secret))
 }
 
 type nodeInput struct {
@@ -97,7 +93,7 @@ func (n *Node) remove(ctx context.Context, in *nodeInput) (api.None, error) {
 	if err == nil {
 		err = n.Cluster.Reconfigure(ctx, jute.ReconfigRequest{Leaving: strconv.Itoa(int(in.ID)), CurConfigID: c.Version})
 	}
-	return api.None{}, problemOf(err)
+	return api.None{}, ProblemOf(err)
 }
 
 // NodeEviction tells what the disk of an evicted node still holds, and so must be replaced.
@@ -113,11 +109,11 @@ type NodeEviction struct {
 func (n *Node) evict(ctx context.Context, in *nodeInput) (NodeEviction, error) {
 	unstarted, err := n.Cluster.Evict(ctx, uint64(in.ID))
 	if err != nil {
-		return NodeEviction{}, problemOf(err)
+		return NodeEviction{}, ProblemOf(err)
 	}
 	s := n.Cluster.Secrets()
 	return NodeEviction{
-		AlsoRevoked: convert(unstarted, func(id uint64) int32 { return int32(id) }),
+		AlsoRevoked: api.Convert(unstarted, func(id uint64) int32 { return int32(id) }),
 		CAs:         int32(s.CAs), Users: int32(s.Users), ZooKeeperUsers: append([]string{}, s.ZooKeeperUsers...), Tokens: int32(s.Tokens),
 	}, nil
 }
@@ -132,14 +128,21 @@ func (n *Node) transfer(ctx context.Context, in *struct{ Body ClusterLeader }) (
 	if err == nil && c.Leader != uint64(in.Body.Node) {
 		err = metastore.Await(func(done func(error)) { n.Ensemble.Transfer(uint64(in.Body.Node), done) })
 	}
-	return api.None{}, problemOf(err)
+	return api.None{}, ProblemOf(err)
 }
 
-func (n *Node) backUp(ctx context.Context, _ *struct{}, out *api.Download) error {
-	caller := api.CallerOf(ctx)
-	if caller.Role != access.Admin {
-		return api.Errorf(http.StatusForbidden, "forbidden", "a full backup requires an admin: create a user with the role admin, or use the Unix socket")
-	}
-	out.Start("application/octet-stream", fmt.Sprintf("backup-%s.cairn", n.Clock.Now().Wall.UTC().Format(time.DateOnly)))
-	return problemOf(n.Backups.Write(ctx, out, caller.Address.String()))
+// NodeDrain is the progress of a drain.
+type NodeDrain struct {
+	Node    int32  `json:"node"`
+	Left    bool   `json:"left" doc:"The node is no longer a member. Its next start deletes its data."`
+	Waiting string `json:"waiting,omitempty" doc:"What the drain is waiting for."`
+}
+
+func (n *Node) drain(ctx context.Context, _ *struct{}) (NodeDrain, error) {
+	status, err := n.Cluster.Drain(ctx)
+	return NodeDrain(status), ProblemOf(err)
+}
+
+func (n *Node) cancelDrain(ctx context.Context, _ *struct{}) (api.None, error) {
+	return api.None{}, ProblemOf(n.Cluster.CancelDrain(ctx))
 }

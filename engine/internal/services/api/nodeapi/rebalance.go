@@ -89,16 +89,16 @@ func rebalanceStatusOf(s *controller.RebalanceStatus) RebalanceStatus {
 	ids := func(list []int32) []int32 { return append([]int32{}, list...) }
 	return RebalanceStatus{
 		Paused: s.Paused, MovingCount: int32(s.Moving), MovingMax: int32(s.MovesMax), WaitingCount: int32(s.Waiting),
-		Moving: convert(s.Moves, func(m controller.PartitionMove) RebalanceMove {
+		Moving: api.Convert(s.Moves, func(m controller.PartitionMove) RebalanceMove {
 			return RebalanceMove{m.Topic, m.Partition, ids(m.Replicas), ids(m.Adding), ids(m.Removing), ids(m.InSync)}
 		}),
-		Waiting: convert(s.Wanted, func(w controller.PartitionWanted) RebalanceWaiting {
+		Waiting: api.Convert(s.Wanted, func(w controller.PartitionWanted) RebalanceWaiting {
 			return RebalanceWaiting{w.Topic, w.Partition, ids(w.Replicas), ids(w.InSync), int32(w.Want), ids(w.Lost), w.Why}
 		}),
-		Absent: convert(s.Absent, func(a controller.Absence) RebalanceAbsence {
+		Absent: api.Convert(s.Absent, func(a controller.Absence) RebalanceAbsence {
 			return RebalanceAbsence{a.Broker, a.Directory, float64(a.AwaySeconds), float64(a.LeftSeconds)}
 		}),
-		Events: convert(s.Acts, func(a controller.Act) ClusterEvent {
+		Events: api.Convert(s.Acts, func(a controller.Act) ClusterEvent {
 			return ClusterEvent{api.Int64(a.At.UnixMilli()), fmt.Sprint(a.Count, " ", a.What)}
 		}),
 	}

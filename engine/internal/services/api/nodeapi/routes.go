@@ -14,7 +14,6 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/accounts"
-	"cairn/engine/internal/backup"
 	"cairn/engine/internal/cluster"
 	"cairn/engine/internal/endpoints"
 	"cairn/engine/internal/health"
@@ -38,7 +37,6 @@ type Node struct {
 	Health    *health.Reporter
 	Machine   func() strain.Machine
 	History   *history.History
-	Backups   *backup.Service
 	Broker    *broker.Broker // nil if Kafka is disabled
 	Endpoints *endpoints.Directory
 	Appliance *Appliance // nil unless the node runs the cairn image
@@ -57,9 +55,9 @@ func Routes(t *api.Table, n *Node) {
 	n.addUserRoutes(t)
 }
 
-// problemOf gives a status to the error of a change. As on the unversioned routes, an error that is not
+// ProblemOf gives a status to the error of a change. As on the unversioned routes, an error that is not
 // known to be temporary means that the cluster's state does not allow the change.
-func problemOf(err error) error {
+func ProblemOf(err error) error {
 	if _, ok := errors.AsType[*api.Problem](err); ok || err == nil {
 		return err
 	}
@@ -76,17 +74,6 @@ func problemOf(err error) error {
 		return api.Errorf(http.StatusNotFound, "user_not_found", "%v", err)
 	case errors.Is(err, access.ErrExists):
 		return api.Errorf(http.StatusConflict, "user_exists", "%v", err)
-	case errors.Is(err, backup.ErrDisabled):
-		return api.WithStatus(http.StatusForbidden, err)
 	}
 	return api.WithStatus(http.StatusConflict, err)
-}
-
-// convert maps a slice, and never returns nil.
-func convert[From, To any](list []From, f func(From) To) []To {
-	out := make([]To, len(list))
-	for i, item := range list {
-		out[i] = f(item)
-	}
-	return out
 }

@@ -82,13 +82,13 @@ func (n *Node) describeCluster(ctx context.Context, _ *struct{}) (ClusterStatus,
 	s := ClusterStatus{
 		ID: n.KafkaClusterID(), Node: n.ID, Version: n.Version, Kafka: n.Broker != nil, ZooKeeper: n.ZooKeeper,
 		Ready: true, Quorum: c.Serving, Leader: int32(c.Leader), Trouble: c.Trouble,
-		Events: convert(c.Acts, func(a ensemble.Act) ClusterEvent { return ClusterEvent{api.Int64(a.At.UnixMilli()), a.What} }),
+		Events: api.Convert(c.Acts, func(a ensemble.Act) ClusterEvent { return ClusterEvent{api.Int64(a.At.UnixMilli()), a.What} }),
 	}
 	if err := n.Health.CheckReady(); err != nil {
 		s.Ready, s.Trouble = false, cmp.Or(s.Trouble, err.Error())
 	}
 	conditions := <-summaries
-	s.Nodes = convert(c.Members, func(m ensemble.ClusterMember) ClusterNode { return describeMember(m, conditions) })
+	s.Nodes = api.Convert(c.Members, func(m ensemble.ClusterMember) ClusterNode { return describeMember(m, conditions) })
 	return s, nil
 }
 
@@ -134,9 +134,12 @@ type Finding struct {
 func (n *Node) diagnose(context.Context, *struct{}) (DoctorReport, error) {
 	findings := doctor.Diagnose(n.Health.Facts())
 	return DoctorReport{
-		Healthy: !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Grade == doctor.Bad }),
-		Findings: convert(findings, func(f doctor.Finding) Finding {
-			return Finding{string(f.Grade), f.Text, string(f.Code), f.Subject, f.Effect, api.Int64(f.Records)}
-		}),
+		Healthy:  !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Grade == doctor.Bad }),
+		Findings: api.Convert(findings, FindingOf),
 	}, nil
+}
+
+// FindingOf converts a finding of package doctor.
+func FindingOf(f doctor.Finding) Finding {
+	return Finding{string(f.Grade), f.Text, string(f.Code), f.Subject, f.Effect, api.Int64(f.Records)}
 }

@@ -50,7 +50,7 @@ func roleOf(name string) access.Role {
 }
 
 func (n *Node) listUsers(_ context.Context, in *api.PageRequest) (api.Page[User], error) {
-	return api.Paginate(*in, convert(n.Accounts.Users.All(), userOf), func(u User) string { return u.Name })
+	return api.Paginate(*in, api.Convert(n.Accounts.Users.All(), userOf), func(u User) string { return u.Name })
 }
 
 // UserName is the input of a route for one user.
@@ -69,7 +69,7 @@ func (u *UserName) check() error {
 func (n *Node) getUser(_ context.Context, in *UserName) (User, error) {
 	u, ok := n.Accounts.Users.Find(in.Name)
 	if !ok {
-		return User{}, cmp.Or(in.check(), problemOf(access.ErrUnknown))
+		return User{}, cmp.Or(in.check(), ProblemOf(access.ErrUnknown))
 	}
 	return userOf(u), nil
 }
@@ -88,7 +88,7 @@ func (n *Node) createUser(ctx context.Context, in *struct{ Body UserCreation }) 
 		return User{}, api.Invalid("%v", err)
 	}
 	if err := n.Accounts.Users.Create(ctx, q.Name, q.Password, roleOf(q.Role), q.ZooKeeper); err != nil {
-		return User{}, problemOf(err)
+		return User{}, ProblemOf(err)
 	}
 	return n.getUser(ctx, &UserName{q.Name})
 }
@@ -135,7 +135,7 @@ func (n *Node) updateUser(ctx context.Context, in *struct {
 		return User{}, err
 	}
 	if err := n.Accounts.Users.Alter(ctx, in.Name, in.Body.apply); err != nil {
-		return User{}, problemOf(err)
+		return User{}, ProblemOf(err)
 	}
 	return n.getUser(ctx, &in.UserName)
 }
@@ -144,7 +144,7 @@ func (n *Node) deleteUser(ctx context.Context, in *UserName) (api.None, error) {
 	if err := in.check(); err != nil {
 		return api.None{}, err
 	}
-	return api.None{}, problemOf(n.Accounts.Users.Delete(ctx, in.Name))
+	return api.None{}, ProblemOf(n.Accounts.Users.Delete(ctx, in.Name))
 }
 
 // UserCertificate is a new client certificate.
@@ -162,5 +162,5 @@ func (n *Node) issueCertificate(ctx context.Context, in *struct {
 		return UserCertificate{}, err
 	}
 	c, err := n.Accounts.IssueCertificate(ctx, accounts.UserChange{Name: in.Name, Others: in.RevokeOthers})
-	return UserCertificate{c.Key, c.Authority}, problemOf(err)
+	return UserCertificate{c.Key, c.Authority}, ProblemOf(err)
 }

@@ -18,6 +18,8 @@ export type AuditProof = { checkpoint?: string; hashes: Array<string>; index?: s
 export type AuditSubtree = { hash: string; level: number; offset: string }
 export type AuditTree = { checkpoint: string; subtrees: Array<AuditSubtree> }
 export type Bytes = { base64?: string; text?: string }
+export type CARotation = { changed: boolean; current: string; next?: string; offline: Array<number>; pem: string; reissue: Array<string>; retired?: string }
+export type CARotationRequest = { force?: boolean; step: "replace" | "begin" | "finish" | "cancel" }
 export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListener>; zookeeper: Array<string> }
 export type ClientListener = { name: string; protocol: string }
 export type ClientSettings = { needs_ca: boolean; note?: string; text: string }
@@ -43,6 +45,7 @@ export type ConnectorTest = { checks: Array<ConnectorCheck>; ok: boolean }
 export type ConnectorType = { direction: "source" | "sink"; doc: string; name: string; placement: "once" | "every-node" | "machine"; settings: Array<ConnectorSetting> }
 export type ConnectorTypes = { items: Array<ConnectorType> }
 export type ConnectorUpdate = { set?: { [key: string]: string }; unset?: Array<string> }
+export type DamagedFile = { cause: string; detail?: string; partition?: string; path: string; position: string; state: "repairing" | "waiting" | "repaired" | "lost" | "unrepairable" }
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
 export type DownloadTicket = { expires_seconds: number; url: string }
@@ -58,6 +61,7 @@ export type KeyHistory = { items: Array<Record>; next?: string }
 export type KeyRecord = { other_partitions: Array<number>; record: Record }
 export type LagHistory = { interval_seconds: number; now: number; peak_interval_seconds: number; times: Array<number>; topics: Array<LagSeries>; untracked: Array<string> }
 export type LagSeries = { topic: string; values: Array<number | null> }
+export type ListenerSecurity = { address: string; authentication: string; name?: string; service: string; tls: string }
 export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?: string; message: Bytes; offset: string; partition: number; pid?: string; severity?: string; timestamp_ms: string; truncated?: boolean; unreadable?: string }
 export type LogPage = { items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string }
 export type LogTailEvent = { entries: Array<LogEntry>; next: string }
@@ -68,11 +72,14 @@ export type MetricSeries = { name: string; unit: string; values: Array<number | 
 export type Model = { bytes: string; features: number; name: string; operators: Array<string>; outputs: Array<string>; owner: string; sha256: string; uploaded_ms: string; used_by: Array<string>; version: number }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
+export type NodeDrain = { left: boolean; node: number; waiting?: string }
 export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
 export type NodeFlash = { kind: string; life_left_seconds?: number; life_used_percent?: number; name: string; spare?: string; written_bytes_per_day?: string }
 export type NodeMachine = { appliance?: boolean; disks: Array<NodeDisk>; flash: Array<NodeFlash>; memory_available_bytes?: string; memory_limit_bytes?: string; memory_own_bytes?: string; memory_total_bytes?: string; node: number; sensors: Array<NodeSensor>; under_voltage: boolean }
 export type NodeMachineResult = { error?: Problem; machine?: NodeMachine; node: number }
 export type NodeMachines = { nodes: Array<NodeMachineResult> }
+export type NodeScrub = { accepted: Array<DamagedFile>; bytes: string; bytes_total: string; completed_ms?: string; damage: Array<DamagedFile>; error?: string; node: number; omitted?: number; passes: number; requested: boolean; running: boolean; skipped_partitions: number }
+export type NodeSecurity = { acls?: string; allow_everyone?: boolean; id: number; listeners: Array<ListenerSecurity>; skips_znode_acls?: boolean; state: "online" | "offline" | "silent" }
 export type NodeSensor = { celsius: number; name: string; throttles_at_celsius?: number }
 export type NodeSummary = { clock_ahead_ms: string; clock_synchronised: boolean; disk_used_percent: number; http?: string; kafka?: string; leaders: number; log_dir_failed: boolean; needed_by?: string; replicas: number; zookeeper?: string }
 export type OffsetChange = { from?: string; lag: string; partition: number; to: string; topic: string }
@@ -106,9 +113,17 @@ export type Record = { headers?: Array<RecordHeader>; key?: Bytes; offset: strin
 export type RecordBatch = { records: Array<NewRecord> }
 export type RecordHeader = { key: Bytes; value?: Bytes }
 export type RecordPage = { items: Array<Record>; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
+export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
 export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
 export type ReplicationPlan = { partitions: Array<ReplicaChange> }
+export type RestoreResult = { notes: Array<string> }
+export type ScrubRequest = { accept_loss?: boolean; topic?: string }
+export type ScrubStatus = { nodes: Array<NodeScrub> }
+export type SecurityChange = { applied: boolean; offline: Array<number>; omitted?: number; policy: SecurityPolicy; refused: Array<RefusedClient>; secured_node_port?: boolean; unconfirmed: Array<number> }
+export type SecurityEnabling = { dry_run?: boolean; force?: boolean; no_acls?: boolean; no_authentication?: boolean; no_tls?: boolean; open_node_port?: boolean; transition?: boolean }
+export type SecurityPolicy = { acls: "off" | "transition" | "required"; authentication: "off" | "transition" | "required"; open_node_port?: boolean; tls: "off" | "transition" | "required" }
+export type SecurityStatus = { findings: Array<Finding>; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
 export type Series = { interval_ms: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
 export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
@@ -178,9 +193,12 @@ export interface Routes {
   "POST /audit/origins": { args: {  }; result: AuditOrigins }
   "POST /backup": { args: {  }; result: undefined }
   "GET /ca": { args: {  }; result: ClusterCA }
+  "POST /ca/rotation": { args: { body: CARotationRequest }; result: CARotation }
   "GET /clients": { args: {  }; result: ClientChoices }
   "GET /clients/{client}": { args: { path: { client: string }; query?: { user?: string; listener?: string } }; result: ClientSettings }
   "GET /cluster": { args: {  }; result: ClusterStatus }
+  "DELETE /cluster/drain": { args: {  }; result: undefined }
+  "POST /cluster/drain": { args: {  }; result: NodeDrain }
   "POST /cluster/invitation": { args: { body?: ClusterInviting }; result: ClusterInvitation }
   "POST /cluster/join": { args: { body: ClusterJoining }; result: undefined }
   "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
@@ -223,6 +241,13 @@ export interface Routes {
   "PATCH /quotas": { args: { body: QuotaChange }; result: undefined }
   "GET /rebalance": { args: {  }; result: RebalanceStatus }
   "PUT /rebalance": { args: { body: RebalanceControl }; result: undefined }
+  "DELETE /restore": { args: {  }; result: undefined }
+  "POST /restore": { args: { query?: { keep_expired?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
+  "GET /scrub": { args: {  }; result: ScrubStatus }
+  "POST /scrub": { args: { body?: ScrubRequest }; result: ScrubStatus }
+  "GET /security": { args: {  }; result: SecurityStatus }
+  "DELETE /security/policy": { args: {  }; result: SecurityChange }
+  "PUT /security/policy": { args: { body: SecurityEnabling }; result: SecurityChange }
   "DELETE /session": { args: {  }; result: undefined }
   "GET /session": { args: {  }; result: Session }
   "POST /session": { args: { body: Login }; result: Session }

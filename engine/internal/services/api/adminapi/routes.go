@@ -1,0 +1,46 @@
+// Package adminapi has the routes of the HTTP API for the security policy, the CA, the scrub, and
+// full backups. They call the same methods as the unversioned routes, and are authorized by role.
+//
+// The package has no state and starts no goroutine.
+package adminapi
+
+import (
+	"errors"
+	"net/http"
+
+	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/backup"
+	"cairn/engine/internal/scrub"
+	"cairn/engine/internal/security"
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/platform/clock"
+)
+
+// Node has the components that the routes manage.
+type Node struct {
+	Clock    clock.Clock
+	Security *security.Service
+	Scrubber *scrub.Scrubber
+	Backups  *backup.Service
+}
+
+// Routes adds the routes to the table.
+func (n Node) Routes(t *api.Table) {
+	n.addSecurityRoutes(t)
+	n.addScrubRoutes(t)
+	n.addBackupRoutes(t)
+}
+
+// problemOf gives a status to the error of a change. It returns nil for nil.
+func problemOf(err error) error {
+	switch {
+	case errors.Is(err, security.ErrNoQuorum), errors.Is(err, accounts.ErrNoQuorum), errors.Is(err, accounts.ErrUnknownOutcome):
+		return api.WithStatus(http.StatusServiceUnavailable, err)
+	case errors.Is(err, scrub.ErrInvalid):
+		return api.WithStatus(http.StatusBadRequest, err)
+	case errors.Is(err, backup.ErrDisabled):
+		return api.WithStatus(http.StatusForbidden, err)
+	}
+	return nodeapi.ProblemOf(err)
+}
