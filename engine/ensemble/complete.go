@@ -26,8 +26,8 @@ func (w *writes) removePending(from origin) *proposal {
 // complete delivers the outcome of a proposal to its caller.
 func (w *writes) complete(p *proposal, outcome znode.Outcome) {
 	// The leader's own reconfig must not wait: raft's membership changes only after it has completed.
-	if !p.own && p.write.Entry.Kind == znode.KindReconfig && outcome.Err == jute.OK && len(p.write.Entry.Data) > 0 && !w.members.Settled() {
-		w.settling = append(w.settling, settling{p, outcome, w.now.Mono + settleMax})
+	if !p.own && p.write.Entry.Kind == znode.KindReconfig && outcome.Err == jute.OK && len(p.write.Entry.Data) > 0 && !w.settled(0) {
+		w.settling = append(w.settling, settling{p, outcome, w.now.Mono})
 		return
 	}
 	if p.grant == nil {
@@ -49,17 +49,29 @@ func (w *writes) finish(p *proposal, outcome znode.Outcome) {
 }
 
 // settling is a reconfig request that has been applied to the tree but not answered yet. The
-// response is delayed until the voters that the request removed or demoted have also left raft's
-// voter set, which takes a separate raft configuration change.
+// response is delayed until raft's voter set has followed, which takes separate raft configuration
+// changes. The operator may then stop any server that the new configuration can spare.
 type settling struct {
 	p       *proposal
 	outcome znode.Outcome
-	until   time.Duration
+	since   time.Duration
 }
 
 // settleMax is the longest time that the response to a reconfig waits for the matching raft
 // configuration change.
 const settleMax = 10 * time.Second
+
+// settled reports whether the response to a reconfig is due after the given wait.
+func (w *writes) settled(waited time.Duration) bool {
+	switch {
+	case waited >= settleMax:
+		return true
+	case !w.members.Settled():
+		return false
+	}
+	// Only the leader knows whether a future voter is online, so other nodes wait just briefly.
+	return !w.members.Promoting() || !w.raft.Leads() && waited >= promotionMax
+}
 
 // answerSettled sends the responses to reconfig requests that were waiting for raft's voter set to
 // change, if that change has happened or the wait has timed out. If the argument is true, it sends
@@ -68,11 +80,10 @@ func (w *writes) answerSettled(all bool) {
 	if len(w.settling) == 0 {
 		return
 	}
-	all = all || w.members.Settled()
 	w.e.mu.Lock()
 	defer w.e.mu.Unlock()
 	w.settling = slices.DeleteFunc(w.settling, func(s settling) bool {
-		if !all && w.now.Mono < s.until {
+		if !all && !w.settled(w.now.Mono-s.since) {
 			return false
 		}
 		w.finish(s.p, s.outcome)

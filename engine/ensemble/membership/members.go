@@ -246,7 +246,10 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	if next, ok := m.roster.Forget(stamp - LeaveGrace.Milliseconds()); ok {
 		return m.proposeRoster(next, "the grace period of removed servers has ended")
 	}
-	if c.changing && m.raft.Now-c.since < changeMax || len(m.raft.Conf.VotersOutgoing) > 0 {
+	if len(m.raft.Conf.VotersOutgoing) > 0 {
+		return m.leaveJoint()
+	}
+	if c.changing && m.raft.Now-c.since < changeMax {
 		return Action{}
 	}
 	if m.cfg.Admit && !reconfiguring && m.Settled() {

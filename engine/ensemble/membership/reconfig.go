@@ -3,6 +3,7 @@ package membership
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/quorum"
@@ -43,16 +44,21 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 	if voters := next.Participants(); voters < m.cfg.VotersMin {
 		return next, jute.BadArguments, fmt.Errorf("the number of voters would be %d, but must be at least %d", voters, m.cfg.VotersMin)
 	}
-	live, peers := 0, m.raft.peers()
+	live, behind, peers, unpromoted := 0, 0, m.raft.peers(), m.unpromoted()
 	for _, s := range next.Servers {
 		own, ok := m.roster.Member(uint64(s.ID))
-		waits, there := m.applicants[uint64(s.ID)]
-		if !s.Observer && (ok && peers.Live(own.Raft) || there && m.raft.Now-waits.at <= applicantTimeout) {
+		if !s.Observer && (ok && peers.Live(own.Raft) || m.applying(uint64(s.ID))) {
 			live++
+			if slices.Contains(unpromoted, own.Raft) && !peers.Near(own.Raft) {
+				behind++
+			}
 		}
 	}
 	if voters := next.Participants(); live < quorum.Majority(voters) {
 		return next, jute.NewConfigNoQuorum, fmt.Errorf("the new configuration has no quorum: %d of %d voters reachable", live, voters)
+	}
+	if live-behind < quorum.Majority(next.Participants()) && m.dropsVoter(next) {
+		return next, jute.ReconfigInProgress, errors.New("the new configuration's quorum needs a voter that has not caught up yet")
 	}
 	return next, jute.OK, nil
 }

@@ -111,7 +111,8 @@ func (r Roster) Voters(c Config) (ids []uint64) {
 }
 
 // Settled reports whether every raft voter is a configured voter and no joint change is in
-// progress. The response to a reconfig waits for this.
+// progress. Configured voters may still be learners: one that is offline must not block further
+// changes.
 func Settled(c Config, r Roster, voters, outgoing []uint64) bool {
 	want := r.Voters(c)
 	for _, id := range voters {
