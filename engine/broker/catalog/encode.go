@@ -131,6 +131,9 @@ type PartitionState struct {
 	ELR               []int32
 	Directories       map[int32]UUID // by broker
 	ControllerEpoch   int32
+	// CheckedZxid is the zxid of the metadata in which the controller last checked the ISR and ELR
+	// for unclean restarts (Snapshot.Forgetful). Zero means the zxid at which the state is written.
+	CheckedZxid int64
 }
 
 type stateJSON struct {
@@ -142,13 +145,14 @@ type stateJSON struct {
 	ELR               []int32           `json:"elr,omitempty"`
 	LeaderBrokerEpoch int64             `json:"leader_broker_epoch"`
 	Directories       map[string]string `json:"directories,omitempty"`
+	CheckedZxid       int64             `json:"checked_zxid,omitempty"`
 }
 
 // EncodeState encodes a partition's state znode.
 func EncodeState(s PartitionState) []byte {
 	j := stateJSON{
 		ControllerEpoch: s.ControllerEpoch, Leader: &s.Leader, Version: 1, LeaderEpoch: &s.LeaderEpoch,
-		ISR: orEmpty(s.ISR), ELR: s.ELR, LeaderBrokerEpoch: s.LeaderBrokerEpoch,
+		ISR: orEmpty(s.ISR), ELR: s.ELR, LeaderBrokerEpoch: s.LeaderBrokerEpoch, CheckedZxid: s.CheckedZxid,
 	}
 	if len(s.Directories) > 0 {
 		j.Directories = make(map[string]string, len(s.Directories))
@@ -172,7 +176,7 @@ func decodeState(data []byte) (PartitionState, error) {
 		return PartitionState{}, fmt.Errorf("partition state: %w", err)
 	}
 	s := PartitionState{
-		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, LeaderBrokerEpoch: j.LeaderBrokerEpoch,
+		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, LeaderBrokerEpoch: j.LeaderBrokerEpoch, CheckedZxid: j.CheckedZxid,
 		ISR: j.ISR, ELR: j.ELR, ControllerEpoch: j.ControllerEpoch, Directories: make(map[int32]UUID, len(j.Directories)),
 	}
 	for name, text := range j.Directories {

@@ -1,6 +1,9 @@
 package catalog
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // NoLeader is the value of Partition.Leader for a partition without a leader.
 const NoLeader int32 = -1
@@ -41,6 +44,8 @@ type Partition struct {
 	PartitionEpoch int32
 	// StateZxid is the zxid at which the state was last written.
 	StateZxid int64
+	// checkedZxid is PartitionState.CheckedZxid as stored.
+	checkedZxid int64
 	// ControllerEpoch is the epoch of the controller that wrote the state.
 	ControllerEpoch int32
 
@@ -108,7 +113,7 @@ func (p *Partition) With(replicas, adding, removing []int32) *Partition {
 // State returns the partition's state in the form that EncodeState takes.
 func (p *Partition) State() PartitionState {
 	s := PartitionState{
-		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch,
+		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch, CheckedZxid: p.checked(),
 		ISR: p.ISR, ELR: p.ELR, ControllerEpoch: p.ControllerEpoch, Directories: map[int32]UUID{},
 	}
 	for i, broker := range p.Replicas {
@@ -118,6 +123,9 @@ func (p *Partition) State() PartitionState {
 	}
 	return s
 }
+
+// checked returns the highest broker epoch that the ISR and ELR take into account.
+func (p *Partition) checked() int64 { return cmp.Or(p.checkedZxid, p.StateZxid) }
 
 // Needs reports whether stopping the broker would shrink the ISR below the given minimum, which is
 // the number of in-sync replicas that acks=all requires. The result is false if all replicas are in

@@ -146,6 +146,7 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	was := p
 	p, recreated := placed(s, f, t, index, p)
 	next = p.State()
+	next.CheckedZxid = s.Zxid
 	next.ISR = without(p.ISR, func(r int32) bool { return !s.ReplicaOnline(p, r) })
 	forgets := func(r int32) bool { return s.Forgetful(t, p, r) }
 	know := without(next.ISR, forgets)
@@ -174,6 +175,18 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 	changed = changed || p != was || !slices.Equal(next.ISR, p.ISR) || !slices.Equal(next.ELR, p.ELR)
 	next.ControllerEpoch = s.ControllerEpoch
 	return next, changed
+}
+
+// withoutForgetful returns p without the ISR and ELR members that may have lost records, unless no
+// member would remain. Call it before removing replicas: afterwards, elect could take such a member
+// for the best remaining copy.
+func withoutForgetful(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition) *catalog.Partition {
+	forgets := func(r int32) bool { return s.Forgetful(t, p, r) }
+	next := *p
+	if next.ISR, next.ELR = without(p.ISR, forgets), without(p.ELR, forgets); len(next.ISR)+len(next.ELR) == 0 {
+		return p
+	}
+	return &next
 }
 
 // without returns a copy of list, omitting the elements that match the predicate.

@@ -138,6 +138,11 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 	if slices.Equal(next.ISR, p.ISR) && slices.Equal(next.ELR, p.ELR) {
 		return nil
 	}
+	// A member that may have lost records stays suspect until an election has removed it. Its new
+	// broker epoch in the request shows only that it has fetched, not that it has caught up.
+	if !slices.ContainsFunc(p.Replicas, func(r int32) bool { return p.CountsOn(r) && w.now.Forgetful(t, p, r) }) {
+		next.CheckedZxid = w.now.Zxid
+	}
 	a.planned[at] = next
 	w.do(setState(t, change.Partition, next))
 	return nil

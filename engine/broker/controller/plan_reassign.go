@@ -172,6 +172,7 @@ func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	if !p.Reassigning() {
 		return nil, state, false
 	}
+	p = withoutForgetful(s, t, p)
 	to = p.With(p.Target(), nil, nil)
 	needed := to.Replicas
 	if len(to.ISR) == len(p.ISR) && len(to.ELR) == len(p.ELR) {
@@ -194,7 +195,7 @@ func cancelled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	if !p.Reassigning() {
 		return nil, nil, &Error{Kind: kerr.NoReassignmentInProgress}
 	}
-	to := p.With(p.Original(), nil, nil)
+	to := withoutForgetful(s, t, p).With(p.Original(), nil, nil)
 	if len(to.Replicas) == 0 {
 		return nil, nil, refuse(kerr.InvalidReplicaAssignment, "Invalid replica assignment: addingReplicas contains all replicas.")
 	}

@@ -349,6 +349,13 @@ func (d *Dir) Path() string { return d.cfg.Path }
 // WasClean reports whether the last shutdown was clean.
 func (d *Dir) WasClean() bool { return d.clean }
 
+// KeepUnclean makes Close omit the clean shutdown marker if the last shutdown was unclean.
+func (d *Dir) KeepUnclean() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.unclean = d.unclean || !d.clean
+}
+
 // Failed returns the error, wrapping ErrFailed, with which the directory failed, or nil.
 func (d *Dir) Failed() error {
 	if err := d.failed.Load(); err != nil {

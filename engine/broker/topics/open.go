@@ -374,6 +374,7 @@ func (o *owner) forget(p *part) {
 func (o *owner) stop(stopped func(error)) {
 	if o.stopping == nil {
 		close(o.repairs.stop)
+		o.keepUnclean()
 	}
 	o.stopping = stopped
 	for _, p := range o.queue {
