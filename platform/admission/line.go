@@ -1,0 +1,138 @@
+package admission
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	// overloadWait is the wait beyond which a line is overloaded, and clients may have given up.
+	overloadWait = time.Second
+	// Logins from suspect addresses get one start in suspectShare while others wait. It is odd, so
+	// that they get both kinds of pick.
+	suspectShare = 9
+	// probes is the number of waiting connections that each arrival checks for a disconnect. About one
+	// in that many waiting connections is then dead.
+	probes = 8
+
+	// The first and the highest value of line.patience.
+	patienceInitial = 3 * time.Second
+	patienceMax     = 30 * time.Second
+)
+
+// line holds the logins of one listener.
+type line struct {
+	regular, suspect []*entry // new logins that wait, oldest first
+	started          []*entry // logins in progress, oldest first; at most startedMax
+	startedMax       int
+	picks            uint
+	// patience is the time after which a login in the newer half of started counts as stalled. Slow
+	// logins that succeed raise it, and evictions lower it.
+	patience time.Duration
+}
+
+func (l *line) len() int { return len(l.regular) + len(l.suspect) }
+
+func (l *line) add(e *entry, suspect bool) {
+	if suspect {
+		l.suspect = append(l.suspect, e)
+	} else {
+		l.regular = append(l.regular, e)
+	}
+}
+
+// pick removes the login that starts next. That is the oldest, except under overload: the oldest
+// client is then about to time out, so serving in order would complete no login at all. Picks
+// alternate between the newest, which has the most time left, and a random one, so that clients that
+// retry quickly cannot starve the patient ones.
+func (l *line) pick(random *rand.Rand, now time.Duration) *entry {
+	l.picks++
+	list := &l.regular
+	if len(l.regular) == 0 || len(l.suspect) > 0 && l.picks%suspectShare == 0 {
+		list = &l.suspect
+	}
+	switch {
+	case now-(*list)[0].queuedAt < overloadWait:
+		return take(list, 0)
+	case l.picks%2 == 0:
+		return take(list, len(*list)-1)
+	}
+	return take(list, random.IntN(len(*list)))
+}
+
+// takeAbandoned samples the waiting logins, and removes those whose clients have disconnected.
+func (l *line) takeAbandoned(random *rand.Rand, now time.Duration) (found []*entry) {
+	for range min(probes, l.len()) {
+		list, i := &l.regular, random.IntN(l.len())
+		if i >= len(l.regular) {
+			list, i = &l.suspect, i-len(l.regular)
+		}
+		if (*list)[i].checkAbandoned(now) {
+			found = append(found, take(list, i))
+		}
+	}
+	return found
+}
+
+func (e *entry) checkAbandoned(now time.Duration) bool {
+	e.abandoned = now-e.queuedAt >= overloadWait && e.gone()
+	return e.abandoned
+}
+
+// space returns the time from which another login may start, and the login that must then be evicted,
+// if any.
+//
+// A slow client cannot be told from one that will never continue. So the older half of the logins in
+// progress keeps its space for patienceMax, which lets slow clients finish. The newer half keeps it
+// for l.patience, so that stalled peers cannot lock the others out.
+func (l *line) space(now time.Duration) (stalled *entry, at time.Duration) {
+	if len(l.started) < l.startedMax {
+		return nil, now
+	}
+	at = never
+	consider := func(list []*entry, patience time.Duration) {
+		for _, e := range list {
+			if e.queued { // the delay is the node's own
+				continue
+			}
+			if e.startedAt+patience < at {
+				stalled, at = e, e.startedAt+patience
+			}
+			return
+		}
+	}
+	if consider(l.started, patienceMax); at > now {
+		consider(l.started[l.startedMax/2:], l.patience)
+	}
+	return stalled, at
+}
+
+func (l *line) start(e *entry, now time.Duration) {
+	if len(l.started) <= l.startedMax/4 {
+		l.patience = patienceInitial
+	}
+	e.stage, e.startedAt = inProgress, now
+	l.started = append(l.started, e)
+}
+
+func (l *line) evict(e *entry) {
+	l.patience -= l.patience / 8
+	l.reset(e)
+}
+
+// succeed ends a login in progress. The connection's later turns do not count as new logins.
+func (l *line) succeed(e *entry, now time.Duration) {
+	if e.stage == inProgress {
+		l.patience = min(max(l.patience, 2*(now-e.startedAt)), patienceMax)
+		l.reset(e)
+		e.stage = authenticated
+	}
+}
+
+// reset makes the connection's next turn a new login.
+func (l *line) reset(e *entry) {
+	if e.stage == inProgress {
+		remove(&l.started, e)
+	}
+	e.stage = unstarted
+}
