@@ -35,6 +35,7 @@ import (
 	"cairn/engine/internal/oauth"
 	"cairn/engine/internal/policy"
 	"cairn/engine/limits"
+	"cairn/platform/admission"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
@@ -108,6 +109,7 @@ type Deps struct {
 	Observer *observe.Observer
 	Random   io.Reader
 	Listen   func(network, address string) (net.Listener, error)
+	Logins   *admission.Budget // nil means no limit
 	// Syncer flushes the device of the data directory.
 	Syncer *syncer.Syncer
 	// Tree is the replicated znode tree. Follows is called after the catalog subscribes to Tree.
@@ -311,7 +313,7 @@ func (b *Broker) sweepDue() {
 
 func (b *Broker) openServer() error {
 	deps := kafkaserver.Deps{
-		Clock: b.deps.Clock, Observer: b.deps.Observer, Listen: b.deps.Listen,
+		Clock: b.deps.Clock, Observer: b.deps.Observer, Listen: b.deps.Listen, Logins: b.deps.Logins,
 		Catalog: b.catalog, Replicas: kafkaserver.LocalReplicas(b.topics), Policy: b.deps.Policy,
 		PolicyTLS:   authority.Lenient{Policy: authority.Optional(b.deps.Certificates.Own, b.deps.Certificates.Authority, b.deps.Users)},
 		ProducerIDs: b.producerIDs, Transactions: b.transactions, CheckHanging: b.transactions.checkHanging, AutoCreator: b.controller,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/engine/access"
+	"cairn/platform/admission"
 	"cairn/platform/observe"
 )
 
@@ -75,6 +76,7 @@ func (g *guard) admit(s *Section, r *http.Request, claim Claim) (Login, *Refusal
 	if no == nil && s.For != Everybody && !promote(r.Context()) {
 		no = &Refusal{http.StatusServiceUnavailable, "too many connections"}
 	}
+	loginOf(r.Context().Value(connectionKey{})).End() // has no effect after promote
 	login.Encrypted = secured(r.Context()) != nil
 	return login, no
 }
@@ -134,11 +136,25 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCe
 		}
 		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as root or as a member of the group cairn, without --http or CAIRN_HTTP, so that it uses the Unix socket"}
 	}
-	began := time.Now()
-	who, err := g.Passwords.Check(from, claim.Name, claim.Password)
+	return g.checkPassword(r, from, claim)
+}
+
+// checkPassword checks the claim's password within the node's budget for logins. A cached password
+// takes a turn too: a quicker response would confirm a guess before the guess is counted.
+func (g *guard) checkPassword(r *http.Request, from netip.Addr, claim Claim) (who access.Client, _ *Refusal) {
+	var began time.Time
+	var err error
+	budget := loginOf(r.Context().Value(connectionKey{}))
+	if dropped := budget.Do(func() {
+		began = time.Now()
+		who, err = g.Passwords.Check(from, claim.Name, claim.Password)
+	}); dropped != nil {
+		return who, &Refusal{http.StatusServiceUnavailable, dropped.Error()}
+	}
 	if err == nil {
 		return who, nil
 	}
+	budget.Fail()
 	if g.Refused != nil {
 		g.Refused()
 	}
@@ -208,6 +224,17 @@ func promote(ctx context.Context) bool {
 	}
 	k, ok := c.(interface{ Known() bool })
 	return !ok || k.Known()
+}
+
+// loginOf returns a connection's access to the budget for logins, or nil.
+func loginOf(c any) *admission.Login {
+	switch c := c.(type) {
+	case *sniffConn:
+		return loginOf(c.Conn)
+	case interface{ Login() *admission.Login }:
+		return c.Login()
+	}
+	return nil
 }
 
 // secured returns the TLS connection of a request, or nil for plain HTTP.

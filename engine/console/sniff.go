@@ -1,10 +1,13 @@
 package console
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"sync/atomic"
+	"time"
 
+	"cairn/platform/admission"
 	"cairn/platform/door"
 	"cairn/platform/sockio"
 )
@@ -53,7 +56,14 @@ func (c *sniffConn) Read(b []byte) (int, error) {
 	c.tls = nil
 	if cfg := config(); b[0] == door.TLSFirst && cfg != nil {
 		c.records = sockio.NewRecords(door.Unread(c.Conn, b[0]))
-		s := tls.Server(c.records, cfg)
+		ctx, cancel := context.WithTimeout(admission.NewContext(context.Background(), loginOf(c)), requestTime)
+		defer cancel()
+		s, err := admission.Handshake(ctx, c.records, cfg)
+		if err != nil {
+			_ = c.Close() // or the HTTP server would respond in plaintext
+			return 0, err
+		}
+		_ = c.SetReadDeadline(time.Now().Add(requestTime)) // if this fails, so will the read
 		c.secure.Store(s)
 		return s.Read(b)
 	}

@@ -78,6 +78,7 @@ type Facts struct {
 	// provided, or zero if there are none. Certificates issued by the cluster's own CA do not
 	// expire.
 	Certificate time.Time
+	Logins      Logins
 	CAOverlap   *CAOverlap     // nil unless a CA rotation is in progress
 	Space       ensemble.Space // disk space on the device that holds the raft log
 	Clock       time.Time
@@ -146,6 +147,7 @@ func Diagnose(f *Facts) []Finding {
 	d.time(f)
 	d.certificate(f)
 	d.overlap(f.CAOverlap)
+	d.logins(f.Logins)
 	d.exposure(f.Doors)
 	rank := []Grade{Bad, Note, Fine}
 	slices.SortStableFunc(d.found, func(a, b Finding) int {

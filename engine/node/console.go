@@ -112,7 +112,7 @@ func (n *Node) openPrometheus() error {
 // serveHTTP opens an HTTP listener with the given routes.
 func (n *Node) serveHTTP(address string, sections []console.Section) (*console.Console, error) {
 	cfg := console.Config{
-		Door: door.Config{Address: address, Listen: n.deps.Listen, Log: n.deps.Observer.Log}, Sections: sections,
+		Door: door.Config{Address: address, Listen: n.deps.Listen, Logins: n.logins, Log: n.deps.Observer.Log}, Sections: sections,
 		HostNames: n.hostNames,
 	}
 	if n.accounts != nil { // nil during the bootstrap phase

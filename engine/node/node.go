@@ -29,6 +29,7 @@ import (
 	"cairn/engine/internal/smallfile"
 	"cairn/engine/internal/transport"
 	"cairn/engine/internal/zkservice"
+	"cairn/platform/admission"
 	"cairn/platform/door"
 	"cairn/platform/identity"
 	"cairn/platform/syncer"
@@ -58,6 +59,7 @@ type Node struct {
 	ensemble     *ensemble.Ensemble
 	store        *metastore.Store
 	accounts     *accounts.Accounts
+	logins       *admission.Budget
 	policy       policy.Live // the security policy in effect; set by security
 	security     *security.Service
 	tree         *metastore.CatalogTree // nil if Kafka is disabled
@@ -112,6 +114,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 func Open(cfg Config, deps Deps) (*Node, error) {
 	deps.Observer = logtap.Observer(deps.Observer)
 	n := newNode(cfg, deps)
+	n.logins = admission.New(cfg.CPUs, cfg.Limits.LoginsWaitingMax(), deps.Observer.Metrics)
 	err := inOrder(
 		n.checkDataDir, n.openData, n.checkZooCfg,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast

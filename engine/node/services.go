@@ -24,7 +24,7 @@ func (n *Node) openAccounts() (err error) {
 		cfg.AdvertisedHosts = append(settings.AdvertisedHosts(n.cfg.Kafka.Settings), n.cfg.Kafka.AdvertisedHost)
 	}
 	n.accounts, err = accounts.Open(cfg, accounts.Deps{
-		Ensemble: n.ensemble, Log: n.deps.Observer.Log, Policy: &n.policy, MayStoreSecrets: n.cluster.MayStoreSecrets, EnsembleHosts: n.cluster.AdvertisedHosts,
+		Ensemble: n.ensemble, Log: n.deps.Observer.Log, Policy: &n.policy, Logins: n.logins, MayStoreSecrets: n.cluster.MayStoreSecrets, EnsembleHosts: n.cluster.AdvertisedHosts,
 	})
 	if err == nil {
 		n.onClose("accounts", n.accounts.Close)
@@ -89,7 +89,7 @@ func (n *Node) openReports() error {
 		Host: n.host, Broker: n.broker, ZooKeeper: n.zookeeper,
 		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: plausible,
 		Metrics: []func(io.Writer){n.scrub.WriteMetrics},
-		Facts:   []health.FactSource{scrubFacts, n.security.Facts, n.accounts.OverlapFacts},
+		Facts:   []health.FactSource{scrubFacts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts},
 	}
 	unique := n.id.Cluster
 	if n.link != nil {

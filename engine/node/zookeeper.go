@@ -40,7 +40,7 @@ func (n *Node) zooKeeperConfig() zkservice.Config {
 	z := n.cfg.ZooKeeper
 	return zkservice.Config{
 		Listen: z.Listen, Login: z.Login, File: z.File, LinearizableReads: z.LinearizableReads, Strict: n.id.Strict,
-		Limits: n.cfg.Limits.ZooKeeper, SlowRequests: n.cfg.SlowRequests,
+		Limits: n.cfg.Limits.ZooKeeper, SlowRequests: n.cfg.SlowRequests, Logins: n.logins,
 		NodeID: n.id.Number, DataDir: n.cfg.Data, Built: builtAt, Adjust: n.cfg.adjust.ZooKeeper,
 	}
 }

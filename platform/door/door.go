@@ -11,18 +11,21 @@
 package door
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"regexp"
 	"sync"
 	"time"
 
+	"cairn/platform/admission"
 	"cairn/platform/observe"
 )
 
@@ -49,6 +52,9 @@ type Config struct {
 	// HandshakeTimeout.
 	Handshake        Handshake
 	HandshakeTimeout time.Duration
+	// Logins, if not nil, is the CPU budget for the listener's logins. The context of Handshake then
+	// carries the connection's admission.Login.
+	Logins *admission.Budget
 	// Refused is called with the reason when a limit refuses a connection. It may be nil. The
 	// refusal is logged in any case.
 	Refused func(Reason)
@@ -67,14 +73,17 @@ type Guest struct {
 	From netip.Addr
 	// Certificate is the client certificate that the handshake returned, or nil.
 	Certificate *x509.Certificate
+	// Login is nil without Config.Logins.
+	Login *admission.Login
 
 	// Turn is the connection's sequence number, in order of acceptance.
 	Turn uint64
 
 	places *Places
 	// known is true once the connection is authenticated and counts against Places.Max. Places.mu
-	// protects known and unauthenticatedEntry.
+	// protects known, protected and unauthenticatedEntry.
 	known                bool
+	protected            bool          // the limits of Login apply instead of Places.StrangersMax
 	unauthenticatedEntry *list.Element // entry in the list of unauthenticated connections, or nil
 	raw                  net.Conn
 }
@@ -88,6 +97,7 @@ type Door struct {
 	stop    context.CancelFunc
 	began   time.Time
 	refused observe.Seldom
+	logins  *admission.Queue
 
 	accepting sync.WaitGroup // the accept loops and the rebind goroutine
 	serving   sync.WaitGroup
@@ -112,6 +122,7 @@ func New(cfg Config, serve func(*Guest)) *Door {
 	}
 	d := &Door{cfg: cfg, serve: serve, began: time.Now(), want: cfg.Address}
 	d.ctx, d.stop = context.WithCancel(context.Background())
+	d.logins = cfg.Logins.Queue(d.ctx, cmp.Or(cfg.Places.StrangersMax, cfg.Places.Max, math.MaxInt))
 	return d
 }
 
@@ -170,6 +181,7 @@ const (
 func (d *Door) accept(l net.Listener) {
 	pause := time.Duration(0)
 	for {
+		d.logins.AwaitSpace()
 		c, err := l.Accept()
 		if err == nil {
 			pause = 0
@@ -201,6 +213,7 @@ func (d *Door) Admit(c net.Conn) {
 		d.logRefusal(g, string(reason), fmt.Errorf("the limit is %d %s", most, reason))
 		return
 	}
+	g.Login = d.logins.Login(c, g.protect)
 	d.serving.Go(func() {
 		defer g.places.leave(g)
 		// the handler has finished writing, so a close error does not matter
@@ -209,7 +222,9 @@ func (d *Door) Admit(c net.Conn) {
 		if err == nil {
 			d.serve(g)
 		}
-		if g.places.wasEvicted(g) {
+		if reason := g.Login.Close(); reason != nil {
+			err = reason
+		} else if g.places.wasEvicted(g) {
 			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.places.StrangersMax)
 		}
 		if err != nil {
@@ -236,7 +251,7 @@ func (d *Door) handshake(g *Guest) error {
 	if d.cfg.Handshake == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, d.cfg.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(admission.NewContext(d.ctx, g.Login), d.cfg.HandshakeTimeout)
 	defer cancel()
 	c, certificate, err := d.cfg.Handshake(ctx, g.Conn)
 	if err != nil {

@@ -3,6 +3,8 @@ package door
 import (
 	"net"
 	"sync"
+
+	"cairn/platform/admission"
 )
 
 // Queue adapts a Door to net.Listener, for servers such as net/http that run their own accept loop.
@@ -61,6 +63,9 @@ func (h *queuedConn) Close() error {
 	h.once.Do(func() { close(h.ended) })
 	return h.Conn.Close()
 }
+
+// Login returns Guest.Login.
+func (h *queuedConn) Login() *admission.Login { return h.guest.Login }
 
 // Known marks the connection as authenticated (see Guest.Known). It is for servers that
 // authenticate a client after Accept.

@@ -14,7 +14,8 @@ type Places struct {
 	Max, PerAddressMax int
 	// StrangersMax, if positive, is a separate limit for unauthenticated connections. When it is
 	// exceeded, the oldest unauthenticated connection is closed. With this limit set, a connection
-	// counts against Max only after Guest.Known has marked it as authenticated.
+	// counts against Max only after Guest.Known has marked it as authenticated. Logins that wait for
+	// Config.Logins are exempt, and each listener may have as many again in progress.
 	StrangersMax int
 
 	// mu protects the fields below. The only external call made while it is held is the Close of an
@@ -22,6 +23,7 @@ type Places struct {
 	mu              sync.Mutex
 	authenticated   int
 	unauthenticated list.List // unauthenticated *Guest, oldest first
+	protected       int       // unauthenticated connections that are not in that list
 	accepted        uint64
 	byAddress       map[netip.Addr]int
 }
@@ -39,7 +41,7 @@ const (
 func (p *Places) Open() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.authenticated + p.unauthenticated.Len()
+	return p.authenticated + p.protected + p.unauthenticated.Len()
 }
 
 // enter counts a new connection against the limits. If the connection must be refused, enter
@@ -65,8 +67,10 @@ func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 		p.authenticated++
 		return "", 0
 	}
-	if p.unauthenticated.Len() >= p.StrangersMax {
-		p.evictOldest()
+	for range 2 { // the second eviction makes up for connections whose protection has ended
+		if p.unauthenticated.Len() >= p.StrangersMax {
+			p.evictOldest()
+		}
 	}
 	g.unauthenticatedEntry = p.unauthenticated.PushBack(g)
 	return "", 0
@@ -80,8 +84,28 @@ func (p *Places) evictOldest() {
 	_ = oldest.raw.Close()
 }
 
-// forget removes a connection from the unauthenticated list, if it is there. mu must be held.
+// protect exempts an unauthenticated connection from evictOldest, or ends the exemption.
+func (g *Guest) protect(on bool) {
+	p := g.places
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case on && g.unauthenticatedEntry != nil:
+		p.forget(g)
+		g.protected = true
+		p.protected++
+	case !on && g.protected:
+		p.forget(g)
+		g.unauthenticatedEntry = p.unauthenticated.PushBack(g)
+	}
+}
+
+// forget stops counting a connection as unauthenticated. mu must be held.
 func (p *Places) forget(g *Guest) {
+	if g.protected {
+		g.protected = false
+		p.protected--
+	}
 	if g.unauthenticatedEntry != nil {
 		p.unauthenticated.Remove(g.unauthenticatedEntry)
 		g.unauthenticatedEntry = nil
@@ -92,20 +116,27 @@ func (p *Places) forget(g *Guest) {
 func (p *Places) wasEvicted(g *Guest) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !g.known && g.unauthenticatedEntry == nil
+	return !g.known && !g.protected && g.unauthenticatedEntry == nil
 }
 
 // Known marks the connection as authenticated, so that it counts against Places.Max. It returns
 // false if Places.Max is already reached, or if the connection was closed to make room for newer
 // unauthenticated connections.
 func (g *Guest) Known() bool {
-	p := g.places
+	if !g.places.promote(g) {
+		return false
+	}
+	g.Login.Succeed()
+	return true
+}
+
+func (p *Places) promote(g *Guest) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if g.known {
 		return true
 	}
-	if g.unauthenticatedEntry == nil || p.Max > 0 && p.authenticated >= p.Max {
+	if g.unauthenticatedEntry == nil && !g.protected || p.Max > 0 && p.authenticated >= p.Max {
 		return false
 	}
 	p.forget(g)

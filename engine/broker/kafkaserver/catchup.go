@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"cairn/platform/admission"
 	"cairn/platform/door"
 )
 
@@ -61,12 +62,17 @@ func (u catchUp) before(next door.Handshake) door.Handshake {
 		select {
 		case <-u: // already up to date: the common case, which needs no timer
 		default:
-			select {
-			case <-u:
-			case <-time.After(catchUpMax):
-				return nil, nil, errNotCaughtUp
-			case <-ctx.Done():
-				return nil, nil, errNotCaughtUp
+			err := errNotCaughtUp
+			admission.FromContext(ctx).Postpone(func() {
+				select {
+				case <-u:
+					err = nil
+				case <-time.After(catchUpMax):
+				case <-ctx.Done():
+				}
+			})
+			if err != nil {
+				return nil, nil, err
 			}
 		}
 		return next(ctx, c)

@@ -12,6 +12,7 @@ import (
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/txn"
 	"cairn/engine/internal/policy"
+	"cairn/platform/admission"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 )
@@ -21,6 +22,8 @@ import (
 type Deps struct {
 	Clock    clock.Clock
 	Observer *observe.Observer
+	// Logins is the node's CPU budget for handshakes and password checks; nil means no limit.
+	Logins *admission.Budget
 	// Listen opens a listener: net.Listen in production, an in-memory one in the simulation.
 	Listen func(network, address string) (net.Listener, error)
 

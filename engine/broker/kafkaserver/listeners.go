@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"cairn/engine/access"
+	"cairn/platform/admission"
 	"cairn/platform/door"
 	"cairn/platform/observe"
 	"cairn/platform/sockio"
@@ -65,7 +66,7 @@ func (s *Server) openListeners() {
 	for _, lc := range s.cfg.Listeners {
 		l := &listener{config: lc}
 		cfg := door.Config{
-			What: "Kafka connection", Address: lc.Address, Listen: s.deps.Listen, Places: places, Log: s.log,
+			What: "Kafka connection", Address: lc.Address, Listen: s.deps.Listen, Places: places, Log: s.log, Logins: s.deps.Logins,
 			Open: lc.Login == nil && lc.TLS == nil, Refused: func(why door.Reason) { refused[why].Inc() },
 		}
 		cfg.Closed = func() bool { return s.deps.Policy.Get().Check(false, false) != nil }
@@ -83,8 +84,8 @@ func (s *Server) openListeners() {
 // overTLS returns a TLS handshake that uses cfg, which also verifies client certificates.
 func overTLS(cfg *tls.Config) door.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
-		t := tls.Server(sockio.NewRecords(c), cfg)
-		return t, nil, t.HandshakeContext(ctx)
+		t, err := admission.Handshake(ctx, sockio.NewRecords(c), cfg)
+		return t, nil, err
 	}
 }
 

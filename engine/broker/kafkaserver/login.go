@@ -11,13 +11,15 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/broker/wire"
 	"cairn/engine/internal/policy"
+	"cairn/platform/admission"
 	"cairn/platform/sockio"
 )
 
 // login is the authentication state of a connection. Except for its atomic fields, only the reader
 // goroutine uses it.
 type login struct {
-	admission
+	policyState
+	budget *admission.Login // nil unless a listener has accepted the connection
 	// mechanisms are the SASL mechanisms that the client may use, or nil if it does not use SASL.
 	mechanisms   []string
 	unauthorized unauthorized
@@ -85,8 +87,15 @@ func (c *conn) idle() time.Duration {
 // slow down password guessing, and closes the connection.
 func (c *conn) step(message []byte) (answer []byte, err error) {
 	s, l := c.server, &c.login
-	began := time.Now()
-	answer, who, err := l.attempt.Step(message)
+	var began time.Time
+	var who *access.Client
+	if dropped := l.budget.Do(func() {
+		began = time.Now()
+		answer, who, err = l.attempt.Step(message)
+	}); dropped != nil {
+		l.failed = dropped
+		return nil, dropped
+	}
 	if was := l.who.Load(); err == nil && who != nil && was != nil && *was != *who {
 		err = errors.New("the client tried to re-authenticate as a different user")
 	}
@@ -109,6 +118,7 @@ func (c *conn) step(message []byte) (answer []byte, err error) {
 			s.notLoggedIn.Inc()
 		}
 		l.failed = fmt.Errorf("%w: %w", errLogin, err)
+		defer l.budget.Fail() // after the delay, so that the client is not evicted before its response
 		select {
 		case <-time.After(s.cfg.LoginFailedDelay - time.Since(began)): // hides how long the check took
 		case <-c.ctx.Done():

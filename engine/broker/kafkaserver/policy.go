@@ -27,9 +27,9 @@ import (
 //  3. Every request is checked against the current policy, and ApplyPolicy closes the connections
 //     that a new policy forbids.
 
-// admission is the state of a connection with respect to the security policy. Except for its atomic
+// policyState is the state of a connection with respect to the security policy. Except for its atomic
 // field, only the reader goroutine changes it.
-type admission struct {
+type policyState struct {
 	encrypted bool
 	// undecided means that the client may still choose SASL (step 2 above).
 	undecided bool
@@ -83,7 +83,7 @@ func (s *Server) detectTLS() door.Handshake {
 // dropped: its user was deleted after the TLS handshake, or the connection limit is reached.
 func (c *conn) admit(g *door.Guest) bool {
 	cfg, l, p := &c.listener.config, &c.login, c.server.deps.Policy.Get()
-	l.known = g.Known
+	l.known, l.budget = g.Known, g.Login
 	t, encrypted := g.Conn.(*tls.Conn)
 	l.encrypted = encrypted
 	switch {

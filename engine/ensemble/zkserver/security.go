@@ -16,6 +16,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/limits"
+	"cairn/platform/admission"
 	"cairn/platform/door"
 	"cairn/platform/observe"
 )
@@ -73,8 +74,7 @@ func NewSecureDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer
 		if s.deps.TLS == nil {
 			return nil, errors.New("TLS is not configured: this server has no certificate")
 		}
-		t := tls.Server(c, s.tls)
-		return t, t.HandshakeContext(ctx)
+		return admission.Handshake(ctx, c, s.tls)
 	})
 }
 
@@ -103,7 +103,7 @@ func newDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, serv
 	return door.New(cfg, func(g *door.Guest) {
 		s := server()
 		c := newConn(s, g.Conn, remoteAddress(g.Conn))
-		c.belongs = g.Known
+		c.belongs, c.budget = g.Known, g.Login
 		s.serve(c)
 	})
 }
@@ -126,8 +126,7 @@ func detectTLS(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, erro
 	if first[0] != door.TLSFirst {
 		return r, nil
 	}
-	t := tls.Server(r, cfg)
-	return t, t.HandshakeContext(ctx)
+	return admission.Handshake(ctx, r, cfg)
 }
 
 // identify adds the identities from the client's certificate (X509AuthenticationProvider).
@@ -189,6 +188,7 @@ type identified struct {
 	// returns false if the connection limit is reached. Until the callback is called, the listener
 	// may close the connection to make space for newer connections.
 	belongs func() bool
+	budget  *admission.Login // nil unless a listener has accepted the connection
 }
 
 var errConnectionLimit = errors.New("the connection limit is reached")
@@ -312,8 +312,13 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 			c.login.OfferPlain()
 		}
 	}
-	said, who, err := c.login.Step(token)
+	var said []byte
+	var who *access.Client
+	if dropped := c.budget.Do(func() { said, who, err = c.login.Step(token) }); dropped != nil {
+		return false, dropped
+	}
 	if err != nil {
+		c.budget.Fail()
 		c.s.stats.authFailed.Add(1)
 		if times, due := c.s.failed.Due(c.remote.Addr().String(), c.s.deps.Clock.Now().Mono); due {
 			c.s.deps.Observer.Log.Warn("SASL authentication failed", "remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", err, "times", times)
@@ -332,6 +337,9 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 		return true, nil
 	}
 	if who != nil {
+		if err := c.takeSlot(); err != nil {
+			return false, err
+		}
 		if !c.addID(jute.ID{Scheme: jute.SchemeSASL, ID: who.Name}) {
 			return false, fmt.Errorf("the connection has too many identities (the limit is %d)", c.s.cfg.Limits.AuthIDsMax)
 		}

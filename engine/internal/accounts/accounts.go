@@ -17,6 +17,7 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/policy"
+	"cairn/platform/admission"
 )
 
 // The znodes that hold credentials. ZooKeeper clients cannot read them. A backup includes the users
@@ -41,6 +42,8 @@ type Config struct {
 type Deps struct {
 	Ensemble *ensemble.Ensemble
 	Log      *slog.Logger
+	// Logins is the node's CPU budget for handshakes and password checks; nil means no limit.
+	Logins *admission.Budget
 	// MayStoreSecrets returns an error while some node runs an old version that would let ZooKeeper
 	// clients read the znodes with credentials.
 	MayStoreSecrets func() error
@@ -57,6 +60,7 @@ type Accounts struct {
 	Users  *access.Users
 	Tokens *metastore.Table
 	CA     *CA
+	Logins *admission.Budget
 
 	cancel context.CancelFunc
 }
@@ -66,7 +70,7 @@ type Accounts struct {
 func Open(cfg Config, deps Deps) (*Accounts, error) {
 	store := metastore.New(deps.Ensemble)
 	users := store.Table(UsersPath, deps.MayStoreSecrets)
-	a := &Accounts{Users: access.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets)}
+	a := &Accounts{Users: access.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets), Logins: deps.Logins}
 	a.Users.Max, users.Guard = cfg.UsersMax, a.keepLastAdmin(deps.Policy)
 	err := users.Subscribe(a.Users.Changed)
 	if err == nil {

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/metastore"
+	"cairn/platform/admission"
 	"cairn/platform/discovery"
 )
 
@@ -80,6 +81,7 @@ func (c *CA) NodeCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 	current := c.current.Load()
 	if current == nil {
 		c.Request()
+		admission.FromContext(hello.Context()).Release()
 		select {
 		case <-c.loaded:
 			current = c.current.Load()

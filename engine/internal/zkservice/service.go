@@ -28,6 +28,7 @@ import (
 	"cairn/engine/internal/policy"
 	"cairn/engine/internal/zkconfig"
 	"cairn/engine/limits"
+	"cairn/platform/admission"
 	"cairn/platform/clock"
 	"cairn/platform/door"
 	"cairn/platform/keystore"
@@ -41,6 +42,8 @@ const zookeeperVersion = "3.9.5"
 type Config struct {
 	// Listen is the address of the client port.
 	Listen string
+	// Logins is the node's CPU budget for handshakes and password checks; nil means no limit.
+	Logins *admission.Budget
 	// Login requires clients to authenticate. It is ignored if File is set.
 	Login bool
 	// File is a parsed zoo.cfg, or nil for cairn's defaults.
@@ -120,10 +123,10 @@ func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenEr
 	slots := zkserver.NewPlaces(s.serverConfig().Limits)
 	// On a port that accepts both TLS and plaintext, a connection counts against the regular
 	// connection limit only once the client has sent data.
-	s.client = zkserver.NewDoor(door.Config{Address: cfg.Listen, Listen: listen, Places: slots, Open: !security.TLS.Unified}, s.serverConfig().Limits, observer, s.Server)
+	s.client = zkserver.NewDoor(door.Config{Address: cfg.Listen, Listen: listen, Places: slots, Logins: cfg.Logins, Open: !security.TLS.Unified}, s.serverConfig().Limits, observer, s.Server)
 	var err error
 	if secureAddress != "" {
-		s.secure = zkserver.NewSecureDoor(door.Config{Address: secureAddress, Listen: listen, Places: slots}, s.serverConfig().Limits, observer, s.Server)
+		s.secure = zkserver.NewSecureDoor(door.Config{Address: secureAddress, Listen: listen, Places: slots, Logins: cfg.Logins}, s.serverConfig().Limits, observer, s.Server)
 		err = binder.OpenEarly(s.secure)
 	}
 	if err == nil {

@@ -18,6 +18,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/holder"
 	"cairn/engine/limits"
+	"cairn/platform/admission"
 	"cairn/platform/clock"
 )
 
@@ -43,6 +44,7 @@ type Deps struct {
 	// MayStoreSecrets fails while a member of the cluster would show secrets to ZooKeeper clients.
 	MayStoreSecrets func() error
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	Logins          *admission.Budget
 	// Kafka is nil if this node does not serve Kafka. It then neither runs nor manages connectors.
 	Kafka *Kafka
 	// DialPeer connects to ServePeer on another node. It is nil on a standalone node.

@@ -1,6 +1,7 @@
 package syslog
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,11 +16,14 @@ import (
 
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
+	"cairn/platform/admission"
 	"cairn/platform/door"
 )
 
 const (
 	handshakeTime = 30 * time.Second
+	// handshakesMax limits the TLS handshakes in progress, which take about 50 KB each.
+	handshakesMax = 64
 	// quietTime is the pause after which a NUL counts as the end of a message.
 	quietTime = 200 * time.Millisecond
 	// notWaiting is the waitingSince of a connection that is storing messages.
@@ -112,10 +116,8 @@ func (c *connection) detect(ctx context.Context) (string, error) {
 	} else if c.server.tls == nil {
 		return "", notEnabled(tlsTCP)
 	} else {
-		secure := tls.Server(door.Unread(c.raw, first[0]), c.server.tls)
-		ctx, cancel := context.WithTimeout(ctx, handshakeTime)
-		defer cancel()
-		if err := secure.HandshakeContext(ctx); err != nil {
+		secure, err := c.handshake(ctx)
+		if err != nil {
 			return "", fmt.Errorf("TLS handshake: %w", c.server.env.ExplainTLS(err))
 		}
 		c.conn, plain, acknowledged = secure, tlsTCP, tlsRELP
@@ -127,6 +129,18 @@ func (c *connection) detect(ctx context.Context) (string, error) {
 			return plain, nil
 		}
 	}
+}
+
+// handshake runs a TLS handshake whose first byte has been read.
+func (c *connection) handshake(ctx context.Context) (*tls.Conn, error) {
+	login := c.server.logins.Login(c.raw, nil)
+	ctx, cancel := context.WithTimeout(admission.NewContext(ctx, login), handshakeTime)
+	defer cancel()
+	secure, err := admission.Handshake(ctx, door.Unread(c.raw, door.TLSFirst), c.server.tls)
+	if err == nil {
+		login.Succeed()
+	}
+	return secure, cmp.Or(login.Close(), err)
 }
 
 // each calls visit for each piece, until the connection or the context ends.

@@ -15,6 +15,7 @@ import (
 
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
+	"cairn/platform/admission"
 	"cairn/platform/observe"
 )
 
@@ -55,6 +56,7 @@ type server struct {
 	producer       producer
 	protocols      []string
 	tls            *tls.Config // nil without TLS
+	logins         *admission.Queue
 	connectionsMax int
 	largeBuffers   chan struct{} // holds a token for each large buffer that is in use
 	group          sync.WaitGroup
@@ -117,6 +119,7 @@ func newServer(ctx context.Context, env *task.Env) (s *server, err error) {
 // serve returns after the context has ended, and what was read is durable or stopTime has passed.
 func (s *server) serve(ctx context.Context) {
 	s.env.OnReport(s.report)
+	s.logins = s.env.Logins.Queue(ctx, handshakesMax)
 	writing, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	if s.sockets.stream != nil {
@@ -158,6 +161,7 @@ func (s *server) produce(ctx context.Context, e *envelope, done func(error)) {
 
 func (s *server) accept(reading, writing context.Context) {
 	for failures := 0; ; {
+		s.logins.AwaitSpace()
 		raw, err := s.sockets.stream.AcceptTCP()
 		if errors.Is(err, net.ErrClosed) {
 			return

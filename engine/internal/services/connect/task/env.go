@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/logtap"
+	"cairn/platform/admission"
 	"cairn/platform/clock"
 )
 
@@ -65,6 +66,8 @@ type Env struct {
 	Kafka func(...kgo.Opt) (*kgo.Client, error)
 	// NodeCertificate returns this node's certificate from the cluster's CA, which it creates if needed.
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	// Logins is the node's CPU budget for the TLS handshakes and password checks of a type that listens.
+	Logins *admission.Budget
 	// Fail ends the context of Run, and makes the error the cause of the task's failure.
 	Fail func(error)
 

@@ -79,7 +79,7 @@ func Open(cfg Config, deps Deps) *Runtime {
 	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.On(transforms), Files: cfg.Files}
 	d := connect.Deps{
 		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready, ClockSynchronised: deps.Health.ClockSynchronised,
-		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate,
+		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate, Logins: deps.Accounts.Logins,
 	}
 	if b := deps.Broker; b != nil {
 		d.Kafka = &connect.Kafka{Catalog: b.Catalog, Serve: b.ServeLocal, Holds: holder.New(metastore.New(deps.Ensemble), b)}
