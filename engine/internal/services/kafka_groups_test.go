@@ -63,6 +63,24 @@ func TestResetAndDeleteOffsets(t *testing.T) {
 	h.do("DELETE", group, nil).wantError(404, "group_id_not_found")
 }
 
+func TestAResetCoversPartitionsWithoutAnOffset(t *testing.T) {
+	h := openCluster(t).anonymous()
+	name, topic := h.newTopic(2, nil)
+	h.produceNumbers(topic, 1, 10)
+	for body, want := range map[string][]api.Int64{
+		`{"to":"latest"}`: {0, 10}, `{"to":"earliest"}`: {0, 0}, `{"to":"offset","offset":7}`: {0, 7}, `{"to":"shift","shift":1}`: {0},
+		fmt.Sprintf(`{"to":"time","timestamp_ms":%d}`, firstTimestamp+4500): {0, 5},
+	} {
+		group := "/groups/" + uniqueName()
+		h.retry("POST", group+"/reset", `{"to":"earliest","topics":[{"topic":"`+name+`","partitions":[0]}]}`).want(200)
+		h.do("POST", group+"/reset", body).want(200)
+		got := api.Convert(fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil).Partitions, func(p kafkaapi.GroupPartition) api.Int64 { return *p.CommittedOffset })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s commits %v, want %v", body, got, want)
+		}
+	}
+}
+
 func TestGroupsWithMembers(t *testing.T) {
 	for _, protocol := range []string{"classic", "consumer"} {
 		t.Run(protocol, func(t *testing.T) {

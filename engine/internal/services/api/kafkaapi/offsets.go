@@ -23,7 +23,7 @@ type OffsetReset struct {
 	Offset      *api.Int64        `json:"offset,omitempty" doc:"With to=offset. An offset outside a partition becomes its start or end."`
 	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"With to=time: the first record that is not older, or the end."`
 	Shift       *api.Int64        `json:"shift,omitempty" doc:"With to=shift: how far to move each committed offset; negative to read again."`
-	Topics      []TopicPartitions `json:"topics,omitempty" minItems:"1" maxItems:"1000" doc:"Default: every partition for which the group has an offset."`
+	Topics      []TopicPartitions `json:"topics,omitempty" minItems:"1" maxItems:"1000" doc:"Default: all partitions of every topic for which the group has an offset."`
 	DryRun      bool              `json:"dry_run,omitempty" doc:"Only preview the reset. This also works while the group has members."`
 }
 
@@ -127,7 +127,8 @@ func (r *OffsetReset) target(bounds records.Range, committed *int64) (offset int
 }
 
 // selectPartitions returns the named partitions by topic, with nil for all of a topic's partitions.
-// If none are named, it returns those with committed offsets.
+// If none are named, it returns the whole topics with committed offsets: the group also reads the
+// partitions in which it has not committed yet.
 func selectPartitions(named []TopicPartitions, committed map[partitionKey]int64) map[string][]int32 {
 	selected := map[string][]int32{}
 	for _, t := range named {
@@ -139,7 +140,7 @@ func selectPartitions(named []TopicPartitions, committed map[partitionKey]int64)
 	}
 	if len(named) == 0 {
 		for key := range committed {
-			selected[key.topic] = append(selected[key.topic], key.partition)
+			selected[key.topic] = nil
 		}
 	}
 	return selected
