@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/quantity"
-	"cairn/cmd/cairn/internal/replicas"
+	"cairn/engine/api/kafkaadmin"
 )
 
 // reassignPollInterval is the time between two checks of a reassignment's progress.
@@ -87,12 +87,12 @@ func (r *reassignment) parse(c *cobra.Command) (err error) {
 // resize changes the replication factor of every partition.
 func (r *reassignment) resize(factor int) error {
 	ctx := r.c.Context()
-	meta, err := kadm.NewClient(r.client).Metadata(ctx) // all topics, for the load of each broker
+	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.client) // all topics, for the load of each broker
 	if err != nil {
 		return fmt.Errorf("read the replicas of %s: %w", r.topic, err)
 	}
-	topic, ok := meta.Topics[r.topic]
-	if !ok {
+	i := slices.IndexFunc(meta.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic != nil && *t.Topic == r.topic })
+	if i < 0 {
 		return fmt.Errorf("change the replication factor of %s: %w", r.topic, errNoTopic)
 	}
 	if moving, err := r.inProgress(ctx); err != nil {
@@ -100,33 +100,13 @@ func (r *reassignment) resize(factor int) error {
 	} else if len(moving) > 0 {
 		return fmt.Errorf("topic %s is being reassigned: run `cairn topic reassign %[1]s` with --wait or --cancel first", r.topic)
 	}
-	load := map[int32]int{}
-	meta.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		for _, id := range p.Replicas {
-			load[id]++
-		}
-	})
-	var brokers []replicas.Broker
-	for _, b := range meta.Brokers {
-		brokers = append(brokers, replicas.Broker{ID: b.NodeID, Rack: rackOf(b), Load: load[b.NodeID]})
-	}
-	sorted := topic.Partitions.Sorted()
-	var now []replicas.Partition
-	for _, p := range sorted {
-		if p.Leader < 0 && len(p.Replicas) > factor { // it is not known which replica has the records
-			return fmt.Errorf("cannot remove replicas of %s-%d, because the partition has no leader; run `cairn doctor`", r.topic, p.Partition)
-		}
-		now = append(now, replicas.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR})
-	}
-	planned, err := replicas.Resize(now, brokers, factor)
+	changes, err := kafkaadmin.PlanReplicas(meta, meta.Topics[i].Partitions, factor)
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", r.topic, err)
 	}
 	targets := map[int32][]int32{}
-	for i, p := range sorted {
-		if !slices.Equal(planned[i], p.Replicas) {
-			targets[p.Partition] = planned[i]
-		}
+	for _, change := range changes {
+		targets[change.Partition] = change.To
 	}
 	if len(targets) == 0 {
 		return newPrinter(r.c).result(fmt.Sprintf("Topic %s already has replication factor %d.", r.topic, factor),

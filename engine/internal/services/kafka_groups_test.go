@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/kafkaapi"
@@ -193,6 +194,23 @@ func TestAbortHangingTransaction(t *testing.T) {
 	h.do("POST", topic+"/transactions/abort", `{"partition":0,"start_offset":1}`).wantError(409, "no_open_transaction")
 	h.do("POST", topic+"/transactions/abort", `{"partition":0,"start_offset":0}`).want(204)
 	h.wantValues(topic+"/records?isolation=read_committed", "1")
+}
+
+func TestNewReplicasAvoidTheNodesThatOtherTopicsFill(t *testing.T) {
+	skipIfShort(t)
+	c := newCluster(t, clusterOptions{Nodes: 3})
+	create := kmsg.NewPtrCreateTopicsRequest()
+	for name, node := range map[string]int32{"other": 1, "growing": 3} {
+		create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{
+			Topic: name, NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{node}}},
+		})
+	}
+	must(create.RequestWith(t.Context(), c.kafka()))(t)
+	eventually(t, "the plan uses the empty node", func() bool {
+		var plan kafkaapi.ReplicationPlan
+		c.owner().do("PUT", "/topics/growing/replication-factor", kafkaapi.ReplicationChange{ReplicationFactor: 2, DryRun: true}).into(&plan)
+		return len(plan.Partitions) == 1 && slices.Equal(plan.Partitions[0].To, []int32{3, 2})
+	})
 }
 
 func TestKafkaRoutesOnThreeNodesWhileOneStops(t *testing.T) {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaadmin"
+	"cairn/engine/internal/services/api"
 )
 
 // ReplicationChange asks for another replication factor.
@@ -35,7 +37,7 @@ type replicationInput struct {
 }
 
 func setReplicationFactor(ctx context.Context, client *kgo.Client, in *replicationInput) (ReplicationPlan, error) {
-	topic, brokers, err := lookUpTopic(ctx, client, in.Topic)
+	topic, _, err := lookUpTopic(ctx, client, in.Topic)
 	if err != nil {
 		return ReplicationPlan{}, err
 	}
@@ -47,66 +49,16 @@ func setReplicationFactor(ctx context.Context, client *kgo.Client, in *replicati
 		p := &topic.Partitions[i]
 		p.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), func(node int32) bool { return slices.Contains(moves[p.Partition].RemovingReplicas, node) })
 	}
-	changes, err := planReplicas(topic.Partitions, brokers, int(in.Body.ReplicationFactor))
+	cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+	if err != nil {
+		return ReplicationPlan{}, fmt.Errorf("list topics: %w", err)
+	}
+	planned, err := kafkaadmin.PlanReplicas(cluster, topic.Partitions, int(in.Body.ReplicationFactor))
+	changes := api.Convert(planned, func(c kafkaadmin.ReplicaChange) ReplicaChange { return ReplicaChange(c) })
 	if err != nil || in.Body.DryRun {
-		return ReplicationPlan{orEmpty(changes)}, err
+		return ReplicationPlan{changes}, err
 	}
-	return ReplicationPlan{orEmpty(changes)}, reassign(ctx, client, in.Topic, changes)
-}
-
-// planReplicas returns the changes that give each partition the replication factor. It moves no
-// existing replica.
-//
-//   - A new replica goes to a live broker: in a rack that the partition does not use yet if possible,
-//     and then to the broker with the fewest replicas of the topic.
-//   - The replicas to remove are those out of sync, then those that share a rack, and then those on
-//     the brokers with the most replicas. The leader stays.
-func planReplicas(partitions []kmsg.MetadataResponseTopicPartition, brokers []kmsg.MetadataResponseBroker, factor int) ([]ReplicaChange, error) {
-	load, racks := map[int32]int{}, map[int32]string{}
-	for _, b := range brokers {
-		racks[b.NodeID] = valueOf(b.Rack)
-	}
-	for _, p := range partitions {
-		for _, node := range p.Replicas {
-			load[node]++
-		}
-	}
-	var changes []ReplicaChange
-	for _, p := range partitions {
-		to := slices.Clone(p.Replicas)
-		// worse orders nodes from the best place for a replica of p to the worst.
-		worse := func(a, b int32) int {
-			faults := func(node int32) []int {
-				sharesRack := racks[node] != "" && slices.ContainsFunc(to, func(other int32) bool { return other != node && racks[other] == racks[node] })
-				return []int{countTrue(node != p.Leader), countTrue(!slices.Contains(p.ISR, node)), countTrue(sharesRack), load[node], int(node)}
-			}
-			return slices.Compare(faults(a), faults(b))
-		}
-		for len(to) > factor {
-			node := slices.MaxFunc(to, worse)
-			to = slices.DeleteFunc(to, func(other int32) bool { return other == node })
-			load[node]--
-		}
-		for len(to) < factor {
-			var free []int32
-			for _, b := range brokers {
-				if !slices.Contains(to, b.NodeID) {
-					free = append(free, b.NodeID)
-				}
-			}
-			if len(free) == 0 {
-				message := fmt.Sprintf("replication factor %d needs as many nodes, but partition %d can use only %d", factor, p.Partition, len(to))
-				return nil, &brokerError{message, kerr.InvalidReplicationFactor}
-			}
-			node := slices.MinFunc(free, worse)
-			to = append(to, node)
-			load[node]++
-		}
-		if len(to) != len(p.Replicas) {
-			changes = append(changes, ReplicaChange{p.Partition, p.Replicas, to})
-		}
-	}
-	return changes, nil
+	return ReplicationPlan{changes}, reassign(ctx, client, in.Topic, changes)
 }
 
 // reassign starts the changes. It sends a request even if there are none, so that a caller without
