@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaadmin"
 )
 
 // openStates are the states of a transaction that blocks read_committed consumers.
@@ -103,76 +104,28 @@ func transactionHanging() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("list topics: %w", err)
 			}
-			hanging, err := findHanging(c.Context(), client, details.TopicsSet())
+			partitions := map[string][]int32{}
+			for name, topic := range details {
+				partitions[name] = topic.Partitions.Numbers()
+			}
+			hanging, err := findHanging(c.Context(), client, partitions)
 			if err != nil {
 				return err
 			}
 			var rows [][]any
-			for _, p := range hanging {
-				rows = append(rows, []any{p.Topic, p.Partition, p.CurrentTxnStartOffset, p.ProducerID, p.ProducerEpoch, timeOrDash(p.LastTimestamp)})
+			for _, t := range hanging {
+				p := t.Producer
+				rows = append(rows, []any{t.Topic, t.Partition, p.CurrentTxnStartOffset, p.ProducerID, p.ProducerEpoch, timeOrDash(p.LastTimestamp)})
 			}
 			return newPrinter(c).table([]string{"TOPIC", "PARTITION", "START OFFSET", "PRODUCER", "EPOCH", "LAST WRITE"}, rows)
 		}),
 	}
 }
 
-// openTransactions returns the producers that have an open transaction in one of the partitions.
-func openTransactions(ctx context.Context, client *kgo.Client, partitions kadm.TopicsSet) (open []kadm.DescribedProducer, _ error) {
-	if len(partitions) == 0 {
-		return nil, nil
-	}
-	described, err := kadm.NewClient(client).DescribeProducers(ctx, partitions)
-	if err != nil {
-		return nil, fmt.Errorf("describe producers: %w", err)
-	}
-	for _, p := range described.SortedPartitions() {
-		if p.Err != nil {
-			return nil, fmt.Errorf("describe the producers of %s-%d: %w", p.Topic, p.Partition, explained(p.Err, p.ErrMessage))
-		}
-		for _, producer := range p.ActiveProducers.Sorted() {
-			if producer.CurrentTxnStartOffset >= 0 {
-				open = append(open, producer)
-			}
-		}
-	}
-	return open, nil
-}
-
-// findHanging returns the open transactions that their coordinator will never complete (KIP-664).
-// It reads the partitions before and after it asks the coordinators, so that a transaction that
-// completes in between does not count.
-func findHanging(ctx context.Context, client *kgo.Client, partitions kadm.TopicsSet) ([]kadm.DescribedProducer, error) {
-	before, err := openTransactions(ctx, client, partitions)
-	if err != nil || len(before) == 0 {
-		return nil, err
-	}
-	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
-	listed, err := adm.ListTransactions(ctx, nil, openStates)
-	var described kadm.DescribedTransactions
-	if err == nil && len(listed) > 0 {
-		described, err = adm.DescribeTransactions(ctx, listed.TransactionalIDs()...)
-	}
-	coordinated := map[int64]kadm.TopicsSet{}
-	for _, t := range described {
-		if coordinated[t.ProducerID] = t.Topics; !errors.Is(t.Err, kerr.TransactionalIDNotFound) {
-			err = errors.Join(err, t.Err)
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list transactions: %w", err)
-	}
-	type key struct {
-		topicPartition
-		start int64
-	}
-	suspects := map[key]bool{}
-	for _, p := range before {
-		suspects[key{topicPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}] = !coordinated[p.ProducerID].Lookup(p.Topic, p.Partition)
-	}
-	after, err := openTransactions(ctx, client, partitions)
-	return slices.DeleteFunc(after, func(p kadm.DescribedProducer) bool {
-		return !suspects[key{topicPartition{p.Topic, p.Partition}, p.CurrentTxnStartOffset}]
-	}), err
+// findHanging returns the open transactions that their coordinator will never complete.
+func findHanging(ctx context.Context, client *kgo.Client, partitions map[string][]int32) ([]kafkaadmin.OpenTransaction, error) {
+	open, err := kafkaadmin.OpenTransactions(ctx, client, partitions, nil)
+	return slices.DeleteFunc(open, func(t kafkaadmin.OpenTransaction) bool { return !t.Hanging }), err
 }
 
 func transactionAbort() *cobra.Command {
@@ -219,51 +172,33 @@ func fenceProducer(ctx context.Context, client *kgo.Client, id string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, giveUpAfter)
 	defer cancel()
-	request := kmsg.NewPtrInitProducerIDRequest()
-	request.TransactionalID, request.TransactionTimeoutMillis = &id, t.TimeoutMillis
-	for {
-		response, err := request.RequestWith(ctx, client)
-		if err == nil {
-			err = kerr.ErrorForCode(response.ErrorCode)
-		}
-		if err == nil {
-			return nil
-		} else if !errors.Is(err, kerr.ConcurrentTransactions) { // the abort markers are still being written
-			return fmt.Errorf("abort transaction %s: %w", id, err)
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("transaction %s is still being aborted after %v; run `cairn doctor` to find the unavailable partition", id, giveUpAfter)
-		case <-time.After(retryPause):
-		}
+	switch err := kafkaadmin.Fence(ctx, client, id, time.Duration(t.TimeoutMillis)*time.Millisecond); {
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("transaction %s is still being aborted after %v; run `cairn doctor` to find the unavailable partition", id, giveUpAfter)
+	case err != nil:
+		return fmt.Errorf("abort transaction %s: %w", id, err)
 	}
+	return nil
 }
 
 // abortHanging writes an abort marker to one partition. It refuses to do so for a transaction that
 // the coordinator knows, which could then commit in its other partitions only.
 func abortHanging(ctx context.Context, client *kgo.Client, p topicPartition, start int64) error {
-	var partitions kadm.TopicsSet
-	partitions.Add(p.topic, p.partition)
-	hanging, err := findHanging(ctx, client, partitions)
+	hanging, err := findHanging(ctx, client, map[string][]int32{p.topic: {p.partition}})
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(hanging, func(h kadm.DescribedProducer) bool { return h.CurrentTxnStartOffset == start })
+	i := slices.IndexFunc(hanging, func(h kafkaadmin.OpenTransaction) bool { return h.Producer.CurrentTxnStartOffset == start })
 	if i < 0 {
 		return fmt.Errorf("no hanging transaction starts at offset %d of %s; `cairn transaction hanging` lists the hanging transactions, "+
 			"and `cairn transaction abort ID` aborts any other", start, p)
 	}
-	responses, err := kadm.NewClient(client).WriteTxnMarkers(ctx, kadm.TxnMarkers{
-		ProducerID: hanging[i].ProducerID, ProducerEpoch: hanging[i].ProducerEpoch, CoordinatorEpoch: max(hanging[i].CoordinatorEpoch, 0), Topics: partitions,
-	})
-	responses.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, r.Err) })
+	err = kafkaadmin.AbortHanging(ctx, client, hanging[i])
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.InvalidTxnState):
 		return fmt.Errorf("the transaction at offset %d of %s is not hanging: it has ended, or your ACLs hide its transactional ID", start, p)
-	case errors.Is(err, kerr.UnsupportedVersion):
-		err = fmt.Errorf("all transaction coordinators must confirm that it hangs, so finish the rolling upgrade first: %w", err)
 	}
 	return fmt.Errorf("abort the transaction at offset %d of %s: %w", start, p, err)
 }

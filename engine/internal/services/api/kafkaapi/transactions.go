@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/services/api"
 )
 
@@ -130,16 +131,8 @@ func abortTransaction(ctx context.Context, client *kgo.Client, in *TransactionPa
 	if t.State != ongoing {
 		return api.None{}, api.Errorf(http.StatusConflict, "no_open_transaction", "transactional ID %q has no open transaction: its state is %s", in.ID, t.State)
 	}
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &in.ID, int32(t.TimeoutMs)
-	for {
-		resp, err := req.RequestWith(ctx, client)
-		if err != nil {
-			return api.None{}, fmt.Errorf("abort the transaction of %q: %w", in.ID, err)
-		}
-		if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
-			return api.None{}, failure(resp.ErrorCode, nil, "abort the transaction of %q", in.ID)
-		}
-		time.Sleep(20 * time.Millisecond) // the markers are being written; the next request fails if ctx has ended
+	if err := kafkaadmin.Fence(ctx, client, in.ID, time.Duration(t.TimeoutMs)*time.Millisecond); err != nil {
+		return api.None{}, fmt.Errorf("abort the transaction of %q: %w", in.ID, err)
 	}
+	return api.None{}, nil
 }
