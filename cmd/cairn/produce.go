@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/engine/api/recordfmt"
 )
 
 // bufferedBytesMax is the maximum size of the records that wait for an acknowledgement. It exceeds
@@ -114,7 +115,7 @@ func (in *input) print() error {
 	out.w = w
 	err := in.each("Reading", func(r *kgo.Record) error {
 		if out.json {
-			return out.object(recordFields(r))
+			return printExported(out, r, recordfmt.Record{})
 		}
 		return printText(out, r, r.Key != nil)
 	})

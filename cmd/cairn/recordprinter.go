@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/api/recordfmt"
 )
 
 // recordPrinter prints consumed records through a buffer.
@@ -43,27 +45,21 @@ func (p *recordPrinter) print(partition *kgo.FetchPartition, r *kgo.Record) erro
 		_, err := p.buffer.Write(p.out.payload(p.formatted))
 		return err
 	case p.out.json:
-		o := recordFields(r)
-		o["topic"], o["partition"], o["offset"], o["timestamp"] = r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli()
-		return p.out.object(o)
+		return printExported(p.out, r, recordfmt.Record{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: new(r.Timestamp.UnixMilli())})
 	}
 	return printText(p.out, r, p.keys)
 }
 
 func (p *recordPrinter) flush() error { return p.buffer.Flush() }
 
-// recordFields returns a record's key, value and headers for printer.object. Package recordfile
-// reads this form back.
-func recordFields(r *kgo.Record) map[string]any {
-	o := map[string]any{"key": r.Key, "value": r.Value}
-	if len(r.Headers) > 0 {
-		headers := make([]map[string]any, len(r.Headers))
-		for i, h := range r.Headers {
-			headers[i] = map[string]any{"key": h.Key, "value": h.Value}
-		}
-		o["headers"] = headers
+// printExported adds a record's key, value and headers to a line of the export format, and prints it.
+func printExported(out printer, r *kgo.Record, line recordfmt.Record) error {
+	line.Key, line.Value = r.Key, r.Value
+	for _, h := range r.Headers {
+		line.Headers = append(line.Headers, recordfmt.Header(h))
 	}
-	return o
+	_, err := out.w.Write(recordfmt.Marshal(line))
+	return err
 }
 
 // printText prints a record's value as a line, optionally after its key and a tab.

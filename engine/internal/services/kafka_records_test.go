@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/recordfmt"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/kafkaapi"
-	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 	"cairn/engine/node"
 )
@@ -122,20 +122,18 @@ func TestAwkwardRecordsSurviveProduceReadAndExport(t *testing.T) {
 	read := h.readAll(topic + "/records")
 	export := json.NewDecoder(bytes.NewReader(h.do("GET", topic+"/export", nil).want(200).Body))
 	for i, v := range values {
-		var line records.Line
-		if err := export.Decode(&line); err != nil {
+		var text json.RawMessage
+		if err := export.Decode(&text); err != nil {
 			t.Fatal(err)
 		}
-		exported := line.ValueBase64
-		if exported == nil && line.Value != nil {
-			exported = []byte(*line.Value)
-		}
+		line := must(recordfmt.Unmarshal(text))(t)
+		exported := line.Value
 		sent, got := batch.Records[i], read[i]
 		decode := func(b *api.Bytes) []byte { return must(b.Decode())(t) }
 		key, h := decode(sent.Key), got.Headers
 		if !reflect.DeepEqual([][]byte{consumed[i].Value, exported, decode(got.Value)}, [][]byte{v, v, v}) ||
 			!reflect.DeepEqual([][]byte{decode(got.Key), decode(h[0].Value), decode(&h[1].Key), decode(h[1].Value)}, [][]byte{key, key, {0xfe}, nil}) ||
-			produced[i].Offset != api.Int64(i) || produced[i].TimestampMs != got.TimestampMs || line.Timestamp != consumed[i].Timestamp.UnixMilli() {
+			produced[i].Offset != api.Int64(i) || produced[i].TimestampMs != got.TimestampMs || *line.Timestamp != consumed[i].Timestamp.UnixMilli() {
 			t.Errorf("record %d (%.40q) has changed", i, v)
 		}
 	}

@@ -1,121 +1,34 @@
 package recordfile
 
 import (
-	"bytes"
-	"encoding/base64"
-	"encoding/json"
-	"errors"
 	"io"
-	"math"
-	"strings"
+
+	"cairn/engine/api/recordfmt"
 )
-
-// exported is a record as `cairn consume --json` prints it.
-type exported struct {
-	Topic     json.RawMessage `json:"topic"`  // ignored
-	Offset    json.RawMessage `json:"offset"` // ignored
-	Partition *int32          `json:"partition"`
-	Timestamp *int64          `json:"timestamp"`
-	Headers   []pair          `json:"headers"`
-	pair
-}
-
-// pair is the key and the value of a record or a header. Each is null or a string. Bytes that are
-// not valid UTF-8 are in the field with the suffix _base64, which takes precedence.
-type pair struct {
-	Key         json.RawMessage `json:"key"`
-	Value       json.RawMessage `json:"value"`
-	KeyBase64   *string         `json:"key_base64"`
-	ValueBase64 *string         `json:"value_base64"`
-}
-
-// timestampMax is the latest timestamp that the Kafka client can send, in the year 2262.
-const timestampMax = math.MaxInt64 / 1_000_000
 
 // isExport reports whether the first JSON value has all the fields that an export always has.
 func isExport(t text) bool {
 	if !startOfJSON().Match(t.head) {
 		return false
 	}
-	var e exported
+	found := false
 	_ = eachJSONValue(t.reader(nil), func(r Record) error { // File.Each reports any error
-		_ = json.Unmarshal(r.Value, &e)
+		found = recordfmt.Detect(r.Value)
 		return io.EOF
 	})
-	return e.Topic != nil && e.Offset != nil && e.Partition != nil && e.Timestamp != nil && e.Key != nil && e.Value != nil
+	return found
 }
 
 func eachExported(r io.Reader, yield func(Record) error) error {
 	return eachJSONValue(r, func(text Record) error {
-		record, err := decodeExported(text.Value)
+		e, err := recordfmt.Unmarshal(text.Value)
 		if err != nil {
 			return errorAt(text.Line, "invalid exported record: %v; to produce the JSON itself as the value, use --input-format json", err)
 		}
-		record.Line = text.Line
+		record := Record{Line: text.Line, Partition: e.Partition, Timestamp: e.Timestamp, Key: e.Key, Value: e.Value}
+		for _, h := range e.Headers {
+			record.Headers = append(record.Headers, Header(h))
+		}
 		return yield(record)
 	})
-}
-
-func decodeExported(text []byte) (r Record, err error) {
-	var e exported
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&e); err != nil {
-		mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
-		switch {
-		case !ok:
-			return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
-		case mismatch.Field == "":
-			return r, errors.New("it is not a JSON object")
-		}
-		return r, errors.New(strings.ReplaceAll(mismatch.Field, "pair.", "") + " cannot be this JSON " + mismatch.Value)
-	}
-	switch {
-	case e.Value == nil && e.ValueBase64 == nil:
-		return r, errors.New(`"value" is missing (a tombstone has "value":null)`)
-	case e.Partition != nil && *e.Partition < 0:
-		return r, errors.New("partition is negative")
-	case e.Timestamp != nil && (*e.Timestamp < -1 || *e.Timestamp > timestampMax):
-		return r, errors.New("timestamp must be in milliseconds, from 1970 to 2262")
-	}
-	r.Partition, r.Timestamp = e.Partition, e.Timestamp
-	if r.Key, r.Value, err = e.decode(); err != nil {
-		return r, err
-	}
-	for _, h := range e.Headers {
-		key, value, err := h.decode()
-		if err != nil {
-			return r, errors.New("a header's " + err.Error())
-		} else if key == nil {
-			return r, errors.New("a header has no key")
-		}
-		r.Headers = append(r.Headers, Header{string(key), value})
-	}
-	return r, nil
-}
-
-func (p pair) decode() (key, value []byte, err error) {
-	if key, err = decodeBytes("key", p.Key, p.KeyBase64); err != nil {
-		return nil, nil, err
-	}
-	value, err = decodeBytes("value", p.Value, p.ValueBase64)
-	return key, value, err
-}
-
-func decodeBytes(name string, plain json.RawMessage, encoded *string) ([]byte, error) {
-	if encoded != nil {
-		b, err := base64.StdEncoding.DecodeString(*encoded)
-		if err != nil {
-			return nil, errors.New(name + "_base64 is not valid base64")
-		}
-		return b, nil
-	}
-	if plain == nil || string(plain) == "null" {
-		return nil, nil
-	}
-	var text string
-	if json.Unmarshal(plain, &text) != nil {
-		return nil, errors.New(name + " must be a string or null")
-	}
-	return []byte(text), nil
 }

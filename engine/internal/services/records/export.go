@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/csv"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
@@ -14,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"cairn/platform/plaintext"
+	"cairn/engine/api/recordfmt"
 )
 
 // Exporter writes records to a file.
@@ -56,15 +55,21 @@ type jsonLines struct {
 	topic string
 }
 
-// NewJSONLines returns an Exporter that writes one Line for each record.
+// NewJSONLines returns an Exporter that writes the format of package recordfmt.
 func NewJSONLines(w io.Writer, topic string) Exporter { return jsonLines{w, topic} }
 
 func (e jsonLines) Write(r *Record) error {
-	line, err := json.Marshal(r.line(e.topic))
-	if err == nil {
-		_, err = e.w.Write(append(plaintext.EscapeJSON(line), '\n'))
-	}
+	_, err := e.w.Write(recordfmt.Marshal(recordfmt.Record{
+		Topic: e.topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: &r.Timestamp, Key: r.Key, Value: r.Value, Headers: exportedHeaders(r),
+	}))
 	return err
+}
+
+func exportedHeaders(r *Record) (list []recordfmt.Header) {
+	for _, h := range r.Headers {
+		list = append(list, recordfmt.Header(h))
+	}
+	return list
 }
 
 func (jsonLines) Flush() error { return nil }
@@ -92,8 +97,7 @@ func NewCSV(w io.Writer, fields []Field) Exporter {
 func (e csvRows) Write(r *Record) error {
 	var headers []byte
 	if len(r.Headers) > 0 {
-		headers, _ = json.Marshal(lineHeaders(r.Headers)) // strings and bytes always encode
-		headers = plaintext.EscapeJSON(headers)
+		headers = recordfmt.MarshalHeaders(exportedHeaders(r))
 	}
 	row := []string{
 		strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z"),
