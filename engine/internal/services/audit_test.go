@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api/auditapi"
+	v1 "cairn/engine/api"
 )
 
 var auditRows = []row{
@@ -37,12 +37,12 @@ func TestAuditRoutesNameWhatIsMissing(t *testing.T) {
 	if missing.wantError(404, "unknown_topic_or_partition"); !strings.Contains(string(missing.Body), "topic missing does not exist") {
 		t.Errorf("%s", missing.Body)
 	}
-	if state := fetchJSON[auditapi.Audit](h, "GET", "/topics/plain/audit", nil); state.Enabled || len(state.Partitions) > 0 {
+	if state := fetchJSON[v1.Audit](h, "GET", "/topics/plain/audit", nil); state.Enabled || len(state.Partitions) > 0 {
 		t.Errorf("%+v", state)
 	}
 
 	createAudited(h, "t")
-	state := fetchJSON[auditapi.Audit](h, "POST", "/topics/t/audit", nil)
+	state := fetchJSON[v1.Audit](h, "POST", "/topics/t/audit", nil)
 	if !state.Enabled || state.Partitions[0].Size != 1 || !strings.HasPrefix(state.Key, "cairn-audit+") {
 		t.Errorf("%+v", state)
 	}
@@ -62,8 +62,8 @@ func TestAnAuditTrailSurvivesBeingTurnedOffButNotItsTopic(t *testing.T) {
 	held := func() bool {
 		return strings.Contains(string(h.c.owner().do("GET", "/znodes?path=/cairn/holds/topics/audit%2520trail", nil).Body), `\"t\"`)
 	}
-	sign := func() auditapi.AuditPartition {
-		return fetchJSON[auditapi.Audit](h, "POST", "/topics/t/audit", nil).Partitions[0]
+	sign := func() v1.AuditPartition {
+		return fetchJSON[v1.Audit](h, "POST", "/topics/t/audit", nil).Partitions[0]
 	}
 	createAudited(h, "t")
 	first := sign()

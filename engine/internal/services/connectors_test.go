@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api/connectapi"
+	v1 "cairn/engine/api"
 )
 
 // hook returns the settings of a connector that sends nothing, because its topic does not exist.
-func hook() connectapi.ConnectorSettings {
-	return connectapi.ConnectorSettings{Type: "http-sink", Config: map[string]string{"url": "http://127.0.0.1:1/in", "topics": "never-created", "token": "s3cret-token"}}
+func hook() v1.ConnectorSettings {
+	return v1.ConnectorSettings{Type: "http-sink", Config: map[string]string{"url": "http://127.0.0.1:1/in", "topics": "never-created", "token": "s3cret-token"}}
 }
 
 var connectorRows = func() []row {
@@ -19,7 +19,7 @@ var connectorRows = func() []row {
 	admins := func(status int) statuses { return statuses{401, 403, 403, status} }
 	return []row{
 		{ID: "listConnectorTypes", Path: "/connector-types", Want: viewers},
-		{ID: "createConnector", Path: "/connectors", Body: connectapi.ConnectorCreation{Name: "roles", ConnectorSettings: hook()}, Want: admins(201)},
+		{ID: "createConnector", Path: "/connectors", Body: v1.ConnectorCreation{Name: "roles", ConnectorSettings: hook()}, Want: admins(201)},
 		{ID: "listConnectors", Path: "/connectors", Want: viewers},
 		{ID: "getConnector", Path: "/connectors/roles", Want: viewers},
 		{ID: "getConnectorConfig", Path: "/connectors/roles/config", Want: admins(200)},
@@ -40,7 +40,7 @@ func TestConnectorSettingsAreRefusedByName(t *testing.T) {
 	h, wrong := openCluster(t).anonymous(), hook()
 	wrong.Config["fromat"], wrong.Config["batch.max.records"] = "json", "many"
 	var locations []string
-	for _, d := range h.do("POST", "/connectors", connectapi.ConnectorCreation{Name: "wrong", ConnectorSettings: wrong}).wantError(400, "invalid_config").Details {
+	for _, d := range h.do("POST", "/connectors", v1.ConnectorCreation{Name: "wrong", ConnectorSettings: wrong}).wantError(400, "invalid_config").Details {
 		locations = append(locations, d.Location)
 	}
 	if want := []string{"body.config.batch.max.records", "body.config.fromat"}; !slices.Equal(locations, want) {
@@ -104,7 +104,7 @@ func TestConnectRESTChecksRolesAndMasksSecrets(t *testing.T) {
 
 func TestWithoutUsersOnlyLocalCallersManageConnectors(t *testing.T) {
 	proxied := openCluster(t).anonymous().with("X-Forwarded-For", "192.0.2.7")
-	proxied.do("POST", "/connectors", connectapi.ConnectorCreation{Name: "remote", ConnectorSettings: hook()}).wantError(403, "forbidden")
+	proxied.do("POST", "/connectors", v1.ConnectorCreation{Name: "remote", ConnectorSettings: hook()}).wantError(403, "forbidden")
 	for _, q := range connectRequests {
 		if !q.viewer {
 			proxied.released(q.method, "/connect"+q.path, q.body).want(http.StatusForbidden)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"cairn/engine/internal/services/api/nodeapi"
+	v1 "cairn/engine/api"
 )
 
 func TestAllNodesReportKafkasClusterID(t *testing.T) {
@@ -20,7 +20,7 @@ func TestAllNodesReportKafkasClusterID(t *testing.T) {
 	})
 	for n := 1; n <= 3; n++ {
 		eventually(t, "the node reports that ID", func() bool {
-			return fetchJSON[nodeapi.ClusterStatus](c.anonymous().on(n), "GET", "/cluster", nil).ID == id
+			return fetchJSON[v1.ClusterStatus](c.anonymous().on(n), "GET", "/cluster", nil).ID == id
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/services/api/kafkaapi"
+	v1 "cairn/engine/api"
 )
 
 func prepareKeys(c *cluster) {
@@ -26,17 +26,17 @@ func conditionalRecord(topic, key, id, after string) *kgo.Record {
 	}}
 }
 
-func (h client) lastOf(path, query string) (last kafkaapi.KeyRecord) {
+func (h client) lastOf(path, query string) (last v1.KeyRecord) {
 	h.c.t.Helper()
 	h.retry("GET", path+"/key?"+query, nil).want(200).into(&last)
 	return last
 }
 
 // historyOf follows the cursors of a key's history.
-func (h client) historyOf(path, query string) (all []kafkaapi.Record, pages int) {
+func (h client) historyOf(path, query string) (all []v1.Record, pages int) {
 	h.c.t.Helper()
 	for after := ""; ; {
-		var page kafkaapi.KeyHistory
+		var page v1.KeyHistory
 		h.retry("GET", path+"/key/history?"+query+after, nil).want(200).into(&page)
 		if all, after, pages = append(all, page.Items...), "&after="+page.Next, pages+1; page.Next == "" {
 			return all, pages

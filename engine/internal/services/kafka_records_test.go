@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/api/recordfmt"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/kafkaapi"
@@ -34,7 +35,7 @@ func (h client) produceNumbers(topic string, partition int32, n int) {
 	h.do("POST", topic+"/records", batch).want(200)
 }
 
-func textValues(list []kafkaapi.Record) string {
+func textValues(list []v1.Record) string {
 	var values []string
 	for _, r := range list {
 		values = append(values, *r.Value.Text)
@@ -43,7 +44,7 @@ func textValues(list []kafkaapi.Record) string {
 }
 
 // readAll follows the cursors of a query.
-func (h client) readAll(query string) (all []kafkaapi.Record) {
+func (h client) readAll(query string) (all []v1.Record) {
 	h.c.t.Helper()
 	if !strings.Contains(query, "?") {
 		query += "?"
@@ -110,7 +111,7 @@ func TestAwkwardRecordsSurviveProduceReadAndExport(t *testing.T) {
 		short := v[:min(len(v), 50)]
 		batch.Records = append(batch.Records, kafkaapi.NewRecord{
 			Key: api.NewBytes(short), Value: api.NewBytes(v), Tombstone: v == nil,
-			Headers: []kafkaapi.RecordHeader{{Key: *api.NewBytes([]byte("h")), Value: api.NewBytes(short)}, {Key: *api.NewBytes([]byte{0xfe})}},
+			Headers: []v1.RecordHeader{{Key: *api.NewBytes([]byte("h")), Value: api.NewBytes(short)}, {Key: *api.NewBytes([]byte{0xfe})}},
 		})
 	}
 	produced := fetchJSON[kafkaapi.Produced](h, "POST", topic+"/records", batch).Records

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/archive"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
@@ -62,7 +63,7 @@ var nodeRows = []row{
 
 func withoutKafka(_ int, cfg *node.Config, _ *node.Deps) { cfg.Kafka = nil }
 
-func (h client) clusterStatus() (s nodeapi.ClusterStatus) {
+func (h client) clusterStatus() (s v1.ClusterStatus) {
 	h.c.t.Helper()
 	h.do("GET", "/cluster", nil).want(200).into(&s)
 	return s
@@ -153,7 +154,7 @@ func TestManagingNodes(t *testing.T) {
 	h := c.anonymous()
 	eventually(t, "all nodes are described", func() bool {
 		s := h.clusterStatus()
-		return s.Quorum && s.Ready && len(s.Nodes) == 3 && !slices.ContainsFunc(s.Nodes, func(n nodeapi.ClusterNode) bool { return n.Summary == nil })
+		return s.Quorum && s.Ready && len(s.Nodes) == 3 && !slices.ContainsFunc(s.Nodes, func(n v1.ClusterNode) bool { return n.Summary == nil })
 	})
 	eventually(t, "node 2 leads", func() bool {
 		return h.do("PUT", "/cluster/leader", fields{"node": 2}).Status == 204 && h.clusterStatus().Leader == 2
@@ -186,7 +187,7 @@ func TestStatusWorksWithoutAQuorum(t *testing.T) {
 		s := h.clusterStatus()
 		return !s.Quorum && !s.Ready && s.Trouble != "" && len(s.Nodes) == 3 && s.Nodes[0].Summary != nil
 	})
-	var report nodeapi.DoctorReport
+	var report v1.DoctorReport
 	if h.do("GET", "/doctor", nil).want(200).into(&report); report.Healthy || report.Findings[0].Grade != "bad" {
 		t.Errorf("%+v", report)
 	}

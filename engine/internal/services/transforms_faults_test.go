@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/services/api/transformapi"
+	v1 "cairn/engine/api"
 )
 
 // minuteCounts returns steps that count the records of each minute, with further settings.
@@ -17,7 +17,7 @@ func minuteCounts(settings string) string {
 	return "[[step]]\ntype='window'\nsize='1m'\ntime='t'\ntime_unit='s'\nidle='never'\n" + settings + "\n[[step]]\ntype='jq'\nexpr='.count'"
 }
 
-func briefFindings(findings []transformapi.TransformFinding) (list []string) {
+func briefFindings(findings []v1.TransformFinding) (list []string) {
 	for _, f := range findings {
 		list = append(list, fmt.Sprint(f.Code, " ", int64(f.Records)))
 	}
@@ -26,15 +26,15 @@ func briefFindings(findings []transformapi.TransformFinding) (list []string) {
 }
 
 // runsWithFindings waits for findings in the form "CODE RECORDS".
-func runsWithFindings(want ...string) func(*transformapi.Transform) bool {
-	return func(s *transformapi.Transform) bool {
+func runsWithFindings(want ...string) func(*v1.Transform) bool {
+	return func(s *v1.Transform) bool {
 		return s.State == "RUNNING" && drained(s) && slices.Equal(briefFindings(s.Findings), want)
 	}
 }
 
 func (h client) whileTransformPaused(name string, do func()) {
 	h.do("POST", "/transforms/"+name+"/pause", nil).want(204)
-	h.awaitTransform(name, func(s *transformapi.Transform) bool { return s.State == "PAUSED" })
+	h.awaitTransform(name, func(s *v1.Transform) bool { return s.State == "PAUSED" })
 	do()
 	h.do("POST", "/transforms/"+name+"/resume", nil).want(204)
 }
@@ -50,7 +50,7 @@ func TestTransformReportsWhatItsStepsLose(t *testing.T) {
 	want := []string{"transform-field-missing 0", "transform-late-records 2"}
 	h.awaitTransform("t", runsWithFindings(want...))
 	h.whileTransformPaused("t", func() {
-		var p transformapi.TransformPreview
+		var p v1.TransformPreview
 		if h.do("POST", "/transform-previews", fields{"name": "t"}).want(200).into(&p); !slices.Equal(briefFindings(p.Warnings), want) {
 			t.Errorf("the preview warns of %v", p.Warnings)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/services/api/transformapi"
+	v1 "cairn/engine/api"
 	"cairn/engine/limits"
 )
 
@@ -84,10 +84,10 @@ func (c *cluster) stateTopics() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, limits.TransformPrefix+".") })
 }
 
-func (h client) awaitTransform(name string, done func(*transformapi.Transform) bool) (s transformapi.Transform) {
+func (h client) awaitTransform(name string, done func(*v1.Transform) bool) (s v1.Transform) {
 	h.c.t.Helper()
 	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		s = transformapi.Transform{}
+		s = v1.Transform{}
 		if h.do("GET", "/transforms/"+name, nil).want(200).into(&s); s.Progress != nil && done(&s) {
 			return s
 		}
@@ -97,12 +97,12 @@ func (h client) awaitTransform(name string, done func(*transformapi.Transform) b
 	}
 }
 
-func drained(s *transformapi.Transform) bool {
+func drained(s *v1.Transform) bool {
 	return s.Progress.CommittedMs != 0 && s.Progress.Lag == 0
 }
 
-func failedWith(text string) func(*transformapi.Transform) bool {
-	return func(s *transformapi.Transform) bool { return s.State == "FAILED" && strings.Contains(s.Error, text) }
+func failedWith(text string) func(*v1.Transform) bool {
+	return func(s *v1.Transform) bool { return s.State == "FAILED" && strings.Contains(s.Error, text) }
 }
 
 func wantMessage(t *testing.T, r *result, status int, code, text string) {
@@ -161,9 +161,9 @@ func TestTransformLifeCycle(t *testing.T) {
 	state := c.stateTopics()[0]
 	end := c.endOffset(state)
 	h.do("POST", "/transforms/t/pause", nil).want(204)
-	h.awaitTransform("t", func(s *transformapi.Transform) bool { return s.State == "PAUSED" })
+	h.awaitTransform("t", func(s *v1.Transform) bool { return s.State == "PAUSED" })
 	c.feed("in", `{"n":3}`)
-	h.awaitTransform("t", func(s *transformapi.Transform) bool { return s.Progress.Lag == 1 })
+	h.awaitTransform("t", func(s *v1.Transform) bool { return s.Progress.Lag == 1 })
 	h.do("PATCH", "/transforms/t", fields{"jq": ".n + 20"}).want(200)
 	h.do("POST", "/transforms/t/resume", nil).want(204)
 	h.awaitTransform("t", drained)
@@ -207,7 +207,7 @@ func TestTransformFollowsItsTopics(t *testing.T) {
 	h.awaitTransform("t", drained) // the last record may be in a later commit
 
 	h.do("POST", "/transforms/t/pause", nil).want(204)
-	h.awaitTransform("t", func(s *transformapi.Transform) bool { return s.State == "PAUSED" })
+	h.awaitTransform("t", func(s *v1.Transform) bool { return s.State == "PAUSED" })
 	c.feed("in", `{"v":4}`, `{"v":5}`)
 	must(admin.DeleteRecords(t.Context(), kadm.OffsetsList{{Topic: "in", At: 5}}.Offsets()))(t)
 	h.do("POST", "/transforms/t/resume", nil).want(204)
@@ -258,7 +258,7 @@ func TestTransformWaitsForItsInferenceServer(t *testing.T) {
 	c.feed("in", `{"n":1}`, `{"n":2}`, `{"n":3}`)
 	steps := fmt.Sprintf("[[step]]\ntype='inference'\nurl='%s/v2/models/m/infer'\nfields=['n']\nbatch=1\n[[step]]\ntype='jq'\nexpr='.n + .prediction.y'", server.URL)
 	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": steps}).want(201)
-	h.awaitTransform("t", func(s *transformapi.Transform) bool {
+	h.awaitTransform("t", func(s *v1.Transform) bool {
 		return s.Progress.Lag == 2 && strings.Contains(fmt.Sprint(s.Findings), "503")
 	})
 	down.Store(false)
@@ -283,7 +283,7 @@ func TestModelIsReplacedWhileRunning(t *testing.T) {
 	large := slices.Concat(onnxFile(t, "ridge"), []byte{0xa2, 0x06, 0x80, 0x80, 0x80, 0x01}, make([]byte, 2<<20))
 	var previews []string
 	for i, file := range [][]byte{large, onnxFile(t, "boosting-regressor")} {
-		var m transformapi.Model
+		var m v1.Model
 		if h.on(i+1).do("PUT", "/models/m", file).want(200).into(&m); int(m.Version) != i+1 || m.Features != 6 || int(m.Bytes) != len(file) {
 			t.Errorf("the model is %+v", m)
 		}
@@ -291,7 +291,7 @@ func TestModelIsReplacedWhileRunning(t *testing.T) {
 			h.do("POST", "/transforms", create).want(201)
 		}
 		c.feed("in", row)
-		var p transformapi.TransformPreview
+		var p v1.TransformPreview
 		h.do("POST", "/transform-previews", fields{"name": "t", "limit": 1}).want(200).into(&p)
 		previews = append(previews, *p.Records[0].Value.Text)
 		c.wantCommitted("out", previews...)
@@ -323,7 +323,7 @@ func TestTransformAuthenticatesToItsInferenceServer(t *testing.T) {
 	c.feed("in", `{"n":2}`, `{"n":3}`)
 	steps := fmt.Sprintf("[[step]]\ntype='inference'\nurl='%s/v2/models/m/infer'\nfields=['n']\nbatch=1\n[[step]]\ntype='jq'\nexpr='.n + .prediction.y'", server.URL)
 	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": steps}).want(201)
-	h.awaitTransform("t", func(s *transformapi.Transform) bool {
+	h.awaitTransform("t", func(s *v1.Transform) bool {
 		return strings.Contains(fmt.Sprint(s.Findings), "inference.token")
 	})
 	set := func(settings fields) *result { return h.do("PATCH", "/connectors/t/config", fields{"set": settings}) }
@@ -335,7 +335,7 @@ func TestTransformAuthenticatesToItsInferenceServer(t *testing.T) {
 	if dead := c.committed("out.dead-letters", 1)[0]; string(dead.Value) != `{"n":2}` || !strings.Contains(fmt.Sprintf("%s", dead.Headers), "500") {
 		t.Errorf("the dead letter is %s with %s", dead.Value, dead.Headers)
 	}
-	var p transformapi.TransformPreview
+	var p v1.TransformPreview
 	if h.do("POST", "/transform-previews", fields{"name": "t"}).want(200).into(&p); len(p.Records) != 1 || len(p.Errors) != 1 {
 		t.Errorf("the preview is %+v", p)
 	}

@@ -78,7 +78,7 @@ func DecodeJSON(data []byte, into any) error {
 	d.UseNumber()
 	err := d.Decode(into)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return invalidParts([]ProblemDetail{{strings.TrimSuffix("body."+e.Field, "."), fmt.Sprintf("unexpected %.60s", e.Value)}})
+		return invalidParts([]ProblemDetail{{Location: strings.TrimSuffix("body."+e.Field, "."), Message: fmt.Sprintf("unexpected %.60s", e.Value)}})
 	}
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return Invalid("invalid JSON at byte %d: %v", e.Offset, err)
@@ -170,7 +170,7 @@ func allowNumbers(registry huma.Registry, s *huma.Schema, seen map[*huma.Schema]
 	}
 	seen[s] = true
 	if s.Pattern == int64Pattern {
-		text := Int64(0).Schema(nil)
+		text := int64Schema(0).Schema(nil)
 		text.PrecomputeMessages()
 		number := &huma.Schema{Type: huma.TypeInteger, Format: "int64"}
 		*s = huma.Schema{Description: s.Description, Default: s.Default, AnyOf: []*huma.Schema{text, number}}
@@ -188,9 +188,9 @@ func allowNumbers(registry huma.Registry, s *huma.Schema, seen map[*huma.Schema]
 func detailOf(err error) ProblemDetail {
 	if d, ok := errors.AsType[*huma.ErrorDetail](err); ok {
 		if d.Message == validation.MsgExpectedMatchAtLeastOneSchema { // only allowNumbers uses anyOf
-			return ProblemDetail{d.Location, "expected a 64-bit integer, as a decimal string or a number"}
+			return ProblemDetail{Location: d.Location, Message: "expected a 64-bit integer, as a decimal string or a number"}
 		}
-		return ProblemDetail{d.Location, d.Message}
+		return ProblemDetail{Location: d.Location, Message: d.Message}
 	}
 	return ProblemDetail{Message: err.Error()}
 }

@@ -103,11 +103,11 @@ func (in *input) bind(r *http.Request) (any, error) {
 			delete(query, p.Name)
 		}
 		if err := p.bind(in.registry, v.Elem().FieldByIndex(p.field), texts); err != nil {
-			faults = append(faults, ProblemDetail{p.In + "." + p.Name, err.Error()})
+			faults = append(faults, ProblemDetail{Location: p.In + "." + p.Name, Message: err.Error()})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		faults = append(faults, ProblemDetail{"query." + name, "unknown parameter"})
+		faults = append(faults, ProblemDetail{Location: "query." + name, Message: "unknown parameter"})
 	}
 	if len(faults) > 0 {
 		return nil, invalidParts(faults)

@@ -16,6 +16,8 @@ var configureHuma = sync.OnceFunc(func() { huma.DefaultArrayNullable, huma.Valid
 
 func newOpenAPI() *huma.OpenAPI {
 	configureHuma()
+	schemas := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
+	schemas.RegisterTypeAlias(reflect.TypeFor[Int64](), reflect.TypeFor[int64Schema]())
 	return &huma.OpenAPI{
 		OpenAPI: "3.1.0",
 		Info: &huma.Info{Title: "cairn", Version: "1", Description: "The HTTP API of a cairn node. " +
@@ -23,7 +25,7 @@ func newOpenAPI() *huma.OpenAPI {
 		// The URL is relative to the document, so that it holds behind a reverse proxy's sub-path.
 		Servers: []*huma.Server{{URL: "."}},
 		Components: &huma.Components{
-			Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
+			Schemas: schemas,
 			SecuritySchemes: map[string]*huma.SecurityScheme{
 				"basic":       {Type: "http", Scheme: "basic", Description: "A cluster user. Browsers use the cookie and secret of POST /session instead."},
 				"certificate": {Type: "mutualTLS", Description: "A client certificate that the cluster's CA has issued."},

@@ -17,14 +17,6 @@ type PageRequest struct {
 	After string `query:"after" doc:"The value of next in the previous page."`
 }
 
-// Page is one page of a list that is sorted by a unique key. Its cursor is the last key, so changes
-// between two requests neither repeat nor skip an item that exists throughout.
-type Page[T any] struct {
-	Items []T    `json:"items"`
-	Next  string `json:"next,omitempty" doc:"The parameter after for the next page. The last page omits it."`
-	Total int32  `json:"total" doc:"The number of items on all pages."`
-}
-
 // Paginate returns the requested page of the items, which may be in any order. The error is a *Problem.
 func Paginate[T any](q PageRequest, items []T, key func(T) string) (Page[T], error) {
 	return PaginateSeq(q, slices.Values(items), key)

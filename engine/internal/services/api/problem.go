@@ -19,23 +19,6 @@ import (
 
 const problemType = "application/problem+json"
 
-// Problem is the body of every error response.
-type Problem struct {
-	Status  int32           `json:"status" doc:"The HTTP status."`
-	Code    string          `json:"code" doc:"A stable name for programs. Errors of Kafka and ZooKeeper have their own names in snake case."`
-	Message string          `json:"message" doc:"An explanation for people."`
-	Details []ProblemDetail `json:"details,omitempty"`
-}
-
-// ProblemDetail is one fault of an invalid request.
-type ProblemDetail struct {
-	Location string `json:"location" doc:"The invalid part of the request, such as query.limit or body.name."`
-	Message  string `json:"message"`
-}
-
-// Error implements error.
-func (p *Problem) Error() string { return p.Message }
-
 // Errorf returns a problem with a formatted message.
 func Errorf(status int, code, format string, args ...any) *Problem {
 	return &Problem{Status: int32(status), Code: code, Message: fmt.Sprintf(format, args...)}
@@ -76,7 +59,7 @@ func WithStatus(status int, err error) *Problem {
 // error chain.
 func ProblemOf(err error) *Problem {
 	if p, ok := errors.AsType[*Problem](err); ok {
-		return &Problem{p.Status, p.Code, err.Error(), p.Details}
+		return &Problem{Status: p.Status, Code: p.Code, Message: err.Error(), Details: p.Details}
 	}
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
 		return Errorf(kafkaStatus(e), strings.ToLower(e.Message), "%s", kafkaMessage(err, e))

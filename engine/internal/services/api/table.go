@@ -9,12 +9,13 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/console"
 	"cairn/engine/limits"
 )
 
 // Prefix is the path below which the API is served.
-const Prefix = "/api/v1"
+const Prefix = v1.Prefix
 
 // requestTimeout is the default timeout of a route that is not a stream.
 const requestTimeout = 15 * time.Second

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/accounts"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/policy"
@@ -39,10 +40,10 @@ type SecurityPolicy struct {
 
 // SecurityStatus describes the policy and the listeners of all nodes.
 type SecurityStatus struct {
-	Policy   *SecurityPolicy   `json:"policy,omitempty" doc:"Absent if the cluster has never had a policy."`
-	NodePort policy.Mode       `json:"node_port_authentication,omitempty" doc:"off or required. Absent on a standalone node, and without a quorum."`
-	Nodes    []NodeSecurity    `json:"nodes"`
-	Findings []nodeapi.Finding `json:"findings"`
+	Policy   *SecurityPolicy `json:"policy,omitempty" doc:"Absent if the cluster has never had a policy."`
+	NodePort policy.Mode     `json:"node_port_authentication,omitempty" doc:"off or required. Absent on a standalone node, and without a quorum."`
+	Nodes    []NodeSecurity  `json:"nodes"`
+	Findings []v1.Finding    `json:"findings"`
 }
 
 // NodeSecurity is what one node requires of clients, by its own settings and the policy together.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/mod/sumdb/tlog"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/audit"
 	"cairn/engine/internal/services/api"
@@ -46,67 +47,6 @@ func (s *Service) Routes(t *api.Table) {
 		"Returns a consistency proof of RFC 6962.", readTimeout), s.proveConsistency)
 }
 
-// AuditKey is the cluster's public key.
-type AuditKey struct {
-	Key string `json:"key" doc:"An Ed25519 verifier key for signed notes (c2sp.org/signed-note)."`
-}
-
-// AuditOrigins is the result of starting new origins.
-type AuditOrigins struct {
-	Trails int32 `json:"trails" doc:"The number of partitions whose trail continues under a new origin."`
-}
-
-// Audit is the state of a topic's audit trails.
-type Audit struct {
-	Enabled    bool             `json:"enabled" doc:"New records are signed. The trails remain if auditing is turned off."`
-	Key        string           `json:"key,omitempty"`
-	Partitions []AuditPartition `json:"partitions" doc:"The partitions that have a checkpoint."`
-}
-
-// AuditPartition is the latest checkpoint of a partition.
-type AuditPartition struct {
-	Partition   int32      `json:"partition"`
-	Checkpoint  string     `json:"checkpoint" doc:"The signed note. The other fields repeat it, and prove nothing."`
-	Origin      string     `json:"origin"`
-	Size        api.Int64  `json:"size" doc:"The number of records in the tree."`
-	Root        string     `json:"root"`
-	Offset      api.Int64  `json:"offset" doc:"The tree has the committed records below this offset."`
-	StartOffset api.Int64  `json:"start_offset" doc:"Records below this offset can no longer be verified."`
-	Trimmed     api.Int64  `json:"trimmed" doc:"Offsets that have left the trail other than by retention."`
-	SignedMs    api.Int64  `json:"signed_ms"`
-	Previous    *AuditLink `json:"previous,omitempty"`
-}
-
-// AuditLink names the last checkpoint of a partition's previous origin.
-type AuditLink struct {
-	Reason string    `json:"reason" enum:"restored,truncated,changed"`
-	Origin string    `json:"origin"`
-	Size   api.Int64 `json:"size"`
-	Root   string    `json:"root"`
-}
-
-// AuditTree is a partition's tree, as complete subtrees that hold all leaves in order.
-type AuditTree struct {
-	Checkpoint string         `json:"checkpoint"`
-	Subtrees   []AuditSubtree `json:"subtrees"`
-}
-
-// AuditSubtree is a complete subtree.
-type AuditSubtree struct {
-	Level  int32     `json:"level" doc:"The subtree has 2^level leaves."`
-	Offset api.Int64 `json:"offset" doc:"The offset of its first record."`
-	Hash   string    `json:"hash"`
-}
-
-// AuditProof is an inclusion proof or a consistency proof.
-type AuditProof struct {
-	Size       api.Int64  `json:"size" doc:"The size of the tree that the proof leads to."`
-	Checkpoint string     `json:"checkpoint,omitempty" doc:"The checkpoint of that size, if it is the latest."`
-	Hashes     []string   `json:"hashes"`
-	Index      *api.Int64 `json:"index,omitempty" doc:"The index of the record's leaf."`
-	Leaf       string     `json:"leaf,omitempty" doc:"The record's leaf, in base64."`
-}
-
 // AuditTopic is the input of a route for a topic.
 type AuditTopic struct {
 	Topic     string `path:"topic"`
@@ -119,7 +59,7 @@ type AuditTrail struct {
 	Partition int32  `path:"partition" minimum:"0"`
 }
 
-func (s *Service) key(ctx context.Context, _ *struct{}) (out AuditKey, err error) {
+func (s *Service) key(ctx context.Context, _ *struct{}) (out v1.AuditKey, err error) {
 	if err = s.auditor.Sync(ctx); err == nil {
 		out.Key, err = s.auditor.PublicKey()
 	}
@@ -129,7 +69,7 @@ func (s *Service) key(ctx context.Context, _ *struct{}) (out AuditKey, err error
 	return out, problemOf(err)
 }
 
-func (s *Service) rotateKey(ctx context.Context, _ *struct{}) (out AuditKey, err error) {
+func (s *Service) rotateKey(ctx context.Context, _ *struct{}) (out v1.AuditKey, err error) {
 	if s.auditor == nil {
 		return out, noKafka()
 	}
@@ -137,12 +77,12 @@ func (s *Service) rotateKey(ctx context.Context, _ *struct{}) (out AuditKey, err
 	return out, problemOf(err)
 }
 
-func (s *Service) newOrigins(ctx context.Context, _ *struct{}) (AuditOrigins, error) {
+func (s *Service) newOrigins(ctx context.Context, _ *struct{}) (v1.AuditOrigins, error) {
 	if s.auditor == nil {
-		return AuditOrigins{}, noKafka()
+		return v1.AuditOrigins{}, noKafka()
 	}
 	trails, err := s.auditor.NewOrigins(ctx)
-	return AuditOrigins{int32(trails)}, problemOf(err)
+	return v1.AuditOrigins{Trails: int32(trails)}, problemOf(err)
 }
 
 func noKafka() error {
@@ -177,27 +117,27 @@ func (s *Service) open(ctx context.Context, name string, only *int32) (t *record
 	return t, partitions, nil
 }
 
-func (s *Service) status(ctx context.Context, in *AuditTopic) (Audit, error) {
+func (s *Service) status(ctx context.Context, in *AuditTopic) (v1.Audit, error) {
 	_, partitions, err := s.open(ctx, in.Topic, in.Partition)
 	if err != nil {
-		return Audit{}, err
+		return v1.Audit{}, err
 	}
 	return s.describe(in.Topic, partitions)
 }
 
-func (s *Service) sign(ctx context.Context, in *AuditTopic) (Audit, error) {
+func (s *Service) sign(ctx context.Context, in *AuditTopic) (v1.Audit, error) {
 	_, partitions, err := s.open(ctx, in.Topic, in.Partition)
 	if err == nil {
 		err = problemOf(s.auditor.Sign(ctx, in.Topic, partitions))
 	}
 	if err != nil {
-		return Audit{}, err
+		return v1.Audit{}, err
 	}
 	return s.describe(in.Topic, partitions)
 }
 
-func (s *Service) describe(topic string, partitions []int32) (out Audit, err error) {
-	out = Audit{Enabled: s.auditor.Enabled(topic), Partitions: []AuditPartition{}}
+func (s *Service) describe(topic string, partitions []int32) (out v1.Audit, err error) {
+	out = v1.Audit{Enabled: s.auditor.Enabled(topic), Partitions: []v1.AuditPartition{}}
 	for _, index := range partitions {
 		trail, err := s.auditor.Trail(topic, index)
 		if errors.Is(err, auditor.ErrNotAudited) || errors.Is(err, auditor.ErrNotBegun) {
@@ -206,12 +146,12 @@ func (s *Service) describe(topic string, partitions []int32) (out Audit, err err
 		if err != nil {
 			return out, problemOf(err)
 		}
-		p := AuditPartition{
+		p := v1.AuditPartition{
 			Partition: index, Checkpoint: trail.Checkpoint, Origin: trail.Origin, Size: api.Int64(trail.Tree.Size()), Root: trail.Tree.Root().String(),
 			Offset: api.Int64(trail.Offset), StartOffset: api.Int64(trail.StartOffset), Trimmed: api.Int64(trail.Trimmed), SignedMs: api.Int64(trail.Time.UnixMilli()),
 		}
 		if l := trail.Previous; l != nil {
-			p.Previous = &AuditLink{l.Reason, l.Origin, api.Int64(l.Size), l.Root.String()}
+			p.Previous = &v1.AuditLink{Reason: l.Reason, Origin: l.Origin, Size: api.Int64(l.Size), Root: l.Root.String()}
 		}
 		out.Partitions = append(out.Partitions, p)
 	}
@@ -228,11 +168,11 @@ func (s *Service) trail(ctx context.Context, in *AuditTrail) (*records.Topic, au
 	return t, trail, problemOf(err)
 }
 
-func (s *Service) tree(ctx context.Context, in *AuditTrail) (AuditTree, error) {
+func (s *Service) tree(ctx context.Context, in *AuditTrail) (v1.AuditTree, error) {
 	_, trail, err := s.trail(ctx, in)
-	out := AuditTree{Checkpoint: trail.Checkpoint, Subtrees: []AuditSubtree{}}
+	out := v1.AuditTree{Checkpoint: trail.Checkpoint, Subtrees: []v1.AuditSubtree{}}
 	for _, sub := range trail.Tree.Subtrees {
-		out.Subtrees = append(out.Subtrees, AuditSubtree{int32(sub.Level), api.Int64(sub.Offset), sub.Hash.String()})
+		out.Subtrees = append(out.Subtrees, v1.AuditSubtree{Level: int32(sub.Level), Offset: api.Int64(sub.Offset), Hash: sub.Hash.String()})
 	}
 	return out, err
 }
@@ -247,7 +187,7 @@ func (s *Service) proveRecord(ctx context.Context, in *struct {
 	AuditProofRequest
 	Offset int64 `query:"offset" required:"true" minimum:"0"`
 },
-) (AuditProof, error) {
+) (v1.AuditProof, error) {
 	var found audit.Inclusion
 	out, err := s.prove(ctx, &in.AuditProofRequest, func(t *audit.Tree, size int64, read audit.Read) (_ []tlog.Hash, err error) {
 		if found, err = t.ProveRecord(in.Offset, size, read); err != nil {
@@ -263,18 +203,18 @@ func (s *Service) proveConsistency(ctx context.Context, in *struct {
 	AuditProofRequest
 	From int64 `query:"from" required:"true" minimum:"1" doc:"The size of the earlier tree."`
 },
-) (AuditProof, error) {
+) (v1.AuditProof, error) {
 	return s.prove(ctx, &in.AuditProofRequest, func(t *audit.Tree, size int64, read audit.Read) ([]tlog.Hash, error) {
 		return t.ProveConsistency(in.From, size, read)
 	})
 }
 
-func (s *Service) prove(ctx context.Context, in *AuditProofRequest, f func(*audit.Tree, int64, audit.Read) ([]tlog.Hash, error)) (AuditProof, error) {
+func (s *Service) prove(ctx context.Context, in *AuditProofRequest, f func(*audit.Tree, int64, audit.Read) ([]tlog.Hash, error)) (v1.AuditProof, error) {
 	t, trail, err := s.trail(ctx, &in.AuditTrail)
 	if err != nil {
-		return AuditProof{}, err
+		return v1.AuditProof{}, err
 	}
-	out := AuditProof{Size: api.Int64(trail.Tree.Size()), Checkpoint: trail.Checkpoint, Hashes: []string{}}
+	out := v1.AuditProof{Size: api.Int64(trail.Tree.Size()), Checkpoint: trail.Checkpoint, Hashes: []string{}}
 	if in.Size != nil && *in.Size != trail.Tree.Size() {
 		out.Size, out.Checkpoint = api.Int64(*in.Size), ""
 	}

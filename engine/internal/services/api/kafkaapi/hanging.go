@@ -30,7 +30,7 @@ type OpenTransaction struct {
 }
 
 func topicTransactions(ctx context.Context, client *kgo.Client, in *TopicPath) (OpenTransactions, error) {
-	topic, _, err := lookUpTopic(ctx, client, in.Topic)
+	topic, err := lookUpTopic(ctx, client, in.Topic)
 	if err != nil {
 		return OpenTransactions{}, err
 	}

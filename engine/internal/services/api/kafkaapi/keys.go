@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
 )
@@ -70,13 +71,7 @@ func (s *service) withKey(ctx context.Context, client *kgo.Client, in *KeySelect
 	return recordsProblem(err)
 }
 
-// KeyRecord is the last record of a key.
-type KeyRecord struct {
-	Record          Record  `json:"record" doc:"A tombstone has no value."`
-	OtherPartitions []int32 `json:"other_partitions" doc:"Other partitions that have the key, because producers partition differently or partitions were added. The record is the one with the latest timestamp."`
-}
-
-func (s *service) getKey(ctx context.Context, client *kgo.Client, in *KeySelection) (out KeyRecord, err error) {
+func (s *service) getKey(ctx context.Context, client *kgo.Client, in *KeySelection) (out v1.KeyRecord, err error) {
 	err = s.withKey(ctx, client, in, func(lookup *records.KeyLookup, rd *records.Reader) error {
 		last, others, err := lookup.Last(ctx, rd, int(in.Truncate))
 		switch {
@@ -87,16 +82,10 @@ func (s *service) getKey(ctx context.Context, client *kgo.Client, in *KeySelecti
 		case last == nil:
 			return api.Errorf(http.StatusNotFound, "key_not_found", "topic %s has no record with the key %.100q", in.Topic, valueOf(in.Key))
 		}
-		out = KeyRecord{recordsOf([]records.Record{*last})[0], orEmpty(others)}
+		out = v1.KeyRecord{Record: recordsOf([]records.Record{*last})[0], OtherPartitions: orEmpty(others)}
 		return nil
 	})
 	return out, err
-}
-
-// KeyHistory is a page of the records of a key.
-type KeyHistory struct {
-	Items []Record `json:"items" doc:"In offset order. If several partitions have the key, one partition follows another."`
-	Next  string   `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page."`
 }
 
 type keyHistoryInput struct {
@@ -106,10 +95,10 @@ type keyHistoryInput struct {
 	After string `query:"after" doc:"The cursor of the previous page. Repeat the other parameters."`
 }
 
-func (s *service) keyHistory(ctx context.Context, client *kgo.Client, in *keyHistoryInput) (out KeyHistory, err error) {
+func (s *service) keyHistory(ctx context.Context, client *kgo.Client, in *keyHistoryInput) (out v1.KeyHistory, err error) {
 	err = s.withKey(ctx, client, &in.KeySelection, func(lookup *records.KeyLookup, rd *records.Reader) error {
 		page, next, err := lookup.History(ctx, rd, records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), BytesMax: int(in.Truncate)}, in.After)
-		out = KeyHistory{recordsOf(page), next}
+		out = v1.KeyHistory{Items: recordsOf(page), Next: next}
 		return err
 	})
 	return out, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/logline"
 	"cairn/engine/internal/services/records"
@@ -22,25 +23,10 @@ func logRoutes(t *api.Table, s *service) {
 	api.HandleStream(t, route("tailLogs", "GET", "/topics/{topic}/logs/tail", "Follow new log entries", "Streams until the client disconnects."), s.tailLogs)
 }
 
-// LogEntry is a record, read as a log entry.
-type LogEntry struct {
-	Partition   int32             `json:"partition"`
-	Offset      api.Int64         `json:"offset"`
-	TimestampMs api.Int64         `json:"timestamp_ms" doc:"The time of arrival, or the journal's own time."`
-	Host        string            `json:"host,omitempty"`
-	Severity    string            `json:"severity,omitempty" doc:"emerg, alert, crit, err, warning, notice, info or debug."`
-	App         string            `json:"app,omitempty"`
-	PID         string            `json:"pid,omitempty"`
-	Message     api.Bytes         `json:"message" doc:"The record's value without its syslog header."`
-	Fields      map[string]string `json:"fields,omitempty" doc:"The record's other headers."`
-	Truncated   bool              `json:"truncated,omitempty" doc:"The parameter truncate has cut the value or a header short."`
-	Unreadable  string            `json:"unreadable,omitempty" doc:"Why the contents are missing, if the record cannot be read."`
-}
-
-func logEntriesOf(list []records.Record) []LogEntry {
-	out := make([]LogEntry, len(list))
+func logEntriesOf(list []records.Record) []v1.LogEntry {
+	out := make([]v1.LogEntry, len(list))
 	for i, r := range list {
-		e := LogEntry{Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Truncated: r.Truncated, Unreadable: r.Unreadable}
+		e := v1.LogEntry{Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Truncated: r.Truncated, Unreadable: r.Unreadable}
 		start := 0
 		for _, h := range r.Headers {
 			switch value := string(h.Value); h.Key {
@@ -126,15 +112,6 @@ func lastHeader(r *records.Record, name string) []byte {
 	return nil
 }
 
-// LogPage is a page of log entries.
-type LogPage struct {
-	Items          []LogEntry `json:"items" doc:"In offset order within each partition. Partitions are merged by timestamp."`
-	Next           string     `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page. A page can be empty and still have a next one."`
-	Tail           string     `json:"tail,omitempty" doc:"On the first page: the cursor from which a tail continues after all pages."`
-	Remaining      api.Int64  `json:"remaining" doc:"The number of offsets that later pages cover."`
-	ScannedRecords api.Int64  `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
-}
-
 type readLogsInput struct {
 	LogFilter
 	ToTime string `query:"to_time" doc:"The time before which to stop, in the same forms as from_time."`
@@ -143,7 +120,7 @@ type readLogsInput struct {
 	After  string `query:"after" doc:"The cursor of the previous page; repeat the other parameters."`
 }
 
-func (s *service) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out LogPage, _ error) {
+func (s *service) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out v1.LogPage, _ error) {
 	search, err := in.open(ctx, client, in.ToTime)
 	if err != nil {
 		return out, err
@@ -183,20 +160,13 @@ func endsOf(ranges []records.Range) []records.Range {
 	return ends
 }
 
-// LogTailEvent is one line of a tail of log entries. The first line is sent at once, and may have no
-// entries.
-type LogTailEvent struct {
-	Entries []LogEntry `json:"entries"`
-	Next    string     `json:"next" doc:"The cursor from which a new tail resumes after these entries."`
-}
-
 type tailLogsInput struct {
 	LogFilter
 	Last  int32  `query:"last" minimum:"0" maximum:"1000" doc:"Start with up to this many of the latest entries. Default: those since from_time, or else only new ones."`
 	After string `query:"after" doc:"Resume from the cursor of an earlier tail, or from a page's tail cursor; repeat the other parameters."`
 }
 
-func (s *service) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stream[LogTailEvent]) error {
+func (s *service) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stream[v1.LogTailEvent]) error {
 	client, err := api.KafkaClient(ctx)
 	if err != nil {
 		return err
@@ -226,7 +196,7 @@ func (s *service) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stre
 		return recordsProblem(err)
 	}
 	send := func(list []records.Record) error {
-		if err := out.Send(LogTailEvent{logEntriesOf(list), search.topic.Cursor(tail.Positions)}); err != nil {
+		if err := out.Send(v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions)}); err != nil {
 			return err
 		}
 		return out.Flush()

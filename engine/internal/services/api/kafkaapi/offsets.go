@@ -152,7 +152,7 @@ func commit(ctx context.Context, client *kgo.Client, group string, changes []Off
 	req.Group, req.Generation = group, -1
 	for _, c := range changes {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != c.Topic {
-			topic, _, err := lookUpTopic(ctx, client, c.Topic)
+			topic, err := lookUpTopic(ctx, client, c.Topic)
 			if err != nil {
 				return err
 			}
@@ -208,7 +208,7 @@ func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInp
 	if err := checkPartitionList(in.Partitions); err != nil {
 		return api.None{}, err
 	}
-	topic, _, err := lookUpTopic(ctx, client, in.Topic)
+	topic, err := lookUpTopic(ctx, client, in.Topic)
 	if err != nil {
 		return api.None{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"unicode/utf8"
 
+	v1 "cairn/engine/api"
 	"cairn/platform/plaintext"
 )
 
@@ -54,7 +55,7 @@ func (p RecordPage) WriteJSON(w *bufio.Writer) {
 		}
 		text(`"}}`)
 	}
-	p.Items = []Record{}
+	p.Items = []v1.Record{}
 	put(&p, len(opening), 0)
 	text("\n")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
 )
@@ -27,12 +28,12 @@ type RecordBatch struct {
 
 // NewRecord is a record to produce.
 type NewRecord struct {
-	Partition   *int32         `json:"partition,omitempty" minimum:"0" doc:"Default: chosen by the key, as Kafka's Java client does. Records without a key share a random partition."`
-	TimestampMs *api.Int64     `json:"timestamp_ms,omitempty" doc:"Default: the node's current time."`
-	Key         *api.Bytes     `json:"key,omitempty"`
-	Value       *api.Bytes     `json:"value,omitempty" doc:"Required, unless tombstone is true."`
-	Tombstone   bool           `json:"tombstone,omitempty" doc:"Produce a null value, which deletes the key from a compacted topic."`
-	Headers     []RecordHeader `json:"headers,omitempty" maxItems:"10000"`
+	Partition   *int32            `json:"partition,omitempty" minimum:"0" doc:"Default: chosen by the key, as Kafka's Java client does. Records without a key share a random partition."`
+	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"Default: the node's current time."`
+	Key         *api.Bytes        `json:"key,omitempty"`
+	Value       *api.Bytes        `json:"value,omitempty" doc:"Required, unless tombstone is true."`
+	Tombstone   bool              `json:"tombstone,omitempty" doc:"Produce a null value, which deletes the key from a compacted topic."`
+	Headers     []v1.RecordHeader `json:"headers,omitempty" maxItems:"10000"`
 }
 
 // Produced lists stored records in the order of the request.

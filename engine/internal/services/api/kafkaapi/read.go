@@ -6,38 +6,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
 )
 
-// Record is a record of a topic.
-type Record struct {
-	Partition   int32          `json:"partition"`
-	Offset      api.Int64      `json:"offset"`
-	TimestampMs api.Int64      `json:"timestamp_ms"`
-	Key         *api.Bytes     `json:"key,omitempty" doc:"Absent for a null key."`
-	Value       *api.Bytes     `json:"value,omitempty" doc:"Absent for a tombstone. JSON is not parsed, so its numbers keep every digit. Binary data is base64 even if it is valid UTF-8."`
-	Headers     []RecordHeader `json:"headers,omitempty"`
-	SizeBytes   int32          `json:"size_bytes" doc:"The size of the key, the value and the headers, before truncation."`
-	Truncated   bool           `json:"truncated,omitempty" doc:"The parameter truncate has cut the key, the value or a header short."`
-	Unreadable  string         `json:"unreadable,omitempty" doc:"Why the key, the value and the headers are missing, if the record cannot be read."`
-}
-
-// RecordHeader is a header of a record.
-type RecordHeader struct {
-	Key   api.Bytes  `json:"key"`
-	Value *api.Bytes `json:"value,omitempty" doc:"Absent for a null value."`
-}
-
-func recordsOf(list []records.Record) []Record {
-	out := make([]Record, len(list))
+func recordsOf(list []records.Record) []v1.Record {
+	out := make([]v1.Record, len(list))
 	for i, r := range list {
-		out[i] = Record{
+		out[i] = v1.Record{
 			Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Key: bytesOf(r.Key), Value: bytesOf(r.Value),
 			SizeBytes: int32(r.Size), Truncated: r.Truncated, Unreadable: r.Unreadable,
 		}
 		for _, h := range r.Headers {
-			out[i].Headers = append(out[i].Headers, RecordHeader{*bytesOf(append([]byte{}, h.Key...)), bytesOf(h.Value)})
+			out[i].Headers = append(out[i].Headers, v1.RecordHeader{Key: *bytesOf(append([]byte{}, h.Key...)), Value: bytesOf(h.Value)})
 		}
 	}
 	return out
@@ -60,11 +42,11 @@ func bytesOf(b []byte) *api.Bytes {
 
 // RecordPage is a page of records.
 type RecordPage struct {
-	Items          []Record  `json:"items" doc:"In offset order within each partition. Partitions are merged by timestamp."`
-	Next           string    `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page. A page of a search can be empty and still have a next one."`
-	Remaining      api.Int64 `json:"remaining" doc:"The number of offsets that later pages cover."`
-	ScannedRecords api.Int64 `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
-	ScannedBytes   api.Int64 `json:"scanned_bytes"`
+	Items          []v1.Record `json:"items" doc:"In offset order within each partition. Partitions are merged by timestamp."`
+	Next           string      `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page. A page of a search can be empty and still have a next one."`
+	Remaining      api.Int64   `json:"remaining" doc:"The number of offsets that later pages cover."`
+	ScannedRecords api.Int64   `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
+	ScannedBytes   api.Int64   `json:"scanned_bytes"`
 }
 
 type readInput struct {

@@ -37,7 +37,7 @@ type replicationInput struct {
 }
 
 func setReplicationFactor(ctx context.Context, client *kgo.Client, in *replicationInput) (ReplicationPlan, error) {
-	topic, _, err := lookUpTopic(ctx, client, in.Topic)
+	topic, err := lookUpTopic(ctx, client, in.Topic)
 	if err != nil {
 		return ReplicationPlan{}, err
 	}

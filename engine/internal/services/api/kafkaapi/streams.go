@@ -4,14 +4,15 @@ import (
 	"context"
 	"slices"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
 )
 
 // TailEvent is one line of a live tail. The first line is sent at once, and may have no records.
 type TailEvent struct {
-	Records []Record `json:"records"`
-	Next    string   `json:"next" doc:"The cursor from which a new tail resumes after these records."`
+	Records []v1.Record `json:"records"`
+	Next    string      `json:"next" doc:"The cursor from which a new tail resumes after these records."`
 }
 
 type tailInput struct {

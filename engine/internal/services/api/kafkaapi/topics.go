@@ -86,7 +86,7 @@ func listTopics(ctx context.Context, client *kgo.Client, in *listTopicsInput) (a
 }
 
 func describeTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (TopicDetail, error) {
-	topic, _, err := lookUpTopic(ctx, client, in.Topic)
+	topic, err := lookUpTopic(ctx, client, in.Topic)
 	if err != nil {
 		return TopicDetail{}, err
 	}
@@ -106,26 +106,26 @@ func describeTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (Topi
 	return detail, nil
 }
 
-// lookUpTopic returns a topic's metadata, with its partitions in order, and the live brokers.
-func lookUpTopic(ctx context.Context, client *kgo.Client, name string) (*kmsg.MetadataResponseTopic, []kmsg.MetadataResponseBroker, error) {
+// lookUpTopic returns a topic's metadata, with its partitions in order.
+func lookUpTopic(ctx context.Context, client *kgo.Client, name string) (*kmsg.MetadataResponseTopic, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &name}}, false
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
-		return nil, nil, fmt.Errorf("topic %s: %w", name, err)
+		return nil, fmt.Errorf("topic %s: %w", name, err)
 	}
 	found, err := only(resp.Topics)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if found.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		return nil, nil, &brokerError{fmt.Sprintf("topic %s does not exist", name), kerr.UnknownTopicOrPartition}
+		return nil, &brokerError{fmt.Sprintf("topic %s does not exist", name), kerr.UnknownTopicOrPartition}
 	}
 	topic := *found
 	topic.Partitions = slices.SortedFunc(slices.Values(found.Partitions), func(a, b kmsg.MetadataResponseTopicPartition) int {
 		return cmp.Compare(a.Partition, b.Partition)
 	})
-	return &topic, resp.Brokers, failure(topic.ErrorCode, nil, "topic %s", name)
+	return &topic, failure(topic.ErrorCode, nil, "topic %s", name)
 }
 
 // replicaKey identifies a replica.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/broker/controller"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/services/api"
@@ -30,7 +31,7 @@ type RebalanceStatus struct {
 	WaitingCount int32              `json:"waiting_count"`
 	Waiting      []RebalanceWaiting `json:"waiting" doc:"The first few moves that have not started."`
 	Absent       []RebalanceAbsence `json:"absent" doc:"The offline nodes and log directories that hold replicas."`
-	Events       []ClusterEvent     `json:"events" doc:"The controller's recent automatic actions."`
+	Events       []v1.ClusterEvent  `json:"events" doc:"The controller's recent automatic actions."`
 }
 
 // RebalanceMove is a reassignment in progress.
@@ -98,8 +99,8 @@ func rebalanceStatusOf(s *controller.RebalanceStatus) RebalanceStatus {
 		Absent: api.Convert(s.Absent, func(a controller.Absence) RebalanceAbsence {
 			return RebalanceAbsence{a.Broker, a.Directory, float64(a.AwaySeconds), float64(a.LeftSeconds)}
 		}),
-		Events: api.Convert(s.Acts, func(a controller.Act) ClusterEvent {
-			return ClusterEvent{api.Int64(a.At.UnixMilli()), fmt.Sprint(a.Count, " ", a.What)}
+		Events: api.Convert(s.Acts, func(a controller.Act) v1.ClusterEvent {
+			return v1.ClusterEvent{Time: api.Int64(a.At.UnixMilli()), Text: fmt.Sprint(a.Count, " ", a.What)}
 		}),
 	}
 }

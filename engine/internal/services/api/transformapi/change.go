@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
@@ -16,18 +17,8 @@ import (
 // startTimeout is how long a request waits for the start of a transform that skips the existing records.
 const startTimeout = 20 * time.Second
 
-// TransformSettings are the settings of a transform that can be changed.
-type TransformSettings struct {
-	From             *string    `json:"from,omitempty" doc:"The topic to read. It must exist. Changing it discards the position and the state."`
-	To               *string    `json:"to,omitempty" doc:"The topic to write. It is created if it is missing."`
-	Steps            *string    `json:"steps,omitempty" doc:"The steps, in TOML or JSON."`
-	JQ               *string    `json:"jq,omitempty" doc:"A jq expression, instead of steps."`
-	DeadLetters      *string    `json:"dead_letters,omitempty" doc:"The topic for records that fail. The default is the output's name followed by .dead-letters."`
-	CommitIntervalMs *api.Int64 `json:"commit_interval_ms,omitempty" doc:"The shortest time between two commits: 1000 (the default) to 30000."`
-}
-
-// patch returns the changes of the connector's settings. A nil value removes its setting.
-func (s *TransformSettings) patch() map[string]*string {
+// patchOf returns the changes of the connector's settings. A nil value removes its setting.
+func patchOf(s *v1.TransformSettings) map[string]*string {
 	patch := map[string]*string{transform.FromSetting: s.From, transform.ToSetting: s.To, task.DeadLettersSetting: s.DeadLetters}
 	maps.DeleteFunc(patch, func(_ string, value *string) bool { return value == nil })
 	if s.Steps != nil || s.JQ != nil {
@@ -46,21 +37,12 @@ func adopt(patch map[string]*string, caller *transform.Caller) {
 	patch[transform.HoldSetting] = new(strconv.FormatBool(caller.Admin))
 }
 
-// TransformCreation is the body of a request to create a transform. It needs from, to, and either steps
-// or jq.
-type TransformCreation struct {
-	Name string `json:"name" minLength:"1"`
-	TransformSettings
-	Start  string `json:"start,omitempty" enum:"earliest,latest" default:"earliest"`
-	Paused bool   `json:"paused,omitempty"`
-}
-
-func (c routes) create(ctx context.Context, in *struct{ Body TransformCreation }) (Transform, error) {
+func (c routes) create(ctx context.Context, in *struct{ Body v1.TransformCreation }) (v1.Transform, error) {
 	caller, err := c.author(ctx)
 	if err != nil {
-		return Transform{}, problemOf(err)
+		return v1.Transform{}, problemOf(err)
 	}
-	patch, initial := in.Body.patch(), connect.Running
+	patch, initial := patchOf(&in.Body.TransformSettings), connect.Running
 	adopt(patch, caller)
 	config := map[string]string{task.TypeSetting: transform.TypeName, transform.StartSetting: in.Body.Start}
 	for key, value := range patch {
@@ -73,7 +55,7 @@ func (c routes) create(ctx context.Context, in *struct{ Body TransformCreation }
 	}
 	info, err := c.runtime.Create(ctx, in.Body.Name, config, initial)
 	if err != nil {
-		return Transform{}, problemOf(err)
+		return v1.Transform{}, problemOf(err)
 	}
 	if s := c.specOf(&info); s.Latest && !in.Body.Paused {
 		c.awaitStart(ctx, &info, &s)
@@ -104,27 +86,21 @@ func (c routes) owning(ctx context.Context) (context.Context, *transform.Caller,
 	}), caller, err
 }
 
-// TransformUpdate is the body of a request to change a transform.
-type TransformUpdate struct {
-	TransformSettings
-	TakeOver bool `json:"take_over,omitempty" doc:"Makes the calling admin the creator. Otherwise the creator's ACLs still apply."`
-}
-
 func (c routes) update(ctx context.Context, in *struct {
 	TransformName
-	Body TransformUpdate
+	Body v1.TransformUpdate
 },
-) (Transform, error) {
+) (v1.Transform, error) {
 	guarded, caller, err := c.owning(ctx)
 	if err == nil {
-		patch := in.Body.patch()
+		patch := patchOf(&in.Body.TransformSettings)
 		if in.Body.TakeOver || !caller.Admin { // a user's current address applies, not an earlier one
 			adopt(patch, caller)
 		}
 		_, err = c.runtime.Patch(guarded, in.Name, patch)
 	}
 	if err != nil {
-		return Transform{}, problemOf(err)
+		return v1.Transform{}, problemOf(err)
 	}
 	return c.get(ctx, &in.TransformName)
 }

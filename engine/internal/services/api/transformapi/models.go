@@ -6,26 +6,13 @@ import (
 	"io"
 	"net/http"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/transform"
 	"cairn/engine/limits"
 )
-
-// Model describes a stored model.
-type Model struct {
-	Name       string    `json:"name"`
-	Version    int32     `json:"version" doc:"The number of uploads under this name."`
-	Bytes      api.Int64 `json:"bytes"`
-	SHA256     string    `json:"sha256"`
-	Features   int32     `json:"features" doc:"The number of values that the model takes from a record."`
-	Outputs    []string  `json:"outputs"`
-	Operators  []string  `json:"operators"`
-	Owner      string    `json:"owner" doc:"The user who has first uploaded it. It is empty for full access."`
-	UploadedMs api.Int64 `json:"uploaded_ms"`
-	UsedBy     []string  `json:"used_by" doc:"The transforms that use it, as far as the caller may see them."`
-}
 
 // transforms are the stored transforms. The two lists have the same order.
 type transforms struct {
@@ -43,10 +30,10 @@ func (c routes) transforms(ctx context.Context) (all transforms, err error) {
 	return all, err
 }
 
-func (all *transforms) describe(caller *transform.Caller, name string, m *transform.Model) Model {
-	out := Model{
-		name, m.Version, api.Int64(m.Bytes), m.SHA256, int32(m.Features), append([]string{}, m.Outputs...), append([]string{}, m.Operators...),
-		m.Owner, api.Int64(m.Uploaded), []string{},
+func (all *transforms) describe(caller *transform.Caller, name string, m *transform.Model) v1.Model {
+	out := v1.Model{
+		Name: name, Version: m.Version, Bytes: api.Int64(m.Bytes), SHA256: m.SHA256, Features: int32(m.Features), Outputs: append([]string{}, m.Outputs...), Operators: append([]string{}, m.Operators...),
+		Owner: m.Owner, UploadedMs: api.Int64(m.Uploaded), UsedBy: []string{},
 	}
 	for i := range all.specs {
 		if all.specs[i].Uses(name) && visible(caller, &all.infos[i]) {
@@ -56,7 +43,7 @@ func (all *transforms) describe(caller *transform.Caller, name string, m *transf
 	return out
 }
 
-func (c routes) visibleModels(ctx context.Context) (list []Model, err error) {
+func (c routes) visibleModels(ctx context.Context) (list []v1.Model, err error) {
 	all, err := c.transforms(ctx)
 	if err != nil {
 		return nil, problemOf(err)
@@ -71,43 +58,43 @@ func (c routes) visibleModels(ctx context.Context) (list []Model, err error) {
 	return list, err
 }
 
-func (c routes) listModels(ctx context.Context, in *api.PageRequest) (api.Page[Model], error) {
+func (c routes) listModels(ctx context.Context, in *api.PageRequest) (api.Page[v1.Model], error) {
 	list, err := c.visibleModels(ctx)
 	if err != nil {
-		return api.Page[Model]{}, err
+		return api.Page[v1.Model]{}, err
 	}
-	return api.Paginate(*in, list, func(m Model) string { return m.Name })
+	return api.Paginate(*in, list, func(m v1.Model) string { return m.Name })
 }
 
-func (c routes) getModel(ctx context.Context, in *TransformName) (Model, error) {
+func (c routes) getModel(ctx context.Context, in *TransformName) (v1.Model, error) {
 	list, err := c.visibleModels(ctx)
 	if err != nil {
-		return Model{}, err
+		return v1.Model{}, err
 	}
 	for _, m := range list {
 		if m.Name == in.Name {
 			return m, nil
 		}
 	}
-	return Model{}, modelProblemOf(transform.ErrNoModel)
+	return v1.Model{}, modelProblemOf(transform.ErrNoModel)
 }
 
 func (c routes) putModel(ctx context.Context, in *struct {
 	TransformName
 	RawBody io.Reader
 },
-) (Model, error) {
+) (v1.Model, error) {
 	caller, err := c.author(ctx)
 	if err != nil {
-		return Model{}, problemOf(err)
+		return v1.Model{}, problemOf(err)
 	}
 	if stored.CheckName(in.Name) != nil {
-		return Model{}, api.Invalid("%.120q is not a model's name: use 1 to %d letters, digits, '.', '_' and '-', and do not begin with '.' or '-'",
+		return v1.Model{}, api.Invalid("%.120q is not a model's name: use 1 to %d letters, digits, '.', '_' and '-', and do not begin with '.' or '-'",
 			in.Name, limits.ConnectorNameBytesMax)
 	}
 	all, err := c.transforms(ctx)
 	if err != nil {
-		return Model{}, problemOf(err)
+		return v1.Model{}, problemOf(err)
 	}
 	m, err := c.node.PutModel(ctx, caller, in.Name, in.RawBody, all.specs)
 	return all.describe(caller, in.Name, &m), modelProblemOf(err)

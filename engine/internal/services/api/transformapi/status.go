@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/connectapi"
 	"cairn/engine/internal/services/connect"
@@ -20,58 +21,12 @@ const (
 	progressReadsMax = 4
 )
 
-// Transform is the definition and the state of a transform.
-type Transform struct {
-	Name             string             `json:"name"`
-	From             string             `json:"from"`
-	To               string             `json:"to"`
-	Routes           []string           `json:"routes" doc:"The further topics to which the steps may send records."`
-	DeadLetters      string             `json:"dead_letters"`
-	Steps            string             `json:"steps,omitempty" doc:"The steps as text. Only the creator and admins get them."`
-	StepTypes        []string           `json:"step_types"`
-	Models           []string           `json:"models"`
-	Anomalies        []TransformAnomaly `json:"anomalies"`
-	Start            string             `json:"start" enum:"earliest,latest"`
-	CommitIntervalMs api.Int64          `json:"commit_interval_ms"`
-	Creator          string             `json:"creator" doc:"The user whose ACLs apply. It is empty for full access."`
-	Editable         bool               `json:"editable" doc:"Whether the caller may manage the transform."`
-	Files            []int32            `json:"files" doc:"The nodes whose cairn.toml defines the transform. If there are any, it can only be paused and resumed."`
-	State            string             `json:"state" enum:"RUNNING,PAUSED,STOPPED,FAILED,UNASSIGNED"`
-	Node             int32              `json:"node" doc:"The node that runs the transform, or 0."`
-	Error            string             `json:"error,omitempty"`
-	Findings         []TransformFinding `json:"findings"`
-	Progress         *TransformProgress `json:"progress,omitempty" doc:"It is absent if it cannot be read at the moment."`
-}
-
-// TransformAnomaly describes an anomaly step.
-type TransformAnomaly struct {
-	Field string `json:"field" doc:"The field that the step watches."`
-	Into  string `json:"into" doc:"The field that marks an anomaly in the output."`
-}
-
-// TransformFinding is a problem of a transform.
-type TransformFinding connectapi.ConnectorFinding
-
-func findingsOf(findings []task.Finding) []TransformFinding {
-	list := make([]TransformFinding, len(findings))
+func findingsOf(findings []task.Finding) []v1.TransformFinding {
+	list := make([]v1.TransformFinding, len(findings))
 	for i, f := range findings {
-		list[i] = TransformFinding(connectapi.FindingOf(f))
+		list[i] = v1.TransformFinding(connectapi.FindingOf(f))
 	}
 	return list
-}
-
-// TransformProgress counts what a transform has committed since its creation.
-type TransformProgress struct {
-	Lag         api.Int64 `json:"lag" doc:"The number of input offsets after the committed position."`
-	Read        api.Int64 `json:"read"`
-	Written     api.Int64 `json:"written"`
-	Filtered    api.Int64 `json:"filtered"`
-	Errors      api.Int64 `json:"errors" doc:"The number of dead letters."`
-	Late        api.Int64 `json:"late" doc:"The records whose window was closed already."`
-	Evicted     api.Int64 `json:"evicted" doc:"The keys that a step has dropped because of its max_keys."`
-	Anomalies   api.Int64 `json:"anomalies"`
-	Lost        api.Int64 `json:"lost" doc:"The input offsets that were deleted before they were read."`
-	CommittedMs api.Int64 `json:"committed_ms" doc:"The time of the last commit, or 0."`
 }
 
 func visible(caller *transform.Caller, info *connect.Info) bool {
@@ -90,15 +45,15 @@ func (c routes) parse(settings map[string]string) task.Config {
 	return config
 }
 
-func (c routes) list(ctx context.Context, in *api.PageRequest) (api.Page[Transform], error) {
+func (c routes) list(ctx context.Context, in *api.PageRequest) (api.Page[v1.Transform], error) {
 	caller := c.caller(ctx)
 	all, err := c.runtime.Statuses(ctx)
 	if err != nil {
-		return api.Page[Transform]{}, problemOf(err)
+		return api.Page[v1.Transform]{}, problemOf(err)
 	}
 	all = slices.DeleteFunc(all, func(s connect.Status) bool { return !visible(caller, &s.Info) })
 	page, err := api.Paginate(*in, all, func(s connect.Status) string { return s.Name })
-	out := api.Page[Transform]{Items: make([]Transform, len(page.Items)), Next: page.Next, Total: page.Total}
+	out := api.Page[v1.Transform]{Items: make([]v1.Transform, len(page.Items)), Next: page.Next, Total: page.Total}
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	var reads sync.WaitGroup
@@ -113,25 +68,25 @@ func (c routes) list(ctx context.Context, in *api.PageRequest) (api.Page[Transfo
 	return out, err
 }
 
-func (c routes) get(ctx context.Context, in *TransformName) (Transform, error) {
+func (c routes) get(ctx context.Context, in *TransformName) (v1.Transform, error) {
 	caller := c.caller(ctx)
 	status, err := c.runtime.Status(ctx, in.Name)
 	if err == nil && !visible(caller, &status.Info) {
 		err = connect.ErrNotFound
 	}
 	if err != nil {
-		return Transform{}, problemOf(err)
+		return v1.Transform{}, problemOf(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	return c.describe(ctx, caller, &status), nil
 }
 
-func (c routes) describe(ctx context.Context, caller *transform.Caller, status *connect.Status) Transform {
+func (c routes) describe(ctx context.Context, caller *transform.Caller, status *connect.Status) v1.Transform {
 	s := c.specOf(&status.Info)
-	t := Transform{
+	t := v1.Transform{
 		Name: status.Name, From: s.From, To: s.To, DeadLetters: s.DeadLetters, Start: "earliest", CommitIntervalMs: api.Int64(s.Interval.Milliseconds()),
-		Routes: []string{}, StepTypes: []string{}, Models: []string{}, Anomalies: []TransformAnomaly{},
+		Routes: []string{}, StepTypes: []string{}, Models: []string{}, Anomalies: []v1.TransformAnomaly{},
 		Creator: s.Creator.User, Editable: caller.Owns(s.Creator), Files: append([]int32{}, status.Files...), State: string(status.Target),
 	}
 	if s.Latest {
@@ -143,7 +98,7 @@ func (c routes) describe(ctx context.Context, caller *transform.Caller, status *
 	if o := s.Outline; o != nil {
 		t.Routes, t.StepTypes, t.Models = append(t.Routes, o.Topics()...), append(t.StepTypes, o.Types()...), append(t.Models, o.Models()...)
 		for _, a := range o.Anomalies() {
-			t.Anomalies = append(t.Anomalies, TransformAnomaly{a.Field, a.Into})
+			t.Anomalies = append(t.Anomalies, v1.TransformAnomaly{Field: a.Field, Into: a.Into})
 		}
 	}
 	findings := status.Findings
@@ -152,9 +107,9 @@ func (c routes) describe(ctx context.Context, caller *transform.Caller, status *
 	}
 	t.Findings = findingsOf(findings)
 	if p, err := c.node.Progress(ctx, status.Name, status.Instance, &s); err == nil {
-		t.Progress = &TransformProgress{
-			api.Int64(p.Lag), api.Int64(p.Read), api.Int64(p.Written), api.Int64(p.Filtered), api.Int64(p.Errors), api.Int64(p.Late),
-			api.Int64(p.Evicted), api.Int64(p.Anomalies), api.Int64(p.Lost), api.Int64(p.CommittedMs),
+		t.Progress = &v1.TransformProgress{
+			Lag: api.Int64(p.Lag), Read: api.Int64(p.Read), Written: api.Int64(p.Written), Filtered: api.Int64(p.Filtered), Errors: api.Int64(p.Errors), Late: api.Int64(p.Late),
+			Evicted: api.Int64(p.Evicted), Anomalies: api.Int64(p.Anomalies), Lost: api.Int64(p.Lost), CommittedMs: api.Int64(p.CommittedMs),
 		}
 	}
 	return t

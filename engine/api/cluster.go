@@ -1,0 +1,64 @@
+package api
+
+// ClusterStatus is the cluster as one node sees it.
+type ClusterStatus struct {
+	ID        string         `json:"id"`
+	Node      int32          `json:"node" doc:"The node that serves the request."`
+	Version   string         `json:"version" doc:"That node's release."`
+	Kafka     bool           `json:"kafka" doc:"Whether that node serves Kafka."`
+	ZooKeeper bool           `json:"zookeeper" doc:"Whether that node serves ZooKeeper."`
+	Ready     bool           `json:"ready" doc:"Whether that node can serve clients."`
+	Quorum    bool           `json:"quorum"`
+	Leader    int32          `json:"leader,omitempty" doc:"The raft leader, if it is known."`
+	Trouble   string         `json:"trouble,omitempty" doc:"What is wrong with the ensemble, or why the node is not ready."`
+	Nodes     []ClusterNode  `json:"nodes"`
+	Events    []ClusterEvent `json:"events" doc:"The leader's recent automatic changes of membership."`
+}
+
+// ClusterNode is a member of the cluster.
+type ClusterNode struct {
+	ID      int32        `json:"id"`
+	Role    string       `json:"role" doc:"participant or observer."`
+	State   string       `json:"state" doc:"leader, follower, observer, joining, leaving or waiting."`
+	Alive   bool         `json:"alive"`
+	Behind  *Int64       `json:"behind,omitempty" doc:"How many raft entries the node lags behind the leader, if that is known."`
+	Address string       `json:"address,omitempty" doc:"Where other nodes connect to it."`
+	Version string       `json:"version,omitempty"`
+	Summary *NodeSummary `json:"summary,omitempty" doc:"Missing if the node did not respond."`
+}
+
+// NodeSummary is what a node reports about itself.
+type NodeSummary struct {
+	ClockSynchronised bool   `json:"clock_synchronised"`
+	ClockAhead        Int64  `json:"clock_ahead_ms" doc:"Compared with the node that serves the request."`
+	DiskUsedPercent   int32  `json:"disk_used_percent" doc:"Of the fullest disk."`
+	Replicas          int32  `json:"replicas"`
+	Leaders           int32  `json:"leaders"`
+	LogDirFailed      bool   `json:"log_dir_failed"`
+	NeededBy          string `json:"needed_by,omitempty" doc:"A partition that would have too few in-sync replicas without this node."`
+	Kafka             string `json:"kafka,omitempty" doc:"The address to which the listener is bound."`
+	ZooKeeper         string `json:"zookeeper,omitempty"`
+	HTTP              string `json:"http,omitempty"`
+}
+
+// ClusterEvent is something that the cluster has done automatically.
+type ClusterEvent struct {
+	Time Int64  `json:"time_ms"`
+	Text string `json:"text"`
+}
+
+// DoctorReport is the diagnosis of the cluster and of one node.
+type DoctorReport struct {
+	Healthy  bool      `json:"healthy" doc:"Whether no finding is bad."`
+	Findings []Finding `json:"findings" doc:"The most severe first."`
+}
+
+// Finding is one result of the diagnosis.
+type Finding struct {
+	Grade   string `json:"grade" enum:"bad,note,ok"`
+	Text    string `json:"text"`
+	Code    string `json:"code" doc:"The kind of finding, which never changes."`
+	Subject string `json:"subject" doc:"What the finding is about, such as cluster, node/2 or connector/cloud."`
+	Effect  string `json:"effect,omitempty" doc:"What has happened to records of a connector."`
+	Records Int64  `json:"records,omitempty" doc:"The number of those records, if it is known."`
+}
