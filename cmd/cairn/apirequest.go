@@ -1,19 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
+	"net/url"
 	"time"
-)
 
-// problemBytesMax limits how much of an error response is read.
-const problemBytesMax = 1 << 20
+	"github.com/spf13/cobra"
+
+	"cairn/engine/api"
+	"cairn/engine/api/client"
+)
 
 // apiArea is a group of routes under /api/v1, such as those for connectors.
 type apiArea struct {
@@ -26,73 +25,66 @@ type apiArea struct {
 	explain func(code, message string) error
 }
 
-// call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be nil.
-func (a apiArea) call(ctx context.Context, at *consoleClient, method, path string, body, result any) error {
-	// The node would redirect such a path to another route.
-	route, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "?")
-	for name := range strings.SplitSeq(route, "/") {
-		if name == "" || name == "." || name == ".." {
-			return usage("%q is not a valid name", name)
-		}
-	}
-	contentType, data, err := encodeBody(body)
-	if err != nil {
-		return fmt.Errorf("encode the request: %w", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	response, err := at.do(ctx, method, "/api/v1"+path, http.Header{"Content-Type": {contentType}}, bytes.NewReader(data))
-	if err != nil {
-		return unreachable("cairn's HTTP API", at.at, "--http", err)
-	}
-	defer func() { _ = response.Body.Close() }() // read-only
-	if response.StatusCode >= http.StatusMultipleChoices {
-		data, _ = io.ReadAll(io.LimitReader(response.Body, problemBytesMax)) // the status is enough
-		return a.errorOf(at.at, response.StatusCode, data)
-	}
-	if result == nil {
-		return nil
-	}
-	decoder := json.NewDecoder(io.LimitReader(response.Body, a.responseBytesMax))
-	decoder.UseNumber()
-	if err := decoder.Decode(result); err != nil {
-		return fmt.Errorf("read the response from %s: %w", at.at, err)
-	}
-	return nil
+// versioned returns a client of the node's /api/v1.
+func (at *consoleClient) versioned(responseBytesMax int64) (*client.Client, error) {
+	return client.New(client.Config{URL: at.base, User: at.login.user, Password: at.login.password, HTTP: at.client, ResponseBytesMax: responseBytesMax})
 }
 
-func encodeBody(body any) (contentType string, data []byte, err error) {
-	switch body := body.(type) {
-	case nil:
-		return "application/json", nil, nil
-	case []byte:
-		return "application/octet-stream", body, nil
+// call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be nil.
+func (a apiArea) call(ctx context.Context, at *consoleClient, method, path string, body, result any) error {
+	_, err := fetchFrom(ctx, at, a, func(node *client.Client, ctx context.Context) (any, error) {
+		return nil, node.Do(ctx, method, path, body, result)
+	})
+	return err
+}
+
+// fetchAPI calls a method of the API's client for the node that the flags select.
+func fetchAPI[T any](c *cobra.Command, a apiArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
+	at, err := consoleOf(c)
+	if err != nil {
+		return result, err
 	}
-	var encoded bytes.Buffer
-	encoder := json.NewEncoder(&encoded)
-	encoder.SetEscapeHTML(false)
-	err = encoder.Encode(body)
-	return "application/json", encoded.Bytes(), err
+	return fetchFrom(c.Context(), at, a, method)
+}
+
+func fetchFrom[T any](ctx context.Context, at *consoleClient, a apiArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	node, err := at.versioned(a.responseBytesMax)
+	if err == nil {
+		result, err = method(node, ctx)
+	}
+	if problem, ok := errors.AsType[*api.Problem](err); ok {
+		return result, a.errorOf(at.at, problem)
+	}
+	return result, at.withExitCode(err)
+}
+
+// withExitCode gives an exit code to the client's error for a request that has not reached the node.
+func (at *consoleClient) withExitCode(err error) error {
+	switch {
+	case errors.Is(err, client.ErrInvalidName):
+		return usage("%w", err)
+	case errors.As(err, new(*url.Error)):
+		return unreachable("cairn's HTTP API", at.at, "--http", err)
+	}
+	return err
 }
 
 // errorOf returns the error for a response with a status of 300 or more.
-func (a apiArea) errorOf(address string, status int, body []byte) error {
-	var problem struct{ Code, Message string }
-	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
-		problem.Message = fmt.Sprintf("status %d: %.300s", status, bytes.TrimSpace(body))
-	}
+func (a apiArea) errorOf(address string, problem *api.Problem) error {
 	if a.explain != nil {
 		if err := a.explain(problem.Code, problem.Message); err != nil {
 			return err
 		}
 	}
 	switch {
-	case status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
+	case problem.Status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
 		return fmt.Errorf("%s does not support %s; it may run an older release of cairn", address, a.feature)
-	case status == http.StatusRequestHeaderFieldsTooLarge:
-		return &statusError{status, "the key or name is too long for an HTTP request"}
-	case status == http.StatusServiceUnavailable:
-		return &exitError{exitUnready, errors.New(problem.Message)}
+	case problem.Status == http.StatusRequestHeaderFieldsTooLarge:
+		return errors.New("the key or name is too long for an HTTP request")
+	case problem.Status == http.StatusServiceUnavailable:
+		return &exitError{exitUnready, problem}
 	}
-	return &statusError{status, problem.Message}
+	return problem
 }

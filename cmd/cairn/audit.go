@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/auditcheck"
+	"cairn/engine/api"
 )
 
 const (
@@ -45,7 +47,7 @@ func auditKey() *cobra.Command {
 		if *rotate {
 			method = http.MethodPost
 		}
-		var found struct{ Key string }
+		var found api.AuditKey
 		if err := auditCall(c, method, "/audit/key", &found); err != nil {
 			return err
 		}
@@ -62,24 +64,12 @@ func auditNewOrigins() *cobra.Command {
 			"keeps the tree, and names the last checkpoint of the old one. `cairn restore` does this itself.",
 		Example: "  cairn audit new-origins",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var result struct{ Trails int }
+			var result api.AuditOrigins
 			if err := auditCall(c, http.MethodPost, "/audit/origins", &result); err != nil {
 				return err
 			}
 			return newPrinter(c).result("Started a new origin for "+count(result.Trails, "audit trail")+".", map[string]any{"trails": result.Trails})
 		},
-	}
-}
-
-// auditState is the response of the route for a topic's checkpoints.
-type auditState struct {
-	Enabled    bool
-	Key        string
-	Partitions []struct {
-		Partition                int32
-		Checkpoint, Origin, Root string
-		Size                     int64 `json:",string"`
-		Offset                   int64 `json:",string"`
 	}
 }
 
@@ -95,13 +85,13 @@ func auditCheckpoint() *cobra.Command {
 		if c.Flags().Changed("partition") {
 			path += "?partition=" + strconv.Itoa(int(*partition))
 		}
-		var state auditState
+		var state api.Audit
 		if err := auditCall(c, http.MethodPost, path, &state); err != nil {
 			return fmt.Errorf("sign topic %s: %w", args[0], err)
 		}
 		for _, p := range state.Partitions {
 			err := newPrinter(c).result(strings.TrimSuffix(p.Checkpoint, "\n"), map[string]any{
-				"topic": args[0], "partition": p.Partition, "origin": p.Origin, "size": p.Size, "root": p.Root, "offset": p.Offset, "checkpoint": p.Checkpoint,
+				"topic": args[0], "partition": p.Partition, "origin": p.Origin, "size": int64(p.Size), "root": p.Root, "offset": int64(p.Offset), "checkpoint": p.Checkpoint,
 			})
 			if err != nil {
 				return err
@@ -138,24 +128,20 @@ func auditProve() *cobra.Command {
 
 // fetchProof returns a proof that is valid under the key that the cluster states.
 func fetchProof(c *cobra.Command, topic string, partition int32, offset int64) (*auditcheck.Proof, error) {
-	var state auditState
+	var state api.Audit
 	only := fmt.Sprintf("%s?partition=%d", auditPath(topic), partition)
 	err := auditCall(c, http.MethodGet, only, &state)
 	if err == nil && (state.Enabled || len(state.Partitions) == 0) { // the checkpoint then covers the record, and has the current key
 		err = auditCall(c, http.MethodPost, only, &state)
 	}
-	var found struct {
-		Leaf, Checkpoint string
-		Hashes           []string
-		Index            int64 `json:",string"`
-	}
+	var found api.AuditProof
 	if err == nil {
 		err = auditCall(c, http.MethodGet, fmt.Sprintf("%s/%d/proof?offset=%d", auditPath(topic), partition, offset), &found)
 	}
 	if err != nil {
 		return nil, err
 	}
-	proof := &auditcheck.Proof{Leaf: found.Leaf, Index: found.Index, Hashes: found.Hashes, Checkpoint: found.Checkpoint}
+	proof := &auditcheck.Proof{Leaf: found.Leaf, Index: int64(*cmp.Or(found.Index, new(api.Int64))), Hashes: found.Hashes, Checkpoint: found.Checkpoint}
 	key, err := auditcheck.ParseKey(state.Key)
 	if err != nil {
 		return nil, err

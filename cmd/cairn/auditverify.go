@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/auditcheck"
+	"cairn/engine/api"
 )
 
 // auditVerifier holds the flags and the state of `cairn audit verify`.
@@ -228,14 +229,7 @@ func (v *auditVerifier) verifyPartition(c *cobra.Command, index, partitions int3
 	case log.Copied:
 		return auditcheck.Copy(c.Context(), log, v.shift, v.kept[index])
 	}
-	var tree struct {
-		Checkpoint string
-		Subtrees   []struct {
-			Level  int
-			Offset int64 `json:",string"`
-			Hash   string
-		}
-	}
+	var tree api.AuditTree
 	if err := auditCall(c, http.MethodGet, fmt.Sprintf("%s/%d/tree", auditPath(v.topic), index), &tree); err != nil {
 		return none, err
 	}
@@ -252,7 +246,7 @@ func (v *auditVerifier) verifyPartition(c *cobra.Command, index, partitions int3
 		if err != nil {
 			return none, fmt.Errorf("the cluster's tree: %w", err)
 		}
-		subtrees = append(subtrees, auditcheck.Subtree{Level: s.Level, Offset: s.Offset, Hash: hash[0]})
+		subtrees = append(subtrees, auditcheck.Subtree{Level: int(s.Level), Offset: int64(s.Offset), Hash: hash[0]})
 	}
 	return auditcheck.Original(c.Context(), log, latest, subtrees, v.kept[index], v.allowTrimmed)
 }

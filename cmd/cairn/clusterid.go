@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/client"
 	"cairn/engine/broker/catalog"
 )
 
@@ -37,8 +37,8 @@ func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string 
 	case "servers":
 		return zooKeeperClusterID(probe)
 	}
-	var cluster localCluster
-	if consoleCall(probe, http.MethodGet, "/api/v1/cluster", nil, &cluster) != nil {
+	cluster, err := fetchAPI(probe, clusterArea, (*client.Client).Cluster)
+	if err != nil {
 		return ""
 	}
 	return cluster.ID

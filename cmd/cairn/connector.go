@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"cairn/engine/api"
 )
 
 func connectCommand() *cobra.Command {
@@ -29,14 +31,6 @@ func connectCommand() *cobra.Command {
 	return c
 }
 
-// connectorConfig is the definition of a connector.
-type connectorConfig struct {
-	Name   string            `json:"name,omitempty"`
-	Type   string            `json:"type"`
-	Config map[string]string `json:"config"`
-	Target string            `json:"target,omitempty"`
-}
-
 func connectCreate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "create NAME --type TYPE [KEY=VALUE…]", Short: "Create a connector and start it", Args: cobra.MinimumNArgs(1),
@@ -52,11 +46,12 @@ func connectCreate() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		creation := api.ConnectorCreation{Name: config.Name, ConnectorSettings: config.ConnectorSettings}
 		if *paused {
-			config.Target = "PAUSED"
+			creation.Target = "PAUSED"
 		}
-		var created connectorConfig
-		if err := connectorCall(c, http.MethodPost, "/connectors", config, &created); err != nil {
+		var created api.ConnectorConfig
+		if err := connectorCall(c, http.MethodPost, "/connectors", creation, &created); err != nil {
 			return fmt.Errorf("create connector %s: %w", args[0], err)
 		}
 		return newPrinter(c).result(fmt.Sprintf("Created connector %s. `cairn connect status %[1]s` shows its state.", created.Name),
@@ -86,7 +81,7 @@ func connectUpdate() *cobra.Command {
 		if len(set)+len(*unset) == 0 {
 			return usage("specify a change: KEY=VALUE, --from-file or --unset")
 		}
-		change := map[string]any{"set": set, "unset": append([]string{}, *unset...)}
+		change := api.ConnectorUpdate{Set: set, Unset: *unset}
 		if err := connectorCall(c, http.MethodPatch, path+"/config", change, nil); err != nil {
 			return fmt.Errorf("update connector %s: %w", args[0], err)
 		}
@@ -137,7 +132,7 @@ func connectConfig() *cobra.Command {
 		Use: "config NAME", Short: "Show the settings of a connector, with secrets masked", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			return eachConnector(names, "describe", func(_, path string) error {
-				var config connectorConfig
+				var config api.ConnectorConfig
 				if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
 					return err
 				}
@@ -155,17 +150,6 @@ func connectConfig() *cobra.Command {
 	}
 }
 
-// connectorTest is the result of a connector's test.
-type connectorTest struct {
-	OK     bool `json:"ok"`
-	Checks []struct {
-		Name  string `json:"name"`
-		OK    bool   `json:"ok"`
-		Error string `json:"error,omitempty"`
-		Note  string `json:"note,omitempty"`
-	} `json:"checks"`
-}
-
 func connectTest() *cobra.Command {
 	c := &cobra.Command{
 		Use: "test [NAME] [--type TYPE] [KEY=VALUE…]", Short: "Check the connection and the permissions of a connector",
@@ -181,11 +165,11 @@ func connectTest() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var result connectorTest
+		var result api.ConnectorTest
 		if err := connectorCall(c, http.MethodPost, path, body, &result); err != nil {
 			return fmt.Errorf("test the connector: %w", err)
 		}
-		return result.print(newPrinter(c))
+		return printConnectorTest(newPrinter(c), &result)
 	}
 	return c
 }
@@ -206,15 +190,15 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 	if err != nil {
 		return "", nil, err
 	}
-	var config connectorConfig
+	var config api.ConnectorConfig
 	if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
 		return "", nil, err
 	}
 	maps.Copy(config.Config, changes)
-	return "/connector-tests", config, nil
+	return "/connector-tests", api.ConnectorDraft{Name: config.Name, ConnectorSettings: api.ConnectorSettings{Type: config.Type, Config: config.Config}}, nil
 }
 
-func (t *connectorTest) print(p printer) error {
+func printConnectorTest(p printer, t *api.ConnectorTest) error {
 	failed := 0
 	for _, check := range t.Checks {
 		line := "ok      " + check.Name

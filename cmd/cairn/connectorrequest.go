@@ -14,12 +14,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/engine/api"
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
 )
 
 // connectorCallTime exceeds the node's own timeout for a connector's test.
 const connectorCallTime = 2 * time.Minute
+
+var connectorArea = apiArea{feature: "connectors", timeout: connectorCallTime, responseBytesMax: answerBytesMax, explain: connectorError}
 
 func addFromFile(c *cobra.Command) *[]string {
 	return c.Flags().StringArray("from-file", nil, "KEY=FILE: read a setting, such as a password or a PEM certificate, from a local file, or from standard input if FILE is -; can be repeated")
@@ -38,7 +41,7 @@ func connectorPath(name string) (string, error) {
 }
 
 // newConnectorConfig returns the definition that a command line gives. The name may be empty.
-func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []string) (config connectorConfig, err error) {
+func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []string) (config api.ConnectorDraft, err error) {
 	if isAssignment(name) {
 		_, err = connectorPath(name)
 		return config, err
@@ -121,8 +124,7 @@ func connectorCall(c *cobra.Command, method, path string, body, result any) erro
 	if host, _, _ := net.SplitHostPort(at.at); body != nil && at.client == web && !isLoopback(host) {
 		return usage("the settings would be sent to %s unencrypted; use --user and --ca, or run the command on the node's machine", at.at)
 	}
-	area := apiArea{feature: "connectors", timeout: connectorCallTime, responseBytesMax: answerBytesMax, explain: connectorError}
-	return area.call(c.Context(), at, method, path, body, result)
+	return connectorArea.call(c.Context(), at, method, path, body, result)
 }
 
 func connectorError(code, message string) error {

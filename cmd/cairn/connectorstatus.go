@@ -12,56 +12,20 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/engine/api"
+	"cairn/engine/api/client"
 	"cairn/platform/plaintext"
 )
-
-// connectorStatus is the state of a connector. With json.Number, the API's decimal strings are printed
-// as numbers, as by the other commands.
-type connectorStatus struct {
-	Name      string             `json:"name"`
-	Type      string             `json:"type"`
-	Direction string             `json:"direction"`
-	Placement string             `json:"placement"`
-	State     string             `json:"state"`
-	Target    string             `json:"target"`
-	Files     []int32            `json:"files"`
-	Findings  []connectorFinding `json:"findings"`
-	Tasks     []connectorTask    `json:"tasks"`
-}
-
-// connectorFinding is a problem of a connector or a transform.
-type connectorFinding struct {
-	Bad     bool        `json:"bad"`
-	Text    string      `json:"text"`
-	Code    string      `json:"code"`
-	Subject string      `json:"subject"`
-	Effect  string      `json:"effect,omitempty"`
-	Records json.Number `json:"records,omitempty"`
-}
-
-type connectorTask struct {
-	ID       int32                  `json:"id"`
-	Node     int32                  `json:"node"`
-	State    string                 `json:"state"`
-	Error    string                 `json:"error,omitempty"`
-	SinceMs  json.Number            `json:"since_ms,omitempty"`
-	Restarts json.Number            `json:"restarts"`
-	Summary  string                 `json:"summary,omitempty"`
-	Details  map[string]any         `json:"details,omitempty"`
-	Topics   []string               `json:"topics"`
-	Counters map[string]json.Number `json:"counters"`
-}
 
 // oneLine keeps a remote system's text from adding lines to the output.
 func oneLine(text string) string { return strings.ReplaceAll(text, "\n", "; ") }
 
-// allConnectors needs one request, because a page has room for the maximum number of connectors.
-func allConnectors(c *cobra.Command) ([]connectorStatus, error) {
-	var page struct{ Items []connectorStatus }
-	if err := connectorCall(c, http.MethodGet, "/connectors?limit=1000", nil, &page); err != nil {
+func allConnectors(c *cobra.Command) ([]api.Connector, error) {
+	all, err := fetchAPI(c, connectorArea, (*client.Client).Connectors)
+	if err != nil {
 		return nil, fmt.Errorf("list connectors: %w", err)
 	}
-	return page.Items, nil
+	return all, nil
 }
 
 func connectList() *cobra.Command {
@@ -75,23 +39,22 @@ func connectList() *cobra.Command {
 			var rows [][]any
 			for i := range all {
 				s := &all[i]
-				rows = append(rows, []any{s.Name, s.Type, s.State, s.sum("records"), s.sum("backlog_records"), oneLine(s.summary())})
+				rows = append(rows, []any{s.Name, s.Type, s.State, sumOfTasks(s, "records"), sumOfTasks(s, "backlog_records"), oneLine(connectorSummary(s))})
 			}
 			return newPrinter(c).table([]string{"NAME", "TYPE", "STATE", "RECORDS", "BACKLOG", "SUMMARY"}, rows)
 		},
 	}
 }
 
-func (s *connectorStatus) sum(counter string) (total int64) {
+func sumOfTasks(s *api.Connector, counter string) (total int64) {
 	for _, t := range s.Tasks {
-		n, _ := t.Counters[counter].Int64() // 0 if it is absent
-		total += n
+		total += int64(countersOf(&t.Counters)[counter])
 	}
 	return total
 }
 
-// summary returns the most urgent text about a connector.
-func (s *connectorStatus) summary() (text string) {
+// connectorSummary returns the most urgent text about a connector.
+func connectorSummary(s *api.Connector) (text string) {
 	for _, t := range s.Tasks {
 		text = cmp.Or(text, t.Error)
 	}
@@ -113,11 +76,11 @@ func connectStatus() *cobra.Command {
 			p := newPrinter(c)
 			if len(names) > 0 {
 				return eachConnector(names, "describe", func(_, path string) error {
-					var s connectorStatus
+					var s api.Connector
 					if err := connectorCall(c, http.MethodGet, path, nil, &s); err != nil {
 						return err
 					}
-					return s.print(p)
+					return printConnector(p, &s)
 				})
 			}
 			all, err := allConnectors(c)
@@ -125,16 +88,16 @@ func connectStatus() *cobra.Command {
 				p.line("There are no connectors.")
 			}
 			for i := 0; err == nil && i < len(all); i++ {
-				err = all[i].print(p)
+				err = printConnector(p, &all[i])
 			}
 			return err
 		},
 	}
 }
 
-func (s *connectorStatus) print(p printer) error {
+func printConnector(p printer, s *api.Connector) error {
 	if p.json {
-		return p.object(s)
+		return p.response(s)
 	}
 	head := fmt.Sprintf("%s (%s): %s", s.Name, s.Type, s.State)
 	if len(s.Files) > 0 {
@@ -142,7 +105,7 @@ func (s *connectorStatus) print(p printer) error {
 	}
 	p.line(head)
 	for i := range s.Tasks {
-		s.Tasks[i].print(p)
+		printTask(p, &s.Tasks[i])
 	}
 	for _, f := range s.Findings {
 		label := "  note: "
@@ -154,15 +117,15 @@ func (s *connectorStatus) print(p printer) error {
 	return nil
 }
 
-func (t *connectorTask) print(p printer) {
+func printTask(p printer, t *api.ConnectorTask) {
 	head := fmt.Sprintf("  task %d: %s", t.ID, t.State)
 	if t.Node != 0 {
 		head += fmt.Sprintf(" on node %d", t.Node)
 	}
-	if ms, err := t.SinceMs.Int64(); err == nil {
+	if ms := int64(t.SinceMs); ms != 0 {
 		head += " since " + time.UnixMilli(ms).Format(time.DateTime)
 	}
-	if n, _ := t.Restarts.Int64(); n > 0 {
+	if n := t.Restarts; n > 0 {
 		head += ", after " + count(n, "failure")
 	}
 	p.line(head)
@@ -172,9 +135,9 @@ func (t *connectorTask) print(p printer) {
 		}
 	}
 	fields := map[string]any{}
-	for name, n := range t.Counters {
-		if n != "0" || name == "records" {
-			fields[name] = n
+	for name, n := range countersOf(&t.Counters) {
+		if n != 0 || name == "records" {
+			fields[name] = int64(n)
 		}
 	}
 	if len(t.Topics) > 0 {
@@ -193,36 +156,18 @@ func (t *connectorTask) print(p printer) {
 	}
 }
 
-// connectorType describes a kind of connector.
-type connectorType struct {
-	Name      string `json:"name"`
-	Doc       string `json:"doc"`
-	Direction string `json:"direction"`
-	Placement string `json:"placement"`
-	Settings  []struct {
-		Name     string   `json:"name"`
-		Kind     string   `json:"kind"`
-		Default  string   `json:"default,omitempty"`
-		Doc      string   `json:"doc"`
-		Required bool     `json:"required"`
-		Secret   bool     `json:"secret"`
-		FileOnly bool     `json:"file_only"`
-		Choices  []string `json:"choices"`
-	} `json:"settings"`
-}
-
 func connectTypes() *cobra.Command {
 	return &cobra.Command{
 		Use: "types [TYPE]", Short: "List the connector types, or the settings of one type", Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			var types struct{ Items []connectorType }
+			var types api.ConnectorTypes
 			if err := connectorCall(c, http.MethodGet, "/connector-types", nil, &types); err != nil {
 				return fmt.Errorf("list connector types: %w", err)
 			}
 			var rows [][]any
 			for _, t := range types.Items {
 				if len(args) == 1 && t.Name == args[0] {
-					return t.print(newPrinter(c))
+					return printConnectorType(newPrinter(c), &t)
 				}
 				rows = append(rows, []any{t.Name, t.Direction, t.Doc})
 			}
@@ -234,7 +179,7 @@ func connectTypes() *cobra.Command {
 	}
 }
 
-func (t *connectorType) print(p printer) error {
+func printConnectorType(p printer, t *api.ConnectorType) error {
 	if p.json {
 		return p.object(t)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api"
 )
 
 // getTimeout is how long one request of `cairn get` may take. The node gives up before that.
@@ -78,38 +78,14 @@ type keyGetter struct {
 	printer *recordPrinter
 }
 
-// keyRecord is a record as the HTTP API returns it.
-type keyRecord struct {
-	Partition   int32
-	Offset      int64 `json:"offset,string"`
-	TimestampMs int64 `json:"timestamp_ms,string"`
-	Key, Value  *keyBytes
-	Headers     []struct{ Key, Value *keyBytes }
-	Unreadable  string
-}
-
-type keyBytes struct{ Text, Base64 string }
-
-// bytes returns nil for a null field.
-func (b *keyBytes) bytes() []byte {
-	if b == nil {
-		return nil
-	}
-	decoded, _ := base64.StdEncoding.DecodeString(b.Base64) // the node has encoded it
-	return append(append([]byte{}, b.Text...), decoded...)
-}
-
 func (g *keyGetter) printLast(ctx context.Context, errs io.Writer) error {
-	var last struct {
-		Record keyRecord
-		Others []int32 `json:"other_partitions"`
-	}
+	var last api.KeyRecord
 	if err := g.get(ctx, "/key", &last); err != nil {
 		return err
 	}
 	r := &last.Record
-	if len(last.Others) > 0 {
-		_, _ = fmt.Fprintf(errs, "Partitions %v also have this key. This is the record with the latest timestamp, from partition %d.\n", last.Others, r.Partition)
+	if len(last.OtherPartitions) > 0 {
+		_, _ = fmt.Fprintf(errs, "Partitions %v also have this key. This is the record with the latest timestamp, from partition %d.\n", last.OtherPartitions, r.Partition)
 	}
 	if r.Value == nil && r.Unreadable == "" && g.printer.formatter == nil && !g.printer.out.json {
 		return fmt.Errorf("the key was deleted by the tombstone at offset %d of %s-%d; --json prints that record", r.Offset, g.topic, r.Partition)
@@ -120,10 +96,7 @@ func (g *keyGetter) printLast(ctx context.Context, errs io.Writer) error {
 func (g *keyGetter) printHistory(ctx context.Context) error {
 	g.query.Set("limit", "1000")
 	for printed := 0; ; {
-		var page struct {
-			Items []keyRecord
-			Next  string
-		}
+		var page api.KeyHistory
 		if err := g.get(ctx, "/key/history", &page); err != nil {
 			return err
 		}
@@ -145,15 +118,15 @@ func (g *keyGetter) printHistory(ctx context.Context) error {
 	}
 }
 
-func (g *keyGetter) print(r *keyRecord) error {
+func (g *keyGetter) print(r *api.Record) error {
 	if r.Unreadable != "" {
 		return fmt.Errorf("read %s-%d at offset %d: %s", g.topic, r.Partition, r.Offset, r.Unreadable)
 	}
 	record := &kgo.Record{
-		Topic: g.topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.TimestampMs), Key: r.Key.bytes(), Value: r.Value.bytes(),
+		Topic: g.topic, Partition: r.Partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(int64(r.TimestampMs)), Key: bytesOf(r.Key), Value: bytesOf(r.Value),
 	}
 	for _, h := range r.Headers {
-		record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(h.Key.bytes()), Value: h.Value.bytes()})
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(bytesOf(&h.Key)), Value: bytesOf(h.Value)})
 	}
 	return g.printer.print(&kgo.FetchPartition{Partition: r.Partition}, record)
 }

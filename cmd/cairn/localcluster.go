@@ -7,31 +7,28 @@ import (
 	"net/netip"
 	"slices"
 
+	"cairn/engine/api"
+	"cairn/engine/api/client"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
 )
 
 // localCluster is the cluster of this machine's node, as GET /api/v1/cluster describes it.
 type localCluster struct {
-	ID    string
-	Node  int32
-	Nodes []struct {
-		ID      int32
-		Address string
-		Summary struct{ Kafka, ZooKeeper, HTTP string } // the addresses that the listeners are bound to
-	}
+	api.ClusterStatus
 	listeners node.Listeners
 }
 
+var clusterArea = apiArea{feature: "the cluster's status", timeout: 2 * dialTime}
+
 // cluster returns the node's description of its cluster, or nil.
 func (n localSocket) cluster(ctx context.Context) *localCluster {
-	var c localCluster
-	for path, into := range map[string]any{"/api/v1/cluster": &c, "/listeners": &c.listeners} {
-		if n.console().callWithin(ctx, 2*dialTime, http.MethodGet, path, nil, into) != nil {
-			return nil
-		}
+	status, err := fetchFrom(ctx, n.console(), clusterArea, (*client.Client).Cluster)
+	c := localCluster{ClusterStatus: status}
+	if err == nil && n.console().callWithin(ctx, 2*dialTime, http.MethodGet, "/listeners", nil, &c.listeners) == nil {
+		return &c
 	}
-	return &c
+	return nil
 }
 
 // serves reports whether one of the given addresses leads from this machine to the cluster.
@@ -46,6 +43,9 @@ func (c *localCluster) serves(ctx context.Context, m machineNetwork, given given
 // the result refers to this machine.
 func (c *localCluster) addresses(ctx context.Context, m machineNetwork, flag string) (all []string) {
 	for _, n := range c.Nodes {
+		if n.Summary == nil {
+			continue
+		}
 		bound := map[string]string{"bootstrap": n.Summary.Kafka, "servers": n.Summary.ZooKeeper, "http": n.Summary.HTTP}[flag]
 		host, port, err := net.SplitHostPort(bound)
 		peer, _, _ := net.SplitHostPort(n.Address)

@@ -4,10 +4,10 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"os/signal"
@@ -21,6 +21,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api"
+	"cairn/engine/api/client"
 	"cairn/platform/plaintext"
 )
 
@@ -30,9 +32,6 @@ const (
 	// logLinesMax bounds --lines, whose entries are held in memory to reverse their order.
 	logLinesMax = 100_000
 	logPageMax  = 1000
-	// logSilenceMax is how long a request may stay silent. A node sends an empty line every 15 s on
-	// an idle stream.
-	logSilenceMax = time.Minute
 )
 
 func logsCommand() *cobra.Command {
@@ -62,7 +61,7 @@ func logsCommand() *cobra.Command {
 		if *lines < 0 || *lines > logLinesMax {
 			return usage("--lines %d, want 0 to %d; use --since for more", *lines, logLinesMax)
 		}
-		r := &logReader{path: "/api/v1/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: newPrinter(c), query: url.Values{
+		r := &logReader{path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: newPrinter(c), query: url.Values{
 			"host": {strings.Join(*hosts, ",")}, "app": {strings.Join(*apps, ",")}, "severity": {*severity},
 			"search": {*grep}, "match_case": {strconv.FormatBool(*grep != strings.ToLower(*grep))},
 		}}
@@ -90,35 +89,6 @@ func logsCommand() *cobra.Command {
 	return c
 }
 
-// logEntry is an entry as the HTTP API returns it.
-type logEntry struct {
-	Partition                int32
-	Offset                   int64 `json:"offset,string"`
-	TimestampMs              int64 `json:"timestamp_ms,string"`
-	Host, Severity, App, PID string
-	Message                  struct {
-		Text   string
-		Base64 []byte
-	}
-	Fields     map[string]string
-	Unreadable string
-}
-
-// logResponse is a page, or a line of a tail.
-type logResponse struct {
-	Items, Entries []logEntry
-	Next, Tail     string
-	Error          *logProblem
-}
-
-// logProblem is an error of the HTTP API.
-type logProblem struct {
-	Status  int
-	Message string
-}
-
-func (p *logProblem) Error() string { return p.Message }
-
 // logReader prints the entries of a topic that match a query.
 type logReader struct {
 	node    *consoleClient
@@ -145,14 +115,14 @@ func (r *logReader) run(ctx context.Context, lines int, follow bool) error {
 
 // printStored returns the cursor of the entries that follow the printed ones.
 func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ error) {
-	var last []logEntry
+	var last []api.LogEntry
 	page := url.Values{"order": {"oldest"}, "limit": {strconv.Itoa(logPageMax)}}
 	for {
 		if lines >= 0 {
 			page.Set("order", "newest")
 			page.Set("limit", strconv.Itoa(min(max(lines-len(last), 1), logPageMax)))
 		}
-		err := r.get(ctx, r.path, page, func(p *logResponse) error {
+		err := getLogs(ctx, r, r.path, page, func(p *api.LogPage) error {
 			tail = cmp.Or(tail, p.Tail)
 			if page.Set("after", p.Next); lines < 0 {
 				return r.print(p.Items)
@@ -177,11 +147,11 @@ func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ 
 func (r *logReader) follow(ctx context.Context, cursor string) error {
 	for reported := false; ; reported = true {
 		var printErr error
-		err := r.get(ctx, r.path+"/tail", url.Values{"after": {cursor}}, func(event *logResponse) error {
+		err := getLogs(ctx, r, r.path+"/tail", url.Values{"after": {cursor}}, func(event *api.LogTailEvent) error {
 			cursor, reported, printErr = event.Next, false, r.print(event.Entries)
 			return printErr
 		})
-		var problem *logProblem
+		var problem *api.Problem
 		if printErr != nil || ctx.Err() != nil || errors.As(err, &problem) && problem.Status < http.StatusInternalServerError {
 			return err
 		}
@@ -196,22 +166,9 @@ func (r *logReader) follow(ctx context.Context, cursor string) error {
 	}
 }
 
-// watchedReader restarts a timer whenever data arrives. Time between reads does not count, because
-// the output may be waiting for a pager.
-type watchedReader struct {
-	io.Reader
-	timer *time.Timer
-}
-
-func (w watchedReader) Read(b []byte) (int, error) {
-	w.timer.Reset(logSilenceMax)
-	defer w.timer.Stop()
-	return w.Reader.Read(b)
-}
-
-// get sends a request with the query and further parameters, and calls each for every JSON value of
-// the response.
-func (r *logReader) get(ctx context.Context, route string, more url.Values, each func(*logResponse) error) error {
+// getLogs sends a request with the query and further parameters, and calls each for every JSON
+// value of the response.
+func getLogs[T any](ctx context.Context, r *logReader, route string, more url.Values, each func(*T) error) error {
 	query := url.Values{}
 	for _, values := range []url.Values{r.query, more} {
 		for name, value := range values {
@@ -220,57 +177,29 @@ func (r *logReader) get(ctx context.Context, route string, more url.Values, each
 			}
 		}
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	silence := time.AfterFunc(logSilenceMax, func() { cancel(fmt.Errorf("no response for %v", logSilenceMax)) })
-	defer silence.Stop()
-	resp, err := r.node.do(ctx, http.MethodGet, route+"?"+query.Encode(), nil, nil)
-	if err != nil {
-		return unreachable("cairn's HTTP API", r.node.at, "--http", err)
+	node, err := r.node.versioned(math.MaxInt64)
+	if err == nil {
+		err = client.Stream(ctx, node, route+"?"+query.Encode(), each)
 	}
-	defer func() { _ = resp.Body.Close() }() // read-only
-	if resp.StatusCode != http.StatusOK {
-		body, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-		problem := &logProblem{}
-		if json.Unmarshal(body, problem) != nil || problem.Message == "" {
-			problem = &logProblem{resp.StatusCode, fmt.Sprintf("%s responds with %s: %s", r.node.at, resp.Status, strings.TrimSpace(string(body)))}
-		}
-		return problem
-	}
-	for decoder := json.NewDecoder(watchedReader{resp.Body, silence}); ; {
-		var value logResponse
-		switch err := decoder.Decode(&value); {
-		case err == io.EOF:
-			return nil
-		case err != nil:
-			return fmt.Errorf("read from %s: %w", r.node.at, err)
-		case value.Error != nil:
-			return value.Error
-		}
-		if err := each(&value); err != nil {
-			return err
-		}
-	}
+	return r.node.withExitCode(err)
 }
 
-func (r *logReader) print(entries []logEntry) error {
+func (r *logReader) print(entries []api.LogEntry) error {
 	w, p := bufio.NewWriter(r.printer.w), r.printer
 	p.w = w
 	for _, e := range entries {
 		if !p.json {
-			_, _ = w.WriteString(e.line()) // Flush returns the error
-		} else if err := p.object(e.object()); err != nil {
+			_, _ = w.WriteString(logLine(&e)) // Flush returns the error
+		} else if err := p.object(logObject(&e)); err != nil {
 			return err
 		}
 	}
 	return w.Flush()
 }
 
-func (e *logEntry) message() string { return e.Message.Text + string(e.Message.Base64) }
-
-// line formats an entry for people. It is escaped for pipes too, since these usually end in a
+// logLine formats an entry for people. It is escaped for pipes too, since these usually end in a
 // terminal. Further lines of a message are indented, so that they cannot pass for entries.
-func (e *logEntry) line() string {
+func logLine(e *api.LogEntry) string {
 	source := cmp.Or(e.App, e.Fields["unit"])
 	if file := e.Fields["file"]; source == "" && file != "" {
 		source = path.Base(file)
@@ -278,18 +207,18 @@ func (e *logEntry) line() string {
 	if e.PID != "" {
 		source += "[" + e.PID + "]"
 	}
-	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(e.message(), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
+	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(string(bytesOf(&e.Message)), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
 	if e.Unreadable != "" {
 		message = "(" + e.Unreadable + ")"
 	}
 	name := func(text string) string { return plaintext.EscapeName(cmp.Or(text, "-")) }
-	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(e.TimestampMs).Format("2006-01-02 15:04:05.000"),
+	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(int64(e.TimestampMs)).Format("2006-01-02 15:04:05.000"),
 		name(e.Host), name(e.Severity), name(source), strings.ReplaceAll(plaintext.EscapeText(message), "\n", "\n    "))
 }
 
-func (e *logEntry) object() map[string]any {
+func logObject(e *api.LogEntry) map[string]any {
 	o := map[string]any{
-		"time": time.UnixMilli(e.TimestampMs).UTC().Format("2006-01-02T15:04:05.000Z"), "partition": e.Partition, "offset": e.Offset, "message": e.message(),
+		"time": time.UnixMilli(int64(e.TimestampMs)).UTC().Format("2006-01-02T15:04:05.000Z"), "partition": e.Partition, "offset": int64(e.Offset), "message": string(bytesOf(&e.Message)),
 	}
 	for name, value := range map[string]string{"host": e.Host, "severity": e.Severity, "app": e.App, "pid": e.PID, "unreadable": e.Unreadable} {
 		if value != "" {

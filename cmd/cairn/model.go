@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,22 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/engine/api"
+	"cairn/engine/api/client"
 	"cairn/engine/limits"
 )
-
-// storedModel describes a model.
-type storedModel struct {
-	Name       string      `json:"name"`
-	Version    int32       `json:"version"`
-	Bytes      json.Number `json:"bytes"`
-	SHA256     string      `json:"sha256"`
-	Features   int         `json:"features"`
-	Outputs    []string    `json:"outputs"`
-	Operators  []string    `json:"operators"`
-	Owner      string      `json:"owner"`
-	UploadedMs json.Number `json:"uploaded_ms"`
-	UsedBy     []string    `json:"used_by"`
-}
 
 func modelCommand() *cobra.Command {
 	c := &cobra.Command{Use: "model", Aliases: []string{"models"}, Short: "Manage the ONNX models with which transforms score records"}
@@ -42,7 +29,7 @@ func modelUpload() *cobra.Command {
 		Example: "  cairn model upload faults faults.onnx",
 		RunE: func(c *cobra.Command, args []string) error {
 			return eachNamed("model", "upload", args[:1], func(name, path string) error {
-				var m storedModel
+				var m api.Model
 				file, err := readModel(c, args[1])
 				if err == nil {
 					err = transformCall(c, http.MethodPut, path, file, &m)
@@ -52,7 +39,7 @@ func modelUpload() *cobra.Command {
 				}
 				p := newPrinter(c)
 				if p.json {
-					return p.object(m)
+					return p.response(m)
 				}
 				p.line(oneLine(fmt.Sprintf("Stored version %d of model %s. It takes %s and gives %s.", m.Version, name, count(m.Features, "feature"), strings.Join(m.Outputs, ", "))))
 				return nil
@@ -73,21 +60,20 @@ func modelList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the models", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var page struct{ Items []storedModel }
-			if err := transformCall(c, http.MethodGet, "/models?limit=1000", nil, &page); err != nil {
+			all, err := fetchAPI(c, transformArea, (*client.Client).Models)
+			if err != nil {
 				return fmt.Errorf("list models: %w", err)
 			}
 			p := newPrinter(c)
 			var rows [][]any
-			for _, m := range page.Items {
+			for _, m := range all {
 				if p.json {
-					if err := p.object(m); err != nil {
+					if err := p.response(m); err != nil {
 						return err
 					}
 					continue
 				}
-				ms, _ := m.UploadedMs.Int64() // the node has written a number
-				rows = append(rows, []any{m.Name, m.Version, m.Bytes, m.Features, m.Owner, time.UnixMilli(ms).Format(time.DateTime), strings.Join(m.UsedBy, ",")})
+				rows = append(rows, []any{m.Name, m.Version, m.Bytes, m.Features, m.Owner, time.UnixMilli(int64(m.UploadedMs)).Format(time.DateTime), strings.Join(m.UsedBy, ",")})
 			}
 			return p.table([]string{"NAME", "VERSION", "BYTES", "FEATURES", "OWNER", "UPLOADED", "USED BY"}, rows)
 		},

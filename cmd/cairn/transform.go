@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/engine/api"
 	"cairn/platform/plaintext"
 )
 
@@ -22,6 +24,8 @@ const (
 	// transformResponseBytesMax exceeds the largest preview, in which JSON may escape every byte.
 	transformResponseBytesMax = 64 << 20
 )
+
+var transformArea = apiArea{feature: "transforms", timeout: transformCallTime, responseBytesMax: transformResponseBytesMax, explain: transformError}
 
 func transformCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -54,11 +58,11 @@ func addTransformFlags(c *cobra.Command) {
 }
 
 // transformBody returns the fields of a request for the flags that are set.
-func transformBody(c *cobra.Command) (map[string]any, error) {
+func transformBody(c *cobra.Command) (*api.TransformCreation, error) {
 	if err := exclusive(c, []string{"jq", "steps"}); err != nil {
 		return nil, err
 	}
-	body, f := map[string]any{}, c.Flags()
+	set, f := map[string]*string{}, c.Flags()
 	for _, name := range []string{"from", "to", "dead-letters", "start", "jq", "steps"} {
 		if !f.Changed(name) {
 			continue
@@ -76,14 +80,20 @@ func transformBody(c *cobra.Command) (map[string]any, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--%s: %w", name, err)
 		}
-		body[strings.ReplaceAll(name, "-", "_")] = value
+		set[name] = &value
+	}
+	body := &api.TransformCreation{
+		TransformSettings: api.TransformSettings{From: set["from"], To: set["to"], DeadLetters: set["dead-letters"], JQ: set["jq"], Steps: set["steps"]},
+		Start:             textOrEmpty(set["start"]),
 	}
 	if f.Changed("commit-interval") {
 		interval, _ := f.GetDuration("commit-interval") // the flag has that type
-		body["commit_interval_ms"] = interval.Milliseconds()
+		body.CommitIntervalMs = new(api.Int64(interval.Milliseconds()))
 	}
 	return body, nil
 }
+
+func textOrEmpty(text *string) string { return *cmp.Or(text, new("")) }
 
 func readSteps(c *cobra.Command, file string) (text string, err error) {
 	var data []byte
@@ -112,12 +122,12 @@ func transformCreate() *cobra.Command {
 		switch {
 		case err != nil:
 			return err
-		case body["from"] == nil || body["to"] == nil:
+		case body.From == nil || body.To == nil:
 			return usage("specify the topics with --from and --to")
-		case body["jq"] == nil && body["steps"] == nil:
+		case body.JQ == nil && body.Steps == nil:
 			return usage("specify the steps with --jq or --steps")
 		}
-		body["name"], body["paused"] = args[0], *paused
+		body.Name, body.Paused = args[0], *paused
 		if err := transformCall(c, http.MethodPost, "/transforms", body, nil); err != nil {
 			return fmt.Errorf("create transform %s: %w", args[0], err)
 		}
@@ -141,14 +151,12 @@ func transformUpdate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if *takeOver {
-			body["take_over"] = true
-		}
-		if len(body) == 0 {
+		change := api.TransformUpdate{TransformSettings: body.TransformSettings, TakeOver: *takeOver}
+		if change == (api.TransformUpdate{}) {
 			return usage("specify a change, such as --jq or --steps")
 		}
 		return eachNamed("transform", "update", names, func(name, path string) error {
-			if err := transformCall(c, http.MethodPatch, path, body, nil); err != nil {
+			if err := transformCall(c, http.MethodPatch, path, change, nil); err != nil {
 				return err
 			}
 			return newPrinter(c).result("Updated transform "+name+".", map[string]any{"name": name, "updated": true})
@@ -200,11 +208,7 @@ func transformCall(c *cobra.Command, method, path string, body, result any) erro
 	if err != nil {
 		return err
 	}
-	area := apiArea{
-		feature: "transforms", timeout: transformCallTime, responseBytesMax: transformResponseBytesMax,
-		explain: transformError,
-	}
-	return area.call(c.Context(), at, method, path, body, result)
+	return transformArea.call(c.Context(), at, method, path, body, result)
 }
 
 func transformError(code, message string) error {

@@ -5,71 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/engine/api"
 	"cairn/engine/limits"
 	"cairn/platform/plaintext"
 )
 
 // previewValuesMax keeps a request below the API's limit on the number of JSON values.
 const previewValuesMax = limits.APIBodyValuesMax - 100
-
-// apiBytes is a byte string in the HTTP API. A nil pointer is null.
-type apiBytes struct {
-	Text   *string `json:"text,omitempty"`
-	Base64 []byte  `json:"base64,omitempty"`
-}
-
-func newAPIBytes(b []byte) *apiBytes {
-	switch {
-	case b == nil:
-		return nil
-	case utf8.Valid(b):
-		return &apiBytes{Text: new(string(b))}
-	}
-	return &apiBytes{Base64: b}
-}
-
-func (b *apiBytes) bytes() []byte {
-	switch {
-	case b == nil:
-		return nil
-	case b.Text != nil:
-		return append([]byte{}, *b.Text...)
-	}
-	return b.Base64
-}
-
-type previewHeader struct {
-	Key   string    `json:"key"`
-	Value *apiBytes `json:"value,omitempty"`
-}
-
-// previewRecord is an input of a preview.
-type previewRecord struct {
-	Key         *apiBytes       `json:"key,omitempty"`
-	Value       *apiBytes       `json:"value,omitempty"`
-	Headers     []previewHeader `json:"headers,omitempty"`
-	TimestampMs json.Number     `json:"timestamp_ms,omitempty"`
-}
-
-// previewOutput is a result or an error of a preview.
-type previewOutput struct {
-	previewRecord
-	Topic, Reason string
-	Partition     int32
-	Offset        json.Number
-}
-
-type preview struct {
-	Read, Filtered, Late, Anomalies int
-	Records, Errors                 []previewOutput
-	Warnings                        []connectorFinding
-	Truncated                       bool
-}
 
 func transformTest() *cobra.Command {
 	c := &cobra.Command{
@@ -96,27 +42,28 @@ func transformTest() *cobra.Command {
 		if err := checkPreviewFlags(c, file, *limit, len(args) > 0); err != nil {
 			return err
 		}
-		body, err := transformBody(c)
+		set, err := transformBody(c)
 		if err != nil {
 			return err
 		}
+		body := api.TransformDraft{Steps: textOrEmpty(set.Steps), JQ: textOrEmpty(set.JQ), From: textOrEmpty(set.From)}
 		var lines []int
 		if file.file != "" {
-			body["records"], lines, err = readPreviewFile(c, file, *limit)
+			body.Records, lines, err = readPreviewFile(c, file, *limit)
 		} else if *limit > 0 {
-			body["limit"] = *limit
+			body.Limit = int32(*limit)
 		}
 		if err != nil {
 			return err
 		}
 		if len(args) > 0 {
-			body["name"] = args[0]
+			body.Name = args[0]
 		}
-		var result preview
+		var result api.TransformPreview
 		if err := transformCall(c, http.MethodPost, "/transform-previews", body, &result); err != nil {
 			return fmt.Errorf("test the steps: %w", err)
 		}
-		return result.print(c, lines)
+		return printPreview(c, &result, lines)
 	}
 	return c
 }
@@ -142,25 +89,25 @@ func checkPreviewFlags(c *cobra.Command, file *recordFlags, limit int, named boo
 }
 
 // readPreviewFile returns the first records of --file that fit into a preview, and their lines.
-func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []previewRecord, lines []int, err error) {
+func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []api.TransformInput, lines []int, err error) {
 	in, err := openInput(c, flags)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer in.close()
 	errEnough := errors.New("enough records")
-	list = []previewRecord{}
+	list = []api.TransformInput{}
 	size, values := 0, 0
 	err = in.Each(nil, func(from recordfile.Record) error {
 		r := flags.record(from)
-		out := previewRecord{Key: newAPIBytes(r.Key), Value: newAPIBytes(r.Value)}
+		out := api.TransformInput{Key: api.NewBytes(r.Key), Value: api.NewBytes(r.Value)}
 		if from.Timestamp != nil {
-			out.TimestampMs = json.Number(fmt.Sprint(*from.Timestamp))
+			out.TimestampMs = new(api.Int64(*from.Timestamp))
 		}
 		for _, h := range r.Headers {
-			out.Headers = append(out.Headers, previewHeader{h.Key, newAPIBytes(h.Value)})
+			out.Headers = append(out.Headers, api.TransformHeader{Key: h.Key, Value: api.NewBytes(h.Value)})
 		}
-		encoded, _ := json.Marshal(out) // it has only strings and a number
+		encoded, _ := json.Marshal(out) // it has only strings
 		size, values = size+len(encoded), values+8+5*len(r.Headers)
 		if len(list) == limits.PreviewRecordsMax || size > limits.PreviewBytesMax || values > previewValuesMax {
 			note(c, "%s: a preview takes at most %d records and %d MiB, so it ends before line %d", in.name, limits.PreviewRecordsMax, limits.PreviewBytesMax>>20, from.Line)
@@ -177,19 +124,19 @@ func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []pr
 	return list, lines, nil
 }
 
-// print writes the results to standard output, and the errors and a summary to standard error. lines
-// has the line of each input record, if they came from a file.
-func (v *preview) print(c *cobra.Command, lines []int) error {
+// printPreview writes the results to standard output, and the errors and a summary to standard
+// error. lines has the line of each input record, if they came from a file.
+func printPreview(c *cobra.Command, v *api.TransformPreview, lines []int) error {
 	p := newPrinter(c)
 	for i := range v.Records {
-		if err := v.Records[i].print(p); err != nil {
+		if err := printPreviewOutput(p, &v.Records[i]); err != nil {
 			return err
 		}
 	}
 	for i := range v.Errors {
 		e := &v.Errors[i]
-		origin := fmt.Sprintf("partition %d, offset %s", e.Partition, e.Offset)
-		if n, _ := e.Offset.Int64(); n < 0 {
+		origin := fmt.Sprintf("partition %d, offset %d", e.Partition, e.Offset)
+		if n := int64(e.Offset); n < 0 {
 			origin = "at the end"
 		} else if n < int64(len(lines)) {
 			origin = fmt.Sprint("line ", lines[n])
@@ -209,12 +156,12 @@ func (v *preview) print(c *cobra.Command, lines []int) error {
 	return nil
 }
 
-func (r *previewOutput) print(p printer) error {
+func printPreviewOutput(p printer, r *api.TransformOutput) error {
 	if p.json {
-		fields := map[string]any{"key": r.Key.bytes(), "value": r.Value.bytes(), "timestamp": r.TimestampMs, "input_partition": r.Partition, "input_offset": r.Offset}
+		fields := map[string]any{"key": bytesOf(r.Key), "value": bytesOf(r.Value), "timestamp": int64(r.TimestampMs), "input_partition": r.Partition, "input_offset": int64(r.Offset)}
 		var headers []map[string]any
 		for _, h := range r.Headers {
-			headers = append(headers, map[string]any{"key": h.Key, "value": h.Value.bytes()})
+			headers = append(headers, map[string]any{"key": h.Key, "value": bytesOf(h.Value)})
 		}
 		if headers != nil {
 			fields["headers"] = headers
@@ -228,6 +175,6 @@ func (r *previewOutput) print(p printer) error {
 	if r.Topic != "" {
 		prefix = plaintext.EscapeName(r.Topic) + ": "
 	}
-	_, err := fmt.Fprintf(p.w, "%s%s\n", prefix, p.payload(r.Value.bytes()))
+	_, err := fmt.Fprintf(p.w, "%s%s\n", prefix, p.payload(bytesOf(r.Value)))
 	return err
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,37 +9,17 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"cairn/engine/api"
+	"cairn/engine/api/client"
 )
 
-// transformStatus is the state of a transform. With json.Number, the API's decimal strings are printed
-// as numbers.
-type transformStatus struct {
-	Name             string                 `json:"name"`
-	From             string                 `json:"from"`
-	To               string                 `json:"to"`
-	Routes           []string               `json:"routes"`
-	DeadLetters      string                 `json:"dead_letters"`
-	Steps            string                 `json:"steps,omitempty"`
-	StepTypes        []string               `json:"step_types"`
-	Models           []string               `json:"models"`
-	Start            string                 `json:"start"`
-	CommitIntervalMs json.Number            `json:"commit_interval_ms"`
-	Creator          string                 `json:"creator"`
-	Files            []int32                `json:"files"`
-	State            string                 `json:"state"`
-	Node             int32                  `json:"node"`
-	Error            string                 `json:"error,omitempty"`
-	Findings         []connectorFinding     `json:"findings"`
-	Progress         map[string]json.Number `json:"progress,omitempty"`
-}
-
-// allTransforms needs one request, because a page has room for the maximum number of transforms.
-func allTransforms(c *cobra.Command) ([]transformStatus, error) {
-	var page struct{ Items []transformStatus }
-	if err := transformCall(c, http.MethodGet, "/transforms?limit=1000", nil, &page); err != nil {
+func allTransforms(c *cobra.Command) ([]api.Transform, error) {
+	all, err := fetchAPI(c, transformArea, (*client.Client).Transforms)
+	if err != nil {
 		return nil, fmt.Errorf("list transforms: %w", err)
 	}
-	return page.Items, nil
+	return all, nil
 }
 
 func transformList() *cobra.Command {
@@ -57,7 +36,7 @@ func transformList() *cobra.Command {
 				s := &all[i]
 				row := []any{s.Name, s.From, s.To, s.State}
 				for _, name := range []string{"lag", "written", "errors", "late", "anomalies"} {
-					var cell any = s.Progress[name]
+					var cell any = int64(countersOf(s.Progress)[name])
 					if s.Progress == nil && p.json {
 						cell = nil
 					} else if s.Progress == nil {
@@ -78,23 +57,23 @@ func transformStatusCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, names []string) error {
 			p := newPrinter(c)
 			if len(names) > 0 {
-				return eachTransform(c, names, func(s *transformStatus) error { return s.print(p) })
+				return eachTransform(c, names, func(s *api.Transform) error { return printTransform(p, s) })
 			}
 			all, err := allTransforms(c)
 			if err == nil && len(all) == 0 {
 				p.line("There are no transforms.")
 			}
 			for i := 0; err == nil && i < len(all); i++ {
-				err = all[i].print(p)
+				err = printTransform(p, &all[i])
 			}
 			return err
 		},
 	}
 }
 
-func eachTransform(c *cobra.Command, names []string, do func(*transformStatus) error) error {
+func eachTransform(c *cobra.Command, names []string, do func(*api.Transform) error) error {
 	return eachNamed("transform", "describe", names, func(_, path string) error {
-		var s transformStatus
+		var s api.Transform
 		if err := transformCall(c, http.MethodGet, path, nil, &s); err != nil {
 			return err
 		}
@@ -102,9 +81,9 @@ func eachTransform(c *cobra.Command, names []string, do func(*transformStatus) e
 	})
 }
 
-func (s *transformStatus) print(p printer) error {
+func printTransform(p printer, s *api.Transform) error {
 	if p.json {
-		return p.object(s)
+		return p.response(s)
 	}
 	head := s.Name + ": " + s.State
 	if s.Node != 0 {
@@ -125,12 +104,13 @@ func (s *transformStatus) print(p printer) error {
 	field("steps", strings.Join(s.StepTypes, ", "))
 	field("models", strings.Join(s.Models, ", "))
 	field("runs as", cmp.Or(s.Creator, "(full access)"))
+	progress := countersOf(s.Progress)
 	for _, name := range []string{"lag", "read", "written", "filtered", "errors", "late", "anomalies", "evicted", "lost"} {
-		if n := s.Progress[name]; n != "0" || name != "evicted" && name != "lost" {
-			field(name, string(n))
+		if n, known := progress[name]; known && (n != 0 || name != "evicted" && name != "lost") {
+			field(name, fmt.Sprint(n))
 		}
 	}
-	if ms, _ := s.Progress["committed_ms"].Int64(); ms != 0 {
+	if ms := int64(progress["committed_ms"]); ms != 0 {
 		field("last commit", time.UnixMilli(ms).Format(time.DateTime))
 	}
 	if s.Progress == nil {
@@ -151,7 +131,7 @@ func transformSteps() *cobra.Command {
 	return &cobra.Command{
 		Use: "steps NAME", Short: "Print the steps of a transform, as a file for --steps", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			return eachTransform(c, names, func(s *transformStatus) error {
+			return eachTransform(c, names, func(s *api.Transform) error {
 				p := newPrinter(c)
 				switch {
 				case s.Steps == "":

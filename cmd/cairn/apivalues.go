@@ -1,0 +1,60 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"cairn/engine/api"
+)
+
+// bytesOf returns the bytes of a field in a node's response, or nil for a null field.
+func bytesOf(b *api.Bytes) []byte {
+	data, _ := b.Decode() // the node has encoded it
+	return data
+}
+
+// countersOf returns the fields of a struct of api.Int64 by their JSON names, or nil for nil.
+func countersOf[T any](counters *T) (byName map[string]api.Int64) {
+	text, _ := json.Marshal(counters) // integers always encode
+	_ = json.Unmarshal(text, &byName)
+	return byName
+}
+
+// response writes a response of the API as one line of JSON. The API has 64-bit integers as decimal
+// strings, but the commands print numbers.
+func (p printer) response(v any) error { return p.object(numbered{reflect.ValueOf(v)}) }
+
+// numbered is a value of package api whose JSON has a number for each api.Int64. Each field of its
+// structs must have a name in its json tag.
+type numbered struct{ value reflect.Value }
+
+// MarshalJSON implements json.Marshaler.
+func (n numbered) MarshalJSON() ([]byte, error) {
+	switch v := reflect.Indirect(n.value); {
+	case v.Kind() == reflect.Int64:
+		return json.Marshal(v.Int())
+	case v.Kind() == reflect.Slice && !v.IsNil():
+		items := make([]numbered, v.Len())
+		for i := range items {
+			items[i].value = v.Index(i)
+		}
+		return json.Marshal(items)
+	case v.Kind() == reflect.Struct:
+		var fields []string
+		for i := range v.NumField() {
+			name, optional := strings.CutSuffix(v.Type().Field(i).Tag.Get("json"), ",omitempty")
+			if optional && v.Field(i).IsZero() {
+				continue
+			}
+			text, err := numbered{v.Field(i)}.MarshalJSON()
+			if err != nil {
+				return nil, err
+			}
+			fields = append(fields, fmt.Sprintf("%q:%s", name, text))
+		}
+		return []byte("{" + strings.Join(fields, ",") + "}"), nil
+	}
+	return json.Marshal(n.value.Interface())
+}

@@ -1,0 +1,24 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"cairn/engine/api"
+)
+
+func TestResponsesArePrintedWithNumbers(t *testing.T) {
+	const large = 1<<53 + 1
+	for _, v := range []any{
+		&api.Connector{Name: "7", Files: []int32{}, Tasks: []api.ConnectorTask{{SinceMs: large, Details: map[string]any{"id": "7"}}}},
+		api.Transform{}, api.Transform{Progress: &api.TransformProgress{Lag: large}, Findings: []api.TransformFinding{{Records: large}}}, api.Model{Bytes: large},
+	} {
+		var got strings.Builder
+		text, _ := json.Marshal(v)
+		want := strings.NewReplacer(`"0"`, "0", `"9007199254740993"`, "9007199254740993").Replace(string(text)) + "\n"
+		if err := (printer{w: &got}).response(v); err != nil || got.String() != want {
+			t.Errorf("got %s (%v), want %s", got.String(), err, want)
+		}
+	}
+}
