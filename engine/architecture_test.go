@@ -88,6 +88,8 @@ var bans = []ban{
 	{"cairn", "cairn/engine/internal/services/connect/peer/peertest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/task/tasktest", "it is for tests and is not shipped"},
 	{"cairn/engine/internal/services/connect/task", "cairn/engine/ensemble", "a connector type gets its state through Env"},
+	{"cairn/engine/api", "cairn/engine/internal", "a client of the API must not depend on the server"},
+	{"cairn/engine/api", "cairn/engine/node", "a client of the API must not depend on the server"},
 	{"cairn/engine/console", "cairn/engine/internal", "the console takes routes and knows no feature"},
 	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not build"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
@@ -126,7 +128,7 @@ var pure = []string{
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
 	"cairn/engine/internal/audit", "cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
 	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
-	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/cmd/cairn/internal/replicas",
+	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}

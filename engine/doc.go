@@ -34,6 +34,13 @@
 //	sim                     deterministic simulation of a cluster, with faults; for tests only
 //	sim/history             checks the histories that simulated clients observed; pure
 //
+// What the node shares with the command line and other clients:
+//
+//	api                     JSON bodies of /api/v1; pure
+//	api/client              the Go client of /api/v1; api/example uses it
+//	api/kafkaadmin          the replica planner, and the search for hanging transactions
+//	api/recordfmt           the lossless JSON format of exported records; pure
+//
 // The services. Each owns its state and gets its dependencies from node. A new feature belongs
 // here:
 //
@@ -99,6 +106,7 @@
 //	    api/connectrest     Kafka Connect's REST API at /connect
 //	    api/znodeapi        its routes for znodes
 //	    api/nodeapi         its routes for the cluster, its nodes and its users
+//	    api/adminapi        its routes for the security policy, the CA, the scrub and backups
 //
 // The ensemble:
 //
