@@ -18,9 +18,8 @@ import (
 )
 
 var (
-	full       = flag.Bool("ageing.full", false, "run the full form: a million producers and transactional ids")
-	nodes      = flag.Int("ageing.nodes", 1, "the number of nodes")
-	binaryPath = flag.String("ageing.cairn", "", "the cairn binary; by default it is built")
+	full  = flag.Bool("ageing.full", false, "run the full form: a million producers and transactional ids")
+	nodes = flag.Int("ageing.Nodes", 1, "the number of nodes")
 )
 
 // size is how much a run does. Even the short form exceeds every share of the budget.
@@ -67,7 +66,7 @@ func TestAgeing(t *testing.T) {
 	stopSensor := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopSensor) })
 	defer func() { r.cancel(nil); stop(); producing.Wait(); reading.Wait(); churning.Wait() }()
-	seeds, began := r.addresses(), time.Now()
+	seeds, began := r.Brokers(), time.Now()
 
 	r.setUp()
 	r.spawn(&producing, "the long-lived producer", func() error { return r.sensor.run(r.ctx, seeds, stopSensor) })
@@ -106,14 +105,12 @@ func TestAgeing(t *testing.T) {
 // id looks like the single-use ones.
 func (r *run) setUp() {
 	for topic, count := range map[string]int{eventsTopic: partitions, ledgerTopic: 1} {
-		if out, code := r.cairn("topic", "create", topic, "--partitions", fmt.Sprint(count)); code != 0 {
-			r.t.Fatal(out)
-		}
+		r.CLI("topic", "create", topic, "--partitions", fmt.Sprint(count))
 	}
 	r.reader.jobs = make([]bool, r.producers)
 	r.churns = []*churn{shortLivedProducers(r.producers), singleUseIDs(r.ids), throwawayGroups(r.groups, &r.refusedGroups)}
 	var err error
-	if r.accountant.Client, err = newLibraryClient(r.addresses(), kgo.TransactionalID("accountant"), kgo.TransactionTimeout(startMax)); err != nil {
+	if r.accountant.Client, err = newLibraryClient(r.Brokers(), kgo.TransactionalID("accountant"), kgo.TransactionTimeout(startMax)); err != nil {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(r.accountant.Close)
@@ -170,14 +167,14 @@ func (r *run) checkLedger() {
 	ctx, cancel := context.WithTimeout(r.ctx, stallMax)
 	defer cancel()
 	want := r.accountant.committed
-	if got, err := readLedger(ctx, r.addresses(), want[len(want)-1]); err != nil || !slices.Equal(got, want) {
+	if got, err := readLedger(ctx, r.Brokers(), want[len(want)-1]); err != nil || !slices.Equal(got, want) {
 		r.t.Errorf("committed records: got %q (%d in all), want %q: %v", got[:min(len(got), 10)], len(got), want, err)
 	}
 }
 
 // checkCounters makes sure that the run has reached the limits, and that no promise was broken.
 func (r *run) checkCounters() {
-	for _, n := range r.nodes {
+	for _, n := range r.Nodes {
 		r.addCounters(n)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.counters)) {
@@ -194,7 +191,7 @@ func (r *run) checkCounters() {
 		}
 	}
 	// In the short form, several nodes have space for all ids until the accountant's second commit.
-	if r.counters["transactional_ids_restored_total"] == 0 && (*full || len(r.nodes) == 1) {
+	if r.counters["transactional_ids_restored_total"] == 0 && (*full || len(r.Nodes) == 1) {
 		r.t.Error("the transactional id of the rarely active producer was never evicted")
 	}
 }
@@ -202,15 +199,15 @@ func (r *run) checkCounters() {
 // checkGroupCleanup follows the doctor's advice, after which a new group can commit.
 func (r *run) checkGroupCleanup() {
 	wasFull := r.groupsNearlyFull()
-	if out, _ := r.cairn("doctor"); !strings.Contains(out, "cairn group delete --idle") && wasFull && r.groupsNearlyFull() {
+	if out, _ := r.Any().TryCLI("", "doctor"); !strings.Contains(out, "cairn group delete --idle") && wasFull && r.groupsNearlyFull() {
 		r.t.Errorf("doctor does not say how to delete idle groups:\n%s", out)
 	}
-	if out, code := r.cairn("group", "delete", "--idle", "1s"); code != 0 || strings.Contains(out, "billing") {
-		r.t.Errorf("delete idle groups: exit code %d\n%s", code, out[max(len(out)-2000, 0):])
+	if out := r.CLI("group", "delete", "--idle", "1s"); strings.Contains(out, "billing") {
+		r.t.Errorf("an active group was deleted as idle:\n%s", out[max(len(out)-2000, 0):])
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, stallMax)
 	defer cancel()
-	c := newClient(r.addresses())
+	c := newClient(r.Brokers())
 	defer c.close()
 	if err := commitOnce(ctx, c, "new application"); err != nil {
 		r.t.Errorf("a new group after the cleanup: %v", err)

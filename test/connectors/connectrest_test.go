@@ -12,21 +12,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 // connectVersion is the release of Kafka Connect that cairn is compared with.
 const connectVersion = "4.3.1"
-
-// downloaded runs shell commands with the functions of the suites' download cache, and returns its path.
-func downloaded(t *testing.T, commands string) string {
-	return downloadedInto(t, "cache", commands)
-}
-
-// downloadedInto is like downloaded, but returns the directory in the named shell variable.
-func downloadedInto(t *testing.T, variable, commands string) string {
-	out := run(t, "bash", "-ec", `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"; `+commands+`; echo; printf %s "$`+variable+`"`)
-	return out[strings.LastIndex(out, "\n")+1:]
-}
 
 // worker is a server of Kafka Connect's REST API. Requests name its sink as $CLASS, and that sink's own
 // settings as $OWN.
@@ -34,9 +25,9 @@ type worker struct{ name, url, class, own string }
 
 // startKafkaConnect starts a genuine worker, with cairn as its broker.
 func startKafkaConnect(t *testing.T, n *node) worker {
-	cache := downloaded(t, fmt.Sprintf("need java openjdk-17-jre-headless; maven_jars connect-%[1]s org.apache.kafka:connect-runtime:%[1]s; "+
-		"maven_jars connect-file-%[1]s org.apache.kafka:connect-file:%[1]s", connectVersion))
-	dir, address := t.TempDir(), freeAddress(t)
+	cache := harness.Download(t, fmt.Sprintf("need java openjdk-17-jre-headless; maven_jars connect-%[1]s org.apache.kafka:connect-runtime:%[1]s; "+
+		"maven_jars connect-file-%[1]s org.apache.kafka:connect-file:%[1]s", connectVersion), "$cache")
+	dir, address := t.TempDir(), harness.Address(t)
 	properties := "bootstrap.servers=" + n.Kafka + "\nlisteners=http://" + address + "\ngroup.id=workers\nplugin.discovery=service_load\noffset.flush.interval.ms=500\n"
 	for _, part := range []string{"key", "value"} {
 		properties += part + ".converter=org.apache.kafka.connect.storage.StringConverter\n"
@@ -45,7 +36,7 @@ func startKafkaConnect(t *testing.T, n *node) worker {
 		properties += fmt.Sprintf("%[1]s.storage.topic=connect-%[1]s\n%[1]s.storage.replication.factor=1\n%[1]s.storage.partitions=1\n", part)
 	}
 	write(t, filepath.Join(dir, "worker.properties"), properties)
-	spawn(t, dir, "java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=ERROR",
+	harness.Spawn(t, "java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=ERROR",
 		"-cp", fmt.Sprintf("%[1]s/connect-%[2]s/libs/*:%[1]s/connect-file-%[2]s/libs/connect-file-%[2]s.jar", cache, connectVersion),
 		"org.apache.kafka.connect.cli.ConnectDistributed", filepath.Join(dir, "worker.properties"))
 	awaitPort(t, address)
@@ -82,7 +73,7 @@ func (w worker) send(t *testing.T, x exchange) (r restReply) {
 	method, rest, _ := strings.Cut(w.fill(x.request), " ")
 	path, body, _ := strings.Cut(rest, " ")
 	body, plain := strings.CutPrefix(body, "text/plain ")
-	eventually(t, w.name+": "+x.request, func() error {
+	harness.Eventually(t, w.name+": "+x.request, func() error {
 		request, _ := http.NewRequest(method, w.url+path, strings.NewReader(body))
 		if request.Header.Set("Content-Type", "application/json"); plain {
 			request.Header.Set("Content-Type", "text/plain")
@@ -207,7 +198,7 @@ func exchanges() (all []exchange) {
 
 func TestConnectRESTBesideKafkaConnect(t *testing.T) {
 	n := startNode(t, "")
-	n.cairn("topic", "create", "lines", "--partitions", "1")
+	n.CLI("topic", "create", "lines", "--partitions", "1")
 	n.produceAll(recordsWith("lines", []string{"a", "b"})...)
 	genuine, ours, all := startKafkaConnect(t, n), cairnWorker(t, n), exchanges()
 	for _, x := range all {
@@ -226,17 +217,17 @@ func TestConnectRESTBesideKafkaConnect(t *testing.T) {
 }
 
 func TestKafkaConnectPy(t *testing.T) {
-	venv := downloadedInto(t, "venv", "python_env kafka-connect-py")
+	venv := harness.Download(t, "python_env kafka-connect-py", "$venv")
 	n := startNode(t, "")
-	n.cairn("topic", "create", "lines")
+	n.CLI("topic", "create", "lines")
 	w := cairnWorker(t, n)
 	script, err := os.ReadFile("testdata/kafka_connect_py.py")
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, filepath.Join(venv, "bin/python"), "-c", string(script), w.url, w.fill("{$CONFIG}"))
+	harness.Output(t, "", filepath.Join(venv, "bin/python"), "-c", string(script), w.url, w.fill("{$CONFIG}"))
 	kc := func(args ...string) string {
-		return run(t, append([]string{filepath.Join(venv, "bin/kc"), "--url", w.url}, args...)...)
+		return harness.Output(t, "", append([]string{filepath.Join(venv, "bin/kc"), "--url", w.url}, args...)...)
 	}
 	kc("create", "--config-data", w.fill(`{"name":"by-kc","config":{$CONFIG}}`))
 	kc("pause", "--all")

@@ -2,8 +2,7 @@
 // send to them and manage them, also through kill -9. The tests install these programs, and run them
 // only with configurations, ports and directories of their own.
 //
-// The suite is behind the build tag connectors. CAIRN_BINARY names a build of cairn to test instead of
-// the source tree's.
+// The suite is behind the build tag connectors.
 //
 //	go test -tags connectors ./test/connectors -v
 //	go test -tags connectors ./test/connectors -run NONE -bench Syslog  # CPU beside rsyslog with omkafka

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 // cairn is killed while the server handles a request, so it never learns the result. A server that
@@ -44,12 +46,12 @@ func TestHTTPSinkThroughKills(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	n := startNode(t, "")
-	n.cairn("topic", "create", "out", "--partitions", "1")
-	n.cairn("connect", "create", "hook", "--type", "http-sink", "url="+server.URL, "topics=out", "batch.max.records=300", "linger.ms=0",
+	n.CLI("topic", "create", "out", "--partitions", "1")
+	n.CLI("connect", "create", "hook", "--type", "http-sink", "url="+server.URL, "topics=out", "batch.max.records=300", "linger.ms=0",
 		"ssl.truststore.certificates="+string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 	n.produceAll(recordsWith("out", decimals(0, each))...)
 	for round := 1; round <= rounds; round++ {
-		eventually(t, "the round's last request", func() error {
+		harness.Eventually(t, "the round's last request", func() error {
 			if len(stalled) < round {
 				return fmt.Errorf("round %d", round)
 			}
@@ -58,10 +60,10 @@ func TestHTTPSinkThroughKills(t *testing.T) {
 		if round < rounds { // the repeated request must not take these along
 			n.produceAll(recordsWith("out", decimals(round*each, (round+1)*each))...)
 		}
-		n.kill()
-		n.start()
+		n.Cluster.Kill()
+		n.Cluster.Start()
 	}
-	eventually(t, "each record once", func() error {
+	harness.Eventually(t, "each record once", func() error {
 		mu.Lock()
 		defer mu.Unlock()
 		if !slices.Equal(values, decimals(0, rounds*each)) || repeats < rounds {

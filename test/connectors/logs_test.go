@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 func appendTo(t *testing.T, path string, data []byte) {
@@ -30,7 +32,7 @@ func appendTo(t *testing.T, path string, data []byte) {
 // TestFilesThroughLogrotateAndKills writes nothing while logrotate runs, so that even copytruncate
 // must lose nothing.
 func TestFilesThroughLogrotateAndKills(t *testing.T) {
-	need(t, "/usr/sbin/logrotate", "logrotate")
+	harness.Need(t, "/usr/sbin/logrotate", "logrotate")
 	dir := t.TempDir()
 	modes := map[string]string{"plain": "create", "delayed": "create\ncompress\ndelaycompress", "compressed": "nocreate\ncompress", "copied": "copytruncate\ncompress"}
 	var rotation, config string
@@ -46,7 +48,7 @@ func TestFilesThroughLogrotateAndKills(t *testing.T) {
 			appendTo(t, filepath.Join(dir, name+".log"), numbered(total, total+lines))
 		}
 		total += lines
-		run(t, "/usr/sbin/logrotate", "--force", "--state", filepath.Join(dir, "state"), filepath.Join(dir, "logrotate.conf"))
+		harness.Output(t, "", "/usr/sbin/logrotate", "--force", "--state", filepath.Join(dir, "state"), filepath.Join(dir, "logrotate.conf"))
 	}
 	for name := range modes {
 		appendTo(t, filepath.Join(dir, name+".log"), numbered(0, 1))
@@ -56,18 +58,18 @@ func TestFilesThroughLogrotateAndKills(t *testing.T) {
 	for name := range modes {
 		n.await(name, hasNumber(0))
 	}
-	client := n.kafka()
+	client := n.Cluster.Kafka()
 	for round := range 4 {
 		before := total
 		writeAndRotate(20_000)
-		for deadline := time.Now().Add(patience); count(client, "copied") <= before && time.Now().Before(deadline); { // kill in the middle of the backlog
+		for deadline := time.Now().Add(harness.Timeout); count(client, "copied") <= before && time.Now().Before(deadline); { // kill in the middle of the backlog
 			time.Sleep(time.Millisecond)
 		}
-		n.kill()
+		n.Cluster.Kill()
 		for range round { // rotations that the node does not see
 			writeAndRotate(100)
 		}
-		n.start()
+		n.Cluster.Start()
 	}
 	for name := range modes {
 		appendTo(t, filepath.Join(dir, name+".log"), []byte(fmt.Sprint("\xff no newline #", total)))
@@ -81,9 +83,9 @@ func TestFilesThroughLogrotateAndKills(t *testing.T) {
 }
 
 func TestJournalThroughKills(t *testing.T) {
-	need(t, "journalctl", "systemd")
+	harness.Need(t, "journalctl", "systemd")
 	const remote = "/lib/systemd/systemd-journal-remote"
-	need(t, remote, "systemd-journal-remote")
+	harness.Need(t, remote, "systemd-journal-remote")
 	dir, total, began := t.TempDir(), 0, time.Now().Add(-time.Hour).Truncate(time.Millisecond)
 	add := func(messages ...string) {
 		var export []byte
@@ -104,16 +106,16 @@ func TestJournalThroughKills(t *testing.T) {
 	connector := "[connector.%s]\ntype = \"journal\"\ndirectory = %q\ntopic = %[1]q\n\"linger.ms\" = 5\n"
 	n := startNode(t, fmt.Sprintf(connector, "all", dir)+fmt.Sprintf(connector, "none", dir)+"units = [\"other.service\"]\n")
 	n.await("all", hasNumber(9))
-	client := n.kafka()
+	client := n.Cluster.Kafka()
 	for range 3 {
 		before := total
 		addNumbered(5000)
-		for deadline := time.Now().Add(patience); count(client, "all") <= before && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(harness.Timeout); count(client, "all") <= before && time.Now().Before(deadline); {
 			time.Sleep(time.Millisecond)
 		}
-		n.kill()
+		n.Cluster.Kill()
 		addNumbered(10)
-		n.start()
+		n.Cluster.Start()
 	}
 	ordinary, huge := total, strings.Repeat("\xff\n\x00 long", 80_000)
 	add(huge, fmt.Sprint("#", ordinary))
@@ -131,7 +133,7 @@ func TestJournalThroughKills(t *testing.T) {
 	if !all[0].Timestamp.Equal(began) || count(client, "none") != 0 {
 		t.Errorf("the first entry has the time %v, want %v; %d entries pass a filter for another unit", all[0].Timestamp, began, count(client, "none"))
 	}
-	if out := n.cairn("logs", "all", "--host", "oven", "--app", "pump.service", "--severity", "warning", "-n", "1"); !strings.HasSuffix(out, fmt.Sprintf(" oven warning pump: #%d\n", ordinary)) {
+	if out := n.CLI("logs", "all", "--host", "oven", "--app", "pump.service", "--severity", "warning", "-n", "1"); !strings.HasSuffix(out, fmt.Sprintf(" oven warning pump: #%d\n", ordinary)) {
 		t.Errorf("cairn logs prints %q", out)
 	}
 }
@@ -139,21 +141,21 @@ func TestJournalThroughKills(t *testing.T) {
 // TestOwnLogDoesNotFeedItself makes every request a slow one, so that each write logs a line.
 func TestOwnLogDoesNotFeedItself(t *testing.T) {
 	n := startNode(t, "slow-requests = \"1ns\"\n[connector.own]\ntype = \"node-log\"\ntopic = \"own\"\n")
-	eventually(t, "the node to log the connector's own request", func() error {
-		if log, _ := os.ReadFile(filepath.Join(n.dir, "cairn.log")); !strings.Contains(string(log), "client_id=cairn-logs") {
+	harness.Eventually(t, "the node to log the connector's own request", func() error {
+		if log, _ := os.ReadFile(n.Log); !strings.Contains(string(log), "client_id=cairn-logs") {
 			return errors.New("it has not")
 		}
 		return nil
 	})
-	marker := n.kafka(kgo.ClientID("marker"))
-	eventually(t, "a later line in the topic", func() error {
-		if count(marker, "own"); !strings.Contains(n.cairn("logs", "own", "--grep", "client_id=marker"), "warning cairn: level=WARN") {
+	marker := n.Cluster.Kafka(kgo.ClientID("marker"))
+	harness.Eventually(t, "a later line in the topic", func() error {
+		if count(marker, "own"); !strings.Contains(n.CLI("logs", "own", "--grep", "client_id=marker"), "warning cairn: level=WARN") {
 			time.Sleep(time.Second) // the node logs at most ten slow requests a second
 			return errors.New("it is not there")
 		}
 		return nil
 	})
-	if out := n.cairn("logs", "own", "--grep", "cairn-logs"); out != "" {
+	if out := n.CLI("logs", "own", "--grep", "cairn-logs"); out != "" {
 		t.Errorf("the topic has lines about its own writes:\n%s", out)
 	}
 }
@@ -164,16 +166,16 @@ func TestAFileThatComesBackShorter(t *testing.T) {
 	appendTo(t, log, numbered(0, 20_000))
 	n := startNode(t, fmt.Sprintf("[connector.app]\ntype = \"file\"\npaths = [%q]\ntopic = \"logs\"\n\"poll.ms\" = 20\n", log))
 	n.await("logs", hasNumber(19_999))
-	n.kill()
+	n.Cluster.Kill()
 	if err := os.Truncate(log, int64(len(numbered(0, 12_345))+5)); err != nil {
 		t.Fatal(err)
 	}
 	appendTo(t, log, append(make([]byte, 100), numbered(20_000, 30_000)...))
-	n.start()
+	n.Cluster.Start()
 	if all := n.await("logs", hasNumber(29_999)); checkNumbers(t, all, 30_000) > 0 || len(all) != 30_000 {
 		t.Errorf("30000 lines gave %d records", len(all))
 	}
-	if status := n.cairn("connect", "status", "app", "--json"); !strings.Contains(status, "file-truncated") {
+	if status := n.CLI("connect", "status", "app", "--json"); !strings.Contains(status, "file-truncated") {
 		t.Errorf("the status is %s", status)
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/test/harness"
 	"cairn/test/nodes/process"
 )
 
@@ -36,9 +37,9 @@ type mosquitto struct {
 
 // startMosquitto starts a broker with an anonymous listener. The extra lines follow that listener's.
 func startMosquitto(t *testing.T, extra string) *mosquitto {
-	need(t, "/usr/sbin/mosquitto", "mosquitto")
-	need(t, "mosquitto_pub", "mosquitto-clients")
-	m := &mosquitto{t: t, dir: t.TempDir(), address: freeAddress(t)}
+	harness.Need(t, "/usr/sbin/mosquitto", "mosquitto")
+	harness.Need(t, "mosquitto_pub", "mosquitto-clients")
+	m := &mosquitto{t: t, dir: t.TempDir(), address: harness.Address(t)}
 	_, m.port, _ = net.SplitHostPort(m.address)
 	me, err := user.Current()
 	if err != nil {
@@ -51,7 +52,7 @@ func startMosquitto(t *testing.T, extra string) *mosquitto {
 }
 
 func (m *mosquitto) start() {
-	m.process = spawn(m.t, m.dir, "/usr/sbin/mosquitto", "-c", filepath.Join(m.dir, "conf"))
+	m.process = harness.Spawn(m.t, "/usr/sbin/mosquitto", "-c", filepath.Join(m.dir, "conf"))
 	awaitPort(m.t, m.address)
 }
 
@@ -60,7 +61,7 @@ func (m *mosquitto) url() string { return "url=mqtt://" + m.address }
 // awaitTrace waits until the broker has logged a text the given number of times.
 func (m *mosquitto) awaitTrace(text string, times int) {
 	m.t.Helper()
-	eventually(m.t, "Mosquitto's log", func() error {
+	harness.Eventually(m.t, "Mosquitto's log", func() error {
 		if log, _ := os.ReadFile(filepath.Join(m.dir, "trace")); strings.Count(string(log), text) < times {
 			return fmt.Errorf("it has %q fewer than %d times", text, times)
 		}
@@ -79,11 +80,12 @@ func (m *mosquitto) publish(input string, args ...string) {
 
 // subscribe starts mosquitto_sub, and returns a function that reads the lines that it has printed.
 func (m *mosquitto) subscribe(filter, format string) func() []string {
-	dir := m.t.TempDir()
-	spawn(m.t, dir, "mosquitto_sub", "-h", "127.0.0.1", "-p", m.port, "-V", "5", "-i", "reader", "-q", "1", "-t", filter, "-F", format)
+	file := harness.File(m.t, "messages", "")
+	harness.Spawn(m.t, "sh", "-c", `exec "$@" >"$0" 2>&1`, file,
+		"mosquitto_sub", "-h", "127.0.0.1", "-p", m.port, "-V", "5", "-i", "reader", "-q", "1", "-t", filter, "-F", format)
 	m.awaitTrace("Sending SUBACK to reader", 1)
 	return func() []string {
-		out, _ := os.ReadFile(filepath.Join(dir, "mosquitto_sub.log"))
+		out, _ := os.ReadFile(file)
 		lines := strings.Split(string(out), "\n")
 		return lines[:len(lines)-1]
 	}
@@ -91,7 +93,7 @@ func (m *mosquitto) subscribe(filter, format string) func() []string {
 
 func awaitLines(t *testing.T, read func() []string, want ...string) {
 	t.Helper()
-	eventually(t, "the subscriber's messages", func() error {
+	harness.Eventually(t, "the subscriber's messages", func() error {
 		if got := read(); !slices.Equal(got, want) {
 			return fmt.Errorf("got %.500q, want %q", got, want)
 		}
@@ -101,8 +103,8 @@ func awaitLines(t *testing.T, read func() []string, want ...string) {
 
 func (n *node) awaitConnectorStatus(name, text string) {
 	n.t.Helper()
-	eventually(n.t, "the status of "+name, func() error {
-		if out := n.cairn("connect", "status", name, "--json"); !strings.Contains(out, text) {
+	harness.Eventually(n.t, "the status of "+name, func() error {
+		if out := n.CLI("connect", "status", name, "--json"); !strings.Contains(out, text) {
 			return fmt.Errorf("%q is not in %s", text, out)
 		}
 		return nil
@@ -111,7 +113,7 @@ func (n *node) awaitConnectorStatus(name, text string) {
 
 func (n *node) produceAll(records ...*kgo.Record) {
 	n.t.Helper()
-	client := n.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
+	client := n.Cluster.Kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	defer client.Close()
 	if err := client.ProduceSync(n.t.Context(), records...).FirstErr(); err != nil {
 		n.t.Fatal(err)
@@ -165,19 +167,19 @@ func TestMQTTSourceThroughKills(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		const rounds, each = 4, 4000
 		m, n := startMosquitto(t, ""), startNode(t, "")
-		n.cairn("topic", "create", "in", "--partitions", "1")
-		n.cairn("connect", "create", "plant", "--type", "mqtt-source", m.url(), version, "mqtt.topics=plant/#", "topic=in")
+		n.CLI("topic", "create", "in", "--partitions", "1")
+		n.CLI("connect", "create", "plant", "--type", "mqtt-source", m.url(), version, "mqtt.topics=plant/#", "topic=in")
 		n.awaitConnectorStatus("plant", `"connected":true`)
-		n.kill()
+		n.Cluster.Kill()
 		stored := 0
 		for round := range rounds {
 			m.publish(strings.Join(decimals(round*each, (round+1)*each), "\n")+"\n", "-t", "plant/1", "-l")
-			n.start()
+			n.Cluster.Start()
 			stored = len(n.await("in", func(all []*kgo.Record) bool { return len(all) > stored+each/4 }))
-			n.kill()
+			n.Cluster.Kill()
 			t.Logf("killed after at least %d records, of %d messages", stored, (round+1)*each)
 		}
-		n.start()
+		n.Cluster.Start()
 		all := n.await("in", func(all []*kgo.Record) bool { return inSequence(t, recordValues(all)) == rounds*each })
 		t.Logf("%d messages gave %d records", rounds*each, len(all))
 	})
@@ -189,21 +191,21 @@ func TestMQTTSinkThroughKills(t *testing.T) {
 		m, n := startMosquitto(t, ""), startNode(t, "")
 		read := m.subscribe("out", "%p")
 		awaitCount := func(want int) {
-			eventually(t, "the messages", func() error {
+			harness.Promptly(t, 50*time.Millisecond, "the messages", func() error {
 				if got := inSequence(t, read()); got < want {
 					return fmt.Errorf("%d of %d have arrived", got, want)
 				}
 				return nil
 			})
 		}
-		n.cairn("topic", "create", "out", "--partitions", "1")
-		n.cairn("connect", "create", "devices", "--type", "mqtt-sink", m.url(), version, "topics=out")
+		n.CLI("topic", "create", "out", "--partitions", "1")
+		n.CLI("connect", "create", "devices", "--type", "mqtt-sink", m.url(), version, "topics=out")
 		for round := range rounds {
 			n.produceAll(recordsWith("out", decimals(round*each, (round+1)*each))...)
 			awaitCount(round*each + 1)
-			n.kill()
+			n.Cluster.Kill()
 			t.Logf("killed after %d of %d records", inSequence(t, read()), (round+1)*each)
-			n.start()
+			n.Cluster.Start()
 		}
 		awaitCount(rounds * each)
 		t.Logf("%d records gave %d messages", rounds*each, len(read()))
@@ -215,8 +217,8 @@ func TestMQTTSourceStoresAwkwardMessages(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		m, n := startMosquitto(t, ""), startNode(t, "")
 		m.publish("", "-t", "a/retained", "-r", "-m", "kept")
-		n.cairn("topic", "create", "in", "--partitions", "1")
-		n.cairn("connect", "create", "c", "--type", "mqtt-source", m.url(), version, "mqtt.topics=a/#,b/#", "topic=in")
+		n.CLI("topic", "create", "in", "--partitions", "1")
+		n.CLI("connect", "create", "c", "--type", "mqtt-source", m.url(), version, "mqtt.topics=a/#,b/#", "topic=in")
 		n.awaitConnectorStatus("c", `"connected":true`)
 		m.publish("\xff\x00\xfe", "-t", "a/größe", "-s", "-V", "5", "-D", "publish", "user-property", "unit", "mm")
 		m.publish("", "-t", "a/empty", "-n")
@@ -224,7 +226,7 @@ func TestMQTTSourceStoresAwkwardMessages(t *testing.T) {
 		m.publish(strings.Repeat("y", 20<<20), "-t", "a/huge", "-s")
 		m.publish("", "-t", "b/1", "-m", "before")
 		n.await("in", func(all []*kgo.Record) bool { return len(all) == 4 })
-		n.cairn("connect", "update", "c", "mqtt.topics=a/#")
+		n.CLI("connect", "update", "c", "mqtt.topics=a/#")
 		m.awaitTrace("Sending UNSUBACK", 1)
 		m.publish("", "-t", "b/1", "-m", "unsubscribed")
 		m.publish("", "-t", "a/1", "-m", "last")
@@ -247,7 +249,7 @@ func TestMQTTSinkSurvivesAwkwardRecordsAndAnOutage(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		m, n := startMosquitto(t, "max_packet_size 5000"), startNode(t, "")
 		read := m.subscribe("#", "%t %x")
-		n.cairn("topic", "create", "out", "--partitions", "1")
+		n.CLI("topic", "create", "out", "--partitions", "1")
 		record := func(key, value string) *kgo.Record {
 			return &kgo.Record{Topic: "out", Key: []byte(key), Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "binary", Value: []byte{0, 0xff}}}}
 		}
@@ -257,7 +259,7 @@ func TestMQTTSinkSurvivesAwkwardRecordsAndAnOutage(t *testing.T) {
 		if version != "mqtt.version=5" {
 			args = append(args, "max.message.bytes=4000")
 		}
-		n.cairn(args...)
+		n.CLI(args...)
 		awaitLines(t, read, "a ff00", "b 7a")
 		n.awaitConnectorStatus("c", `"dead_letters":6`)
 		n.awaitConnectorStatus("c", `"records":2,"repeated":0,"retries":0`)
@@ -274,10 +276,10 @@ func TestMQTTSinkSurvivesAwkwardRecordsAndAnOutage(t *testing.T) {
 func TestMQTTSourceAndSinkDoNotLoop(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		m, n := startMosquitto(t, ""), startNode(t, "")
-		n.cairn("topic", "create", "both", "--partitions", "1")
-		n.cairn("connect", "create", "in", "--type", "mqtt-source", m.url(), version, "mqtt.topics=#", "topic=both")
+		n.CLI("topic", "create", "both", "--partitions", "1")
+		n.CLI("connect", "create", "in", "--type", "mqtt-source", m.url(), version, "mqtt.topics=#", "topic=both")
 		n.awaitConnectorStatus("in", `"connected":true`)
-		n.cairn("connect", "create", "out", "--type", "mqtt-sink", m.url(), version, "topics=both", "relay="+strconv.FormatBool(version == "mqtt.version=5"))
+		n.CLI("connect", "create", "out", "--type", "mqtt-sink", m.url(), version, "topics=both", "relay="+strconv.FormatBool(version == "mqtt.version=5"))
 		n.produceAll(recordsWith("both", []string{"once"})...)
 		n.awaitConnectorStatus("out", `"skipped_records":1`)
 		if got := recordValues(n.records("both")); len(got) != 2 {
@@ -304,27 +306,27 @@ func writeLoopbackCertificate(t *testing.T, certificateFile, keyFile string) {
 
 func TestMQTTWithTLSAndPassword(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
-		need(t, "mosquitto_passwd", "mosquitto")
-		dir, secure := t.TempDir(), freeAddress(t)
+		harness.Need(t, "mosquitto_passwd", "mosquitto")
+		dir, secure := t.TempDir(), harness.Address(t)
 		certificate, key, passwords := filepath.Join(dir, "certificate"), filepath.Join(dir, "key"), filepath.Join(dir, "passwords")
 		writeLoopbackCertificate(t, certificate, key)
-		run(t, "mosquitto_passwd", "-c", "-b", passwords, "cairn", "s3cret-right")
+		harness.Output(t, "", "mosquitto_passwd", "-c", "-b", passwords, "cairn", "s3cret-right")
 		_, port, _ := net.SplitHostPort(secure)
 		m := startMosquitto(t, fmt.Sprintf("listener %s 127.0.0.1\npassword_file %s\ncafile %s\ncertfile %[3]s\nkeyfile %s\nrequire_certificate true", port, passwords, certificate, key))
 		n := startNode(t, "")
 		base := []string{"c", "--type", "mqtt-source", "url=mqtts://" + secure, version, "mqtt.topics=a", "topic=in", "username=cairn"}
 		files := []string{"--from-file", "ssl.truststore.certificates=" + certificate, "--from-file", "ssl.keystore.certificate.chain=" + certificate, "--from-file", "ssl.keystore.key=" + key}
-		if out, err := n.try(slices.Concat([]string{"connect", "test"}, base)...); err == nil || !strings.Contains(out, "ssl.truststore") {
-			t.Errorf("without the CA: %s", out)
+		if out, err := n.TryCLI("", slices.Concat([]string{"connect", "test"}, base)...); err == nil || !strings.Contains(out+harness.Stderr(err), "ssl.truststore") {
+			t.Errorf("without the CA: %s%v", out, err)
 		}
-		n.cairn(slices.Concat([]string{"connect", "create"}, base, files, []string{"password=s3cret-wrong"})...)
+		n.CLI(slices.Concat([]string{"connect", "create"}, base, files, []string{"password=s3cret-wrong"})...)
 		n.awaitConnectorStatus("c", "refused the connection")
-		n.cairn("connect", "update", "c", "password=s3cret-right")
+		n.CLI("connect", "update", "c", "password=s3cret-right")
 		n.awaitConnectorStatus("c", `"connected":true`)
-		shown := n.cairn("connect", "test", "c") + n.cairn("connect", "config", "c") + n.cairn("connect", "status")
+		shown := n.printed("connect", "test", "c") + n.printed("connect", "config", "c") + n.printed("connect", "status")
 		m.publish("", "-t", "a", "-m", "secure")
 		n.await("in", func(all []*kgo.Record) bool { return len(all) == 1 })
-		log, _ := os.ReadFile(filepath.Join(n.dir, "cairn.log"))
+		log, _ := os.ReadFile(n.Log)
 		if shown += string(log); strings.Contains(shown, "s3cret") || strings.Contains(shown, "PRIVATE KEY") {
 			t.Errorf("a secret is visible:\n%s", shown)
 		}

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,44 +21,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 // site is a cluster of three nodes whose topic "in" an uplink forwards to a central node.
 type site struct {
+	*harness.Cluster
 	t       testing.TB
-	nodes   []*node
 	central *node
 	client  *kgo.Client
 	sent    int
 }
 
-// startSite starts a site. Its nodes run the given binaries.
-func startSite(t testing.TB, binaries ...string) *site {
+// startSite starts a site. Nodes 2 and 3 run the given binary.
+func startSite(t testing.TB, binary string) *site {
 	t.Helper()
-	s, dir := &site{t: t, central: startNode(t, "")}, t.TempDir()
-	boxes, err := box.Join(binary, dir, len(binaries))
-	var seeds []string
-	for i, b := range boxes {
-		n := &node{Box: b, t: t, dir: filepath.Dir(b.Data())}
-		t.Cleanup(func() { n.kill(); showOnFailure(t, filepath.Join(n.dir, "cairn.log")) })
-		b.Use(binaries[i])
-		s.nodes, seeds, err = append(s.nodes, n), append(seeds, b.Kafka), errors.Join(err, b.Spawn())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.client = s.nodes[0].kafka(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	eventually(t, "the topic on all nodes", func() error {
+	cfg := harness.Config{Nodes: 3, Binary: binary, Remote: true}
+	s := &site{Cluster: harness.NewCluster(t, cfg), t: t, central: startNode(t, "")}
+	s.Nodes[0].Use(harness.Binary(t))
+	s.Start()
+	s.client = s.Kafka(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	harness.Eventually(t, "the topic on all nodes", func() error {
 		_, err := kadm.NewClient(s.client).CreateTopic(context.Background(), 3, 3, nil, "in")
 		if err != nil && strings.Contains(err.Error(), "ALREADY_EXISTS") {
 			return nil
 		}
 		return err
 	})
-	eventually(t, "the uplink", func() error {
-		out, err := s.nodes[0].try("connect", "create", "up", "--type", "uplink", "bootstrap.servers="+s.central.Kafka, "topics=in", "site=s", "linger.ms=0")
-		if strings.Contains(out, "already exists") {
+	harness.Eventually(t, "the uplink", func() error {
+		_, err := s.Nodes[0].TryCLI("", "connect", "create", "up", "--type", "uplink", "bootstrap.servers="+s.central.Kafka, "topics=in", "site=s", "linger.ms=0")
+		if strings.Contains(harness.Stderr(err), "already exists") {
 			return nil
 		}
 		return err
@@ -70,8 +61,7 @@ func startSite(t testing.TB, binaries ...string) *site {
 // send produces the next numbers, one to each partition.
 func (s *site) send() {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx := harness.Context(s.t)
 	for partition := range int32(3) {
 		if err := s.client.ProduceSync(ctx, &kgo.Record{Partition: partition, Value: []byte(strconv.Itoa(s.sent))}).FirstErr(); err != nil {
 			s.t.Fatal(err)
@@ -96,10 +86,10 @@ func (s *site) verify() {
 }
 
 // owner waits until a node other than the given one runs the uplink.
-func (s *site) owner(except *node) (owner *node) {
+func (s *site) owner(except *harness.Node) (owner *harness.Node) {
 	s.t.Helper()
-	eventually(s.t, "a node that runs the uplink", func() error {
-		for _, n := range s.nodes {
+	harness.Promptly(s.t, 50*time.Millisecond, "a node that runs the uplink", func() error {
+		for _, n := range s.Nodes {
 			if n == except {
 				continue
 			}
@@ -128,13 +118,13 @@ func (s *site) failOver(signal syscall.Signal) time.Duration {
 	if signal == syscall.SIGSTOP {
 		_ = syscall.Kill(owner.PID(), syscall.SIGCONT) // it has just received a signal
 	} else {
-		owner.kill()
-		owner.start()
+		owner.Kill()
+		s.Start(owner)
 	}
 	s.send()
 	s.verify()
-	eventually(s.t, "the node's return", func() error {
-		out, err := owner.try("doctor")
+	harness.Eventually(s.t, "the node's return", func() error {
+		out, err := owner.TryCLI("", "doctor")
 		if err == nil && !strings.Contains(out, "1 connector runs") || strings.Contains(out, "connectors do not run") {
 			err = errors.New(out)
 		}
@@ -144,7 +134,7 @@ func (s *site) failOver(signal syscall.Signal) time.Duration {
 }
 
 func TestRuntimeFailsOver(t *testing.T) {
-	s := startSite(t, binary, binary, binary)
+	s := startSite(t, harness.Binary(t))
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGTERM} {
 		t.Logf("%v: %v", signal, s.failOver(signal))
 	}
@@ -152,7 +142,7 @@ func TestRuntimeFailsOver(t *testing.T) {
 
 // BenchmarkRuntimeFailover reports the time from a fault until another node runs the task.
 func BenchmarkRuntimeFailover(b *testing.B) {
-	s := startSite(b, binary, binary, binary)
+	s := startSite(b, harness.Binary(b))
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		b.Run(strings.Fields(signal.String())[0], func(b *testing.B) {
 			var times []time.Duration
@@ -168,37 +158,33 @@ func BenchmarkRuntimeFailover(b *testing.B) {
 }
 
 func TestRuntimeDuringARollingUpgrade(t *testing.T) {
-	_ = os.Unsetenv("CAIRN_BINARY") // the release would refuse it as an unknown setting
-	released := filepath.Join(t.TempDir(), "cairn")
-	run(t, "../check/build-commit", "1fd5b15", released)
-	s := startSite(t, binary, released, released)
+	released := harness.ReleasedBinary(t, "1fd5b15")
+	s := startSite(t, released)
 	s.send()
 	s.verify()
-	eventually(t, "the doctor to name the older nodes", func() error {
-		if out, _ := s.nodes[0].try("doctor"); !strings.Contains(out, "connectors do not run on nodes 2, 3") {
+	harness.Eventually(t, "the doctor to name the older nodes", func() error {
+		if out, _ := s.Nodes[0].TryCLI("", "doctor"); !strings.Contains(out, "connectors do not run on nodes 2, 3") {
 			return errors.New(out)
 		}
 		return nil
 	})
 	// The older nodes would serve a transform's state and the models to users with wildcard ACLs.
-	s.nodes[0].cairn("topic", "create", "readings")
+	s.Nodes[0].CLI("topic", "create", "readings")
 	for _, args := range [][]string{
 		{"transform", "create", "copy", "--from", "readings", "--to", "copies", "--jq", "."},
 		{"model", "upload", "m", "../../engine/internal/services/transform/onnx/testdata/ridge.onnx"},
 	} {
-		eventually(t, "a refusal that names an older node", func() error {
-			if out, err := s.nodes[0].try(args...); !strings.Contains(fmt.Sprint(out, err), "upgrade node") {
+		harness.Eventually(t, "a refusal that names an older node", func() error {
+			if out, err := s.Nodes[0].TryCLI("", args...); !strings.Contains(fmt.Sprint(out, err), "upgrade node") {
 				return fmt.Errorf("%s gives %q and %w", args, out, err)
 			}
 			return nil
 		})
 	}
-	for _, n := range s.nodes[1:] {
-		if err := n.Stop(patience); err != nil {
-			t.Fatal(err)
-		}
-		n.Use(binary)
-		n.start()
+	for _, n := range s.Nodes[1:] {
+		s.Stop(n)
+		n.Use(harness.Binary(t))
+		s.Start(n)
 		s.send()
 	}
 	s.failOver(syscall.SIGKILL)
@@ -211,7 +197,7 @@ func TestRuntimeWritesNothingWhileIdle(t *testing.T) {
 	t.Cleanup(web.Close)
 	n := startNode(t, fmt.Sprintf("[connector.up]\ntype = 'uplink'\nbootstrap.servers = '%s'\ntopics = 'in'\nsite = 's'\n"+
 		"[connector.web]\ntype = 'http-sink'\nurl = '%s'\ntopics = 'in'\n", central.Kafka, web.URL))
-	n.cairn("produce", "in", "first")
+	n.CLI("produce", "in", "first")
 	central.await("s.in", func(all []*kgo.Record) bool { return len(all) > 0 })
 	var last map[string]string
 	for began, since := time.Now(), time.Now(); time.Since(since) < quiet; time.Sleep(time.Second) {
@@ -219,13 +205,13 @@ func TestRuntimeWritesNothingWhileIdle(t *testing.T) {
 		if maps.Equal(now, last) {
 			continue
 		}
-		if time.Since(began) > 2*patience {
+		if time.Since(began) > 2*harness.Timeout {
 			maps.DeleteFunc(last, func(name, was string) bool { return now[name] == was })
 			t.Fatalf("the idle node keeps writing, last to %v", slices.Collect(maps.Keys(last)))
 		}
 		last, since = now, time.Now()
 	}
-	if out := n.cairn("doctor"); !strings.Contains(out, "2 connectors run") {
+	if out := n.CLI("doctor"); !strings.Contains(out, "2 connectors run") {
 		t.Fatal(out)
 	}
 }

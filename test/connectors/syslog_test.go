@@ -13,24 +13,26 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/test/harness"
 	"cairn/test/nodes/process"
 )
 
 func needRsyslog(t testing.TB, modules ...string) {
-	need(t, "/usr/sbin/rsyslogd", "rsyslog")
+	harness.Need(t, "/usr/sbin/rsyslogd", "rsyslog")
 	arch := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
 	for _, m := range modules {
 		debian := map[string]string{"omrelp": "rsyslog-relp", "lmnsd_gtls": "rsyslog-gnutls", "omkafka": "rsyslog-kafka"}[m]
-		need(t, "/usr/lib/"+arch+"-linux-gnu/rsyslog/"+m+".so", debian)
+		harness.Need(t, "/usr/lib/"+arch+"-linux-gnu/rsyslog/"+m+".so", debian)
 	}
 }
 
 // startRsyslog runs an rsyslog that passes what it receives on a TCP port to the given actions.
 func startRsyslog(t testing.TB, global, actions string) (p *process.Process, address string) {
-	dir, address := t.TempDir(), freeAddress(t)
+	dir, address := t.TempDir(), harness.Address(t)
 	host, port, _ := net.SplitHostPort(address)
 	config := filepath.Join(dir, "rsyslog.conf")
 	write(t, config, fmt.Sprintf(`global(workDirectory=%q %s)
@@ -38,7 +40,7 @@ module(load="imptcp")
 input(type="imptcp" address=%q port=%q ruleset="forward")
 %s
 `, dir, global, host, port, actions))
-	p = spawn(t, dir, "/usr/sbin/rsyslogd", "-n", "-f", config, "-i", filepath.Join(dir, "pid"))
+	p = harness.Spawn(t, "/usr/sbin/rsyslogd", "-n", "-f", config, "-i", filepath.Join(dir, "pid"))
 	awaitPort(t, address)
 	return p, address
 }
@@ -100,7 +102,7 @@ func checkNumbers(t *testing.T, all []*kgo.Record, total int) (repeats int) {
 }
 
 func syslogNode(t testing.TB, settings string) (n *node, host, port string) {
-	address := freeAddress(t)
+	address := harness.Address(t)
 	n = startNode(t, fmt.Sprintf("[connector.in]\ntype = \"syslog\"\nlisten = %q\ntopic = \"logs\"\n%s", address, settings))
 	awaitPort(t, address)
 	host, port, _ = net.SplitHostPort(address)
@@ -119,8 +121,8 @@ ruleset(name="forward" queue.type="linkedList" queue.size="100000") {
 	for i := range kills {
 		sender.Write(numbered(i*each, (i+1)*each))
 		n.await("logs", hasNumber(i*each+each/4)) // most of them are still in flight
-		n.kill()
-		n.start()
+		n.Cluster.Kill()
+		n.Cluster.Start()
 	}
 	all := n.await("logs", hasNumber(kills*each-1))
 	t.Logf("%d messages were repeated", checkNumbers(t, all, kills*each))
@@ -133,13 +135,13 @@ ruleset(name="forward" queue.type="linkedList" queue.size="100000") {
 // so only the messages that follow the reconnection are checked.
 func TestRsyslogOverEachProtocol(t *testing.T) {
 	needRsyslog(t, "omrelp", "lmnsd_gtls")
-	need(t, "openssl", "openssl")
+	harness.Need(t, "openssl", "openssl")
 	dir := t.TempDir()
 	certificate, key := filepath.Join(dir, "certificate.pem"), filepath.Join(dir, "key.pem")
-	run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=edge.test",
+	harness.Output(t, "", "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=edge.test",
 		"-addext", "subjectAltName=DNS:edge.test", "-keyout", key, "-out", certificate)
 	both := filepath.Join(dir, "both.pem")
-	write(t, both, run(t, "cat", key, certificate))
+	write(t, both, harness.Output(t, "", "cat", key, certificate))
 	n, host, port := syslogNode(t, fmt.Sprintf("protocols = \"udp,tcp,tls,relp-tls\"\n\"ssl.keystore.location\" = %q\n\"ssl.truststore.location\" = %q\n\"ssl.client.auth\" = \"required\"\n", both, certificate))
 	actions := map[string]string{
 		"udp":     `type="omfwd" protocol="udp"`,
@@ -156,26 +158,26 @@ func TestRsyslogOverEachProtocol(t *testing.T) {
 	sender := dial(t, "tcp", address)
 	for _, round := range []string{"before", "after"} {
 		for name := range actions {
-			eventually(t, "a message over "+name, func() error {
+			harness.Eventually(t, "a message over "+name, func() error {
 				fmt.Fprintf(sender, "<11>Mar 14 08:00:01 %s pump[7]: %s the kill\n", name, round)
-				out, err := n.try("logs", "logs", "--host", name, "--severity", "err", "--grep", round)
+				out, err := n.TryCLI("", "logs", "logs", "--host", name, "--severity", "err", "--grep", round)
 				if err == nil && !strings.Contains(out, name+" err pump[7]: "+round) && !strings.Contains(out, name+" err pump[7]:  "+round) {
 					err = fmt.Errorf("cairn logs prints %q", out)
 				}
 				return err
 			})
 		}
-		n.kill()
-		n.start()
+		n.Cluster.Kill()
+		n.Cluster.Start()
 	}
 }
 
 func TestLoggerAndBadInput(t *testing.T) {
-	need(t, "logger", "bsdutils")
+	harness.Need(t, "logger", "bsdutils")
 	n, host, port := syslogNode(t, "")
 	variants := []string{"--udp", "--udp --rfc3164", "--tcp", "--tcp --rfc3164", "--tcp --octet-count", `--tcp --sd-id=pump@1 --sd-param=valve="3" --msgid=M1`}
 	for _, flags := range variants {
-		run(t, append(append([]string{"logger", "--server", host, "--port", port, "--tag=pump", "--priority=local3.err", "--id=7"}, strings.Fields(flags)...), "--", "zu heiß "+flags)...)
+		harness.Output(t, "", append(append([]string{"logger", "--server", host, "--port", port, "--tag=pump", "--priority=local3.err", "--id=7"}, strings.Fields(flags)...), "--", "zu heiß "+flags)...)
 	}
 	hostname, _ := os.Hostname()
 	for _, r := range n.await("logs", func(all []*kgo.Record) bool { return len(all) == len(variants) }) {
@@ -209,7 +211,7 @@ func TestLoggerAndBadInput(t *testing.T) {
 	if letters := n.records("_dead_letters"); len(letters) != 1 || string(letters[0].Value) != "2 syslog 1 too long\n" {
 		t.Errorf("%d dead letters", len(letters))
 	}
-	if log, _ := os.ReadFile(filepath.Join(n.dir, "cairn.log")); bytes.Count(log, []byte("connector has started")) != 1 {
+	if log, _ := os.ReadFile(n.Log); bytes.Count(log, []byte("connector has started")) != 1 {
 		t.Error("the task has restarted")
 	}
 }
@@ -235,7 +237,7 @@ func BenchmarkSyslogCPU(b *testing.B) {
 	needRsyslog(b, "omkafka")
 	direct, host, port := syslogNode(b, "")
 	broker := startNode(b, "")
-	broker.cairn("topic", "create", "logs")
+	broker.CLI("topic", "create", "logs")
 	rsyslog, address := startRsyslog(b, "", fmt.Sprintf(`module(load="omkafka")
 template(name="raw" type="string" string="%%rawmsg%%")
 ruleset(name="forward" queue.type="fixedArray" queue.size="1000000" queue.dequeueBatchSize="1024") {
@@ -249,8 +251,8 @@ ruleset(name="forward" queue.type="fixedArray" queue.size="1000000" queue.dequeu
 		pids   []int
 		ticks  int
 	}{
-		{"connector", dial(b, "tcp", net.JoinHostPort(host, port)), direct.kafka(), []int{direct.PID()}, 0},
-		{"rsyslog", dial(b, "tcp", address), broker.kafka(), []int{rsyslog.PID(), broker.PID()}, 0},
+		{"connector", dial(b, "tcp", net.JoinHostPort(host, port)), direct.Cluster.Kafka(), []int{direct.PID()}, 0},
+		{"rsyslog", dial(b, "tcp", address), broker.Cluster.Kafka(), []int{rsyslog.PID(), broker.PID()}, 0},
 	}
 	const each = 200_000
 	messages, rounds := numbered(0, each), 0
@@ -260,7 +262,7 @@ ruleset(name="forward" queue.type="fixedArray" queue.size="1000000" queue.dequeu
 			s := &sides[i]
 			before := cpuTicks(b, s.pids...)
 			s.sender.Write(messages)
-			eventually(b, s.name, func() error {
+			harness.Promptly(b, 50*time.Millisecond, s.name, func() error {
 				if n := count(s.client, "logs"); n != rounds*each {
 					return fmt.Errorf("%d of %d records", n, rounds*each)
 				}

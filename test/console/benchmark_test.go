@@ -17,6 +17,8 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 var benchmark = flag.Bool("console.benchmark", false, "measure the pages and a search on a large cluster; needs 6 GB of disk space")
@@ -55,7 +57,7 @@ func TestBenchmarkPages(t *testing.T) {
 
 func (c *cluster) client(id int, options ...kgo.Opt) *kgo.Client {
 	client, err := c.kafka(id, options...)
-	c.must(err)
+	harness.Must(c.t, err)
 	return client
 }
 
@@ -67,7 +69,7 @@ func (c *cluster) produceLargeTopic() {
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Second), kgo.MaxBufferedRecords(30_000))
 	defer client.Close()
 	_, err := kadm.NewClient(client).CreateTopic(ctx, members, 1, nil, largeTopic)
-	c.must(err)
+	harness.Must(c.t, err)
 	var failure atomic.Pointer[error]
 	done := func(_ *kgo.Record, err error) {
 		if err != nil {
@@ -84,19 +86,19 @@ func (c *cluster) produceLargeTopic() {
 		at := first.Add(24 * time.Hour / largeRecords * time.Duration(i))
 		client.Produce(ctx, &kgo.Record{Partition: int32(i % members), Timestamp: at, Value: value}, done)
 	}
-	c.must(client.Flush(ctx))
+	harness.Must(c.t, client.Flush(ctx))
 	if err := failure.Load(); err != nil {
-		c.must(*err)
+		harness.Must(c.t, *err)
 	}
 }
 
 // measureSearch reports how much a search adds to the anonymous memory of a restarted node 1. Unlike the
 // console, it neither pauses nor truncates values.
 func (c *cluster) measureSearch(name, query string, matches int) {
-	c.must(errors.Join(c.nodes[0].Stop(patience), c.start(1), c.awaitWhole()))
-	c.must(c.await("the topic is readable", func() error {
+	harness.Must(c.t, errors.Join(c.Nodes[0].Stop(harness.Timeout), c.start(1), c.awaitWhole()))
+	harness.Eventually(c.t, "the topic is readable", func() error {
 		return c.call(1, "GET", "/topics/"+largeTopic+"/records?to_offset=0", nil, nil)
-	}))
+	})
 	before := c.procValue(1, "status", "RssAnon")
 	peak, stop := before, make(chan struct{})
 	var watching sync.WaitGroup
@@ -117,7 +119,7 @@ func (c *cluster) measureSearch(name, query string, matches int) {
 			Next    string
 			Scanned int64 `json:"scanned_bytes,string"`
 		}
-		c.must(c.call(1, "GET", "/topics/"+largeTopic+"/records?"+query+after, nil, &page))
+		harness.Must(c.t, c.call(1, "GET", "/topics/"+largeTopic+"/records?"+query+after, nil, &page))
 		if found, scanned, after = found+len(page.Items), scanned+page.Scanned, "&after="+page.Next; page.Next == "" {
 			break
 		}
@@ -132,7 +134,7 @@ func (c *cluster) measureSearch(name, query string, matches int) {
 
 // procValue returns a number from one of a node's files in /proc, or 0.
 func (c *cluster) procValue(id int, file, name string) int64 {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", c.nodes[id-1].PID(), file))
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", c.Nodes[id-1].PID(), file))
 	_, rest, _ := strings.Cut(string(text), "\n"+name+":")
 	var n int64
 	_, _ = fmt.Sscan(rest, &n)
@@ -141,17 +143,17 @@ func (c *cluster) procValue(id int, file, name string) int64 {
 
 func (c *cluster) createTopicsAndGroups() {
 	admin := kadm.NewClient(c.client(1))
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+	admin.SetTimeoutMillis(int32(harness.Timeout.Milliseconds()))
 	for first := 0; first < manyTopics; first += 100 {
 		var names []string
 		for i := range 100 {
 			names = append(names, "topic-"+strconv.Itoa(first+i))
 		}
 		created, err := admin.CreateTopics(c.t.Context(), 1, members, nil, names...)
-		c.must(errors.Join(err, created.Error()))
+		harness.Must(c.t, errors.Join(err, created.Error()))
 	}
 	c.createGroups(admin, manyGroups, largeTopic, members)
-	c.must(c.await("all topics have leaders", func() error {
+	harness.Eventually(c.t, "all topics have leaders", func() error {
 		var page struct{ Items []struct{ Records *string } }
 		err := c.call(1, "GET", "/topics?limit=1000&filter=topic-", nil, &page)
 		for _, t := range page.Items {
@@ -160,7 +162,7 @@ func (c *cluster) createTopicsAndGroups() {
 			}
 		}
 		return err
-	}))
+	})
 }
 
 func (c *cluster) createGroups(admin *kadm.Client, count int, topic string, partitions int32) {
@@ -169,24 +171,24 @@ func (c *cluster) createGroups(admin *kadm.Client, count int, topic string, part
 		for p := range partitions {
 			offsets.AddOffset(topic, p, int64(i), -1)
 		}
-		c.must(c.await("a group commits", func() error { return admin.CommitAllOffsets(c.t.Context(), "group-"+strconv.Itoa(i), offsets) }))
+		harness.Eventually(c.t, "a group commits", func() error { return admin.CommitAllOffsets(c.t.Context(), "group-"+strconv.Itoa(i), offsets) })
 	}
 }
 
 func (c *cluster) createZnodes() {
-	conn, _, err := zk.Connect([]string{c.nodes[0].ZooKeeper}, time.Minute, zk.WithLogInfo(false))
-	c.must(err)
+	conn, _, err := zk.Connect([]string{c.Nodes[0].ZooKeeper}, time.Minute, zk.WithLogInfo(false))
+	harness.Must(c.t, err)
 	defer conn.Close()
 	open := zk.WorldACL(zk.PermAll)
 	_, err = conn.Create("/many", nil, 0, open)
-	c.must(err)
+	harness.Must(c.t, err)
 	for first := 0; first < manyZnodes; first += 1000 {
 		var creates []any
 		for i := range 1000 {
 			creates = append(creates, &zk.CreateRequest{Path: fmt.Sprintf("/many/child-%06d", first+i), Data: []byte("data"), Acl: open})
 		}
 		_, err = conn.Multi(creates...)
-		c.must(err)
+		harness.Must(c.t, err)
 	}
 }
 
@@ -194,16 +196,16 @@ func (c *cluster) createZnodes() {
 // what that otherwise idle node writes and computes in two minutes.
 func TestBenchmarkHistory(t *testing.T) {
 	c := startBenchmark(t)
-	c.must(c.start(standalone))
+	harness.Must(c.t, c.start(standalone))
 	client := c.client(standalone)
 	admin := kadm.NewClient(client)
 	_, err := admin.CreateTopic(t.Context(), 1, 1, nil, "read")
-	c.must(err)
+	harness.Must(c.t, err)
 	c.createGroups(admin, 1100, "read", 1)
 	client.Close()
 	usage := func() (written, cpu int64) {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.nodes[standalone-1].PID()))
-		c.must(err)
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.Nodes[standalone-1].PID()))
+		harness.Must(c.t, err)
 		for _, ticks := range strings.Fields(string(text))[13:15] { // utime and stime, in hundredths of a second
 			n, _ := strconv.ParseInt(ticks, 10, 64)
 			cpu += n

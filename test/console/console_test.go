@@ -17,13 +17,14 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 var (
-	binaryPath = flag.String("console.binary", "", "the cairn binary to test; by default it is built")
-	pattern    = flag.String("console.run", "", "run only the browser tests whose names match this regular expression")
-	shots      = flag.String("console.shots", "", "an absolute directory for screenshots: desktop and phone, light and dark")
-	fresh      = flag.Bool("console.fresh", false, "give the browser the bundle in the source tree instead of the binary's")
+	pattern = flag.String("console.run", "", "run only the browser tests whose names match this regular expression")
+	shots   = flag.String("console.shots", "", "an absolute directory for screenshots: desktop and phone, light and dark")
+	fresh   = flag.Bool("console.fresh", false, "give the browser the bundle in the source tree instead of the binary's")
 )
 
 // subPath is where the reverse proxy serves node 1.
@@ -35,10 +36,10 @@ type control func(c *cluster, body []byte) (any, error)
 // controls holds the control server's routes, by path.
 var controls = map[string]control{
 	"/start":   onNode((*cluster).start),
-	"/kill":    onNode(func(c *cluster, id int) error { c.nodes[id-1].Kill(); return nil }),
+	"/kill":    onNode(func(c *cluster, id int) error { c.Nodes[id-1].Kill(); return nil }),
 	"/whole":   func(c *cluster, _ []byte) (any, error) { return nil, c.awaitWhole() },
 	"/spare":   func(c *cluster, _ []byte) (any, error) { return nil, c.startSpare() },
-	"/address": func(c *cluster, _ []byte) (any, error) { return c.freeAddress(), nil },
+	"/address": func(c *cluster, _ []byte) (any, error) { return harness.Address(c.t), nil },
 }
 
 func onNode(do func(c *cluster, id int) error) control {
@@ -51,31 +52,30 @@ func onNode(do func(c *cluster, id int) error) control {
 	}
 }
 
+func TestMain(m *testing.M) { harness.Main(m, harness.Tool{Command: "chromium", Package: "chromium"}) }
+
 func TestConsole(t *testing.T) {
 	runBrowser(startCluster(t), *pattern)
 }
 
 // runBrowser runs the browser tests whose names match a regular expression.
 func runBrowser(c *cluster, pattern string) {
-	if out, err := exec.Command("../check/need", "chromium", "chromium").CombinedOutput(); err != nil {
-		c.t.Fatalf("%v\n%s", err, out)
-	}
 	chromium, err := exec.LookPath("chromium")
-	c.must(err)
+	harness.Must(c.t, err)
 	var nodes []string
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		nodes = append(nodes, "http://"+n.HTTP)
 	}
 	environment, err := json.Marshal(map[string]any{
-		"chromium": chromium, "nodes": nodes, "control": serveControls(c), "proxy": serveProxy(c) + subPath, "password": password,
+		"chromium": chromium, "nodes": nodes, "control": serveControls(c), "proxy": serveProxy(c) + subPath, "password": harness.Password,
 		"pattern": pattern, "shots": *shots, "fresh": *fresh,
 	})
-	c.must(err)
+	harness.Must(c.t, err)
 	tests := exec.Command("../check/console", "e2e")
 	tests.Env = append(os.Environ(), "CAIRN_CONSOLE_TEST="+string(environment))
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stdout
 	tests.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	c.must(tests.Run())
+	harness.Must(c.t, tests.Run())
 }
 
 func serveControls(c *cluster) (address string) {
@@ -102,7 +102,7 @@ func serveControls(c *cluster) (address string) {
 
 // serveProxy serves node 1 below subPath, and nothing elsewhere. It does not rewrite responses.
 func serveProxy(c *cluster) (address string) {
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].HTTP})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.Nodes[0].HTTP})
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // browsers cancel requests
 	server := httptest.NewServer(http.StripPrefix(subPath, proxy))
 	c.t.Cleanup(server.Close)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // kafkaArguments are the arguments of the controls that act as Kafka clients.
@@ -29,16 +31,14 @@ func init() {
 			if err := json.Unmarshal(body, &a); err != nil {
 				return nil, err
 			}
-			ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-			defer cancel()
-			return nil, do(ctx, c, a)
+			return nil, do(harness.Context(c.t), c, a)
 		}
 	}
 }
 
 // kafka returns a client of a node's Kafka port, which is closed at the end of the test.
 func (c *cluster) kafka(id int, options ...kgo.Opt) (*kgo.Client, error) {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.nodes[id-1].Kafka), kgo.MetadataMinAge(100*time.Millisecond))...)
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Nodes[id-1].Kafka), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err == nil {
 		c.t.Cleanup(client.Close)
 	}
@@ -61,7 +61,7 @@ func beginTransaction(ctx context.Context, c *cluster, a kafkaArguments) error {
 	if err != nil {
 		return err
 	}
-	if err := c.await("a transaction begins", client.BeginTransaction); err != nil {
+	if err := harness.Wait("a transaction begins", client.BeginTransaction); err != nil {
 		return err
 	}
 	return client.ProduceSync(ctx, &kgo.Record{Topic: a.Topic, Value: []byte("undecided")}).FirstErr()
@@ -84,7 +84,7 @@ func produceHaystack(ctx context.Context, c *cluster, a kafkaArguments) error {
 
 // awaitLagSample waits until node 2 has sampled a group's lag.
 func awaitLagSample(_ context.Context, c *cluster, a kafkaArguments) error {
-	return c.await("the lag is sampled", func() error {
+	return harness.Wait("the lag is sampled", func() error {
 		var history struct{ Topics []struct{ Values []*float64 } }
 		if err := c.call(2, "GET", "/groups/"+url.PathEscape(a.Group)+"/lag", nil, &history); err != nil {
 			return err

@@ -3,7 +3,6 @@
 package corruption
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"maps"
@@ -23,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"cairn/platform/vfs"
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 var (
@@ -53,30 +52,30 @@ func TestScrubRepairsRandomFlips(t *testing.T) {
 		c.write(w, r)
 		c.check(w)
 		// One node is down during the flips in two rounds of three: stopped, or killed.
-		down := c.nodes[r.IntN(3)]
+		down := c.Nodes[r.IntN(3)]
 		switch round % 3 {
 		case 1:
-			c.must(down.Stop(patience))
+			c.Stop(down)
 		case 2:
-			down.Kill()
+			c.Kill(down)
 		}
 		hit := map[string]bool{}
 		for range 10 {
-			types[c.flip(c.nodes[r.IntN(3)], r, types, hit)]++
+			types[c.flip(c.Nodes[r.IntN(3)], r, types, hit)]++
 		}
 		if !down.Running() {
-			c.must(down.Start(c.context()))
+			c.Start(down)
 		}
-		c.eventually("all nodes take part in scrubs", func() bool {
-			out, _ := c.command("scrub", "--status", "--json")
-			return bytes.Count(out, []byte(`"passes"`)) == 3 && !bytes.Contains(out, []byte(`"error"`))
+		harness.Until(c.t, "all nodes take part in scrubs", func() bool {
+			out, _ := c.Any().TryCLI("", "scrub", "--status", "--json")
+			return strings.Count(out, `"passes"`) == 3 && !strings.Contains(out, `"error"`)
 		})
-		out, err := c.command("scrub")
+		out, err := c.Any().TryCLI("", "scrub")
 		if err != nil {
 			t.Fatalf("round %d: cairn scrub: %v\n%s", round, err, out)
 		}
-		repairs += bytes.Count(out, []byte("repaired corruption"))
-		if again, err := c.command("scrub"); err != nil || !bytes.Contains(again, []byte("no corruption found")) {
+		repairs += strings.Count(out, "repaired corruption")
+		if again, err := c.Any().TryCLI("", "scrub"); err != nil || !strings.Contains(again, "no corruption found") {
 			t.Fatalf("round %d: the second scrub: %v\n%s\nthe first:\n%s", round, err, again, out)
 		}
 		c.check(w)
@@ -93,9 +92,9 @@ var numbered = regexp.MustCompile(`^[0-9a-f-]{16,}`)
 
 // flip inverts a random bit. A third of the flips hit segments, and the others the type of file that
 // has had the fewest. It returns the type.
-func (c *cluster) flip(n *box.Box, r *rand.Rand, types map[string]int, hit map[string]bool) string {
+func (c *cluster) flip(n *harness.Node, r *rand.Rand, types map[string]int, hit map[string]bool) string {
 	files, err := vfs.Files(vfs.OS(), n.Data())
-	c.must(err)
+	harness.Must(c.t, err)
 	byType := map[string][]vfs.Info{}
 	for _, f := range files {
 		kind := numbered.ReplaceAllString(filepath.Base(f.Name), "")
@@ -116,27 +115,27 @@ func (c *cluster) flip(n *box.Box, r *rand.Rand, types map[string]int, hit map[s
 	if err := vfs.FlipBit(vfs.OS(), f.Name, position, bit); err != nil {
 		return c.flip(n, r, types, hit) // the node has removed or cut the file meanwhile
 	}
-	c.t.Logf("bit %d of byte %d of %s", bit, position, strings.TrimPrefix(f.Name, filepath.Dir(filepath.Dir(n.Data()))))
+	c.t.Logf("bit %d of byte %d of %s on node %d", bit, position, strings.TrimPrefix(f.Name, n.Data()), n.ID)
 	return kind
 }
 
 // write adds transactions, of which a third are aborted, keyed records, a group's offset and znodes.
 func (c *cluster) write(w *written, r *rand.Rand) {
-	ctx := c.context()
+	ctx := harness.Context(c.t)
 	transactional, plain := c.client(kgo.TransactionalID("writer"), kgo.ProducerLinger(0)), c.client(kgo.ProducerLinger(0))
 	defer transactional.Close()
 	defer plain.Close()
 	for range 30 {
-		c.must(transactional.BeginTransaction())
+		harness.Must(c.t, transactional.BeginTransaction())
 		var values []string
 		var records []*kgo.Record
 		for range 1 + r.IntN(10) {
 			values = append(values, fmt.Sprint(r.Uint64(), strings.Repeat("e", r.IntN(5000))))
 			records = append(records, &kgo.Record{Topic: "events", Value: []byte(values[len(values)-1])})
 		}
-		c.must(transactional.ProduceSync(ctx, records...).FirstErr())
+		harness.Must(c.t, transactional.ProduceSync(ctx, records...).FirstErr())
 		commit := r.IntN(3) > 0
-		c.must(transactional.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
+		harness.Must(c.t, transactional.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
 		if commit {
 			w.events = append(w.events, values...)
 		}
@@ -148,24 +147,24 @@ func (c *cluster) write(w *written, r *rand.Rand) {
 			record.Value = nil
 			delete(w.state, key)
 		}
-		c.must(plain.ProduceSync(ctx, record).FirstErr())
+		harness.Must(c.t, plain.ProduceSync(ctx, record).FirstErr())
 	}
 	w.offset++
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("events", 0, w.offset, -1)
-	c.must(kadm.NewClient(plain).CommitAllOffsets(ctx, "readers", offsets))
-	conn := c.zookeeper(c.nodes[0])
+	harness.Must(c.t, kadm.NewClient(plain).CommitAllOffsets(ctx, "readers", offsets))
+	conn := c.zookeeper(c.Nodes[0])
 	defer conn.Close()
 	for range 20 {
 		_, err := conn.Create(fmt.Sprint("/z", w.znodes), fmt.Append(nil, w.znodes), 0, zk.WorldACL(zk.PermAll))
-		c.must(err)
+		harness.Must(c.t, err)
 		w.znodes++
 	}
 }
 
-func (c *cluster) zookeeper(n *box.Box) *zk.Conn {
+func (c *cluster) zookeeper(n *harness.Node) *zk.Conn {
 	conn, _, err := zk.Connect([]string{n.ZooKeeper}, 30*time.Second, zk.WithLogInfo(false))
-	c.must(err)
+	harness.Must(c.t, err)
 	return conn
 }
 
@@ -175,8 +174,8 @@ func (c *cluster) check(w *written) {
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 12) // by the topic's name
 	client := c.client(kgo.MaxVersions(versions))
 	defer client.Close()
-	for i, n := range c.nodes {
-		c.eventually(fmt.Sprintf("node %d has the committed events and the state", i+1), func() bool {
+	for i, n := range c.Nodes {
+		harness.Until(c.t, fmt.Sprintf("node %d has the committed events and the state", i+1), func() bool {
 			var events []string
 			state := map[string]string{}
 			return c.read(client, i+1, "events", func(r *kgo.Record) { events = append(events, string(r.Value)) }) &&
@@ -188,7 +187,7 @@ func (c *cluster) check(w *written) {
 		})
 		conn := c.zookeeper(n)
 		_, err := conn.Sync("/")
-		c.must(err)
+		harness.Must(c.t, err)
 		for z := range w.znodes {
 			if data, _, err := conn.Get(fmt.Sprint("/z", z)); err != nil || string(data) != fmt.Sprint(z) {
 				c.t.Fatalf("node %d has %q in /z%d: %v", i+1, data, z, err)
@@ -196,8 +195,8 @@ func (c *cluster) check(w *written) {
 		}
 		conn.Close()
 	}
-	c.eventually("the group has its offset", func() bool {
-		offsets, err := kadm.NewClient(client).FetchOffsets(c.context(), "readers")
+	harness.Until(c.t, "the group has its offset", func() bool {
+		offsets, err := kadm.NewClient(client).FetchOffsets(harness.Context(c.t), "readers")
 		got, _ := offsets.Lookup("events", 0)
 		return err == nil && got.At == w.offset
 	})
@@ -212,13 +211,13 @@ func (c *cluster) read(client *kgo.Client, node int, topic string, each func(*kg
 		req := kmsg.NewPtrFetchRequest()
 		req.IsolationLevel, req.MaxBytes = 1, 1<<20
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-		resp, err := req.RequestWith(c.context(), client.Broker(node))
+		resp, err := req.RequestWith(harness.Context(c.t), client.Broker(node))
 		if err != nil || len(resp.Topics) == 0 || kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode) != nil {
 			return false
 		}
 		opts := kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: topic}
 		got, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-		c.must(got.Err)
+		harness.Must(c.t, got.Err)
 		got.EachRecord(each)
 		if next <= offset {
 			return true

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"cairn/platform/vfs"
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 // journaled is a topic with one partition, whose last records are durable only in its leader's journal.
 type journaled struct {
 	topic   string
-	leader  *box.Box
+	leader  *harness.Node
 	id      int      // of the leader
 	records []string // all that were acknowledged
 	synced  int64    // size of the leader's segment without the journaled records
@@ -55,11 +55,11 @@ func TestDamagedJournals(t *testing.T) {
 func (c *cluster) flipLiveJournal() {
 	j := c.journal("flipped", 3)
 	name, block := c.commitOf(j, journaledRecords/2)
-	c.must(vfs.FlipBit(vfs.OS(), name, block+100, 3))
-	if out, err := c.command("scrub"); err != nil || !bytes.Contains(out, []byte("repaired corruption in "+name)) {
+	harness.Must(c.t, vfs.FlipBit(vfs.OS(), name, block+100, 3))
+	if out, err := c.Any().TryCLI("", "scrub"); err != nil || !strings.Contains(out, "repaired corruption in "+name) {
 		c.t.Fatalf("cairn scrub: %v\n%s", err, out)
 	}
-	if out, err := c.command("scrub"); err != nil || !bytes.Contains(out, []byte("no corruption found")) {
+	if out, err := c.Any().TryCLI("", "scrub"); err != nil || !strings.Contains(out, "no corruption found") {
 		c.t.Fatalf("the second scrub: %v\n%s", err, out)
 	}
 	c.hasRecords(j, j.records, 1, 2, 3)
@@ -69,17 +69,10 @@ func (c *cluster) flipLiveJournal() {
 func (c *cluster) loseLeadersJournal() {
 	j := c.journal("shortened", 3)
 	name, _ := c.commitOf(j, 0)
-	for _, n := range c.nodes {
-		n.Kill()
-	}
+	c.Kill()
 	c.dropPageCache(j)
-	c.must(os.Remove(name))
-	for _, n := range c.nodes {
-		c.must(n.Spawn())
-	}
-	for _, n := range c.nodes {
-		c.must(n.Ready(c.context()))
-	}
+	harness.Must(c.t, os.Remove(name))
+	c.Start()
 	c.hasRecords(j, j.records, 1, 2, 3)
 	c.reports("doctor", "has repaired corruption in "+name)
 	c.hasMetric(j.leader, "cairn_log_corruptions_total [1-9]")
@@ -89,14 +82,14 @@ func (c *cluster) loseLeadersJournal() {
 func (c *cluster) loseOneCommit() {
 	j := c.journal("gap", 3)
 	name, block := c.commitOf(j, journaledRecords/2)
-	j.leader.Kill()
+	c.Kill(j.leader)
 	c.dropPageCache(j)
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
-	c.must(err)
+	harness.Must(c.t, err)
 	_, err = f.WriteAt(make([]byte, journalBlockBytes), block)
-	c.must(err)
-	c.must(f.Close())
-	c.must(j.leader.Start(c.context()))
+	harness.Must(c.t, err)
+	harness.Must(c.t, f.Close())
+	c.Start(j.leader)
 	c.hasRecords(j, j.records, 1, 2, 3)
 	c.reports("scrub --status", "repaired corruption in partition gap-0")
 	c.hasMetric(j.leader, "cairn_corruption_unresolved 0")
@@ -106,17 +99,17 @@ func (c *cluster) loseOneCommit() {
 func (c *cluster) loseOnlyJournal() {
 	j := c.journal("alone", 1)
 	name, _ := c.commitOf(j, 0)
-	j.leader.Kill()
+	c.Kill(j.leader)
 	c.dropPageCache(j)
-	c.must(os.Remove(name))
+	harness.Must(c.t, os.Remove(name))
 	for range 2 { // the report survives a restart
-		c.must(j.leader.Start(c.context()))
+		c.Start(j.leader)
 		c.hasRecords(j, j.records[:len(j.records)-journaledRecords], j.id)
 		c.reports("doctor", "the latest records of these topics may be lost: alone. Run")
 		c.hasMetric(j.leader, "cairn_corruption_unresolved [1-9]")
-		c.must(j.leader.Stop(patience))
+		c.Stop(j.leader)
 	}
-	c.must(j.leader.Start(c.context()))
+	c.Start(j.leader)
 	c.reports("scrub --accept-loss alone", "the latest records of topic alone may be lost")
 	c.hasMetric(j.leader, "cairn_corruption_unresolved 0")
 }
@@ -126,23 +119,20 @@ func (c *cluster) journal(topic string, replicas int16) *journaled {
 	client := c.client(kgo.ProducerLinger(0))
 	defer client.Close()
 	admin, j := kadm.NewClient(client), &journaled{topic: topic}
-	c.eventually("all brokers are registered", func() bool {
-		brokers, err := admin.ListBrokers(c.context())
-		return err == nil && len(brokers) == len(c.nodes)
-	})
-	_, err := admin.CreateTopic(c.context(), 1, replicas, nil, topic)
-	c.must(err)
+	c.AwaitBrokers()
+	_, err := admin.CreateTopic(harness.Context(c.t), 1, replicas, nil, topic)
+	harness.Must(c.t, err)
 	produce := func() {
 		record := &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "<%s %d>", topic, len(j.records))}
-		c.must(client.ProduceSync(c.context(), record).FirstErr())
+		harness.Must(c.t, client.ProduceSync(harness.Context(c.t), record).FirstErr())
 		j.records = append(j.records, string(record.Value))
 	}
 	produce()
-	topics, err := admin.ListTopics(c.context(), topic)
-	c.must(err)
+	topics, err := admin.ListTopics(harness.Context(c.t), topic)
+	harness.Must(c.t, err)
 	j.id = int(topics[topic].Partitions[0].Leader)
-	j.leader = c.nodes[j.id-1]
-	c.eventually("the leader journals the records", func() bool {
+	j.leader = c.Nodes[j.id-1]
+	harness.Until(c.t, "the leader journals the records", func() bool {
 		for range journaledRecords {
 			produce()
 		}
@@ -150,7 +140,7 @@ func (c *cluster) journal(topic string, replicas int16) *journaled {
 		return block > 0
 	})
 	info, err := os.Stat(j.segment())
-	c.must(err)
+	harness.Must(c.t, err)
 	j.synced = info.Size()
 	for range journaledRecords {
 		produce()
@@ -163,7 +153,7 @@ func (j *journaled) segment() string {
 }
 
 // dropPageCache does to the segment of a killed leader what a power failure may do.
-func (c *cluster) dropPageCache(j *journaled) { c.must(os.Truncate(j.segment(), j.synced)) }
+func (c *cluster) dropPageCache(j *journaled) { harness.Must(c.t, os.Truncate(j.segment(), j.synced)) }
 
 // commitOf returns the journal file and the position of the block that hold a journaled record.
 func (c *cluster) commitOf(j *journaled, i int) (name string, block int64) {
@@ -193,7 +183,7 @@ func (c *cluster) hasRecords(j *journaled, want []string, nodes ...int) {
 	client := c.client(kgo.MaxVersions(versions))
 	defer client.Close()
 	for _, node := range nodes {
-		c.eventually(fmt.Sprintf("node %d has %d records of %s", node, len(want), j.topic), func() bool {
+		harness.Until(c.t, fmt.Sprintf("node %d has %d records of %s", node, len(want), j.topic), func() bool {
 			var got []string
 			return c.read(client, node, j.topic, func(r *kgo.Record) { got = append(got, string(r.Value)) }) && slices.Equal(got, want)
 		})
@@ -203,16 +193,16 @@ func (c *cluster) hasRecords(j *journaled, want []string, nodes ...int) {
 // reports waits until a command's output contains a text, regardless of line breaks.
 func (c *cluster) reports(command, text string) {
 	c.t.Helper()
-	c.eventually(fmt.Sprintf("cairn %s prints %q", command, text), func() bool {
-		out, _ := c.command(strings.Fields(command)...) // the exit status is not 0 while problems remain
-		return strings.Contains(strings.Join(strings.Fields(string(out)), " "), text)
+	harness.Until(c.t, fmt.Sprintf("cairn %s prints %q", command, text), func() bool {
+		out, _ := c.Any().TryCLI("", strings.Fields(command)...) // the exit status is not 0 while problems remain
+		return strings.Contains(strings.Join(strings.Fields(out), " "), text)
 	})
 }
 
-func (c *cluster) hasMetric(n *box.Box, pattern string) {
+func (c *cluster) hasMetric(n *harness.Node, pattern string) {
 	c.t.Helper()
 	line := regexp.MustCompile("(?m)^" + pattern)
-	c.eventually("a metric matches "+pattern, func() bool {
+	harness.Until(c.t, "a metric matches "+pattern, func() bool {
 		metrics, err := n.Get("/metrics")
 		return err == nil && line.Match(metrics)
 	})

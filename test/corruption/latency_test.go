@@ -3,14 +3,16 @@
 package corruption
 
 import (
-	"bytes"
 	"crypto/rand"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // BenchmarkProducerDuringScrub sends 1,000 records of 100 bytes a second with acks=all, in phases
@@ -28,7 +30,7 @@ func BenchmarkProducerDuringScrub(b *testing.B) {
 		for i := range records {
 			records[i] = &kgo.Record{Topic: "stored", Value: value}
 		}
-		c.must(client.ProduceSync(c.context(), records...).FirstErr())
+		harness.Must(c.t, client.ProduceSync(harness.Context(c.t), records...).FirstErr())
 	}
 	var with, without []time.Duration
 	for b.Loop() {
@@ -36,7 +38,7 @@ func BenchmarkProducerDuringScrub(b *testing.B) {
 			began, over := time.Now(), make(chan time.Time)
 			go func() {
 				defer close(over)
-				if out, err := c.command("scrub"); err != nil || !bytes.Contains(out, []byte("no corruption found")) {
+				if out, err := c.Any().TryCLI("", "scrub"); err != nil || !strings.Contains(out, "no corruption found") {
 					b.Errorf("cairn scrub: %v\n%s", err, out)
 				}
 			}()
@@ -53,7 +55,7 @@ func BenchmarkProducerDuringScrub(b *testing.B) {
 // latencies sends a record each millisecond until over, without waiting for the one before.
 func (c *cluster) latencies(client *kgo.Client, over <-chan time.Time) (all []time.Duration) {
 	var mu sync.Mutex
-	ctx, tick := c.context(), time.NewTicker(time.Millisecond)
+	ctx, tick := harness.Context(c.t), time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
 		select {
@@ -67,7 +69,7 @@ func (c *cluster) latencies(client *kgo.Client, over <-chan time.Time) (all []ti
 				all = append(all, time.Since(sent))
 			})
 		case <-over:
-			c.must(client.Flush(ctx))
+			harness.Must(c.t, client.Flush(ctx))
 			mu.Lock()
 			defer mu.Unlock()
 			return all

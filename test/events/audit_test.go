@@ -26,6 +26,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"cairn/engine/broker/batch"
+	"cairn/test/harness"
 )
 
 const verify = "audit verify ledger --key site.pub --checkpoints "
@@ -39,29 +40,29 @@ func (c *cluster) produce(client *kgo.Client, records, size int) {
 		r.Key = [][]byte{nil, {}, []byte("key")}[i%3]
 		all = append(all, r)
 	}
-	c.must(client.ProduceSync(c.context(), all...).FirstErr())
+	harness.Must(c.t, client.ProduceSync(harness.Context(c.t), all...).FirstErr())
 }
 
 // checkpoint saves the key and a new checkpoint, and returns that as transparency-dev/formats reads it.
 func (c *cluster) checkpoint(file string) *log.Checkpoint {
 	c.t.Helper()
 	signed := c.run("audit checkpoint ledger")
-	c.save(file, signed)
-	if _, err := os.Stat(filepath.Join(c.dir, "site.pub")); err != nil {
-		c.save("site.pub", c.run("audit key"))
+	c.File(file, signed)
+	if _, err := os.Stat(filepath.Join(c.Dir, "site.pub")); err != nil {
+		c.File("site.pub", c.run("audit key"))
 	}
 	return c.open(signed)
 }
 
 func (c *cluster) open(signed string) *log.Checkpoint {
 	c.t.Helper()
-	key, err := os.ReadFile(filepath.Join(c.dir, "site.pub"))
-	c.must(err)
+	key, err := os.ReadFile(filepath.Join(c.Dir, "site.pub"))
+	harness.Must(c.t, err)
 	verifier, err := note.NewVerifier(strings.TrimSpace(string(key)))
-	c.must(err)
+	harness.Must(c.t, err)
 	origin, _, _ := strings.Cut(signed, "\n")
 	checkpoint, _, _, err := log.ParseCheckpoint([]byte(signed), origin, verifier)
-	c.must(err)
+	harness.Must(c.t, err)
 	return checkpoint
 }
 
@@ -71,46 +72,46 @@ func (c *cluster) checkProofs(offset int64, earlier *log.Checkpoint) {
 	c.t.Helper()
 	text := c.run(fmt.Sprint("audit prove ledger ", offset))
 	var p proofs.TLogProof
-	c.must(p.Unmarshal([]byte(text)))
+	harness.Must(c.t, p.Unmarshal([]byte(text)))
 	var hashes [][]byte
 	for _, h := range p.Hashes {
 		hashes = append(hashes, h[:])
 	}
 	latest := c.open(string(p.Checkpoint))
-	c.must(proof.VerifyInclusion(rfc6962.DefaultHasher, p.Index, latest.Size, rfc6962.DefaultHasher.HashLeaf(p.ExtraData), hashes, latest.Hash))
-	c.save("proof", text)
+	harness.Must(c.t, proof.VerifyInclusion(rfc6962.DefaultHasher, p.Index, latest.Size, rfc6962.DefaultHasher.HashLeaf(p.ExtraData), hashes, latest.Hash))
+	c.File("proof", text)
 	if out := c.run("audit verify --key site.pub --proof proof"); !strings.Contains(out, fmt.Sprintf("at offset %d,", offset)) {
 		c.t.Error(out)
 	}
 	var consistency struct{ Hashes [][]byte }
-	c.eventually("there is a proof", func() error {
-		return get(c.context(), c.running(), fmt.Sprintf("/topics/ledger/audit/0/consistency?from=%d&size=%d", earlier.Size, latest.Size), &consistency)
+	harness.Eventually(c.t, "there is a proof", func() error {
+		return c.Any().API("GET", fmt.Sprintf("/topics/ledger/audit/0/consistency?from=%d&size=%d", earlier.Size, latest.Size), nil, &consistency)
 	})
-	c.must(proof.VerifyConsistency(rfc6962.DefaultHasher, earlier.Size, latest.Size, consistency.Hashes, earlier.Hash, latest.Hash))
+	harness.Must(c.t, proof.VerifyConsistency(rfc6962.DefaultHasher, earlier.Size, latest.Size, consistency.Hashes, earlier.Hash, latest.Hash))
 }
 
 // awaitMatch waits until a command succeeds with a text in its output.
 func (c *cluster) awaitMatch(line, text string) {
 	c.t.Helper()
-	c.eventually("the command succeeds", func() error {
+	harness.Eventually(c.t, "the command succeeds", func() error {
 		out, err := c.try(line)
-		return errors.Join(err, expect(strings.Contains(out, text), "cairn %s prints no %q: %s", line, text, out))
+		return errors.Join(err, harness.Expect(strings.Contains(out, text), "cairn %s prints no %q: %s", line, text, out))
 	})
 }
 
 // rewrite changes the batches of a stopped node's first segment, and gives them valid checksums.
 func rewrite(c *cluster, change func([][]kmsg.Record) [][]kmsg.Record) {
-	segment := filepath.Join(c.nodes[0].Data(), "topics", "ledger-0", "00000000000000000000")
+	segment := filepath.Join(c.Nodes[0].Data(), "topics", "ledger-0", "00000000000000000000")
 	data, err := os.ReadFile(segment + ".log")
-	c.must(err)
+	harness.Must(c.t, err)
 	var batches []kmsg.RecordBatch
 	var records [][]kmsg.Record
 	for scan := batch.Scan(data); scan.Next(); {
 		var b kmsg.RecordBatch
-		c.must(b.ReadFrom(scan.Bytes()))
+		harness.Must(c.t, b.ReadFrom(scan.Bytes()))
 		list := make([]kmsg.Record, b.NumRecords)
 		for i, rest := 0, b.Records; i < len(list); i++ {
-			c.must(list[i].ReadFrom(rest))
+			harness.Must(c.t, list[i].ReadFrom(rest))
 			rest = rest[len(list[i].AppendTo(nil)):]
 		}
 		batches, records = append(batches, b), append(records, list)
@@ -126,12 +127,12 @@ func rewrite(c *cluster, change func([][]kmsg.Record) [][]kmsg.Record) {
 		b.CRC = int32(batch.Checksum(b.AppendTo(nil)))
 		out = b.AppendTo(out)
 	}
-	c.must(os.WriteFile(segment+".log", out, 0o600))
+	harness.Must(c.t, os.WriteFile(segment+".log", out, 0o600))
 	for _, derived := range []string{".index", ".timeindex", ".offsetsum"} {
-		c.must(os.RemoveAll(segment + derived))
+		harness.Must(c.t, os.RemoveAll(segment+derived))
 	}
 	for _, ends := range []string{"recovery-point-offset-checkpoint", "replication-offset-checkpoint"} { // they would reveal a shorter log
-		c.must(os.WriteFile(filepath.Join(segment, "..", "..", ends), []byte("0\n0\n"), 0o600))
+		harness.Must(c.t, os.WriteFile(filepath.Join(segment, "..", "..", ends), []byte("0\n0\n"), 0o600))
 	}
 }
 
@@ -158,27 +159,27 @@ func TestARecordThatIsAlteredOnDiskFailsVerification(t *testing.T) {
 			client := c.client(kgo.ManualFlushing(), kgo.DefaultProduceTopic("ledger"))
 			for range 3 {
 				for i := range 10 {
-					client.Produce(c.context(), kgo.StringRecord(fmt.Sprintf("%3d", i)), nil)
+					client.Produce(harness.Context(c.t), kgo.StringRecord(fmt.Sprintf("%3d", i)), nil)
 				}
-				c.must(client.Flush(c.context()))
+				harness.Must(c.t, client.Flush(harness.Context(c.t)))
 			}
 			c.checkpoint("kept")
-			c.must(c.nodes[0].Stop(patience))
+			c.Stop(c.Nodes[0])
 			rewrite(c, x.change)
-			c.must(c.nodes[0].Start(c.context()))
+			c.Start(c.Nodes[0])
 			if x.message == "" {
 				c.awaitMatch(verify+"kept", "ledger-0: OK: 30 records at offsets 0 to 29; 1 kept checkpoint matched")
 				return
 			}
 			c.run("consume ledger --from start --to-end") // the checksums are valid
-			c.eventually("the verification fails", func() error {
+			harness.Eventually(c.t, "the verification fails", func() error {
 				out, err := c.try(verify + "kept")
-				return expect(err != nil && strings.Contains(out, "MISMATCH") && strings.Contains(out, x.message), "%s%w", out, err)
+				return harness.Expect(err != nil && strings.Contains(out, "MISMATCH") && strings.Contains(out, x.message), "%s%w", out, err)
 			})
 			if strings.Contains(x.message, "because") {
-				c.eventually("doctor reports it", func() error {
+				harness.Eventually(c.t, "doctor reports it", func() error {
 					out, _ := c.try("doctor")
-					return expect(strings.Contains(out, "so a new audit trail began"), "%s", out)
+					return harness.Expect(strings.Contains(out, "so a new audit trail began"), "%s", out)
 				})
 			}
 		})
@@ -195,9 +196,9 @@ type trail struct {
 func (c *cluster) trail() trail {
 	c.t.Helper()
 	var state struct{ Partitions []trail }
-	c.eventually("there is a trail", func() error {
-		err := get(c.context(), c.running(), "/topics/ledger/audit", &state)
-		return errors.Join(err, expect(len(state.Partitions) > 0, "no partitions"))
+	harness.Eventually(c.t, "there is a trail", func() error {
+		err := c.Any().API("GET", "/topics/ledger/audit", nil, &state)
+		return errors.Join(err, harness.Expect(len(state.Partitions) > 0, "no partitions"))
 	})
 	return state.Partitions[0]
 }
@@ -206,13 +207,13 @@ func (c *cluster) trail() trail {
 func (c *cluster) awaitCut(beyond int64) (start int64) {
 	c.t.Helper()
 	admin := kadm.NewClient(c.client())
-	c.eventually("retention deletes records", func() error {
-		starts, err := admin.ListStartOffsets(c.context(), "ledger")
+	harness.Eventually(c.t, "retention deletes records", func() error {
+		starts, err := admin.ListStartOffsets(harness.Context(c.t), "ledger")
 		start = starts["ledger"][0].Offset
 		if signed := c.trail(); err == nil && (signed.StartOffset < start || signed.Trimmed > 0) {
 			c.t.Fatalf("retention has deleted the records below %d, and the trail is %+v", start, signed)
 		}
-		return errors.Join(err, expect(start > beyond, "the log starts at %d", start))
+		return errors.Join(err, harness.Expect(start > beyond, "the log starts at %d", start))
 	})
 	return start
 }
@@ -222,18 +223,18 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 	c.run("topic create ledger --partitions 1 --replicas 3 --config cairn.audit=true --config segment.bytes=1048576")
 	plain, transactional := c.client(), c.client(kgo.TransactionalID("t"))
 	c.produce(plain, 10, 10)
-	c.eventually("records are signed without a request", func() error { return expect(c.trail().Offset == 10, "%+v", c.trail()) })
+	harness.Eventually(c.t, "records are signed without a request", func() error { return harness.Expect(c.trail().Offset == 10, "%+v", c.trail()) })
 	oldest := c.checkpoint("oldest")
 	c.produce(plain, 3000, 1000)
 	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-		c.must(transactional.BeginTransaction())
+		harness.Must(c.t, transactional.BeginTransaction())
 		c.produce(transactional, 7, 10)
-		c.must(transactional.EndTransaction(c.context(), commit))
+		harness.Must(c.t, transactional.EndTransaction(harness.Context(c.t), commit))
 	}
 	huge := c.client(kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(4<<20))
 	c.produce(huge, 1, 999_999)
-	c.must(huge.ProduceSync(c.context(), &kgo.Record{Topic: "ledger", Value: make([]byte, 3<<20)}).FirstErr()) // gets an opaque leaf
-	c.eventually("the markers are written", func() error { return expect(c.checkpoint("kept").Size == 3019, "%+v", c.trail()) })
+	harness.Must(c.t, huge.ProduceSync(harness.Context(c.t), &kgo.Record{Topic: "ledger", Value: make([]byte, 3<<20)}).FirstErr()) // gets an opaque leaf
+	harness.Eventually(c.t, "the markers are written", func() error { return harness.Expect(c.checkpoint("kept").Size == 3019, "%+v", c.trail()) })
 	kept := c.checkpoint("kept")
 	c.awaitMatch(verify+"kept --checkpoints oldest", "OK: 3019 records at offsets 0 to 3027; 2 kept")
 	c.checkProofs(1234, oldest)
@@ -251,7 +252,7 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 	t.Log("failover")
 	first := c.leader("ledger", 0)
 	c.produce(plain, 100, 10) // these are not signed when their leader dies
-	first.Kill()
+	c.Kill(first)
 	c.produce(plain, 1200, 1000)
 	c.awaitCut(start)
 	c.awaitMatch(verify+"kept", "1 kept checkpoint matched")
@@ -259,8 +260,8 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 
 	t.Log("a new replica")
 	c.run("topic alter ledger --config retention.bytes=-1")
-	c.must(first.Start(c.context()))
-	id := slices.Index(c.nodes, first) + 1
+	c.Start(first)
+	id := first.ID
 	c.run(fmt.Sprintf("topic reassign ledger -p 0 --to %d --wait", id%3+1))
 	c.run(fmt.Sprintf("topic reassign ledger -p 0 --to %d --wait", id))
 	c.produce(plain, 5, 10)
@@ -272,7 +273,7 @@ func TestOneTreeThroughTransactionsRetentionFailoverAndNewReplicas(t *testing.T)
 
 	t.Log("DeleteRecords")
 	c.run("topic trim ledger --partition 0 --before 4200")
-	c.eventually("the trail notices", func() error { return expect(c.trail().Trimmed > 0, "%+v", c.trail()) })
+	harness.Eventually(c.t, "the trail notices", func() error { return harness.Expect(c.trail().Trimmed > 0, "%+v", c.trail()) })
 	c.fails(verify+"last", "deleted other than by retention")
 	c.awaitMatch(verify+"last --allow-trimmed", "1 kept checkpoint matched")
 }
@@ -289,10 +290,10 @@ func TestAnIdleTrailWritesNothingAndExpiresEntirely(t *testing.T) {
 	c.checkpoint("last")
 	c.awaitMatch(verify+"last", "OK: no records from offset 10 on; 1 kept checkpoint matched")
 	written := func() string {
-		metrics, err := c.nodes[0].Get("/metrics")
-		c.must(err)
+		metrics, err := c.Nodes[0].Get("/metrics")
+		harness.Must(c.t, err)
 		var head struct{ Stat json.RawMessage }
-		c.must(get(c.context(), c.nodes[0], "/znodes?path=/cairn/holds/positions/audit%2520trail", &head))
+		harness.Must(c.t, c.Nodes[0].API("GET", "/znodes?path=/cairn/holds/positions/audit%2520trail", nil, &head))
 		return fmt.Sprintf("%s %s", regexp.MustCompile(`cairn_audit_checkpoints_total \d+`).Find(metrics), head.Stat)
 	}
 	before := written()
@@ -314,20 +315,20 @@ func TestARestoreBeginsALinkedOrigin(t *testing.T) {
 	old.run("topic alter ledger --config retention.bytes=-1")
 	last := old.checkpoint("kept")
 	local := func(c *cluster, line string) {
-		c.socket = true
+		c.Any().Remote = false
 		c.run(line)
-		c.socket = false
+		c.Any().Remote = true
 	}
 	local(old, "backup --all --no-encryption --to backup")
 	old.produce(client, 5, 10)
 	old.checkpoint("later")
 
-	restored.dir = old.dir // with the old key and checkpoints
+	restored.Dir = old.Dir // with the old key and checkpoints
 	local(restored, "restore backup")
 	restored.produce(restored.client(), 6, 20)
 	next := restored.checkpoint("next")
-	signed, err := os.ReadFile(filepath.Join(old.dir, "next"))
-	old.must(err)
+	signed, err := os.ReadFile(filepath.Join(old.Dir, "next"))
+	harness.Must(old.t, err)
 	link := fmt.Appendf(nil, "\nprevious %s %d %s restored\n", last.Origin, last.Size, strings.Split(string(last.Marshal()), "\n")[2])
 	if next.Origin == last.Origin || !bytes.Contains(signed, link) {
 		t.Errorf("%q is not in\n%s", link, signed)
@@ -339,7 +340,7 @@ func TestARestoreBeginsALinkedOrigin(t *testing.T) {
 
 func TestNewOriginsAfterAColdRestore(t *testing.T) {
 	c := startCluster(t, 1)
-	node, backup := c.nodes[0], filepath.Join(c.dir, "cold")
+	node, backup := c.Nodes[0], filepath.Join(c.Dir, "cold")
 	c.run("topic create ledger --partitions 1 --config cairn.audit=true")
 	c.run("topic create paused --partitions 40 --config cairn.audit=true") // more than one transaction
 	c.run("topic create plain")
@@ -347,23 +348,23 @@ func TestNewOriginsAfterAColdRestore(t *testing.T) {
 	last := c.checkpoint("kept")
 	c.run("audit checkpoint paused")
 	c.run("topic alter paused --config cairn.audit=false")
-	c.must(node.Stop(patience))
-	c.must(exec.Command("cp", "-a", node.Data(), backup).Run())
-	c.must(node.Start(c.context()))
+	c.Stop(node)
+	harness.Must(c.t, exec.Command("cp", "-a", node.Data(), backup).Run())
+	c.Start(node)
 	c.produce(c.client(), 5, 10)
 	c.checkpoint("lost")
-	c.must(node.Stop(patience))
-	c.must(os.RemoveAll(node.Data()))
-	c.must(os.Rename(backup, node.Data()))
-	c.must(node.Start(c.context()))
+	c.Stop(node)
+	harness.Must(c.t, os.RemoveAll(node.Data()))
+	harness.Must(c.t, os.Rename(backup, node.Data()))
+	c.Start(node)
 
-	c.socket = true
+	c.Any().Remote = false
 	c.awaitMatch("audit prove ledger 9", "index 9") // the partition has a leader
 	if out := c.run("audit new-origins"); !strings.Contains(out, "41 audit trails") {
 		t.Error(out)
 	}
 	c.produce(c.client(), 5, 20)
-	c.save("next", c.run("audit checkpoint ledger --json"))
+	c.File("next", c.run("audit checkpoint ledger --json"))
 	if signed := c.run("audit checkpoint ledger"); c.open(signed).Origin == last.Origin || !strings.Contains(signed, "\nprevious "+last.Origin+" 10 ") {
 		t.Errorf("%s follows %+v", signed, last)
 	}
@@ -380,16 +381,16 @@ func TestACopyIsVerifiedWithoutTheSite(t *testing.T) {
 	site.run("topic create ledger --partitions 1 --config cairn.audit=true")
 	client := site.client()
 	site.produce(client, 50, 10)
-	site.must(client.ProduceSync(site.context(), &kgo.Record{Topic: "ledger", Timestamp: time.UnixMilli(5000)}).FirstErr()) // the uplink replaces its time
+	harness.Must(site.t, client.ProduceSync(harness.Context(site.t), &kgo.Record{Topic: "ledger", Timestamp: time.UnixMilli(5000)}).FirstErr()) // the uplink replaces its time
 	site.checkpoint("early")
 	site.produce(client, 50, 10)
 	site.checkpoint("kept")
-	site.run("connect create cloud --type uplink topics=ledger,cairn-audit site=shop bootstrap.servers=" + central.nodes[0].Kafka)
+	site.run("connect create cloud --type uplink topics=ledger,cairn-audit site=shop bootstrap.servers=" + central.Nodes[0].Kafka)
 
-	central.dir = site.dir
+	central.Dir = site.Dir
 	const copied = "audit verify shop.ledger --copy-of ledger --key site.pub "
 	central.awaitMatch(copied+"--checkpoint-topic shop.cairn-audit", "OK: 101 records at offsets 0 to 100")
-	site.nodes[0].Kill()
+	site.Kill(site.Nodes[0])
 	central.awaitMatch(copied+"--checkpoints kept", "OK: 101 records")
 	central.fails(copied+"--checkpoints kept --shift 1", "NOT VERIFIED")
 	central.run("topic trim shop.ledger --partition 0 --before 20")
@@ -402,9 +403,9 @@ func TestATrailContinuesWithANewKey(t *testing.T) {
 	c.produce(c.client(), 10, 10)
 	c.checkpoint("kept")
 	old, current := c.run("audit key"), c.run("audit key --rotate")
-	c.save("new.pub", current)
+	c.File("new.pub", current)
 	c.awaitMatch("audit verify ledger --key new.pub", "OK: 10 records")
 	c.fails(verify+"kept", "not signed with this key")
-	c.save("site.pub", old+current)
+	c.File("site.pub", old+current)
 	c.awaitMatch(verify+"kept", "OK: 10 records at offsets 0 to 9; 1 kept checkpoint matched")
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 var kills = flag.Int("events.kills", 6, "how many leaders to kill under the racing writers")
@@ -93,18 +95,18 @@ func (r *race) write(stop context.Context, number int, w writer) {
 			var found struct {
 				Record struct{ Value struct{ Text string } }
 			}
-			err := get(stop, r.nodes[rand.IntN(len(r.nodes))], "/topics/"+accounts+"/key?key="+key, &found)
-			status, _ := errors.AsType[*statusError](err)
-			return found.Record.Value.Text, err == nil || status != nil && status.status == http.StatusNotFound && strings.Contains(status.body, "key_not_found")
+			err := r.Nodes[rand.IntN(len(r.Nodes))].API("GET", "/topics/"+accounts+"/key?key="+key, nil, &found)
+			status, _ := errors.AsType[*harness.StatusError](err)
+			return found.Record.Value.Text, err == nil || status != nil && status.Status == http.StatusNotFound && strings.Contains(status.Body, "key_not_found")
 		})
 		if !ok {
 			continue
 		}
 		in := call{key, fmt.Sprintf("%s-%d-%d", w.client, number, n), last}
-		ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(r.t.Context(), harness.Timeout)
 		r.record(w.client, in, func() (string, bool) { return w.append(ctx, in.key, in.id, in.after), true })
 		if lost := ctx.Err() != nil; lost { // a late response would be taken for that of the next record
-			r.t.Errorf("%s has no outcome after %v", in.id, patience)
+			r.t.Errorf("%s has no outcome after %v", in.id, harness.Timeout)
 			cancel()
 			return
 		}
@@ -121,7 +123,7 @@ func (r *race) awaitProgress() {
 		return maps.Clone(r.counts)
 	}
 	before := snapshot()
-	r.eventually("each client goes on", func() error {
+	harness.Eventually(r.t, "each client goes on", func() error {
 		now := snapshot()
 		for _, client := range []string{"java ", "librdkafka ", "franz-go "} {
 			if now[client+accepted] < before[client+accepted]+winsPerRound || now[client+refused] == 0 {
@@ -136,13 +138,13 @@ func (r *race) awaitProgress() {
 func (r *race) stored() map[string]bool {
 	client := r.client(kgo.ConsumeTopics(accounts))
 	var left int64
-	r.eventually("the end offsets are known", func() error {
-		ends, err := kadm.NewClient(client).ListEndOffsets(r.context(), accounts)
+	harness.Eventually(r.t, "the end offsets are known", func() error {
+		ends, err := kadm.NewClient(client).ListEndOffsets(harness.Context(r.t), accounts)
 		left = 0
 		ends.Each(func(o kadm.ListedOffset) { left += o.Offset })
 		return errors.Join(err, ends.Error())
 	})
-	ids, last, ctx := map[string]bool{}, map[string]string{}, r.context()
+	ids, last, ctx := map[string]bool{}, map[string]string{}, harness.Context(r.t)
 	for left > 0 {
 		for record := range client.PollFetches(ctx).RecordsAll() {
 			if previous, after := last[string(record.Key)], string(record.Headers[1].Value); after != previous || ids[string(record.Value)] {
@@ -151,7 +153,7 @@ func (r *race) stored() map[string]bool {
 			ids[string(record.Value)], last[string(record.Key)] = true, string(record.Value)
 			left--
 		}
-		r.must(ctx.Err())
+		harness.Must(r.t, ctx.Err())
 	}
 	return ids
 }
@@ -170,9 +172,9 @@ func TestRacingWritersAreLinearizableWhileLeadersDie(t *testing.T) {
 		leader := r.leader(accounts, int32(i%2))
 		r.awaitProgress()
 		checkpoints += r.run("audit checkpoint accounts")
-		leader.Kill()
+		r.Kill(leader)
 		r.awaitProgress()
-		r.must(leader.Start(r.context()))
+		r.Start(leader)
 	}
 	cancel()
 	writing.Wait()
@@ -193,17 +195,17 @@ func TestRacingWritersAreLinearizableWhileLeadersDie(t *testing.T) {
 		settled = append(settled, o)
 	}
 	t.Logf("%d kills, %d records: %v", *kills, len(ids), r.counts)
-	if verdict := porcupine.CheckOperationsTimeout(model, settled, patience); verdict != porcupine.Ok {
+	if verdict := porcupine.CheckOperationsTimeout(model, settled, harness.Timeout); verdict != porcupine.Ok {
 		t.Errorf("the history of %d operations is not linearizable: %s", len(settled), verdict)
 	}
 
 	// The checker must detect two winners.
 	i := slices.IndexFunc(settled, func(o porcupine.Operation) bool { return o.Output == refused })
-	if settled[i].Output = accepted; porcupine.CheckOperationsTimeout(model, settled, patience) == porcupine.Ok {
+	if settled[i].Output = accepted; porcupine.CheckOperationsTimeout(model, settled, harness.Timeout) == porcupine.Ok {
 		t.Error("a history with two winners counts as linearizable")
 	}
 
-	r.save("kept", checkpoints)
-	r.save("site.pub", r.run("audit key"))
+	r.File("kept", checkpoints)
+	r.File("site.pub", r.run("audit key"))
 	r.awaitMatch("audit verify accounts --key site.pub --checkpoints kept --checkpoint-topic cairn-audit", "accounts-1: OK")
 }

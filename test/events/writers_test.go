@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // The outcomes of an append. Any other outcome is unknown, and describes the error.
@@ -31,20 +33,13 @@ type writer struct {
 	append func(ctx context.Context, key, id, after string) (outcome string)
 }
 
-// prepare installs the clients, and prints Java's class path and Python's module path.
-const prepare = `set -e; root=$(cd ../.. && pwd)
-. "$root/test/conformance/downloads.sh"; . "$root/test/conformance/kafka/reference.sh"
-fetch() { pip3 install --quiet --root-user-action=ignore --no-deps --target "$1" confluent-kafka==2.16.2; }
-{ need javac openjdk-17-jdk-headless; need pip3 python3-pip; kafka_jars; cached confluent-kafka-2.16.2 fetch; } >&2
-echo "$kafka_classpath"; echo "$cache/confluent-kafka-2.16.2"`
+// prepare installs the clients.
+const prepare = `fetch() { pip3 install --quiet --root-user-action=ignore --no-deps --target "$1" confluent-kafka==2.16.2; }
+need javac openjdk-17-jdk-headless; need pip3 python3-pip; kafka_jars; cached confluent-kafka-2.16.2 fetch`
 
 func (c *cluster) startWriters(topic string) (all []writer) {
-	install := exec.Command("bash", "-c", prepare)
-	install.Stderr = os.Stderr
-	out, err := install.Output()
-	c.must(err)
-	classes, modules, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	bootstrap := strings.Join(c.bootstrap(), ",")
+	classes, modules, _ := strings.Cut(harness.Download(c.t, prepare, "$kafka_classpath\n$cache/confluent-kafka-2.16.2"), "\n")
+	bootstrap := strings.Join(c.Brokers(), ",")
 	all = c.startProgram("java", "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=OFF", "-Dlog4j2.StatusLogger.level=OFF",
 		"-cp", classes, "writers/Writer.java", bootstrap, topic)
 	all = append(all, c.startProgram("librdkafka", "env", "PYTHONPATH="+modules, "python3", "writers/writer.py", bootstrap, topic)...)
@@ -71,10 +66,10 @@ func (c *cluster) startProgram(client string, args ...string) (all []writer) {
 	program := exec.Command(args[0], args[1:]...)
 	program.Stderr, program.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in, err := program.StdinPipe()
-	c.must(err)
+	harness.Must(c.t, err)
 	out, err := program.StdoutPipe()
-	c.must(err)
-	c.must(program.Start())
+	harness.Must(c.t, err)
+	harness.Must(c.t, program.Start())
 	c.t.Cleanup(func() { _, _ = program.Process.Kill(), program.Wait() })
 	outcomes := map[string]chan string{}
 	for i := range producersPerClient {

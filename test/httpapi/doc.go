@@ -4,5 +4,7 @@
 //   - The shell examples of docs/http-kafka.md and docs/command-line.md run as they are printed.
 //   - Nodes join and are evicted, and backups and exports are read back.
 //
-// The suite is behind the build tag httpapi. Run it with test/httpapi/run, which installs the tools.
+// The suite is behind the build tag httpapi, needs root, and installs its tools:
+//
+//	go test -tags httpapi ./test/httpapi [-run Schemathesis -schemathesis.seed 7]
 package httpapi

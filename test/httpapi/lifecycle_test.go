@@ -5,27 +5,19 @@ package httpapi
 import (
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"cairn/platform/loopback"
+	"cairn/test/harness"
 )
 
 type invitation struct{ Secret, Address string }
 
-func freeAddress(t *testing.T) string {
-	address, err := loopback.Address()
-	must(t, err)
-	return address
-}
-
 // invite turns a standalone node into a cluster, if necessary.
 func (n *node) invite() (i invitation) {
-	body := fmt.Sprintf(`{"address":%q,"listen":%[1]q}`, freeAddress(n.t))
-	eventually(n.t, "the node has restarted", func() bool {
+	body := fmt.Sprintf(`{"address":%q,"listen":%[1]q}`, harness.Address(n.t))
+	harness.Until(n.t, "the node has restarted", func() bool {
 		n.await("POST", "/cluster/invitation", body, &i)
 		return i.Secret != ""
 	})
@@ -33,7 +25,7 @@ func (n *node) invite() (i invitation) {
 }
 
 func joining(t *testing.T, i invitation) string {
-	listen := freeAddress(t)
+	listen := harness.Address(t)
 	_, port, _ := net.SplitHostPort(listen)
 	return fmt.Sprintf(`{"address":%q,"secret":%q,"listen":%q,"port":%s}`, i.Address, i.Secret, listen, port)
 }
@@ -43,7 +35,7 @@ func (n *node) awaitMembers(count int) {
 		State string
 		Alive bool
 	}
-	eventually(n.t, fmt.Sprint("the cluster has ", count, " members"), func() bool {
+	harness.Until(n.t, fmt.Sprint("the cluster has ", count, " members"), func() bool {
 		var s struct {
 			Ready bool
 			Nodes []member
@@ -61,7 +53,7 @@ func TestDraining(t *testing.T) {
 	second.await("POST", "/topics/kept/records", `{"records":[{"partition":0,"value":{"text":"precious"}},{"partition":1,"value":{"text":"precious"}}]}`, nil)
 	second.want(200, "POST", "/cluster/drain", "")
 	second.want(204, "DELETE", "/cluster/drain", "")
-	eventually(t, "the node has left", func() bool {
+	harness.Until(t, "the node has left", func() bool {
 		return strings.Contains(second.want(200, "POST", "/cluster/drain", ""), `"left":true`)
 	})
 	second.want(409, "DELETE", "/cluster/drain", "")
@@ -82,11 +74,11 @@ func TestJoiningAndEvicting(t *testing.T) {
 	if second.await("GET", "/znodes?path=/kept", "", &znode); znode.Data.Text != "precious" {
 		t.Errorf("%+v", znode)
 	}
-	if machine := first.want(200, "GET", "/machine?node=2", ""); !strings.Contains(machine, second.dir) {
+	if machine := first.want(200, "GET", "/machine?node=2", ""); !strings.Contains(machine, second.Dir) {
 		t.Error(machine)
 	}
 
-	second.Kill()
+	second.Cluster.Kill()
 	first.await("POST", "/cluster/nodes/2/eviction", "", nil)
 	first.awaitMembers(1)
 	current := first.invite()
@@ -99,11 +91,10 @@ func TestJoiningAndEvicting(t *testing.T) {
 }
 
 func TestANodeWithoutAClusterSaysWhatItWaitsFor(t *testing.T) {
-	secret := filepath.Join(t.TempDir(), "secret")
-	must(t, os.WriteFile(secret, []byte(newNode(t).start().invite().Secret), 0o600))
-	n := newNode(t, "--secret-file", secret, "--expect", "3", "--link-listen", freeAddress(t), "--join", freeAddress(t))
-	must(t, n.Spawn())
-	eventually(t, "the HTTP port is open", func() bool { status, _ := n.call("GET", "/cluster", ""); return status != 0 })
+	secret := harness.File(t, "secret", newNode(t).start().invite().Secret)
+	n := newNode(t, "--secret-file", secret, "--expect", "3", "--link-listen", harness.Address(t), "--join", harness.Address(t))
+	harness.Must(t, n.Spawn())
+	harness.Until(t, "the HTTP port is open", func() bool { status, _ := n.call("GET", "/cluster", ""); return status != 0 })
 	for _, r := range [][2]string{{"GET", "/cluster"}, {"GET", "/topics"}, {"POST", "/session"}} {
 		if problem := n.want(503, r[0], r[1], ""); !strings.Contains(problem, `"code":"unavailable"`) || !strings.Contains(problem, "it waits for") {
 			t.Error(problem)
@@ -147,21 +138,21 @@ func TestTheCommandLineReadsWhatTheAPIWrites(t *testing.T) {
 	want := source.records()
 
 	imported := newNode(t).start()
-	imported.write("sensors.jsonl", source.want(200, "GET", "/topics/sensors/export", ""))
+	imported.Cluster.File("sensors.jsonl", source.want(200, "GET", "/topics/sensors/export", ""))
 	imported.shell("cairn topic create sensors --partitions 2 --config retention.ms=-1; cairn produce sensors --file sensors.jsonl")
 	if got := imported.records(); got != want {
 		t.Errorf("imported:\n%swant:\n%s", got, want)
 	}
 
 	restored := newNode(t).start()
-	restored.write("backup.cairn", source.want(200, "POST", "/backup", ""))
+	restored.Cluster.File("backup.cairn", source.want(200, "POST", "/backup", ""))
 	restored.shell("cairn restore backup.cairn")
 	if got := restored.records(); got != want {
 		t.Errorf("restored:\n%swant:\n%s", got, want)
 	}
-	restored.user = admin
+	restored.User = harness.Admin
 	for path, want := range map[string]string{"/znodes?path=/kept": "precious", "/groups/dashboard": "sensors"} {
-		eventually(t, path+" is restored", func() bool {
+		harness.Until(t, path+" is restored", func() bool {
 			status, got := restored.call("GET", path, "")
 			return status == 200 && strings.Contains(got, want)
 		})

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 // block is a fenced example of the manual.
@@ -14,7 +16,7 @@ type block struct{ language, text string }
 
 func blocksOf(t *testing.T, page string) (all []block) {
 	text, err := os.ReadFile("../../docs/" + page)
-	must(t, err)
+	harness.Must(t, err)
 	for _, m := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```").FindAllStringSubmatch(string(text), -1) {
 		all = append(all, block{m[1], m[2]})
 	}
@@ -57,7 +59,7 @@ func TestTheCommandLineExamples(t *testing.T) {
 	for _, b := range blocks {
 		samples[b.language] = b.text
 	}
-	n.write("readings.csv", samples["text"])
+	n.Cluster.File("readings.csv", samples["text"])
 	for _, b := range blocks {
 		switch {
 		case b.language == "sh" && strings.Contains(b.text, "cairn context"):
@@ -81,7 +83,7 @@ func TestTheCommandLineExamples(t *testing.T) {
 // contexts runs the example for contexts against a cluster that requires TLS and a login.
 func (n *node) contexts(example string) {
 	plant := newNode(n.t).start()
-	plant.write("password", password+"\n")
+	plant.Cluster.File("password", harness.Password+"\n")
 	plant.shell("cairn topic create of-plant; cairn user create anna --role admin <password; cairn security enable --yes; cairn cluster ca >ca.pem")
 	// The hosts of the example do not exist, and the default ports belong to the other node.
 	example = strings.Replace(example, "--host node-1.lan,node-2.lan", "--bootstrap "+plant.Kafka+" <password", 1)

@@ -4,10 +4,11 @@ package httpapi
 
 import (
 	"flag"
-	"os"
 	"os/exec"
 	"strconv"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 var (
@@ -52,10 +53,10 @@ func schemathesis(t *testing.T, configuration string, flags ...string) {
 	n.fill()
 	n.becomeAdmin()
 	n.want(201, "POST", "/users", `{"name":"other","password":"another one"}`)
-	n.write("schemathesis.toml", configuration)
+	n.Cluster.File("schemathesis.toml", configuration)
 	url := "http://" + n.HTTP + "/api/v1"
 	args := append([]string{
-		"run", url + "/openapi.json", "--url", url, "--auth", admin + ":" + password, "--seed", strconv.Itoa(*seed), "--max-examples", strconv.Itoa(*examples),
+		"run", url + "/openapi.json", "--url", url, "--auth", harness.Admin + ":" + harness.Password, "--seed", strconv.Itoa(*seed), "--max-examples", strconv.Itoa(*examples),
 		"--checks", "not_a_server_error,status_code_conformance,content_type_conformance,response_headers_conformance,response_schema_conformance",
 		"--phases", "coverage,fuzzing", "--request-timeout", "90", "--no-shrink", "--suppress-health-check", "all", "--generation-database", "none",
 		"--warnings", "off", "--no-color",
@@ -63,8 +64,8 @@ func schemathesis(t *testing.T, configuration string, flags ...string) {
 	for id := range excluded {
 		args = append(args, "--exclude-operation-id", id)
 	}
-	c := exec.CommandContext(t.Context(), os.Getenv("TEST_SCHEMATHESIS"), args...)
-	c.Dir = n.dir
+	c := exec.CommandContext(t.Context(), schemathesisPath, args...)
+	c.Dir = n.Cluster.Dir
 	out, err := c.CombinedOutput()
 	if t.Logf("%s", out); err != nil {
 		t.Error("Schemathesis:", err)

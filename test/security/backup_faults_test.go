@@ -4,7 +4,6 @@ package security
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"io"
 	"maps"
 	"math"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -26,21 +24,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
-
-// backupPost sends a request to a node's Unix socket.
-func backupPost(ctx context.Context, n *box.Box, path, contentType string, body io.Reader) (*http.Response, error) {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(n.Data(), "cairn.sock"))
-	}}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node"+path, body)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", contentType)
-	return client.Do(req)
-}
 
 // backupUploadHalf starts a restore through the first node, and stops after half of the backup. The
 // returned function uploads the rest, and returns the result.
@@ -48,7 +33,7 @@ func backupUploadHalf(t *testing.T, c *cluster, backup []byte) (finish func() er
 	body, upload := io.Pipe()
 	result := make(chan error, 1)
 	go func() {
-		resp, err := backupPost(t.Context(), c.nodes[0], "/restore", "application/octet-stream", body)
+		resp, err := c.Nodes[0].Request("POST", "/restore", "application/octet-stream", body)
 		if err == nil {
 			defer resp.Body.Close()
 			if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
@@ -69,33 +54,33 @@ func backupUploadHalf(t *testing.T, c *cluster, backup []byte) (finish func() er
 
 // A restore survives the loss of another node, and can be repeated after the loss of its own node.
 func TestRestoreAfterNodeFailure(t *testing.T) {
-	source := startCluster(t, "", 1)
-	source.run("topic", "create", "bulk", "--partitions", "6")
-	backupFill(t, source.client(kgo.ProducerBatchCompression(kgo.NoCompression())), "bulk", 24_000, 1000)
-	want := backupDigest(t, source.client, "bulk")
-	source.run("backup", "--all", "--no-encryption", "--to", "all.cairn")
-	backup, err := os.ReadFile(filepath.Join(source.dir, "all.cairn"))
-	must(t, err)
+	source := startCluster(t, harness.Config{})
+	source.CLI("topic", "create", "bulk", "--partitions", "6")
+	backupFill(t, source.Kafka(kgo.ProducerBatchCompression(kgo.NoCompression())), "bulk", 24_000, 1000)
+	want := backupDigest(t, source.Kafka, "bulk")
+	source.CLI("backup", "--all", "--no-encryption", "--to", "all.cairn")
+	backup, err := os.ReadFile(filepath.Join(source.Dir, "all.cairn"))
+	harness.Must(t, err)
 
-	c := startCluster(t, "", 3)
+	c := startCluster(t, harness.Config{Nodes: 3})
 	finish := backupUploadHalf(t, c, backup)
-	c.nodes[0].Kill()
+	c.Kill(c.Nodes[0])
 	if err := finish(); err == nil {
 		t.Fatal("the restore succeeded without its node")
 	}
-	must(t, c.nodes[0].Start(deadline(t)))
-	if out, err := c.try(c.nodes[1], "", "doctor"); err == nil || !strings.Contains(out, "cairn restore") {
+	c.Start(c.Nodes[0])
+	if out, err := c.Nodes[1].TryCLI("", "doctor"); err == nil || !strings.Contains(out, "cairn restore") {
 		t.Errorf("doctor does not report the unfinished restore: %v\n%s", err, out)
 	}
-	if _, err := kadm.NewClient(c.client(kgo.RequestRetries(0))).ListEndOffsets(deadline(t), "bulk"); err == nil {
+	if _, err := kadm.NewClient(c.Kafka(kgo.RequestRetries(0))).ListEndOffsets(harness.Context(t), "bulk"); err == nil {
 		t.Error("a client can read a partly restored topic")
 	}
 
 	finish = backupUploadHalf(t, c, backup)
-	c.nodes[1].Kill()
-	must(t, finish())
-	must(t, c.nodes[1].Start(deadline(t)))
-	if got := backupDigest(t, c.client, "bulk"); !maps.Equal(got, want) {
+	c.Kill(c.Nodes[1])
+	harness.Must(t, finish())
+	c.Start(c.Nodes[1])
+	if got := backupDigest(t, c.Kafka, "bulk"); !maps.Equal(got, want) {
 		t.Errorf("the digests are %v, want %v", got, want)
 	}
 }
@@ -103,33 +88,33 @@ func TestRestoreAfterNodeFailure(t *testing.T) {
 // A backup survives the loss of another node. Records that are deleted during the backup leave no
 // hole in it.
 func TestBackupWhileTheClusterChanges(t *testing.T) {
-	source := startCluster(t, "", 3)
-	source.run("topic", "create", "bulk", "--partitions", "6")
-	source.run("topic", "create", "trimmed")
-	source.run("topic", "create", "vanishing")
-	client := source.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	backupFill(t, source.client(kgo.ProducerBatchCompression(kgo.NoCompression())), "bulk", 24_000, 1000)
-	backupFill(t, source.client(), "trimmed", 100, 10)
-	backupFill(t, source.client(), "vanishing", 100, 10)
-	want := backupDigest(t, source.client, "bulk")
+	source := startCluster(t, harness.Config{Nodes: 3})
+	source.CLI("topic", "create", "bulk", "--partitions", "6")
+	source.CLI("topic", "create", "trimmed")
+	source.CLI("topic", "create", "vanishing")
+	client := source.Kafka(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	backupFill(t, source.Kafka(kgo.ProducerBatchCompression(kgo.NoCompression())), "bulk", 24_000, 1000)
+	backupFill(t, source.Kafka(), "trimmed", 100, 10)
+	backupFill(t, source.Kafka(), "vanishing", 100, 10)
+	want := backupDigest(t, source.Kafka, "bulk")
 
-	resp, err := backupPost(deadline(t), source.nodes[0], "/backup", "application/json", nil)
-	must(t, err)
+	resp, err := source.Nodes[0].Request("POST", "/backup", "application/json", nil)
+	harness.Must(t, err)
 	defer resp.Body.Close()
 	// The node now waits for this test to read the first partitions.
-	_, err = kadm.NewClient(client).DeleteRecords(deadline(t), kadm.Offsets{"trimmed": {0: {At: 60}}})
-	must(t, err)
-	source.run("topic", "delete", "vanishing")
-	source.nodes[2].Kill()
+	_, err = kadm.NewClient(client).DeleteRecords(harness.Context(t), kadm.Offsets{"trimmed": {0: {At: 60}}})
+	harness.Must(t, err)
+	source.CLI("topic", "delete", "vanishing")
+	source.Kill(source.Nodes[2])
 	backup, err := io.ReadAll(resp.Body)
-	must(t, err)
+	harness.Must(t, err)
 
-	c := startCluster(t, "", 1)
-	out := c.run("restore", c.file("all.cairn", string(backup)))
+	c := startCluster(t, harness.Config{})
+	out := c.CLI("restore", c.File("all.cairn", string(backup)))
 	if !strings.Contains(out, "topic vanishing was deleted") || !strings.Contains(out, "oldest records of topic trimmed") {
 		t.Errorf("notes are missing:\n%s", out)
 	}
-	if got := backupDigest(t, c.client, "bulk"); !maps.Equal(got, want) {
+	if got := backupDigest(t, c.Kafka, "bulk"); !maps.Equal(got, want) {
 		t.Errorf("the digests are %v, want %v", got, want)
 	}
 	if got := backupKcat(t, c, "trimmed", "%o\n"); !strings.HasPrefix(got, "60\n") || !strings.HasSuffix(got, "\n99\n") {
@@ -139,41 +124,40 @@ func TestBackupWhileTheClusterChanges(t *testing.T) {
 
 // backupKcat returns kcat's output for the committed records in partition 0 of a topic.
 func backupKcat(t *testing.T, c *cluster, topic, format string) string {
-	out, err := output(exec.CommandContext(deadline(t), "kcat", "-C", "-q", "-e", "-b", c.nodes[0].Kafka, "-t", topic, "-p", "0", "-o", "beginning", "-f", format, "-X", "check.crcs=true"), "")
-	must(t, err)
+	out, err := harness.Run(exec.CommandContext(harness.Context(t), "kcat", "-C", "-q", "-e", "-b", c.Nodes[0].Kafka, "-t", topic, "-p", "0", "-o", "beginning", "-f", format, "-X", "check.crcs=true"), "")
+	harness.Must(t, err)
 	return out
 }
 
 // Offsets survive in logs with gaps, on every replica, after a crash, and after further compaction.
 func TestRestoreKeepsOffsets(t *testing.T) {
-	config := filepath.Join(t.TempDir(), "cairn.toml")
-	must(t, os.WriteFile(config, []byte("[kafka]\n\"log.cleaner.backoff.ms\" = 100\n"), 0o600))
-	source := startCluster(t, "", 1, "CAIRN_CONFIG="+config)
-	source.run("topic", "create", "compacted", "--config", "cleanup.policy=compact", "--config", "segment.ms=1", "--config", "min.cleanable.dirty.ratio=0")
-	source.run("topic", "create", "trimmed", "--config", "message.timestamp.type=LogAppendTime")
-	source.run("topic", "create", "emptied", "aborted")
-	producer := source.client(kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	config := "[kafka]\n\"log.cleaner.backoff.ms\" = 100\n"
+	source := startCluster(t, harness.Config{TOML: config})
+	source.CLI("topic", "create", "compacted", "--config", "cleanup.policy=compact", "--config", "segment.ms=1", "--config", "min.cleanable.dirty.ratio=0")
+	source.CLI("topic", "create", "trimmed", "--config", "message.timestamp.type=LogAppendTime")
+	source.CLI("topic", "create", "emptied", "aborted")
+	producer := source.Kafka(kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	write := func(client *kgo.Client, topic string, round int, keys ...string) {
 		var records []*kgo.Record
 		for _, key := range keys {
 			at := time.Now().Add(time.Duration(round-1000) * time.Second) // each round starts a segment
 			records = append(records, &kgo.Record{Topic: topic, Key: []byte(key), Value: bytes.Repeat([]byte{'a' + byte(round)}, 100), Timestamp: at})
 		}
-		must(t, client.ProduceSync(deadline(t), records...).FirstErr())
+		harness.Must(t, client.ProduceSync(harness.Context(t), records...).FirstErr())
 	}
-	txn := source.client(kgo.TransactionalID("t"))
+	txn := source.Kafka(kgo.TransactionalID("t"))
 	for round := range 9 {
 		write(producer, "compacted", round, "a", fmt.Sprint(round/3), "b")
 		write(producer, "trimmed", round, "a", "b", "c")
 		write(producer, "emptied", round, "a")
-		must(t, txn.BeginTransaction())
+		harness.Must(t, txn.BeginTransaction())
 		write(txn, "aborted", round, "a", "b")
-		must(t, txn.EndTransaction(deadline(t), round%2 == 1)) // the first and the last one abort
+		harness.Must(t, txn.EndTransaction(harness.Context(t), round%2 == 1)) // the first and the last one abort
 	}
-	_, err := kadm.NewClient(producer).DeleteRecords(deadline(t), kadm.Offsets{"trimmed": {0: {At: 4}}, "emptied": {0: {At: 9}}})
-	must(t, err)
+	_, err := kadm.NewClient(producer).DeleteRecords(harness.Context(t), kadm.Offsets{"trimmed": {0: {At: 4}}, "emptied": {0: {At: 9}}})
+	harness.Must(t, err)
 	compacted := func(c *cluster, records int) {
-		eventually(t, "compaction", func() error {
+		harness.Eventually(t, "compaction", func() error {
 			if got := backupKcat(t, c, "compacted", "."); len(got) != records {
 				return fmt.Errorf("%d records, want %d", len(got), records)
 			}
@@ -183,40 +167,38 @@ func TestRestoreKeepsOffsets(t *testing.T) {
 	compacted(source, 8)
 	topics := []string{"compacted", "trimmed", "emptied", "aborted"}
 	describe := func(c *cluster) (text string) {
-		admin := kadm.NewClient(c.client())
-		starts, err := admin.ListStartOffsets(deadline(t), topics...)
-		ends, endErr := admin.ListCommittedOffsets(deadline(t), topics...)
-		must(t, errors.Join(err, endErr, starts.Error(), ends.Error()))
+		admin := kadm.NewClient(c.Kafka())
+		starts, err := admin.ListStartOffsets(harness.Context(t), topics...)
+		ends, endErr := admin.ListCommittedOffsets(harness.Context(t), topics...)
+		harness.Must(t, errors.Join(err, endErr, starts.Error(), ends.Error()))
 		for _, topic := range topics {
 			text += fmt.Sprintf("%s from %d to %d\n%s", topic, starts[topic][0].Offset, ends[topic][0].Offset, backupKcat(t, c, topic, "%o %T %k %s\n"))
 		}
 		return text
 	}
 	want := describe(source)
-	source.run("backup", "--all", "--no-encryption", "--to", "all.cairn")
+	source.CLI("backup", "--all", "--no-encryption", "--to", "all.cairn")
 
-	c := startCluster(t, "", 3, "CAIRN_CONFIG="+config)
+	c := startCluster(t, harness.Config{Nodes: 3, TOML: config})
 	backupLowestProducerID(t, c, "before") // every node now has unused producer ids in memory
-	c.run("restore", filepath.Join(source.dir, "all.cairn"))
+	c.CLI("restore", filepath.Join(source.Dir, "all.cairn"))
 	if id := backupLowestProducerID(t, c, "after"); id < 1<<31 {
 		t.Errorf("producer id %d was allocated after the restore", id)
 	}
 	if got := describe(c); got != want {
 		t.Fatalf("after the restore:\n%s\nwant:\n%s", got, want)
 	}
-	for _, n := range c.nodes {
-		n.Kill()
+	c.Kill()
+	for _, n := range c.Nodes {
+		harness.Must(t, n.Spawn())
 	}
-	for _, n := range c.nodes {
-		must(t, n.Spawn())
-	}
-	eventually(t, "all replicas are in sync", func() error { _, err := c.try(c.nodes[0], "", "doctor"); return err })
-	c.run("scrub")
+	harness.Eventually(t, "all replicas are in sync", func() error { _, err := c.Nodes[0].TryCLI("", "doctor"); return err })
+	c.CLI("scrub")
 	if got := describe(c); got != want {
 		t.Fatalf("after a crash:\n%s\nwant:\n%s", got, want)
 	}
-	write(c.client(), "compacted", 10, "a", "b", "0", "1", "2")
-	write(c.client(), "compacted", 11, "a")
+	write(c.Kafka(), "compacted", 10, "a", "b", "0", "1", "2")
+	write(c.Kafka(), "compacted", 11, "a")
 	compacted(c, 6)
 }
 
@@ -224,10 +206,10 @@ func TestRestoreKeepsOffsets(t *testing.T) {
 // size. The test writes such a backup itself.
 func TestRestoreOfHighOffsets(t *testing.T) {
 	const start, second = 20_000_000_000, 25_000_000_000
-	c := startCluster(t, "", 3)
-	c.run("backup", "--to", "tree")
-	tree, err := os.ReadFile(filepath.Join(c.dir, "tree"))
-	must(t, err)
+	c := startCluster(t, harness.Config{Nodes: 3})
+	c.CLI("backup", "--to", "tree")
+	tree, err := os.ReadFile(filepath.Join(c.Dir, "tree"))
+	harness.Must(t, err)
 	frames := []string{"H{}", fmt.Sprintf(`T{"name":"old","replication_factor":3,"partitions":[{"start":%d,"end":%d}]}`, int64(start), int64(second+2)), "Z" + string(tree)}
 	for _, offset := range []int64{start, second} {
 		opts := batch.NewOptions()
@@ -235,16 +217,16 @@ func TestRestoreOfHighOffsets(t *testing.T) {
 		b := batch.NewBuilder(opts)
 		b.Append(time.Now().UnixMilli(), nil, []byte("v"))
 		records, err := b.Build(make([]byte, 8)) // after the topic and the partition, which are both 0
-		must(t, err)
+		harness.Must(t, err)
 		frames = append(frames, "R"+string(records))
 	}
-	c.run("restore", c.file("all.cairn", string(backupEncode(append(frames, "E{}")))))
-	c.run("produce", "old", "new")
+	c.CLI("restore", c.File("all.cairn", string(backupEncode(append(frames, "E{}")))))
+	c.CLI("produce", "old", "new")
 	want := fmt.Sprintf("%d\n%d\n%d\n", int64(start), int64(second), int64(second+2))
 	if got := backupKcat(t, c, "old", "%o\n"); got != want {
 		t.Errorf("the offsets are\n%swant\n%s", got, want)
 	}
-	c.run("scrub")
+	c.CLI("scrub")
 }
 
 // backupEncode builds a full backup from frames, each given as its type followed by its payload.
@@ -265,9 +247,9 @@ func backupEncode(frames []string) []byte {
 // It returns the lowest id.
 func backupLowestProducerID(t *testing.T, c *cluster, prefix string) int64 {
 	lowest := int64(math.MaxInt64)
-	for i := range c.nodes {
-		eventually(t, "a producer id", func() error {
-			resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(deadline(t), c.client().Broker(i+1))
+	for i := range c.Nodes {
+		harness.Eventually(t, "a producer id", func() error {
+			resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(harness.Context(t), c.Kafka().Broker(i+1))
 			if err == nil && resp.ErrorCode == 0 {
 				lowest = min(lowest, resp.ProducerID)
 				return nil
@@ -276,8 +258,8 @@ func backupLowestProducerID(t *testing.T, c *cluster, prefix string) int64 {
 		})
 	}
 	for i := range 8 {
-		id, _, err := c.client(kgo.TransactionalID(fmt.Sprint(prefix, i))).ProducerID(deadline(t))
-		must(t, err)
+		id, _, err := c.Kafka(kgo.TransactionalID(fmt.Sprint(prefix, i))).ProducerID(harness.Context(t))
+		harness.Must(t, err)
 		lowest = min(lowest, id)
 	}
 	return lowest

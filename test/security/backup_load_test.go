@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // backupLoad runs exactly-once workers. Each has its own group, and copies the offset of each record
@@ -32,7 +34,7 @@ func startBackupLoad(t *testing.T, client func(...kgo.Opt) *kgo.Client) *backupL
 		template := client()
 		session, err := kgo.NewGroupTransactSession(append(template.Opts(), kgo.TransactionalID(name), kgo.ConsumerGroup(name), kgo.ConsumeTopics("input"),
 			kgo.FetchMaxPartitionBytes(1), kgo.FetchMaxWait(50*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
-		must(t, err)
+		harness.Must(t, err)
 		l.running.Go(func() {
 			defer session.Close()
 			for round := 1; !l.stopped.Load(); round++ {
@@ -48,7 +50,7 @@ func startBackupLoad(t *testing.T, client func(...kgo.Opt) *kgo.Client) *backupL
 }
 
 func (l *backupLoad) transact(s *kgo.GroupTransactSession, worker int, commit bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
 	fetches := s.PollRecords(ctx, 2)
 	if err := errors.Join(fetches.Err(), s.Begin()); err != nil {
@@ -80,7 +82,7 @@ func (l *backupLoad) transact(s *kgo.GroupTransactSession, worker int, commit bo
 func (l *backupLoad) await(more int64) (offsets [backupWorkers]int64) {
 	for worker := range backupWorkers {
 		target := l.commits[worker].Load() + more
-		eventually(l.t, "the load commits", func() error {
+		harness.Eventually(l.t, "the load commits", func() error {
 			if n := l.commits[worker].Load(); n < target && !l.t.Failed() {
 				return fmt.Errorf("%d of %d transactions", n, target)
 			}
@@ -117,8 +119,8 @@ func backupCheckLedger(t *testing.T, client func(...kgo.Opt) *kgo.Client, least 
 		next[r.Partition][worker]++
 	})
 	for worker := range backupWorkers {
-		offsets, err := admin.FetchOffsets(kadm.RequireStable(deadline(t)), fmt.Sprint("worker-", worker))
-		must(t, err)
+		offsets, err := admin.FetchOffsets(kadm.RequireStable(harness.Context(t)), fmt.Sprint("worker-", worker))
+		harness.Must(t, err)
 		committed, _ := offsets.Lookup("input", 0)
 		for p := range next {
 			if next[p][worker] != committed.At || committed.At < least[worker] {

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/test/bench/measure"
+	"cairn/test/harness"
 )
 
 var backupSize = flag.Int("backup.size", 16, "megabytes of records in TestBackupUnderLoad; the time is checked from 500 on")
@@ -39,41 +40,41 @@ const (
 // A secured cluster of three nodes is backed up under transactional load, and restored onto one node
 // and onto three. Clients keep their CA certificate and passwords.
 func TestBackupUnderLoad(t *testing.T) {
-	source := startCluster(t, "", 3)
-	source.createUser("anna", "--role", "admin")
-	source.createUser("app")
-	source.run("topic", "create", "bulk", "--partitions", "6")
-	source.run("topic", "create", "input")
-	source.run("topic", "create", "ledger", "--partitions", strconv.Itoa(backupLedgers), "--replicas", "3", "--config", "min.insync.replicas=2")
-	source.run("topic", "create", "private")
-	source.run("zk", "create", "/app", "settings")
-	backupFill(t, source.client(kgo.ProducerBatchCompression(kgo.NoCompression())), "bulk", *backupSize*1000, 1000)
-	backupFill(t, source.client(), "input", 100_000, 1)
-	bulk := backupDigest(t, source.client, "bulk")
-	source.run("security", "enable", "--yes")
-	source.run("acl", "allow", "app", "all", "--topic", "bulk", "--topic", "input", "--topic", "ledger", "--group", "*", "--transactional-id", "*")
-	source.run("quota", "set", "slow", "producer_byte_rate=1000")
-	ca := source.run("cluster", "ca")
+	source := startCluster(t, harness.Config{Nodes: 3})
+	source.CreateUser("anna", "--role", "admin")
+	source.CreateUser("app")
+	source.CLI("topic", "create", "bulk", "--partitions", "6")
+	source.CLI("topic", "create", "input")
+	source.CLI("topic", "create", "ledger", "--partitions", strconv.Itoa(backupLedgers), "--replicas", "3", "--config", "min.insync.replicas=2")
+	source.CLI("topic", "create", "private")
+	source.CLI("zk", "create", "/app", "settings")
+	backupFill(t, source.Kafka(kgo.ProducerBatchCompression(kgo.NoCompression())), "bulk", *backupSize*1000, 1000)
+	backupFill(t, source.Kafka(), "input", 100_000, 1)
+	bulk := backupDigest(t, source.Kafka, "bulk")
+	source.CLI("security", "enable", "--yes")
+	source.CLI("acl", "allow", "app", "all", "--topic", "bulk", "--topic", "input", "--topic", "ledger", "--group", "*", "--transactional-id", "*")
+	source.CLI("quota", "set", "slow", "producer_byte_rate=1000")
+	ca := source.CLI("cluster", "ca")
 	asApp := func(c *cluster) func(...kgo.Opt) *kgo.Client {
 		return func(opts ...kgo.Opt) *kgo.Client {
-			return c.client(append(opts, kgo.DialTLSConfig(trusting(t, ca)), scramLogin("app"))...)
+			return c.Kafka(append(opts, kgo.DialTLSConfig(harness.Trusting(t, ca)), scramLogin("app"))...)
 		}
 	}
 
 	load := startBackupLoad(t, asApp(source))
 	load.await(10)
-	caFile, file := source.file("ca.pem", ca), filepath.Join(source.dir, "all.cairn")
-	passphrase := source.file("passphrase", "correct horse battery staple\n")
+	caFile, file := source.File("ca.pem", ca), filepath.Join(source.Dir, "all.cairn")
+	passphrase := source.File("passphrase", "correct horse battery staple\n")
 	kcat := backupTimeKcat(t, source, asApp(source)(), caFile)
 	// This run is only reported. With its default queue, librdkafka sometimes stops fetching for a second.
 	tuned := backupTimeKcat(t, source, asApp(source)(), caFile, "-f", "", "-X", "queued.min.messages=1000000", "-X", "queued.max.messages.kbytes=1000000")
 	// This transaction stays open, so the load's later records are behind the last stable offset.
 	hanging := asApp(source)(kgo.TransactionalID("hanging"), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	must(t, hanging.BeginTransaction())
-	must(t, hanging.ProduceSync(deadline(t), &kgo.Record{Topic: "ledger", Value: []byte("undecided")}).FirstErr())
+	harness.Must(t, hanging.BeginTransaction())
+	harness.Must(t, hanging.ProduceSync(harness.Context(t), &kgo.Record{Topic: "ledger", Value: []byte("undecided")}).FirstErr())
 	before := load.await(10)
 	took, growth := backupMeasure(t, source, "backup", "--all", "--to", file, "--passphrase-file", passphrase,
-		"--http", source.nodes[1].HTTP, "--ca", caFile, "--user", "anna", "--password-file", source.file("password", password))
+		"--http", source.Nodes[1].HTTP, "--ca", caFile, "--user", "anna", "--password-file", source.File("password", harness.Password))
 	load.await(3)
 	load.stop()
 	ratio := took.Seconds() / kcat.Seconds()
@@ -82,9 +83,9 @@ func TestBackupUnderLoad(t *testing.T) {
 	if *backupSize >= 500 && ratio > backupRatioMax {
 		t.Errorf("the backup took %.2f times as long as kcat", ratio)
 	}
-	for _, n := range source.nodes {
+	for _, n := range source.Nodes {
 		n.Kill()
-		must(t, os.RemoveAll(n.Data()))
+		harness.Must(t, os.RemoveAll(n.Data()))
 	}
 
 	// A node with more memory collects its garbage later. The default is a quarter of the machine's memory.
@@ -93,7 +94,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		memory string
 	}{{1, ""}, {3, ""}, {3, "256MiB"}} {
 		t.Run(fmt.Sprintf("onto %d with %s memory", target.nodes, cmp.Or(target.memory, "default")), func(t *testing.T) {
-			c := startCluster(t, "", target.nodes, "CAIRN_MEMORY="+target.memory)
+			c := startCluster(t, harness.Config{Nodes: target.nodes, Prefix: []string{"env", "CAIRN_MEMORY=" + target.memory}})
 			took, growth := backupMeasure(t, c, "restore", file, "--passphrase-file", passphrase)
 			t.Logf("the restore took %.1f s; memory growth in MB: %.1f", took.Seconds(), growth)
 			client := asApp(c)
@@ -111,18 +112,18 @@ func TestBackupUnderLoad(t *testing.T) {
 
 // backupCheckSettings checks everything but the records of a cluster restored by TestBackupUnderLoad.
 func backupCheckSettings(t *testing.T, c *cluster, app *kgo.Client) {
-	topics, err := kadm.NewClient(app).ListTopics(deadline(t), "ledger")
-	must(t, err)
-	if got := len(topics["ledger"].Partitions[0].Replicas); got != len(c.nodes) {
-		t.Errorf("the topic ledger has %d replicas on %d nodes", got, len(c.nodes))
+	topics, err := kadm.NewClient(app).ListTopics(harness.Context(t), "ledger")
+	harness.Must(t, err)
+	if got := len(topics["ledger"].Partitions[0].Replicas); got != len(c.Nodes) {
+		t.Errorf("the topic ledger has %d replicas on %d nodes", got, len(c.Nodes))
 	}
-	if _, err := kadm.NewClient(app).ListTopics(deadline(t), "private"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if _, err := kadm.NewClient(app).ListTopics(harness.Context(t), "private"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("describing a topic without an ACL: %v", err)
 	}
-	if err := c.client(kgo.RequestRetries(0)).Ping(deadline(t)); err == nil {
+	if err := c.Kafka(kgo.RequestRetries(0)).Ping(harness.Context(t)); err == nil {
 		t.Error("an anonymous client is served")
 	}
-	if out := c.run("zk", "get", "/app") + c.run("quota", "list"); !strings.Contains(out, "settings") || !strings.Contains(out, "slow") {
+	if out := c.CLI("zk", "get", "/app") + c.CLI("quota", "list"); !strings.Contains(out, "settings") || !strings.Contains(out, "slow") {
 		t.Errorf("the znode or the quota is missing:\n%s", out)
 	}
 }
@@ -140,7 +141,7 @@ func backupFill(t testing.TB, client *kgo.Client, topic string, records, bytes i
 			}
 		})
 	}
-	must(t, client.Flush(deadline(t)))
+	harness.Must(t, client.Flush(harness.Context(t)))
 	if err := failed.Load(); err != nil {
 		t.Fatal(*err)
 	}
@@ -153,17 +154,17 @@ func backupFill(t testing.TB, client *kgo.Client, topic string, records, bytes i
 func backupRead(t testing.TB, client func(...kgo.Opt) *kgo.Client, topic string, each func(*kgo.Record)) {
 	c := client(kgo.ConsumeTopics(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
 	defer c.Close()
-	topics, err := kadm.NewClient(c).ListTopics(deadline(t), topic)
-	must(t, errors.Join(err, topics.Error()))
+	topics, err := kadm.NewClient(c).ListTopics(harness.Context(t), topic)
+	harness.Must(t, errors.Join(err, topics.Error()))
 	ends := map[int32]int64{}
 	for p := range topics[topic].Partitions {
-		r, err := c.ProduceSync(deadline(t), &kgo.Record{Topic: topic, Partition: p, Key: []byte("end"), Value: []byte{}}).First()
-		must(t, err)
+		r, err := c.ProduceSync(harness.Context(t), &kgo.Record{Topic: topic, Partition: p, Key: []byte("end"), Value: []byte{}}).First()
+		harness.Must(t, err)
 		ends[p] = r.Offset
 	}
 	for len(ends) > 0 {
-		fetches := c.PollFetches(deadline(t))
-		must(t, fetches.Err())
+		fetches := c.PollFetches(harness.Context(t))
+		harness.Must(t, fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
 			if string(r.Key) != "end" {
 				each(r)
@@ -189,18 +190,18 @@ func backupDigest(t testing.TB, client func(...kgo.Opt) *kgo.Client, topic strin
 // backupMeasure runs a cairn command. It returns the command's duration and the growth of anonymous
 // memory in megabytes: first of each node, and then of the command, which starts from nothing.
 func backupMeasure(t *testing.T, c *cluster, args ...string) (took time.Duration, growth []float64) {
-	cmd := exec.CommandContext(t.Context(), currentBinary(t), args...)
+	cmd := c.Nodes[0].Command(t.Context(), harness.Binary(t), args...)
 	var out strings.Builder
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "CAIRN_DATA="+c.nodes[0].Data()), &out, &out
+	cmd.Stdout, cmd.Stderr = &out, &out
 	var pids []int
 	var base []uint64
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		m, err := measure.ResidentMemory(n.PID())
-		must(t, err)
+		harness.Must(t, err)
 		pids, base = append(pids, n.PID()), append(base, m.Anon)
 	}
 	start := time.Now()
-	must(t, cmd.Start())
+	harness.Must(t, cmd.Start())
 	pids, base, growth = append(pids, cmd.Process.Pid), append(base, 0), make([]float64, len(pids)+1)
 	done, sample := make(chan error, 1), time.NewTicker(20*time.Millisecond)
 	defer sample.Stop()
@@ -230,11 +231,8 @@ func backupMeasure(t *testing.T, c *cluster, args ...string) (took time.Duration
 // backupTimeKcat returns how long kcat needs to read the topics over TLS. Its output is discarded.
 func backupTimeKcat(t *testing.T, c *cluster, app *kgo.Client, caFile string, flags ...string) (took time.Duration) {
 	topics := []string{"bulk", "input", "ledger"}
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Fatal("this test needs kcat: ", err)
-	}
-	ends, err := kadm.NewClient(app).ListEndOffsets(deadline(t), topics...)
-	must(t, err)
+	ends, err := kadm.NewClient(app).ListEndOffsets(harness.Context(t), topics...)
+	harness.Must(t, err)
 	for _, topic := range topics {
 		records := int64(0)
 		for _, end := range ends[topic] {
@@ -244,8 +242,8 @@ func backupTimeKcat(t *testing.T, c *cluster, app *kgo.Client, caFile string, fl
 			records /= 4 // this topic grows, and many of its offsets are markers or aborted records
 		}
 		// Stopping at a count saves kcat the wait for the end of each partition.
-		cmd := exec.CommandContext(t.Context(), "kcat", "-C", "-q", "-e", "-c", fmt.Sprint(records), "-o", "beginning", "-t", topic, "-b", c.nodes[0].Kafka,
-			"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+caFile, "-X", "sasl.mechanism=SCRAM-SHA-256", "-X", "sasl.username=app", "-X", "sasl.password="+password)
+		cmd := exec.CommandContext(t.Context(), "kcat", "-C", "-q", "-e", "-c", fmt.Sprint(records), "-o", "beginning", "-t", topic, "-b", c.Nodes[0].Kafka,
+			"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+caFile, "-X", "sasl.mechanism=SCRAM-SHA-256", "-X", "sasl.username=app", "-X", "sasl.password="+harness.Password)
 		cmd.Args = append(cmd.Args, flags...)
 		var errs strings.Builder
 		cmd.Stderr = &errs

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 // A machine with secret-file that would open the cluster says why it waits, and joins by itself once
@@ -18,10 +20,10 @@ func TestPolicyRefusalDuringBootstrap(t *testing.T) {
 		return
 	}
 	secret := l.file("secret", l.run(1, "cluster secret new"))
-	l.start(1, currentBinary(t), "--lan", "--secret-file", secret, "--expect", "1")
+	l.start(1, harness.Binary(t), "--lan", "--secret-file", secret, "--expect", "1")
 	l.awaitReady(1)
-	l.start(2, currentBinary(t), "--lan", "--secret-file", secret, "--kafka-listen", ":9093")
-	eventually(t, "doctor names the refusal and the remedy", func() error {
+	l.start(2, harness.Binary(t), "--lan", "--secret-file", secret, "--kafka-listen", ":9093")
+	harness.Eventually(t, "doctor names the refusal and the remedy", func() error {
 		if out, err := l.try(2, "", "doctor"); err == nil || !strings.Contains(out, "Run `cairn security enable` on a member") {
 			return fmt.Errorf("%s (%w)", out, err)
 		}
@@ -31,7 +33,7 @@ func TestPolicyRefusalDuringBootstrap(t *testing.T) {
 	l.run(1, "security enable")
 	l.awaitReady(2)
 	log, err := os.ReadFile(filepath.Join(l.home(2), "cairn.log"))
-	must(t, err)
+	harness.Must(t, err)
 	if n := strings.Count(string(log), "would open a secured cluster"); n != 1 {
 		t.Errorf("the refusal was logged %d times, want once", n)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/node"
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 // policyAttempt is how long a client tries before it counts as refused.
@@ -86,7 +86,7 @@ func policyExchange(address, request string) string {
 }
 
 // policyRefusesAnonymous fails the test if a node serves an anonymous Kafka or ZooKeeper client.
-func policyRefusesAnonymous(t *testing.T, n *box.Box) {
+func policyRefusesAnonymous(t *testing.T, n *harness.Node) {
 	t.Helper()
 	if policyMetadata(n.Kafka) == nil {
 		t.Errorf("%s serves an anonymous Kafka client", n.Kafka)
@@ -109,7 +109,7 @@ func policyFails(t *testing.T, text string) func(string, error) {
 // policyRefused returns what `cairn security enable --dry-run` lists, one client per line.
 func policyRefused(c *cluster) string {
 	var change node.SecurityChange
-	must(c.t, json.Unmarshal([]byte(c.run("security", "enable", "--dry-run", "--json")), &change))
+	harness.Must(c.t, json.Unmarshal([]byte(c.CLI("security", "enable", "--dry-run", "--json")), &change))
 	var lines string
 	for _, r := range change.Refused {
 		lines += fmt.Sprintf("%s %s %s: %s\n", r.Service, r.ID, r.User, r.Reason)
@@ -119,11 +119,11 @@ func policyRefused(c *cluster) string {
 
 // policyCertificate returns a TLS configuration with a new client certificate of a user.
 func policyCertificate(c *cluster, user string) *tls.Config {
-	c.run("user", "certificate", user)
-	file := c.dir + "/" + user + ".pem"
+	c.CLI("user", "certificate", user)
+	file := c.Dir + "/" + user + ".pem"
 	pair, err := tls.LoadX509KeyPair(file, file)
-	must(c.t, err)
-	secure := trusting(c.t, c.run("cluster", "ca"))
+	harness.Must(c.t, err)
+	secure := harness.Trusting(c.t, c.CLI("cluster", "ca"))
 	secure.Certificates = []tls.Certificate{pair}
 	return secure
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/test/harness"
 	"cairn/test/nodes/box"
 	"cairn/test/nodes/process"
 )
@@ -31,27 +32,27 @@ const policyInsideLAN = "TEST_CAIRN_INSIDE_LAN"
 func newPolicyLAN(t *testing.T, machines int, environment func() []string) *policyLAN {
 	if os.Getenv(policyInsideLAN) == "" {
 		if os.Geteuid() != 0 {
-			t.Skip("network namespaces require root")
+			t.Fatal("network namespaces require root")
 		}
 		cmd := exec.CommandContext(t.Context(), "unshare", "--net", "--mount", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
-		cmd.Env = append(append(os.Environ(), environment()...), policyInsideLAN+"=1", "TEST_CAIRN_BINARY="+currentBinary(t))
+		cmd.Env = append(append(os.Environ(), environment()...), policyInsideLAN+"=1", "TEST_CAIRN_BINARY="+harness.Binary(t))
 		out, err := cmd.CombinedOutput()
 		t.Logf("%s", out)
-		must(t, err)
+		harness.Must(t, err)
 		return nil
 	}
 	l := &policyLAN{t: t, dir: t.TempDir(), nodes: map[int]*process.Process{}}
-	t.Cleanup(func() { showLogs(t, filepath.Join(l.dir, "*", "cairn.log")) })
 	script := "mount -t tmpfs none /run; ip link set lo up; ip link add lan type bridge mcast_snooping 0; ip address add 198.18.0.100/24 dev lan; ip link set lan up\n"
 	for m := 1; m <= machines; m++ {
-		must(t, os.Mkdir(l.home(m), 0o700))
+		harness.Must(t, os.Mkdir(l.home(m), 0o700))
 		l.nodes[m] = &process.Process{}
+		harness.ShowLog(t, fmt.Sprint("machine ", m), filepath.Join(l.home(m), "cairn.log"))
 		t.Cleanup(l.nodes[m].Kill)
 		script += fmt.Sprintf("ip netns add m%[1]d; ip link add p%[1]d type veth peer name eth0 netns m%[1]d; ip link set p%[1]d master lan up\n"+
 			"ip -n m%[1]d link set lo up; ip -n m%[1]d link set eth0 up; ip -n m%[1]d address add %[2]s/24 dev eth0\n", m, l.host(m))
 	}
-	_, err := output(exec.Command("sh", "-e"), script)
-	must(t, err)
+	_, err := harness.Run(exec.Command("sh", "-e"), script)
+	harness.Must(t, err)
 	return l
 }
 
@@ -66,14 +67,14 @@ func (l *policyLAN) on(m int, args ...string) []string {
 // start runs `cairn start` on a machine. It first stops the node that runs there, if any.
 func (l *policyLAN) start(m int, binary string, flags ...string) {
 	if n := l.nodes[m]; n.Running() {
-		must(l.t, n.Stop(n.PID(), patience))
+		harness.Must(l.t, n.Stop(n.PID(), harness.Timeout))
 	}
-	must(l.t, l.nodes[m].Start(filepath.Join(l.home(m), "cairn.log"), nil, l.on(m, append([]string{binary, "start"}, flags...)...)...))
+	harness.Must(l.t, l.nodes[m].Start(filepath.Join(l.home(m), "cairn.log"), nil, l.on(m, append([]string{binary, "start"}, flags...)...)...))
 }
 
 func (l *policyLAN) awaitReady(machines ...int) {
 	for _, m := range machines {
-		eventually(l.t, fmt.Sprint("machine ", m, " is ready"), func() error {
+		harness.Eventually(l.t, fmt.Sprint("machine ", m, " is ready"), func() error {
 			if !box.Ready(l.host(m) + ":9600") {
 				return fmt.Errorf("not ready")
 			}
@@ -84,28 +85,28 @@ func (l *policyLAN) awaitReady(machines ...int) {
 
 // try runs a cairn command line on a machine.
 func (l *policyLAN) try(m int, input, command string) (string, error) {
-	args := l.on(m, append([]string{currentBinary(l.t)}, strings.Fields(command)...)...)
-	return output(exec.CommandContext(deadline(l.t), args[0], args[1:]...), input)
+	args := l.on(m, append([]string{harness.Binary(l.t)}, strings.Fields(command)...)...)
+	return harness.Run(exec.CommandContext(harness.Context(l.t), args[0], args[1:]...), input)
 }
 
 // run is like try, but fails the test if the command fails. The input is the shared password.
 func (l *policyLAN) run(m int, command string) string {
 	l.t.Helper()
-	out, err := l.try(m, password, command)
-	must(l.t, err)
+	out, err := l.try(m, harness.Password, command)
+	harness.Must(l.t, err)
 	return out
 }
 
 // client runs a program on the test's own machine, in the network's directory.
 func (l *policyLAN) client(input string, args ...string) (string, error) {
-	cmd := exec.CommandContext(deadline(l.t), args[0], args[1:]...)
+	cmd := exec.CommandContext(harness.Context(l.t), args[0], args[1:]...)
 	cmd.Dir = l.dir
-	return output(cmd, input)
+	return harness.Run(cmd, input)
 }
 
 func (l *policyLAN) file(name, content string) string {
 	name = filepath.Join(l.dir, name)
-	must(l.t, os.WriteFile(name, []byte(content), 0o600))
+	harness.Must(l.t, os.WriteFile(name, []byte(content), 0o600))
 	return name
 }
 
@@ -113,5 +114,5 @@ func (l *policyLAN) file(name, content string) string {
 // settings file.
 func (l *policyLAN) kcatSettings(m int, user string) string {
 	l.file("ca.pem", l.run(m, "cluster ca"))
-	return l.file(user+".conf", strings.Replace(l.run(m, "client-config --for librdkafka --user "+user), "=PASSWORD", "="+password, 1))
+	return l.file(user+".conf", strings.Replace(l.run(m, "client-config --for librdkafka --user "+user), "=PASSWORD", "="+harness.Password, 1))
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // policyLoad writes numbered values until it is stopped, and remembers the acknowledged ones.
@@ -62,7 +63,7 @@ func policyProgress(t *testing.T, loads ...*policyLoad) {
 	t.Helper()
 	for _, l := range loads {
 		before := l.count()
-		eventually(t, "the load makes progress", func() error {
+		harness.Eventually(t, "the load makes progress", func() error {
 			if l.count() < before+20 {
 				return errors.New("too few writes were acknowledged")
 			}
@@ -73,7 +74,7 @@ func policyProgress(t *testing.T, loads ...*policyLoad) {
 
 func policyProducer(t *testing.T, l *policyLAN, name string, opts ...kgo.Opt) *policyLoad {
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(l.host(1), l.host(2), l.host(3)), kgo.ClientID(name), kgo.MetadataMinAge(100*time.Millisecond), kgo.ProducerLinger(0))...)
-	must(t, err)
+	harness.Must(t, err)
 	t.Cleanup(client.Close)
 	return startPolicyLoad(t, name, func(ctx context.Context, value string) error {
 		done := make(chan error, 1)
@@ -130,21 +131,18 @@ func policyAnonymous(l *policyLAN, m int) (served []string) {
 // steps in docs/security.md. A fourth node then joins with default settings.
 func TestPolicySecuresARunningCluster(t *testing.T) {
 	l := newPolicyLAN(t, 4, func() []string {
-		prepare := exec.Command("bash", "-c", `root=$PWD && . test/conformance/downloads.sh && prepare_kazoo >&2 && printf %s "$venv"`)
-		prepare.Dir = "../.."
-		venv, err := output(prepare, "")
-		must(t, err)
-		return []string{"TEST_CAIRN_PYTHON=" + venv + "/bin/python", "TEST_CAIRN_BINARY_1fd5b15=" + releasedBinary(t, "1fd5b15")}
+		venv := harness.Download(t, "prepare_kazoo", "$venv")
+		return []string{"TEST_CAIRN_PYTHON=" + venv + "/bin/python", "TEST_CAIRN_BINARY_1fd5b15=" + harness.ReleasedBinary(t, "1fd5b15")}
 	})
 	if l == nil {
 		return
 	}
 	flags := []string{"--lan", "--join", fmt.Sprintf("%s:9601,%s:9601,%s:9601", l.host(1), l.host(2), l.host(3))}
 	for m := 1; m <= 3; m++ {
-		l.start(m, releasedBinary(t, "1fd5b15"), flags...)
+		l.start(m, harness.ReleasedBinary(t, "1fd5b15"), flags...)
 	}
 	l.awaitReady(1, 2, 3)
-	eventually(t, "create the topic", func() error {
+	harness.Eventually(t, "create the topic", func() error {
 		_, err := l.try(1, "", "topic create readings --partitions 6 --replicas 3")
 		return err
 	})
@@ -152,7 +150,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	l.run(1, "zk create /load")
 	migrating, forgotten := policyProducer(t, l, "migrating"), policyProducer(t, l, "forgotten")
 	conn, err := policyZooKeeper(nil, l.host(1)+":2181", l.host(2)+":2181", l.host(3)+":2181")
-	must(t, err)
+	harness.Must(t, err)
 	znodes := startPolicyLoad(t, "znode", func(_ context.Context, value string) error {
 		_, err := conn.Create("/load/"+value, nil, 0, zk.WorldACL(zk.PermAll))
 		return err
@@ -160,7 +158,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	t.Cleanup(conn.Close)
 	policyProgress(t, migrating, forgotten, znodes)
 	for m := 1; m <= 3; m++ {
-		l.start(m, currentBinary(t), flags...)
+		l.start(m, harness.Binary(t), flags...)
 		l.awaitReady(m)
 		policyProgress(t, migrating, forgotten, znodes)
 	}
@@ -176,7 +174,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	l.run(2, "user create sensor-7")
 	l.run(2, "acl allow sensor-7 write --topic readings")
 	migrating.stop()
-	secured := policyProducer(t, l, "secured", kgo.DialTLSConfig(trusting(t, l.run(2, "cluster ca"))), scramLogin("sensor-7"))
+	secured := policyProducer(t, l, "secured", kgo.DialTLSConfig(harness.Trusting(t, l.run(2, "cluster ca"))), scramLogin("sensor-7"))
 	policyProgress(t, secured, forgotten, znodes)
 	settings := l.kcatSettings(3, "anna")
 	if served := strings.Join(policyAnonymous(l, 1), ","); !strings.Contains(served, "kcat TLS") || !strings.Contains(served, "kazoo TLS") {
@@ -189,7 +187,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	policyProgress(t, secured)
 	before := forgotten.count() + znodes.count()
 
-	l.start(4, currentBinary(t), "--lan")
+	l.start(4, harness.Binary(t), "--lan")
 	l.awaitReady(4)
 	l.run(1, "cluster invite")
 	if out, err := l.try(4, l.run(1, "cluster secret"), "join --json "+l.host(1)); err != nil || !strings.Contains(out, `"joined":true`) {
@@ -202,7 +200,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	}
 	for p := range 8 {
 		_, err := l.client("x\n", "kcat", "-F", settings, "-P", "-t", "later", "-p", fmt.Sprint(p))
-		must(t, err)
+		harness.Must(t, err)
 	}
 	for m := 1; m <= 4; m++ {
 		if served := policyAnonymous(l, m); len(served) > 0 {
@@ -220,7 +218,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	conn.Close()
 	znodes.stop()
 	records, err := l.client("", "kcat", "-F", settings, "-C", "-q", "-e", "-t", "readings")
-	must(t, err)
+	harness.Must(t, err)
 	stored := map[string]int{}
 	for _, value := range strings.Fields(records + l.run(4, "zk ls /load")) {
 		stored[value]++
@@ -233,7 +231,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 		}
 		t.Logf("%d acknowledged writes are stored, up to %s", load.count(), load.acknowledged[load.count()-1])
 	}
-	must(t, errors.Join(migrating.failure, secured.failure))
+	harness.Must(t, errors.Join(migrating.failure, secured.failure))
 }
 
 // The steps in docs/secure-cluster.md, followed by changes that users make to such a cluster.
@@ -244,7 +242,7 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 	}
 	base := fmt.Sprintf("lan = true\nexpect = 3\nsecret-file = %q\n", l.file("secret", l.run(1, "cluster secret new")))
 	start := func(m int, settings string) {
-		l.start(m, currentBinary(t), "--config", l.file(fmt.Sprint(m, ".toml"), base+settings))
+		l.start(m, harness.Binary(t), "--config", l.file(fmt.Sprint(m, ".toml"), base+settings))
 	}
 	start(1, "")
 	start(2, "")
@@ -257,8 +255,8 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 	produceWithCertificate := func() {
 		t.Helper()
 		for p := range 3 {
-			_, err := l.client("", currentBinary(t), "produce", "readings", "x", "--partition", fmt.Sprint(p), "--bootstrap", l.host(1), "--ca", "ca.pem", "--cert", "1/anna.pem")
-			must(t, err)
+			_, err := l.client("", harness.Binary(t), "produce", "readings", "x", "--partition", fmt.Sprint(p), "--bootstrap", l.host(1), "--ca", "ca.pem", "--cert", "1/anna.pem")
+			harness.Must(t, err)
 		}
 	}
 	produceWithCertificate()
@@ -266,7 +264,7 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 	start(2, "kafka-listen = \":9094\"\n")
 	l.awaitReady(2)
 	policyFails(t, "does not require authentication on all Kafka listeners")(l.try(1, "", "doctor"))
-	must(t, policyMetadata(l.host(2)+":9094"))
+	harness.Must(t, policyMetadata(l.host(2)+":9094"))
 	l.run(1, "security enable --yes")
 	l.run(1, "security status")
 	if policyMetadata(l.host(2)+":9094") == nil {
@@ -285,7 +283,7 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 		settings := l.kcatSettings(m, "sensor-7")
 		for p := range 3 {
 			_, err := l.client("x\n", "kcat", "-F", settings, "-P", "-t", "spread", "-p", fmt.Sprint(p), "-X", "message.timeout.ms=10000")
-			must(t, err)
+			harness.Must(t, err)
 		}
 		policyFails(t, "authorization failed")(l.client("x\n", "kcat", "-F", settings, "-P", "-t", "readings", "-p", "0"))
 	}
@@ -293,18 +291,15 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 
 // A cluster that lists its members in join keeps working when a node also gets secret-file.
 func TestPolicyListedClusterWithSecretFile(t *testing.T) {
-	secret := t.TempDir() + "/secret"
-	settings := t.TempDir() + "/cairn.toml"
-	must(t, os.WriteFile(settings, nil, 0o600))
-	c := startCluster(t, "", 3, "CAIRN_CONFIG="+settings)
-	eventually(t, "invite", func() error { _, err := c.try(c.nodes[0], "", "cluster", "invite"); return err })
-	must(t, os.WriteFile(secret, []byte(c.run("cluster", "secret")), 0o600))
-	must(t, os.WriteFile(settings, fmt.Appendf(nil, "secret-file = %q\n", secret), 0o600))
-	for _, n := range c.nodes {
-		must(t, n.Stop(patience))
-		must(t, n.Start(deadline(t)))
+	c := startCluster(t, harness.Config{Nodes: 3})
+	harness.Eventually(t, "invite", func() error { _, err := c.Nodes[0].TryCLI("", "cluster", "invite"); return err })
+	secret := c.File("secret", c.CLI("cluster", "secret"))
+	for _, n := range c.Nodes {
+		n.Configure(fmt.Sprintf("secret-file = %q\n", secret))
+		c.Stop(n)
+		c.Start(n)
 	}
-	must(t, c.nodes[2].Stop(patience))
-	must(t, os.RemoveAll(c.nodes[2].Data()))
-	policyFails(t, "node cannot be combined with secret-file")("", c.nodes[2].Start(deadline(t)))
+	c.Stop(c.Nodes[2])
+	harness.Must(t, os.RemoveAll(c.Nodes[2].Data()))
+	policyFails(t, "node cannot be combined with secret-file")("", c.Nodes[2].Start(harness.Context(t)))
 }

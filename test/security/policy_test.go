@@ -18,17 +18,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"cairn/platform/loopback"
+	"cairn/test/harness"
 	"cairn/test/nodes/box"
 )
 
 // Each kind of client against each policy, on a standalone node that never restarts.
 func TestPolicyDecidesWhoIsServed(t *testing.T) {
-	c := startCluster(t, "", 1)
-	n := c.nodes[0]
-	policyFails(t, "no admin")(c.try(n, "", "security", "enable"))
-	c.createUser("anna", "--role", "admin")
-	certificate, trust := policyCertificate(c, "anna"), trusting(t, c.run("cluster", "ca"))
+	c := startCluster(t, harness.Config{})
+	n := c.Nodes[0]
+	policyFails(t, "no admin")(n.TryCLI("", "security", "enable"))
+	c.CreateUser("anna", "--role", "admin")
+	certificate, trust := policyCertificate(c, "anna"), harness.Trusting(t, c.CLI("cluster", "ca"))
 	wrong := kgo.SASL(scram.Auth{User: "anna", Pass: "another-password"}.AsSha256Mechanism())
 	kafka := func(opts ...kgo.Opt) func() error { return func() error { return policyMetadata(n.Kafka, opts...) } }
 	clients := []func() error{
@@ -55,7 +55,7 @@ func TestPolicyDecidesWhoIsServed(t *testing.T) {
 		{"enable --yes --no-authentication", "-+-++--++-"},
 		{"disable", "+++++-++++"},
 	} {
-		c.run(strings.Fields("security " + step.command)...)
+		c.CLI(strings.Fields("security " + step.command)...)
 		served := []byte(strings.Repeat("-", len(clients)))
 		var running sync.WaitGroup
 		for i, client := range clients {
@@ -76,25 +76,25 @@ func TestPolicyDecidesWhoIsServed(t *testing.T) {
 }
 
 func TestPolicyListsClientsBeforeItRefusesThem(t *testing.T) {
-	c := startCluster(t, "", 1)
-	n := c.nodes[0]
-	c.createUser("anna", "--role", "admin")
-	c.createUser("sensor")
-	c.run("topic", "create", "readings")
+	c := startCluster(t, harness.Config{})
+	n := c.Nodes[0]
+	c.CreateUser("anna", "--role", "admin")
+	c.CreateUser("sensor")
+	c.CLI("topic", "create", "readings")
 	produce := func(client *kgo.Client) error {
-		return client.ProduceSync(deadline(t), &kgo.Record{Topic: "readings", Value: []byte("1")}).FirstErr()
+		return client.ProduceSync(harness.Context(t), &kgo.Record{Topic: "readings", Value: []byte("1")}).FirstErr()
 	}
-	old := c.client(kgo.ClientID("gauge"))
-	must(t, produce(old))
+	old := c.Kafka(kgo.ClientID("gauge"))
+	harness.Must(t, produce(old))
 	old.Close()
 	watcher, err := policyZooKeeper(nil, n.ZooKeeper)
-	must(t, err)
+	harness.Must(t, err)
 	defer watcher.Close()
 	_, _, events, err := watcher.ExistsW("/news")
-	must(t, err)
+	harness.Must(t, err)
 	expect := func(want string) {
 		t.Helper()
-		eventually(t, "the list of clients", func() error {
+		harness.Eventually(t, "the list of clients", func() error {
 			if got := policyRefused(c); got != want {
 				return fmt.Errorf("got\n%swant\n%s", got, want)
 			}
@@ -103,24 +103,24 @@ func TestPolicyListsClientsBeforeItRefusesThem(t *testing.T) {
 	}
 	const zookeeper = "zookeeper  : not authenticated; no TLS\n"
 	expect("kafka gauge : not authenticated; no TLS\n" + zookeeper)
-	policyFails(t, "nothing was changed")(c.try(n, "", "security", "enable"))
-	must(t, policyMetadata(n.Kafka, kgo.ClientID("gauge")))
+	policyFails(t, "nothing was changed")(n.TryCLI("", "security", "enable"))
+	harness.Must(t, policyMetadata(n.Kafka, kgo.ClientID("gauge")))
 
-	c.run("security", "enable", "--transition")
-	policyFails(t, "CLUSTER_AUTHORIZATION_FAILED")(c.try(n, "", "acl", "allow", "sensor", "write", "--topic", "readings", "--bootstrap", n.Kafka))
-	secure := kgo.DialTLSConfig(trusting(t, c.run("cluster", "ca")))
-	reconfigured := c.client(kgo.ClientID("gauge"), secure, scramLogin("sensor"))
-	must(t, produce(reconfigured))
+	c.CLI("security", "enable", "--transition")
+	policyFails(t, "CLUSTER_AUTHORIZATION_FAILED")(n.TryCLI("", "acl", "allow", "sensor", "write", "--topic", "readings", "--bootstrap", n.Kafka))
+	secure := kgo.DialTLSConfig(harness.Trusting(t, c.CLI("cluster", "ca")))
+	reconfigured := c.Kafka(kgo.ClientID("gauge"), secure, scramLogin("sensor"))
+	harness.Must(t, produce(reconfigured))
 	if got := policyRefused(c); !strings.Contains(got, "kafka gauge sensor: no ACL allows") || strings.Count(got, "kafka") != 1 {
 		t.Fatalf("a client without an ACL:\n%s", got)
 	}
-	c.run("acl", "allow", "sensor", "write", "--topic", "readings")
+	c.CLI("acl", "allow", "sensor", "write", "--topic", "readings")
 	expect(zookeeper)
 
-	c.run("security", "enable", "--yes")
-	must(t, produce(reconfigured))
-	policyFails(t, "--ca")(c.try(n, "", "topic", "list", "--bootstrap", n.Kafka))
-	c.run("zk", "create", "/news", "private")
+	c.CLI("security", "enable", "--yes")
+	harness.Must(t, produce(reconfigured))
+	policyFails(t, "--ca")(n.TryCLI("", "topic", "list", "--bootstrap", n.Kafka))
+	c.CLI("zk", "create", "/news", "private")
 	select {
 	case e := <-events:
 		if e.Type == zk.EventNodeCreated {
@@ -128,26 +128,26 @@ func TestPolicyListsClientsBeforeItRefusesThem(t *testing.T) {
 		}
 	case <-time.After(policyAttempt):
 	}
-	c.run("topic", "create", "wages")
-	if err := reconfigured.ProduceSync(deadline(t), &kgo.Record{Topic: "wages"}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	c.CLI("topic", "create", "wages")
+	if err := reconfigured.ProduceSync(harness.Context(t), &kgo.Record{Topic: "wages"}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("a write without an ACL, on a connection from before the change: %v", err)
 	}
 }
 
 func TestPolicyKeepsTheLastAdmin(t *testing.T) {
-	c := startCluster(t, "", 3)
-	c.createUser("anna", "--role", "admin")
-	c.run("security", "enable")
-	policyFails(t, "last admin")(c.try(c.nodes[1], "", "user", "delete", "anna"))
-	policyFails(t, "last admin")(c.try(c.nodes[2], "", "user", "role", "anna", "viewer"))
+	c := startCluster(t, harness.Config{Nodes: 3})
+	c.CreateUser("anna", "--role", "admin")
+	c.CLI("security", "enable")
+	policyFails(t, "last admin")(c.Nodes[1].TryCLI("", "user", "delete", "anna"))
+	policyFails(t, "last admin")(c.Nodes[2].TryCLI("", "user", "role", "anna", "viewer"))
 	admin := "anna"
 	for round := range 5 {
 		admins := []string{admin, fmt.Sprint("admin-", round)}
-		c.createUser(admins[1], "--role", "admin")
+		c.CreateUser(admins[1], "--role", "admin")
 		var running sync.WaitGroup
 		errs := make([]error, 2)
 		for i := range admins {
-			running.Go(func() { _, errs[i] = c.try(c.nodes[i], "", "user", "delete", admins[i]) })
+			running.Go(func() { _, errs[i] = c.Nodes[i].TryCLI("", "user", "delete", admins[i]) })
 		}
 		running.Wait()
 		if errs[0] == nil && errs[1] == nil {
@@ -156,61 +156,61 @@ func TestPolicyKeepsTheLastAdmin(t *testing.T) {
 		if errs[0] == nil {
 			admin = admins[1]
 		} else if errs[1] != nil {
-			c.run("user", "delete", admins[1])
+			c.CLI("user", "delete", admins[1])
 		}
 	}
-	c.run("security", "disable")
-	c.run("user", "delete", admin)
+	c.CLI("security", "disable")
+	c.CLI("user", "delete", admin)
 }
 
 // A node that missed the change serves no anonymous client at any moment: neither while it has no
 // quorum, nor while it catches up.
 func TestPolicyReachesAnOfflineNode(t *testing.T) {
-	c := startCluster(t, "", 3)
-	c.createUser("anna", "--role", "admin")
-	late := c.nodes[2]
-	late.Kill()
-	eventually(t, "enable the policy", func() error {
-		_, err := c.try(c.nodes[0], "", "security", "enable")
+	c := startCluster(t, harness.Config{Nodes: 3})
+	c.CreateUser("anna", "--role", "admin")
+	late := c.Nodes[2]
+	c.Kill(late)
+	harness.Eventually(t, "enable the policy", func() error {
+		_, err := c.Nodes[0].TryCLI("", "security", "enable")
 		return err
 	})
-	if status := c.run("security", "status"); !strings.Contains(status, "Node 3 is offline") {
+	if status := c.CLI("security", "status"); !strings.Contains(status, "Node 3 is offline") {
 		t.Errorf("the status does not name the offline node:\n%s", status)
 	}
-	secure := kgo.DialTLSConfig(trusting(t, c.run("cluster", "ca")))
-	c.nodes[0].Kill()
-	c.nodes[1].Kill()
-	must(t, late.Spawn())
-	eventually(t, "the node listens", func() error { _, err := late.Get("/healthz"); return err })
+	secure := kgo.DialTLSConfig(harness.Trusting(t, c.CLI("cluster", "ca")))
+	c.Kill(c.Nodes[0])
+	c.Kill(c.Nodes[1])
+	harness.Must(t, late.Spawn())
+	harness.Promptly(t, 100*time.Millisecond, "the node listens", func() error { _, err := late.Get("/healthz"); return err })
 	policyRefusesAnonymous(t, late)
-	must(t, c.nodes[0].Spawn())
-	for ctx := deadline(t); !box.Ready(late.HTTP) && ctx.Err() == nil; {
+	harness.Must(t, c.Nodes[0].Spawn())
+	for ctx := harness.Context(t); !box.Ready(late.HTTP) && ctx.Err() == nil; {
 		policyRefusesAnonymous(t, late)
 	}
 	policyRefusesAnonymous(t, late)
-	must(t, policyMetadata(late.Kafka, secure, scramLogin("anna")))
+	harness.Must(t, policyMetadata(late.Kafka, secure, scramLogin("anna")))
 }
 
 func TestPolicyAndOlderReleases(t *testing.T) {
 	for _, commit := range []string{"cd9cfdc", "1fd5b15"} {
 		t.Run(commit, func(t *testing.T) {
-			old := releasedBinary(t, commit)
-			c := startCluster(t, old, 3)
-			first, last := c.nodes[0], c.nodes[2]
-			c.run("produce", "readings", "kept", "--bootstrap", first.Kafka)
-			restart := func(n *box.Box, binary string) {
-				must(t, n.Stop(patience))
+			old := harness.ReleasedBinary(t, commit)
+			c := startCluster(t, harness.Config{Nodes: 3, Binary: old})
+			first, last := c.Nodes[0], c.Nodes[2]
+			first.As("").CLI("produce", "readings", "kept")
+			restart := func(n *harness.Node, binary string) {
+				c.Stop(n)
 				n.Use(binary)
-				must(t, n.Start(deadline(t)))
+				c.Start(n)
 			}
-			restart(first, currentBinary(t))
-			restart(c.nodes[1], currentBinary(t))
+			restart(first, harness.Binary(t))
+			restart(c.Nodes[1], harness.Binary(t))
 			if commit != "cd9cfdc" { // users cannot be created while a node runs the first release
-				c.createUser("anna", "--role", "admin")
-				policyFails(t, "node 3")(c.try(first, "", "security", "enable", "--yes"))
-				last.Kill()
-				eventually(t, "an offline node of an older release prevents the policy", func() error {
-					_, err := c.try(first, "", "security", "enable", "--yes")
+				c.CreateUser("anna", "--role", "admin")
+				policyFails(t, "node 3")(first.TryCLI("", "security", "enable", "--yes"))
+				c.Kill(last)
+				harness.Eventually(t, "an offline node of an older release prevents the policy", func() error {
+					_, err := first.TryCLI("", "security", "enable", "--yes")
 					if err == nil {
 						t.Fatal("the policy was enabled")
 					}
@@ -219,28 +219,28 @@ func TestPolicyAndOlderReleases(t *testing.T) {
 					}
 					return nil
 				})
-				must(t, last.Start(deadline(t)))
+				c.Start(last)
 			}
-			restart(last, currentBinary(t))
-			c.createUser("bert", "--role", "admin")
-			c.run("security", "enable", "--yes")
-			for _, n := range c.nodes {
+			restart(last, harness.Binary(t))
+			c.CreateUser("bert", "--role", "admin")
+			c.CLI("security", "enable", "--yes")
+			for _, n := range c.Nodes {
 				policyRefusesAnonymous(t, n)
 			}
-			login := []string{"--bootstrap", last.Kafka, "--user", "bert", "--password-file", c.file("password", password), "--ca", c.file("ca.pem", c.run("cluster", "ca"))}
-			if got := c.run(append([]string{"consume", "readings", "--from", "start", "--max", "1"}, login...)...); got != "kept\n" {
+			login := []string{"--bootstrap", last.Kafka, "--user", "bert", "--password-file", c.File("password", harness.Password), "--ca", c.File("ca.pem", c.CLI("cluster", "ca"))}
+			if got := c.CLI(append([]string{"consume", "readings", "--from", "start", "--max", "1"}, login...)...); got != "kept\n" {
 				t.Errorf("consumed %q", got)
 			}
 
-			must(t, last.Stop(patience))
+			c.Stop(last)
 			last.Use(old)
-			policyFails(t, "newer")("", last.Start(deadline(t)))
-			last.Use(currentBinary(t))
-			must(t, last.Start(deadline(t)))
-			c.run("security", "disable")
+			policyFails(t, "newer")("", last.Start(harness.Context(t)))
+			last.Use(harness.Binary(t))
+			c.Start(last)
+			c.CLI("security", "disable")
 			if commit != "cd9cfdc" { // the first release cannot use TLS between nodes
 				restart(last, old)
-				must(t, policyMetadata(last.Kafka))
+				harness.Must(t, policyMetadata(last.Kafka))
 			}
 		})
 	}
@@ -248,47 +248,44 @@ func TestPolicyAndOlderReleases(t *testing.T) {
 
 // policyNewNode starts a standalone node with default settings, and returns the arguments with which
 // it joins the cluster.
-func policyNewNode(c *cluster, binary string) (*box.Box, []string) {
-	n := startCluster(c.t, binary, 1).nodes[0]
-	address, err := loopback.Address()
-	must(c.t, err)
-	member, err := loopback.Address()
-	must(c.t, err)
-	invitation := strings.Fields(c.run("cluster", "invite", "--address", member))
+func policyNewNode(c *cluster, binary string) (*harness.Node, []string) {
+	n := startCluster(c.t, harness.Config{Binary: binary}).Nodes[0]
+	address := harness.Address(c.t)
+	member := harness.Address(c.t)
+	invitation := strings.Fields(c.CLI("cluster", "invite", "--address", member))
 	_, port, _ := net.SplitHostPort(address)
-	return n, []string{"join", invitation[9], "--port", port, "--secret-file", c.file("secret", invitation[len(invitation)-1])}
+	return n, []string{"join", invitation[9], "--port", port, "--secret-file", c.File("secret", invitation[len(invitation)-1])}
 }
 
 func TestPolicyAndJoins(t *testing.T) {
-	settings := filepath.Join(t.TempDir(), "cairn.toml")
-	must(t, os.WriteFile(settings, []byte("[kafka]\n\"authorizer.class.name\" = \"org.apache.kafka.metadata.authorizer.StandardAuthorizer\"\n"), 0o600))
-	c := startCluster(t, "", 1, "CAIRN_CONFIG="+settings)
-	c.createUser("anna", "--role", "admin")
+	settings := "[kafka]\n\"authorizer.class.name\" = \"org.apache.kafka.metadata.authorizer.StandardAuthorizer\"\n"
+	c := startCluster(t, harness.Config{TOML: settings})
+	c.CreateUser("anna", "--role", "admin")
 
 	running, join := policyNewNode(c, "")
-	policyFails(t, "does not enforce Kafka ACLs. Run `cairn security enable`")(c.try(running, "", join...))
+	policyFails(t, "does not enforce Kafka ACLs. Run `cairn security enable`")(running.TryCLI("", join...))
 
 	stopped, joinStopped := policyNewNode(c, "")
-	must(t, stopped.Stop(patience))
-	c.run(append(joinStopped, "--data", stopped.Data())...)
-	policyFails(t, "does not enforce Kafka ACLs")("", stopped.Start(deadline(t)))
+	c.Stop(stopped)
+	c.CLI(append(joinStopped, "--data", stopped.Data())...)
+	policyFails(t, "does not enforce Kafka ACLs")("", stopped.Start(harness.Context(t)))
 
-	c.run("security", "enable", "--yes")
-	old, joinOld := policyNewNode(c, releasedBinary(t, "1fd5b15"))
-	policyFails(t, "upgrade that node")(c.try(old, "", joinOld...))
+	c.CLI("security", "enable", "--yes")
+	old, joinOld := policyNewNode(c, harness.ReleasedBinary(t, "1fd5b15"))
+	policyFails(t, "upgrade that node")(old.TryCLI("", joinOld...))
 
-	_, err := c.try(running, "", join...)
-	must(t, err)
-	must(t, os.Remove(filepath.Join(stopped.Data(), "security.json")))
-	must(t, stopped.Start(deadline(t)))
-	for _, n := range []*box.Box{running, stopped} {
-		must(t, n.Ready(deadline(t)))
+	_, err := running.TryCLI("", join...)
+	harness.Must(t, err)
+	harness.Must(t, os.Remove(filepath.Join(stopped.Data(), "security.json")))
+	c.Start(stopped)
+	for _, n := range []*harness.Node{running, stopped} {
+		harness.Must(t, n.Ready(harness.Context(t)))
 		policyRefusesAnonymous(t, n)
 	}
-	eventually(t, "the status has no problem", func() error { _, err := c.try(running, "", "security", "status"); return err })
+	harness.Eventually(t, "the status has no problem", func() error { _, err := running.TryCLI("", "security", "status"); return err })
 
-	c.run("security", "disable")
-	policyFails(t, "unlike node 1, nodes 2, 3 do not enforce Kafka ACLs")(c.try(running, "", "doctor"))
+	c.CLI("security", "disable")
+	policyFails(t, "unlike node 1, nodes 2, 3 do not enforce Kafka ACLs")(running.TryCLI("", "doctor"))
 }
 
 // policyReadOnlyRequest opens a session that accepts a read-only server, and lists the root znode.
@@ -298,45 +295,35 @@ const policyReadOnlyRequest = "\x00\x00\x00\x2d" + "\x00\x00\x00\x00" + "\x00\x0
 
 // An ensemble from zoo.cfg has no join secret, and can serve reads without a quorum.
 func TestPolicyWithZooCfg(t *testing.T) {
-	c := &cluster{t: t, dir: t.TempDir()}
-	t.Cleanup(func() { showLogs(t, filepath.Join(c.dir, "*", "cairn.log")) })
 	servers := "tickTime=500\ninitLimit=10\nsyncLimit=5\n"
 	for id := 1; id <= 3; id++ {
-		peer, err := loopback.Address()
-		must(t, err)
+		peer := harness.Address(t)
 		servers += fmt.Sprintf("server.%d=%s:%d\n", id, peer, id)
 	}
-	for id := 1; id <= 3; id++ {
-		home := filepath.Join(c.dir, fmt.Sprint(id))
-		must(t, os.Mkdir(home, 0o700))
-		c.file(fmt.Sprint(id, "/myid"), fmt.Sprint(id))
-		n, err := box.New(box.Config{
-			Binary: currentBinary(t), Data: filepath.Join(home, "data"), Log: filepath.Join(home, "cairn.log"), Prefix: []string{"env", "JVMFLAGS=-Dreadonlymode.enabled=true"},
-			Flags: []string{"--zoo-cfg", c.file(fmt.Sprint(id, "/zoo.cfg"), servers+"clientPort=2181\ndataDir="+home+"\n")},
-		})
-		must(t, err)
-		t.Cleanup(n.Kill)
-		must(t, n.Spawn())
-		c.nodes = append(c.nodes, n)
+	member := func(id string) harness.Config {
+		home := filepath.Dir(harness.File(t, "myid", id))
+		return harness.Config{
+			Prefix: []string{"env", "JVMFLAGS=-Dreadonlymode.enabled=true"},
+			Flags:  []string{"--zoo-cfg", harness.File(t, "zoo.cfg", servers+"clientPort=2181\ndataDir="+home+"\n")},
+		}
 	}
-	for _, n := range c.nodes {
-		must(t, n.Ready(deadline(t)))
-	}
-	c.createUser("anna", "--role", "admin")
-	c.run("zk", "create", "/wages", "private")
-	last := c.nodes[2]
+	c := &cluster{harness.NewCluster(t, member("1")), t}
+	c.Add(member("2"))
+	c.Add(member("3"))
+	c.Start()
+	c.CreateUser("anna", "--role", "admin")
+	c.CLI("zk", "create", "/wages", "private")
+	last := c.Nodes[2]
 	if !strings.Contains(policyExchange(last.ZooKeeper, policyReadOnlyRequest), "wages") {
 		t.Fatal("the open ensemble does not list the znode")
 	}
-	c.run("security", "enable", "--yes", "--no-tls")
+	c.CLI("security", "enable", "--yes", "--no-tls")
 	certificate := policyCertificate(c, "anna")
-	must(t, policyListZnodes(last.ZooKeeper, certificate))
+	harness.Must(t, policyListZnodes(last.ZooKeeper, certificate))
 
-	for _, n := range c.nodes {
-		n.Kill()
-	}
-	must(t, last.Spawn())
-	eventually(t, "read-only mode", func() error {
+	c.Kill()
+	harness.Must(t, last.Spawn())
+	harness.Promptly(t, 100*time.Millisecond, "read-only mode", func() error {
 		if strings.Contains(policyExchange(last.ZooKeeper, policyReadOnlyRequest), "wages") {
 			t.Fatal("a node without a quorum serves an anonymous client")
 		}
@@ -350,34 +337,30 @@ func TestPolicyWithZooCfg(t *testing.T) {
 	}
 
 	// Replace a disk, as the manual says.
-	for _, n := range c.nodes[:2] {
-		must(t, n.Spawn())
-	}
-	for _, n := range c.nodes {
-		must(t, n.Ready(deadline(t)))
-	}
-	c.run("security", "enable", "--no-tls", "--open-node-port")
-	policyFails(t, "between nodes is unauthenticated")(c.try(c.nodes[0], "", "security", "status"))
-	last.Kill()
-	must(t, os.RemoveAll(last.Data()))
-	must(t, last.Start(deadline(t)))
-	c.run("security", "enable", "--no-tls")
-	c.run("security", "status")
+	c.Start(c.Nodes[:2]...)
+	harness.Must(t, last.Ready(harness.Context(t)))
+	c.CLI("security", "enable", "--no-tls", "--open-node-port")
+	policyFails(t, "between nodes is unauthenticated")(c.Nodes[0].TryCLI("", "security", "status"))
+	c.Kill(last)
+	harness.Must(t, os.RemoveAll(last.Data()))
+	c.Start(last)
+	c.CLI("security", "enable", "--no-tls")
+	c.CLI("security", "status")
 	policyRefusesAnonymous(t, last)
-	must(t, policyListZnodes(last.ZooKeeper, certificate))
+	harness.Must(t, policyListZnodes(last.ZooKeeper, certificate))
 }
 
 // A node that has joined, but has no data of the cluster yet, already requires a login.
 func TestPolicyAppliesBeforeTheFirstContact(t *testing.T) {
-	c := startCluster(t, "", 1)
-	c.createUser("anna", "--role", "admin")
-	c.run("security", "enable")
+	c := startCluster(t, harness.Config{})
+	c.CreateUser("anna", "--role", "admin")
+	c.CLI("security", "enable")
 	n, join := policyNewNode(c, "")
-	must(t, n.Stop(patience))
-	c.run(append(join, "--data", n.Data())...)
-	c.nodes[0].Kill()
-	must(t, n.Spawn())
-	eventually(t, "the node listens", func() error { _, err := n.Get("/healthz"); return err })
+	c.Stop(n)
+	c.CLI(append(join, "--data", n.Data())...)
+	c.Kill(c.Nodes[0])
+	harness.Must(t, n.Spawn())
+	harness.Promptly(t, 100*time.Millisecond, "the node listens", func() error { _, err := n.Get("/healthz"); return err })
 	_, err := n.Get("/cluster")
 	policyFails(t, "401")("", err)
 	if got := policyExchange(n.ZooKeeper, "conf"); !strings.Contains(got, "security policy") {

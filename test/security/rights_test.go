@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/platform/loopback"
+	"cairn/test/harness"
 )
 
 // rightsRoles are the clients of the table, in the order of its letters. Each but the first is also
@@ -66,7 +64,7 @@ var rightsTable = []struct {
 	{"HTTP: pause rebalancing", "---a-", rightsHTTP("POST", "/rebalance/pause", "{}")},
 	{"HTTP: list users", "---a-", rightsHTTP("POST", "/users", "{}")},
 	{"HTTP: create a user", "---a-", rightsHTTP("POST", "/users/create", `{"name":"by-http","password":"another password"}`)},
-	{"HTTP: change a password", "---a-", rightsHTTP("POST", "/users/passwd", `{"name":"other","password":"`+password+`"}`)},
+	{"HTTP: change a password", "---a-", rightsHTTP("POST", "/users/passwd", `{"name":"other","password":"`+harness.Password+`"}`)},
 	{"HTTP: change a role", "---a-", rightsHTTP("POST", "/users/role", `{"name":"other"}`)},
 	{"HTTP: issue an admin's certificate", "---a-", rightsHTTP("POST", "/users/certificate", `{"name":"admin"}`)},
 
@@ -146,30 +144,28 @@ type rightsClient struct {
 
 // rightsSetUp starts a node with users, a topic and znodes, and returns a client for each role.
 func rightsSetUp(t *testing.T, settings string, granted bool) (clients []*rightsClient) {
-	sasl, err := loopback.Address()
-	must(t, err)
-	config := filepath.Join(t.TempDir(), "cairn.toml")
-	must(t, os.WriteFile(config, fmt.Appendf(nil, "[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://%s\"\n"+
-		"\"delegation.token.secret.key\" = \"a key\"\n%s", sasl, settings), 0o600))
-	c := startCluster(t, "", 1, "CAIRN_CONFIG="+config)
+	sasl := harness.Address(t)
+	config := fmt.Sprintf("[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://%s\"\n"+
+		"\"delegation.token.secret.key\" = \"a key\"\n%s", sasl, settings)
+	c := startCluster(t, harness.Config{TOML: config})
 	for name, role := range map[string]string{"plain": "", "viewer": "viewer", "admin": "admin", "super": "", "other": "", "root": "admin"} {
-		c.createUser(name, "--zookeeper", "--role="+role)
+		c.CreateUser(name, "--zookeeper", "--role="+role)
 	}
-	c.file("password", password)
-	c.run("topic", "create", "t", "--partitions", "1")
-	rightsCreateZnodes(t, c.nodes[0].ZooKeeper)
+	c.File("password", harness.Password)
+	c.CLI("topic", "create", "t", "--partitions", "1")
+	rightsCreateZnodes(t, c.Nodes[0].ZooKeeper)
 	for _, role := range rightsRoles {
 		var opts []kgo.Opt
 		if role != "anonymous" {
 			opts = []kgo.Opt{kgo.SeedBrokers(sasl), scramLogin(role)}
 		}
-		kafka := c.client(opts...)
+		kafka := c.Kafka(opts...)
 		clients = append(clients, &rightsClient{cluster: c, role: role, kafka: kafka, admin: kadm.NewClient(kafka)})
 	}
 	admin := clients[slices.Index(rightsRoles, "admin")]
-	must(t, admin.createToken("root"))
-	topics, err := admin.admin.ListTopics(deadline(t), "t")
-	must(t, err)
+	harness.Must(t, admin.createToken("root"))
+	topics, err := admin.admin.ListTopics(harness.Context(t), "t")
+	harness.Must(t, err)
 	for _, client := range clients {
 		client.topicID = topics["t"].ID
 	}
@@ -178,14 +174,14 @@ func rightsSetUp(t *testing.T, settings string, granted bool) (clients []*rights
 		if kind == kmsg.ACLResourceTypeCluster {
 			name = "kafka-cluster"
 		}
-		must(t, admin.allow(kind, name))
+		harness.Must(t, admin.allow(kind, name))
 	}
 	return clients
 }
 
 func rightsCreateZnodes(t *testing.T, address string) {
 	conn, _, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false))
-	must(t, err)
+	harness.Must(t, err)
 	defer conn.Close()
 	only := func(users ...string) (acls []zk.ACL) {
 		for _, user := range users {
@@ -195,22 +191,20 @@ func rightsCreateZnodes(t *testing.T, address string) {
 	}
 	for path, acls := range map[string][]zk.ACL{"/open": zk.WorldACL(zk.PermAll), "/closed": only("other"), "/shared": only("plain", "viewer")} {
 		_, err := conn.Create(path, nil, 0, acls)
-		must(t, err)
+		harness.Must(t, err)
 	}
 	_, err = conn.SetACL("/", only("other"), -1)
-	must(t, err)
+	harness.Must(t, err)
 }
 
 func rightsHTTP(method, path, body string) func(*rightsClient) error {
 	return func(c *rightsClient) error {
-		r, err := http.NewRequestWithContext(deadline(c.t), method, "http://"+c.nodes[0].HTTP+path, strings.NewReader(body))
-		must(c.t, err)
-		r.Header.Set("Content-Type", "application/json")
+		n := c.Nodes[0].As("")
 		if c.role != "anonymous" {
-			r.SetBasicAuth(c.role, password)
+			n.User = c.role
 		}
-		response, err := http.DefaultClient.Do(r)
-		must(c.t, err)
+		response, err := n.Request(method, path, "application/json", strings.NewReader(body))
+		harness.Must(c.t, err)
 		defer response.Body.Close()
 		switch response.StatusCode {
 		case http.StatusOK:
@@ -224,11 +218,11 @@ func rightsHTTP(method, path, body string) func(*rightsClient) error {
 
 func rightsZK(args ...string) func(*rightsClient) error {
 	return func(c *rightsClient) error {
-		line := slices.Concat([]string{"zk", "--servers", c.nodes[0].ZooKeeper}, args)
+		line := slices.Concat([]string{"zk", "--servers", c.Nodes[0].ZooKeeper}, args)
 		if c.role != "anonymous" {
 			line = append(line, "--user", c.role, "--password-file", "password")
 		}
-		_, err := c.try(c.nodes[0], "", line...)
+		_, err := c.Nodes[0].TryCLI("", line...)
 		if err != nil && strings.Contains(err.Error(), zk.ErrNoAuth.Error()) {
 			return errRightsDenied
 		}
@@ -239,7 +233,7 @@ func rightsZK(args ...string) func(*rightsClient) error {
 func (c *rightsClient) describeTopic() error {
 	request, topic := kmsg.NewPtrMetadataRequest(), "t"
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	response, err := request.RequestWith(deadline(c.t), c.kafka)
+	response, err := request.RequestWith(harness.Context(c.t), c.kafka)
 	if err != nil {
 		return err
 	}
@@ -248,21 +242,21 @@ func (c *rightsClient) describeTopic() error {
 
 // fetch reads the record that it first writes through the Unix socket, without a consumer group.
 func (c *rightsClient) fetch() error {
-	c.run("produce", "t", "a record")
+	c.CLI("produce", "t", "a record")
 	c.kafka.AddConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}})
 	defer c.kafka.PurgeTopicsFromConsuming("t")
-	return c.kafka.PollFetches(deadline(c.t)).Err()
+	return c.kafka.PollFetches(harness.Context(c.t)).Err()
 }
 
 func (c *rightsClient) produce() error {
-	return c.kafka.ProduceSync(deadline(c.t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
+	return c.kafka.ProduceSync(harness.Context(c.t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
 }
 
 func (c *rightsClient) commit() error {
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group, request.Generation = "g", -1
 	request.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: c.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
-	response, err := request.RequestWith(deadline(c.t), c.kafka)
+	response, err := request.RequestWith(harness.Context(c.t), c.kafka)
 	if err != nil {
 		return err
 	}
@@ -270,9 +264,9 @@ func (c *rightsClient) commit() error {
 }
 
 func (c *rightsClient) createAndDeleteTopic() error {
-	c.run("topic", "create", "old-"+c.role)
-	_, created := c.admin.CreateTopic(deadline(c.t), 1, 1, nil, "new-"+c.role)
-	_, deleted := c.admin.DeleteTopic(deadline(c.t), "old-"+c.role)
+	c.CLI("topic", "create", "old-"+c.role)
+	_, created := c.admin.CreateTopic(harness.Context(c.t), 1, 1, nil, "new-"+c.role)
+	_, deleted := c.admin.DeleteTopic(harness.Context(c.t), "old-"+c.role)
 	if (created == nil) != (deleted == nil) {
 		return fmt.Errorf("only one succeeded: %s", fmt.Sprint(created, deleted))
 	}
@@ -280,7 +274,7 @@ func (c *rightsClient) createAndDeleteTopic() error {
 }
 
 func (c *rightsClient) alterTopic() error {
-	altered, err := c.admin.AlterTopicConfigs(deadline(c.t), []kadm.AlterConfig{{Name: "retention.ms", Value: kadm.StringPtr("-1")}}, "t")
+	altered, err := c.admin.AlterTopicConfigs(harness.Context(c.t), []kadm.AlterConfig{{Name: "retention.ms", Value: kadm.StringPtr("-1")}}, "t")
 	if err != nil {
 		return err
 	}
@@ -288,7 +282,7 @@ func (c *rightsClient) alterTopic() error {
 }
 
 func (c *rightsClient) setQuota() error {
-	altered, err := c.admin.AlterClientQuotas(deadline(c.t), []kadm.AlterClientQuotaEntry{{
+	altered, err := c.admin.AlterClientQuotas(harness.Context(c.t), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: kadm.StringPtr("other")}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
 	}})
@@ -299,12 +293,12 @@ func (c *rightsClient) setQuota() error {
 }
 
 func (c *rightsClient) createToken(owner string) error {
-	_, err := c.admin.CreateDelegationToken(deadline(c.t), kadm.CreateDelegationToken{Owner: &kadm.Principal{Type: "User", Name: owner}})
+	_, err := c.admin.CreateDelegationToken(harness.Context(c.t), kadm.CreateDelegationToken{Owner: &kadm.Principal{Type: "User", Name: owner}})
 	return err
 }
 
 func (c *rightsClient) readToken() error {
-	tokens, err := c.admin.DescribeDelegationTokens(deadline(c.t), kadm.Principal{Type: "User", Name: "root"})
+	tokens, err := c.admin.DescribeDelegationTokens(harness.Context(c.t), kadm.Principal{Type: "User", Name: "root"})
 	if err == nil && len(tokens) == 0 {
 		return errRightsDenied
 	}
@@ -312,7 +306,7 @@ func (c *rightsClient) readToken() error {
 }
 
 func (c *rightsClient) setPassword(user string) error {
-	altered, err := c.admin.AlterUserSCRAMs(deadline(c.t), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}})
+	altered, err := c.admin.AlterUserSCRAMs(harness.Context(c.t), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: harness.Password}})
 	return cmp.Or(err, altered.Error())
 }
 
@@ -323,7 +317,7 @@ func (c *rightsClient) allow(kind kmsg.ACLResourceType, name string) error {
 		ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:*", Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
 	}}
-	response, err := request.RequestWith(deadline(c.t), c.kafka)
+	response, err := request.RequestWith(harness.Context(c.t), c.kafka)
 	if err != nil {
 		return err
 	}
@@ -336,7 +330,7 @@ func (c *rightsClient) deleteUserACLs() error {
 		ResourceType: kmsg.ACLResourceTypeAny, ResourceName: kmsg.StringPtr("User:root"), ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}}
-	response, err := request.RequestWith(deadline(c.t), c.kafka)
+	response, err := request.RequestWith(harness.Context(c.t), c.kafka)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cairn/test/harness"
 )
 
 // rotateFiles are the files with which an application connects. Without a certificate, the
@@ -52,36 +54,29 @@ type rotateProcess struct {
 
 // rotateJava compiles the Java client program, and returns its class path.
 func rotateJava(t *testing.T) string {
-	script := `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"; . "$root/test/conformance/kafka/reference.sh"
-		{ need javac openjdk-17-jdk-headless && need kcat kcat && kafka_jars; } >&2 &&
-		javac -proc:none -cp "$kafka_classpath" -d "$1" testdata/RotateClient.java && printf %s "$1:$kafka_classpath"`
-	classpath, err := output(exec.CommandContext(t.Context(), "bash", "-c", script, "bash", t.TempDir()), "")
-	must(t, err)
-	return classpath
+	const script = `need javac openjdk-17-jdk-headless; kafka_jars
+		javac -proc:none -cp "$kafka_classpath" -d "$1" testdata/RotateClient.java`
+	return harness.Download(t, script, "$1:$kafka_classpath", t.TempDir())
 }
 
 // commands returns the application's programs, with their settings written to a file.
 func (a *rotateApp) commands(ctx context.Context, files rotateFiles) []*exec.Cmd {
-	var brokers []string
-	for _, n := range a.c.nodes {
-		brokers = append(brokers, n.Kafka)
-	}
-	settings := []string{"bootstrap.servers=" + strings.Join(brokers, ","), "security.protocol=SSL"}
+	settings := []string{"bootstrap.servers=" + strings.Join(a.c.Brokers(), ","), "security.protocol=SSL"}
 	if files.certificate == "" {
 		settings = []string{settings[0], "security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-256"}
 	}
 	switch {
 	case a.java != "" && files.certificate == "":
-		settings = append(settings, fmt.Sprintf("sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;", a.name, password))
+		settings = append(settings, fmt.Sprintf("sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;", a.name, harness.Password))
 	case a.java != "":
 		settings = append(settings, "ssl.keystore.type=PEM", "ssl.keystore.location="+files.certificate)
 	case files.certificate == "":
-		settings = append(settings, "sasl.username="+a.name, "sasl.password="+password)
+		settings = append(settings, "sasl.username="+a.name, "sasl.password="+harness.Password)
 	default:
 		settings = append(settings, "ssl.certificate.location="+files.certificate, "ssl.key.location="+files.certificate)
 	}
 	write := func(more ...string) string {
-		return a.c.file(a.name+".properties", strings.Join(append(settings, more...), "\n")+"\n")
+		return a.c.File(a.name+".properties", strings.Join(append(settings, more...), "\n")+"\n")
 	}
 	if a.java != "" {
 		if a.doomed {
@@ -104,15 +99,16 @@ func (a *rotateApp) start(files rotateFiles) {
 	a.seen, a.next, a.processes = map[int64]bool{}, 0, nil
 	commands := a.commands(t.Context(), files)
 	input, err := commands[0].StdinPipe()
-	must(t, err)
+	harness.Must(t, err)
 	for _, cmd := range commands {
-		log, err := os.CreateTemp(a.c.dir, a.name+"-*.log")
-		must(t, err)
+		log, err := os.CreateTemp(a.c.Dir, a.name+"-*.log")
+		harness.Must(t, err)
+		harness.ShowLog(t, a.name, log.Name())
 		cmd.Stderr = log
 		records, err := cmd.StdoutPipe()
-		must(t, err)
-		must(t, cmd.Start())
-		must(t, log.Close())
+		harness.Must(t, err)
+		harness.Must(t, cmd.Start())
+		harness.Must(t, log.Close())
 		p := &rotateProcess{cmd: cmd, log: log.Name(), ended: make(chan struct{})}
 		a.processes = append(a.processes, p)
 		go func() {
@@ -166,7 +162,7 @@ var rotateRefusal = regexp.MustCompile(`(?m)^.*(SslAuthenticationException|Timeo
 func (a *rotateApp) failures() (lines []string) {
 	for _, p := range a.processes {
 		text, err := os.ReadFile(p.log)
-		must(a.c.t, err)
+		harness.Must(a.c.t, err)
 		text = rotateInterrupted.ReplaceAll(text, nil)
 		lines = append(lines, rotateFailure.FindAllString(string(text), 5)...)
 	}
@@ -179,7 +175,7 @@ func (a *rotateApp) check(stage string) {
 	t := a.c.t
 	t.Helper()
 	goal := a.sent.Load() + 100
-	eventually(t, stage+": "+a.name+" consumes its records", func() error {
+	harness.Eventually(t, stage+": "+a.name+" consumes its records", func() error {
 		if lines := a.failures(); len(lines) > 0 {
 			t.Fatalf("%s: %s: %s", stage, a.name, strings.Join(lines, "\n"))
 		}
@@ -206,11 +202,11 @@ func (a *rotateApp) stop() {
 	a.endInput()
 	for i, p := range a.processes {
 		if i > 0 {
-			must(t, p.cmd.Process.Signal(syscall.SIGTERM))
+			harness.Must(t, p.cmd.Process.Signal(syscall.SIGTERM))
 		}
 		select {
 		case <-p.ended:
-		case <-deadline(t).Done():
+		case <-harness.Context(t).Done():
 			t.Fatalf("%s does not stop", a.name)
 		}
 	}
@@ -225,7 +221,7 @@ func (a *rotateApp) refused(files rotateFiles, why string) {
 	t.Helper()
 	a.doomed = true
 	a.start(files)
-	eventually(t, a.name+" fails with "+why, func() error {
+	harness.Eventually(t, a.name+" fails with "+why, func() error {
 		for _, p := range a.processes {
 			if text, _ := os.ReadFile(p.log); rotateRefusal.Match(text) {
 				t.Logf("%s with %s: %.200s", a.name, why, rotateRefusal.Find(text))
@@ -250,8 +246,7 @@ func (a *rotateApp) refused(files rotateFiles, why string) {
 func TestRotateCAUnderLoad(t *testing.T) {
 	classpath := rotateJava(t)
 	c := rotateCluster(t, 3)
-	t.Cleanup(func() { showLogs(t, filepath.Join(c.dir, "*.log")) })
-	oldCA := c.file("old-ca.pem", c.run("cluster", "ca"))
+	oldCA := c.File("old-ca.pem", c.CLI("cluster", "ca"))
 	apps := []*rotateApp{
 		{c: c, name: "java-password", java: classpath}, {c: c, name: "java-mtls", java: classpath},
 		{c: c, name: "librdkafka-password"}, {c: c, name: "librdkafka-mtls"},
@@ -269,24 +264,24 @@ func TestRotateCAUnderLoad(t *testing.T) {
 		t.Logf("%s: no failure and no missing record; %s has produced %d records", stage, apps[0].name, apps[0].sent.Load())
 	}
 	restartNodes := func(stage string) {
-		for _, n := range c.nodes {
-			must(t, n.Stop(patience))
-			must(t, n.Start(deadline(t)))
-			eventually(t, "all replicas are in sync", func() error { return rotateInSync(c) })
+		for _, n := range c.Nodes {
+			c.Stop(n)
+			c.Start(n)
+			harness.Eventually(t, "all replicas are in sync", func() error { return rotateInSync(c) })
 		}
 		checkAll(stage)
 	}
 	oldCertificates, newCertificates := map[*rotateApp]string{}, map[*rotateApp]string{}
 	for _, a := range apps {
-		c.createUser(a.name)
-		c.run("topic", "create", a.name, "--partitions", "3")
+		c.CreateUser(a.name)
+		c.CLI("topic", "create", a.name, "--partitions", "3")
 		oldCertificates[a] = certificate(a, "old")
 		a.start(rotateFiles{oldCA, oldCertificates[a]})
 	}
 	checkAll("before the rotation")
 
-	bothCAs, newCA := filepath.Join(c.dir, "both-cas.pem"), filepath.Join(c.dir, "new-ca.pem")
-	c.run("security", "rotate-ca", "--overlap", "--save-ca", bothCAs)
+	bothCAs, newCA := filepath.Join(c.Dir, "both-cas.pem"), filepath.Join(c.Dir, "new-ca.pem")
+	c.CLI("security", "rotate-ca", "--overlap", "--save-ca", bothCAs)
 	restartNodes("overlap, with the old files")
 	for _, a := range apps {
 		newCertificates[a] = certificate(a, "new")
@@ -295,7 +290,7 @@ func TestRotateCAUnderLoad(t *testing.T) {
 	}
 	checkAll("overlap, with the new files")
 
-	c.run("security", "rotate-ca", "--finish", "--save-ca", newCA)
+	c.CLI("security", "rotate-ca", "--finish", "--save-ca", newCA)
 	checkAll("finished")
 	restartNodes("finished, after new handshakes")
 	for _, a := range apps {

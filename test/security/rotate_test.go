@@ -25,28 +25,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/platform/loopback"
+	"cairn/test/harness"
 	"cairn/test/nodes/box"
 )
 
 // rotateCluster starts a cluster whose ports all require TLS and authentication. Its admin is anna.
 func rotateCluster(t *testing.T, count int) *cluster {
-	c := startCluster(t, "", count)
-	c.createUser("anna", "--role", "admin")
-	c.run("security", "enable", "--yes", "--no-acls")
+	c := startCluster(t, harness.Config{Nodes: count})
+	c.CreateUser("anna", "--role", "admin")
+	c.CLI("security", "enable", "--yes", "--no-acls")
 	return c
 }
 
 // rotateIssue issues a client certificate, and returns the name of its file.
 func rotateIssue(c *cluster, user, generation string) string {
-	file := filepath.Join(c.dir, user+"-"+generation+".pem")
-	c.run("user", "certificate", user, "--to", file)
+	file := filepath.Join(c.Dir, user+"-"+generation+".pem")
+	c.CLI("user", "certificate", user, "--to", file)
 	return file
 }
 
 // rotateInSync returns an error unless doctor finds all nodes online and all replicas in sync.
 func rotateInSync(c *cluster) error {
-	out, _ := c.try(c.nodes[0], "", "doctor") // the exit code also depends on the test's machine
+	out, _ := c.Nodes[0].TryCLI("", "doctor") // the exit code also depends on the test's machine
 	if !strings.Contains(out, "3 of 3 voters") || strings.Contains(out, "partition") && !strings.Contains(out, "all its replicas in sync") {
 		return errors.New(out)
 	}
@@ -57,8 +57,8 @@ func rotateInSync(c *cluster) error {
 // server does not name the certificate's CA as acceptable, so that the server has to refuse it.
 func rotateTLS(t *testing.T, ca, certificateFile string) *tls.Config {
 	pair, err := tls.LoadX509KeyPair(certificateFile, certificateFile)
-	must(t, err)
-	cfg := trusting(t, ca)
+	harness.Must(t, err)
+	cfg := harness.Trusting(t, ca)
 	cfg.ServerName = "127.0.0.1"
 	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	return cfg
@@ -66,14 +66,14 @@ func rotateTLS(t *testing.T, ca, certificateFile string) *tls.Config {
 
 // rotateConnections returns, for each port of a node, a function that makes a request which needs
 // authentication. Each function connects at its first call and never reconnects.
-func rotateConnections(t *testing.T, n *box.Box, cfg *tls.Config) map[string]func() error {
+func rotateConnections(t *testing.T, n *harness.Node, cfg *tls.Config) map[string]func() error {
 	dialOnce := func(address string) func() (net.Conn, error) {
 		var used atomic.Bool
 		return func() (net.Conn, error) {
 			if used.Swap(true) {
 				return nil, errors.New("the first connection has ended")
 			}
-			c, err := (&tls.Dialer{Config: cfg}).DialContext(deadline(t), "tcp", address)
+			c, err := (&tls.Dialer{Config: cfg}).DialContext(harness.Context(t), "tcp", address)
 			if err == nil {
 				t.Cleanup(func() { c.Close() })
 			}
@@ -90,10 +90,10 @@ func rotateConnections(t *testing.T, n *box.Box, cfg *tls.Config) map[string]fun
 func rotateKafka(t *testing.T, address string, dial func() (net.Conn, error)) func() error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RequestRetries(0),
 		kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return dial() }))
-	must(t, err)
+	harness.Must(t, err)
 	t.Cleanup(client.Close)
 	return func() error {
-		_, err := client.SeedBrokers()[0].Request(deadline(t), kmsg.NewPtrMetadataRequest())
+		_, err := client.SeedBrokers()[0].Request(harness.Context(t), kmsg.NewPtrMetadataRequest())
 		return err
 	}
 }
@@ -104,7 +104,7 @@ func rotateZooKeeper(t *testing.T, address string, dial func() (net.Conn, error)
 		if conn == nil {
 			conn, _, err = zk.Connect([]string{address}, 30*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)),
 				zk.WithDialer(func(string, string, time.Duration) (net.Conn, error) { return dial() }))
-			must(t, err)
+			harness.Must(t, err)
 			t.Cleanup(conn.Close)
 		}
 		_, _, err = conn.Children("/")
@@ -138,10 +138,10 @@ func rotateHTTP(dial func() (net.Conn, error)) func() error {
 }
 
 // rotateExpect waits until each port serves a new connection or, if served is false, refuses it.
-func rotateExpect(t *testing.T, what string, n *box.Box, cfg *tls.Config, served bool) {
+func rotateExpect(t *testing.T, what string, n *harness.Node, cfg *tls.Config, served bool) {
 	t.Helper()
 	for _, port := range []string{"Kafka", "ZooKeeper", "HTTP"} {
-		eventually(t, what+" on the "+port+" port", func() error {
+		harness.Eventually(t, what+" on the "+port+" port", func() error {
 			err := rotateConnections(t, n, cfg)[port]()
 			if (err == nil) != served {
 				return fmt.Errorf("want served=%v, got the error %w", served, err)
@@ -153,7 +153,7 @@ func rotateExpect(t *testing.T, what string, n *box.Box, cfg *tls.Config, served
 
 // rotateOpen opens a connection to each port. The returned function requires that these connections
 // are still served or, if served is false, that they are not.
-func rotateOpen(t *testing.T, n *box.Box, cfg *tls.Config) func(what string, served bool) {
+func rotateOpen(t *testing.T, n *harness.Node, cfg *tls.Config) func(what string, served bool) {
 	connections := rotateConnections(t, n, cfg)
 	check := func(what string, served bool) {
 		t.Helper()
@@ -173,13 +173,13 @@ func rotateOpen(t *testing.T, n *box.Box, cfg *tls.Config) func(what string, ser
 // the clients use is not the node on which the commands run.
 func TestRotateCAStagesOnEveryPort(t *testing.T) {
 	c := rotateCluster(t, 3)
-	n := c.nodes[1]
-	oldCA, oldCertificate := c.run("cluster", "ca"), rotateIssue(c, "anna", "old")
+	n := c.Nodes[1]
+	oldCA, oldCertificate := c.CLI("cluster", "ca"), rotateIssue(c, "anna", "old")
 	rotateExpect(t, "the first certificate", n, rotateTLS(t, oldCA, oldCertificate), true)
 	oldConnections := rotateOpen(t, n, rotateTLS(t, oldCA, oldCertificate))
 
-	c.run("security", "rotate-ca", "--overlap")
-	both, newCertificate := c.run("cluster", "ca"), rotateIssue(c, "anna", "new")
+	c.CLI("security", "rotate-ca", "--overlap")
+	both, newCertificate := c.CLI("cluster", "ca"), rotateIssue(c, "anna", "new")
 	_, rest := pem.Decode([]byte(both))
 	newCA := string(rest)
 	if oldCA+newCA != both {
@@ -201,10 +201,10 @@ func TestRotateCAStagesOnEveryPort(t *testing.T) {
 	resuming := rotateTLS(t, both, oldCertificate)
 	resuming.ClientSessionCache = tls.NewLRUClientSessionCache(8)
 	for _, port := range []string{"Kafka", "ZooKeeper", "HTTP"} {
-		must(t, rotateConnections(t, n, resuming)[port]())
+		harness.Must(t, rotateConnections(t, n, resuming)[port]())
 	}
 
-	c.run("security", "rotate-ca", "--finish")
+	c.CLI("security", "rotate-ca", "--finish")
 	rotateExpect(t, "finished: the new files", n, rotateTLS(t, newCA, newCertificate), true)
 	oldConnections("finished: an open connection with the old certificate", false)
 	newConnections("finished: an open connection with the new certificate", true)
@@ -216,20 +216,18 @@ func TestRotateCAStagesOnEveryPort(t *testing.T) {
 
 // Without a security policy, a listener that the node's own settings define follows the rotation too.
 func TestRotateCAOnAnSSLListener(t *testing.T) {
-	address, err := loopback.Address()
-	must(t, err)
-	settings := filepath.Join(t.TempDir(), "cairn.toml")
-	must(t, os.WriteFile(settings, fmt.Appendf(nil, "[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:0,SSL://%s\"\n\"ssl.client.auth\" = \"required\"\n", address), 0o600))
-	c := startCluster(t, "", 1, "CAIRN_CONFIG="+settings)
-	c.createUser("anna")
-	listener := &box.Box{Kafka: address}
-	oldCA, oldCertificate := c.run("cluster", "ca"), rotateIssue(c, "anna", "old")
+	address := harness.Address(t)
+	settings := fmt.Sprintf("[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:0,SSL://%s\"\n\"ssl.client.auth\" = \"required\"\n", address)
+	c := startCluster(t, harness.Config{TOML: settings})
+	c.CreateUser("anna")
+	listener := &harness.Node{Box: &box.Box{Kafka: address}}
+	oldCA, oldCertificate := c.CLI("cluster", "ca"), rotateIssue(c, "anna", "old")
 	open := rotateConnections(t, listener, rotateTLS(t, oldCA, oldCertificate))["Kafka"]
-	must(t, open())
+	harness.Must(t, open())
 
-	c.run("security", "rotate-ca")
-	both := oldCA + c.run("cluster", "ca")
-	must(t, rotateConnections(t, listener, rotateTLS(t, both, rotateIssue(c, "anna", "new")))["Kafka"]())
+	c.CLI("security", "rotate-ca")
+	both := oldCA + c.CLI("cluster", "ca")
+	harness.Must(t, rotateConnections(t, listener, rotateTLS(t, both, rotateIssue(c, "anna", "new")))["Kafka"]())
 	if open() == nil {
 		t.Error("an open connection with the old certificate is still served")
 	}
@@ -241,40 +239,40 @@ func TestRotateCAOnAnSSLListener(t *testing.T) {
 // The steps of the manual after a theft.
 func TestRotateCAAfterTheft(t *testing.T) {
 	c := rotateCluster(t, 3)
-	oldCA, oldCertificate := c.run("cluster", "ca"), rotateIssue(c, "anna", "old")
-	oldConnections := rotateOpen(t, c.nodes[0], rotateTLS(t, oldCA, oldCertificate))
+	oldCA, oldCertificate := c.CLI("cluster", "ca"), rotateIssue(c, "anna", "old")
+	oldConnections := rotateOpen(t, c.Nodes[0], rotateTLS(t, oldCA, oldCertificate))
 
-	c.nodes[2].Kill()
-	eventually(t, "node 3 is reported as unreachable", func() error {
-		if out, _ := c.try(c.nodes[0], "", "doctor"); !strings.Contains(out, "2 of 3 voters") {
+	c.Kill(c.Nodes[2])
+	harness.Eventually(t, "node 3 is reported as unreachable", func() error {
+		if out, _ := c.Nodes[0].TryCLI("", "doctor"); !strings.Contains(out, "2 of 3 voters") {
 			return errors.New(out)
 		}
 		return nil
 	})
-	if _, err := c.try(c.nodes[0], "", "security", "rotate-ca"); err == nil || !strings.Contains(err.Error(), "cairn cluster evict") {
+	if _, err := c.Nodes[0].TryCLI("", "security", "rotate-ca"); err == nil || !strings.Contains(err.Error(), "cairn cluster evict") {
 		t.Fatalf("a rotation before the eviction: %v", err)
 	}
-	said := c.run("cluster", "evict", "3")
+	said := c.CLI("cluster", "evict", "3")
 	t.Log(said)
 	if !strings.Contains(said, "join secret") || !strings.Contains(said, "cairn security rotate-ca") || !strings.Contains(said, "1 user") {
 		t.Errorf("evict printed:\n%s", said)
 	}
 
 	// A remote admin, whose own certificate and CA file become invalid, still gets the response.
-	saved := c.file("ca.pem", oldCA)
-	t.Log(c.run("security", "rotate-ca", "--http", c.nodes[0].HTTP, "--ca", saved, "--cert", oldCertificate, "--save-ca", saved))
+	saved := c.File("ca.pem", oldCA)
+	t.Log(c.CLI("security", "rotate-ca", "--http", c.Nodes[0].HTTP, "--ca", saved, "--cert", oldCertificate, "--save-ca", saved))
 	newCA, err := os.ReadFile(saved)
-	must(t, err)
+	harness.Must(t, err)
 	oldConnections("an open connection with the old certificate", false)
 	newCertificate := rotateIssue(c, "anna", "new")
-	for _, n := range c.nodes[:2] {
+	for _, n := range c.Nodes[:2] {
 		rotateExpect(t, "the new files", n, rotateTLS(t, string(newCA), newCertificate), true)
 		rotateExpect(t, "the old certificate", n, rotateTLS(t, oldCA+string(newCA), oldCertificate), false)
 	}
 	for _, command := range [][]string{
-		{"doctor", "--http", c.nodes[0].HTTP}, {"topic", "list", "--bootstrap", c.nodes[0].Kafka}, {"zk", "ls", "/", "--servers", c.nodes[0].ZooKeeper},
+		{"doctor", "--http", c.Nodes[0].HTTP}, {"topic", "list", "--bootstrap", c.Nodes[0].Kafka}, {"zk", "ls", "/", "--servers", c.Nodes[0].ZooKeeper},
 	} {
-		_, err := c.try(c.nodes[0], "", append(command, "--ca", saved, "--cert", oldCertificate)...)
+		_, err := c.Nodes[0].TryCLI("", append(command, "--ca", saved, "--cert", oldCertificate)...)
 		if t.Log(err); err == nil || !strings.Contains(err.Error(), "is from a CA that") {
 			t.Errorf("%s does not name the replaced CA as the cause", command[0])
 		}
@@ -285,16 +283,16 @@ func TestRotateCAAfterTheft(t *testing.T) {
 func TestSecurityCommandsWaitForStalledNodes(t *testing.T) {
 	c := rotateCluster(t, 3)
 	for _, command := range []string{"security rotate-ca", "security disable", "security enable --yes", "cluster evict 2"} {
-		stalled := c.nodes[2].PID()
-		must(t, syscall.Kill(stalled, syscall.SIGSTOP))
-		eventually(t, "node 3 is reported as unreachable", func() error {
-			if out, _ := c.try(c.nodes[0], "", "doctor"); !strings.Contains(out, "2 of 3 voters") {
+		stalled := c.Nodes[2].PID()
+		harness.Must(t, syscall.Kill(stalled, syscall.SIGSTOP))
+		harness.Eventually(t, "node 3 is reported as unreachable", func() error {
+			if out, _ := c.Nodes[0].TryCLI("", "doctor"); !strings.Contains(out, "2 of 3 voters") {
 				return errors.New(out)
 			}
 			return nil
 		})
 		time.AfterFunc(time.Second, func() { _ = syscall.Kill(stalled, syscall.SIGCONT) })
-		if out := c.run(strings.Fields(command)...); strings.Contains(out, "offline") {
+		if out := c.CLI(strings.Fields(command)...); strings.Contains(out, "offline") {
 			t.Errorf("%s:\n%s", command, out)
 		}
 	}
@@ -305,25 +303,20 @@ func TestSecurityCommandsWaitForStalledNodes(t *testing.T) {
 func TestRotateCAWithOfflineNodes(t *testing.T) {
 	c := rotateCluster(t, 3)
 	oldCertificate := rotateIssue(c, "anna", "old")
-	c.run("security", "rotate-ca", "--overlap")
-	both, newCertificate := c.run("cluster", "ca"), rotateIssue(c, "anna", "new")
-	for _, n := range c.nodes {
-		n.Kill()
-	}
-	for _, n := range c.nodes[:2] {
-		must(t, n.Spawn())
-	}
-	must(t, c.nodes[0].Ready(deadline(t)))
-	if got := c.run("cluster", "ca"); got != both {
+	c.CLI("security", "rotate-ca", "--overlap")
+	both, newCertificate := c.CLI("cluster", "ca"), rotateIssue(c, "anna", "new")
+	c.Kill()
+	c.Start(c.Nodes[:2]...)
+	if got := c.CLI("cluster", "ca"); got != both {
 		t.Fatalf("after a power cut, cluster ca prints:\n%s", got)
 	}
-	if said := c.run("security", "rotate-ca", "--finish"); !strings.Contains(said, "Node 3 is offline") {
+	if said := c.CLI("security", "rotate-ca", "--finish"); !strings.Contains(said, "Node 3 is offline") {
 		t.Errorf("rotate-ca printed:\n%s", said)
 	}
-	newCA, late := c.run("cluster", "ca"), c.nodes[2]
-	must(t, late.Spawn())
-	eventually(t, "node 3 completes a handshake", func() error {
-		conn, err := (&tls.Dialer{Config: rotateTLS(t, newCA, newCertificate)}).DialContext(deadline(t), "tcp", late.Kafka)
+	newCA, late := c.CLI("cluster", "ca"), c.Nodes[2]
+	harness.Must(t, late.Spawn())
+	harness.Promptly(t, 100*time.Millisecond, "node 3 completes a handshake", func() error {
+		conn, err := (&tls.Dialer{Config: rotateTLS(t, newCA, newCertificate)}).DialContext(harness.Context(t), "tcp", late.Kafka)
 		if wrong := (*tls.CertificateVerificationError)(nil); errors.As(err, &wrong) {
 			t.Fatalf("node 3 presented a certificate of the old CA: %v", err)
 		}
@@ -338,27 +331,27 @@ func TestRotateCAWithOfflineNodes(t *testing.T) {
 
 // A rotation waits for the end of a rolling upgrade, and then replaces a CA that a release created.
 func TestRotateCADuringAnUpgrade(t *testing.T) {
-	c := startCluster(t, releasedBinary(t, "1fd5b15"), 3)
-	c.createUser("anna", "--role", "admin")
-	oldCA := c.run("cluster", "ca")
-	for i, n := range c.nodes {
+	c := startCluster(t, harness.Config{Nodes: 3, Binary: harness.ReleasedBinary(t, "1fd5b15")})
+	c.CreateUser("anna", "--role", "admin")
+	oldCA := c.CLI("cluster", "ca")
+	for i, n := range c.Nodes {
 		want := "node 3"
 		if i == 0 {
 			want = "upgrade all nodes"
 		}
-		if _, err := c.try(c.nodes[0], "", "security", "rotate-ca", "--force"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := c.Nodes[0].TryCLI("", "security", "rotate-ca", "--force"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("with %d nodes upgraded: %v", i, err)
 		}
-		must(t, n.Stop(patience))
-		n.Use(currentBinary(t))
-		must(t, n.Start(deadline(t)))
-		eventually(t, "all nodes are online", func() error { return rotateInSync(c) })
+		c.Stop(n)
+		n.Use(harness.Binary(t))
+		c.Start(n)
+		harness.Eventually(t, "all nodes are online", func() error { return rotateInSync(c) })
 	}
-	if c.run("cluster", "ca") != oldCA {
+	if c.CLI("cluster", "ca") != oldCA {
 		t.Fatal("a refused rotation has changed the CA")
 	}
-	c.run("security", "rotate-ca")
-	if c.run("cluster", "ca") == oldCA {
+	c.CLI("security", "rotate-ca")
+	if c.CLI("cluster", "ca") == oldCA {
 		t.Error("the CA is unchanged")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cairn/test/bench/measure"
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 var baseline = flag.String("transforms.baseline", "", "the cairn binary with which BenchmarkJQ compares this one")
@@ -22,8 +22,8 @@ func BenchmarkJQ(b *testing.B) {
 		b.Skip("it needs -transforms.baseline")
 	}
 	var both [2]*contender
-	for i, path := range []string{*baseline, binary(b)} {
-		both[i] = &contender{node: startWith(b, box.Config{Binary: path}), random: rand.New(rand.NewPCG(1, 2))}
+	for i, path := range []string{*baseline, harness.Binary(b)} {
+		both[i] = &contender{node: startNodes(b, harness.Config{Binary: path})[0], random: rand.New(rand.NewPCG(1, 2))}
 		both[i].createTopic("in", benchPartitions)
 		both[i].fill()
 	}
@@ -39,14 +39,14 @@ func BenchmarkJQ(b *testing.B) {
 
 // jqCost transforms the whole input, and returns the CPU time for a record in microseconds.
 func (c *contender) jqCost(expr string) float64 {
-	before, records := c.cpuOf(c.box.PID()), float64((c.minute*60+1)*benchKeys)
-	c.cairn("transform", "create", "jq", "--from", "in", "--to", "out", "--jq", expr)
-	eventually(c.t, "the input is read", func() bool {
+	before, records := c.cpuOf(c.PID()), float64((c.minute*60+1)*benchKeys)
+	c.CLI("transform", "create", "jq", "--from", "in", "--to", "out", "--jq", expr)
+	harness.Until(c.t, "the input is read", func() bool {
 		time.Sleep(250 * time.Millisecond) // each poll costs the node CPU time
 		return c.metric("cairn_transform_read_records_total") == records
 	})
-	used := c.cpuOf(c.box.PID()) - before + c.cpuOf(c.children()[0])
-	c.cairn("transform", "delete", "jq")
-	eventually(c.t, "the child has ended", func() bool { return len(c.children()) == 0 })
+	used := c.cpuOf(c.PID()) - before + c.cpuOf(c.children()[0])
+	c.CLI("transform", "delete", "jq")
+	harness.Until(c.t, "the child has ended", func() bool { return len(c.children()) == 0 })
 	return used / records
 }

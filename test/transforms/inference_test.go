@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/test/harness"
 )
 
 // trainForServer saves a model for MLServer in a folder, and prints rows with their predictions.
@@ -25,44 +26,27 @@ want = [{"predict": int(label), "predict_proba": list(scores)} for label, scores
 json.dump({"rows": x.tolist(), "want": want}, sys.stdout)
 `
 
-func freePorts(t *testing.T, count int) (ports []int) {
-	for range count {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		defer listener.Close()
-		ports = append(ports, listener.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
-}
-
 // TestInferenceWithMLServer starts the transform before the server, so it also rides out an outage.
 func TestInferenceWithMLServer(t *testing.T) {
 	interpreter, folder := python(t, "mlserver"), t.TempDir()
 	data := decode[struct {
 		Rows [][]float64
 		Want []any
-	}](t, output(t, "", interpreter, "-c", trainForServer, folder))
-	n, ports := startNode(t), freePorts(t, 2)
+	}](t, harness.Output(t, "", interpreter, "-c", trainForServer, folder))
+	n := startNode(t)
+	_, httpPort, _ := net.SplitHostPort(harness.Address(t))
+	_, grpcPort, _ := net.SplitHostPort(harness.Address(t))
 	n.produceRows("rows", data.Rows)
-	n.cairn("transform", "create", "scored", "--from", "rows", "--to", "scored", "--steps", writeFile(t, "steps.toml", fmt.Sprintf(
-		"[[step]]\ntype = 'inference'\nurl = 'http://127.0.0.1:%d/v2/models/wear/infer'\nvector = 'x'\noutputs = ['predict', 'predict_proba']", ports[0])))
-	eventually(t, "the status names the outage", func() bool {
+	n.CLI("transform", "create", "scored", "--from", "rows", "--to", "scored", "--steps", harness.File(t, "steps.toml", fmt.Sprintf(
+		"[[step]]\ntype = 'inference'\nurl = 'http://127.0.0.1:%s/v2/models/wear/infer'\nvector = 'x'\noutputs = ['predict', 'predict_proba']", httpPort)))
+	harness.Until(t, "the status names the outage", func() bool {
 		s, _ := n.tryStatus("scored")
 		return strings.Contains(fmt.Sprint(s.Error, s.Findings), "connection refused")
 	})
 
-	must(t, os.WriteFile(filepath.Join(folder, "settings.json"), fmt.Appendf(nil,
-		`{"host":"127.0.0.1","http_port":%d,"grpc_port":%d,"metrics_endpoint":null,"parallel_workers":0,"debug":false}`, ports[0], ports[1]), 0o600))
-	var log strings.Builder
-	server := exec.Command(filepath.Join(filepath.Dir(interpreter), "mlserver"), "start", ".")
-	server.Dir, server.Stdout, server.Stderr = folder, &log, &log
-	must(t, server.Start())
-	t.Cleanup(func() {
-		server.Process.Kill()
-		if server.Wait(); t.Failed() {
-			t.Log(log.String())
-		}
-	})
+	harness.Must(t, os.WriteFile(filepath.Join(folder, "settings.json"), fmt.Appendf(nil,
+		`{"host":"127.0.0.1","http_port":%s,"grpc_port":%s,"metrics_endpoint":null,"parallel_workers":0,"debug":false}`, httpPort, grpcPort), 0o600))
+	harness.Spawn(t, "env", "-C", folder, filepath.Join(filepath.Dir(interpreter), "mlserver"), "start", ".")
 	n.drain("scored")
 	comparePredictions(t, "MLServer", n.readAll("scored"), data.Want)
 }

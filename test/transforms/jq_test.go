@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // jqExpressions mean the same in jq 1.6 and later.
@@ -50,7 +52,7 @@ func jqReading(random *rand.Rand, i int) string {
 
 // TestJQAgreesWithTheProgram compares each record's results, and which records fail.
 func TestJQAgreesWithTheProgram(t *testing.T) {
-	output(t, "", "../check/need", "jq", "jq")
+	harness.Need(t, "jq", "jq")
 	n, random := startNode(t), rand.New(rand.NewPCG(1, 2))
 	n.createTopic("in", 1)
 	var lines []string
@@ -61,7 +63,7 @@ func TestJQAgreesWithTheProgram(t *testing.T) {
 	}
 	n.produce(records...)
 	for i, expr := range jqExpressions {
-		n.cairn("transform", "create", fmt.Sprint("jq", i), "--from", "in", "--to", fmt.Sprint("out", i), "--dead-letters", fmt.Sprint("failed", i), "--jq", expr)
+		n.CLI("transform", "create", fmt.Sprint("jq", i), "--from", "in", "--to", fmt.Sprint("out", i), "--dead-letters", fmt.Sprint("failed", i), "--jq", expr)
 		n.drain(fmt.Sprint("jq", i))
 		got := map[string]any{}
 		for _, r := range n.readAll(fmt.Sprint("out", i)) {
@@ -71,8 +73,8 @@ func TestJQAgreesWithTheProgram(t *testing.T) {
 		for _, r := range n.readAll(fmt.Sprint("failed", i)) {
 			got[string(r.Key)] = "error"
 		}
-		n.cairn("transform", "delete", fmt.Sprint("jq", i))
-		wanted := decode[[]any](t, output(t, strings.Join(lines, "\n"), "jq", "--slurp", `map(try ([`+expr+`] | if . == [] then null else . end) catch "error")`))
+		n.CLI("transform", "delete", fmt.Sprint("jq", i))
+		wanted := decode[[]any](t, harness.Output(t, strings.Join(lines, "\n"), "jq", "--slurp", `map(try ([`+expr+`] | if . == [] then null else . end) catch "error")`))
 		if len(wanted) != len(lines) || len(got) == 0 {
 			t.Fatalf("%s: jq has results for %d records, and the step for %d", expr, len(wanted), len(got))
 		}

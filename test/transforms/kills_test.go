@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/test/harness"
 )
 
 var killSeed = flag.Uint64("transforms.seed", 0, "the seed of the kill tests; by default it is random")
@@ -77,12 +79,12 @@ func (s *sensors) next(n int) (records []*kgo.Record) {
 }
 
 func (n *node) createKillTransform(name string) {
-	steps := writeFile(n.t, "steps.toml", strings.ReplaceAll(killSteps, "ROUTE", name+".hot"))
-	n.cairn("transform", "create", name, "--from", "in", "--to", name, "--steps", steps)
+	steps := harness.File(n.t, "steps.toml", strings.ReplaceAll(killSteps, "ROUTE", name+".hot"))
+	n.CLI("transform", "create", name, "--from", "in", "--to", name, "--steps", steps)
 }
 
 // children returns the IDs of the node's child processes.
-func (n *node) children() (ids []int) { return childrenOf(n.box.PID()) }
+func (n *node) children() (ids []int) { return childrenOf(n.PID()) }
 
 func childrenOf(parent int) (ids []int) {
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
@@ -166,11 +168,11 @@ func TestKills(t *testing.T) {
 			time.Sleep(time.Duration(input.random.IntN(1200)) * time.Millisecond) // a random moment, not a state
 		}
 		if children := n.children(); kill%3 == 2 && len(children) == 1 {
-			must(t, syscall.Kill(children[0], syscall.SIGKILL))
+			harness.Must(t, syscall.Kill(children[0], syscall.SIGKILL))
 			continue
 		}
-		n.kill()
-		n.start()
+		n.Cluster.Kill()
+		n.Cluster.Start()
 	}
 	n.compareWithUndisturbed("out", input.count)
 	t.Logf("the kills have aborted %d transactions with output", n.abortedIn("out"))
@@ -181,12 +183,12 @@ func (n *node) abortedIn(topic string) int {
 	request := kmsg.NewPtrFetchRequest()
 	request.MaxBytes, request.IsolationLevel = 50<<20, 1
 	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(n.t.Context(), n.client())
-	must(n.t, err)
+	harness.Must(n.t, err)
 	first := kmsg.NewFetchRequestTopicPartition()
 	first.PartitionMaxBytes = request.MaxBytes
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: metadata.Topics[0].TopicID, Partitions: []kmsg.FetchRequestTopicPartition{first}}}
 	response, err := request.RequestWith(n.t.Context(), n.client().SeedBrokers()[0])
-	must(n.t, err)
+	harness.Must(n.t, err)
 	return len(response.Topics[0].Partitions[0].AbortedTransactions)
 }
 
@@ -200,28 +202,30 @@ func (n *node) watchGrowth(topic string) (wait func()) {
 	client := n.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	return func() {
 		defer client.Close()
-		client.PollFetches(within(n.t, 3*time.Second)) // if it misses the record, the kill comes later
+		client.PollFetches(harness.Within(n.t, 3*time.Second)) // if it misses the record, the kill comes later
 	}
 }
 
 // The transform moves to another node, while that node's death also moves leaders and coordinators.
 func TestFailover(t *testing.T) {
-	nodes, input := startCluster(t, 3), newSensors(t)
+	nodes, input := startNodes(t, harness.Config{Nodes: 3}), newSensors(t)
+	c := nodes[0].Cluster
+	c.AwaitBrokers()
 	nodes[0].createTopic("in", 3)
 	nodes[0].createKillTransform("out")
 	for range 3 {
 		owner := nodes[0].await("out", func(s status) bool { return s.State == "RUNNING" }).Node
-		victim, survivor := nodes[owner-1], nodes[owner%3]
+		victim, survivor := c.Nodes[owner-1], nodes[owner%3]
 		grown := survivor.watchGrowth("out")
 		survivor.produce(input.next(3000)...)
 		grown()
-		victim.kill()
+		c.Kill(victim)
 		survivor.produce(input.next(2000)...)
 		if s := survivor.drain("out"); s.Node == owner {
 			t.Errorf("the transform is still on node %d, which is dead", owner)
 		}
-		victim.start()
-		eventually(t, "all replicas are in sync", func() bool {
+		c.Start(victim)
+		harness.Until(t, "all replicas are in sync", func() bool {
 			return !slices.ContainsFunc(nodes, func(n *node) bool { return n.metric("cairn_under_replicated_partitions") != 0 })
 		})
 	}
@@ -230,7 +234,7 @@ func TestFailover(t *testing.T) {
 
 // metric returns the value of the first series whose line begins with the prefix, or -1.
 func (n *node) metric(prefix string) float64 {
-	text, _ := n.box.Get("/metrics")
+	text, _ := n.Get("/metrics")
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.Fields(line); strings.HasPrefix(line, prefix) {
 			value, _ := strconv.ParseFloat(fields[len(fields)-1], 64)

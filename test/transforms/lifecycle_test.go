@@ -4,6 +4,7 @@ package transforms
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 const ridgeModel = "../../engine/internal/services/transform/onnx/testdata/ridge.onnx"
@@ -37,9 +40,8 @@ expr = ".count"
 
 // logInAsAdmin creates an admin, as whom the further commands run.
 func (n *node) logInAsAdmin() {
-	password := writeFile(n.t, "password", "correct horse battery\n")
-	n.cairn("user", "create", "anna", "--role", "admin", "--password-file", password)
-	n.login = []string{"CAIRN_USER=anna", "CAIRN_PASSWORD_FILE=" + password}
+	n.Cluster.CreateUser("anna", "--role", "admin")
+	n.User = "anna"
 }
 
 // The backup is taken while a window is open. The restored transform must complete that window, and
@@ -48,61 +50,62 @@ func TestBackupHasPositionStateAndModels(t *testing.T) {
 	n, file := startNode(t), filepath.Join(t.TempDir(), "all.backup")
 	n.logInAsAdmin()
 	n.createTopic("in", 1)
-	n.cairn("model", "upload", "ridge", ridgeModel)
-	n.cairn("transform", "create", "minutes", "--from", "in", "--to", "out", "--steps", writeFile(t, "steps.toml", minuteCounts))
+	n.CLI("model", "upload", "ridge", ridgeModel)
+	n.CLI("transform", "create", "minutes", "--from", "in", "--to", "out", "--steps", harness.File(t, "steps.toml", minuteCounts))
 	input := readings(0, 190)
 	n.produce(input[:90]...)
 	n.drain("minutes")
-	models := n.cairn("model", "list", "--json")
-	passphrase := writeFile(t, "passphrase", "correct horse battery staple\n")
-	n.cairn("backup", "--all", "--passphrase-file", passphrase, "--to", file)
-	n.kill()
+	models := n.CLI("model", "list", "--json")
+	passphrase := harness.File(t, "passphrase", "correct horse battery staple\n")
+	n.CLI("backup", "--all", "--passphrase-file", passphrase, "--to", file)
+	n.Cluster.Kill()
 
 	n = startNode(t)
 	n.logInAsAdmin()
-	n.cairn("restore", "--passphrase-file", passphrase, file)
+	n.CLI("restore", "--passphrase-file", passphrase, file)
 	n.produce(input[90:]...)
 	if s := n.status("minutes"); s.State != "PAUSED" || s.Progress == nil || s.Progress.Lag != 100 {
 		t.Errorf("the restored transform is %s, with the progress %+v", s.State, s.Progress)
 	}
-	n.cairn("transform", "resume", "minutes")
+	n.CLI("transform", "resume", "minutes")
 	n.drain("minutes")
 	if got := values(n.readAll("out")); !slices.Equal(got, []string{"60", "60", "60"}) {
 		t.Errorf("the windows have %v records", got)
 	}
-	if got := n.cairn("model", "list", "--json"); got != models || got == "" {
+	if got := n.CLI("model", "list", "--json"); got != models || got == "" {
 		t.Errorf("the models are %s, and were %s", got, models)
 	}
 }
 
 func TestConfigurationFile(t *testing.T) {
 	const table = "[connector.%s]\ntype = \"transform\"\nfrom = %q\nto = %q\n%s\n"
-	n := startNode(t, "--config", writeFile(t, "cairn.toml", fmt.Sprintf(table, "minutes", "in", "out", "steps = '''"+minuteCounts+"'''")))
-	eventually(t, "the doctor names the missing input", func() bool {
-		stdout, _, _ := n.try("", "doctor")
+	n := startNode(t, "--config", harness.File(t, "cairn.toml", fmt.Sprintf(table, "minutes", "in", "out", "steps = '''"+minuteCounts+"'''")))
+	harness.Until(t, "the doctor names the missing input", func() bool {
+		stdout, _ := n.TryCLI("", "doctor")
 		return strings.Contains(stdout, "waiting for topic in")
 	})
 	n.createTopic("in", 1)
 	input := readings(0, 130)
 	n.produce(input[:90]...)
 	n.drain("minutes")
-	must(t, n.box.Stop(patience))
-	n.start()
+	n.Cluster.Stop()
+	n.Cluster.Start()
 	n.produce(input[90:]...)
 	n.drain("minutes")
 	if got := values(n.readAll("out")); !slices.Equal(got, []string{"60", "60"}) {
 		t.Errorf("the windows have %v records", got)
 	}
-	eventually(t, "the metrics count the records", func() bool { return n.metric(`cairn_transform_read_records_total{transform="minutes"}`) == 130 })
-	if _, stderr, err := n.try("", "transform", "delete", "minutes"); err == nil || !strings.Contains(stderr, "cairn.toml") {
-		t.Errorf("deleting it gives %v: %s", err, stderr)
+	harness.Until(t, "the metrics count the records", func() bool { return n.metric(`cairn_transform_read_records_total{transform="minutes"}`) == 130 })
+	if _, err := n.TryCLI("", "transform", "delete", "minutes"); err == nil || !strings.Contains(harness.Stderr(err), "cairn.toml") {
+		t.Errorf("deleting it gives %v", err)
 	}
 	for want, text := range map[string]string{
 		"not valid jq": fmt.Sprintf(table, "a", "x", "y", "jq = 'select('"),
 		"cycle":        fmt.Sprintf(table+table, "a", "x", "y", "jq = '.'", "b", "y", "x", "jq = '.'"),
 	} {
-		if _, stderr, err := n.try("", "start", "--check", "--data", t.TempDir(), "--config", writeFile(t, "cairn.toml", text)); err == nil || !strings.Contains(stderr, want) {
-			t.Errorf("checking %s gives %v: %s", text, err, stderr)
+		check := exec.CommandContext(harness.Context(t), harness.Binary(t), "start", "--check", "--data", t.TempDir(), "--config", harness.File(t, "cairn.toml", text))
+		if _, err := harness.Run(check, ""); err == nil || !strings.Contains(harness.Stderr(err), want) {
+			t.Errorf("checking %s gives %v", text, err)
 		}
 	}
 }
@@ -110,22 +113,22 @@ func TestConfigurationFile(t *testing.T) {
 func TestCommitsAreRare(t *testing.T) {
 	n := startNode(t)
 	n.createTopic("in", 1)
-	n.cairn("transform", "create", "copy", "--from", "in", "--to", "out", "--jq", ".")
+	n.CLI("transform", "create", "copy", "--from", "in", "--to", "out", "--jq", ".")
 	n.drain("copy")
 	client := n.client(kgo.ProducerLinger(0))
 	for began := time.Now(); time.Since(began) < 3*time.Second; time.Sleep(10 * time.Millisecond) {
-		must(t, client.ProduceSync(t.Context(), readings(0, 1)...).FirstErr())
+		harness.Must(t, client.ProduceSync(t.Context(), readings(0, 1)...).FirstErr())
 	}
 	n.drain("copy")
-	state := regexp.MustCompile(`__cairn_transform\.copy\.\w+`).FindString(n.cairn("topic", "list", "--internal"))
+	state := regexp.MustCompile(`__cairn_transform\.copy\.\w+`).FindString(n.CLI("topic", "list", "--internal"))
 	checkpoints := n.readAll(state)
 	for i := 1; i < len(checkpoints); i++ {
 		if gap := checkpoints[i].Timestamp.Sub(checkpoints[i-1].Timestamp); gap < 990*time.Millisecond {
 			t.Errorf("commit %d follows the previous one after %v", i, gap)
 		}
 	}
-	must(t, n.box.Stop(patience))
-	n.start()
+	n.Cluster.Stop()
+	n.Cluster.Start()
 	n.await("copy", func(status) bool { return n.metric("cairn_transform_read_records_total") > 0 })
 	if after := n.readAll(state); len(after) != len(checkpoints) || len(after) < 2 {
 		t.Errorf("the state has %d checkpoints after a restart without input, and had %d", len(after), len(checkpoints))

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 // runaways are expressions that exceed a limit. A child that grows slowly may meet either limit first.
@@ -29,7 +29,7 @@ var runaways = []struct{ name, expr, reason string }{
 // statFields returns the fields of /proc/PID/stat after the name. The first is the state.
 func statFields(t testing.TB, pid int) []string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	must(t, err)
+	harness.Must(t, err)
 	_, rest, _ := strings.Cut(string(text), ") ")
 	return strings.Fields(rest)
 }
@@ -45,10 +45,10 @@ func endedChildrenCPU(t testing.TB, pid int) time.Duration {
 // statusBytes returns a field of /proc/PID/status that is in kB.
 func statusBytes(t testing.TB, pid int, field string) (bytes int64) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	must(t, err)
+	harness.Must(t, err)
 	_, rest, _ := strings.Cut(string(text), "\n"+field+":")
 	_, err = fmt.Sscan(rest, &bytes)
-	must(t, err)
+	harness.Must(t, err)
 	return bytes << 10
 }
 
@@ -70,7 +70,7 @@ func values(records []*kgo.Record) (list []string) {
 func (n *node) checkRunaway(name, expr, reason string) time.Duration {
 	t := n.t
 	n.createTopic(name+".in", 1)
-	n.cairn("transform", "create", name, "--from", name+".in", "--to", name, "--jq", "if .n == 40 then "+expr+" else . end")
+	n.CLI("transform", "create", name, "--from", name+".in", "--to", name, "--jq", "if .n == 40 then "+expr+" else . end")
 	n.drain(name)
 	began := time.Now()
 	n.produce(numbered(name+".in", 0, 100)...)
@@ -83,28 +83,28 @@ func (n *node) checkRunaway(name, expr, reason string) time.Duration {
 	if len(dead) != 1 || string(dead[0].Value) != `{"n":40}` || header(dead[0], "offset") != "40" || !strings.Contains(header(dead[0], "exception.message"), reason) {
 		t.Errorf("%s: the dead letters are %v, want one with %q", name, describe(dead), reason)
 	}
-	n.cairn("transform", "delete", name)
+	n.CLI("transform", "delete", name)
 	return took
 }
 
 // The limit of 5 s is checked as CPU time, because the elapsed time depends on the machine's load.
 func TestRunawayStepsLeaveTheNodeUnharmed(t *testing.T) {
 	n := startNode(t, "--memory", "256MiB")
-	pid := n.box.PID()
+	pid := n.PID()
 	for _, r := range runaways {
 		before := endedChildrenCPU(t, pid)
 		took := n.checkRunaway(r.name, r.expr, r.reason)
-		eventually(t, "the child has ended", func() bool { return len(n.children()) == 0 })
+		harness.Until(t, "the child has ended", func() bool { return len(n.children()) == 0 })
 		cpu := endedChildrenCPU(t, pid) - before
 		if t.Logf("%s: a dead letter after %v, with %v of CPU time in children", r.name, took.Round(100*time.Millisecond), cpu); cpu > 5*time.Second {
 			t.Errorf("%s: the children have used %v of CPU time", r.name, cpu)
 		}
-		_, stderr, err := n.try("{}\n", "transform", "test", "--jq", r.expr, "--file", "-")
-		if err == nil || !strings.Contains(stderr, "line 1: the steps") || !strings.Contains(stderr, r.reason) {
-			t.Errorf("%s: the preview gives %v: %s", r.name, err, stderr)
+		_, err := n.TryCLI("{}\n", "transform", "test", "--jq", r.expr, "--file", "-")
+		if err == nil || !strings.Contains(harness.Stderr(err), "line 1: the steps") || !strings.Contains(harness.Stderr(err), r.reason) {
+			t.Errorf("%s: the preview gives %v", r.name, err)
 		}
 	}
-	if peak := statusBytes(t, pid, "VmHWM"); !n.box.Running() || peak > 100<<20 {
+	if peak := statusBytes(t, pid, "VmHWM"); !n.Running() || peak > 100<<20 {
 		t.Errorf("the node has had %d MiB resident, or has ended", peak>>20)
 	}
 }
@@ -115,12 +115,12 @@ func TestChildIsConfined(t *testing.T) {
 	if n.createTopic("in", 1); len(n.children()) != 0 {
 		t.Fatal("a node without transforms has a child")
 	}
-	n.cairn("transform", "create", "copy", "--from", "in", "--to", "out", "--jq", ".")
+	n.CLI("transform", "create", "copy", "--from", "in", "--to", "out", "--jq", ".")
 	n.drain("copy")
 	child := n.children()[0]
 	read := func(name string) string {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", child, name))
-		must(t, err)
+		harness.Must(t, err)
 		return strings.Join(strings.Fields(string(text)), " ")
 	}
 	if nice, _ := strconv.Atoi(statFields(t, child)[16]); nice < 5 || read("oom_score_adj") != "1000" || read("comm") != "cairn-transform" {
@@ -134,17 +134,17 @@ func TestChildIsConfined(t *testing.T) {
 	}
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", child))
 	for _, file := range files {
-		if target, _ := os.Readlink(file); strings.HasPrefix(target, "socket:") || strings.HasPrefix(target, n.box.Data()) {
+		if target, _ := os.Readlink(file); strings.HasPrefix(target, "socket:") || strings.HasPrefix(target, n.Data()) {
 			t.Errorf("the child has inherited %s", target)
 		}
 	}
-	n.cairn("transform", "pause", "copy")
-	eventually(t, "a paused transform has no child", func() bool { return len(n.children()) == 0 })
-	n.cairn("transform", "resume", "copy")
+	n.CLI("transform", "pause", "copy")
+	harness.Until(t, "a paused transform has no child", func() bool { return len(n.children()) == 0 })
+	n.CLI("transform", "resume", "copy")
 	n.awaitChild("copy")
 	child = n.children()[0]
-	n.kill()
-	eventually(t, "the child has ended with its node", func() bool {
+	n.Cluster.Kill()
+	harness.Until(t, "the child has ended with its node", func() bool {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child))
 		return err != nil || strings.Contains(string(text), ") Z ")
 	})
@@ -155,39 +155,39 @@ func TestChildIsConfined(t *testing.T) {
 func TestBareRootAndReplacedBinary(t *testing.T) {
 	root := t.TempDir()
 	for _, args := range [][]string{
-		{"cp", binary(t), root + "/cairn"}, {"mkdir", root + "/proc", root + "/data"}, {"chmod", "755", root, root + "/cairn"}, {"chown", "65534:65534", root + "/data"},
+		{"cp", harness.Binary(t), root + "/cairn"}, {"mkdir", root + "/proc", root + "/data"}, {"chmod", "755", root, root + "/cairn"}, {"chown", "65534:65534", root + "/data"},
 	} {
-		must(t, exec.Command(args[0], args[1:]...).Run())
+		harness.Must(t, exec.Command(args[0], args[1:]...).Run())
 	}
-	n := startWith(t, box.Config{Binary: "/cairn", Data: "/data", Prefix: []string{
+	n := startNodes(t, harness.Config{Binary: "/cairn", Flags: []string{"--data", "/data", "--config", ""}, Prefix: []string{
 		"setpriv", "--no-new-privs", "unshare", "--pid", "--kill-child", "--mount-proc=/proc", "--root", root, "--setuid", "65534", "--setgid", "65534",
-	}})
+	}})[0]
 	t.Cleanup(func() { // changing the user has cleared the signal with which the kernel would end it
 		for _, pid := range n.children() {
 			if p, err := os.FindProcess(pid); err == nil {
 				_ = p.Kill()
-				eventually(t, "the node has ended", func() bool { return !n.box.Running() })
+				harness.Until(t, "the node has ended", func() bool { return !n.Running() })
 			}
 		}
 	})
-	must(t, os.WriteFile(root+"/cairn.new", []byte("another release"), 0o755), os.Rename(root+"/cairn.new", root+"/cairn"))
+	harness.Must(t, os.WriteFile(root+"/cairn.new", []byte("another release"), 0o755), os.Rename(root+"/cairn.new", root+"/cairn"))
 	n.checkRunaway(runaways[1].name, runaways[1].expr, runaways[1].reason)
-	eventually(t, "the node has reaped its children", func() bool { return len(childrenOf(n.children()[0])) == 0 })
+	harness.Until(t, "the node has reaped its children", func() bool { return len(childrenOf(n.children()[0])) == 0 })
 }
 
 func TestChildrenAreBounded(t *testing.T) {
 	n := startNode(t, "--memory", "64MiB")
 	n.createTopic("in", 1)
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
-		if n.cairn("transform", "create", name, "--from", "in", "--to", "out", "--jq", "."); name != "e" {
+		if n.CLI("transform", "create", name, "--from", "in", "--to", "out", "--jq", "."); name != "e" {
 			n.drain(name)
 		}
 	}
-	eventually(t, "the fifth transform is refused", func() bool { return strings.Contains(n.status("e").Error, "already runs 4 transforms") })
+	harness.Until(t, "the fifth transform is refused", func() bool { return strings.Contains(n.status("e").Error, "already runs 4 transforms") })
 	if children := n.children(); len(children) != 4 {
 		t.Errorf("the node has %d children", len(children))
 	}
-	n.cairn("transform", "pause", "a")
+	n.CLI("transform", "pause", "a")
 	n.drain("e")
 }
 
@@ -201,19 +201,19 @@ func TestLoweringMaxKeysRecoversAnOversizedState(t *testing.T) {
 		r.Key = r.Value
 	}
 	n.produce(records...)
-	n.cairn("transform", "create", "many", "--from", "in", "--to", "out", "--steps", writeFile(t, "steps.toml", steps))
+	n.CLI("transform", "create", "many", "--from", "in", "--to", "out", "--steps", harness.File(t, "steps.toml", steps))
 	n.await("many", func(s status) bool {
 		return strings.Contains(s.Error, "lower max_keys") || s.Progress.Lag == 0 && strings.Contains(fmt.Sprint(s.Findings), "lower max_keys")
 	})
-	n.kill()
-	n.start()
+	n.Cluster.Kill()
+	n.Cluster.Start()
 	n.await("many", func(s status) bool { return strings.Contains(s.Error, "lower max_keys") })
-	n.cairn("transform", "update", "many", "--steps", writeFile(t, "steps.toml", steps+"max_keys = 1000"))
+	n.CLI("transform", "update", "many", "--steps", harness.File(t, "steps.toml", steps+"max_keys = 1000"))
 	n.produce(numbered("in", 0, 1)...)
 	if n.drain("many"); len(n.readAll("out")) != keys+1 {
 		t.Errorf("the output has %d records, want %d", len(n.readAll("out")), keys+1)
 	}
-	if listed := n.cairn("topic", "list"); strings.Contains(listed, "__cairn") || !strings.Contains(n.cairn("topic", "list", "--internal"), "__cairn_transform.many.") {
+	if listed := n.CLI("topic", "list"); strings.Contains(listed, "__cairn") || !strings.Contains(n.CLI("topic", "list", "--internal"), "__cairn_transform.many.") {
 		t.Errorf("the state topic must be listed only with --internal; the default list is\n%s", listed)
 	}
 }

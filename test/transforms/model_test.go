@@ -44,7 +44,7 @@ func TestModelsAgreeWithOnnxruntime(t *testing.T) {
 	n := startNode(t)
 	n.produceRows("rows", decodeFile[[][]float64](t, filepath.Join(folder, "rows.json")))
 	for _, name := range []string{"ridge", "logistic", "forest", "boosting-classifier", "boosting-regressor", "isolation-forest", "mlp", "autoencoder"} {
-		n.cairn("model", "upload", name, filepath.Join(folder, name+".onnx"))
+		n.CLI("model", "upload", name, filepath.Join(folder, name+".onnx"))
 		_, records := n.transformed(name, "rows", "[[step]]\ntype = 'model'\nvector = 'x'\nmodel = '"+name+"'")
 		worst := comparePredictions(t, name, records, decodeFile[[]any](t, filepath.Join(folder, name+".json")))
 		t.Logf("%s: %d rows, largest difference %.1e", name, len(records), worst)

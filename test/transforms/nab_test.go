@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 var nabFolder = flag.String("transforms.nab", "", "a copy of github.com/numenta/NAB, with data/ and labels/")
@@ -29,13 +31,13 @@ func readNAB(t *testing.T) map[string]*nabSeries {
 	all := map[string]*nabSeries{}
 	for name, windows := range decodeFile[map[string][][2]string](t, filepath.Join(*nabFolder, "labels", "combined_windows.json")) {
 		text, err := os.ReadFile(filepath.Join(*nabFolder, "data", name))
-		must(t, err)
+		harness.Must(t, err)
 		rows, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
-		must(t, err)
+		harness.Must(t, err)
 		s, times := &nabSeries{}, []string{}
 		for _, row := range rows[1:] {
 			value, err := strconv.ParseFloat(row[1], 64)
-			must(t, err)
+			harness.Must(t, err)
 			s.values, times = append(s.values, value), append(times, row[0]+".000000")
 		}
 		for _, w := range windows {

@@ -3,31 +3,17 @@
 package transforms
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-)
 
-// output runs a program that must succeed, and returns its standard output.
-func output(t testing.TB, stdin string, program string, args ...string) string {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	var stderr bytes.Buffer
-	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s %q: %v\n%s", program, args, err, &stderr)
-	}
-	return string(out)
-}
+	"cairn/test/harness"
+)
 
 // cachedFolder has a script fill the folder $1, unless an earlier run with the same files has.
 func cachedFolder(t testing.TB, name, script string, files ...string) string {
@@ -35,18 +21,17 @@ func cachedFolder(t testing.TB, name, script string, files ...string) string {
 	hash := sha256.New()
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		must(t, err)
+		harness.Must(t, err)
 		hash.Write(text)
 	}
-	return output(t, "", "bash", "-ec", `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"
-		fill() { `+script+`; }; cached "$0" fill >&2; printf %s "$cache/$0"`, fmt.Sprintf("transforms-%s-%.6x", name, hash.Sum(nil)))
+	name = fmt.Sprintf("transforms-%s-%.6x", name, hash.Sum(nil))
+	return harness.Download(t, "fill() { "+script+"; }; cached "+name+" fill", "$cache/"+name)
 }
 
 // python returns the interpreter of the virtual environment that test/python/NAME.txt describes.
 func python(t testing.TB, name string) string {
 	t.Helper()
-	return output(t, "", "bash", "-ec", `root=$(cd ../.. && pwd); . "$root/test/conformance/downloads.sh"
-		python_env "$0" >&2; printf %s "$venv/bin/python"`, name)
+	return harness.Download(t, "python_env "+name, "$venv/bin/python")
 }
 
 func decode[T any](t testing.TB, text string) (value T) {
@@ -60,7 +45,7 @@ func decode[T any](t testing.TB, text string) (value T) {
 func decodeFile[T any](t testing.TB, path string) T {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	must(t, err)
+	harness.Must(t, err)
 	return decode[T](t, string(text))
 }
 
@@ -97,9 +82,9 @@ func distance(got, want any) (d float64) {
 // transformed runs steps on all of a topic, and returns the final status and the output.
 func (n *node) transformed(name, from, steps string) (status, []*kgo.Record) {
 	n.t.Helper()
-	n.cairn("transform", "create", name, "--from", from, "--to", name, "--steps", writeFile(n.t, "steps.toml", steps))
+	n.CLI("transform", "create", name, "--from", from, "--to", name, "--steps", harness.File(n.t, "steps.toml", steps))
 	s := n.drain(name)
 	records := n.readAll(name)
-	n.cairn("transform", "delete", name)
+	n.CLI("transform", "delete", name)
 	return s, records
 }

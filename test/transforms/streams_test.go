@@ -9,9 +9,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -20,7 +17,7 @@ import (
 
 	"cairn/test/bench/measure"
 	"cairn/test/bench/table"
-	"cairn/test/nodes/process"
+	"cairn/test/harness"
 )
 
 var (
@@ -36,13 +33,10 @@ var benchStart = time.Now().Truncate(24 * time.Hour).Add(-72 * time.Hour)
 const (
 	benchKeys       = 100
 	benchPartitions = 4
-	// buildStreams compiles testdata/Windows.java into its argument, and prints the class path.
-	buildStreams = `set -e; root=$(cd ../.. && pwd)
-. "$root/test/conformance/downloads.sh"; . "$root/test/conformance/kafka/reference.sh"
-need javac openjdk-17-jdk-headless >&2
-maven_jars "streams-alone-$kafka_version" "org.apache.kafka:kafka-streams:$kafka_version" >&2
-javac -cp "$cache/streams-alone-$kafka_version/libs/*" -d "$1" testdata/Windows.java >&2
-echo "$1:$cache/streams-alone-$kafka_version/libs/*"`
+	// buildStreams compiles testdata/Windows.java into its argument.
+	buildStreams = `need javac openjdk-17-jdk-headless
+maven_jars "streams-alone-$kafka_version" "org.apache.kafka:kafka-streams:$kafka_version"
+javac -cp "$cache/streams-alone-$kafka_version/libs/*" -d "$1" testdata/Windows.java`
 )
 
 // contender is a node, and the process that computes the windows beside it.
@@ -62,24 +56,19 @@ type contender struct {
 // BenchmarkStreams filters the same readings and computes the same windows with a transform and with
 // Kafka Streams, each on a node of its own, and prints a table. It fails if their results differ.
 func BenchmarkStreams(b *testing.B) {
-	build := exec.Command("bash", "-c", buildStreams, "build", b.TempDir())
-	build.Stderr = os.Stderr
-	classPath, err := build.Output()
-	must(b, err)
+	classPath := harness.Download(b, buildStreams, "$1:$cache/streams-alone-$kafka_version/libs/*", b.TempDir())
 
 	ours := newContender(b)
 	steps := fmt.Sprintf("[[step]]\ntype = \"jq\"\nexpr = '%s'\n[[step]]\ntype = \"window\"\nsize = \"1m\"\nfields = [\"temp\"]\nidle = \"never\"\n", *benchFilter)
-	ours.cairn("transform", "create", "windows", "--from", "in", "--to", "out", "--steps", writeFile(b, "steps.toml", steps))
+	ours.CLI("transform", "create", "windows", "--from", "in", "--to", "out", "--steps", harness.File(b, "steps.toml", steps))
 	ours.drain("windows")
 	ours.run(ours.children()[0])
 	ourBytes, ourNodeBytes := ours.workerPeak, ours.nodePeak-ours.nodeBytes
-	ours.kill()
+	ours.Cluster.Kill()
 
 	theirs := newContender(b)
-	var java process.Process
 	dir := b.TempDir()
-	must(b, java.Start(filepath.Join(dir, "log"), nil, "java", "-cp", strings.TrimSpace(string(classPath)), "Windows", theirs.kafka, "in", "out", dir, *benchStore))
-	defer java.Kill()
+	java := harness.Spawn(b, "java", "-cp", classPath, "Windows", theirs.Kafka, "in", "out", dir, *benchStore)
 	theirs.run(java.PID())
 	theirBytes, theirNodeBytes := theirs.workerPeak, theirs.nodePeak-theirs.nodeBytes
 
@@ -87,7 +76,7 @@ func BenchmarkStreams(b *testing.B) {
 		b.Errorf("the %d windows of the transform differ from the %d of Kafka Streams", len(ours.windows), len(theirs.windows))
 	}
 	mb := func(bytes int64) float64 { return float64(bytes) / 1e6 }
-	must(b, table.Print(os.Stdout, measure.Machine(dir), fmt.Sprintf("Each round has %d readings of %d keys. Kafka Streams uses the store %s.", *benchMinutes*60*benchKeys, benchKeys, *benchStore), []table.Row{
+	harness.Must(b, table.Print(os.Stdout, measure.Machine(dir), fmt.Sprintf("Each round has %d readings of %d keys. Kafka Streams uses the store %s.", *benchMinutes*60*benchKeys, benchKeys, *benchStore), []table.Row{
 		{
 			Name: "memory, as a share of Kafka Streams'", Value: float64(ourBytes+ourNodeBytes) / float64(theirBytes), Promise: table.AtMost, Target: 0.1,
 			Note: fmt.Sprintf("%.1f MB in the child and %.1f MB more in the node (which had %.1f MB), against %.0f MB in the JVM (and %.1f MB more in its node)",
@@ -109,7 +98,7 @@ func newContender(b *testing.B) *contender {
 	c.createTopic("out", benchPartitions)
 	c.output = c.client(kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	c.fill()
-	c.nodeBytes = statusBytes(b, c.box.PID(), "RssAnon")
+	c.nodeBytes = statusBytes(b, c.PID(), "RssAnon")
 	return c
 }
 
@@ -133,7 +122,7 @@ func (c *contender) fill() {
 			}, nil)
 		}
 	}
-	must(c.t, client.Flush(c.t.Context()))
+	harness.Must(c.t, client.Flush(c.t.Context()))
 }
 
 // run measures the rounds. The worker is stopped while a round is produced, so that the node's CPU time
@@ -142,13 +131,13 @@ func (c *contender) run(worker int) {
 	c.worker = worker
 	c.collect()
 	for range *benchRounds {
-		must(c.t, syscall.Kill(worker, syscall.SIGSTOP))
+		harness.Must(c.t, syscall.Kill(worker, syscall.SIGSTOP))
 		c.fill()
-		workerBefore, nodeBefore := c.cpuOf(worker), c.cpuOf(c.box.PID())
-		must(c.t, syscall.Kill(worker, syscall.SIGCONT))
+		workerBefore, nodeBefore := c.cpuOf(worker), c.cpuOf(c.PID())
+		harness.Must(c.t, syscall.Kill(worker, syscall.SIGCONT))
 		c.collect()
 		own, records := c.cpuOf(worker)-workerBefore, float64(*benchMinutes*60*benchKeys)
-		c.workerCPU, c.cpu = append(c.workerCPU, own/records), append(c.cpu, (own+c.cpuOf(c.box.PID())-nodeBefore)/records)
+		c.workerCPU, c.cpu = append(c.workerCPU, own/records), append(c.cpu, (own+c.cpuOf(c.PID())-nodeBefore)/records)
 	}
 }
 
@@ -156,15 +145,15 @@ func (c *contender) run(worker int) {
 // memory, because the child shares the pages of its executable with the node.
 func (c *contender) collect() {
 	for deadline := time.Now().Add(10 * time.Minute); len(c.windows) < c.minute*benchKeys; {
-		c.output.PollFetches(within(c.t, 100*time.Millisecond)).EachRecord(func(r *kgo.Record) {
+		c.output.PollFetches(harness.Within(c.t, 100*time.Millisecond)).EachRecord(func(r *kgo.Record) {
 			var w struct {
 				Key, Start string
 				Count      float64
 			}
-			must(c.t, json.Unmarshal(r.Value, &w))
+			harness.Must(c.t, json.Unmarshal(r.Value, &w))
 			c.windows[w.Key+w.Start] += w.Count
 		})
-		c.workerPeak, c.nodePeak = max(c.workerPeak, statusBytes(c.t, c.worker, "RssAnon")), max(c.nodePeak, statusBytes(c.t, c.box.PID(), "RssAnon"))
+		c.workerPeak, c.nodePeak = max(c.workerPeak, statusBytes(c.t, c.worker, "RssAnon")), max(c.nodePeak, statusBytes(c.t, c.PID(), "RssAnon"))
 		if time.Now().After(deadline) {
 			c.t.Fatalf("only %d of %d windows have arrived", len(c.windows), c.minute*benchKeys)
 		}
@@ -174,6 +163,6 @@ func (c *contender) collect() {
 // cpuOf returns the CPU time of a process in microseconds.
 func (c *contender) cpuOf(pid int) float64 {
 	d, err := measure.CPU(pid)
-	must(c.t, err)
+	harness.Must(c.t, err)
 	return float64(d.Microseconds())
 }

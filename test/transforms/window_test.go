@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // TestWindowsAgreeWithPandas has readings that are out of order, late and incomplete, from sensors
@@ -46,7 +48,7 @@ func TestWindowsAgreeWithPandas(t *testing.T) {
 		want := decode[struct {
 			Late    int64
 			Windows []map[string]any
-		}](t, output(t, strings.Join(lines[:len(lines)-sensors], "\n"), interpreter, "testdata/windows.py", fmt.Sprint(c.sizeMs), fmt.Sprint(c.graceMs)))
+		}](t, harness.Output(t, strings.Join(lines[:len(lines)-sensors], "\n"), interpreter, "testdata/windows.py", fmt.Sprint(c.sizeMs), fmt.Sprint(c.graceMs)))
 		if len(results) != len(want.Windows) || s.Progress.Late != want.Late || want.Late == 0 {
 			t.Fatalf("%d windows and %d late records; pandas has %d and %d", len(results), s.Progress.Late, len(want.Windows), want.Late)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"cairn/test/bench/measure"
 	"cairn/test/bench/table"
+	"cairn/test/harness"
 )
 
 var (
@@ -24,17 +25,15 @@ func BenchmarkBaseline(t *testing.B) {
 	if *baseline == "" {
 		t.Skip("needs -uplink.baseline")
 	}
-	must(t, run("ip", "link", "set", "lo", "up"))
 	start := func(binary string) *site {
 		s := newSite(t, 1)
-		data := s.nodes[0].Data() // in memory, since a disk's noise would hide a few percent
-		must(t, os.MkdirAll(data, 0o700), run("mount", "-t", "tmpfs", "-o", "mode=700", "tmpfs", data))
-		s.nodes[0].Use(binary)
-		s.startNodes()
+		mountMemory(t, s.Nodes[0].Data(), "mode=700") // in memory, since a disk's noise would hide a few percent
+		s.Nodes[0].Use(binary)
+		s.Start()
 		return s
 	}
 	b, center := &bench{B: t, records: *backlogMB * 1e6 / valueBytes}, start(*baseline)
-	sites := []*site{start(work + "/cairn"), start(*baseline)}
+	sites := []*site{start(harness.Binary(t)), start(*baseline)}
 	for _, b.s = range sites {
 		b.fill("bulk", 4, b.records)
 		b.copyTo(center) // to warm up
@@ -50,28 +49,27 @@ func BenchmarkBaseline(t *testing.B) {
 	rate, cost := measure.RatioInterval(rates[0].Ratios(rates[1])), measure.RatioInterval(cpu[0].Ratios(cpu[1]))
 	b.add("throughput", rate.Middle, "×", table.AtLeast, 0.95, "%v; %v against %v MB/s", rate, rates[0], rates[1])
 	b.add("CPU per GB", cost.Middle, "×", table.AtMost, 1.05, "%v; %v against %v s", cost, cpu[0], cpu[1])
-	must(t, table.Print(os.Stdout, measure.Machine(work), fmt.Sprintf("%d pairs of runs with %d records of %d bytes.", len(cpu[0]), b.records, valueBytes), b.rows))
+	harness.Must(t, table.Print(os.Stdout, measure.Machine(os.TempDir()), fmt.Sprintf("%d pairs of runs with %d records of %d bytes.", len(cpu[0]), b.records, valueBytes), b.rows))
 }
 
 // copyTo copies the backlog to another site once.
 func (b *bench) copyTo(center *site) copied {
 	b.copies++
-	name, pid := fmt.Sprint("copy", b.copies), b.s.nodes[0].PID()
+	name, pid := fmt.Sprint("copy", b.copies), b.s.Nodes[0].PID()
 	center.createTopic(name+".bulk", 4)
 	before, err := measure.CPU(pid)
-	must(b, err)
-	began, poll := time.Now(), time.NewTicker(5*time.Millisecond)
-	defer poll.Stop()
-	b.s.do("create", name, "--type", "uplink", "bootstrap.servers="+center.nodes[0].Kafka, "site="+name, "topics=bulk")
-	for n := int64(0); n != int64(b.records); <-poll.C {
-		n, err = center.end(name + ".bulk")
-		must(b, expect(time.Since(began) < patience, "%s has copied %d of %d records: %v", name, n, b.records, err))
-	}
+	harness.Must(b, err)
+	began := time.Now()
+	b.s.do("create", name, "--type", "uplink", "bootstrap.servers="+center.Nodes[0].Kafka, "site="+name, "topics=bulk")
+	harness.Promptly(b, 5*time.Millisecond, name, func() error {
+		n, err := center.end(name + ".bulk")
+		return harness.Expect(n == int64(b.records), "it has copied %d of %d records: %v", n, b.records, err)
+	})
 	took := time.Since(began)
 	after, err := measure.CPU(pid)
-	must(b, err)
+	harness.Must(b, err)
 	b.s.do("delete", name)
 	_, err = center.admin.DeleteTopic(b.Context(), name+".bulk")
-	must(b, err)
+	harness.Must(b, err)
 	return copied{seconds: took.Seconds(), cpuPerGB: (after - before).Seconds() / (float64(b.records) * valueBytes / 1e9)}
 }

@@ -15,6 +15,7 @@ import (
 
 	"cairn/test/bench/measure"
 	"cairn/test/bench/table"
+	"cairn/test/harness"
 )
 
 var (
@@ -43,11 +44,11 @@ type bench struct {
 func BenchmarkMirrorMaker(t *testing.B) {
 	b := &bench{B: t, k: central(t), s: newSite(t, 1), records: *backlogMB * 1e6 / valueBytes}
 	b.k.yield()
-	b.s.startNodes()
+	b.s.Start()
 	steps := []func(){b.latency, b.failover}
 	if !*alone {
 		idle := b.startIdle()
-		b.mirror = startMirrorMaker(t, b.s.nodes[0].Kafka)
+		b.mirror = startMirrorMaker(t, b.s.Nodes[0].Kafka)
 		b.fill("single", 1, b.records/3)
 		steps = []func(){b.warmUp, b.cost, idle.begin, b.slowLink, b.mirror.process.Kill, b.latency, b.failover, idle.end}
 	}
@@ -57,12 +58,12 @@ func BenchmarkMirrorMaker(t *testing.B) {
 		step()
 		fmt.Fprintf(os.Stderr, "a step took %v\n", time.Since(began).Round(time.Second))
 	}
-	must(t, table.Print(os.Stdout, measure.Machine(work), fmt.Sprintf("The backlog has %d records of %d bytes.", b.records, valueBytes), b.rows))
+	harness.Must(t, table.Print(os.Stdout, measure.Machine(os.TempDir()), fmt.Sprintf("The backlog has %d records of %d bytes.", b.records, valueBytes), b.rows))
 }
 
 // yield gives Kafka the lowest priority. It stands for another machine, which takes no CPU from cairn.
 func (k *kafka) yield() {
-	eventually(k.t, func() error { return run("chrt", "--all-tasks", "--idle", "--pid", "0", strconv.Itoa(k.process.PID())) })
+	harness.Eventually(k.t, "Kafka's priority", func() error { return run("chrt", "--all-tasks", "--idle", "--pid", "0", strconv.Itoa(k.process.PID())) })
 }
 
 func (b *bench) add(name string, value float64, unit string, promise table.Promise, target float64, note string, args ...any) {
@@ -82,7 +83,7 @@ func (b *bench) fill(topic string, partitions, records int) {
 		value = fmt.Appendf(nil, "%-*s", valueBytes, value)
 		client.Produce(b.Context(), &kgo.Record{Topic: topic, Partition: int32(n % partitions), Key: fmt.Appendf(nil, "sensor-%04d", sensor), Value: value}, nil)
 	}
-	must(b, client.Flush(within(b, patience)))
+	harness.Must(b, client.Flush(harness.Context(b)))
 	b.s.awaitEnd(topic, records)
 }
 
@@ -115,16 +116,16 @@ type copied struct {
 
 func (b *bench) copyBacklog(pid int, inFlight string) (c copied) {
 	cpu, err := measure.CPU(pid)
-	must(b, err)
+	harness.Must(b, err)
 	bytes, began := b.k.link.bytes.Load(), time.Now()
 	copier := b.startCopy("bulk", 4, inFlight)
-	eventually(b, func() error {
+	harness.Promptly(b, 100*time.Millisecond, "the copy", func() error {
 		c.residentMB = max(c.residentMB, b.residentMB(pid))
 		n, err := b.k.end(copier.target)
-		return expect(n == int64(b.records), "%s has %d of %d records: %v", copier.target, n, b.records, err)
+		return harness.Expect(n == int64(b.records), "%s has %d of %d records: %v", copier.target, n, b.records, err)
 	})
 	used, err := measure.CPU(pid)
-	must(b, err)
+	harness.Must(b, err)
 	c.seconds, c.cpuPerGB = time.Since(began).Seconds(), (used-cpu).Seconds()/(float64(b.records)*valueBytes/1e9)
 	c.bytesPerRecord = float64(b.k.link.bytes.Load()-bytes) / float64(b.records)
 	copier.stop()
@@ -134,7 +135,7 @@ func (b *bench) copyBacklog(pid int, inFlight string) (c copied) {
 
 func (b *bench) residentMB(pid int) float64 {
 	memory, err := measure.ResidentMemory(pid)
-	must(b, err)
+	harness.Must(b, err)
 	return float64(memory.RSS) / 1e6
 }
 
@@ -148,12 +149,12 @@ func (b *bench) warmUp() {
 // cost takes turns between the copiers. The uplink is charged with the whole node, including the
 // broker's reads, and MirrorMaker only with its own process.
 func (b *bench) cost() {
-	node := b.s.nodes[0]
+	node := b.s.Nodes[0]
 	var before measure.Figures
 	var cpu, bytes, memory [2]measure.Figures
 	for range rounds {
-		must(b, node.Stop(patience))
-		b.s.startNodes() // without the garbage of the earlier steps
+		b.s.Stop(node)
+		b.s.Start() // without the garbage of the earlier steps
 		b.s.do("list")
 		before = append(before, b.residentMB(node.PID()))
 		for i, c := range []copied{b.copyBacklog(node.PID(), ""), b.copyBacklog(b.mirror.process.PID(), "5")} {
@@ -187,7 +188,7 @@ func (b *bench) slowLink() {
 	for began := time.Now(); time.Since(began) < window; time.Sleep(100 * time.Millisecond) {
 		for i, c := range copiers {
 			ends, err := b.k.admin.ListEndOffsets(b.Context(), c.target)
-			must(b, err, ends.Error())
+			harness.Must(b, err, ends.Error())
 			for p, end := range ends[c.target] {
 				rates[i][p].observe(end.Offset)
 			}

@@ -4,12 +4,13 @@ package uplink
 
 import (
 	"crypto/rand"
-	"os"
 	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 const briefRetention = "retention.ms=1"
@@ -18,19 +19,19 @@ const briefRetention = "retention.ms=1"
 // not held and has a partition on each node.
 func (s *site) awaitRetention() {
 	s.t.Helper()
-	s.createTopic("free", int32(len(s.nodes)), briefRetention)
+	s.createTopic("free", int32(len(s.Nodes)), briefRetention)
 	for range 2 {
-		s.produce("free", len(s.nodes), 0, len(s.nodes))
+		s.produce("free", len(s.Nodes), 0, len(s.Nodes))
 		s.awaitEmpty("free")
 	}
 }
 
 func (s *site) awaitEmpty(topic string) {
 	s.t.Helper()
-	eventually(s.t, func() error {
+	harness.Eventually(s.t, "retention", func() error {
 		end, endErr := s.end(topic)
 		start, startErr := s.cluster.start(topic)
-		return expect(endErr == nil && startErr == nil && start == end, "%s keeps the offsets %d to %d: %v, %v", topic, start, end, startErr, endErr)
+		return harness.Expect(endErr == nil && startErr == nil && start == end, "%s keeps the offsets %d to %d: %v, %v", topic, start, end, startErr, endErr)
 	})
 }
 
@@ -45,13 +46,10 @@ func TestHoldOutlivesItsTask(t *testing.T) {
 	s.awaitRetention()
 
 	s.do("resume", "up")
-	s.nodes[s.awaitRunning().Node-1].Kill()
+	s.Kill(s.Nodes[s.awaitRunning().Node-1])
 	s.produce("logs", 3, 300, 600)
 	s.awaitRetention()
-	for _, n := range s.nodes {
-		n.Kill()
-	}
-	s.startNodes()
+	s.Restart()
 	s.awaitRetention()
 	s.awaitStatus("the backlog", func(t taskStatus) bool { return t.Details.BacklogBytes > 0 && t.Details.BacklogRecords == 600 })
 
@@ -80,7 +78,7 @@ func TestDeletionsAreCounted(t *testing.T) {
 		s.do("pause", "up")
 		s.awaitStatus("a paused task", func(t taskStatus) bool { return t.State == "PAUSED" })
 		for i := range 6 {
-			must(t, transact(within(t, patience), producer, i%2 == 0, sequence("t", 1, from+10*i, from+10*i+10)...))
+			harness.Must(t, transact(harness.Context(t), producer, i%2 == 0, sequence("t", 1, from+10*i, from+10*i+10)...))
 		}
 		s.read("t", kgo.ReadCommitted()) // the last marker may follow the response
 		remove()
@@ -88,18 +86,18 @@ func TestDeletionsAreCounted(t *testing.T) {
 	}
 
 	whilePaused(100, func() { // up to the middle of the third transaction
-		deleted, err := s.admin.DeleteRecords(within(t, patience), kadm.Offsets{"t": {0: {Topic: "t", At: 10 + 2*11 + 5}}})
-		must(t, err, deleted.Error())
+		deleted, err := s.admin.DeleteRecords(harness.Context(t), kadm.Offsets{"t": {0: {Topic: "t", At: 10 + 2*11 + 5}}})
+		harness.Must(t, err, deleted.Error())
 	})
 	want := append(sequence("", 1, 0, 10), append(sequence("", 1, 125, 130), sequence("", 1, 140, 150)...)...)
 	k.expectRecords("deleted.t", want)
 	s.awaitDrained(15, 0)
 
 	whilePaused(200, func() {
-		_, err := s.admin.DeleteTopic(within(t, patience), "t")
-		must(t, err)
+		_, err := s.admin.DeleteTopic(harness.Context(t), "t")
+		harness.Must(t, err)
 		s.createTopic("t", 1)
-		must(t, s.newClient().ProduceSync(within(t, patience), sequence("t", 1, 300, 310)...).FirstErr())
+		harness.Must(t, s.newClient().ProduceSync(harness.Context(t), sequence("t", 1, 300, 310)...).FirstErr())
 	})
 	k.expectRecords("deleted.t", append(want, sequence("", 1, 300, 310)...))
 	s.awaitDrained(15+30, 0)
@@ -108,9 +106,8 @@ func TestDeletionsAreCounted(t *testing.T) {
 // When the disk budget has to delete unsent records, exactly those that do not arrive are counted.
 func TestFullDiskIsCounted(t *testing.T) {
 	k, s := central(t), newSite(t, 1)
-	topics := s.nodes[0].Data() + "/topics"
-	must(t, os.MkdirAll(topics, 0o755), run("mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", topics))
-	s.startNodes()
+	mountMemory(t, s.Nodes[0].Data()+"/topics", "size=48m")
+	s.Start()
 	s.createTopic("t", 1, "segment.bytes=1048576")
 	s.createUplink("full", "t")
 	s.produce("t", 1, 0, 10)
@@ -121,25 +118,25 @@ func TestFullDiskIsCounted(t *testing.T) {
 	large := func(r *kgo.Record) { r.Value = make([]byte, 8<<10); _, _ = rand.Read(r.Value) }
 	for i := range 160 { // 64 MB
 		commit := i%4 != 0
-		must(t, transact(within(t, patience), producer, commit, sequence("t", 1, committed, committed+50, large)...))
+		harness.Must(t, transact(harness.Context(t), producer, commit, sequence("t", 1, committed, committed+50, large)...))
 		if commit {
 			committed += 50
 		}
 	}
 	s.awaitStatus("a loss while the link is down", func(t taskStatus) bool { return t.Details.Lost > 0 })
-	s.nodes[0].Kill()
-	s.startNodes()
+	s.Kill()
+	s.Start()
 	k.link.reset()
 	s.awaitStatus("no backlog", func(t taskStatus) bool { return t.Details.BacklogRecords == 0 && t.Details.Lost > 0 })
 	var arrived []*kgo.Record
-	eventually(t, func() error {
+	harness.Eventually(t, "the backlog", func() error {
 		arrived = k.read("full.t", kgo.ReadCommitted())
-		return expect(string(arrived[len(arrived)-1].Key) == strconv.Itoa(committed-1), "the last record has not arrived")
+		return harness.Expect(string(arrived[len(arrived)-1].Key) == strconv.Itoa(committed-1), "the last record has not arrived")
 	})
 	last := -1
 	for _, r := range arrived {
 		n, err := strconv.Atoi(string(r.Key))
-		must(t, err, expect(n > last, "record %d follows record %d", n, last))
+		harness.Must(t, err, harness.Expect(n > last, "record %d follows record %d", n, last))
 		last = n
 	}
 	s.awaitDrained(committed-len(arrived), 0)
@@ -156,23 +153,23 @@ func TestRollbackOfOneNode(t *testing.T) {
 	s.awaitDrained(0, 0)
 	s.do("pause", "up")
 	s.awaitStatus("a paused task", func(t taskStatus) bool { return t.State == "PAUSED" })
-	must(t, s.nodes[2].Stop(patience))
-	s.nodes[2].Use(work + "/released")
-	s.startNodes()
-	eventually(t, func() error { // makes the old node lead partition 0
-		_, err := s.admin.AlterPartitionAssignments(within(t, patience), kadm.AlterPartitionAssignmentsReq{"t": {0: {3}}})
-		topics, _ := s.admin.ListTopics(within(t, patience), "t")
-		return expect(len(topics["t"].Partitions[0].Replicas) == 1, "the partition has not moved: %v", err)
+	s.Stop(s.Nodes[2])
+	s.Nodes[2].Use(harness.ReleasedBinary(t, "1fd5b15"))
+	s.Start(s.Nodes[2])
+	harness.Eventually(t, "the reassignment", func() error { // makes the old node lead partition 0
+		_, err := s.admin.AlterPartitionAssignments(harness.Context(t), kadm.AlterPartitionAssignmentsReq{"t": {0: {3}}})
+		topics, _ := s.admin.ListTopics(harness.Context(t), "t")
+		return harness.Expect(len(topics["t"].Partitions[0].Replicas) == 1, "the partition has not moved: %v", err)
 	})
 	s.produce("t", 1, 30, 40)
-	eventually(t, func() error {
-		starts, err := s.admin.ListStartOffsets(within(t, patience), "t")
-		return expect(starts["t"][0].Offset == 20, "the old node keeps the records: %v", err)
+	harness.Eventually(t, "retention", func() error {
+		starts, err := s.admin.ListStartOffsets(harness.Context(t), "t")
+		return harness.Expect(starts["t"][0].Offset == 20, "the old node keeps the records: %v", err)
 	})
 	s.do("resume", "up")
 	s.awaitDrained(10, 0)
-	_, err := s.admin.AlterTopicConfigs(within(t, patience), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "retention.ms"}}, "t")
-	must(t, err)
+	_, err := s.admin.AlterTopicConfigs(harness.Context(t), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "retention.ms"}}, "t")
+	harness.Must(t, err)
 	s.awaitRetention()
 	s.produce("t", 3, 40, 70)
 	k.expectRecords("mixed.t", append(sequence("", 3, 0, 30), sequence("", 3, 40, 70)...))

@@ -12,6 +12,7 @@ import (
 
 	"cairn/test/bench/measure"
 	"cairn/test/bench/table"
+	"cairn/test/harness"
 )
 
 // latency takes turns between a quiet node, one that drains the backlog as fast as its CPU allows, and
@@ -63,7 +64,7 @@ func (b *bench) producePaced(during func()) (all []time.Duration) {
 	during()
 	cancel()
 	running.Wait()
-	must(b, b.s.client.Flush(within(b, patience)))
+	harness.Must(b, b.s.client.Flush(harness.Context(b)))
 	return all
 }
 
@@ -76,15 +77,15 @@ func (b *bench) failover() {
 	for n := 0; n < 2*rounds; n += 2 {
 		s.produce("t", 1, n, n+1)
 		b.k.awaitEnd("failover.t", n+1)
-		node, killed := s.nodes[s.awaitRunning().Node-1], time.Now()
-		node.Kill()
+		node, killed := s.Nodes[s.awaitRunning().Node-1], time.Now()
+		s.Kill(node)
 		s.produce("t", 1, n+1, n+2)
 		b.k.awaitEnd("failover.t", n+2)
 		seconds = append(seconds, time.Since(killed).Seconds())
-		s.startNodes()
-		eventually(b, func() error {
+		s.Start(node)
+		harness.Eventually(b, "the ISR", func() error {
 			topics, err := s.admin.ListTopics(b.Context(), "t")
-			return expect(len(topics["t"].Partitions[0].ISR) == 3, "a replica is out of sync: %v", err)
+			return harness.Expect(len(topics["t"].Partitions[0].ISR) == 3, "a replica is out of sync: %v", err)
 		})
 	}
 	b.k.expectRecords("failover.t", sequence("", 1, 0, 2*rounds))
@@ -116,8 +117,8 @@ func (n *idleNode) begin() {
 }
 
 func (n *idleNode) writtenNow() uint64 {
-	written, err := measure.WriteBytes(n.s.nodes[0].PID())
-	must(n.b, err)
+	written, err := measure.WriteBytes(n.s.Nodes[0].PID())
+	harness.Must(n.b, err)
 	return written
 }
 

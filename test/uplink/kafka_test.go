@@ -20,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"cairn/test/harness"
 	"cairn/test/nodes/process"
 )
 
@@ -73,41 +74,34 @@ var shared *kafka
 func central(t testing.TB) *kafka {
 	if shared == nil {
 		l, err := openLink()
-		must(t, err)
-		shared = &kafka{link: l, dir: filepath.Join(work, "central")}
+		harness.Must(t, err)
+		shared = &kafka{link: l, dir: filepath.Join(os.TempDir(), "central")}
 		shared.format(t)
 	}
 	k := shared
 	k.link.reset()
 	k.cluster = connect(t, lanAddress)
-	showOnFailure(t, filepath.Join(k.dir, "kafka.log"))
+	harness.ShowLog(t, "Kafka", filepath.Join(k.dir, "kafka.log"))
 	if !k.process.Running() {
 		k.start()
 	}
 	return k
 }
 
-func stopShared() {
-	if shared != nil {
-		shared.process.Kill()
-		shared.link.far.Kill()
-	}
-}
-
 // format creates Kafka's files, in memory: another machine's writes would not slow cairn's disk.
 func (k *kafka) format(t testing.TB) {
-	must(t, os.MkdirAll(k.dir+"/data", 0o755), run("mount", "-t", "tmpfs", "tmpfs", k.dir+"/data"))
+	harness.Must(t, os.MkdirAll(k.dir+"/data", 0o755), run("mount", "-t", "tmpfs", "tmpfs", k.dir+"/data"))
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	harness.Must(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "central"}, IPAddresses: []net.IP{net.ParseIP(wanHost)},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	must(t, err)
+	harness.Must(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	k.certificate = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
-	must(t, err,
+	harness.Must(t, err,
 		os.WriteFile(k.dir+"/key.pem", append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), k.certificate...), 0o600),
 		os.WriteFile(k.dir+"/server.properties", []byte(strings.ReplaceAll(properties, "DIR", k.dir)), 0o600),
 		run(k.java("kafka.tools.StorageTool", "format", "-t", "Y2Fpcm4tdXBsaW5rLXRlcw", "-c", k.dir+"/server.properties")...))
@@ -115,7 +109,7 @@ func (k *kafka) format(t testing.TB) {
 
 // java returns a command line that is tuned for a quick start.
 func (k *kafka) java(args ...string) []string {
-	libs, _ := filepath.EvalSymlinks(work + "/kafka/libs") // the class archive depends on the path
+	libs, _ := filepath.EvalSymlinks(kafkaJars + "/libs") // the class archive depends on the path
 	return k.link.beyond(append([]string{
 		"java", "-Xms128m", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xlog:cds*=off",
 		"-Dlog4j2.level=ERROR", "-Dlog4j2.StatusLogger.level=OFF", "-cp", libs + "/*",
@@ -125,40 +119,40 @@ func (k *kafka) java(args ...string) []string {
 // start starts Kafka and waits until it serves. The first start saves the loaded classes in the
 // cache, which halves the cost of later starts.
 func (k *kafka) start() {
-	archive := work + "/kafka/broker.jsa"
+	archive := kafkaJars + "/broker.jsa"
 	if _, err := os.Stat(archive); err != nil {
 		fresh := fmt.Sprint(archive, os.Getpid())
 		k.spawn("-XX:ArchiveClassesAtExit=" + fresh)
 		k.createTopic("warm-up", 1)
 		k.produce("warm-up", 1, 0, 1)
-		_ = k.process.Stop(k.process.PID(), patience) // the JVM's exit status reports the signal
-		must(k.t, os.Rename(fresh, archive))
+		_ = k.process.Stop(k.process.PID(), harness.Timeout) // the JVM's exit status reports the signal
+		harness.Must(k.t, os.Rename(fresh, archive))
 	}
 	k.spawn("-XX:SharedArchiveFile=" + archive)
 }
 
 func (k *kafka) spawn(option string) {
-	must(k.t, k.process.Start(filepath.Join(k.dir, "kafka.log"), nil, k.java(option, "kafka.Kafka", k.dir+"/server.properties")...))
-	eventually(k.t, func() error {
+	harness.Must(k.t, k.process.Start(filepath.Join(k.dir, "kafka.log"), nil, k.java(option, "kafka.Kafka", k.dir+"/server.properties")...))
+	harness.Eventually(k.t, "Kafka's start", func() error {
 		if !k.process.Running() {
 			k.t.Fatalf("Kafka has ended: %v", k.process.Exit())
 		}
-		brokers, err := k.admin.ListBrokers(within(k.t, 5*time.Second))
-		return expect(len(brokers) == 1, "Kafka does not serve: %v", err)
+		brokers, err := k.admin.ListBrokers(harness.Within(k.t, 5*time.Second))
+		return harness.Expect(len(brokers) == 1, "Kafka does not serve: %v", err)
 	})
 }
 
 // addUser creates a user who has only the given rights on the topics with a prefix. It returns the
 // connector settings with which that user logs in.
 func (k *kafka) addUser(name, prefix string, rights ...kadm.ACLOperation) []string {
-	ctx := within(k.t, patience)
+	ctx := harness.Context(k.t)
 	users, err := k.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: password}})
-	must(k.t, err, users.Error())
+	harness.Must(k.t, err, users.Error())
 	acls, err := k.admin.CreateACLs(ctx, kadm.NewACLs().Allow("User:"+name).AllowHosts().Topics(prefix).
 		ResourcePatternType(kadm.ACLPatternPrefixed).Operations(rights...))
-	must(k.t, err)
+	harness.Must(k.t, err)
 	for _, acl := range acls {
-		must(k.t, acl.Err)
+		harness.Must(k.t, acl.Err)
 	}
 	return []string{
 		"bootstrap.servers=" + secureAddress, "security.protocol=SASL_SSL", "ssl.truststore.certificates=" + k.certificate,
@@ -172,12 +166,12 @@ const password = "horse-staple-7431"
 // before the acknowledgement gets through. It calls write, and waits until the link is down.
 func (k *kafka) cutAfterNextBatch(write func(), topics ...string) {
 	var before int64
-	eventually(k.t, func() (err error) { before, err = k.end(topics...); return err })
+	harness.Eventually(k.t, "the end offsets", func() (err error) { before, err = k.end(topics...); return err })
 	appended := func() bool {
 		now, err := k.end(topics...)
 		return err == nil && now > before
 	}
 	k.link.cutWhen.Store(&appended)
 	write()
-	eventually(k.t, func() error { return expect(k.link.down.Load(), "no batch arrives in %v", topics) })
+	harness.Promptly(k.t, 100*time.Millisecond, "the cut", func() error { return harness.Expect(k.link.down.Load(), "no batch arrives in %v", topics) })
 }

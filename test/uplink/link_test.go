@@ -35,7 +35,7 @@ type link struct {
 
 func openLink() (*link, error) {
 	l := &link{}
-	if err := l.far.Start(filepath.Join(work, "namespace.log"), nil, "unshare", "--net", "sleep", "infinity"); err != nil {
+	if err := l.far.Start(filepath.Join(os.TempDir(), "namespace.log"), nil, "unshare", "--net", "sleep", "infinity"); err != nil {
 		return nil, err
 	}
 	own, _ := os.Readlink("/proc/self/ns/net")

@@ -7,10 +7,9 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"testing"
 
+	"cairn/test/harness"
 	"cairn/test/nodes/process"
 )
 
@@ -26,17 +25,14 @@ const (
 type mirrorMaker struct {
 	t       testing.TB
 	source  string
-	process process.Process
+	process *process.Process
 }
 
 func startMirrorMaker(t testing.TB, source string) *mirrorMaker {
-	m, dir := &mirrorMaker{t: t, source: source}, directory(t)
-	log, properties := filepath.Join(dir, "mirror.log"), filepath.Join(dir, "worker.properties")
-	must(t, os.WriteFile(properties, []byte(workerSetup+"offset.storage.file.filename="+dir+"/offsets\n"), 0o600))
-	must(t, m.process.Start(log, nil, "java", "-Xms512m", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData",
-		"-cp", work+"/mirror/libs/*", "org.apache.kafka.connect.cli.ConnectStandalone", properties))
-	t.Cleanup(m.process.Kill)
-	showOnFailure(t, log)
+	m, dir := &mirrorMaker{t: t, source: source}, t.TempDir()
+	properties := harness.File(t, "worker.properties", workerSetup+"offset.storage.file.filename="+dir+"/offsets\n")
+	m.process = harness.Spawn(t, "java", "-Xms512m", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData",
+		"-cp", mirrorJars+"/libs/*", "org.apache.kafka.connect.cli.ConnectStandalone", properties)
 	return m
 }
 
@@ -59,18 +55,18 @@ func (m *mirrorMaker) create(name, topic, inFlight string) {
 		config["producer.override."+key] = value
 	}
 	body, err := json.Marshal(config)
-	must(m.t, err)
-	eventually(m.t, func() error { return m.request(http.MethodPut, name+"/config", body) })
+	harness.Must(m.t, err)
+	harness.Eventually(m.t, "MirrorMaker's connector", func() error { return m.request(http.MethodPut, name+"/config", body) })
 }
 
-func (m *mirrorMaker) remove(name string) { must(m.t, m.request(http.MethodDelete, name, nil)) }
+func (m *mirrorMaker) remove(name string) { harness.Must(m.t, m.request(http.MethodDelete, name, nil)) }
 
 func (m *mirrorMaker) request(method, path string, body []byte) error {
 	if !m.process.Running() {
 		m.t.Fatalf("MirrorMaker has ended: %v", m.process.Exit())
 	}
-	request, err := http.NewRequestWithContext(within(m.t, patience), method, mirrorURL+"/"+path, bytes.NewReader(body))
-	must(m.t, err)
+	request, err := http.NewRequestWithContext(harness.Context(m.t), method, mirrorURL+"/"+path, bytes.NewReader(body))
+	harness.Must(m.t, err)
 	request.Header.Set("Content-Type", "application/json")
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
@@ -78,5 +74,5 @@ func (m *mirrorMaker) request(method, path string, body []byte) error {
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	return expect(err == nil && response.StatusCode < 300, "%s %s: %s: %s", method, path, response.Status, text)
+	return harness.Expect(err == nil && response.StatusCode < 300, "%s %s: %s: %s", method, path, response.Status, text)
 }

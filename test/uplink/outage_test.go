@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 var (
@@ -56,9 +58,9 @@ func TestOutage(t *testing.T) {
 				k.cutAfterNextBatch(func() {}, "shop7.sensors", "shop7.orders")
 			}
 			if kill == 'c' || kill == 'C' {
-				s.nodes[0].Kill()
+				s.Kill()
 				k.link.down.Store(p.down)
-				s.startNodes()
+				s.Start()
 			} else {
 				k.process.Kill()
 				k.link.down.Store(p.down)
@@ -78,11 +80,11 @@ func TestOutage(t *testing.T) {
 	k.expectRecords("shop7.sensors", sequence("", 4, 0, sensors))
 	k.expectRecords("shop7.orders", orders)
 	aborted := len(s.read("orders", kgo.ReadUncommitted())) - len(orders)
-	eventually(t, func() error {
+	harness.Eventually(t, "retention", func() error {
 		start, err := s.cluster.start("sensors")
-		return expect(start > int64(sensors)/2, "retention has deleted only %d of %d delivered records: %v", start, sensors, err)
+		return harness.Expect(start > int64(sensors)/2, "retention has deleted only %d of %d delivered records: %v", start, sensors, err)
 	})
-	must(t, expect(aborted > 0, "no transaction was aborted"))
+	harness.Must(t, harness.Expect(aborted > 0, "no transaction was aborted"))
 	t.Logf("%v of load, %d kills: %d plain and %d committed records arrived once; %d aborted records stayed",
 		took.Round(time.Second), kills, sensors, len(orders), aborted)
 }
@@ -124,7 +126,7 @@ func (s *site) startLoad() (stop func() int) {
 	return func() int {
 		cancel()
 		running.Wait()
-		must(s.t, s.client.Flush(within(s.t, patience)))
+		harness.Must(s.t, s.client.Flush(harness.Context(s.t)))
 		return sensors
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 // cluster is the test's access to cairn or to Kafka.
@@ -42,7 +44,7 @@ func (c *cluster) options(more ...kgo.Opt) []kgo.Opt {
 
 func (c *cluster) newClient(more ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(c.options(more...)...)
-	must(c.t, err)
+	harness.Must(c.t, err)
 	c.t.Cleanup(client.Close)
 	return client
 }
@@ -55,8 +57,8 @@ func (c *cluster) createTopic(name string, partitions int32, settings ...string)
 		key, value, _ := strings.Cut(setting, "=")
 		configs[key] = &value
 	}
-	eventually(c.t, func() error {
-		_, err := c.admin.CreateTopic(within(c.t, patience), partitions, int16(len(c.seeds)), configs, name)
+	harness.Eventually(c.t, "the new topic", func() error {
+		_, err := c.admin.CreateTopic(harness.Context(c.t), partitions, int16(len(c.seeds)), configs, name)
 		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
 			_, err = c.end(name)
 		}
@@ -76,15 +78,15 @@ func (c *cluster) sum(list func(context.Context, ...string) (kadm.ListedOffsets,
 	defer cancel()
 	offsets, err := list(ctx, topics...)
 	offsets.Each(func(o kadm.ListedOffset) { n += o.Offset })
-	return n, errors.Join(err, offsets.Error(), expect(len(offsets) == len(topics), "no offsets of %v", topics))
+	return n, errors.Join(err, offsets.Error(), harness.Expect(len(offsets) == len(topics), "no offsets of %v", topics))
 }
 
 // awaitEnd waits until the topic has the given number of offsets.
 func (c *cluster) awaitEnd(topic string, least int) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	harness.Promptly(c.t, 100*time.Millisecond, "the records", func() error {
 		n, err := c.end(topic)
-		return errors.Join(err, expect(n >= int64(least), "%s has %d of %d records", topic, n, least))
+		return errors.Join(err, harness.Expect(n >= int64(least), "%s has %d of %d records", topic, n, least))
 	})
 }
 
@@ -96,7 +98,7 @@ func numbered(topic string, partitions, n int) *kgo.Record {
 // produce writes the records with the numbers from up to to, after applying the changes to each.
 func (c *cluster) produce(topic string, partitions, from, to int, changes ...func(*kgo.Record)) {
 	c.t.Helper()
-	must(c.t, c.client.ProduceSync(within(c.t, patience), sequence(topic, partitions, from, to, changes...)...).FirstErr())
+	harness.Must(c.t, c.client.ProduceSync(harness.Context(c.t), sequence(topic, partitions, from, to, changes...)...).FirstErr())
 }
 
 func sequence(topic string, partitions, from, to int, changes ...func(*kgo.Record)) (all []*kgo.Record) {
@@ -124,8 +126,8 @@ func transact(ctx context.Context, client *kgo.Client, commit bool, records ...*
 // read returns all data records of a topic, for a consumer with the given isolation level.
 func (c *cluster) read(topic string, level kgo.IsolationLevel) (all []*kgo.Record) {
 	c.t.Helper()
-	ctx, left := within(c.t, patience), map[int32]int64{}
-	eventually(c.t, func() error {
+	ctx, left := harness.Context(c.t), map[int32]int64{}
+	harness.Eventually(c.t, "the offsets", func() error {
 		starts, startErr := c.admin.ListStartOffsets(ctx, topic)
 		ends, endErr := c.admin.ListEndOffsets(ctx, topic)
 		ends.Each(func(o kadm.ListedOffset) {
@@ -139,7 +141,7 @@ func (c *cluster) read(topic string, level kgo.IsolationLevel) (all []*kgo.Recor
 	defer client.Close()
 	for len(left) > 0 {
 		fetches := client.PollFetches(ctx)
-		must(c.t, fetches.Err())
+		harness.Must(c.t, fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
 				all = append(all, r)

@@ -3,85 +3,44 @@
 package uplink
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
-	"cairn/test/nodes/box"
+	"cairn/test/harness"
 )
 
 // site is a cairn cluster, which the tests manage with the command line.
 type site struct {
 	cluster
-	nodes []*box.Box
+	*harness.Cluster
 }
 
 // newSite prepares a cluster whose nodes check retention every second.
 func newSite(t testing.TB, nodes int) *site {
-	dir := directory(t)
-	must(t, os.WriteFile(dir+"/cairn.toml", []byte("[kafka]\n\"log.retention.check.interval.ms\" = 1000\n"), 0o600))
-	all, err := box.Join(work+"/cairn", dir, nodes, "env", "CAIRN_CLOCK=trusted", "CAIRN_CONFIG="+dir+"/cairn.toml")
-	must(t, err)
-	s := &site{nodes: all}
-	var seeds []string
-	for _, n := range all {
-		seeds = append(seeds, n.Kafka)
-		t.Cleanup(n.Kill)
-		showOnFailure(t, logOf(n))
-	}
-	s.cluster = connect(t, seeds...)
+	const settings = "[kafka]\n\"log.retention.check.interval.ms\" = 1000\n"
+	c := harness.NewCluster(t, harness.Config{Nodes: nodes, TOML: settings, Remote: true})
+	s := &site{connect(t, c.Brokers()...), c}
 	t.Cleanup(func() {
 		if t.Failed() {
-			status, _ := s.command("status", "up", "--json")
+			status, _ := s.Any().Get("/api/v1/connectors/up")
 			t.Logf("status: %s", status)
 		}
 	})
 	return s
 }
 
-func logOf(n *box.Box) string { return filepath.Join(filepath.Dir(n.Data()), "cairn.log") }
-
 func startSite(t testing.TB, nodes int) *site {
 	s := newSite(t, nodes)
-	s.startNodes()
+	s.Start()
 	return s
 }
 
-// startNodes starts the nodes that do not run, and waits until all are ready.
-func (s *site) startNodes() {
-	for _, n := range s.nodes {
-		if !n.Running() {
-			must(s.t, n.Spawn())
-		}
-	}
-	for _, n := range s.nodes {
-		must(s.t, n.Ready(within(s.t, patience)))
-	}
-}
-
-// command runs `cairn connect` against the first node that runs.
-func (s *site) command(args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	n := s.nodes[max(slices.IndexFunc(s.nodes, (*box.Box).Running), 0)]
-	cmd := exec.CommandContext(ctx, work+"/cairn", slices.Concat([]string{"connect"}, args, []string{"--http", n.HTTP})...)
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("cairn connect %s: %w: %s", args[0], err, out)
-	}
-	return out, err
-}
-
+// do runs `cairn connect`.
 func (s *site) do(args ...string) {
 	s.t.Helper()
-	_, err := s.command(args...)
-	must(s.t, err)
+	s.CLI(append([]string{"connect"}, args...)...)
 }
 
 // createUplink creates the connector "up". It uses the plain listener unless the settings name another.
@@ -112,12 +71,11 @@ type taskStatus struct {
 func (s *site) awaitStatus(what string, ok func(taskStatus) bool) taskStatus {
 	s.t.Helper()
 	var status struct{ Tasks []taskStatus }
-	eventually(s.t, func() error {
+	harness.Eventually(s.t, "the connector", func() error {
 		status.Tasks = nil
-		out, err := s.command("status", "up", "--json")
-		if json.Unmarshal(out, &status) != nil || len(status.Tasks) != 1 || !ok(status.Tasks[0]) {
-			time.Sleep(400 * time.Millisecond) // each attempt starts a process
-			return expect(false, "the status does not show %s: %s %v", what, out, err)
+		out, err := s.Any().TryCLI("", "connect", "status", "up", "--json")
+		if json.Unmarshal([]byte(out), &status) != nil || len(status.Tasks) != 1 || !ok(status.Tasks[0]) {
+			return harness.Expect(false, "the status does not show %s: %s %v", what, out, err)
 		}
 		return nil
 	})

@@ -8,11 +8,14 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/harness"
 )
 
 func stamped(at time.Time) func(*kgo.Record) { return func(r *kgo.Record) { r.Timestamp = at } }
@@ -28,21 +31,22 @@ func TestTargetGrantsOnlyWrite(t *testing.T) {
 	s.produce("t", 2, 0, 100)
 	k.awaitEnd("write.t", 100)
 	k.cutAfterNextBatch(func() { s.produce("t", 2, 100, 200) }, "write.t")
-	s.nodes[0].Kill()
+	s.Kill()
 	k.link.reset()
-	s.startNodes()
+	s.Start()
 	s.produce("t", 2, 200, 300)
 	k.expectRecords("write.t", sequence("", 2, 0, 300))
 	s.awaitDrained(0, 0)
 
 	s.do("test", "up")
-	wrong := slices.Concat([]string{"test", "--type", "uplink", "site=write", "topics=t", "sasl.password=not-" + password}, login[:len(login)-1])
-	out, err := s.command(wrong...)
-	if err == nil || !bytes.Contains(bytes.ToLower(out), []byte("authentication")) {
+	wrong := slices.Concat([]string{"connect", "test", "--type", "uplink", "site=write", "topics=t", "sasl.password=not-" + password}, login[:len(login)-1])
+	out, err := s.Any().TryCLI("", wrong...)
+	out += harness.Stderr(err)
+	if err == nil || !strings.Contains(strings.ToLower(out), "authentication") {
 		t.Errorf("the test of a wrong password ends with %v: %s", err, out)
 	}
-	log, err := os.ReadFile(logOf(s.nodes[0]))
-	must(t, err, expect(!bytes.Contains(append(log, out...), []byte(password)), "the password is in the log or in the output"))
+	log, err := os.ReadFile(s.Nodes[0].Log)
+	harness.Must(t, err, harness.Expect(!bytes.Contains(append(log, out...), []byte(password)), "the password is in the log or in the output"))
 }
 
 // Kafka forgets a producer a day after its last record's timestamp, and then takes a retry for a new
@@ -67,13 +71,13 @@ func TestTargetForgetsTheProducer(t *testing.T) {
 			s.produce("t", 1, 0, 10, old)
 			k.awaitEnd(target, 10)
 			second := func() { // in a transaction, so that the uplink sees all records at once
-				must(t, transact(within(t, patience), s.newClient(kgo.TransactionalID("t")), true, sequence("t", 1, 10, 20, old)...))
+				harness.Must(t, transact(harness.Context(t), s.newClient(kgo.TransactionalID("t")), true, sequence("t", 1, 10, 20, old)...))
 			}
 			k.cutAfterNextBatch(second, target)
-			s.nodes[0].Kill()
-			eventually(t, func() error {
-				producers, err := k.admin.DescribeProducers(within(t, patience), kadm.TopicsSet{target: {0: {}}})
-				return errors.Join(err, expect(len(producers.SortedProducers()) == 0, "Kafka knows %v", producers))
+			s.Kill()
+			harness.Eventually(t, "the producer's expiry", func() error {
+				producers, err := k.admin.DescribeProducers(harness.Context(t), kadm.TopicsSet{target: {0: {}}})
+				return errors.Join(err, harness.Expect(len(producers.SortedProducers()) == 0, "Kafka knows %v", producers))
 			})
 			want := sequence("", 1, 0, 20)
 			if c.shared {
@@ -81,7 +85,7 @@ func TestTargetForgetsTheProducer(t *testing.T) {
 				want = append(want, sequence("", 1, 100, 115)...)
 			}
 			k.link.reset()
-			s.startNodes()
+			s.Start()
 			s.produce("t", 1, 20, 30, old)
 			k.expectRecords(target, append(want, sequence("", 1, 20-c.repeated, 30)...))
 			s.awaitDrained(0, c.repeated)
@@ -121,14 +125,14 @@ func TestDownlink(t *testing.T) {
 	for round := range 6 {
 		k.link.down.Store(round == 3)
 		committed := sequence("prices", 3, 600*round, 600*round+300)
-		must(t, transact(within(t, patience), producer, true, committed...))
-		must(t, transact(within(t, patience), producer, false, sequence("prices", 3, 600*round+300, 600*round+600)...))
+		harness.Must(t, transact(harness.Context(t), producer, true, committed...))
+		harness.Must(t, transact(harness.Context(t), producer, false, sequence("prices", 3, 600*round+300, 600*round+600)...))
 		if round != 3 {
 			s.awaitEnd("prices", len(want)+1)
 		}
 		want = append(want, committed...)
-		s.nodes[0].Kill()
-		s.startNodes()
+		s.Kill()
+		s.Start()
 	}
 	s.expectRecords("prices", want)
 }
