@@ -37,6 +37,7 @@ type rawSender struct {
 	out      *gather
 	flags    int
 	file     uintptr
+	source   vfs.Descriptor
 	offset   int64
 	left     int64
 }
@@ -102,7 +103,9 @@ func (r *rawSender) stepWritev(fd uintptr) bool {
 // sendfile sends a file range and returns the number of bytes sent.
 func (r *rawSender) sendfile(p *Part, d vfs.Descriptor) (int64, error) {
 	r.file, r.offset, r.left = d.Fd(), p.Position, p.Length
+	r.source = d
 	err := r.run(r.sendfileStep)
+	r.source = nil
 	// The descriptor is only a number. Keep the file alive until here, or its finalizer could close
 	// the descriptor.
 	runtime.KeepAlive(p.File)
@@ -113,7 +116,9 @@ func (r *rawSender) sendfile(p *Part, d vfs.Descriptor) (int64, error) {
 // file's own offset, which is shared.
 func (r *rawSender) stepSendfile(fd uintptr) bool {
 	for r.left > 0 {
+		pending := vfs.BeginOn(r.source) // the socket never blocks, so any wait is for the disk
 		n, err := unix.Sendfile(int(fd), int(r.file), &r.offset, int(min(r.left, sendfileMax)))
+		pending.End()
 		switch {
 		case err == nil && n > 0:
 			r.left -= int64(n)

@@ -21,6 +21,8 @@ func Aligned(n int) []byte {
 // that works. Their buffers must come from Aligned, and their positions and lengths must be
 // multiples of 4 KiB. Writes still need a Sync. The file must not be empty.
 func BypassCache(f File) {
+	f, pending := unwatch(f)
+	defer pending.End()
 	file, ok := f.(*osFile)
 	if !ok {
 		return
@@ -48,6 +50,8 @@ func BypassCache(f File) {
 // The kernel reports a writeback error only once. So the caller must treat an error like a failed
 // Sync, and must not run Sync on the file concurrently.
 func WriteBack(f File, position, length int64) error {
+	f, pending := unwatch(f)
+	defer pending.End()
 	switch file := f.(type) {
 	case *faultyFile:
 		return file.plan.run(OpWrite, func() error { return WriteBack(file.File, position, length) }, file.name)

@@ -8,6 +8,8 @@ import "golang.org/x/sys/unix"
 // It is advice (POSIX_FADV_DONTNEED): pages that are dirty, mapped or only partly in the range
 // stay, and a file without a page cache is not affected.
 func DropCache(f File, position, length int64) {
+	f, pending := unwatch(f)
+	defer pending.End()
 	if file, ok := f.(*osFile); ok {
 		_ = file.control("fadvise", func(fd int) error { return unix.Fadvise(fd, position, length, unix.FADV_DONTNEED) })
 	}

@@ -89,7 +89,10 @@ func (l *Log) write(frames []byte, ends []int) error {
 		l.batch.Write(synced.Seq+uint64(i)+1, b)
 		began = end
 	}
-	if err := l.wal.WriteBatch(&l.batch); vfs.FoundNoSpace(err) {
+	pending := vfs.Begin(l.deps.FS, l.walDir) // the library does its own I/O
+	err := l.wal.WriteBatch(&l.batch)
+	pending.End()
+	if vfs.FoundNoSpace(err) {
 		return fmt.Errorf("%w: write a batch of size %d after record %d: %w", ErrNoRoom, len(ends), synced.Seq, err)
 	} else if err != nil {
 		return fmt.Errorf("write a batch of size %d after record %d: %w", len(ends), synced.Seq, err)

@@ -413,7 +413,7 @@ func (l *Log) proveLastWrite() {
 		// Close can ignore this error. At worst the failed write leaves a torn tail, which contains
 		// nothing that was acknowledged.
 		_ = l.fail(err)
-		_ = l.wal.Close()
+		_ = l.closeWAL()
 		l.wal = nil
 	}
 }
@@ -429,7 +429,13 @@ func (l *Log) release() error {
 		errs = append(errs, f.Close())
 	}
 	if l.wal != nil {
-		errs = append(errs, l.wal.Close())
+		errs = append(errs, l.closeWAL())
 	}
 	return errors.Join(append(errs, l.lock.Close())...)
+}
+
+// closeWAL closes the WAL library, which flushes its last segment.
+func (l *Log) closeWAL() error {
+	defer vfs.Begin(l.deps.FS, l.walDir).End()
+	return l.wal.Close()
 }

@@ -103,7 +103,7 @@ func (l *Log) replaceSegments(r *rewrite, taken frames) error {
 // switchTo makes the newly written replacement segment the log's only segment, and reopens the WAL
 // library on it.
 func (l *Log) switchTo(first uint64) error {
-	err := l.wal.Close()
+	err := l.closeWAL()
 	l.wal = nil
 	if err != nil {
 		return err

@@ -101,7 +101,7 @@ func (l *Log) putBack(frames []byte, ends []int, drop uint64, r *rewrite) {
 // a crash in between leaves a valid log. The WAL library is reopened, because its state is unknown
 // after an error. The caller holds fileMu.
 func (l *Log) rewind() error {
-	if err := l.wal.Close(); err != nil && !errors.Is(err, os.ErrInvalid) && !errors.Is(err, os.ErrClosed) {
+	if err := l.closeWAL(); err != nil && !errors.Is(err, os.ErrInvalid) && !errors.Is(err, os.ErrClosed) {
 		return err // The fsync in Close failed, so even data from before the partial write may be lost.
 	}
 	l.wal = nil
@@ -130,6 +130,7 @@ func (l *Log) rewind() error {
 // openWAL opens the WAL library on validated files, and checks that the library reports the
 // expected last sequence number.
 func (l *Log) openWAL(last uint64) error {
+	defer vfs.Begin(l.deps.FS, l.walDir).End()
 	w, err := wal.Open(l.walDir, &wal.Options{
 		NoSync: true, SegmentSize: l.cfg.SegmentBytes, SegmentCacheSize: 1, NoCopy: true, AllowEmpty: true,
 		DirPerms: 0o750, FilePerms: 0o640,
