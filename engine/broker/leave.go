@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/broker/controller"
+	"cairn/engine/broker/peer"
 )
 
 const (
@@ -61,4 +62,13 @@ func (b *Broker) leave() {
 	}
 	// Stop reporting flushed offsets to leaders, or they would add this broker to the ISR again.
 	b.fetcher.Registered(0)
+}
+
+// HandOver asks the controller on another node to move the leaderships of a broker that keeps
+// running. The broker stays out of the ISRs until it has a new epoch. The done callback receives the
+// number of partitions that the broker still leads.
+func HandOver(b *Broker, controllerID int32, epoch int64, done func(led int, err error)) {
+	b.fetcher.Registered(0)
+	q := leaveRequest{controller.Leave{Broker: b.cfg.ID, BrokerEpoch: epoch}}
+	peer.Ask(b.deps.Peers, controllerID, requestLeave.name, q, func(a stillLed, err error) { done(int(a.Count), err) })
 }

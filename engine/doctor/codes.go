@@ -45,10 +45,15 @@ const (
 	codeDataLost Code = "data-lost"
 	// The disk image has no driver or firmware for a device.
 	codeDeviceUnsupported Code = "device-unsupported"
+	// A stalled disk works again, and its node waits for a backoff period before it rejoins.
+	codeDiskRecovering Code = "disk-recovering"
 	// An fsync takes long, which delays every acknowledged write.
 	codeDiskSlow Code = "disk-slow"
 	// A disk is full or nearly full.
 	codeDiskSpaceLow Code = "disk-space-low"
+	// A disk has not completed an operation within disk-timeout. Its node gives up its roles if other
+	// nodes can take them over.
+	codeDiskStalled Code = "disk-stalled"
 	// A flash device is near the end of its life.
 	codeFlashWorn Code = "flash-worn"
 	// A flash device would wear out within five years at the current write rate.

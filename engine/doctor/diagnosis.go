@@ -99,6 +99,10 @@ type Facts struct {
 	KeyIndexes []KeyIndex
 	// Connectors holds the findings of the connector runtime. An empty subject means this node.
 	Connectors []Finding
+	// Stalls lists the stalled disks of all nodes. Partial means that a stall has blocked the
+	// collection of all facts but Node, Failed, Unready and Stalls.
+	Stalls  []Stall
+	Partial bool
 }
 
 // LongTransaction is how long a transaction may be open before it is reported.
@@ -110,10 +114,14 @@ const membersBehindMax = 1000
 // Diagnose returns all findings, the most severe first.
 func Diagnose(f *Facts) []Finding {
 	d := &diagnosis{node: f.Node}
+	d.stalls(f.Stalls)
 	d.process(f)
+	if f.Partial {
+		return d.found
+	}
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
-	if f.Catalog != nil && f.Cluster.Leader != 0 { // without a raft leader, the metadata may be stale
+	if f.Catalog != nil && f.Cluster.Leader != 0 && !f.stalled() { // otherwise the metadata may be stale
 		d.restore(f.Catalog)
 		d.brokers(f.Catalog) // a failed disk is the cause of the partitions' findings, so it comes first
 		d.partitions(f.Catalog)
@@ -149,6 +157,7 @@ func Diagnose(f *Facts) []Finding {
 	d.overlap(f.CAOverlap)
 	d.logins(f.Logins)
 	d.exposure(f.Doors)
+	d.dropExplained(f.Stalls)
 	rank := []Grade{Bad, Note, Fine}
 	slices.SortStableFunc(d.found, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(rank, a.Grade), slices.Index(rank, b.Grade))

@@ -57,6 +57,9 @@ func (t *flushTimes) when(index uint64) (at time.Duration) {
 // that changes only the commit index does not cause a flush, because the leader resends the commit
 // index anyway. Such a hard state reaches the disk with the next flush.
 func (f *flushes) sendAfterFlush(responses []*pb.Message) {
+	if len(f.unflushed)+len(f.inFlight) >= unflushedMax {
+		responses = f.withoutRepeatable(responses)
+	}
 	switch {
 	case f.unsynced:
 		f.unflushed = append(f.unflushed, responses...)

@@ -29,6 +29,9 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 		deps.Observer = observe.Discard()
 	}
 	e := &Ensemble{cfg: cfg, deps: deps, attached: make(map[int64]*attachment)}
+	if deps.Transport != nil {
+		e.withdrawal.Transport, e.deps.Transport = deps.Transport, &e.withdrawal
+	}
 	e.metrics = newMetricSet(deps.Observer.Metrics)
 	e.watches = newWatches(cfg.Limits.WatchesMax, cfg.Limits.WatchesPerConnectionMax)
 	if err := e.seedLocalIDs(); err != nil {

@@ -89,6 +89,8 @@ func (l *loop) failLater(err error) { l.fatal = err }
 // Step runs one iteration of the raft loop: it handles the messages in batch, advances time, and
 // processes raft's Ready.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
+	o.e.withdrawal.steps.Add(1)
+	defer o.e.withdrawal.steps.Add(1)
 	o.now, o.raft.Now = now, now.Mono
 	if o.over {
 		for i := range batch {
@@ -228,6 +230,7 @@ func (o *owner) wake() time.Duration {
 // and expiring sessions, containers and TTL znodes. The leader does these through ordinary
 // proposals, which are validated again when they are applied.
 func (o *owner) maintain() {
+	o.stayWithdrawn()
 	o.reads.ask()
 	if o.writes.resolveHeld(); !o.writes.holding() {
 		o.writes.unpark()

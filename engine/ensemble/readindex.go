@@ -100,9 +100,9 @@ func (r *reads) confirmed(context []byte, index uint64) {
 //   - The tree contains the secret from which session passwords are derived. Callers use ReadIndex
 //     to wait until the node serves clients, and the node cannot serve sessions without that
 //     secret.
-//   - This node is not waiting for its promotion.
+//   - This node is not waiting for its promotion, and has not withdrawn.
 func (r *reads) due() (asked []func(uint64, error), ok bool) {
-	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() {
+	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() || r.e.withdrawal.active() {
 		return nil, false
 	}
 	if r.promotion.begin(r.loop) {

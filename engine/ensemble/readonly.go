@@ -58,7 +58,7 @@ func (e *Ensemble) ConnectReadOnly(session int64, password []byte, timeoutMs int
 
 // beReadOnly enters read-only mode if it is enabled and this node has a valid tree.
 func (o *owner) beReadOnly() {
-	if !o.e.cfg.ReadOnlyMode || o.e.readOnly.Load() || !o.e.tree.HasSecret() || o.diverged() || o.members.Limbo() {
+	if !o.e.cfg.ReadOnlyMode || o.e.readOnly.Load() || !o.e.tree.HasSecret() || o.diverged() || o.members.Limbo() || o.e.withdrawal.active() {
 		return
 	}
 	o.e.mu.Lock()

@@ -39,6 +39,9 @@ func (e *Ensemble) receive(from uint64, b []byte) error {
 		// earlier or later raft id of this node.
 		return nil
 	}
+	if e.withdrawal.ignores(m) {
+		return nil
+	}
 	if m.GetType() == pb.MsgSnap {
 		return fmt.Errorf("snapshot message from node %d arrived without a snapshot file", from)
 	}

@@ -192,13 +192,17 @@ func (s *sessions) granted(m *message) {
 func (s *sessions) killAll(reason error) {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
-	ids := make([]int64, 0, len(s.e.attached))
-	for id := range s.e.attached {
+	s.e.killAllLocked(reason)
+}
+
+func (e *Ensemble) killAllLocked(reason error) {
+	ids := make([]int64, 0, len(e.attached))
+	for id := range e.attached {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
 	for _, id := range ids {
-		if a := s.e.attached[id]; a.out != nil {
+		if a := e.attached[id]; a.out != nil {
 			a.out.Kill(reason)
 		}
 	}

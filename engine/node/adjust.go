@@ -9,6 +9,7 @@ import (
 	"cairn/engine/internal/damage"
 	"cairn/engine/internal/scrub"
 	"cairn/engine/internal/services/connect/wiring"
+	"cairn/platform/vfs"
 )
 
 // Adjust lets a simulation change the configurations that a node builds for its components. A nil
@@ -37,6 +38,8 @@ type Rooms struct {
 	// VerifyOwnFiles checks the files outside the Kafka log directories for corruption.
 	VerifyOwnFiles func(done func(damage.Result))
 	Scrubber       *scrub.Scrubber
+	// BeginIO registers an operation in a directory, which is unfinished until end is called.
+	BeginIO func(dir string) (end func())
 	// Catalog returns the broker's current metadata, and Replicas calls its argument with each open
 	// replica. Both are nil if Kafka is disabled.
 	Catalog  func() *catalog.Snapshot
@@ -47,6 +50,7 @@ type Rooms struct {
 func (n *Node) Rooms(t helper) Rooms {
 	t.Helper()
 	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}
+	r.BeginIO = func(dir string) func() { return vfs.Begin(n.deps.FS, dir).End }
 	if n.broker != nil {
 		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Rooms(t).Topics.All
 	}

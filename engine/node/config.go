@@ -60,6 +60,8 @@ type Config struct {
 	ClockTrusted bool
 	// SlowRequests is the threshold for logging a client request as slow; 0 disables that log.
 	SlowRequests time.Duration
+	// DiskTimeout is the age at which unfinished I/O makes the node give up its roles; 0 means 20 s.
+	DiskTimeout time.Duration
 	// Secret is the join secret, or nil. Nodes that share this secret find each other and form a
 	// cluster automatically. If the cluster has since rotated the secret, the new secret applies.
 	Secret *identity.Secret

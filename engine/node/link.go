@@ -59,6 +59,9 @@ func (n *Node) openLink() error {
 	}
 	n.link, n.pipes = l, transport.NewPipes(l)
 	n.raft = transport.NewRaft(l, func(request []byte) []byte {
+		if response := n.disks.HandlePeerRequest(request); response != nil {
+			return response
+		}
 		if response := n.security.HandlePeerRequest(request); response != nil || !n.started.Load() { // n.health may not be set yet
 			return response
 		}
@@ -68,6 +71,7 @@ func (n *Node) openLink() error {
 		n.brokers = transport.NewBrokers(l, n.deps.Observer.Log)
 	}
 	n.onClose("link", func() error {
+		n.disks.Detach()
 		err := l.Close()
 		n.raft.Wait()
 		if n.brokers != nil {

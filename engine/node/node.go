@@ -18,6 +18,7 @@ import (
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/internal/accounts"
 	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/diskguard"
 	"cairn/engine/internal/endpoints"
 	"cairn/engine/internal/health"
 	"cairn/engine/internal/hostmon"
@@ -46,6 +47,7 @@ type Node struct {
 	key        identity.Key  // unset on a standalone node
 	membership cluster.State // from cluster.json; zero if that file is not used
 
+	disks        *diskguard.Guard
 	files        *smallfile.Dir // the checksummed files of the data directory
 	syncer       *syncer.Syncer
 	zookeeper    *zkservice.Service // nil if ZooKeeper is disabled
@@ -115,6 +117,8 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	deps.Observer = logtap.Observer(deps.Observer)
 	n := newNode(cfg, deps)
 	n.logins = admission.New(cfg.CPUs, cfg.Limits.LoginsWaitingMax(), deps.Observer.Metrics)
+	n.disks, n.deps.FS = diskguard.Open(diskguard.Config{Data: cfg.Data, Kafka: cfg.Kafka, Timeout: cfg.DiskTimeout}, deps.Runtime, deps.FS, deps.Observer.Log)
+	n.onClose("disk guard", n.disks.Close)
 	err := inOrder(
 		n.checkDataDir, n.openData, n.checkZooCfg,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
@@ -140,6 +144,9 @@ func (n *Node) Failed() error {
 	}
 	return n.ensemble.Failed()
 }
+
+// Stalled returns an error that names a stalled disk, or nil. Close waits for such a disk.
+func (n *Node) Stalled() error { return n.disks.Stalled() }
 
 // Addresses returns the addresses of the open listeners, under the keys "kafka", KafkaLogin,
 // "zookeeper" and "http". If several Kafka listeners would have the same key, the keys of all but

@@ -9,7 +9,9 @@ import (
 	"cairn/engine/broker/settings"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/builddate"
 	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/diskguard"
 	"cairn/engine/internal/endpoints"
 	"cairn/engine/internal/health"
 	"cairn/engine/internal/hostmon"
@@ -86,14 +88,15 @@ func (n *Node) openReports() error {
 	}
 	deps := health.Deps{
 		Clock: n.deps.Clock, Observer: n.deps.Observer, Ensemble: n.ensemble, Cluster: n.cluster, Users: n.accounts.Users,
-		Host: n.host, Broker: n.broker, ZooKeeper: n.zookeeper,
-		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: plausible,
+		Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper,
+		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: builddate.Plausible,
 		Metrics: []func(io.Writer){n.scrub.WriteMetrics},
 		Facts:   []health.FactSource{scrubFacts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts},
 	}
 	unique := n.id.Cluster
 	if n.link != nil {
 		deps.Request, unique = n.raft.Request, n.key.Public().String()
+		n.disks.Attach(diskguard.Member{Ensemble: n.ensemble, Broker: n.broker, Request: n.raft.RequestAsync})
 	}
 	n.health = health.New(health.Config{
 		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics,

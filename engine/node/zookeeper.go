@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cairn/engine/internal/builddate"
 	"cairn/engine/internal/zkconfig"
 	"cairn/engine/internal/zkservice"
 )
@@ -41,6 +42,6 @@ func (n *Node) zooKeeperConfig() zkservice.Config {
 	return zkservice.Config{
 		Listen: z.Listen, Login: z.Login, File: z.File, LinearizableReads: z.LinearizableReads, Strict: n.id.Strict,
 		Limits: n.cfg.Limits.ZooKeeper, SlowRequests: n.cfg.SlowRequests, Logins: n.logins,
-		NodeID: n.id.Number, DataDir: n.cfg.Data, Built: builtAt, Adjust: n.cfg.adjust.ZooKeeper,
+		NodeID: n.id.Number, DataDir: n.cfg.Data, Built: builddate.Time, Adjust: n.cfg.adjust.ZooKeeper,
 	}
 }

@@ -278,6 +278,8 @@ func (c *conn) reserveBulky(r *request) bool {
 func (c *conn) handle(r *request) {
 	if r.refusedByRestore() {
 		r.closeConn(restoringReason)
+	} else if c.server.withdrawn.Load().refusesRequest(r.api.key) {
+		r.closeConn(errWithdrawn.Error())
 	} else if r.api.bulky && !c.reserveBulky(r) {
 		r.closeConn("not enough memory for the response")
 	} else {

@@ -49,6 +49,9 @@ func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View,
 	if t.Partition(p) == nil {
 		return nil, nil, kerr.UnknownTopicOrPartition.Code
 	}
+	if s.withdrawn.Load().refusesPartition(t.Partition(p), s.cfg.BrokerID) {
+		return nil, nil, kerr.NotLeaderForPartition.Code
+	}
 	rep, err := s.deps.Replicas.Lookup(t.Name, p)
 	switch {
 	case errors.Is(err, replica.ErrUnknown):

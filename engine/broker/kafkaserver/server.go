@@ -74,6 +74,7 @@ type Server struct {
 	caughtUp      catchUp
 	recent        policy.Recent // disconnected clients, for Clients
 	backups       backupPauses
+	withdrawn     atomic.Pointer[withdrawal] // nil unless the disk has stalled
 
 	ctx       context.Context
 	cancel    context.CancelFunc

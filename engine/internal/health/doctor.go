@@ -17,6 +17,17 @@ const StatusTimeout = 5 * time.Second
 
 // Facts collects the input of `cairn doctor` from this node and from the rest of the cluster.
 func (r *Reporter) Facts() *doctor.Facts {
+	stalls := make(chan []doctor.Stall, 1)
+	go func() { stalls <- r.deps.Disks.Stalls(r.cfg.NodeID) }()
+	var f *doctor.Facts
+	if !r.deps.Disks.Collect(func() { f = r.collectFacts() }) {
+		return &doctor.Facts{Node: r.cfg.NodeID, Failed: r.deps.Failed(), Unready: r.CheckReady(), Stalls: <-stalls, Partial: true}
+	}
+	f.Stalls = <-stalls
+	return f
+}
+
+func (r *Reporter) collectFacts() *doctor.Facts {
 	d := &r.deps
 	now := d.Clock.Now().Wall
 	f := &doctor.Facts{

@@ -51,6 +51,15 @@ type Config struct {
 // calls that function afterwards.
 type FactSource func() (add func(*doctor.Facts))
 
+// Disks reports stalled disks. diskguard.Guard documents the methods.
+type Disks interface {
+	Stalled() error
+	CheckReady() error
+	Stalls(self int32) []doctor.Stall
+	Collect(f func()) bool
+	WriteMetrics(w io.Writer)
+}
+
 // Deps are the components that a Reporter reports on.
 type Deps struct {
 	Clock     clock.Clock
@@ -59,6 +68,7 @@ type Deps struct {
 	Cluster   *cluster.Manager
 	Users     *access.Users
 	Host      *hostmon.Monitor
+	Disks     Disks
 	Broker    *broker.Broker     // nil if Kafka is disabled
 	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
 
@@ -114,10 +124,12 @@ func (r *Reporter) Sections() []console.Section {
 // CheckReady returns nil if the node can serve clients, and otherwise the reason why it cannot.
 func (r *Reporter) CheckReady() error {
 	d := &r.deps
-	s := d.Ensemble.Status()
+	s, stalled := d.Ensemble.Status(), d.Disks.CheckReady()
 	switch {
 	case d.Failed() != nil:
 		return d.Failed()
+	case stalled != nil:
+		return stalled
 	case d.Cluster.IsClone():
 		return cluster.ErrClone
 	case !d.Started():

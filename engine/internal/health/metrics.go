@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,11 +21,26 @@ func (r *Reporter) MetricsSection() console.Section {
 }
 
 func (r *Reporter) serveMetrics(w http.ResponseWriter, request *http.Request) {
-	d := &r.deps
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	disks := r.deps.Disks
+	disks.WriteMetrics(w)
+	if disks.Stalled() == nil {
+		r.writeMetrics(request.Context(), w)
+		return
+	}
+	var all strings.Builder
+	text := "cairn_ready 0\n"
+	if disks.Collect(func() { r.writeMetrics(request.Context(), &all) }) {
+		text = all.String()
+	}
+	_, _ = io.WriteString(w, text) // fails only if the client has disconnected
+}
+
+func (r *Reporter) writeMetrics(ctx context.Context, w io.Writer) {
+	d := &r.deps
 	d.Observer.Metrics.Write(w)
 	if d.Broker != nil {
-		d.Broker.WriteMetrics(request.Context(), w)
+		d.Broker.WriteMetrics(ctx, w)
 	}
 	if d.ZooKeeper != nil {
 		d.ZooKeeper.Server().WriteMetrics(w)

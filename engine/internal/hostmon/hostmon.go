@@ -103,12 +103,13 @@ func (m *Monitor) Close() error {
 // Poll takes a sample, logs changes of the pressure levels, and calls Deps.Throttle. After Start, it
 // also schedules the next call.
 func (m *Monitor) Poll() {
+	disks := m.fileSystems()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
 		return
 	}
-	sample := m.sample()
+	sample := m.sample(disks)
 	findings := sample.Judge()
 	for _, resource := range strain.Needs {
 		if f := findings[resource]; m.levels[resource].Feel(f.Level) {
@@ -124,9 +125,10 @@ func (m *Monitor) Poll() {
 
 // Sample returns the machine's current state.
 func (m *Monitor) Sample() strain.Machine {
+	disks := m.fileSystems()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.sample()
+	return m.sample(disks)
 }
 
 // DeviceProblems describes each device for which a disk image lacks a driver or firmware.
@@ -140,12 +142,13 @@ func (m *Monitor) DeviceProblems() []string {
 // WriteMetrics takes a sample and writes it in the Prometheus text format. It holds the Monitor's
 // lock while it writes, so w should be a buffer.
 func (m *Monitor) WriteMetrics(w io.Writer) {
+	disks := m.fileSystems()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	write := func(value any, name string, labels ...string) {
 		_, _ = fmt.Fprintf(w, "%s %v\n", observe.Series(name, labels...), value)
 	}
-	sample := m.sample()
+	sample := m.sample(disks)
 	for _, d := range sample.Disks {
 		write(d.Total, "cairn_disk_size_bytes", "path", d.Path)
 		write(d.Free, "cairn_disk_free_bytes", "path", d.Path)
@@ -185,9 +188,9 @@ func (m *Monitor) WriteMetrics(w io.Writer) {
 }
 
 // sample implements Sample. The caller holds mu.
-func (m *Monitor) sample() strain.Machine {
+func (m *Monitor) sample(disks []strain.Disk) strain.Machine {
 	root := m.deps.Host
-	s := strain.Machine{Disks: m.fileSystems()}
+	s := strain.Machine{Disks: disks}
 	if root == "" {
 		return s
 	}
@@ -219,7 +222,8 @@ func (m *Monitor) sample() strain.Machine {
 	return s
 }
 
-// fileSystems returns the usage of each file system that holds data of this node.
+// fileSystems returns the usage of each file system that holds data of this node. It may block on a
+// stalled disk, so the caller must not hold mu.
 func (m *Monitor) fileSystems() (disks []strain.Disk) {
 	seen := map[uint64]bool{}
 	for i, dir := range m.deps.Dirs() {
