@@ -103,6 +103,9 @@ type Config struct {
 	// SlowRequests is the threshold, such as 500ms, above which a request is logged as slow. Empty
 	// disables this logging.
 	SlowRequests string `toml:"slow-requests"`
+	// DiskTimeout is how long a disk operation may take before the disk counts as stalled. Empty
+	// means 20s.
+	DiskTimeout string `toml:"disk-timeout"`
 	// Kafka holds broker settings under Kafka's own names, such as log.retention.hours.
 	Kafka map[string]any `toml:"kafka"`
 	// Connector holds a table of settings for each connector, such as [connector.cloud].
@@ -149,7 +152,7 @@ func (c *Config) strings() map[string]*string {
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
 		"kafka-advertise": &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
 		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen, "link-advertise": &c.LinkAdvertise,
-		"slow-requests": &c.SlowRequests, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,
+		"slow-requests": &c.SlowRequests, "disk-timeout": &c.DiskTimeout, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,
 	}
 }
 
@@ -268,6 +271,9 @@ func (c *Config) Finish() error {
 	if _, err := c.MemoryBytes(); err != nil {
 		return err
 	}
+	if _, err := c.StalledFrom(); err != nil {
+		return err
+	}
 	if _, err := c.SlowFrom(); err != nil {
 		return err
 	}
@@ -360,6 +366,18 @@ func (c *Config) Level() (slog.Level, error) {
 		return l, fmt.Errorf("log-level is %q, want debug, info, warn or error", c.LogLevel)
 	}
 	return l, nil
+}
+
+// StalledFrom returns the setting disk-timeout, or 0 for the default.
+func (c *Config) StalledFrom() (time.Duration, error) {
+	if c.DiskTimeout == "" {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(c.DiskTimeout)
+	if err != nil || d < time.Second || d > time.Hour {
+		return 0, fmt.Errorf("disk-timeout is %q, want a duration from 1s to 1h, such as 20s", c.DiskTimeout)
+	}
+	return d, nil
 }
 
 // SlowFrom returns the threshold for logging slow requests, or 0 if that logging is disabled.

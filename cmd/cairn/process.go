@@ -124,7 +124,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 	if errors.Is(err, errUpgrade) {
 		err = nil
 	}
-	return errors.Join(err, n.Close())
+	return errors.Join(err, closeNode(ctx, n))
 }
 
 // serviceStatus returns the status text that the service manager shows for a ready node.

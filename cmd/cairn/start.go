@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cairn/cmd/cairn/internal/logwriter"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/broker/settings"
@@ -69,6 +70,7 @@ func startCommand() *cobra.Command {
 	f.String("log-level", d.LogLevel, "log level: debug, info, warn or error")
 	f.String("memory", "", "memory limit, such as 512MiB (default: a quarter of the machine's or cgroup's memory)")
 	f.String("clock", "", "set to \"trusted\" to treat the system clock as correct even without NTP, so that time-based retention can rely on it")
+	f.String("disk-timeout", "", "how long a disk operation may take before the node reports its disk as stalled, and moves its roles to other nodes (default: 20s)")
 	f.String("slow-requests", "", "log every request that takes longer than this duration, such as 500ms, and show how long each processing stage took")
 	check := f.Bool("check", false, "validate the settings and exit")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -87,7 +89,12 @@ func startCommand() *cobra.Command {
 		if *check {
 			return nil
 		}
-		return start(c.Context(), cfg, c.OutOrStdout(), c.ErrOrStderr())
+		logs := logwriter.New(c.ErrOrStderr())
+		err = start(c.Context(), cfg, c.OutOrStdout(), logs)
+		if !logs.Flush() {
+			c.Root().SetErr(logs) // the final error message must not block the exit
+		}
+		return err
 	}
 	return c
 }
@@ -267,6 +274,9 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	nc := node.Config{
 		Version: version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
 		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
+	}
+	if nc.DiskTimeout, err = cfg.StalledFrom(); err != nil {
+		return nc, err
 	}
 	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
 		return nc, err
