@@ -40,6 +40,7 @@ func (n *Node) openConsole() error {
 	cfg := services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, History: n.cfg.HTTP != ""}
 	cfg.HTTPData, cfg.NewDirectory = n.cfg.HTTPData, n.id.HTTPData
 	cfg.Connect.Files, cfg.Connect.Path, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.ConnectorFile, n.cfg.adjust.Connect
+	cfg.Connect.Machine, cfg.Connect.FS, cfg.Connect.Data = n.deps.Host, n.deps.FS, n.cfg.Data
 	all := services.Open(cfg, services.Deps{
 		Routes:   adminapi.Node{Clock: n.deps.Clock, Security: n.security, Scrubber: n.scrub, Backups: backups}.Routes,
 		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Ready: n.ready, Sections: n.deps.Sections, Node: nodeapi.Node{

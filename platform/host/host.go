@@ -46,34 +46,48 @@ func Read() (Facts, error) {
 // cgroupMemory returns the smallest memory limit among the process's control group and all groups
 // above it, for cgroup versions 1 and 2.
 func cgroupMemory(self, root string) (uint64, bool) {
-	text, err := os.ReadFile(self)
-	if err != nil {
-		return 0, false
-	}
 	var least uint64
-	for line := range strings.Lines(string(text)) {
+	for _, g := range memoryGroups(self, root) {
+		if limit, ok := g.limit(); ok && (least == 0 || limit < least) {
+			least = limit
+		}
+	}
+	return least, least > 0
+}
+
+// memoryGroup is a control group that may have the memory controller.
+type memoryGroup struct {
+	dir Root
+	v1  bool
+}
+
+// memoryGroups returns the process's control groups, each followed by its ancestors.
+func memoryGroups(self, root string) (groups []memoryGroup) {
+	for line := range strings.Lines(Root(self).text()) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(fields) != 3 {
 			continue
 		}
-		base, file := root, "memory.max"
-		switch {
-		case fields[0] == "0" && fields[1] == "":
-		case strings.Contains(","+fields[1]+",", ",memory,"):
-			base, file = path.Join(root, "memory"), "memory.limit_in_bytes"
-		default:
+		base, v1 := root, strings.Contains(","+fields[1]+",", ",memory,")
+		if v1 {
+			base = path.Join(root, "memory")
+		} else if fields[0] != "0" || fields[1] != "" {
 			continue
 		}
 		for dir := path.Clean("/" + fields[2]); ; dir = path.Dir(dir) {
-			if limit, ok := readLimit(path.Join(base, dir, file)); ok && (least == 0 || limit < least) {
-				least = limit
-			}
-			if dir == "/" {
+			if groups = append(groups, memoryGroup{Root(path.Join(base, dir)), v1}); dir == "/" {
 				break
 			}
 		}
 	}
-	return least, least > 0
+	return groups
+}
+
+func (g memoryGroup) limit() (uint64, bool) {
+	if g.v1 {
+		return readLimit(g.dir.path("memory.limit_in_bytes"))
+	}
+	return readLimit(g.dir.path("memory.max"))
 }
 
 func readLimit(name string) (uint64, bool) {

@@ -18,6 +18,12 @@ const (
 	codeStalled task.Code = "connector-stalled"
 	// No node can run the task.
 	codeUnassigned task.Code = "connector-unassigned"
+	// The task does not fit into the node's free memory. Its retention hold stays. It starts when memory
+	// is free, takes turns with other tasks, or moves to another node.
+	codeWaitsForMemory task.Code = "connector-waits-for-memory"
+	// The kernel has recently killed the node or a child process for lack of memory, so the node starts
+	// its tasks one at a time.
+	codeOutOfMemory task.Code = "node-out-of-memory"
 	// The task is starting.
 	codeStarting task.Code = "connector-starting"
 	// The connector is paused or stopped. Retention keeps its unsent records.

@@ -11,7 +11,10 @@
 //  3. Claim each single task that falls to this node, by a compare-and-set of its owner znode.
 //  4. Start and stop runners, each of which is a goroutine that runs one task (runner.go:run).
 //
-// A runner first raises the version of its task's state znode, and each commit checks that version
+// A runner waits until package governor admits its task. A single task that lacks memory moves to a
+// node that has some (memory.go).
+//
+// A runner then raises the version of its task's state znode, and each commit checks that version
 // (state.go). So a former owner cannot write, even if it does not know that it was replaced.
 //
 // The runtime keeps each task's account (package ledger). Incidents are stored with the task's commits

@@ -25,6 +25,7 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, metricsTimeout)
 	defer cancel()
+	r.writeMemoryMetrics(w)
 	placed := place(s)
 	v := &survey{s, r.conditions(), placed, map[int32]peerResponse{r.cfg.NodeID: r.localStatuses("")}, true}
 	for _, c := range s.byName() {
@@ -111,6 +112,7 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 	defer cancel()
 	v := r.survey(ctx, s, "")
 	for _, node := range slices.Sorted(maps.Keys(v.responses)) {
+		list = append(list, v.responses[node].Memory.findings(node)...)
 		unpublished := v.responses[node].Unpublished
 		for _, name := range slices.Sorted(maps.Keys(unpublished)) {
 			list = append(list, task.Finding{Code: codeUnpublished, Subject: subject(name, node, ""), Bad: true,
@@ -159,6 +161,7 @@ func diagnose(s Status) (list []task.Finding) {
 		switch {
 		case t.State == Failed:
 			add(" ", task.Finding{Code: codeFailed, Bad: true, Text: "has failed: " + t.Error})
+		case slices.ContainsFunc(t.Findings, func(f task.Finding) bool { return f.Code == codeWaitsForMemory }):
 		case t.State == Unassigned && t.Error != "":
 			add(" ", task.Finding{Code: codeUnassigned, Bad: true, Text: "does not run: " + t.Error})
 		case t.State == Unassigned:

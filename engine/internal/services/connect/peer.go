@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -50,6 +51,7 @@ type peerResponse struct {
 	Checks []peerCheck           `json:"checks,omitempty"`
 	// Unpublished says why connectors of the node's cairn.toml cannot run, by name.
 	Unpublished map[string]string `json:"unpublished,omitempty"`
+	Memory      peerMemory        `json:"memory,omitzero"`
 }
 
 // peerStatus is the status of the task that a node runs or has run.
@@ -81,7 +83,8 @@ func (r *Runtime) respond(ctx context.Context, request peerRequest) (response pe
 	t := r.localTasks()[request.Name]
 	switch request.Op {
 	case opStatus:
-		return r.localStatuses(request.Name)
+		response = r.localStatuses(request.Name)
+		response.Memory = r.ownMemory()
 	case opRestart:
 		if t != nil && (!request.OnlyFailed || t.runner.phase().state == Failed) {
 			t.runner.stop()
@@ -223,8 +226,14 @@ func (r *Runtime) test(ctx context.Context, typ *task.Type, name string, values 
 	checks := []task.Check{{Name: "validate the settings", Err: err}}
 	if err == nil && typ.Test != nil {
 		if err := r.call(ctx, cmp.Or(name, "test"), config, &state{}, &task.Meters{}, func(ctx context.Context, env *task.Env) error {
-			checks = append(checks, typ.Test(ctx, env)...)
-			return nil
+			if typ.ChildBytes > 0 {
+				env.Memory = r.cfg.Memory.Join(governor.Task{Kind: governor.Request, ChildBytes: typ.ChildBytes})
+				defer env.Memory.Close()
+			}
+			return env.Memory.Run(ctx, func(ctx context.Context) error {
+				checks = append(checks, typ.Test(ctx, env)...)
+				return nil
+			})
 		}); err != nil {
 			checks = append(checks, task.Check{Name: "complete the test", Err: err})
 		}

@@ -3,10 +3,12 @@ package connect
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
 
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/holder"
@@ -51,6 +53,7 @@ type phase struct {
 	failures  ledger.Failures
 	holder    *holder.Holder // of the latest attempt; nil unless the type has Holds
 	stalls    []task.Finding
+	memory    *governor.Lease
 }
 
 func (r *Runtime) newRunner(c *connector, values map[string]string, h *history) *runner {
@@ -120,14 +123,27 @@ func (n *runner) run(previous *runner) {
 		defer watching.Wait()
 		defer cancel()
 	}
+	err := n.whileAdmitted(log, func(ctx context.Context) error { return n.retry(ctx, config, invalid, log) })
+	if !errors.Is(err, task.ErrPermanent) {
+		n.enter(Unassigned, nil)
+		log.Info("a connector has stopped on this node")
+	}
+}
+
+// retry runs the task until the context ends, the task fails permanently, or memory is short.
+func (n *runner) retry(ctx context.Context, config task.Config, invalid error, log *slog.Logger) error {
+	r := n.runtime
 	var seldom observe.Seldom
-	for failures := 0; n.ctx.Err() == nil; failures++ {
+	for failures := 0; ctx.Err() == nil; failures++ {
 		began, err := r.deps.Clock.Now().Mono, task.Permanent(invalid)
 		if invalid == nil {
-			err = n.attempt(config, failures == 0)
+			err = n.attempt(ctx, config, failures == 0)
 		}
-		if n.ctx.Err() != nil {
+		if ctx.Err() != nil {
 			break
+		}
+		if errors.Is(err, governor.ErrShort) {
+			return err
 		}
 		now, text, permanent := r.deps.Clock.Now().Mono, describe(err, config), errors.Is(err, task.ErrPermanent)
 		n.history.restarts.Add(1)
@@ -137,7 +153,7 @@ func (n *runner) run(previous *runner) {
 		})
 		if permanent {
 			log.Error("a connector has failed, and waits for a restart or a new configuration", "error", text)
-			return
+			return err
 		}
 		if count, due := seldom.Due("failure", now); due {
 			log.Warn("a connector has failed; restarting it", "error", text, "failures", count)
@@ -145,25 +161,24 @@ func (n *runner) run(previous *runner) {
 		if now-began >= stableAfter {
 			failures = 0
 		}
-		task.Sleep(n.ctx, task.Backoff(failures))
+		task.Sleep(ctx, task.Backoff(failures))
 	}
-	n.enter(Unassigned, nil)
-	log.Info("a connector has stopped on this node")
+	return ctx.Err()
 }
 
 // attempt runs the task once, and returns the cause of its end.
-func (n *runner) attempt(config task.Config, first bool) error {
+func (n *runner) attempt(ctx context.Context, config task.Config, first bool) error {
 	r, c := n.runtime, n.connector
 	if n.state == nil || !n.state.usable() { // otherwise a failing task would write at each restart
-		acquired, err := r.acquireForTask(n.ctx, c)
+		acquired, err := r.acquireForTask(ctx, c)
 		if err != nil {
 			return err
 		}
 		n.history.account.Load(acquired.book)
 		n.state, acquired.account, acquired.stamp = acquired, n.history.account, r.stamp
 	}
-	return r.call(n.ctx, c.name, config, n.state, &n.history.meters, func(ctx context.Context, env *task.Env) error {
-		env.Instance, env.Ledger = c.Instance, n.history.account
+	return r.call(ctx, c.name, config, n.state, &n.history.meters, func(ctx context.Context, env *task.Env) error {
+		env.Instance, env.Ledger, env.Memory = c.Instance, n.history.account, n.phase().memory
 		defer n.attachHolder(env)()
 		defer saveIncidents(ctx, n.state, env)()
 		defer n.history.meters.Connections.Store(0)

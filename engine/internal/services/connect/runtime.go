@@ -13,6 +13,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -26,6 +27,8 @@ import (
 type Config struct {
 	NodeID int32
 	Limits limits.Connect
+	// Memory admits the tasks, and is closed with the runtime. It is nil if memory is not measured.
+	Memory *governor.Governor
 	// Types returns the connector types. It is called when a type is first needed.
 	Types func() []*task.Type
 	// Files has the settings of the connectors in cairn.toml, by name. CheckFiles has accepted them.
@@ -76,6 +79,7 @@ type Runtime struct {
 	changed     chan struct{} // holds a value if the worker has something new to look at
 	running     sync.WaitGroup
 	ages        ledger.Ages[entryVersion] // of the open incidents; used only by the worker
+	moving      sync.Mutex                // held during a move, so that the next one sees its result
 
 	mu      sync.Mutex // protects the fields below; only a runner's lock is taken while it is held
 	working bool       // the worker goroutine runs
@@ -124,6 +128,7 @@ func (r *Runtime) Close() {
 		r.unsubscribe()
 	}
 	r.running.Wait()
+	r.cfg.Memory.Close()
 }
 
 // Types returns the connector types. The caller must not modify them.

@@ -230,6 +230,8 @@ func (r *Runtime) localStatus(t *localTask) TaskStatus {
 		status.Error = fmt.Sprintf("%s; correct this, then run `cairn connect restart %s`", p.failure, t.runner.connector.name)
 	case p.state == Failed:
 		status.Error = p.failure
+	case p.state == Unassigned && t.runner.ctx.Err() == nil:
+		addMemoryWait(&status, p.memory)
 	case p.env != nil:
 		addReport(&status, p.env.Report(), p.env.Config)
 	}

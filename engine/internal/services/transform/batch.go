@@ -119,7 +119,7 @@ func (s *session) process() error {
 	}
 	began := s.env.Clock.Now()
 	s.nowMs, b.cost = began.Wall.UnixMilli(), cost{}
-	outcome, err := s.child.Process(b.partition.index, s)
+	outcome, err := s.processBatch()
 	if crash, ok := errors.AsType[*child.Crash](err); ok {
 		if crash.Located && b.first <= crash.Offset && crash.Offset <= b.last {
 			s.suspects.skip(b.partition.index, crash.Offset, crash.Reason)

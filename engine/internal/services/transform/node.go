@@ -14,6 +14,7 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/policy"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/limits"
@@ -28,6 +29,8 @@ type Deps struct {
 	Host  Host
 	Users *access.Users
 	Clock clock.Clock
+	// Memory admits the children that serve requests. It may be nil.
+	Memory *governor.Governor
 	// Catalog returns the cluster's metadata. It is nil if this node does not serve Kafka.
 	Catalog func() *catalog.Snapshot
 }
@@ -87,12 +90,13 @@ func (n *Node) withHelper(ctx context.Context, c *Caller, f func(*child.Process)
 		return err
 	}
 	defer release()
-	p, err := child.Start(ctx, n.limits.ChildBytes)
-	if err != nil {
-		return err
+	lease := n.deps.Memory.Join(governor.Task{Kind: governor.Request, ChildBytes: child.StartBytes})
+	defer lease.Close()
+	err = lease.Run(ctx, func(ctx context.Context) error { return n.withChild(ctx, lease, nil, f) })
+	if errors.Is(err, governor.ErrShort) {
+		return marked{err, host.ErrBusy}
 	}
-	defer p.Close()
-	return f(p)
+	return err
 }
 
 // opener opens Kafka clients with full access.

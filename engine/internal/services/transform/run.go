@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/host"
@@ -33,6 +34,8 @@ type runner struct {
 	nextCommit time.Duration
 	// idleBroken means that closing idle windows has crashed the child, and is not tried again.
 	idleBroken bool
+	// burst is the error of a session whose last batch may have used up the free memory.
+	burst error
 }
 
 // run implements task.Type.Run.
@@ -69,6 +72,10 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 	for {
 		skipped, retries := r.skipped, 0
 		err := r.runSession(ctx)
+		if errors.Is(err, governor.ErrShort) && r.burst != nil {
+			err = r.burst
+		}
+		r.burst = nil
 		if crash, ok := errors.AsType[*child.Crash](err); ok && (crash.Killed || errors.Is(err, errRestart)) {
 			var log bool
 			if retries, log = r.status.crashed(crash.Reason, !crash.Killed && r.skipped > skipped); log {
@@ -79,6 +86,9 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 		}
 		if !task.Sleep(ctx, task.Backoff(retries)) {
 			return ctx.Err()
+		}
+		if err := env.Memory.Continue(); err != nil {
+			return err
 		}
 	}
 }
@@ -108,7 +118,8 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 		return err
 	}
 	defer id.close()
-	ctx = id.lease.Context()
+	ctx, stop := context.WithCancelCause(id.lease.Context())
+	defer stop(nil)
 	defer func() {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
@@ -123,10 +134,13 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 	if s.rules, err = describeOutputs(ctx, r.env.Kafka, &r.spec); err != nil {
 		return err
 	}
-	if s.child, err = child.Start(ctx, r.node.limits.ChildBytes); err != nil {
-		return err
-	}
-	defer s.child.Close()
+	return r.node.withChild(ctx, r.env.Memory, stop, s.runWith)
+}
+
+// runWith loads the steps, the models and the state into a child, and processes the input.
+func (s *session) runWith(p *child.Process) (err error) {
+	r, ctx := s.runner, s.ctx
+	s.child = p
 	r.status.pid.Store(int64(s.child.PID()))
 	defer r.status.pid.Store(0)
 	if err := s.child.Define(r.spec.Text, r.spec.From); isFault(err) {
@@ -134,7 +148,7 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
-	if err := s.models.load(ctx, s.child, id.caller()); err != nil {
+	if err := s.models.load(ctx, s.child, s.identity.caller()); err != nil {
 		return err
 	}
 	if s.transaction, err = openTransaction(ctx, r.env.Kafka, s.stateTopic(), s.rules, s.authorize); err != nil {

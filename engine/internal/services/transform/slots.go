@@ -68,6 +68,13 @@ func (n *Node) enter(s *status, own slot) (leave func(), err error) {
 	}, nil
 }
 
+// full implements task.Type.Full.
+func (n *Node) full() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.running) >= n.limits.RunningMax
+}
+
 func (n *Node) occupy(s *status, own slot) (entered bool, preempted slot) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

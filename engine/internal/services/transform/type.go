@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/inference"
 	"cairn/engine/internal/services/transform/steps"
 )
@@ -41,7 +42,7 @@ const Latest = "latest"
 // Type returns the connector type. With a nil node, it can only describe and validate settings.
 func Type(n *Node) *task.Type {
 	return &task.Type{
-		Name: TypeName, Direction: task.Sink, Placement: task.Once,
+		Name: TypeName, Direction: task.Sink, Placement: task.Once, ChildBytes: child.StartBytes, Full: n.full,
 		Doc: "Filters, aggregates or scores the records of a topic, and writes the results to other topics exactly once. " +
 			"Its dead letters go to the topic `TO.dead-letters` by default.",
 		Settings: append([]task.Setting{

@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/bits"
 	"runtime"
+	"sync/atomic"
+	"weak"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
@@ -40,6 +42,10 @@ type compressor interface {
 	Reset(io.Writer)
 }
 
+// released is a compressor that no encoder uses. It takes megabytes, so it lasts only until the next
+// garbage collection. A sync.Pool would keep one for each CPU, and for two collections.
+var released atomic.Pointer[weak.Pointer[zstd.Encoder]]
+
 // Encoder builds batches up to a compressed size. Unlike batch.Builder, it compresses while records
 // are added, so it never holds more than one block of them, and it keeps its compressor. The zero
 // value is ready for Reset.
@@ -64,6 +70,15 @@ func (e *Encoder) Reset(codec batch.Codec, bytesMax int) {
 	}
 	e.bytesMax, e.block, e.opened, e.count, e.max = bytesMax, e.block[:0], 0, 0, math.MinInt64
 	e.out.Reset()
+}
+
+// Release frees the encoder's memory, and offers its compressor to the next encoder that needs one.
+func (e *Encoder) Release() {
+	if z, ok := e.compressor.(*zstd.Encoder); ok {
+		z.Reset(nil)
+		released.Store(new(weak.Make(z)))
+	}
+	*e = Encoder{}
 }
 
 // Count returns the number of records so far.
@@ -129,6 +144,13 @@ func (e *Encoder) compress() {
 }
 
 func (e *Encoder) startCompressor() {
+	if e.compressor == nil && e.codec == batch.Zstd {
+		if p := released.Swap(nil); p != nil {
+			if z := p.Value(); z != nil {
+				e.compressor = z
+			}
+		}
+	}
 	switch {
 	case e.compressor != nil:
 		e.compressor.Reset(&e.out)

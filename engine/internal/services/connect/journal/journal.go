@@ -44,7 +44,7 @@ func Type() *task.Type {
 			{Name: "directory", FileOnly: true, Check: checkAbsolute, Doc: "Read the journal files in this directory instead of the machine's own."},
 			{Name: "linger.ms", Kind: task.Duration, Default: "1000", Max: int64(time.Minute), Doc: "How long entries are gathered for one write to the disk."},
 		},
-		Test: test, Run: run, Offsets: offsets,
+		Test: test, Run: run, Offsets: offsets, ChildBytes: journalctlBytes,
 	}
 }
 
@@ -56,7 +56,7 @@ func checkAbsolute(path string) error {
 }
 
 func test(ctx context.Context, env *task.Env) []task.Check {
-	j := journalctlOf(env.Config)
+	j := journalctlOf(env)
 	e, err := j.first(ctx, append([]string{"--lines=1"}, j.filters...)...)
 	check := task.Check{Name: "read the journal", Err: err}
 	if err == nil && !e.cursor().exists() {
@@ -112,7 +112,7 @@ func (s *source) replay(ctx context.Context, from, to []byte) (records []deliver
 }
 
 func newSource(env *task.Env) (s *source, err error) {
-	s = &source{journalctl: journalctlOf(env.Config), converter: converter{[]byte(collect.Hostname()), env.Config.List("fields")}, env: env, own: ownBoot()}
+	s = &source{journalctl: journalctlOf(env), converter: converter{[]byte(collect.Hostname()), env.Config.List("fields")}, env: env, own: ownBoot()}
 	s.marks, err = loadMarks(env.State)
 	return s, err
 }

@@ -13,8 +13,12 @@ import (
 	"time"
 
 	"cairn/engine/internal/services/connect/collect"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/task"
 )
+
+// journalctlBytes is the anonymous memory with which journalctl starts.
+const journalctlBytes = 2 << 20
 
 // errEnough ends a run of journalctl early.
 var errEnough = errors.New("no further entry is needed")
@@ -24,10 +28,12 @@ var errEnough = errors.New("no further entry is needed")
 type journalctl struct {
 	directory string // "" for the machine's own journal
 	filters   []string
+	memory    *governor.Lease
 }
 
-func journalctlOf(c task.Config) journalctl {
-	j := journalctl{directory: c.String("directory")}
+func journalctlOf(env *task.Env) journalctl {
+	c := env.Config
+	j := journalctl{directory: c.String("directory"), memory: env.Memory}
 	for _, unit := range c.List("units") {
 		j.filters = append(j.filters, "--unit="+unit)
 	}
@@ -73,7 +79,7 @@ func (f *firstBytes) Write(b []byte) (int, error) {
 
 // each calls visit for each entry, until the output ends or visit returns an error.
 func (j journalctl) each(ctx context.Context, args []string, visit func(*entry) error) error {
-	return execute(ctx, append(args, j.everywhere()...), func(r *bufio.Reader) error {
+	return j.execute(ctx, append(args, j.everywhere()...), func(r *bufio.Reader) error {
 		e, err := readEntry(r)
 		if err == nil && e.get("__CURSOR") != nil {
 			err = visit(&e)
@@ -83,7 +89,7 @@ func (j journalctl) each(ctx context.Context, args []string, visit func(*entry) 
 }
 
 // execute runs journalctl, and calls next until that returns an error, which is io.EOF at the end.
-func execute(ctx context.Context, args []string, next func(*bufio.Reader) error) error {
+func (j journalctl) execute(ctx context.Context, args []string, next func(*bufio.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var stderr firstBytes
@@ -99,6 +105,9 @@ func execute(ctx context.Context, args []string, next func(*bufio.Reader) error)
 	} else if err != nil {
 		return fmt.Errorf("start journalctl: %w", err)
 	}
+	// The kernel must kill the child before the node. Sandboxes such as gVisor lack this file.
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", cmd.Process.Pid), []byte("1000"), 0)
+	forget := j.memory.Watch(cmd.Process.Pid, nil)
 	for r := bufio.NewReaderSize(stdout, 16<<10); err == nil; {
 		err = next(r)
 	}
@@ -108,6 +117,8 @@ func execute(ctx context.Context, args []string, next func(*bufio.Reader) error)
 	}
 	exit, said := cmd.Wait(), strings.Join(strings.Fields(string(stderr.text)), " ")
 	switch {
+	case forget(ctx.Err() == nil && cmd.ProcessState.ExitCode() < 0):
+		return fmt.Errorf("the kernel has killed journalctl: %w", governor.ErrShort)
 	case strings.Contains(said, "insufficient permissions") || strings.Contains(said, "not seeing messages") || exit != nil && strings.Contains(said, "Permission denied"):
 		return errors.New("cairn has no permission to read the journal; " + collect.DropIn("SupplementaryGroups=systemd-journal"))
 	case ended && exit != nil:
@@ -153,7 +164,7 @@ func (j journalctl) boots(ctx context.Context, file string) (boots []string, _ e
 	if file != "" {
 		args = []string{"--file=" + file}
 	}
-	err := execute(ctx, append(args, "--field=_BOOT_ID"), func(r *bufio.Reader) error {
+	err := j.execute(ctx, append(args, "--field=_BOOT_ID"), func(r *bufio.Reader) error {
 		line, err := r.ReadSlice('\n')
 		if id := strings.TrimSpace(string(line)); len(id) == 32 && strings.Trim(id, "0123456789abcdef") == "" {
 			boots = append(boots, id)

@@ -238,7 +238,7 @@ func TestTheCursorOfAnOlderReleaseContinues(t *testing.T) {
 	r.add("one", 1, 1, "read")
 	r.add("remote", 10, 2, "read")
 	r.add("two", 2, 3, "read")
-	last, err := journalctlOf(r.env.Config).last(t.Context(), bootID(2))
+	last, err := journalctlOf(r.env).last(t.Context(), bootID(2))
 	r.must(err)
 	r.position = fmt.Appendf(nil, `{"cursor":%q}`, last.text)
 	r.add("remote", 10, 4, "a")

@@ -39,7 +39,7 @@ const stopGrace = 1500 * time.Millisecond
 // Source returns the connector type mqtt-source.
 func Source() *task.Type {
 	return &task.Type{
-		Name: sourceType, Doc: "Subscribes to an MQTT broker, and writes each message to a topic.", Direction: task.Source, Placement: task.Once,
+		Name: sourceType, Doc: "Subscribes to an MQTT broker, and writes each message to a topic.", Direction: task.Source, Live: true, Placement: task.Once,
 		Settings: slices.Concat([]task.Setting{
 			{Name: filtersSetting, Kind: task.List, Required: true, Doc: "The MQTT topic filters, such as plant/+/temperature or sensors/#."},
 			{Name: kafkaTopicSetting, Kind: task.Topic, Required: true, Doc: "The topic for the records. It is created if it does not exist."},

@@ -31,7 +31,7 @@ const (
 // Type returns the connector type.
 func Type() *task.Type {
 	return &task.Type{
-		Name: "node-log", Doc: "Stores the log of each cairn node in a topic.", Direction: task.Source, Placement: task.EveryNode,
+		Name: "node-log", Doc: "Stores the log of each cairn node in a topic.", Direction: task.Source, Live: true, Placement: task.EveryNode,
 		Settings: []task.Setting{collect.TopicSetting()},
 		Test: func(ctx context.Context, env *task.Env) []task.Check {
 			return []task.Check{collect.CheckTopic(ctx, env)}

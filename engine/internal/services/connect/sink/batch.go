@@ -108,14 +108,14 @@ func (r *runner) newBatch(p *partition) *Batch {
 }
 
 // cut returns the next batch of a partition's fetched records.
-func (r *runner) cut(ctx context.Context, p *partition) (*Batch, error) {
+func (r *runner) cut(ctx context.Context, p *partition, memoryMax int) (*Batch, error) {
 	b, room := r.newBatch(p), r.target.BytesMax
 	if r.target.BytesLimit != nil {
 		room = min(room, cmp.Or(r.target.BytesLimit(), room))
 	}
 	return b, b.fill(ctx, math.MaxInt64, func(record *records.Record) bool {
 		room -= record.Size
-		return len(b.Records) == 0 || len(b.Records) < r.target.RecordsMax && room >= 0 && b.memory <= r.roundBytes()
+		return len(b.Records) == 0 || len(b.Records) < r.target.RecordsMax && room >= 0 && b.memory <= memoryMax
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -52,16 +53,19 @@ func (r *runner) drain(ctx context.Context, results []reader.Result[*partition])
 // cutRound returns the next batch of each partition, as far as the task's memory allows. It also
 // reports whether any of these partitions has more records.
 func (r *runner) cutRound(ctx context.Context, partitions []*partition) (batches []*Batch, more bool, failure error) {
-	memory := 0
+	memory, memoryMax := 0, min(r.roundBytes(), r.env.Memory.Share()/4)
 	for _, p := range partitions {
-		if memory >= r.roundBytes() {
+		if memory >= memoryMax {
 			break
 		}
-		b, err := r.cut(ctx, p)
+		b, err := r.cut(ctx, p, memoryMax)
 		memory, more, failure = memory+b.memory, more || b.end.Offset < p.Latest, cmp.Or(failure, err)
 		if b.end.Offset > p.At.Offset {
 			batches = append(batches, b)
 		}
+	}
+	if memoryMax < r.roundBytes() {
+		r.streamer = batch.Streamer{} // a delivery can take long, and a decoder takes megabytes
 	}
 	return batches, more, failure
 }

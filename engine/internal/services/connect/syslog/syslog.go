@@ -33,7 +33,7 @@ const (
 // Type returns the connector type.
 func Type() *task.Type {
 	return &task.Type{
-		Name: "syslog", Doc: "Receives syslog messages over UDP, TCP, TLS and RELP.", Direction: task.Source, Placement: task.EveryNode,
+		Name: "syslog", Doc: "Receives syslog messages over UDP, TCP, TLS and RELP.", Direction: task.Source, Live: true, Placement: task.EveryNode,
 		Settings: append([]task.Setting{
 			{Name: "listen", Kind: task.Address, Required: true, Check: checkPort, Doc: "The address on which every node listens, such as :5514."},
 			collect.TopicSetting(),

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/logtap"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/platform/admission"
 	"cairn/platform/clock"
 )
@@ -52,7 +53,9 @@ type Env struct {
 	NodeLog *logtap.Tap
 	// MemoryBytes is the memory that the task may fill with records. It is at least 4 MiB.
 	MemoryBytes int
-	State       State
+	// Memory tells how much of that is free at the moment, and measures child processes. It may be nil.
+	Memory *governor.Lease
+	State  State
 	// Holder is nil unless the type has Holds and the call is Run.
 	Holder Holder
 	// Meters outlive a restart of the task on this node.

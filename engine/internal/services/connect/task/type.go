@@ -24,6 +24,12 @@ type Type struct {
 	Placement Placement
 	// Settings are the type's own settings. The runtime adds the common ones.
 	Settings []Setting
+	// Live means that input may be lost while the task does not run, so it is the last to lose its memory.
+	Live bool
+	// ChildBytes is the memory with which the task's child process starts, if it has one.
+	ChildBytes int64
+	// Full, if not nil, reports whether this node would refuse another task of the type.
+	Full func() bool
 
 	// Validate, if not nil, checks what a Setting cannot express. It is called only if every single
 	// value is valid. It must not do I/O. It returns an error of Invalid, or several of them joined.

@@ -78,6 +78,11 @@ type builder struct {
 
 // build reads a piece of a stream. After an error, what was read before it is returned first.
 func (b *builder) build(ctx context.Context, src *source, s *stream, from reader.Position, q quota, w window) (*piece, error) {
+	// A lean task waits for a remote source before its turn, and then builds from that one response.
+	once := src.budget.lean() && src.Metered && !q.exact
+	if src.budget.lean() && !once {
+		defer b.borrow(ctx, src)()
+	}
 	b.start(from, q, s.topic.route, w)
 	for !b.full && (b.to.Offset < q.end || !q.exact && b.to == from) {
 		before := b.to.Offset
@@ -85,8 +90,11 @@ func (b *builder) build(ctx context.Context, src *source, s *stream, from reader
 		if err != nil && (q.exact || b.to == from) {
 			return nil, err
 		}
+		if once {
+			defer b.borrow(ctx, src)()
+		}
 		rest := b.add(data)
-		if src.keep(s, b.to.Offset, rest); b.to.Offset == before || src.draining && !q.exact {
+		if src.keep(s, b.to.Offset, rest); b.to.Offset == before || once || src.draining && !q.exact {
 			break
 		}
 	}
@@ -235,5 +243,8 @@ func (b *builder) onlyRecord(data []byte) *kgo.Record {
 	return out
 }
 
-// release frees the buffers of an idle task.
-func (b *builder) release() { *b = builder{codec: b.codec, recordBytesMax: b.recordBytesMax} }
+// release frees the buffers of an idle or lean task.
+func (b *builder) release() {
+	b.encoder.Release()
+	*b = builder{codec: b.codec, recordBytesMax: b.recordBytesMax}
+}

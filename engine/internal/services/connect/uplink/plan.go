@@ -35,7 +35,7 @@ func (m *room) left() bool { return m.bytes > m.batchBytes/2 && m.batches > 0 }
 // newRoom divides a round among the connections that the streams can use.
 func (r *runner) newRoom(streams int) room {
 	connections := min(max(streams, 1), r.target.Connections)
-	bytes := min(r.ceiling.limit(r.requestBytes)*connections, limits.UplinkInFlightBytes(r.env.MemoryBytes), r.allowance())
+	bytes := min(r.ceiling.limit(r.requestBytes)*connections, r.source.budget.limit(limits.UplinkInFlightBytes(r.env.MemoryBytes)), r.allowance())
 	return room{bytes, limits.UplinkRoundBatchesMax, max(bytes/connections, min(bytes, requestBytesMin))}
 }
 
@@ -289,7 +289,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		inRound[s] = true
 	}
 	ahead := r.byUrgency(func(s *stream) bool { return s.readable() && s.behind() && (s.flight == nil || inRound[s]) })
-	if m := r.newRoom(contenders(ahead)); r.allowance() > bytes+m.bytes {
+	if m := r.newRoom(contenders(ahead)); r.allowance() > bytes+m.bytes && !r.source.budget.lean() {
 		r.gather(ctx, ahead, &m, nil)
 	}
 	sending.Wait()
@@ -315,7 +315,9 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 			f.Data = nil
 		}
 	}
-	r.shed()
+	if r.shed(); r.source.budget.lean() {
+		r.builder.release()
+	}
 	if bytes >= requestBytesFirst/2 { // a backlog
 		r.garbage.Collect()
 	}
@@ -327,7 +329,7 @@ func (r *runner) shed() {
 	kept := 0
 	for _, s := range r.streams {
 		if s.flight != nil {
-			if kept += len(s.flight.Data); kept > limits.UplinkRoundBytesMax {
+			if kept += len(s.flight.Data); kept > r.source.budget.roundBytes() {
 				s.flight.Data = nil
 			}
 		}

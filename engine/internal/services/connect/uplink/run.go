@@ -11,6 +11,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/stored"
@@ -123,7 +124,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	if local, r.remote, err = clients(env); err != nil {
 		return nil, nil, err
 	}
-	r.source = &source{fetchBytes: 256 << 10, failed: r.sourceFailed, stashes: map[*stream]bool{}}
+	r.source = &source{fetchBytes: 256 << 10, budget: governor.Ample, failed: r.sourceFailed, stashes: map[*stream]bool{}}
 	input := reader.Config{Env: env, Client: local, Holder: env.Holder}
 	r.target = &delivery.Cluster{Client: r.remote, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
 	if d == down {
@@ -219,6 +220,9 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 	if r.direction == down {
 		r.follow(ctx)
 		r.source.fetchBytes = r.ceiling.limit(r.fetchBytes)
+	}
+	if r.pollDue || slices.ContainsFunc(r.streams, (*stream).hasWork) {
+		r.source.budget = budget(r.env.Memory.Share())
 	}
 	if r.pollDue {
 		r.pollDue, r.polled = false, time.Now()
@@ -325,7 +329,7 @@ func (r *runner) rest(ctx context.Context) error {
 	limit, idle := r.env.Config.Int("max.bytes.per.month"), time.Since(r.tally.active) >= restTime
 	if idle {
 		r.builder.release()
-		r.source.Release()
+		r.source.release()
 	}
 	unsaved := limit > 0 && r.Usage.Bytes-r.link.saved >= min(limit/100, usageBytesUnsaved)
 	if ctx.Err() == nil && (r.urgent || unsaved || r.dirty && idle) {

@@ -14,7 +14,6 @@ import (
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
-	"cairn/engine/limits"
 )
 
 const (
@@ -41,6 +40,7 @@ type reading struct {
 type source struct {
 	*reader.Reader[*stream]
 	fetchBytes int
+	budget     budget
 	stashes    map[*stream]bool
 	stashed    int // the size of all stashes
 	// draining means that the stashes have been full in this round, so pieces end where they do.
@@ -72,7 +72,7 @@ func (src *source) poll(ctx context.Context, streams []*stream) {
 		}
 	}
 	for _, group := range reader.ByLeader(asking) {
-		room := min(src.fetchBytes, limits.UplinkRoundBytesMax-src.stashed)
+		room := min(src.fetchBytes, src.budget.roundBytes()-src.stashed)
 		if src.Metered && room <= 0 && src.Measure(ctx, group) == nil {
 			for _, s := range group {
 				s.end = s.Latest
@@ -83,6 +83,9 @@ func (src *source) poll(ctx context.Context, streams []*stream) {
 		for _, res := range src.Fetch(ctx, group, reader.Request{Bytes: max(room, 1)}) {
 			src.absorb(&res)
 		}
+	}
+	if src.budget.lean() {
+		src.release()
 	}
 }
 
@@ -143,7 +146,7 @@ func committed(data []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTra
 // no room. A remote one keeps batches of any size, and calls makeRoom before each response.
 func (src *source) keep(s *stream, offset int64, data []byte) {
 	src.drop(s)
-	if len(data) == 0 || !src.Metered && src.stashed+len(data) > limits.UplinkRoundBytesMax {
+	if len(data) == 0 || !src.Metered && src.stashed+len(data) > src.budget.roundBytes() {
 		return
 	}
 	s.stash, s.stashFrom, src.stashes[s] = append(src.spare.Get(len(data)), data...), offset, true
@@ -166,7 +169,7 @@ func (src *source) forget(s *stream) {
 // trim discards the pieces that were built ahead for streams that are not kept. Of those that have
 // crossed a metered link, a round's worth waits for its turn.
 func (src *source) trim(streams []*stream, kept map[*stream]bool) {
-	room := limits.UplinkRoundBytesMax
+	room := src.budget.roundBytes()
 	for _, s := range streams {
 		switch {
 		case s.next == nil || kept[s]:
@@ -179,7 +182,7 @@ func (src *source) trim(streams []*stream, kept map[*stream]bool) {
 }
 
 // full reports whether another fetch would displace batches that have crossed a metered link.
-func (src *source) full() bool { return src.Metered && src.stashed > limits.UplinkRoundBytesMax }
+func (src *source) full() bool { return src.Metered && src.stashed > src.budget.roundBytes() }
 
 // makeRoom discards stashes until they are within their limit.
 func (src *source) makeRoom() {
@@ -220,7 +223,7 @@ func (src *source) batches(ctx context.Context, s *stream, offset int64) ([]byte
 		return src.lent, nil
 	}
 	src.makeRoom()
-	return batchesOf(src.FetchAt(ctx, s, offset, reader.Request{Bytes: src.fetchBytes}))
+	return batchesOf(src.FetchAt(ctx, s, offset, reader.Request{Bytes: src.budget.limit(src.fetchBytes)}))
 }
 
 // startWatches makes sure that a long poll covers each of the streams, unless there are too many brokers.

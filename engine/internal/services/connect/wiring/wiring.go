@@ -13,10 +13,13 @@ import (
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/builtin"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/holder"
 	"cairn/engine/internal/services/transform"
 	"cairn/engine/internal/transport"
 	"cairn/engine/limits"
+	"cairn/platform/host"
+	"cairn/platform/vfs"
 )
 
 const (
@@ -57,6 +60,10 @@ type Config struct {
 	Files map[string]map[string]string
 	Path  string // of that file, or ""
 	Hook  *Hook  // nil except in tests
+	// Machine is where memory is measured, or "" to admit every task. FS and Data locate the data directory.
+	Machine host.Root
+	FS      vfs.FS
+	Data    string
 }
 
 // Deps are the components of the node.
@@ -71,12 +78,13 @@ type Deps struct {
 
 // Open opens the runtime, and adds it to the node's metrics and to `cairn doctor`.
 func Open(cfg Config, deps Deps) *Runtime {
-	t := transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock}
+	memory := openGovernor(cfg, deps.Log)
+	t := transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock, Memory: memory}
 	if deps.Broker != nil {
 		t.Catalog = deps.Broker.Catalog
 	}
 	transforms := transform.NewNode(limits.TransformOf(deps.Limits), t)
-	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.On(transforms), Files: cfg.Files}
+	c := connect.Config{NodeID: deps.ID, Limits: limits.ConnectOf(deps.Limits), Types: builtin.On(transforms), Files: cfg.Files, Memory: memory}
 	d := connect.Deps{
 		Ensemble: deps.Ensemble, Clock: deps.Clock, Log: deps.Log, Ready: deps.Ready, ClockSynchronised: deps.Health.ClockSynchronised,
 		MayStoreSecrets: deps.Cluster.MayStoreSecrets, NodeCertificate: deps.Accounts.CA.NodeCertificate, Logins: deps.Accounts.Logins,
@@ -106,6 +114,17 @@ func Open(cfg Config, deps Deps) *Runtime {
 		return func(f *doctor.Facts) { f.Connectors = findings }
 	})
 	return &Runtime{r, transforms}
+}
+
+func openGovernor(cfg Config, log *slog.Logger) *governor.Governor {
+	if cfg.Machine == "" {
+		return nil
+	}
+	c := governor.Config{Machine: cfg.Machine, FS: cfg.FS, Dir: cfg.Data, Log: log}
+	if cfg.Machine == host.This {
+		c.Heap = &governor.Heap{}
+	}
+	return governor.Open(c)
 }
 
 func findingsOf(r *connect.Runtime) (list []doctor.Finding) {

@@ -38,7 +38,7 @@ func (c *collector) Infer(call steps.Call) ([]byte, error) { return c.infer(call
 
 func start(t *testing.T, text string) *Process {
 	t.Helper()
-	p, err := Start(t.Context(), testMemory)
+	p, err := Start(t.Context(), testMemory, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestBudget(t *testing.T) {
 
 func TestCancellationIsNoCrash(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	p, err := Start(ctx, testMemory)
+	p, err := Start(ctx, testMemory, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"cairn/platform/heap"
 )
 
 const (
@@ -16,6 +18,9 @@ const (
 	processName = "cairn-transform"
 	// memoryVariable carries the child's memory limit in bytes.
 	memoryVariable = "CAIRN_TRANSFORM_MEMORY"
+	// leanVariable is set if the child may have only about leanGarbageBytes of garbage.
+	leanVariable     = "CAIRN_TRANSFORM_LEAN"
+	leanGarbageBytes = 3 << 20
 
 	// niceness leaves the child a quarter of a CPU that the node wants too.
 	niceness = 5
@@ -65,6 +70,9 @@ func confine() error {
 	}
 	debug.SetMemoryLimit(int64(memory / 4 * 3))
 	debug.SetMaxStack(int(memory / 4))
+	if os.Getenv(leanVariable) != "" {
+		heap.Keep(leanGarbageBytes).Built()
+	}
 	if raceEnabled { // the detector's shadow memory would count
 		return nil
 	}

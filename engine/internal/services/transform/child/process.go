@@ -14,6 +14,9 @@ import (
 	"cairn/engine/limits"
 )
 
+// StartBytes is the anonymous memory of a child without state.
+const StartBytes = 3 << 20
+
 // stderrBytesMax is how much of a child's standard error is kept. The cause of a crash comes first.
 const stderrBytesMax = 1 << 10
 
@@ -43,14 +46,19 @@ type Process struct {
 	files       []*os.File
 	stderr      head
 	memoryBytes int64
+	killed      bool
 }
 
-// Start starts a child that may allocate the given memory. It is killed when the context ends.
-func Start(ctx context.Context, memoryBytes int64) (*Process, error) {
+// Start starts a child that may allocate the given memory. It is killed when the context ends. A lean
+// child spends more CPU time on garbage collection, and so stays close to the size of its state.
+func Start(ctx context.Context, memoryBytes int64, lean bool) (*Process, error) {
 	p := &Process{ctx: ctx, cmd: exec.CommandContext(ctx, "/proc/self/exe"), memoryBytes: memoryBytes}
 	p.cmd.Args, p.cmd.Dir, p.cmd.Stderr = []string{processName}, "/", &p.stderr
 	// The node's environment has secrets. The time zone must not depend on the node.
 	p.cmd.Env = []string{memoryVariable + "=" + strconv.FormatInt(memoryBytes, 10), "GOMAXPROCS=1", "GOTRACEBACK=none", "TZ=UTC"}
+	if lean {
+		p.cmd.Env = append(p.cmd.Env, leanVariable+"=1")
+	}
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.start(); err != nil {
 		p.closeFiles()
@@ -78,6 +86,9 @@ func (p *Process) start() error {
 
 // PID returns the child's process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Killed reports whether a request has failed with a Crash that has Killed.
+func (p *Process) Killed() bool { return p.killed }
 
 // Close kills the child, and waits for its end.
 func (p *Process) Close() {
@@ -116,6 +127,7 @@ func (p *Process) explain(err error, request kind) error {
 	case strings.Contains(stderr, "out of memory"), strings.Contains(stderr, "cannot allocate"), strings.Contains(stderr, "stack overflow"):
 		return &Crash{Reason: fmt.Sprintf("the steps exceeded %d MiB of memory", p.memoryBytes>>20)}
 	case stderr == "":
+		p.killed = true
 		return &Crash{Reason: fmt.Sprintf("the child process ended (%v); the machine may be out of memory", state), Killed: true}
 	default:
 		return &Crash{Reason: "the steps crashed: " + first}
