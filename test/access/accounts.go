@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"cairn/test/budget"
 	"cairn/test/clients"
 )
 
@@ -34,7 +35,6 @@ const (
 	writerUser  = "writer" // may see openTopic, has a quota and a token
 	openTopic   = "open"
 	closedTopic = "closed"
-	sameMax     = 10 * time.Second // until a node that has started shows what the others do
 )
 
 // accounts are what a cluster knows of its clients.
@@ -156,7 +156,7 @@ func told[T any](all []string, list []T, code int16) ([]string, error) {
 
 // same waits until every node shows what there was at first.
 func (a *accounts) same(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, sameMax)
+	ctx, cancel := context.WithTimeout(ctx, budget.Limit(budget.AccountsSync))
 	defer cancel()
 	for i, n := range a.nodes {
 		err := clients.Until(ctx, func() error {

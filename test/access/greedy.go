@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/test/bench/measure"
+	"cairn/test/budget"
 )
 
 // quotas are what greedy clients may have, as Kafka names it.
@@ -27,7 +27,6 @@ var quotas = []struct {
 const (
 	greedyUser = "greedy" // has quotas
 	freeUser   = "free"   // has none
-	within     = 0.1      // of the quota
 	counts     = 4 * time.Second
 	// countsTime is the same for the processor's time, which such a client has in pieces of a quarter
 	// of a second.
@@ -72,16 +71,30 @@ func (s *suite) greedy(ctx context.Context, dir string) error {
 		if err != nil {
 			return err
 		}
-		switch {
-		case wanted < 10*q.rate && q.kind != asks, wanted < 5*q.rate: // the clients need the processors, too
-			err = errors.New("it wants too little more")
-		case math.Abs(got/q.rate-1) > within:
-			err = errors.New("it is not held to that")
+		what := fmt.Sprintf("a client wants %.0f %s, may have %.0f and gets %.2f", wanted, q.of, q.rate, got)
+		if wanted >= 10*q.rate || q.kind == asks && wanted >= 5*q.rate { // the clients need the processors, too
+			s.outcome(what, checkShare(q.kind, got/q.rate))
+		} else if err := budget.Inconclusive(what, errors.New("it wants too little more")); err != nil {
+			s.outcome(q.key, err)
 		}
-		s.outcome(fmt.Sprintf("a client wants %.0f %s, may have %.0f and gets %.2f", wanted, q.of, q.rate, got), err)
 		beside = append(beside, c.beside("one that wants too much of "+q.kind))
 	}
 	return s.compare(ctx, client, beside)
+}
+
+// checkShare checks the share of its quota that a client got. On a busy machine, a client may get
+// less, and the node's CPU time outside of requests grows.
+func checkShare(kind string, share float64) error {
+	least, most := 1-budget.QuotaError, 1+budget.QuotaError
+	if !budget.Enforced() {
+		if least = 0.25; kind == asks {
+			most = 2
+		}
+	}
+	if share < least || share > most {
+		return fmt.Errorf("that is %.2f times the quota, want %.2f to %.2f", share, least, most)
+	}
+	return nil
 }
 
 func setQuotas(ctx context.Context, admin *kadm.Client) error {

@@ -17,15 +17,13 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/ensemble/jute"
+	"cairn/test/budget"
 )
 
 // leaver is a user who is deleted while everywhere.
 const leaver = "leaver"
 
-const (
-	leaveMax   = time.Second // until a deleted user is gone from every node
-	leavePause = 10 * time.Millisecond
-)
+const leavePause = 10 * time.Millisecond
 
 // presence is a user on an open connection, which ask uses.
 type presence struct {
@@ -74,7 +72,7 @@ func (a *accounts) leaves(ctx context.Context) (last time.Duration, err error) {
 		}
 	}
 	began, served := time.Now(), make([]time.Duration, len(all))
-	late, cancel := context.WithTimeout(ctx, 5*leaveMax)
+	late, cancel := context.WithTimeout(ctx, budget.Limit(budget.UserDeletion)+4*time.Second)
 	defer cancel()
 	var asking sync.WaitGroup
 	for i, p := range all {
@@ -88,7 +86,7 @@ func (a *accounts) leaves(ctx context.Context) (last time.Duration, err error) {
 	err = c[0].ask(ctx, "/users/delete", map[string]string{"name": leaver}, nil)
 	asking.Wait()
 	for i, p := range all {
-		if last = max(last, served[i]); served[i] > leaveMax {
+		if last = max(last, served[i]); served[i] > budget.Limit(budget.UserDeletion) {
 			err = errors.Join(err, fmt.Errorf("%s: after %v", p.where, served[i]))
 		}
 	}

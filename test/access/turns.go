@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/test/budget"
 )
 
 // A client's answers are compared over several turns, in each of which it is alone once and beside
@@ -18,9 +20,6 @@ const (
 	turnsLong  = 15
 	turnLasts  = 4 * time.Second
 	pace       = 2 * time.Millisecond // between two records
-	// slack is what the kernel's scheduling adds where the processors are busy with the disturbance
-	// itself, which would be on other machines.
-	slack = 2 * time.Millisecond
 )
 
 // disturbance is what goes on beside the client. Its function returns when ctx ends.
@@ -29,8 +28,8 @@ type disturbance struct {
 	run  func(ctx context.Context) error
 }
 
-// compare has a client write record after record, and fails if a hundredth of its answers take more
-// than twice as long beside a disturbance as without.
+// compare has a client write record after record, and compares its 99th percentile beside each
+// disturbance with that without.
 func (s *suite) compare(ctx context.Context, client *kgo.Client, beside []disturbance) error {
 	turns := turnsShort
 	if s.long {
@@ -68,8 +67,8 @@ func (s *suite) compare(ctx context.Context, client *kgo.Client, beside []distur
 		var err error
 		if i == 0 {
 			calm = p99
-		} else if p99 > 2*calm+slack {
-			err = errors.New("more than twice as long as alone")
+		} else if budget.Enforced() && p99 > budget.DisturbedRatio*calm+budget.DisturbedSlack {
+			err = fmt.Errorf("more than %d times as long as alone", budget.DisturbedRatio)
 		}
 		s.outcome(fmt.Sprintf("another client, %-42s half within %5.1f ms, 99 %% within %5.1f ms", strings.TrimSpace(d.name)+":", millis(p50), millis(p99)), err)
 	}

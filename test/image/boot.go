@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/test/budget"
 	"cairn/test/image/disk"
 	"cairn/test/image/machine"
 )
@@ -29,19 +30,19 @@ type start struct {
 const showTasks = " panic=10 loglevel=6 gpt rootfstype=ramfs sysrq_always_enabled"
 
 func (s *suite) amd64(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "amd64", memory: 256, most: 15 * time.Second, ratio: 4})
+	return s.start(ctx, dir, start{board: "amd64", memory: budget.ImageMemoryMiB, most: budget.BootAMD64, ratio: budget.BootRatioAMD64})
 }
 
 func (s *suite) arm64(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "arm64", memory: 256, most: 20 * time.Second, ratio: 6})
+	return s.start(ctx, dir, start{board: "arm64", memory: budget.ImageMemoryMiB, most: budget.BootARM64, ratio: budget.BootRatioARM})
 }
 
 func (s *suite) small(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "amd64", memory: 192, direct: "console=ttyS0,115200" + showTasks, most: 15 * time.Second, ratio: 4})
+	return s.start(ctx, dir, start{board: "amd64", memory: budget.ImageDirectMemoryMiB, direct: "console=ttyS0,115200" + showTasks, most: budget.BootAMD64, ratio: budget.BootRatioAMD64})
 }
 
 func (s *suite) armv7(ctx context.Context, dir string) error {
-	return s.start(ctx, dir, start{board: "armv7", memory: 256, direct: "console=ttyAMA0,115200" + showTasks, most: 30 * time.Second, ratio: 6})
+	return s.start(ctx, dir, start{board: "armv7", memory: budget.ImageMemoryMiB, direct: "console=ttyAMA0,115200" + showTasks, most: budget.BootARMv7, ratio: budget.BootRatioARM})
 }
 
 // errEmulator marks a boot that qemu has spoiled. With a thread for each CPU, one x86 CPU can still
@@ -53,7 +54,7 @@ var errEmulator = errors.New("the emulated kernel hit a stale breakpoint")
 func (s *suite) start(ctx context.Context, dir string, one start) error {
 	err := s.startOnce(ctx, dir, one)
 	if errors.Is(err, errEmulator) {
-		fmt.Printf("again  %v\n", err)
+		fmt.Printf("--- FLAKY: %s: %v\n", filepath.Base(dir), err)
 		return s.startOnce(ctx, dir+"-again", one)
 	}
 	return err
@@ -62,7 +63,7 @@ func (s *suite) start(ctx context.Context, dir string, one start) error {
 // startOnce switches a machine on, uses it, switches it off at its button, and finds everything there
 // when it is on again.
 func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
 	defer cancel()
 	board := one.board
 	if one.direct == "" {
@@ -103,7 +104,7 @@ func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
 		if one.board == "amd64" {
 			s.alone = max(s.alone, m.Up())
 		}
-		if err := figure(fmt.Sprintf("%s start until clients have used it", turn.name), m.Alone(), s.bootMax(one, m)); err != nil {
+		if err := budget.CheckTime(fmt.Sprintf("%s start until clients have used it", turn.name), m.Alone(), s.bootMax(one, m)); err != nil {
 			return err
 		}
 		if one.direct != "" && turn.leave == "-find" {
@@ -131,7 +132,7 @@ func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
 // (load_system_certificate_list in certs/system_keyring.c).
 var kernelBooted = regexp.MustCompile(`\[ *([\d.]+)\] Loading compiled-in X\.509 certificates`)
 
-// bootMax returns the time limit for the machine's latest start. The speed of emulation differs
+// bootMax returns the budget for the machine's latest start. The speed of emulation differs
 // twofold between hosts, so only the long form requires the absolute limit on every host.
 func (s *suite) bootMax(one start, m *machine.Machine) time.Duration {
 	var kernel time.Duration

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/test/budget"
 	"cairn/test/image/machine"
 )
 
@@ -15,13 +16,6 @@ const (
 	aliveMin = 500 * time.Millisecond
 	aliveMax = 5 * time.Second
 )
-
-// againMax is how long a machine may take from the kernel's start until it serves after a power cut,
-// given how long its first start took. Most of both is the emulated kernel's boot, whose speed depends
-// on the host. The first start had no partitions, so each partition to recover adds to the limit.
-func againMax(first time.Duration, partitions int) time.Duration {
-	return max(15*time.Second, first*7/4) + first*time.Duration(partitions)/100
-}
 
 // open are settings by which clients need no login; how clients log in is shown elsewhere.
 const open = "lan = true\nkafka-listen = \":9092\"\nzookeeper-listen = \":2181\"\n"
@@ -48,7 +42,7 @@ func (s *suite) cuts(ctx context.Context, dir string) error {
 	if err := together(ctx, machines); err != nil {
 		return err
 	}
-	limit := againMax(machines[0].Alone(), manyPartitions)
+	limit := budget.BootAfterPowerCut(machines[0].Alone(), manyPartitions)
 	l, err := startLoad(ctx, machines, manyPartitions)
 	if err != nil {
 		return err
@@ -74,7 +68,7 @@ func (s *suite) cuts(ctx context.Context, dir string) error {
 		}
 		records, _ := l.ledger.Totals()
 		what := fmt.Sprintf("cut %d, with %d kB unflushed and %d records and %d znodes acknowledged: serves again", round+1, lost>>10, records, l.session.Znodes())
-		if err := figure(what, served, limit); err != nil {
+		if err := budget.CheckTime(what, served, limit); err != nil {
 			return err
 		}
 	}
@@ -124,7 +118,7 @@ func (s *suite) blackouts(ctx context.Context, dir string) error {
 		}
 		records, znodes := c.totals()
 		what := fmt.Sprintf("blackout %d, with %d kB unflushed and %d records and %d znodes acknowledged: all serve", round+1, lost>>10, records, znodes)
-		if err := figure(what, youngest(machines), s.clusterMax()); err != nil {
+		if err := budget.CheckTime(what, youngest(machines), budget.BootOfThree(s.alone)); err != nil {
 			return err
 		}
 		if err := checkReplayed(ctx, machines); err != nil {

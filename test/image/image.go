@@ -12,13 +12,14 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"cairn/test/budget"
 	"cairn/test/image/machine"
 	"cairn/test/nodes/box"
 )
 
 const (
 	diskSize  = 1 << 30 // of each machine; the image is smaller
-	packedMax = 60_000_000
+	packedMax = budget.ImageMB * 1_000_000
 	pollPace  = 20 * time.Millisecond
 )
 
@@ -59,9 +60,9 @@ func (s *suite) packed(board string) error {
 		return err
 	}
 	if size > packedMax {
-		return fmt.Errorf("the packed image has %d MB, at most %d", size>>20, packedMax>>20)
+		return fmt.Errorf("the packed image has %d MB, at most %d", size/1e6, budget.ImageMB)
 	}
-	fmt.Printf("ok     the packed image has %d MB  (at most %d)\n", size>>20, packedMax>>20)
+	fmt.Printf("ok     the packed image has %d MB  (at most %d)\n", size/1e6, budget.ImageMB)
 	return nil
 }
 
@@ -87,7 +88,7 @@ func serves(ctx context.Context, m *machine.Machine) error {
 
 // use has clients produce, consume and write a znode. More says what stays there for later.
 func (s *suite) use(ctx context.Context, m *machine.Machine, more ...string) error {
-	args := append([]string{"-kafka", m.Address + ":9092", "-zookeeper", m.Address + ":2181"}, more...)
+	args := append([]string{"-patience", "2m", "-kafka", m.Address + ":9092", "-zookeeper", m.Address + ":2181"}, more...)
 	if out, err := exec.CommandContext(ctx, filepath.Join(s.built, "round"), args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}

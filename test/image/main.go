@@ -105,13 +105,3 @@ func (s *suite) run(ctx context.Context, only []string) (err error) {
 	}
 	return errors.Join(errs...)
 }
-
-// figure prints what was measured beside the most that it may be, and returns an error where it is
-// more.
-func figure(what string, is, most time.Duration) error {
-	if is > most {
-		return fmt.Errorf("%s: %.1f s, at most %v", what, is.Seconds(), most)
-	}
-	fmt.Printf("ok     %-80s %5.1f s  (at most %v)\n", what, is.Seconds(), most.Round(time.Second))
-	return nil
-}

@@ -10,16 +10,13 @@ import (
 	"time"
 
 	"cairn/platform/appliance/status"
+	"cairn/test/budget"
 	"cairn/test/image/disk"
 	"cairn/test/image/machine"
 )
 
-const (
-	// restartMax is how long a machine may take to restart once its disk works again.
-	restartMax = 30 * time.Second
-	// clockErrorMax separates a right clock from the wrong ones of this test, which are off by years.
-	clockErrorMax = 10 * time.Minute
-)
+// clockErrorMax separates a right clock from the wrong ones of this test, which are off by years.
+const clockErrorMax = 10 * time.Minute
 
 // recovery runs a PC without a hardware watchdog or a time server from a USB disk. Its clock starts
 // five years ahead, and its disk fails in two ways.
@@ -159,7 +156,7 @@ func (s *suite) restarts(ctx context.Context, m *machine.Machine, what string) e
 	if err := happens(ctx, m, "RESET"); err != nil {
 		return err
 	}
-	if err := figure(what, time.Since(began), restartMax); err != nil {
+	if err := budget.CheckTime(what, time.Since(began), budget.DiskRecovery); err != nil {
 		return err
 	}
 	if err := serves(ctx, m); err != nil {

@@ -19,15 +19,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"cairn/test/budget"
 	"cairn/test/image/disk"
 	"cairn/test/image/machine"
 )
 
 const workMax = time.Minute // for all that clients do
-
-// clusterMax is how long three machines may take that start at once, on one computer: longer where one
-// of them takes long, too.
-func (s *suite) clusterMax() time.Duration { return max(45*time.Second, 15*time.Second+3*s.alone) }
 
 // three switches machines on that were flashed alike. They found a cluster, in which clients log in
 // and work.
@@ -49,7 +46,7 @@ func (s *suite) three(ctx context.Context, dir string) error {
 	if err := together(ctx, machines); err != nil {
 		return err
 	}
-	if err := figure("three machines are one cluster after the last kernel's start", youngest(machines), s.clusterMax()); err != nil {
+	if err := budget.CheckTime("three machines are one cluster after the last kernel's start", youngest(machines), budget.BootOfThree(s.alone)); err != nil {
 		return err
 	}
 	ctx, cancel = context.WithTimeout(ctx, workMax)

@@ -6,16 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/test/budget"
 	"cairn/test/image/disk"
 	"cairn/test/image/machine"
 )
 
-const (
-	// hungMax is how long a machine may stand still. Linux takes writes for half a minute more; then come
-	// the node's time without progress, and that of the hardware (platform/appliance).
-	hungMax = 150 * time.Second
-	watched = "watchdog armed"
-)
+const watched = "watchdog armed"
 
 // watchdog has a machine's disk answer no more, so that the node's loops stand still. The hardware's
 // watchdog resets the machine, which then serves again.
@@ -49,7 +45,7 @@ func (s *suite) watchdog(ctx context.Context, dir string) error {
 	if err := happens(ctx, m, "WATCHDOG"); err != nil {
 		return err
 	}
-	if err := figure("the watchdog resets a machine whose node stands still", time.Since(began), hungMax); err != nil {
+	if err := budget.CheckTime("the watchdog resets a machine whose node stands still", time.Since(began), budget.WatchdogReset); err != nil {
 		return err
 	}
 	d.Resume()

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/test/budget"
 )
 
 // guard says what a phase requires of the ISRs.
@@ -43,7 +45,8 @@ func (d drop) starved(events []event) bool {
 }
 
 // checkISRs reports the result of a phase as a subtest. If every drop is excused, the subtest is
-// skipped, because the phase has then shown neither a fault nor its absence.
+// skipped, because the phase has then shown neither a fault nor its absence. If
+// budget.Enforced, the machine is idle, and nothing is excused.
 func checkISRs(t *testing.T, phase string, g guard, samples int, drops []drop, events []event) {
 	t.Run("min.insync.replicas during "+phase, func(t *testing.T) {
 		if samples == 0 {
@@ -54,7 +57,7 @@ func checkISRs(t *testing.T, phase string, g guard, samples int, drops []drop, e
 		}
 		t.Logf("events around the first drop:\n%s", report(events, drops[0].at.Add(-10*time.Second), drops[0].at.Add(5*time.Second)))
 		for _, d := range drops {
-			if g != guardedUnlessStarved || !d.starved(events) {
+			if g != guardedUnlessStarved || budget.Enforced() || !d.starved(events) {
 				t.Error(d)
 			}
 		}

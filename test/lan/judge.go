@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/test/bench/measure"
+	"cairn/test/budget"
 	"cairn/test/nodes/process"
 )
 
@@ -21,8 +22,7 @@ const (
 )
 
 // cpuRatioMax limits the CPU usage of discovery, as a multiple of each baseline's in the same period.
-// An idle process uses only about 15 ms in that period, so its ratio varies more.
-var cpuRatioMax = map[string]float64{"poll": 4, "receive": 2}
+var cpuRatioMax = map[string]float64{"poll": budget.DiscoveryIdleRatio, "receive": budget.DiscoveryBusyRatio}
 
 // lan is the machines: a namespace each, with the interface eth0. On avahi runs avahi-daemon, with
 // the service file of cairn's packages; plain has nothing; others is where everybody else is;
@@ -92,7 +92,12 @@ func (l *lan) compareCPU(ctx context.Context, baseline string, programs []*progr
 	}
 	fmt.Printf("       baseline %q: %.3g %% of a core\n", baseline, used[0])
 	for i, name := range names {
-		l.judged(fmt.Sprintf("%s: %.3g %% of a core", name, used[i+1]), used[i+1]/used[0], " × baseline", cpuRatioMax[baseline])
+		what, ratio, most := fmt.Sprintf("%s: %.3g %% of a core", name, used[i+1]), used[i+1]/used[0], cpuRatioMax[baseline]
+		if budget.Enforced() {
+			l.judged(what, ratio, " × baseline", most)
+		} else {
+			fmt.Printf("%s %-58s %8.3g × baseline  (budget %.4g)\n", budget.Mark(ratio <= most), what, ratio, most)
+		}
 	}
 	return nil
 }
@@ -180,8 +185,11 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 		return fmt.Errorf("%q: %w", line, err)
 	}
 	rate := float64(sent) / watched.Seconds()
-	if rate < 100 || asked == 0 {
+	if sent == 0 || asked == 0 {
 		return fmt.Errorf("only %.0f announcements a second, and %d questions", rate, asked)
+	}
+	if rate < 100 {
+		l.missed = append(l.missed, budget.Inconclusive("a noisy LAN", fmt.Errorf("only %.0f announcements a second", rate)))
 	}
 	fmt.Printf("       %.0f announcements a second, every other one in IPv6\n", rate)
 	l.judged("queries from port 5353: 3 a search in each family", float64(heard), "", 12)

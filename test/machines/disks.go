@@ -12,15 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/ensemble"
+	"cairn/test/budget"
 	"cairn/test/clients"
 )
 
-const (
-	backMax  = 30 * time.Second // until a machine with an empty disk belongs and serves
-	wholeMax = 2 * time.Minute  // until three nodes vote and every partition has three replicas in sync
-	// awayMs is cairn.rebalance.away.ms: nobody is to wait for ten minutes here.
-	awayMs = "10000"
-)
+// awayMs is cairn.rebalance.away.ms: nobody is to wait for ten minutes here.
+const awayMs = "10000"
 
 // disks has a node that votes lose its disk, and then another one die and be replaced, while
 // clients work. Nobody does more than switch machines on, and nothing that was acknowledged is
@@ -107,10 +104,10 @@ func (s *site) exchanged(ctx context.Context, first *machine) error {
 		c, err := other.cluster()
 		return err == nil && slices.ContainsFunc(c.Members, func(m ensemble.ClusterMember) bool { return m.Alive && m.Peer == first.address()+":9601" })
 	}
-	if err := until(ctx, backMax, known); err != nil {
+	if err := until(ctx, budget.Limit(budget.Rejoin), known); err != nil {
 		return fmt.Errorf("the others do not know where a machine is whose address another one got: %w", err)
 	}
-	return figure("a machine is back with its data, and another one has its address", time.Since(first.started), backMax)
+	return budget.CheckTime("a machine is back with its data, and another one has its address", time.Since(first.started), budget.Rejoin)
 }
 
 // at are the machines' addresses at a port.
@@ -146,11 +143,11 @@ func (s *site) joined(ctx context.Context, load *clients.Clients, m *machine, wh
 		c, _ := m.cluster()
 		return fmt.Errorf("%s: it does not belong again: %w; it says %q", what, err, c.Trouble)
 	}
-	if err := figure(what+", and the machine serves", took, backMax); err != nil {
+	if err := budget.CheckTime(what+", and the machine serves", took, budget.Rejoin); err != nil {
 		return err
 	}
 	if err := load.Whole(ctx); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	return figure(what+", and every partition is whole", time.Since(m.started), wholeMax)
+	return budget.CheckTime(what+", and every partition is whole", time.Since(m.started), budget.Replication)
 }

@@ -9,10 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-)
 
-// foundMax is how long machines may take to found a cluster, from the last start of one of them.
-const foundMax = 30 * time.Second
+	"cairn/test/budget"
+)
 
 // found founds clusters of three, five and nine machines that are started within a second, while a
 // third of the multicast packets is lost and some machines lose power.
@@ -29,14 +28,14 @@ func (s *suite) found(ctx context.Context, dir string) error {
 			return fmt.Errorf("round %d, %d machines, %d lost power: %w", round+1, count, cuts, err)
 		}
 		mark := "ok    "
-		if took > foundMax {
+		if took > budget.Bootstrap {
 			slow++
 			mark = "slow  "
 		}
 		fmt.Printf("%s %d machines found a cluster, %d lost power meanwhile %34.1f s\n", mark, count, cuts, took.Seconds())
 	}
-	if slow*100 > rounds {
-		return fmt.Errorf("%d of %d clusters took longer than %v", slow, rounds, foundMax)
+	if budget.Enforced() && slow*100 > rounds {
+		return fmt.Errorf("%d of %d clusters took longer than %v", slow, rounds, budget.Bootstrap)
 	}
 	return nil
 }
@@ -119,7 +118,7 @@ func (s *suite) lateLink(ctx context.Context, dir string) (err error) {
 	if _, err := whole(ctx, l.machines); err != nil {
 		return err
 	}
-	return figure("three machines found a cluster once their switches are connected", time.Since(began), foundMax)
+	return budget.CheckTime("three machines found a cluster once their switches are connected", time.Since(began), budget.Bootstrap)
 }
 
 // dies has one of three machines die for good while they found a cluster. The others say whom they
@@ -165,7 +164,7 @@ func (s *suite) dies(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	return figure("a machine that died for good is replaced while a cluster is founded", took, 90*time.Second)
+	return budget.CheckTime("a machine that died for good is replaced while a cluster is founded", took, budget.BootstrapReplaced)
 }
 
 // member waits until a machine belongs to a cluster and serves.

@@ -9,13 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"cairn/test/budget"
 )
 
-const (
-	joinedMax = 10 * time.Second // until a further machine belongs and serves
-	copyMax   = 60 * time.Second // until a machine with a copied disk belongs as a new one
-	refusal   = 15 * time.Second // for which a machine is watched that must not get in
-)
+const refusal = 15 * time.Second // for which a machine is watched that must not get in
 
 // joins has a machine with the secret join a cluster, and keeps out those without.
 func (s *suite) joins(ctx context.Context, dir string) (err error) {
@@ -40,7 +38,7 @@ func (s *suite) joins(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := figure("a further machine with the secret belongs to the cluster", took, joinedMax); err != nil {
+	if err := budget.CheckTime("a further machine with the secret belongs to the cluster", took, budget.Join); err != nil {
 		return err
 	}
 	if err := l.wrongSecret(ctx, fourth); err != nil {
@@ -114,7 +112,7 @@ func (s *site) copied(ctx context.Context, from *machine) error {
 	if err != nil || strings.Contains(string(log), "restarting the node") {
 		return fmt.Errorf("the machine itself was disturbed: see %s.log, %w", from.data, err)
 	}
-	return figure("a copied disk belongs to the cluster as a new machine, and disturbs nobody", time.Since(m.started), copyMax)
+	return budget.CheckTime("a copied disk belongs to the cluster as a new machine, and disturbs nobody", time.Since(m.started), budget.JoinCopied)
 }
 
 // stolen evicts a machine, which then tries to come back with its whole disk and the secret that it

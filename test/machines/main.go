@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 )
 
 // suite is what every part has in hand.
@@ -91,14 +90,4 @@ func (s *suite) run(ctx context.Context, only []string) error {
 		return fmt.Errorf("-only %s: see run for the parts", strings.Join(only, ","))
 	}
 	return errors.Join(errs...)
-}
-
-// figure prints what was measured beside the most that it may be, and returns an error where it is
-// more.
-func figure(what string, is, most time.Duration) error {
-	if is > most {
-		return fmt.Errorf("%s: %.1f s, at most %v", what, is.Seconds(), most)
-	}
-	fmt.Printf("ok     %-80s %5.1f s  (at most %v)\n", what, is.Seconds(), most)
-	return nil
 }

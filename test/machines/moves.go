@@ -10,10 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-)
 
-// movedMax is how long a cluster may take until all its nodes and clients know new addresses.
-const movedMax = 60 * time.Second
+	"cairn/test/budget"
+)
 
 // moves gives the machines of a cluster other addresses, first one of them and then all at once.
 func (s *suite) moves(ctx context.Context, dir string) (err error) {
@@ -46,7 +45,7 @@ func (s *suite) moves(ctx context.Context, dir string) (err error) {
 		if _, err := whole(ctx, l.machines); err != nil {
 			return fmt.Errorf("%s: %w", which.what, err)
 		}
-		if err := figure(which.what+", and nodes and clients know them", time.Since(began), movedMax); err != nil {
+		if err := budget.CheckTime(which.what+", and nodes and clients know them", time.Since(began), budget.AddressChange); err != nil {
 			return err
 		}
 	}
@@ -64,7 +63,7 @@ func (s *suite) moves(ctx context.Context, dir string) (err error) {
 	if _, err := whole(ctx, l.machines); err != nil {
 		return fmt.Errorf("two machines have each other's address: %w", err)
 	}
-	return figure("two machines have each other's address, and nodes and clients know it", time.Since(began), movedMax)
+	return budget.CheckTime("two machines have each other's address, and nodes and clients know it", time.Since(began), budget.AddressChange)
 }
 
 // swap gives each machine the other one's address.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"cairn/test/budget"
 )
 
 // powerCut restarts a cluster at new addresses: all machines at once, and then with one of them
@@ -84,7 +86,7 @@ func (s *site) restartMoved(ctx context.Context, first int, what string) error {
 			}
 		}
 		for _, m := range wave {
-			if err := until(ctx, movedMax, m.ready); err != nil {
+			if err := until(ctx, budget.Limit(budget.AddressChange), m.ready); err != nil {
 				return fmt.Errorf("%s: %s is not ready: %w", what, m.network, err)
 			}
 		}
@@ -95,5 +97,5 @@ func (s *site) restartMoved(ctx context.Context, first int, what string) error {
 	if _, err := whole(ctx, s.machines); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	return figure(what, time.Since(began), movedMax)
+	return budget.CheckTime(what, time.Since(began), budget.AddressChange)
 }

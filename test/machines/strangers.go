@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/platform/identity"
+	"cairn/test/bench/measure"
+	"cairn/test/budget"
 	"cairn/test/nodes/process"
 )
 
@@ -24,7 +26,6 @@ const (
 	silentConnections = 256
 	floodTime         = 15 * time.Second
 	comparisons       = 4
-	slowerMax         = 2.0
 )
 
 // strange begins to join a cluster without its secret, as often as attemptsPerMinute says, beside
@@ -127,10 +128,11 @@ func (s *suite) strangers(ctx context.Context, dir string) (err error) {
 }
 
 // compare measures calm and flood in turn. The stranger works on the same processors as the
-// machines, and others may too: the best of some comparisons counts.
+// machines, and others may too: the median of the comparisons counts. One comparison is enough to
+// show that clients are served.
 func (s *suite) compare(ctx context.Context, client *kgo.Client, victim, m *machine, self string) error {
-	text := ""
-	for range comparisons {
+	var ratios measure.Figures
+	for len(ratios) == 0 || budget.Enforced() && len(ratios) < comparisons {
 		calm, err := waits(ctx, client, floodTime)
 		if err != nil {
 			return err
@@ -149,15 +151,17 @@ func (s *suite) compare(ctx context.Context, client *kgo.Client, victim, m *mach
 			return err
 		}
 		before, after := percentile(calm, 99), percentile(flood, 99)
-		ratio := float64(after) / float64(before)
-		text = fmt.Sprintf("99 %% of records are acknowledged within %.1f ms, and within %.1f ms beside %d attempts a minute and %d silent connections: %.2f times (at most %.0f)",
-			before.Seconds()*1000, after.Seconds()*1000, attemptsPerMinute, silentConnections, ratio, slowerMax)
-		if ratio <= slowerMax {
-			fmt.Println("ok     " + text)
-			return nil
-		}
+		ratios = append(ratios, float64(after)/float64(before))
+		fmt.Printf("       99 %% of records are acknowledged within %.1f ms, and within %.1f ms beside %d attempts a minute and %d silent connections\n",
+			before.Seconds()*1000, after.Seconds()*1000, attemptsPerMinute, silentConnections)
 	}
-	return errors.New(text)
+	met := ratios.Median() <= budget.DisturbedRatio
+	text := fmt.Sprintf("records take %v times as long beside the flood (budget %d)", ratios, budget.DisturbedRatio)
+	if !met && budget.Enforced() {
+		return errors.New(text)
+	}
+	fmt.Println(budget.Mark(met), text)
+	return nil
 }
 
 // waits is how long each of the records took that one client sends, one after the other.

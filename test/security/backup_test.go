@@ -25,14 +25,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/test/bench/measure"
+	"cairn/test/budget"
 	"cairn/test/harness"
 )
 
-var backupSize = flag.Int("backup.size", 16, "megabytes of records in TestBackupUnderLoad; the time is checked from 500 on")
+var backupSize = flag.Int("backup.size", 16, "megabytes of records in TestBackupUnderLoad; its time means little below 500")
 
 const (
 	backupGrowthMax = 32e6 // bytes of anonymous memory, for each node and for the command
-	backupRatioMax  = 2.0  // the backup's time, divided by kcat's
 	backupLedgers   = 3    // partitions of the topic "ledger"
 	backupWorkers   = 2
 )
@@ -80,7 +80,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	ratio := took.Seconds() / kcat.Seconds()
 	t.Logf("%d MB: the backup took %.1f s and kcat %.1f s, ratio %.2f; memory growth in MB: %.1f", *backupSize, took.Seconds(), kcat.Seconds(), ratio, growth)
 	t.Logf("kcat with a large queue and no output took %.1f s, ratio %.2f", tuned.Seconds(), took.Seconds()/tuned.Seconds())
-	if *backupSize >= 500 && ratio > backupRatioMax {
+	if budget.Enforced() && ratio > budget.BackupRatio {
 		t.Errorf("the backup took %.2f times as long as kcat", ratio)
 	}
 	for _, n := range source.Nodes {

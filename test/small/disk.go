@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/test/budget"
 	"cairn/test/nodes/box"
 	"cairn/test/records"
 )
@@ -26,8 +27,6 @@ const (
 	recordBytes = 100 << 10
 	// produceVersion names topics by name, and has room for why a record was refused.
 	produceVersion = 9
-	// recoverMost is how long a node may refuse records when there is room again, in seconds.
-	recoverMost = 30
 )
 
 // mounted is a file that is a disk.
@@ -183,7 +182,7 @@ func (s *suite) fullDisk(ctx context.Context, dir string) ([]figure, error) {
 		return figures, fmt.Errorf("delete a topic while the disk is full: %w", err)
 	}
 	_, took, err := keep.until(ctx, true)
-	figures = append(figures, figure{name: "until records are taken after a topic was deleted", value: took.Seconds(), unit: "s", most: recoverMost})
+	figures = append(figures, figure{name: "until records are taken after a topic was deleted", value: took.Seconds(), unit: "s", most: budget.Limit(budget.FullDiskRecovery).Seconds()})
 	if err != nil {
 		return figures, err
 	}
@@ -194,7 +193,7 @@ func (s *suite) fullDisk(ctx context.Context, dir string) ([]figure, error) {
 		return figures, err
 	}
 	_, took, err = keep.until(ctx, true)
-	figures = append(figures, figure{name: "until records are taken after another file was removed", value: took.Seconds(), unit: "s", most: recoverMost})
+	figures = append(figures, figure{name: "until records are taken after another file was removed", value: took.Seconds(), unit: "s", most: budget.Limit(budget.FullDiskRecovery).Seconds()})
 	if err != nil {
 		return figures, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/test/bench/measure"
+	"cairn/test/budget"
 )
 
 // idleRest is how long a node is left alone before it is looked at: it lets go of files, and gives
@@ -64,7 +65,7 @@ func (s *suite) idle(ctx context.Context, dir string) ([]figure, error) {
 	return []figure{
 		{name: "most resident memory", value: float64(most.RSS) / 1e6, unit: "MB", most: 30},
 		{name: "of it not from files", value: float64(most.Anon) / 1e6, unit: "MB", most: 8},
-		{name: "processor time, of a core", value: 100 * (cpuThen - cpu).Seconds() / took.Seconds(), unit: "%", most: 0.1},
+		{name: "processor time, of a core", value: 100 * (cpuThen - cpu).Seconds() / took.Seconds(), unit: "%", most: budget.IdleCPUPercent, speed: true},
 		{name: "written to disk in a minute", value: float64(writtenThen-written) / 1e3 / took.Minutes(), unit: "KB", most: 4},
 	}, nil
 }

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"cairn/test/budget"
 )
 
 // suite is what every part has in hand.
@@ -45,6 +47,7 @@ type figure struct {
 	unit        string
 	most, least float64 // 0: no bound
 	never       bool    // it must be 0
+	speed       bool    // its bound applies only if budget.Enforced
 }
 
 func (f figure) missed() bool {
@@ -124,8 +127,8 @@ func (s *suite) one(ctx context.Context, p part) error {
 	figures, err := p.run(s, ctx, dir)
 	text := ""
 	for _, f := range figures {
-		mark := "ok    "
-		if f.missed() {
+		mark := budget.Mark(!f.missed())
+		if f.missed() && (!f.speed || budget.Enforced()) {
 			mark, err = "MISSED", errors.Join(err, fmt.Errorf("%s: %v", p.name, f))
 		}
 		text += fmt.Sprintf("%s %-9s %v\n", mark, p.name, f)

@@ -19,15 +19,14 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/test/bench/frames"
 	"cairn/test/bench/load"
+	"cairn/test/budget"
 	"cairn/test/nodes/box"
 )
 
 const (
 	// flushMicroseconds is how much longer each flush takes: a bad SD card's time.
 	flushMicroseconds = 20_000
-	// floorLeast is the part of what the floor program takes that cairn must take.
-	floorLeast = 0.5
-	slowTurns  = 2
+	slowTurns         = 2
 )
 
 // slowly is the command that runs another one whose flushes are slow.
@@ -41,7 +40,7 @@ func slowly() []string {
 func (s *suite) slowDisk(ctx context.Context, dir string) ([]figure, error) {
 	ratio, ours, floor, err := s.slowProduce(ctx, dir)
 	figures := []figure{
-		{name: "durable produce, part of what the floor takes", value: ratio, least: floorLeast},
+		{name: "durable produce, part of what the floor takes", value: ratio, least: budget.SlowDiskShare, speed: true},
 		{name: "durable produce, 64 requests of 1 KiB in flight", value: ours, unit: "/s"},
 		{name: "the floor", value: floor, unit: "/s"},
 	}

@@ -33,12 +33,12 @@ for line in open(sys.argv[1]):
 for name in output:
     results.setdefault(name, "fail")
 for name, result in sorted(results.items()):
-    print(result, name)
+    print("--- SKIP:" if result == "skip" else result, name)
     if result == "fail":
         sys.stdout.write("".join(output.get(name, [])[-60:]))
 skipped = [line.split()[0] for line in open(sys.argv[2]) if line.strip() and not line.startswith("#")]
 for name in skipped:
-    print("listed for several servers:", name)
+    print("--- SKIP:", name, "(needs several servers)")
 passed = sum(r == "pass" for r in results.values())
 failed = sum(r == "fail" for r in results.values())
 print(f"{passed} passed, {failed} failed")

@@ -51,7 +51,7 @@ func run(ctx context.Context, c rounds.Command, classpath string, without []stri
 	}
 	suite.without = without
 	defer func() {
-		missed = suite.summarize(c.Long)
+		missed = suite.summarize()
 		err = errors.Join(err, suite.Close())
 	}()
 	for _, s := range c.Steps {

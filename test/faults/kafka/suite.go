@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/test/budget"
 	"cairn/test/faults/rounds"
 	"cairn/test/nodes/boxes"
 	"cairn/test/records"
@@ -24,7 +25,6 @@ const (
 	beginMax   = 60 * time.Second        // until new topics are whole
 	wholeMax   = 60 * time.Second        // until every partition has a leader and all replicas in sync
 	restMax    = 60 * time.Second        // until every record is acknowledged, and every group at the end
-	equalMax   = 15 * time.Second        // until all replicas have the same end
 	awayMax    = 5 * time.Second         // a replica that cannot be served is made anew where there is room
 	measureMax = 30 * time.Second        // for the next acknowledgement of every partition
 )
@@ -381,7 +381,7 @@ func (s *Suite) judge(ctx context.Context) error {
 		s.ledger.Violation("after the load has ended: %v", err)
 		return errors.New("not all is whole")
 	}
-	deadline := time.Now().Add(equalMax)
+	deadline := time.Now().Add(budget.Limit(budget.ReplicasEqual))
 	for _, p := range all {
 		s.compare(ctx, p, deadline)
 	}

@@ -5,14 +5,16 @@ import (
 	"slices"
 	"time"
 
+	"cairn/test/budget"
 	"cairn/test/faults/rounds"
 )
 
-// target is what a kind's times must meet in the long form; 0 is not judged.
+// target is what a kind's times must meet if budget.Enforced; 0 is not judged.
 type target struct{ p95, max time.Duration }
 
 var targets = map[string]target{
-	"kill": {time.Second, 2 * time.Second}, "oneway": {0, 3 * time.Second}, "bothways": {0, 3 * time.Second},
+	"kill":   {budget.FailoverP95, budget.Failover},
+	"oneway": {0, budget.PartitionFailover}, "bothways": {0, budget.PartitionFailover},
 }
 
 // report prints one round.
@@ -31,9 +33,8 @@ func (s *Suite) report(seed uint64, at, begun time.Time, fault Fault, r Result, 
 	rounds.Print(violations)
 }
 
-// summarize prints the figures of each kind and says what was missed. Times are judged in the long
-// form only.
-func (s *Suite) summarize(long bool) (missed []string) {
+// summarize prints the figures of each kind and says what was missed.
+func (s *Suite) summarize() (missed []string) {
 	byKind := map[string][]Result{}
 	for _, r := range s.results {
 		byKind[r.Kind] = append(byKind[r.Kind], r)
@@ -59,10 +60,10 @@ func (s *Suite) summarize(long bool) (missed []string) {
 		}
 		slices.Sort(times)
 		t := targets[kind]
-		if p95 := rounds.Quantile(times, 95); long && t.p95 > 0 && p95 > t.p95 {
+		if p95 := rounds.Quantile(times, 95); budget.Enforced() && t.p95 > 0 && p95 > t.p95 {
 			missed = append(missed, fmt.Sprintf("%s: the next acknowledgement came after %v at the 95th percentile, at most %v", kind, rounds.Milliseconds(p95), t.p95))
 		}
-		if worst := rounds.Quantile(times, 100); long && t.max > 0 && worst > t.max {
+		if worst := rounds.Quantile(times, 100); budget.Enforced() && t.max > 0 && worst > t.max {
 			missed = append(missed, fmt.Sprintf("%s: the next acknowledgement came after %v, at most %v", kind, rounds.Milliseconds(worst), t.max))
 		}
 	}

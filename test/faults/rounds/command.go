@@ -42,7 +42,7 @@ func Parse(kinds ...string) Command {
 	flag.StringVar(&c.Dir, "dir", "", "directory to work in: empty, or that of an earlier run where the suite can go on with it")
 	plan := flag.String("plan", "", "kinds of faults and how many rounds of each: kill:100, or kill:3,oneway:2; kinds are "+strings.Join(kinds, ", "))
 	flag.Uint64Var(&c.Seed, "seed", 0, "the first round's; the next has the next one; 0: a new one")
-	flag.BoolVar(&c.Long, "long", false, "the long form: fail also when a target of time is missed")
+	flag.BoolVar(&c.Long, "long", false, "the long form, which measures failover times")
 	flag.Parse()
 	var err error
 	if c.Steps, err = parsePlan(*plan, kinds); err != nil || c.Binary == "" || c.Dir == "" {

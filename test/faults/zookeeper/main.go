@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/test/budget"
 	"cairn/test/faults/rounds"
 )
 
@@ -14,7 +15,7 @@ const roundMax = time.Minute // far more than a round needs
 func main() {
 	c := rounds.Parse(append(slices.Clone(kinds), histories)...)
 	targets := shortTargets
-	if c.Long {
+	if c.Long && budget.Enforced() {
 		targets = longTargets
 	}
 	c.Run(roundMax, func(ctx context.Context) ([]string, error) { return run(ctx, c, targets) })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/test/budget"
 	"cairn/test/faults/rounds"
 )
 
@@ -14,10 +15,10 @@ type Targets struct {
 }
 
 var (
-	// longTargets are those of the product; a long form that misses one fails.
-	longTargets = Targets{P95: time.Second, Max: 2 * time.Second}
+	// longTargets are those of the product. The long form applies them if budget.Enforced.
+	longTargets = Targets{P95: budget.FailoverP95, Max: budget.Failover}
 	// shortTargets leave room for a machine that is busy with other things.
-	shortTargets = Targets{Max: 6 * time.Second}
+	shortTargets = Targets{Max: budget.Limit(budget.BusyFailover)}
 )
 
 // summarize prints the figures of one kind and says what was missed.
