@@ -138,6 +138,10 @@ bench-details: build ## Measure single requests, ZooKeeper workloads, large tree
 	test/bench/run-catchup
 	test/bench/run-move
 
+.PHONY: bench-suites
+bench-suites: build ## Run the suites that have speed limits, and apply those (needs root and an idle machine)
+	TEST_CAIRN_SPEED=1 test/check/beside 1 <test/budget/suites
+
 .PHONY: generate
 generate: ## Regenerate generated code and reference pages
 	$(GO) generate $(PACKAGES)
