@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/wire"
+	"cairn/platform/door"
 	"cairn/platform/sockio"
 )
 
@@ -279,6 +280,7 @@ func (c *conn) handle(r *request) {
 	if r.refusedByRestore() {
 		r.closeConn(restoringReason)
 	} else if c.server.withdrawn.Load().refusesRequest(r.api.key) {
+		door.Abort(c.net)
 		r.closeConn(errWithdrawn.Error())
 	} else if r.api.bulky && !c.reserveBulky(r) {
 		r.closeConn("not enough memory for the response")

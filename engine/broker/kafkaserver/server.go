@@ -119,6 +119,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	for range openersMax {
 		s.openers <- new(batch.Opener)
 	}
+	s.deps.Groups, s.deps.Transactions = withdrawableGroups{deps.Groups, s}, withdrawableTransactions{deps.Transactions, s}
 	s.slow.Log, s.slow.Threshold = s.log, cfg.SlowRequests
 	s.budget.max, s.budget.now = cfg.Limits.RequestBytesMax, func() time.Duration { return s.deps.Clock.Now().Mono }
 	s.sessions = newFetchSessions(cfg.Limits, deps.SessionID)

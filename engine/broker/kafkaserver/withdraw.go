@@ -1,18 +1,27 @@
 package kafkaserver
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/group"
+	"cairn/engine/broker/txn"
+	"cairn/platform/door"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A node that has withdrawn because of a stalled disk receives no more metadata, so it still appears
-// to itself as a leader and coordinator. Requests that would mislead a client close the connection,
-// after which every client asks another broker.
+// to itself as a leader and coordinator. It sends clients elsewhere in two ways:
+//
+//   - Requests to a leader or coordinator get the errors of a former one. Closing the connection would
+//     not do, because clients then retry with the same coordinator.
+//   - Other requests, such as Metadata, reset the connection, and the client asks another broker. After
+//     a normal close, franz-go would report a missing login instead.
 
 var errWithdrawn = errors.New("this node has given up its roles because its disk stalled")
 
@@ -30,14 +39,17 @@ func Withdraw(s *Server, keepSole bool) {
 	conns := slices.Collect(maps.Keys(s.conns))
 	s.mu.Unlock()
 	for _, c := range conns {
-		go c.shut(errWithdrawn) // closing a socket waits for a sendfile in progress
+		go func() { // closing a socket waits for a sendfile in progress
+			door.Abort(c.net)
+			c.shut(errWithdrawn)
+		}()
 	}
 }
 
 // Resume undoes Withdraw.
 func Resume(s *Server) { s.withdrawn.Store(nil) }
 
-// refusesRequest reports whether a request must close its connection. The receiver may be nil.
+// refusesRequest reports whether a request must reset its connection. The receiver may be nil.
 func (w *withdrawal) refusesRequest(key int16) bool {
 	if w == nil {
 		return false
@@ -45,8 +57,11 @@ func (w *withdrawal) refusesRequest(key int16) bool {
 	switch kmsg.Key(key) {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 		kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch,
-		kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeLogDirs: // tools send these to every broker
-		return !w.keepSole
+		kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.OffsetDelete, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+		kmsg.DescribeGroups, kmsg.DeleteGroups, kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe,
+		kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit, kmsg.DescribeTransactions,
+		kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeLogDirs:
+		return false
 	}
 	return true
 }
@@ -54,4 +69,52 @@ func (w *withdrawal) refusesRequest(key int16) bool {
 // refusesPartition reports whether another broker serves the partition. The receiver may be nil.
 func (w *withdrawal) refusesPartition(p *catalog.Partition, self int32) bool {
 	return w != nil && (!w.keepSole || len(p.ISR) != 1 || p.ISR[0] != self)
+}
+
+// withdrawableGroups is a group coordinator that has no groups while the server is withdrawn.
+type withdrawableGroups struct {
+	Groups
+	server *Server
+}
+
+// Ask implements Groups.
+func (g withdrawableGroups) Ask(ctx context.Context, q group.Request, done func(group.Answer)) {
+	if g.server.withdrawn.Load() != nil {
+		done(group.Refuse(q, kerr.NotCoordinator))
+		return
+	}
+	g.Groups.Ask(ctx, q, done)
+}
+
+// List implements Groups.
+func (g withdrawableGroups) List(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error)) {
+	if g.server.withdrawn.Load() != nil {
+		done(nil, nil)
+		return
+	}
+	g.Groups.List(ctx, states, done)
+}
+
+// withdrawableTransactions is like withdrawableGroups, for the transaction coordinator.
+type withdrawableTransactions struct {
+	Transactions
+	server *Server
+}
+
+// Ask implements Transactions.
+func (t withdrawableTransactions) Ask(ctx context.Context, q txn.Request, done func(txn.Answer)) {
+	if t.server.withdrawn.Load() != nil {
+		done(txn.Refuse(kerr.NotCoordinator))
+		return
+	}
+	t.Transactions.Ask(ctx, q, done)
+}
+
+// List implements Transactions.
+func (t withdrawableTransactions) List(ctx context.Context, done func([]*txn.Described, *kerr.Error)) {
+	if t.server.withdrawn.Load() != nil {
+		done(nil, nil)
+		return
+	}
+	t.Transactions.List(ctx, done)
 }

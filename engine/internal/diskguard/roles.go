@@ -1,6 +1,7 @@
 package diskguard
 
 import (
+	"errors"
 	"strconv"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/metastore"
 	"cairn/engine/internal/services/connect/stored"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 const (
@@ -115,7 +118,7 @@ func (r *roles) askController(now time.Duration, h *handover) {
 	h.asking, r.leftEpoch = true, r.brokerEpoch()
 	broker.HandOver(r.Broker, int32(s.Leader), r.leftEpoch, func(led int, err error) {
 		r.post(func() {
-			if h.asking = false; err == nil {
+			if h.asking = false; err == nil || errors.Is(err, kerr.StaleBrokerEpoch) {
 				h.confirmed, h.complete = true, led == 0
 			}
 			if h.confirmed {

@@ -39,7 +39,7 @@ func (r *Reporter) serveMetrics(w http.ResponseWriter, request *http.Request) {
 func (r *Reporter) writeMetrics(ctx context.Context, w io.Writer) {
 	d := &r.deps
 	d.Observer.Metrics.Write(w)
-	if d.Broker != nil {
+	if d.Broker != nil && d.Disks.CheckReady() == nil { // otherwise its metadata may be stale
 		d.Broker.WriteMetrics(ctx, w)
 	}
 	if d.ZooKeeper != nil {

@@ -1,0 +1,38 @@
+package kafkaserver
+
+import (
+	"testing"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/group"
+	"cairn/engine/broker/txn"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestAWithdrawnServerServesOnlyItsSoleReplicas(t *testing.T) {
+	r := newRig(t)
+	r.topic("t", 1)
+	produce := func(want int16) {
+		t.Helper()
+		if p := r.dial().tryProduce(9, produceRequest("t", 0, -1, batchOf(func(*batch.Options) {}, "v"))); p.ErrorCode != want {
+			t.Fatalf("error code %d, want %d", p.ErrorCode, want)
+		}
+	}
+	Withdraw(r.Server, true)
+	produce(codeNone)
+	if !r.withdrawn.Load().refusesPartition(&catalog.Partition{ISR: []int32{1, 2}}, 1) {
+		t.Error("a partition with another in-sync replica is served")
+	}
+	var groupErr, txnErr *kerr.Error
+	r.Server.deps.Groups.Ask(t.Context(), &group.Delete{}, func(a group.Answer) { groupErr = a.Failure() })
+	r.Server.deps.Transactions.Ask(t.Context(), &txn.Describe{}, func(a txn.Answer) { txnErr = a.Err })
+	if groupCode(groupErr) != kerr.NotCoordinator.Code || groupCode(txnErr) != kerr.NotCoordinator.Code {
+		t.Errorf("the coordinators respond with %v and %v", groupErr, txnErr)
+	}
+	Withdraw(r.Server, false)
+	produce(kerr.NotLeaderForPartition.Code)
+	Resume(r.Server)
+	produce(codeNone)
+}
