@@ -214,6 +214,16 @@ func TestNodeIsAnotherNameOfBox(t *testing.T) {
 	}
 }
 
+func TestDiskTimeout(t *testing.T) {
+	for text, valid := range map[string]bool{"": true, "1s": true, "1h": true, "0": false, "20": false, "999ms": false, "61m": false} {
+		c := Defaults()
+		c.DiskTimeout = text
+		if err := c.Finish(); (err == nil) != valid {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestSlowRequests(t *testing.T) {
 	for text, want := range map[string]time.Duration{"": 0, "0": 0, "500ms": 500 * time.Millisecond, "2s": 2 * time.Second} {
 		c := Defaults()

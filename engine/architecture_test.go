@@ -107,7 +107,7 @@ var bans = []ban{
 // build on those two, so neither may import them. The other packages under engine/internal are
 // libraries that both may use.
 var services = []string{
-	"accounts", "admin", "backup", "bind", "cluster", "endpoints", "health", "hostmon", "httpjson", "local", "metastore", "restart", "security",
+	"accounts", "admin", "backup", "bind", "cluster", "diskguard", "endpoints", "health", "hostmon", "httpjson", "local", "metastore", "restart", "security",
 	"services", "transport", "zkconfig", "zkservice",
 }
 

@@ -52,6 +52,7 @@
 //	  backup/ownstate       the part for cairn's own znodes: users, ACLs, connectors, the CA
 //	internal/health         /healthz, /readyz, /doctor, /metrics and the summary of each node
 //	internal/hostmon        samples the machine, and reduces the load under resource pressure
+//	internal/diskguard      detects a stalled disk, and moves the node's roles to other nodes
 //	internal/endpoints      /listeners and the mDNS announcements
 //	internal/admin          /cluster, /rebalance, /scrub and ZooKeeper's /commands
 //	internal/restart        the lock of a rolling restart
@@ -166,6 +167,7 @@
 //	internal/damage         reports of corrupt files; pure
 //	internal/bitflip        locates a single flipped bit from a CRC; pure
 //	internal/policy         the security policy, and the comparison of nodes' settings; pure
+//	internal/builddate      judges wall-clock times by the binary's date
 //	internal/plural         plurals in messages; pure
 //
 // The packages under platform abstract the operating system and know nothing of the engine. The
@@ -197,6 +199,7 @@
 //	followed partitions              fetcher.Fetcher           -
 //	flushes of one device            syncer.Syncer             -
 //	commits of one log directory     seglog's committer        -
+//	disk stalls, withdrawn roles     diskguard.Guard           Stalls
 //	connections between nodes        link.Link                 -
 //	promises made during bootstrap   lobby.Lobby               -
 //
