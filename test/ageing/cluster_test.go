@@ -37,7 +37,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 func startCluster(t *testing.T, count int) *cluster {
 	settings := fmt.Sprintf("[kafka]\n\"cairn.retry.window.ms\" = %d\n\"group.initial.rebalance.delay.ms\" = 0\n", retryWindow.Milliseconds())
-	cfg := harness.Config{Nodes: count, TOML: settings, Flags: []string{"--memory", "64MiB"}, MemoryBytes: cgroupBytes, Remote: true}
+	cfg := harness.Config{Nodes: count, TOML: settings, Flags: []string{"--memory", "64MiB"}, MemoryBytes: cgroupBytes, Remote: true, DefaultClock: true}
 	return &cluster{Cluster: harness.StartCluster(t, cfg), t: t, counters: map[string]float64{}}
 }
 

@@ -25,7 +25,7 @@ type node struct {
 // startNode starts a standalone node with the given cairn.toml.
 func startNode(t testing.TB, config string) *node {
 	t.Helper()
-	return &node{harness.StartCluster(t, harness.Config{TOML: config, Remote: true}).Nodes[0], t}
+	return &node{harness.StartCluster(t, harness.Config{TOML: config, Remote: true, DefaultClock: true}).Nodes[0], t}
 }
 
 // printed runs a command that must succeed, and returns both of its output streams.

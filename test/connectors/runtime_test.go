@@ -36,7 +36,7 @@ type site struct {
 // startSite starts a site. Nodes 2 and 3 run the given binary.
 func startSite(t testing.TB, binary string) *site {
 	t.Helper()
-	cfg := harness.Config{Nodes: 3, Binary: binary, Remote: true}
+	cfg := harness.Config{Nodes: 3, Binary: binary, Remote: true, DefaultClock: true}
 	s := &site{Cluster: harness.NewCluster(t, cfg), t: t, central: startNode(t, "")}
 	s.Nodes[0].Use(harness.Binary(t))
 	s.Start()

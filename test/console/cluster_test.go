@@ -34,7 +34,7 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T) *cluster {
-	cfg := harness.Config{TOML: settings, Flags: []string{"--memory", "256MiB"}}
+	cfg := harness.Config{TOML: settings, Flags: []string{"--memory", "256MiB"}, DefaultClock: true}
 	c := &cluster{harness.NewCluster(t, cfg), t}
 	for range members {
 		c.Add(cfg)

@@ -35,8 +35,9 @@ type Config struct {
 	Secure    bool     // creates Admin, and requires authentication, TLS and ACLs
 	DiskBytes int64    // gives each node a Disk of this size; needs MainIsolated
 
-	Remote    bool   // see Node.Remote
-	CLIBinary string // runs the commands; the default is each node's own binary
+	Remote       bool   // see Node.Remote
+	CLIBinary    string // runs the commands; the default is each node's own binary
+	DefaultClock bool   // omits --clock trusted, so retention by time depends on the machine
 
 	Cgroup      bool  // gives each node a cgroup, to limit and measure CPU and memory; needs root
 	MemoryBytes int64 // each node's memory limit; implies Cgroup
@@ -99,7 +100,10 @@ func (c *Cluster) add(cfg Config, members []string) *Node {
 	if cfg.DiskBytes > 0 {
 		n.Disk = NewDisk(t, n.Dir, cfg.DiskBytes)
 	}
-	flags := []string{"--config", n.config, "--clock", "trusted"}
+	flags := []string{"--config", n.config}
+	if !cfg.DefaultClock {
+		flags = append(flags, "--clock", "trusted")
+	}
 	if len(members) > 1 { // the first release has only --box
 		flags = append(flags, "--box", strconv.Itoa(id), "--join", strings.Join(members, ","))
 	}

@@ -33,7 +33,7 @@ type node struct {
 // newNode returns a node that has not started.
 func newNode(t *testing.T, flags ...string) *node {
 	t.Helper()
-	return &node{harness.NewCluster(t, harness.Config{Flags: flags}).Nodes[0], t}
+	return &node{harness.NewCluster(t, harness.Config{Flags: flags, DefaultClock: true}).Nodes[0], t}
 }
 
 func (n *node) start() *node {

@@ -29,7 +29,7 @@ func startNode(t testing.TB, flags ...string) *node {
 
 func startNodes(t testing.TB, cfg harness.Config) (nodes []*node) {
 	t.Helper()
-	cfg.Remote, cfg.CLIBinary = true, harness.Binary(t)
+	cfg.Remote, cfg.DefaultClock, cfg.CLIBinary = true, true, harness.Binary(t)
 	for _, n := range harness.StartCluster(t, cfg).Nodes {
 		nodes = append(nodes, &node{n, t})
 	}
