@@ -220,9 +220,9 @@ func (s *server) restore(partition int32, key, value []byte) error {
 
 func (s *server) sendChanges() {
 	for _, partition := range slices.Sorted(maps.Keys(s.pipelines)) {
-		for _, e := range s.pipelines[partition].Changes() {
+		s.pipelines[partition].EmitChanges(func(e steps.Entry) {
 			s.send(kindEntry, s.fields().int(int64(partition)).bytes(e.Key).bytes(e.Value))
-		}
+		})
 	}
 }
 

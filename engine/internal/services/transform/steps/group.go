@@ -15,7 +15,7 @@ type Group struct {
 func NewGroup(d *Definition) *Group { return &Group{Survey: NewSurvey(d)} }
 
 // Checksum returns the sum of the checksums of all stored entries. It is valid after Restore, and
-// after Changes of every pipeline. So it reveals a restored entry that is missing or outdated.
+// after EmitChanges of every pipeline. So it reveals a restored entry that is missing or outdated.
 func (g *Group) Checksum() (sum uint32) {
 	for _, p := range g.pipelines {
 		for _, state := range p.states {
@@ -29,7 +29,7 @@ func (g *Group) Checksum() (sum uint32) {
 }
 
 // Obsolete returns the number of records in the restored windows of steps that no longer exist.
-// Changes deletes those windows.
+// EmitChanges deletes those windows.
 func (g *Group) Obsolete() (records int64) {
 	for _, p := range g.pipelines {
 		for _, o := range p.obsolete {

@@ -110,7 +110,7 @@ type stage interface {
 type stateful interface {
 	restore(id string, stored Entry, isExtension bool) error
 	checksum() uint32
-	changes(prefix string, list []Entry) []Entry
+	changes(prefix string, emit func(Entry))
 }
 
 // run is one call to the pipeline.
@@ -264,7 +264,7 @@ func reuse[T any](buffer []T) []T {
 	return buffer[:0]
 }
 
-// Restore sets or deletes an entry that Changes returned. Call it before any record is processed.
+// Restore sets or deletes an entry that EmitChanges returned. Call it before any record is processed.
 func (p *Pipeline) Restore(key, value []byte) error {
 	rest, isExtension := bytes.CutPrefix(key, []byte(extensionPrefix))
 	if state := p.states[string(rest[:min(len(rest), prefixBytes)])]; state != nil {
@@ -276,15 +276,14 @@ func (p *Pipeline) Restore(key, value []byte) error {
 	return nil
 }
 
-// Changes returns the entries that have changed since the last call, sorted by key.
-func (p *Pipeline) Changes() (list []Entry) {
-	for key := range p.obsolete {
-		list = append(list, Entry{Key: []byte(key)})
+// EmitChanges passes on the entries that have changed since the last call, in a fixed order. A list of
+// them would take half as much memory as the state itself.
+func (p *Pipeline) EmitChanges(emit func(Entry)) {
+	for _, key := range slices.Sorted(maps.Keys(p.obsolete)) {
+		emit(Entry{Key: []byte(key)})
 	}
 	clear(p.obsolete)
-	for prefix, state := range p.states {
-		list = state.changes(prefix, list)
+	for _, prefix := range slices.Sorted(maps.Keys(p.states)) {
+		p.states[prefix].changes(prefix, emit)
 	}
-	slices.SortFunc(list, func(a, b Entry) int { return bytes.Compare(a.Key, b.Key) })
-	return list
 }

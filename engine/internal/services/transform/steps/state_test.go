@@ -13,6 +13,12 @@ import (
 	"cairn/engine/limits"
 )
 
+// Changes collects the entries of EmitChanges.
+func (p *Pipeline) Changes() (list []Entry) {
+	p.EmitChanges(func(e Entry) { list = append(list, e) })
+	return list
+}
+
 // stored stands for the compacted topic of a transform's state.
 type stored map[string][]byte
 

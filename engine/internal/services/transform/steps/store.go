@@ -49,7 +49,7 @@ type entry[S any] struct {
 	older, newer *entry[S]
 	sums         [2]uint32 // the checksums of the stored entry and of its extension
 	dirty        bool
-	stored       bool // Changes has returned it, so its eviction must be returned too
+	stored       bool // EmitChanges has returned it, so its eviction must be returned too
 }
 
 // store keeps the state of the most recently used keys.
@@ -201,10 +201,13 @@ func (s *store[S, P]) restore(id string, stored Entry, isExtension bool) error {
 	return nil
 }
 
-func (s *store[S, P]) changes(prefix string, list []Entry) []Entry {
+func (s *store[S, P]) changes(prefix string, emit func(Entry)) {
 	c := &codec{width: s.width}
 	_, hasExtension := any(P(nil)).(extended)
-	for id, e := range s.changed {
+	ids := slices.AppendSeq(make([]string, 0, len(s.changed)), maps.Keys(s.changed))
+	slices.Sort(ids)
+	for _, id := range ids {
+		e := s.changed[id]
 		change := Entry{Key: []byte(prefix + id)}
 		if e != nil {
 			c.bytes = append(c.bytes[:0], stateVersion)
@@ -213,7 +216,7 @@ func (s *store[S, P]) changes(prefix string, list []Entry) []Entry {
 			change.Value, e.dirty, e.stored = slices.Clone(c.bytes), false, true
 			s.setSum(&e.sums[0], change)
 		}
-		if list = append(list, change); !hasExtension {
+		if emit(change); !hasExtension {
 			continue
 		}
 		if change.Key = []byte(extensionPrefix + prefix + id); e != nil {
@@ -222,10 +225,9 @@ func (s *store[S, P]) changes(prefix string, list []Entry) []Entry {
 			change.Value = slices.Clone(c.bytes)
 			s.setSum(&e.sums[1], change)
 		}
-		list = append(list, change)
+		emit(change)
 	}
 	clear(s.changed)
-	return list
 }
 
 func (s *store[S, P]) checksum() uint32 { return s.sum }
