@@ -127,7 +127,7 @@ func (g *Governor) govern() time.Duration {
 	if stops, delays := g.effectOf(s); (stops || delays) && g.cfg.Heap.collect(stops) { // garbage must not stop or delay a task
 		s = g.measure()
 	}
-	spare := g.cfg.Heap.confine(s.room() - s.reserve())
+	spare := g.cfg.Heap.confine(s.room() - 2*s.reserve()) // garbage leaves room for children and new tasks
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -151,9 +151,16 @@ func (g *Governor) govern() time.Duration {
 	return g.interval(now, stop != nil)
 }
 
+// measure takes a sample. It repeats the last one if /proc cannot be read, as without free descriptors.
 func (g *Governor) measure() (s sample) {
 	if s.free, s.limit = g.cfg.Machine.Headroom(); s.limit == 0 {
-		s.free = unlimited
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if s = g.latest; s.limit == 0 {
+			return sample{free: unlimited}
+		}
+		s.free = max(s.free, s.reserve()) // an old sample stops no task
+		return s
 	}
 	s.own = g.cfg.Machine.AnonymousBytes(os.Getpid())
 	return s
@@ -185,7 +192,7 @@ func (g *Governor) interval(now time.Duration, stopping bool) time.Duration {
 func (g *Governor) mark(now time.Duration) {
 	if now-g.countedAt >= intervalMax {
 		g.countedAt = now
-		if k := g.cfg.Machine.OOMKills(); k.Group != g.counters.Group || g.busy(now) > 0 {
+		if k := g.cfg.Machine.OOMKills(); k.Group > g.counters.Group || k.Machine > g.counters.Machine && g.busy(now) > 0 {
 			g.counters = k
 		}
 	}

@@ -146,7 +146,7 @@ func (l *Lease) Waiting() (why string, need int64) {
 		return fmt.Sprintf("%safter an out-of-memory kill, tasks start one at a time, at least %v apart", before, g.gap()), 0
 	case now < e.notBefore:
 		return fmt.Sprintf("%sit starts again in %v", before, (e.notBefore - now + time.Second).Truncate(time.Second)), 0
-	case e.cause != none || now-e.since > reloadTime:
+	case e.cause != none || now-e.since > requestWait:
 		return before + "other tasks get the free memory first", need
 	}
 	return "", 0

@@ -13,12 +13,13 @@ const (
 	// busyTime is how long a task counts as busy after it has asked for its share.
 	busyTime = 5 * time.Second
 	// startTime is how long the memory of a task that has started stays reserved, until samples show it.
-	// A task that was stopped gets reloadTime to load its state.
-	startTime, reloadTime = time.Second, 10 * time.Second
+	// A child process that was stopped gets turnTime to load its state.
+	startTime = time.Second
 	// stopTime is how long a task has to release its memory before the next one is stopped.
 	stopTime = 500 * time.Millisecond
-	// turnTime is how long a task runs before it yields to one that has waited as long.
-	turnTime = 30 * time.Second
+	// turnTime is how long a task runs before it yields to one that has waited as long. Its turns
+	// double up to turnMax, in case it spends one on loading its state.
+	turnTime, turnMax = 30 * time.Second, 8 * time.Minute
 	// calmTime is how long a task or a node must run for its earlier shortages to be forgotten.
 	calmTime = 10 * time.Minute
 
@@ -39,14 +40,14 @@ func backoff(strikes int) time.Duration {
 // Kind tells what it costs to stop a task.
 type Kind int
 
-// The kinds.
+// The kinds, in the order in which they start.
 const (
 	// Request serves a client that waits, such as a preview. It fails instead of starting again.
 	Request Kind = iota
+	// Live may miss input while it does not run. It stops last, and takes no turns.
+	Live
 	// Deferrable reads input that waits for it.
 	Deferrable
-	// Live may miss input while it does not run. It starts first, stops last, and takes no turns.
-	Live
 )
 
 // Task describes what asks for memory.
@@ -61,7 +62,7 @@ type Task struct {
 type sample struct{ limit, free, own int64 }
 
 // reserve is kept free for the executable's pages, and for growth between two samples.
-func (s sample) reserve() int64 { return min(max(s.limit/10, 4<<20), 24<<20) }
+func (s sample) reserve() int64 { return min(max(s.limit/16, 5<<20), 16<<20) }
 
 func (s sample) room() int64 { return s.free - s.reserve() }
 
@@ -85,9 +86,11 @@ type entry struct {
 	// measured is the memory that it was seen to need. It applies until probeAt.
 	measured           int64
 	notBefore, probeAt time.Duration
-	strikes            int
+	strikes, turns     int
 	busyUntil          time.Duration
 	child              int64 // the last measurement of its child processes
+	// contested is how much more it could have had without the other tasks, when it was last stopped.
+	contested int64
 }
 
 func (e *entry) need(now time.Duration) int64 {
@@ -108,7 +111,7 @@ func (e *entry) size(now time.Duration) int64 {
 
 // reserved is the memory that a starting task has yet to take.
 func (e *entry) reserved(now time.Duration) int64 {
-	if age := now - e.since; e.running && (age < startTime || e.measured > 0 && age < reloadTime) {
+	if age := now - e.since; e.running && (age < startTime || e.measured > 0 && e.ChildBytes > 0 && age < turnTime) {
 		return max(e.need(e.since)-e.child, 0)
 	}
 	return 0
@@ -127,8 +130,10 @@ type queue struct {
 
 // noteKills makes tasks start one at a time.
 func (q *queue) noteKills(now time.Duration, kills int) {
-	q.kills = kills
-	q.nextStart, q.calmAt = now+q.gap(), now+calmTime+probeFactor*backoff(kills)
+	q.kills, q.calmAt = kills, now+calmTime+probeFactor*backoff(kills)
+	if now >= q.nextStart { // otherwise frequent kills would keep every task from starting
+		q.nextStart = now + q.gap()
+	}
 }
 
 func (q *queue) gap() time.Duration { return min(backoff(q.kills), gapMax) }
@@ -144,7 +149,10 @@ func (q *queue) step(now time.Duration, s sample) (start []*entry, stop *entry) 
 		why = rotated
 	}
 	if stop != nil {
-		stop.cause, q.nextStop = why, now+stopTime
+		stop.cause, stop.contested, q.nextStop = why, s.room(), now+stopTime
+		for _, e := range q.filter(func(e *entry) bool { return e != stop && e.running && e.Kind == Deferrable }) {
+			stop.contested += e.child
+		}
 	}
 	return start, stop
 }
@@ -186,8 +194,9 @@ func (q *queue) unreserved(now time.Duration, s sample) int64 {
 func (q *queue) admit(now time.Duration, s sample) (start []*entry, stop *entry) {
 	waiting := q.filter(func(e *entry) bool { return !e.running && now >= e.notBefore })
 	slices.SortStableFunc(waiting, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.since, b.since))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.since, b.since))
 	})
+	claimed := false // an older task gets the next turn
 	for _, e := range waiting {
 		switch missing := e.need(now) - q.unreserved(now, s); {
 		case q.paced(now, e):
@@ -196,8 +205,9 @@ func (q *queue) admit(now time.Duration, s sample) (start []*entry, stop *entry)
 			if q.kills > 0 && e.Kind != Request {
 				q.nextStart, q.last = now+q.gap(), e.Name
 			}
-		case now-e.since >= turnTime:
-			if stop, helps := q.rotate(now, missing); helps {
+		case now-e.since >= turnTime && !claimed:
+			var begun bool
+			if stop, claimed, begun = q.rotate(now, missing); begun {
 				return start, stop
 			}
 		}
@@ -213,16 +223,18 @@ func (q *queue) paced(now time.Duration, e *entry) bool {
 	return now < q.nextStart
 }
 
-// rotate reports whether stopping tasks would free the missing memory, and returns the next to stop
-// once their turns are over.
-func (q *queue) rotate(now time.Duration, missing int64) (stop *entry, helps bool) {
+// rotate reports whether stopping tasks would free the missing memory, and whether their turns are over.
+// It then returns the next one to stop, unless another is still stopping.
+func (q *queue) rotate(now time.Duration, missing int64) (stop *entry, helps, begun bool) {
 	var all, due int64
 	stopping := now < q.nextStop
 	for _, e := range q.filter(func(e *entry) bool { return e.running && e.Kind == Deferrable }) {
 		size := e.size(now)
 		if all += size + e.reserved(now); e.cause != none {
-			stopping = stopping || now < q.nextStop+turnTime
-		} else if now-e.since >= turnTime {
+			if now < q.nextStop+turnTime { // otherwise it hangs
+				stopping, due = true, due+size
+			}
+		} else if now-e.since >= min(turnTime<<min(e.turns, 8), turnMax) {
 			if due += size; stop == nil || cmp.Or(cmp.Compare(size, stop.size(now)), cmp.Compare(stop.since, e.since)) > 0 {
 				stop = e
 			}
@@ -231,21 +243,25 @@ func (q *queue) rotate(now time.Duration, missing int64) (stop *entry, helps boo
 	if stopping || due < missing {
 		stop = nil
 	}
-	return stop, all >= missing
+	return stop, all >= missing, due >= missing
 }
 
 // requeue makes a task wait that has stopped for its cause, and has released that much of the heap.
 func (e *entry) requeue(now time.Duration, heap int64) {
 	if now-e.since >= calmTime {
-		e.strikes = 0
+		e.strikes, e.turns = 0, 0
 	}
 	e.running, e.since, e.busyUntil, e.measured = false, now, 0, e.child+max(heap, 0)
 	if e.cause == rotated {
-		e.probeAt = now + calmTime
+		e.turns, e.probeAt = e.turns+1, now+calmTime
 		return
 	}
 	e.strikes++
-	e.measured += e.measured / 4 // it was still growing
+	growth := e.measured / 4      // it was still growing
+	if e.contested >= taskBytes { // it may fit in a turn of its own
+		growth = min(growth, e.contested-idleBytes)
+	}
+	e.measured, e.contested = e.measured+growth, 0
 	e.notBefore, e.probeAt = now+backoff(e.strikes), now+turnTime+probeFactor*backoff(e.strikes)
 }
 

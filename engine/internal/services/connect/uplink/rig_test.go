@@ -16,6 +16,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/connecttest"
+	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
@@ -224,6 +225,7 @@ type scene struct {
 	clock         clock.Clock
 	// cluster, if not empty, replaces the ID of the edge.
 	cluster string
+	memory  *governor.Lease
 }
 
 // link is one run of a task.
@@ -247,6 +249,7 @@ func (s *scene) env(extra settings) *task.Env {
 	maps.Copy(all, extra)
 	env := tasktest.NewEnv(s.t, s.typ, all, s.edge.address)
 	env.Clock, env.ClusterID = s.clock, cmp.Or(s.cluster, env.ClusterID)
+	env.Memory = s.memory
 	return env
 }
 
