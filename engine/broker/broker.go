@@ -118,6 +118,8 @@ type Deps struct {
 	// Serving reports whether the ensemble has a quorum. Quorum describes the ensemble's members.
 	Serving func() bool
 	Quorum  func(done func(kafkaserver.Quorum, error))
+	// TimeoutFactor, if set, multiplies the timeout of replication while nodes are slow.
+	TimeoutFactor func() int
 	// GoodClock reports whether the wall clock is trustworthy enough for time-based retention.
 	// KeptClock reports whether the clock is kept synchronized, so that it can be used to validate
 	// producers' timestamps.

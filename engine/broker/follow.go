@@ -27,7 +27,7 @@ func (b *Broker) openFetcher() error {
 	if b.deps.Peers == nil {
 		return nil
 	}
-	r := remote.New(remote.Config{FrameBytesMax: b.cfg.Limits.Kafka.FrameBytesMax}, remote.Deps{Open: b.deps.Peers.Open})
+	r := remote.New(remote.Config{FrameBytesMax: b.cfg.Limits.Kafka.FrameBytesMax}, remote.Deps{Open: b.deps.Peers.Open, TimeoutFactor: b.deps.TimeoutFactor})
 	b.onClose("connections to other brokers", func() error { r.Close(); return nil })
 	b.fetcher = fetcher.New(
 		fetcher.Config{BrokerID: b.cfg.ID},

@@ -86,7 +86,7 @@ type Config struct {
 	// 2 and 20 ticks, as in ZooKeeper.
 	SessionTimeoutMin, SessionTimeoutMax time.Duration
 	// HeartbeatInterval is the length of a raft tick. The election timeout is ten ticks, and
-	// grows up to fourfold while nodes are slow (pace.go). The leader sends a heartbeat on every
+	// grows up to 16-fold while nodes are slow (pace.go). The leader sends a heartbeat on every
 	// tick, or on every second tick while it is idle. Default 50 ms. A standalone node does not tick.
 	HeartbeatInterval time.Duration
 	// FlushDelay is the longest time that a write waits for writes from other recently active
@@ -208,7 +208,8 @@ const (
 func (c Config) silenceMax() time.Duration { return 2 * electionTicks * c.HeartbeatInterval }
 
 // partitionedMax returns how long a partitioned node can keep serving clients: it takes up to
-// silenceMax to notice that it has no leader, and then serves for another LeaderlessMax.
+// silenceMax to notice that it has no leader, and then serves for another LeaderlessMax. For slow
+// nodes, see contact.go.
 func (c Config) partitionedMax() time.Duration { return c.silenceMax() + c.LeaderlessMax }
 
 func (c Config) withDefaults() Config {

@@ -34,13 +34,15 @@ type elections struct {
 	unavailableSince time.Duration   // when writes became impossible for lack of a leader, or 0
 	ended            map[uint64]bool // servers that disconnected and have sent nothing since
 	pace             pace
-	ranAt, resumedAt time.Duration // the raft loop's last step, and its last step after a pause
+	ranAt, wakeAt    time.Duration // the raft loop's last step, and the timer that it set
+	sinceTick        time.Duration // the sum of the heartbeat intervals since raft's last tick
 
 	lastRaft map[uint64]raftContact // by server id
 
 	campaignAt   time.Duration // when to campaign; 0 means never
 	campaignedAt time.Duration // time of this node's last campaign
 	voted        time.Duration // time of this node's last vote or term change
+	rejections   int           // of this node's vote requests since it last became a candidate
 	leaving      resignation
 }
 
@@ -145,6 +147,17 @@ func (v *elections) scheduleCampaign() {
 	}
 	if since != 0 && v.now.Mono-since >= time.Duration(ticks)*v.tickInterval() {
 		v.campaignAt = v.now.Mono + v.campaignDelay(v.lastLead)
+	}
+}
+
+// rejected is called when a voter has rejected this candidate. If only the lost leader's vote could
+// still elect it, the vote is probably split. Slow flushes make that likely, and an extended election
+// timeout makes it expensive, so the candidates retry in their usual order without waiting for it.
+func (v *elections) rejected() {
+	voters := len(v.raft.Conf.Voters)
+	lost := v.lastLead != 0 && v.lastLead != v.e.cfg.Box && v.members.Silence(v.lastLead) >= v.silence()
+	if v.rejections++; lost && v.campaignAt == 0 && voters-1-v.rejections < quorum.Majority(voters) {
+		v.campaignAt = v.now.Mono + v.tickInterval() + v.campaignDelay(v.lastLead)
 	}
 }
 

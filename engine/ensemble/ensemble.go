@@ -40,6 +40,7 @@ type Ensemble struct {
 	// readsWaiting counts the waiting read index requests, and is updated along with status.
 	// learners describes the other servers, and is nil unless this node is the leader.
 	readsWaiting atomic.Int64
+	doublings    atomic.Int32 // of the timeouts; see pace.go
 	learners     atomic.Pointer[[]Learner]
 	serving      atomic.Bool
 	readOnly     atomic.Bool // changes under mu

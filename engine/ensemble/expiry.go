@@ -33,7 +33,11 @@ func newKeeper(c Config) (*keeper.Keeper, error) {
 }
 
 // adaptLease extends nodeLease like the raft timeouts.
-func (s *sessions) adaptLease(v *elections) { s.keep.SetLease(nodeLease << v.doublings()) }
+func (s *sessions) adaptLease(v *elections) {
+	lease := nodeLease << v.doublings()
+	s.keep.SetLease(lease)
+	s.nextKeep = min(s.nextKeep, s.now.Mono+lease) // the timer may have been set for a longer lease
+}
 
 // excuseSilence restarts the timers of the nodes' sessions if a majority has been silent. The leader
 // itself may have been paused, and an expiry could be committed only once the silent nodes are back.

@@ -91,6 +91,7 @@ func (f *flushes) flush() {
 func (o *owner) flushed(err error) {
 	o.flushes.flushing = false
 	o.e.metrics.flushes.Add((o.now.Mono - o.flushes.flushedAt).Milliseconds())
+	o.elections.flushed(o.now.Mono - o.flushes.flushedAt)
 	if o.awaitSpace(err) {
 		return
 	}

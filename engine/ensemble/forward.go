@@ -96,7 +96,7 @@ func (u *uplink) follow(w *writes) {
 func (u *uplink) expire(w *writes) {
 	for len(u.waiting) > 0 {
 		p := w.pending[u.waiting[0]]
-		if p != nil && w.now.Mono-p.sent < forwardWaitMax {
+		if p != nil && w.now.Mono-p.sent < w.e.extend(forwardWaitMax) {
 			return
 		}
 		if p != nil {

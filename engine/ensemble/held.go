@@ -110,7 +110,7 @@ func (w *writes) resolveHeld() {
 		h.over = false
 	case h.over:
 		w.release()
-	case w.now.Mono-h.since >= forwardWaitMax:
+	case w.now.Mono-h.since >= w.e.extend(forwardWaitMax):
 		w.giveUp()
 	case w.raft.Follows() && w.now.Mono >= h.next && w.term == h.term:
 		w.askBarrier()

@@ -24,7 +24,7 @@ const idleTicks = 2 * electionTicks
 //     counter. Its timer takes over if that heartbeat is a tick late, or if a report of active
 //     sessions would be late by a considerable part of the shortest session timeout.
 func (o *owner) deferTicks() time.Duration {
-	tick := o.elections.tickInterval()
+	tick := o.elections.beatInterval()
 	switch {
 	case o.raft.Follows():
 		return min(o.elections.leaderHeard+3*tick, o.sessions.nextTouch+o.e.cfg.SessionTimeoutMin/8)

@@ -240,7 +240,7 @@ func (o *owner) answer(q *membership.Question) []byte {
 		}
 		return b
 	}
-	b, a := o.members.Answer(q, membership.Tree{Rules: o.e.tree.Rules(), Serving: o.e.serving.Load(), Wrong: o.diverged()})
+	b, a := o.members.Answer(q, membership.Tree{Rules: o.e.tree.Rules(), Serving: o.e.serving.Load(), Wrong: o.diverged(), Isolated: o.isolated()})
 	o.do(a)
 	return b
 }

@@ -113,6 +113,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			return 0
 		}
 	}
+	o.elections.publishPace()
 	o.tick()
 	for again := true; again && !o.ends(); again = o.again {
 		o.again = false
@@ -125,7 +126,8 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.incoming = nil
 	o.publish()
 	o.lateUntil = o.deferTicks()
-	return o.wake()
+	o.elections.wakeAt = o.wake()
+	return o.elections.wakeAt
 }
 
 // ends reports whether this node's ensemble has stopped. If failLater has recorded a fatal error,
@@ -141,7 +143,7 @@ func (o *owner) ends() bool {
 // sends no heartbeats.
 func (o *owner) tick() {
 	if o.nextTick == 0 {
-		o.nextTick = o.now.Mono + o.elections.tickInterval()
+		o.nextTick = o.now.Mono + o.elections.beatInterval()
 	}
 	if o.raft.Alone() && o.raft.Leads() {
 		o.nextTick = 0
@@ -177,10 +179,10 @@ func (o *owner) runTicks(until time.Duration) {
 		// After a long pause of the process, give raft at most one election timeout's worth of the
 		// missed ticks.
 		if n < electionTicks && !o.members.Mute() {
-			o.node.Tick()
+			o.elections.beat()
 			o.reads.tick()
 		}
-		o.nextTick += o.elections.tickInterval()
+		o.nextTick += o.elections.beatInterval()
 	}
 }
 

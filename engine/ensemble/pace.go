@@ -1,13 +1,10 @@
 package ensemble
 
 import (
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"cairn/engine/ensemble/quorum"
 )
 
 const (
@@ -17,10 +14,15 @@ const (
 	// slowMax is the longest gap between a node's messages, in ticks, that still counts as
 	// slowness. A longer gap means that the node was stopped or partitioned.
 	slowMax = 2 * silenceTicks
-	// doublingsMax is how often the timeouts can double. Heartbeats must stay well below slowTicks
-	// unextended ticks apart, and within the fixed election timeout of the first release.
-	doublingsMax = 2
-	slowFor      = time.Minute // how long a doubling lasts after it was last needed
+	// doublingsMax is how often the timeouts can double.
+	doublingsMax = 4
+	// beatDoublingsMax is how often the interval between heartbeats can double. It must stay well
+	// below slowTicks unextended ticks, and within the fixed election timeout of the first release.
+	beatDoublingsMax = 2
+	slowFor          = time.Minute // how long a doubling lasts after it was last needed
+	// starvedPauses is the number of pauses in quick succession from which a process counts as
+	// starved of CPU time, rather than as stopped and resumed.
+	starvedPauses = 3
 	// failedTermsMax is the number of consecutive terms without a lasting leader from which each
 	// new term doubles the timeouts.
 	failedTermsMax = 4
@@ -32,7 +34,10 @@ type pace struct {
 	heartbeat time.Duration               // the length of a tick while no node is slow
 	until     [doublingsMax]time.Duration // when each doubling ends; never later than the one before
 	terms     int                         // the terms that have begun since a leader last lasted
-	unpaused  time.Duration               // the end of the last doubling, before this node's latest pause
+
+	resumedAt time.Duration               // the end of this process's latest pause
+	unpaused  [doublingsMax]time.Duration // the until field at that time
+	pauses    int                         // consecutive pauses between which the process has hardly run
 }
 
 // doublings returns how often the timeouts are doubled at the given time.
@@ -51,7 +56,12 @@ func (p *pace) waited(now, gap time.Duration) {
 	if gap/(p.heartbeat<<current) > slowMax {
 		return
 	}
-	for n := 0; n <= min(current, doublingsMax-1) && gap >= slowTicks*p.heartbeat<<n; n++ {
+	p.cover(now, gap, min(current+1, doublingsMax))
+}
+
+// cover starts or renews the doublings that a gap needs, up to the given number.
+func (p *pace) cover(now, gap time.Duration, doublings int) {
+	for n := 0; n < doublings && gap >= slowTicks*p.heartbeat<<n; n++ {
 		p.until[n] = now + slowFor
 	}
 }
@@ -60,7 +70,7 @@ func (p *pace) waited(now, gap time.Duration) {
 // series of short terms means that a majority is reachable, but too slow for the timeouts.
 //
 // A term that had a leader causes only the first doubling, because that leader may simply have
-// stopped. After the second doubling, clients are disconnected before a stopped leader is replaced.
+// stopped.
 func (p *pace) beganTerm(now time.Duration, hadLeader bool) {
 	gap := slowTicks * p.heartbeat
 	if !hadLeader {
@@ -71,26 +81,39 @@ func (p *pace) beganTerm(now time.Duration, hadLeader bool) {
 	}
 }
 
+// resumed is called after a pause of this process. A starved process extends its timeouts at once,
+// because it may be unable to complete the handshake or election that would show any other evidence.
+func (p *pace) resumed(now, pause time.Duration) {
+	if ran := now - pause - p.resumedAt; ran > pause/2 {
+		p.pauses = 0
+	}
+	if p.pauses++; p.pauses >= starvedPauses {
+		p.cover(now, pause, doublingsMax)
+	}
+	p.resumedAt, p.unpaused = now, p.until
+}
+
 // discountPause is called when this node loses leadership. If it has just resumed from a pause,
-// the other nodes have replaced it as stopped, and the pause does not justify the last doubling.
+// the other nodes have replaced it as stopped, and their silence justifies only the first doubling.
 func (v *elections) discountPause() {
-	if v.justResumed() {
-		last := &v.pace.until[doublingsMax-1]
-		*last = min(*last, max(v.pace.unpaused, v.now.Mono))
+	for n := 1; n < doublingsMax && v.justResumed(); n++ {
+		v.pace.until[n] = min(v.pace.until[n], max(v.pace.unpaused[n], v.now.Mono))
 	}
 }
 
-// notePause is called at the start of each step, and detects whether this process was paused.
+// notePause is called at the start of each step, and detects whether this process was paused: the
+// step is late, and the previous one is slowTicks ago.
 func (v *elections) notePause() {
-	if v.now.Mono-v.ranAt >= slowTicks*v.e.cfg.HeartbeatInterval {
-		v.resumedAt, v.pace.unpaused = v.now.Mono, v.pace.until[doublingsMax-1]
+	tick, gap := v.e.cfg.HeartbeatInterval, v.now.Mono-v.ranAt
+	if gap >= slowTicks*tick && v.wakeAt != 0 && v.now.Mono-v.wakeAt >= slowTicks*tick/2 {
+		v.pace.resumed(v.now.Mono, v.now.Mono-max(v.wakeAt, v.ranAt))
 	}
 	v.ranAt = v.now.Mono
 }
 
 // justResumed reports whether this process was paused less than an election timeout ago.
 func (v *elections) justResumed() bool {
-	return v.now.Mono-v.resumedAt < electionTicks*v.e.cfg.HeartbeatInterval
+	return v.now.Mono-v.pace.resumedAt < electionTicks*v.e.cfg.HeartbeatInterval
 }
 
 // doublings returns how often the timeouts are currently doubled.
@@ -98,6 +121,22 @@ func (v *elections) doublings() int { return v.pace.doublings(v.now.Mono) }
 
 // tickInterval returns the current length of a raft tick.
 func (v *elections) tickInterval() time.Duration { return v.e.cfg.HeartbeatInterval << v.doublings() }
+
+// beatInterval returns the current interval between heartbeats, which divides tickInterval.
+func (v *elections) beatInterval() time.Duration {
+	return v.e.cfg.HeartbeatInterval << min(v.doublings(), beatDoublingsMax)
+}
+
+// beat is called once per beatInterval. It ticks raft, or only sends heartbeats if no tick is due.
+func (v *elections) beat() {
+	if v.sinceTick += v.beatInterval(); v.sinceTick >= v.tickInterval() {
+		v.sinceTick = 0
+		v.node.Tick()
+	} else if v.raft.Leads() {
+		// Raft accepts a local message only from one of its local threads.
+		_ = v.node.Step(&pb.Message{Type: pb.MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
+	}
+}
 
 // measureSilence is called when a message arrives from a server. A follower measures how long it
 // waited for the leader, and the leader measures how long it waited for a majority.
@@ -116,59 +155,41 @@ func (v *elections) measureSilence(nodeID uint64) {
 	}
 }
 
-// quorumSilence returns the time since this node was last in contact with a majority of the voters.
-func (v *elections) quorumSilence() time.Duration {
-	voters := v.raft.Conf.Voters
-	silent := make([]time.Duration, len(voters))
-	for i, voter := range voters {
-		if voter != v.raft.ID {
-			silent[i] = v.members.Silence(quorum.ServerOf(voter))
-		}
-	}
-	slices.Sort(silent)
-	return silent[quorum.Majority(len(voters))-1]
-}
-
 // answered measures how long a vote response took, counted from when this candidate voted for
-// itself.
+// itself. It also counts rejections.
 func (v *elections) answered(m *pb.Message) {
 	if m.GetType() == pb.MsgVoteResp && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
 		v.pace.waited(v.now.Mono, v.now.Mono-v.voted)
+		if m.GetReject() && v.role == raft.StateCandidate {
+			v.rejected()
+		}
 	}
 }
 
-// contactDeadline returns the time by which this node must hear from the leader or, as the leader,
-// from a majority. After that time a node must not serve clients, and a leader must step down: session
-// expiry (keeper.Config.BoxAnswers) and log repair (ledTicks) rely on it. The result is 0 if raft's
-// own timeouts are short enough, which holds for up to one doubling.
-func (v *elections) contactDeadline() time.Duration {
-	limit, doubled := v.e.cfg.partitionedMax(), v.pace.until[1]
-	if doubled == 0 || v.now.Mono >= doubled+limit {
-		return 0
+// flushed is called with the duration of each log flush. A slow flush delays no heartbeat, so it
+// counts only while clients wait for an election. A vote can wait for two flushes.
+func (v *elections) flushed(took time.Duration) {
+	if v.raft.Leaderless != 0 && v.e.serving.Load() && took >= slowTicks*v.e.cfg.HeartbeatInterval {
+		v.pace.cover(v.now.Mono, 2*took, doublingsMax)
 	}
-	silence := v.silence()
-	if v.raft.Leads() {
-		silence = v.quorumSilence()
-	}
-	return max(v.now.Mono-silence+limit, 1)
 }
 
-// enforceContact disconnects the clients after contactDeadline, and makes a leader step down. A leader
-// whose own process has just been paused first gets time to read the messages that are waiting.
-func (o *owner) enforceContact() {
-	v := o.elections
-	if deadline := v.contactDeadline(); deadline == 0 || o.now.Mono < deadline {
-		return
+// publishPace updates the result of Ensemble.TimeoutFactor.
+func (v *elections) publishPace() {
+	n := int32(v.doublings())
+	if v.raft.Alone() && v.raft.Leads() {
+		n = 0 // no timer would end the doublings
 	}
-	if o.e.serving.Load() {
-		o.e.deps.Observer.Log.Error("no leader; disconnecting clients", "reason", "the other nodes respond too slowly, or are unreachable")
-		o.stopServing(ErrNoQuorum)
+	if before := v.e.doublings.Swap(n); before != n && max(before, n) > 1 {
+		v.e.deps.Observer.Log.Info("adapted the failure detection timeouts to the nodes' response times", "factor", 1<<n)
 	}
-	if !o.raft.Leads() || v.justResumed() {
-		return
-	}
-	// Raft has no call for stepping down, but checks the quorum once per election timeout.
-	for n := 0; n < 2*electionTicks && o.node.BasicStatus().RaftState == raft.StateLeader; n++ {
-		o.node.Tick()
-	}
+}
+
+// TimeoutFactor returns the factor by which this node has extended the election timeout and the
+// nodes' leases, because nodes respond slowly. It is normally 1, and at most 16. It never blocks.
+func (e *Ensemble) TimeoutFactor() int { return 1 << e.doublings.Load() }
+
+// extend adapts a timeout that already allows for one doubling.
+func (e *Ensemble) extend(timeout time.Duration) time.Duration {
+	return timeout << max(e.doublings.Load()-1, 0)
 }

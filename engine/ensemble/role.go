@@ -10,7 +10,7 @@ import (
 // loses leadership may still be committed by the next leader, so they stay pending (see type held).
 func (o *owner) changeRole(s *raft.SoftState) {
 	led, before := o.raft.Leads(), o.raft.Lead
-	o.elections.role, o.raft.Lead = s.RaftState, s.Lead
+	o.elections.role, o.elections.rejections, o.raft.Lead = s.RaftState, 0, s.Lead
 	leads := o.raft.Leads()
 	o.e.deps.Observer.Log.Info("raft role or leader changed", "role", s.RaftState.String(), "leader", quorum.ServerOf(s.Lead))
 	if led && !leads {
@@ -59,15 +59,13 @@ func (o *owner) changeRole(s *raft.SoftState) {
 // other nodes may have continued without this node. A normal election is shorter, so clients stay
 // connected through it.
 //
-// While raft timeouts are extended (pace.go), this node notices the loss of the leader late. It then
-// waits correspondingly less, so that the total time stays the same. The total matters because the
-// leader's session expiry assumes a fixed limit on how long a partitioned node keeps serving
-// (keeper.Config.BoxAnswers).
+// The wait grows with the raft timeouts (pace.go), but ends contactMax after the leader's last
+// message.
 func (o *owner) awaitLeader() {
 	if o.raft.Leaderless == 0 {
 		return
 	}
-	if max(o.now.Mono-o.raft.Leaderless, o.elections.silence()-o.e.cfg.silenceMax()) >= o.e.cfg.LeaderlessMax {
+	if v := o.elections; o.now.Mono-o.raft.Leaderless >= o.e.cfg.LeaderlessMax<<v.doublings() || v.silence() >= v.contactMax() {
 		if o.e.serving.Load() {
 			o.e.deps.Observer.Log.Error("no leader; disconnecting clients", "reason", o.trouble())
 		}

@@ -36,8 +36,8 @@ const (
 	salvagePause, salvagePauseMax = 250 * time.Millisecond, 8 * time.Second
 	// ledTicks is the number of heartbeats for which another server must stay the leader before
 	// this node gives up its corrupt log and rejoins. This is long enough to prove that the leader
-	// has a quorum. A leader without a quorum steps down within two doubled election timeouts
-	// (see enforceContact).
+	// has a quorum. A leader without a quorum stops claiming to lead within two doubled election
+	// timeouts (see isolated).
 	ledTicks = 6 * electionTicks
 )
 

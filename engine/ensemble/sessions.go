@@ -82,6 +82,7 @@ func (e *Ensemble) dismiss(a *attachment, session int64) {
 //
 //   - Another node owned the session.
 //   - This node is not the leader. Only the leader knows whether the session has expired.
+//   - This node is the leader, but may have been replaced (see isolated).
 //   - The client requests a different timeout. As in ZooKeeper, the new timeout applies from now
 //     on, also under later leaders.
 //   - A write from the old connection is in flight. That write must be applied before the move or
@@ -116,7 +117,7 @@ func (s *sessions) reattach(m *message) {
 		m.grant(Grant{}, fmt.Errorf("session 0x%x is about to expire: %w", m.session, ErrSessionExpired))
 		return
 	}
-	if busy := s.fence(m.session); session.Box == s.e.cfg.Box && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy {
+	if busy := s.fence(m.session); session.Box == s.e.cfg.Box && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy && !s.isolated() {
 		s.e.mu.Lock()
 		defer s.e.mu.Unlock()
 		s.keepSession(session)
@@ -131,7 +132,7 @@ func (s *sessions) reattach(m *message) {
 		ask.began = s.now.Mono
 	}
 	s.writes.internal(move, func(out Applied, err error) {
-		if errors.Is(err, ErrUncertain) && !s.over && s.now.Mono-ask.began < forwardWaitMax {
+		if errors.Is(err, ErrUncertain) && !s.over && s.now.Mono-ask.began < s.e.extend(forwardWaitMax) {
 			s.moveAgain(&ask)
 			return
 		}
@@ -196,15 +197,20 @@ func (s *sessions) killAll(reason error) {
 }
 
 func (e *Ensemble) killAllLocked(reason error) {
-	ids := make([]int64, 0, len(e.attached))
-	for id := range e.attached {
-		ids = append(ids, id)
+	e.killLocked(reason, func(*attachment) bool { return true })
+}
+
+// killLocked closes the connections of the selected sessions. The caller holds the write lock.
+func (e *Ensemble) killLocked(reason error, selected func(*attachment) bool) {
+	var ids []int64
+	for id, a := range e.attached {
+		if a.out != nil && selected(a) {
+			ids = append(ids, id)
+		}
 	}
 	slices.Sort(ids)
 	for _, id := range ids {
-		if a := e.attached[id]; a.out != nil {
-			a.out.Kill(reason)
-		}
+		e.attached[id].out.Kill(reason)
 	}
 }
 

@@ -1,6 +1,9 @@
 package ensemble
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -8,6 +11,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"cairn/engine/ensemble/membership"
 	"cairn/engine/limits"
 )
 
@@ -85,28 +89,109 @@ func TestFollowersServeWhileEachLeaderFreezes(t *testing.T) {
 	}
 }
 
-// Session expiry and log repair rely on this limit, however long the election timeout is.
+// Session expiry and log repair rely on these limits, however long the election timeout is.
 func TestVerySlowNodesDisconnectTheirClientsInTime(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
-		leader, follower, _ := net.followers(t)
+		leader, follower, other := net.followers(t)
 		net.slowDown(leader)
-		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
-		if !leader.Serving() || !follower.Serving() || leader.Status().Role != "leader" {
+		atLeader, atFollower := &outbox{}, &outbox{}
+		grant := net.openSession(t, leader, atLeader)
+		net.openSession(t, follower, atFollower)
+		net.s.RunFor(time.Duration(seed) * 11 * time.Millisecond)
+		if !follower.Serving() || !net.claimsQuorum(t, leader, other) {
 			t.Fatalf("seed %d: before the partition: %+v, %+v", seed, leader.Status(), follower.Status())
 		}
 		net.cut[leader.cfg.Box], net.cut[follower.cfg.Box] = true, true
-		net.s.RunFor(leader.cfg.silenceMax() + leader.cfg.LeaderlessMax + time.Millisecond)
-		if leader.Serving() || follower.Serving() {
-			t.Errorf("seed %d: the leader serves (%v), or the follower (%v)", seed, leader.Serving(), follower.Serving())
+		limit, grace := leader.cfg.partitionedMax(), time.Duration(grant.TimeoutMs)*time.Millisecond/3
+		if net.s.RunFor(limit); net.claimsQuorum(t, leader, other) {
+			t.Errorf("seed %d: the leader still claims a quorum", seed)
 		}
-		if leader.Status().Role == "leader" {
-			t.Errorf("seed %d: the leader has not stepped down", seed)
+		if net.s.RunFor(grace); !errors.Is(atLeader.death(), ErrNoQuorum) || !errors.Is(atFollower.death(), ErrNoQuorum) {
+			t.Errorf("seed %d: the connections have ended with %v and %v", seed, atLeader.death(), atFollower.death())
+		}
+		resumed := false
+		leader.Reattach(grant.Session, grant.Password[:], grant.TimeoutMs, &outbox{}, func(_ Grant, err error) { resumed = err == nil })
+		net.s.RunFor(limit<<(doublingsMax-1) - limit - grace + time.Millisecond)
+		if resumed || leader.Serving() || follower.Serving() || leader.Status().Role == "leader" {
+			t.Errorf("seed %d: session resumed: %v; %+v, %+v", seed, resumed, leader.Status(), follower.Status())
 		}
 		clear(net.cut)
 		if !net.s.RunUntil(5*time.Second, func() bool { return leader.Serving() && follower.Serving() }) {
 			t.Errorf("seed %d: the nodes do not serve after the partition", seed)
 		}
+	}
+}
+
+// claimsQuorum reports whether b presents itself as the leader to a node that repairs its log.
+func (n *network) claimsQuorum(t *testing.T, b, requester *box) bool {
+	t.Helper()
+	var response membership.Answer
+	done, id := false, requester.cfg.Box
+	b.Answer(id, fmt.Appendf(nil, `{"server": %d, "disk": "d", "raft": %d}`, id, requester.RaftID()), func(encoded []byte) {
+		done = json.Unmarshal(encoded, &response) == nil
+	})
+	n.until(t, "a membership request", &done)
+	return *response.Leads
+}
+
+// Each node runs for 100 ms at a time, as under a CPU quota. Odd seeds pause all nodes together.
+func TestStarvedNodesKeepOneLeader(t *testing.T) {
+	for seed := uint64(1); seed <= seedCount(12); seed++ {
+		net := three(t, seed, limits.ZooKeeper{})
+		net.followers(t)
+		starved := true
+		for id := uint64(1); id <= 3; id++ {
+			var pause func()
+			pause = func() {
+				length := 3 * time.Second
+				if seed%2 == 0 {
+					length -= time.Duration(net.s.Rand().IntN(2000)) * time.Millisecond
+				}
+				net.processes[id].Pause(starved)
+				net.s.After(length, "resume", func() { net.processes[id].Pause(false) })
+				net.s.After(length+100*time.Millisecond, "pause", pause)
+			}
+			pause()
+		}
+		net.s.RunFor(time.Minute)
+		term := net.boxes[1].Status().Term
+		check := func(seconds int) {
+			for range seconds {
+				net.s.RunFor(time.Second)
+				for _, b := range net.boxes {
+					if s := b.Status(); !s.Serving || s.Term != term {
+						t.Fatalf("seed %d: starved: %v, factor %d, want term %d: %+v", seed, starved, b.TimeoutFactor(), term, s)
+					}
+				}
+			}
+		}
+		check(180)
+		starved = false
+		check(int(slowFor/time.Second) + 5)
+		for id, b := range net.boxes {
+			if factor := b.TimeoutFactor(); factor != 1 {
+				t.Errorf("seed %d: node %d keeps the factor %d", seed, id, factor)
+			}
+		}
+	}
+}
+
+// A follower may have normal timeouts while the leader has the longest: it has just started, or runs
+// an older release.
+func TestASlowLeaderSendsFrequentHeartbeats(t *testing.T) {
+	net := three(t, 5, limits.ZooKeeper{})
+	leader, follower, _ := net.followers(t)
+	net.slowDown(leader)
+	heartbeats := 0
+	net.loses = func(_, to uint64, message []byte) bool {
+		if m := (&pb.Message{}); to == follower.cfg.Box && message[0] == frameRaft && proto.Unmarshal(message[1:], m) == nil && m.GetType() == pb.MsgHeartbeat {
+			heartbeats++
+		}
+		return false
+	}
+	if net.s.RunFor(10 * time.Second); leader.TimeoutFactor() != 1<<doublingsMax || heartbeats < 49 || heartbeats > 51 {
+		t.Errorf("%d heartbeats in 10 s at factor %d, want 50", heartbeats, leader.TimeoutFactor())
 	}
 }
 
@@ -118,7 +203,9 @@ func TestRegistrationsLastLongerWhileNodesAreSlow(t *testing.T) {
 		net.slowDown(leader)
 		net.s.RunFor(c.calm + time.Second)
 		net.cut[follower.cfg.Box] = true
-		if took := net.goes(t, other, follower.cfg.Box); (took - c.want).Abs() > c.want/8 {
+		early := c.want * 3 / 4
+		net.s.RunFor(early)
+		if took := early + net.goes(t, other, follower.cfg.Box); (took - c.want).Abs() > c.want/8 {
 			t.Errorf("%v after the slowness, a silent node stayed registered for %v, want %v", c.calm, took, c.want)
 		}
 	}

@@ -26,7 +26,7 @@ func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
 		return nil, fmt.Errorf("send request to node %d: %w", to, err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(askTimeout))
+	_ = c.SetDeadline(time.Now().Add(l.extend(askTimeout)))
 	b, err := exchange(c, request)
 	if err != nil {
 		return nil, fmt.Errorf("send request to node %d at %s: %w", to, c.RemoteAddr(), err)
@@ -54,7 +54,7 @@ func writeMessage(c net.Conn, b []byte) error {
 
 // serveRequest handles one request sent by Ask.
 func (l *Link) serveRequest(c net.Conn, h hello) {
-	_ = c.SetDeadline(time.Now().Add(askTimeout))
+	_ = c.SetDeadline(time.Now().Add(l.extend(askTimeout)))
 	request, err := readMessage(c, QuestionBytesMax)
 	if err != nil {
 		return

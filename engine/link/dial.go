@@ -12,7 +12,7 @@ import (
 	"cairn/platform/sockio"
 )
 
-// Connection timeouts and limits.
+// Connection timeouts and limits. The timeouts grow while nodes are slow (slow.go).
 const (
 	// The dial timeouts. The kernel retransmits a SYN only after a second, so it is faster to time
 	// out and dial again. The timeouts grow in three steps:
@@ -110,14 +110,17 @@ func (l *Link) greet(ctx context.Context, address string, h hello, secure bool, 
 	if secure && l.isWrongNode(at) {
 		return nil, identity.ErrOther
 	}
+	if l.timeoutFactor() > 2 {
+		p = max(p, 1) // a slow node would not even notice in time that it has connected
+	}
 	connectMax, handshakeMax := p.times()
-	connecting, connected := context.WithTimeout(ctx, connectMax)
+	connecting, connected := context.WithTimeout(ctx, l.extend(connectMax))
 	raw, err := l.deps.Dial(connecting, "tcp", address)
 	connected()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := handshakeContext(ctx, raw, handshakeMax)
+	ctx, cancel := handshakeContext(ctx, raw, handshakeMax, l.helloMax())
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	c, err := l.handshake(raw, at, h, secure)
@@ -133,9 +136,9 @@ func (l *Link) greet(ctx context.Context, address string, h hello, secure bool, 
 
 // handshakeContext returns the context for a handshake on c. It is canceled with errSlow after the
 // timeout. While the peer's kernel acknowledges the handshake, the timeout is renewed for up to
-// helloTimeout in total, because a busy peer would be even slower in a second attempt.
-func handshakeContext(parent context.Context, c net.Conn, timeout time.Duration) (context.Context, context.CancelFunc) {
-	limited, stop := context.WithTimeoutCause(parent, helloTimeout, errSlow)
+// the limit in total, because a busy peer would be even slower in a second attempt.
+func handshakeContext(parent context.Context, c net.Conn, timeout, limit time.Duration) (context.Context, context.CancelFunc) {
+	limited, stop := context.WithTimeoutCause(parent, limit, errSlow)
 	ctx, cancel := context.WithCancelCause(limited)
 	var check func()
 	check = func() {
@@ -220,7 +223,7 @@ func (w *lane) reach() net.Conn {
 		if turn < len(addresses)-1 {
 			continue // try the next address without a backoff
 		}
-		w.pause(wait - time.Since(began)) // the attempt's duration counts toward the backoff
+		w.pause(w.l.extend(wait) - time.Since(began)) // the attempt's duration counts toward the backoff
 		wait = min(2*wait, redialMax)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"encoding/binary"
 	"net"
 	"time"
@@ -19,8 +20,9 @@ const (
 // frames collects the messages and probes for a lane's next write. Small messages share a buffer, so
 // that they take one system call and, with TLS, one record.
 type frames struct {
-	full net.Buffers // precede tail
-	tail []byte
+	timeout time.Duration // of a write; 0 means idleMax
+	full    net.Buffers   // precede tail
+	tail    []byte
 }
 
 // add appends a message, which must not change until it is written.
@@ -47,7 +49,7 @@ func (f *frames) writeTo(c net.Conn) error {
 	if f.full, f.tail = nil, nil; cap(tail) <= keptBytesMax {
 		f.tail = tail[:0]
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(idleMax))
+	_ = c.SetWriteDeadline(time.Now().Add(cmp.Or(f.timeout, idleMax)))
 	for _, b := range full {
 		if _, err := c.Write(b); err != nil {
 			return err

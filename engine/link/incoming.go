@@ -72,7 +72,7 @@ func (l *Link) forget(in *incoming) {
 
 // serve performs the handshake and then dispatches on the connection's kind.
 func (l *Link) serve(in *incoming) {
-	_ = in.conn.SetDeadline(time.Now().Add(helloTimeout))
+	_ = in.conn.SetDeadline(time.Now().Add(l.helloMax()))
 	said, err := l.listen(in)
 	if err != nil {
 		l.refuse(in, err)
@@ -271,7 +271,7 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 	c := sockio.Direct(in.talk)
 	r := bufio.NewReaderSize(c, 64<<10)
 	for first := true; ; first = false {
-		_ = c.SetReadDeadline(time.Now().Add(idleMax))
+		_ = c.SetReadDeadline(time.Now().Add(l.extend(idleMax)))
 		b, err := readMessage(r, l.cfg.MessageBytesMax)
 		if err != nil {
 			return err
@@ -281,7 +281,7 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 		}
 		in.lastRead.Store(int64(time.Since(l.began)))
 		if b == nil {
-			_ = c.SetWriteDeadline(time.Now().Add(idleMax))
+			_ = c.SetWriteDeadline(time.Now().Add(l.extend(idleMax)))
 			if _, err := c.Write([]byte{answerProbe}); err != nil {
 				return err
 			}

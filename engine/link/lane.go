@@ -209,6 +209,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	var out frames
 	out.addProbe()
 	for {
+		out.timeout = w.l.extend(idleMax)
 		if err := out.writeTo(talk); err != nil {
 			return nil
 		}
@@ -245,6 +246,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 			prober.hurry()
 			out.addProbe()
 		case <-prober.timer.C:
+			prober.slowMax = w.l.extend(idleMax)
 			suspect, silent := prober.due(c)
 			if silent {
 				w.l.deps.Observer.Log.Info("another node stopped responding to heartbeats", "box", w.id.to, "address", w.candidates()[0])

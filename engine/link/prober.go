@@ -32,6 +32,7 @@ type prober struct {
 	used                    *atomic.Bool // set when a message is queued; cleared by the prober
 	timer                   *time.Timer  // fires when the next probe is due
 	answers                 chan struct{}
+	slowMax                 time.Duration // idleMax, or longer while nodes are slow; used only by the writer
 
 	mu        sync.Mutex // protects the fields below; a leaf lock
 	probes    probes
@@ -47,7 +48,7 @@ func newProber(k kind, origin time.Time, used *atomic.Bool, history probes) *pro
 	now, interval := time.Now(), probeInterval[k]
 	return &prober{
 		interval: interval, quietInterval: time.Duration(quietFactor[k]) * interval, origin: origin, used: used,
-		timer: time.NewTimer(interval), answers: make(chan struct{}, 1),
+		timer: time.NewTimer(interval), answers: make(chan struct{}, 1), slowMax: idleMax,
 		probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
 	}
 }
@@ -64,12 +65,12 @@ func (p *prober) stop() probes {
 // sends a probe. If the peer has just become suspect, the next response is signaled on answers.
 //
 // A missing response does not count against the connection c while the peer's kernel acknowledges
-// the probes, for up to idleMax. The peer is then slow, and would take a reset for this node's death.
+// the probes, for up to slowMax. The peer is then slow, and would take a reset for this node's death.
 func (p *prober) due(c net.Conn) (suspect, silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if p.probes.unanswered > 0 && now.Sub(p.probes.asked) < idleMax && sockio.Delivers(c, now.Sub(p.last)) {
+	if p.probes.unanswered > 0 && now.Sub(p.probes.asked) < p.slowMax && sockio.Delivers(c, now.Sub(p.last)) {
 		p.restart(now)
 		return false, false
 	}

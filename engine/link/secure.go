@@ -255,7 +255,7 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 		in.secret, ok = l.secret()
 		return in.secret, ok
 	}))
-	ctx, cancel := context.WithTimeout(l.ctx, helloTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, l.helloMax())
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)

@@ -28,7 +28,7 @@ func (n *Node) openBroker() error {
 		Syncer: n.syncer, Tree: n.tree, Follows: n.tree.Start, Serving: n.ensemble.Serving, Quorum: n.store.DescribeQuorum(n.cluster.Status),
 		GoodClock: n.clockSafeForRetention, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
 		Peers: n.brokers, Removed: n.store.Removed, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
-		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request}, Logins: n.logins,
+		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request}, Logins: n.logins, TimeoutFactor: n.ensemble.TimeoutFactor,
 	})
 	if listenErr := (*broker.ListenError)(nil); errors.As(err, &listenErr) {
 		return &ListenError{"kafka-listen", listenErr.Address, listenErr.Err}

@@ -20,6 +20,7 @@ const readerBytes = 32 << 10
 // fetchConn is a connection to a leader, with its fetch session. One goroutine (caller.run) writes
 // the requests. Another goroutine reads the responses, which arrive in the same order.
 type fetchConn struct {
+	timeout  func() time.Duration
 	cfg      Config
 	conn     net.Conn
 	reader   *bufio.Reader
@@ -54,7 +55,7 @@ func (l *fetchConn) send(c call) {
 	frame := l.session.request(c.q)
 	l.inFlight.Add(1)
 	l.sent <- c
-	_ = l.conn.SetWriteDeadline(time.Now().Add(l.cfg.Timeout))
+	_ = l.conn.SetWriteDeadline(time.Now().Add(l.timeout()))
 	if _, err := l.conn.Write(frame); err != nil {
 		_ = l.conn.Close() // the reader then reports the error
 	}
@@ -81,7 +82,7 @@ func (l *fetchConn) read() {
 
 // await reads the response to a request.
 func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
-	_ = l.conn.SetReadDeadline(time.Now().Add(q.Wait + l.cfg.Timeout))
+	_ = l.conn.SetReadDeadline(time.Now().Add(q.Wait + l.timeout()))
 	var length [4]byte
 	if _, err := io.ReadFull(l.reader, length[:]); err != nil {
 		return nil, err

@@ -26,6 +26,8 @@ type Config struct {
 type Deps struct {
 	// Open opens a connection to a broker's node. It may block for a second or two.
 	Open func(broker int32) (net.Conn, error)
+	// TimeoutFactor, if set, multiplies Config.Timeout. It exceeds 1 while nodes are slow.
+	TimeoutFactor func() int
 }
 
 // ErrClosed is the error for requests made during or after Close.
@@ -98,6 +100,15 @@ func (b *Brokers) put(at to, q call) error {
 	default:
 		return errBusy
 	}
+}
+
+// timeout returns the current value of Config.Timeout. A fetch that times out costs a slow leader
+// another handshake and a full request.
+func (b *Brokers) timeout() time.Duration {
+	if b.deps.TimeoutFactor == nil {
+		return b.cfg.Timeout
+	}
+	return b.cfg.Timeout * time.Duration(b.deps.TimeoutFactor())
 }
 
 // to is the destination of a fetch request: one of the two connections to a broker. Replicas
@@ -173,7 +184,7 @@ func (c *caller) dial() (*fetchConn, error) {
 		return nil, err
 	}
 	conn = sockio.Direct(conn)
-	l := &fetchConn{cfg: c.b.cfg, conn: conn, reader: bufio.NewReaderSize(conn, readerBytes), sent: make(chan call, 2), over: make(chan struct{}), session: newSession()}
+	l := &fetchConn{cfg: c.b.cfg, timeout: c.b.timeout, conn: conn, reader: bufio.NewReaderSize(conn, readerBytes), sent: make(chan call, 2), over: make(chan struct{}), session: newSession()}
 	l.stop = context.AfterFunc(c.b.ctx, func() { _ = conn.Close() })
 	c.b.running.Go(l.read)
 	return l, nil

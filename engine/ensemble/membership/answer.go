@@ -12,6 +12,8 @@ type Tree struct {
 	Rules   uint32
 	Serving bool // the tree is known to be up to date
 	Wrong   bool // the tree differs from the other nodes' trees
+	// Isolated is true on a leader that has had no recent contact with a majority.
+	Isolated bool
 }
 
 // Answer returns the encoded response to another server's membership request, and the action that
@@ -20,7 +22,7 @@ func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	a, act := m.status(q, t)
 	a.Disk, a.Ensemble = m.disk.Name, m.disk.Ensemble
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
-	a.Leads = new(m.raft.Ready)
+	a.Leads = new(m.raft.Ready && !t.Isolated)
 	if len(m.servers.Servers) > 0 && !t.Wrong {
 		a.Servers, a.Given, a.Changed = m.servers.Text(), m.roster.Given, m.roster.Changed
 	}

@@ -122,6 +122,14 @@ func (r *Raft) Message(from uint64, b []byte) {
 	}
 }
 
+// TimeoutFactor makes the link extend its timeouts together with the ensemble's.
+func (r *Raft) TimeoutFactor() int {
+	if e := r.ensemble.Load(); e != nil {
+		return e.TimeoutFactor()
+	}
+	return 1
+}
+
 // Ask implements link.Handler.
 func (r *Raft) Ask(from uint64, request []byte) []byte {
 	e := r.ensemble.Load()
