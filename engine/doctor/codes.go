@@ -99,6 +99,8 @@ const (
 	codeNodeServing Code = "node-serving"
 	// A node is unreachable from the leader.
 	codeNodeUnreachable Code = "node-unreachable"
+	// Nodes respond slowly, so the timeouts that detect a failed node are extended.
+	codeNodesSlow Code = "nodes-slow"
 	// Partitions have no leader until corruption is repaired.
 	codePartitionsCorrupt Code = "partitions-corrupt"
 	// Passed: every partition has a leader, and all its replicas are in sync.

@@ -147,6 +147,7 @@ func Diagnose(f *Facts) []Finding {
 	d.settings(f)
 	d.space(f)
 	d.limits(f)
+	d.slowNodes(f.Ensemble.TimeoutFactor)
 	d.machine(&f.Machine)
 	d.wear(f)
 	for _, problem := range f.Devices {

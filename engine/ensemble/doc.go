@@ -39,7 +39,8 @@
 //
 // During a leader election, writes wait and reads continue. If the node has no leader for longer
 // than Config.LeaderlessMax, it disconnects its clients. A node that lags behind the leader's
-// in-memory log is sent a snapshot file (install.go).
+// in-memory log is sent a snapshot file (install.go). The timeouts grow while nodes are slow
+// (pace.go), within the limits that session expiry needs (contact.go).
 //
 // An ensemble can mix cairn versions. The rules version identifies the semantics with which entries
 // are applied. Each node reports the highest version that it supports, and the leader raises the

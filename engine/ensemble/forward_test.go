@@ -505,6 +505,7 @@ func FuzzPeerFrame(f *testing.F) {
 	f.Add(forwardFrame(2))
 	f.Add(words(frameRefused, 1, 2))
 	f.Add(words(framePromises, 1, 2, 3, 4))
+	f.Add([]byte{frameWaiting, 255})
 	f.Add(words(frameAsk, 1, 2, 3))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) == 0 {

@@ -25,6 +25,8 @@ import (
 //	frameDiffers   index, correct digest; sent to a node whose tree has diverged
 //	frameAsk       index and digest from frameDiffers (0 after a restart), lowest usable
 //	               snapshot index
+//	frameWaiting   doublings of the sender's timeouts (1 byte); the response to a pre-vote that
+//	               they make it ignore. Releases that do not know it drop it.
 //
 // A snapshot file is accompanied by frameRaft or, in response to frameAsk, by:
 //
@@ -46,6 +48,7 @@ const (
 	frameTree
 	frameTransfer
 	framePromises
+	frameWaiting
 )
 
 // peerFrame is a decoded message of any kind other than frameRaft.
@@ -64,6 +67,7 @@ type peerFrame struct {
 	build            string
 	index, digest    uint64
 	least            uint64
+	doublings        int
 }
 
 // forwarded is a write forwarded by another node.
@@ -110,6 +114,9 @@ func decodePeer(b []byte) (*peerFrame, error) {
 			id := word()
 			f.promises[id] = word()
 		}
+		return f, nil
+	case f.kind == frameWaiting && len(b) == 1:
+		f.doublings = min(int(b[0]), doublingsMax)
 		return f, nil
 	case f.kind == frameTransfer && len(b) == 8:
 		f.raft = word()

@@ -40,3 +40,30 @@ func TestAClientOutlivesAFrozenLeaderOnABusyMachine(t *testing.T) {
 		}
 	}
 }
+
+// Only one follower has extended its timeouts. The other needs its vote, and waits with its client.
+func TestFollowersWithDifferentTimeoutsOutliveAFrozenLeader(t *testing.T) {
+	for seed := uint64(1); seed <= seedCount(16); seed++ {
+		net := three(t, seed, limits.ZooKeeper{})
+		leader, fast, slow := net.followers(t)
+		if seed%2 == 0 {
+			fast, slow = slow, fast
+		}
+		for i := range 2 {
+			net.stall(slow.cfg.Box, 400*time.Millisecond<<i)
+			net.s.RunFor(time.Second)
+		}
+		if fast.TimeoutFactor() != 1 || slow.TimeoutFactor() != 4 {
+			t.Fatalf("seed %d: the factors are %d and %d", seed, fast.TimeoutFactor(), slow.TimeoutFactor())
+		}
+		p := &pipelined{t: t, net: net, b: fast, out: &outbox{}}
+		p.grant = net.openSession(t, fast, p.out)
+		net.processes[leader.cfg.Box].Pause(true)
+		p.send()
+		p.settled()
+		if net.s.RunFor(2 * time.Second); fast.TimeoutFactor() != 1 {
+			t.Errorf("seed %d: the adopted factor %d outlasts the election", seed, fast.TimeoutFactor())
+		}
+		net.processes[leader.cfg.Box].Pause(false)
+	}
+}

@@ -5,6 +5,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"cairn/engine/ensemble/quorum"
 )
 
 const (
@@ -163,6 +165,25 @@ func (v *elections) answered(m *pb.Message) {
 		if m.GetReject() && v.role == raft.StateCandidate {
 			v.rejected()
 		}
+	}
+}
+
+// announceWait responds to a pre-vote if this node misses the leader too, but waits longer for it.
+// Raft ignores such a pre-vote, so the sender would conclude that it is partitioned.
+func (v *elections) announceWait(m *pb.Message) {
+	if m.GetType() == pb.MsgPreVote && v.raft.Follows() && v.doublings() > 0 && v.silence() >= slowTicks*v.e.cfg.HeartbeatInterval {
+		v.e.deps.Transport.Send(quorum.ServerOf(m.GetFrom()), []byte{frameWaiting, byte(v.doublings())}, true)
+	}
+}
+
+// waitAlong adopts another voter's doublings for the time of one election, after a campaign has failed
+// without that voter. So a slow minority does not delay a healthy majority.
+func (v *elections) waitAlong(doublings int) {
+	if v.role != raft.StatePreCandidate || v.now.Mono-v.raft.Leaderless < retryTicks*v.e.cfg.HeartbeatInterval {
+		return
+	}
+	for n := range doublings {
+		v.pace.until[n] = max(v.pace.until[n], v.now.Mono+v.e.cfg.silenceMax()<<doublings)
 	}
 }
 

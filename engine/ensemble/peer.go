@@ -45,6 +45,8 @@ func (o *owner) takePeer(nodeID uint64, f *peerFrame) {
 		if o.trees.Told(nodeID, f.index, f.digest) {
 			o.markDiverged(f.index, f.digest)
 		}
+	case frameWaiting:
+		o.elections.waitAlong(f.doublings)
 	case frameAsk:
 		o.takeAsk(nodeID, f)
 	}
@@ -66,6 +68,7 @@ func (o *owner) takeRaft(m *message) {
 		return
 	}
 	o.elections.deposed(m.raft)
+	o.elections.announceWait(m.raft)
 	o.elections.answered(m.raft)
 	_ = o.node.Step(m.raft)
 }

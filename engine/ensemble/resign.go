@@ -20,7 +20,7 @@ type resignation struct {
 
 // Resign transfers leadership to the most up-to-date voter, so that stopping this node does not
 // cost an election timeout. The done callback is called as soon as this node is not the leader, or
-// after one second (up to two while nodes are slow) if the transfer fails. The callback runs on the
+// after one second (up to eight while nodes are slow) if the transfer fails. The callback runs on the
 // ensemble's goroutine, or on the caller's if the ensemble has stopped, and must not block.
 func (e *Ensemble) Resign(done func()) {
 	if err := e.send(message{kind: msgResign, extras: &extras{resigned: done}}); err != nil {

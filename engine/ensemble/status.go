@@ -35,6 +35,8 @@ type Status struct {
 	// again once it has received the leader's snapshot.
 	Differs bool
 	Failed  error
+	// TimeoutFactor is the result of Ensemble.TimeoutFactor.
+	TimeoutFactor int
 
 	Nodes, Ephemerals, Containers, TTLs int
 	Sessions                            int
@@ -67,7 +69,7 @@ type SnapshotStatus struct {
 // Status returns the current status. It never blocks.
 func (e *Ensemble) Status() Status {
 	s := *e.status.Load()
-	s.ReadsWaiting = int(e.readsWaiting.Load())
+	s.ReadsWaiting, s.TimeoutFactor = int(e.readsWaiting.Load()), e.TimeoutFactor()
 	return s
 }
 

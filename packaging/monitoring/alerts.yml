@@ -25,6 +25,14 @@ groups:
           summary: "{{ $labels.instance }} has no quorum and cannot accept writes"
           description: Start the offline nodes, or repair their network. `cairn doctor` lists them.
 
+      - alert: CairnNodesSlow
+        expr: cairn_ensemble_timeout_factor >= 4
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} or its peers respond slowly, which delays a failover"
+          description: Check the nodes' CPU load and CPU limits, their disks and the network.
+
       - alert: CairnNotReady
         expr: cairn_ready == 0
         for: 5m

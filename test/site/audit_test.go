@@ -19,7 +19,7 @@ import (
 // harmless are the codes of findings that describe the site's setup, or the machine that runs the test.
 var harmless = []string{
 	"topics-unflushed",
-	"disk-slow", "flash-worn", "flash-write-rate", "memory-low", "temperature-high", "voltage-low",
+	"disk-slow", "flash-worn", "flash-write-rate", "memory-low", "nodes-slow", "temperature-high", "voltage-low",
 }
 
 // report is the response of the route /doctor.

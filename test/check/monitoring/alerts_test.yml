@@ -10,6 +10,7 @@ tests:
       - {series: 'up{job="other", instance="b"}', values: "0x120"}
       - {series: 'cairn_ready{job="cairn", instance="a"}', values: "1x120"}
       - {series: 'cairn_ensemble_serving{job="cairn", instance="a"}', values: "1x120"}
+      - {series: 'cairn_ensemble_timeout_factor{job="cairn", instance="a"}', values: "2x50 8x5 1x65"}
       - {series: 'cairn_offline_partitions{job="cairn", instance="a"}', values: "0x120"}
       - {series: 'cairn_under_min_isr_partitions{job="cairn", instance="a"}', values: "0x120"}
       - {series: 'cairn_under_replicated_partitions{job="cairn", instance="a"}', values: "0x50 3x5 0x65"} # as after a restart
@@ -43,6 +44,7 @@ tests:
       - {series: 'up{job="cairn", instance="b"}', values: "0x120"}
       - {series: 'cairn_ready{job="cairn", instance="a"}', values: "0x120"}
       - {series: 'cairn_ensemble_serving{job="cairn", instance="a"}', values: "0x120"}
+      - {series: 'cairn_ensemble_timeout_factor{job="cairn", instance="a"}', values: "4x120"}
       - {series: 'cairn_offline_partitions{job="cairn", instance="a"}', values: "2x120"}
       - {series: 'cairn_under_min_isr_partitions{job="cairn", instance="a"}', values: "1x120"}
       - {series: 'cairn_under_replicated_partitions{job="cairn", instance="a"}', values: "3x120"}
@@ -72,6 +74,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="CairnNodeDown"}', value: 1}
           - {labels: '{alertname="CairnNoQuorum"}', value: 1}
+          - {labels: '{alertname="CairnNodesSlow"}', value: 1}
           - {labels: '{alertname="CairnNotReady"}', value: 1}
           - {labels: '{alertname="CairnPartitionsWithoutLeader"}', value: 1}
           - {labels: '{alertname="CairnAcksAllRefused"}', value: 1}
