@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -69,12 +70,14 @@ func (c *wallClock) Now() clock.Now {
 
 // process is one life of a box.
 type process struct {
-	box    *box
-	dead   bool // what it says reaches nobody any more
-	group  *mailbox.Group
-	disk   *vfs.Plan
-	doomed bool // a fault of its disk was planned
-	node   *node.Node
+	box     *box
+	dead    bool // what it says reaches nobody any more
+	group   *mailbox.Group
+	jobs    *stallable // the runtime around group
+	starved bool       // see faults.starve
+	disk    *vfs.Plan
+	doomed  bool // a fault of its disk was planned
+	node    *node.Node
 	node.Rooms
 	link  *link
 	doors map[int]*door // by port
@@ -122,6 +125,7 @@ func (w *world) newProcess(b *box) *process {
 	w.net.forget(b.id)
 	p := &process{box: b, disk: vfs.NewPlan(), doors: map[int]*door{}}
 	p.group = w.sched.Group(&b.wall)
+	p.jobs = &stallable{Group: p.group, p: p}
 	return p
 }
 
@@ -131,7 +135,7 @@ func (p *process) deps() node.Deps {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], w.rand().Uint64())
 	return node.Deps{
-		Runtime: p.group, Clock: &b.wall, FS: vfs.WithErrors(disks{w.dir, vfs.OS(), b.mem}, p.disk), Observer: w.observer(b), Random: rand.NewChaCha8(seed),
+		Runtime: p.jobs, Clock: &b.wall, FS: vfs.WithErrors(disks{w.dir, vfs.OS(), b.mem}, p.disk), Observer: w.observer(b), Random: rand.NewChaCha8(seed),
 		Listen: p.listen, Dial: p.dial, Synchronised: func() bool { return false },
 		Link: func(cfg boxlink.Config) (node.Link, error) { p.link = newLink(w.net, p, cfg); return p.link, nil },
 	}
@@ -166,7 +170,7 @@ const dataDir = "/box"
 func (w *world) nodeConfig(b *box) node.Config {
 	servers := w.servers()
 	cfg := node.Config{
-		Version: "sim", Data: dataDir, CPUs: 2, Limits: w.limits,
+		Version: "sim", Data: dataDir, CPUs: 2, Limits: w.limits, DiskTimeout: cmp.Or(w.cfg.diskTimeout, diskTimeout),
 		ZooKeeper: &node.ZooKeeper{Listen: fmt.Sprintf("10.0.0.%d:%d", b.id, zookeeperPort), LinearizableReads: w.linearizable},
 		Ensemble: &formation.Ensemble{
 			Box: b.id, Voters: w.voters, Learners: w.learners, Servers: servers, Cluster: "sim", Peers: boxlink.Peers{}, Listen: "a link of the world's",
@@ -291,6 +295,7 @@ func (b *box) end(told bool) *process {
 	p.dead, b.proc, b.power = true, nil, nil
 	p.group.Pause(false)
 	p.group.Delay = nil
+	p.jobs.thaw()
 	for _, x := range b.w.wires {
 		if x.box == b {
 			x.crash(told)

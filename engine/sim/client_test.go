@@ -53,6 +53,7 @@ type client struct {
 type pending struct {
 	xid   int32
 	token history.Token
+	write bool
 	// reply reads what the answer says. Nil: it is of no interest.
 	reply func(h jute.ReplyHeader, r *jute.Reader) history.Result
 	// then is called with the result, nil for nothing.
@@ -273,7 +274,7 @@ func (c *client) request(o history.Op, op jute.OpCode, body []byte, reply func(j
 	}
 	c.xid++
 	c.queue(c.xid, op, body)
-	c.pending = append(c.pending, &pending{xid: c.xid, token: token, reply: reply, then: then})
+	c.pending = append(c.pending, &pending{xid: c.xid, token: token, write: op == jute.OpSetData || op == jute.OpMulti, reply: reply, then: then})
 }
 
 // take takes one frame: an event, or the answer to the oldest request.
@@ -302,6 +303,9 @@ func (c *client) take(frame []byte) {
 	if h.Err == jute.OK {
 		result = p.reply(h, r)
 		result.Zxid = h.Zxid
+		if p.write {
+			c.w.znodeWrites++
+		}
 		if r.Err() != nil {
 			c.w.failf("client %d: xid %d: an answer of %d bytes: %v", c.id, h.Xid, len(frame), r.Err())
 		}

@@ -28,7 +28,7 @@ type faults struct {
 func (f *faults) start(w *world) {
 	f.w, f.counts = w, map[string]int{}
 	links := []func(){f.cutLink, f.cutLink, f.isolate, f.flap}
-	all := [][]func(){{f.kill}, {f.powerCut, f.powerCut, f.blackout}, links, {f.pause}, {f.stop, f.resign}, {f.jump, f.jump, f.year}, {f.loseDisk}, {f.slowDisk}, {f.badDisk}, {f.wires, f.wires}}
+	all := [][]func(){{f.kill}, {f.powerCut, f.powerCut, f.blackout}, links, {f.pause, f.slowNode}, {f.stop, f.resign}, {f.jump, f.jump, f.year}, {f.loseDisk}, {f.slowDisk, f.stallDisk}, {f.badDisk}, {f.wires, f.wires}}
 	if w.kafka != nil {
 		all = append(all, []func(){f.fullDisk}, []func(){f.badLogDirectory}, []func(){f.lay, f.lay})
 	}
@@ -87,6 +87,7 @@ func (w *world) calmDown() {
 		}
 		b.proc.disk.Disarm()
 		b.proc.group.Delay = nil
+		b.proc.jobs.thaw()
 		if b.paused {
 			b.paused = false
 			b.proc.group.Pause(false)
@@ -299,7 +300,7 @@ func (f *faults) loseDisk() {
 		return
 	}
 	for _, id := range f.w.ids {
-		if _, serves := f.w.boxes[id].appliedIndex(); !serves {
+		if _, serves := f.w.boxes[id].appliedIndex(); !serves || f.w.boxes[id].proc.jobs.stalled {
 			return
 		}
 	}

@@ -81,6 +81,9 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	if cfg.founds && n == seedsDefault {
 		n = foundingSeeds
 	}
+	if cfg.progress && n == seedsDefault {
+		n = progressSeeds
+	}
 	if testing.Short() && (cfg.journal || cfg.events) {
 		n = min(n, 2)
 	} else if testing.Short() {
@@ -110,6 +113,8 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 // testName is the test that runs such a world for any seed.
 func (w *world) testName() string {
 	switch {
+	case w.cfg.progress:
+		return "TestProgress"
 	case w.cfg.journal:
 		return "TestJournal"
 	case w.cfg.events:

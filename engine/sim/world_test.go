@@ -69,6 +69,9 @@ type world struct {
 	hash   uint64
 	steps  int
 
+	znodeWrites   int           // that were acknowledged
+	longestOutage time.Duration // of any service, with config.progress
+
 	snapshots, powerCuts int
 	heldUp               bool // a step took so long that the runtime may have let other goroutines go between
 	givenUp              bool // for that reason, by config.unlessHeldUp
@@ -95,6 +98,10 @@ type config struct {
 	outages bool
 	// events: writers also race on a topic with conditional appends. See kafkaevents_test.go.
 	events bool
+	// progress: one fault lasts, and both protocols must be served meanwhile. See progress_test.go.
+	progress bool
+	// diskTimeout replaces the constant of that name.
+	diskTimeout time.Duration
 	// founds: the boxes know a secret and how many they are, and found a cluster.
 	founds bool
 	// began is what the clocks say at first; zero: a time before the binary's day, at which they
@@ -387,7 +394,11 @@ func (w *world) run() {
 	if w.cfg.amid != nil {
 		w.sched.After(time.Duration(w.cfg.seconds)*time.Second/2, "amid", func() { w.cfg.amid(w) })
 	}
-	w.runUntil(time.Duration(w.cfg.seconds)*time.Second, func() bool { return false })
+	if w.cfg.progress {
+		w.checkProgress()
+	} else {
+		w.runUntil(time.Duration(w.cfg.seconds)*time.Second, func() bool { return false })
+	}
 	w.calmDown()
 	w.settle()
 	w.faults.own.judge()
@@ -401,14 +412,17 @@ func (w *world) run() {
 
 // populate brings in who uses the boxes; the result tells whether what they work on is there.
 func (w *world) populate() (ready func() bool) {
-	if k := w.kafka; k != nil {
+	k := w.kafka
+	if k != nil {
 		k.admin = newAdmin(w)
+	}
+	if k != nil && !w.cfg.progress {
 		return func() bool { return k.admin.ready }
 	}
 	for id := range 5 {
 		w.clients = append(w.clients, newClient(w, id+1))
 	}
-	return func() bool { return w.prepared == len(directories)+len(pair) }
+	return func() bool { return w.prepared == len(directories)+len(pair) && (k == nil || k.admin.ready) }
 }
 
 // settle waits until all serve, have the same tree, and the clients have read everything once more.
@@ -483,7 +497,8 @@ func (w *world) describe() string {
 func (w *world) end() {
 	if w.failure == "" && w.kafka != nil {
 		w.kafka.judge()
-	} else if w.failure == "" {
+	}
+	if w.failure == "" && len(w.clients) > 0 {
 		w.judgeTrees()
 	}
 	for _, c := range w.clients {
