@@ -2,9 +2,11 @@ package link
 
 import (
 	"errors"
-	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"cairn/engine/internal/timetest"
 )
 
 // Whoever reaches the door may ask; only peers may do more.
@@ -34,90 +36,94 @@ func TestAStrangerMayAsk(t *testing.T) {
 
 // Peers come, change their address, and go.
 func TestPeersChange(t *testing.T) {
-	a, b, roomA, roomB := pair(t)
-	// The end of a connection is reported only if something has arrived on it.
-	a.Send(Raft, 2, []byte("first"), true)
-	b.Send(Raft, 1, []byte("first"), true)
-	received := func(r *room) bool { return len(r.got) > 0 }
-	eventually(t, "both connections are in use", func() bool { return roomA.see(received) && roomB.see(received) })
-	third := &room{}
-	cfg := testConfig(3)
-	cfg.Peers = Peers{1: {a.Door().Address().String()}}
-	c := begin(t, cfg, third)
-	c.Start()
-	a.SetPeers(Peers{2: {b.Door().Address().String()}, 3: {c.Door().Address().String()}})
-	up(t, a, 3)
-	up(t, c, 1)
-	a.Send(Raft, 3, []byte("welcome"), false)
-	eventually(t, "the third is reached", func() bool { return third.see(func(r *room) bool { return len(r.got) == 1 }) })
+	synctest.Test(t, func(t *testing.T) {
+		a, b, roomA, roomB := pair(t)
+		// The end of a connection is reported only if something has arrived on it.
+		a.Send(Raft, 2, []byte("first"), true)
+		b.Send(Raft, 1, []byte("first"), true)
+		received := func(r *room) bool { return len(r.got) > 0 }
+		eventually(t, "both connections are in use", func() bool { return roomA.see(received) && roomB.see(received) })
+		third := &room{}
+		cfg := testConfig(3)
+		cfg.Peers = Peers{1: {a.Door().Address().String()}}
+		c := begin(t, cfg, third)
+		c.Start()
+		a.SetPeers(Peers{2: {b.Door().Address().String()}, 3: {c.Door().Address().String()}})
+		up(t, a, 3)
+		up(t, c, 1)
+		a.Send(Raft, 3, []byte("welcome"), false)
+		eventually(t, "the third is reached", func() bool { return third.see(func(r *room) bool { return len(r.got) == 1 }) })
 
-	gone := roomA.see(func(r *room) bool { return r.gone > 0 })
-	if gone {
-		t.Fatal("nobody has gone")
-	}
-	a.SetPeers(Peers{3: {c.Door().Address().String()}})
-	eventually(t, "the second's connections end", func() bool {
-		return roomA.see(func(r *room) bool { return r.gone > 0 }) && roomB.see(func(r *room) bool { return r.gone > 0 })
-	})
-	if err := a.Stream(Raft, 2, nil, 1, strings.NewReader("x")); !errors.Is(err, ErrClosed) {
-		t.Fatalf("a stream to one that is no peer any more: %v", err)
-	}
-
-	moved := testConfig(3)
-	moved.Peers = cfg.Peers
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	again := &room{}
-	d := begin(t, moved, again)
-	d.Start()
-	a.SetPeers(Peers{3: {d.Door().Address().String()}})
-	reached := func(r *room) func() bool {
-		return func() bool {
-			a.Send(Raft, 3, []byte("at the new place"), true)
-			return r.see(func(r *room) bool { return len(r.got) > 0 })
+		gone := roomA.see(func(r *room) bool { return r.gone > 0 })
+		if gone {
+			t.Fatal("nobody has gone")
 		}
-	}
-	eventually(t, "it is reached at its new address", reached(again))
+		a.SetPeers(Peers{3: {c.Door().Address().String()}})
+		eventually(t, "the second's connections end", func() bool {
+			return roomA.see(func(r *room) bool { return r.gone > 0 }) && roomB.see(func(r *room) bool { return r.gone > 0 })
+		})
+		if err := a.Stream(Raft, 2, nil, 1, strings.NewReader("x")); !errors.Is(err, ErrClosed) {
+			t.Fatalf("a stream to one that is no peer any more: %v", err)
+		}
+
+		moved := testConfig(3)
+		moved.Peers = cfg.Peers
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		again := &room{}
+		d := begin(t, moved, again)
+		d.Start()
+		a.SetPeers(Peers{3: {d.Door().Address().String()}})
+		reached := func(r *room) func() bool {
+			return func() bool {
+				a.Send(Raft, 3, []byte("at the new place"), true)
+				return r.see(func(r *room) bool { return len(r.got) > 0 })
+			}
+		}
+		eventually(t, "it is reached at its new address", reached(again))
+	})
 }
 
 // A box is told that another one moves before that one has. What they say to each other goes on,
 // and at the new place once somebody is there; the old one's end is no end of the box.
 func TestAPeerMoves(t *testing.T) {
-	a, b, _, roomB := pair(t)
-	next, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := next.Addr().String()
-	_ = next.Close() // nobody is there yet
-	a.SetPeers(Peers{2: {address, b.Door().Address().String()}})
-	a.Send(Raft, 2, []byte("before"), false)
-	eventually(t, "a message comes at the old address", func() bool { return roomB.see(func(r *room) bool { return len(r.got) == 1 }) })
-	if roomB.see(func(r *room) bool { return r.gone+r.lost > 0 }) {
-		t.Fatal("a connection ended")
-	}
-	if answer, err := a.Ask(Raft, 2, []byte("x")); err != nil || len(answer) == 0 {
-		t.Fatalf("a question: %q, %v", answer, err)
-	}
-	b.Door().MoveTo(address)
-	eventually(t, "the lanes lead to the new address", func() bool {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		for _, k := range []kind{kindBulk, kindUrgent} {
-			w := a.lanes[laneID{2, Raft, k}]
-			w.mu.Lock()
-			c := w.conn
-			w.mu.Unlock()
-			if c == nil || c.RemoteAddr().String() != address {
-				return false
-			}
+	synctest.Test(t, func(t *testing.T) {
+		a, b, _, roomB := pair(t)
+		next, err := timetest.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-		return true
+		address := next.Addr().String()
+		_ = next.Close() // nobody is there yet
+		a.SetPeers(Peers{2: {address, b.Door().Address().String()}})
+		a.Send(Raft, 2, []byte("before"), false)
+		eventually(t, "a message comes at the old address", func() bool { return roomB.see(func(r *room) bool { return len(r.got) == 1 }) })
+		if roomB.see(func(r *room) bool { return r.gone+r.lost > 0 }) {
+			t.Fatal("a connection ended")
+		}
+		if answer, err := a.Ask(Raft, 2, []byte("x")); err != nil || len(answer) == 0 {
+			t.Fatalf("a question: %q, %v", answer, err)
+		}
+		b.Door().MoveTo(address)
+		eventually(t, "the lanes lead to the new address", func() bool {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			for _, k := range []kind{kindBulk, kindUrgent} {
+				w := a.lanes[laneID{2, Raft, k}]
+				w.mu.Lock()
+				c := w.conn
+				w.mu.Unlock()
+				if c == nil || c.RemoteAddr().String() != address {
+					return false
+				}
+			}
+			return true
+		})
+		a.Send(Raft, 2, []byte("after"), true)
+		eventually(t, "a message comes at the new address", func() bool { return roomB.see(func(r *room) bool { return len(r.got) == 2 }) })
+		if roomB.see(func(r *room) bool { return r.gone > 0 }) {
+			t.Error("the move was taken for the node's end")
+		}
 	})
-	a.Send(Raft, 2, []byte("after"), true)
-	eventually(t, "a message comes at the new address", func() bool { return roomB.see(func(r *room) bool { return len(r.got) == 2 }) })
-	if roomB.see(func(r *room) bool { return r.gone > 0 }) {
-		t.Error("the move was taken for the node's end")
-	}
 }

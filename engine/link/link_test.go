@@ -12,8 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"cairn/engine/internal/timetest"
 	"cairn/platform/observe"
 )
 
@@ -85,7 +87,7 @@ func testConfig(box uint64) Config {
 	return Config{Box: box, Cluster: "test", Listen: "127.0.0.1:0", MessageBytesMax: 1 << 20, StreamBytesMax: 64 << 20, QueueBytesMax: 4 << 20, QueueMax: 1000}
 }
 
-func testDeps() Deps { return Deps{Listen: net.Listen, Dial: new(net.Dialer).DialContext} }
+func testDeps() Deps { return Deps{Listen: timetest.Listen, Dial: timetest.DialContext} }
 
 // pair opens two boxes that know each other.
 func pair(t *testing.T) (a, b *Link, roomA, roomB *room) {
@@ -143,22 +145,24 @@ func up(t *testing.T, l *Link, to uint64) {
 }
 
 func TestMessagesArriveInOrder(t *testing.T) {
-	a, b, roomA, roomB := pair(t)
-	for n := range 500 {
-		a.Send(Raft, 2, fmt.Appendf(nil, "m%d", n), false)
-	}
-	b.Send(Raft, 1, []byte("urgent"), true)
-	eventually(t, "all have come", func() bool {
-		return roomB.see(func(r *room) bool { return len(r.got) == 500 }) && roomA.see(func(r *room) bool { return len(r.got) == 1 })
-	})
-	for n, got := range roomB.got {
-		if got != fmt.Sprintf("1:m%d", n) {
-			t.Fatalf("message %d is %q", n, got)
+	synctest.Test(t, func(t *testing.T) {
+		a, b, roomA, roomB := pair(t)
+		for n := range 500 {
+			a.Send(Raft, 2, fmt.Appendf(nil, "m%d", n), false)
 		}
-	}
-	if roomA.got[0] != "2:urgent" {
-		t.Fatal(roomA.got)
-	}
+		b.Send(Raft, 1, []byte("urgent"), true)
+		eventually(t, "all have come", func() bool {
+			return roomB.see(func(r *room) bool { return len(r.got) == 500 }) && roomA.see(func(r *room) bool { return len(r.got) == 1 })
+		})
+		for n, got := range roomB.got {
+			if got != fmt.Sprintf("1:m%d", n) {
+				t.Fatalf("message %d is %q", n, got)
+			}
+		}
+		if roomA.got[0] != "2:urgent" {
+			t.Fatal(roomA.got)
+		}
+	})
 }
 
 func TestAStreamIsAnswered(t *testing.T) {
@@ -294,7 +298,7 @@ func TestStrangersAreRefused(t *testing.T) {
 // hail opens a connection by hand and says hello.
 func hail(t *testing.T, l *Link, hello []byte) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", l.Door().Address().String())
+	c, err := timetest.Dial("tcp", l.Door().Address().String())
 	if err != nil {
 		t.Fatal(err)
 	}

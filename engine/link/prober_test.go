@@ -86,26 +86,28 @@ func TestSilenceIsDetectedInTime(t *testing.T) {
 
 // The broker has no urgent lane of its own, so raft's must replace the broker's stuck connection.
 func TestRaftWatchesTheBrokersLane(t *testing.T) {
-	interval := probeInterval[kindBulk]
-	t.Cleanup(func() { probeInterval[kindBulk] = interval })
-	probeInterval[kindBulk] = time.Hour
-	var gates gates
-	received := &room{}
-	a, _, _ := through(t, func(c net.Conn) net.Conn { return &gated{c, gates.next()} }, func(a, b *Link) {
-		a.Handle(Broker, &room{})
-		b.Handle(Broker, received)
-	})
-	arrives := func(text string) {
-		eventually(t, text+" arrives", func() bool {
-			a.Send(Broker, 2, []byte(text), false)
-			return received.see(func(r *room) bool { return slices.Contains(r.got, "1:"+text) })
+	synctest.Test(t, func(t *testing.T) {
+		interval := probeInterval[kindBulk]
+		t.Cleanup(func() { probeInterval[kindBulk] = interval })
+		probeInterval[kindBulk] = time.Hour
+		var gates gates
+		received := &room{}
+		a, _, _ := through(t, func(c net.Conn) net.Conn { return &gated{c, gates.next()} }, func(a, b *Link) {
+			a.Handle(Broker, &room{})
+			b.Handle(Broker, received)
 		})
-	}
-	arrives("before")
-	gates.shut()
-	began := time.Now()
-	arrives("after")
-	if took := time.Since(began); took > idleMax/2 { // 400 ms on an idle machine
-		t.Errorf("the connection was replaced after %v", took)
-	}
+		arrives := func(text string) {
+			eventually(t, text+" arrives", func() bool {
+				a.Send(Broker, 2, []byte(text), false)
+				return received.see(func(r *room) bool { return slices.Contains(r.got, "1:"+text) })
+			})
+		}
+		arrives("before")
+		gates.shut()
+		began := time.Now()
+		arrives("after")
+		if took := time.Since(began); took > silentProbes*urgentProbe {
+			t.Errorf("the connection was replaced after %v", took)
+		}
+	})
 }

@@ -14,8 +14,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"cairn/engine/internal/timetest"
 	"cairn/platform/identity"
 )
 
@@ -53,7 +55,7 @@ func (w *wire) has(text string) bool {
 }
 
 func (w *wire) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := new(net.Dialer).DialContext(ctx, network, address)
+	c, err := timetest.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +80,7 @@ func newKeyed(t *testing.T, first, second *identity.Key) *keyed {
 		if key != nil {
 			k.keys[box] = key.Public()
 		}
-		return beginOn(t, cfg, Deps{Listen: net.Listen, Dial: k.wire.dial}, r)
+		return beginOn(t, cfg, Deps{Listen: timetest.Listen, Dial: k.wire.dial}, r)
 	}
 	k.a, k.b = begun(1, first, k.roomA), begun(2, second, k.roomB)
 	k.a.peers = Peers{2: {k.b.Door().Address().String()}}
@@ -111,48 +113,50 @@ func (k *keyed) talk(t *testing.T) string {
 // A pair that talks in the clear is given keys, and goes on: at first on the connections that it
 // has. When only keys count, nothing that is said can be read on the wire.
 func TestKeysComeToARunningCluster(t *testing.T) {
-	k := newKeyed(t, newKey(t), newKey(t))
-	if said := k.talk(t); !k.wire.has(said) {
-		t.Fatal("the wire is not heard")
-	}
-	k.a.SetKeys(Keys{Of: k.keys})
-	k.talk(t)
-	k.b.SetKeys(Keys{Of: k.keys})
-	k.talk(t)
-	k.a.SetKeys(Keys{Of: k.keys, Only: true})
-	k.talk(t)
-	k.b.SetKeys(Keys{Of: k.keys, Only: true})
-	k.talk(t)
-	eventually(t, "nothing can be read on the wire", func() bool { return !k.wire.has(k.talk(t)) })
-	if k.roomA.see(func(r *room) bool { return r.gone > 0 }) || k.roomB.see(func(r *room) bool { return r.gone > 0 }) {
-		t.Error("a box is taken for dead")
-	}
-	head := []byte("a secret head")
-	if err := k.a.Stream(Raft, 2, head, 3, bytes.NewReader([]byte("abc"))); err != nil || k.wire.has(string(head)) {
-		t.Errorf("a stream: %v", err)
-	}
-	if answer, err := k.b.Ask(Raft, 1, []byte("a secret question")); err != nil || string(answer) != "node 2 asked a secret question" || k.wire.has("a secret question") {
-		t.Errorf("a question: %q, %v", answer, err)
-	}
-	c, err := k.a.Open(Raft, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := c.Write([]byte("a secret word")); err != nil {
-		t.Fatal(err)
-	}
-	got := make([]byte, len("hello 1;a secret word"))
-	for n := 0; n < len(got); {
-		more, err := c.Read(got[n:])
+	synctest.Test(t, func(t *testing.T) {
+		k := newKeyed(t, newKey(t), newKey(t))
+		if said := k.talk(t); !k.wire.has(said) {
+			t.Fatal("the wire is not heard")
+		}
+		k.a.SetKeys(Keys{Of: k.keys})
+		k.talk(t)
+		k.b.SetKeys(Keys{Of: k.keys})
+		k.talk(t)
+		k.a.SetKeys(Keys{Of: k.keys, Only: true})
+		k.talk(t)
+		k.b.SetKeys(Keys{Of: k.keys, Only: true})
+		k.talk(t)
+		eventually(t, "nothing can be read on the wire", func() bool { return !k.wire.has(k.talk(t)) })
+		if k.roomA.see(func(r *room) bool { return r.gone > 0 }) || k.roomB.see(func(r *room) bool { return r.gone > 0 }) {
+			t.Error("a box is taken for dead")
+		}
+		head := []byte("a secret head")
+		if err := k.a.Stream(Raft, 2, head, 3, bytes.NewReader([]byte("abc"))); err != nil || k.wire.has(string(head)) {
+			t.Errorf("a stream: %v", err)
+		}
+		if answer, err := k.b.Ask(Raft, 1, []byte("a secret question")); err != nil || string(answer) != "node 2 asked a secret question" || k.wire.has("a secret question") {
+			t.Errorf("a question: %q, %v", answer, err)
+		}
+		c, err := k.a.Open(Raft, 2)
 		if err != nil {
 			t.Fatal(err)
 		}
-		n += more
-	}
-	if string(got) != "hello 1;a secret word" || k.wire.has("a secret word") {
-		t.Errorf("a pipe says %q", got)
-	}
+		defer c.Close()
+		if _, err := c.Write([]byte("a secret word")); err != nil {
+			t.Fatal(err)
+		}
+		got := make([]byte, len("hello 1;a secret word"))
+		for n := 0; n < len(got); {
+			more, err := c.Read(got[n:])
+			if err != nil {
+				t.Fatal(err)
+			}
+			n += more
+		}
+		if string(got) != "hello 1;a secret word" || k.wire.has("a secret word") {
+			t.Errorf("a pipe says %q", got)
+		}
+	})
 }
 
 // A box without a key, of an older build or put back to one, is heard until only keys count.
@@ -298,7 +302,7 @@ func TestARequestAfterTheSecretWasReplacedIsRefused(t *testing.T) {
 	l := beginOn(t, cfg, testDeps(), &room{})
 	l.HandleJoining(&replacedSecret{porter: porter{secret: old}, next: next})
 	l.Start()
-	dial, address := new(net.Dialer).DialContext, l.Door().Address().String()
+	dial, address := timetest.DialContext, l.Door().Address().String()
 	if answer, err := Join(t.Context(), dial, address, old, []byte("come in")); err == nil || errors.Is(err, identity.ErrSecret) {
 		t.Errorf("old secret: got %q, %v; want a completed handshake and no response", answer, err)
 	}
@@ -309,34 +313,36 @@ func TestARequestAfterTheSecretWasReplacedIsRefused(t *testing.T) {
 
 // Whoever tries one secret after the other is soon not even listened to.
 func TestStrangersMayAskSeldom(t *testing.T) {
-	secret, err := identity.NewSecret(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := &porter{secret: secret}
-	g.open.Store(true)
-	cfg := testConfig(1)
-	cfg.Key = newKey(t)
-	l := beginOn(t, cfg, testDeps(), &room{})
-	l.HandleJoining(g)
-	l.Start()
-	refused := 0
-	for range 2 * attemptsAtOnceEach {
-		wrong, err := identity.NewSecret(rand.Reader)
+	synctest.Test(t, func(t *testing.T) {
+		secret, err := identity.NewSecret(rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = Join(t.Context(), new(wire).dial, l.Door().Address().String(), wrong, []byte("come in"))
-		if err == nil {
-			t.Fatal("a wrong secret is taken")
+		g := &porter{secret: secret}
+		g.open.Store(true)
+		cfg := testConfig(1)
+		cfg.Key = newKey(t)
+		l := beginOn(t, cfg, testDeps(), &room{})
+		l.HandleJoining(g)
+		l.Start()
+		refused := 0
+		for range 2 * attemptsAtOnceEach {
+			wrong, err := identity.NewSecret(rand.Reader)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = Join(t.Context(), new(wire).dial, l.Door().Address().String(), wrong, []byte("come in"))
+			if err == nil {
+				t.Fatal("a wrong secret is taken")
+			}
+			if !errors.Is(err, identity.ErrSecret) {
+				refused++
+			}
 		}
-		if !errors.Is(err, identity.ErrSecret) {
-			refused++
+		if refused < attemptsAtOnceEach/2 {
+			t.Errorf("%d questions of %d in a moment are refused", refused, 2*attemptsAtOnceEach)
 		}
-	}
-	if refused < attemptsAtOnceEach/2 {
-		t.Errorf("%d questions of %d in a moment are refused", refused, 2*attemptsAtOnceEach)
-	}
+	})
 }
 
 // A key that is taken off the list while a connection is being made counts no more either.
@@ -377,7 +383,7 @@ func TestAJoinIsWorthNothingToWhoHearsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c, err := net.Dial("tcp", address)
+	c, err := timetest.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -391,7 +397,7 @@ func TestAJoinIsWorthNothingToWhoHearsIt(t *testing.T) {
 	}
 
 	changed := func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		c, err := timetest.DialContext(ctx, network, address)
 		return &changing{Conn: c}, err
 	}
 	if answer, err := Join(t.Context(), changed, address, secret, []byte("come in")); err == nil {

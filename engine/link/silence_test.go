@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/internal/timetest"
 	"cairn/platform/observe"
 )
 
@@ -27,7 +28,7 @@ func through(t *testing.T, wrap func(net.Conn) net.Conn, beforeStart ...func(a, 
 	cfg.Peers = Peers{2: {b.Door().Address().String()}}
 	deps := testDeps()
 	deps.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := net.Dial(network, address)
+		c, err := timetest.Dial(network, address)
 		if err != nil {
 			return nil, err
 		}
@@ -46,59 +47,65 @@ func through(t *testing.T, wrap func(net.Conn) net.Conn, beforeStart ...func(a, 
 
 // A connection that was cut silently is found by its probes, and not when TCP gives up.
 func TestASilentPeerIsFound(t *testing.T) {
-	gate := &gate{}
-	a, near, _ := through(t, func(c net.Conn) net.Conn { return &gated{c, gate} })
-	gate.shut()
-	eventually(t, "the silence is found", func() bool {
-		a.Send(Raft, 2, []byte("?"), false)
-		return near.see(func(r *room) bool { return r.lost > 0 })
+	synctest.Test(t, func(t *testing.T) {
+		gate := &gate{}
+		a, near, _ := through(t, func(c net.Conn) net.Conn { return &gated{c, gate} })
+		gate.shut()
+		eventually(t, "the silence is found", func() bool {
+			a.Send(Raft, 2, []byte("?"), false)
+			return near.see(func(r *room) bool { return r.lost > 0 })
+		})
 	})
 }
 
 // A box that is heard and hears nothing finds out by its probes, and its end of the connection
 // tells the other in the time of an election.
 func TestABoxThatHearsNothingSaysSo(t *testing.T) {
-	gate := &gate{}
-	a, near, far := through(t, func(c net.Conn) net.Conn { return &deafened{c, gate} })
-	gate.shut()
-	began := time.Now()
-	eventually(t, "the other node is told", func() bool { return far.see(func(r *room) bool { return r.gone > 0 }) })
-	if took := time.Since(began); took > 1500*time.Millisecond { // 625 ms, and a busy machine
-		t.Errorf("it was told after %v", took)
-	}
-	eventually(t, "what is sent on the other lane is lost", func() bool {
-		a.Send(Raft, 2, []byte("?"), false)
-		return near.see(func(r *room) bool { return r.lost > 0 })
+	synctest.Test(t, func(t *testing.T) {
+		gate := &gate{}
+		a, near, far := through(t, func(c net.Conn) net.Conn { return &deafened{c, gate} })
+		gate.shut()
+		began := time.Now()
+		eventually(t, "the other node is told", func() bool { return far.see(func(r *room) bool { return r.gone > 0 }) })
+		if took := time.Since(began); took > (silentProbes+2)*urgentProbe {
+			t.Errorf("it was told after %v", took)
+		}
+		eventually(t, "what is sent on the other lane is lost", func() bool {
+			a.Send(Raft, 2, []byte("?"), false)
+			return near.see(func(r *room) bool { return r.lost > 0 })
+		})
 	})
 }
 
 // A connection that is not answered is replaced by one that is, and the other box does not take
 // this one for gone; what was under way on it is reported, for either lane.
 func TestAConnectionThatIsStuckIsReplaced(t *testing.T) {
-	interval := probeInterval[kindBulk]
-	t.Cleanup(func() { probeInterval[kindBulk] = interval })
-	probeInterval[kindBulk] = time.Hour // what the urgent lane finds is enough for the other to look
-	var gates gates
-	a, near, far := through(t, func(c net.Conn) net.Conn { return &gated{c, gates.next()} })
-	a.Send(Raft, 2, []byte("before"), true)
-	eventually(t, "the lane is in use", func() bool { return far.see(func(r *room) bool { return len(r.got) == 1 }) })
-	gates.shut()
-	began := time.Now()
-	a.Send(Raft, 2, []byte("under way"), false)
-	a.Send(Raft, 2, []byte("under way"), true)
-	eventually(t, "both lanes have told of the loss", func() bool { return near.see(func(r *room) bool { return r.lost >= 2 }) })
-	a.Send(Raft, 2, []byte("behind"), false)
-	a.Send(Raft, 2, []byte("urgently behind"), true)
-	eventually(t, "messages go on", func() bool { return far.see(func(r *room) bool { return len(r.got) == 3 }) })
-	if took := time.Since(began); took > idleMax/2 { // 375 ms, and a busy machine; after idleMax the other box ends it anyway
-		t.Errorf("it took %v", took)
-	}
-	if far.see(func(r *room) bool { return r.gone > 0 }) {
-		t.Error("the other node took this one for gone")
-	}
-	if n := gates.count(); n != 4 {
-		t.Errorf("%d connections, want the two lanes' first and second ones", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		interval := probeInterval[kindBulk]
+		t.Cleanup(func() { probeInterval[kindBulk] = interval })
+		probeInterval[kindBulk] = time.Hour // what the urgent lane finds is enough for the other to look
+		var gates gates
+		a, near, far := through(t, func(c net.Conn) net.Conn { return &gated{c, gates.next()} })
+		a.Send(Raft, 2, []byte("before"), true)
+		eventually(t, "the lane is in use", func() bool { return far.see(func(r *room) bool { return len(r.got) == 1 }) })
+		gates.shut()
+		began := time.Now()
+		a.Send(Raft, 2, []byte("under way"), false)
+		a.Send(Raft, 2, []byte("under way"), true)
+		eventually(t, "both lanes have told of the loss", func() bool { return near.see(func(r *room) bool { return r.lost >= 2 }) })
+		a.Send(Raft, 2, []byte("behind"), false)
+		a.Send(Raft, 2, []byte("urgently behind"), true)
+		eventually(t, "messages go on", func() bool { return far.see(func(r *room) bool { return len(r.got) == 3 }) })
+		if took := time.Since(began); took > silentProbes*urgentProbe {
+			t.Errorf("it took %v", took)
+		}
+		if far.see(func(r *room) bool { return r.gone > 0 }) {
+			t.Error("the other node took this one for gone")
+		}
+		if n := gates.count(); n != 4 {
+			t.Errorf("%d connections, want the two lanes' first and second ones", n)
+		}
+	})
 }
 
 // gates are those of many connections: shutting them leaves alone what is opened after.
@@ -146,90 +153,96 @@ func urgentHello(process uint64) hello {
 
 // A process that is started anew ends what its predecessor left, and that one is gone.
 func TestASuccessorEndsWhatWasLeft(t *testing.T) {
-	l, r := alone(t)
-	gone := func() int {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return r.gone
-	}
-	greet(t, l, urgentHello(7), true)
-	_ = greet(t, l, urgentHello(8), false).Close() // it died before it said anything
-	greet(t, l, urgentHello(7), true)
-	greet(t, l, urgentHello(7), true)
-	if n := gone(); n != 0 {
-		t.Errorf("gone %d times while one process has opened three connections", n)
-	}
-	greet(t, l, urgentHello(9), true)
-	if n := gone(); n != 1 {
-		t.Errorf("gone %d times when another process has spoken, want the one before", n)
-	}
-	_ = greet(t, l, urgentHello(9), true).Close()
-	eventually(t, "and this one", func() bool { return gone() == 2 })
+	synctest.Test(t, func(t *testing.T) {
+		l, r := alone(t)
+		gone := func() int {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return r.gone
+		}
+		greet(t, l, urgentHello(7), true)
+		_ = greet(t, l, urgentHello(8), false).Close() // it died before it said anything
+		greet(t, l, urgentHello(7), true)
+		greet(t, l, urgentHello(7), true)
+		if n := gone(); n != 0 {
+			t.Errorf("gone %d times while one process has opened three connections", n)
+		}
+		greet(t, l, urgentHello(9), true)
+		if n := gone(); n != 1 {
+			t.Errorf("gone %d times when another process has spoken, want the one before", n)
+		}
+		_ = greet(t, l, urgentHello(9), true).Close()
+		eventually(t, "and this one", func() bool { return gone() == 2 })
+	})
 }
 
 // What comes late on a connection whose successor has spoken is not taken, and its end is nobody's.
 func TestALateSpeakerIsNotHeard(t *testing.T) {
-	l, r := alone(t)
-	old := greet(t, l, urgentHello(7), false) // what it says is under way
-	succeeding := greet(t, l, urgentHello(8), true)
-	if _, err := old.Write([]byte("\x00\x00\x00\x03old")); err != nil {
-		t.Fatal(err)
-	}
-	if b, err := io.ReadAll(old); err != nil && !errors.Is(err, syscall.ECONNRESET) || len(b) != 0 {
-		t.Fatalf("the old one was answered with %x, %v", b, err)
-	}
-	if _, err := succeeding.Write([]byte("\x00\x00\x00\x03new")); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the new one is heard", func() bool { return r.see(func(r *room) bool { return len(r.got) > 0 }) })
-	r.see(func(r *room) bool {
-		if r.got[0] != "2:new" || r.gone != 0 {
-			t.Errorf("got %q, gone %d times", r.got, r.gone)
+	synctest.Test(t, func(t *testing.T) {
+		l, r := alone(t)
+		old := greet(t, l, urgentHello(7), false) // what it says is under way
+		succeeding := greet(t, l, urgentHello(8), true)
+		if _, err := old.Write([]byte("\x00\x00\x00\x03old")); err != nil {
+			t.Fatal(err)
 		}
-		return true
+		if b, err := io.ReadAll(old); err != nil && !errors.Is(err, syscall.ECONNRESET) || len(b) != 0 {
+			t.Fatalf("the old one was answered with %x, %v", b, err)
+		}
+		if _, err := succeeding.Write([]byte("\x00\x00\x00\x03new")); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the new one is heard", func() bool { return r.see(func(r *room) bool { return len(r.got) > 0 }) })
+		r.see(func(r *room) bool {
+			if r.got[0] != "2:new" || r.gone != 0 {
+				t.Errorf("got %q, gone %d times", r.got, r.gone)
+			}
+			return true
+		})
 	})
 }
 
 // A box that greets and answers nothing is silent, on however many connections.
 func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
-	door, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer door.Close()
-	go func() {
-		for {
-			c, err := door.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer c.Close()
-				if _, err := readHello(c); err == nil {
-					_, _ = c.Write([]byte{byte(verdictOK)})
-					_, _ = io.Copy(io.Discard, c)
+	synctest.Test(t, func(t *testing.T) {
+		door, err := timetest.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer door.Close()
+		go func() {
+			for {
+				c, err := door.Accept()
+				if err != nil {
+					return
 				}
-			}()
-		}
-	}()
-	cfg, deps := testConfig(1), testDeps()
-	cfg.Peers = Peers{2: {door.Addr().String()}}
-	said := make(chan string, 100)
-	o := *observe.Discard()
-	o.Log = slog.New(slog.NewTextHandler(lines(said), nil))
-	deps.Observer = &o
-	l := beginOn(t, cfg, deps, &room{})
-	l.Start()
-	for {
-		select {
-		case line := <-said:
-			if strings.Contains(line, "stopped responding to heartbeats") {
-				return
+				go func() {
+					defer c.Close()
+					if _, err := readHello(c); err == nil {
+						_, _ = c.Write([]byte{byte(verdictOK)})
+						_, _ = io.Copy(io.Discard, c)
+					}
+				}()
 			}
-		case <-time.After(10 * time.Second):
-			t.Fatal("it is not found silent")
+		}()
+		cfg, deps := testConfig(1), testDeps()
+		cfg.Peers = Peers{2: {door.Addr().String()}}
+		said := make(chan string, 100)
+		o := *observe.Discard()
+		o.Log = slog.New(slog.NewTextHandler(lines(said), nil))
+		deps.Observer = &o
+		l := beginOn(t, cfg, deps, &room{})
+		l.Start()
+		for {
+			select {
+			case line := <-said:
+				if strings.Contains(line, "stopped responding to heartbeats") {
+					return
+				}
+			case <-time.After(10 * time.Second):
+				t.Fatal("it is not found silent")
+			}
 		}
-	}
+	})
 }
 
 // A box whose processor needs seconds for an answer is reached at the third attempt: three such
@@ -278,19 +291,21 @@ func (l lines) Write(b []byte) (int, error) {
 // A lane that waits in a write for room goes on when the other lane has found that its connection
 // is stuck.
 func TestAStuckWriteIsGivenUp(t *testing.T) {
-	var gates gates
-	a, _, far := through(t, func(c net.Conn) net.Conn { return &full{Conn: c, gate: gates.next(), closed: make(chan struct{})} })
-	a.Send(Raft, 2, []byte("before"), false)
-	eventually(t, "the lane is in use", func() bool { return far.see(func(r *room) bool { return len(r.got) == 1 }) })
-	gates.shut()
-	began := time.Now()
-	eventually(t, "messages go on", func() bool {
-		a.Send(Raft, 2, []byte("behind"), false)
-		return far.see(func(r *room) bool { return len(r.got) > 1 })
+	synctest.Test(t, func(t *testing.T) {
+		var gates gates
+		a, _, far := through(t, func(c net.Conn) net.Conn { return &full{Conn: c, gate: gates.next(), closed: make(chan struct{})} })
+		a.Send(Raft, 2, []byte("before"), false)
+		eventually(t, "the lane is in use", func() bool { return far.see(func(r *room) bool { return len(r.got) == 1 }) })
+		gates.shut()
+		began := time.Now()
+		eventually(t, "messages go on", func() bool {
+			a.Send(Raft, 2, []byte("behind"), false)
+			return far.see(func(r *room) bool { return len(r.got) > 1 })
+		})
+		if took := time.Since(began); took > silentProbes*urgentProbe {
+			t.Errorf("it took %v", took)
+		}
 	})
-	if took := time.Since(began); took > idleMax/2 { // 400 ms, and a busy machine; after idleMax the write is given up anyway
-		t.Errorf("it took %v", took)
-	}
 }
 
 // full has no room for anything long once its gate is shut, until it is closed or the write's
@@ -324,29 +339,31 @@ func (f *full) Close() error {
 
 // Another box that was stopped for a moment answers and greets at the same time: nothing is lost.
 func TestABoxThatPausedHasLostNothing(t *testing.T) {
-	var dialled, held atomic.Int64
-	var paused gate
-	a, near, far := through(t, func(c net.Conn) net.Conn {
-		dialled.Add(1)
-		return &late{c, &paused, &held}
-	})
-	t.Cleanup(paused.open) // before the links are closed
-	for range 6 {
-		before := dialled.Load()
-		paused.shut()
-		a.Send(Raft, 2, []byte("under way"), false)
-		eventually(t, "both lanes dial beside", func() bool { return dialled.Load() >= before+2 })
-		paused.open()
-		got := 0
-		far.see(func(r *room) bool { got = len(r.got); return true })
-		a.Send(Raft, 2, []byte("behind"), false)
-		eventually(t, "messages go on", func() bool { return held.Load() == 0 && far.see(func(r *room) bool { return len(r.got) > got }) })
-	}
-	near.see(func(r *room) bool {
-		if r.lost > 0 {
-			t.Errorf("%d losses", r.lost)
+	synctest.Test(t, func(t *testing.T) {
+		var dialled, held atomic.Int64
+		var paused gate
+		a, near, far := through(t, func(c net.Conn) net.Conn {
+			dialled.Add(1)
+			return &late{c, &paused, &held}
+		})
+		t.Cleanup(paused.open) // before the links are closed
+		for range 6 {
+			before := dialled.Load()
+			paused.shut()
+			a.Send(Raft, 2, []byte("under way"), false)
+			eventually(t, "both lanes dial beside", func() bool { return dialled.Load() >= before+2 })
+			paused.open()
+			got := 0
+			far.see(func(r *room) bool { got = len(r.got); return true })
+			a.Send(Raft, 2, []byte("behind"), false)
+			eventually(t, "messages go on", func() bool { return held.Load() == 0 && far.see(func(r *room) bool { return len(r.got) > got }) })
 		}
-		return true
+		near.see(func(r *room) bool {
+			if r.lost > 0 {
+				t.Errorf("%d losses", r.lost)
+			}
+			return true
+		})
 	})
 }
 

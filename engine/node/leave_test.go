@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -80,22 +81,23 @@ func TestABoxThatStopsHandsOver(t *testing.T) {
 
 // Where nobody else can lead, a stop does not wait for it.
 func TestABoxThatStopsAloneDoesNotWait(t *testing.T) {
-	t.Parallel()
-	s := threeBrokers(t)
-	stay := s.leader()
-	for id, n := range s.nodes {
-		if id != stay {
-			if err := n.Close(); err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		s := threeBrokers(t)
+		stay := s.leader()
+		for id, n := range s.nodes {
+			if id != stay {
+				if err := n.Close(); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	began := time.Now()
-	if err := s.nodes[stay].Close(); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(began); took > 4*time.Second+3*time.Second {
-		t.Fatalf("the stop took %v", took)
-	}
-	clear(s.nodes)
+		began := time.Now()
+		if err := s.nodes[stay].Close(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > 4*time.Second { // the broker's timeout for a controlled shutdown
+			t.Fatalf("the stop took %v", took)
+		}
+		clear(s.nodes)
+	})
 }

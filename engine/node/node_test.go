@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/datadir"
+	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -45,7 +45,7 @@ func testConfig(dir string) Config {
 
 func testDeps() Deps {
 	c := clock.System()
-	return Deps{Runtime: mailbox.NewThreads(c), Clock: c, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader, Listen: net.Listen, Dial: new(net.Dialer).DialContext}
+	return Deps{Runtime: mailbox.NewThreads(c), Clock: c, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader, Listen: timetest.Listen, Dial: timetest.DialContext}
 }
 
 func open(t *testing.T, cfg Config) *Node {
@@ -71,6 +71,9 @@ func closeNode(t *testing.T, n *Node) {
 
 func kafkaClient(t *testing.T, n *Node, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
+	if timetest.InBubble() {
+		opts = append(opts, kgo.Dialer(timetest.DialContext))
+	}
 	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Addresses()["kafka"].String()), kgo.AllowAutoTopicCreation())...)
 	if err != nil {
 		t.Fatal(err)

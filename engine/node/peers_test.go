@@ -16,6 +16,7 @@ import (
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/formation"
+	"cairn/engine/internal/timetest"
 	"cairn/engine/link"
 	"cairn/platform/discovery"
 	"cairn/platform/loopback"
@@ -97,7 +98,11 @@ func serverLine(t *testing.T, id uint64, address string) quorum.Server {
 // it.
 func (s *servers) reserve() string {
 	s.t.Helper()
-	l, err := loopback.Listen()
+	listen := loopback.Listen
+	if timetest.InBubble() {
+		listen = func() (net.Listener, error) { return timetest.Listen("tcp", anyPort) }
+	}
+	l, err := listen()
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -112,14 +117,16 @@ func (s *servers) listen(network, address string) (net.Listener, error) {
 	if _, gone := s.gone.Load(address); gone {
 		return nil, fmt.Errorf("listen on %s: %w", address, discovery.ErrNotYet)
 	}
-	return net.Listen(network, address)
+	return timetest.Listen(network, address)
 }
 
 func (s *servers) open(id uint64) {
 	s.t.Helper()
 	deps := testDeps()
 	deps.Listen = s.listen
-	deps.Socket = func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(s.configs[id].Data)) }
+	if !timetest.InBubble() {
+		deps.Socket = func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(s.configs[id].Data)) }
+	}
 	deps.Link = func(cfg link.Config) (Link, error) {
 		l, err := link.New(cfg, link.Deps{Listen: deps.Listen, Dial: deps.Dial, Observer: deps.Observer})
 		return countedLink{l, &s.asked}, err

@@ -24,19 +24,22 @@ func overTLS(t *testing.T, address string, cfg *tls.Config) (*zk.Conn, bool) {
 	dial := func(network, address string, timeout time.Duration) (net.Conn, error) {
 		return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, network, address, cfg)
 	}
-	c, events, err := zk.Connect([]string{address}, 4*time.Second, zk.WithDialer(dial), zk.WithLogger(quiet{}))
+	c, events, err := zk.Connect([]string{address}, patience, zk.WithDialer(dial), zk.WithLogger(quiet{}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	for late := time.After(2 * time.Second); ; {
+	for late := time.After(patience); ; {
 		select {
 		case e := <-events:
 			if e.State == zk.StateHasSession {
 				return c, true
+			} else if e.State == zk.StateDisconnected {
+				c.Close()
+				return c, false
 			}
 		case <-late:
-			return c, false
+			t.Fatalf("%s neither grants a session nor closes the connection", address)
 		}
 	}
 }
@@ -99,7 +102,7 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 	if err := n.accounts.Users.Delete(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}
-	for ended := time.Now().Add(5 * time.Second); gone.State() == zk.StateHasSession; time.Sleep(time.Millisecond) {
+	for ended := time.Now().Add(patience); gone.State() == zk.StateHasSession; time.Sleep(time.Millisecond) {
 		if time.Now().After(ended) {
 			t.Fatal("a user who was deleted keeps the connection")
 		}

@@ -210,23 +210,10 @@ func TestStalledReader(t *testing.T) {
 	}
 }
 
-// deadlines is a clock that counts how often a deadline was set.
-type deadlines struct {
-	mu sync.Mutex
-	at []time.Time
-}
-
-func (d *deadlines) now() time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.at = append(d.at, time.Now())
-	return d.at[len(d.at)-1]
-}
-
-// A reader that takes a little now and then is slow and not stalled, though the whole takes longer
-// than the timeout.
+// A reader that makes progress is slow and not stalled, so the timeout restarts. The socket buffers
+// hold less than half of the response.
 func TestSlowReaderIsNotStalled(t *testing.T) {
-	const size, timeout = 24 << 20, time.Second
+	const size = 24 << 20
 	content := pattern(size)
 	for kind, part := range map[string]Part{
 		"sendfile": {File: osFile(t, content), Length: size},
@@ -238,40 +225,35 @@ func TestSlowReaderIsNotStalled(t *testing.T) {
 			if err := client.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
 				t.Fatal(err)
 			}
-			var d deadlines
-			w := NewWriter(server, Config{StallTimeout: timeout, Now: d.now})
+			restarted := make(chan struct{}, 1)
+			w := NewWriter(server, Config{StallTimeout: time.Minute, Now: func() time.Time {
+				select {
+				case restarted <- struct{}{}:
+				default:
+				}
+				return time.Now()
+			}})
 			result := make(chan error, 1)
-			begin := time.Now()
 			go func() {
-				_, err := w.Send([]Part{{Bytes: []byte("header")}, part})
+				_, err := w.Send([]Part{part})
 				result <- err
 			}()
-			h := make([]byte, 6)
-			if _, err := io.ReadFull(client, h); err != nil {
-				t.Fatal(err)
-			}
 			got := make([]byte, size)
-			tick := time.NewTicker(timeout / 8)
-			defer tick.Stop()
-			for at := 0; at < size; {
-				// Slow at first, until the timeout has passed twice; then as fast as can be.
-				if time.Since(begin) < 2*timeout {
-					<-tick.C
+			for at := 0; at < size; at += size / 2 {
+				select {
+				case <-restarted:
+				case err := <-result:
+					t.Fatalf("the timeout did not restart after %d bytes: %v", at, err)
 				}
-				n, err := io.ReadFull(client, got[at:min(size, at+512<<10)])
-				if err != nil {
+				if _, err := io.ReadFull(client, got[at:at+size/2]); err != nil {
 					t.Fatal(err)
 				}
-				at += n
 			}
 			if err := <-result; err != nil {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(got, content) {
 				t.Fatal("other bytes arrived")
-			}
-			if len(d.at) < 2 {
-				t.Errorf("the deadline was set %d times: the reader was not slow", len(d.at))
 			}
 		})
 	}

@@ -5,19 +5,17 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"time"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/timetest"
 )
 
-// prompt fails the test if f takes long: what it does is linear, and would take minutes if it were
-// not.
-func prompt(t *testing.T, f func()) {
+// linear fails the test if f costs much more than linear work on n items. Quadratic work would cost
+// a thousand times as much.
+func linear(t *testing.T, n int, f func()) {
 	t.Helper()
-	start := time.Now()
-	f()
-	if d := time.Since(start); d > 15*time.Second {
-		t.Errorf("took %v", d)
+	if took, floor := timetest.Cost(f), timetest.LinearCost(n); took > 100*floor {
+		t.Errorf("%d items took %v of CPU time, and a map of them %v", n, took, floor)
 	}
 }
 
@@ -43,7 +41,7 @@ func TestLargeRequestsAreLinear(t *testing.T) {
 		for i := range 200_000 {
 			req.Resources = append(req.Resources, ResourceChange{Type: TopicResource, Name: fmt.Sprint(i % 199_999)})
 		}
-		prompt(t, func() {
+		linear(t, len(req.Resources), func() {
 			a := &alteration{req: req}
 			a.step(&work{now: s}, &facts{})
 			if len(a.results) != len(req.Resources) || !strings.Contains(show(a.results[0].Err), "at most once") ||
@@ -57,7 +55,7 @@ func TestLargeRequestsAreLinear(t *testing.T) {
 		for i := range int32(50_000) {
 			req.Partitions = append(req.Partitions, Reassignment{TopicPartition{"wide", i % 10_000}, []int32{0}})
 		}
-		prompt(t, func() {
+		linear(t, len(req.Partitions), func() {
 			w := &work{now: s}
 			g := &reassigning{req: req}
 			if g.step(w, &facts{}) != ready || len(g.results) != 50_000 || g.results[7].Err != nil || len(w.ops) != 0 {
@@ -66,7 +64,7 @@ func TestLargeRequestsAreLinear(t *testing.T) {
 		})
 	})
 	t.Run("names that might collide", func(t *testing.T) {
-		prompt(t, func() {
+		linear(t, 100_000, func() {
 			for i := range 100_000 {
 				if err := CheckName(s, fmt.Sprintf("_new%d", i)); err != nil {
 					t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/broker/catalog"
@@ -15,6 +16,7 @@ import (
 	"cairn/engine/broker/remote"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/timetest"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 
@@ -34,12 +36,12 @@ func (r *rig) dialBox(broker int32) *client {
 }
 
 func (r *rig) openBox(broker int32) (net.Conn, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := timetest.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	defer l.Close()
-	near, err := net.Dial("tcp", l.Addr().String())
+	near, err := timetest.Dial("tcp", l.Addr().String())
 	if err != nil {
 		return nil, err
 	}
@@ -201,42 +203,43 @@ func (c *client) produceAcks(acks int16, topic string, p int32, values ...string
 //
 // Settings: leader.replication.throttled.rate, leader.replication.throttled.replicas.
 func TestThrottledLeader(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	r.topic("t", 1, "leader.replication.throttled.replicas", fmt.Sprintf("7:1,0:%d", rigBroker))
-	r.apply(catalog.Batch{Changes: []catalog.Change{{
-		Kind: catalog.Created, Path: catalog.DefaultBrokerConfigPath(), Data: catalog.EncodeConfig(map[string]string{"leader.replication.throttled.rate": "2000"}),
-	}}})
-	producer, follower := r.dial(), r.dialBox(2)
-	value := strings.Repeat("x", 900)
-	for range 6 {
-		producer.produceAcks(1, "t", 0, value)
-	}
-	copyAll := func() (took time.Duration, empty int) {
-		began := time.Now()
-		for offset := int64(0); offset < 6; {
-			p := follower.fetch(11, waiting(offset)).Topics[0].Partitions[0]
-			if p.ErrorCode != 0 || p.HighWatermark != 6 {
-				t.Fatalf("error %d, high watermark %d", p.ErrorCode, p.HighWatermark)
-			}
-			n := len(valuesOf(t, p.RecordBatches))
-			if n == 0 {
-				empty++
-			}
-			offset += int64(n)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.topic("t", 1, "leader.replication.throttled.replicas", fmt.Sprintf("7:1,0:%d", rigBroker))
+		r.apply(catalog.Batch{Changes: []catalog.Change{{
+			Kind: catalog.Created, Path: catalog.DefaultBrokerConfigPath(), Data: catalog.EncodeConfig(map[string]string{"leader.replication.throttled.rate": "2000"}),
+		}}})
+		producer, follower := r.dial(), r.dialBox(2)
+		value := strings.Repeat("x", 900)
+		for range 6 {
+			producer.produceAcks(1, "t", 0, value)
 		}
-		return time.Since(began), empty
-	}
-	if took, empty := copyAll(); took < 1200*time.Millisecond || took > 10*time.Second || empty > 0 { // 5.4 kB, of which one second's are free
-		t.Errorf("not in sync: %v, %d empty answers", took, empty)
-	}
-	if p := follower.fetch(11, following(0)).Topics[0].Partitions[0]; p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.HighWatermark != 6 {
-		t.Errorf("overdrawn: error %d, %d bytes, high watermark %d", p.ErrorCode, len(p.RecordBatches), p.HighWatermark)
-	}
-	r.apply(catalog.Batch{Changes: []catalog.Change{{Kind: catalog.Changed, Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(catalog.PartitionState{
-		Leader: rigBroker, LeaderEpoch: 1, LeaderBrokerEpoch: rigEpoch, ISR: []int32{rigBroker, 2},
-	})}}})
-	if took, _ := copyAll(); took > 1200*time.Millisecond {
-		t.Errorf("in sync: %v", took)
-	}
+		copyAll := func() (took time.Duration, empty int) {
+			began := time.Now()
+			for offset := int64(0); offset < 6; {
+				p := follower.fetch(11, waiting(offset)).Topics[0].Partitions[0]
+				if p.ErrorCode != 0 || p.HighWatermark != 6 {
+					t.Fatalf("error %d, high watermark %d", p.ErrorCode, p.HighWatermark)
+				}
+				n := len(valuesOf(t, p.RecordBatches))
+				if n == 0 {
+					empty++
+				}
+				offset += int64(n)
+			}
+			return time.Since(began), empty
+		}
+		if took, empty := copyAll(); took < 1200*time.Millisecond || took > 3*time.Second || empty > 0 { // 5.4 kB, of which one second's are free
+			t.Errorf("not in sync: %v, %d empty answers", took, empty)
+		}
+		if p := follower.fetch(11, following(0)).Topics[0].Partitions[0]; p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.HighWatermark != 6 {
+			t.Errorf("overdrawn: error %d, %d bytes, high watermark %d", p.ErrorCode, len(p.RecordBatches), p.HighWatermark)
+		}
+		r.apply(catalog.Batch{Changes: []catalog.Change{{Kind: catalog.Changed, Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(catalog.PartitionState{
+			Leader: rigBroker, LeaderEpoch: 1, LeaderBrokerEpoch: rigEpoch, ISR: []int32{rigBroker, 2},
+		})}}})
+		if took, _ := copyAll(); took > 0 {
+			t.Errorf("in sync: %v", took)
+		}
+	})
 }

@@ -59,33 +59,35 @@ func TestBudgetHoldersGoFirst(t *testing.T) {
 // Requests that wait for their answers' memory and hold all of it with their frames do not wait for
 // each other for ever.
 func TestBulkyRequestsDoNotWaitForEachOther(t *testing.T) {
-	body := metadataRequest("t")
-	for len(body.Topics) < 1000 {
-		body.Topics = append(body.Topics, body.Topics[0])
-	}
-	r := newRig(t, withLimits(func(l *limits.Kafka) { l.BulkyMax, l.StallTimeout = 1, 50*time.Millisecond }))
-	r.topic("t", 1)
-	frame := (&client{t: t}).frame(9, body)
-	r.budget.mu.Lock()
-	r.budget.max = 2*int64(wire.FrameCost(len(frame))+1000*40) + bulkyBytes/2 // two, with what they decode into, and not their answers
-	r.budget.mu.Unlock()
-	r.bulky <- struct{}{} // the place is taken, until all the memory is
-	var clients []*client
-	for range 3 {
-		c := r.dial()
-		c.write(frame)
-		clients = append(clients, c)
-	}
-	r.wait("no memory left", func() bool { used, _ := r.budget.load(); return used > r.budget.max })
-	<-r.bulky
-	answered := 0
-	for _, c := range clients {
-		if _, _, err := c.readFrame(); err == nil {
-			answered++
+	synctest.Test(t, func(t *testing.T) {
+		body := metadataRequest("t")
+		for len(body.Topics) < 1000 {
+			body.Topics = append(body.Topics, body.Topics[0])
 		}
-	}
-	if answered == 0 {
-		t.Error("nobody was answered")
-	}
-	ask(r.dial(), 9, metadataRequest("t"), kmsg.NewPtrMetadataResponse())
+		r := newRig(t, withLimits(func(l *limits.Kafka) { l.BulkyMax, l.StallTimeout = 1, 50*time.Millisecond }))
+		r.topic("t", 1)
+		frame := (&client{t: t}).frame(9, body)
+		r.budget.mu.Lock()
+		r.budget.max = 2*int64(wire.FrameCost(len(frame))+1000*40) + bulkyBytes/2 // two, with what they decode into, and not their answers
+		r.budget.mu.Unlock()
+		r.bulky <- struct{}{} // the place is taken, until all the memory is
+		var clients []*client
+		for range 3 {
+			c := r.dial()
+			c.write(frame)
+			clients = append(clients, c)
+		}
+		r.wait("no memory left", func() bool { used, _ := r.budget.load(); return used > r.budget.max })
+		<-r.bulky
+		answered := 0
+		for _, c := range clients {
+			if _, _, err := c.readFrame(); err == nil {
+				answered++
+			}
+		}
+		if answered == 0 {
+			t.Error("nobody was answered")
+		}
+		ask(r.dial(), 9, metadataRequest("t"), kmsg.NewPtrMetadataResponse())
+	})
 }

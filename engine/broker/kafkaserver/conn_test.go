@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/broker/catalog"
@@ -282,28 +283,29 @@ func TestBehaviour08AdvertisedAddress(t *testing.T) {
 }
 
 func TestBehaviour08Idle(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, withSettings(func(s *Settings) { s.ConnectionsIdle = 300 * time.Millisecond }))
-	r.topic("t", 1)
-	held := r.holdAppends()
-	busy, idle := r.dial(), r.dial()
-	busy.send(9, produceRequest("t", 0, -1, batchOf(nil, "v")))
-	if !idle.closedByServer() {
-		t.Error("idle connection stays")
-	}
-	r.wait("append", func() bool { return held.count() == 1 })
-	for range 2 { // a connection that came later has been idle for too long meanwhile: one that waits for its answer is not idle
-		if !r.dial().closedByServer() {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, withSettings(func(s *Settings) { s.ConnectionsIdle = 300 * time.Millisecond }))
+		r.topic("t", 1)
+		held := r.holdAppends()
+		busy, idle := r.dial(), r.dial()
+		busy.send(9, produceRequest("t", 0, -1, batchOf(nil, "v")))
+		if !idle.closedByServer() {
 			t.Error("idle connection stays")
 		}
-	}
-	held.release(false)
-	if resp := receive(busy, 9, kmsg.NewPtrProduceResponse()); resp.Topics[0].Partitions[0].ErrorCode != 0 {
-		t.Error(resp)
-	}
-	if !busy.closedByServer() {
-		t.Error("idle connection stays")
-	}
+		r.wait("append", func() bool { return held.count() == 1 })
+		for range 2 { // a connection that came later has been idle for too long meanwhile: one that waits for its answer is not idle
+			if !r.dial().closedByServer() {
+				t.Error("idle connection stays")
+			}
+		}
+		held.release(false)
+		if resp := receive(busy, 9, kmsg.NewPtrProduceResponse()); resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			t.Error(resp)
+		}
+		if !busy.closedByServer() {
+			t.Error("idle connection stays")
+		}
+	})
 }
 
 func TestConnectionLimits(t *testing.T) {
@@ -362,15 +364,17 @@ func TestRequestMemoryIsBounded(t *testing.T) {
 
 // A client that sends a frame byte by byte is disconnected, and takes no other connection's time.
 func TestSlowloris(t *testing.T) {
-	r := newRig(t, withLimits(func(l *limits.Kafka) { l.FrameTimeout = 50 * time.Millisecond }))
-	slow := r.dial()
-	slow.write([]byte{0, 0, 0, 40, 0, 18, 0, 0})
-	header := r.dial()
-	header.write([]byte{0, 0})
-	ask(r.dial(), 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
-	if !slow.closedByServer() || !header.closedByServer() {
-		t.Error("still open")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, withLimits(func(l *limits.Kafka) { l.FrameTimeout = 50 * time.Millisecond }))
+		slow := r.dial()
+		slow.write([]byte{0, 0, 0, 40, 0, 18, 0, 0})
+		header := r.dial()
+		header.write([]byte{0, 0})
+		ask(r.dial(), 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+		if !slow.closedByServer() || !header.closedByServer() {
+			t.Error("still open")
+		}
+	})
 }
 
 // A client that fetches and never reads is disconnected, and what it held is given back.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/limits"
@@ -91,52 +92,54 @@ func TestBehaviour28Limits(t *testing.T) {
 // Behaviour 30: a long poll wakes when the high watermark moves, answers at once on an error, and
 // when its time is over.
 func TestBehaviour30LongPoll(t *testing.T) {
-	r := newRig(t)
-	r.topic("t", 2)
-	c, producer := r.dial(), r.dial()
-	poll := func(wait time.Duration, minBytes int32, partitions ...int32) *kmsg.FetchRequest {
-		req := fetchRequest("t", 0, partitions...)
-		req.MaxWaitMillis, req.MinBytes = int32(wait.Milliseconds()), minBytes
-		return req
-	}
-	start := time.Now()
-	c.send(12, poll(20*time.Second, 1, 0, 1))
-	r.wait("the poll", func() bool { return r.open.Load() == 2 })
-	producer.produce("t", 1, "x")
-	resp := receive(c, 12, kmsg.NewPtrFetchResponse())
-	if got := valuesOf(t, resp.Topics[0].Partitions[1].RecordBatches); len(got) != 1 || time.Since(start) > 5*time.Second {
-		t.Errorf("%v after %v", got, time.Since(start))
-	}
-	// Not enough bytes yet: it goes on waiting.
-	c.send(12, poll(20*time.Second, 200, 0))
-	producer.produce("t", 0, "y")
-	producer.produce("t", 0, string(make([]byte, 200)))
-	resp = receive(c, 12, kmsg.NewPtrFetchResponse())
-	if got := valuesOf(t, resp.Topics[0].Partitions[0].RecordBatches); len(got) != 2 {
-		t.Errorf("%d values", len(got))
-	}
-	// Time over: what there is.
-	start = time.Now()
-	resp = c.fetch(12, poll(30*time.Millisecond, 1<<20, 0))
-	if got := valuesOf(t, resp.Topics[0].Partitions[0].RecordBatches); len(got) != 2 || time.Since(start) < 30*time.Millisecond {
-		t.Errorf("%d values after %v", len(got), time.Since(start))
-	}
-	// An error is told at once.
-	start = time.Now()
-	resp = c.fetch(12, poll(20*time.Second, 1<<20, 0, 9))
-	if code := resp.Topics[0].Partitions[1].ErrorCode; code != 3 || time.Since(start) > 5*time.Second {
-		t.Errorf("code %d after %v", code, time.Since(start))
-	}
-	// Leadership lost while waiting, or just before: who knows the epoch is not left with a
-	// follower.
-	lost := poll(20*time.Second, 1<<20, 0)
-	lost.Topics[0].Partitions[0].CurrentLeaderEpoch = r.replica("t", 0).View().LeaderEpoch
-	c.send(12, lost)
-	r.replica("t", 0).Resign(2)
-	resp = receive(c, 12, kmsg.NewPtrFetchResponse())
-	if code := resp.Topics[0].Partitions[0].ErrorCode; code != 6 && code != 74 {
-		t.Errorf("code %d", code)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.topic("t", 2)
+		c, producer := r.dial(), r.dial()
+		poll := func(wait time.Duration, minBytes int32, partitions ...int32) *kmsg.FetchRequest {
+			req := fetchRequest("t", 0, partitions...)
+			req.MaxWaitMillis, req.MinBytes = int32(wait.Milliseconds()), minBytes
+			return req
+		}
+		start := time.Now()
+		c.send(12, poll(20*time.Second, 1, 0, 1))
+		r.wait("the poll", func() bool { return r.open.Load() == 2 })
+		producer.produce("t", 1, "x")
+		resp := receive(c, 12, kmsg.NewPtrFetchResponse())
+		if got := valuesOf(t, resp.Topics[0].Partitions[1].RecordBatches); len(got) != 1 || time.Since(start) > time.Second {
+			t.Errorf("%v after %v", got, time.Since(start))
+		}
+		// Not enough bytes yet: it goes on waiting.
+		c.send(12, poll(20*time.Second, 200, 0))
+		producer.produce("t", 0, "y")
+		producer.produce("t", 0, string(make([]byte, 200)))
+		resp = receive(c, 12, kmsg.NewPtrFetchResponse())
+		if got := valuesOf(t, resp.Topics[0].Partitions[0].RecordBatches); len(got) != 2 {
+			t.Errorf("%d values", len(got))
+		}
+		// Time over: what there is.
+		start = time.Now()
+		resp = c.fetch(12, poll(30*time.Millisecond, 1<<20, 0))
+		if got := valuesOf(t, resp.Topics[0].Partitions[0].RecordBatches); len(got) != 2 || time.Since(start) < 30*time.Millisecond {
+			t.Errorf("%d values after %v", len(got), time.Since(start))
+		}
+		// An error is told at once.
+		start = time.Now()
+		resp = c.fetch(12, poll(20*time.Second, 1<<20, 0, 9))
+		if code := resp.Topics[0].Partitions[1].ErrorCode; code != 3 || time.Since(start) > time.Second {
+			t.Errorf("code %d after %v", code, time.Since(start))
+		}
+		// Leadership lost while waiting, or just before: who knows the epoch is not left with a
+		// follower.
+		lost := poll(20*time.Second, 1<<20, 0)
+		lost.Topics[0].Partitions[0].CurrentLeaderEpoch = r.replica("t", 0).View().LeaderEpoch
+		c.send(12, lost)
+		r.replica("t", 0).Resign(2)
+		resp = receive(c, 12, kmsg.NewPtrFetchResponse())
+		if code := resp.Topics[0].Partitions[0].ErrorCode; code != 6 && code != 74 {
+			t.Errorf("code %d", code)
+		}
+	})
 }
 
 // A parked poll whose client goes away gives everything back.

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/broker/partition"
@@ -68,91 +69,93 @@ func (r *rig) lookedAt() (looked, resting int) {
 // request, a high watermark is told when the request ends anyway, and what was forgotten is not
 // told.
 func TestAFollowersIdlePartitionsAreLeftAlone(t *testing.T) {
-	const partitions = 50
-	r := newRig(t)
-	r.topic("t", partitions)
-	second := partition.Member{Broker: 2, Epoch: 20}
-	var all []int32
-	for p := range int32(partitions) {
-		all = append(all, p)
-		r.replica("t", p).Lead(1, partition.Membership{Epoch: 1, Replicas: []partition.Member{second}, InSync: []int32{rigBroker, 2}}, func(int32, error) {})
-		r.wait("two in sync", func() bool { return r.replica("t", p).View().InSync == 2 })
-	}
-	producer, follower := r.dial(), r.dialBox(2)
-	begin := follower.fetch(11, asking(0, 0, 0, 0, all...))
-	if got := partitionsIn(begin); !slices.Equal(got, all) {
-		t.Fatalf("a new session tells of %v", got)
-	}
-	id, epoch := begin.SessionID, int32(0)
-	ask := func(wait time.Duration, offset int64, partitions ...int32) {
-		epoch++
-		follower.send(11, asking(id, epoch, wait, offset, partitions...))
-	}
-	answer := func() *kmsg.FetchResponse {
-		t.Helper()
-		resp := receive(follower, 11, kmsg.NewPtrFetchResponse())
-		if resp.ErrorCode != 0 {
-			t.Fatalf("error %d", resp.ErrorCode)
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 50
+		r := newRig(t)
+		r.topic("t", partitions)
+		second := partition.Member{Broker: 2, Epoch: 20}
+		var all []int32
+		for p := range int32(partitions) {
+			all = append(all, p)
+			r.replica("t", p).Lead(1, partition.Membership{Epoch: 1, Replicas: []partition.Member{second}, InSync: []int32{rigBroker, 2}}, func(int32, error) {})
+			r.wait("two in sync", func() bool { return r.replica("t", p).View().InSync == 2 })
 		}
-		return resp
-	}
-
-	ask(20*time.Second, 0)
-	r.wait("the request to wait", func() bool { return r.parked() == 1 })
-	if looked, resting := r.lookedAt(); looked != 0 || resting != partitions {
-		t.Fatalf("%d partitions are looked at and %d rest while nothing happens", looked, resting)
-	}
-	producer.produceAcks(1, "t", 7, "a")
-	if got := partitionsIn(answer()); !slices.Equal(got, []int32{7}) {
-		t.Fatalf("after a record in partition 7: %v", got)
-	}
-	ask(20*time.Second, 1, 7)
-	r.wait("the request to wait", func() bool { return r.parked() == 1 })
-	if looked, resting := r.lookedAt(); looked > 1 || resting < partitions-1 {
-		t.Fatalf("%d partitions are looked at and %d rest after one had news", looked, resting)
-	}
-
-	ask(20*time.Second, 0) // ends the wait of the one before, and is the one that waits now
-	answer()
-	r.wait("all to rest", func() bool {
-		looked, resting := r.lookedAt()
-		return looked == 0 && resting == partitions && r.parked() == 1
-	})
-	r.replica("t", 7).Vouch(second, 1, 1)
-	r.wait("the high watermark", func() bool { return r.replica("t", 7).View().HighWatermark == 1 })
-	if r.parked() != 1 {
-		t.Fatal("a high watermark has woken the request")
-	}
-	ask(200*time.Millisecond, 0) // ends the wait of the one before
-	resp := answer()
-	if got := partitionsIn(resp); !slices.Equal(got, []int32{7}) || resp.Topics[0].Partitions[0].HighWatermark != 1 {
-		t.Fatalf("after the high watermark of partition 7: %v", got)
-	}
-	if got := partitionsIn(answer()); len(got) != 0 {
-		t.Fatalf("at the end of a wait without news: %v", got)
-	}
-
-	forgets := asking(id, epoch+1, 100*time.Millisecond, 0)
-	forgotten := kmsg.NewFetchRequestForgottenTopic()
-	forgotten.Topic, forgotten.Partitions = "t", []int32{9}
-	forgets.ForgottenTopics = append(forgets.ForgottenTopics, forgotten)
-	epoch++
-	producer.produceAcks(1, "t", 9, "b")
-	follower.send(11, forgets)
-	if got := partitionsIn(answer()); len(got) != 0 {
-		t.Fatalf("a forgotten partition is told: %v", got)
-	}
-	// A leader that is none any more is said at once, and again until the follower forgets it.
-	ask(20*time.Second, 0)
-	r.wait("the request to wait", func() bool { return r.parked() == 1 })
-	r.replica("t", 3).Resign(2)
-	for range 2 {
-		resp := answer()
-		if got := partitionsIn(resp); !slices.Equal(got, []int32{3}) || resp.Topics[0].Partitions[0].ErrorCode == 0 {
-			t.Fatalf("after the leadership of partition 3: %v", got)
+		producer, follower := r.dial(), r.dialBox(2)
+		begin := follower.fetch(11, asking(0, 0, 0, 0, all...))
+		if got := partitionsIn(begin); !slices.Equal(got, all) {
+			t.Fatalf("a new session tells of %v", got)
 		}
+		id, epoch := begin.SessionID, int32(0)
+		ask := func(wait time.Duration, offset int64, partitions ...int32) {
+			epoch++
+			follower.send(11, asking(id, epoch, wait, offset, partitions...))
+		}
+		answer := func() *kmsg.FetchResponse {
+			t.Helper()
+			resp := receive(follower, 11, kmsg.NewPtrFetchResponse())
+			if resp.ErrorCode != 0 {
+				t.Fatalf("error %d", resp.ErrorCode)
+			}
+			return resp
+		}
+
 		ask(20*time.Second, 0)
-	}
+		r.wait("the request to wait", func() bool { return r.parked() == 1 })
+		if looked, resting := r.lookedAt(); looked != 0 || resting != partitions {
+			t.Fatalf("%d partitions are looked at and %d rest while nothing happens", looked, resting)
+		}
+		producer.produceAcks(1, "t", 7, "a")
+		if got := partitionsIn(answer()); !slices.Equal(got, []int32{7}) {
+			t.Fatalf("after a record in partition 7: %v", got)
+		}
+		ask(20*time.Second, 1, 7)
+		r.wait("the request to wait", func() bool { return r.parked() == 1 })
+		if looked, resting := r.lookedAt(); looked > 1 || resting < partitions-1 {
+			t.Fatalf("%d partitions are looked at and %d rest after one had news", looked, resting)
+		}
+
+		ask(20*time.Second, 0) // ends the wait of the one before, and is the one that waits now
+		answer()
+		r.wait("all to rest", func() bool {
+			looked, resting := r.lookedAt()
+			return looked == 0 && resting == partitions && r.parked() == 1
+		})
+		r.replica("t", 7).Vouch(second, 1, 1)
+		r.wait("the high watermark", func() bool { return r.replica("t", 7).View().HighWatermark == 1 })
+		if r.parked() != 1 {
+			t.Fatal("a high watermark has woken the request")
+		}
+		ask(200*time.Millisecond, 0) // ends the wait of the one before
+		resp := answer()
+		if got := partitionsIn(resp); !slices.Equal(got, []int32{7}) || resp.Topics[0].Partitions[0].HighWatermark != 1 {
+			t.Fatalf("after the high watermark of partition 7: %v", got)
+		}
+		if got := partitionsIn(answer()); len(got) != 0 {
+			t.Fatalf("at the end of a wait without news: %v", got)
+		}
+
+		forgets := asking(id, epoch+1, 100*time.Millisecond, 0)
+		forgotten := kmsg.NewFetchRequestForgottenTopic()
+		forgotten.Topic, forgotten.Partitions = "t", []int32{9}
+		forgets.ForgottenTopics = append(forgets.ForgottenTopics, forgotten)
+		epoch++
+		producer.produceAcks(1, "t", 9, "b")
+		follower.send(11, forgets)
+		if got := partitionsIn(answer()); len(got) != 0 {
+			t.Fatalf("a forgotten partition is told: %v", got)
+		}
+		// A leader that is none any more is said at once, and again until the follower forgets it.
+		ask(20*time.Second, 0)
+		r.wait("the request to wait", func() bool { return r.parked() == 1 })
+		r.replica("t", 3).Resign(2)
+		for range 2 {
+			resp := answer()
+			if got := partitionsIn(resp); !slices.Equal(got, []int32{3}) || resp.Topics[0].Partitions[0].ErrorCode == 0 {
+				t.Fatalf("after the leadership of partition 3: %v", got)
+			}
+			ask(20*time.Second, 0)
+		}
+	})
 }
 
 // A follower that was told nothing yet of this leadership is told at once, in a session that begins

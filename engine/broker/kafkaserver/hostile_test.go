@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/wire"
+	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 
@@ -45,8 +46,6 @@ func manyPartitions(n int) []byte {
 // Frames that lie about themselves close their connection, cost next to nothing, and leave the
 // server as it was.
 func TestHostileFrames(t *testing.T) {
-	r := newRig(t, withLimits(func(l *limits.Kafka) { l.FrameTimeout = 200 * time.Millisecond }))
-	r.topic("t", 1)
 	ten := make([]byte, 10<<20)
 	copy(ten, "\xff\xff\x00\x01\x00\x00\x03\xe8\x00\x9f\xff\xf0") // Produce v3 with as many topics as bytes
 	cases := map[string][]byte{
@@ -54,7 +53,7 @@ func TestHostileFrames(t *testing.T) {
 		"length 7":                   {0, 0, 0, 7, 0, 18, 0, 0, 0, 0, 0},
 		"length 2^31-1":              {0x7f, 0xff, 0xff, 0xff, 0, 18, 0, 0, 0, 0, 0, 0},
 		"length -1":                  {0xff, 0xff, 0xff, 0xff, 0, 18, 0, 0, 0, 0, 0, 0},
-		"length over the maximum":    append(binary.BigEndian.AppendUint32(nil, uint32(r.limits.FrameBytesMax+1)), make([]byte, 20)...),
+		"length over the maximum":    append(binary.BigEndian.AppendUint32(nil, uint32(limits.Derive(1<<30).Kafka.FrameBytesMax+1)), make([]byte, 20)...),
 		"HTTP":                       []byte("GET / HTTP/1.1\r\nHost: kafka\r\n\r\n"),
 		"TLS hello":                  {0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03, 0, 0},
 		"cut frame":                  {0, 0, 0, 100, 0, 18, 0, 3, 0, 0, 0, 1, 0, 0},
@@ -68,29 +67,34 @@ func TestHostileFrames(t *testing.T) {
 		"negative count":             hostileFrame(3, 1, []byte{0x80, 0, 0, 0}),
 		"partition bomb in Fetch 12": hostileFrame(1, 12, append([]byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 2, 2, 'x'}, 0xff, 0xff, 0xff, 0x7f)),
 	}
+	costMax := 50 * timetest.LinearCost(100_000)
 	for name, frame := range cases {
-		t.Run(name, func(t *testing.T) {
+		timetest.Run(t, name, func(t *testing.T) {
+			r := newRig(t, withLimits(func(l *limits.Kafka) { l.FrameTimeout = 200 * time.Millisecond }))
+			r.topic("t", 1)
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			start := time.Now()
-			c := r.dial()
-			_, _ = c.conn.Write(frame) // the server may close before all of it is written
-			if !c.closedByServer() {
-				t.Error("still open")
-			}
+			cost := timetest.Cost(func() {
+				c := r.dial()
+				_, _ = c.conn.Write(frame) // the server may close before all of it is written
+				if !c.closedByServer() {
+					t.Error("still open")
+				}
+			})
 			runtime.ReadMemStats(&after)
 			if grown := after.TotalAlloc - before.TotalAlloc; grown > uint64(4*len(frame)+1<<20) {
 				t.Errorf("%d bytes allocated for %d", grown, len(frame))
 			}
-			if d := time.Since(start); d > 3*time.Second {
-				t.Errorf("took %v", d)
+			if d := time.Since(start); d > time.Second || cost > costMax {
+				t.Errorf("closed after %v, with %v of CPU time (limit %v)", d, cost, costMax)
+			}
+			r.wait("connections gone", func() bool { return r.open.Load() == 0 })
+			r.wait("memory given back", func() bool { used, _ := r.budget.load(); return used == 0 })
+			if got := r.dial().produce("t", 0, "still here"); got != 0 {
+				t.Error(got)
 			}
 		})
-	}
-	r.wait("connections gone", func() bool { return r.open.Load() == 0 })
-	r.wait("memory given back", func() bool { used, _ := r.budget.load(); return used == 0 })
-	if got := r.dial().produce("t", 0, "still here"); got != 0 {
-		t.Error(got)
 	}
 }
 

@@ -8,10 +8,12 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/access"
 	"cairn/engine/broker/wire"
+	"cairn/engine/internal/timetest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -104,7 +106,7 @@ type speaker struct {
 
 func speak(t *testing.T, r *rig) speaker {
 	t.Helper()
-	c, err := net.Dial("tcp", r.address)
+	c, err := timetest.Dial("tcp", r.address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,42 +235,44 @@ func TestLoginWithoutRequests(t *testing.T) {
 //
 // Settings: connections.max.reauth.ms.
 func TestClientsLogInAgain(t *testing.T) {
-	r := withLogin(t, func(c *Config) { c.LoginAgain = 1500 * time.Millisecond })
-	s := speak(t, r)
-	if resp := s.login(); resp.SessionLifetimeMillis != 1500 {
-		t.Errorf("told %d ms", resp.SessionLifetimeMillis)
-	}
-	if code, err := s.handshake(1, access.Plain); code != kerr.IllegalSaslState.Code || err != nil {
-		t.Errorf("again at once: %d %v", code, err)
-	}
-	metadata := func() error { return s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()) }
-	if err := metadata(); err != nil {
-		t.Fatal(err)
-	}
-	s.begin()
-	if resp, err := s.authenticate("\x00anna\x00" + password); err != nil || resp.ErrorCode != 0 {
-		t.Fatal(resp, err)
-	}
-	for until := time.Now().Add(5 * time.Second); metadata() == nil; <-time.After(10 * time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatal("the login never ends")
+	synctest.Test(t, func(t *testing.T) {
+		r := withLogin(t, func(c *Config) { c.LoginAgain = 1500 * time.Millisecond })
+		s := speak(t, r)
+		if resp := s.login(); resp.SessionLifetimeMillis != 1500 {
+			t.Errorf("told %d ms", resp.SessionLifetimeMillis)
 		}
-	}
-	s = speak(t, r)
-	s.login()
-	s.begin()
-	if err := metadata(); err == nil {
-		t.Error("Metadata is answered while the client logs in again")
-	}
-	if err := r.deps.Users.Create(t.Context(), "bert", password, access.NoRole, false); err != nil {
-		t.Fatal(err)
-	}
-	s = speak(t, r)
-	s.login()
-	s.begin()
-	if resp, err := s.authenticate("\x00bert\x00" + password); err != nil || resp.ErrorCode != kerr.SaslAuthenticationFailed.Code {
-		t.Errorf("as another user: %+v %v", resp, err)
-	}
+		if code, err := s.handshake(1, access.Plain); code != kerr.IllegalSaslState.Code || err != nil {
+			t.Errorf("again at once: %d %v", code, err)
+		}
+		metadata := func() error { return s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()) }
+		if err := metadata(); err != nil {
+			t.Fatal(err)
+		}
+		s.begin()
+		if resp, err := s.authenticate("\x00anna\x00" + password); err != nil || resp.ErrorCode != 0 {
+			t.Fatal(resp, err)
+		}
+		for until := time.Now().Add(5 * time.Second); metadata() == nil; <-time.After(10 * time.Millisecond) {
+			if time.Now().After(until) {
+				t.Fatal("the login never ends")
+			}
+		}
+		s = speak(t, r)
+		s.login()
+		s.begin()
+		if err := metadata(); err == nil {
+			t.Error("Metadata is answered while the client logs in again")
+		}
+		if err := r.deps.Users.Create(t.Context(), "bert", password, access.NoRole, false); err != nil {
+			t.Fatal(err)
+		}
+		s = speak(t, r)
+		s.login()
+		s.begin()
+		if resp, err := s.authenticate("\x00bert\x00" + password); err != nil || resp.ErrorCode != kerr.SaslAuthenticationFailed.Code {
+			t.Errorf("as another user: %+v %v", resp, err)
+		}
+	})
 }
 
 // The connections of a deleted user end, and no others.

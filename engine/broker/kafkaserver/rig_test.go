@@ -22,6 +22,7 @@ import (
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/topics"
 	"cairn/engine/broker/wire"
+	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -109,7 +110,7 @@ func newRig(t testing.TB, options ...rigOption) *rig {
 	r.catalog = catalog.New(catalog.Base{BrokerID: rigBroker}, func(p catalog.Problem) { t.Errorf("catalog: %s: %v", p.Path, p.Err) })
 	r.apply(catalog.Batch{Reset: true, Changes: r.skeleton()})
 	deps := Deps{
-		Clock: clk, Observer: observer, Listen: net.Listen, Catalog: r.catalog, Replicas: LocalReplicas(r),
+		Clock: clk, Observer: observer, Listen: timetest.Listen, Catalog: r.catalog, Replicas: LocalReplicas(r),
 		ProducerIDs: r, AutoCreator: r, LogDirs: r, Configs: r.catalog, Controller: cfg.deps.Controller, ACLs: cfg.deps.ACLs,
 		Settings:  func() Settings { r.mu.Lock(); defer r.mu.Unlock(); return r.settings },
 		SessionID: func() int32 { return r.session.Add(1) },
@@ -121,6 +122,9 @@ func newRig(t testing.TB, options ...rigOption) *rig {
 		deps.Listen = cfg.deps.Listen
 	}
 	deps.Groups, deps.GoodClock, deps.Serving = cfg.deps.Groups, cfg.deps.GoodClock, cfg.deps.Serving
+	if timetest.InBubble() { // its clock is years behind the records' timestamps
+		deps.GoodClock = func(clock.Now) bool { return false }
+	}
 	deps.Recent, deps.AwaitLeader, deps.Users, deps.Policy = cfg.deps.Recent, cfg.deps.AwaitLeader, cfg.deps.Users, cfg.deps.Policy
 	deps.Transactions, deps.CheckHanging = newLedger(r), cfg.deps.CheckHanging
 	if cfg.deps.ProducerIDs != nil {
@@ -324,7 +328,7 @@ type client struct {
 
 func (r *rig) dial() *client {
 	r.t.Helper()
-	nc, err := net.Dial("tcp", r.address)
+	nc, err := timetest.Dial("tcp", r.address)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"cairn/engine/internal/timetest"
 )
 
 type quiet struct{}
@@ -120,7 +121,7 @@ func TestGoZookeeperLocks(t *testing.T) {
 
 func (b *box) word(t testing.TB, word string) string {
 	t.Helper()
-	c, err := net.Dial("tcp", b.address)
+	c, err := timetest.Dial("tcp", b.address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func (b *box) word(t testing.TB, word string) string {
 	if _, err := io.WriteString(c, word); err != nil {
 		t.Fatal(err)
 	}
-	_ = c.(*net.TCPConn).CloseWrite() // nc does so before it reads
+	_ = c.(interface{ CloseWrite() error }).CloseWrite() // nc does so before it reads
 	text, err := io.ReadAll(c)
 	if err != nil {
 		t.Fatalf("%s: %v", word, err)

@@ -13,6 +13,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/door"
@@ -91,7 +92,7 @@ func startWith(t testing.TB, change func(*Config), around func(*Deps)) *box {
 // opened is a door to the server on loopback.
 func opened(t testing.TB, l limits.ZooKeeper, o *observe.Observer, s *Server) *door.Door {
 	t.Helper()
-	d := NewDoor(door.Config{Address: "127.0.0.1:0", Listen: net.Listen, Open: true}, l, o, func() *Server { return s })
+	d := NewDoor(door.Config{Address: "127.0.0.1:0", Listen: timetest.Listen, Open: true}, l, o, func() *Server { return s })
 	if err := d.Open(); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ type client struct {
 
 func (b *box) dial(t testing.TB) *client {
 	t.Helper()
-	c, err := net.Dial("tcp", b.address)
+	c, err := timetest.Dial("tcp", b.address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/timetest"
 )
 
 // TestHostileFrames sends frames that nobody means, each on a connection of its own. The connection
@@ -53,9 +54,10 @@ func TestHostileFrames(t *testing.T) {
 		"sasl that is none":       {header(jute.OpSASL, ints(1<<20)...), true},
 		"a long path":             {header(jute.OpGetData, watchBody(string(bytes.Repeat([]byte("/a"), 400000)), true)...), false},
 	}
+	costMax := 50 * timetest.LinearCost(100_000)
 	for name, f := range frames {
 		t.Run(name, func(t *testing.T) {
-			c := b.connect(t, 5000)
+			c := b.connect(t, 40000) // outlasts the client's deadline, so silence cannot end it
 			sent := append(binary.BigEndian.AppendUint32(nil, uint32(len(f.frame))), f.frame...)
 			allocated := func() uint64 {
 				var m runtime.MemStats
@@ -63,23 +65,24 @@ func TestHostileFrames(t *testing.T) {
 				return m.TotalAlloc
 			}
 			before := allocated()
-			began := time.Now()
-			if _, err := c.conn.Write(sent); err != nil {
-				t.Fatal(err)
-			}
 			defer func() {
 				if took := allocated() - before; took > uint64(6*len(sent)+64<<10) {
 					t.Errorf("a frame of %d bytes allocated %d in all, %.1f times its size", len(sent), took, float64(took)/float64(len(sent)))
 				}
 			}()
-			if f.closes {
-				c.closed()
-			} else {
-				c.reply()
-				c.must(8, jute.OpExists, watchBody("/", false))
-			}
-			if took := time.Since(began); took > 3*time.Second {
-				t.Errorf("took %v", took)
+			cost := timetest.Cost(func() {
+				if _, err := c.conn.Write(sent); err != nil {
+					t.Fatal(err)
+				}
+				if f.closes {
+					c.closed()
+				} else {
+					c.reply()
+					c.must(8, jute.OpExists, watchBody("/", false))
+				}
+			})
+			if cost > costMax {
+				t.Errorf("took %v of CPU time, want at most %v", cost, costMax)
 			}
 		})
 	}
@@ -289,15 +292,16 @@ func TestMultiReadOfLongACL(t *testing.T) {
 	for i := range ops {
 		ops[i] = jute.Op{Type: jute.OpGetData, Path: "/long"}
 	}
-	began := time.Now()
-	c.must(2, jute.OpMultiRead, jute.AppendMulti(nil, ops[:1]))
-	floor := time.Since(began)
-	began = time.Now()
-	p := c.must(3, jute.OpMultiRead, jute.AppendMulti(nil, ops))
-	if took := time.Since(began); took > 20*floor {
-		t.Errorf("500 reads took %v, one %v", took, floor)
+	floor := timetest.Cost(func() {
+		for range 20 {
+			c.must(2, jute.OpMultiRead, jute.AppendMulti(nil, ops[:1]))
+		}
+	})
+	var body []byte
+	if took := timetest.Cost(func() { body = c.must(3, jute.OpMultiRead, jute.AppendMulti(nil, ops)).body }); took > floor {
+		t.Errorf("500 reads in one request took %v of CPU time, 20 single reads %v", took, floor)
 	}
-	results := jute.ReadMultiResponse(jute.NewReader(p.body), len(ops))
+	results := jute.ReadMultiResponse(jute.NewReader(body), len(ops))
 	if len(results) != len(ops) || results[0].Err != jute.NoAuth || results[499].Err != jute.NoAuth {
 		t.Errorf("%d results", len(results))
 	}

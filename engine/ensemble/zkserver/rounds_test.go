@@ -3,10 +3,12 @@ package zkserver
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/timetest"
 )
 
 // A follower that is cut off answers what it has, as ZooKeeper's does; with linearizable reads it
@@ -14,7 +16,7 @@ import (
 func TestAStaleFollower(t *testing.T) {
 	t.Parallel()
 	for _, linearizable := range []bool{false, true} {
-		t.Run(fmt.Sprint(linearizable), func(t *testing.T) {
+		timetest.Run(t, fmt.Sprint(linearizable), func(t *testing.T) {
 			n := startTrio(t, func(e *ensemble.Config, c *Config) {
 				c.LinearizableReads = linearizable
 				e.LeaderlessMax = time.Minute // its clients are not sent away meanwhile
@@ -56,41 +58,42 @@ func TestAStaleFollower(t *testing.T) {
 // Reads that wait for a round stand between pipelined writes: each sees exactly the writes before
 // it, on the leader and on a follower.
 func TestLinearizablePipeline(t *testing.T) {
-	t.Parallel()
-	n := startTrio(t, func(_ *ensemble.Config, c *Config) { c.LinearizableReads = true })
-	leader, follower := n.roles()
-	for _, id := range []uint64{leader, follower} {
-		c := n.boxes[id].connect(t, 20000)
-		path := fmt.Sprintf("/n%d", id)
-		c.must(1, jute.OpCreate, createBody(path, nil, 0))
-		const rounds = 150
-		for i := range int32(rounds) {
-			c.send(10+3*i, jute.OpSetData, setBody(path, fmt.Append(nil, i), -1))
-			c.send(11+3*i, jute.OpGetData, watchBody(path, false))
-			if i%2 == 0 {
-				c.send(12+3*i, jute.OpSync, pathBody(path))
-			} else {
-				c.send(12+3*i, jute.OpExists, watchBody(path, true))
-			}
-		}
-		for i := range int32(3 * rounds) {
-			p := c.reply()
-			if p.Xid != 10+i || p.Err != jute.OK {
-				t.Fatalf("box %d, answer %d: %+v", id, i, p.ReplyHeader)
-			}
-			if i%3 == 1 {
-				if got := value(t, p); got != fmt.Sprint(i/3) {
-					t.Fatalf("box %d: the read behind write %d saw %q", id, i/3, got)
+	synctest.Test(t, func(t *testing.T) {
+		n := startTrio(t, func(_ *ensemble.Config, c *Config) { c.LinearizableReads = true })
+		leader, follower := n.roles()
+		for _, id := range []uint64{leader, follower} {
+			c := n.boxes[id].connect(t, 20000)
+			path := fmt.Sprintf("/n%d", id)
+			c.must(1, jute.OpCreate, createBody(path, nil, 0))
+			const rounds = 150
+			for i := range int32(rounds) {
+				c.send(10+3*i, jute.OpSetData, setBody(path, fmt.Append(nil, i), -1))
+				c.send(11+3*i, jute.OpGetData, watchBody(path, false))
+				if i%2 == 0 {
+					c.send(12+3*i, jute.OpSync, pathBody(path))
+				} else {
+					c.send(12+3*i, jute.OpExists, watchBody(path, true))
 				}
 			}
-			if i%3 == 2 && i/3%2 == 1 {
-				var stat jute.Stat
-				stat.Read(jute.NewReader(p.body))
-				if stat.Version != i/3+1 {
-					t.Fatalf("box %d: the exists behind write %d saw version %d", id, i/3, stat.Version)
+			for i := range int32(3 * rounds) {
+				p := c.reply()
+				if p.Xid != 10+i || p.Err != jute.OK {
+					t.Fatalf("box %d, answer %d: %+v", id, i, p.ReplyHeader)
+				}
+				if i%3 == 1 {
+					if got := value(t, p); got != fmt.Sprint(i/3) {
+						t.Fatalf("box %d: the read behind write %d saw %q", id, i/3, got)
+					}
+				}
+				if i%3 == 2 && i/3%2 == 1 {
+					var stat jute.Stat
+					stat.Read(jute.NewReader(p.body))
+					if stat.Version != i/3+1 {
+						t.Fatalf("box %d: the exists behind write %d saw version %d", id, i/3, stat.Version)
+					}
 				}
 			}
+			c.must(jute.XidPing, jute.OpPing, nil)
 		}
-		c.must(jute.XidPing, jute.OpPing, nil)
-	}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/ensemble"
@@ -114,19 +115,20 @@ func TestPingsKeepTheirPlace(t *testing.T) {
 
 // semantics 14: the reads of one session do not wait for the writes of another.
 func TestReadsDoNotWaitForOthersWrites(t *testing.T) {
-	t.Parallel()
-	n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
-	_, follower := n.roles()
-	writer, reader := n.boxes[follower].connect(t, 20000), n.boxes[follower].connect(t, 20000)
-	n.isolate(follower)
-	writer.send(1, jute.OpCreate, createBody("/never", nil, 0))
-	eventually(t, func() bool { return n.boxes[follower].outstanding.Load() == 1 })
-	if p := reader.call(1, jute.OpExists, watchBody("/never", false)); p.Err != jute.NoNode {
-		t.Fatalf("%+v", p)
-	}
-	if n.boxes[follower].outstanding.Load() != 1 {
-		t.Fatal("the write does not wait: the test shows nothing")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
+		_, follower := n.roles()
+		writer, reader := n.boxes[follower].connect(t, 20000), n.boxes[follower].connect(t, 20000)
+		n.isolate(follower)
+		writer.send(1, jute.OpCreate, createBody("/never", nil, 0))
+		eventually(t, func() bool { return n.boxes[follower].outstanding.Load() == 1 })
+		if p := reader.call(1, jute.OpExists, watchBody("/never", false)); p.Err != jute.NoNode {
+			t.Fatalf("%+v", p)
+		}
+		if n.boxes[follower].outstanding.Load() != 1 {
+			t.Fatal("the write does not wait: the test shows nothing")
+		}
+	})
 }
 
 // semantics 15: of the reads of what is missing, exists alone leaves a watch.
@@ -149,56 +151,58 @@ func TestWatchesOnWhatIsMissing(t *testing.T) {
 
 // semantics 19: a server that lags refuses whoever has seen more, until it has caught up.
 func TestAServerThatLagsRefuses(t *testing.T) {
-	t.Parallel()
-	n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
-	leader, follower := n.roles()
-	w := n.boxes[leader].connect(t, 20000)
-	n.isolate(follower)
-	seen := w.must(1, jute.OpCreate, createBody("/new", nil, 0)).Zxid
-	q := jute.ConnectRequest{TimeoutMs: 20000, SessionID: w.session, Passwd: w.passwd, LastZxidSeen: seen, HasReadOnly: true}
-	c := n.boxes[follower].dial(t)
-	c.write(q.Append(nil))
-	c.closed()
-	if n.boxes[follower].stats.revalidated.Get() != 0 {
-		t.Error("the leader was asked whether the session is open: it was closed for want of an answer")
-	}
-	if n.boxes[follower].e.Status().Zxid >= seen {
-		t.Fatal("it does not lag: the test shows nothing")
-	}
-	n.heal()
-	eventually(t, func() bool { return n.boxes[follower].e.Status().Zxid >= seen && n.boxes[follower].e.Serving() })
-	c = n.boxes[follower].dial(t)
-	if p := c.handshake(&q); p.SessionID != w.session {
-		t.Fatalf("it has caught up: %+v", p)
-	}
-	c.must(1, jute.OpExists, watchBody("/new", false))
+	synctest.Test(t, func(t *testing.T) {
+		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
+		leader, follower := n.roles()
+		w := n.boxes[leader].connect(t, 20000)
+		n.isolate(follower)
+		seen := w.must(1, jute.OpCreate, createBody("/new", nil, 0)).Zxid
+		q := jute.ConnectRequest{TimeoutMs: 20000, SessionID: w.session, Passwd: w.passwd, LastZxidSeen: seen, HasReadOnly: true}
+		c := n.boxes[follower].dial(t)
+		c.write(q.Append(nil))
+		c.closed()
+		if n.boxes[follower].stats.revalidated.Get() != 0 {
+			t.Error("the leader was asked whether the session is open: it was closed for want of an answer")
+		}
+		if n.boxes[follower].e.Status().Zxid >= seen {
+			t.Fatal("it does not lag: the test shows nothing")
+		}
+		n.heal()
+		eventually(t, func() bool { return n.boxes[follower].e.Status().Zxid >= seen && n.boxes[follower].e.Serving() })
+		c = n.boxes[follower].dial(t)
+		if p := c.handshake(&q); p.SessionID != w.session {
+			t.Fatalf("it has caught up: %+v", p)
+		}
+		c.must(1, jute.OpExists, watchBody("/new", false))
+	})
 }
 
 // semantics 21: a session that goes on at another server ends its connection here, whose writes are
 // answered with nothing.
 func TestASessionThatWentElsewhere(t *testing.T) {
-	t.Parallel()
-	n := startTrio(t, nil)
-	leader, follower := n.roles()
-	for _, way := range [][2]uint64{{follower, leader}, {leader, follower}} {
-		old := n.boxes[way[0]].connect(t, 20000)
-		old.must(1, jute.OpCreate, createBody("/e", nil, jute.EphemeralSequential))
-		moved := n.boxes[way[1]].reopen(t, old)
-		for xid := int32(2); xid < 5; xid++ {
-			h := jute.RequestHeader{Xid: xid, Op: jute.OpCreate}
-			body := append(h.Append(nil), createBody("/late", nil, 0)...)
-			_, _ = old.conn.Write(append(jute.AppendInt32(nil, int32(len(body))), body...)) // it may be closed by now
+	synctest.Test(t, func(t *testing.T) {
+		n := startTrio(t, nil)
+		leader, follower := n.roles()
+		for _, way := range [][2]uint64{{follower, leader}, {leader, follower}} {
+			old := n.boxes[way[0]].connect(t, 20000)
+			old.must(1, jute.OpCreate, createBody("/e", nil, jute.EphemeralSequential))
+			moved := n.boxes[way[1]].reopen(t, old)
+			for xid := int32(2); xid < 5; xid++ {
+				h := jute.RequestHeader{Xid: xid, Op: jute.OpCreate}
+				body := append(h.Append(nil), createBody("/late", nil, 0)...)
+				_, _ = old.conn.Write(append(jute.AppendInt32(nil, int32(len(body))), body...)) // it may be closed by now
+			}
+			old.closed()
+			moved.must(1, jute.OpSync, pathBody("/"))
+			if p := moved.call(2, jute.OpExists, watchBody("/late", false)); p.Err != jute.NoNode {
+				t.Errorf("the old connection's write came to pass: %+v", p)
+			}
+			if got := moved.must(3, jute.OpGetEphemerals, pathBody("/")); !bytes.Contains(got.body, []byte("/e")) {
+				t.Errorf("%q", got.body)
+			}
+			moved.must(4, jute.OpCloseSession, nil)
 		}
-		old.closed()
-		moved.must(1, jute.OpSync, pathBody("/"))
-		if p := moved.call(2, jute.OpExists, watchBody("/late", false)); p.Err != jute.NoNode {
-			t.Errorf("the old connection's write came to pass: %+v", p)
-		}
-		if got := moved.must(3, jute.OpGetEphemerals, pathBody("/")); !bytes.Contains(got.body, []byte("/e")) {
-			t.Errorf("%q", got.body)
-		}
-		moved.must(4, jute.OpCloseSession, nil)
-	}
+	})
 }
 
 // semantics 23: what a session creates in front of its end goes with it, all in the one transaction
@@ -240,23 +244,24 @@ func TestTheEndTakesWhatIsUnderWay(t *testing.T) {
 
 // semantics 24: a session is one transaction, and its client is answered when that is committed.
 func TestASessionIsATransaction(t *testing.T) {
-	t.Parallel()
-	n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
-	_, id := n.roles()
-	b := n.boxes[id]
-	first := b.connect(t, 20000)
-	before := first.must(1, jute.OpSync, pathBody("/")).Zxid
-	second := b.connect(t, 20000)
-	if after := second.must(jute.XidPing, jute.OpPing, nil).Zxid; after != before+1 {
-		t.Errorf("a session took the zxid from 0x%x to 0x%x", before, after)
-	}
-	n.isolate(id)
-	c := b.dial(t)
-	c.write((&jute.ConnectRequest{TimeoutMs: 20000, Passwd: make([]byte, 16), HasReadOnly: true}).Append(nil))
-	_ = c.conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond)) // with a majority it takes a few
-	if p, err := c.tryRead(); err == nil {
-		t.Errorf("a server without a majority opened a session: %x", p)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
+		_, id := n.roles()
+		b := n.boxes[id]
+		first := b.connect(t, 20000)
+		before := first.must(1, jute.OpSync, pathBody("/")).Zxid
+		second := b.connect(t, 20000)
+		if after := second.must(jute.XidPing, jute.OpPing, nil).Zxid; after != before+1 {
+			t.Errorf("a session took the zxid from 0x%x to 0x%x", before, after)
+		}
+		n.isolate(id)
+		c := b.dial(t)
+		c.write((&jute.ConnectRequest{TimeoutMs: 20000, Passwd: make([]byte, 16), HasReadOnly: true}).Append(nil))
+		_ = c.conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond)) // with a majority it takes a few
+		if p, err := c.tryRead(); err == nil {
+			t.Errorf("a server without a majority opened a session: %x", p)
+		}
+	})
 }
 
 // far is a connection that says it comes from elsewhere.
@@ -288,53 +293,55 @@ func TestAMappedAddress(t *testing.T) {
 
 // semantics 29: behind a sync, a follower shows what was acknowledged before it was asked.
 func TestASyncOnAFollower(t *testing.T) {
-	t.Parallel()
-	n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
-	leader, follower := n.roles()
-	w, r := n.boxes[leader].connect(t, 20000), n.boxes[follower].connect(t, 20000)
-	w.must(1, jute.OpCreate, createBody("/v", nil, 0))
-	for i := range int32(3) {
-		n.isolate(follower) // it falls behind for sure
-		w.must(10+i, jute.OpSetData, setBody("/v", fmt.Append(nil, i), -1))
-		r.send(10+2*i, jute.OpSync, pathBody("/v"))
-		r.send(11+2*i, jute.OpGetData, watchBody("/v", false))
-		eventually(t, func() bool { return n.boxes[follower].outstanding.Load() == 2 })
-		n.heal()
-		if p := r.reply(); p.Xid != 10+2*i || p.Err != jute.OK || string(p.body) != string(pathBody("/v")) {
-			t.Fatalf("%+v %q", p.ReplyHeader, p.body)
+	synctest.Test(t, func(t *testing.T) {
+		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
+		leader, follower := n.roles()
+		w, r := n.boxes[leader].connect(t, 20000), n.boxes[follower].connect(t, 20000)
+		w.must(1, jute.OpCreate, createBody("/v", nil, 0))
+		for i := range int32(3) {
+			n.isolate(follower) // it falls behind for sure
+			w.must(10+i, jute.OpSetData, setBody("/v", fmt.Append(nil, i), -1))
+			r.send(10+2*i, jute.OpSync, pathBody("/v"))
+			r.send(11+2*i, jute.OpGetData, watchBody("/v", false))
+			eventually(t, func() bool { return n.boxes[follower].outstanding.Load() == 2 })
+			n.heal()
+			if p := r.reply(); p.Xid != 10+2*i || p.Err != jute.OK || string(p.body) != string(pathBody("/v")) {
+				t.Fatalf("%+v %q", p.ReplyHeader, p.body)
+			}
+			if got := value(t, r.reply()); got != fmt.Sprint(i) {
+				t.Fatalf("behind a sync it shows %q, and %d was acknowledged before", got, i)
+			}
 		}
-		if got := value(t, r.reply()); got != fmt.Sprint(i) {
-			t.Fatalf("behind a sync it shows %q, and %d was acknowledged before", got, i)
-		}
-	}
+	})
 }
 
 // semantics 31: while more requests are under way than the maximum, sockets are not read, and
 // nothing is refused.
 func TestSocketsAreNotReadBeyondTheMaximum(t *testing.T) {
-	t.Parallel()
-	const most, sent = 8, 100
-	n := startTrio(t, func(e *ensemble.Config, c *Config) {
-		e.LeaderlessMax = time.Minute
-		c.OutstandingMax = most
-	})
-	_, follower := n.roles()
-	b := n.boxes[follower]
-	c := b.connect(t, 20000)
-	n.isolate(follower)
-	before := b.Stats().Received
-	for i := range int32(sent) {
-		c.send(i, jute.OpSync, pathBody("/"))
-	}
-	eventually(t, func() bool { return b.Stats().Received-before > most })
-	n.heal()
-	taken := b.Stats().Received - before
-	for i := range int32(sent) {
-		if p := c.reply(); p.Xid != i || p.Err != jute.OK {
-			t.Fatalf("answer %d: %+v", i, p.ReplyHeader)
+	synctest.Test(t, func(t *testing.T) {
+		const most, sent = 8, 100
+		n := startTrio(t, func(e *ensemble.Config, c *Config) {
+			e.LeaderlessMax = time.Minute
+			c.OutstandingMax = most
+		})
+		_, follower := n.roles()
+		b := n.boxes[follower]
+		c := b.connect(t, 20000)
+		n.isolate(follower)
+		before := b.Stats().Received
+		for i := range int32(sent) {
+			c.send(i, jute.OpSync, pathBody("/"))
 		}
-	}
-	if taken > most+1 {
-		t.Errorf("%d requests were read, %d may be under way", taken, most)
-	}
+		eventually(t, func() bool { return b.Stats().Received-before > most })
+		n.heal()
+		taken := b.Stats().Received - before
+		for i := range int32(sent) {
+			if p := c.reply(); p.Xid != i || p.Err != jute.OK {
+				t.Fatalf("answer %d: %+v", i, p.ReplyHeader)
+			}
+		}
+		if taken > most+1 {
+			t.Errorf("%d requests were read, %d may be under way", taken, most)
+		}
+	})
 }

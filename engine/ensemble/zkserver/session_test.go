@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/ensemble/jute"
@@ -128,32 +129,35 @@ func TestCloseSession(t *testing.T) {
 
 // semantics 22: silence ends a session, and its ephemerals with it.
 func TestSilenceClosesAndExpires(t *testing.T) {
-	b := start(t, nil)
-	watcher := b.connect(t, 20000)
-	c := b.connect(t, 100)
-	c.must(1, jute.OpCreate, createBody("/brief", nil, jute.Ephemeral))
-	watcher.must(1, jute.OpExists, watchBody("/brief", true))
-	c.closed()
-	if _, err := watcher.next(); err != nil {
-		t.Fatal(err)
-	}
-	if len(watcher.events) != 1 || watcher.events[0].Type != jute.EventNodeDeleted {
-		t.Fatalf("%+v", watcher.events)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, nil)
+		watcher := b.connect(t, 20000)
+		c := b.connect(t, 100)
+		c.must(1, jute.OpCreate, createBody("/brief", nil, jute.Ephemeral))
+		watcher.must(1, jute.OpExists, watchBody("/brief", true))
+		c.closed()
+		if _, err := watcher.next(); err != nil {
+			t.Fatal(err)
+		}
+		if len(watcher.events) != 1 || watcher.events[0].Type != jute.EventNodeDeleted {
+			t.Fatalf("%+v", watcher.events)
+		}
+	})
 }
 
 func TestHandshakeDeadline(t *testing.T) {
-	t.Parallel()
-	b := start(t, func(c *Config) { c.HandshakeTimeout = 50 * time.Millisecond })
-	for _, sent := range []string{"", "\x00", "\x00\x00\x00\x2d\x00\x00"} {
-		c := b.dial(t)
-		if _, err := io.WriteString(c.conn, sent); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, func(c *Config) { c.HandshakeTimeout = 50 * time.Millisecond })
+		for _, sent := range []string{"", "\x00", "\x00\x00\x00\x2d\x00\x00"} {
+			c := b.dial(t)
+			if _, err := io.WriteString(c.conn, sent); err != nil {
+				t.Fatal(err)
+			}
+			if n, err := io.Copy(io.Discard, c.conn); n != 0 {
+				t.Fatalf("%q: %d bytes, %v", sent, n, err)
+			}
 		}
-		if n, err := io.Copy(io.Discard, c.conn); n != 0 {
-			t.Fatalf("%q: %d bytes, %v", sent, n, err)
-		}
-	}
+	})
 }
 
 // semantics 12: a failure is answered and ends the connection, a digest is always right; semantics

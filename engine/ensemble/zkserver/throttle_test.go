@@ -6,12 +6,14 @@ import (
 	"math/big"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/timetest"
 )
 
 func TestBlueThrottleFills(t *testing.T) {
@@ -157,40 +159,41 @@ func (n *trio) cutOff(b *box) { n.isolate(b.e.Status().Box) }
 // semantics 31: the bytes of large requests that are under way are bounded, and whose does not fit
 // is closed.
 func TestLargeRequests(t *testing.T) {
-	t.Parallel()
-	n, b := stuck(t, func(c *Config) { c.LargeRequestThreshold, c.LargeRequestBytesMax = 1000, 5000 })
-	data := make([]byte, 3000)
-	first, second, third := b.connect(t, 20000), b.connect(t, 20000), b.connect(t, 20000)
-	n.cutOff(b)
-	first.send(1, jute.OpSync, pathBody("/"+strings.Repeat("x", 3000)))
-	eventually(t, func() bool { return b.largeRequests.bytes.Load() > 3000 })
+	synctest.Test(t, func(t *testing.T) {
+		n, b := stuck(t, func(c *Config) { c.LargeRequestThreshold, c.LargeRequestBytesMax = 1000, 5000 })
+		data := make([]byte, 3000)
+		first, second, third := b.connect(t, 20000), b.connect(t, 20000), b.connect(t, 20000)
+		n.cutOff(b)
+		first.send(1, jute.OpSync, pathBody("/"+strings.Repeat("x", 3000)))
+		eventually(t, func() bool { return b.largeRequests.bytes.Load() > 3000 })
 
-	second.send(1, jute.OpCreate, createBody("/second", data, 0))
-	second.closed()
-	h := jute.RequestHeader{Xid: 1, Op: jute.OpCreate}
-	if _, err := third.conn.Write(append([]byte{0, 0, 0x0b, 0xb8}, h.Append(nil)...)); err != nil { // its length is enough
-		t.Fatal(err)
-	}
-	third.closed()
-	small := b.connectLater(t, n)
-	small.send(1, jute.OpCreate, createBody("/small", data[:900], 0))
-	if p := first.reply(); p.Err != jute.OK {
-		t.Errorf("%+v", p.ReplyHeader)
-	}
-	if p := small.reply(); p.Err != jute.OK {
-		t.Errorf("%+v", p.ReplyHeader)
-	}
-	if p := small.call(2, jute.OpExists, watchBody("/second", false)); p.Err != jute.NoNode {
-		t.Errorf("what was refused came to pass: %+v", p.ReplyHeader)
-	}
-	small.must(3, jute.OpCreate, createBody("/second", data, 0)) // there is room again
-	for xid := int32(4); xid < 8; xid++ {                        // what is answered at once leaves as well
-		small.call(xid, jute.OpExists, watchBody("/"+strings.Repeat("x", 3000), false))
-	}
-	eventually(t, func() bool { return b.largeRequests.bytes.Load() == 0 })
-	if mntr := b.word(t, "mntr"); !strings.Contains(mntr, "zk_large_requests_rejected\t2\n") {
-		t.Error("mntr does not count the two")
-	}
+		second.send(1, jute.OpCreate, createBody("/second", data, 0))
+		second.closed()
+		h := jute.RequestHeader{Xid: 1, Op: jute.OpCreate}
+		if _, err := third.conn.Write(append([]byte{0, 0, 0x0b, 0xb8}, h.Append(nil)...)); err != nil { // its length is enough
+			t.Fatal(err)
+		}
+		third.closed()
+		small := b.connectLater(t, n)
+		small.send(1, jute.OpCreate, createBody("/small", data[:900], 0))
+		if p := first.reply(); p.Err != jute.OK {
+			t.Errorf("%+v", p.ReplyHeader)
+		}
+		if p := small.reply(); p.Err != jute.OK {
+			t.Errorf("%+v", p.ReplyHeader)
+		}
+		if p := small.call(2, jute.OpExists, watchBody("/second", false)); p.Err != jute.NoNode {
+			t.Errorf("what was refused came to pass: %+v", p.ReplyHeader)
+		}
+		small.must(3, jute.OpCreate, createBody("/second", data, 0)) // there is room again
+		for xid := int32(4); xid < 8; xid++ {                        // what is answered at once leaves as well
+			small.call(xid, jute.OpExists, watchBody("/"+strings.Repeat("x", 3000), false))
+		}
+		eventually(t, func() bool { return b.largeRequests.bytes.Load() == 0 })
+		if mntr := b.word(t, "mntr"); !strings.Contains(mntr, "zk_large_requests_rejected\t2\n") {
+			t.Error("mntr does not count the two")
+		}
+	})
 }
 
 // Two that were received at the same time each fitted alone: the second is refused, and takes no
@@ -234,7 +237,7 @@ func (b *box) waiting() int {
 func TestThrottledOp(t *testing.T) {
 	t.Parallel()
 	for _, patience := range []time.Duration{0, 1, time.Hour} {
-		t.Run(fmt.Sprint(patience), func(t *testing.T) {
+		timetest.Run(t, fmt.Sprint(patience), func(t *testing.T) {
 			n, b := stuck(t, func(c *Config) { c.RequestThrottle = RequestThrottle{RequestsMax: 1, OpWaitMax: patience} })
 			first, second, third := b.connect(t, 20000), b.connect(t, 20000), b.connect(t, 20000)
 			n.cutOff(b)
@@ -284,7 +287,7 @@ func TestStaleRequests(t *testing.T) {
 		{"longer than the timeout", true, false, true},
 		{"longer than the timeout, unchecked", false, false, false},
 	} {
-		t.Run(s.name, func(t *testing.T) {
+		timetest.Run(t, s.name, func(t *testing.T) {
 			n, b := stuck(t, func(c *Config) { c.RequestThrottle = RequestThrottle{RequestsMax: 1, StaleLatencyCheck: s.check} })
 			first, second := b.connect(t, 20000), b.connect(t, 20000)
 			n.cutOff(b)
@@ -317,37 +320,38 @@ func TestStaleRequests(t *testing.T) {
 // semantics 31: every server ends a connection whose request is longer than jute.maxbuffer, carries
 // out one that is as long, and sends answers that are longer.
 func TestFrameBytesMaxOfEveryServer(t *testing.T) {
-	t.Parallel()
-	const most = 4096
-	n := startTrio(t, func(e *ensemble.Config, c *Config) {
-		e.Limits.FrameBytesMax, c.Limits.FrameBytesMax = most, most
+	synctest.Test(t, func(t *testing.T) {
+		const most = 4096
+		n := startTrio(t, func(e *ensemble.Config, c *Config) {
+			e.Limits.FrameBytesMax, c.Limits.FrameBytesMax = most, most
+		})
+		n.roles()
+		create := func(path string, frame int) []byte {
+			rest := len(createBody(path, []byte{}, 0)) + requestHeaderBytes
+			return createBody(path, make([]byte, frame-rest), 0)
+		}
+		for id := uint64(1); id <= 3; id++ {
+			b := n.boxes[id]
+			c, top := b.connect(t, 20000), fmt.Sprintf("/%d", id)
+			c.must(1, jute.OpCreate, create(top, most))
+			for i := range int32(30) {
+				c.must(2+i, jute.OpCreate, createBody(fmt.Sprintf("%s/%0200d", top, i), nil, 0))
+			}
+			c.must(40, jute.OpSync, pathBody("/"))
+			children := c.must(41, jute.OpGetChildren2, watchBody(top, false))
+			if len(children.body) < 30*200 {
+				t.Errorf("server %d answers with %d bytes", id, len(children.body))
+			}
+			ops := []jute.Op{{Type: jute.OpGetData, Path: top}, {Type: jute.OpGetData, Path: top}}
+			if p := c.must(42, jute.OpMultiRead, jute.AppendMulti(nil, ops)); len(p.body) < 2*(most-200) {
+				t.Errorf("server %d answers a multiRead with %d bytes", id, len(p.body))
+			}
+			c.send(43, jute.OpCreate, create(top+"/more", most+1))
+			c.closed()
+			d := b.connect(t, 20000)
+			if p := d.call(1, jute.OpExists, watchBody(top+"/more", false)); p.Err != jute.NoNode {
+				t.Errorf("server %d: %+v", id, p.ReplyHeader)
+			}
+		}
 	})
-	n.roles()
-	create := func(path string, frame int) []byte {
-		rest := len(createBody(path, []byte{}, 0)) + requestHeaderBytes
-		return createBody(path, make([]byte, frame-rest), 0)
-	}
-	for id := uint64(1); id <= 3; id++ {
-		b := n.boxes[id]
-		c, top := b.connect(t, 20000), fmt.Sprintf("/%d", id)
-		c.must(1, jute.OpCreate, create(top, most))
-		for i := range int32(30) {
-			c.must(2+i, jute.OpCreate, createBody(fmt.Sprintf("%s/%0200d", top, i), nil, 0))
-		}
-		c.must(40, jute.OpSync, pathBody("/"))
-		children := c.must(41, jute.OpGetChildren2, watchBody(top, false))
-		if len(children.body) < 30*200 {
-			t.Errorf("server %d answers with %d bytes", id, len(children.body))
-		}
-		ops := []jute.Op{{Type: jute.OpGetData, Path: top}, {Type: jute.OpGetData, Path: top}}
-		if p := c.must(42, jute.OpMultiRead, jute.AppendMulti(nil, ops)); len(p.body) < 2*(most-200) {
-			t.Errorf("server %d answers a multiRead with %d bytes", id, len(p.body))
-		}
-		c.send(43, jute.OpCreate, create(top+"/more", most+1))
-		c.closed()
-		d := b.connect(t, 20000)
-		if p := d.call(1, jute.OpExists, watchBody(top+"/more", false)); p.Err != jute.NoNode {
-			t.Errorf("server %d: %+v", id, p.ReplyHeader)
-		}
-	}
 }

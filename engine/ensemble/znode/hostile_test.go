@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/timetest"
 )
 
 // Stats are rewritten with every change below their quota, so that their length is what each such
@@ -70,6 +71,16 @@ func TestExpandedACLsAreBounded(t *testing.T) {
 	}
 }
 
+// applyCost returns the CPU time of an entry that must succeed.
+func applyCost(t *testing.T, tree *Tree, as *Entry) time.Duration {
+	t.Helper()
+	return timetest.Cost(func() {
+		if o := tree.Apply(as); o.Err != jute.OK {
+			t.Fatal(o.Err)
+		}
+	})
+}
+
 // What a long list of ACLs permits is asked once in an entry: a multi of small operations on one
 // node does not cost its length times the list's.
 func TestMultiOfManyChecksOfLongACL(t *testing.T) {
@@ -87,16 +98,9 @@ func TestMultiOfManyChecksOfLongACL(t *testing.T) {
 		as.Ops[i] = jute.Op{Type: jute.OpCheck, Path: "/x", Version: -1}
 	}
 	as.Ops[len(as.Ops)-1] = jute.Op{Type: jute.OpSetData, Path: "/x", Version: -1}
-	apply := func(as *Entry) time.Duration {
-		began := time.Now()
-		if o := tree.Apply(as); o.Err != jute.OK {
-			t.Error(o.Err)
-		}
-		return time.Since(began)
-	}
 	few := *as
 	few.Ops = as.Ops[len(as.Ops)-2:]
-	if floor, took := apply(&few), apply(as); took > 20*floor {
+	if floor, took := applyCost(t, tree, &few), applyCost(t, tree, as); took > 20*floor {
 		t.Errorf("2000 operations took %v, two %v", took, floor)
 	}
 	as.Auth = []jute.ID{{Scheme: jute.SchemeIP, ID: "10.0.0.2"}}
@@ -112,20 +116,20 @@ func TestMultiOfManyQuotaStats(t *testing.T) {
 	const stats = "/zookeeper/quota/q/" + quotaStats
 	create(tree, as, "/q")
 	create(tree, as, "/zookeeper/quota/q")
-	began := time.Now()
-	for i := range 100 {
-		create(tree, as, fmt.Sprintf("/q/%d", i))
-		as.Kind = KindMulti
-		as.Ops = nil
-		for j := range 1000 {
-			as.Ops = append(as.Ops, jute.Op{Type: jute.OpCreate, Path: fmt.Sprintf("/q/%d/%d", i, j), ACL: jute.OpenACL()})
+	floor := timetest.Cost(func() { // of 100,000 nodes, which 2000 counts would look at 2000 times
+		for i := range 100 {
+			create(tree, as, fmt.Sprintf("/q/%d", i))
+			as.Kind = KindMulti
+			as.Ops = nil
+			for j := range 1000 {
+				as.Ops = append(as.Ops, jute.Op{Type: jute.OpCreate, Path: fmt.Sprintf("/q/%d/%d", i, j), ACL: jute.OpenACL()})
+			}
+			if o := tree.Apply(as); o.Err != jute.OK {
+				t.Fatal(o.Err)
+			}
+			as.Kind = KindOp
 		}
-		if o := tree.Apply(as); o.Err != jute.OK {
-			t.Fatal(o.Err)
-		}
-		as.Kind = KindOp
-	}
-	floor := time.Since(began) // of 100,000 nodes, which 2000 counts would look at 2000 times
+	})
 	as.Kind = KindMulti
 	as.Ops = nil
 	for i := range 2000 {
@@ -140,11 +144,7 @@ func TestMultiOfManyQuotaStats(t *testing.T) {
 		}
 	}
 	as.Ops = as.Ops[:len(as.Ops)-1]
-	began = time.Now()
-	if o := tree.Apply(as); o.Err != jute.OK {
-		t.Fatal(o.Err)
-	}
-	if took := time.Since(began); took > floor {
+	if took := applyCost(t, tree, as); took > floor {
 		t.Errorf("2000 stats took %v, making the nodes %v", took, floor)
 	}
 	// The last stats were made before the last node, which no limits counted since.
@@ -203,17 +203,7 @@ func TestDuplicatesInALongListOfACLs(t *testing.T) {
 		acl[i] = jute.ACL{Perms: jute.PermRead, ID: jute.ID{Scheme: jute.SchemeIP, ID: fmt.Sprintf("10.0.%d.%d", i%distinct/200, i%200)}}
 	}
 	as.Ops = []jute.Op{{Type: jute.OpCreate, Path: "/x", ACL: acl}}
-	began := time.Now()
-	if o := tree.Apply(as); o.Err != jute.OK {
-		t.Fatal(o.Err)
-	}
-	took := time.Since(began)
-	began = time.Now()
-	seen := map[jute.ACL]bool{}
-	for _, a := range acl {
-		seen[a] = true
-	}
-	if floor := time.Since(began); took > 20*floor {
+	if took, floor := applyCost(t, tree, as), timetest.LinearCost(len(acl)); took > 20*floor {
 		t.Errorf("took %v, and a map of them %v", took, floor)
 	}
 	if got := tree.NodeACL("/x"); len(got) != distinct || got[0] != acl[0] || got[distinct-1] != acl[distinct-1] {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -110,7 +111,7 @@ func TestFromServers(t *testing.T) {
 	servers := []string{serve(t, truth, right), serve(t, truth+365*24*time.Hour, right), serve(t, truth, right), serve(t, truth, unsynchronised)}
 	clock := at(time.Unix(100, 0))
 	file := filepath.Join(t.TempDir(), "clock")
-	reports := make(chan string, 10)
+	reports, began := make(chan string, 10), time.Now()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -123,7 +124,7 @@ func TestFromServers(t *testing.T) {
 	}
 	cancel()
 	<-done
-	if off := (clock.ahead - truth).Abs(); len(clock.steps) != 1 || off > time.Second {
+	if off := (clock.ahead - truth).Abs(); len(clock.steps) != 1 || off > time.Since(began) { // NTP errs by less than a round trip
 		t.Errorf("off by %v after steps %v", off, clock.steps)
 	}
 	if clock.kept == 0 {
@@ -152,32 +153,34 @@ func TestServersBeforeTheBuild(t *testing.T) {
 }
 
 func TestStart(t *testing.T) {
-	missing, file := filepath.Join(t.TempDir(), "missing"), filepath.Join(t.TempDir(), "clock")
-	if err := Remember(at(built.AddDate(0, 2, 0)), file); err != nil {
-		t.Fatal(err)
-	}
-	future := filepath.Join(t.TempDir(), "future")
-	if err := Remember(at(built.AddDate(45, 0, 0)), future); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		name  string
-		start time.Time
-		file  string
-		want  time.Time
-	}{
-		{"no time was remembered", time.Unix(0, 0), missing, built},
-		{"a time was remembered", time.Unix(0, 0), file, built.AddDate(0, 2, 0)},
-		{"the hardware clock is ahead", built.AddDate(1, 0, 0), file, built.AddDate(1, 0, 0)},
-		{"the firmware took 70 for 2070", time.Date(2070, 1, 1, 0, 0, 0, 0, time.UTC), file, built.AddDate(0, 2, 0)},
-		{"and that was remembered", time.Unix(0, 0), future, built},
-	} {
-		clock := at(c.start)
-		added, err := Start(clock, built, c.file)
-		if off := clock.Now().Sub(c.want).Abs(); err != nil || off > 10*time.Second || (added == 0) != c.want.Equal(c.start) {
-			t.Errorf("%s: starts at %v, %v were added: %v", c.name, clock.Now(), added, err)
+	synctest.Test(t, func(t *testing.T) {
+		missing, file := filepath.Join(t.TempDir(), "missing"), filepath.Join(t.TempDir(), "clock")
+		if err := Remember(at(built.AddDate(0, 2, 0)), file); err != nil {
+			t.Fatal(err)
 		}
-	}
+		future := filepath.Join(t.TempDir(), "future")
+		if err := Remember(at(built.AddDate(45, 0, 0)), future); err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range []struct {
+			name  string
+			start time.Time
+			file  string
+			want  time.Time
+		}{
+			{"no time was remembered", time.Unix(0, 0), missing, built},
+			{"a time was remembered", time.Unix(0, 0), file, built.AddDate(0, 2, 0)},
+			{"the hardware clock is ahead", built.AddDate(1, 0, 0), file, built.AddDate(1, 0, 0)},
+			{"the firmware took 70 for 2070", time.Date(2070, 1, 1, 0, 0, 0, 0, time.UTC), file, built.AddDate(0, 2, 0)},
+			{"and that was remembered", time.Unix(0, 0), future, built},
+		} {
+			clock := at(c.start)
+			added, err := Start(clock, built, c.file)
+			if off := clock.Now().Sub(c.want).Abs(); err != nil || off > 0 || (added == 0) != c.want.Equal(c.start) {
+				t.Errorf("%s: starts at %v, %v were added: %v", c.name, clock.Now(), added, err)
+			}
+		}
+	})
 }
 
 func TestServersOfTheSettingsAreAlone(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/console"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
 	"cairn/platform/observe"
 )
@@ -135,25 +136,32 @@ func handlerWith(routes func(*Table)) http.Handler {
 }
 
 func TestAStreamOutlastsTheServersTimeouts(t *testing.T) {
-	const timeout = 50 * time.Millisecond
-	server := httptest.NewUnstartedServer(handlerWith(func(t *Table) {
-		HandleStream(t, Route{ID: "s", Method: "GET", Path: "/s"}, func(ctx context.Context, _ *struct{}, out *Stream[string]) error {
-			err := out.Flush()
-			<-time.After(4 * timeout) // lets the timeouts pass
-			return errors.Join(err, ctx.Err(), out.Send("late"))
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 50 * time.Millisecond
+		handler := handlerWith(func(t *Table) {
+			HandleStream(t, Route{ID: "s", Method: "GET", Path: "/s"}, func(ctx context.Context, _ *struct{}, out *Stream[string]) error {
+				err := out.Flush()
+				<-time.After(4 * timeout) // lets the timeouts pass
+				return errors.Join(err, ctx.Err(), out.Send("late"))
+			})
 		})
-	}))
-	server.Config.ReadHeaderTimeout, server.Config.ReadTimeout, server.Config.WriteTimeout = time.Minute, timeout, timeout
-	server.Start()
-	defer server.Close()
-	r, err := server.Client().Get(server.URL + Prefix + "/s")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Body.Close()
-	if body, err := io.ReadAll(r.Body); err != nil || strings.TrimSpace(string(body)) != `"late"` {
-		t.Errorf("%q, %v", body, err)
-	}
+		server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute, ReadTimeout: timeout, WriteTimeout: timeout}
+		l, err := timetest.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = server.Serve(l) }()
+		defer server.Close()
+		client := http.Client{Transport: &http.Transport{DialContext: timetest.DialContext}}
+		r, err := client.Get("http://" + l.Addr().String() + Prefix + "/s")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		if body, err := io.ReadAll(r.Body); err != nil || strings.TrimSpace(string(body)) != `"late"` {
+			t.Errorf("%q, %v", body, err)
+		}
+	})
 }
 
 func TestAnIdleStreamSendsEmptyLines(t *testing.T) {
