@@ -169,11 +169,12 @@ func (id *identity) authorize(ctx context.Context, s *Spec) (topics map[string]*
 		return nil, denied(s.textSetting, "only admins can name an inference server, and user %q is not one", id.User)
 	}
 	names := append([]string{s.From}, s.outputs()...)
+	var failing task.Streak
 	for tries := 0; ; tries++ { // the broker that responded last may be gone
 		if topics, err = id.kafka.Metadata(ctx, names); err == nil {
 			break
 		}
-		if tries == 3 || !task.Sleep(ctx, task.Backoff(tries)) {
+		if failing.Observe(true); tries >= 3 && failing.Lasts() || !task.Sleep(ctx, task.Backoff(tries)) {
 			return nil, fmt.Errorf("check the creator's rights: %w", err)
 		}
 	}

@@ -24,6 +24,7 @@ type partition struct {
 	unconfirmed bool
 	// failures counts the reads that have failed in a row, the last one with err.
 	failures int
+	failing  task.Streak
 	err      error
 }
 
@@ -95,6 +96,10 @@ func (s *session) repair() (err error) {
 // readFailed brings the next refresh forward, and returns the delay for the next fetch.
 func (s *session) readFailed(p *partition, err error) time.Duration {
 	delay := min(task.Backoff(p.failures), 2*time.Second)
+	if p.failures == 0 {
+		p.failing = task.Streak{}
+	}
+	p.failing.Observe(true)
 	p.failures, p.err, s.nextRefresh = p.failures+1, err, min(s.nextRefresh, s.now()+delay)
 	return delay
 }
@@ -102,7 +107,7 @@ func (s *session) readFailed(p *partition, err error) time.Duration {
 // reportInput shows whether reads keep failing.
 func (s *session) reportInput() {
 	text := ""
-	if i := slices.IndexFunc(s.input.partitions, func(p *partition) bool { return p.failures > 3 }); i >= 0 {
+	if i := slices.IndexFunc(s.input.partitions, func(p *partition) bool { return p.failures > 3 && p.failing.Lasts() }); i >= 0 {
 		text = "cannot read the input at the moment: " + s.input.partitions[i].err.Error()
 	}
 	s.status.set(noteInput, text)

@@ -35,7 +35,7 @@ type Writer struct {
 	env     *task.Env
 	changes func() map[string][]byte
 	wrote   time.Duration
-	failure atomic.Pointer[error] // that is being retried
+	failure atomic.Pointer[failure] // that is being retried
 	// deadRecords and deadBytes count the dead letters of the current write.
 	deadRecords, deadBytes int
 	restored               surplus
@@ -69,7 +69,7 @@ func OpenWriter(ctx context.Context, env *task.Env, changes func() map[string][]
 			return env.State.Commit(ctx, task.Change{Put: put})
 		},
 		DeadLetter: w.deadLetter,
-		OnRetry:    func(err error) { w.failure.Store(&err) },
+		OnRetry:    w.retried,
 		OnLoss: func(n int64) {
 			env.Incident(task.Incident{Code: codeTruncated, Effect: task.Dropped, Records: n,
 				Text: "topic " + topic + " lost them after it had acknowledged them; the original log may still have them"})
@@ -132,10 +132,26 @@ func (w *Writer) Flush(ctx context.Context) error {
 	return nil
 }
 
+// failure is the latest error of a write.
+type failure struct {
+	err error
+	task.Streak
+}
+
+// retried records the outcome of an attempt to write. Calls do not overlap.
+func (w *Writer) retried(err error) {
+	f := failure{err: err}
+	if last := w.failure.Load(); last != nil {
+		f.Streak = last.Streak
+	}
+	f.Observe(err != nil)
+	w.failure.Store(&f)
+}
+
 // Annotate adds the failure that the writer is retrying to a report.
 func (w *Writer) Annotate(r task.Report) task.Report {
-	if err := w.failure.Load(); err != nil && *err != nil {
-		r.Findings = append(slices.Clip(r.Findings), task.Finding{Code: codeUnwritable, Bad: true, Text: (*err).Error()})
+	if f := w.failure.Load(); f != nil && f.Lasts() {
+		r.Findings = append(slices.Clip(r.Findings), task.Finding{Code: codeUnwritable, Bad: true, Text: f.err.Error()})
 	}
 	return r
 }

@@ -21,9 +21,6 @@ const (
 // backlogInterval is how often a sink that is not idle measures its backlog.
 const backlogInterval = 2 * time.Second
 
-// readGrace is how long reads must fail to be a finding. A retry cures a closed connection at once.
-const readGrace = 5 * time.Second
-
 // status is what a running sink shows to other goroutines.
 type status struct {
 	busy   atomic.Bool // a delivery is in progress
@@ -31,7 +28,7 @@ type status struct {
 
 	mu       sync.Mutex // protects the fields below
 	readErr  error
-	failing  time.Time // when readErr stopped being nil
+	failing  task.Streak // of readErr
 	missing  []string
 	noTopics bool
 	lost     int64
@@ -42,10 +39,8 @@ type status struct {
 func (s *status) change(apply func(*status)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	working := s.readErr == nil
-	if apply(s); working && s.readErr != nil {
-		s.failing = time.Now()
-	}
+	apply(s)
+	s.failing.Observe(s.readErr != nil)
 }
 
 // measureBacklog updates the gauges. The backlog ends at the stored positions, so it includes the
@@ -82,7 +77,7 @@ func (r *runner) report() task.Report {
 	case s.noTopics:
 		note(codeTopicMissing, "no topic matches the connector's patterns yet")
 	}
-	if s.readErr != nil && time.Since(s.failing) >= readGrace {
+	if s.failing.Lasts() {
 		note(codeInputUnavailable, "cannot read from this cluster at the moment: %v", s.readErr)
 	}
 	return report

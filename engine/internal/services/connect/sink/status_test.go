@@ -20,7 +20,7 @@ func TestOnlyALastingReadErrorIsAFinding(t *testing.T) {
 			if found := r.report().Findings; len(found) != step.findings {
 				t.Errorf("step %d: %v", i, found)
 			}
-			time.Sleep(readGrace) // virtual time
+			time.Sleep(task.Grace) // virtual time
 		}
 	})
 }

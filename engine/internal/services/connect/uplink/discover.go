@@ -129,6 +129,7 @@ func (r *runner) discover(ctx context.Context) error {
 }
 
 func (r *runner) scheduleDiscovery(settled bool) {
+	r.link.undiscovered.Observe(slices.ContainsFunc(r.notes, mayPass))
 	pause := discoverLocal
 	switch {
 	case r.direction == up:

@@ -23,6 +23,8 @@ type link struct {
 	err      error
 	failures int
 	since    time.Time // of the failures
+	// undiscovered covers the discoveries with an error that a retry may cure.
+	undiscovered task.Streak
 	// metered and accounted say up to which byte and time the month's usage is counted.
 	metered   int64
 	accounted time.Time
@@ -118,6 +120,10 @@ func (r *runner) failed(s *stream, err error, remote bool) {
 	} else if remote && s.flight != nil && s.failures > 10 { // a refused batch costs its size each time
 		pause *= time.Duration(min(1+len(s.flight.Data)>>16, 10))
 	}
+	if s.failures == 0 {
+		s.failing = task.Streak{}
+	}
+	s.failing.Observe(true)
 	s.err, s.failures, s.retryAt = err, s.failures+1, time.Now().Add(pause)
 	if remote {
 		r.env.Meters.Retries.Add(1)

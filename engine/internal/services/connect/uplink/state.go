@@ -141,6 +141,7 @@ type stream struct {
 	// err is why the stream waits until retryAt.
 	err      error
 	failures int
+	failing  task.Streak
 	refusals int // of timestamps, in a row
 	retryAt  time.Time
 }

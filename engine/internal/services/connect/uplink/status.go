@@ -240,12 +240,15 @@ func (st *status) report() task.Report {
 // findings returns the problems that the task knows of, except those of the link as a whole.
 func (r *runner) findings() []task.Finding {
 	list := slices.Clone(r.notes)
+	if !r.link.undiscovered.Lasts() {
+		list = slices.DeleteFunc(list, mayPass)
+	}
 	add := func(code task.Code, subject string, bad bool, format string, args ...any) {
 		list = append(list, task.Finding{Code: code, Subject: subject, Bad: bad, Text: fmt.Sprintf(format, args...)})
 	}
 	var shown *topic
 	for _, s := range r.streams {
-		if s.err != nil && (s.waiting() || s.hasWork()) && s.failures >= failuresShown && s.topic != shown && r.link.err == nil && len(list) < findingsMax {
+		if s.err != nil && (s.waiting() || s.hasWork()) && s.keepsFailing() && s.topic != shown && r.link.err == nil && len(list) < findingsMax {
 			add(codeTopicWaiting, "topic/"+s.topic.name, needsOperator(s.err) || s.failures > 10, "topic %s waits: %v", s.topic.name, s.err)
 			shown = s.topic
 		}
@@ -267,6 +270,14 @@ func (r *runner) findings() []task.Finding {
 		add(codeOldRecords, "", false, "topic %s has received records that are more than 7 days old; its retention may delete them at once, unless it has message.timestamp.type=LogAppendTime", r.tally.oldTopic)
 	}
 	return list
+}
+
+// mayPass reports whether a finding of the discovery has a cause that a retry may cure.
+func mayPass(f task.Finding) bool { return f.Code == codeTopicNotCopied && !f.Bad }
+
+// keepsFailing tells a fault from a change of leader, which also fails a few attempts in a row.
+func (s *stream) keepsFailing() bool {
+	return s.failures >= failuresShown && (needsOperator(s.err) || s.failing.Lasts())
 }
 
 func sourceFinding(topic string, err error) task.Finding {
