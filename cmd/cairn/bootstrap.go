@@ -19,7 +19,6 @@ import (
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 	"cairn/platform/plaintext"
-	"cairn/platform/vfs"
 )
 
 // secretIn reads a join secret from a file, in any encoding that text editors commonly save.
@@ -72,7 +71,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 		}
 	}()
 	return node.Form(ctx, nodeConfig, node.Deps{
-		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.New(l.log), Random: rand.Reader,
+		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
 		Listen: func(network, address string) (net.Listener, error) { return l.site.Listen(ctx, network, address) },
 		Dial:   l.site.DialContext,
 	}, node.Forming{

@@ -39,6 +39,8 @@ type process struct {
 	out          io.Writer
 	restarts     <-chan os.Signal // rolling restart requests, as after a package upgrade
 	announcement announcement
+	files        vfs.FS // waits for descriptors and memory
+	exiting      bool   // the service manager has been told that the process exits
 }
 
 // machineSections are the additional HTTP endpoints of a machine that runs the cairn image; see
@@ -69,7 +71,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 	wall := clock.System()
 	threads := mailbox.NewThreads(wall)
 	n, err := node.Open(nodeConfig, node.Deps{
-		Runtime: threads, Clock: wall, FS: vfs.OS(), Observer: observe.New(l.log), Random: rand.Reader,
+		Runtime: threads, Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
 		Listen: func(network, address string) (net.Listener, error) {
 			if nodeConfig.MayLack(address) {
 				return net.Listen(network, address)
@@ -115,7 +117,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 	// Report STOPPING=1 only if the process is about to exit. The service manager would kill a
 	// process that keeps running after this notification.
 	state := "STOPPING=1"
-	if shouldRestart(err) {
+	if l.exiting = !shouldRestart(err) && !vfs.Recoverable(l.files, err); !l.exiting {
 		state = "STATUS=restarting"
 	}
 	_ = service.Notify(state) // the service manager notices the process exit in any case

@@ -180,19 +180,19 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	if err := host.TimerSlack(timerSlack); err != nil {
 		log.Debug("failed to set the timer slack; small requests will use more CPU time", "error", err)
 	}
-	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests()}
+	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests(), files: vfs.WithRetries(ctx, vfs.OS(), log)}
 	defer l.announcement.end()
 	for {
 		if nodeConfig.Secret != nil && !listed {
-			if err := l.bootstrap(ctx, nodeConfig); errors.Is(err, errUpgrade) {
+			if err := l.outlastShortages(ctx, func() error { return l.bootstrap(ctx, nodeConfig) }); errors.Is(err, errUpgrade) {
 				return nil
 			} else if err != nil {
 				return unlessStopped(ctx, log, err)
 			}
 		}
-		err := l.runNode(ctx, nodeConfig)
+		err := l.outlastShortages(ctx, func() error { return l.runNode(ctx, nodeConfig) })
 		if !shouldRestart(err) || ctx.Err() != nil {
-			return err
+			return unlessStopped(ctx, log, err)
 		}
 		log.Warn("restarting the node", "reason", err)
 	}

@@ -186,6 +186,7 @@ type Broker struct {
 	updating          atomic.Bool                              // updateRegistration has a write in flight
 	fullChecks        atomic.Uint32                            // calls of fullSoon; only the latest repeats
 	usedTenths        atomic.Int32                             // disk usage of the logs, from 0 to 10, as reported to the cluster
+	interrupted       atomic.Pointer[error]                    // see Interrupted
 	offline           atomic.Pointer[map[catalog.UUID][]int32] // offline partitions, as last reported by package topics
 	settled           func()                                   // called once startup has finished; set by Begin before metadata updates arrive
 	seen              bool                                     // the metadata has listed this run of the broker; used only by the raft apply goroutine
@@ -419,7 +420,7 @@ func (b *Broker) register() {
 		ID: b.cfg.ID, Incarnation: b.incarnation, Memory: b.cfg.Limits.Memory, Started: b.deps.Clock.Now().Wall,
 		CleanStop: b.cleanStop(), Rack: b.catalog.Current().Settings.Text("broker.rack"),
 		Endpoints: b.endpoints(), Features: b.deps.features(),
-		LogDirs: b.logDirs(), UsedTenths: int(b.usedTenths.Load()), Offline: b.offlineNow(),
+		LogDirs: b.logDirs(), UsedTenths: int(b.usedTenths.Load()), Offline: b.offlineNow(), Shortage: shortageOf(b),
 	}
 	b.writeRegistration(broker.Registration(), func(err error) {
 		if errors.Is(err, catalog.ErrClosed) {

@@ -1,9 +1,9 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"math"
 	"path"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/internal/diskspace"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
@@ -48,11 +49,11 @@ func (b *Broker) openDirs() error {
 	if err != nil {
 		return err
 	}
-	files := vfs.NewCache(vfs.CacheConfig{FilesMax: b.cfg.Limits.Storage.OpenFilesMax, MappingsMax: 1})
+	files := vfs.NewCache(vfs.CacheConfig{FilesMax: b.cfg.Limits.Storage.OpenFilesMax, MappingsMax: 1, Elastic: true})
 	b.onClose("log file cache", func() error { files.Close(); return nil })
 	devices := make([]uint64, len(paths))
 	for i, p := range paths {
-		devices[i] = b.deviceOf(p)
+		devices[i] = diskspace.DeviceOf(b.deps.FS, p)
 	}
 	for i, p := range paths {
 		share := 0
@@ -112,24 +113,11 @@ func (d *Deps) features() map[string][2]int16 {
 	return features
 }
 
-// deviceOf returns the device that holds dir, or its nearest existing parent. It returns 0 if the
-// device is unknown.
-func (b *Broker) deviceOf(dir string) uint64 {
-	for at := dir; ; at = path.Dir(at) {
-		if u, err := b.deps.FS.Usage(at); err == nil {
-			return u.Device
-		}
-		if at == path.Dir(at) {
-			return 0
-		}
-	}
-}
-
 // syncerOf returns the syncer that schedules the fsyncs of a storage device, and creates it if
 // needed. The device of the data directory uses Deps.Syncer.
 func (b *Broker) syncerOf(device uint64, dir string) *syncer.Syncer {
 	if b.syncers == nil {
-		b.syncers = map[uint64]*syncer.Syncer{b.deviceOf(b.cfg.Data): b.deps.Syncer}
+		b.syncers = map[uint64]*syncer.Syncer{diskspace.DeviceOf(b.deps.FS, b.cfg.Data): b.deps.Syncer}
 	}
 	s := b.syncers[device]
 	if s == nil {
@@ -170,8 +158,29 @@ func (b *Broker) cleanStop() bool {
 // dirFailed logs the failure of a log directory and reports it to the controller, which elects
 // other leaders. Requests for the directory's partitions fail, but the node keeps running.
 func (b *Broker) dirFailed(dir string, err error) {
+	if vfs.Recoverable(b.deps.FS, err) {
+		b.interrupted.Store(&err)
+	}
 	b.deps.Observer.Log.Error("log directory failed: its partitions are offline on this node until it restarts", "directory", dir, "error", err)
 	b.updateRegistrationAsync()
+}
+
+// Interrupted returns the error of a log directory that a shortage has taken offline, if a restart of
+// the node brings it back. b may be nil.
+func Interrupted(b *Broker) error {
+	if b == nil || b.interrupted.Load() == nil || !vfs.Recoverable(b.deps.FS, *b.interrupted.Load()) {
+		return nil
+	}
+	return *b.interrupted.Load()
+}
+
+// shortageOf returns catalog.Broker.Shortage.
+func shortageOf(b *Broker) string {
+	lacks := vfs.Lacked(Interrupted(b))
+	for _, d := range b.dirs {
+		lacks = cmp.Or(lacks, vfs.Lacked(d.err))
+	}
+	return cmp.Or(string(lacks), b.topics.Shortage())
 }
 
 // logDirs lists the log directories that this broker reports to the controller. It omits the
@@ -208,7 +217,7 @@ func (b *Broker) offlineNow() map[catalog.UUID][]int32 {
 // if the loss of a journal's commits is settled, or if the offline partitions or the disk usage have
 // changed.
 func (b *Broker) outdated(r *catalog.Broker) bool {
-	return r != nil && r.Incarnation == b.incarnation && (!maps.Equal(r.Features, b.deps.features()) || r.UsedTenths != int(b.usedTenths.Load()) || !maps.EqualFunc(r.Offline, b.offlineNow(), slices.Equal[[]int32]) || slices.ContainsFunc(b.dirs, func(d logDir) bool {
+	return r != nil && r.Incarnation == b.incarnation && (!maps.Equal(r.Features, b.deps.features()) || r.Shortage != shortageOf(b) || r.UsedTenths != int(b.usedTenths.Load()) || !maps.EqualFunc(r.Offline, b.offlineNow(), slices.Equal[[]int32]) || slices.ContainsFunc(b.dirs, func(d logDir) bool {
 		if d.dir == nil {
 			return false
 		}
@@ -275,6 +284,11 @@ func (b *Broker) watchSpace() {
 		if b.running.Err() != nil {
 			return
 		}
+		for _, d := range b.dirs {
+			if vfs.Recoverable(b.deps.FS, d.err) && diskspace.Writable(b.deps.FS, d.path, b.cfg.Limits.Storage) {
+				b.interrupted.Store(&d.err)
+			}
+		}
 		b.measureSpace()
 		b.updateRegistration(b.catalog.Current())
 		b.watchSpace()
@@ -295,7 +309,7 @@ func (b *Broker) updateRegistration(s *catalog.Snapshot) {
 	}
 	changed := *r
 	changed.LogDirs, changed.UsedTenths, changed.Offline = b.logDirs(), int(b.usedTenths.Load()), b.offlineNow()
-	changed.Features = b.deps.features()
+	changed.Features, changed.Shortage = b.deps.features(), shortageOf(b)
 	znode := changed.Registration()
 	_, version, ok := b.deps.Tree.Read(znode.Path)
 	if !ok {
@@ -311,7 +325,7 @@ func (b *Broker) updateRegistration(s *catalog.Snapshot) {
 			return
 		}
 		if err == nil {
-			logFullChanges(b.deps.Observer.Log, r.LogDirs, changed.LogDirs)
+			diskspace.LogChanges(b.deps.Observer.Log, r.LogDirs, changed.LogDirs)
 			if b.outdated(b.catalog.Current().Broker(b.cfg.ID)) { // the state changed again during the write
 				b.updateRegistrationAsync()
 			}
@@ -320,20 +334,6 @@ func (b *Broker) updateRegistration(s *catalog.Snapshot) {
 		b.deps.Observer.Log.Warn("cannot report the state of this node's log directories to the cluster; will retry", "error", err)
 		time.AfterFunc(registerRetryInterval, func() { b.updateRegistration(b.catalog.Current()) })
 	})
-}
-
-// logFullChanges logs each log directory that has become full or has free space again.
-func logFullChanges(log *slog.Logger, before, after []catalog.LogDir) {
-	for _, d := range after {
-		i := slices.IndexFunc(before, func(was catalog.LogDir) bool { return was.ID == d.ID })
-		switch {
-		case i < 0 || before[i].Full == d.Full:
-		case d.Full:
-			log.Error("the disk is full: produced records are refused; delete topics or records, or free disk space", "directory", d.Path)
-		default:
-			log.Info("the disk has free space: produced records are accepted again", "directory", d.Path)
-		}
-	}
 }
 
 // local describes this broker's log directories to the Kafka server.

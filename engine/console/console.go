@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"cairn/engine/access"
+	"cairn/platform/descriptors"
 	"cairn/platform/door"
 )
 
@@ -97,7 +98,7 @@ const (
 // Open starts an HTTP server for the configured routes.
 func Open(cfg Config) (*Console, error) {
 	at := cfg.Door
-	at.What, at.Places = "HTTP connection", &door.Places{Max: connectionsMax, StrangersMax: unauthenticatedMax}
+	at.What, at.Priority, at.Places = "HTTP connection", descriptors.Operator, &door.Places{Max: connectionsMax, StrangersMax: unauthenticatedMax}
 	accepted, err := door.NewQueue(at)
 	if err != nil {
 		return nil, err

@@ -95,6 +95,8 @@ type Facts struct {
 	// transactional IDs and groups use on each broker that responded.
 	Limits      []Limit
 	ClientState []budget.Usage
+	// Shortages names the resources that file operations of this node have recently lacked.
+	Shortages []string
 	// KeyIndexes lists the key indexes on this node that need attention.
 	KeyIndexes []KeyIndex
 	// Connectors holds the findings of the connector runtime. An empty subject means this node.
@@ -116,6 +118,9 @@ func Diagnose(f *Facts) []Finding {
 	d := &diagnosis{node: f.Node}
 	d.stalls(f.Stalls)
 	d.process(f)
+	for _, resource := range f.Shortages {
+		d.shortage(d.node, resource)
+	}
 	if f.Partial {
 		return d.found
 	}
@@ -256,7 +261,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 
 // partitions reports the Kafka partitions that are offline or under-replicated.
 func (d *diagnosis) partitions(s *catalog.Snapshot) {
-	var offline, corrupt, lost, refused, lacking []string
+	var offline, waiting, corrupt, lost, refused, lacking []string
 	var repair recovery
 	count := 0
 	for t := range s.Topics() {
@@ -277,6 +282,10 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				// that no unclean election is suggested: that would discard data that can still be
 				// repaired.
 				corrupt = append(corrupt, name)
+				continue
+			}
+			if s.LeaderOf(p) == catalog.NoLeader && waitsForResource(s, p) {
+				waiting, repair.waiting = append(waiting, name), true
 				continue
 			}
 			if s.LeaderOf(p) == catalog.NoLeader {
@@ -301,6 +310,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		text  string
 	}{
 		{offline, Bad, codePartitionsLeaderless, "no leader, so reads and writes fail"},
+		{waiting, Bad, codePartitionsWaiting, "no leader until a node has disk space or another resource again; no data is lost"},
 		{corrupt, Bad, codePartitionsCorrupt, "no leader until corruption is repaired"},
 		{lost, Bad, codePartitionsLost, "no leader: the nodes that had a complete copy are online, but without that data. If those disks are permanently lost, " + repair.advice() +
 			". To do this automatically for a topic in the future, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
@@ -316,7 +326,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		d.addf(Note, codePartitionsNeedNodes, wholeCluster,
 			"start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
 	}
-	if len(offline)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
+	if len(offline)+len(waiting)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
 		d.addf(Fine, codePartitionsInSync, wholeCluster,
 			"every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
 	}
@@ -333,6 +343,9 @@ func lostBy(s *catalog.Snapshot, p *catalog.Partition) bool {
 // automatic rebalancing is paused.
 func (d *diagnosis) brokers(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
+		if b.Shortage != "" {
+			d.shortage(b.ID, b.Shortage)
+		}
 		for _, dir := range b.LogDirs {
 			if dir.Failed {
 				d.addf(Bad, codeLogDirectoryFailed, about(b.ID, "directory", dir.Path),

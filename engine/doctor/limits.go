@@ -18,6 +18,7 @@ type Limit struct {
 const (
 	LimitPartitions           = "partitions"
 	LimitKafkaConnections     = "kafka_connections"
+	LimitOpenFiles            = "open_files"
 	LimitACLs                 = "acls"
 	LimitQuotas               = "quotas"
 	LimitUsers                = "users"
@@ -34,6 +35,7 @@ const moreMemory = "give cairn more memory with --memory"
 var limitTexts = map[string]struct{ what, advice string }{
 	LimitPartitions:           {"partitions", "delete topics, or " + moreMemory},
 	LimitKafkaConnections:     {"Kafka connections on this node", "look for clients that leak connections, or " + moreMemory},
+	LimitOpenFiles:            {"open files and connections on this node", "look for clients that leak connections, or " + moreDescriptors},
 	LimitACLs:                 {"ACLs", "delete some, or use prefixed resources"},
 	LimitQuotas:               {"client quotas", "delete some, or use default quotas"},
 	LimitUsers:                {"users", "delete some with `cairn user delete`, or " + moreMemory},

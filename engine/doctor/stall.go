@@ -15,6 +15,8 @@ type Stall struct {
 	Age time.Duration `json:"age_ns"`
 	// Withdrawn means that the node has given up its roles.
 	Withdrawn bool `json:"withdrawn"`
+	// Lacks names the resource for which the operations wait, if the disk itself is not the cause.
+	Lacks string `json:"lacks,omitempty"`
 }
 
 // stalls reports stalled disks. They come first, because they cause other findings.
@@ -24,6 +26,10 @@ func (d *diagnosis) stalls(list []Stall) {
 		if s.Age == 0 {
 			d.addf(Note, codeDiskRecovering, subject,
 				"the disk of %s on node %d stalled and works again; the node rejoins after a delay that grows with each stall", s.Directory, s.Node)
+			continue
+		}
+		if s.Lacks != "" {
+			d.shortage(s.Node, s.Lacks)
 			continue
 		}
 		effect := "the node keeps its roles because no healthy majority can take them over, so writes wait"

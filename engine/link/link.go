@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/platform/descriptors"
 	"cairn/platform/door"
 	"cairn/platform/identity"
 	"cairn/platform/observe"
@@ -153,7 +154,7 @@ func New(cfg Config, deps Deps) (*Link, error) {
 	l.process, l.began = rand.Uint64(), time.Now()
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.listener = door.New(door.Config{
-		What: "peer connection", Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
+		What: "peer connection", Priority: descriptors.Peer, Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
 		// Connections that have not completed the handshake have a separate limit, so that they
 		// cannot crowd out peers. A real node completes the handshake immediately.
 		Places: &door.Places{Max: incomingMax, StrangersMax: unidentifiedMax},

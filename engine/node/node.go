@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -142,7 +143,7 @@ func (n *Node) Failed() error {
 	if n.cluster.RestartNeeded() {
 		return ErrPlaced
 	}
-	return n.ensemble.Failed()
+	return cmp.Or(n.ensemble.Failed(), broker.Interrupted(n.broker))
 }
 
 // Stalled returns an error that names a stalled disk, or nil. Close waits for such a disk.

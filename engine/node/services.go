@@ -88,7 +88,7 @@ func (n *Node) openReports() error {
 	}
 	deps := health.Deps{
 		Clock: n.deps.Clock, Observer: n.deps.Observer, Ensemble: n.ensemble, Cluster: n.cluster, Users: n.accounts.Users,
-		Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper,
+		FS: n.deps.FS, Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper,
 		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: builddate.Plausible,
 		Metrics: []func(io.Writer){n.scrub.WriteMetrics},
 		Facts:   []health.FactSource{scrubFacts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts},

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"cairn/platform/admission"
+	"cairn/platform/descriptors"
 	"cairn/platform/observe"
 )
 
@@ -42,6 +43,9 @@ type Config struct {
 	Listen func(network, address string) (net.Listener, error)
 	// Places holds the connection limits. Several listeners may share one Places.
 	Places *Places
+	// Priority says how near the process may be to its limit on open files when a TCP connection is
+	// accepted.
+	Priority descriptors.Priority
 	// Open means that the listener requires no authentication. Its connections count as
 	// authenticated from the start, so the limit on unauthenticated connections
 	// (Places.StrangersMax) does not apply.
@@ -205,6 +209,14 @@ func (d *Door) accept(l net.Listener) {
 // closes the connection.
 func (d *Door) Admit(c net.Conn) {
 	g := &Guest{Conn: c, raw: c, From: addressOf(c), places: d.cfg.Places}
+	if tcp, ok := c.(*net.TCPConn); ok && d.cfg.Priority.Check(tcp) != nil {
+		_ = c.Close() // nothing was written
+		if d.cfg.Refused != nil {
+			d.cfg.Refused(Full)
+		}
+		d.logRefusal(g, "descriptors", descriptors.ErrExhausted)
+		return
+	}
 	if reason, most := g.places.enter(g, d.cfg.Open && (d.cfg.Closed == nil || !d.cfg.Closed())); reason != "" {
 		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {

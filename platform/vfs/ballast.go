@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -39,16 +40,20 @@ type allocator interface {
 	allocated(name string) (bytes int64, err error)
 }
 
+// allocatedBytes returns the space that a file occupies, or math.MaxInt64 if that is unknown.
+func allocatedBytes(fs FS, name string) (int64, error) {
+	if a, ok := fs.(allocator); ok {
+		return a.allocated(name)
+	}
+	_, err := fs.Stat(name)
+	return math.MaxInt64, err
+}
+
 // adopt reports whether a placeholder file exists and occupies its space. A copy of the file
 // occupies none, because its length is zero; a file from a smaller disk occupies too little. adopt
 // removes such a file.
 func (b *Ballast) adopt(name string) bool {
-	a, ok := b.fs.(allocator)
-	if !ok {
-		_, err := b.fs.Stat(name)
-		return err == nil
-	}
-	bytes, err := a.allocated(name)
+	bytes, err := allocatedBytes(b.fs, name)
 	if err == nil && bytes < b.piece/2 {
 		_ = b.fs.Remove(name) // on failure, Refill extends the file
 		return false

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"cairn/platform/descriptors"
 )
 
 // CacheConfig holds the limits of a Cache.
@@ -22,6 +24,8 @@ type CacheConfig struct {
 	// InUseMax is the maximum number of files in use at the same time, a safeguard below the
 	// descriptor limit. Beyond it, Acquire fails with ErrCacheFull. 0 means 8 times FilesMax.
 	InUseMax int
+	// Elastic lets Acquire exceed InUseMax. The holders must then heed Handle.Pressure.
+	Elastic bool
 }
 
 // ErrCacheFull is returned by Acquire when CacheConfig.InUseMax files are in use.
@@ -62,15 +66,17 @@ type cacheKey struct {
 // cacheEntry is one open file. It stays in Cache.entries until it is evicted or Forget is called.
 // After that, the file stays open until its last handle is released.
 type cacheEntry struct {
-	key      cacheKey
-	writable bool
-	ready    chan struct{} // closed once file and err have their final values
-	file     File
-	err      error
-	handles  int
-	detached bool          // the entry is not in Cache.entries
-	place    *list.Element // position in Cache.idle; nil if the entry has handles or is detached
-	mapping  *cacheMapping // the newest and therefore longest mapping
+	key        cacheKey
+	writable   bool
+	ready      chan struct{} // closed once file and err have their final values
+	file       File
+	err        error
+	descriptor descriptor
+	rank       int // the number of files in use when this one was put in use
+	handles    int
+	detached   bool          // the entry is not in Cache.entries
+	place      *list.Element // position in Cache.idle; nil if the entry has handles or is detached
+	mapping    *cacheMapping // the newest and therefore longest mapping
 }
 
 // cacheMapping is one mapping of an entry's file.
@@ -137,14 +143,16 @@ func (c *Cache) Acquire(fsys FS, name string, mode Mode) (*Handle, error) {
 }
 
 // hasCapacityLocked reports whether another file may be put in use.
-func (c *Cache) hasCapacityLocked() bool { return c.open-c.idle.Len() < c.cfg.InUseMax }
+func (c *Cache) hasCapacityLocked() bool {
+	return c.cfg.Elastic || c.open-c.idle.Len() < c.cfg.InUseMax
+}
 
 // useLocked adds a handle to an entry.
 func (c *Cache) useLocked(e *cacheEntry) {
 	e.handles++
 	if e.place != nil {
 		c.idle.Remove(e.place)
-		e.place = nil
+		e.place, e.rank = nil, c.open-c.idle.Len()
 	}
 }
 
@@ -167,11 +175,13 @@ func (c *Cache) openLocked(key cacheKey, mode Mode) (*Handle, error) {
 		c.entries[key] = e
 	}
 	c.open++
+	e.rank = c.open - c.idle.Len()
 	c.trimLocked(&drop)
 	c.mu.Unlock()
 	drop.close()
 
 	e.file, e.err = key.fs.Open(key.name, mode)
+	e.descriptor = descriptorOf(e.file)
 	close(e.ready)
 	if e.err != nil {
 		c.releaseEntry(e)
@@ -346,8 +356,9 @@ func (c *Cache) releaseEntry(e *cacheEntry) {
 	var drop garbage
 	c.mu.Lock()
 	e.handles--
-	if e.err != nil {
-		// The open failed. Drop the entry so that the next Acquire retries.
+	if e.err != nil || e.handles == 0 && e.descriptor.beyond(descriptors.Ordinary) {
+		// After a failed open, the next Acquire must retry. An idle file must not keep a descriptor
+		// of the reserve.
 		c.detachLocked(e, &drop)
 	}
 	if e.handles == 0 {

@@ -23,7 +23,7 @@ func Aligned(n int) []byte {
 func BypassCache(f File) {
 	f, pending := unwatch(f)
 	defer pending.End()
-	file, ok := f.(*osFile)
+	file, ok := withoutRetries(f).(*osFile)
 	if !ok {
 		return
 	}
@@ -55,6 +55,10 @@ func WriteBack(f File, position, length int64) error {
 	switch file := f.(type) {
 	case *faultyFile:
 		return file.plan.run(OpWrite, func() error { return WriteBack(file.File, position, length) }, file.name)
+	case *retryOSFile:
+		return WriteBack(&file.retryFile, position, length)
+	case *retryFile:
+		return file.synced(WriteBack(file.File, position, length))
 	case *osFile:
 		err := file.control("sync_file_range", func(fd int) error {
 			return unix.SyncFileRange(fd, position, length, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)

@@ -10,7 +10,7 @@ import "golang.org/x/sys/unix"
 func DropCache(f File, position, length int64) {
 	f, pending := unwatch(f)
 	defer pending.End()
-	if file, ok := f.(*osFile); ok {
+	if file, ok := withoutRetries(f).(*osFile); ok {
 		_ = file.control("fadvise", func(fd int) error { return unix.Fadvise(fd, position, length, unix.FADV_DONTNEED) })
 	}
 }

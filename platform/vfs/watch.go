@@ -29,6 +29,9 @@ type Watch struct {
 type watchedDir struct {
 	watch *Watch
 	path  string
+	// opening keeps opens that wait for a descriptor from taking all of runningMax. They would block
+	// the operations that free one.
+	opening chan struct{}
 
 	mu      sync.Mutex // protects the fields below and the cohorts; never held during I/O
 	freed   sync.Cond  // signalled when an operation ends
@@ -50,7 +53,7 @@ type cohort struct {
 func NewWatch(dirs []string, wake func()) *Watch {
 	w := &Watch{wake: wake}
 	for _, dir := range dirs {
-		d := &watchedDir{watch: w, path: path.Clean(dir), usage: map[string]Usage{}}
+		d := &watchedDir{watch: w, path: path.Clean(dir), opening: make(chan struct{}, runningMax/2), usage: map[string]Usage{}}
 		d.freed.L = &d.mu
 		w.dirs = append(w.dirs, d)
 	}

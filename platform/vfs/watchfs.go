@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"io"
-	"math"
 	"time"
 )
 
@@ -19,6 +18,10 @@ func (w *trackedFS) begin(name string) Pending { return w.watch.dirOf(name).begi
 
 func (w *trackedFS) Open(name string, mode Mode) (File, error) {
 	dir := w.watch.dirOf(name)
+	if dir != nil {
+		dir.opening <- struct{}{}
+		defer func() { <-dir.opening }()
+	}
 	defer dir.begin().End()
 	f, err := w.fs.Open(name, mode)
 	if err != nil {
@@ -73,11 +76,7 @@ func (w *trackedFS) Modified(name string) (time.Time, error) {
 // allocated assumes that an existing file occupies enough space, if the file system does not say.
 func (w *trackedFS) allocated(name string) (int64, error) {
 	defer w.begin(name).End()
-	if a, ok := w.fs.(allocator); ok {
-		return a.allocated(name)
-	}
-	_, err := w.fs.Stat(name)
-	return math.MaxInt64, err
+	return allocatedBytes(w.fs, name)
 }
 
 // Usage returns its last result while the disk hangs, because status reports and event loops call

@@ -44,7 +44,10 @@ type Broker struct {
 	// Offline lists, by topic, the partitions that the broker cannot serve although their log
 	// directory is online. Causes are a corrupt or missing log, or the broker's partition limit. At
 	// most OfflineMax are listed.
-	Offline   map[UUID][]int32
+	Offline map[UUID][]int32
+	// Shortage names the resource, such as "inodes", for lack of which replicas are offline. Their
+	// data is intact, and they return by themselves. Older releases leave it empty.
+	Shortage  string
 	Memory    uint64    // the node's memory budget in bytes
 	Started   time.Time // wall-clock time at which the broker registered; informational only
 	CleanStop bool      // the broker's previous run ended with a clean shutdown

@@ -262,9 +262,13 @@ func (f *fetch) poll(last bool) {
 // once, for example because of an error or a diverging log.
 func (f *fetch) readAll() (bytes int, ready bool) {
 	left := f.maxBytes
+	var files seglog.SpanBudget
 	for i := range f.parts {
 		p := &f.parts[i]
 		f.read(p, left, bytes == 0)
+		if !files.Take(p.span) { // as if the response were full
+			left, ready = 0, true
+		}
 		bytes += p.length()
 		left = max(left-p.length(), 0)
 		if p.code != codeNone || p.diverging != nil || p.preferred >= 0 || p.newToFollower() {

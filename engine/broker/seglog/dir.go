@@ -148,6 +148,7 @@ type Dir struct {
 type counters struct {
 	cutBytes, removed, rebuilt    *observe.Counter
 	checkpoints, full, misleading *observe.Counter
+	relieved                      *observe.Counter
 }
 
 // final is the state of a closed log, kept for the next checkpoint.
@@ -192,6 +193,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		rebuilt:     metrics.Counter("cairn_log_rebuilt_indexes_total", "dir", cfg.Path),
 		checkpoints: metrics.Counter("cairn_log_checkpoints_total", "dir", cfg.Path),
 		full:        metrics.Counter("cairn_log_refused_full_total", "dir", cfg.Path),
+		relieved:    metrics.Counter("cairn_log_descriptor_syncs_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
 	d.Integrity.dir = d
@@ -202,7 +204,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 	}
 	d.pool.New = func() any { b := make([]byte, chunkSize); return &b }
 	if d.files == nil {
-		d.files, d.own = vfs.NewCache(vfs.CacheConfig{FilesMax: cfg.Limits.OpenFilesMax, MappingsMax: 1}), true
+		d.files, d.own = vfs.NewCache(vfs.CacheConfig{FilesMax: cfg.Limits.OpenFilesMax, MappingsMax: 1, Elastic: true}), true
 	}
 	if err := d.lockAndRead(); err != nil {
 		if d.lock != nil {

@@ -12,8 +12,8 @@ var (
 	// ErrFull means that the device is full, apart from reserved space. Nothing was written, and
 	// the append may be retried when space has been freed.
 	ErrFull = errors.New("log directory full")
-	// ErrTooManyFiles means that too many logs have unsynced writes to open another segment. Nothing
-	// was written, and a retry succeeds once those logs are flushed.
+	// ErrTooManyFiles means that too many files are in use to keep another segment open. A retry
+	// succeeds once some are released.
 	ErrTooManyFiles = vfs.ErrCacheFull
 	// ErrCorrupt means that data known to be durable is corrupt. Every such error is a
 	// *CorruptionError.

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -172,8 +173,9 @@ func (l *Log) usable() error {
 // ErrClosed.
 func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) { return l.append(now, b, false) }
 
-func (l *Log) append(now clock.Now, b []byte, inSync bool) (AppendInfo, error) {
-	info := AppendInfo{FirstOffset: -1, LastOffset: -1, MaxTimestamp: batch.NoTimestamp}
+func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err error) {
+	defer func() { err = cmp.Or(relieve(l), err) }()
+	info = AppendInfo{FirstOffset: -1, LastOffset: -1, MaxTimestamp: batch.NoTimestamp}
 	if err := l.usable(); err != nil {
 		return info, err
 	}

@@ -103,7 +103,7 @@ func (l *Log) release() error {
 			return err
 		}
 		if err := l.writer.File().Truncate(l.tail.size); err != nil {
-			return l.dir.fail("release preallocated space", err)
+			return l.dir.check("release preallocated space", err)
 		}
 	}
 	l.reserved, l.markers.end = 0, 0

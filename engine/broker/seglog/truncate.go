@@ -63,6 +63,9 @@ func (l *Log) truncate(offset int64) error {
 	if err := l.journal.barrier(); err != nil {
 		return err
 	}
+	if err := probeInodes(l); err != nil {
+		return err
+	}
 	if err := l.dir.lowerPoint(l, end, start); err != nil {
 		return err
 	}
@@ -79,7 +82,10 @@ func (l *Log) truncate(offset int64) error {
 	if err != nil {
 		return err
 	}
-	return l.forgetBeyond(end)
+	if err := l.forgetBeyond(end); err != nil {
+		return err
+	}
+	return relieveTruncated(l)
 }
 
 // hide prepares a truncation, before the files change. It marks the data to be removed as gone, so

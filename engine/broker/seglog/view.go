@@ -97,13 +97,14 @@ func (s Span) Release() {
 //
 // If the first batch is larger than maxBytes, that batch is returned in full if atLeastOne is true;
 // otherwise the span is empty (KIP-74). The span is also empty if offset is at the log end offset,
-// or at or beyond limitOffset.
+// or at or beyond limitOffset. If too few descriptors are free, the span is empty too, or with
+// atLeastOne the error is ErrTooManyFiles.
 func (v View) Read(offset int64, maxBytes int, limitOffset int64, atLeastOne bool) (Span, error) {
 	if offset < v.start || offset > v.end {
 		return Span{}, fmt.Errorf("read %v at offset %d, valid range %d..%d: %w", v.log.tp, offset, v.start, v.end, ErrOutOfRange)
 	}
 	limitOffset = min(limitOffset, v.end)
-	if offset >= limitOffset {
+	if offset >= limitOffset || maxBytes <= 0 && !atLeastOne {
 		return Span{}, nil
 	}
 	buf := v.log.dir.buffer()
@@ -131,6 +132,13 @@ func (v View) readIn(s *segment, offset int64, maxBytes int, limit int64, atLeas
 	h, err := s.files.open(suffixLog)
 	if err != nil {
 		return Span{}, false, v.readError(s, 0, err)
+	}
+	if h.Pressure() == vfs.PressureCritical {
+		// Readers that kept the last descriptors while they open an index would wait for each other.
+		if h.Release(); atLeastOne {
+			return Span{}, false, ErrTooManyFiles
+		}
+		return Span{}, true, nil
 	}
 	from, first, err := v.locate(s, h.File(), offset, buf)
 	if err != nil || first == nil {

@@ -388,8 +388,8 @@ func (o *owner) compactFailed(c *compactor, p *part, err error) {
 	}
 	o.compacted.failures.Inc()
 	c.scanAt = o.now.Mono + compactRetry
-	if errors.Is(err, seglog.ErrFull) {
-		o.deps.Observer.Log.Warn("not enough disk space to compact a log; will retry", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
+	if lacks := seglog.Lacked(err); lacks != "" {
+		o.deps.Observer.Log.Warn("not enough "+string(lacks)+" to compact a log; will retry", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
 		return
 	}
 	o.markUncleanable(p, true)

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"errors"
 
 	"cairn/engine/broker/catalog"
@@ -8,6 +9,7 @@ import (
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/damage"
 	"cairn/engine/internal/logrepair"
+	"cairn/platform/vfs"
 )
 
 // onFailed notes that a replica has become unusable.
@@ -35,12 +37,14 @@ func (o *owner) reportOffline() {
 	}
 	o.offlineChanged = false
 	offline, n, more := map[catalog.UUID][]int32{}, 0, 0
+	var lacks vfs.Resource
 	for _, p := range o.sorted() {
 		switch {
 		case !p.unserved || p.remove || o.withoutDirectory(p):
 		case n < catalog.OfflineMax:
 			offline[p.topicID] = append(offline[p.topicID], p.tp.Partition)
 			n++
+			lacks = cmp.Or(lacks, p.lacks)
 		default:
 			more++
 		}
@@ -48,7 +52,15 @@ func (o *owner) reportOffline() {
 	if more > 0 {
 		o.deps.Observer.Log.Error("too many offline partitions; only some are reported to the controller", "told", n, "not_told", more)
 	}
+	o.table.lacks.Store(lacks)
 	o.deps.Offline(offline)
+}
+
+// Shortage returns what the node lacks to open some of the partitions that it last passed to
+// Deps.Offline, or "".
+func (t *Topics) Shortage() string {
+	lacks, _ := t.table.lacks.Load().(vfs.Resource)
+	return string(lacks)
 }
 
 // errLost means that a replica's log is missing from its log directory.

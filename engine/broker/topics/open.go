@@ -57,13 +57,13 @@ func (o *owner) openNext() {
 	}
 }
 
-// openRetryInterval is the delay before a partition that failed to open on a full disk is retried.
+// openRetryInterval is the delay before a partition that failed to open in a shortage is retried.
 const openRetryInterval = 5 * time.Second
 
-// retryOpens requeues the partitions that failed to open because the disk was full.
+// retryOpens requeues the partitions that failed to open because of a shortage.
 func (o *owner) retryOpens() {
 	for _, p := range o.sorted() {
-		if p.phase == phaseOffline && errors.Is(p.err, seglog.ErrFull) {
+		if p.phase == phaseOffline && p.lacks != "" {
 			p.phase, p.err = phaseQueued, nil
 			o.queue = append(o.queue, p)
 		}
@@ -240,7 +240,7 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 		}
 		return
 	}
-	p.phase, p.replica, p.recreate = phaseOpen, r, false
+	p.phase, p.replica, p.recreate, p.lacks = phaseOpen, r, false, ""
 	p.keepsOutdated = r.View().Log.Dir().HasOutdated(p.tp)
 	p.epoch, p.damage.repaired = -1, nil // a reopened replica has not received Lead or Resign yet
 	o.setServed(p, true)
@@ -275,11 +275,12 @@ func (o *owner) offline(p *part, err error) {
 	p.recreate = false
 	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), err)
 	o.table.set(p.tp.Topic, p.tp.Partition, entry{err: p.err})
-	level, full := slog.LevelError, errors.Is(err, seglog.ErrFull)
-	if p.refused && full {
+	level, lacks := slog.LevelError, seglog.Lacked(err)
+	if p.lacks != "" && lacks != "" {
 		level = slog.LevelDebug // already logged as an error
 	}
-	if p.refused = full; full && o.retryOpensAt == 0 {
+	o.offlineChanged = o.offlineChanged || lacks != p.lacks
+	if p.lacks = lacks; lacks != "" && o.retryOpensAt == 0 {
 		o.retryOpensAt = o.now.Mono + openRetryInterval
 	}
 	o.deps.Observer.Log.Log(context.Background(), level, "partition is offline", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)

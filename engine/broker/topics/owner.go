@@ -14,6 +14,7 @@ import (
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
+	"cairn/platform/vfs"
 )
 
 type kind uint8
@@ -93,7 +94,7 @@ type part struct {
 	err      error
 	leading  bool                 // Replica.Lead was called for the current epoch and has not failed
 	led      bool                 // the Replica.Lead call has succeeded
-	refused  bool                 // opening failed because the disk was full
+	lacks    vfs.Resource         // what the last attempt to open it lacked, if anything
 	broken   bool                 // the replica has failed and cannot lead
 	recreate bool                 // restart with an empty log: the old log is corrupt or lost
 	unserved bool                 // failed to open or failed later, and has not been reopened
@@ -158,7 +159,7 @@ type owner struct {
 	retainAt       time.Duration
 	checkpoints    checkpointTimers
 	offlineChanged bool          // the set of offline partitions has changed since it was last reported
-	retryOpensAt   time.Duration // when to retry opens that failed on a full disk; 0 if none did
+	retryOpensAt   time.Duration // when to retry opens that failed in a shortage; 0 if none did
 	removedBytes   *observe.Counter
 }
 

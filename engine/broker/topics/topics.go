@@ -123,6 +123,7 @@ type table struct {
 	mu     sync.RWMutex // protects topics; no other lock is taken while it is held
 	topics map[string][]entry
 	holds  holdTable
+	lacks  atomic.Value // of vfs.Resource; see Topics.Shortage
 }
 
 // entry is the result of Lookup for one partition.

@@ -89,10 +89,7 @@ func (l *Log) write(frames []byte, ends []int) error {
 		l.batch.Write(synced.Seq+uint64(i)+1, b)
 		began = end
 	}
-	pending := vfs.Begin(l.deps.FS, l.walDir) // the library does its own I/O
-	err := l.wal.WriteBatch(&l.batch)
-	pending.End()
-	if vfs.FoundNoSpace(err) {
+	if err := l.writeBatch(); vfs.FoundNoSpace(err) && l.wal != nil {
 		return fmt.Errorf("%w: write a batch of size %d after record %d: %w", ErrNoRoom, len(ends), synced.Seq, err)
 	} else if err != nil {
 		return fmt.Errorf("write a batch of size %d after record %d: %w", len(ends), synced.Seq, err)
@@ -112,6 +109,26 @@ func (l *Log) write(frames []byte, ends []int) error {
 	l.synced = Position{File: segmentName(tail.first), Length: tail.bytes, Seq: synced.Seq + uint64(len(ends))}
 	l.pendingMu.Unlock()
 	return nil
+}
+
+// writeBatch passes the batch to the WAL library, which opens files itself. If that lacks a descriptor
+// or memory, the partial write is rolled back and repeated.
+func (l *Log) writeBatch() error {
+	var failed, final error
+	err := vfs.Retry(l.deps.FS, func() error {
+		if failed != nil {
+			if final = l.rewind(); final != nil {
+				return nil
+			}
+		}
+		defer vfs.Begin(l.deps.FS, l.walDir).End()
+		failed = l.wal.WriteBatch(&l.batch)
+		return failed
+	})
+	if final != nil {
+		return fmt.Errorf("roll back a partial write: %w", final)
+	}
+	return err
 }
 
 // follow updates the list of segments after a batch was written, and returns the first sequence

@@ -131,9 +131,13 @@ func (l *Log) rewind() error {
 // expected last sequence number.
 func (l *Log) openWAL(last uint64) error {
 	defer vfs.Begin(l.deps.FS, l.walDir).End()
-	w, err := wal.Open(l.walDir, &wal.Options{
-		NoSync: true, SegmentSize: l.cfg.SegmentBytes, SegmentCacheSize: 1, NoCopy: true, AllowEmpty: true,
-		DirPerms: 0o750, FilePerms: 0o640,
+	var w *wal.Log
+	err := vfs.Retry(l.deps.FS, func() (err error) {
+		w, err = wal.Open(l.walDir, &wal.Options{
+			NoSync: true, SegmentSize: l.cfg.SegmentBytes, SegmentCacheSize: 1, NoCopy: true, AllowEmpty: true,
+			DirPerms: 0o750, FilePerms: 0o640,
+		})
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("open the raft log %s: %w", l.walDir, err)

@@ -41,6 +41,7 @@ type Guard struct {
 	dirs     []string
 	timeout  time.Duration
 	observer *observe.Observer
+	fs       vfs.FS
 	watch    *vfs.Watch
 	inbox    *mailbox.Mailbox[func()]
 	view     atomic.Pointer[view]
@@ -64,7 +65,7 @@ type view struct {
 
 // Open returns a Guard, and the file system through which the node must do its I/O.
 func Open(cfg Config, rt mailbox.Runtime, fs vfs.FS, log *slog.Logger) (*Guard, vfs.FS) {
-	g := &Guard{dirs: []string{cfg.Data}, timeout: cmp.Or(cfg.Timeout, defaultTimeout), observer: observe.New(log)}
+	g := &Guard{fs: fs, dirs: []string{cfg.Data}, timeout: cmp.Or(cfg.Timeout, defaultTimeout), observer: observe.New(log)}
 	if cfg.Kafka != nil {
 		logDirs, _ := settings.LogDirsOf(cfg.Kafka.Settings) // the broker reports an invalid list
 		g.dirs = append(g.dirs, logDirs...)
@@ -96,6 +97,9 @@ func (g *Guard) Close() error {
 // Stalled returns an error that names a stalled disk, or nil if there is none.
 func (g *Guard) Stalled() error {
 	for _, s := range g.view.Load().stalls {
+		if s.Lacks != "" {
+			return fmt.Errorf("disk operations in %s wait for %s", s.Directory, s.Lacks)
+		}
 		if s.Age > 0 {
 			return fmt.Errorf("the disk of %s has stalled: an operation is unfinished after %v", s.Directory, s.Age.Round(time.Second))
 		}
@@ -168,7 +172,7 @@ func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
 		if g.culprits[i] = stalled || g.culprits[i] && withdrawn; g.culprits[i] {
 			s := doctor.Stall{Directory: dir, Withdrawn: withdrawn}
 			if stalled {
-				s.Age = ages[i]
+				s.Age, s.Lacks = ages[i], string(vfs.Awaited(g.fs))
 			}
 			v.stalls = append(v.stalls, s)
 		}

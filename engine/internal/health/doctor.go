@@ -9,6 +9,9 @@ import (
 
 	"cairn/engine/broker/controller"
 	"cairn/engine/doctor"
+	"cairn/platform/descriptors"
+	"cairn/platform/observe"
+	"cairn/platform/vfs"
 )
 
 // StatusTimeout is how long a status report waits for the raft leader to describe the cluster's
@@ -53,6 +56,12 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 	if d.ZooKeeper != nil && d.ZooKeeper.RequiresLogin() {
 		markAuthenticated(f.Doors, "zookeeper")
 	}
+	lacking, _ := vfs.Shortages(d.FS)
+	for _, resource := range lacking {
+		if resource != vfs.Space { // the findings about full disks say more
+			f.Shortages = append(f.Shortages, string(resource))
+		}
+	}
 	f.Unkept, f.Limits = slices.Clone(r.cfg.Ignored), r.limits()
 	if b := d.Broker; b != nil {
 		f.Catalog, f.ClientState, f.KeyIndexes = b.Catalog(), b.ClientState(), keyIndexes(b)
@@ -96,6 +105,9 @@ func (r *Reporter) limits() (all []doctor.Limit) {
 	d, bounds := &r.deps, &r.cfg.Limits
 	status := d.Ensemble.Status()
 	all = append(all, doctor.Limit{Name: doctor.LimitZnodeBytes, Used: status.TreeBytes, Max: status.TreeBytesMax})
+	if open, _ := observe.OpenFiles(); open >= 0 {
+		add(doctor.LimitOpenFiles, int(open), descriptors.Ordinary.Max(descriptors.Limit()))
+	}
 	add(doctor.LimitUsers, d.Users.Count(), bounds.ClientState.UsersMax)
 	if d.Broker != nil {
 		s := d.Broker.Catalog()

@@ -26,6 +26,7 @@ import (
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
+	"cairn/platform/vfs"
 )
 
 // ErrNoQuorum is returned by CheckReady while the ensemble has no quorum.
@@ -63,6 +64,7 @@ type Disks interface {
 // Deps are the components that a Reporter reports on.
 type Deps struct {
 	Clock     clock.Clock
+	FS        vfs.FS
 	Observer  *observe.Observer
 	Ensemble  *ensemble.Ensemble
 	Cluster   *cluster.Manager

@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"cairn/platform/descriptors"
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
@@ -75,6 +76,9 @@ func openContent(path string, want inode) (*content, error) {
 	info, err := file.Stat()
 	if err != nil || inodeOf(info) != want || !info.Mode().IsRegular() {
 		return nil, errors.Join(errReplaced, err, file.Close())
+	}
+	if err := descriptors.Ordinary.Check(file); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
 	if err := checkLinks(path, info); err != nil {
 		return nil, errors.Join(err, file.Close())

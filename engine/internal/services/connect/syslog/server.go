@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 	"cairn/platform/admission"
+	"cairn/platform/descriptors"
 	"cairn/platform/observe"
 )
 
@@ -172,6 +173,11 @@ func (s *server) accept(reading, writing context.Context) {
 			continue
 		}
 		failures = 0
+		if err := descriptors.Ordinary.Check(raw); err != nil {
+			s.refuse("a sender", err)
+			_ = raw.Close()
+			continue
+		}
 		c := newConnection(s, raw)
 		if !s.admit(c) {
 			s.refuse(c.peer, fmt.Errorf("all %d connections are in use; raise max.connections", s.connectionsMax))

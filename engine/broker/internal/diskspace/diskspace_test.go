@@ -1,4 +1,4 @@
-package broker
+package diskspace
 
 import (
 	"log/slog"
@@ -20,7 +20,7 @@ func TestAFullLogDirectoryIsInTheLog(t *testing.T) {
 		want          string
 	}{{false, true, "records are refused"}, {true, true, ""}, {true, false, "accepted again"}, {false, false, ""}} {
 		log.Reset()
-		logFullChanges(logger, dirs(step.before), dirs(step.after))
+		LogChanges(logger, dirs(step.before), dirs(step.after))
 		if got := log.String(); !strings.Contains(got, step.want) || strings.Contains(got, "/a") || (got == "") != (step.want == "") {
 			t.Errorf("full %v, then %v: %q", step.before, step.after, got)
 		}
