@@ -19,6 +19,7 @@ type budget struct {
 
 	mu    sync.Mutex // protects the fields below; nothing is called while it is held
 	max   int64
+	extra int64        // allowed beyond max; see extend
 	used  atomic.Int64 // may be read without mu
 	line  []*reservation
 	more  []*reservation // waiting requests that already hold memory; they go first
@@ -49,7 +50,7 @@ func (b *budget) queue(line *[]*reservation, n int64, done <-chan struct{}) (wai
 		b.mu.Unlock()
 		return 0, false
 	}
-	if len(b.more) == 0 && len(*line) == 0 && b.used.Load()+n <= b.max { // fast path, without an allocation
+	if len(b.more) == 0 && len(*line) == 0 && b.used.Load()+n <= b.max+b.extra { // fast path, without an allocation
 		b.used.Add(n)
 		b.mu.Unlock()
 		return 0, true
@@ -84,6 +85,17 @@ func (b *budget) force(n int64) {
 	b.mu.Unlock()
 }
 
+// extend allows n bytes beyond the budget, or beyond its current use if that is higher. It is for
+// when the memory in use cannot be freed. 0 ends the extension.
+func (b *budget) extend(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.extra = n; n > 0 {
+		b.extra += max(b.used.Load()-b.max, 0)
+	}
+	b.admit()
+}
+
 // give releases n bytes.
 func (b *budget) give(n int64) {
 	if n == 0 {
@@ -98,7 +110,7 @@ func (b *budget) give(n int64) {
 // admit grants queued reservations in order, as long as they fit. b.mu is held.
 func (b *budget) admit() {
 	for _, line := range [...]*[]*reservation{&b.more, &b.line} {
-		for len(*line) > 0 && b.used.Load()+(*line)[0].n <= b.max {
+		for len(*line) > 0 && b.used.Load()+(*line)[0].n <= b.max+b.extra {
 			b.used.Add((*line)[0].n)
 			close((*line)[0].granted)
 			*line = (*line)[1:]

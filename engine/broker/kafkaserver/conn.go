@@ -162,6 +162,10 @@ func (c *conn) next() error {
 	case !a.records && length > c.server.limits.ControlFrameBytesMax:
 		return fmt.Errorf("%w: %s request of %d bytes exceeds the limit of %d", wire.ErrFrame, a.name, length, c.server.limits.ControlFrameBytesMax)
 	}
+	if c.server.withdrawn.Load().refusesRequest(route.Key, &c.server.budget) {
+		door.Abort(c.net)
+		return errWithdrawn
+	}
 	if err := c.awaitThrottle(a); err != nil {
 		return err
 	}
@@ -279,9 +283,6 @@ func (c *conn) reserveBulky(r *request) bool {
 func (c *conn) handle(r *request) {
 	if r.refusedByRestore() {
 		r.closeConn(restoringReason)
-	} else if c.server.withdrawn.Load().refusesRequest(r.api.key) {
-		door.Abort(c.net)
-		r.closeConn(errWithdrawn.Error())
 	} else if r.api.bulky && !c.reserveBulky(r) {
 		r.closeConn("not enough memory for the response")
 	} else {

@@ -39,24 +39,32 @@ func Withdraw(s *Server, keepSole bool) {
 	conns := slices.Collect(maps.Keys(s.conns))
 	s.mu.Unlock()
 	for _, c := range conns {
+		c.cancel()  // ends its wait for memory
 		go func() { // closing a socket waits for a sendfile in progress
 			door.Abort(c.net)
 			c.shut(errWithdrawn)
 		}()
 	}
+	// Writes that wait for the disk may hold the whole budget, and clients still need responses.
+	s.budget.extend(s.budget.max / 8)
 }
 
 // Resume undoes Withdraw.
-func Resume(s *Server) { s.withdrawn.Store(nil) }
+func Resume(s *Server) {
+	s.budget.extend(0)
+	s.withdrawn.Store(nil)
+}
 
 // refusesRequest reports whether a request must reset its connection. The receiver may be nil.
-func (w *withdrawal) refusesRequest(key int16) bool {
+func (w *withdrawal) refusesRequest(key int16, memory *budget) bool {
 	if w == nil {
 		return false
 	}
 	switch kmsg.Key(key) {
+	case kmsg.Produce: // each retry holds its memory until the disk works again
+		return memory.used.Load() > memory.max/2
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
-		kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch,
+		kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch,
 		kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.OffsetDelete, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
 		kmsg.DescribeGroups, kmsg.DeleteGroups, kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe,
 		kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit, kmsg.DescribeTransactions,

@@ -9,6 +9,7 @@ import (
 	"cairn/engine/broker/txn"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestAWithdrawnServerServesOnlyItsSoleReplicas(t *testing.T) {
@@ -35,4 +36,22 @@ func TestAWithdrawnServerServesOnlyItsSoleReplicas(t *testing.T) {
 	produce(kerr.NotLeaderForPartition.Code)
 	Resume(r.Server)
 	produce(codeNone)
+}
+
+func TestAWithdrawnServerRespondsWhileWritesHoldAllMemory(t *testing.T) {
+	r := newRig(t)
+	r.topic("t", 1)
+	r.budget.force(r.budget.max)
+	defer r.budget.give(r.budget.max)
+	Withdraw(r.Server, true)
+	for _, refused := range []kmsg.Request{kmsg.NewPtrMetadataRequest(), produceRequest("t", 0, -1, nil)} {
+		c := r.dial()
+		c.send(0, kmsg.NewPtrHeartbeatRequest())
+		if _, _, err := c.readFrame(); err != nil {
+			t.Fatal(err)
+		}
+		if c.send(9, refused); !c.closedByServer() {
+			t.Errorf("%T was served", refused)
+		}
+	}
 }
