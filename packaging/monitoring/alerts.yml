@@ -96,6 +96,13 @@ groups:
           summary: "{{ $labels.instance }} has corrupt data that it could not repair"
           description: Run `cairn doctor`. It shows which node has an intact copy, or which offsets are lost.
 
+      - alert: CairnDiskStalled
+        expr: cairn_disk_stalled > 0 or increase(cairn_disk_stalls_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.path }} on {{ $labels.instance }} has stalled within the last hour"
+          description: Check the disk, its cable, its power supply and the kernel log.
+
       - alert: CairnNoRoomForZnodes
         expr: cairn_ensemble_short_of_space > 0
         for: 1m
