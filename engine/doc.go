@@ -169,6 +169,7 @@
 //	internal/policy         the security policy, and the comparison of nodes' settings; pure
 //	internal/builddate      judges wall-clock times by the binary's date
 //	internal/plural         plurals in messages; pure
+//	internal/timetest       a network for virtual time, and CPU costs; for tests only
 //
 // The packages under platform abstract the operating system and know nothing of the engine. The
 // most used are vfs (files), door (listeners), mailbox (event loops), syncer (fsync), clock and
