@@ -74,6 +74,7 @@
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share
 //	    connect/ledger      a task's incidents, their expiry, and the rules for common findings
+//	    connect/governor    admits tasks and child processes by the memory that is free
 //	    connect/stored      the znodes of connectors
 //	    connect/builtin     the list of connector types
 //	    connect/reader      reads topics for uplinks, sinks and transforms, and repairs positions
