@@ -3,7 +3,7 @@
 // clock is virtual, and one seed determines the behavior of the network, the disks and the clients.
 // The package contains only tests.
 //
-// There are four kinds of run:
+// There are five kinds of run:
 //
 //   - TestSeeds runs nodes without a broker, with ZooKeeper clients. Package history checks what
 //     the clients observed.
@@ -19,6 +19,8 @@
 //   - TestFounding starts nodes that know only a join secret and the expected cluster size. They
 //     bootstrap a cluster over TLS while connections fail and power is cut. The run then continues
 //     like TestSeeds.
+//   - TestProgress has clients of both protocols, and one lasting fault: a stalled disk, a starved
+//     node, or slowness of all nodes. No service may stop for longer than outageMax meanwhile.
 //
 // # Why a seed replays exactly
 //
@@ -40,6 +42,7 @@
 //     according to the seed, but keeps the guarantees of link.Link.
 //   - The clients are test code that speaks the wire protocols and records what it observes.
 //   - The raft log is stored in real files. All other files are in memory (disks_test.go).
+//   - A stalled disk holds back background jobs, but never blocks an event loop (slow_test.go).
 //
 // A killed node keeps everything that it has written, and restarts from a copy of its files. A node
 // whose power is cut loses what it had not flushed (raftlog/powercut, vfs.Mem). The simulation then
@@ -50,6 +53,7 @@
 //	go test ./engine/sim                          the short form, part of make test
 //	go test ./engine/sim -run TestSeeds -sim.seeds=500 -sim.from=1 -sim.seconds=20
 //	go test ./engine/sim -run TestFounding -sim.seeds=200 -sim.seconds=2
+//	go test ./engine/sim -run TestProgress -sim.seeds=200 -timeout 1h
 //	test/check/sim 1000 60                        TestBrokers on all CPUs: make sim-long
 //	test/check/sim 1000 4 1 TestJournal           TestJournal on all CPUs: make sim-journal
 package sim

@@ -516,17 +516,8 @@ func (w *world) end() {
 		}
 	}
 	w.sched.Pass()
-	for range endSteps {
-		if len(w.ending) == 0 {
-			return
-		}
-		w.step()
-	}
-	panic(fmt.Sprintf("seed %d: %d processes do not close", w.cfg.seed, len(w.ending)))
+	w.awaitClosed()
 }
-
-// endSteps is how many steps all processes together may take to close.
-const endSteps = 1 << 20
 
 // judgeTrees compares every box's tree with what was acknowledged.
 func (w *world) judgeTrees() {
