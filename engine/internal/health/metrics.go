@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/console"
 	"cairn/platform/observe"
+	"cairn/platform/vfs"
 )
 
 // MetricsSection returns the route /metrics.
@@ -68,6 +69,8 @@ func (r *Reporter) nodeMetrics() string {
 	for _, u := range r.cfg.Ignored {
 		flag(observe.Series("cairn_setting_without_effect", "setting", u.Name), true)
 	}
+	_, shortages := vfs.Shortages(d.FS)
+	fmt.Fprintf(w, "%s %d\n", "cairn_resource_shortages_total", shortages)
 	d.Host.WriteMetrics(w)
 	for _, write := range d.Metrics {
 		write(w)
