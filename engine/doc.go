@@ -130,6 +130,7 @@
 // The broker:
 //
 //	broker                  assembles one broker: startup, registration, log directories
+//	  internal/diskspace    inspects the devices of the log directories
 //	broker/kafkaserver      the server for Kafka clients (port 9092), with one file per API
 //	broker/wire             validates request frames before they are decoded; pure
 //	broker/batch            Kafka's record batch format; pure
@@ -461,6 +462,8 @@
 //     reassignment, the smaller of the old and the new factor applies (catalog.Partition.Factor).
 //     The leader and the controller must compute the same value, because a replica is an eligible
 //     leader only if it left the ISR while the ISR was below that minimum.
+//   - File operations wait while descriptors are exhausted (platform/vfs.WithRetries). Code that
+//     keeps a descriptor for long must therefore ask platform/descriptors or vfs.Handle.Pressure.
 //   - After a start, a node leads no partition until the controller has written a leader epoch that
 //     is higher than every epoch in the node's log.
 //

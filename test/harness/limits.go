@@ -40,6 +40,11 @@ func (n *Node) LimitCPU(percent float64) {
 // LimitMemory is like LimitCPU for memory. A node derives its budgets from the limit when it starts.
 func (n *Node) LimitMemory(bytes int64) {
 	n.t.Helper()
+	if n.Disk != nil && bytes > 0 { // the kernel charges the node for what it has written to the image
+		image, err := n.cgroup().SharedBytes()
+		Must(n.t, err)
+		bytes += image
+	}
 	Must(n.t, n.cgroup().LimitMemory(bytes))
 }
 

@@ -107,6 +107,9 @@ func (g *Group) AnonymousBytes() (int64, error) {
 	return read(g.memory, "memory.stat", g.pick("total_rss ", "anon "))
 }
 
+// SharedBytes returns the size of the tmpfs pages that are charged to the group.
+func (g *Group) SharedBytes() (int64, error) { return read(g.memory, "memory.stat", "shmem ") }
+
 // OOMKills returns how many of the group's processes the kernel has killed for lack of memory.
 func (g *Group) OOMKills() (int64, error) {
 	return read(g.memory, g.pick("memory.oom_control", "memory.events"), "oom_kill ")
