@@ -16,7 +16,7 @@ import (
 // runAsInit runs cairn as the machine's init process if it has PID 1, and returns otherwise. This
 // code is compiled only into the binary for the bootable cairn image, which keeps the regular
 // binary smaller.
-func runAsInit() {
+func runAsInit(run func(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int) {
 	if os.Getpid() != 1 {
 		return
 	}
@@ -31,7 +31,7 @@ func runAsInit() {
 				}
 				machineSections = append(machineSections, s)
 			}
-			return runWithin(ctx, args, strings.NewReader(""), out, errs)
+			return run(ctx, args, strings.NewReader(""), out, errs)
 		},
 	})
 }

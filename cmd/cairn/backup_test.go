@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"log"
 	"os"
 	"path/filepath"
 	"strings"
@@ -106,7 +107,7 @@ func TestBackupOfAClosedTree(t *testing.T) {
 	s := serveBox(t)
 	file := filepath.Join(t.TempDir(), "tree")
 	s.tell([]step{{line: "zk create /app one"}})
-	conn, _, err := zk.Connect([]string{s.at["zookeeper"].String()}, 10*time.Second, zk.WithLogger(silent{}))
+	conn, _, err := zk.Connect([]string{s.at["zookeeper"].String()}, 10*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func TestClientConfigForGo(t *testing.T) {
 	if err := os.WriteFile("ca.pem", []byte(authority.out), 0o600); err != nil || authority.code != exitOK {
 		t.Fatalf("%+v %v", authority, err)
 	}
-	if info, err := os.Stat(keyFile(user)); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(strings.ReplaceAll(user, "/", "_") + ".pem"); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v %v", info, err)
 	}
 	if got := cairn("", "user", "certificate", user); got.code != exitFailed || !strings.Contains(got.errs, "exists") {
@@ -76,7 +76,7 @@ func TestClientConfigForGo(t *testing.T) {
 	said := cairn("", "client-config", "--user", user, "--for", "librdkafka", "--listener", "SSL").out
 	_, at, _ := strings.Cut(said, "bootstrap.servers=")
 	at, _, _ = strings.Cut(at, "\n")
-	if got := cairn("", "topic", "list", "--bootstrap", at, "--ca", "ca.pem", "--cert", keyFile(user)); got.code != exitOK {
+	if got := cairn("", "topic", "list", "--bootstrap", at, "--ca", "ca.pem", "--cert", strings.ReplaceAll(user, "/", "_")+".pem"); got.code != exitOK {
 		t.Errorf("%+v", got)
 	}
 	for _, listener := range []string{"", "SASL_PLAINTEXT", "PLAINTEXT", "SSL"} {

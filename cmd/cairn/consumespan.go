@@ -17,11 +17,12 @@ import (
 // client's consumer does not reveal its position, so it cannot tell that a partition has ended if
 // the last offsets are transaction markers, aborted records, or gaps that compaction has left.
 
+// retryPause is the time between two attempts to read an unavailable partition.
+const retryPause = 250 * time.Millisecond
+
 const (
 	// spanFetchBytes is the size limit of a Fetch response.
 	spanFetchBytes = 1 << 20
-	// retryPause is the time between two attempts to read an unavailable partition.
-	retryPause = 250 * time.Millisecond
 )
 
 // errEnough stops a scan early.

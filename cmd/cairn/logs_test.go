@@ -30,7 +30,7 @@ func TestLogs(t *testing.T) {
 		}
 	}
 	list := []*kgo.Record{entry(3*time.Hour, "oven", "err", "old"), entry(time.Minute, "press-1", "warning", "Hot"), entry(2*time.Hour, "oven", "info", "late")}
-	for i := range logPageMax + 1 {
+	for i := range 1001 { // more than a page
 		list = append(list, entry(0, "noise", "debug", fmt.Sprint(i)))
 	}
 	produce(append(list, entry(0, "evil\x1b]0;\n", "crit", "a\x1b[2J\xff\r\nfake hot line\n"))...)
@@ -61,7 +61,7 @@ func TestLogs(t *testing.T) {
 			t.Errorf("%s: exit %d, %s\n got %q\nwant %q", flags, r.code, r.errs, got, want)
 		}
 	}
-	for flags, want := range map[string]int{"": logLinesDefault, "--since 4h": len(list) + 1, "-n 1002": 1002} {
+	for flags, want := range map[string]int{"": 100, "--since 4h": len(list) + 1, "-n 1002": 1002} {
 		rows := cairn("", args(flags+" --json")...).rows(t)
 		if len(rows) != want || rows[want-2]["message"] != "1000" || rows[want-1]["message_base64"] == nil {
 			t.Errorf("%q: %d entries, want %d", flags, len(rows), want)

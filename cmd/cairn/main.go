@@ -44,12 +44,12 @@ func usage(format string, args ...any) error {
 }
 
 func main() {
-	runAsInit()
+	runAsInit(runWithin)
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// rootCommand returns the root command with all its subcommands.
-func rootCommand() *cobra.Command {
+// newRoot returns a root command with the given subcommands, and the conventions that they share.
+func newRoot(commands ...*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn",
 		Short:         "A Kafka- and ZooKeeper-compatible server for a few cheap machines, in one binary",
@@ -66,13 +66,31 @@ func rootCommand() *cobra.Command {
 	}
 	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)
-	root.AddCommand(startCommand(), topicCommand(), groupCommand(), produceCommand(), consumeCommand(), getCommand(), zkCommand(), clusterCommand(), machineCommand(), joinCommand(), securityCommand(), userCommand(), aclCommand(), quotaCommand(), clientConfigCommand(),
-		brokerCommand(), transactionCommand(), tokenCommand(), contextCommand(), connectCommand(), transformCommand(), modelCommand(), logsCommand(),
-		auditCommand(), dataCommand(), dumpCommand(), backupCommand(), restoreCommand(), doctorCommand(), scrubCommand(), probeCommand(), tuneCommand(), kubernetesCommand(), versionCommand())
+	root.AddCommand(commands...)
 	group(root)
 	checkArgs(root)
 	acceptHabits(root)
 	return root
+}
+
+// rootCommand returns the root command with all its subcommands.
+func rootCommand() *cobra.Command {
+	return newRoot(
+		startCommand(), versionCommand(),
+		topicCommand(), groupCommand(), brokerCommand(), transactionCommand(),
+		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
+		zkCommand(),
+		clusterCommand(), joinCommand(), kubernetesCommand(),
+		securityCommand(), userCommand(), aclCommand(), quotaCommand(), tokenCommand(), clientConfigCommand(),
+		backupCommand(), restoreCommand(),
+		connectCommand(),
+		transformCommand(), modelCommand(),
+		auditCommand(),
+		dataCommand(), dumpCommand(),
+		doctorCommand(), scrubCommand(),
+		machineCommand(), probeCommand(), tuneCommand(),
+		contextCommand(),
+	)
 }
 
 // run executes the command line and returns the exit code.
@@ -82,7 +100,11 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 
 // runWithin is like run, but stops the command when ctx is canceled.
 func runWithin(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	root := rootCommand()
+	return execute(ctx, rootCommand(), args, in, out, errs)
+}
+
+// execute runs a command line, prints its error with any advice, and returns the exit code.
+func execute(ctx context.Context, root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -92,6 +114,7 @@ func runWithin(ctx context.Context, args []string, in io.Reader, out, errs io.Wr
 	if err == nil {
 		return exitOK
 	}
+	errs = root.ErrOrStderr() // a command may have replaced it
 	_, _ = fmt.Fprintln(errs, "cairn:", plaintext.EscapeText(err.Error()))
 	if text := cmp.Or(certificateAdvice(ctx, err), advice(err)); text != "" {
 		_, _ = fmt.Fprintln(errs, text)

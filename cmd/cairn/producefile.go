@@ -17,9 +17,10 @@ import (
 	"cairn/cmd/cairn/internal/recordfile"
 )
 
+// spoolBytesMax is the maximum size of a pipe given as --file, which is copied to a temporary file.
+const spoolBytesMax = 1 << 30
+
 const (
-	// spoolBytesMax is the maximum size of a pipe given as --file, which is copied to a temporary file.
-	spoolBytesMax = 1 << 30
 	// progressFromBytes is the size from which a file is large enough to show progress.
 	progressFromBytes = 4 << 20
 	// batchBytesDefault is the size limit of a batch if the topic's own limit is unknown.
