@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/access/acl"
 )
 
@@ -20,8 +21,8 @@ func aclCommand() *cobra.Command {
 			"set in the [kafka] table of the configuration file. To change them, run this command on a node's\n" +
 			"machine as root or as a member of the group cairn, or log in as a user with the admin role.",
 	}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(aclAdd("allow", "Allow a user to perform operations on resources"), aclAdd("deny", "Deny a user operations on resources, even if another ACL allows them"), aclRemove(), aclList())
 	return c
 }
@@ -51,7 +52,7 @@ func (o aclResourceFlags) named() bool {
 // error if the flags select no resource.
 func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
 	if !o.named() {
-		return usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
+		return cli.Usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
 	}
 	about := func(names []string, add func(*kadm.ACLBuilder, ...string) *kadm.ACLBuilder) error {
 		for _, name := range names {
@@ -86,7 +87,7 @@ func operationsOf(words []string) ([]kadm.ACLOperation, error) {
 	for _, word := range words {
 		o, err := kmsg.ParseACLOperation(word)
 		if err != nil || o <= kmsg.ACLOperationAny {
-			return nil, usage("unknown operation %q; valid operations are read, write, create, delete, alter, describe, describe-configs, alter-configs, "+
+			return nil, cli.Usage("unknown operation %q; valid operations are read, write, create, delete, alter, describe, describe-configs, alter-configs, "+
 				"cluster-action, idempotent-write and all", word)
 		}
 		operations = append(operations, o)
@@ -107,7 +108,7 @@ func aclAdd(verb, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -136,7 +137,7 @@ func aclAdd(verb, short string) *cobra.Command {
 			return nil
 		})
 		if made > 0 {
-			err = errors.Join(err, newPrinter(c).result("Created "+count(made, "ACL")+".", map[string]any{"user": args[0], "created": made}))
+			err = errors.Join(err, cli.NewPrinter(c).Result("Created "+cli.Count(made, "ACL")+".", map[string]any{"user": args[0], "created": made}))
 			noteUnknownUser(c, adm, principalOf(args[0]))
 		}
 		return err
@@ -164,7 +165,7 @@ func aclRemove() *cobra.Command {
 		if *on.host != "" {
 			hosts = []string{*on.host}
 		}
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -189,7 +190,7 @@ func aclRemove() *cobra.Command {
 			err = remove(kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny))
 		}
 		if err == nil {
-			err = newPrinter(c).result("Removed "+count(gone, "ACL")+".", map[string]any{"user": args[0], "removed": gone})
+			err = cli.NewPrinter(c).Result("Removed "+cli.Count(gone, "ACL")+".", map[string]any{"user": args[0], "removed": gone})
 		}
 		return err
 	}
@@ -199,7 +200,7 @@ func aclRemove() *cobra.Command {
 func aclList() *cobra.Command {
 	c := &cobra.Command{Use: "list [USER]", Short: "List ACLs", Args: cobra.MaximumNArgs(1)}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -227,7 +228,7 @@ func aclList() *cobra.Command {
 			}
 		}
 		slices.SortFunc(rows, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
-		return newPrinter(c).table([]string{"USER", "HOST", "RULE", "OPERATION", "ON", "NAME"}, rows)
+		return cli.NewPrinter(c).Table([]string{"USER", "HOST", "RULE", "OPERATION", "ON", "NAME"}, rows)
 	}
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/loopback"
 )
 
@@ -33,9 +34,9 @@ func TestAddressesAsPeopleHaveThem(t *testing.T) {
 		{args: []string{"zk", "stat", "/", "--servers", zoo + "/app/one/a/b"}, out: "/ "},
 		{args: []string{"zk", "rm", "/", "-r", "--servers", zoo + "/app/one"}},
 		{args: []string{"zk", "ls", "/app/one", "--servers", zoo}, out: ""},
-		{args: []string{"zk", "ls", "/", "--servers", zoo + "/x," + zoo + "/y"}, code: exitUsage, errs: "two different chroot paths"},
+		{args: []string{"zk", "ls", "/", "--servers", zoo + "/x," + zoo + "/y"}, code: cli.ExitUsage, errs: "two different chroot paths"},
 		{args: []string{"backup", "--to", t.TempDir() + "/tree", "--http", "http://" + web + "/"}, out: "znodes"},
-		{args: []string{"backup", "--to", t.TempDir() + "/tree", "--http", "https://" + web}, code: exitUsage, errs: "unsupported scheme https://"},
+		{args: []string{"backup", "--to", t.TempDir() + "/tree", "--http", "https://" + web}, code: cli.ExitUsage, errs: "unsupported scheme https://"},
 	} {
 		r := cairn("", test.args...)
 		if r.code != test.code || !strings.Contains(r.out, test.out) || !strings.Contains(r.errs, test.errs) {
@@ -43,7 +44,7 @@ func TestAddressesAsPeopleHaveThem(t *testing.T) {
 		}
 	}
 	t.Setenv("CAIRN_SERVERS", zoo+"/app, ")
-	if r := cairn("", "zk", "ls", "/"); r.code != exitOK || r.out != "one\n" {
+	if r := cairn("", "zk", "ls", "/"); r.code != cli.ExitOK || r.out != "one\n" {
 		t.Errorf("by a variable: exit %d, %q, %q", r.code, r.out, r.errs)
 	}
 }
@@ -76,7 +77,7 @@ func TestLocalNamesWorkEverywhere(t *testing.T) {
 		{"zk", "ls", "/", "--servers", at("zookeeper")},
 		{"backup", "--to", t.TempDir() + "/tree", "--http", at("http")},
 	} {
-		if r := cairn("", args...); r.code != exitOK {
+		if r := cairn("", args...); r.code != cli.ExitOK {
 			t.Errorf("%q: exit %d, %q", args, r.code, r.errs)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func testSettings(_ *testing.T, s *server) {
@@ -19,18 +21,18 @@ func testSettings(_ *testing.T, s *server) {
 		{line: "broker describe", out: []string{"log.segment.bytes 104857600 DYNAMIC_DEFAULT_BROKER_CONFIG", "log.retention.ms 1728000000 DYNAMIC_BROKER_CONFIG"}},
 		{line: "broker alter 1 --unset log.retention.ms"},
 		{line: "broker describe 1 --all", out: []string{"log.retention.ms 2592000000", "num.partitions 1 DEFAULT_CONFIG"}},
-		{line: "broker alter --config log.segment.bytes=big", code: exitFailed, errs: "log.segment.bytes"},
-		{line: "broker alter --config log.dirs=/x", code: exitFailed, errs: "log.dirs"},
-		{line: "broker alter 7 --unset log.retention.ms", code: exitFailed, errs: "the online brokers are [1]"},
-		{line: "broker alter", code: exitUsage, errs: "nothing to change"},
+		{line: "broker alter --config log.segment.bytes=big", code: cli.ExitFailed, errs: "log.segment.bytes"},
+		{line: "broker alter --config log.dirs=/x", code: cli.ExitFailed, errs: "log.dirs"},
+		{line: "broker alter 7 --unset log.retention.ms", code: cli.ExitFailed, errs: "the online brokers are [1]"},
+		{line: "broker alter", code: cli.ExitUsage, errs: "nothing to change"},
 		{line: "group alter tuned --config consumer.session.timeout.ms=50s"},
 		{line: "group settings tuned", out: []string{"consumer.session.timeout.ms 50000"}},
-		{line: "group alter tuned --config consumer.session.timeout.ms=1s", code: exitFailed, errs: "consumer.session.timeout.ms"},
+		{line: "group alter tuned --config consumer.session.timeout.ms=1s", code: cli.ExitFailed, errs: "consumer.session.timeout.ms"},
 		{line: "topic create single"},
-		{line: "topic alter single --replicas 2", code: exitFailed, errs: "the number of online brokers is 1"},
+		{line: "topic alter single --replicas 2", code: cli.ExitFailed, errs: "the number of online brokers is 1"},
 		{line: "topic alter single --replicas 1", out: []string{"already has replication factor 1"}},
-		{line: "topic reassign single -p 0 --to 9", code: exitFailed, errs: "reassign single-0"},
-		{line: "topic reassign single --to 1", code: exitUsage, errs: "--partition"},
+		{line: "topic reassign single -p 0 --to 9", code: cli.ExitFailed, errs: "reassign single-0"},
+		{line: "topic reassign single --to 1", code: cli.ExitUsage, errs: "--partition"},
 	})
 }
 
@@ -42,13 +44,13 @@ func testTransactions(t *testing.T, s *server) {
 		{line: "produce ledger after"},
 		{line: "transaction list --open", out: []string{"billing Ongoing"}},
 		{line: "txn describe billing --json", out: []string{`"partitions":["ledger-0"]`, `"state":"Ongoing"`}},
-		{line: "transaction abort --topic ledger -p 0 --start-offset 0", code: exitFailed, errs: "no hanging transaction"},
-		{line: "transaction abort nobody", code: exitFailed, errs: "does not exist"},
-		{line: "transaction abort --topic ledger", code: exitUsage, errs: "--start-offset"},
+		{line: "transaction abort --topic ledger -p 0 --start-offset 0", code: cli.ExitFailed, errs: "no hanging transaction"},
+		{line: "transaction abort nobody", code: cli.ExitFailed, errs: "does not exist"},
+		{line: "transaction abort --topic ledger", code: cli.ExitUsage, errs: "--start-offset"},
 	})
 	s.exactly(t, "transaction hanging ledger --json", "")
 	s.exactly(t, "consume ledger -e --committed", "")
-	s.tell([]step{{line: "transaction abort billing"}, {line: "transaction abort billing", code: exitFailed, errs: "no transaction to abort"}})
+	s.tell([]step{{line: "transaction abort billing"}, {line: "transaction abort billing", code: cli.ExitFailed, errs: "no transaction to abort"}})
 	s.exactly(t, "consume ledger --from start --max 1 --committed", "after\n")
 	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the fenced producer has committed")
@@ -60,13 +62,13 @@ func testZnodeACLs(_ *testing.T, s *server) {
 	s.tell([]step{
 		{line: "zk create /app/a/b x -p"},
 		{line: "zk set-acl /app digest:" + anna + ":cdrwa -r", out: []string{"3 znodes"}},
-		{line: "zk get /app/a/b", code: exitFailed, errs: "not authenticated"},
-		{line: "zk setAcl /app/a/b world:anyone:r,ip:127.0.0.1:wa --version 0 --auth anna:secret", code: exitFailed, errs: "version"},
+		{line: "zk get /app/a/b", code: cli.ExitFailed, errs: "not authenticated"},
+		{line: "zk setAcl /app/a/b world:anyone:r,ip:127.0.0.1:wa --version 0 --auth anna:secret", code: cli.ExitFailed, errs: "version"},
 		{line: "zk setAcl /app/a/b world:anyone:r,ip:127.0.0.1:wa --version 1 --auth anna:secret"},
 		{line: "zk get-acl /app/a/b", out: []string{"world anyone r 2 ip 127.0.0.1 wa 2"}},
 		{line: "zk create /fixed --acl world:anyone:r"},
-		{line: "zk set /fixed x", code: exitFailed, errs: "not authenticated"},
-		{line: "zk set-acl /app anna", code: exitUsage, errs: "SCHEME:ID:PERMISSIONS"},
+		{line: "zk set /fixed x", code: cli.ExitFailed, errs: "not authenticated"},
+		{line: "zk set-acl /app anna", code: cli.ExitUsage, errs: "SCHEME:ID:PERMISSIONS"},
 	})
 }
 
@@ -114,7 +116,7 @@ func TestChangeReplicas(t *testing.T) {
 	}
 	must := func(in, line, want string) {
 		t.Helper()
-		if r := cairn(in, append(strings.Fields(line), "-b", m.kafka)...); r.code != exitOK || !strings.Contains(r.out, want) {
+		if r := cairn(in, append(strings.Fields(line), "-b", m.kafka)...); r.code != cli.ExitOK || !strings.Contains(r.out, want) {
 			t.Fatalf("%+v, want %q", r, want)
 		}
 	}
@@ -142,8 +144,8 @@ func TestChangeReplicas(t *testing.T) {
 func TestRiskyTopicChanges(t *testing.T) {
 	const models = "__cairn_transform_models"
 	s := serveBox(t)
-	s.onSocket(exitOK, "", "topic create "+models)
-	s.onSocket(exitFailed, "cairn model delete", "topic delete "+models)
+	s.onSocket(cli.ExitOK, "", "topic create "+models)
+	s.onSocket(cli.ExitFailed, "cairn model delete", "topic delete "+models)
 	s.tell([]step{
 		{line: "topic describe " + models, out: []string{"PARTITION"}},
 		{line: "consume -e " + models},

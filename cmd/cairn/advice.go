@@ -2,67 +2,15 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"cairn/engine/ensemble/jute"
 )
-
-// advice returns a suggested remedy to print after an error whose message does not include a
-// remedy. It returns "" if no remedy is known.
-func advice(err error) string {
-	is := func(kinds ...error) bool {
-		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
-	}
-	foreign := (*tls.CertificateVerificationError)(nil)
-	var exit *exitError
-	switch {
-	case errors.As(err, new(x509.HostnameError)):
-		return "The server's certificate does not cover the host that this command connected to. Use one of the hosts in the certificate, or configure the node to advertise this host."
-	case errors.As(err, &foreign):
-		return "The server's certificate is not signed by the CA in --ca. Run `cairn cluster ca` on a node's machine to get the cluster's CA certificate."
-	// crypto/tls has no exported types for these errors
-	case strings.Contains(err.Error(), "remote error: tls: certificate required"):
-		return "The server requires a client certificate: use --cert. `cairn user certificate NAME` issues one."
-	case strings.Contains(err.Error(), "remote error: tls: bad certificate"), strings.Contains(err.Error(), "remote error: tls: unknown certificate authority"):
-		return "The server rejected the certificate in --cert. `cairn user certificate NAME` issues a new one."
-	case errors.As(err, &exit) && exit.code == exitUnready && is(io.EOF, syscall.ECONNRESET):
-		return "The server closed the connection. If the cluster's security policy requires TLS, use --ca with the cluster's CA certificate, and --user or --cert."
-	// The client library has no error value for a connection that is closed after the version handshake.
-	case strings.Contains(err.Error(), "is SASL missing?"):
-		return "If the listener requires a login, use --user. A broker also closes connections until `cairn restore` has completed; `cairn doctor` reports that."
-	case clusterFails(err):
-		return "The cluster cannot handle the request right now. Run `cairn doctor` to find out why."
-	case is(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed):
-		return "Use --user to log in as an authorized user, or ask an admin to grant the permission: `cairn acl allow --help`."
-	case is(kerr.GroupIDNotFound):
-		return "`cairn group list` shows the existing groups. Names are case-sensitive."
-	case is(kerr.SecurityDisabled):
-		return "ACLs are disabled. `cairn security enable` enforces them on all nodes. To create ACLs before they are enforced, run `cairn security enable --transition`."
-	case is(kerr.DelegationTokenAuthDisabled):
-		return "Delegation tokens require delegation.token.secret.key on every node, and a clock that is synchronized by NTP or marked as correct with --clock trusted."
-	case is(kerr.DelegationTokenRequestNotAllowed):
-		return "Use --user or --cert to log in. A client that is anonymous, or has logged in with a token, cannot manage tokens."
-	case is(zk.ErrNoAuth):
-		return "Use --user to log in as an authorized user. Access depends on the znode's ACL, and under /cairn on the user's role."
-	// The client library has no error value for this code, so match its message.
-	case strings.HasSuffix(err.Error(), fmt.Sprint("unknown error: ", int(jute.SessionClosedRequireSASLAuth))):
-		return "This ZooKeeper listener requires a login: use --user with a user created by `cairn user create NAME --zookeeper`."
-	}
-	return ""
-}
 
 // explainRefusal adds the likely reason why a broker rejected record r. The client exposes only the
 // error code, not the broker's message.

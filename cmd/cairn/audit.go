@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/auditcheck"
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 )
 
@@ -30,8 +31,8 @@ func auditCommand() *cobra.Command {
 			"some checkpoints away from the cluster. They later show whether a record was changed, removed\n" +
 			"or reordered.",
 	}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(auditKey(), auditCheckpoint(), auditVerify(), auditProve(), auditNewOrigins())
 	return c
 }
@@ -51,7 +52,7 @@ func auditKey() *cobra.Command {
 		if err := auditCall(c, method, "/audit/key", &found); err != nil {
 			return err
 		}
-		return newPrinter(c).result(found.Key, map[string]any{"key": found.Key})
+		return cli.NewPrinter(c).Result(found.Key, map[string]any{"key": found.Key})
 	}
 	return c
 }
@@ -68,7 +69,7 @@ func auditNewOrigins() *cobra.Command {
 			if err := auditCall(c, http.MethodPost, "/audit/origins", &result); err != nil {
 				return err
 			}
-			return newPrinter(c).result("Started a new origin for "+count(result.Trails, "audit trail")+".", map[string]any{"trails": result.Trails})
+			return cli.NewPrinter(c).Result("Started a new origin for "+cli.Count(result.Trails, "audit trail")+".", map[string]any{"trails": result.Trails})
 		},
 	}
 }
@@ -90,7 +91,7 @@ func auditCheckpoint() *cobra.Command {
 			return fmt.Errorf("sign topic %s: %w", args[0], err)
 		}
 		for _, p := range state.Partitions {
-			err := newPrinter(c).result(strings.TrimSuffix(p.Checkpoint, "\n"), map[string]any{
+			err := cli.NewPrinter(c).Result(strings.TrimSuffix(p.Checkpoint, "\n"), map[string]any{
 				"topic": args[0], "partition": p.Partition, "origin": p.Origin, "size": int64(p.Size), "root": p.Root, "offset": int64(p.Offset), "checkpoint": p.Checkpoint,
 			})
 			if err != nil {
@@ -113,13 +114,13 @@ func auditProve() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		offset, err := strconv.ParseInt(args[1], 10, 64)
 		if err != nil || offset < 0 {
-			return usage("the offset is %q, want an integer from 0", args[1])
+			return cli.Usage("the offset is %q, want an integer from 0", args[1])
 		}
 		proof, err := fetchProof(c, args[0], *partition, offset)
 		if err != nil {
 			return fmt.Errorf("prove %s-%d: %w", args[0], *partition, err)
 		}
-		return newPrinter(c).result(strings.TrimSuffix(proof.String(), "\n"), map[string]any{
+		return cli.NewPrinter(c).Result(strings.TrimSuffix(proof.String(), "\n"), map[string]any{
 			"topic": args[0], "partition": *partition, "offset": offset, "index": proof.Index, "proof": proof.String(),
 		})
 	}
@@ -157,10 +158,10 @@ func auditPath(topic string) string { return "/topics/" + url.PathEscape(topic) 
 
 // auditCall sends a request without a body to /api/v1.
 func auditCall(c *cobra.Command, method, path string, result any) error {
-	at, err := consoleOf(c)
+	at, err := cli.ConsoleOf(c)
 	if err != nil {
 		return err
 	}
-	area := apiArea{feature: "audit trails", timeout: auditCallTime, responseBytesMax: auditBytesMax}
-	return area.call(c.Context(), at, method, path, nil, result)
+	area := cli.APIArea{Feature: "audit trails", Timeout: auditCallTime, ResponseBytesMax: auditBytesMax}
+	return area.Call(c.Context(), at, method, path, nil, result)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/auditcheck"
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 )
 
@@ -41,7 +42,7 @@ func auditVerify() *cobra.Command {
 			"  cairn audit verify shop7.payments --copy-of payments --key site.pub --checkpoint-topic shop7.cairn-audit -b kafka.example.com\n" +
 			"  cairn audit verify --key site.pub --proof payment.proof",
 	}
-	addBootstrap(c)
+	cli.AddBootstrap(c)
 	v, f := new(auditVerifier), c.Flags()
 	f.StringVar(&v.keyFlag, "key", "", "file with public keys, one a line as cairn audit key prints them, or - for standard input, or a key itself")
 	f.StringArrayVar(&v.files, "checkpoints", nil, "file with checkpoints that you have kept, or - for standard input; can be repeated")
@@ -57,19 +58,19 @@ func auditVerify() *cobra.Command {
 		hasCheckpoints := len(v.files) > 0 || v.checkpointTopic != ""
 		switch {
 		case v.keyFlag == "":
-			return usage("specify the public key with --key; `cairn audit key` prints it")
+			return cli.Usage("specify the public key with --key; `cairn audit key` prints it")
 		case (v.proof == "") == (len(args) == 0):
-			return usage("specify either a topic or --proof")
+			return cli.Usage("specify either a topic or --proof")
 		case v.proof != "" && (hasCheckpoints || v.copyOf != ""):
-			return usage("a proof contains its checkpoint, and takes only --key")
+			return cli.Usage("a proof contains its checkpoint, and takes only --key")
 		case v.copyOf != "" && !hasCheckpoints:
-			return usage("--copy-of needs --checkpoints or --checkpoint-topic")
+			return cli.Usage("--copy-of needs --checkpoints or --checkpoint-topic")
 		case v.copyOf == "" && v.shift != 0:
-			return usage("--shift needs --copy-of")
+			return cli.Usage("--shift needs --copy-of")
 		case v.noRetention && !hasCheckpoints:
-			return usage("--no-retention needs --checkpoints or --checkpoint-topic")
+			return cli.Usage("--no-retention needs --checkpoints or --checkpoint-topic")
 		case v.noRetention && v.allowTrimmed:
-			return usage("--no-retention and --allow-trimmed exclude each other")
+			return cli.Usage("--no-retention and --allow-trimmed exclude each other")
 		}
 		if err := v.loadKey(c); err != nil {
 			return fmt.Errorf("--key: %w", err)
@@ -112,7 +113,7 @@ func (v *auditVerifier) verifyProof(c *cobra.Command) error {
 	fields := map[string]any{"valid": true, "topic": checkpoint.Topic, "partition": checkpoint.Partition, "offset": r.Offset, "origin": checkpoint.Origin, "size": checkpoint.Size}
 	if r.Opaque != nil {
 		fields["batch_sha256"] = fmt.Sprintf("%x", r.Opaque)
-		return newPrinter(c).result(fmt.Sprintf("%s\nThe leaf has only the SHA-256 of the stored records: %x", out, r.Opaque), fields)
+		return cli.NewPrinter(c).Result(fmt.Sprintf("%s\nThe leaf has only the SHA-256 of the stored records: %x", out, r.Opaque), fields)
 	}
 	show := func(data []byte) (string, any) {
 		if data == nil {
@@ -127,10 +128,10 @@ func (v *auditVerifier) verifyProof(c *cobra.Command) error {
 	headers := []map[string]any{}
 	for _, h := range r.Headers {
 		text, data := show(h.Value)
-		out, headers = out+fmt.Sprintf("\nheader    %q %s", h.Key, text), append(headers, losslessJSON(map[string]any{"key": h.Key, "value": data}))
+		out, headers = out+fmt.Sprintf("\nheader    %q %s", h.Key, text), append(headers, cli.LosslessJSON(map[string]any{"key": h.Key, "value": data}))
 	}
 	fields["timestamp_ms"], fields["headers"] = r.Timestamp, headers
-	return newPrinter(c).result(out, fields)
+	return cli.NewPrinter(c).Result(out, fields)
 }
 
 // loadCheckpoints collects the topic's checkpoints from the files and the topic of checkpoints.
@@ -177,7 +178,7 @@ func (v *auditVerifier) loadCheckpoints(c *cobra.Command) error {
 }
 
 func (v *auditVerifier) verifyTopic(c *cobra.Command, hasCheckpoints bool) (err error) {
-	if v.client, err = kafka(c); err != nil {
+	if v.client, err = cli.Kafka(c); err != nil {
 		return err
 	}
 	defer v.client.Close()
@@ -197,7 +198,7 @@ func (v *auditVerifier) verifyTopic(c *cobra.Command, hasCheckpoints bool) (err 
 	selected, failed := slices.Compact(slices.Sorted(slices.Values(v.partitions))), 0
 	for _, p := range selected {
 		result, err := v.verifyPartition(c, p, partitions)
-		if errors.As(err, new(*exitError)) {
+		if errors.As(err, new(*cli.ExitError)) {
 			return err
 		}
 		if err == nil && v.noRetention {
@@ -206,12 +207,12 @@ func (v *auditVerifier) verifyTopic(c *cobra.Command, hasCheckpoints bool) (err 
 		if err != nil {
 			failed++
 		}
-		if err := v.print(newPrinter(c), p, result, err); err != nil {
+		if err := v.print(cli.NewPrinter(c), p, result, err); err != nil {
 			return err
 		}
 	}
 	if !hasCheckpoints {
-		note(c, "only the cluster's latest checkpoints were used; pass --checkpoints to detect a rewrite by someone who controls the cluster")
+		cli.Note(c, "only the cluster's latest checkpoints were used; pass --checkpoints to detect a rewrite by someone who controls the cluster")
 	}
 	if failed > 0 {
 		return fmt.Errorf("the verification of %s has failed for %d of %d partitions", v.topic, failed, len(selected))
@@ -251,7 +252,7 @@ func (v *auditVerifier) verifyPartition(c *cobra.Command, index, partitions int3
 	return auditcheck.Original(c.Context(), log, latest, subtrees, v.kept[index], v.allowTrimmed)
 }
 
-func (v *auditVerifier) print(p printer, index int32, r auditcheck.Result, err error) error {
+func (v *auditVerifier) print(p cli.Printer, index int32, r auditcheck.Result, err error) error {
 	name := fmt.Sprintf("%s-%d", v.topic, index)
 	fields := map[string]any{"topic": v.topic, "partition": index, "valid": err == nil}
 	if err != nil {
@@ -260,7 +261,7 @@ func (v *auditVerifier) print(p printer, index int32, r auditcheck.Result, err e
 			verdict = "MISMATCH"
 		}
 		fields["error"], fields["mismatch"] = err.Error(), auditcheck.IsFailure(err)
-		return p.result(fmt.Sprintf("%s: %s: %v", name, verdict, err), fields)
+		return p.Result(fmt.Sprintf("%s: %s: %v", name, verdict, err), fields)
 	}
 	maps.Copy(fields, map[string]any{
 		"records": r.Records, "from_offset": r.From, "to_offset": r.To, "checkpoints": r.Checkpoints, "expired_checkpoints": r.Expired,
@@ -268,17 +269,17 @@ func (v *auditVerifier) print(p printer, index int32, r auditcheck.Result, err e
 	})
 	text := fmt.Sprintf("%s: OK: no records from offset %d on", name, r.From)
 	if r.Records > 0 {
-		text = fmt.Sprintf("%s: OK: %s at offsets %d to %d", name, count(r.Records, "record"), r.From, r.To-1)
+		text = fmt.Sprintf("%s: OK: %s at offsets %d to %d", name, cli.Count(r.Records, "record"), r.From, r.To-1)
 	}
-	text += "; " + count(r.Checkpoints, "kept checkpoint") + " matched"
+	text += "; " + cli.Count(r.Checkpoints, "kept checkpoint") + " matched"
 	if r.Expired > 0 {
 		text += fmt.Sprintf(", %d too old to check", r.Expired)
 	}
 	if r.Earlier > 0 {
-		text += "; " + count(r.Earlier, "earlier offset") + " not covered"
+		text += "; " + cli.Count(r.Earlier, "earlier offset") + " not covered"
 	}
 	if r.Unsigned > 0 {
-		text += "; " + count(r.Unsigned, "later offset") + " not covered"
+		text += "; " + cli.Count(r.Unsigned, "later offset") + " not covered"
 	}
-	return p.result(text, fields)
+	return p.Result(text, fields)
 }

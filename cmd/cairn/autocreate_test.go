@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/vfs"
 )
 
@@ -54,7 +55,7 @@ func TestProduceWithoutRecordsCreatesNoTopic(t *testing.T) {
 func TestProduceSaysThatAutomaticCreationIsOff(t *testing.T) {
 	t.Parallel()
 	serveBox(t, map[string]string{"auto.create.topics.enable": "false"}).tell([]step{
-		{line: "produce new a", code: exitFailed, errs: "auto.create.topics.enable is false"},
+		{line: "produce new a", code: cli.ExitFailed, errs: "auto.create.topics.enable is false"},
 		{line: "topic create new"},
 		{line: "produce new a", errs: "1 record acknowledged"},
 	})

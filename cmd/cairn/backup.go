@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/ensemble/carry"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/platform/vfs"
@@ -43,21 +44,21 @@ func backupCommand() *cobra.Command {
 	users := c.Flags().Bool("users", false, "include the cluster's users in the backup, so that their passwords still work after a restore (only with --to)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if (*to == "") == (*zookeeper == "") {
-			return usage("specify either a file with --to or a ZooKeeper data directory with --to-zookeeper")
+			return cli.Usage("specify either a file with --to or a ZooKeeper data directory with --to-zookeeper")
 		}
 		all, _ := c.Flags().GetBool("all")
-		switch flag := firstSet(c, fullBackupFlags...); {
+		switch flag := cli.FirstSet(c, fullBackupFlags...); {
 		case all && *to == "":
-			return usage("--all requires --to: ZooKeeper's data format can store only znodes")
+			return cli.Usage("--all requires --to: ZooKeeper's data format can store only znodes")
 		case all:
 			if err := backupAll(c, *to); err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
 			return nil
 		case flag != "":
-			return usage("--%s requires --all", flag)
+			return cli.Usage("--%s requires --all", flag)
 		case *users && *to == "":
-			return usage("--users requires --to: ZooKeeper's data format cannot store users")
+			return cli.Usage("--users requires --to: ZooKeeper's data format cannot store users")
 		case *users:
 			syscall.Umask(0o077) // make the backup, which has password hashes, readable only by its owner
 			return backup(c, zkadmin.FormatCairnUsers, func(int64) string { return *to })
@@ -71,14 +72,14 @@ func backupCommand() *cobra.Command {
 
 // addBackupFlags adds the flags that select a node's HTTP API and authenticate to it.
 func addBackupFlags(c *cobra.Command) {
-	addHTTP(c)
-	c.Flags().String("auth", envOr("CAIRN_AUTH", ""), "user:password for ZooKeeper's digest authentication; needed if the ACL of the root znode restricts access [env: CAIRN_AUTH]")
+	cli.AddHTTP(c)
+	c.Flags().String("auth", cli.EnvOr("CAIRN_AUTH", ""), "user:password for ZooKeeper's digest authentication; needed if the ACL of the root znode restricts access [env: CAIRN_AUTH]")
 }
 
 // commandRequest calls one of ZooKeeper's AdminServer commands. The caller closes the response
 // body.
 func commandRequest(c *cobra.Command, method, command string, query url.Values, body io.Reader) (*http.Response, error) {
-	at, err := consoleOf(c)
+	at, err := cli.ConsoleOf(c)
 	if err != nil {
 		return nil, err
 	}
@@ -90,9 +91,9 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 		header.Set("Content-Type", "application/octet-stream")
 		header.Set("Expect", "100-continue") // reject an unauthorized restore before the upload
 	}
-	resp, err := at.do(c.Context(), method, "/commands/"+command+"?"+query.Encode(), header, body)
+	resp, err := at.Do(c.Context(), method, "/commands/"+command+"?"+query.Encode(), header, body)
 	if err != nil {
-		return nil, unreachable("cairn", at.at, "--http", err)
+		return nil, cli.Unreachable("cairn", at.At, "--http", err)
 	}
 	if resp.StatusCode == http.StatusOK && resp.Header.Get("Content-Type") == "application/octet-stream" {
 		return resp, nil
@@ -100,9 +101,9 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	defer resp.Body.Close() //nolint:errcheck // read-only
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err != nil {
-		return nil, fmt.Errorf("read the response from %s: %w", at.at, err)
+		return nil, fmt.Errorf("read the response from %s: %w", at.At, err)
 	}
-	if err := authError(resp, respBody); err != nil {
+	if err := cli.AuthError(resp, respBody); err != nil {
 		return nil, err
 	}
 	var reply struct{ Error *string }
@@ -110,7 +111,7 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	case err == nil && reply.Error != nil:
 		return nil, refused(resp.StatusCode, *reply.Error)
 	case resp.StatusCode != http.StatusOK || err != nil:
-		return nil, fmt.Errorf("%s responded with %s: check that this is the HTTP port of a cairn node that serves ZooKeeper", at.at, resp.Status)
+		return nil, fmt.Errorf("%s responded with %s: check that this is the HTTP port of a cairn node that serves ZooKeeper", at.At, resp.Status)
 	}
 	resp.Body = io.NopCloser(strings.NewReader(string(respBody)))
 	return resp, nil
@@ -122,7 +123,7 @@ func refused(status int, reason string) error {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("%s: all permissions on the root znode are required; authenticate with --auth user:password", reason)
 	case http.StatusOK: // the node is not serving
-		return &exitError{exitUnready, errors.New(reason)}
+		return &cli.ExitError{Code: cli.ExitUnready, Err: errors.New(reason)}
 	}
 	return errors.New(reason)
 }
@@ -150,19 +151,19 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	out := newPrinter(c)
-	out.line(fmt.Sprintf("Wrote %s: %s, %s, as of zxid 0x%x. Skipped %s.",
-		outputName(to), count(nodes, "znode"), count(size, "byte"), zxid, count(left, "ephemeral znode")))
-	if out.json {
-		return out.object(map[string]any{"file": to, "nodes": nodes, "bytes": size, "zxid": fmt.Sprintf("0x%x", zxid), "ephemerals_left_out": left})
+	out := cli.NewPrinter(c)
+	out.Line(fmt.Sprintf("Wrote %s: %s, %s, as of zxid 0x%x. Skipped %s.",
+		cli.OutputName(to), cli.Count(nodes, "znode"), cli.Count(size, "byte"), zxid, cli.Count(left, "ephemeral znode")))
+	if out.JSON {
+		return out.Object(map[string]any{"file": to, "nodes": nodes, "bytes": size, "zxid": fmt.Sprintf("0x%x", zxid), "ephemerals_left_out": left})
 	}
 	return nil
 }
 
 // saveSnapshot copies a snapshot to a file or to standard output, and returns its size.
 func saveSnapshot(c *cobra.Command, to string, snapshot io.Reader) (size int64, err error) {
-	if isStdout(to) {
-		out, err := takeStdout(c)
+	if cli.IsStdout(to) {
+		out, err := cli.TakeStdout(c)
 		if err != nil {
 			return 0, err
 		}

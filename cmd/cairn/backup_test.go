@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/ensemble/carry"
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/vfs"
@@ -30,20 +31,20 @@ func TestBackupAndRestore(t *testing.T) {
 		{line: "zk create /later"},
 		{line: "restore " + file, out: []string{"Restored 4 znodes", "All ZooKeeper client sessions have expired"}},
 		{line: "zk get /app", out: []string{"one"}},
-		{line: "zk ls /later", code: exitFailed, errs: "node does not exist"},
+		{line: "zk ls /later", code: cli.ExitFailed, errs: "node does not exist"},
 		{line: "backup --to-zookeeper " + export, out: []string{"snapshot.1000"}},
-		{line: "backup --to-zookeeper " + export, code: exitFailed, errs: "already contains ZooKeeper data"},
+		{line: "backup --to-zookeeper " + export, code: cli.ExitFailed, errs: "already contains ZooKeeper data"},
 		{line: "restore --from-zookeeper " + zooKeeperData, out: []string{"Read snapshot.21", "Restored 19 znodes", "Skipped 1 ephemeral znode."}},
 		{line: "zk get /m/x", out: []string{"set"}},
 		{line: "restore --from-zookeeper " + export, out: []string{"Restored 4 znodes"}},
 		{line: "zk get /app", out: []string{"one"}},
-		{line: "backup", code: exitUsage, errs: "specify either a file with --to"},
-		{line: "backup --users --to-zookeeper y", code: exitUsage, errs: "--users requires --to"},
-		{line: "backup --to x --to-zookeeper y", code: exitUsage, errs: "specify either a file with --to"},
-		{line: "restore", code: exitUsage, errs: "specify either a backup file"},
-		{line: "restore x --from-zookeeper y", code: exitUsage, errs: "specify either a backup file"},
-		{line: "restore " + filepath.Join(dir, "nothing"), code: exitFailed, errs: "no such file"},
-		{line: "restore --from-zookeeper " + dir + "/nothing", code: exitFailed, errs: "no ZooKeeper data"},
+		{line: "backup", code: cli.ExitUsage, errs: "specify either a file with --to"},
+		{line: "backup --users --to-zookeeper y", code: cli.ExitUsage, errs: "--users requires --to"},
+		{line: "backup --to x --to-zookeeper y", code: cli.ExitUsage, errs: "specify either a file with --to"},
+		{line: "restore", code: cli.ExitUsage, errs: "specify either a backup file"},
+		{line: "restore x --from-zookeeper y", code: cli.ExitUsage, errs: "specify either a backup file"},
+		{line: "restore " + filepath.Join(dir, "nothing"), code: cli.ExitFailed, errs: "no such file"},
+		{line: "restore --from-zookeeper " + dir + "/nothing", code: cli.ExitFailed, errs: "no ZooKeeper data"},
 	})
 	snapshots, err := filepath.Glob(filepath.Join(export, "version-2", "*"))
 	if err != nil || len(snapshots) != 1 {
@@ -61,7 +62,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.tell([]step{
-		{line: "restore " + short, code: exitFailed, errs: "truncated frame"},
+		{line: "restore " + short, code: cli.ExitFailed, errs: "truncated frame"},
 		{line: "zk get /app", out: []string{"one"}},
 	})
 	// Into a directory.
@@ -71,7 +72,7 @@ func TestBackupAndRestore(t *testing.T) {
 		cairn("", "restore", "--data", s.data, file),
 		cairn("", "restore", "--data", data, "--memory", "much", file),
 	} {
-		if r.code == exitOK {
+		if r.code == cli.ExitOK {
 			t.Errorf("%s: %s%s", r.line, r.out, r.errs)
 		}
 	}
@@ -85,16 +86,16 @@ func TestBackupAndRestore(t *testing.T) {
 	if err := vfs.ReplaceFile(vfs.OS(), beyond, func(w io.Writer) error { return carry.Write(w, large) }); err != nil {
 		t.Fatal(err)
 	}
-	if r := cairn("", "restore", "--data", data, "--memory", "64MiB", beyond); r.code != exitFailed || !strings.Contains(r.errs, "up to 16 MiB of znodes: raise --memory") {
+	if r := cairn("", "restore", "--data", data, "--memory", "64MiB", beyond); r.code != cli.ExitFailed || !strings.Contains(r.errs, "up to 16 MiB of znodes: raise --memory") {
 		t.Errorf("%+v", r)
 	}
-	if r := cairn("", "restore", "--json", "--data", data, file); r.code != exitOK || r.rows(t)[0]["nodes"] != 4.0 || r.rows(t)[0]["zxid"] == "0x0" {
+	if r := cairn("", "restore", "--json", "--data", data, file); r.code != cli.ExitOK || r.rows(t)[0]["nodes"] != 4.0 || r.rows(t)[0]["zxid"] == "0x0" {
 		t.Errorf("%+v", r)
 	}
-	if r := cairn("", "restore", "--data", data, file); r.code != exitFailed || !strings.Contains(r.errs, "the data directory is not empty") {
+	if r := cairn("", "restore", "--data", data, file); r.code != cli.ExitFailed || !strings.Contains(r.errs, "the data directory is not empty") {
 		t.Errorf("%+v", r)
 	}
-	if r := cairn("", "backup", "--to", file, "--http", "127.0.0.1:1"); r.code != exitUnready {
+	if r := cairn("", "backup", "--to", file, "--http", "127.0.0.1:1"); r.code != cli.ExitUnready {
 		t.Errorf("%+v", r)
 	}
 	if b, err := os.ReadFile(file); err != nil || string(b) != string(whole) {
@@ -119,10 +120,10 @@ func TestBackupOfAClosedTree(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.tell([]step{
-		{line: "backup --to " + file, code: exitFailed, errs: "--auth user:password"},
-		{line: "backup --auth owner:guess --to " + file, code: exitFailed, errs: "--auth user:password"},
+		{line: "backup --to " + file, code: cli.ExitFailed, errs: "--auth user:password"},
+		{line: "backup --auth owner:guess --to " + file, code: cli.ExitFailed, errs: "--auth user:password"},
 		{line: "backup --auth owner:secret --to " + file, out: []string{"4 znodes"}},
-		{line: "restore " + file, code: exitFailed, errs: "--auth user:password"},
+		{line: "restore " + file, code: cli.ExitFailed, errs: "--auth user:password"},
 		{line: "restore --auth owner:secret " + file, out: []string{"Restored 4 znodes"}},
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/backupfile"
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker"
 	"cairn/platform/terminal"
 )
@@ -34,16 +35,6 @@ func addFullBackupFlags(c *cobra.Command) {
 	c.AddCommand(backupKeygenCommand())
 }
 
-// firstSet returns the first of the named flags that is on the command line, or "".
-func firstSet(c *cobra.Command, names ...string) string {
-	for _, name := range names {
-		if c.Flags().Changed(name) {
-			return name
-		}
-	}
-	return ""
-}
-
 func backupKeygenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "keygen FILE", Short: "Create a key pair for encrypting full backups", Args: cobra.ExactArgs(1),
@@ -56,9 +47,9 @@ func backupKeygenCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("backup keygen: %w", err)
 			}
-			out := newPrinter(c)
-			out.line(public)
-			return printJSON(out, map[string]any{"file": args[0], "recipient": public})
+			out := cli.NewPrinter(c)
+			out.Line(public)
+			return cli.PrintJSON(out, map[string]any{"file": args[0], "recipient": public})
 		},
 	}
 }
@@ -72,13 +63,13 @@ func encryptionOf(c *cobra.Command) (e backupfile.Encryption, err error) {
 	hasKeys, hasPassphrase := len(keys)+len(files) > 0, c.Flags().Changed("passphrase-file")
 	switch {
 	case plain && (hasKeys || hasPassphrase) || hasKeys && hasPassphrase:
-		return e, usage("choose only one of a passphrase (--passphrase-file), public keys (--recipient, --recipients-file) and --no-encryption")
+		return e, cli.Usage("choose only one of a passphrase (--passphrase-file), public keys (--recipient, --recipients-file) and --no-encryption")
 	case plain:
 		return e, nil
 	case hasKeys:
 		e, err = backupfile.WithRecipients(keys, files)
 	case !hasPassphrase && !terminal.Is(c.InOrStdin()):
-		return e, usage("a full backup is encrypted, but there is no terminal to prompt for a passphrase: use --passphrase-file, --recipient or --no-encryption")
+		return e, cli.Usage("a full backup is encrypted, but there is no terminal to prompt for a passphrase: use --passphrase-file, --recipient or --no-encryption")
 	default:
 		var passphrase string
 		if passphrase, err = passphraseOf(c, "Passphrase for the backup: ", "Repeat the passphrase: "); err == nil {
@@ -86,7 +77,7 @@ func encryptionOf(c *cobra.Command) (e backupfile.Encryption, err error) {
 		}
 	}
 	if err != nil {
-		return e, &exitError{exitUsage, err}
+		return e, &cli.ExitError{Code: cli.ExitUsage, Err: err}
 	}
 	return e, nil
 }
@@ -113,24 +104,24 @@ func passphraseOf(c *cobra.Command, prompts ...string) (string, error) {
 
 // adminConsoleOf returns a client for a route that always requires an admin. Unless the flags name a
 // node or a user, it uses the Unix socket, even if the node's ports require no login.
-func adminConsoleOf(c *cobra.Command) (*consoleClient, error) {
+func adminConsoleOf(c *cobra.Command) (*cli.ConsoleClient, error) {
 	user, _ := c.Flags().GetString("user")
 	if own, _ := c.Flags().GetString("cert"); user != "" || own != "" {
-		return consoleOf(c)
+		return cli.ConsoleOf(c)
 	}
-	return localConsoleOf(c)
+	return cli.LocalConsoleOf(c)
 }
 
 // postStream sends a POST request without a time limit. It returns the body of a successful response,
 // which the caller must close.
-func postStream(ctx context.Context, at *consoleClient, path, kind string, body io.Reader) (io.ReadCloser, error) {
+func postStream(ctx context.Context, at *cli.ConsoleClient, path, kind string, body io.Reader) (io.ReadCloser, error) {
 	header := http.Header{"Content-Type": {kind}}
 	if body != nil {
 		header.Set("Expect", "100-continue") // reject an unauthorized request before the upload
 	}
-	resp, err := at.do(ctx, http.MethodPost, path, header, body)
+	resp, err := at.Do(ctx, http.MethodPost, path, header, body)
 	if err != nil {
-		return nil, unreachable("cairn's HTTP API", at.at, "--http", err)
+		return nil, cli.Unreachable("cairn's HTTP API", at.At, "--http", err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
@@ -140,7 +131,7 @@ func postStream(ctx context.Context, at *consoleClient, path, kind string, body 
 	var reply struct{ Error string }
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
-		return nil, fmt.Errorf("%s does not support full backups: upgrade that node, or wait until it has joined its cluster", at.at)
+		return nil, fmt.Errorf("%s does not support full backups: upgrade that node, or wait until it has joined its cluster", at.At)
 	case json.Unmarshal(text, &reply) == nil && reply.Error != "":
 		return nil, errors.New(reply.Error)
 	}
@@ -157,8 +148,8 @@ func backupAll(c *cobra.Command, to string) error {
 	if err != nil {
 		return err
 	}
-	if isStdout(to) {
-		out, err := takeStdout(c)
+	if cli.IsStdout(to) {
+		out, err := cli.TakeStdout(c)
 		if err != nil {
 			return err
 		}
@@ -179,15 +170,15 @@ type backupOutput interface {
 	Save(io.Reader, backupfile.Encryption, backupfile.Progress) (broker.BackupSummary, int64, error)
 }
 
-func downloadBackup(ctx context.Context, c *cobra.Command, at *consoleClient, to string, file backupOutput, encryption backupfile.Encryption) error {
+func downloadBackup(ctx context.Context, c *cobra.Command, at *cli.ConsoleClient, to string, file backupOutput, encryption backupfile.Encryption) error {
 	body, err := postStream(ctx, at, "/backup", "application/json", nil)
 	var summary broker.BackupSummary
 	var size int64
 	if err == nil {
 		defer body.Close() //nolint:errcheck // read-only
-		meter := newProgressMeter(c, "Backing up")
-		summary, size, err = file.Save(body, encryption, meter.update)
-		meter.finish(err)
+		meter := cli.NewProgressMeter(c, "Backing up")
+		summary, size, err = file.Save(body, encryption, meter.Update)
+		meter.Finish(err)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -195,21 +186,21 @@ func downloadBackup(ctx context.Context, c *cobra.Command, at *consoleClient, to
 	case err != nil:
 		return err
 	}
-	return printSummary(c, fmt.Sprintf("Wrote %s (%s)", outputName(to), mebibytes(size)), summary, map[string]any{"file": to, "bytes": size})
+	return printSummary(c, fmt.Sprintf("Wrote %s (%s)", cli.OutputName(to), cli.Mebibytes(size)), summary, map[string]any{"file": to, "bytes": size})
 }
 
 // printSummary describes a full backup after the given words. With --json it adds the fields to the
 // object instead.
 func printSummary(c *cobra.Command, lead string, s broker.BackupSummary, fields map[string]any) error {
-	out := newPrinter(c)
+	out := cli.NewPrinter(c)
 	when := s.Time.UTC().Format(time.RFC3339)
-	out.line(fmt.Sprintf("%s: %s, %s, %s, %s and %s, as of %s.", lead, count(s.Topics, "topic"), count(s.Partitions, "partition"),
-		count(s.Records, "record"), count(s.Groups, "group"), count(s.Znodes, "znode"), when))
+	out.Line(fmt.Sprintf("%s: %s, %s, %s, %s and %s, as of %s.", lead, cli.Count(s.Topics, "topic"), cli.Count(s.Partitions, "partition"),
+		cli.Count(s.Records, "record"), cli.Count(s.Groups, "group"), cli.Count(s.Znodes, "znode"), when))
 	for _, note := range s.Notes {
-		out.line("Note: " + note + ".")
+		out.Line("Note: " + note + ".")
 	}
 	fields["time"], fields["cluster_id"], fields["notes"] = when, s.ClusterID, append([]string{}, s.Notes...)
 	fields["topics"], fields["partitions"], fields["records"] = s.Topics, s.Partitions, s.Records
 	fields["groups"], fields["nodes"] = s.Groups, s.Znodes
-	return printJSON(out, fields)
+	return cli.PrintJSON(out, fields)
 }

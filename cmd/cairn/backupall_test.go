@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/unixsocket"
 )
 
@@ -72,8 +73,8 @@ func TestFullBackupAndRestore(t *testing.T) {
 	target.onSocket(1, "no unfinished restore", "restore --cancel")
 
 	interrupt := func() { // the node gets everything but the end of the backup
-		at := localSocket(unixsocket.Path(target.data)).console()
-		if _, err := at.send(t.Context(), http.MethodPost, "/restore", "application/octet-stream", bytes.NewReader(plain[:len(plain)-1])); err == nil {
+		at := cli.LocalSocket(unixsocket.Path(target.data)).Console()
+		if _, err := at.Send(t.Context(), http.MethodPost, "/restore", "application/octet-stream", bytes.NewReader(plain[:len(plain)-1])); err == nil {
 			t.Fatal("the node restored a truncated backup")
 		}
 		target.onSocket(0, "t", "topic list")

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/platform/unixsocket"
 )
@@ -16,7 +17,7 @@ import (
 func TestBackupDelaysCommits(t *testing.T) {
 	s := serveBox(t, map[string]string{"transaction.state.log.num.partitions": "1"})
 	s.tell([]step{{line: "topic create t"}})
-	backup, backupErr := kgo.NewClient(kgo.SeedBrokers(localKafkaSeed), kgo.Dialer(localSocket(unixsocket.Path(s.data)).kafka), kgo.ClientID(kafkaserver.BackupClientID))
+	backup, backupErr := kgo.NewClient(kgo.SeedBrokers(cli.LocalKafkaSeed), kgo.Dialer(cli.LocalSocket(unixsocket.Path(s.data)).Kafka), kgo.ClientID(kafkaserver.BackupClientID))
 	producer, err := kgo.NewClient(kgo.SeedBrokers(s.at["kafka"].String()), kgo.TransactionalID("p"), kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }))
 	if err := errors.Join(backupErr, err); err != nil {
 		t.Fatal(err)

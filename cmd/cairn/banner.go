@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/node"
 )
@@ -17,7 +18,7 @@ import (
 func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	at := n.Addresses()
 	var b strings.Builder
-	fmt.Fprintf(&b, "cairn %s is ready.\n", version)
+	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
 	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
 	for _, listener := range []struct{ key, name, remark string }{
 		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"http", "HTTP", ""},

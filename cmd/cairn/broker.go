@@ -16,13 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/settings"
 )
 
 func brokerCommand() *cobra.Command {
 	c := &cobra.Command{Use: "broker", Short: "List the Kafka brokers, and show and change their settings"}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(brokerList(), brokerDescribe(), brokerAlter())
 	return c
 }
@@ -30,7 +31,7 @@ func brokerCommand() *cobra.Command {
 // kafkaRun returns a command body that connects to Kafka and calls f.
 func kafkaRun(f func(c *cobra.Command, client *kgo.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		client, err := kafka(c, kgo.MetadataMinAge(retryPause))
+		client, err := cli.Kafka(c, kgo.MetadataMinAge(retryPause))
 		if err != nil {
 			return err
 		}
@@ -51,7 +52,7 @@ func brokerList() *cobra.Command {
 			for _, b := range brokers {
 				rows = append(rows, []any{b.NodeID, b.Host, b.Port, rackOf(b)})
 			}
-			return newPrinter(c).table([]string{"BROKER", "HOST", "PORT", "RACK"}, rows)
+			return cli.NewPrinter(c).Table([]string{"BROKER", "HOST", "PORT", "RACK"}, rows)
 		}),
 	}
 }
@@ -101,9 +102,9 @@ func brokerDescribe() *cobra.Command {
 			}
 			rows = append(rows, []any{s.Name, settingValue(s), s.Source.String(), !s.ReadOnly})
 		}
-		out := newPrinter(c)
-		out.line("Broker " + id)
-		return out.table([]string{"SETTING", "VALUE", "SOURCE", "DYNAMIC"}, rows)
+		out := cli.NewPrinter(c)
+		out.Line("Broker " + id)
+		return out.Table([]string{"SETTING", "VALUE", "SOURCE", "DYNAMIC"}, rows)
 	})
 	return c
 }
@@ -131,10 +132,10 @@ func brokerAlter() *cobra.Command {
 		}
 		for _, name := range slices.Sorted(maps.Keys(flags.changes)) {
 			if d, ok := settings.BrokerDefinition(name); ok && d.Effect == settings.NoEffect && flags.changes[name] != nil {
-				note(c, "cairn accepts the setting %s, but ignores it", name)
+				cli.Note(c, "cairn accepts the setting %s, but ignores it", name)
 			}
 		}
-		return newPrinter(c).result(fmt.Sprintf("Changed %s of %s.", count(len(flags.changes), "setting"), what), map[string]any{"broker": cmp.Or(id, "all"), "altered": true})
+		return cli.NewPrinter(c).Result(fmt.Sprintf("Changed %s of %s.", cli.Count(len(flags.changes), "setting"), what), map[string]any{"broker": cmp.Or(id, "all"), "altered": true})
 	})
 	return c
 }
@@ -150,7 +151,7 @@ func groupAlter() *cobra.Command {
 		if err := alterSettings(c.Context(), client, kmsg.ConfigResourceTypeGroupConfig, args[0], flags.changes); err != nil {
 			return fmt.Errorf("change settings of group %s: %w", args[0], err)
 		}
-		return newPrinter(c).result("", map[string]any{"group": args[0], "altered": true})
+		return cli.NewPrinter(c).Result("", map[string]any{"group": args[0], "altered": true})
 	})
 	return c
 }
@@ -169,7 +170,7 @@ func groupSettings() *cobra.Command {
 					rows = append(rows, []any{s.Name, settingValue(s), s.Source.String()})
 				}
 			}
-			return newPrinter(c).table([]string{"SETTING", "VALUE", "SOURCE"}, rows)
+			return cli.NewPrinter(c).Table([]string{"SETTING", "VALUE", "SOURCE"}, rows)
 		}),
 	}
 }
@@ -193,12 +194,12 @@ func (f *settingFlags) parse(*cobra.Command, []string) (err error) {
 	}
 	for _, name := range *f.unset {
 		if f.changes[name] != nil {
-			return usage("%s is in both --config and --unset", name)
+			return cli.Usage("%s is in both --config and --unset", name)
 		}
 		f.changes[name] = nil
 	}
 	if len(f.changes) == 0 {
-		return usage("nothing to change: use --config or --unset")
+		return cli.Usage("nothing to change: use --config or --unset")
 	}
 	return nil
 }

@@ -11,10 +11,11 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/clitest"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/limits"
@@ -167,29 +168,29 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 	s := serveBox(t)
 	s.tell([]step{
 		{line: "topic create t --partitions 2 --config retention.ms=1000000", out: []string{"Created topic t with 2 partitions and replication factor 1"}},
-		{line: "topic create t", code: exitFailed, errs: "already exists"},
-		{line: "topic create u --config retention.ms=soon", code: exitFailed, errs: "retention.ms"},
-		{line: "topic create u --config retention", code: exitUsage, errs: "want setting=value"},
+		{line: "topic create t", code: cli.ExitFailed, errs: "already exists"},
+		{line: "topic create u --config retention.ms=soon", code: cli.ExitFailed, errs: "retention.ms"},
+		{line: "topic create u --config retention", code: cli.ExitUsage, errs: "want setting=value"},
 		{line: "topic create j --json", out: []string{`"topic":"j"`, `"partitions":1`}},
 		{line: "topic list", out: []string{"TOPIC PARTITIONS REPLICAS j 1 1 t 2 1"}},
 		{line: "topic list --json", out: []string{`"topic":"t"`}},
 		{line: "produce t --partition 0 a b c", errs: "3 records acknowledged"},
 		{in: "k=d\nk=e\n", line: "produce t --partition 0 --key-separator = --compress zstd --json", out: []string{`"acknowledged":2`}},
-		{line: "produce t x --compress brotli", code: exitUsage, errs: "want none, gzip"},
+		{line: "produce t x --compress brotli", code: cli.ExitUsage, errs: "want none, gzip"},
 		{line: "consume t --from start --max 5 --keys", out: []string{"a b c k d k e"}},
 		{line: "consume t --from start --max 5 --json", out: []string{`"key":"k"`, `"key":null`, `"value":"e"`}},
-		{line: "consume t --from 1773475200000", code: exitUsage, errs: "@1773475200000"},
-		{line: "consume t --from middle", code: exitUsage, errs: "want start, end, an offset"},
+		{line: "consume t --from 1773475200000", code: cli.ExitUsage, errs: "@1773475200000"},
+		{line: "consume t --from middle", code: cli.ExitUsage, errs: "want start, end, an offset"},
 		{line: "topic describe t", out: []string{"0 1 0 [1] [1] 0 5", "retention.ms 1000000 DYNAMIC_TOPIC_CONFIG yes"}},
 		{line: "topic describe t --all --json", out: []string{`"partition":0`, `"setting":"min.insync.replicas"`}},
-		{line: "topic describe nowhere", code: exitFailed, errs: "nowhere"},
+		{line: "topic describe nowhere", code: cli.ExitFailed, errs: "nowhere"},
 		{line: "topic alter t --config max.message.bytes=4096 --unset retention.ms --partitions 3"},
 		{line: "topic describe t", out: []string{"2 1 0 [1] [1] 0 0", "max.message.bytes 4096"}},
-		{line: "topic alter t --partitions 1", code: exitFailed, errs: "add partitions to t"},
-		{line: "topic alter t --config max.message.bytes=4096 --partitions 1", code: exitFailed, errs: "changed the settings of t, but"},
-		{line: "topic alter t", code: exitUsage, errs: "nothing to change"},
+		{line: "topic alter t --partitions 1", code: cli.ExitFailed, errs: "add partitions to t"},
+		{line: "topic alter t --config max.message.bytes=4096 --partitions 1", code: cli.ExitFailed, errs: "changed the settings of t, but"},
+		{line: "topic alter t", code: cli.ExitUsage, errs: "nothing to change"},
 		{line: "topic trim t --partition 0 --before 2 --json", out: []string{`"start":2`}},
-		{line: "topic trim t --partition 0 --before 99", code: exitFailed, errs: "trim t-0"},
+		{line: "topic trim t --partition 0 --before 99", code: cli.ExitFailed, errs: "trim t-0"},
 		{line: "consume t --from start --max 3", out: []string{"c d e"}},
 		{line: "consume t --group g --from start --max 2", out: []string{"c d"}},
 		{line: "group list", out: []string{"g Empty consumer classic"}},
@@ -198,16 +199,16 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 		{line: "group reset g --topic t --offset 3", out: []string{"g t 0 3"}},
 		{line: "group reset g --topic t --to start", out: []string{"g t 0 2"}},
 		{line: "group reset g --topic t --to end", out: []string{"g t 0 5"}},
-		{line: "group reset g --topic t", code: exitUsage, errs: "one of --to start"},
-		{line: "group reset g --topic t --to middle", code: exitUsage, errs: "want start, end, an offset"},
+		{line: "group reset g --topic t", code: cli.ExitUsage, errs: "one of --to start"},
+		{line: "group reset g --topic t --to middle", code: cli.ExitUsage, errs: "want start, end, an offset"},
 		{line: "group delete g"},
-		{line: "group delete g", code: exitFailed, errs: "delete group g"},
+		{line: "group delete g", code: cli.ExitFailed, errs: "delete group g"},
 		{line: "topic delete t j"},
-		{line: "topic delete t", code: exitFailed, errs: "delete topic t"},
+		{line: "topic delete t", code: cli.ExitFailed, errs: "delete topic t"},
 		{line: "doctor --json", out: []string{`"grade":"ok","text":"Kafka is reachable"`, `"text":"this node is serving clients"`}},
 		{line: "cluster status", out: []string{"server 1 leads; 1 of 1 voter alive", "1 participant leader yes 0 test -"}},
 		{line: "cluster status --json", out: []string{`"leader":1`}},
-		{line: "cluster promote 1", code: exitFailed, errs: "alone"},
+		{line: "cluster promote 1", code: cli.ExitFailed, errs: "alone"},
 	})
 }
 
@@ -216,21 +217,21 @@ func TestZnodes(t *testing.T) {
 	s := serveBox(t)
 	s.tell([]step{
 		{line: "zk create /a hello", out: []string{"/a"}},
-		{line: "zk create /a", code: exitFailed, errs: "create /a: zk: node already exists"},
+		{line: "zk create /a", code: cli.ExitFailed, errs: "create /a: zk: node already exists"},
 		{line: "zk create /b/c/d x -p --json", out: []string{`{"path":"/b/c/d"}`}},
 		{line: "zk create /b/s- -s", out: []string{"/b/s-0000000001"}},
 		{line: "zk get /a", out: []string{"hello"}},
 		{line: "zk get /a --json", out: []string{`"data":"hello"`, `"version":0`}},
 		{line: "zk set /a there --version 0", out: []string{"/a 1 0 5"}},
-		{line: "zk set /a there --version 0", code: exitFailed, errs: "version"},
+		{line: "zk set /a there --version 0", code: cli.ExitFailed, errs: "version"},
 		{line: "zk stat /a --json", out: []string{`"path":"/a"`, `"version":1`}},
-		{line: "zk stat /none", code: exitFailed, errs: "node does not exist"},
+		{line: "zk stat /none", code: cli.ExitFailed, errs: "node does not exist"},
 		{line: "zk ls /", out: []string{"a", "b", "cairn", "zookeeper"}},
 		{line: "zk ls /b -r --json", out: []string{`{"path":"/b/c/d"}`}},
-		{line: "zk rm /b", code: exitFailed, errs: "has children"},
+		{line: "zk rm /b", code: cli.ExitFailed, errs: "has children"},
 		{line: "zk rm /b -r"},
-		{line: "zk get /b", code: exitFailed, errs: "node does not exist"},
-		{line: "zk get", code: exitUsage, errs: "usage: cairn zk get PATH"},
+		{line: "zk get /b", code: cli.ExitFailed, errs: "node does not exist"},
+		{line: "zk get", code: cli.ExitUsage, errs: "usage: cairn zk get PATH"},
 	})
 }
 
@@ -240,7 +241,7 @@ func TestDump(t *testing.T) {
 	s.tell([]step{{line: "topic create d"}, {line: "produce d a b c"}})
 	base := filepath.Join(s.data, "topics", "d-0", "00000000000000000000")
 	r := cairn("", "dump", base+".log", "--json")
-	if rows := r.rows(t); r.code != exitOK || len(rows) == 0 || rows[0]["base"] != 0.0 || rows[0]["crc_ok"] != true {
+	if rows := r.rows(t); r.code != cli.ExitOK || len(rows) == 0 || rows[0]["base"] != 0.0 || rows[0]["crc_ok"] != true {
 		t.Fatalf("%d %s %s", r.code, r.out, r.errs)
 	}
 	for _, c := range []struct {
@@ -248,8 +249,8 @@ func TestDump(t *testing.T) {
 		code int
 		errs string
 	}{
-		{base + ".index", exitOK, ""}, {base + ".timeindex", exitOK, ""}, {base + ".nothing", exitFailed, "no such file"},
-		{filepath.Join(s.data, "box.toml"), exitUsage, "not a segment file"},
+		{base + ".index", cli.ExitOK, ""}, {base + ".timeindex", cli.ExitOK, ""}, {base + ".nothing", cli.ExitFailed, "no such file"},
+		{filepath.Join(s.data, "box.toml"), cli.ExitUsage, "not a segment file"},
 	} {
 		if r := cairn("", "dump", c.file); r.code != c.code || !strings.Contains(r.errs, c.errs) {
 			t.Errorf("%s: exit %d %s", c.file, r.code, r.errs)
@@ -267,48 +268,30 @@ func TestExitCodes(t *testing.T) {
 		code int
 		errs string
 	}{
-		{"version", exitOK, ""},
-		{"version --json", exitOK, ""},
-		{"--version", exitOK, ""},
-		{"", exitOK, ""},
-		{"frobnicate", exitUsage, `unknown command "frobnicate"`},
-		{"topic remove", exitUsage, `unknown command "remove"`},
-		{"topic create", exitUsage, "usage: cairn topic create"},
-		{"topic list extra", exitUsage, "usage: cairn topic list"},
-		{"topic list --jsn", exitUsage, "--help"},
-		{"start --roles kafak", exitUsage, `did you mean "kafka"?`},
-		{"start --config /nowhere/cairn.toml", exitUsage, "/nowhere/cairn.toml"},
-		{"topic list --bootstrap " + nobody, exitUnready, "cannot reach Kafka at " + nobody},
-		{"doctor --http " + nobody + " --bootstrap " + nobody, exitFailed, "problems found"},
+		{"version", cli.ExitOK, ""},
+		{"version --json", cli.ExitOK, ""},
+		{"--version", cli.ExitOK, ""},
+		{"", cli.ExitOK, ""},
+		{"frobnicate", cli.ExitUsage, `unknown command "frobnicate"`},
+		{"topic remove", cli.ExitUsage, `unknown command "remove"`},
+		{"topic create", cli.ExitUsage, "usage: cairn topic create"},
+		{"topic list extra", cli.ExitUsage, "usage: cairn topic list"},
+		{"topic list --jsn", cli.ExitUsage, "--help"},
+		{"start --roles kafak", cli.ExitUsage, `did you mean "kafka"?`},
+		{"start --config /nowhere/cairn.toml", cli.ExitUsage, "/nowhere/cairn.toml"},
+		{"topic list --bootstrap " + nobody, cli.ExitUnready, "cannot reach Kafka at " + nobody},
+		{"doctor --http " + nobody + " --bootstrap " + nobody, cli.ExitFailed, "problems found"},
 	} {
 		r := cairn("", strings.Fields(c.line)...)
 		if r.code != c.code || !strings.Contains(r.errs, c.errs) {
 			t.Errorf("cairn %s: exit %d, want %d\n%s", c.line, r.code, c.code, r.errs)
 		}
 		if c.line == "version --json" {
-			if rows := r.rows(t); len(rows) != 1 || rows[0]["version"] != version {
+			if rows := r.rows(t); len(rows) != 1 || rows[0]["version"] != cli.Version {
 				t.Errorf("%v", rows)
 			}
 		}
 	}
-}
-
-// said is what a command writes while it runs.
-type said struct {
-	mu   sync.Mutex // protects text
-	text strings.Builder
-}
-
-func (s *said) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(b)
-}
-
-func (s *said) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
 }
 
 // A box greets, serves, and ends cleanly when it is asked to; a second one on its data is refused.
@@ -324,7 +307,7 @@ func TestStart(t *testing.T) {
 	}
 	for range 2 { // the second finds what the first left
 		ctx, stop := context.WithCancelCause(context.Background())
-		out, logs := &said{}, &said{}
+		out, logs := &clitest.Output{}, &clitest.Output{}
 		ended := make(chan error, 1)
 		go func() { ended <- start(ctx, &cfg, out, logs) }()
 		deadline := time.Now().Add(30 * time.Second)

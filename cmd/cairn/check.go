@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/formation"
@@ -14,7 +15,7 @@ import (
 )
 
 // printCheck implements `cairn start --check`.
-func printCheck(out printer, cfg *configs.Config) error {
+func printCheck(out cli.Printer, cfg *configs.Config) error {
 	nc, err := nodeConfig(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
@@ -24,15 +25,15 @@ func printCheck(out printer, cfg *configs.Config) error {
 		return err
 	}
 	for _, u := range cfg.Unkept {
-		out.line(u.Name + " has no effect: " + u.Why)
+		out.Line(u.Name + " has no effect: " + u.Why)
 	}
 	for _, u := range checked.Unkept {
-		out.line(strings.TrimSuffix(u.Name+" has no effect: "+u.Why, ": "))
+		out.Line(strings.TrimSuffix(u.Name+" has no effect: "+u.Why, ": "))
 	}
 	for _, w := range checked.Warnings {
-		out.line("Warning: " + w)
+		out.Line("Warning: " + w)
 	}
-	out.line("The settings are right.")
+	out.Line("The settings are right.")
 	return nil
 }
 
@@ -46,7 +47,7 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	}
 	listed := listsMembers(cfg, nc.Data)
 	if !listed && cfg.SecretFile != "" && cfg.Given("box") {
-		return node.Checked{}, &exitError{exitUsage, configs.ErrNodeWithSecret}
+		return node.Checked{}, &cli.ExitError{Code: cli.ExitUsage, Err: configs.ErrNodeWithSecret}
 	}
 	if listed {
 		var err error

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 )
 
@@ -49,12 +50,12 @@ func TestChecksRefuseWhatTheStartRefuses(t *testing.T) {
 		data := filepath.Join(dir, "data")
 		args := []string{"start", "--data", data, "--config", writeFile(t, dir, "cairn.toml", c.text)}
 		check := cairn("", append(args, "--check")...)
-		if check.code != exitUsage || !strings.Contains(check.errs, c.want) {
+		if check.code != cli.ExitUsage || !strings.Contains(check.errs, c.want) {
 			t.Errorf("%s\n--check: exit code %d, %q; want %q", c.text, check.code, check.errs, c.want)
 			continue // the start might serve
 		}
 		message, _, _ := strings.Cut(check.errs, "\n")
-		if start := cairn("", args...); start.code == exitOK || !strings.Contains(start.errs, message) {
+		if start := cairn("", args...); start.code == cli.ExitOK || !strings.Contains(start.errs, message) {
 			t.Errorf("%s\nstart: exit code %d, %q; want %q", c.text, start.code, start.errs, message)
 		}
 		if _, err := os.Stat(data); err == nil {
@@ -82,19 +83,19 @@ func TestCheckReadsTheDataDirectoryAndZooCfg(t *testing.T) {
 		code            int
 		want            string
 	}{
-		{"", "--config " + ignored, exitUsage, "cannot be honoured"},
-		{released, "--config " + ignored, exitOK, "ssl.client.auth has no effect"},
-		{released, "--heed-settings --config " + ignored, exitUsage, "cannot be honoured"},
-		{released, "--join 127.0.0.1:1,127.0.0.1:2 --node 2", exitUsage, "belongs to node 1"},
-		{released, "--join 127.0.0.1:1,127.0.0.1:2", exitOK, "The settings are right"},
-		{"format = 999\nid = 1\n", "", exitUsage, "newer version"},
-		{"", "--zoo-cfg " + zoo, exitUsage, "/missing.jks"},
-		{"", "--data " + zoo, exitUsage, "a file is in the way"},
-		{"", logDirs("file.toml", zoo), exitUsage, "log directory " + zoo + ": a file is in the way"},
-		{"", logDirs("below.toml", zoo+"/a/b"), exitUsage, zoo + "/a/b: a file is in the way"},
-		{"", logDirs("all.toml", zoo, ignored), exitUsage, ignored + ": a file is in the way"},
-		{"", logDirs("one.toml", zoo, dir+"/new"), exitOK, zoo + ": a file is in the way; the node starts without"},
-		{"", logDirs("new.toml", dir+"/new/logs"), exitOK, "The settings are right"},
+		{"", "--config " + ignored, cli.ExitUsage, "cannot be honoured"},
+		{released, "--config " + ignored, cli.ExitOK, "ssl.client.auth has no effect"},
+		{released, "--heed-settings --config " + ignored, cli.ExitUsage, "cannot be honoured"},
+		{released, "--join 127.0.0.1:1,127.0.0.1:2 --node 2", cli.ExitUsage, "belongs to node 1"},
+		{released, "--join 127.0.0.1:1,127.0.0.1:2", cli.ExitOK, "The settings are right"},
+		{"format = 999\nid = 1\n", "", cli.ExitUsage, "newer version"},
+		{"", "--zoo-cfg " + zoo, cli.ExitUsage, "/missing.jks"},
+		{"", "--data " + zoo, cli.ExitUsage, "a file is in the way"},
+		{"", logDirs("file.toml", zoo), cli.ExitUsage, "log directory " + zoo + ": a file is in the way"},
+		{"", logDirs("below.toml", zoo+"/a/b"), cli.ExitUsage, zoo + "/a/b: a file is in the way"},
+		{"", logDirs("all.toml", zoo, ignored), cli.ExitUsage, ignored + ": a file is in the way"},
+		{"", logDirs("one.toml", zoo, dir+"/new"), cli.ExitOK, zoo + ": a file is in the way; the node starts without"},
+		{"", logDirs("new.toml", dir+"/new/logs"), cli.ExitOK, "The settings are right"},
 	} {
 		data := t.TempDir()
 		if c.identity != "" {

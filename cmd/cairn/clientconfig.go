@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
 )
 
@@ -24,20 +25,20 @@ func clientConfigCommand() *cobra.Command {
 			"ZOOKEEPER_PASSWORD.",
 		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem",
 	}
-	addHTTP(c)
+	cli.AddHTTP(c)
 	kafka, zookeeper := node.Listeners{}.Clients()
 	clients := slices.Concat(kafka, zookeeper)
 	client := c.Flags().String("for", "", "client to print the settings for: "+strings.Join(clients, ", "))
 	listener := c.Flags().String("listener", "", "name of the Kafka listener to connect to, such as SASL_SSL")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !slices.Contains(clients, *client) {
-			return usage("--for %q: want one of %s", *client, strings.Join(clients, ", "))
+			return cli.Usage("--for %q: want one of %s", *client, strings.Join(clients, ", "))
 		}
-		at, err := localConsoleOf(c)
+		at, err := cli.LocalConsoleOf(c)
 		if err != nil {
 			return err
 		}
-		respBody, err := at.call(c.Context(), http.MethodGet, "/listeners", nil)
+		respBody, err := at.Call(c.Context(), http.MethodGet, "/listeners", nil)
 		if err != nil {
 			return err
 		}
@@ -48,7 +49,7 @@ func clientConfigCommand() *cobra.Command {
 		user, _ := c.Flags().GetString("user")
 		settings, err := all.Settings(*client, user, *listener)
 		if invalid, ok := errors.AsType[parameterError](err); ok {
-			return usage("--%s: %v", invalid.Parameter(), invalid)
+			return cli.Usage("--%s: %v", invalid.Parameter(), invalid)
 		} else if err != nil {
 			return err
 		}
@@ -69,12 +70,12 @@ type parameterError interface {
 
 // clientUserNote looks up a user, and returns the note about that user. It returns "" if the caller may
 // not list the users.
-func clientUserNote(ctx context.Context, at *consoleClient, user string, note func(exists bool, mechanisms []string) string) string {
+func clientUserNote(ctx context.Context, at *cli.ConsoleClient, user string, note func(exists bool, mechanisms []string) string) string {
 	if note(false, nil) == "" {
 		return "" // the settings need no user
 	}
 	var users []node.UserShown
-	body, err := at.call(ctx, http.MethodPost, "/users", []byte("{}"))
+	body, err := at.Call(ctx, http.MethodPost, "/users", []byte("{}"))
 	if err != nil || json.Unmarshal(body, &users) != nil {
 		return ""
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // franzMain uses what client-config prints for franz-go.
@@ -42,10 +44,10 @@ func TestClientConfigForGo(t *testing.T) {
 	s := serveBox(t, map[string]string{"ssl.client.auth": "required", "listeners": "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0"})
 	t.Setenv("CAIRN_DATA", s.data)
 	const user = `a "b" \ é`
-	if got := cairn("correct horse\n", "user", "create", user); got.code != exitOK {
+	if got := cairn("correct horse\n", "user", "create", user); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
-	if got := cairn("", "topic", "create", "t"); got.code != exitOK {
+	if got := cairn("", "topic", "create", "t"); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	dir := t.TempDir()
@@ -59,30 +61,30 @@ func TestClientConfigForGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(dir) // where the settings look for keys
-	if got := cairn("", "user", "certificate", user); got.code != exitOK {
+	if got := cairn("", "user", "certificate", user); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	authority := cairn("", "cluster", "ca")
-	if err := os.WriteFile("ca.pem", []byte(authority.out), 0o600); err != nil || authority.code != exitOK {
+	if err := os.WriteFile("ca.pem", []byte(authority.out), 0o600); err != nil || authority.code != cli.ExitOK {
 		t.Fatalf("%+v %v", authority, err)
 	}
 	if info, err := os.Stat(strings.ReplaceAll(user, "/", "_") + ".pem"); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v %v", info, err)
 	}
-	if got := cairn("", "user", "certificate", user); got.code != exitFailed || !strings.Contains(got.errs, "exists") {
+	if got := cairn("", "user", "certificate", user); got.code != cli.ExitFailed || !strings.Contains(got.errs, "exists") {
 		t.Errorf("twice: %+v", got)
 	}
 	// cairn's own commands show the certificate too.
 	said := cairn("", "client-config", "--user", user, "--for", "librdkafka", "--listener", "SSL").out
 	_, at, _ := strings.Cut(said, "bootstrap.servers=")
 	at, _, _ = strings.Cut(at, "\n")
-	if got := cairn("", "topic", "list", "--bootstrap", at, "--ca", "ca.pem", "--cert", strings.ReplaceAll(user, "/", "_")+".pem"); got.code != exitOK {
+	if got := cairn("", "topic", "list", "--bootstrap", at, "--ca", "ca.pem", "--cert", strings.ReplaceAll(user, "/", "_")+".pem"); got.code != cli.ExitOK {
 		t.Errorf("%+v", got)
 	}
 	for _, listener := range []string{"", "SASL_PLAINTEXT", "PLAINTEXT", "SSL"} {
 		args := []string{"client-config", "--user", user, "--for", "franz-go", "--listener", listener}
 		got := cairn("", args...)
-		if tidy, err := format.Source([]byte(got.out)); got.code != exitOK || err != nil || string(tidy) != got.out {
+		if tidy, err := format.Source([]byte(got.out)); got.code != cli.ExitOK || err != nil || string(tidy) != got.out {
 			t.Fatalf("%s: %d %s %v\n%s", listener, got.code, got.errs, err, got.out)
 		}
 		if err := os.WriteFile(filepath.Join(dir, "config.go"), []byte(got.out), 0o600); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/broker/controller"
 	"cairn/engine/ensemble"
@@ -23,8 +24,8 @@ import (
 
 func clusterCommand() *cobra.Command {
 	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster and change its membership"}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers (non-voting nodes) to voters, in a single configuration change"),
 		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin())
 	return c
@@ -51,11 +52,11 @@ func reconfigure(c *cobra.Command, q node.Reconfig) error {
 	if err := clusterPost(c, "/reconfig", q); err != nil {
 		return err
 	}
-	return newPrinter(c).result("", map[string]any{"joining": q.Joining, "leaving": q.Leaving})
+	return cli.NewPrinter(c).Result("", map[string]any{"joining": q.Joining, "leaving": q.Leaving})
 }
 
 func clusterCall(c *cobra.Command, method, path string, body []byte, into any) error {
-	return consoleCall(c, method, "/cluster"+path, body, into)
+	return cli.ConsoleCall(c, method, "/cluster"+path, body, into)
 }
 
 // clusterRun returns a command body that fetches the state of the ensemble and passes it to f.
@@ -77,12 +78,12 @@ func clusterStatus() *cobra.Command {
 			// Ask for details only if there is a leader; otherwise these requests would time out.
 			if got.Leader != 0 {
 				var moves controller.RebalanceStatus
-				if err := consoleCallWithin(3*time.Second, c, http.MethodGet, "/rebalance", nil, &moves); err == nil {
+				if err := cli.ConsoleCallWithin(3*time.Second, c, http.MethodGet, "/rebalance", nil, &moves); err == nil {
 					state.Rebalance = &moves
 				}
-				_ = consoleCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // older versions lack this endpoint
+				_ = cli.ConsoleCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // older versions lack this endpoint
 			}
-			if err := printCluster(newPrinter(c), state); err != nil {
+			if err := printCluster(cli.NewPrinter(c), state); err != nil {
 				return err
 			}
 			if got.Trouble != "" {
@@ -101,9 +102,9 @@ type clusterState struct {
 	Rebalance *controller.RebalanceStatus `json:"rebalance,omitempty"`
 }
 
-func printCluster(out printer, got clusterState) error {
-	if out.json {
-		return out.object(got)
+func printCluster(out cli.Printer, got clusterState) error {
+	if out.JSON {
+		return out.Object(got)
 	}
 	voters, alive := 0, 0
 	for _, m := range got.Members {
@@ -115,12 +116,12 @@ func printCluster(out printer, got clusterState) error {
 		}
 	}
 	if got.Leader != 0 {
-		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, count(voters, "voter"), got.Zxid, got.Term, got.Rules)
+		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, cli.Count(voters, "voter"), got.Zxid, got.Term, got.Rules)
 		if len(got.Ensemble) > node.ClusterDigits {
 			// the same prefix of the cluster ID as in mDNS announcements
 			line += "; cluster " + got.Ensemble[:node.ClusterDigits]
 		}
-		out.line(line)
+		out.Line(line)
 	}
 	for i, m := range got.Members {
 		if at := slices.IndexFunc(got.Nodes, func(n node.Condition) bool { return n.Server == m.Server }); at >= 0 && m.Client == "" {
@@ -154,7 +155,7 @@ func reachedAt(listens, peer string) string {
 }
 
 // printNodes prints a table of the nodes that responded.
-func printNodes(out printer, nodes []node.Condition) error {
+func printNodes(out cli.Printer, nodes []node.Condition) error {
 	if len(nodes) == 0 {
 		return nil
 	}
@@ -167,19 +168,19 @@ func printNodes(out printer, nodes []node.Condition) error {
 		}
 		rows = append(rows, []any{n.Server, clock, fmt.Sprintf("%d %%", n.DiskUsed), n.Partitions, n.Leads, cmp.Or(n.Kafka, "-")})
 	}
-	return out.table([]string{"SERVER", "CLOCK", "DISK USED", "PARTITIONS", "LEADS", "KAFKA AT"}, rows)
+	return out.Table([]string{"SERVER", "CLOCK", "DISK USED", "PARTITIONS", "LEADS", "KAFKA AT"}, rows)
 }
 
 // printActs prints the actions that the cluster is taking or has taken by itself, such as moving
 // replicas.
-func printActs(out printer, got clusterState) error {
+func printActs(out cli.Printer, got clusterState) error {
 	acts := slices.Clone(got.Acts)
 	if r := got.Rebalance; r != nil {
 		if r.Paused || r.Moving+r.Waiting > 0 {
-			out.line(movesLine(*r) + "; see `cairn cluster rebalance status`")
+			out.Line(movesLine(*r) + "; see `cairn cluster rebalance status`")
 		}
 		for _, a := range r.Acts {
-			acts = append(acts, ensemble.Act{At: a.At, What: countIn(a.Count, a.What)})
+			acts = append(acts, ensemble.Act{At: a.At, What: cli.CountIn(a.Count, a.What)})
 		}
 	}
 	if len(acts) == 0 {
@@ -190,17 +191,17 @@ func printActs(out printer, got clusterState) error {
 	for _, a := range acts {
 		rows = append(rows, []any{a.At.Local().Format(time.DateTime), a.What})
 	}
-	return out.table([]string{"WHEN", "DONE BY ITSELF"}, rows)
+	return out.Table([]string{"WHEN", "DONE BY ITSELF"}, rows)
 }
 
 func clusterMembers() *cobra.Command {
 	return &cobra.Command{
 		Use: "members", Short: "List the nodes of the cluster", Args: cobra.NoArgs,
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, _ []string) error {
-			out := newPrinter(c)
-			if out.json {
+			out := cli.NewPrinter(c)
+			if out.JSON {
 				for _, m := range got.Members {
-					if err := out.object(m); err != nil {
+					if err := out.Object(m); err != nil {
 						return err
 					}
 				}
@@ -211,7 +212,7 @@ func clusterMembers() *cobra.Command {
 	}
 }
 
-func printMembers(out printer, got ensemble.Cluster) error {
+func printMembers(out cli.Printer, got ensemble.Cluster) error {
 	if len(got.Members) == 0 {
 		return nil // the cluster is not bootstrapped yet, and got.Trouble says why
 	}
@@ -226,7 +227,7 @@ func printMembers(out printer, got ensemble.Cluster) error {
 		}
 		rows = append(rows, []any{m.Server, m.Role, m.State, alive, behind, cmp.Or(m.Build, "-"), cmp.Or(m.Peer, "-"), m.Client})
 	}
-	return out.table([]string{"SERVER", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "CLIENTS AT"}, rows)
+	return out.Table([]string{"SERVER", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "CLIENTS AT"}, rows)
 }
 
 func clusterAdd() *cobra.Command {
@@ -288,7 +289,7 @@ func clusterTransfer() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			server, err := strconv.ParseUint(args[0], 10, 31)
 			if err != nil {
-				return usage("%q is not a node number", args[0])
+				return cli.Usage("%q is not a node number", args[0])
 			}
 			if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}); err != nil {
 				return err
@@ -296,7 +297,7 @@ func clusterTransfer() *cobra.Command {
 			for deadline := time.Now().Add(5 * time.Second); ; {
 				got, err := clusterGet(c)
 				if err == nil && got.Leader == server {
-					return newPrinter(c).result(fmt.Sprintf("server %d leads", server), map[string]any{"leader": server})
+					return cli.NewPrinter(c).Result(fmt.Sprintf("server %d leads", server), map[string]any{"leader": server})
 				}
 				if time.Now().After(deadline) {
 					return fmt.Errorf("the leader is server %d, not server %d: %w", got.Leader, server, errors.Join(err, errors.New("the requested server may be offline or lagging")))
@@ -331,9 +332,9 @@ func clusterRecover() *cobra.Command {
 	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "confirm that acknowledged writes may be lost")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure {
-			return usage("%s", recoverWarning)
+			return cli.Usage("%s", recoverWarning)
 		}
-		return recoverNode(newPrinter(c), *data, "Start this node. Then start servers %v one at a time, each after the previous one has become a follower. They archive their old logs and rejoin.")
+		return recoverNode(cli.NewPrinter(c), *data, "Start this node. Then start servers %v one at a time, each after the previous one has become a follower. They archive their old logs and rejoin.")
 	}
 	return c
 }
@@ -341,7 +342,7 @@ func clusterRecover() *cobra.Command {
 // recoverNode makes a stopped node the only voter of its ensemble and prints the result. The last
 // argument is a format string that tells the user what to do afterwards, with %v for the list of
 // other servers.
-func recoverNode(out printer, data, next string) error {
+func recoverNode(out cli.Printer, data, next string) error {
 	got, err := node.Recover(stoppedNode(data))
 	if err != nil {
 		return err
@@ -349,17 +350,17 @@ func recoverNode(out printer, data, next string) error {
 	return printRecovery(out, got, next)
 }
 
-func printRecovery(out printer, got ensemble.Recovery, next string) error {
-	if out.json {
-		return out.object(got)
+func printRecovery(out cli.Printer, got ensemble.Recovery, next string) error {
+	if out.JSON {
+		return out.Object(got)
 	}
-	out.line(fmt.Sprintf("server %d is now the only voter, with %s at zxid 0x%x.", got.Box, count(got.Nodes, "znode"), got.Zxid))
+	out.Line(fmt.Sprintf("server %d is now the only voter, with %s at zxid 0x%x.", got.Box, cli.Count(got.Nodes, "znode"), got.Zxid))
 	if got.Entries > 0 {
-		out.line(fmt.Sprintf("Kept %s from its raft log that may never have been acknowledged.", count(got.Entries, "proposal")))
+		out.Line(fmt.Sprintf("Kept %s from its raft log that may never have been acknowledged.", cli.Count(got.Entries, "proposal")))
 	}
 	if len(got.ServersAway) > 0 {
 		slices.Sort(got.ServersAway)
-		out.line(fmt.Sprintf(next, got.ServersAway))
+		out.Line(fmt.Sprintf(next, got.ServersAway))
 	}
 	return nil
 }
@@ -390,15 +391,15 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 		text, err := node.Authority(c.Context(), new(discovery.Network).DialContext, address, s)
 		return []byte(text), err
 	}
-	if _, given := addressGiven(c, "http"); at != "" && !given {
+	if _, given := cli.AddressGiven(c, "http"); at != "" && !given {
 		return nil, errNodeWithoutSecret
 	}
-	console, err := consoleOf(c)
+	console, err := cli.ConsoleOf(c)
 	if err != nil {
 		return nil, err
 	}
-	if host, _, err := net.SplitHostPort(console.at); err == nil && !isLoopback(host) && console.client == web {
-		return nil, usage("use --secret-file, or run this command on a node's machine: an attacker could replace the certificate in transit from %s", console.at)
+	if host, _, err := net.SplitHostPort(console.At); err == nil && !cli.IsLoopback(host) && console.Client == cli.Web {
+		return nil, cli.Usage("use --secret-file, or run this command on a node's machine: an attacker could replace the certificate in transit from %s", console.At)
 	}
-	return console.call(c.Context(), http.MethodGet, "/ca.pem", nil)
+	return console.Call(c.Context(), http.MethodGet, "/ca.pem", nil)
 }

@@ -9,13 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/controller"
 	"cairn/engine/ensemble"
 )
 
 // The exit code of status says whether the ensemble works, for people and for machines.
 func TestClusterStatusExitCode(t *testing.T) {
-	for trouble, code := range map[string]int{"": exitOK, "no quorum: 1 of the 3 voters are heard": exitFailed} {
+	for trouble, code := range map[string]int{"": cli.ExitOK, "no quorum: 1 of the 3 voters are heard": cli.ExitFailed} {
 		box := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_ = json.NewEncoder(w).Encode(ensemble.Cluster{Server: 1, Trouble: trouble})
 		}))
@@ -49,7 +50,7 @@ func TestClusterRebalance(t *testing.T) {
 	run := func(args ...string) string {
 		t.Helper()
 		got := cairn("", append([]string{"cluster", "rebalance", "--http", strings.TrimPrefix(box.URL, "http://")}, args...)...)
-		if got.code != exitOK {
+		if got.code != cli.ExitOK {
 			t.Errorf("%v: code %d, %q", args, got.code, got.errs)
 		}
 		return got.out

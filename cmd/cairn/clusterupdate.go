@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/ensemble"
 	"cairn/engine/node"
 	"cairn/engine/rollout"
@@ -31,11 +31,11 @@ func clusterUpdate() *cobra.Command {
 			"to run the command again at any time.",
 		Example: "  cairn cluster update cairn-amd64.update cairn-pi.update --http press-3.lan:9600 --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, args []string) error {
-			at, err := consoleOf(c)
+			at, err := cli.ConsoleOf(c)
 			if err != nil {
 				return err
 			}
-			u := updater{out: newPrinter(c), files: map[string]string{}, asked: at, consoles: map[int32]*consoleClient{}, given: map[int32]bool{}}
+			u := updater{out: cli.NewPrinter(c), files: map[string]string{}, asked: at, consoles: map[int32]*cli.ConsoleClient{}, given: map[int32]bool{}}
 			if err := u.read(args); err != nil {
 				return err
 			}
@@ -55,12 +55,12 @@ var errNoLeader = errors.New("the cluster currently has no leader")
 // updater is the state of one run of `cairn cluster update`. Package rollout decides which node is
 // updated next.
 type updater struct {
-	out     printer
+	out     cli.Printer
 	version string
 	files   map[string]string // update file by board type
 
-	asked    *consoleClient           // client for the node that the user specified with --http
-	consoles map[int32]*consoleClient // clients for all nodes found so far, by node number
+	asked    *cli.ConsoleClient           // client for the node that the user specified with --http
+	consoles map[int32]*cli.ConsoleClient // clients for all nodes found so far, by node number
 	boards   map[int32]string
 	given    map[int32]bool // nodes to which this run has sent the update
 }
@@ -79,9 +79,9 @@ func (u *updater) read(files []string) error {
 		case err != nil:
 			return fmt.Errorf("%s: %w", name, err)
 		case u.version != "" && m.Version != u.version:
-			return usage("%s has version %s, but %s has version %s: all update files must have the same version", name, m.Version, files[0], u.version)
+			return cli.Usage("%s has version %s, but %s has version %s: all update files must have the same version", name, m.Version, files[0], u.version)
 		case u.files[m.Board] != "":
-			return usage("%s and %s are both for %s", u.files[m.Board], name, m.Board)
+			return cli.Usage("%s and %s are both for %s", u.files[m.Board], name, m.Board)
 		}
 		u.version, u.files[m.Board] = m.Version, name
 	}
@@ -92,7 +92,7 @@ func (u *updater) run(ctx context.Context) error {
 	r, said := rollout.Rollout{Version: u.version}, ""
 	say := func(what string) {
 		if what != said {
-			u.out.line(what)
+			u.out.Line(what)
 			said = what
 		}
 	}
@@ -123,7 +123,7 @@ func (u *updater) run(ctx context.Context) error {
 		}
 		switch step.Action {
 		case rollout.Done:
-			say(fmt.Sprintf("the cluster runs version %s on %s", u.version, count(len(nodes), "node")))
+			say(fmt.Sprintf("the cluster runs version %s on %s", u.version, cli.Count(len(nodes), "node")))
 			return nil
 		case rollout.Stop:
 			return errors.New(step.Why)
@@ -151,7 +151,7 @@ func (u *updater) give(ctx context.Context, number int32) error {
 	}
 	defer func() { _ = f.Close() }() // read-only
 	u.given[number] = true
-	_, err = u.consoles[number].send(ctx, http.MethodPost, status.Update, status.UpdateType, f)
+	_, err = u.consoles[number].Send(ctx, http.MethodPost, status.Update, status.UpdateType, f)
 	return err
 }
 
@@ -164,14 +164,14 @@ func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []n
 		if i := slices.IndexFunc(conditions, func(c node.Condition) bool { return c.Server == m.Server }); i >= 0 {
 			n.Needed = conditions[i].Needed
 			if m.Server != got.Server && conditions[i].HTTP != "" {
-				u.consoles[n.Number] = u.asked.elsewhere(reachedAt(conditions[i].HTTP, m.Peer))
+				u.consoles[n.Number] = u.asked.Elsewhere(reachedAt(conditions[i].HTTP, m.Peer))
 			}
 		}
 		if at := u.consoles[n.Number]; m.Alive && m.Behind <= behindMax && at != nil {
 			var s status.Status
-			err := at.show(ctx, status.Machine, &s)
-			if no := (*statusError)(nil); errors.As(err, &no) {
-				if no.status == http.StatusNotFound {
+			err := at.Show(ctx, status.Machine, &s)
+			if no := (*cli.StatusError)(nil); errors.As(err, &no) {
+				if no.Status == http.StatusNotFound {
 					return nil, fmt.Errorf("node %d does not run the cairn image: upgrade its package on its own machine first", n.Number)
 				}
 				return nil, fmt.Errorf("node %d: %w", n.Number, err)
@@ -196,12 +196,12 @@ const behindMax = 1000
 // cluster fetches the cluster's membership and each node's status summary. It first tries the node
 // that the user specified, and then the other known nodes until one responds.
 func (u *updater) cluster(ctx context.Context) (got ensemble.Cluster, conditions []node.Condition, err error) {
-	for _, at := range append([]*consoleClient{u.asked}, slices.Collect(maps.Values(u.consoles))...) {
-		if err = at.show(ctx, "/cluster", &got); err == nil && got.Leader == 0 {
+	for _, at := range append([]*cli.ConsoleClient{u.asked}, slices.Collect(maps.Values(u.consoles))...) {
+		if err = at.Show(ctx, "/cluster", &got); err == nil && got.Leader == 0 {
 			err = errNoLeader
 		}
 		if err == nil {
-			err = at.show(ctx, "/cluster/nodes", &conditions)
+			err = at.Show(ctx, "/cluster/nodes", &conditions)
 		}
 		if err == nil {
 			u.consoles[int32(got.Server)] = at
@@ -209,23 +209,4 @@ func (u *updater) cluster(ctx context.Context) (got ensemble.Cluster, conditions
 		}
 	}
 	return got, nil, err
-}
-
-// elsewhere returns a client for another node's HTTP address, with the same credentials.
-func (at *consoleClient) elsewhere(address string) *consoleClient {
-	other := *at
-	scheme, _, _ := strings.Cut(at.base, "://")
-	other.base, other.at = scheme+"://"+address, address
-	return &other
-}
-
-// show fetches path and decodes the JSON response.
-func (at *consoleClient) show(ctx context.Context, path string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	said, err := at.call(ctx, http.MethodGet, path, nil)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(said, into)
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/ensemble"
 	"cairn/engine/node"
 	"cairn/platform/appliance/bundle"
@@ -120,12 +121,12 @@ func TestClusterUpdate(t *testing.T) {
 		says   string
 		code   int
 	}{
-		{"all take it, the leader last", []string{"amd64", "pi", "amd64"}, []string{pc, pi}, -1, "[2,3,1]", "runs version v2 on 3 nodes", exitOK},
-		{"it stops at the first that goes back", []string{"amd64", "amd64", "amd64"}, []string{pc}, 1, "[2]", "no network", exitFailed},
-		{"a kind of machine has no update", []string{"amd64", "pi"}, []string{pc}, -1, "null", "board type pi", exitFailed},
-		{"a node came from a package", []string{"amd64", ""}, []string{pc}, -1, "null", "does not run the cairn image", exitFailed},
-		{"two files for one kind", []string{"amd64"}, []string{pc, pc}, -1, "null", "both for amd64", exitUsage},
-		{"no update at all", []string{"amd64"}, []string{os.Args[0]}, -1, "null", "not a valid cairn update file", exitFailed},
+		{"all take it, the leader last", []string{"amd64", "pi", "amd64"}, []string{pc, pi}, -1, "[2,3,1]", "runs version v2 on 3 nodes", cli.ExitOK},
+		{"it stops at the first that goes back", []string{"amd64", "amd64", "amd64"}, []string{pc}, 1, "[2]", "no network", cli.ExitFailed},
+		{"a kind of machine has no update", []string{"amd64", "pi"}, []string{pc}, -1, "null", "board type pi", cli.ExitFailed},
+		{"a node came from a package", []string{"amd64", ""}, []string{pc}, -1, "null", "does not run the cairn image", cli.ExitFailed},
+		{"two files for one kind", []string{"amd64"}, []string{pc, pc}, -1, "null", "both for amd64", cli.ExitUsage},
+		{"no update at all", []string{"amd64"}, []string{os.Args[0]}, -1, "null", "not a valid cairn update file", cli.ExitFailed},
 	} {
 		f := newFlashed(t, c.boards...)
 		f.bad, f.election = c.bad, 2

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 )
 
@@ -19,8 +20,8 @@ func connectCommand() *cobra.Command {
 			"the types and their settings. Only admins can manage connectors. Until the cluster has users,\n" +
 			"run these commands on a node's own machine.",
 	}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(connectCreate(), connectUpdate(), connectList(), connectStatus(), connectConfig(), connectTest(), connectTypes(),
 		connectAction("pause", "paused", "Pause connectors; retention keeps the records that they have not sent"),
 		connectAction("resume", "resumed", "Resume paused or stopped connectors"),
@@ -54,7 +55,7 @@ func connectCreate() *cobra.Command {
 		if err := connectorCall(c, http.MethodPost, "/connectors", creation, &created); err != nil {
 			return fmt.Errorf("create connector %s: %w", args[0], err)
 		}
-		return newPrinter(c).result(fmt.Sprintf("Created connector %s. `cairn connect status %[1]s` shows its state.", created.Name),
+		return cli.NewPrinter(c).Result(fmt.Sprintf("Created connector %s. `cairn connect status %[1]s` shows its state.", created.Name),
 			map[string]any{"name": created.Name, "type": created.Type, "created": true})
 	}
 	return c
@@ -79,13 +80,13 @@ func connectUpdate() *cobra.Command {
 			return err
 		}
 		if len(set)+len(*unset) == 0 {
-			return usage("specify a change: KEY=VALUE, --from-file or --unset")
+			return cli.Usage("specify a change: KEY=VALUE, --from-file or --unset")
 		}
 		change := api.ConnectorUpdate{Set: set, Unset: *unset}
 		if err := connectorCall(c, http.MethodPatch, path+"/config", change, nil); err != nil {
 			return fmt.Errorf("update connector %s: %w", args[0], err)
 		}
-		return newPrinter(c).result("Updated connector "+args[0]+".", map[string]any{"name": args[0], "updated": true})
+		return cli.NewPrinter(c).Result("Updated connector "+args[0]+".", map[string]any{"name": args[0], "updated": true})
 	}
 	return c
 }
@@ -106,7 +107,7 @@ func connectAction(verb, done, short string) *cobra.Command {
 				if verb == "acknowledge" {
 					text = "The incidents of connector " + name + " are acknowledged."
 				}
-				return newPrinter(c).result(text, map[string]any{"name": name, done: true})
+				return cli.NewPrinter(c).Result(text, map[string]any{"name": name, done: true})
 			})
 		},
 	}
@@ -136,15 +137,15 @@ func connectConfig() *cobra.Command {
 				if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
 					return err
 				}
-				p := newPrinter(c)
-				if p.json {
-					return p.object(config)
+				p := cli.NewPrinter(c)
+				if p.JSON {
+					return p.Object(config)
 				}
 				rows := [][]any{{"connector.class", config.Type}}
 				for _, key := range slices.Sorted(maps.Keys(config.Config)) {
 					rows = append(rows, []any{key, config.Config[key]})
 				}
-				return p.table([]string{"SETTING", "VALUE"}, rows)
+				return p.Table([]string{"SETTING", "VALUE"}, rows)
 			})
 		},
 	}
@@ -169,7 +170,7 @@ func connectTest() *cobra.Command {
 		if err := connectorCall(c, http.MethodPost, path, body, &result); err != nil {
 			return fmt.Errorf("test the connector: %w", err)
 		}
-		return printConnectorTest(newPrinter(c), &result)
+		return printConnectorTest(cli.NewPrinter(c), &result)
 	}
 	return c
 }
@@ -198,7 +199,7 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 	return "/connector-tests", api.ConnectorDraft{Name: config.Name, ConnectorSettings: api.ConnectorSettings{Type: config.Type, Config: config.Config}}, nil
 }
 
-func printConnectorTest(p printer, t *api.ConnectorTest) error {
+func printConnectorTest(p cli.Printer, t *api.ConnectorTest) error {
 	failed := 0
 	for _, check := range t.Checks {
 		line := "ok      " + check.Name
@@ -208,15 +209,15 @@ func printConnectorTest(p printer, t *api.ConnectorTest) error {
 		if check.Note != "" {
 			line += " (" + check.Note + ")"
 		}
-		p.line(oneLine(line))
+		p.Line(cli.OneLine(line))
 	}
-	if p.json {
-		if err := p.object(t); err != nil {
+	if p.JSON {
+		if err := p.Object(t); err != nil {
 			return err
 		}
 	}
 	if !t.OK {
-		return fmt.Errorf("%d of %s failed", failed, count(len(t.Checks), "check"))
+		return fmt.Errorf("%d of %s failed", failed, cli.Count(len(t.Checks), "check"))
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestConnectCommands(t *testing.T) {
@@ -23,21 +25,21 @@ func TestConnectCommands(t *testing.T) {
 	for _, want := range []step{
 		{line: "types", out: []string{"http-sink sink", "mqtt-source source"}},
 		{line: "types http-sink", out: []string{"url (string, required)", "header.NAME (string, secret)"}},
-		{line: "types nothing", code: exitUsage, errs: "unknown connector type"},
-		{line: "create hook topics=events", code: exitUsage, errs: "--type"},
-		{line: "create topics=events --type http-sink", code: exitUsage, errs: "must be the connector's name"},
-		{line: "create hook" + hook + " token s3cret", code: exitUsage, errs: "setting number 3"},
-		{line: "create hook" + hook + " fromat=json", code: exitUsage, errs: "did you mean format?"},
-		{line: "create up --type uplink sasl.jaas.config=s3cret", code: exitUsage, errs: "set sasl.username and sasl.password"},
-		{line: "test" + hook, code: exitFailed, out: []string{"FAILED send a HEAD request", "401"}},
+		{line: "types nothing", code: cli.ExitUsage, errs: "unknown connector type"},
+		{line: "create hook topics=events", code: cli.ExitUsage, errs: "--type"},
+		{line: "create topics=events --type http-sink", code: cli.ExitUsage, errs: "must be the connector's name"},
+		{line: "create hook" + hook + " token s3cret", code: cli.ExitUsage, errs: "setting number 3"},
+		{line: "create hook" + hook + " fromat=json", code: cli.ExitUsage, errs: "did you mean format?"},
+		{line: "create up --type uplink sasl.jaas.config=s3cret", code: cli.ExitUsage, errs: "set sasl.username and sasl.password"},
+		{line: "test" + hook, code: cli.ExitFailed, out: []string{"FAILED send a HEAD request", "401"}},
 		{line: "test" + hook + " --from-file token=-", in: "s3cret\r\n", out: []string{"ok send a HEAD request"}},
 		{line: "create hook" + hook + " --paused --from-file token=-", in: "s3cret\n", out: []string{"Created connector hook."}},
-		{line: "create hook" + hook, code: exitFailed, errs: "already exists"},
+		{line: "create hook" + hook, code: cli.ExitFailed, errs: "already exists"},
 		{line: "test hook --json", out: []string{`"ok":true`}},
-		{line: "test hook token=wrong", code: exitFailed, errs: "1 of 4 checks failed"},
+		{line: "test hook token=wrong", code: cli.ExitFailed, errs: "1 of 4 checks failed"},
 		{line: "list", out: []string{"hook http-sink PAUSED"}},
-		{line: "update hook url=" + remote.URL + "/other", code: exitUsage, errs: "send this secret again"},
-		{line: "update hook --unset fromat", code: exitUsage, errs: "no such setting"},
+		{line: "update hook url=" + remote.URL + "/other", code: cli.ExitUsage, errs: "send this secret again"},
+		{line: "update hook --unset fromat", code: cli.ExitUsage, errs: "no such setting"},
 		{line: "update hook format=json"},
 		{line: "config hook", out: []string{"format json", "token [hidden]"}},
 		{line: "update hook --unset format"},
@@ -47,7 +49,7 @@ func TestConnectCommands(t *testing.T) {
 		{line: "restart hook"},
 		{line: "stop hook"},
 		{line: "status", out: []string{"hook (http-sink): STOPPED"}},
-		{line: "delete other hook", code: exitFailed, errs: "delete connector other: no such connector", out: []string{"Connector hook is deleted."}},
+		{line: "delete other hook", code: cli.ExitFailed, errs: "delete connector other: no such connector", out: []string{"Connector hook is deleted."}},
 		{line: "status", out: []string{"There are no connectors."}},
 	} {
 		r := cairn(want.in, strings.Fields("connect "+want.line+" --http "+s.at["http"].String())...)

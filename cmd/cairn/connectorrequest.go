@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
@@ -22,7 +23,7 @@ import (
 // connectorCallTime exceeds the node's own timeout for a connector's test.
 const connectorCallTime = 2 * time.Minute
 
-var connectorArea = apiArea{feature: "connectors", timeout: connectorCallTime, responseBytesMax: answerBytesMax, explain: connectorError}
+var connectorArea = cli.APIArea{Feature: "connectors", Timeout: connectorCallTime, ResponseBytesMax: cli.AnswerBytesMax, Explain: connectorError}
 
 func addFromFile(c *cobra.Command) *[]string {
 	return c.Flags().StringArray("from-file", nil, "KEY=FILE: read a setting, such as a password or a PEM certificate, from a local file, or from standard input if FILE is -; can be repeated")
@@ -33,9 +34,9 @@ func isAssignment(arg string) bool { return strings.Contains(arg, "=") }
 func connectorPath(name string) (string, error) {
 	switch {
 	case isAssignment(name):
-		return "", usage("the first argument must be the connector's name, and not a setting")
+		return "", cli.Usage("the first argument must be the connector's name, and not a setting")
 	case name == "" || name == "." || name == "..":
-		return "", usage("%q is not the name of a connector", name)
+		return "", cli.Usage("%q is not the name of a connector", name)
 	}
 	return "/connectors/" + url.PathEscape(name), nil
 }
@@ -51,7 +52,7 @@ func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []s
 	}
 	config.Name, config.Type = name, cmp.Or(typeName, config.Config["connector.class"])
 	if config.Type == "" {
-		return config, usage("specify the connector's type with --type; `cairn connect types` lists the types")
+		return config, cli.Usage("specify the connector's type with --type; `cairn connect types` lists the types")
 	}
 	return config, nil
 }
@@ -66,13 +67,13 @@ func connectorSettings(c *cobra.Command, args, files []string) (map[string]strin
 		_, repeated := settings[key]
 		switch fromFile := i >= len(args); {
 		case fromFile && (!ok || key == "" || value == ""):
-			return nil, usage("--from-file needs KEY=FILE, or KEY=- for standard input")
+			return nil, cli.Usage("--from-file needs KEY=FILE, or KEY=- for standard input")
 		case !ok || key == "":
-			return nil, usage("setting number %d is not of the form KEY=VALUE; put no spaces around the =, and quote a value that contains spaces", i+1)
+			return nil, cli.Usage("setting number %d is not of the form KEY=VALUE; put no spaces around the =, and quote a value that contains spaces", i+1)
 		case repeated:
-			return nil, usage("the setting %s is given twice; separate the items of a list with commas", key)
+			return nil, cli.Usage("the setting %s is given twice; separate the items of a list with commas", key)
 		case fromFile && value == "-" && stdinUsed:
-			return nil, usage("only one --from-file can read standard input")
+			return nil, cli.Usage("only one --from-file can read standard input")
 		case fromFile:
 			stdinUsed = stdinUsed || value == "-"
 			var err error
@@ -81,7 +82,7 @@ func connectorSettings(c *cobra.Command, args, files []string) (map[string]strin
 			}
 		}
 		if !utf8.ValidString(key) || !utf8.ValidString(value) {
-			return nil, usage("the value of %s is not UTF-8 text; certificates and keys must be in PEM format", key)
+			return nil, cli.Usage("the value of %s is not UTF-8 text; certificates and keys must be in PEM format", key)
 		}
 		settings[key] = value
 	}
@@ -117,14 +118,14 @@ func readConnectorSetting(c *cobra.Command, key, file string) (string, error) {
 
 // connectorCall sends a request to /api/v1. The body and the result may be nil.
 func connectorCall(c *cobra.Command, method, path string, body, result any) error {
-	at, err := consoleOf(c)
+	at, err := cli.ConsoleOf(c)
 	if err != nil {
 		return err
 	}
-	if host, _, _ := net.SplitHostPort(at.at); body != nil && at.client == web && !isLoopback(host) {
-		return usage("the settings would be sent to %s unencrypted; use --user and --ca, or run the command on the node's machine", at.at)
+	if host, _, _ := net.SplitHostPort(at.At); body != nil && at.Client == cli.Web && !cli.IsLoopback(host) {
+		return cli.Usage("the settings would be sent to %s unencrypted; use --user and --ca, or run the command on the node's machine", at.At)
 	}
-	return connectorArea.call(c.Context(), at, method, path, body, result)
+	return connectorArea.Call(c.Context(), at, method, path, body, result)
 }
 
 func connectorError(code, message string) error {
@@ -133,7 +134,7 @@ func connectorError(code, message string) error {
 		if strings.Contains(message, "\n") {
 			message = "invalid settings:\n  " + strings.ReplaceAll(message, "\n", "\n  ")
 		}
-		return usage("%s", message)
+		return cli.Usage("%s", message)
 	case "connector_not_found":
 		return errors.New("no such connector; `cairn connect list` shows the existing ones")
 	}

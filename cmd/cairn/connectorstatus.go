@@ -12,16 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
 	"cairn/platform/plaintext"
 )
 
-// oneLine keeps a remote system's text from adding lines to the output.
-func oneLine(text string) string { return strings.ReplaceAll(text, "\n", "; ") }
-
 func allConnectors(c *cobra.Command) ([]api.Connector, error) {
-	all, err := fetchAPI(c, connectorArea, (*client.Client).Connectors)
+	all, err := cli.FetchAPI(c, connectorArea, (*client.Client).Connectors)
 	if err != nil {
 		return nil, fmt.Errorf("list connectors: %w", err)
 	}
@@ -39,16 +37,16 @@ func connectList() *cobra.Command {
 			var rows [][]any
 			for i := range all {
 				s := &all[i]
-				rows = append(rows, []any{s.Name, s.Type, s.State, sumOfTasks(s, "records"), sumOfTasks(s, "backlog_records"), oneLine(connectorSummary(s))})
+				rows = append(rows, []any{s.Name, s.Type, s.State, sumOfTasks(s, "records"), sumOfTasks(s, "backlog_records"), cli.OneLine(connectorSummary(s))})
 			}
-			return newPrinter(c).table([]string{"NAME", "TYPE", "STATE", "RECORDS", "BACKLOG", "SUMMARY"}, rows)
+			return cli.NewPrinter(c).Table([]string{"NAME", "TYPE", "STATE", "RECORDS", "BACKLOG", "SUMMARY"}, rows)
 		},
 	}
 }
 
 func sumOfTasks(s *api.Connector, counter string) (total int64) {
 	for _, t := range s.Tasks {
-		total += int64(countersOf(&t.Counters)[counter])
+		total += int64(cli.CountersOf(&t.Counters)[counter])
 	}
 	return total
 }
@@ -73,7 +71,7 @@ func connectStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [NAME…]", Aliases: []string{"describe"}, Short: "Show the tasks, counters and problems of connectors",
 		RunE: func(c *cobra.Command, names []string) error {
-			p := newPrinter(c)
+			p := cli.NewPrinter(c)
 			if len(names) > 0 {
 				return eachConnector(names, "describe", func(_, path string) error {
 					var s api.Connector
@@ -85,7 +83,7 @@ func connectStatus() *cobra.Command {
 			}
 			all, err := allConnectors(c)
 			if err == nil && len(all) == 0 {
-				p.line("There are no connectors.")
+				p.Line("There are no connectors.")
 			}
 			for i := 0; err == nil && i < len(all); i++ {
 				err = printConnector(p, &all[i])
@@ -95,15 +93,15 @@ func connectStatus() *cobra.Command {
 	}
 }
 
-func printConnector(p printer, s *api.Connector) error {
-	if p.json {
-		return p.response(s)
+func printConnector(p cli.Printer, s *api.Connector) error {
+	if p.JSON {
+		return p.Response(s)
 	}
 	head := fmt.Sprintf("%s (%s): %s", s.Name, s.Type, s.State)
 	if len(s.Files) > 0 {
 		head += ", defined in cairn.toml"
 	}
-	p.line(head)
+	p.Line(head)
 	for i := range s.Tasks {
 		printTask(p, &s.Tasks[i])
 	}
@@ -112,12 +110,12 @@ func printConnector(p printer, s *api.Connector) error {
 		if f.Bad {
 			label = "  PROBLEM: "
 		}
-		p.line(label + oneLine(f.Text))
+		p.Line(label + cli.OneLine(f.Text))
 	}
 	return nil
 }
 
-func printTask(p printer, t *api.ConnectorTask) {
+func printTask(p cli.Printer, t *api.ConnectorTask) {
 	head := fmt.Sprintf("  task %d: %s", t.ID, t.State)
 	if t.Node != 0 {
 		head += fmt.Sprintf(" on node %d", t.Node)
@@ -126,16 +124,16 @@ func printTask(p printer, t *api.ConnectorTask) {
 		head += " since " + time.UnixMilli(ms).Format(time.DateTime)
 	}
 	if n := t.Restarts; n > 0 {
-		head += ", after " + count(n, "failure")
+		head += ", after " + cli.Count(n, "failure")
 	}
-	p.line(head)
+	p.Line(head)
 	for _, text := range []string{t.Error, t.Summary} {
 		if text != "" {
-			p.line("    " + oneLine(text))
+			p.Line("    " + cli.OneLine(text))
 		}
 	}
 	fields := map[string]any{}
-	for name, n := range countersOf(&t.Counters) {
+	for name, n := range cli.CountersOf(&t.Counters) {
 		if n != 0 || name == "records" {
 			fields[name] = int64(n)
 		}
@@ -152,7 +150,7 @@ func printTask(p printer, t *api.ConnectorTask) {
 			encoded, _ := json.Marshal(fields[name]) // it was decoded from JSON
 			text = string(encoded)
 		}
-		p.line(fmt.Sprintf("    %-24s %s", strings.ReplaceAll(name, "_", " ")+":", plaintext.EscapeName(text)))
+		p.Line(fmt.Sprintf("    %-24s %s", strings.ReplaceAll(name, "_", " ")+":", plaintext.EscapeName(text)))
 	}
 }
 
@@ -167,23 +165,23 @@ func connectTypes() *cobra.Command {
 			var rows [][]any
 			for _, t := range types.Items {
 				if len(args) == 1 && t.Name == args[0] {
-					return printConnectorType(newPrinter(c), &t)
+					return printConnectorType(cli.NewPrinter(c), &t)
 				}
 				rows = append(rows, []any{t.Name, t.Direction, t.Doc})
 			}
 			if len(args) == 1 {
-				return usage("unknown connector type %q; `cairn connect types` lists the types", args[0])
+				return cli.Usage("unknown connector type %q; `cairn connect types` lists the types", args[0])
 			}
-			return newPrinter(c).table([]string{"TYPE", "DIRECTION", "DESCRIPTION"}, rows)
+			return cli.NewPrinter(c).Table([]string{"TYPE", "DIRECTION", "DESCRIPTION"}, rows)
 		},
 	}
 }
 
-func printConnectorType(p printer, t *api.ConnectorType) error {
-	if p.json {
-		return p.object(t)
+func printConnectorType(p cli.Printer, t *api.ConnectorType) error {
+	if p.JSON {
+		return p.Object(t)
 	}
-	p.line(t.Name + ": " + t.Doc + "\n")
+	p.Line(t.Name + ": " + t.Doc + "\n")
 	for _, s := range t.Settings {
 		traits := []string{cmp.Or(strings.Join(s.Choices, " | "), s.Kind)}
 		add := func(applies bool, trait string) {
@@ -198,7 +196,7 @@ func printConnectorType(p printer, t *api.ConnectorType) error {
 		if strings.HasSuffix(s.Name, ".") {
 			s.Name += "NAME"
 		}
-		p.line(fmt.Sprintf("%s (%s)\n    %s", s.Name, strings.Join(traits, ", "), s.Doc))
+		p.Line(fmt.Sprintf("%s (%s)\n    %s", s.Name, strings.Join(traits, ", "), s.Doc))
 	}
 	return nil
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func consumeCommand() *cobra.Command {
@@ -28,7 +30,7 @@ func consumeCommand() *cobra.Command {
 			"  cairn consume sensors --to-end --committed --json > sensors.jsonl\n" +
 			"  cairn consume logs --group shipper",
 	}
-	addBootstrap(c)
+	cli.AddBootstrap(c)
 	r, f := &consumer{}, c.Flags()
 	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+positionForms+"; with --to-end, the default is start")
 	beginning := f.Bool("from-beginning", false, "the same as --from start")
@@ -43,13 +45,13 @@ func consumeCommand() *cobra.Command {
 	format := f.StringP("format", "f", "", `layout of each record, as in rpk: %v value, %k key, %t topic, %p partition, %o offset, %d timestamp, %h{%k=%v } headers, \n newline`)
 	f.BoolVar(&r.committed, "committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
 	c.RunE = func(c *cobra.Command, topics []string) (err error) {
-		err = exclusive(c, []string{"from", "from-beginning", "last"}, []string{"group", "last"}, []string{"group", "partition"},
+		err = cli.Exclusive(c, []string{"from", "from-beginning", "last"}, []string{"group", "last"}, []string{"group", "partition"},
 			[]string{"to-end", "follow"}, []string{"format", "keys"}, []string{"format", "json"})
 		if err != nil {
 			return err
 		}
 		if f.Changed("last") && r.last < 1 {
-			return usage("--last %d, want 1 or more", r.last)
+			return cli.Usage("--last %d, want 1 or more", r.last)
 		}
 		if r.toEnd = r.toEnd || r.last > 0 && !*follow; *beginning || r.last > 0 || r.toEnd && !f.Changed("from") {
 			*from = "start"
@@ -57,7 +59,7 @@ func consumeCommand() *cobra.Command {
 		if r.from, err = parsePosition("from", *from); err != nil {
 			return err
 		}
-		if r.printer, err = newRecordPrinter(newPrinter(c), *format, *keys); err != nil {
+		if r.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, *keys); err != nil {
 			return err
 		}
 		r.errs, r.topics = c.ErrOrStderr(), slices.Compact(slices.Sorted(slices.Values(topics)))
@@ -130,7 +132,7 @@ func (r *consumer) clientOptions() []kgo.Opt {
 }
 
 func (r *consumer) run(c *cobra.Command) (err error) {
-	if r.client, err = kafka(c, r.clientOptions()...); err != nil {
+	if r.client, err = cli.Kafka(c, r.clientOptions()...); err != nil {
 		return err
 	}
 	defer r.client.Close()
@@ -170,7 +172,7 @@ func (r *consumer) read(ctx context.Context) error {
 // begin warns about topics that do not exist. For a consumer without a group, it also marks all
 // partitions of the existing topics as assigned.
 func (r *consumer) begin(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, cli.DialTime)
 	defer cancel()
 	meta, err := kadm.NewClient(r.client).Metadata(ctx, r.topics...)
 	if err != nil {
@@ -286,7 +288,7 @@ func (r *consumer) reportStall(ctx context.Context, waits *stall, now time.Durat
 // commitPrinted commits the offsets of the printed records. It does so even after an interrupt, so
 // that the group does not read them twice.
 func (r *consumer) commitPrinted(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*dialTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*cli.DialTime)
 	defer cancel()
 	return r.client.CommitUncommittedOffsets(ctx)
 }

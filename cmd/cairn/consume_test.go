@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestConsumeCommitted(t *testing.T) {
 	t.Parallel()
 	s := serveBox(t)
-	if r := s.do("", "topic create t"); r.code != exitOK {
+	if r := s.do("", "topic create t"); r.code != cli.ExitOK {
 		t.Fatalf("%+v", r)
 	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(s.at["kafka"].String()), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
@@ -29,10 +31,10 @@ func TestConsumeCommitted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if r := s.do("", "consume t --from start --committed --max 1"); r.code != exitOK || r.out != "kept\n" {
+	if r := s.do("", "consume t --from start --committed --max 1"); r.code != cli.ExitOK || r.out != "kept\n" {
 		t.Errorf("%+v", r)
 	}
-	if r := s.do("", "consume t --from start --max 2"); r.code != exitOK || !strings.Contains(r.out, "aborted\n") {
+	if r := s.do("", "consume t --from start --max 2"); r.code != cli.ExitOK || !strings.Contains(r.out, "aborted\n") {
 		t.Errorf("%+v", r)
 	}
 }

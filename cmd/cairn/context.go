@@ -13,14 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/configs"
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
 )
-
-// defaultPorts are the default ports of the address flags.
-var defaultPorts = map[string]string{"bootstrap": "9092", "http": "9600", "servers": "2181"}
 
 func contextCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -29,7 +27,7 @@ func contextCommand() *cobra.Command {
 			"--context, or else in CAIRN_CONTEXT, or else the current context. Unless --context is given, a\n" +
 			"command that has an address in a flag or an environment variable uses no context.",
 	}
-	group(c)
+	cli.Group(c)
 	c.AddCommand(contextSet(), contextUse(), contextList(), contextShow(), contextDelete())
 	return c
 }
@@ -58,9 +56,9 @@ func contextSet() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name := args[0]
 		if err := contexts.CheckName(name); err != nil {
-			return usage("%w", err)
+			return cli.Usage("%w", err)
 		}
-		if err := exclusive(c, []string{"save-password", "password-file"}); err != nil {
+		if err := cli.Exclusive(c, []string{"save-password", "password-file"}); err != nil {
 			return err
 		}
 		changes, err := contextChanges(c)
@@ -81,7 +79,7 @@ func contextSet() *cobra.Command {
 		if current {
 			text = fmt.Sprintf("Saved context %s, which is the current context.", name)
 		}
-		return newPrinter(c).result(text, map[string]any{"context": name, "current": current})
+		return cli.NewPrinter(c).Result(text, map[string]any{"context": name, "current": current})
 	}
 	return c
 }
@@ -96,9 +94,9 @@ func contextChanges(c *cobra.Command) (contexts.Context, error) {
 			host, port, err := net.SplitHostPort(a)
 			return err != nil || host == "" || port != noPort // an empty host would mean this machine
 		}) {
-			return nil, usage("--host %q, want hosts without ports; give ports with --bootstrap, --http and --servers", hosts)
+			return nil, cli.Usage("--host %q, want hosts without ports; give ports with --bootstrap, --http and --servers", hosts)
 		}
-		for flag, port := range defaultPorts {
+		for flag, port := range cli.DefaultPorts {
 			var addresses []string
 			for _, address := range list {
 				host, _, _ := net.SplitHostPort(address) // checked above
@@ -115,22 +113,22 @@ func contextChanges(c *cobra.Command) (contexts.Context, error) {
 		value, _ := c.Flags().GetString(flag)
 		var err error
 		if changes[flag], err = contextValue(flag, value); err != nil {
-			return nil, usage("--%s: %w", flag, err)
+			return nil, cli.Usage("--%s: %w", flag, err)
 		}
 	}
 	return changes, nil
 }
 
 func contextValue(flag, value string) (string, error) {
-	switch port, isAddress := defaultPorts[flag]; {
+	switch port, isAddress := cli.DefaultPorts[flag]; {
 	case value == "" || flag == "user":
 		return value, nil
 	case flag == "http" && strings.Contains(value, ","):
 		return "", fmt.Errorf("%q, want one address", value)
 	case isAddress:
-		s := &servers{port: port, chroot: flag == "servers"}
+		s := &cli.Servers{Port: port, Chroot: flag == "servers"}
 		err := s.Set(value)
-		return s.text, err
+		return s.Text, err
 	}
 	if info, err := os.Stat(value); err != nil {
 		return "", err
@@ -154,17 +152,17 @@ func askPasswordToSave(c *cobra.Command) (string, error) {
 			return "", fmt.Errorf("read the password: %w", err)
 		}
 		text, _ = plaintext.Decode(text)
-		password = firstLine(text)
+		password = cli.FirstLine(text)
 	}
 	if password == "" {
-		return "", usage("--save-password: the password is empty")
+		return "", cli.Usage("--save-password: the password is empty")
 	}
 	return password, nil
 }
 
 // saveContext merges changes into a context, and reports whether that context is the current one.
 func saveContext(name string, changes contexts.Context, password string, use bool) (current bool, _ error) {
-	store, err := contextStore()
+	store, err := cli.ContextStore()
 	if err != nil {
 		return false, err
 	}
@@ -178,11 +176,11 @@ func saveContext(name string, changes contexts.Context, password string, use boo
 		maps.DeleteFunc(settings, func(_, value string) bool { return value == "" })
 		switch {
 		case settings["bootstrap"]+settings["http"]+settings["servers"] == "":
-			return usage("a context needs an address: use --host, --bootstrap, --http or --servers")
+			return cli.Usage("a context needs an address: use --host, --bootstrap, --http or --servers")
 		case settings["user"] == "" && password+settings["password-file"] != "":
-			return usage("a password requires --user")
+			return cli.Usage("a password requires --user")
 		case settings["cert"] != "" && settings["ca"] == "":
-			return usage("--cert requires TLS: also use --ca with the cluster's CA certificate")
+			return cli.Usage("--cert requires TLS: also use --ca with the cluster's CA certificate")
 		case password != "":
 			settings["password-file"], err = store.SavePassword(name, password)
 		}
@@ -206,7 +204,7 @@ func contextUse() *cobra.Command {
 			}
 			err := updateContexts(func(f *contexts.File) error {
 				if _, ok := f.Contexts[name]; !ok && args[0] != contexts.None {
-					return unknownContext(name)
+					return cli.UnknownContext(name)
 				}
 				f.Current = name
 				return nil
@@ -215,20 +213,20 @@ func contextUse() *cobra.Command {
 				return err
 			}
 			noteOverride(c)
-			return newPrinter(c).result(text, map[string]any{"context": args[0], "current": true})
+			return cli.NewPrinter(c).Result(text, map[string]any{"context": args[0], "current": true})
 		},
 	}
 }
 
 // noteOverride tells the user if an environment variable takes precedence over the current context.
 func noteOverride(c *cobra.Command) {
-	if variable := firstVariable(slices.Concat([]string{"context", "data"}, contexts.AddressFlags)...); variable != "" {
-		note(c, "%s is set, so commands do not use the current context", variable)
+	if variable := cli.FirstVariable(slices.Concat([]string{"context", "data"}, contexts.AddressFlags)...); variable != "" {
+		cli.Note(c, "%s is set, so commands do not use the current context", variable)
 	}
 }
 
 func updateContexts(change func(*contexts.File) error) error {
-	store, err := contextStore()
+	store, err := cli.ContextStore()
 	if err != nil {
 		return err
 	}
@@ -236,7 +234,7 @@ func updateContexts(change func(*contexts.File) error) error {
 }
 
 func readContexts() (contexts.File, error) {
-	store, err := contextStore()
+	store, err := cli.ContextStore()
 	if err != nil {
 		return contexts.File{}, err
 	}
@@ -259,7 +257,7 @@ func contextList() *cobra.Command {
 			if f.Current != "" {
 				noteOverride(c)
 			}
-			return newPrinter(c).table([]string{"CONTEXT", "CURRENT", "ADDRESS", "USER", "TLS"}, rows)
+			return cli.NewPrinter(c).Table([]string{"CONTEXT", "CURRENT", "ADDRESS", "USER", "TLS"}, rows)
 		},
 	}
 }
@@ -272,13 +270,13 @@ func contextShow() *cobra.Command {
 			var name string
 			if len(args) == 1 {
 				name = args[0]
-			} else if name, err = implicitContext(c); err != nil {
+			} else if name, err = cli.ImplicitContext(c); err != nil {
 				return err
 			} else if name == "" {
 				noteOverride(c)
-				return newPrinter(c).result("No context is in use.", map[string]any{"context": contexts.None})
+				return cli.NewPrinter(c).Result("No context is in use.", map[string]any{"context": contexts.None})
 			}
-			_, settings, err := loadContext(name)
+			_, settings, err := cli.LoadContext(name)
 			if err != nil {
 				return err
 			}
@@ -288,10 +286,10 @@ func contextShow() *cobra.Command {
 					fields[strings.ReplaceAll(flag, "-", "_")], rows = value, append(rows, []any{flag, value})
 				}
 			}
-			if out := newPrinter(c); out.json {
-				return out.object(fields)
+			if out := cli.NewPrinter(c); out.JSON {
+				return out.Object(fields)
 			}
-			return newPrinter(c).table([]string{"SETTING", "VALUE"}, rows)
+			return cli.NewPrinter(c).Table([]string{"SETTING", "VALUE"}, rows)
 		},
 	}
 }
@@ -303,7 +301,7 @@ func contextDelete() *cobra.Command {
 			name, text := args[0], "Deleted context "+args[0]+"."
 			err := updateContexts(func(f *contexts.File) error {
 				if _, ok := f.Contexts[name]; !ok {
-					return unknownContext(name)
+					return cli.UnknownContext(name)
 				}
 				if delete(f.Contexts, name); f.Current == name {
 					f.Current, text = "", text+" Commands now connect to the node on this machine."
@@ -313,7 +311,7 @@ func contextDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return newPrinter(c).result(text, map[string]any{"context": name, "deleted": true})
+			return cli.NewPrinter(c).Result(text, map[string]any{"context": name, "deleted": true})
 		},
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/platform/loopback"
 )
@@ -25,7 +26,7 @@ func withoutContexts(t *testing.T) string {
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	for _, name := range append([]string{"context", "data"}, contexts.Flags...) {
-		t.Setenv(variableOf(name), "")
+		t.Setenv(cli.VariableOf(name), "")
 	}
 	return filepath.Join(dir, "cairn")
 }
@@ -46,7 +47,7 @@ func connectionOf(line string) string {
 	c, _, _ := root.Find(args)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		for _, name := range contexts.Flags {
-			if f := connectionFlag(c, name); f != nil && f.Value.String() != "" {
+			if f := cli.ConnectionFlag(c, name); f != nil && f.Value.String() != "" {
 				values = append(values, filepath.Base(f.Value.String()))
 			}
 		}
@@ -63,8 +64,8 @@ func connectionOf(line string) string {
 func TestContextPrecedence(t *testing.T) {
 	withoutContexts(t)
 	ca := writeFile(t, t.TempDir(), "ca.pem", "")
-	expect(t, "secret\n", "context set plant --host a.invalid,b.invalid --user anna --save-password --use --ca "+ca, exitOK, "current")
-	expect(t, "", "context create cloud -b c.invalid", exitOK, "cairn context use cloud")
+	expect(t, "secret\n", "context set plant --host a.invalid,b.invalid --user anna --save-password --use --ca "+ca, cli.ExitOK, "current")
+	expect(t, "", "context create cloud -b c.invalid", cli.ExitOK, "cairn context use cloud")
 	const plant = "a.invalid:9092,b.invalid:9092"
 	for _, c := range []struct{ env, line, want string }{
 		{"", "topic list", plant + " anna plant ca.pem"},
@@ -102,13 +103,13 @@ func TestContextPrecedence(t *testing.T) {
 func TestContextsKeepSecrets(t *testing.T) {
 	dir := withoutContexts(t)
 	file, password := filepath.Join(dir, "contexts.json"), filepath.Join(dir, "passwords", "plant")
-	expect(t, "", "context set ../x --host a.invalid", exitUsage, "invalid context name")
-	expect(t, "", "context set x --host a.invalid:9092", exitUsage, "without ports")
-	expect(t, "", "context set x --host a[1].invalid", exitUsage, "want hosts")
-	expect(t, "", "context set x --host :1", exitUsage, "want hosts")
-	expect(t, "", "context set x --user anna", exitUsage, "needs an address")
-	expect(t, "correct horse\n", "context set plant --host a.invalid --user anna --save-password --use", exitOK, "")
-	shown := expect(t, "", "context show --json", exitOK, `"user":"anna"`).out + expect(t, "", "context ls", exitOK, "plant").out
+	expect(t, "", "context set ../x --host a.invalid", cli.ExitUsage, "invalid context name")
+	expect(t, "", "context set x --host a.invalid:9092", cli.ExitUsage, "without ports")
+	expect(t, "", "context set x --host a[1].invalid", cli.ExitUsage, "want hosts")
+	expect(t, "", "context set x --host :1", cli.ExitUsage, "want hosts")
+	expect(t, "", "context set x --user anna", cli.ExitUsage, "needs an address")
+	expect(t, "correct horse\n", "context set plant --host a.invalid --user anna --save-password --use", cli.ExitOK, "")
+	shown := expect(t, "", "context show --json", cli.ExitOK, `"user":"anna"`).out + expect(t, "", "context ls", cli.ExitOK, "plant").out
 	if strings.Contains(shown+read(t, file), "horse") {
 		t.Error("the password is visible")
 	}
@@ -124,14 +125,14 @@ func TestContextsKeepSecrets(t *testing.T) {
 		}
 		os.Chmod(path, 0o600)
 	}
-	expect(t, "", "context set plant --user bert", exitOK, "")
+	expect(t, "", "context set plant --user bert", cli.ExitOK, "")
 	if _, err := os.Stat(password); err == nil {
 		t.Error("the previous user's password remains")
 	}
-	expect(t, "", "context rm plant", exitOK, "node on this machine")
-	expect(t, "", "context use plant", exitUsage, "does not exist")
+	expect(t, "", "context rm plant", cli.ExitOK, "node on this machine")
+	expect(t, "", "context use plant", cli.ExitUsage, "does not exist")
 	writeFile(t, dir, "contexts.json", "\ufeff{\n\"current\": 'x'}")
-	expect(t, "", "context list", exitFailed, "contexts.json: line 2")
+	expect(t, "", "context list", cli.ExitFailed, "contexts.json: line 2")
 }
 
 func TestContextLogsInAndManagesTokens(t *testing.T) {
@@ -147,14 +148,14 @@ func TestContextLogsInAndManagesTokens(t *testing.T) {
 	m.start(t)
 	m.until(t, "doctor", "this node is serving clients")
 	t.Setenv("CAIRN_DATA", m.data)
-	expect(t, "correct horse\n", "user create anna --context none", exitOK, "")
-	expect(t, "correct horse\n", "context set test --user anna --save-password -b "+login, exitOK, "")
-	token := expect(t, "", "token create --max-life 2d --renewer bert --json", exitOK, `"owner":"anna"`).rows(t)[0]
+	expect(t, "correct horse\n", "user create anna --context none", cli.ExitOK, "")
+	expect(t, "correct horse\n", "context set test --user anna --save-password -b "+login, cli.ExitOK, "")
+	token := expect(t, "", "token create --max-life 2d --renewer bert --json", cli.ExitOK, `"owner":"anna"`).rows(t)[0]
 	id := token["token"].(string)
-	if listed := expect(t, "", "token list", exitOK, id); strings.Contains(listed.out, token["hmac"].(string)) {
+	if listed := expect(t, "", "token list", cli.ExitOK, id); strings.Contains(listed.out, token["hmac"].(string)) {
 		t.Error("the list shows the secret")
 	}
-	expect(t, "", "token renew --for 1h -- "+id, exitOK, "expires at")
-	expect(t, "", "token revoke -- "+id, exitOK, "Revoked")
-	expect(t, "", "token revoke -- "+id, exitFailed, "does not exist")
+	expect(t, "", "token renew --for 1h -- "+id, cli.ExitOK, "expires at")
+	expect(t, "", "token revoke -- "+id, cli.ExitOK, "Revoked")
+	expect(t, "", "token revoke -- "+id, cli.ExitFailed, "does not exist")
 }

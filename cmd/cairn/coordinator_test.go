@@ -1,12 +1,16 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
+)
 
 // The first command about a group or a transaction makes the cluster create the coordinators' topic.
 func TestTheFirstCommandWaitsForACoordinator(t *testing.T) {
 	t.Parallel()
 	serveBox(t).tell([]step{
-		{line: "group delete g", code: exitFailed, errs: "GROUP_ID_NOT_FOUND"},
-		{line: "transaction describe x", code: exitFailed, errs: "does not exist"},
+		{line: "group delete g", code: cli.ExitFailed, errs: "GROUP_ID_NOT_FOUND"},
+		{line: "transaction describe x", code: cli.ExitFailed, errs: "does not exist"},
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/datadir"
 	"cairn/platform/host"
 	"cairn/platform/relocate"
@@ -23,7 +24,7 @@ const startTimeout = 60 * time.Second
 
 func dataCommand() *cobra.Command {
 	c := &cobra.Command{Use: "data", Short: "Move or import the data of the installed service, or replay a commit journal"}
-	group(c)
+	cli.Group(c)
 	c.AddCommand(dataMove(), dataTake(), dataReplay())
 	return c
 }
@@ -67,14 +68,14 @@ func dataTake() *cobra.Command {
 type installation struct {
 	service.Unit
 	uid, gid int
-	out      printer
+	out      cli.Printer
 }
 
 func installed(c *cobra.Command) (*installation, error) {
 	if os.Geteuid() != 0 {
-		return nil, usage("this command requires root: run sudo %s", c.CommandPath())
+		return nil, cli.Usage("this command requires root: run sudo %s", c.CommandPath())
 	}
-	s := &installation{Unit: service.Cairn(), out: newPrinter(c)}
+	s := &installation{Unit: service.Cairn(), out: cli.NewPrinter(c)}
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
@@ -95,12 +96,12 @@ func (s *installation) move(dir string) error {
 	case err != nil:
 		return err
 	case relocate.Inside(to, from), relocate.Inside(from, to):
-		return usage("the data is already in %s", from)
+		return cli.Usage("the data is already in %s", from)
 	}
 	if err := relocate.Fits(from, to); err != nil {
 		return err
 	}
-	s.out.line(fmt.Sprintf("Stopping cairn to copy its data from %s to %s.", from, to))
+	s.out.Line(fmt.Sprintf("Stopping cairn to copy its data from %s to %s.", from, to))
 	if err := s.Stop(); err != nil {
 		return err
 	}
@@ -120,12 +121,12 @@ func (s *installation) move(dir string) error {
 		if err := relocate.Empty(from); err != nil {
 			return fmt.Errorf("cairn is running with its data in %s, but the old data could not be removed: %w", to, err)
 		}
-		s.out.line(fmt.Sprintf("cairn is running with its data in %s.", to))
+		s.out.Line(fmt.Sprintf("cairn is running with its data in %s.", to))
 	} else {
-		s.out.line(fmt.Sprintf("cairn is starting with its data in %s but is not ready yet: see systemctl status cairn. Once it is ready, delete the contents of %s.", to, from))
+		s.out.Line(fmt.Sprintf("cairn is starting with its data in %s but is not ready yet: see systemctl status cairn. Once it is ready, delete the contents of %s.", to, from))
 	}
 	if p := host.This.Place(to); !relocate.MountedAtStart(p.MountPoint) {
-		s.out.line(fmt.Sprintf("%s is not in /etc/fstab. Add it, or cairn will wait for this mount after a reboot.", p.MountPoint))
+		s.out.Line(fmt.Sprintf("%s is not in /etc/fstab. Add it, or cairn will wait for this mount after a reboot.", p.MountPoint))
 	}
 	return nil
 }
@@ -140,9 +141,9 @@ func (s *installation) take(dir string) error {
 	case err != nil:
 		return err
 	case id.Number == 0:
-		return usage("%s is not a node's data directory: it has no %s", from, datadir.File)
+		return cli.Usage("%s is not a node's data directory: it has no %s", from, datadir.File)
 	case relocate.Inside(to, from), relocate.Inside(from, to):
-		return usage("the service's data is already in %s", to)
+		return cli.Usage("the service's data is already in %s", to)
 	}
 	lock, err := vfs.OS().Lock(filepath.Join(from, "lock"))
 	if err != nil {
@@ -173,8 +174,8 @@ func (s *installation) take(dir string) error {
 		return fmt.Errorf("the data was imported, but %s could not be renamed; do not start a node with it again: %w", from, err)
 	}
 	if !serves {
-		s.out.line("cairn is starting but is not ready yet: see systemctl status cairn.")
+		s.out.Line("cairn is starting but is not ready yet: see systemctl status cairn.")
 	}
-	s.out.line(fmt.Sprintf("The data was imported. After you have checked it, remove %s and %s.", taken, aside))
+	s.out.Line(fmt.Sprintf("The data was imported. After you have checked it, remove %s and %s.", taken, aside))
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/broker/seglog"
@@ -38,9 +39,9 @@ func dataReplay() *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		data, dirs, err := logDirsOf(c)
 		if err != nil {
-			return &exitError{exitUsage, err}
+			return &cli.ExitError{Code: cli.ExitUsage, Err: err}
 		}
-		return replayJournals(newPrinter(c), c.ErrOrStderr(), data, dirs)
+		return replayJournals(cli.NewPrinter(c), c.ErrOrStderr(), data, dirs)
 	}
 	return c
 }
@@ -73,7 +74,7 @@ func logDirsOf(c *cobra.Command) (data string, dirs []string, err error) {
 }
 
 // replayJournals replays the live journals. An error in one log directory does not stop the others.
-func replayJournals(out printer, warnings io.Writer, data string, dirs []string) error {
+func replayJournals(out cli.Printer, warnings io.Writer, data string, dirs []string) error {
 	// The package scripts take "is not a node's data directory" to mean that no journal can exist.
 	switch _, err := os.Stat(filepath.Join(data, datadir.File)); {
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
@@ -116,9 +117,9 @@ func absenceWarning(data, dir string) string {
 	return "found no log directory at " + dir + ". If its disk is not mounted, mount the disk and run this command again."
 }
 
-func replayJournal(out printer, dir string) error {
+func replayJournal(out cli.Printer, dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		return out.result(dir+" does not exist: nothing to replay", map[string]any{"directory": dir, "replayed": false})
+		return out.Result(dir+" does not exist: nothing to replay", map[string]any{"directory": dir, "replayed": false})
 	}
 	cfg, _ := stoppedNode(dir)
 	replayed := false
@@ -133,7 +134,7 @@ func replayJournal(out printer, dir string) error {
 	if replayed {
 		text = dir + ": replayed the commit journal"
 	}
-	return out.result(text, map[string]any{"directory": dir, "replayed": replayed})
+	return out.Result(text, map[string]any{"directory": dir, "replayed": replayed})
 }
 
 // journalWarning returns a warning if a partition's file may lack records that are in the commit

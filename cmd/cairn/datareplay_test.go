@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/seglog"
 	"cairn/platform/vfs"
 )
@@ -23,7 +24,7 @@ func copyOfLiveJournal(t *testing.T, s *server) string {
 	}
 	for deadline := time.Now().Add(time.Minute); ; {
 		r := s.do(lines.String(), "produce readings --key-separator :")
-		if r.code != exitOK || time.Now().After(deadline) {
+		if r.code != cli.ExitOK || time.Now().After(deadline) {
 			t.Fatalf("the journal does not start: %+v", r)
 		}
 		if live, _ := seglog.JournalLive(vfs.OS(), topics); live {
@@ -56,13 +57,13 @@ func TestDataReplay(t *testing.T) {
 		code      int
 		out, errs string
 	}{
-		{"data replay --data " + s.data, exitFailed, "", "a node is running"},
-		{"data replay --data " + logs, exitFailed, "", "is not a node's data directory"},
-		{dump, exitOK, "crc_ok:true", "cairn data replay"},
-		{"data replay --config " + config, exitOK, "absent does not exist: nothing to replay\n" + logs + ": replayed the commit journal\n", "absent. If its disk is not mounted"},
-		{"data replay --data " + data, exitOK, "nothing to replay", "If the node sets log.dirs"},
-		{"data replay --json --config " + config, exitOK, `"directory":"` + logs + `","replayed":false`, "absent. If its disk is not mounted"},
-		{dump, exitOK, "crc_ok:true", ""},
+		{"data replay --data " + s.data, cli.ExitFailed, "", "a node is running"},
+		{"data replay --data " + logs, cli.ExitFailed, "", "is not a node's data directory"},
+		{dump, cli.ExitOK, "crc_ok:true", "cairn data replay"},
+		{"data replay --config " + config, cli.ExitOK, "absent does not exist: nothing to replay\n" + logs + ": replayed the commit journal\n", "absent. If its disk is not mounted"},
+		{"data replay --data " + data, cli.ExitOK, "nothing to replay", "If the node sets log.dirs"},
+		{"data replay --json --config " + config, cli.ExitOK, `"directory":"` + logs + `","replayed":false`, "absent. If its disk is not mounted"},
+		{dump, cli.ExitOK, "crc_ok:true", ""},
 	} {
 		r := cairn("", strings.Fields(step.line)...)
 		if r.code != step.code || !strings.Contains(r.out, step.out) || !strings.Contains(r.errs, step.errs) || step.errs == "" && r.errs != "" {
@@ -93,7 +94,7 @@ func TestDataReplayDoesNotMistakeAnUnreadableDirectoryForAnEmptyOne(t *testing.T
 	if err := os.Symlink("box.toml", filepath.Join(data, "box.toml")); err != nil {
 		t.Fatal(err)
 	}
-	if r := cairn("", "data", "replay", "--data", data); r.code != exitFailed || !strings.Contains(r.errs, want) {
+	if r := cairn("", "data", "replay", "--data", data); r.code != cli.ExitFailed || !strings.Contains(r.errs, want) {
 		t.Errorf("got %+v, want %q", r, want)
 	}
 	if os.Geteuid() == 0 {
@@ -103,7 +104,7 @@ func TestDataReplayDoesNotMistakeAnUnreadableDirectoryForAnEmptyOne(t *testing.T
 	if err := os.Mkdir(denied, 0o400); err != nil {
 		t.Fatal(err)
 	}
-	if r := cairn("", "data", "replay", "--data", denied); r.code != exitFailed || !strings.Contains(r.errs, "with sudo") {
+	if r := cairn("", "data", "replay", "--data", denied); r.code != cli.ExitFailed || !strings.Contains(r.errs, "with sudo") {
 		t.Errorf("got %+v, want advice to use sudo", r)
 	}
 }

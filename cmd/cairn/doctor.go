@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
 )
@@ -37,12 +35,12 @@ func doctorCommand() *cobra.Command {
 			"  note  a warning or information\n" +
 			"  ok    a check that passed",
 	}
-	addBootstrap(c)
-	addHTTP(c)
+	cli.AddBootstrap(c)
+	cli.AddHTTP(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		var findings []doctor.Finding
-		switch at, err := consoleOf(c); {
-		case errors.Is(err, errOtherCluster): // also if the node is down, which monitoring expects as a finding
+		switch at, err := cli.ConsoleOf(c); {
+		case errors.Is(err, cli.ErrOtherCluster): // also if the node is down, which monitoring expects as a finding
 			findings = []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnknown, Subject: "cluster", Text: err.Error()}}
 		case err != nil:
 			return err
@@ -52,7 +50,7 @@ func doctorCommand() *cobra.Command {
 		if c.Flags().Changed("bootstrap") {
 			findings = append([]doctor.Finding{reachKafka(c)}, findings...)
 		}
-		bad, out := 0, newPrinter(c)
+		bad, out := 0, cli.NewPrinter(c)
 		for _, grade := range []doctor.Grade{doctor.Bad, doctor.Note, doctor.Fine} {
 			for _, f := range findings {
 				if f.Grade != grade {
@@ -61,93 +59,64 @@ func doctorCommand() *cobra.Command {
 				if grade == doctor.Bad {
 					bad++
 				}
-				out.line(fmt.Sprintf("%-5s %s", f.Grade, f.Text))
-				if out.json {
-					if err := out.object(f); err != nil {
+				out.Line(fmt.Sprintf("%-5s %s", f.Grade, f.Text))
+				if out.JSON {
+					if err := out.Object(f); err != nil {
 						return err
 					}
 				}
 			}
 		}
 		if bad > 0 {
-			return fmt.Errorf("%s found", count(bad, "problem"))
+			return fmt.Errorf("%s found", cli.Count(bad, "problem"))
 		}
 		return nil
 	}
 	return c
 }
 
-// answerBytesMax is the maximum size of an HTTP response body that is read into memory.
-const answerBytesMax = 4 << 20
-
 // examine fetches the results of a node's health checks from its /doctor endpoint.
-func examine(ctx context.Context, at *consoleClient) []doctor.Finding {
-	ctx, cancel := context.WithTimeout(ctx, 2*dialTime)
+func examine(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
+	ctx, cancel := context.WithTimeout(ctx, 2*cli.DialTime)
 	defer cancel()
 	var got doctor.Report
-	err := at.get(ctx, "/doctor", &got)
+	err := at.Get(ctx, "/doctor", &got)
 	switch {
-	case errors.Is(err, errUnknownPath):
+	case errors.Is(err, cli.ErrUnknownPath):
 		return examineOlder(ctx, at)
-	case errors.Is(err, errAccessDenied):
-		return []doctor.Finding{{Grade: doctor.Bad, Code: codeAccessDenied, Subject: "address/" + at.at, Text: fmt.Sprintf("%s: %v", at.at, err)}}
+	case errors.Is(err, cli.ErrAccessDenied):
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeAccessDenied, Subject: "address/" + at.At, Text: fmt.Sprintf("%s: %v", at.At, err)}}
 	case err != nil:
-		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.at, Text: fmt.Sprintf(
-			"cannot reach a node at %s: %v; start one with `cairn start`, or set another address with --http", at.at, err)}}
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At, Text: fmt.Sprintf(
+			"cannot reach a node at %s: %v; start one with `cairn start`, or set another address with --http", at.At, err)}}
 	}
 	return got.Findings
 }
 
 // examineOlder diagnoses a node whose version has no /doctor endpoint, as can happen during a
 // rolling upgrade.
-func examineOlder(ctx context.Context, at *consoleClient) []doctor.Finding {
+func examineOlder(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
 	var ready struct {
 		OK    bool   `json:"ok"`
 		Error string `json:"error"`
 	}
-	if err := at.get(ctx, "/readyz", &ready); err != nil {
-		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.at,
-			Text: fmt.Sprintf("%s is not a cairn node: %v", at.at, err)}}
+	if err := at.Get(ctx, "/readyz", &ready); err != nil {
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At,
+			Text: fmt.Sprintf("%s is not a cairn node: %v", at.At, err)}}
 	}
 	var c ensemble.Cluster
 	if !ready.OK {
 		c.Trouble = ready.Error
-	} else if err := at.get(ctx, "/cluster", &c); err != nil {
+	} else if err := at.Get(ctx, "/cluster", &c); err != nil {
 		c = ensemble.Cluster{Leader: 1} // a standalone node of that version has no /cluster
 	}
-	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Code: codeReleaseTooOld, Subject: "address/" + at.at,
-		Text: "the node at " + at.at + " runs an older version of cairn that cannot report more: upgrade it"})
-}
-
-// errUnknownPath means that the server responded with 404.
-var errUnknownPath = errors.New("the server does not support this request")
-
-// errAccessDenied means that the node rejected the caller's login or permissions.
-var errAccessDenied = errors.New("access denied")
-
-// get fetches path and decodes the JSON response, even if the status is 503.
-func (at *consoleClient) get(ctx context.Context, path string, into any) error {
-	resp, err := at.do(ctx, http.MethodGet, path, nil, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }() // read-only
-	if resp.StatusCode == http.StatusNotFound {
-		return errUnknownPath
-	}
-	got, err := io.ReadAll(io.LimitReader(resp.Body, answerBytesMax))
-	if err != nil {
-		return err
-	}
-	if err := authError(resp, got); err != nil {
-		return fmt.Errorf("%w: %w", errAccessDenied, err)
-	}
-	return json.Unmarshal(got, into)
+	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Code: codeReleaseTooOld, Subject: "address/" + at.At,
+		Text: "the node at " + at.At + " runs an older version of cairn that cannot report more: upgrade it"})
 }
 
 // reachKafka checks whether Kafka is reachable from this machine at the --bootstrap address.
 func reachKafka(c *cobra.Command) doctor.Finding {
-	client, err := kafka(c)
+	client, err := cli.Kafka(c)
 	if err != nil {
 		return doctor.Finding{Grade: doctor.Bad, Code: codeKafkaUnreachable, Subject: "cluster", Text: err.Error()}
 	}

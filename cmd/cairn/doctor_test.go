@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // doctor shows what the node says, the worst first, and fails when something is bad. It knows older
@@ -19,12 +21,12 @@ func TestDoctor(t *testing.T) {
 		out   string
 	}{
 		"worst first": {map[string]string{"/doctor": `{"findings":[{"grade":"ok","text":"a"},{"grade":"note","text":"b"},{"grade":"bad","text":"c"}]}`},
-			exitFailed, "bad   c\nnote  b\nok    a\n"},
-		"well":             {map[string]string{"/doctor": `{"findings":[{"grade":"ok","text":"a"}]}`}, exitOK, "ok    a\n"},
-		"older":            {map[string]string{"/readyz": `{"ok":true}`, "/cluster": cluster}, exitFailed, "bad   node 3 at n3:9601 is unreachable"},
-		"older, alone":     {map[string]string{"/readyz": `{"ok":true}`, "/cluster": "{}"}, exitOK, "runs an older version of cairn"},
-		"older, not ready": {map[string]string{"/readyz": `{"ok":false,"error":"the node is starting"}`}, exitFailed, "cannot accept writes: the node is starting"},
-		"something else":   {nil, exitFailed, "is not a cairn node"},
+			cli.ExitFailed, "bad   c\nnote  b\nok    a\n"},
+		"well":             {map[string]string{"/doctor": `{"findings":[{"grade":"ok","text":"a"}]}`}, cli.ExitOK, "ok    a\n"},
+		"older":            {map[string]string{"/readyz": `{"ok":true}`, "/cluster": cluster}, cli.ExitFailed, "bad   node 3 at n3:9601 is unreachable"},
+		"older, alone":     {map[string]string{"/readyz": `{"ok":true}`, "/cluster": "{}"}, cli.ExitOK, "runs an older version of cairn"},
+		"older, not ready": {map[string]string{"/readyz": `{"ok":false,"error":"the node is starting"}`}, cli.ExitFailed, "cannot accept writes: the node is starting"},
+		"something else":   {nil, cli.ExitFailed, "is not a cairn node"},
 	} {
 		box := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if text, ok := c.paths[r.URL.Path]; ok {

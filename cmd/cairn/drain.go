@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/unixsocket"
 )
 
@@ -40,10 +41,10 @@ func clusterDrain() *cobra.Command {
 		if !*cancel {
 			return drain(c, at)
 		}
-		if err := at.callWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain/cancel", []byte("{}"), nil); err != nil {
+		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain/cancel", []byte("{}"), nil); err != nil {
 			return err
 		}
-		return newPrinter(c).result("The node is not draining.", map[string]any{"ok": true})
+		return cli.NewPrinter(c).Result("The node is not draining.", map[string]any{"ok": true})
 	}
 	return c
 }
@@ -51,17 +52,17 @@ func clusterDrain() *cobra.Command {
 // drainTarget returns a client for the node to drain. If CAIRN_DATA selects the node, only the socket
 // in that directory is used: the default port and the service's socket may belong to another node,
 // which the drain would remove.
-func drainTarget(c *cobra.Command) (*consoleClient, error) {
-	if data := os.Getenv("CAIRN_DATA"); data != "" && !requiresTCP(c, "http") {
-		n := localSocket(unixsocket.Paths(data)[0])
-		return n.console(), checkTarget(c, "http", n)
+func drainTarget(c *cobra.Command) (*cli.ConsoleClient, error) {
+	if data := os.Getenv("CAIRN_DATA"); data != "" && !cli.RequiresTCP(c, "http") {
+		n := cli.LocalSocket(unixsocket.Paths(data)[0])
+		return n.Console(), cli.CheckTarget(c, "http", n)
 	}
-	return consoleOf(c)
+	return cli.ConsoleOf(c)
 }
 
 // drainUntilRefused is like drain, but retries after temporary failures. Kubernetes stops a pod as soon
 // as its preStop hook exits, and never repeats the hook.
-func drainUntilRefused(c *cobra.Command, at *consoleClient) error {
+func drainUntilRefused(c *cobra.Command, at *cli.ConsoleClient) error {
 	reported := ""
 	for {
 		err := drain(c, at)
@@ -70,7 +71,7 @@ func drainUntilRefused(c *cobra.Command, at *consoleClient) error {
 		}
 		if err.Error() != reported {
 			reported = err.Error()
-			note(c, "retrying the drain request: %s", reported)
+			cli.Note(c, "retrying the drain request: %s", reported)
 		}
 		select {
 		case <-time.After(drainPollInterval):
@@ -82,17 +83,17 @@ func drainUntilRefused(c *cobra.Command, at *consoleClient) error {
 
 // isPermanentDrainError reports whether the same request would fail again.
 func isPermanentDrainError(err error) bool {
-	if response, ok := errors.AsType[*statusError](err); ok {
-		return response.status < http.StatusInternalServerError &&
-			response.status != http.StatusRequestTimeout && response.status != http.StatusTooManyRequests
+	if response, ok := errors.AsType[*cli.StatusError](err); ok {
+		return response.Status < http.StatusInternalServerError &&
+			response.Status != http.StatusRequestTimeout && response.Status != http.StatusTooManyRequests
 	}
-	exit, ok := errors.AsType[*exitError](err)
+	exit, ok := errors.AsType[*cli.ExitError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return untrusted || ok && exit.code == exitUsage
+	return untrusted || ok && exit.Code == cli.ExitUsage
 }
 
 // drain repeats the drain request until the node has left its cluster.
-func drain(c *cobra.Command, at *consoleClient) error {
+func drain(c *cobra.Command, at *cli.ConsoleClient) error {
 	reported := ""
 	for {
 		var status struct {
@@ -100,16 +101,16 @@ func drain(c *cobra.Command, at *consoleClient) error {
 			Left    bool   `json:"left"`
 			Waiting string `json:"waiting"`
 		}
-		if err := at.callWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", []byte("{}"), &status); err != nil {
+		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", []byte("{}"), &status); err != nil {
 			return err
 		}
 		if status.Left {
 			text := fmt.Sprintf("Node %d has left the cluster. Stop it now.", status.Node)
-			return newPrinter(c).result(text, map[string]any{"node": status.Node, "left": true})
+			return cli.NewPrinter(c).Result(text, map[string]any{"node": status.Node, "left": true})
 		}
 		if status.Waiting != reported {
 			reported = status.Waiting
-			note(c, "waiting for %s", reported)
+			cli.Note(c, "waiting for %s", reported)
 		}
 		select {
 		case <-time.After(drainPollInterval):

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
 	"cairn/platform/unixsocket"
 )
@@ -77,7 +78,7 @@ func preStop(t *testing.T) result {
 
 func TestPreStopRetriesUntilTheNodeHasLeft(t *testing.T) {
 	mockDrain(t, drainWaiting, drainResponse{http.StatusServiceUnavailable, "busy"}, drainResponse{}, drainLeft)
-	if got := preStop(t); got.code != exitOK || !strings.Contains(got.out, "Node 4 has left") {
+	if got := preStop(t); got.code != cli.ExitOK || !strings.Contains(got.out, "Node 4 has left") {
 		t.Errorf("exit code %d\n%s%s", got.code, got.out, got.errs)
 	}
 }
@@ -85,7 +86,7 @@ func TestPreStopRetriesUntilTheNodeHasLeft(t *testing.T) {
 func TestPreStopEndsWhenTheNodeRefuses(t *testing.T) {
 	for _, status := range []int{http.StatusConflict, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound} {
 		mockDrain(t, drainResponse{status, `{"error":"the reason"}`}, drainLeft)
-		if got := preStop(t); got.code != exitFailed || !strings.Contains(got.errs, "the reason") {
+		if got := preStop(t); got.code != cli.ExitFailed || !strings.Contains(got.errs, "the reason") {
 			t.Errorf("status %d: exit code %d\n%s%s", status, got.code, got.out, got.errs)
 		}
 	}
@@ -94,7 +95,7 @@ func TestPreStopEndsWhenTheNodeRefuses(t *testing.T) {
 func TestPreStopReportsARepeatedFailureOnce(t *testing.T) {
 	busy := drainResponse{http.StatusTooManyRequests, "busy"}
 	mockDrain(t, busy, busy, drainLeft)
-	if got := preStop(t); got.code != exitOK || strings.Count(got.errs, "busy") != 1 {
+	if got := preStop(t); got.code != cli.ExitOK || strings.Count(got.errs, "busy") != 1 {
 		t.Errorf("exit code %d\n%s%s", got.code, got.out, got.errs)
 	}
 }
@@ -104,11 +105,11 @@ func TestDrainUsesOnlyTheSocketOfTheSelectedNode(t *testing.T) {
 	data := t.TempDir()
 	t.Setenv("CAIRN_DATA", data)
 	at, err := drainTarget(clusterDrain())
-	if want := filepath.Join(data, "cairn.sock"); err != nil || at.at != want {
+	if want := filepath.Join(data, "cairn.sock"); err != nil || at.At != want {
 		t.Fatalf("got %+v and error %v, want the socket %s", at, err, want)
 	}
 	for _, args := range [][]string{{"cluster", "drain"}, {"cluster", "drain", "--cancel"}} {
-		if got := cairn("", args...); got.code != exitUnready || !strings.Contains(got.errs, data) {
+		if got := cairn("", args...); got.code != cli.ExitUnready || !strings.Contains(got.errs, data) {
 			t.Errorf("%v: exit code %d\n%s%s", args, got.code, got.out, got.errs)
 		}
 	}
@@ -116,7 +117,7 @@ func TestDrainUsesOnlyTheSocketOfTheSelectedNode(t *testing.T) {
 
 func TestCommandsUseTheSelectedNodeWhenItIsBusy(t *testing.T) {
 	mockDrain(t)
-	if got, _ := localNode(t.Context()); filepath.Dir(string(got)) != os.Getenv("CAIRN_DATA") {
+	if got, _ := cli.LocalNode(t.Context()); filepath.Dir(string(got)) != os.Getenv("CAIRN_DATA") {
 		t.Errorf("selected the socket %q", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/seglog"
 	"cairn/platform/plaintext"
@@ -31,7 +32,7 @@ func dumpCommand() *cobra.Command {
 				warned[text] = true
 				_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn: warning:", plaintext.EscapeText(text))
 			}
-			if err := dumpFile(newPrinter(c), name); err != nil {
+			if err := dumpFile(cli.NewPrinter(c), name); err != nil {
 				return fmt.Errorf("dump %s: %w", name, err)
 			}
 		}
@@ -40,23 +41,23 @@ func dumpCommand() *cobra.Command {
 	return c
 }
 
-func dumpFile(out printer, name string) error {
+func dumpFile(out cli.Printer, name string) error {
 	base, ok := seglog.BaseOffset(filepath.Base(name))
 	if !ok {
-		return usage("not a segment file: want a name such as 00000000000000000000.log")
+		return cli.Usage("not a segment file: want a name such as 00000000000000000000.log")
 	}
 	file, err := vfs.OS().Open(name, vfs.ReadOnly)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	out.line(name)
+	out.Line(name)
 	show := func(v map[string]any) error {
-		if out.json {
-			return out.object(v)
+		if out.JSON {
+			return out.Object(v)
 		}
 		b, err := json.Marshal(v)
-		out.line("  " + strings.Trim(strings.ReplaceAll(strings.ReplaceAll(string(b), `"`, ""), ",", " "), "{}"))
+		out.Line("  " + strings.Trim(strings.ReplaceAll(strings.ReplaceAll(string(b), `"`, ""), ",", " "), "{}"))
 		return err
 	}
 	switch filepath.Ext(name) {
@@ -82,7 +83,7 @@ func dumpFile(out printer, name string) error {
 			return show(map[string]any{"producer": a.ProducerID, "first": a.FirstOffset, "last": a.LastOffset, "stable": a.LastStableOffset})
 		})
 	}
-	return usage("want a .log, .index, .timeindex or .txnindex file")
+	return cli.Usage("want a .log, .index, .timeindex or .txnindex file")
 }
 
 func batchFields(position int64, h *batch.Header, invalid error) map[string]any {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/ensemble"
 	"cairn/engine/node"
 )
@@ -26,7 +27,7 @@ func clusterEvict() *cobra.Command {
 				return err
 			}
 			if err != nil {
-				return usage("%q is not a node number", args[0])
+				return cli.Usage("%q is not a node number", args[0])
 			}
 			request, err := json.Marshal(map[string]uint64{"server": server})
 			if err != nil {
@@ -36,7 +37,7 @@ func clusterEvict() *cobra.Command {
 			if err := clusterCall(c, http.MethodPost, "/evict", request, &result); err != nil {
 				return err
 			}
-			return printEviction(newPrinter(c), server, result)
+			return printEviction(cli.NewPrinter(c), server, result)
 		}),
 	}
 }
@@ -54,29 +55,29 @@ func nodeIDs(nodes []uint64) string {
 	for i, id := range nodes {
 		ids[i] = strconv.FormatUint(id, 10)
 	}
-	return someNames(ids)
+	return cli.SomeNames(ids)
 }
 
 // printEviction says what an eviction has changed, what the evicted disk still holds, and what to
 // do next. It does not print the new join secret, because the output may end up in a log.
-func printEviction(out printer, server uint64, result node.Eviction) error {
-	out.line(fmt.Sprintf("Removed node %d from the cluster, revoked its key, and replaced the join secret.", server))
-	out.line("Copies of the old join secret, such as secret files and spare disk images, no longer work.")
+func printEviction(out cli.Printer, server uint64, result node.Eviction) error {
+	out.Line(fmt.Sprintf("Removed node %d from the cluster, revoked its key, and replaced the join secret.", server))
+	out.Line("Copies of the old join secret, such as secret files and spare disk images, no longer work.")
 	if len(result.Unstarted) > 0 {
-		out.line("Also revoked the keys of the nodes that had joined but never started, which must join again: " + nodeIDs(result.Unstarted))
+		out.Line("Also revoked the keys of the nodes that had joined but never started, which must join again: " + nodeIDs(result.Unstarted))
 	}
 	holds, steps := afterEviction(result)
-	out.line(fmt.Sprintf("\nThe disk of node %d is not encrypted by cairn, and still holds:", server))
+	out.Line(fmt.Sprintf("\nThe disk of node %d is not encrypted by cairn, and still holds:", server))
 	for _, item := range holds {
-		out.line("  - " + item)
+		out.Line("  - " + item)
 	}
-	out.line("\nNext steps:")
-	out.line("  1. Save the new join secret, and put it in the other nodes' secret files, if any: cairn cluster secret")
-	out.line("If someone else may have the disk:")
+	out.Line("\nNext steps:")
+	out.Line("  1. Save the new join secret, and put it in the other nodes' secret files, if any: cairn cluster secret")
+	out.Line("If someone else may have the disk:")
 	for i, step := range steps {
-		out.line(fmt.Sprintf("  %d. %s", i+2, step))
+		out.Line(fmt.Sprintf("  %d. %s", i+2, step))
 	}
-	return printJSON(out, result)
+	return cli.PrintJSON(out, result)
 }
 
 // afterEviction returns what an evicted disk holds, and the steps that make its secrets useless.
@@ -98,10 +99,10 @@ func afterEviction(result node.Eviction) (holds, steps []string) {
 	case unknown:
 		add("the users' password hashes, from which weak passwords can be guessed", changePasswords)
 	case s.Users > 0:
-		add("the password hashes of "+count(s.Users, "user")+", from which weak passwords can be guessed", changePasswords)
+		add("the password hashes of "+cli.Count(s.Users, "user")+", from which weak passwords can be guessed", changePasswords)
 	}
 	if !unknown && len(s.ZooKeeperUsers) > 0 {
-		add("hashes that are enough to log in to ZooKeeper as: " + someNames(s.ZooKeeperUsers))
+		add("hashes that are enough to log in to ZooKeeper as: " + cli.SomeNames(s.ZooKeeperUsers))
 	}
 	if unknown || s.Tokens > 0 {
 		add("the delegation tokens", "Invalidate the delegation tokens: set a new delegation.token.secret.key on every node, and restart the nodes")

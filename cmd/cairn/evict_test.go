@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
 )
 
@@ -32,7 +33,7 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 		if err := json.Unmarshal([]byte(test.response), &result); err != nil {
 			t.Fatal(err)
 		}
-		if err := printEviction(printer{w: &out}, 3, result); err != nil {
+		if err := printEviction(cli.Printer{W: &out}, 3, result); err != nil {
 			t.Fatal(err)
 		}
 		for _, text := range test.says {
@@ -51,7 +52,7 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 func TestSecretAsJSONListsUnstartedNodes(t *testing.T) {
 	for want, unstarted := range map[bool][]uint64{true: {4, 7}, false: nil} {
 		var out strings.Builder
-		if err := printSecret(printer{w: &out, json: true}, secretResponse{node.Invitation{Secret: "s"}, unstarted}); err != nil {
+		if err := printSecret(cli.Printer{W: &out, JSON: true}, secretResponse{node.Invitation{Secret: "s"}, unstarted}); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Join(strings.Fields(out.String()), ""); strings.Contains(got, `"unstarted":[4,7]`) != want || !strings.Contains(got, `"secret":"s"`) {

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestAFlagSaysWhatItWants(t *testing.T) {
@@ -14,7 +16,7 @@ func TestAFlagSaysWhatItWants(t *testing.T) {
 		"consume t --nonsense":                   "unknown flag: --nonsense",
 	} {
 		var out, errs strings.Builder
-		if code := run(strings.Fields(line), strings.NewReader(""), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), want) {
+		if code := run(strings.Fields(line), strings.NewReader(""), &out, &errs); code != cli.ExitUsage || !strings.Contains(errs.String(), want) {
 			t.Errorf("%s: exit %d, %s", line, code, errs.String())
 		}
 	}

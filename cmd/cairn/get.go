@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api"
 )
@@ -32,7 +33,7 @@ func getCommand() *cobra.Command {
 			"  cairn get accounts alice --at '2026-03-14 08:00'\n" +
 			"  cairn get accounts alice --history --format '%o %h{%k=%v }%v\\n'",
 	}
-	addHTTP(c)
+	cli.AddHTTP(c)
 	f := c.Flags()
 	history := f.Bool("history", false, "print all records of the key, oldest first")
 	at := f.String("at", "", "ignore records with a later timestamp: an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
@@ -40,24 +41,24 @@ func getCommand() *cobra.Command {
 	encoded := f.Bool("base64", false, "KEY is in base64, for a binary key")
 	format := f.StringP("format", "f", "", "layout of each record, as in cairn consume")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if err := exclusive(c, []string{"format", "json"}); err != nil {
+		if err := cli.Exclusive(c, []string{"format", "json"}); err != nil {
 			return err
 		}
 		g := &keyGetter{topic: args[0], query: url.Values{"key": {args[1]}, "base64": {strconv.FormatBool(*encoded)}}}
 		if f.Changed("at") {
 			t, err := quantity.Time(*at, time.Now())
 			if err != nil {
-				return usage("--at %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", *at)
+				return cli.Usage("--at %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", *at)
 			}
 			g.query.Set("at", strconv.FormatInt(max(t.UnixMilli(), 0), 10))
 		}
 		if f.Changed("partition") {
 			g.query.Set("partition", strconv.Itoa(int(*partition)))
 		}
-		if g.printer, err = newRecordPrinter(newPrinter(c), *format, false); err != nil {
+		if g.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, false); err != nil {
 			return err
 		}
-		if g.node, err = consoleOf(c); err != nil {
+		if g.node, err = cli.ConsoleOf(c); err != nil {
 			return err
 		}
 		if *history {
@@ -72,7 +73,7 @@ func getCommand() *cobra.Command {
 
 // keyGetter prints the records of a key.
 type keyGetter struct {
-	node    *consoleClient
+	node    *cli.ConsoleClient
 	topic   string
 	query   url.Values
 	printer *recordPrinter
@@ -87,7 +88,7 @@ func (g *keyGetter) printLast(ctx context.Context, errs io.Writer) error {
 	if len(last.OtherPartitions) > 0 {
 		_, _ = fmt.Fprintf(errs, "Partitions %v also have this key. This is the record with the latest timestamp, from partition %d.\n", last.OtherPartitions, r.Partition)
 	}
-	if r.Value == nil && r.Unreadable == "" && g.printer.formatter == nil && !g.printer.out.json {
+	if r.Value == nil && r.Unreadable == "" && g.printer.formatter == nil && !g.printer.out.JSON {
 		return fmt.Errorf("the key was deleted by the tombstone at offset %d of %s-%d; --json prints that record", r.Offset, g.topic, r.Partition)
 	}
 	return g.print(r)
@@ -123,16 +124,16 @@ func (g *keyGetter) print(r *api.Record) error {
 		return fmt.Errorf("read %s-%d at offset %d: %s", g.topic, r.Partition, r.Offset, r.Unreadable)
 	}
 	record := &kgo.Record{
-		Topic: g.topic, Partition: r.Partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(int64(r.TimestampMs)), Key: bytesOf(r.Key), Value: bytesOf(r.Value),
+		Topic: g.topic, Partition: r.Partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(int64(r.TimestampMs)), Key: cli.BytesOf(r.Key), Value: cli.BytesOf(r.Value),
 	}
 	for _, h := range r.Headers {
-		record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(bytesOf(&h.Key)), Value: bytesOf(h.Value)})
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(cli.BytesOf(&h.Key)), Value: cli.BytesOf(h.Value)})
 	}
 	return g.printer.print(&kgo.FetchPartition{Partition: r.Partition}, record)
 }
 
 func (g *keyGetter) get(ctx context.Context, route string, into any) error {
-	area := apiArea{feature: "key indexes", timeout: getTimeout, responseBytesMax: math.MaxInt64}
+	area := cli.APIArea{Feature: "key indexes", Timeout: getTimeout, ResponseBytesMax: math.MaxInt64}
 	path := "/topics/" + url.PathEscape(g.topic) + route + "?" + g.query.Encode()
-	return area.call(ctx, g.node, http.MethodGet, path, nil, into)
+	return area.Call(ctx, g.node, http.MethodGet, path, nil, into)
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/plaintext"
 )
 
 func groupCommand() *cobra.Command {
 	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups"}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(groupList(), groupDescribe(), groupReset(), groupDelete(), groupSettings(), groupAlter())
 	return c
 }
@@ -23,7 +24,7 @@ func groupList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List consumer groups", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			adm, err := admin(c)
+			adm, err := cli.Admin(c)
 			if err != nil {
 				return err
 			}
@@ -44,7 +45,7 @@ func groupList() *cobra.Command {
 				}
 				rows = append(rows, []any{g.Group, g.State, g.ProtocolType, kind})
 			}
-			return newPrinter(c).table([]string{"GROUP", "STATE", "PROTOCOL", "TYPE"}, rows)
+			return cli.NewPrinter(c).Table([]string{"GROUP", "STATE", "PROTOCOL", "TYPE"}, rows)
 		},
 	}
 }
@@ -53,7 +54,7 @@ func groupDescribe() *cobra.Command {
 	return &cobra.Command{
 		Use: "describe GROUP…", Short: "Show the members, committed offsets and lag of consumer groups", Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			adm, err := admin(c)
+			adm, err := cli.Admin(c)
 			if err != nil {
 				return err
 			}
@@ -72,7 +73,7 @@ func groupDescribe() *cobra.Command {
 				if err := g.Error(); err != nil {
 					return fmt.Errorf("describe group %s: %w", g.Group, err)
 				}
-				if err := describeGroup(newPrinter(c), g); err != nil {
+				if err := describeGroup(cli.NewPrinter(c), g); err != nil {
 					return err
 				}
 			}
@@ -81,11 +82,11 @@ func groupDescribe() *cobra.Command {
 	}
 }
 
-func describeGroup(out printer, g kadm.DescribedGroupLag) error {
+func describeGroup(out cli.Printer, g kadm.DescribedGroupLag) error {
 	if g.State == "Dead" {
 		return fmt.Errorf("group %s does not exist", g.Group)
 	}
-	out.line(fmt.Sprintf("Group %s: %s, %s, lag %d", plaintext.EscapeName(g.Group), g.State, count(len(g.Members), "member"), g.Lag.Total()))
+	out.Line(fmt.Sprintf("Group %s: %s, %s, lag %d", plaintext.EscapeName(g.Group), g.State, cli.Count(len(g.Members), "member"), g.Lag.Total()))
 	var rows [][]any
 	for _, l := range g.Lag.Sorted() {
 		member, host := "-", "-"
@@ -94,7 +95,7 @@ func describeGroup(out printer, g kadm.DescribedGroupLag) error {
 		}
 		rows = append(rows, []any{g.Group, l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, member, host})
 	}
-	return out.table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "HOST"}, rows)
+	return out.Table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "HOST"}, rows)
 }
 
 func groupReset() *cobra.Command {
@@ -109,10 +110,10 @@ func groupReset() *cobra.Command {
 	dryRun := c.Flags().Bool("dry-run", false, "print the new offsets without committing them")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("offset") && *offset < 0 {
-			return usage("--offset %d, want 0 or more", *offset)
+			return cli.Usage("--offset %d, want 0 or more", *offset)
 		}
 		if *topic == "" || (*to == "") == (*offset < 0) {
-			return usage("specify --topic and exactly one of --to start, --to end, --to TIME or --offset N")
+			return cli.Usage("specify --topic and exactly one of --to start, --to end, --to TIME or --offset N")
 		}
 		target := position{kind: atOffset, offset: *offset}
 		var err error
@@ -121,7 +122,7 @@ func groupReset() *cobra.Command {
 				return err
 			}
 		}
-		client, err := kafka(c)
+		client, err := cli.Kafka(c)
 		if err != nil {
 			return err
 		}
@@ -135,7 +136,7 @@ func groupReset() *cobra.Command {
 			offsets.AddOffset(s.topic, s.partition, s.from, -1)
 		}
 		if *dryRun {
-			note(c, "these offsets were not committed (--dry-run)")
+			cli.Note(c, "these offsets were not committed (--dry-run)")
 		} else {
 			err = kadm.NewClient(client).CommitAllOffsets(c.Context(), args[0], offsets)
 		}
@@ -149,7 +150,7 @@ func groupReset() *cobra.Command {
 		for _, o := range offsets.Sorted() {
 			rows = append(rows, []any{args[0], o.Topic, o.Partition, o.At})
 		}
-		return newPrinter(c).table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED"}, rows)
+		return cli.NewPrinter(c).Table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED"}, rows)
 	}
 	return c
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/cmd/cairn/internal/cli"
 	groups "cairn/engine/broker/group"
 )
 
@@ -24,18 +25,18 @@ func groupDelete() *cobra.Command {
 	c.Args = func(c *cobra.Command, names []string) error {
 		switch byIdle := c.Flags().Changed("idle"); {
 		case byIdle && len(names) > 0:
-			return usage("specify either group names or --idle")
+			return cli.Usage("specify either group names or --idle")
 		case *idle < 0:
-			return usage("--idle %v, want 0s or more", *idle)
+			return cli.Usage("--idle %v, want 0s or more", *idle)
 		case byIdle:
 			return nil
 		case *dryRun:
-			return usage("--dry-run requires --idle")
+			return cli.Usage("--dry-run requires --idle")
 		}
 		return cobra.MinimumNArgs(1)(c, names)
 	}
 	c.RunE = func(c *cobra.Command, names []string) error {
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -63,15 +64,15 @@ func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dr
 		}
 		names, err = deleteGroups(c.Context(), adm, names, changedSince)
 	}
-	out := newPrinter(c)
+	out := cli.NewPrinter(c)
 	if len(names) > 0 {
 		var rows [][]any
 		for _, name := range names {
 			rows = append(rows, []any{name})
 		}
-		err = errors.Join(err, out.table([]string{"GROUP"}, rows))
+		err = errors.Join(err, out.Table([]string{"GROUP"}, rows))
 	}
-	out.line(idleSummary(len(listed), len(names), dryRun))
+	out.Line(idleSummary(len(listed), len(names), dryRun))
 	return err
 }
 
@@ -81,11 +82,11 @@ func idleSummary(found, deleted int, dryRun bool) string {
 	case found == 0:
 		return "No group has been idle for that long. Nothing was deleted."
 	case dryRun:
-		return fmt.Sprintf("Would delete %s. Nothing was deleted (--dry-run).", count(found, "idle group"))
+		return fmt.Sprintf("Would delete %s. Nothing was deleted (--dry-run).", cli.Count(found, "idle group"))
 	case deleted < found:
-		return fmt.Sprintf("Deleted %d of %s.", deleted, count(found, "idle group"))
+		return fmt.Sprintf("Deleted %d of %s.", deleted, cli.Count(found, "idle group"))
 	}
-	return fmt.Sprintf("Deleted %s.", count(deleted, "idle group"))
+	return fmt.Sprintf("Deleted %s.", cli.Count(deleted, "idle group"))
 }
 
 // groupsPerDeletion is the maximum number of groups in one DeleteGroups request. It also bounds the

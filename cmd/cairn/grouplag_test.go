@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // A group whose partitions the server assigns is shown like any other.
@@ -12,7 +14,7 @@ func TestServedGroupIsDescribed(t *testing.T) {
 	t.Parallel()
 	s := serveBox(t)
 	for _, line := range []string{"topic create t --partitions 2", "produce t"} {
-		if r := s.do("a\nb\nc\n", line); r.code != exitOK {
+		if r := s.do("a\nb\nc\n", line); r.code != cli.ExitOK {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -30,10 +32,10 @@ func TestServedGroupIsDescribed(t *testing.T) {
 		n += fetches.NumRecords()
 	}
 	r := s.do("", "group describe g")
-	if r.code != exitOK || !strings.Contains(r.out, "Group g: Stable, 1 member, lag 3") || strings.Count(r.out, "127.0.0.1") != 2 {
+	if r.code != cli.ExitOK || !strings.Contains(r.out, "Group g: Stable, 1 member, lag 3") || strings.Count(r.out, "127.0.0.1") != 2 {
 		t.Errorf("%+v", r)
 	}
-	if r := s.do("", "group reset g --topic t --to start"); r.code != exitFailed || !strings.Contains(r.errs, "group g has active members") {
+	if r := s.do("", "group reset g --topic t --to start"); r.code != cli.ExitFailed || !strings.Contains(r.errs, "group g has active members") {
 		t.Errorf("%+v", r)
 	}
 	if err := c.CommitUncommittedOffsets(t.Context()); err != nil {
@@ -41,11 +43,11 @@ func TestServedGroupIsDescribed(t *testing.T) {
 	}
 	c.Close()
 	for line, want := range map[string]string{"group describe g": "Group g: Empty, 0 members, lag 0", "group list": "  consumer  consumer"} {
-		if r := s.do("", line); r.code != exitOK || !strings.Contains(r.out, want) {
+		if r := s.do("", line); r.code != cli.ExitOK || !strings.Contains(r.out, want) {
 			t.Errorf("%+v, want %q", r, want)
 		}
 	}
-	if r := s.do("", "group describe none"); r.code != exitFailed || !strings.Contains(r.errs, "describe group none") {
+	if r := s.do("", "group describe none"); r.code != cli.ExitFailed || !strings.Contains(r.errs, "describe group none") {
 		t.Errorf("%+v", r)
 	}
 }

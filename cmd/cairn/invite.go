@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
@@ -47,14 +48,14 @@ func clusterInvite() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out := newPrinter(c)
-		if out.json {
-			return out.object(got)
+		out := cli.NewPrinter(c)
+		if out.JSON {
+			return out.Object(got)
 		}
-		out.line("On each machine that should join, run")
-		out.line("  cairn join " + got.Address)
-		out.line("and enter this secret:")
-		out.line("  " + got.Secret)
+		out.Line("On each machine that should join, run")
+		out.Line("  cairn join " + got.Address)
+		out.Line("and enter this secret:")
+		out.Line("  " + got.Secret)
 		return nil
 	}
 	return c
@@ -89,7 +90,7 @@ func ownAddress(given string) (string, error) {
 	if given != "" {
 		list, _, err := configs.Addresses(given, linkPort)
 		if err != nil || len(list) != 1 {
-			return "", usage("--address %s: want host:port", given)
+			return "", cli.Usage("--address %s: want host:port", given)
 		}
 		return list[0], nil
 	}
@@ -118,7 +119,7 @@ func clusterSecret() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printSecret(newPrinter(c), secretResponse{Invitation: node.Invitation{Secret: s.Text()}})
+			return printSecret(cli.NewPrinter(c), secretResponse{Invitation: node.Invitation{Secret: s.Text()}})
 		},
 	})
 	return c
@@ -139,12 +140,12 @@ func showSecret(c *cobra.Command, rotate bool) error {
 		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still become members without the new secret: %s.\n"+
 			"If you did not add them, run `cairn cluster evict %d`, which revokes all of them.\n", nodeIDs(got.Unstarted), got.Unstarted[0])
 	}
-	return printSecret(newPrinter(c), got)
+	return printSecret(cli.NewPrinter(c), got)
 }
 
-func printSecret(out printer, got secretResponse) error {
-	out.line(got.Secret)
-	return printJSON(out, got)
+func printSecret(out cli.Printer, got secretResponse) error {
+	out.Line(got.Secret)
+	return cli.PrintJSON(out, got)
 }
 
 func joinCommand() *cobra.Command {
@@ -156,7 +157,7 @@ func joinCommand() *cobra.Command {
 			"znodes cannot join, because it would lose them.",
 		Example: "  cairn join\n  cairn join 192.168.1.10\n  cairn join node-1.lan --secret-file secret.txt --data /var/lib/cairn",
 	}
-	addHTTP(c)
+	cli.AddHTTP(c)
 	file := c.Flags().String("secret-file", "", "file that contains the join secret, which cairn cluster invite prints")
 	data := c.Flags().String("data", "", "data directory of the node, if the node is stopped; the node then joins the cluster at its next start")
 	port := c.Flags().Int("port", 9601, "port on which this machine listens for other nodes")
@@ -165,7 +166,7 @@ func joinCommand() *cobra.Command {
 		if len(args) > 0 {
 			list, _, err := configs.Addresses(args[0], linkPort)
 			if err != nil || len(list) != 1 {
-				return usage("%s: want host:port", args[0])
+				return cli.Usage("%s: want host:port", args[0])
 			}
 			address = list[0]
 		}
@@ -190,7 +191,7 @@ func joinCommand() *cobra.Command {
 			if err := node.Enter(c.Context(), cfg, deps, q); err != nil {
 				return err
 			}
-			return newPrinter(c).result("This machine has joined the cluster. Start the node with the data directory "+*data+".",
+			return cli.NewPrinter(c).Result("This machine has joined the cluster. Start the node with the data directory "+*data+".",
 				map[string]any{"joined": true, "data": *data})
 		}
 		if err := clusterPost(c, "/join", q); err != nil {
@@ -245,16 +246,13 @@ func askSecret(c *cobra.Command, file string) (string, error) {
 			in = strings.NewReader(text)
 		}
 	}
-	text, err := io.ReadAll(io.LimitReader(in, secretMax))
+	text, err := io.ReadAll(io.LimitReader(in, cli.SecretMax))
 	if err != nil {
 		return "", err
 	}
 	s, err := parseSecret(string(text))
 	return s.Text(), err
 }
-
-// secretMax is the maximum number of bytes read from standard input for a secret or password.
-const secretMax = 4096
 
 // awaitMembership waits until the node has restarted as a member of a cluster that has a leader.
 func awaitMembership(c *cobra.Command) error {
@@ -272,7 +270,7 @@ func awaitMembership(c *cobra.Command) error {
 				names = append(names, fmt.Sprintf("%d (%s)", m.Server, m.Peer))
 				servers = append(servers, map[string]any{"server": m.Server, "peer": m.Peer})
 			}
-			return newPrinter(c).result("This machine has joined the cluster of servers "+strings.Join(names, ", ")+".",
+			return cli.NewPrinter(c).Result("This machine has joined the cluster of servers "+strings.Join(names, ", ")+".",
 				map[string]any{"joined": true, "servers": servers})
 		}
 		select {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/pod"
 	"cairn/configs"
 	"cairn/engine/datadir"
@@ -57,7 +58,7 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 		return fmt.Errorf("join: %w", err)
 	}
 	host, _, _ := net.SplitHostPort(cfg.Join[number-1])
-	if nc.Kafka != nil && onLoopback(nc.Kafka.Listen) && nc.Kafka.Settings["listeners"] == "" && !isLoopback(host) {
+	if nc.Kafka != nil && onLoopback(nc.Kafka.Listen) && nc.Kafka.Settings["listeners"] == "" && !cli.IsLoopback(host) {
 		log.Warn("Kafka listens only on loopback, so clients on other machines cannot reach this node's partitions: start it with --lan or --kafka-listen",
 			"kafka-listen", nc.Kafka.Listen)
 	}
@@ -71,13 +72,13 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 // previous address for up to 30 seconds.
 func (p *joinMatcher) linkListen(ctx context.Context, own string, lan bool, log *slog.Logger) string {
 	host, port, err := net.SplitHostPort(own)
-	if err != nil || isLoopback(host) {
+	if err != nil || cli.IsLoopback(host) {
 		return own
 	}
 	if lan && p.isPod(host) {
 		return ":" + port
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, cli.DialTime)
 	defer cancel()
 	found, err := p.lookup(ctx, host)
 	if err != nil || slices.ContainsFunc(found, func(a netip.Addr) bool { return !a.IsLoopback() }) {
@@ -93,12 +94,7 @@ func (p *joinMatcher) linkListen(ctx context.Context, own string, lan bool, log 
 
 func onLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
-	return err == nil && isLoopback(host)
-}
-
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return err == nil && cli.IsLoopback(host)
 }
 
 // joinMatcher determines which entry of the --join list refers to this node.
@@ -127,7 +123,7 @@ func (p *joinMatcher) isPod(host string) bool {
 func (p *joinMatcher) place(ctx context.Context) (number int, missing string, err error) {
 	if p.stored > len(p.addresses) {
 		return 0, "", fmt.Errorf("the data directory belongs to node %d, but join lists only %s: list all nodes, in the same order on every node",
-			p.stored, count(len(p.addresses), "node"))
+			p.stored, cli.Count(len(p.addresses), "node"))
 	}
 	places, unknown, err := p.candidates(ctx)
 	switch {

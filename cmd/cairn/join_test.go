@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/clitest"
 )
 
 func TestANodeFindsItsOwnPlace(t *testing.T) {
@@ -83,7 +85,7 @@ func TestWhereANodeListensForTheOthers(t *testing.T) {
 		{"localhost:9601", true, "localhost:9601", false},
 		{"127.0.0.2:9601", true, "127.0.0.2:9601", false},
 	} {
-		logs := &said{}
+		logs := &clitest.Output{}
 		got := p.linkListen(t.Context(), test.own, test.lan, slog.New(slog.NewTextHandler(logs, nil)))
 		if got != test.want || (logs.String() != "") != test.warn {
 			t.Errorf("%+v: %s, %s", test, got, logs)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/pod"
 	"cairn/engine/access"
 	"cairn/engine/node"
@@ -30,7 +31,7 @@ const (
 
 func kubernetesCommand() *cobra.Command {
 	c := &cobra.Command{Use: "kubernetes", Short: "Run the hooks of the Helm chart, whose image has no shell"}
-	group(c)
+	cli.Group(c)
 	c.AddCommand(kubernetesPreStop(), kubernetesSetup())
 	return c
 }
@@ -43,12 +44,12 @@ func kubernetesPreStop() *cobra.Command {
 			"to zero and an uninstall do not drain. POD defaults to the host name. The service account must\n" +
 			"be allowed to get statefulsets/scale.",
 	}
-	addHTTP(c)
+	cli.AddHTTP(c)
 	account := c.Flags().String("service-account-dir", pod.ServiceAccountDir, "directory with the files token, ca.crt and namespace")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		apiServer, err := pod.APIServer()
 		if err != nil {
-			return usage("%w", err)
+			return cli.Usage("%w", err)
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), scaleTimeout)
 		defer cancel()
@@ -57,7 +58,7 @@ func kubernetesPreStop() *cobra.Command {
 			return err
 		}
 		if !scaledDown {
-			return newPrinter(c).result("The StatefulSet was not scaled down, so the node stays a member.", map[string]any{"left": false})
+			return cli.NewPrinter(c).Result("The StatefulSet was not scaled down, so the node stays a member.", map[string]any{"left": false})
 		}
 		at, err := drainTarget(c)
 		if err != nil {
@@ -84,14 +85,14 @@ func kubernetesSetup() *cobra.Command {
 	noACLs := f.Bool("no-acls", false, "do not enforce Kafka ACLs")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if *secretFile == "" || *at == "" {
-			return usage("--secret-file and --node are required")
+			return cli.Usage("--secret-file and --node are required")
 		}
 		if err := access.CheckName(args[0]); err != nil {
-			return usage("%w", err)
+			return cli.Usage("%w", err)
 		}
-		s := clusterSetup{admin: login{user: args[0]}, policy: node.SecurityEnabling{Force: true, NoACLs: *noACLs}}
+		s := clusterSetup{admin: cli.Login{User: args[0]}, policy: node.SecurityEnabling{Force: true, NoACLs: *noACLs}}
 		var err error
-		if s.admin.password, err = askPassword(c, *passwordFile); err != nil {
+		if s.admin.Password, err = cli.AskPassword(c, *passwordFile); err != nil {
 			return err
 		}
 		if s.secret, s.node, err = bySecret(c.Context(), *secretFile, *at); err != nil {
@@ -108,7 +109,7 @@ func kubernetesSetup() *cobra.Command {
 type clusterSetup struct {
 	secret     identity.Secret
 	node, http string
-	admin      login
+	admin      cli.Login
 	policy     node.SecurityEnabling
 	created    bool // this process has created the admin
 }
@@ -117,20 +118,20 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 	reported := ""
 	for {
 		err := s.attempt(c.Context())
-		refused, ok := errors.AsType[*statusError](err)
+		refused, ok := errors.AsType[*cli.StatusError](err)
 		secured := err != nil && strings.Contains(err.Error(), access.ErrSecured.Error())
 		switch {
 		case err == nil, secured && s.created: // the response to an earlier attempt may have been lost
-			return newPrinter(c).result("User "+s.admin.user+" is an admin, and the security policy is enabled.", map[string]any{"changed": true})
+			return cli.NewPrinter(c).Result("User "+s.admin.User+" is an admin, and the security policy is enabled.", map[string]any{"changed": true})
 		case secured:
-			return newPrinter(c).result("The cluster has been set up before, so nothing was changed.", map[string]any{"changed": false})
-		case ok && refused.status == http.StatusForbidden && strings.Contains(refused.message, "requires the role"):
-			return newPrinter(c).result("User "+s.admin.user+" exists with another role, so nothing was changed.", map[string]any{"changed": false})
-		case ok && refused.status == http.StatusUnauthorized && !s.created:
-			return newPrinter(c).result("User "+s.admin.user+" exists with another password, so nothing was changed.", map[string]any{"changed": false})
+			return cli.NewPrinter(c).Result("The cluster has been set up before, so nothing was changed.", map[string]any{"changed": false})
+		case ok && refused.Status == http.StatusForbidden && strings.Contains(refused.Message, "requires the role"):
+			return cli.NewPrinter(c).Result("User "+s.admin.User+" exists with another role, so nothing was changed.", map[string]any{"changed": false})
+		case ok && refused.Status == http.StatusUnauthorized && !s.created:
+			return cli.NewPrinter(c).Result("User "+s.admin.User+" exists with another password, so nothing was changed.", map[string]any{"changed": false})
 		case err.Error() != reported:
 			reported = err.Error()
-			note(c, "waiting for the cluster: %s", reported)
+			cli.Note(c, "waiting for the cluster: %s", reported)
 		}
 		select {
 		case <-time.After(setupRetryInterval):
@@ -143,7 +144,7 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 func (s *clusterSetup) attempt(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	_, err := node.CreateUser(ctx, site.DialContext, s.node, s.secret, node.UserChange{Name: s.admin.user, Password: s.admin.password, Role: "admin", Initial: true})
+	_, err := node.CreateUser(ctx, cli.Site.DialContext, s.node, s.secret, node.UserChange{Name: s.admin.User, Password: s.admin.Password, Role: "admin", Initial: true})
 	if errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("the node at %s must be upgraded first, because its release cannot tell whether the cluster has been set up", s.node)
 	}
@@ -151,17 +152,17 @@ func (s *clusterSetup) attempt(ctx context.Context) error {
 		return err
 	}
 	s.created = s.created || err == nil
-	authority, err := node.Authority(ctx, site.DialContext, s.node, s.secret)
+	authority, err := node.Authority(ctx, cli.Site.DialContext, s.node, s.secret)
 	if err != nil {
 		return err
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(authority)) // without a certificate, the handshake fails
-	transport := &http.Transport{DialContext: site.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
-	console := consoleClient{client: &http.Client{Transport: transport}, base: "https://" + s.http, at: s.http, login: s.admin}
+	transport := &http.Transport{DialContext: cli.Site.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
+	console := cli.ConsoleClient{Client: &http.Client{Transport: transport}, Base: "https://" + s.http, At: s.http, Login: s.admin}
 	body, err := json.Marshal(s.policy)
 	if err == nil {
-		_, err = console.call(ctx, http.MethodPost, "/security/enable", body)
+		_, err = console.Call(ctx, http.MethodPost, "/security/enable", body)
 	}
 	return err
 }

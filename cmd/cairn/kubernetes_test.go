@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/loopback"
 )
 
@@ -17,7 +18,7 @@ func TestSetupRunsOnlyOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secret := writeFile(t, dir, "secret", expect(t, "", "cluster secret new", exitOK, "").out)
+	secret := writeFile(t, dir, "secret", expect(t, "", "cluster secret new", cli.ExitOK, "").out)
 	m.flags = []string{
 		"start", "--data", m.data, "--kafka-listen", m.kafka, "--http-listen", m.http, "--zookeeper-listen", "",
 		"--secret-file", secret, "--expect", "1", "--link-listen", link, "--join", link,
@@ -27,14 +28,14 @@ func TestSetupRunsOnlyOnce(t *testing.T) {
 	_, port, _ := net.SplitHostPort(m.http)
 	setup := "kubernetes setup admin --json --node " + link + " --http-port " + port + " --secret-file " + secret
 	const password = "correct horse"
-	expect(t, password, setup, exitOK, `"changed":true`)
+	expect(t, password, setup, cli.ExitOK, `"changed":true`)
 	state := func() string {
-		return expect(t, "", "user list", exitOK, "").out + fmt.Sprint(expect(t, "", "security status --json", exitOK, "policy").rows(t)[0]["policy"])
+		return expect(t, "", "user list", cli.ExitOK, "").out + fmt.Sprint(expect(t, "", "security status --json", cli.ExitOK, "policy").rows(t)[0]["policy"])
 	}
 	for _, change := range []string{"user create anna --role admin", "user role admin viewer", "user delete admin", "security disable", "user delete anna"} {
-		expect(t, password, change, exitOK, "")
+		expect(t, password, change, cli.ExitOK, "")
 		before := state()
-		if expect(t, password, setup, exitOK, `"changed":false`); state() != before {
+		if expect(t, password, setup, cli.ExitOK, `"changed":false`); state() != before {
 			t.Errorf("after %s, the setup has changed\n%s\nto\n%s", change, before, state())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"cairn/cmd/cairn/internal/clitest"
 	"cairn/configs"
 	"cairn/platform/loopback"
 )
@@ -70,7 +71,7 @@ func TestNodesFindEachOtherByLocalNames(t *testing.T) {
 	announce(t, "e0", names)
 	ctx, stop := context.WithCancelCause(t.Context())
 	ended := make(chan error, 3)
-	var outs, logs [3]*said
+	var outs, logs [3]*clitest.Output
 	for i := range 3 {
 		cfg := configs.Defaults()
 		host := fmt.Sprintf("192.0.2.%d", i+1)
@@ -85,7 +86,7 @@ func TestNodesFindEachOtherByLocalNames(t *testing.T) {
 		if err := cfg.Finish(); err != nil {
 			t.Fatal(err)
 		}
-		outs[i], logs[i] = &said{}, &said{}
+		outs[i], logs[i] = &clitest.Output{}, &clitest.Output{}
 		go func() { ended <- start(ctx, &cfg, outs[i], logs[i]) }()
 	}
 	for i := range 3 {

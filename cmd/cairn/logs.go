@@ -20,6 +20,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
@@ -44,7 +45,7 @@ func logsCommand() *cobra.Command {
 			"  cairn logs logs --since 1h --host 'press-*' --severity warning\n" +
 			"  cairn logs logs --app sshd --grep 'invalid user' -f",
 	}
-	addHTTP(c)
+	cli.AddHTTP(c)
 	f := c.Flags()
 	f.String("since", "", "print all entries from this time on: an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
 	f.String("until", "", "print only entries before this time")
@@ -55,13 +56,13 @@ func logsCommand() *cobra.Command {
 	lines := f.IntP("lines", "n", 0, "print only the last N matching entries (default: 100, or all with --since)")
 	follow := f.BoolP("follow", "f", false, "keep printing new entries")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if err := exclusive(c, []string{"until", "follow"}); err != nil {
+		if err := cli.Exclusive(c, []string{"until", "follow"}); err != nil {
 			return err
 		}
 		if *lines < 0 || *lines > logLinesMax {
-			return usage("--lines %d, want 0 to %d; use --since for more", *lines, logLinesMax)
+			return cli.Usage("--lines %d, want 0 to %d; use --since for more", *lines, logLinesMax)
 		}
-		r := &logReader{path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: newPrinter(c), query: url.Values{
+		r := &logReader{path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: cli.NewPrinter(c), query: url.Values{
 			"host": {strings.Join(*hosts, ",")}, "app": {strings.Join(*apps, ",")}, "severity": {*severity},
 			"search": {*grep}, "match_case": {strconv.FormatBool(*grep != strings.ToLower(*grep))},
 		}}
@@ -69,12 +70,12 @@ func logsCommand() *cobra.Command {
 			if text, _ := f.GetString(bound[0]); f.Changed(bound[0]) {
 				t, err := quantity.Time(text, time.Now())
 				if err != nil {
-					return usage("--%s %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", bound[0], text)
+					return cli.Usage("--%s %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", bound[0], text)
 				}
 				r.query.Set(bound[1], strconv.FormatInt(max(t.UnixMilli(), 0), 10))
 			}
 		}
-		if r.node, err = consoleOf(c); err != nil {
+		if r.node, err = cli.ConsoleOf(c); err != nil {
 			return err
 		}
 		if !f.Changed("lines") {
@@ -91,10 +92,10 @@ func logsCommand() *cobra.Command {
 
 // logReader prints the entries of a topic that match a query.
 type logReader struct {
-	node    *consoleClient
+	node    *cli.ConsoleClient
 	path    string
 	query   url.Values
-	printer printer
+	printer cli.Printer
 	errs    io.Writer
 }
 
@@ -177,20 +178,20 @@ func getLogs[T any](ctx context.Context, r *logReader, route string, more url.Va
 			}
 		}
 	}
-	node, err := r.node.versioned(math.MaxInt64)
+	node, err := r.node.Versioned(math.MaxInt64)
 	if err == nil {
 		err = client.Stream(ctx, node, route+"?"+query.Encode(), each)
 	}
-	return r.node.withExitCode(err)
+	return r.node.WithExitCode(err)
 }
 
 func (r *logReader) print(entries []api.LogEntry) error {
-	w, p := bufio.NewWriter(r.printer.w), r.printer
-	p.w = w
+	w, p := bufio.NewWriter(r.printer.W), r.printer
+	p.W = w
 	for _, e := range entries {
-		if !p.json {
+		if !p.JSON {
 			_, _ = w.WriteString(logLine(&e)) // Flush returns the error
-		} else if err := p.object(logObject(&e)); err != nil {
+		} else if err := p.Object(logObject(&e)); err != nil {
 			return err
 		}
 	}
@@ -207,7 +208,7 @@ func logLine(e *api.LogEntry) string {
 	if e.PID != "" {
 		source += "[" + e.PID + "]"
 	}
-	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(string(bytesOf(&e.Message)), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
+	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(string(cli.BytesOf(&e.Message)), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
 	if e.Unreadable != "" {
 		message = "(" + e.Unreadable + ")"
 	}
@@ -218,7 +219,7 @@ func logLine(e *api.LogEntry) string {
 
 func logObject(e *api.LogEntry) map[string]any {
 	o := map[string]any{
-		"time": time.UnixMilli(int64(e.TimestampMs)).UTC().Format("2006-01-02T15:04:05.000Z"), "partition": e.Partition, "offset": int64(e.Offset), "message": string(bytesOf(&e.Message)),
+		"time": time.UnixMilli(int64(e.TimestampMs)).UTC().Format("2006-01-02T15:04:05.000Z"), "partition": e.Partition, "offset": int64(e.Offset), "message": string(cli.BytesOf(&e.Message)),
 	}
 	for name, value := range map[string]string{"host": e.Host, "severity": e.Severity, "app": e.App, "pid": e.PID, "unreadable": e.Unreadable} {
 		if value != "" {

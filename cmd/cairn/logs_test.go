@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/clitest"
 )
 
 func TestLogs(t *testing.T) {
@@ -57,7 +60,7 @@ func TestLogs(t *testing.T) {
 			}
 			got += line
 		}
-		if r.code != exitOK || got != want {
+		if r.code != cli.ExitOK || got != want {
 			t.Errorf("%s: exit %d, %s\n got %q\nwant %q", flags, r.code, r.errs, got, want)
 		}
 	}
@@ -68,14 +71,14 @@ func TestLogs(t *testing.T) {
 		}
 	}
 	for flags, want := range map[string]string{"--severity loud": `"loud" is not a severity`, "--since noon": "--since", "--until 1h -f": "--follow"} {
-		if r := cairn("", args(flags)...); r.code == exitOK || !strings.Contains(r.errs, want) {
+		if r := cairn("", args(flags)...); r.code == cli.ExitOK || !strings.Contains(r.errs, want) {
 			t.Errorf("%+v", r)
 		}
 	}
 
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	out, code := &said{}, make(chan int)
+	out, code := &clitest.Output{}, make(chan int)
 	go func() { code <- runWithin(ctx, args("-f --host oven -n 1"), strings.NewReader(""), out, out) }()
 	await := func(text string) {
 		for !strings.Contains(out.String(), text) && ctx.Err() == nil {
@@ -85,7 +88,7 @@ func TestLogs(t *testing.T) {
 	await("late")
 	produce(entry(0, "noise", "err", "other"), entry(0, "oven", "err", "new"))
 	await("new")
-	if stop(); <-code != exitOK || strings.Count(out.String(), "\n") != 2 || !strings.HasSuffix(out.String(), "pump: new\n") {
+	if stop(); <-code != cli.ExitOK || strings.Count(out.String(), "\n") != 2 || !strings.HasSuffix(out.String(), "pump: new\n") {
 		t.Errorf("following printed %q", out.String())
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
 )
@@ -21,8 +22,8 @@ func machineCommand() *cobra.Command {
 		Use: "machine", Short: "Manage a machine that runs the cairn image",
 		Example: "  cairn machine status --http press-3.lan:9600 --user anna --ca ca.pem",
 	}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), machineInstall(), machineDataDisk(),
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
 		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
@@ -37,8 +38,8 @@ func machineCommand() *cobra.Command {
 
 // explainMissingRoute replaces the error of a node that lacks a machine's route.
 func explainMissingRoute(err error) error {
-	if refused, ok := errors.AsType[*statusError](err); ok && refused.status == http.StatusNotFound {
-		return &statusError{refused.status, "this node does not run the cairn image, or runs an older image that lacks this command"}
+	if refused, ok := errors.AsType[*cli.StatusError](err); ok && refused.Status == http.StatusNotFound {
+		return &cli.StatusError{Status: refused.Status, Message: "this node does not run the cairn image, or runs an older image that lacks this command"}
 	}
 	return err
 }
@@ -48,12 +49,12 @@ func machineStatus() *cobra.Command {
 		Use: "status", Short: "Show the machine's version, clock, network and last update", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got status.Status
-			if err := consoleCall(c, http.MethodGet, status.Machine, nil, &got); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodGet, status.Machine, nil, &got); err != nil {
 				return err
 			}
-			out := newPrinter(c)
-			if out.json {
-				return out.object(got)
+			out := cli.NewPrinter(c)
+			if out.JSON {
+				return out.Object(got)
 			}
 			line := fmt.Sprintf("version %s for %s, in slot %s, up for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
 			if got.SecureBoot {
@@ -62,17 +63,17 @@ func machineStatus() *cobra.Command {
 			if !got.Kept {
 				line += "; on trial: " + got.Trial
 			}
-			out.line(line)
+			out.Line(line)
 			if f := got.Failure; f != nil {
-				out.line(fmt.Sprintf("the update to %s was rolled back: %s", f.Version, f.Why))
+				out.Line(fmt.Sprintf("the update to %s was rolled back: %s", f.Version, f.Why))
 			}
 			if got.Undone > 0 {
-				out.line(fmt.Sprintf("the settings will be rolled back in %v unless you run `cairn machine confirm`", time.Duration(got.Undone)*time.Second))
+				out.Line(fmt.Sprintf("the settings will be rolled back in %v unless you run `cairn machine confirm`", time.Duration(got.Undone)*time.Second))
 			}
 			if !got.Time.IsZero() {
-				out.line(describeMachineClock(got))
+				out.Line(describeMachineClock(got))
 			}
-			out.line(strings.TrimSpace(got.Network))
+			out.Line(strings.TrimSpace(got.Network))
 			return nil
 		},
 	}
@@ -94,11 +95,11 @@ func machineLicences() *cobra.Command {
 
 // printPage fetches path from the node and prints the response body.
 func printPage(c *cobra.Command, path string) error {
-	at, err := consoleOf(c)
+	at, err := cli.ConsoleOf(c)
 	if err != nil {
 		return err
 	}
-	text, err := at.call(c.Context(), http.MethodGet, path, nil)
+	text, err := at.Call(c.Context(), http.MethodGet, path, nil)
 	if err == nil {
 		_, err = c.OutOrStdout().Write(text)
 	}
@@ -120,14 +121,14 @@ func machineSettings() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			at, err := consoleOf(c)
+			at, err := cli.ConsoleOf(c)
 			if err != nil {
 				return err
 			}
-			if _, err := at.send(c.Context(), http.MethodPost, status.Settings, status.SettingsType, bytes.NewReader(file)); err != nil {
+			if _, err := at.Send(c.Context(), http.MethodPost, status.Settings, status.SettingsType, bytes.NewReader(file)); err != nil {
 				return err
 			}
-			return newPrinter(c).result("the node is restarting. Confirm the settings within five minutes: cairn machine confirm", map[string]any{"ok": true})
+			return cli.NewPrinter(c).Result("the node is restarting. Confirm the settings within five minutes: cairn machine confirm", map[string]any{"ok": true})
 		},
 	}
 }
@@ -152,15 +153,15 @@ func machineSetTime() *cobra.Command {
 			if len(args) > 0 {
 				var err error
 				if request.Time, err = time.Parse(time.RFC3339, args[0]); err != nil {
-					return usage("invalid time %q: want a date, a time and a zone, such as 2027-03-01T14:30:00Z", args[0])
+					return cli.Usage("invalid time %q: want a date, a time and a zone, such as 2027-03-01T14:30:00Z", args[0])
 				}
 			}
 			body, err := json.Marshal(request)
 			if err == nil {
-				err = consoleCall(c, http.MethodPost, status.Time, body, nil)
+				err = cli.ConsoleCall(c, http.MethodPost, status.Time, body, nil)
 			}
 			if err == nil {
-				newPrinter(c).line("the machine's clock is set to " + request.Time.UTC().Format(time.RFC3339))
+				cli.NewPrinter(c).Line("the machine's clock is set to " + request.Time.UTC().Format(time.RFC3339))
 			}
 			return err
 		},
@@ -173,10 +174,10 @@ func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := consoleCall(c, http.MethodPost, path, []byte("{}"), nil); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodPost, path, []byte("{}"), nil); err != nil {
 				return err
 			}
-			return newPrinter(c).result(done, map[string]any{"ok": true})
+			return cli.NewPrinter(c).Result(done, map[string]any{"ok": true})
 		},
 	}
 }
@@ -193,14 +194,14 @@ func machineReset() *cobra.Command {
 	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "confirm that the data will be erased")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure {
-			return usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
+			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
 		body, err := json.Marshal(status.Erasing{KeepSettings: *keep})
 		if err == nil {
-			err = consoleCall(c, http.MethodPost, status.Reset, body, nil)
+			err = cli.ConsoleCall(c, http.MethodPost, status.Reset, body, nil)
 		}
 		if err == nil {
-			newPrinter(c).line("the machine is restarting and will erase its data")
+			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}
 		return err
 	}

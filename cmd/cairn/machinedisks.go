@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
 )
@@ -17,22 +18,22 @@ func machineDisks() *cobra.Command {
 		Use: "disks", Short: "List the machine's disks, and show the progress of a move to another disk", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got status.DiskList
-			if err := consoleCall(c, http.MethodGet, status.Disks, nil, &got); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodGet, status.Disks, nil, &got); err != nil {
 				return err
 			}
-			out := newPrinter(c)
-			if out.json {
-				return out.object(got)
+			out := cli.NewPrinter(c)
+			if out.JSON {
+				return out.Object(got)
 			}
 			var rows [][]any
 			for _, d := range got.Disks {
 				rows = append(rows, []any{d.Name, d.Bus, cmp.Or(d.Model, "-"), cmp.Or(d.Serial, "-"), status.FormatBytes(d.Bytes), diskUse(d), cmp.Or(d.EraseCode, "-"), d.Holds})
 			}
-			if err := out.table([]string{"DEVICE", "BUS", "MODEL", "SERIAL", "SIZE", "IN USE", "ERASE CODE", "HOLDS"}, rows); err != nil {
+			if err := out.Table([]string{"DEVICE", "BUS", "MODEL", "SERIAL", "SIZE", "IN USE", "ERASE CODE", "HOLDS"}, rows); err != nil {
 				return err
 			}
 			if got.Move != nil {
-				out.line(plaintext.EscapeName(describeDiskMove(*got.Move)))
+				out.Line(plaintext.EscapeName(describeDiskMove(*got.Move)))
 			}
 			return nil
 		},
@@ -93,12 +94,12 @@ func machineMove(purpose string, c *cobra.Command) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		body, err := json.Marshal(status.MoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase})
 		if err == nil {
-			err = consoleCall(c, http.MethodPost, status.Move, body, nil)
+			err = cli.ConsoleCall(c, http.MethodPost, status.Move, body, nil)
 		}
 		if err != nil {
 			return err
 		}
-		return newPrinter(c).result("the copy has started. Follow it with: cairn machine disks", map[string]any{"ok": true})
+		return cli.NewPrinter(c).Result("the copy has started. Follow it with: cairn machine disks", map[string]any{"ok": true})
 	}
 	return c
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/access"
 	"cairn/engine/broker/controller"
@@ -237,7 +238,7 @@ type reference struct {
 func askForReference(t *testing.T) (r reference) {
 	s := serveBox(t)
 	for _, line := range []string{"produce topic value", "consume topic --group group --from start --max 1", "zk ls /"} { // what only shows once it was used
-		if got := s.do("", line); got.code != exitOK {
+		if got := s.do("", line); got.code != cli.ExitOK {
 			t.Fatal(got)
 		}
 	}
@@ -256,11 +257,11 @@ func askForReference(t *testing.T) (r reference) {
 	r.metrics, r.index, r.commands = get("/metrics"), get("/"), get("/commands")
 	c := &cobra.Command{}
 	c.SetContext(t.Context())
-	addBootstrap(c)
+	cli.AddBootstrap(c)
 	if err := c.ParseFlags([]string{"--bootstrap", s.at["kafka"].String()}); err != nil {
 		t.Fatal(err)
 	}
-	client, err := kafka(c)
+	client, err := cli.Kafka(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
 	"cairn/engine/limits"
@@ -15,8 +16,8 @@ import (
 
 func modelCommand() *cobra.Command {
 	c := &cobra.Command{Use: "model", Aliases: []string{"models"}, Short: "Manage the ONNX models with which transforms score records"}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(modelUpload(), modelList(), transformAction("model", "delete", "deleted", "Delete models that no transform uses"))
 	return c
 }
@@ -37,11 +38,11 @@ func modelUpload() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				p := newPrinter(c)
-				if p.json {
-					return p.response(m)
+				p := cli.NewPrinter(c)
+				if p.JSON {
+					return p.Response(m)
 				}
-				p.line(oneLine(fmt.Sprintf("Stored version %d of model %s. It takes %s and gives %s.", m.Version, name, count(m.Features, "feature"), strings.Join(m.Outputs, ", "))))
+				p.Line(cli.OneLine(fmt.Sprintf("Stored version %d of model %s. It takes %s and gives %s.", m.Version, name, cli.Count(m.Features, "feature"), strings.Join(m.Outputs, ", "))))
 				return nil
 			})
 		},
@@ -49,7 +50,7 @@ func modelUpload() *cobra.Command {
 }
 
 func readModel(c *cobra.Command, name string) ([]byte, error) {
-	file, err := readInput(c, name, limits.ModelBytesMax)
+	file, err := cli.ReadInput(c, name, limits.ModelBytesMax)
 	if len(file) > limits.ModelBytesMax {
 		return nil, fmt.Errorf("%s has more than %d MiB; serve a larger model from an inference server", name, limits.ModelBytesMax>>20)
 	}
@@ -60,22 +61,22 @@ func modelList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the models", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := fetchAPI(c, transformArea, (*client.Client).Models)
+			all, err := cli.FetchAPI(c, transformArea, (*client.Client).Models)
 			if err != nil {
 				return fmt.Errorf("list models: %w", err)
 			}
-			p := newPrinter(c)
+			p := cli.NewPrinter(c)
 			var rows [][]any
 			for _, m := range all {
-				if p.json {
-					if err := p.response(m); err != nil {
+				if p.JSON {
+					if err := p.Response(m); err != nil {
 						return err
 					}
 					continue
 				}
 				rows = append(rows, []any{m.Name, m.Version, m.Bytes, m.Features, m.Owner, time.UnixMilli(int64(m.UploadedMs)).Format(time.DateTime), strings.Join(m.UsedBy, ",")})
 			}
-			return p.table([]string{"NAME", "VERSION", "BYTES", "FEATURES", "OWNER", "UPLOADED", "USED BY"}, rows)
+			return p.Table([]string{"NAME", "VERSION", "BYTES", "FEATURES", "OWNER", "UPLOADED", "USED BY"}, rows)
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/internal/clitest"
 	"cairn/configs"
 	"cairn/platform/loopback"
 )
@@ -47,10 +48,10 @@ func TestStartWaitsForItsAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancelCause(t.Context())
-		out, logs := &said{}, &said{}
+		out, logs := &clitest.Output{}, &clitest.Output{}
 		ended := make(chan error, 1)
 		go func() { ended <- start(ctx, &cfg, out, logs) }()
-		await := func(s *said, text string) {
+		await := func(s *clitest.Output, text string) {
 			t.Helper()
 			for deadline := time.Now().Add(30 * time.Second); !strings.Contains(s.String(), text); time.Sleep(time.Millisecond) {
 				select {
@@ -84,9 +85,9 @@ func TestAStartThatWaitsCanBeStopped(t *testing.T) {
 		}
 	}
 	ctx, stop := context.WithCancelCause(t.Context())
-	logs := &said{}
+	logs := &clitest.Output{}
 	ended := make(chan error, 1)
-	go func() { ended <- start(ctx, &cfg, &said{}, logs) }()
+	go func() { ended <- start(ctx, &cfg, &clitest.Output{}, logs) }()
 	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(logs.String(), "waiting for the network"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("does not wait: %s", logs)
@@ -120,7 +121,7 @@ func TestStartJoinsByALocalName(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancelCause(t.Context())
-	out, logs := &said{}, &said{}
+	out, logs := &clitest.Output{}, &clitest.Output{}
 	ended := make(chan error, 1)
 	go func() { ended <- start(ctx, &cfg, out, logs) }()
 	// The commands that it prints find the listeners where they are.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/quantity"
 )
 
@@ -46,14 +47,14 @@ func parsePosition(flag, text string) (position, error) {
 	}
 	if offset, err := strconv.ParseUint(text, 10, 63); err == nil {
 		if offset >= 1e12 && offset < 1e13 { // as an offset, it would silently stand for the end
-			return position{}, usage("--%s %s looks like a Unix time in milliseconds, not an offset; write a time as @%[2]s", flag, text)
+			return position{}, cli.Usage("--%s %s looks like a Unix time in milliseconds, not an offset; write a time as @%[2]s", flag, text)
 		}
 		return position{kind: atOffset, offset: int64(offset)}, nil
 	}
 	if t, err := quantity.Time(text, time.Now()); err == nil {
 		return position{kind: atTime, millis: max(t.UnixMilli(), 0)}, nil // negative times have special meanings
 	}
-	return position{}, usage("--%s %q, want %s", flag, text, positionForms)
+	return position{}, cli.Usage("--%s %q, want %s", flag, text, positionForms)
 }
 
 func (p position) clientOffset() kgo.Offset {
@@ -138,7 +139,7 @@ func selectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
 	}
 	for _, number := range wanted {
 		if _, ok := t.Partitions[number]; !ok {
-			return nil, fmt.Errorf("partition %d does not exist: the topic has %s, numbered from 0", number, count(len(t.Partitions), "partition"))
+			return nil, fmt.Errorf("partition %d does not exist: the topic has %s, numbered from 0", number, cli.Count(len(t.Partitions), "partition"))
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil

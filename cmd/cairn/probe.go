@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/datadir"
 	"cairn/platform/host"
 	"cairn/platform/probe"
@@ -28,9 +29,9 @@ func probeCommand() *cobra.Command {
 			"benchmark. The result is saved in the node's data directory for `cairn tune`.",
 		Example: "  cairn probe\n  cairn probe --data /mnt/ssd",
 	}
-	data := c.Flags().String("data", "", "directory on the disk to measure"+dataHelp)
+	data := c.Flags().String("data", "", "directory on the disk to measure"+cli.DataHelp)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		dir, err := dataDir(*data, string(host.This))
+		dir, err := cli.DataDir(*data, string(host.This))
 		if err != nil {
 			return err
 		}
@@ -40,10 +41,10 @@ func probeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out := newPrinter(c)
-		out.line(p.String())
-		if out.json {
-			return out.object(p)
+		out := cli.NewPrinter(c)
+		out.Line(p.String())
+		if out.JSON {
+			return out.Object(p)
 		}
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/datadir"
 	"cairn/platform/host"
 	"cairn/platform/probe"
@@ -15,13 +16,13 @@ import (
 func TestProbe(t *testing.T) {
 	dir := t.TempDir()
 	if host.This.Place(dir).FileSystem == "tmpfs" {
-		if r := cairn("", "probe", "--data", dir); r.code != exitFailed || !strings.Contains(r.errs, "tmpfs") {
+		if r := cairn("", "probe", "--data", dir); r.code != cli.ExitFailed || !strings.Contains(r.errs, "tmpfs") {
 			t.Errorf("code %d: %s%s", r.code, r.out, r.errs)
 		}
 		t.Skip("the tests' directory is in memory")
 	}
 	r := cairn("", "probe", "--data", dir)
-	if r.code != exitOK || !strings.Contains(r.out, "flush        p50") || !strings.Contains(r.out, "was not saved") {
+	if r.code != cli.ExitOK || !strings.Contains(r.out, "flush        p50") || !strings.Contains(r.out, "was not saved") {
 		t.Errorf("code %d: %s%s", r.code, r.out, r.errs)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -36,7 +37,7 @@ func TestProbe(t *testing.T) {
 		t.Errorf("%v, kept: %v", row, kept)
 	}
 	r = cairn("", "probe", "--data", filepath.Join(dir, "new"))
-	if r.code != exitFailed || !strings.Contains(r.errs, "does not exist") {
+	if r.code != cli.ExitFailed || !strings.Contains(r.errs, "does not exist") {
 		t.Errorf("code %d: %s%s", r.code, r.out, r.errs)
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/internal/clitest"
 	"cairn/configs"
 	"cairn/platform/discovery"
 )
 
 // alive runs one life of a node with these settings, and returns how it ends.
-func alive(t *testing.T, settings map[string]string) (l *process, out, logs *said, restarts chan os.Signal, ended chan error) {
+func alive(t *testing.T, settings map[string]string) (l *process, out, logs *clitest.Output, restarts chan os.Signal, ended chan error) {
 	t.Helper()
 	cfg := configs.Defaults()
 	for name, value := range settings {
@@ -26,7 +27,7 @@ func alive(t *testing.T, settings map[string]string) (l *process, out, logs *sai
 	if err := cfg.Finish(); err != nil {
 		t.Fatal(err)
 	}
-	out, logs, restarts, ended = &said{}, &said{}, make(chan os.Signal, 1), make(chan error, 1)
+	out, logs, restarts, ended = &clitest.Output{}, &clitest.Output{}, make(chan os.Signal, 1), make(chan error, 1)
 	l = &process{cfg: &cfg, site: &discovery.Network{}, log: slog.New(slog.NewTextHandler(logs, nil)), out: out, restarts: restarts}
 	nodeConfig, err := nodeConfig(&cfg, l.log)
 	if err != nil {
@@ -41,7 +42,7 @@ func alive(t *testing.T, settings map[string]string) (l *process, out, logs *sai
 	return l, out, logs, restarts, ended
 }
 
-func await(t *testing.T, ended chan error, logs *said) error {
+func await(t *testing.T, ended chan error, logs *clitest.Output) error {
 	t.Helper()
 	select {
 	case err := <-ended:

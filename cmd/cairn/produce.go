@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
 	"cairn/engine/api/recordfmt"
 )
@@ -28,7 +29,7 @@ func produceCommand() *cobra.Command {
 			"  cairn produce sensors --file readings.csv --key-field sensor\n" +
 			"  cairn produce prices --key apple --tombstone",
 	}
-	addBootstrap(c)
+	cli.AddBootstrap(c)
 	flags := addRecordFlags(c)
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
@@ -104,17 +105,17 @@ func (in *input) each(activity string, yield func(*kgo.Record) error) error {
 // noteFileName warns if the only value is the name of a file, whose content the user probably meant.
 func (in *input) noteFileName() {
 	if info, err := os.Stat(in.values[0]); len(in.values) == 1 && err == nil && info.Mode().IsRegular() {
-		note(in.c, "the record's value is the name %q; to produce the content of that file, use --file", in.values[0])
+		cli.Note(in.c, "the record's value is the name %q; to produce the content of that file, use --file", in.values[0])
 	}
 }
 
 // print prints the records as consume would, with a key and a tab before the value if there is a key.
 func (in *input) print() error {
-	out := newPrinter(in.c)
-	w := bufio.NewWriter(out.w)
-	out.w = w
+	out := cli.NewPrinter(in.c)
+	w := bufio.NewWriter(out.W)
+	out.W = w
 	err := in.each("Reading", func(r *kgo.Record) error {
-		if out.json {
+		if out.JSON {
 			return printExported(out, r, recordfmt.Record{})
 		}
 		return printText(out, r, r.Key != nil)
@@ -132,7 +133,7 @@ func compressionOf(name string) (kgo.CompressionCodec, error) {
 	}
 	codec, ok := codecs[name]
 	if !ok {
-		return codec, usage("--compress %q, want none, gzip, snappy, lz4 or zstd", name)
+		return codec, cli.Usage("--compress %q, want none, gzip, snappy, lz4 or zstd", name)
 	}
 	return codec, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -14,11 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
 )
-
-// spoolBytesMax is the maximum size of a pipe given as --file, which is copied to a temporary file.
-const spoolBytesMax = 1 << 30
 
 const (
 	// progressFromBytes is the size from which a file is large enough to show progress.
@@ -40,7 +37,7 @@ func openInput(c *cobra.Command, flags *recordFlags) (_ *inputFile, err error) {
 	in := &inputFile{name: flags.file}
 	if flags.file == "-" {
 		in.name = "standard input"
-		in.handle, in.size, err = spool(c.InOrStdin())
+		in.handle, in.size, err = cli.Spool(c.InOrStdin())
 	} else {
 		in.handle, in.size, err = openSeekable(flags.file)
 	}
@@ -57,7 +54,7 @@ func openInput(c *cobra.Command, flags *recordFlags) (_ *inputFile, err error) {
 		return nil, err
 	}
 	for _, text := range in.Notes {
-		note(c, "%s: %s", in.name, text)
+		cli.Note(c, "%s: %s", in.name, text)
 	}
 	return in, nil
 }
@@ -89,28 +86,7 @@ func openSeekable(name string) (*os.File, int64, error) {
 	if info.IsDir() {
 		return nil, 0, fmt.Errorf("%s is a directory", name)
 	}
-	return spool(f)
-}
-
-var errSpoolFull = errors.New("a pipe is limited to 1 GiB; save the input to a file")
-
-// spool copies a stream to a temporary file that has no name, and so disappears with the process.
-func spool(r io.Reader) (*os.File, int64, error) {
-	f, err := os.CreateTemp("", "cairn-produce")
-	if err != nil {
-		return nil, 0, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
-	}
-	var size int64
-	if err = os.Remove(f.Name()); err == nil {
-		size, err = io.Copy(f, io.LimitReader(r, spoolBytesMax+1))
-	}
-	if err == nil && size > spoolBytesMax {
-		err = fmt.Errorf("%w, or omit --file to stream it", errSpoolFull)
-	}
-	if err != nil {
-		return nil, 0, errors.Join(err, f.Close())
-	}
-	return f, size, nil
+	return cli.Spool(f)
 }
 
 // each is like File.Each, and shows the progress of a large file.
@@ -118,9 +94,9 @@ func (in *inputFile) each(c *cobra.Command, activity string, yield func(recordfi
 	if in.size < progressFromBytes {
 		return in.Each(nil, yield)
 	}
-	meter := newProgressMeter(c, activity)
-	err := in.Each(func(bytes int64) { meter.update(bytes, float64(bytes)/float64(in.size)) }, yield)
-	meter.finish(err)
+	meter := cli.NewProgressMeter(c, activity)
+	err := in.Each(func(bytes int64) { meter.Update(bytes, float64(bytes)/float64(in.size)) }, yield)
+	meter.Finish(err)
 	return err
 }
 
@@ -140,9 +116,9 @@ func (in *inputFile) check(c *cobra.Command, flags *recordFlags, topic topicLimi
 	switch fix := "or use --repartition"; {
 	case err != nil:
 	case records == 0:
-		note(c, "%s has no records", in.name)
+		cli.Note(c, "%s has no records", in.name)
 	case flags.partition >= 0 && topic.partitions > 0 && int(highest) >= topic.partitions:
-		err = fmt.Errorf("--partition %d: topic %s has only %s", highest, topic.name, count(topic.partitions, "partition"))
+		err = fmt.Errorf("--partition %d: topic %s has only %s", highest, topic.name, cli.Count(topic.partitions, "partition"))
 	case flags.partition >= 0 || int(highest) < max(topic.partitions, 1):
 	case topic.partitions == 0:
 		err = fmt.Errorf("the records need %d partitions: run `cairn topic create %s --partitions %[1]d` first, %[3]s", int64(highest)+1, topic.name, fix)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
 )
 
@@ -54,7 +55,7 @@ func addRecordFlags(c *cobra.Command) *recordFlags {
 // parse validates the flags, given the VALUE arguments.
 func (r *recordFlags) parse(c *cobra.Command, values []string) error {
 	r.hasKey = c.Flags().Changed("key")
-	if err := exclusive(c, []string{"key", "key-separator", "key-field"}, []string{"partition", "repartition"}); err != nil {
+	if err := cli.Exclusive(c, []string{"key", "key-separator", "key-field"}, []string{"partition", "repartition"}); err != nil {
 		return err
 	}
 	for _, text := range r.headerTexts {
@@ -63,7 +64,7 @@ func (r *recordFlags) parse(c *cobra.Command, values []string) error {
 			h = kgo.RecordHeader{Key: text[:i], Value: []byte(text[i+1:])}
 		}
 		if h.Key == "" {
-			return usage("--header %q, want name=value", text)
+			return cli.Usage("--header %q, want name=value", text)
 		}
 		r.headers = append(r.headers, h)
 	}
@@ -73,21 +74,21 @@ func (r *recordFlags) parse(c *cobra.Command, values []string) error {
 	format := r.options.Format
 	switch {
 	case c.Flags().Changed("file") && r.file == "":
-		return usage("--file is empty, want the name of a file, or - for standard input")
+		return cli.Usage("--file is empty, want the name of a file, or - for standard input")
 	case r.tombstone && r.hasKey && (len(values) > 0 || r.file != "" || format != recordfile.Auto):
-		return usage("--key with --tombstone produces one record without a value: omit the values, --file and --input-format")
+		return cli.Usage("--key with --tombstone produces one record without a value: omit the values, --file and --input-format")
 	case len(values) > 0 && (r.file != "" || format != recordfile.Auto):
-		return usage("VALUE arguments cannot be combined with --file or --input-format")
+		return cli.Usage("VALUE arguments cannot be combined with --file or --input-format")
 	case r.file != "":
 		return nil
 	case format == recordfile.CSV:
-		return usage("--input-format csv requires --file; use --file - for standard input")
+		return cli.Usage("--input-format csv requires --file; use --file - for standard input")
 	case r.keyField != "" && !r.streamsJSON():
-		return usage("--key-field requires --file or --input-format jsonl")
+		return cli.Usage("--key-field requires --file or --input-format jsonl")
 	}
 	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals"} {
 		if c.Flags().Changed(name) {
-			return usage("--%s requires --file; use --file - for standard input", name)
+			return cli.Usage("--%s requires --file; use --file - for standard input", name)
 		}
 	}
 	return r.checkFormat(format)
@@ -96,14 +97,14 @@ func (r *recordFlags) parse(c *cobra.Command, values []string) error {
 func (r *recordFlags) parseFileOptions() error {
 	r.options = recordfile.Options{Format: recordfile.Format(strings.ToLower(r.format)), KeyField: r.keyField, CSV: r.csv}
 	if !slices.Contains(recordfile.Formats, r.options.Format) {
-		return usage("--input-format %q, want lines, jsonl, json, csv, records or auto", r.format)
+		return cli.Usage("--input-format %q, want lines, jsonl, json, csv, records or auto", r.format)
 	}
 	var ok bool
 	if r.options.Encoding, ok = recordfile.EncodingName(r.encoding); !ok && r.encoding != "" {
-		return usage("--encoding %q, want one of %s; save a file in any other encoding as UTF-8", r.encoding, strings.Join(recordfile.Encodings(), ", "))
+		return cli.Usage("--encoding %q, want one of %s; save a file in any other encoding as UTF-8", r.encoding, strings.Join(recordfile.Encodings(), ", "))
 	}
 	if r.options.CSV.Decimal, ok = map[string]rune{"": 0, "point": '.', ".": '.', "comma": ',', ",": ','}[r.decimal]; !ok {
-		return usage("--csv-decimal %q, want point or comma", r.decimal)
+		return cli.Usage("--csv-decimal %q, want point or comma", r.decimal)
 	}
 	switch delimiter, size := utf8.DecodeRuneInString(r.delimiter); {
 	case r.delimiter == "":
@@ -112,10 +113,10 @@ func (r *recordFlags) parseFileOptions() error {
 	case size == len(r.delimiter) && recordfile.ValidDelimiter(delimiter):
 		r.options.CSV.Delimiter = delimiter
 	default:
-		return usage("--csv-delimiter %q, want tab, or one character that is not a quote or a line break", r.delimiter)
+		return cli.Usage("--csv-delimiter %q, want tab, or one character that is not a quote or a line break", r.delimiter)
 	}
 	if r.csv.HeaderLine < 0 {
-		return usage("--csv-header-line %d, want 1 or more", r.csv.HeaderLine)
+		return cli.Usage("--csv-header-line %d, want 1 or more", r.csv.HeaderLine)
 	}
 	return nil
 }
@@ -130,9 +131,9 @@ func (r *recordFlags) checkFormat(format recordfile.Format) error {
 	lines := format == recordfile.Lines || format == recordfile.Auto
 	switch {
 	case r.separator != "" && !lines:
-		return usage("--key-separator applies to lines, but the input format is %s: use --key-field or --input-format lines", format)
+		return cli.Usage("--key-separator applies to lines, but the input format is %s: use --key-field or --input-format lines", format)
 	case r.tombstone && !lines && r.keyField == "":
-		return usage("--tombstone needs keys, but the input format is %s: use --key-field or --input-format lines", format)
+		return cli.Usage("--tombstone needs keys, but the input format is %s: use --key-field or --input-format lines", format)
 	}
 	return nil
 }
@@ -174,15 +175,4 @@ func cutKey(line []byte, separator string) (key, value []byte, found bool) {
 		return bytes.Cut(line, []byte("\t"))
 	}
 	return key, value, found
-}
-
-// exclusive returns a usage error if the command line has two flags of the same set.
-func exclusive(c *cobra.Command, sets ...[]string) error {
-	for _, set := range sets {
-		given := slices.DeleteFunc(slices.Clone(set), func(name string) bool { return !c.Flags().Changed(name) })
-		if len(given) > 1 {
-			return usage("--%s cannot be combined with --%s", given[0], given[1])
-		}
-	}
-	return nil
 }

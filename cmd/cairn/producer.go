@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
 )
 
@@ -49,7 +50,7 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 	if in.flags.partition >= 0 || format == recordfile.Export && !in.flags.repartition {
 		opts = append(opts, kgo.RecordPartitioner(givenPartitions()))
 	}
-	if p.client, err = kafka(c, opts...); err != nil {
+	if p.client, err = cli.Kafka(c, opts...); err != nil {
 		return err
 	}
 	defer p.client.Close()
@@ -65,10 +66,10 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 	}
 	n, err := p.all(c.Context(), in)
 	err = explainRefusal(c.Context(), p.client, p.refusal(), err)
-	if out := newPrinter(c); out.json {
-		_ = out.object(map[string]any{"topic": p.topic, "acknowledged": n})
+	if out := cli.NewPrinter(c); out.JSON {
+		_ = out.Object(map[string]any{"topic": p.topic, "acknowledged": n})
 	} else {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s acknowledged\n", count(n, "record"))
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s acknowledged\n", cli.Count(n, "record"))
 	}
 	return err
 }
@@ -146,10 +147,10 @@ func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 		why := stallReason(ctx, p.client, p.retryLog, p.topic)
 		if over {
 			end(fmt.Errorf("%s not acknowledged within %v, and may or may not have been written: %s; run `cairn doctor` for details",
-				count(waiting, "record"), p.timeout, why))
+				cli.Count(waiting, "record"), p.timeout, why))
 			return
 		}
-		_, _ = fmt.Fprintf(p.errs, "cairn: waiting for %s to be acknowledged: %s\n", count(waiting, "record"), why)
+		_, _ = fmt.Fprintf(p.errs, "cairn: waiting for %s to be acknowledged: %s\n", cli.Count(waiting, "record"), why)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/access/quota"
 )
 
@@ -20,8 +21,8 @@ func quotaCommand() *cobra.Command {
 			"the default for clients that have no quota of their own. Each node enforces quotas separately.\n" +
 			"The quotas are " + strings.Join(quota.Names[:], ", ") + ".",
 	}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(quotaSet(), quotaRemove(), quotaList())
 	return c
 }
@@ -58,7 +59,7 @@ func (o quotaEntityFlags) entity(args []string) (kadm.ClientQuotaEntity, []strin
 		}
 	}
 	if len(e) == 0 {
-		return nil, nil, usage("specify a user, --client-id or --ip")
+		return nil, nil, cli.Usage("specify a user, --client-id or --ip")
 	}
 	return e, args, nil
 }
@@ -80,12 +81,12 @@ func quotaSet() *cobra.Command {
 			name, text, _ := strings.Cut(arg, "=")
 			value, err := strconv.ParseFloat(withoutUnit(name, text), 64)
 			if _, is := quota.KindOf(name); !is || err != nil {
-				return usage("invalid quota %q: want QUOTA=NUMBER, where QUOTA is one of %s", arg, strings.Join(quota.Names[:], ", "))
+				return cli.Usage("invalid quota %q: want QUOTA=NUMBER, where QUOTA is one of %s", arg, strings.Join(quota.Names[:], ", "))
 			}
 			ops = append(ops, kadm.AlterClientQuotaOp{Key: name, Value: value})
 		}
 		if len(ops) == 0 {
-			return usage("specify at least one quota, such as producer_byte_rate=100000; valid quotas are %s", strings.Join(quota.Names[:], ", "))
+			return cli.Usage("specify at least one quota, such as producer_byte_rate=100000; valid quotas are %s", strings.Join(quota.Names[:], ", "))
 		}
 		return alterQuotas(c, entity, ops, "is now limited")
 	}
@@ -115,7 +116,7 @@ func quotaRemove() *cobra.Command {
 		var ops []kadm.AlterClientQuotaOp
 		for _, name := range names {
 			if _, is := quota.KindOf(name); !is {
-				return usage("unknown quota %q; valid quotas are %s", name, strings.Join(quota.Names[:], ", "))
+				return cli.Usage("unknown quota %q; valid quotas are %s", name, strings.Join(quota.Names[:], ", "))
 			}
 			ops = append(ops, kadm.AlterClientQuotaOp{Key: name, Remove: true})
 		}
@@ -125,7 +126,7 @@ func quotaRemove() *cobra.Command {
 }
 
 func alterQuotas(c *cobra.Command, entity kadm.ClientQuotaEntity, ops []kadm.AlterClientQuotaOp, done string) error {
-	adm, err := admin(c)
+	adm, err := cli.Admin(c)
 	if err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func alterQuotas(c *cobra.Command, entity kadm.ClientQuotaEntity, ops []kadm.Alt
 	if err != nil {
 		return fmt.Errorf("quotas of %s: %w", describe(entity), err)
 	}
-	return newPrinter(c).result(describe(entity)+" "+done+".", map[string]any{"altered": true})
+	return cli.NewPrinter(c).Result(describe(entity)+" "+done+".", map[string]any{"altered": true})
 }
 
 // describe returns a description of a quota entity, such as "user anna, client-id web".
@@ -167,7 +168,7 @@ func quotaList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List Kafka client quotas", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			adm, err := admin(c)
+			adm, err := cli.Admin(c)
 			if err != nil {
 				return err
 			}
@@ -183,7 +184,7 @@ func quotaList() *cobra.Command {
 				}
 			}
 			slices.SortFunc(rows, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
-			return newPrinter(c).table([]string{"USER", "CLIENT ID", "IP", "QUOTA", "VALUE"}, rows)
+			return cli.NewPrinter(c).Table([]string{"USER", "CLIENT ID", "IP", "QUOTA", "VALUE"}, rows)
 		},
 	}
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // Quotas are set, listed and removed without Kafka's tools.
@@ -15,22 +17,22 @@ func TestQuotas(t *testing.T) {
 		code int
 		says string
 	}{
-		{"quota list", exitOK, "QUOTA"},
-		{"quota set sensor-7 producer_byte_rate=100000 request_percentage=12.5", exitOK, "user sensor-7 is now limited."},
-		{"quota set * consumer_byte_rate=5 --client-id web", exitOK, "user *, client-id web is now limited."},
-		{"quota set --ip * connection_creation_rate=10", exitOK, "ip * is now limited."},
-		{"quota set --ip * producer_byte_rate=10", exitFailed, "Invalid configuration key"},
-		{"quota set sensor-7", exitUsage, "specify at least one quota"},
-		{"quota set producer_byte_rate=10", exitUsage, "specify a user"},
-		{"quota set sensor-7 bytes=10", exitUsage, "one of producer_byte_rate"},
-		{"quota set sensor-7 producer_byte_rate=1M", exitUsage, "want QUOTA=NUMBER"},
-		{"quota list" + at, exitOK, "sensor-7  -          -   producer_byte_rate        100000\n"},
-		{"quota list", exitOK, "*         web        -   consumer_byte_rate        5\n"},
-		{"quota remove sensor-7 request_percentage", exitOK, "no longer limited by request_percentage"},
-		{"quota remove sensor-7 speed", exitUsage, `unknown quota "speed"`},
-		{"quota remove sensor-7", exitOK, "user sensor-7 is no longer limited"},
-		{"quota remove --ip *", exitOK, "ip * is no longer limited"},
-		{"quota remove * --client-id web", exitOK, ""},
+		{"quota list", cli.ExitOK, "QUOTA"},
+		{"quota set sensor-7 producer_byte_rate=100000 request_percentage=12.5", cli.ExitOK, "user sensor-7 is now limited."},
+		{"quota set * consumer_byte_rate=5 --client-id web", cli.ExitOK, "user *, client-id web is now limited."},
+		{"quota set --ip * connection_creation_rate=10", cli.ExitOK, "ip * is now limited."},
+		{"quota set --ip * producer_byte_rate=10", cli.ExitFailed, "Invalid configuration key"},
+		{"quota set sensor-7", cli.ExitUsage, "specify at least one quota"},
+		{"quota set producer_byte_rate=10", cli.ExitUsage, "specify a user"},
+		{"quota set sensor-7 bytes=10", cli.ExitUsage, "one of producer_byte_rate"},
+		{"quota set sensor-7 producer_byte_rate=1M", cli.ExitUsage, "want QUOTA=NUMBER"},
+		{"quota list" + at, cli.ExitOK, "sensor-7  -          -   producer_byte_rate        100000\n"},
+		{"quota list", cli.ExitOK, "*         web        -   consumer_byte_rate        5\n"},
+		{"quota remove sensor-7 request_percentage", cli.ExitOK, "no longer limited by request_percentage"},
+		{"quota remove sensor-7 speed", cli.ExitUsage, `unknown quota "speed"`},
+		{"quota remove sensor-7", cli.ExitOK, "user sensor-7 is no longer limited"},
+		{"quota remove --ip *", cli.ExitOK, "ip * is no longer limited"},
+		{"quota remove * --client-id web", cli.ExitOK, ""},
 	} {
 		got := cairn("", strings.Fields(step.line)...)
 		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {

@@ -8,12 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/controller"
 )
 
 func clusterRebalance() *cobra.Command {
 	c := &cobra.Command{Use: "rebalance", Short: "Show, pause and resume the automatic rebalancing of replicas and leaders"}
-	group(c)
+	cli.Group(c)
 	c.AddCommand(rebalanceStatus(),
 		rebalanceControl("pause", "Pause the automatic rebalancing of partitions; reassignments in progress still finish", "automatic rebalancing is paused"),
 		rebalanceControl("resume", "Resume the automatic rebalancing of partitions", "automatic rebalancing is on"))
@@ -24,10 +25,10 @@ func rebalanceControl(name, short, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := consoleCall(c, http.MethodPost, "/rebalance/"+name, []byte("{}"), nil); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodPost, "/rebalance/"+name, []byte("{}"), nil); err != nil {
 				return err
 			}
-			return newPrinter(c).result(done, map[string]any{"ok": true})
+			return cli.NewPrinter(c).Result(done, map[string]any{"ok": true})
 		},
 	}
 }
@@ -37,12 +38,12 @@ func rebalanceStatus() *cobra.Command {
 		Use: "status", Short: "Show running and pending partition reassignments, and why the pending ones are waiting", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got controller.RebalanceStatus
-			if err := consoleCall(c, http.MethodGet, "/rebalance", nil, &got); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodGet, "/rebalance", nil, &got); err != nil {
 				return err
 			}
-			out := newPrinter(c)
-			if out.json {
-				return out.object(got)
+			out := cli.NewPrinter(c)
+			if out.JSON {
+				return out.Object(got)
 			}
 			return printRebalance(out, got)
 		},
@@ -54,11 +55,11 @@ func movesLine(got controller.RebalanceStatus) string {
 	if got.Paused {
 		state = "automatic rebalancing is paused"
 	}
-	return fmt.Sprintf("%s; %s moving, at most %d at a time; %d more pending", state, count(got.Moving, "partition"), got.MovesMax, got.Waiting)
+	return fmt.Sprintf("%s; %s moving, at most %d at a time; %d more pending", state, cli.Count(got.Moving, "partition"), got.MovesMax, got.Waiting)
 }
 
-func printRebalance(out printer, got controller.RebalanceStatus) error {
-	out.line(movesLine(got))
+func printRebalance(out cli.Printer, got controller.RebalanceStatus) error {
+	out.Line(movesLine(got))
 	if len(got.Absent) > 0 {
 		var rows [][]any
 		for _, a := range got.Absent {
@@ -72,7 +73,7 @@ func printRebalance(out printer, got controller.RebalanceStatus) error {
 			}
 			rows = append(rows, []any{what, (time.Duration(a.AwaySeconds) * time.Second).String(), replaced})
 		}
-		if err := out.table([]string{"AWAY", "FOR", "REPLACED"}, rows); err != nil {
+		if err := out.Table([]string{"AWAY", "FOR", "REPLACED"}, rows); err != nil {
 			return err
 		}
 	}
@@ -81,7 +82,7 @@ func printRebalance(out printer, got controller.RebalanceStatus) error {
 		for _, m := range got.Moves {
 			rows = append(rows, []any{partitionName(m.Topic, m.Partition), numbers(m.Replicas), numbers(m.Adding), numbers(m.Removing), numbers(m.InSync)})
 		}
-		if err := out.table([]string{"MOVES", "REPLICAS", "ADDING", "REMOVING", "IN SYNC"}, rows); err != nil {
+		if err := out.Table([]string{"MOVES", "REPLICAS", "ADDING", "REMOVING", "IN SYNC"}, rows); err != nil {
 			return err
 		}
 	}
@@ -90,13 +91,13 @@ func printRebalance(out printer, got controller.RebalanceStatus) error {
 		for _, m := range got.Wanted {
 			rows = append(rows, []any{partitionName(m.Topic, m.Partition), numbers(m.Replicas), m.Want, numbers(m.Lost), m.Why})
 		}
-		if err := out.table([]string{"SHOULD MOVE", "REPLICAS", "WANTED", "LOST ON", "WHY NOT NOW"}, rows); err != nil {
+		if err := out.Table([]string{"SHOULD MOVE", "REPLICAS", "WANTED", "LOST ON", "WHY NOT NOW"}, rows); err != nil {
 			return err
 		}
 	}
 	for _, cut := range []struct{ shown, all int }{{len(got.Moves), got.Moving}, {len(got.Wanted), got.Waiting}} {
 		if cut.all > cut.shown {
-			out.line(fmt.Sprintf("%d more not shown", cut.all-cut.shown))
+			out.Line(fmt.Sprintf("%d more not shown", cut.all-cut.shown))
 		}
 	}
 	return nil

@@ -7,12 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api/recordfmt"
 )
 
 // recordPrinter prints consumed records through a buffer.
 type recordPrinter struct {
-	out       printer
+	out       cli.Printer
 	buffer    *bufio.Writer
 	keys      bool
 	formatter *kgo.RecordFormatter // nil without --format
@@ -20,19 +21,19 @@ type recordPrinter struct {
 }
 
 // newRecordPrinter returns a printer for the flags --format and --keys.
-func newRecordPrinter(out printer, layout string, keys bool) (*recordPrinter, error) {
-	p := &recordPrinter{out: out, buffer: bufio.NewWriterSize(out.w, 64<<10), keys: keys}
-	p.out.w = p.buffer
+func newRecordPrinter(out cli.Printer, layout string, keys bool) (*recordPrinter, error) {
+	p := &recordPrinter{out: out, buffer: bufio.NewWriterSize(out.W, 64<<10), keys: keys}
+	p.out.W = p.buffer
 	switch {
 	case layout == "":
 	case layout == "json":
-		p.out.json = true
+		p.out.JSON = true
 	case !strings.Contains(layout, "%"):
-		return nil, usage(`--format %q, want json, or a layout such as '%%k=%%v\n'`, layout)
+		return nil, cli.Usage(`--format %q, want json, or a layout such as '%%k=%%v\n'`, layout)
 	default:
 		var err error
 		if p.formatter, err = kgo.NewRecordFormatter(layout); err != nil {
-			return nil, usage("--format: %w; `cairn consume --help` lists the common fields", err)
+			return nil, cli.Usage("--format: %w; `cairn consume --help` lists the common fields", err)
 		}
 	}
 	return p, nil
@@ -42,9 +43,9 @@ func (p *recordPrinter) print(partition *kgo.FetchPartition, r *kgo.Record) erro
 	switch {
 	case p.formatter != nil:
 		p.formatted = p.formatter.AppendPartitionRecord(p.formatted[:0], partition, r)
-		_, err := p.buffer.Write(p.out.payload(p.formatted))
+		_, err := p.buffer.Write(p.out.Payload(p.formatted))
 		return err
-	case p.out.json:
+	case p.out.JSON:
 		return printExported(p.out, r, recordfmt.Record{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: new(r.Timestamp.UnixMilli())})
 	}
 	return printText(p.out, r, p.keys)
@@ -53,21 +54,21 @@ func (p *recordPrinter) print(partition *kgo.FetchPartition, r *kgo.Record) erro
 func (p *recordPrinter) flush() error { return p.buffer.Flush() }
 
 // printExported adds a record's key, value and headers to a line of the export format, and prints it.
-func printExported(out printer, r *kgo.Record, line recordfmt.Record) error {
+func printExported(out cli.Printer, r *kgo.Record, line recordfmt.Record) error {
 	line.Key, line.Value = r.Key, r.Value
 	for _, h := range r.Headers {
 		line.Headers = append(line.Headers, recordfmt.Header(h))
 	}
-	_, err := out.w.Write(recordfmt.Marshal(line))
+	_, err := out.W.Write(recordfmt.Marshal(line))
 	return err
 }
 
 // printText prints a record's value as a line, optionally after its key and a tab.
-func printText(out printer, r *kgo.Record, withKey bool) (err error) {
+func printText(out cli.Printer, r *kgo.Record, withKey bool) (err error) {
 	if withKey {
-		_, err = fmt.Fprintf(out.w, "%s\t%s\n", out.payload(r.Key), out.payload(r.Value))
+		_, err = fmt.Fprintf(out.W, "%s\t%s\n", out.Payload(r.Key), out.Payload(r.Value))
 	} else {
-		_, err = fmt.Fprintf(out.w, "%s\n", out.payload(r.Value))
+		_, err = fmt.Fprintf(out.W, "%s\n", out.Payload(r.Value))
 	}
 	return err
 }

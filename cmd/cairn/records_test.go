@@ -11,12 +11,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // exactly runs a command that must succeed, and compares its whole output.
 func (s *server) exactly(t *testing.T, line, want string) {
 	t.Helper()
-	if r := s.do("", line); r.code != exitOK || r.out != want {
+	if r := s.do("", line); r.code != cli.ExitOK || r.out != want {
 		t.Errorf("%s: exit %d\n%q\nwant\n%q\n%s", line, r.code, r.out, want, r.errs)
 	}
 }
@@ -93,10 +95,10 @@ func testKeysAndTombstones(t *testing.T, s *server) {
 		{in: "e:\n\n", line: "produce keys --key-separator :"},
 		{in: "f\t\"\\t\"\n", line: `produce keys --key-separator \t`},
 		{in: `{"id": "g"}`, line: "produce keys --input-format jsonl --key-field id"},
-		{line: "produce keys v --key a --tombstone", code: exitUsage, errs: "without a value"},
-		{line: "produce keys v --key a --key-separator :", code: exitUsage, errs: "--key cannot be combined with --key-separator"},
-		{line: "produce keys v --header =x", code: exitUsage, errs: "want name=value"},
-		{line: "produce keys --csv-decimal comma", code: exitUsage, errs: "requires --file"},
+		{line: "produce keys v --key a --tombstone", code: cli.ExitUsage, errs: "without a value"},
+		{line: "produce keys v --key a --key-separator :", code: cli.ExitUsage, errs: "--key cannot be combined with --key-separator"},
+		{line: "produce keys v --header =x", code: cli.ExitUsage, errs: "want name=value"},
+		{line: "produce keys --csv-decimal comma", code: cli.ExitUsage, errs: "requires --file"},
 	})
 	var got []string
 	for _, row := range s.do("", "consume keys -e --json").rows(t) {
@@ -117,12 +119,12 @@ func testFiles(t *testing.T, s *server) {
 	s.tell([]step{
 		{line: "topic create files --config max.message.bytes=1KB"},
 		{line: "topic create keyed --config cleanup.policy=compact"},
-		{line: "produce files --file " + bad, code: exitFailed, errs: "bad.jsonl, line 5001: invalid JSON"},
-		{line: "produce files --file " + large, code: exitFailed, errs: "line 2: the record needs 1001 bytes"},
-		{line: "produce files -p 1 --file " + good, code: exitFailed, errs: "has only 1 partition"},
-		{line: "produce keyed --file " + good, code: exitFailed, errs: "line 4: the record has no key"},
-		{line: "produce files --key-field ID --file " + good, code: exitFailed, errs: "no such field"},
-		{line: "produce files --file " + dir, code: exitFailed, errs: "is a directory"},
+		{line: "produce files --file " + bad, code: cli.ExitFailed, errs: "bad.jsonl, line 5001: invalid JSON"},
+		{line: "produce files --file " + large, code: cli.ExitFailed, errs: "line 2: the record needs 1001 bytes"},
+		{line: "produce files -p 1 --file " + good, code: cli.ExitFailed, errs: "has only 1 partition"},
+		{line: "produce keyed --file " + good, code: cli.ExitFailed, errs: "line 4: the record has no key"},
+		{line: "produce files --key-field ID --file " + good, code: cli.ExitFailed, errs: "no such field"},
+		{line: "produce files --file " + dir, code: cli.ExitFailed, errs: "is a directory"},
 		{line: "produce files --dry-run --file " + good, out: []string{`{"id":"b","t":3}`}},
 		{line: "produce files --key-field id --file " + good, errs: `"t" (number; decimal comma)`},
 		{in: "[{\"a\": 1},\n2]", line: "produce files --file -", errs: "2 records acknowledged"},
@@ -156,8 +158,8 @@ func testExportAndImport(t *testing.T, s *server) {
 	s.tell([]step{
 		{line: "produce copy --file " + file, errs: "reading exported records"},
 		{in: export, line: "produce piped --input-format records"},
-		{line: "produce narrow --file " + file, code: exitFailed, errs: "cairn topic alter narrow --partitions 3"},
-		{line: "produce missing --file " + file, code: exitFailed, errs: "cairn topic create missing --partitions 3"},
+		{line: "produce narrow --file " + file, code: cli.ExitFailed, errs: "cairn topic alter narrow --partitions 3"},
+		{line: "produce missing --file " + file, code: cli.ExitFailed, errs: "cairn topic create missing --partitions 3"},
 		{line: "produce narrow --repartition --file " + file, errs: "4 records acknowledged"},
 	})
 	for _, topic := range []string{"copy", "piped"} {
@@ -185,11 +187,11 @@ func testPositions(t *testing.T, s *server) {
 	s.tell([]step{
 		{line: "topic create days --partitions 3 --config retention.ms=-1"},
 		{in: export, line: "produce days --input-format records"},
-		{line: "consume days -p 3", code: exitFailed, errs: "partition 3 does not exist"},
-		{line: "consume nowhere -e", code: exitFailed, errs: "does not exist"},
-		{line: "consume days --last 1 --group g", code: exitUsage, errs: "cannot be combined"},
-		{line: "consume days --last 0", code: exitUsage, errs: "want 1 or more"},
-		{line: "consume days --format %q", code: exitUsage, errs: "--format"},
+		{line: "consume days -p 3", code: cli.ExitFailed, errs: "partition 3 does not exist"},
+		{line: "consume nowhere -e", code: cli.ExitFailed, errs: "does not exist"},
+		{line: "consume days --last 1 --group g", code: cli.ExitUsage, errs: "cannot be combined"},
+		{line: "consume days --last 0", code: cli.ExitUsage, errs: "want 1 or more"},
+		{line: "consume days --format %q", code: cli.ExitUsage, errs: "--format"},
 		{line: "group reset by-time --topic days --to 2001-03-03T00:00:00Z", out: []string{"days 0 2 by-time days 1 2 by-time days 2 0"}},
 		{line: "group reset by-time --topic days --to earliest --dry-run", out: []string{"days 0 0"}},
 		{line: "group reset by-time --topic days --to 1 -p 1", out: []string{"days 1 1"}},
@@ -234,14 +236,14 @@ func testTrimAsks(t *testing.T, s *server) {
 		keyboard.WriteString(typed)
 		return run(append([]string{"topic", "trim", "trimmed", "-b", s.at["kafka"].String()}, flags...), terminal, &out, &out), out.String()
 	}
-	if code, out := trim("\n"); code != exitFailed || !strings.Contains(out, "Delete all records of trimmed-0 (offsets 0 to 2)?") {
+	if code, out := trim("\n"); code != cli.ExitFailed || !strings.Contains(out, "Delete all records of trimmed-0 (offsets 0 to 2)?") {
 		t.Errorf("declined: exit %d, %s", code, out)
 	}
-	if code, out := trim("", "--before", "1"); code != exitOK || out != "trimmed-0 now starts at offset 1.\n" {
+	if code, out := trim("", "--before", "1"); code != cli.ExitOK || out != "trimmed-0 now starts at offset 1.\n" {
 		t.Errorf("with --before: exit %d, %s", code, out)
 	}
 	s.exactly(t, "consume trimmed -e", "b\nc\n")
-	if code, out := trim("y\n"); code != exitOK || !strings.Contains(out, "starts at offset 3") {
+	if code, out := trim("y\n"); code != cli.ExitOK || !strings.Contains(out, "starts at offset 3") {
 		t.Errorf("confirmed: exit %d, %s", code, out)
 	}
 	s.tell([]step{{line: "produce trimmed d"}, {line: "topic trim trimmed", out: []string{"starts at offset 4"}}}) // a script is not asked
@@ -267,7 +269,7 @@ func testHabits(t *testing.T, s *server) {
 
 func TestFormatEscapesOnATerminal(t *testing.T) {
 	var out strings.Builder
-	p, err := newRecordPrinter(printer{w: &out, terminal: true}, `%k %v %h{%k=%v}\n`, false)
+	p, err := newRecordPrinter(cli.Printer{W: &out, Terminal: true}, `%k %v %h{%k=%v}\n`, false)
 	if err != nil {
 		t.Fatal(err)
 	}

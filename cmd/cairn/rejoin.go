@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/limits"
 	"cairn/engine/node"
@@ -19,7 +20,7 @@ import (
 // directory of a stopped node.
 func stoppedNode(data string) (node.Config, node.Deps) {
 	wall := clock.System()
-	return node.Config{Version: version, Data: data, Limits: limits.Derive(0)},
+	return node.Config{Version: cli.Version, Data: data, Limits: limits.Derive(0)},
 		node.Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader}
 }
 
@@ -49,19 +50,19 @@ func clusterRejoin() *cobra.Command {
 	discard := c.Flags().Bool("discard", false, "archive this node's data and join the other nodes")
 	keep := c.Flags().Bool("keep", false, "keep this node's data and run the node as a cluster of its own")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		switch out := newPrinter(c); {
+		switch out := cli.NewPrinter(c); {
 		case *discard == *keep:
-			return usage("specify either --keep or --discard\n\n%s", rejoinHelp)
+			return cli.Usage("specify either --keep or --discard\n\n%s", rejoinHelp)
 		case *keep:
 			return recoverNode(out, *data, keptNext)
 		default:
 			if err := node.Discard(stoppedNode(*data)); err != nil {
 				return err
 			}
-			if out.json {
-				return out.object(map[string]bool{"discarded": true})
+			if out.JSON {
+				return out.Object(map[string]bool{"discarded": true})
 			}
-			out.line(fmt.Sprintf("Start the node. It will archive the data in %s and join the other nodes.", *data))
+			out.Line(fmt.Sprintf("Start the node. It will archive the data in %s and join the other nodes.", *data))
 			return nil
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/ensemble"
 )
 
@@ -12,7 +13,7 @@ import (
 // discarded theirs.
 func TestKeptDataSaysWhatTheOthersNeed(t *testing.T) {
 	var out bytes.Buffer
-	if err := printRecovery(printer{w: &out}, ensemble.Recovery{Box: 1, ServersAway: []uint64{3, 2}}, keptNext); err != nil {
+	if err := printRecovery(cli.Printer{W: &out}, ensemble.Recovery{Box: 1, ServersAway: []uint64{3, 2}}, keptNext); err != nil {
 		t.Fatal(err)
 	}
 	if said := out.String(); !strings.Contains(said, "Servers [2 3]") || !strings.Contains(said, "rejoin --discard") {

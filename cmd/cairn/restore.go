@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/ensemble/carry"
 	"cairn/engine/ensemble/zkdata"
@@ -52,20 +53,20 @@ func restoreCommand() *cobra.Command {
 	memory := c.Flags().String("memory", "", "memory limit of the stopped node given by --data, such as 512MiB (default: a quarter of the machine's memory)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if cancel, _ := c.Flags().GetBool("cancel"); cancel {
-			if len(args) > 0 || firstSet(c, append([]string{"data", "from-zookeeper"}, fullRestoreFlags...)...) != "" {
-				return usage("--cancel takes no backup, and no flags that describe one")
+			if len(args) > 0 || cli.FirstSet(c, append([]string{"data", "from-zookeeper"}, fullRestoreFlags...)...) != "" {
+				return cli.Usage("--cancel takes no backup, and no flags that describe one")
 			}
 			return cancelRestore(c)
 		}
 		if (len(args) == 1) == (*from != "") || *logs != "" && *from == "" {
-			return usage("specify either a backup file or a ZooKeeper data directory with --from-zookeeper (and optionally --zookeeper-logs)")
+			return cli.Usage("specify either a backup file or a ZooKeeper data directory with --from-zookeeper (and optionally --zookeeper-logs)")
 		}
 		r := &restorer{c: c, data: *data, from: *from, logs: *logs, memory: *memory}
 		if len(args) == 1 {
 			r.file, r.path = args[0], args[0]
 		}
 		if r.file == "-" {
-			path, release, err := stdinAsFile(c)
+			path, release, err := cli.StdinAsFile(c)
 			if err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
@@ -160,12 +161,12 @@ func (r *restorer) offline() error {
 	for name, value := range map[string]string{"data": r.data, "memory": r.memory} {
 		if value != "" {
 			if err := cfg.Set(name, value); err != nil {
-				return &exitError{exitUsage, err}
+				return &cli.ExitError{Code: cli.ExitUsage, Err: err}
 			}
 		}
 	}
 	if err := cfg.Finish(); err != nil {
-		return &exitError{exitUsage, err}
+		return &cli.ExitError{Code: cli.ExitUsage, Err: err}
 	}
 	log := slog.New(slog.NewTextHandler(r.c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	nc, err := nodeConfig(&cfg, log)
@@ -235,28 +236,28 @@ func (r *restorer) send(body io.Reader) error {
 }
 
 func (r *restorer) print() error {
-	out := newPrinter(r.c)
-	if out.json {
-		return out.object(map[string]any{
+	out := cli.NewPrinter(r.c)
+	if out.JSON {
+		return out.Object(map[string]any{
 			"nodes": r.report.Nodes, "zxid": fmt.Sprintf("0x%x", r.zxid), "ephemerals_left_out": r.report.Ephemerals,
 			"reserved_left_out": r.report.Reserved, "snapshot": r.report.Snapshot, "logs": r.report.Logs,
 			"transactions": r.report.Transactions, "notes": append([]string{}, r.report.Notes...),
 		})
 	}
 	if r.report.Snapshot != "" {
-		out.line(fmt.Sprintf("Read %s and %s from %s, up to zxid 0x%x.",
-			r.report.Snapshot, count(r.report.Transactions, "transaction"), count(r.report.Logs, "log"), r.report.Zxid))
+		out.Line(fmt.Sprintf("Read %s and %s from %s, up to zxid 0x%x.",
+			r.report.Snapshot, cli.Count(r.report.Transactions, "transaction"), cli.Count(r.report.Logs, "log"), r.report.Zxid))
 	}
-	out.line(fmt.Sprintf("Restored %s; the tree is now at zxid 0x%x. Skipped %s.",
-		count(r.report.Nodes, "znode"), r.zxid, count(r.report.Ephemerals, "ephemeral znode")))
+	out.Line(fmt.Sprintf("Restored %s; the tree is now at zxid 0x%x. Skipped %s.",
+		cli.Count(r.report.Nodes, "znode"), r.zxid, cli.Count(r.report.Ephemerals, "ephemeral znode")))
 	if r.report.Reserved > 0 {
-		out.line(fmt.Sprintf("Skipped %s at or below /cairn, which is reserved for cairn.", count(r.report.Reserved, "znode")))
+		out.Line(fmt.Sprintf("Skipped %s at or below /cairn, which is reserved for cairn.", cli.Count(r.report.Reserved, "znode")))
 	}
 	for _, note := range r.report.Notes {
-		out.line("Note: " + note + ".")
+		out.Line("Note: " + note + ".")
 	}
 	if r.replacesWhatIsLive {
-		out.line("All ZooKeeper client sessions have expired.")
+		out.Line("All ZooKeeper client sessions have expired.")
 	}
 	return nil
 }

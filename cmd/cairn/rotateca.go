@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
 	"cairn/platform/terminal"
 )
@@ -45,7 +46,7 @@ func securityRotateCA() *cobra.Command {
 		step := "replace"
 		for name, chosen := range steps {
 			if *chosen && step != "replace" {
-				return usage("use only one of --overlap, --finish and --cancel")
+				return cli.Usage("use only one of --overlap, --finish and --cancel")
 			} else if *chosen {
 				step = name
 			}
@@ -53,7 +54,7 @@ func securityRotateCA() *cobra.Command {
 		if err := checkCAFile(*saveTo); err != nil {
 			return err
 		}
-		if step == "replace" && !*yes && terminal.Is(c.InOrStdin()) && !confirm(c, replaceQuestion) {
+		if step == "replace" && !*yes && terminal.Is(c.InOrStdin()) && !cli.Confirm(c, replaceQuestion) {
 			return errors.New("the CA was not replaced")
 		}
 		return rotateCA(c, node.RotationRequest{Step: step, Force: *force}, *saveTo)
@@ -79,11 +80,11 @@ func checkCAFile(name string) error {
 	}
 	defer func() { _ = f.Close() }() // nothing was written
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return usage("--save-ca %s: not a regular file", name)
+		return cli.Usage("--save-ca %s: not a regular file", name)
 	}
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		if strings.Contains(lines.Text(), "PRIVATE KEY-----") {
-			return usage("--save-ca %s: the file contains a private key, which would be lost; choose another file", name)
+			return cli.Usage("--save-ca %s: the file contains a private key, which would be lost; choose another file", name)
 		}
 	}
 	return nil
@@ -100,16 +101,16 @@ func rotateCA(c *cobra.Command, q node.RotationRequest, saveTo string) error {
 			saveTo, saveErr = "", fmt.Errorf("--save-ca: %w", err)
 		}
 	}
-	out := newPrinter(c)
-	if out.json {
-		return errors.Join(out.object(result), saveErr)
+	out := cli.NewPrinter(c)
+	if out.JSON {
+		return errors.Join(out.Object(result), saveErr)
 	}
 	for _, line := range describeRotation(q.Step, result, saveTo) {
-		out.line(line)
+		out.Line(line)
 	}
 	// A remote operator who trusts only the old CA could not fetch the new certificate afterwards.
 	if saveTo == "" && result.Retired != "" && q.Step == "replace" {
-		out.line("\nThe new CA certificate:\n" + strings.TrimSpace(result.Authority))
+		out.Line("\nThe new CA certificate:\n" + strings.TrimSpace(result.Authority))
 	}
 	return saveErr
 }
@@ -125,7 +126,7 @@ func describeRotation(step string, r node.Rotation, savedTo string) []string {
 	var lines, next []string
 	reissue := func() {
 		if len(r.Reissue) > 0 {
-			next = append(next, "Issue new client certificates with `cairn user certificate NAME --to FILE` for: "+someNames(r.Reissue))
+			next = append(next, "Issue new client certificates with `cairn user certificate NAME --to FILE` for: "+cli.SomeNames(r.Reissue))
 		}
 	}
 	switch {
@@ -161,13 +162,4 @@ func describeRotation(step string, r node.Rotation, savedTo string) []string {
 		lines = append(lines, fmt.Sprintf("  %d. %s", i+1, text))
 	}
 	return lines
-}
-
-// someNames joins names with commas, and shortens a long list.
-func someNames(names []string) string {
-	const shown = 20
-	if len(names) <= shown {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more (--json lists all)", strings.Join(names[:shown], ", "), len(names)-shown)
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestRotateCA(t *testing.T) {
@@ -16,28 +18,28 @@ func TestRotateCA(t *testing.T) {
 		says string
 		cas  int // the number of certificates in ca.pem afterwards
 	}{
-		{"security rotate-ca", exitFailed, "no CA yet", 0},
-		{"user create anna", exitOK, "Created", 0},
-		{"user certificate anna", exitOK, "anna.pem", 0},
-		{"security rotate-ca --finish", exitFailed, "never been replaced", 0},
-		{"security rotate-ca --overlap --finish", exitUsage, "only one of", 0},
-		{"security rotate-ca --overlap --save-ca anna.pem", exitUsage, "contains a private key", 0},
-		{"security rotate-ca --overlap --save-ca missing/ca.pem", exitFailed, "no such file or directory", 0},
-		{"security rotate-ca --overlap --save-ca ca.pem", exitOK, "Created a new CA", 2},
-		{"security rotate-ca --overlap", exitOK, "nothing has changed", 2},
-		{"doctor", exitOK, "1 user has no client certificate from the new CA yet (anna)", 2},
-		{"security status", exitOK, "a CA rotation is in progress", 2},
-		{"security rotate-ca", exitFailed, "overlap of two CAs is in progress", 2},
-		{"security rotate-ca --finish", exitFailed, "(anna)", 2},
-		{"user certificate anna --to new.pem", exitOK, "new.pem", 2},
-		{"user passwd anna", exitOK, "new password", 2},
-		{"doctor", exitOK, "rotate-ca --finish", 2},
-		{"security rotate-ca --finish --save-ca ca.pem", exitOK, "Replaced the CA", 1},
-		{"security rotate-ca --finish", exitOK, "nothing has changed", 1},
-		{"security rotate-ca --overlap --save-ca ca.pem --json", exitOK, `"reissue":["anna"]`, 2},
-		{"security rotate-ca --cancel --save-ca ca.pem", exitOK, "Discarded the new CA", 1},
-		{"security rotate-ca --save-ca ca.pem", exitOK, "for: anna", 1},
-		{"security rotate-ca", exitOK, "BEGIN CERTIFICATE", -1},
+		{"security rotate-ca", cli.ExitFailed, "no CA yet", 0},
+		{"user create anna", cli.ExitOK, "Created", 0},
+		{"user certificate anna", cli.ExitOK, "anna.pem", 0},
+		{"security rotate-ca --finish", cli.ExitFailed, "never been replaced", 0},
+		{"security rotate-ca --overlap --finish", cli.ExitUsage, "only one of", 0},
+		{"security rotate-ca --overlap --save-ca anna.pem", cli.ExitUsage, "contains a private key", 0},
+		{"security rotate-ca --overlap --save-ca missing/ca.pem", cli.ExitFailed, "no such file or directory", 0},
+		{"security rotate-ca --overlap --save-ca ca.pem", cli.ExitOK, "Created a new CA", 2},
+		{"security rotate-ca --overlap", cli.ExitOK, "nothing has changed", 2},
+		{"doctor", cli.ExitOK, "1 user has no client certificate from the new CA yet (anna)", 2},
+		{"security status", cli.ExitOK, "a CA rotation is in progress", 2},
+		{"security rotate-ca", cli.ExitFailed, "overlap of two CAs is in progress", 2},
+		{"security rotate-ca --finish", cli.ExitFailed, "(anna)", 2},
+		{"user certificate anna --to new.pem", cli.ExitOK, "new.pem", 2},
+		{"user passwd anna", cli.ExitOK, "new password", 2},
+		{"doctor", cli.ExitOK, "rotate-ca --finish", 2},
+		{"security rotate-ca --finish --save-ca ca.pem", cli.ExitOK, "Replaced the CA", 1},
+		{"security rotate-ca --finish", cli.ExitOK, "nothing has changed", 1},
+		{"security rotate-ca --overlap --save-ca ca.pem --json", cli.ExitOK, `"reissue":["anna"]`, 2},
+		{"security rotate-ca --cancel --save-ca ca.pem", cli.ExitOK, "Discarded the new CA", 1},
+		{"security rotate-ca --save-ca ca.pem", cli.ExitOK, "for: anna", 1},
+		{"security rotate-ca", cli.ExitOK, "BEGIN CERTIFICATE", -1},
 	} {
 		got := cairn("correct horse", strings.Fields(step.line)...)
 		// The exit code of doctor also depends on the machine that runs the test.

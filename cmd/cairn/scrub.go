@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/doctor"
 )
 
@@ -22,7 +23,7 @@ func scrubCommand() *cobra.Command {
 			"if this command is interrupted. The exit code is 1 if corruption remains, records were lost, or\n" +
 			"some data could not be verified.",
 	}
-	addHTTP(c)
+	cli.AddHTTP(c)
 	status := c.Flags().Bool("status", false, "show each node's scrub progress and the corruption it has found, without starting a scrub")
 	accept := c.Flags().Bool("accept-loss", false, "discard the corrupt records of TOPIC for which no reachable replica has an intact copy, and clear the reports of records that the topic has lost")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -32,9 +33,9 @@ func scrubCommand() *cobra.Command {
 		}
 		switch {
 		case *status && (*accept || len(args) > 0):
-			return usage("--status cannot be combined with a topic or --accept-loss")
+			return cli.Usage("--status cannot be combined with a topic or --accept-loss")
 		case (*accept || len(args) > 0) && request.Topic == "":
-			return usage("specify a topic: cairn scrub [--accept-loss] TOPIC")
+			return cli.Usage("specify a topic: cairn scrub [--accept-loss] TOPIC")
 		case *status:
 			return scrubStatus(c)
 		}
@@ -47,8 +48,8 @@ func scrubCall(c *cobra.Command, method, path string, body []byte) (nodes []doct
 	var got struct {
 		Nodes []doctor.ScrubStatus `json:"nodes"`
 	}
-	err = consoleCall(c, method, path, body, &got)
-	if no := (*statusError)(nil); errors.As(err, &no) && no.status == http.StatusNotFound {
+	err = cli.ConsoleCall(c, method, path, body, &got)
+	if no := (*cli.StatusError)(nil); errors.As(err, &no) && no.Status == http.StatusNotFound {
 		err = errors.New("the node runs an older version of cairn that does not support scrubbing: upgrade it")
 	}
 	return got.Nodes, err
@@ -59,7 +60,7 @@ func scrubStatus(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return printScrub(newPrinter(c), nodes, false)
+	return printScrub(cli.NewPrinter(c), nodes, false)
 }
 
 const (
@@ -100,7 +101,7 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 			active = time.Now()
 		}
 		if !running && (!unsettled || time.Since(active) > scrubGracePeriod) {
-			return printScrub(newPrinter(c), ofTopic(nodes, request.Topic), true)
+			return printScrub(cli.NewPrinter(c), ofTopic(nodes, request.Topic), true)
 		}
 		if time.Since(printed) >= scrubProgressInterval {
 			printed = time.Now()
@@ -158,16 +159,14 @@ func scrubProgress(nodes []doctor.ScrubStatus) string {
 
 func verifiedOf(s doctor.ScrubStatus) string {
 	if !s.Running {
-		return mebibytes(s.Bytes)
+		return cli.Mebibytes(s.Bytes)
 	}
-	return fmt.Sprintf("%s of %s (%d %%)", mebibytes(s.Bytes), mebibytes(s.BytesTotal), 100*s.Bytes/max(s.BytesTotal, 1))
+	return fmt.Sprintf("%s of %s (%d %%)", cli.Mebibytes(s.Bytes), cli.Mebibytes(s.BytesTotal), 100*s.Bytes/max(s.BytesTotal, 1))
 }
-
-func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
 // printScrub prints a table row for each node and a line for each finding. The ended argument is
 // true if the scrub that the user requested has finished.
-func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
+func printScrub(out cli.Printer, nodes []doctor.ScrubStatus, ended bool) error {
 	var rows [][]any
 	var lines []string
 	problems := 0
@@ -187,14 +186,14 @@ func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 			completed = s.Completed.Format(time.RFC3339)
 		}
 		rows = append(rows, []any{s.Node, state, verifiedOf(s), completed})
-		if out.json {
-			if err := out.object(s); err != nil {
+		if out.JSON {
+			if err := out.Object(s); err != nil {
 				return err
 			}
 		}
 	}
-	if !out.json {
-		if err := out.table([]string{"NODE", "STATE", "VERIFIED", "LAST SCRUB"}, rows); err != nil {
+	if !out.JSON {
+		if err := out.Table([]string{"NODE", "STATE", "VERIFIED", "LAST SCRUB"}, rows); err != nil {
 			return err
 		}
 	}
@@ -202,7 +201,7 @@ func printScrub(out printer, nodes []doctor.ScrubStatus, ended bool) error {
 		lines = []string{"no corruption found"}
 	}
 	for _, line := range lines {
-		out.line(line)
+		out.Line(line)
 	}
 	switch problems {
 	case 0:

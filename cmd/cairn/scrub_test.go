@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestScrub(t *testing.T) {
@@ -23,16 +25,16 @@ func TestScrub(t *testing.T) {
 		code         int
 		out          string
 	}{
-		"clean":       {nil, started, ended(`"damage":[` + old + `]`), exitOK, "no corruption found"},
-		"repaired":    {[]string{"t"}, started, ended(`"damage":[` + fresh + `,` + old + `]`), exitOK, "node 1: repaired corruption in partition t-0"},
-		"lost":        {nil, started, ended(`"damage":[` + lost + `]`), exitFailed, "`cairn scrub --accept-loss t` clears this report"},
-		"accepted":    {[]string{"--accept-loss", "t"}, started, ended(`"accepted":[` + lost + `]`), exitOK, "loss accepted in partition t-0: lost offset 7"},
-		"other topic": {[]string{"u"}, started, ended(`"damage":[` + lost + `]`), exitOK, "no corruption found"},
-		"skipped":     {nil, started, ended(`"skipped_partitions":2`), exitFailed, "offline or still corrupt: 2"},
-		"restarted":   {nil, started, `{"nodes":[{"node":1}]}`, exitFailed, "restarted during the scrub"},
-		"refused":     {nil, `{"nodes":[{"node":1,"error":"busy"}]}`, ended(`"bytes":1`), exitFailed, "node 1: not verified: busy"},
-		"older":       {nil, "", "", exitFailed, "older version of cairn"},
-		"no topic":    {[]string{"--accept-loss"}, "", "", exitUsage, "specify a topic"},
+		"clean":       {nil, started, ended(`"damage":[` + old + `]`), cli.ExitOK, "no corruption found"},
+		"repaired":    {[]string{"t"}, started, ended(`"damage":[` + fresh + `,` + old + `]`), cli.ExitOK, "node 1: repaired corruption in partition t-0"},
+		"lost":        {nil, started, ended(`"damage":[` + lost + `]`), cli.ExitFailed, "`cairn scrub --accept-loss t` clears this report"},
+		"accepted":    {[]string{"--accept-loss", "t"}, started, ended(`"accepted":[` + lost + `]`), cli.ExitOK, "loss accepted in partition t-0: lost offset 7"},
+		"other topic": {[]string{"u"}, started, ended(`"damage":[` + lost + `]`), cli.ExitOK, "no corruption found"},
+		"skipped":     {nil, started, ended(`"skipped_partitions":2`), cli.ExitFailed, "offline or still corrupt: 2"},
+		"restarted":   {nil, started, `{"nodes":[{"node":1}]}`, cli.ExitFailed, "restarted during the scrub"},
+		"refused":     {nil, `{"nodes":[{"node":1,"error":"busy"}]}`, ended(`"bytes":1`), cli.ExitFailed, "node 1: not verified: busy"},
+		"older":       {nil, "", "", cli.ExitFailed, "older version of cairn"},
+		"no topic":    {[]string{"--accept-loss"}, "", "", cli.ExitUsage, "specify a topic"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,11 +1,15 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+)
 
 func securityCommand() *cobra.Command {
 	c := &cobra.Command{Use: "security", Short: "Show and change the security settings that apply to the whole cluster"}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(securityStatus(), securityEnable(), securityDisable(), securityRotateCA())
 	return c
 }

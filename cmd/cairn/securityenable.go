@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -12,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
-	"cairn/platform/terminal"
 )
 
 func securityEnable() *cobra.Command {
@@ -41,7 +40,7 @@ func securityEnable() *cobra.Command {
 }
 
 func enableSecurity(c *cobra.Command, q node.SecurityEnabling) error {
-	out := newPrinter(c)
+	out := cli.NewPrinter(c)
 	var got node.SecurityChange
 	if err := securityCall(c, http.MethodPost, "/enable", q, &got); err != nil {
 		return err
@@ -50,8 +49,8 @@ func enableSecurity(c *cobra.Command, q node.SecurityEnabling) error {
 		return err
 	}
 	if !got.Applied && !q.DryRun {
-		if out.json || !confirm(c, "Enable the policy and refuse these clients?") {
-			return errors.Join(printJSON(out, got), errors.New("nothing was changed, because the policy would refuse clients: "+
+		if out.JSON || !cli.Confirm(c, "Enable the policy and refuse these clients?") {
+			return errors.Join(cli.PrintJSON(out, got), errors.New("nothing was changed, because the policy would refuse clients: "+
 				"use --transition to reconfigure them without downtime, or --yes to refuse them"))
 		}
 		q.Force, got = true, node.SecurityChange{}
@@ -60,8 +59,8 @@ func enableSecurity(c *cobra.Command, q node.SecurityEnabling) error {
 		}
 	}
 	if q.DryRun {
-		out.line("Nothing was changed, because of --dry-run.")
-		return printJSON(out, got)
+		out.Line("Nothing was changed, because of --dry-run.")
+		return cli.PrintJSON(out, got)
 	}
 	return printChange(out, got)
 }
@@ -77,7 +76,7 @@ func securityDisable() *cobra.Command {
 			if err := securityCall(c, http.MethodPost, "/disable", struct{}{}, &got); err != nil {
 				return err
 			}
-			return printChange(newPrinter(c), got)
+			return printChange(cli.NewPrinter(c), got)
 		},
 	}
 }
@@ -90,26 +89,26 @@ func securityCall(c *cobra.Command, method, path string, body, into any) (err er
 			return err
 		}
 	}
-	err = consoleCall(c, method, "/security"+path, b, into)
-	if failed := (*statusError)(nil); errors.As(err, &failed) && failed.status == http.StatusNotFound {
+	err = cli.ConsoleCall(c, method, "/security"+path, b, into)
+	if failed := (*cli.StatusError)(nil); errors.As(err, &failed) && failed.Status == http.StatusNotFound {
 		return errors.New("the node runs an older release, which has no `cairn security` commands: upgrade all nodes first")
 	}
 	return err
 }
 
 // printRefused lists the clients that a policy refuses or would refuse.
-func printRefused(out printer, got node.SecurityChange, q node.SecurityEnabling) error {
+func printRefused(out cli.Printer, got node.SecurityChange, q node.SecurityEnabling) error {
 	switch {
-	case out.json:
+	case out.JSON:
 		return nil
 	case len(got.Refused) == 0:
-		out.line("The policy refuses none of the clients that the nodes have seen since their last start, within the last 25 hours.")
+		out.Line("The policy refuses none of the clients that the nodes have seen since their last start, within the last 25 hours.")
 	case q.Transition:
-		out.line("These clients will be refused when the transition period ends:")
+		out.Line("These clients will be refused when the transition period ends:")
 	case got.Applied:
-		out.line("These clients are now refused:")
+		out.Line("These clients are now refused:")
 	default:
-		out.line("These clients would be refused:")
+		out.Line("These clients would be refused:")
 	}
 	var rows [][]any
 	for _, r := range got.Refused {
@@ -120,62 +119,39 @@ func printRefused(out printer, got node.SecurityChange, q node.SecurityEnabling)
 		rows = append(rows, []any{r.Node, r.Service, r.Address, cmp.Or(r.Client.ID, "-"), cmp.Or(r.User, "-"), seen, r.Reason})
 	}
 	if len(rows) > 0 {
-		if err := out.table([]string{"NODE", "SERVICE", "ADDRESS", "CLIENT ID", "USER", "CONNECTED", "REASON"}, rows); err != nil {
+		if err := out.Table([]string{"NODE", "SERVICE", "ADDRESS", "CLIENT ID", "USER", "CONNECTED", "REASON"}, rows); err != nil {
 			return err
 		}
 	}
 	if got.Omitted > 0 {
-		out.line("Not shown: " + count(got.Omitted, "more client") + ".")
+		out.Line("Not shown: " + cli.Count(got.Omitted, "more client") + ".")
 	}
 	for _, id := range got.Offline {
-		out.line(fmt.Sprintf("Node %d is offline, so its clients are unknown.", id))
+		out.Line(fmt.Sprintf("Node %d is offline, so its clients are unknown.", id))
 	}
 	return nil
 }
 
 // printChange reports a policy that has been set. It returns an error if an online node has not
 // confirmed an active policy.
-func printChange(out printer, got node.SecurityChange) error {
+func printChange(out cli.Printer, got node.SecurityChange) error {
 	p := got.Policy
-	out.line(fmt.Sprintf("The security policy is now: authentication %s, TLS %s, ACLs %s.", p.Authentication, p.TLS, p.ACLs))
+	out.Line(fmt.Sprintf("The security policy is now: authentication %s, TLS %s, ACLs %s.", p.Authentication, p.TLS, p.ACLs))
 	for _, id := range got.Offline {
-		out.line(fmt.Sprintf("Node %d adopts the policy when it reconnects to the cluster.", id))
+		out.Line(fmt.Sprintf("Node %d adopts the policy when it reconnects to the cluster.", id))
 	}
 	switch {
 	case got.SecuredNodePort && got.ZooCfg:
-		out.line("The nodes now authenticate each other. To add or replace a server, first run this command with --open-node-port.")
+		out.Line("The nodes now authenticate each other. To add or replace a server, first run this command with --open-node-port.")
 	case got.SecuredNodePort:
-		out.line("The nodes now authenticate each other. To add a node or replace a disk, use `cairn cluster invite` and `cairn join`.")
+		out.Line("The nodes now authenticate each other. To add a node or replace a disk, use `cairn cluster invite` and `cairn join`.")
 	}
 	if p.InTransition() {
-		out.line("The cluster is not protected yet. Reconfigure the clients with `cairn client-config` and `cairn acl allow`,")
-		out.line("and then run this command again without --transition.")
+		out.Line("The cluster is not protected yet. Reconfigure the clients with `cairn client-config` and `cairn acl allow`,")
+		out.Line("and then run this command again without --transition.")
 	}
-	if err := printJSON(out, got); err != nil || len(got.Unconfirmed) == 0 || !p.Active() {
+	if err := cli.PrintJSON(out, got); err != nil || len(got.Unconfirmed) == 0 || !p.Active() {
 		return err
 	}
 	return fmt.Errorf("the policy is set, but these nodes have not confirmed it: %s; run `cairn security status`", strings.Trim(fmt.Sprint(got.Unconfirmed), "[]"))
-}
-
-// printJSON prints a value if --json is set.
-func printJSON(out printer, v any) error {
-	if !out.json {
-		return nil
-	}
-	return out.object(v)
-}
-
-// confirm asks a yes-or-no question. It returns false if standard input is not a terminal.
-func confirm(c *cobra.Command, question string) bool {
-	if !terminal.Is(c.InOrStdin()) {
-		return false
-	}
-	_, _ = fmt.Fprint(c.ErrOrStderr(), question+" [y/N] ")
-	answer, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
-	if err != nil {
-		_, _ = fmt.Fprintln(c.ErrOrStderr()) // the terminal has not echoed a line break
-		return false
-	}
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	return answer == "y" || answer == "yes"
 }

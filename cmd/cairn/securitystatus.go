@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/doctor"
 	"cairn/engine/node"
 )
@@ -24,7 +25,7 @@ func securityStatus() *cobra.Command {
 			if err := securityCall(c, http.MethodGet, "", nil, &got); err != nil {
 				return err
 			}
-			if err := printSecurity(newPrinter(c), got); err != nil {
+			if err := printSecurity(cli.NewPrinter(c), got); err != nil {
 				return err
 			}
 			for _, f := range got.Findings {
@@ -37,14 +38,14 @@ func securityStatus() *cobra.Command {
 	}
 }
 
-func printSecurity(out printer, got node.SecurityStatus) error {
-	if out.json {
-		return out.object(got)
+func printSecurity(out cli.Printer, got node.SecurityStatus) error {
+	if out.JSON {
+		return out.Object(got)
 	}
 	if p := got.Policy; p != nil {
-		out.line(fmt.Sprintf("Policy: authentication %s, TLS %s, ACLs %s", p.Authentication, p.TLS, p.ACLs))
+		out.Line(fmt.Sprintf("Policy: authentication %s, TLS %s, ACLs %s", p.Authentication, p.TLS, p.ACLs))
 	} else {
-		out.line("Policy: none, so only each node's own settings apply; `cairn security enable` sets a policy")
+		out.Line("Policy: none, so only each node's own settings apply; `cairn security enable` sets a policy")
 	}
 	var rows [][]any
 	var notes []string
@@ -66,18 +67,18 @@ func printSecurity(out printer, got node.SecurityStatus) error {
 			notes = append(notes, fmt.Sprintf("Node %d did not report its settings, so only its Kafka listeners are known. It may run an older release.", n.ID))
 		}
 	}
-	if err := out.table([]string{"NODE", "LISTENER", "ADDRESS", "AUTHENTICATION", "TLS", "ACLS"}, rows); err != nil {
+	if err := out.Table([]string{"NODE", "LISTENER", "ADDRESS", "AUTHENTICATION", "TLS", "ACLS"}, rows); err != nil {
 		return err
 	}
 	for _, note := range notes {
-		out.line(note)
+		out.Line(note)
 	}
 	for _, f := range got.Findings {
 		label := "Note: "
 		if f.Grade == doctor.Bad {
 			label = "Problem: "
 		}
-		out.line(label + f.Text)
+		out.Line(label + f.Text)
 	}
 	return nil
 }

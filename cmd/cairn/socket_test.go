@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // CAIRN_DATA says which node is meant, though another program is at the usual port.
@@ -16,7 +18,7 @@ func TestTheNodeOfADataDirectory(t *testing.T) {
 		defer func() { _ = l.Close() }()
 	}
 	t.Setenv("CAIRN_DATA", s.data)
-	if got := cairn("", "user", "list"); got.code != exitOK {
+	if got := cairn("", "user", "list"); got.code != cli.ExitOK {
 		t.Errorf("%d\n%s%s", got.code, got.out, got.errs)
 	}
 }
@@ -43,43 +45,43 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 		code int
 		says string
 	}{
-		{"topic create before", exitOK, "Created topic before"}, // the node has no listener without a login
-		{"cluster status" + at, exitOK, ""},
-		{"user create root --role admin --password-file " + password, exitOK, "Created user root."},
-		{"user create eve --role viewer --password-file " + password, exitOK, "Created user eve."},
-		{"user create anna --zookeeper --password-file " + password, exitOK, "Created user anna."},
+		{"topic create before", cli.ExitOK, "Created topic before"}, // the node has no listener without a login
+		{"cluster status" + at, cli.ExitOK, ""},
+		{"user create root --role admin --password-file " + password, cli.ExitOK, "Created user root."},
+		{"user create eve --role viewer --password-file " + password, cli.ExitOK, "Created user eve."},
+		{"user create anna --zookeeper --password-file " + password, cli.ExitOK, "Created user anna."},
 
-		{"topic create t", exitOK, "Created topic t"},
-		{"produce t one two", exitOK, "2 records acknowledged"},
-		{"consume t --from start --max 2 --group g", exitOK, "two"},
-		{"group describe g", exitOK, "lag 0"},
-		{"zk create /a b", exitOK, "/a"},
-		{"zk get /a", exitOK, "b"},
-		{"zk ls /cairn/kafka", exitOK, "brokers"},
-		{"zk ls /cairn/kafka" + zoo, exitFailed, "Use --user to log in"},
-		{"zk get /a" + zoo + " --user anna --password-file " + password, exitOK, "b"},
-		{"zk get /a" + zoo + " --user anna --password-file " + other, exitFailed, "rejected the login of anna"},
-		{"zk get /a" + zoo + " --user eve --password-file " + password, exitFailed, "`cairn user passwd NAME --zookeeper`"},
-		{"doctor", exitOK, "this node is serving clients"},
-		{"cluster status", exitOK, ""},
-		{"backup --to " + filepath.Join(dir, "tree"), exitOK, "znodes"},
-		{"restore " + filepath.Join(dir, "tree"), exitOK, "Restored"},
-		{"backup --users --to " + filepath.Join(dir, "users"), exitOK, "znodes"},
-		{"user list", exitOK, "viewer"},
+		{"topic create t", cli.ExitOK, "Created topic t"},
+		{"produce t one two", cli.ExitOK, "2 records acknowledged"},
+		{"consume t --from start --max 2 --group g", cli.ExitOK, "two"},
+		{"group describe g", cli.ExitOK, "lag 0"},
+		{"zk create /a b", cli.ExitOK, "/a"},
+		{"zk get /a", cli.ExitOK, "b"},
+		{"zk ls /cairn/kafka", cli.ExitOK, "brokers"},
+		{"zk ls /cairn/kafka" + zoo, cli.ExitFailed, "Use --user to log in"},
+		{"zk get /a" + zoo + " --user anna --password-file " + password, cli.ExitOK, "b"},
+		{"zk get /a" + zoo + " --user anna --password-file " + other, cli.ExitFailed, "rejected the login of anna"},
+		{"zk get /a" + zoo + " --user eve --password-file " + password, cli.ExitFailed, "`cairn user passwd NAME --zookeeper`"},
+		{"doctor", cli.ExitOK, "this node is serving clients"},
+		{"cluster status", cli.ExitOK, ""},
+		{"backup --to " + filepath.Join(dir, "tree"), cli.ExitOK, "znodes"},
+		{"restore " + filepath.Join(dir, "tree"), cli.ExitOK, "Restored"},
+		{"backup --users --to " + filepath.Join(dir, "users"), cli.ExitOK, "znodes"},
+		{"user list", cli.ExitOK, "viewer"},
 
-		{"doctor" + at, exitFailed, "this needs a login"},
-		{"doctor" + as("eve"), exitOK, "this node is serving clients"},
-		{"doctor" + as("anna"), exitFailed, "it requires the role viewer or admin"},
-		{"cluster status" + as("eve"), exitOK, ""},
-		{"cluster rebalance pause" + as("eve"), exitFailed, "it requires the role admin"},
-		{"cluster rebalance pause" + as("root"), exitOK, ""},
-		{"backup --to " + filepath.Join(dir, "tree") + as("eve"), exitFailed, "it requires the role admin"},
-		{"backup --to " + filepath.Join(dir, "tree") + as("root"), exitOK, "znodes"},
-		{"backup --to " + filepath.Join(dir, "tree") + at, exitFailed, "this needs a login"},
-		{"doctor" + as("nobody"), exitFailed, "the user or the password is wrong"},
-		{"user delete eve" + as("nobody"), exitFailed, "login as nobody: the user or the password is wrong"},
-		{"doctor --http 192.0.2.1:9600 --user eve --password-file " + password, exitUsage, "use --ca"},
-		{"doctor --ca " + password + at, exitUsage, "no PEM certificate"},
+		{"doctor" + at, cli.ExitFailed, "this needs a login"},
+		{"doctor" + as("eve"), cli.ExitOK, "this node is serving clients"},
+		{"doctor" + as("anna"), cli.ExitFailed, "it requires the role viewer or admin"},
+		{"cluster status" + as("eve"), cli.ExitOK, ""},
+		{"cluster rebalance pause" + as("eve"), cli.ExitFailed, "it requires the role admin"},
+		{"cluster rebalance pause" + as("root"), cli.ExitOK, ""},
+		{"backup --to " + filepath.Join(dir, "tree") + as("eve"), cli.ExitFailed, "it requires the role admin"},
+		{"backup --to " + filepath.Join(dir, "tree") + as("root"), cli.ExitOK, "znodes"},
+		{"backup --to " + filepath.Join(dir, "tree") + at, cli.ExitFailed, "this needs a login"},
+		{"doctor" + as("nobody"), cli.ExitFailed, "the user or the password is wrong"},
+		{"user delete eve" + as("nobody"), cli.ExitFailed, "login as nobody: the user or the password is wrong"},
+		{"doctor --http 192.0.2.1:9600 --user eve --password-file " + password, cli.ExitUsage, "use --ca"},
+		{"doctor --ca " + password + at, cli.ExitUsage, "no PEM certificate"},
 	} {
 		got := cairn("", strings.Fields(step.line)...)
 		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) || strings.Contains(got.out+got.errs, "horse") {
@@ -95,7 +97,7 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 	ca := filepath.Join(dir, "ca.pem")
 	for until := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		got := cairn("", "cluster", "ca")
-		if got.code == exitOK {
+		if got.code == cli.ExitOK {
 			if err := os.WriteFile(ca, []byte(got.out), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -106,13 +108,13 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 		}
 	}
 	key := filepath.Join(dir, "eve.pem")
-	if got := cairn("", "user", "certificate", "eve", "--to", key); got.code != exitOK {
+	if got := cairn("", "user", "certificate", "eve", "--to", key); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	for _, host := range []string{"127.0.0.1", "localhost"} {
 		_, port, _ := net.SplitHostPort(s.at["http"].String())
 		for _, who := range []string{as("eve"), " --cert " + key} {
-			if got := cairn("", strings.Fields("doctor --ca "+ca+who+" --http "+net.JoinHostPort(host, port))...); got.code != exitOK {
+			if got := cairn("", strings.Fields("doctor --ca "+ca+who+" --http "+net.JoinHostPort(host, port))...); got.code != cli.ExitOK {
 				t.Errorf("over TLS, at %s, with%s: %+v", host, who, got)
 			}
 		}

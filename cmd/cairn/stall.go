@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/plaintext"
 )
 
@@ -77,19 +77,11 @@ func (r *retryLogger) err() error {
 	return r.last
 }
 
-// clusterFails reports whether err is caused by an unavailable controller, coordinator or partition
-// leader, or by a broker-side timeout, rather than by the request itself.
-func clusterFails(err error) bool {
-	return slices.ContainsFunc([]error{
-		kerr.NotController, kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable, kerr.NotLeaderForPartition,
-	}, func(kind error) bool { return errors.Is(err, kind) })
-}
-
 // stallReason explains why the topics' partitions cannot be written or read right now. It uses the
 // cluster's metadata, and falls back to the client's last error.
 func stallReason(ctx context.Context, client *kgo.Client, retryLog *retryLogger, topics ...string) (reason string) {
 	defer func() { reason = plaintext.EscapeText(reason) }() // errors can quote the server
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, cli.DialTime)
 	defer cancel()
 	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
 	meta, err := adm.Metadata(ctx, topics...)
@@ -108,7 +100,7 @@ func stallReason(ctx context.Context, client *kgo.Client, retryLog *retryLogger,
 			case p.Leader < 0 || errors.Is(p.Err, kerr.LeaderNotAvailable):
 				found = append(found, fmt.Sprintf("%s-%d has no leader", t.Topic, p.Partition))
 			case len(p.ISR) < need:
-				found = append(found, fmt.Sprintf("%s-%d has %s and needs %d", t.Topic, p.Partition, count(len(p.ISR), "in-sync replica"), need))
+				found = append(found, fmt.Sprintf("%s-%d has %s and needs %d", t.Topic, p.Partition, cli.Count(len(p.ISR), "in-sync replica"), need))
 			}
 		}
 	}

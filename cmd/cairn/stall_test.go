@@ -10,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/clitest"
 )
 
 // A command that waits speaks after 5 s and then every 30 s, begins anew with each progress, and
@@ -64,7 +67,7 @@ func TestProduceGivesUp(t *testing.T) {
 	go func() { _, _ = io.WriteString(more, "a\n") }()
 	var out, errs bytes.Buffer
 	code := run([]string{"produce", "t", "--timeout", "1s", "--bootstrap", s.at["kafka"].String()}, in, &out, &errs)
-	if code != exitFailed || !strings.Contains(errs.String(), "t-0 has 1 in-sync replica and needs 2") {
+	if code != cli.ExitFailed || !strings.Contains(errs.String(), "t-0 has 1 in-sync replica and needs 2") {
 		t.Errorf("exit %d: %s", code, &errs)
 	}
 }
@@ -87,7 +90,7 @@ func TestConsumeOfMissingTopic(t *testing.T) {
 	t.Parallel()
 	s := serveBox(t)
 	s.tell([]step{{line: "consume nosuch --idle 200ms", errs: "topic nosuch does not exist"}})
-	out, errs, code := &said{}, &said{}, make(chan int, 1)
+	out, errs, code := &clitest.Output{}, &clitest.Output{}, make(chan int, 1)
 	go func() {
 		code <- run([]string{"consume", "later", "--from", "start", "--max", "1", "--bootstrap", s.at["kafka"].String()}, nil, out, errs)
 	}()
@@ -99,7 +102,7 @@ func TestConsumeOfMissingTopic(t *testing.T) {
 	s.tell([]step{{line: "topic create later"}, {line: "produce later a"}})
 	select {
 	case c := <-code:
-		if c != exitOK || out.String() != "a\n" {
+		if c != cli.ExitOK || out.String() != "a\n" {
 			t.Errorf("exit %d, %q, %q", c, out, errs)
 		}
 	case <-time.After(30 * time.Second):
@@ -133,15 +136,5 @@ func TestRejoins(t *testing.T) {
 	}
 	if rejoins(kerr.CoordinatorNotAvailable) {
 		t.Error("an error that is not the group's")
-	}
-}
-
-// Kafka's names for a cluster that is not whole tell a person nothing: the command says where to
-// look.
-func TestClusterFails(t *testing.T) {
-	for err, want := range map[error]bool{kerr.NotController: true, kerr.RequestTimedOut: true, kerr.TopicAlreadyExists: false, io.EOF: false} {
-		if got := clusterFails(fmt.Errorf("create topic t: %w", err)); got != want {
-			t.Errorf("%v: %v", err, got)
-		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/logwriter"
 	"cairn/configs"
 	"cairn/engine/broker"
@@ -76,15 +77,15 @@ func startCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if name, _ := c.Flags().GetString("config"); name == "" {
 			if info, err := os.Stat("cairn.toml"); err == nil && !info.IsDir() {
-				note(c, "cairn.toml in the working directory is not read: to use it, pass --config cairn.toml")
+				cli.Note(c, "cairn.toml in the working directory is not read: to use it, pass --config cairn.toml")
 			}
 		}
 		cfg, err := configuration(c)
 		if err == nil && *check {
-			err = printCheck(newPrinter(c), cfg)
+			err = printCheck(cli.NewPrinter(c), cfg)
 		}
 		if err != nil {
-			return &exitError{exitUsage, err}
+			return &cli.ExitError{Code: cli.ExitUsage, Err: err}
 		}
 		if *check {
 			return nil
@@ -272,7 +273,7 @@ func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	nc := node.Config{
-		Version: version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
+		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
 		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
 	}
 	if nc.DiskTimeout, err = cfg.StalledFrom(); err != nil {

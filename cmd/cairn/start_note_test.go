@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestStartMentionsAFileThatItDoesNotRead(t *testing.T) {
@@ -11,7 +13,7 @@ func TestStartMentionsAFileThatItDoesNotRead(t *testing.T) {
 	noted := func(args ...string) bool {
 		t.Helper()
 		got := cairn("", append([]string{"start", "--check"}, args...)...)
-		if got.code != exitOK {
+		if got.code != cli.ExitOK {
 			t.Fatalf("%+v", got)
 		}
 		return strings.Contains(got.errs, "--config cairn.toml")

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestBackupsThroughPipes(t *testing.T) {
@@ -15,21 +17,21 @@ func TestBackupsThroughPipes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	source, target := serveBox(t), serveBox(t)
 	source.tell([]step{{line: "produce t a"}, {line: "zk create /app x"}})
-	source.onSocket(exitOK, "", "user create anna")
-	expect(t, "", "user certificate anna --to -", exitOK, "PRIVATE KEY")
-	znodes := expect(t, "", "backup --to -", exitOK, "Wrote standard output").out
-	plain := expect(t, "", "backup --all --to - --no-encryption --json", exitOK, `"records":1`).out
-	encrypted := expect(t, "", "backup --all --to -"+passphrase, exitOK, "Wrote standard output").out
+	source.onSocket(cli.ExitOK, "", "user create anna")
+	expect(t, "", "user certificate anna --to -", cli.ExitOK, "PRIVATE KEY")
+	znodes := expect(t, "", "backup --to -", cli.ExitOK, "Wrote standard output").out
+	plain := expect(t, "", "backup --all --to - --no-encryption --json", cli.ExitOK, `"records":1`).out
+	encrypted := expect(t, "", "backup --all --to -"+passphrase, cli.ExitOK, "Wrote standard output").out
 
 	t.Setenv("CAIRN_DATA", target.data)
-	expect(t, znodes, "restore -", exitOK, "")
+	expect(t, znodes, "restore -", cli.ExitOK, "")
 	target.exactly(t, "zk get /app", "x\n")
-	expect(t, plain, "restore - --check", exitOK, "standard input is intact")
-	expect(t, plain[:len(plain)-1], "restore -", exitFailed, "is damaged")
-	expect(t, encrypted, "restore -"+passphrase, exitOK, "1 record")
+	expect(t, plain, "restore - --check", cli.ExitOK, "standard input is intact")
+	expect(t, plain[:len(plain)-1], "restore -", cli.ExitFailed, "is damaged")
+	expect(t, encrypted, "restore -"+passphrase, cli.ExitOK, "1 record")
 	target.exactly(t, "consume t --from start --max 1", "a\n")
 	for _, line := range []string{"backup keygen -", "backup --to-zookeeper -", "security rotate-ca --save-ca -", "restore f --identity -"} {
-		expect(t, "", line, exitUsage, "needs a path")
+		expect(t, "", line, cli.ExitUsage, "needs a path")
 	}
 	if files, _ := os.ReadDir("."); len(files) > 0 {
 		t.Errorf("the commands have created %v", files)
@@ -46,7 +48,7 @@ func TestEveryPathFlagStreamsOrRefusesADash(t *testing.T) {
 				return
 			}
 			alone := &cobra.Command{}
-			if alone.Flags().AddFlag(f); f.Value.Set("-") == nil && refuseDash(alone, nil) == nil {
+			if alone.Flags().AddFlag(f); f.Value.Set("-") == nil && cli.RefuseDash(alone, nil) == nil {
 				t.Errorf("%s --%s takes - for a name", c.CommandPath(), f.Name)
 			}
 		})

@@ -1,35 +1,34 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // address returns the server's address for a flag.
 func (s *server) address(flag string) string {
-	return s.at[strings.ToLower(protocolNames[flag])].String()
+	return s.at[strings.ToLower(cli.ProtocolNames[flag])].String()
 }
 
 // runWithDefault runs a command as if the flag had the given default address.
 func runWithDefault(t *testing.T, flag, address, line string) error {
 	root, args := rootCommand(), strings.Fields(line)
 	c, _, _ := root.Find(args)
-	if _, given := addressGiven(c, flag); !given {
-		if err := connectionFlag(c, flag).Value.Set(address); err != nil {
+	if _, given := cli.AddressGiven(c, flag); !given {
+		if err := cli.ConnectionFlag(c, flag).Value.Set(address); err != nil {
 			t.Fatal(err)
 		}
 	}
 	root.SetArgs(args)
 	root.SetOut(io.Discard)
-	return root.ExecuteContext(withCertificateNote(t.Context()))
+	return root.ExecuteContext(cli.WithCertificateNote(t.Context()))
 }
 
 func wantOtherCluster(t *testing.T, err error, source string) {
@@ -55,29 +54,29 @@ func TestAddressesOfOtherProtocols(t *testing.T) {
 						return runWithDefault(t, own, local.address(own), line)
 					}
 					t.Setenv("CAIRN_DATA", data)
-					if err := run(variableOf(other), local.address(other)); err != nil {
+					if err := run(cli.VariableOf(other), local.address(other)); err != nil {
 						t.Errorf("the same cluster: %v", err)
 					}
-					wantOtherCluster(t, run(variableOf(other), remote.address(other)), variableOf(other))
-					if err := run(variableOf(own), local.address(own)); err != nil {
+					wantOtherCluster(t, run(cli.VariableOf(other), remote.address(other)), cli.VariableOf(other))
+					if err := run(cli.VariableOf(own), local.address(own)); err != nil {
 						t.Errorf("the command's own address: %v", err)
 					}
 				})
 			}
 		}
 	}
-	local.onSocket(exitFailed, "1 problem found", "doctor -b "+remote.address("bootstrap"))
+	local.onSocket(cli.ExitFailed, "1 problem found", "doctor -b "+remote.address("bootstrap"))
 	t.Setenv("CAIRN_BOOTSTRAP", remote.address("bootstrap"))
 	for _, line := range []string{"cluster drain", "restore --cancel", "client-config --for java"} {
-		local.onSocket(exitUsage, "CAIRN_BOOTSTRAP is", line)
+		local.onSocket(cli.ExitUsage, "CAIRN_BOOTSTRAP is", line)
 	}
-	local.onSocket(exitUsage, "requires --secret-file", "user create anna --node "+remote.address("http"))
+	local.onSocket(cli.ExitUsage, "requires --secret-file", "user create anna --node "+remote.address("http"))
 
 	// The socket's owner needs no login at the named address.
 	t.Setenv("CAIRN_BOOTSTRAP", "")
-	local.onSocket(exitOK, "", "user create anna")
+	local.onSocket(cli.ExitOK, "", "user create anna")
 	t.Setenv("CAIRN_HTTP", local.address("http"))
-	local.onSocket(exitOK, "", "topic list")
+	local.onSocket(cli.ExitOK, "", "topic list")
 }
 
 func TestAnUnnamedServerGetsNoCredentialsOrChanges(t *testing.T) {
@@ -122,26 +121,5 @@ func TestOtherUsersReachTheSelectedNodeOverTCP(t *testing.T) {
 	t.Setenv("CAIRN_DATA", data)
 	if err := runWithDefault(t, "bootstrap", s.address("bootstrap"), "topic list"); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestAddressesOfTheLocalCluster(t *testing.T) {
-	var c localCluster
-	if err := json.Unmarshal([]byte(`{"node": 1, "nodes": [
-		{"id": 1, "summary": {"http": "[::]:1", "kafka": "127.0.0.1:9"}},
-		{"id": 2, "address": "peer:9601", "summary": {"http": "0.0.0.0:2"}},
-		{"id": 3, "address": "192.0.2.3:9601", "summary": {"http": "127.0.0.1:3"}},
-		{"id": 4, "address": "192.0.2.1:9602", "summary": {"http": "127.0.0.1:4"}}]}`), &c); err != nil {
-		t.Fatal(err)
-	}
-	hosts := map[string][]netip.Addr{"own": {netip.MustParseAddr("192.0.2.1")}, "peer": {netip.MustParseAddr("192.0.2.2")}}
-	m := machineNetwork{hosts["own"], func(_ context.Context, host string) ([]netip.Addr, error) { return hosts[host], nil }}
-	for address, want := range map[string]bool{
-		"127.0.0.1:1": true, "own:1": true, "192.0.2.2:2": true, "unknown:2,peer:2": true, "127.0.0.1:4": true,
-		"peer:1": false, "unknown:1": false, "127.0.0.1:2": false, "127.0.0.1:3": false, "127.0.0.2:4": false, "127.0.0.1:9": false,
-	} {
-		if got := c.serves(t.Context(), m, givenAddress{flag: "http", text: address}); got != want {
-			t.Errorf("%s: %v, want %v", address, got, want)
-		}
 	}
 }

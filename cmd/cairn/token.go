@@ -10,12 +10,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func tokenCommand() *cobra.Command {
 	c := &cobra.Command{Use: "token", Short: "Create, list, renew and revoke Kafka delegation tokens"}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(tokenCreate(), tokenList(), tokenRenew(), tokenRevoke())
 	return c
 }
@@ -40,8 +42,8 @@ func tokenCreate() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("create a delegation token: %w", err)
 		}
-		return newPrinter(c).table([]string{"TOKEN", "HMAC", "OWNER", "EXPIRES", "RENEWABLE UNTIL"}, [][]any{{
-			t.TokenID, base64.StdEncoding.EncodeToString(t.HMAC), t.Owner.Name, timeOrDash(t.ExpiryTimestamp.UnixMilli()), timeOrDash(t.MaxTimestamp.UnixMilli()),
+		return cli.NewPrinter(c).Table([]string{"TOKEN", "HMAC", "OWNER", "EXPIRES", "RENEWABLE UNTIL"}, [][]any{{
+			t.TokenID, base64.StdEncoding.EncodeToString(t.HMAC), t.Owner.Name, cli.TimeOrDash(t.ExpiryTimestamp.UnixMilli()), cli.TimeOrDash(t.MaxTimestamp.UnixMilli()),
 		}})
 	})
 	return c
@@ -73,9 +75,9 @@ func tokenList() *cobra.Command {
 				for _, r := range t.Renewers {
 					renewers = append(renewers, r.Name)
 				}
-				rows = append(rows, []any{t.TokenID, t.Owner.Name, renewers, timeOrDash(t.ExpiryTimestamp.UnixMilli()), timeOrDash(t.MaxTimestamp.UnixMilli())})
+				rows = append(rows, []any{t.TokenID, t.Owner.Name, renewers, cli.TimeOrDash(t.ExpiryTimestamp.UnixMilli()), cli.TimeOrDash(t.MaxTimestamp.UnixMilli())})
 			}
-			return newPrinter(c).table([]string{"TOKEN", "OWNER", "RENEWERS", "EXPIRES", "RENEWABLE UNTIL"}, rows)
+			return cli.NewPrinter(c).Table([]string{"TOKEN", "OWNER", "RENEWERS", "EXPIRES", "RENEWABLE UNTIL"}, rows)
 		}),
 	}
 }
@@ -107,8 +109,8 @@ func tokenRenew() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("renew token %s: %w", args[0], err)
 		}
-		expires := timeOrDash(expiry.UnixMilli())
-		return newPrinter(c).result("The token expires at "+expires+".", map[string]any{"token": args[0], "expires": expires})
+		expires := cli.TimeOrDash(expiry.UnixMilli())
+		return cli.NewPrinter(c).Result("The token expires at "+expires+".", map[string]any{"token": args[0], "expires": expires})
 	})
 	return c
 }
@@ -125,7 +127,7 @@ func tokenRevoke() *cobra.Command {
 			if _, err := adm.ExpireDelegationToken(c.Context(), hmac, -time.Millisecond); err != nil {
 				return fmt.Errorf("revoke token %s: %w", args[0], err)
 			}
-			return newPrinter(c).result("Revoked the token.", map[string]any{"token": args[0], "revoked": true})
+			return cli.NewPrinter(c).Result("Revoked the token.", map[string]any{"token": args[0], "revoked": true})
 		}),
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/broker/settings"
 	"cairn/engine/limits"
 	"cairn/platform/plaintext"
@@ -20,8 +21,8 @@ import (
 
 func topicCommand() *cobra.Command {
 	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicTrim(), topicReassign(), topicRecover())
 	return c
 }
@@ -39,7 +40,7 @@ func topicCreate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -48,16 +49,16 @@ func topicCreate() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("create topics: %w", err)
 		}
-		out := newPrinter(c)
+		out := cli.NewPrinter(c)
 		var failed []error
 		for _, t := range created.Sorted() {
 			if t.Err != nil {
 				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, explained(t.Err, t.ErrMessage)))
 				continue
 			}
-			out.line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, count(t.NumPartitions, "partition"), t.ReplicationFactor))
-			if out.json {
-				_ = out.object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.NumPartitions, "replicas": t.ReplicationFactor})
+			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.NumPartitions, "partition"), t.ReplicationFactor))
+			if out.JSON {
+				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.NumPartitions, "replicas": t.ReplicationFactor})
 			}
 		}
 		return errors.Join(failed...)
@@ -81,7 +82,7 @@ func assignments(texts []string) (map[string]*string, error) {
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return nil, usage("--config %q, want setting=value", text)
+			return nil, cli.Usage("--config %q, want setting=value", text)
 		}
 		value = withoutUnit(name, value)
 		m[name] = &value
@@ -93,7 +94,7 @@ func topicList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List topics", Args: cobra.NoArgs}
 	internal := c.Flags().Bool("internal", false, "include internal topics")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -108,7 +109,7 @@ func topicList() *cobra.Command {
 				rows = append(rows, []any{t.Topic, len(t.Partitions), t.Partitions.NumReplicas()})
 			}
 		}
-		return newPrinter(c).table([]string{"TOPIC", "PARTITIONS", "REPLICAS"}, rows)
+		return cli.NewPrinter(c).Table([]string{"TOPIC", "PARTITIONS", "REPLICAS"}, rows)
 	}
 	return c
 }
@@ -117,7 +118,7 @@ func topicDescribe() *cobra.Command {
 	c := &cobra.Command{Use: "describe TOPIC…", Short: "Show the partitions, offsets and settings of topics", Args: cobra.MinimumNArgs(1)}
 	all := c.Flags().Bool("all", false, "show all settings, including defaults")
 	c.RunE = func(c *cobra.Command, names []string) error {
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
@@ -144,7 +145,7 @@ func topicDescribe() *cobra.Command {
 }
 
 func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, configs kadm.ResourceConfigs, all bool) error {
-	out := newPrinter(c)
+	out := cli.NewPrinter(c)
 	starts, err := adm.ListStartOffsets(c.Context(), t.Topic)
 	if err != nil {
 		return fmt.Errorf("read start offsets: %w", err)
@@ -153,14 +154,14 @@ func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, confi
 	if err != nil {
 		return fmt.Errorf("read end offsets: %w", err)
 	}
-	out.line(fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID)))
+	out.Line(fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID)))
 	var rows [][]any
 	for _, p := range t.Partitions.Sorted() {
 		start, _ := starts.Lookup(t.Topic, p.Partition)
 		end, _ := ends.Lookup(t.Topic, p.Partition)
 		rows = append(rows, []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, start.Offset, end.Offset})
 	}
-	if err := out.table([]string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}, rows); err != nil {
+	if err := out.Table([]string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}, rows); err != nil {
 		return err
 	}
 	rows = nil
@@ -177,8 +178,8 @@ func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, confi
 	if len(rows) == 0 {
 		return nil
 	}
-	out.line("")
-	return out.table([]string{"SETTING", "VALUE", "SOURCE", "EFFECT"}, rows)
+	out.Line("")
+	return out.Table([]string{"SETTING", "VALUE", "SOURCE", "EFFECT"}, rows)
 }
 
 func topicAlter() *cobra.Command {
@@ -203,18 +204,18 @@ func topicAlter() *cobra.Command {
 		for _, name := range *unset {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 		}
-		switch other := firstSet(c, "throttle", "wait"); {
+		switch other := cli.FirstSet(c, "throttle", "wait"); {
 		case c.Flags().Changed("replicas") && *factor < 1:
-			return usage("--replicas %d, want 1 or more", *factor)
+			return cli.Usage("--replicas %d, want 1 or more", *factor)
 		case *factor == 0 && other != "":
-			return usage("--%s requires --replicas", other)
+			return cli.Usage("--%s requires --replicas", other)
 		case len(changes) == 0 && *partitions == 0 && *factor == 0:
-			return usage("nothing to change: use --config, --unset, --partitions or --replicas")
+			return cli.Usage("nothing to change: use --config, --unset, --partitions or --replicas")
 		}
 		if err := move.parse(c); err != nil {
 			return err
 		}
-		client, err := kafka(c)
+		client, err := cli.Kafka(c)
 		if err != nil {
 			return err
 		}
@@ -223,13 +224,13 @@ func topicAlter() *cobra.Command {
 			return err
 		}
 		if *partitions > 0 {
-			note(c, "warning: keys of %s now move to other partitions, but their existing records stay.\n"+
+			cli.Note(c, "warning: keys of %s now move to other partitions, but their existing records stay.\n"+
 				"This affects the order of a key's records, compaction, and the windows of transforms.", args[0])
 		}
 		if move.client, move.topic = client, args[0]; *factor > 0 {
 			return move.resize(*factor)
 		}
-		return newPrinter(c).result("", map[string]any{"topic": args[0], "altered": true})
+		return cli.NewPrinter(c).Result("", map[string]any{"topic": args[0], "altered": true})
 	}
 	return c
 }
@@ -274,7 +275,7 @@ func topicDelete() *cobra.Command {
 			if discard {
 				opts = append(opts, kgo.ClientID("__admin_client")) // Kafka's client ID for changing internal topics
 			}
-			client, err := kafka(c, opts...)
+			client, err := cli.Kafka(c, opts...)
 			if err != nil {
 				return err
 			}
@@ -288,7 +289,7 @@ func topicDelete() *cobra.Command {
 				if t.Err != nil {
 					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, explained(t.Err, t.ErrMessage)))
 				} else {
-					failed = append(failed, newPrinter(c).result("", map[string]any{"topic": t.Topic, "deleted": true}))
+					failed = append(failed, cli.NewPrinter(c).Result("", map[string]any{"topic": t.Topic, "deleted": true}))
 				}
 			}
 			return errors.Join(failed...)
@@ -304,7 +305,7 @@ func topicTrim() *cobra.Command {
 	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; the command asks only on a terminal, and only without --before")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		client, err := kafka(c)
+		client, err := cli.Kafka(c)
 		if err != nil {
 			return err
 		}
@@ -320,14 +321,14 @@ func topicTrim() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("trim %s: %w", args[0], err)
 		}
-		out := newPrinter(c)
+		out := cli.NewPrinter(c)
 		for _, r := range responses.Sorted() {
 			if r.Err != nil {
 				return fmt.Errorf("trim %s-%d: %w", r.Topic, r.Partition, r.Err)
 			}
-			out.line(fmt.Sprintf("%s-%d now starts at offset %d.", r.Topic, r.Partition, r.LowWatermark))
-			if out.json {
-				_ = out.object(map[string]any{"topic": r.Topic, "partition": r.Partition, "start": r.LowWatermark})
+			out.Line(fmt.Sprintf("%s-%d now starts at offset %d.", r.Topic, r.Partition, r.LowWatermark))
+			if out.JSON {
+				_ = out.Object(map[string]any{"topic": r.Topic, "partition": r.Partition, "start": r.LowWatermark})
 			}
 		}
 		return nil
@@ -344,7 +345,7 @@ func confirmTrim(c *cobra.Command, client *kgo.Client, p topicPartition) (int64,
 	}
 	s := spans[0]
 	question := fmt.Sprintf("Delete all records of %s (offsets %d to %d)?", plaintext.EscapeName(p.String()), s.from, s.to-1)
-	if s.from < s.to && !confirm(c, question) {
+	if s.from < s.to && !cli.Confirm(c, question) {
 		return 0, errors.New("no records were deleted; use --before to delete only the older records")
 	}
 	return s.to, nil

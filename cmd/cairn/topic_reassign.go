@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api/kafkaadmin"
 )
@@ -43,9 +44,9 @@ func topicReassign() *cobra.Command {
 	r := addReassignFlags(c)
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if len(*to) > 0 && len(*partitions) == 0 || len(*partitions) > 0 && len(*to) == 0 && !*cancel {
-			return usage("use --partition together with --to or --cancel")
+			return cli.Usage("use --partition together with --to or --cancel")
 		}
-		return errors.Join(exclusive(c, []string{"to", "cancel"}, []string{"throttle", "cancel"}), r.parse(c))
+		return errors.Join(cli.Exclusive(c, []string{"to", "cancel"}, []string{"throttle", "cancel"}), r.parse(c))
 	}
 	c.RunE = kafkaRun(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		r.client, r.topic = client, args[0]
@@ -78,7 +79,7 @@ func addReassignFlags(c *cobra.Command) *reassignment {
 func (r *reassignment) parse(c *cobra.Command) (err error) {
 	if text, _ := c.Flags().GetString("throttle"); c.Flags().Changed("throttle") {
 		if r.throttle, err = quantity.Bytes(strings.TrimSuffix(text, "/s")); err != nil || r.throttle == 0 {
-			return usage("--throttle %q, want bytes per second, such as 500KB or 10MB", text)
+			return cli.Usage("--throttle %q, want bytes per second, such as 500KB or 10MB", text)
 		}
 	}
 	return nil
@@ -109,7 +110,7 @@ func (r *reassignment) resize(factor int) error {
 		targets[change.Partition] = change.To
 	}
 	if len(targets) == 0 {
-		return newPrinter(r.c).result(fmt.Sprintf("Topic %s already has replication factor %d.", r.topic, factor),
+		return cli.NewPrinter(r.c).Result(fmt.Sprintf("Topic %s already has replication factor %d.", r.topic, factor),
 			map[string]any{"topic": r.topic, "changed": 0, "reassigning": false})
 	}
 	return r.run(targets)
@@ -131,7 +132,7 @@ func (r *reassignment) run(targets map[int32][]int32) error {
 	for shown := 0; err == nil && startErr == nil && r.wait && len(moving) > 0; {
 		if len(moving) != shown {
 			shown = len(moving)
-			note(r.c, "waiting for the new replicas of %s; an interrupt does not cancel the reassignment", count(shown, "partition"))
+			cli.Note(r.c, "waiting for the new replicas of %s; an interrupt does not cancel the reassignment", cli.Count(shown, "partition"))
 		}
 		select {
 		case <-ctx.Done():
@@ -149,22 +150,22 @@ func (r *reassignment) run(targets map[int32][]int32) error {
 }
 
 func (r *reassignment) report(moving []kadm.ListPartitionReassignmentsResponse, changed int) error {
-	out := newPrinter(r.c)
+	out := cli.NewPrinter(r.c)
 	if len(moving) == 0 {
 		text := fmt.Sprintf("No reassignment of %s is in progress.", r.topic)
 		if changed > 0 {
-			text = fmt.Sprintf("Changed the replicas of %s of %s.", count(changed, "partition"), r.topic)
+			text = fmt.Sprintf("Changed the replicas of %s of %s.", cli.Count(changed, "partition"), r.topic)
 		}
-		return out.result(text, map[string]any{"topic": r.topic, "changed": changed, "reassigning": false})
+		return out.Result(text, map[string]any{"topic": r.topic, "changed": changed, "reassigning": false})
 	}
 	var rows [][]any
 	for _, m := range moving {
 		rows = append(rows, []any{m.Topic, m.Partition, m.Replicas, append([]int32{}, m.AddingReplicas...), append([]int32{}, m.RemovingReplicas...)})
 	}
 	if r.throttle > 0 {
-		note(r.c, "the throttle stays until you run `cairn topic reassign %s --wait`", r.topic)
+		cli.Note(r.c, "the throttle stays until you run `cairn topic reassign %s --wait`", r.topic)
 	}
-	return out.table([]string{"TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING"}, rows)
+	return out.Table([]string{"TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING"}, rows)
 }
 
 func (r *reassignment) cancel(partitions []int32) error {
@@ -178,7 +179,7 @@ func (r *reassignment) cancel(partitions []int32) error {
 			targets[m.Partition] = nil
 		}
 	}
-	note(r.c, "canceling %s", count(len(targets), "reassignment"))
+	cli.Note(r.c, "canceling %s", cli.Count(len(targets), "reassignment"))
 	r.wait = r.wait || len(targets) == len(moving) // nothing remains to wait for, and the throttle can go
 	return r.run(targets)
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 const topicRecoverWarning = `Elect a leader for each leaderless partition from its online replicas, even if they are not in sync
@@ -33,20 +35,20 @@ func topicRecover() *cobra.Command {
 	empty := c.Flags().Bool("empty", false, "also recover partitions that have no online replica, by recreating them empty on other nodes")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		if !*sure {
-			return usage("%s", topicRecoverWarning)
+			return cli.Usage("%s", topicRecoverWarning)
 		}
-		adm, err := admin(c)
+		adm, err := cli.Admin(c)
 		if err != nil {
 			return err
 		}
 		defer adm.Close()
 		rows, failed := recoverPartitions(c.Context(), adm, names, *empty)
-		out := newPrinter(c)
+		out := cli.NewPrinter(c)
 		if len(rows) > 0 {
-			failed = errors.Join(out.table([]string{"TOPIC", "PARTITION", "LEADER", "RECORDS"}, rows), failed)
-			out.line("A partition is available once it has min.insync.replicas in-sync replicas. Remove lost nodes with `cairn cluster remove`.")
+			failed = errors.Join(out.Table([]string{"TOPIC", "PARTITION", "LEADER", "RECORDS"}, rows), failed)
+			out.Line("A partition is available once it has min.insync.replicas in-sync replicas. Remove lost nodes with `cairn cluster remove`.")
 		} else if failed == nil {
-			out.line("Every partition has a leader.")
+			out.Line("Every partition has a leader.")
 		}
 		return failed
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/loopback"
 )
 
@@ -94,7 +95,7 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 	nodes[1].until(t, "produce replicated lost", "1 record acknowledged")
 	nodes[1].stop()
 	nodes[2].stop()
-	if r := cairn("", "cluster", "recover", "--data", left.data, "--i-know-that-data-may-be-lost"); r.code != exitOK {
+	if r := cairn("", "cluster", "recover", "--data", left.data, "--i-know-that-data-may-be-lost"); r.code != cli.ExitOK {
 		t.Fatal(r.errs)
 	}
 	left.start(t)
@@ -103,7 +104,7 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 	if len(named) != 1 {
 		t.Fatalf("doctor names %d commands:\n%s", len(named), advice)
 	}
-	for line, want := range map[string]int{"topic recover": exitUsage, "topic recover single --i-know-that-data-may-be-lost": exitFailed} {
+	for line, want := range map[string]int{"topic recover": cli.ExitUsage, "topic recover single --i-know-that-data-may-be-lost": cli.ExitFailed} {
 		if r := cairn("", append(strings.Fields(line), "--bootstrap", left.kafka)...); r.code != want {
 			t.Errorf("cairn %s: exit code %d, want %d\n%s%s", line, r.code, want, r.out, r.errs)
 		}
@@ -113,10 +114,10 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 	for _, row := range r.rows(t) {
 		outcomes += row["records"].(string)[:1]
 	}
-	if r.code != exitOK || len(outcomes) != 3 || strings.Count(outcomes, "k") != 1 {
+	if r.code != cli.ExitOK || len(outcomes) != 3 || strings.Count(outcomes, "k") != 1 {
 		t.Fatalf("exit code %d, want one partition kept and two lost:\n%s%s", r.code, r.out, r.errs)
 	}
-	if r := cairn("", "cluster", "remove", "2", "3", "--http", left.http); r.code != exitOK {
+	if r := cairn("", "cluster", "remove", "2", "3", "--http", left.http); r.code != cli.ExitOK {
 		t.Fatal(r.errs)
 	}
 	left.until(t, "doctor", "all its replicas in sync (4 partitions)")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api/kafkaadmin"
 )
 
@@ -20,8 +21,8 @@ var openStates = []string{"Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEp
 
 func transactionCommand() *cobra.Command {
 	c := &cobra.Command{Use: "transaction", Short: "List, describe and abort Kafka transactions"}
-	addBootstrap(c)
-	group(c)
+	cli.AddBootstrap(c)
+	cli.Group(c)
 	c.AddCommand(transactionList(), transactionDescribe(), transactionHanging(), transactionAbort())
 	return c
 }
@@ -42,7 +43,7 @@ func transactionList() *cobra.Command {
 		for _, t := range listed.Sorted() {
 			rows = append(rows, []any{t.TxnID, t.State, t.ProducerID, t.Coordinator})
 		}
-		return newPrinter(c).table([]string{"TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"}, rows)
+		return cli.NewPrinter(c).Table([]string{"TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"}, rows)
 	})
 	return c
 }
@@ -63,19 +64,11 @@ func transactionDescribe() *cobra.Command {
 						partitions = append(partitions, topicPartition{topic.Topic, p}.String())
 					}
 				}
-				rows = append(rows, []any{t.TxnID, t.State, t.ProducerID, t.ProducerEpoch, t.Coordinator, timeOrDash(t.StartTimestamp), t.TimeoutMillis, partitions})
+				rows = append(rows, []any{t.TxnID, t.State, t.ProducerID, t.ProducerEpoch, t.Coordinator, cli.TimeOrDash(t.StartTimestamp), t.TimeoutMillis, partitions})
 			}
-			return newPrinter(c).table([]string{"TRANSACTIONAL ID", "STATE", "PRODUCER", "EPOCH", "COORDINATOR", "STARTED", "TIMEOUT MS", "PARTITIONS"}, rows)
+			return cli.NewPrinter(c).Table([]string{"TRANSACTIONAL ID", "STATE", "PRODUCER", "EPOCH", "COORDINATOR", "STARTED", "TIMEOUT MS", "PARTITIONS"}, rows)
 		}),
 	}
-}
-
-// timeOrDash formats milliseconds since the epoch. Kafka uses a negative value for no time.
-func timeOrDash(millis int64) string {
-	if millis < 0 {
-		return "-"
-	}
-	return time.UnixMilli(millis).UTC().Format(time.RFC3339)
 }
 
 func describeTransaction(ctx context.Context, client *kgo.Client, id string) (kadm.DescribedTransaction, error) {
@@ -115,9 +108,9 @@ func transactionHanging() *cobra.Command {
 			var rows [][]any
 			for _, t := range hanging {
 				p := t.Producer
-				rows = append(rows, []any{t.Topic, t.Partition, p.CurrentTxnStartOffset, p.ProducerID, p.ProducerEpoch, timeOrDash(p.LastTimestamp)})
+				rows = append(rows, []any{t.Topic, t.Partition, p.CurrentTxnStartOffset, p.ProducerID, p.ProducerEpoch, cli.TimeOrDash(p.LastTimestamp)})
 			}
-			return newPrinter(c).table([]string{"TOPIC", "PARTITION", "START OFFSET", "PRODUCER", "EPOCH", "LAST WRITE"}, rows)
+			return cli.NewPrinter(c).Table([]string{"TOPIC", "PARTITION", "START OFFSET", "PRODUCER", "EPOCH", "LAST WRITE"}, rows)
 		}),
 	}
 }
@@ -139,8 +132,8 @@ func transactionAbort() *cobra.Command {
 	partition := c.Flags().Int32P("partition", "p", -1, "partition of the hanging transaction")
 	start := c.Flags().Int64("start-offset", -1, "offset of the hanging transaction's first record")
 	c.PreRunE = func(c *cobra.Command, args []string) error {
-		if len(args) == 1 && firstSet(c, "topic", "partition", "start-offset") != "" || len(args) == 0 && (*topic == "" || *partition < 0 || *start < 0) {
-			return usage("specify either a transactional ID, or all of --topic, --partition and --start-offset")
+		if len(args) == 1 && cli.FirstSet(c, "topic", "partition", "start-offset") != "" || len(args) == 0 && (*topic == "" || *partition < 0 || *start < 0) {
+			return cli.Usage("specify either a transactional ID, or all of --topic, --partition and --start-offset")
 		}
 		return nil
 	}
@@ -149,13 +142,13 @@ func transactionAbort() *cobra.Command {
 			if err := fenceProducer(c.Context(), client, args[0]); err != nil {
 				return err
 			}
-			return newPrinter(c).result("The transaction has ended, and its producer is fenced.", map[string]any{"transactional_id": args[0], "fenced": true})
+			return cli.NewPrinter(c).Result("The transaction has ended, and its producer is fenced.", map[string]any{"transactional_id": args[0], "fenced": true})
 		}
 		p := topicPartition{*topic, *partition}
 		if err := abortHanging(c.Context(), client, p, *start); err != nil {
 			return err
 		}
-		return newPrinter(c).result(fmt.Sprintf("Aborted the transaction that starts at offset %d of %s.", *start, p),
+		return cli.NewPrinter(c).Result(fmt.Sprintf("Aborted the transaction that starts at offset %d of %s.", *start, p),
 			map[string]any{"topic": *topic, "partition": *partition, "start_offset": *start, "aborted": true})
 	})
 	return c

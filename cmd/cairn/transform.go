@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/platform/plaintext"
 )
@@ -25,7 +26,7 @@ const (
 	transformResponseBytesMax = 64 << 20
 )
 
-var transformArea = apiArea{feature: "transforms", timeout: transformCallTime, responseBytesMax: transformResponseBytesMax, explain: transformError}
+var transformArea = cli.APIArea{Feature: "transforms", Timeout: transformCallTime, ResponseBytesMax: transformResponseBytesMax, Explain: transformError}
 
 func transformCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -34,8 +35,8 @@ func transformCommand() *cobra.Command {
 			"exactly once. It runs with the ACLs of the user who has created it. Until the cluster has users,\n" +
 			"run these commands on a node's own machine.",
 	}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformTest(),
 		transformAction("transform", "pause", "paused", "Pause transforms; they keep their positions and their state"),
 		transformAction("transform", "resume", "resumed", "Resume paused transforms, or restart failed ones"),
@@ -59,7 +60,7 @@ func addTransformFlags(c *cobra.Command) {
 
 // transformBody returns the fields of a request for the flags that are set.
 func transformBody(c *cobra.Command) (*api.TransformCreation, error) {
-	if err := exclusive(c, []string{"jq", "steps"}); err != nil {
+	if err := cli.Exclusive(c, []string{"jq", "steps"}); err != nil {
 		return nil, err
 	}
 	set, f := map[string]*string{}, c.Flags()
@@ -69,7 +70,7 @@ func transformBody(c *cobra.Command) (*api.TransformCreation, error) {
 		}
 		value, err := f.GetString(name)
 		if strings.TrimSpace(value) == "" && name != "dead-letters" {
-			return nil, usage("--%s is empty", name)
+			return nil, cli.Usage("--%s is empty", name)
 		}
 		if name == "steps" {
 			value, err = readSteps(c, value)
@@ -123,15 +124,15 @@ func transformCreate() *cobra.Command {
 		case err != nil:
 			return err
 		case body.From == nil || body.To == nil:
-			return usage("specify the topics with --from and --to")
+			return cli.Usage("specify the topics with --from and --to")
 		case body.JQ == nil && body.Steps == nil:
-			return usage("specify the steps with --jq or --steps")
+			return cli.Usage("specify the steps with --jq or --steps")
 		}
 		body.Name, body.Paused = args[0], *paused
 		if err := transformCall(c, http.MethodPost, "/transforms", body, nil); err != nil {
 			return fmt.Errorf("create transform %s: %w", args[0], err)
 		}
-		return newPrinter(c).result(fmt.Sprintf("Created transform %s. `cairn transform status %[1]s` shows its progress.", args[0]),
+		return cli.NewPrinter(c).Result(fmt.Sprintf("Created transform %s. `cairn transform status %[1]s` shows its progress.", args[0]),
 			map[string]any{"name": args[0], "created": true})
 	}
 	return c
@@ -153,13 +154,13 @@ func transformUpdate() *cobra.Command {
 		}
 		change := api.TransformUpdate{TransformSettings: body.TransformSettings, TakeOver: *takeOver}
 		if change == (api.TransformUpdate{}) {
-			return usage("specify a change, such as --jq or --steps")
+			return cli.Usage("specify a change, such as --jq or --steps")
 		}
 		return eachNamed("transform", "update", names, func(name, path string) error {
 			if err := transformCall(c, http.MethodPatch, path, change, nil); err != nil {
 				return err
 			}
-			return newPrinter(c).result("Updated transform "+name+".", map[string]any{"name": name, "updated": true})
+			return cli.NewPrinter(c).Result("Updated transform "+name+".", map[string]any{"name": name, "updated": true})
 		})
 	}
 	return c
@@ -182,7 +183,7 @@ func transformAction(noun, verb, done, short string) *cobra.Command {
 				if verb == "acknowledge" {
 					text = "The incidents of transform " + name + " are acknowledged."
 				}
-				return newPrinter(c).result(text, map[string]any{"name": name, done: true})
+				return cli.NewPrinter(c).Result(text, map[string]any{"name": name, done: true})
 			})
 		},
 	}
@@ -193,7 +194,7 @@ func eachNamed(noun, verb string, names []string, do func(name, path string) err
 	var failed []error
 	for _, name := range names {
 		if name == "" || name == "." || name == ".." {
-			failed = append(failed, usage("%q is not the name of a %s", name, noun))
+			failed = append(failed, cli.Usage("%q is not the name of a %s", name, noun))
 		} else if err := do(name, "/"+noun+"s/"+url.PathEscape(name)); err != nil {
 			failed = append(failed, fmt.Errorf("%s %s %s: %w", verb, noun, name, err))
 		}
@@ -204,17 +205,17 @@ func eachNamed(noun, verb string, names []string, do func(name, path string) err
 // transformCall sends a request to /api/v1. The body is nil, a file as []byte, or a value for JSON. The
 // result may be nil.
 func transformCall(c *cobra.Command, method, path string, body, result any) error {
-	at, err := consoleOf(c)
+	at, err := cli.ConsoleOf(c)
 	if err != nil {
 		return err
 	}
-	return transformArea.call(c.Context(), at, method, path, body, result)
+	return transformArea.Call(c.Context(), at, method, path, body, result)
 }
 
 func transformError(code, message string) error {
 	switch code {
 	case "invalid_transform", "invalid_request":
-		return usage("%s", message)
+		return cli.Usage("%s", message)
 	case "transform_not_found":
 		return errors.New("no such transform; `cairn transform list` shows the existing ones")
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func TestTransformCommands(t *testing.T) {
@@ -33,15 +35,15 @@ func TestTransformCommands(t *testing.T) {
 	for _, want := range []step{
 		{line: "transform test --key-field id --steps " + file("steps.toml", steps) + " --file " + clean, out: window, errs: "read 2 records and would write 1"},
 		{line: "transform test --key-field id --steps " + file("wide.toml", string(wide)) + " --file " + saved, out: window},
-		{line: "transform test --jq .a+1 --file -", in: "{\"a\":1}\n\n{\"a\":[]}\n", code: exitFailed, out: []string{"2"}, errs: "line 3: step 1 (jq)"},
+		{line: "transform test --jq .a+1 --file -", in: "{\"a\":1}\n\n{\"a\":[]}\n", code: cli.ExitFailed, out: []string{"2"}, errs: "line 3: step 1 (jq)"},
 		{line: "transform test --jq .temp --from in --limit 1 --json", out: []string{`"input_offset":1`, `"value":"90"`}},
-		{line: "transform test --jq .temp --from typo", code: exitFailed, errs: "topic typo"},
-		{line: "transform test --jq select( --from in", code: exitUsage, errs: "not valid jq"},
-		{line: "transform test --jq .", code: exitUsage, errs: "--file or --from"},
+		{line: "transform test --jq .temp --from typo", code: cli.ExitFailed, errs: "topic typo"},
+		{line: "transform test --jq select( --from in", code: cli.ExitUsage, errs: "not valid jq"},
+		{line: "transform test --jq .", code: cli.ExitUsage, errs: "--file or --from"},
 		{line: "transform test --jq . --file " + file("empty.csv", "a,b\n"), errs: "read 0 records"},
-		{line: "transform create hot --from in --jq .", code: exitUsage, errs: "--from and --to"},
-		{line: "transform create hot --from in --to out --steps " + file("empty.toml", "\n"), code: exitFailed, errs: "the file is empty"},
-		{line: "transform create hot --from in --to out --jq . --commit-interval 10ms", code: exitUsage, errs: "below the minimum"},
+		{line: "transform create hot --from in --jq .", code: cli.ExitUsage, errs: "--from and --to"},
+		{line: "transform create hot --from in --to out --steps " + file("empty.toml", "\n"), code: cli.ExitFailed, errs: "the file is empty"},
+		{line: "transform create hot --from in --to out --jq . --commit-interval 10ms", code: cli.ExitUsage, errs: "below the minimum"},
 		{line: "transform create hot --from in --to out --jq select(.temp>80) --paused", out: []string{"Created transform hot."}},
 		{line: "transform list", out: []string{"hot in out PAUSED 2 0"}},
 		{line: "transform test hot", out: []string{`{"temp":90}`}, errs: "filtered: 1"},
@@ -50,10 +52,10 @@ func TestTransformCommands(t *testing.T) {
 		{line: "transform status hot", out: []string{"hot: PAUSED", "steps: window", "lag: 2"}},
 		{line: "transform status hot --json", out: []string{`"lag":2`}},
 		{line: "model upload ridge" + ridge, out: []string{"version 1 of model ridge", "6 features"}},
-		{line: "model upload ridge " + saved, code: exitFailed, errs: "invalid model"},
+		{line: "model upload ridge " + saved, code: cli.ExitFailed, errs: "invalid model"},
 		{line: "model list", out: []string{"ridge 1"}},
 		{line: "model delete ridge", out: []string{"Model ridge is deleted."}},
-		{line: "transform delete other hot", code: exitFailed, errs: "delete transform other: no such transform", out: []string{"Transform hot is deleted."}},
+		{line: "transform delete other hot", code: cli.ExitFailed, errs: "delete transform other: no such transform", out: []string{"Transform hot is deleted."}},
 		{line: "transform status", out: []string{"There are no transforms."}},
 	} {
 		r := cairn(want.in, strings.Fields(want.line+" --http "+s.at["http"].String())...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
 	"cairn/engine/api"
 	"cairn/engine/limits"
@@ -72,17 +73,17 @@ func checkPreviewFlags(c *cobra.Command, file *recordFlags, limit int, named boo
 	steps, _ := c.Flags().GetString("steps") // the flag has that type
 	switch changed := c.Flags().Changed; {
 	case !named && !changed("jq") && !changed("steps"):
-		return usage("specify a transform's name, or steps with --jq or --steps")
+		return cli.Usage("specify a transform's name, or steps with --jq or --steps")
 	case !named && !changed("file") && !changed("from"):
-		return usage("specify the input with --file or --from")
+		return cli.Usage("specify the input with --file or --from")
 	case changed("limit") && (limit < 1 || limit > limits.PreviewRecordsMax):
-		return usage("--limit %d, want 1 to %d", limit, limits.PreviewRecordsMax)
+		return cli.Usage("--limit %d, want 1 to %d", limit, limits.PreviewRecordsMax)
 	case steps == "-" && file.file == "-":
-		return usage("only one of --steps and --file can read standard input")
+		return cli.Usage("only one of --steps and --file can read standard input")
 	case !changed("file") && (changed("key-field") || changed("key-separator") || changed("input-format")):
-		return usage("--key-field, --key-separator and --input-format require --file")
+		return cli.Usage("--key-field, --key-separator and --input-format require --file")
 	}
-	if err := exclusive(c, []string{"file", "from"}); err != nil {
+	if err := cli.Exclusive(c, []string{"file", "from"}); err != nil {
 		return err
 	}
 	return file.parse(c, nil)
@@ -110,7 +111,7 @@ func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []ap
 		encoded, _ := json.Marshal(out) // it has only strings
 		size, values = size+len(encoded), values+8+5*len(r.Headers)
 		if len(list) == limits.PreviewRecordsMax || size > limits.PreviewBytesMax || values > previewValuesMax {
-			note(c, "%s: a preview takes at most %d records and %d MiB, so it ends before line %d", in.name, limits.PreviewRecordsMax, limits.PreviewBytesMax>>20, from.Line)
+			cli.Note(c, "%s: a preview takes at most %d records and %d MiB, so it ends before line %d", in.name, limits.PreviewRecordsMax, limits.PreviewBytesMax>>20, from.Line)
 			return errEnough
 		}
 		if list, lines = append(list, out), append(lines, from.Line); len(list) == limit {
@@ -127,7 +128,7 @@ func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []ap
 // printPreview writes the results to standard output, and the errors and a summary to standard
 // error. lines has the line of each input record, if they came from a file.
 func printPreview(c *cobra.Command, v *api.TransformPreview, lines []int) error {
-	p := newPrinter(c)
+	p := cli.NewPrinter(c)
 	for i := range v.Records {
 		if err := printPreviewOutput(p, &v.Records[i]); err != nil {
 			return err
@@ -141,27 +142,27 @@ func printPreview(c *cobra.Command, v *api.TransformPreview, lines []int) error 
 		} else if n < int64(len(lines)) {
 			origin = fmt.Sprint("line ", lines[n])
 		}
-		note(c, "%s: %s", origin, oneLine(e.Reason))
+		cli.Note(c, "%s: %s", origin, cli.OneLine(e.Reason))
 	}
-	note(c, "read %s and would write %d; filtered: %d, late: %d, anomalies: %d", count(v.Read, "record"), len(v.Records), v.Filtered, v.Late, v.Anomalies)
+	cli.Note(c, "read %s and would write %d; filtered: %d, late: %d, anomalies: %d", cli.Count(v.Read, "record"), len(v.Records), v.Filtered, v.Late, v.Anomalies)
 	for _, w := range v.Warnings {
-		note(c, "warning: %s", oneLine(w.Text))
+		cli.Note(c, "warning: %s", cli.OneLine(w.Text))
 	}
 	if v.Truncated {
-		note(c, "the preview has ended early, because a record or the size of the output has exceeded a limit")
+		cli.Note(c, "the preview has ended early, because a record or the size of the output has exceeded a limit")
 	}
 	if len(v.Errors) > 0 {
-		return fmt.Errorf("%s would go to the dead letter topic", count(len(v.Errors), "record"))
+		return fmt.Errorf("%s would go to the dead letter topic", cli.Count(len(v.Errors), "record"))
 	}
 	return nil
 }
 
-func printPreviewOutput(p printer, r *api.TransformOutput) error {
-	if p.json {
-		fields := map[string]any{"key": bytesOf(r.Key), "value": bytesOf(r.Value), "timestamp": int64(r.TimestampMs), "input_partition": r.Partition, "input_offset": int64(r.Offset)}
+func printPreviewOutput(p cli.Printer, r *api.TransformOutput) error {
+	if p.JSON {
+		fields := map[string]any{"key": cli.BytesOf(r.Key), "value": cli.BytesOf(r.Value), "timestamp": int64(r.TimestampMs), "input_partition": r.Partition, "input_offset": int64(r.Offset)}
 		var headers []map[string]any
 		for _, h := range r.Headers {
-			headers = append(headers, map[string]any{"key": h.Key, "value": bytesOf(h.Value)})
+			headers = append(headers, map[string]any{"key": h.Key, "value": cli.BytesOf(h.Value)})
 		}
 		if headers != nil {
 			fields["headers"] = headers
@@ -169,12 +170,12 @@ func printPreviewOutput(p printer, r *api.TransformOutput) error {
 		if r.Topic != "" {
 			fields["topic"] = r.Topic
 		}
-		return p.object(fields)
+		return p.Object(fields)
 	}
 	prefix := ""
 	if r.Topic != "" {
 		prefix = plaintext.EscapeName(r.Topic) + ": "
 	}
-	_, err := fmt.Fprintf(p.w, "%s%s\n", prefix, p.payload(bytesOf(r.Value)))
+	_, err := fmt.Fprintf(p.W, "%s%s\n", prefix, p.Payload(cli.BytesOf(r.Value)))
 	return err
 }

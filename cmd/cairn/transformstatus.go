@@ -10,12 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
 )
 
 func allTransforms(c *cobra.Command) ([]api.Transform, error) {
-	all, err := fetchAPI(c, transformArea, (*client.Client).Transforms)
+	all, err := cli.FetchAPI(c, transformArea, (*client.Client).Transforms)
 	if err != nil {
 		return nil, fmt.Errorf("list transforms: %w", err)
 	}
@@ -30,14 +31,14 @@ func transformList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p := newPrinter(c)
+			p := cli.NewPrinter(c)
 			var rows [][]any
 			for i := range all {
 				s := &all[i]
 				row := []any{s.Name, s.From, s.To, s.State}
 				for _, name := range []string{"lag", "written", "errors", "late", "anomalies"} {
-					var cell any = int64(countersOf(s.Progress)[name])
-					if s.Progress == nil && p.json {
+					var cell any = int64(cli.CountersOf(s.Progress)[name])
+					if s.Progress == nil && p.JSON {
 						cell = nil
 					} else if s.Progress == nil {
 						cell = "?"
@@ -46,7 +47,7 @@ func transformList() *cobra.Command {
 				}
 				rows = append(rows, row)
 			}
-			return p.table([]string{"NAME", "FROM", "TO", "STATE", "LAG", "WRITTEN", "ERRORS", "LATE", "ANOMALIES"}, rows)
+			return p.Table([]string{"NAME", "FROM", "TO", "STATE", "LAG", "WRITTEN", "ERRORS", "LATE", "ANOMALIES"}, rows)
 		},
 	}
 }
@@ -55,13 +56,13 @@ func transformStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [NAME…]", Aliases: []string{"describe"}, Short: "Show the lag, the counters and the problems of transforms",
 		RunE: func(c *cobra.Command, names []string) error {
-			p := newPrinter(c)
+			p := cli.NewPrinter(c)
 			if len(names) > 0 {
 				return eachTransform(c, names, func(s *api.Transform) error { return printTransform(p, s) })
 			}
 			all, err := allTransforms(c)
 			if err == nil && len(all) == 0 {
-				p.line("There are no transforms.")
+				p.Line("There are no transforms.")
 			}
 			for i := 0; err == nil && i < len(all); i++ {
 				err = printTransform(p, &all[i])
@@ -81,9 +82,9 @@ func eachTransform(c *cobra.Command, names []string, do func(*api.Transform) err
 	})
 }
 
-func printTransform(p printer, s *api.Transform) error {
-	if p.json {
-		return p.response(s)
+func printTransform(p cli.Printer, s *api.Transform) error {
+	if p.JSON {
+		return p.Response(s)
 	}
 	head := s.Name + ": " + s.State
 	if s.Node != 0 {
@@ -92,10 +93,10 @@ func printTransform(p printer, s *api.Transform) error {
 	if len(s.Files) > 0 {
 		head += ", defined in cairn.toml"
 	}
-	p.line(head)
+	p.Line(head)
 	field := func(label, value string) {
 		if value != "" {
-			p.line(fmt.Sprintf("  %-14s %s", label+":", oneLine(value)))
+			p.Line(fmt.Sprintf("  %-14s %s", label+":", cli.OneLine(value)))
 		}
 	}
 	field("from", s.From)
@@ -104,7 +105,7 @@ func printTransform(p printer, s *api.Transform) error {
 	field("steps", strings.Join(s.StepTypes, ", "))
 	field("models", strings.Join(s.Models, ", "))
 	field("runs as", cmp.Or(s.Creator, "(full access)"))
-	progress := countersOf(s.Progress)
+	progress := cli.CountersOf(s.Progress)
 	for _, name := range []string{"lag", "read", "written", "filtered", "errors", "late", "anomalies", "evicted", "lost"} {
 		if n, known := progress[name]; known && (n != 0 || name != "evicted" && name != "lost") {
 			field(name, fmt.Sprint(n))
@@ -132,14 +133,14 @@ func transformSteps() *cobra.Command {
 		Use: "steps NAME", Short: "Print the steps of a transform, as a file for --steps", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			return eachTransform(c, names, func(s *api.Transform) error {
-				p := newPrinter(c)
+				p := cli.NewPrinter(c)
 				switch {
 				case s.Steps == "":
 					return errors.New("only its creator and admins can read its steps")
-				case p.json:
-					return p.object(map[string]any{"name": s.Name, "steps": s.Steps})
+				case p.JSON:
+					return p.Object(map[string]any{"name": s.Name, "steps": s.Steps})
 				}
-				_, err := fmt.Fprintf(p.w, "%s\n", p.payload([]byte(strings.TrimRight(strings.ReplaceAll(s.Steps, "\r\n", "\n"), "\n"))))
+				_, err := fmt.Fprintf(p.W, "%s\n", p.Payload([]byte(strings.TrimRight(strings.ReplaceAll(s.Steps, "\r\n", "\n"), "\n"))))
 				return err
 			})
 		},

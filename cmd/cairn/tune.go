@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/host"
 	"cairn/platform/tune"
 	"cairn/platform/vfs"
@@ -17,7 +18,7 @@ func tuneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "tune", Short: "Tune the kernel's settings for cairn on this machine, or revert them",
 	}
-	group(c)
+	cli.Group(c)
 	c.AddCommand(tunePlan(), tuneCheck(), tuneApply(), tuneRevert(), tuneScript())
 	return c
 }
@@ -27,7 +28,7 @@ type tuneTarget struct{ root, data string }
 
 func addMachine(c *cobra.Command) *tuneTarget {
 	t := &tuneTarget{}
-	c.Flags().StringVar(&t.data, "data", "", "the node's data directory, which determines the disk to tune"+dataHelp)
+	c.Flags().StringVar(&t.data, "data", "", "the node's data directory, which determines the disk to tune"+cli.DataHelp)
 	addRoot(c, &t.root)
 	return t
 }
@@ -38,7 +39,7 @@ func addRoot(c *cobra.Command, root *string) {
 }
 
 func (t *tuneTarget) look() (tune.Facts, error) {
-	data, err := dataDir(t.data, t.root)
+	data, err := cli.DataDir(t.data, t.root)
 	if err != nil {
 		return tune.Facts{}, err
 	}
@@ -86,10 +87,10 @@ func tunePlan() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out := newPrinter(c)
-		out.line(f.String())
-		if out.json {
-			if err := out.object(struct {
+		out := cli.NewPrinter(c)
+		out.Line(f.String())
+		if out.JSON {
+			if err := out.Object(struct {
 				Machine host.Machine `json:"machine"`
 				Data    host.Place   `json:"data"`
 			}{f.Machine, f.Data}); err != nil {
@@ -102,23 +103,23 @@ func tunePlan() *cobra.Command {
 	return c
 }
 
-func printPlan(out printer, lines []tune.Line, notes []string) error {
+func printPlan(out cli.Printer, lines []tune.Line, notes []string) error {
 	for _, l := range lines {
 		if l.Fits() {
-			out.line(fmt.Sprintf("ok      %s is %s", l.Name(), l.Has))
+			out.Line(fmt.Sprintf("ok      %s is %s", l.Name(), l.Has))
 		} else {
-			out.line(fmt.Sprintf("change  %s from %s to %s: %s", l.Name(), l.Has, l.Wants, l.Why))
+			out.Line(fmt.Sprintf("change  %s from %s to %s: %s", l.Name(), l.Has, l.Wants, l.Why))
 		}
-		if out.json {
-			if err := out.object(l); err != nil {
+		if out.JSON {
+			if err := out.Object(l); err != nil {
 				return err
 			}
 		}
 	}
 	for _, n := range notes {
-		out.line("note    " + n)
-		if out.json {
-			if err := out.object(map[string]any{"note": n}); err != nil {
+		out.Line("note    " + n)
+		if out.JSON {
+			if err := out.Object(map[string]any{"note": n}); err != nil {
 				return err
 			}
 		}
@@ -138,11 +139,11 @@ func tuneCheck() *cobra.Command {
 			return err
 		}
 		changes := f.Plan().Changes()
-		if err := printPlan(newPrinter(c), changes, nil); err != nil {
+		if err := printPlan(cli.NewPrinter(c), changes, nil); err != nil {
 			return err
 		}
 		if len(changes) > 0 {
-			return fmt.Errorf("not as planned: %s; %s", count(len(changes), "setting"), remedy(f.Machine))
+			return fmt.Errorf("not as planned: %s; %s", cli.Count(len(changes), "setting"), remedy(f.Machine))
 		}
 		return nil
 	}
@@ -167,7 +168,7 @@ func tuneApply() *cobra.Command {
 			return err
 		}
 		results, err := tune.Apply(tune.Files(host.Root(t.root)), j, f.Plan())
-		err = printResults(newPrinter(c), results, err, "All settings are as planned.")
+		err = printResults(cli.NewPrinter(c), results, err, "All settings are as planned.")
 		if err != nil && f.Machine.Container != "" {
 			return fmt.Errorf("%w; %s", err, remedy(f.Machine))
 		}
@@ -178,17 +179,17 @@ func tuneApply() *cobra.Command {
 
 // printResults prints the outcome for each setting. If there are no results, it prints the message
 // in its last argument instead.
-func printResults(out printer, results []tune.Result, err error, nothing string) error {
+func printResults(out cli.Printer, results []tune.Result, err error, nothing string) error {
 	failed := 0
 	for _, r := range results {
 		if r.Error != "" {
 			failed++
-			out.line(fmt.Sprintf("failed  %s remains %s: %s", r.Name(), r.To, r.Error))
+			out.Line(fmt.Sprintf("failed  %s remains %s: %s", r.Name(), r.To, r.Error))
 		} else {
-			out.line(fmt.Sprintf("changed %s from %s to %s", r.Name(), r.From, r.To))
+			out.Line(fmt.Sprintf("changed %s from %s to %s", r.Name(), r.From, r.To))
 		}
-		if out.json {
-			if err := out.object(r); err != nil {
+		if out.JSON {
+			if err := out.Object(r); err != nil {
 				return err
 			}
 		}
@@ -199,9 +200,9 @@ func printResults(out printer, results []tune.Result, err error, nothing string)
 	case err != nil:
 		return err
 	case failed > 0:
-		return fmt.Errorf("%d of %s could not be changed", failed, count(len(results), "setting"))
+		return fmt.Errorf("%d of %s could not be changed", failed, cli.Count(len(results), "setting"))
 	case len(results) == 0:
-		out.line(nothing)
+		out.Line(nothing)
 	}
 	return nil
 }
@@ -224,7 +225,7 @@ func tuneRevert() *cobra.Command {
 			return err
 		}
 		results, err := tune.Revert(tune.Files(host.Root(root)), j, *force)
-		return printResults(newPrinter(c), results, err, "There is nothing to revert.")
+		return printResults(cli.NewPrinter(c), results, err, "There is nothing to revert.")
 	}
 	return c
 }
@@ -241,9 +242,9 @@ func tuneScript() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out, script := newPrinter(c), f.Plan().Script(f.String())
-		if out.json {
-			return out.object(map[string]any{"script": script})
+		out, script := cli.NewPrinter(c), f.Plan().Script(f.String())
+		if out.JSON {
+			return out.Object(map[string]any{"script": script})
 		}
 		_, err = fmt.Fprint(c.OutOrStdout(), script)
 		return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/platform/host/specimen"
 )
 
@@ -30,25 +31,25 @@ func TestTune(t *testing.T) {
 		}
 		return r
 	}
-	do(exitOK, "Raspberry Pi 4 Model B", "plan")
-	do(exitFailed, "change  vm.swappiness from 60 to 1", "check")
-	do(exitOK, "put '/proc/sys/vm/swappiness' '1'", "script")
-	do(exitOK, "There is nothing to revert", "revert", "--journal", journal)
+	do(cli.ExitOK, "Raspberry Pi 4 Model B", "plan")
+	do(cli.ExitFailed, "change  vm.swappiness from 60 to 1", "check")
+	do(cli.ExitOK, "put '/proc/sys/vm/swappiness' '1'", "script")
+	do(cli.ExitOK, "There is nothing to revert", "revert", "--journal", journal)
 	if is() != "60" {
 		t.Errorf("it was changed before apply: %s", is())
 	}
-	do(exitOK, "changed vm.swappiness from 60 to 1", "apply", "--journal", journal)
-	do(exitOK, "", "check")
-	do(exitOK, "All settings are as planned", "apply", "--journal", journal)
+	do(cli.ExitOK, "changed vm.swappiness from 60 to 1", "apply", "--journal", journal)
+	do(cli.ExitOK, "", "check")
+	do(cli.ExitOK, "All settings are as planned", "apply", "--journal", journal)
 	if err := os.WriteFile(swappiness, []byte("30\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	do(exitFailed, "failed  vm.swappiness remains 30: cairn set it to 1, but it has been changed since", "revert", "--journal", journal)
-	rows := do(exitFailed, "", "revert", "--journal", journal, "--json").rows(t)
+	do(cli.ExitFailed, "failed  vm.swappiness remains 30: cairn set it to 1, but it has been changed since", "revert", "--journal", journal)
+	rows := do(cli.ExitFailed, "", "revert", "--journal", journal, "--json").rows(t)
 	if len(rows) == 0 || rows[0]["to"] != "30" || rows[0]["error"] == nil {
 		t.Errorf("%v", rows)
 	}
-	do(exitOK, "changed vm.swappiness from 30 to 60", "revert", "--journal", journal, "--force")
+	do(cli.ExitOK, "changed vm.swappiness from 30 to 60", "revert", "--journal", journal, "--force")
 	if is() != "60" {
 		t.Errorf("after the revert it is %s", is())
 	}
@@ -58,7 +59,7 @@ func TestTune(t *testing.T) {
 func TestTuneWithoutAMachine(t *testing.T) {
 	for _, command := range []string{"plan", "check", "script", "apply"} {
 		r := cairn("", "tune", command, "--root", t.TempDir())
-		if r.code != exitFailed || !strings.Contains(r.errs, "--root") || r.out != "" {
+		if r.code != cli.ExitFailed || !strings.Contains(r.errs, "--root") || r.out != "" {
 			t.Errorf("%s: code %d, %s%s", r.line, r.code, r.out, r.errs)
 		}
 	}
@@ -67,7 +68,7 @@ func TestTuneWithoutAMachine(t *testing.T) {
 // What cannot be changed from inside is not told to be.
 func TestTuneCheckInAContainer(t *testing.T) {
 	r := cairn("", "tune", "check", "--root", specimen.Tree(t, "container"), "--data", "/var/lib/cairn")
-	if r.code != exitFailed || strings.Contains(r.errs, "apply") || !strings.Contains(r.errs, "in a container") {
+	if r.code != cli.ExitFailed || strings.Contains(r.errs, "apply") || !strings.Contains(r.errs, "in a container") {
 		t.Errorf("code %d, %s", r.code, r.errs)
 	}
 }
@@ -80,46 +81,5 @@ func TestTunePlanAsJSON(t *testing.T) {
 	}
 	if first, last := rows[1], rows[len(rows)-1]; first["file"] == nil || first["why"] == nil || last["note"] == nil {
 		t.Errorf("%v\n%v", first, last)
-	}
-}
-
-// The rules follow the disk of the data that the node of this machine has, also where they were moved.
-func TestTuneFindsTheData(t *testing.T) {
-	root := t.TempDir()
-	put := func(name, text string) {
-		t.Helper()
-		name = filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	finds := func(want, said string) {
-		t.Helper()
-		if got, err := dataDir(said, root); err != nil || got != want {
-			t.Errorf("%s, %v; want %s", got, err, want)
-		}
-	}
-	here, err := filepath.Abs("cairn-data")
-	if err != nil {
-		t.Fatal(err)
-	}
-	finds(here, "")
-	put(serviceSettings, "data = \"/var/lib/cairn\"\n")
-	finds("/var/lib/cairn", "")
-	put(serviceMoved, "[Service]\nEnvironment=\"CAIRN_DATA=/mnt/ssd/cairn\"\n")
-	finds("/mnt/ssd/cairn", "")
-	put("own.toml", "data = \"/own\"\n")
-	t.Setenv("CAIRN_CONFIG", filepath.Join(root, "own.toml"))
-	finds("/own", "")
-	t.Setenv("CAIRN_DATA", "/variable")
-	finds("/variable", "")
-	finds("/said", "/said")
-	t.Setenv("CAIRN_DATA", "")
-	put("own.toml", "dat = 1\n")
-	if got, err := dataDir("", root); err == nil || !strings.Contains(err.Error(), "--data") {
-		t.Errorf("%s, %v", got, err)
 	}
 }

@@ -14,13 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/access"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
-	"cairn/platform/plaintext"
-	"cairn/platform/terminal"
 )
 
 func userCommand() *cobra.Command {
@@ -31,8 +30,8 @@ func userCommand() *cobra.Command {
 			"Kafka clients authenticate on listeners that require it, such as SASL_SSL://:9093 in\n" +
 			"`listeners`. Once a user exists, the HTTP port also requires a login.",
 	}
-	addHTTP(c)
-	group(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
 	c.AddCommand(userWithPassword("create", "Create a user"), userWithPassword("passwd", "Change a user's password"), userRole(), userCertificate(), userList(), userDelete())
 	return c
 }
@@ -58,15 +57,15 @@ func userWithPassword(verb, short string) *cobra.Command {
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := access.CheckName(args[0]); err != nil {
-			return usage("%w", err)
+			return cli.Usage("%w", err)
 		}
 		if _, err := access.ParseRole(*role); err != nil {
-			return usage("--role: %w", err)
+			return cli.Usage("--role: %w", err)
 		}
-		if _, given := addressGiven(c, "http"); *at != "" && *secret == "" && !given {
+		if _, given := cli.AddressGiven(c, "http"); *at != "" && *secret == "" && !given {
 			return errNodeWithoutSecret
 		}
-		password, err := askPassword(c, *file)
+		password, err := cli.AskPassword(c, *file)
 		if err != nil {
 			return err
 		}
@@ -81,9 +80,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 			return err
 		}
 		if verb == "create" {
-			return newPrinter(c).result("Created user "+q.Name+".", map[string]any{"user": q.Name, "created": true})
+			return cli.NewPrinter(c).Result("Created user "+q.Name+".", map[string]any{"user": q.Name, "created": true})
 		}
-		return newPrinter(c).result("User "+q.Name+" has a new password.", map[string]any{"user": q.Name, "password_changed": true})
+		return cli.NewPrinter(c).Result("User "+q.Name+" has a new password.", map[string]any{"user": q.Name, "password_changed": true})
 	}
 	return c
 }
@@ -92,9 +91,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 // --zookeeper in a password change.
 func confirmZooKeeper(c *cobra.Command, name string) error {
 	var list []node.UserShown
-	if err := consoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
+	if err := cli.ConsoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
 		// An admin who has changed their own password can no longer log in with the old one.
-		if refused := (*statusError)(nil); errors.As(err, &refused) && refused.status == http.StatusUnauthorized {
+		if refused := (*cli.StatusError)(nil); errors.As(err, &refused) && refused.Status == http.StatusUnauthorized {
 			return nil
 		}
 		return fmt.Errorf("user %s has the new password, but the result of --zookeeper could not be checked: %w", name, err)
@@ -127,7 +126,7 @@ func userBySecret(ctx context.Context, verb, file, at, saved string, q node.User
 }
 
 // errNodeWithoutSecret keeps a command from ignoring --node and using another cluster.
-var errNodeWithoutSecret = usage("--node requires --secret-file; without the join secret, give the node's address with --http")
+var errNodeWithoutSecret = cli.Usage("--node requires --secret-file; without the join secret, give the node's address with --http")
 
 // bySecret reads the join secret from a file, and returns it together with a node's address. If the
 // address argument (at) is empty, it discovers a node on the LAN.
@@ -143,59 +142,15 @@ func bySecret(ctx context.Context, file, at string) (s identity.Secret, address 
 	}
 	list, _, err := configs.Addresses(at, linkPort)
 	if err != nil || len(list) != 1 {
-		return s, "", usage("--node %s: want host:port", at)
+		return s, "", cli.Usage("--node %s: want host:port", at)
 	}
 	return *read, list[0], nil
-}
-
-// askPassword reads a new password and validates it before any node is contacted.
-func askPassword(c *cobra.Command, file string) (string, error) {
-	in := c.InOrStdin()
-	var password string
-	switch {
-	case file != "":
-		var err error
-		if password, err = passwordIn(file); err != nil {
-			return "", err
-		}
-	case terminal.Is(in):
-		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password: ", "Repeat password: ")
-		if err != nil {
-			return "", err
-		}
-		if password = answers[0]; password != answers[1] {
-			return "", errors.New("the passwords do not match")
-		}
-	default:
-		b, err := io.ReadAll(io.LimitReader(in, secretMax))
-		if err != nil {
-			return "", err
-		}
-		text, _ := plaintext.Decode(b)
-		password = firstLine(text)
-	}
-	return password, access.CheckPassword(password)
-}
-
-// passwordIn returns the first line of a file.
-func passwordIn(file string) (string, error) {
-	b, err := plaintext.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("--password-file: %w", err)
-	}
-	text, _ := plaintext.Decode(b)
-	return firstLine(text), nil
-}
-
-func firstLine(b []byte) string {
-	line, _, _ := strings.Cut(string(b), "\n")
-	return strings.TrimSuffix(line, "\r")
 }
 
 func userCall(c *cobra.Command, verb string, q node.UserChange) error {
 	b, err := json.Marshal(q)
 	if err == nil {
-		err = consoleCall(c, http.MethodPost, "/users/"+verb, b, nil)
+		err = cli.ConsoleCall(c, http.MethodPost, "/users/"+verb, b, nil)
 	}
 	if err != nil {
 		return fmt.Errorf("user %s: %w", q.Name, err)
@@ -212,12 +167,12 @@ func userRole() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			role, err := access.ParseRole(strings.Join(args[1:], ""))
 			if err != nil {
-				return usage("%w", err)
+				return cli.Usage("%w", err)
 			}
 			if err := userCall(c, "role", node.UserChange{Name: args[0], Role: string(role)}); err != nil {
 				return err
 			}
-			return newPrinter(c).result("User "+args[0]+" has the role "+cmp.Or(string(role), "none")+".", map[string]any{"user": args[0], "role": string(role)})
+			return cli.NewPrinter(c).Result("User "+args[0]+" has the role "+cmp.Or(string(role), "none")+".", map[string]any{"user": args[0], "role": string(role)})
 		},
 	}
 }
@@ -230,7 +185,7 @@ func issueCertificate(c *cobra.Command, q node.UserChange, to io.Writer) error {
 	request, err := json.Marshal(q)
 	var got node.Certificate
 	if err == nil {
-		err = consoleCall(c, http.MethodPost, "/users/certificate", request, &got)
+		err = cli.ConsoleCall(c, http.MethodPost, "/users/certificate", request, &got)
 	}
 	if err == nil {
 		_, err = io.WriteString(to, got.Key)
@@ -249,7 +204,7 @@ func userCertificate() *cobra.Command {
 	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; open connections are not closed")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		q := node.UserChange{Name: args[0], Others: *renew}
-		if isStdout(*to) {
+		if cli.IsStdout(*to) {
 			return issueCertificate(c, q, c.OutOrStdout())
 		}
 		file, err := os.OpenFile(cmp.Or(*to, keyFile(args[0])), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -263,7 +218,7 @@ func userCertificate() *cobra.Command {
 		if err = errors.Join(err, file.Close()); err != nil {
 			return errors.Join(fmt.Errorf("user %s: %w", args[0], err), os.Remove(file.Name()))
 		}
-		return newPrinter(c).result("Wrote the key and the certificate of "+args[0]+" to "+file.Name()+".", map[string]any{"user": args[0], "file": file.Name()})
+		return cli.NewPrinter(c).Result("Wrote the key and the certificate of "+args[0]+" to "+file.Name()+".", map[string]any{"user": args[0], "file": file.Name()})
 	}
 	return c
 }
@@ -273,14 +228,14 @@ func userList() *cobra.Command {
 		Use: "list", Short: "List the users with their roles and SASL mechanisms", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var list []node.UserShown
-			if err := consoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
 				return err
 			}
 			var rows [][]any
 			for _, u := range list {
 				rows = append(rows, []any{u.Name, cmp.Or(u.Role, "-"), strings.Join(append(u.Mechanisms, access.Plain), ",")})
 			}
-			return newPrinter(c).table([]string{"USER", "ROLE", "MECHANISMS"}, rows)
+			return cli.NewPrinter(c).Table([]string{"USER", "ROLE", "MECHANISMS"}, rows)
 		},
 	}
 }
@@ -292,7 +247,7 @@ func userDelete() *cobra.Command {
 			if err := userCall(c, "delete", node.UserChange{Name: args[0]}); err != nil {
 				return err
 			}
-			return newPrinter(c).result("Deleted user "+args[0]+".", map[string]any{"user": args[0], "deleted": true})
+			return cli.NewPrinter(c).Result("Deleted user "+args[0]+".", map[string]any{"user": args[0], "deleted": true})
 		},
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
 )
 
@@ -27,34 +28,34 @@ func TestUsers(t *testing.T) {
 		code     int
 		says     string
 	}{
-		{"", "user list", exitOK, "MECHANISMS"},
-		{"", "acl list", exitFailed, "cairn security enable"},
-		{"correct horse\n", "user create anna", exitOK, "Created user anna."},
-		{"correct horse\n", "user create anna", exitFailed, "user anna: a user with that name already exists"},
-		{"", "user create bert --password-file " + file, exitOK, "Created user bert."},
-		{"", "user create carl --password-file " + file + "x", exitFailed, "--password-file"},
-		{"short\n", "user create carl", exitFailed, "too few characters: 5, want at least 8"},
-		{"\n", "user passwd anna", exitFailed, "the password is empty"},
-		{"correct horse\n", "user create ..", exitUsage, "is not allowed as a user name"},
-		{"correct horse\n", "user create carl secret", exitUsage, "usage: cairn user create NAME"},
-		{"battery staple", "user passwd anna", exitOK, "User anna has a new password."},
-		{"battery staple", "user passwd carl", exitFailed, "user carl: no user with that name exists"},
-		{"\ufeffпароль za 5 €\r\n", "user passwd bert --zookeeper --json", exitOK, `{"password_changed":true,"user":"bert"}`},
-		{"battery staple", "user passwd bert", exitOK, ""},
-		{"", "user list", exitOK, "SCRAM-SHA-512,DIGEST-MD5,PLAIN"},
-		{"battery staple", "user passwd bert --zookeeper=false", exitOK, ""},
-		{"", "user list", exitOK, "bert  -     SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"},
-		{"correct horse\n", "user create dora --json", exitOK, `{"created":true,"user":"dora"}`},
-		{"", "user role dora viewer --json", exitOK, `{"role":"viewer","user":"dora"}`},
-		{"", "user delete dora --json", exitOK, `{"deleted":true,"user":"dora"}`},
-		{"", "user role bert viewer", exitOK, "User bert has the role viewer."},
-		{"", "user list", exitOK, "bert  viewer  SCRAM"},
-		{"", "user role bert", exitOK, "User bert has the role none."},
-		{"", "user role bert king", exitUsage, "want viewer or admin"},
-		{"", "user role carl admin", exitFailed, "no user with that name exists"},
-		{"", "user delete bert", exitOK, "Deleted user bert."},
-		{"", "user delete bert", exitFailed, "no user with that name exists"},
-		{"", "user list", exitOK, "anna  -     SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"},
+		{"", "user list", cli.ExitOK, "MECHANISMS"},
+		{"", "acl list", cli.ExitFailed, "cairn security enable"},
+		{"correct horse\n", "user create anna", cli.ExitOK, "Created user anna."},
+		{"correct horse\n", "user create anna", cli.ExitFailed, "user anna: a user with that name already exists"},
+		{"", "user create bert --password-file " + file, cli.ExitOK, "Created user bert."},
+		{"", "user create carl --password-file " + file + "x", cli.ExitFailed, "--password-file"},
+		{"short\n", "user create carl", cli.ExitFailed, "too few characters: 5, want at least 8"},
+		{"\n", "user passwd anna", cli.ExitFailed, "the password is empty"},
+		{"correct horse\n", "user create ..", cli.ExitUsage, "is not allowed as a user name"},
+		{"correct horse\n", "user create carl secret", cli.ExitUsage, "usage: cairn user create NAME"},
+		{"battery staple", "user passwd anna", cli.ExitOK, "User anna has a new password."},
+		{"battery staple", "user passwd carl", cli.ExitFailed, "user carl: no user with that name exists"},
+		{"\ufeffпароль za 5 €\r\n", "user passwd bert --zookeeper --json", cli.ExitOK, `{"password_changed":true,"user":"bert"}`},
+		{"battery staple", "user passwd bert", cli.ExitOK, ""},
+		{"", "user list", cli.ExitOK, "SCRAM-SHA-512,DIGEST-MD5,PLAIN"},
+		{"battery staple", "user passwd bert --zookeeper=false", cli.ExitOK, ""},
+		{"", "user list", cli.ExitOK, "bert  -     SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"},
+		{"correct horse\n", "user create dora --json", cli.ExitOK, `{"created":true,"user":"dora"}`},
+		{"", "user role dora viewer --json", cli.ExitOK, `{"role":"viewer","user":"dora"}`},
+		{"", "user delete dora --json", cli.ExitOK, `{"deleted":true,"user":"dora"}`},
+		{"", "user role bert viewer", cli.ExitOK, "User bert has the role viewer."},
+		{"", "user list", cli.ExitOK, "bert  viewer  SCRAM"},
+		{"", "user role bert", cli.ExitOK, "User bert has the role none."},
+		{"", "user role bert king", cli.ExitUsage, "want viewer or admin"},
+		{"", "user role carl admin", cli.ExitFailed, "no user with that name exists"},
+		{"", "user delete bert", cli.ExitOK, "Deleted user bert."},
+		{"", "user delete bert", cli.ExitFailed, "no user with that name exists"},
+		{"", "user list", cli.ExitOK, "anna  -     SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"},
 	} {
 		got := cairn(step.in, strings.Fields(step.line)...)
 		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) || strings.Contains(got.out+got.errs, "horse") {
@@ -67,12 +68,12 @@ func TestUsers(t *testing.T) {
 		code int
 		says string
 	}{
-		{"topic create t --user anna --password-file " + other + login, exitOK, "Created topic t"},
-		{"topic delete t --json --user anna --password-file " + other + login, exitOK, `{"deleted":true,"topic":"t"}`},
-		{"topic list --user anna --password-file " + file + login, exitFailed, "rejected the login of anna"},
-		{"topic list --user anna" + login, exitUsage, "use --password-file"},
-		{"topic list" + login, exitFailed, "use --user if it requires authentication"},
-		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), exitUsage, "omit --user"},
+		{"topic create t --user anna --password-file " + other + login, cli.ExitOK, "Created topic t"},
+		{"topic delete t --json --user anna --password-file " + other + login, cli.ExitOK, `{"deleted":true,"topic":"t"}`},
+		{"topic list --user anna --password-file " + file + login, cli.ExitFailed, "rejected the login of anna"},
+		{"topic list --user anna" + login, cli.ExitUsage, "use --password-file"},
+		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication"},
+		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), cli.ExitUsage, "omit --user"},
 	} {
 		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
 			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
@@ -94,14 +95,14 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	as := " --user anna --password-file " + file
-	if got := cairn("", strings.Fields("user create anna --password-file "+file)...); got.code != exitOK {
+	if got := cairn("", strings.Fields("user create anna --password-file "+file)...); got.code != cli.ExitOK {
 		t.Fatal(got)
 	}
-	if got := cairn("", "cluster", "ca"); got.code != exitOK || os.WriteFile(ca, []byte(got.out), 0o600) != nil {
+	if got := cairn("", "cluster", "ca"); got.code != cli.ExitOK || os.WriteFile(ca, []byte(got.out), 0o600) != nil {
 		t.Fatal(got)
 	}
 	own, zoo := filepath.Join(dir, "anna.pem"), " --servers "+s.at["zookeeper"].String()
-	if got := cairn("", "user", "certificate", "anna", "--to", own); got.code != exitOK {
+	if got := cairn("", "user", "certificate", "anna", "--to", own); got.code != cli.ExitOK {
 		t.Fatal(got)
 	}
 	open, login := " --bootstrap "+s.at["kafka"].String(), " --bootstrap "+s.at[node.KafkaLogin].String()
@@ -110,30 +111,30 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		code int
 		says string
 	}{
-		{"topic list" + login + as + " --ca " + ca, exitOK, ""},
-		{"topic list" + login + as, exitUnready, "use --ca with the cluster's CA certificate"},
-		{"topic list" + login, exitFailed, "use --user if it requires authentication, and --ca if it uses TLS"},
-		{"topic list" + login + " --ca " + ca, exitFailed, "use --user if it requires authentication"},
-		{"topic list" + open + " --ca " + ca, exitFailed, "omit --ca"},
-		{"topic list" + open + as + " --ca " + ca, exitFailed, "omit --ca"},
-		{"topic list" + login + as + " --ca " + own, exitUnready, "`cairn cluster ca`"},
-		{"user certificate anna --to " + own, exitFailed, "choose another file with --to"},
-		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, exitOK, "zookeeper"},
-		{"zk ls /" + zoo + as + " --ca " + ca, exitFailed, "`cairn user passwd NAME --zookeeper`"},
-		{"user role anna admin", exitOK, ""},
-		{"zk ls /" + zoo + as + " --ca " + ca, exitOK, "zookeeper"},
-		{"zk ls /" + zoo + as, exitFailed, "an admin can always log in with --ca"},
-		{"user delete anna", exitOK, ""},
-		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, exitUnready, "`cairn user certificate NAME`"},
+		{"topic list" + login + as + " --ca " + ca, cli.ExitOK, ""},
+		{"topic list" + login + as, cli.ExitUnready, "use --ca with the cluster's CA certificate"},
+		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication, and --ca if it uses TLS"},
+		{"topic list" + login + " --ca " + ca, cli.ExitFailed, "use --user if it requires authentication"},
+		{"topic list" + open + " --ca " + ca, cli.ExitFailed, "omit --ca"},
+		{"topic list" + open + as + " --ca " + ca, cli.ExitFailed, "omit --ca"},
+		{"topic list" + login + as + " --ca " + own, cli.ExitUnready, "`cairn cluster ca`"},
+		{"user certificate anna --to " + own, cli.ExitFailed, "choose another file with --to"},
+		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, cli.ExitOK, "zookeeper"},
+		{"zk ls /" + zoo + as + " --ca " + ca, cli.ExitFailed, "`cairn user passwd NAME --zookeeper`"},
+		{"user role anna admin", cli.ExitOK, ""},
+		{"zk ls /" + zoo + as + " --ca " + ca, cli.ExitOK, "zookeeper"},
+		{"zk ls /" + zoo + as, cli.ExitFailed, "an admin can always log in with --ca"},
+		{"user delete anna", cli.ExitOK, ""},
+		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, cli.ExitUnready, "`cairn user certificate NAME`"},
 	} {
 		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
 			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
 		}
 	}
-	if text := advice(errors.New("remote error: tls: certificate required")); !strings.Contains(text, "use --cert") {
+	if text := cli.Advice(errors.New("remote error: tls: certificate required")); !strings.Contains(text, "use --cert") {
 		t.Errorf("%q", text)
 	}
-	if text := advice(fmt.Errorf("ls /: %w", errors.New("unknown error: -124"))); !strings.Contains(text, "use --user") {
+	if text := cli.Advice(fmt.Errorf("ls /: %w", errors.New("unknown error: -124"))); !strings.Contains(text, "use --user") {
 		t.Errorf("%q", text)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/datadir"
 )
 
@@ -22,17 +23,17 @@ func versionCommand() *cobra.Command {
 				System  string            `json:"system"`
 				Format  int               `json:"data_format"` // newest data directory format that this binary can open
 				Modules map[string]string `json:"modules"`
-			}{version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, datadir.FormatMax, map[string]string{}}
+			}{cli.Version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH, datadir.FormatMax, map[string]string{}}
 			if info, ok := debug.ReadBuildInfo(); ok {
 				for _, m := range info.Deps {
 					v.Modules[m.Path] = m.Version
 				}
 			}
-			out := newPrinter(c)
-			if out.json {
-				return out.object(v)
+			out := cli.NewPrinter(c)
+			if out.JSON {
+				return out.Object(v)
 			}
-			out.line(fmt.Sprintf("cairn %s (%s, %s)", v.Version, v.Go, v.System))
+			out.Line(fmt.Sprintf("cairn %s (%s, %s)", v.Version, v.Go, v.System))
 			return nil
 		},
 	}

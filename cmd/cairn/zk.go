@@ -8,22 +8,24 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 func zkCommand() *cobra.Command {
 	c := &cobra.Command{Use: "zk", Short: "Read and write znodes of a ZooKeeper server"}
-	c.PersistentFlags().Var(newServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: a comma-separated list of host:port, optionally followed by a chroot path [env: CAIRN_SERVERS]")
+	c.PersistentFlags().Var(cli.NewServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: a comma-separated list of host:port, optionally followed by a chroot path [env: CAIRN_SERVERS]")
 	c.PersistentFlags().String("auth", "", "user:password for ZooKeeper's digest authentication")
-	addLogin(c)
-	group(c)
+	cli.AddLogin(c)
+	cli.Group(c)
 	c.AddCommand(zkGet(), zkList(), zkSet(), zkCreate(), zkDelete(), zkStat(), zkWatch(), zkGetACL(), zkSetACL())
 	return c
 }
 
 // zkRun returns a command body that connects to ZooKeeper and calls f.
-func zkRun(f func(c *cobra.Command, conn *znodes, args []string) error) func(*cobra.Command, []string) error {
+func zkRun(f func(c *cobra.Command, conn *cli.Znodes, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		conn, err := zooKeeper(c)
+		conn, err := cli.ZooKeeper(c)
 		if err != nil {
 			return err
 		}
@@ -38,16 +40,16 @@ func zkRun(f func(c *cobra.Command, conn *znodes, args []string) error) func(*co
 func zkGet() *cobra.Command {
 	return &cobra.Command{
 		Use: "get PATH", Short: "Print a znode's data", Args: cobra.ExactArgs(1),
-		RunE: zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
+		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 			data, stat, err := conn.Get(args[0])
 			if err != nil {
 				return err
 			}
-			out := newPrinter(c)
-			if out.json {
-				return out.object(map[string]any{"path": args[0], "data": string(data), "version": stat.Version})
+			out := cli.NewPrinter(c)
+			if out.JSON {
+				return out.Object(map[string]any{"path": args[0], "data": string(data), "version": stat.Version})
 			}
-			_, err = fmt.Fprintf(out.w, "%s\n", out.payload(data))
+			_, err = fmt.Fprintf(out.W, "%s\n", out.Payload(data))
 			return err
 		}),
 	}
@@ -56,14 +58,14 @@ func zkGet() *cobra.Command {
 func zkList() *cobra.Command {
 	c := &cobra.Command{Use: "ls PATH", Short: "List a znode's children", Args: cobra.ExactArgs(1)}
 	recursive := c.Flags().BoolP("recursive", "r", false, "list all descendants")
-	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
-		return listZnodes(newPrinter(c), conn, strings.TrimSuffix(args[0], "/"), *recursive)
+	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
+		return listZnodes(cli.NewPrinter(c), conn, strings.TrimSuffix(args[0], "/"), *recursive)
 	})
 	return c
 }
 
-func listZnodes(out printer, conn *znodes, path string, recursive bool) error {
-	names, _, err := conn.Children(orRoot(path))
+func listZnodes(out cli.Printer, conn *cli.Znodes, path string, recursive bool) error {
+	names, _, err := conn.Children(cli.OrRoot(path))
 	if err != nil {
 		return err
 	}
@@ -73,9 +75,9 @@ func listZnodes(out printer, conn *znodes, path string, recursive bool) error {
 		if recursive {
 			shown = child
 		}
-		out.line(shown)
-		if out.json {
-			_ = out.object(map[string]any{"path": child})
+		out.Line(shown)
+		if out.JSON {
+			_ = out.Object(map[string]any{"path": child})
 		}
 		if !recursive {
 			continue
@@ -87,22 +89,15 @@ func listZnodes(out printer, conn *znodes, path string, recursive bool) error {
 	return nil
 }
 
-func orRoot(path string) string {
-	if path == "" {
-		return "/"
-	}
-	return path
-}
-
 func zkSet() *cobra.Command {
 	c := &cobra.Command{Use: "set PATH DATA", Short: "Replace a znode's data", Args: cobra.ExactArgs(2)}
 	version := c.Flags().Int32("version", -1, "set the data only if the znode has this version; -1 matches any version")
-	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
+	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 		stat, err := conn.Set(args[0], []byte(args[1]), *version)
 		if err != nil {
 			return err
 		}
-		return printStat(newPrinter(c), args[0], stat)
+		return printStat(cli.NewPrinter(c), args[0], stat)
 	})
 	return c
 }
@@ -117,7 +112,7 @@ func zkCreate() *cobra.Command {
 		acl, err = parseZKACL(*aclText)
 		return err
 	}
-	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
+	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 		var data []byte
 		if len(args) == 2 {
 			data = []byte(args[1])
@@ -135,10 +130,10 @@ func zkCreate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out := newPrinter(c)
-		out.line(path)
-		if out.json {
-			return out.object(map[string]any{"path": path})
+		out := cli.NewPrinter(c)
+		out.Line(path)
+		if out.JSON {
+			return out.Object(map[string]any{"path": path})
 		}
 		return nil
 	})
@@ -148,7 +143,7 @@ func zkCreate() *cobra.Command {
 func zkDelete() *cobra.Command {
 	c := &cobra.Command{Use: "rm PATH", Short: "Delete a znode", Args: cobra.ExactArgs(1)}
 	recursive := c.Flags().BoolP("recursive", "r", false, "also delete all of the znode's descendants")
-	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) (err error) {
+	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) (err error) {
 		if *recursive {
 			err = deleteBelow(conn, args[0])
 		} else {
@@ -157,12 +152,12 @@ func zkDelete() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return newPrinter(c).result("", map[string]any{"path": args[0], "deleted": true})
+		return cli.NewPrinter(c).Result("", map[string]any{"path": args[0], "deleted": true})
 	})
 	return c
 }
 
-func deleteBelow(conn *znodes, path string) error {
+func deleteBelow(conn *cli.Znodes, path string) error {
 	names, _, err := conn.Children(path)
 	if err != nil {
 		return err
@@ -181,7 +176,7 @@ func deleteBelow(conn *znodes, path string) error {
 func zkStat() *cobra.Command {
 	return &cobra.Command{
 		Use: "stat PATH", Short: "Show a znode's version, timestamps and ephemeral owner", Args: cobra.ExactArgs(1),
-		RunE: zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
+		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 			ok, stat, err := conn.Exists(args[0])
 			if err == nil && !ok {
 				err = zk.ErrNoNode
@@ -189,13 +184,13 @@ func zkStat() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printStat(newPrinter(c), args[0], stat)
+			return printStat(cli.NewPrinter(c), args[0], stat)
 		}),
 	}
 }
 
-func printStat(out printer, path string, s *zk.Stat) error {
-	return out.table([]string{"PATH", "VERSION", "CHILDREN", "BYTES", "CREATED", "MODIFIED", "CZXID", "MZXID", "OWNER"}, [][]any{{
+func printStat(out cli.Printer, path string, s *zk.Stat) error {
+	return out.Table([]string{"PATH", "VERSION", "CHILDREN", "BYTES", "CREATED", "MODIFIED", "CZXID", "MZXID", "OWNER"}, [][]any{{
 		path, s.Version, s.NumChildren, s.DataLength,
 		time.UnixMilli(s.Ctime).UTC().Format(time.RFC3339), time.UnixMilli(s.Mtime).UTC().Format(time.RFC3339),
 		fmt.Sprintf("0x%x", s.Czxid), fmt.Sprintf("0x%x", s.Mzxid), fmt.Sprintf("0x%x", s.EphemeralOwner),
@@ -206,19 +201,19 @@ func zkWatch() *cobra.Command {
 	return &cobra.Command{
 		Use: "watch PATH", Short: "Watch a znode and its list of children, and print each event until interrupted", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			conn, err := zooKeeper(c)
+			conn, err := cli.ZooKeeper(c)
 			if err != nil {
 				return err
 			}
 			defer conn.Close()
-			return watchZnode(newPrinter(c), conn, args[0])
+			return watchZnode(cli.NewPrinter(c), conn, args[0])
 		},
 	}
 }
 
 // watchZnode prints events on a znode and on its list of children. It sets the one-shot watches
 // again after each event.
-func watchZnode(out printer, conn *znodes, path string) error {
+func watchZnode(out cli.Printer, conn *cli.Znodes, path string) error {
 	for {
 		_, _, changed, err := conn.ExistsW(path)
 		if err != nil {
@@ -236,9 +231,9 @@ func watchZnode(out printer, conn *znodes, path string) error {
 		if e.Err != nil || e.Type == zk.EventNotWatching {
 			return fmt.Errorf("watch %s ended: connection lost", path)
 		}
-		out.line(fmt.Sprintf("%s %s", e.Type, conn.shown(e.Path)))
-		if out.json {
-			_ = out.object(map[string]any{"event": e.Type.String(), "path": conn.shown(e.Path)})
+		out.Line(fmt.Sprintf("%s %s", e.Type, conn.Shown(e.Path)))
+		if out.JSON {
+			_ = out.Object(map[string]any{"event": e.Type.String(), "path": conn.Shown(e.Path)})
 		}
 	}
 }

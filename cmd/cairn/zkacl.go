@@ -8,6 +8,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
 )
 
 // zkPermissions are the letters of ZooKeeper's permissions, in zkCli's order.
@@ -29,7 +31,7 @@ func parseZKACL(text string) (acl []zk.ACL, _ error) {
 	for rest := text; rest != "" || acl == nil; {
 		m := zkACLEntry.FindStringSubmatch(rest)
 		if m == nil || zkNextEntry.MatchString(m[2]) {
-			return nil, usage("invalid ACL at %q, want SCHEME:ID:PERMISSIONS with permissions from cdrwa, as in sasl:anna:cdrwa,world:anyone:r", rest)
+			return nil, cli.Usage("invalid ACL at %q, want SCHEME:ID:PERMISSIONS with permissions from cdrwa, as in sasl:anna:cdrwa,world:anyone:r", rest)
 		}
 		entry := zk.ACL{Scheme: m[1], ID: m[2]}
 		for _, p := range zkPermissions {
@@ -45,8 +47,8 @@ func parseZKACL(text string) (acl []zk.ACL, _ error) {
 func zkGetACL() *cobra.Command {
 	return &cobra.Command{
 		Use: "get-acl PATH", Short: "Show a znode's ACL", Args: cobra.ExactArgs(1), Aliases: []string{"getAcl"},
-		RunE: zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
-			acl, stat, err := conn.GetACL(conn.full(args[0]))
+		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
+			acl, stat, err := conn.GetACL(conn.Full(args[0]))
 			if err != nil {
 				return err
 			}
@@ -60,7 +62,7 @@ func zkGetACL() *cobra.Command {
 				}
 				rows = append(rows, []any{entry.Scheme, entry.ID, letters, stat.Aversion})
 			}
-			return newPrinter(c).table([]string{"SCHEME", "ID", "PERMISSIONS", "ACL VERSION"}, rows)
+			return cli.NewPrinter(c).Table([]string{"SCHEME", "ID", "PERMISSIONS", "ACL VERSION"}, rows)
 		}),
 	}
 }
@@ -77,20 +79,20 @@ func zkSetACL() *cobra.Command {
 	var acl []zk.ACL
 	c.PreRunE = func(c *cobra.Command, args []string) (err error) {
 		acl, err = parseZKACL(args[1])
-		return errors.Join(err, exclusive(c, []string{"recursive", "version"}))
+		return errors.Join(err, cli.Exclusive(c, []string{"recursive", "version"}))
 	}
-	c.RunE = zkRun(func(c *cobra.Command, conn *znodes, args []string) error {
+	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 		changed := 1
 		var err error
 		if *recursive {
 			changed, err = setACLBelow(conn, args[0], acl)
 		} else {
-			_, err = conn.SetACL(conn.full(args[0]), acl, *version)
+			_, err = conn.SetACL(conn.Full(args[0]), acl, *version)
 		}
 		if err != nil {
 			return err
 		}
-		return newPrinter(c).result(fmt.Sprintf("Set the ACL of %s.", count(changed, "znode")), map[string]any{"path": args[0], "znodes": changed})
+		return cli.NewPrinter(c).Result(fmt.Sprintf("Set the ACL of %s.", cli.Count(changed, "znode")), map[string]any{"path": args[0], "znodes": changed})
 	})
 	return c
 }
@@ -98,14 +100,14 @@ func zkSetACL() *cobra.Command {
 // setACLBelow sets the ACL of a subtree, and returns the number of znodes. It lists a znode's
 // children before it sets the ACL, which may take away the permission to list them. Below the
 // server's root, it skips the subtrees that belong to the server.
-func setACLBelow(conn *znodes, path string, acl []zk.ACL) (changed int, _ error) {
+func setACLBelow(conn *cli.Znodes, path string, acl []zk.ACL) (changed int, _ error) {
 	names, _, err := conn.Children(path)
 	if err != nil {
 		return 0, fmt.Errorf("list %s: %w", path, err)
 	}
 	for _, name := range names {
 		child := strings.TrimSuffix(path, "/") + "/" + name
-		if full := conn.full(child); full == "/cairn" || full == "/zookeeper" {
+		if full := conn.Full(child); full == "/cairn" || full == "/zookeeper" {
 			continue
 		}
 		n, err := setACLBelow(conn, child, acl)
@@ -113,7 +115,7 @@ func setACLBelow(conn *znodes, path string, acl []zk.ACL) (changed int, _ error)
 			return changed, err
 		}
 	}
-	if _, err := conn.SetACL(conn.full(path), acl, -1); err != nil {
+	if _, err := conn.SetACL(conn.Full(path), acl, -1); err != nil {
 		return changed, fmt.Errorf("at %s: %w", path, err)
 	}
 	return changed + 1, nil

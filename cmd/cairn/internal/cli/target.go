@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -19,10 +19,11 @@ import (
 // cluster, that node must belong to it. The command never follows addresses that a server reports,
 // because behind NAT or a tunnel they lead to another cluster.
 
-// protocolNames has the protocol of each address flag.
-var protocolNames = map[string]string{"bootstrap": "Kafka", "http": "HTTP", "servers": "ZooKeeper"}
+// ProtocolNames has the protocol of each address flag.
+var ProtocolNames = map[string]string{"bootstrap": "Kafka", "http": "HTTP", "servers": "ZooKeeper"}
 
-var errOtherCluster = errors.New("its default on this machine is not known to belong to that cluster")
+// ErrOtherCluster means that a default address may belong to another cluster than the named one.
+var ErrOtherCluster = errors.New("its default on this machine is not known to belong to that cluster")
 
 // givenAddress is the value of an address flag, or of its variable.
 type givenAddress struct {
@@ -30,19 +31,19 @@ type givenAddress struct {
 	source     string // the flag or the variable, for messages
 }
 
-// addressGiven returns the address that the user has given for a flag's protocol, even if the
+// AddressGiven returns the address that the user has given for a flag's protocol, even if the
 // command has no such flag.
-func addressGiven(c *cobra.Command, flag string) (givenAddress, bool) {
-	if f := connectionFlag(c, flag); f != nil && f.Changed {
+func AddressGiven(c *cobra.Command, flag string) (givenAddress, bool) {
+	if f := ConnectionFlag(c, flag); f != nil && f.Changed {
 		return givenAddress{flag, f.Value.String(), "--" + flag}, true
 	}
-	text := os.Getenv(variableOf(flag))
-	return givenAddress{flag, text, variableOf(flag)}, text != ""
+	text := os.Getenv(VariableOf(flag))
+	return givenAddress{flag, text, VariableOf(flag)}, text != ""
 }
 
 // list returns each host:port, or nothing if the address is invalid.
 func (a givenAddress) list() []string {
-	list, _, _ := configs.Addresses(a.text, defaultPorts[a.flag])
+	list, _, _ := configs.Addresses(a.text, DefaultPorts[a.flag])
 	return list
 }
 
@@ -50,24 +51,24 @@ func (a givenAddress) list() []string {
 func (a givenAddress) isDefault(ctx context.Context) bool {
 	return slices.ContainsFunc(a.list(), func(address string) bool {
 		host, port, _ := net.SplitHostPort(address)
-		return port == defaultPorts[a.flag] && thisMachine().has(ctx, host)
+		return port == DefaultPorts[a.flag] && thisMachine().has(ctx, host)
 	})
 }
 
 // selectSocket returns the Unix socket that the command uses for a flag's protocol, or "" if it uses
 // the flag's address. It fails if that could reach a cluster other than the one the user has named.
-func selectSocket(c *cobra.Command, flag string) (localSocket, error) {
+func selectSocket(c *cobra.Command, flag string) (LocalSocket, error) {
 	socket := findLocalSocket(c, flag)
-	return socket, checkTarget(c, flag, socket)
+	return socket, CheckTarget(c, flag, socket)
 }
 
-// checkedTarget is the context key for a flag whose target has passed checkTarget. Some commands
+// checkedTarget is the context key for a flag whose target has passed CheckTarget. Some commands
 // connect repeatedly while their node restarts.
 type checkedTarget string
 
-// checkTarget checks the node at the socket, or at the flag's default address if the socket is "".
-func checkTarget(c *cobra.Command, flag string, socket localSocket) error {
-	if _, given := addressGiven(c, flag); given {
+// CheckTarget checks the node at the socket, or at the flag's default address if the socket is "".
+func CheckTarget(c *cobra.Command, flag string, socket LocalSocket) error {
+	if _, given := AddressGiven(c, flag); given {
 		return nil
 	}
 	others := otherAddresses(c)
@@ -91,7 +92,7 @@ func checkTarget(c *cobra.Command, flag string, socket localSocket) error {
 // otherAddresses returns the given addresses, unless the command is about this machine by definition.
 func otherAddresses(c *cobra.Command) (all []givenAddress) {
 	for _, flag := range contexts.AddressFlags {
-		if a, given := addressGiven(c, flag); given && c.Name() != "join" && c.Name() != "pre-stop" {
+		if a, given := AddressGiven(c, flag); given && c.Name() != "join" && c.Name() != "pre-stop" {
 			all = append(all, a)
 		}
 	}
@@ -101,15 +102,15 @@ func otherAddresses(c *cobra.Command) (all []givenAddress) {
 // defaultTarget is the node that a command uses without an address.
 type defaultTarget struct {
 	address givenAddress
-	socket  localSocket   // used instead of the address, unless it is ""
+	socket  LocalSocket   // used instead of the address, unless it is ""
 	cluster *localCluster // nil unless the node has described its cluster on its socket
 }
 
-func describeTarget(c *cobra.Command, flag string, socket localSocket) defaultTarget {
+func describeTarget(c *cobra.Command, flag string, socket LocalSocket) defaultTarget {
 	text, _ := c.Flags().GetString(flag)
 	t := defaultTarget{address: givenAddress{flag: flag, text: text}, socket: socket}
 	if socket == "" {
-		socket, _ = localNode(c.Context())
+		socket, _ = LocalNode(c.Context())
 	}
 	if socket != "" {
 		if cluster := socket.cluster(c.Context()); cluster != nil && (t.socket != "" || cluster.serves(c.Context(), thisMachine(), t.address)) {
@@ -144,10 +145,10 @@ func (t defaultTarget) belongsTo(c *cobra.Command, other givenAddress) bool {
 }
 
 func (t defaultTarget) refusal(source, value string) error {
-	flag, code := t.address.flag, exitUsage
+	flag, code := t.address.flag, ExitUsage
 	if t.cluster == nil && (t.socket != "" || !listens(t.address.text)) {
-		code = exitUnready
+		code = ExitUnready
 	}
-	return &exitError{code, fmt.Errorf("%s is %s, but this command uses %s, and %w: "+
-		"give the cluster's %[3]s address with --%[5]s or %s", source, value, protocolNames[flag], errOtherCluster, flag, variableOf(flag))}
+	return &ExitError{code, fmt.Errorf("%s is %s, but this command uses %s, and %w: "+
+		"give the cluster's %[3]s address with --%[5]s or %s", source, value, ProtocolNames[flag], ErrOtherCluster, flag, VariableOf(flag))}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -17,7 +17,7 @@ func TestResponsesArePrintedWithNumbers(t *testing.T) {
 		var got strings.Builder
 		text, _ := json.Marshal(v)
 		want := strings.NewReplacer(`"0"`, "0", `"9007199254740993"`, "9007199254740993").Replace(string(text)) + "\n"
-		if err := (printer{w: &got}).response(v); err != nil || got.String() != want {
+		if err := (Printer{W: &got}).Response(v); err != nil || got.String() != want {
 			t.Errorf("got %s (%v), want %s", got.String(), err, want)
 		}
 	}

@@ -1,7 +1,8 @@
-package main
+package cli
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,10 +16,10 @@ func flagError(c *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) {
 		if want := wanted(bad.GetFlag().Value.Type(), err); want != "" {
-			return usage("--%s %s, want %s", bad.GetFlag().Name, strconv.Quote(bad.GetValue()), want)
+			return Usage("--%s %s, want %s", bad.GetFlag().Name, strconv.Quote(bad.GetValue()), want)
 		}
 	}
-	return usage("%w; `%s --help` lists the flags", err, c.CommandPath())
+	return Usage("%w; `%s --help` lists the flags", err, c.CommandPath())
 }
 
 // wanted describes the valid values of a flag type. It returns "" if pflag's own message is clear
@@ -37,4 +38,25 @@ func wanted(kind string, err error) string {
 		return "true or false"
 	}
 	return ""
+}
+
+// FirstSet returns the first of the named flags that is on the command line, or "".
+func FirstSet(c *cobra.Command, names ...string) string {
+	for _, name := range names {
+		if c.Flags().Changed(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// Exclusive returns a usage error if the command line has two flags of the same set.
+func Exclusive(c *cobra.Command, sets ...[]string) error {
+	for _, set := range sets {
+		given := slices.DeleteFunc(slices.Clone(set), func(name string) bool { return !c.Flags().Changed(name) })
+		if len(given) > 1 {
+			return Usage("--%s cannot be combined with --%s", given[0], given[1])
+		}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -9,22 +9,22 @@ import (
 	"cairn/engine/api"
 )
 
-// bytesOf returns the bytes of a field in a node's response, or nil for a null field.
-func bytesOf(b *api.Bytes) []byte {
+// BytesOf returns the bytes of a field in a node's response, or nil for a null field.
+func BytesOf(b *api.Bytes) []byte {
 	data, _ := b.Decode() // the node has encoded it
 	return data
 }
 
-// countersOf returns the fields of a struct of api.Int64 by their JSON names, or nil for nil.
-func countersOf[T any](counters *T) (byName map[string]api.Int64) {
+// CountersOf returns the fields of a struct of api.Int64 by their JSON names, or nil for nil.
+func CountersOf[T any](counters *T) (byName map[string]api.Int64) {
 	text, _ := json.Marshal(counters) // integers always encode
 	_ = json.Unmarshal(text, &byName)
 	return byName
 }
 
-// response writes a response of the API as one line of JSON. The API has 64-bit integers as decimal
+// Response writes a response of the API as one line of JSON. The API has 64-bit integers as decimal
 // strings, but the commands print numbers.
-func (p printer) response(v any) error { return p.object(numbered{reflect.ValueOf(v)}) }
+func (p Printer) Response(v any) error { return p.Object(numbered{reflect.ValueOf(v)}) }
 
 // numbered is a value of package api whose JSON has a number for each api.Int64. Each field of its
 // structs must have a name in its json tag.

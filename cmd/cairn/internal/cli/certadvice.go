@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -12,7 +12,8 @@ import (
 
 type certificateNoteKey struct{}
 
-func withCertificateNote(ctx context.Context) context.Context {
+// WithCertificateNote returns a context in which a TLS handshake can leave its certificateNote.
+func WithCertificateNote(ctx context.Context) context.Context {
 	return context.WithValue(ctx, certificateNoteKey{}, new(atomic.Bool))
 }
 

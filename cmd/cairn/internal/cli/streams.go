@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -23,11 +23,11 @@ var pathFlags = []string{"ca", "cert", "config", "data", "from-zookeeper", "iden
 // pathCommands lists the commands whose arguments name files or directories and cannot stream.
 var pathCommands = []string{"backup keygen", "cluster update", "data move", "data take", "dump", "machine settings"}
 
-// refuseDash returns a usage error if "-" stands for a path that cannot be a standard stream.
-func refuseDash(c *cobra.Command, args []string) (err error) {
+// RefuseDash returns a usage error if "-" stands for a path that cannot be a standard stream.
+func RefuseDash(c *cobra.Command, args []string) (err error) {
 	const reason = "needs a path, and does not accept - for standard input or output; write ./- for a file of that name"
 	if name := strings.TrimPrefix(c.CommandPath(), "cairn "); slices.Contains(pathCommands, name) && slices.Contains(args, "-") {
-		return usage("%s %s", name, reason)
+		return Usage("%s %s", name, reason)
 	}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		values := []string{f.Value.String()}
@@ -36,41 +36,41 @@ func refuseDash(c *cobra.Command, args []string) (err error) {
 		}
 		isPath := slices.Contains(pathFlags, f.Name) || strings.HasSuffix(f.Name, "-file") || strings.HasSuffix(f.Name, "-dir")
 		if isPath && slices.Contains(values, "-") {
-			err = usage("--%s %s", f.Name, reason)
+			err = Usage("--%s %s", f.Name, reason)
 		}
 	})
 	return err
 }
 
-// isStdout reports whether the name of an output file stands for standard output.
-func isStdout(name string) bool { return name == "-" || name == "/dev/stdout" }
+// IsStdout reports whether the name of an output file stands for standard output.
+func IsStdout(name string) bool { return name == "-" || name == "/dev/stdout" }
 
-// outputName returns the name of an output file for messages.
-func outputName(name string) string {
-	if isStdout(name) {
+// OutputName returns the name of an output file for messages.
+func OutputName(name string) string {
+	if IsStdout(name) {
 		return "standard output"
 	}
 	return name
 }
 
-// takeStdout returns standard output for a backup, and sends the command's messages to standard
+// TakeStdout returns standard output for a backup, and sends the command's messages to standard
 // error from then on.
-func takeStdout(c *cobra.Command) (io.Writer, error) {
+func TakeStdout(c *cobra.Command) (io.Writer, error) {
 	out := c.OutOrStdout()
 	if file, ok := out.(*os.File); ok && terminal.Is(file) {
-		return nil, usage("standard output is a terminal: redirect it to a file or a pipe")
+		return nil, Usage("standard output is a terminal: redirect it to a file or a pipe")
 	}
 	c.SetOut(c.ErrOrStderr())
 	return out, nil
 }
 
-// stdinAsFile returns a path at which a backup on standard input can be opened repeatedly, until
+// StdinAsFile returns a path at which a backup on standard input can be opened repeatedly, until
 // release is called.
-func stdinAsFile(c *cobra.Command) (path string, release func(), err error) {
+func StdinAsFile(c *cobra.Command) (path string, release func(), err error) {
 	if terminal.Is(c.InOrStdin()) {
-		return "", nil, usage("standard input is a terminal: redirect it from a file or a pipe")
+		return "", nil, Usage("standard input is a terminal: redirect it from a file or a pipe")
 	}
-	file, _, err := spool(c.InOrStdin())
+	file, _, err := Spool(c.InOrStdin())
 	if errors.Is(err, errSpoolFull) {
 		return "", nil, errSpoolFull // without the advice for produce
 	} else if err != nil {

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 
 func shown(t interface{ Fatal(...any) }, v any) string {
 	var out bytes.Buffer
-	if err := (printer{w: &out, json: true}).object(map[string]any{"value": v}); err != nil {
+	if err := (Printer{W: &out, JSON: true}).Object(map[string]any{"value": v}); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()

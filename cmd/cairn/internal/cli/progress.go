@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -26,21 +26,21 @@ type progressMeter struct {
 	over    bool
 }
 
-// newProgressMeter starts a meter. It shows nothing with --quiet or --json.
-func newProgressMeter(c *cobra.Command, activity string) *progressMeter {
+// NewProgressMeter starts a meter. It shows nothing with --quiet or --json.
+func NewProgressMeter(c *cobra.Command, activity string) *progressMeter {
 	m := &progressMeter{w: c.ErrOrStderr(), activity: activity}
-	if quiet, _ := c.Flags().GetBool("quiet"); quiet || newPrinter(c).json {
+	if quiet, _ := c.Flags().GetBool("quiet"); quiet || NewPrinter(c).JSON {
 		m.w = io.Discard
 	}
 	if f, ok := m.w.(*os.File); ok {
 		m.terminal = terminal.Is(f)
 	}
-	m.update(0, 0)
+	m.Update(0, 0)
 	return m
 }
 
-// update reports the bytes transferred so far, and the fraction of the work that is done.
-func (m *progressMeter) update(bytes int64, done float64) {
+// Update reports the bytes transferred so far, and the fraction of the work that is done.
+func (m *progressMeter) Update(bytes int64, done float64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	interval := 5 * time.Second
@@ -53,8 +53,8 @@ func (m *progressMeter) update(bytes int64, done float64) {
 	}
 }
 
-// finish ends the meter, and shows the work as complete if err is nil.
-func (m *progressMeter) finish(err error) {
+// Finish ends the meter, and shows the work as complete if err is nil.
+func (m *progressMeter) Finish(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.over = true; err == nil {
@@ -72,5 +72,5 @@ func (m *progressMeter) show() {
 		format = "\r%s: %d%% (%s)"
 	}
 	m.shownAt = time.Now()
-	_, _ = fmt.Fprintf(m.w, format, m.activity, int(100*m.done), mebibytes(m.bytes))
+	_, _ = fmt.Fprintf(m.w, format, m.activity, int(100*m.done), Mebibytes(m.bytes))
 }

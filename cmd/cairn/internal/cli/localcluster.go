@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -19,13 +19,13 @@ type localCluster struct {
 	listeners node.Listeners
 }
 
-var clusterArea = apiArea{feature: "the cluster's status", timeout: 2 * dialTime}
+var clusterArea = APIArea{Feature: "the cluster's status", Timeout: 2 * DialTime}
 
 // cluster returns the node's description of its cluster, or nil.
-func (n localSocket) cluster(ctx context.Context) *localCluster {
-	status, err := fetchFrom(ctx, n.console(), clusterArea, (*client.Client).Cluster)
+func (n LocalSocket) cluster(ctx context.Context) *localCluster {
+	status, err := fetchFrom(ctx, n.Console(), clusterArea, (*client.Client).Cluster)
 	c := localCluster{ClusterStatus: status}
-	if err == nil && n.console().callWithin(ctx, 2*dialTime, http.MethodGet, "/listeners", nil, &c.listeners) == nil {
+	if err == nil && n.Console().CallWithin(ctx, 2*DialTime, http.MethodGet, "/listeners", nil, &c.listeners) == nil {
 		return &c
 	}
 	return nil
@@ -51,11 +51,11 @@ func (c *localCluster) addresses(ctx context.Context, m machineNetwork, flag str
 		peer, _, _ := net.SplitHostPort(n.Address)
 		switch {
 		case err != nil:
-		case n.ID == c.Node || isLoopback(peer) || m.has(ctx, peer):
+		case n.ID == c.Node || IsLoopback(peer) || m.has(ctx, peer):
 			all = append(all, bound)
 		case net.ParseIP(host).IsUnspecified():
 			all = append(all, net.JoinHostPort(peer, port))
-		case !isLoopback(host):
+		case !IsLoopback(host):
 			all = append(all, bound)
 		}
 	}
@@ -77,7 +77,7 @@ type machineNetwork struct {
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
-func thisMachine() machineNetwork { return machineNetwork{discovery.OwnAddresses(), site.Lookup} }
+func thisMachine() machineNetwork { return machineNetwork{discovery.OwnAddresses(), Site.Lookup} }
 
 // resolve returns a host's addresses, or nothing if they are unknown.
 func (m machineNetwork) resolve(ctx context.Context, host string) (all []netip.Addr) {

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/binary"
@@ -15,7 +15,7 @@ import (
 // to the library.
 type saslConn struct {
 	net.Conn
-	login     login
+	login     Login
 	must      bool // fail if the server does not support SASL
 	encrypted bool // the connection uses TLS, so the password itself may be sent
 	begun     bool
@@ -74,11 +74,11 @@ func (c *saslConn) logIn() error {
 		return nil
 	}
 	// Unlike DIGEST-MD5, PLAIN also works for an admin who was created without --zookeeper.
-	if answer := access.AnswerPlain(challenge, c.login.user, c.login.password); answer != nil && c.encrypted {
+	if answer := access.AnswerPlain(challenge, c.login.User, c.login.Password); answer != nil && c.encrypted {
 		_, err := c.exchange(answer)
 		return err
 	}
-	check, answer, err := access.AnswerDigestMD5(challenge, c.login.user, c.login.password)
+	check, answer, err := access.AnswerDigestMD5(challenge, c.login.User, c.login.Password)
 	if err != nil {
 		return err
 	}

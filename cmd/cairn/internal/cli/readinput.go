@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"io"
@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// readInput reads a file, or standard input if the name is "-". It stops one byte past bytesMax, so
+// ReadInput reads a file, or standard input if the name is "-". It stops one byte past bytesMax, so
 // a longer result means that the input is too large.
-func readInput(c *cobra.Command, name string, bytesMax int64) ([]byte, error) {
+func ReadInput(c *cobra.Command, name string, bytesMax int64) ([]byte, error) {
 	in := c.InOrStdin()
 	if name != "-" {
 		file, err := os.Open(name)

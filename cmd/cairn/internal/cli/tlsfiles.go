@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -20,7 +20,7 @@ func tlsOf(c *cobra.Command) (*tls.Config, error) {
 	own, _ := c.Flags().GetString("cert")
 	if file == "" {
 		if own != "" {
-			return nil, usage("--cert requires TLS: also use --ca with the cluster's CA certificate")
+			return nil, Usage("--cert requires TLS: also use --ca with the cluster's CA certificate")
 		}
 		return nil, nil
 	}
@@ -63,24 +63,24 @@ func readStore[T any](c *cobra.Command, flag string, parse func(keystore.Source)
 		err = fmt.Errorf("%s contains no PEM certificate: the file is empty", path)
 	}
 	if err != nil {
-		return entries, usage("--%s: %w", flag, err)
+		return entries, Usage("--%s: %w", flag, err)
 	}
 	source := keystore.Source{Path: path, Content: string(content)}
 	if file, _ := c.Flags().GetString(flag + "-password-file"); file != "" {
 		text, err := readOnce(c, file)
 		if err != nil {
-			return entries, usage("--%s-password-file: %w", flag, err)
+			return entries, Usage("--%s-password-file: %w", flag, err)
 		}
 		text, _ = plaintext.Decode(text)
-		source.Password = firstLine(text)
+		source.Password = FirstLine(text)
 	}
 	switch entries, err = parse(source); {
 	case errors.Is(err, keystore.ErrUnknownFormat):
-		return entries, usage("--%s: %s contains no PEM certificate, and is not a PKCS12 or JKS file", flag, path)
+		return entries, Usage("--%s: %s contains no PEM certificate, and is not a PKCS12 or JKS file", flag, path)
 	case errors.Is(err, keystore.ErrNoPassword):
-		return entries, usage("--%s: %w; use --%[1]s-password-file", flag, err)
+		return entries, Usage("--%s: %w; use --%[1]s-password-file", flag, err)
 	case err != nil:
-		return entries, usage("--%s: %w", flag, err)
+		return entries, Usage("--%s: %w", flag, err)
 	}
 	return entries, nil
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -22,13 +22,13 @@ func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string 
 	}
 	probe := &cobra.Command{}
 	for _, flag := range loginFlags {
-		probe.PersistentFlags().AddFlag(connectionFlag(c, flag))
+		probe.PersistentFlags().AddFlag(ConnectionFlag(c, flag))
 	}
-	probe.PersistentFlags().Var(&servers{port: defaultPorts[at.flag]}, at.flag, "")
+	probe.PersistentFlags().Var(&Servers{Port: DefaultPorts[at.flag]}, at.flag, "")
 	if err != nil || probe.ParseFlags([]string{"--" + at.flag, at.text}) != nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), 2*dialTime)
+	ctx, cancel := context.WithTimeout(c.Context(), 2*DialTime)
 	defer cancel()
 	probe.SetContext(ctx)
 	switch at.flag {
@@ -37,7 +37,7 @@ func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string 
 	case "servers":
 		return zooKeeperClusterID(probe)
 	}
-	cluster, err := fetchAPI(probe, clusterArea, (*client.Client).Cluster)
+	cluster, err := FetchAPI(probe, clusterArea, (*client.Client).Cluster)
 	if err != nil {
 		return ""
 	}
@@ -46,7 +46,7 @@ func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string 
 
 // kafkaClusterID asks only the bootstrap servers: advertised addresses may lead to another cluster.
 func kafkaClusterID(c *cobra.Command) string {
-	client, err := kafka(c)
+	client, err := Kafka(c)
 	if err != nil {
 		return ""
 	}
@@ -61,7 +61,7 @@ func kafkaClusterID(c *cobra.Command) string {
 }
 
 func zooKeeperClusterID(c *cobra.Command) string {
-	conn, err := zooKeeper(c)
+	conn, err := ZooKeeper(c)
 	if err != nil {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -19,12 +19,13 @@ const (
 	serviceMoved    = "etc/systemd/system/cairn.service.d/data.conf"
 )
 
-const dataHelp = " (default: the installed service's data directory, or else ./cairn-data)"
+// DataHelp ends the help of a --data flag that DataDir resolves.
+const DataHelp = " (default: the installed service's data directory, or else ./cairn-data)"
 
-// dataDir returns the data directory of this machine's node, without contacting the node. In order
+// DataDir returns the data directory of this machine's node, without contacting the node. In order
 // of precedence, it uses the flag's value, CAIRN_DATA, the file in CAIRN_CONFIG, and the service's
 // files under root.
-func dataDir(flagValue, root string) (string, error) {
+func DataDir(flagValue, root string) (string, error) {
 	dir := cmp.Or(flagValue, os.Getenv("CAIRN_DATA"))
 	if dir == "" && os.Getenv("CAIRN_CONFIG") == "" {
 		dir = movedTo(filepath.Join(root, serviceMoved))

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -18,19 +18,19 @@ import (
 	"cairn/engine/node"
 )
 
-// znodes is a ZooKeeper connection that supports a chroot, as in the connect string
+// Znodes is a ZooKeeper connection that supports a chroot, as in the connect string
 // host:port/chroot. Its methods take and return paths relative to the chroot.
-type znodes struct {
+type Znodes struct {
 	*zk.Conn
 	chroot string // empty, or a path with a leading slash and no trailing slash
 }
 
-// zooKeeper connects and waits for a session, so that an unreachable server is reported promptly.
-func zooKeeper(c *cobra.Command) (*znodes, error) {
+// ZooKeeper connects and waits for a session, so that an unreachable server is reported promptly.
+func ZooKeeper(c *cobra.Command) (*Znodes, error) {
 	text, _ := c.Flags().GetString("servers")
 	addresses, chroot, err := configs.Addresses(text, "2181")
 	if err != nil {
-		return nil, usage("--servers: %w", err)
+		return nil, Usage("--servers: %w", err)
 	}
 	dial, err := dialer(c)
 	if err != nil {
@@ -58,7 +58,7 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 			return nil, err
 		}
 		_, encrypted := to.(*tls.Conn)
-		if to = (errorRecorder{to, last}); who.user == "" {
+		if to = (errorRecorder{to, last}); who.User == "" {
 			return to, nil
 		}
 		return &saslConn{Conn: to, login: who, encrypted: encrypted, must: c.Flags().Changed("user"), refused: refused}, nil
@@ -67,7 +67,7 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to ZooKeeper at %s: %w", text, err)
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), dialTime)
+	ctx, cancel := context.WithTimeout(c.Context(), DialTime)
 	defer cancel()
 	for {
 		select {
@@ -81,17 +81,17 @@ func zooKeeper(c *cobra.Command) (*znodes, error) {
 					return nil, fmt.Errorf("authenticate: %w", err)
 				}
 			}
-			return &znodes{conn, chroot}, nil
+			return &Znodes{conn, chroot}, nil
 		case err := <-refused:
 			conn.Close()
-			return nil, fmt.Errorf("ZooKeeper at %s rejected the login of %s: %w", text, who.user, err)
+			return nil, fmt.Errorf("ZooKeeper at %s rejected the login of %s: %w", text, who.User, err)
 		case <-ctx.Done():
 			conn.Close()
-			reason := errors.New("no session within " + dialTime.String())
+			reason := errors.New("no session within " + DialTime.String())
 			if err := last.Load(); err != nil {
 				reason = fmt.Errorf("%w: %w", reason, *err)
 			}
-			return nil, unreachable("ZooKeeper", text, "--servers", reason)
+			return nil, Unreachable("ZooKeeper", text, "--servers", reason)
 		}
 	}
 }
@@ -159,58 +159,58 @@ func (r *rotation) Connected() {
 	r.last = r.current
 }
 
-// full converts a path relative to the chroot into the server's path.
-func (z *znodes) full(path string) string {
+// Full converts a path relative to the chroot into the server's path.
+func (z *Znodes) Full(path string) string {
 	if z.chroot == "" || !strings.HasPrefix(path, "/") {
 		return path // leave an invalid path unchanged, so that it is rejected later
 	}
 	return z.chroot + strings.TrimSuffix(path, "/")
 }
 
-// shown converts the server's path into a path relative to the chroot.
-func (z *znodes) shown(path string) string { return orRoot(strings.TrimPrefix(path, z.chroot)) }
+// Shown converts the server's path into a path relative to the chroot.
+func (z *Znodes) Shown(path string) string { return OrRoot(strings.TrimPrefix(path, z.chroot)) }
 
 // Get returns a znode's data. Like the methods below, it overrides zk.Conn's method to apply the
 // chroot.
-func (z *znodes) Get(path string) ([]byte, *zk.Stat, error) { return z.Conn.Get(z.full(path)) }
+func (z *Znodes) Get(path string) ([]byte, *zk.Stat, error) { return z.Conn.Get(z.Full(path)) }
 
 // Children returns the names of a znode's children.
-func (z *znodes) Children(path string) ([]string, *zk.Stat, error) {
-	return z.Conn.Children(z.full(path))
+func (z *Znodes) Children(path string) ([]string, *zk.Stat, error) {
+	return z.Conn.Children(z.Full(path))
 }
 
 // ChildrenW is like Children, and also sets a watch.
-func (z *znodes) ChildrenW(path string) ([]string, *zk.Stat, <-chan zk.Event, error) {
-	return z.Conn.ChildrenW(z.full(path))
+func (z *Znodes) ChildrenW(path string) ([]string, *zk.Stat, <-chan zk.Event, error) {
+	return z.Conn.ChildrenW(z.Full(path))
 }
 
 // Exists reports whether a znode exists.
-func (z *znodes) Exists(path string) (bool, *zk.Stat, error) { return z.Conn.Exists(z.full(path)) }
+func (z *Znodes) Exists(path string) (bool, *zk.Stat, error) { return z.Conn.Exists(z.Full(path)) }
 
 // ExistsW is like Exists, and also sets a watch.
-func (z *znodes) ExistsW(path string) (bool, *zk.Stat, <-chan zk.Event, error) {
-	return z.Conn.ExistsW(z.full(path))
+func (z *Znodes) ExistsW(path string) (bool, *zk.Stat, <-chan zk.Event, error) {
+	return z.Conn.ExistsW(z.Full(path))
 }
 
 // Set replaces a znode's data.
-func (z *znodes) Set(path string, data []byte, version int32) (*zk.Stat, error) {
-	return z.Conn.Set(z.full(path), data, version)
+func (z *Znodes) Set(path string, data []byte, version int32) (*zk.Stat, error) {
+	return z.Conn.Set(z.Full(path), data, version)
 }
 
 // Delete deletes a znode.
-func (z *znodes) Delete(path string, version int32) error {
-	return z.Conn.Delete(z.full(path), version)
+func (z *Znodes) Delete(path string, version int32) error {
+	return z.Conn.Delete(z.Full(path), version)
 }
 
 // Create creates a znode.
-func (z *znodes) Create(path string, data []byte, flags int32, acl []zk.ACL) (string, error) {
-	made, err := z.Conn.Create(z.full(path), data, flags, acl)
-	return z.shown(made), err
+func (z *Znodes) Create(path string, data []byte, flags int32, acl []zk.ACL) (string, error) {
+	made, err := z.Conn.Create(z.Full(path), data, flags, acl)
+	return z.Shown(made), err
 }
 
 // CreateParents creates the missing ancestors of a znode, including the chroot.
-func (z *znodes) CreateParents(path string) error {
-	full := z.full(path)
+func (z *Znodes) CreateParents(path string) error {
+	full := z.Full(path)
 	for i, r := range full {
 		if r != '/' || i == 0 {
 			continue
@@ -220,4 +220,12 @@ func (z *znodes) CreateParents(path string) error {
 		}
 	}
 	return nil
+}
+
+// OrRoot returns a znode path, or "/" if it is empty.
+func OrRoot(path string) string {
+	if path == "" {
+		return "/"
+	}
+	return path
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -26,8 +26,8 @@ import (
 
 const contextHelp = "name of the context that supplies the addresses and credentials, or none (see cairn context) [env: CAIRN_CONTEXT]"
 
-// contextStore returns the directory of this user's contexts.
-func contextStore() (contexts.Store, error) {
+// ContextStore returns the directory of this user's contexts.
+func ContextStore() (contexts.Store, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
 		return "", fmt.Errorf("find the directory for contexts: %w", err)
@@ -35,9 +35,9 @@ func contextStore() (contexts.Store, error) {
 	return contexts.Store(filepath.Join(dir, "cairn")), nil
 }
 
-// connectionFlag returns one of the flags of addBootstrap, addHTTP and addLogin, or nil. It ignores
+// ConnectionFlag returns one of the flags of AddBootstrap, AddHTTP and AddLogin, or nil. It ignores
 // local flags, because `user create` has a --password-file of its own.
-func connectionFlag(c *cobra.Command, name string) *pflag.Flag {
+func ConnectionFlag(c *cobra.Command, name string) *pflag.Flag {
 	for ; c != nil; c = c.Parent() {
 		if f := c.PersistentFlags().Lookup(name); f != nil {
 			return f
@@ -46,16 +46,16 @@ func connectionFlag(c *cobra.Command, name string) *pflag.Flag {
 	return nil
 }
 
-// variableOf returns the name of a connection flag's environment variable.
-func variableOf(flag string) string {
+// VariableOf returns the name of a connection flag's environment variable.
+func VariableOf(flag string) string {
 	return "CAIRN_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// firstVariable returns the first of the flags' environment variables that is set, or "".
-func firstVariable(flags ...string) string {
+// FirstVariable returns the first of the flags' environment variables that is set, or "".
+func FirstVariable(flags ...string) string {
 	for _, flag := range flags {
-		if os.Getenv(variableOf(flag)) != "" {
-			return variableOf(flag)
+		if os.Getenv(VariableOf(flag)) != "" {
+			return VariableOf(flag)
 		}
 	}
 	return ""
@@ -63,21 +63,21 @@ func firstVariable(flags ...string) string {
 
 // applyContext sets the connection flags from the selected context, if there is one.
 func applyContext(c *cobra.Command, _ []string) error {
-	flag := connectionFlag(c, "context")
+	flag := ConnectionFlag(c, "context")
 	if flag == nil || c.HasSubCommands() {
 		return nil
 	}
 	if flag.Changed && flag.Value.String() == "" {
-		return usage("--context is empty, want the name of a context, or %s", contexts.None)
+		return Usage("--context is empty, want the name of a context, or %s", contexts.None)
 	}
 	name, err := flag.Value.String(), error(nil)
 	if !flag.Changed {
-		name, err = implicitContext(c)
+		name, err = ImplicitContext(c)
 	}
 	if err != nil || name == "" || name == contexts.None {
 		return err
 	}
-	store, settings, err := loadContext(name)
+	store, settings, err := LoadContext(name)
 	if err != nil {
 		return err
 	}
@@ -92,20 +92,20 @@ func applyContext(c *cobra.Command, _ []string) error {
 	return nil
 }
 
-// implicitContext returns the name of the context for a command without --context, or "".
-func implicitContext(c *cobra.Command) (string, error) {
-	name, address := os.Getenv("CAIRN_CONTEXT"), firstVariable(contexts.AddressFlags...)
+// ImplicitContext returns the name of the context for a command without --context, or "".
+func ImplicitContext(c *cobra.Command) (string, error) {
+	name, address := os.Getenv("CAIRN_CONTEXT"), FirstVariable(contexts.AddressFlags...)
 	switch {
-	case name == contexts.None, firstSet(c, contexts.AddressFlags...) != "", targetsOwnNode(c):
+	case name == contexts.None, FirstSet(c, contexts.AddressFlags...) != "", targetsOwnNode(c):
 		return "", nil
 	case name != "" && address != "":
-		return "", usage("CAIRN_CONTEXT and %s are both set: unset one of them, or use --context", address)
+		return "", Usage("CAIRN_CONTEXT and %s are both set: unset one of them, or use --context", address)
 	case name != "":
 		return name, nil
 	case address != "", os.Getenv("CAIRN_DATA") != "":
 		return "", nil
 	}
-	store, err := contextStore()
+	store, err := ContextStore()
 	if err != nil {
 		return "", nil //nolint:nilerr // a user without a home directory has no contexts
 	}
@@ -123,8 +123,9 @@ func targetsOwnNode(c *cobra.Command) bool {
 	return c.Name() == "join" || data != "" || c.Flags().Changed("secret-file")
 }
 
-func loadContext(name string) (contexts.Store, contexts.Context, error) {
-	store, err := contextStore()
+// LoadContext returns this user's store of contexts, and the named context.
+func LoadContext(name string) (contexts.Store, contexts.Context, error) {
+	store, err := ContextStore()
 	if err != nil {
 		return "", nil, err
 	}
@@ -134,28 +135,29 @@ func loadContext(name string) (contexts.Store, contexts.Context, error) {
 	}
 	settings, ok := f.Contexts[name]
 	if !ok {
-		return "", nil, unknownContext(name)
+		return "", nil, UnknownContext(name)
 	}
 	return store, settings, nil
 }
 
-func unknownContext(name string) error {
-	return usage("context %q does not exist; `cairn context list` shows the existing contexts", name)
+// UnknownContext returns the usage error for a context that does not exist.
+func UnknownContext(name string) error {
+	return Usage("context %q does not exist; `cairn context list` shows the existing contexts", name)
 }
 
 // applyAddresses sets the address flags. If the context lacks the address that the command needs,
 // it returns an error, because the default address may belong to a different cluster.
 func applyAddresses(c *cobra.Command, name string, settings contexts.Context) error {
 	for _, flag := range contexts.AddressFlags {
-		f := connectionFlag(c, flag)
+		f := ConnectionFlag(c, flag)
 		switch {
 		case f == nil || f.Changed:
 		case settings[flag] != "":
 			if err := c.Flags().Set(flag, settings[flag]); err != nil {
-				return usage("context %s: %w", name, err)
+				return Usage("context %s: %w", name, err)
 			}
 		case flag != "bootstrap" || c.Name() != "doctor" && !c.Flags().Changed("proof"): // these do not need Kafka
-			return usage("context %s has no address for this command: add it with `cairn context set %[1]s --%s HOST`, or use --context %s", name, flag, contexts.None)
+			return Usage("context %s has no address for this command: add it with `cairn context set %[1]s --%s HOST`, or use --context %s", name, flag, contexts.None)
 		}
 	}
 	return nil
@@ -165,14 +167,14 @@ func applyAddresses(c *cobra.Command, name string, settings contexts.Context) er
 // variable is set. With explicit, which stands for --context, variables are ignored.
 func applyUnless(c *cobra.Command, settings contexts.Context, group []string, explicit bool, overriding ...string) {
 	if slices.ContainsFunc(overriding, func(flag string) bool {
-		return connectionFlag(c, flag).Changed || !explicit && firstVariable(flag) != ""
+		return ConnectionFlag(c, flag).Changed || !explicit && FirstVariable(flag) != ""
 	}) {
 		settings = nil
 	}
 	for _, flag := range group {
-		f, value := connectionFlag(c, flag), settings[flag]
+		f, value := ConnectionFlag(c, flag), settings[flag]
 		if !explicit {
-			value = cmp.Or(os.Getenv(variableOf(flag)), value)
+			value = cmp.Or(os.Getenv(VariableOf(flag)), value)
 		}
 		if !f.Changed {
 			_ = f.Value.Set(value) // these flags accept any string

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -22,9 +22,9 @@ import (
 	"cairn/platform/unixsocket"
 )
 
-// localSocket is the path of the unix socket of this machine's node. Clients on the socket need no
+// LocalSocket is the path of the unix socket of this machine's node. Clients on the socket need no
 // login.
-type localSocket string
+type LocalSocket string
 
 // localTimeout is the timeout for probing the local node's socket and ports.
 const localTimeout = 2 * time.Second
@@ -36,11 +36,11 @@ const localTimeout = 2 * time.Second
 //   - The node's TCP ports require a login.
 //   - Nothing listens at the default TCP address.
 //   - CAIRN_DATA selects the node, so the default TCP address may belong to a different node.
-func findLocalSocket(c *cobra.Command, flag string) localSocket {
-	if requiresTCP(c, flag) {
+func findLocalSocket(c *cobra.Command, flag string) LocalSocket {
+	if RequiresTCP(c, flag) {
 		return ""
 	}
-	n, is := localNode(c.Context())
+	n, is := LocalNode(c.Context())
 	usual, _ := c.Flags().GetString(flag)
 	if selected := selectedSocket(); n == "" && selected != "" && (flag != "http" || !awaitsCluster(c.Context(), usual)) {
 		return selected // the command reports that this node is unreachable
@@ -51,9 +51,9 @@ func findLocalSocket(c *cobra.Command, flag string) localSocket {
 	return n
 }
 
-// requiresTCP reports whether the user specified credentials, or an address in the flag or variable.
-func requiresTCP(c *cobra.Command, flag string) bool {
-	_, given := addressGiven(c, flag)
+// RequiresTCP reports whether the user specified credentials, or an address in the flag or variable.
+func RequiresTCP(c *cobra.Command, flag string) bool {
+	_, given := AddressGiven(c, flag)
 	return given || hasCredentials(c)
 }
 
@@ -67,7 +67,7 @@ func hasCredentials(c *cobra.Command) bool {
 // node. The installed service's directory does not, and neither does an empty one: the container
 // image sets the variable also when it runs as a client. A user who may not open the socket has only
 // the default address to reach that node.
-func selectedSocket() localSocket {
+func selectedSocket() LocalSocket {
 	data := os.Getenv("CAIRN_DATA")
 	if data == "" || isServiceData(data, string(host.This)) {
 		return ""
@@ -80,22 +80,22 @@ func selectedSocket() localSocket {
 	if errors.Is(syscall.Access(path, writable), os.ErrPermission) {
 		return ""
 	}
-	return localSocket(path)
+	return LocalSocket(path)
 }
 
 // awaitsCluster reports whether the node at an HTTP address has yet to form or join a cluster. Such a
 // node has no socket, and only reports what it is waiting for.
 func awaitsCluster(ctx context.Context, address string) bool {
-	at := consoleClient{client: web, base: "http://" + address, at: address}
-	refused, ok := errors.AsType[*statusError](at.callWithin(ctx, localTimeout, http.MethodGet, "/listeners", nil, nil))
-	return ok && refused.status == http.StatusServiceUnavailable
+	at := ConsoleClient{Client: Web, Base: "http://" + address, At: address}
+	refused, ok := errors.AsType[*StatusError](at.CallWithin(ctx, localTimeout, http.MethodGet, "/listeners", nil, nil))
+	return ok && refused.Status == http.StatusServiceUnavailable
 }
 
-// localNode returns the socket of the node on this machine, and the status that the node reports on
+// LocalNode returns the socket of the node on this machine, and the status that the node reports on
 // that socket. The socket is "" if this process cannot open it. If CAIRN_DATA selects a node that
 // responds late, the status is empty: the command waits for that node, and does not go to another.
-func localNode(ctx context.Context) (n localSocket, is node.Nearby) {
-	data, err := dataDir("", string(host.This))
+func LocalNode(ctx context.Context) (n LocalSocket, is node.Nearby) {
+	data, err := DataDir("", string(host.This))
 	if err != nil {
 		return "", is
 	}
@@ -104,7 +104,7 @@ func localNode(ctx context.Context) (n localSocket, is node.Nearby) {
 		paths = paths[:1] // the service is another node
 	}
 	for _, path := range paths {
-		n := localSocket(path)
+		n := LocalSocket(path)
 		if !n.trusted() {
 			continue
 		}
@@ -128,7 +128,7 @@ func listens(address string) bool {
 // trusted reports whether it is safe to send a password to the socket. The default data directory,
 // ./cairn-data, is relative to the working directory, where another user could have planted a
 // socket. So a socket in that location must be owned by the current user or by root.
-func (n localSocket) trusted() bool {
+func (n LocalSocket) trusted() bool {
 	info, err := os.Stat(string(n))
 	if err != nil {
 		return false
@@ -141,44 +141,45 @@ func (n localSocket) trusted() bool {
 	return ok && (int(owner.Uid) == os.Geteuid() || owner.Uid == 0)
 }
 
-func (n localSocket) dial(ctx context.Context) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+func (n LocalSocket) dial(ctx context.Context) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
 	defer cancel()
 	return unixsocket.Dial(ctx, string(n))
 }
 
 // web returns an HTTP client that always connects to the socket, regardless of the URL's host.
-func (n localSocket) web() *http.Client {
+func (n LocalSocket) web() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx) },
 	}}
 }
 
-func (n localSocket) console() *consoleClient {
-	return &consoleClient{client: n.web(), base: "http://node", at: string(n)}
+// Console returns an HTTP client that uses the socket.
+func (n LocalSocket) Console() *ConsoleClient {
+	return &ConsoleClient{Client: n.web(), Base: "http://node", At: string(n)}
 }
 
 // ask fetches the node's status, such as whether its ports require authentication, through the
 // socket.
-func (n localSocket) ask(ctx context.Context, is *node.Nearby) error {
+func (n LocalSocket) ask(ctx context.Context, is *node.Nearby) error {
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	return n.console().get(ctx, node.Local, is)
+	return n.Console().Get(ctx, node.Local, is)
 }
 
 // speak opens a connection to the socket and upgrades it from HTTP to another protocol.
-func (n localSocket) speak(ctx context.Context, protocol, path string) (net.Conn, error) {
+func (n LocalSocket) speak(ctx context.Context, protocol, path string) (net.Conn, error) {
 	c, err := n.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return console.Speak(c, protocol, path, dialTime)
+	return console.Speak(c, protocol, path, DialTime)
 }
 
-// kafka connects to a broker through the socket. Clients of the socket are given placeholder broker
+// Kafka connects to a broker through the socket. Clients of the socket are given placeholder broker
 // addresses: the host node-N means node N, and node-0 means the local node.
-func (n localSocket) kafka(ctx context.Context, _, address string) (net.Conn, error) {
+func (n LocalSocket) Kafka(ctx context.Context, _, address string) (net.Conn, error) {
 	name, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -190,5 +191,5 @@ func (n localSocket) kafka(ctx context.Context, _, address string) (net.Conn, er
 	return n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
 }
 
-// localKafkaSeed is the bootstrap address for a Kafka client that uses the socket.
-const localKafkaSeed = "node-0:1"
+// LocalKafkaSeed is the bootstrap address for a Kafka client that uses the socket.
+const LocalKafkaSeed = "node-0:1"

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 	"cairn/platform/terminal"
 )
 
-// addLogin adds the authentication and TLS flags to a command and its subcommands.
-func addLogin(c *cobra.Command) {
+// AddLogin adds the authentication and TLS flags to a command and its subcommands.
+func AddLogin(c *cobra.Command) {
 	f := c.PersistentFlags()
 	if f.Lookup("user") != nil {
 		return
@@ -33,35 +33,35 @@ func addLogin(c *cobra.Command) {
 	f.String("ca-password-file", os.Getenv("CAIRN_CA_PASSWORD_FILE"), "file that contains the password of the trust store in --ca [env: CAIRN_CA_PASSWORD_FILE]")
 }
 
-// login is the user name and password with which a command authenticates.
-type login struct{ user, password string }
+// Login is the user name and password with which a command authenticates.
+type Login struct{ User, Password string }
 
 // loginOf returns the credentials that the flags specify, or the zero value without --user. It
 // prompts for the password at most once per command.
-func loginOf(c *cobra.Command) (login, error) {
+func loginOf(c *cobra.Command) (Login, error) {
 	user, _ := c.Flags().GetString("user")
 	if user == "" {
-		return login{}, nil
+		return Login{}, nil
 	}
-	if l, ok := c.Context().Value(loginKey{}).(login); ok {
+	if l, ok := c.Context().Value(loginKey{}).(Login); ok {
 		return l, nil
 	}
-	l := login{user: user}
+	l := Login{User: user}
 	if file := loginFile(c); file != "" {
 		var err error
-		if l.password, err = passwordIn(file); err != nil {
-			return login{}, err
+		if l.Password, err = passwordIn(file); err != nil {
+			return Login{}, err
 		}
 	} else {
 		in := c.InOrStdin()
 		if !terminal.Is(in) { // do not read the password from a pipe, which may carry records to produce
-			return login{}, usage("--user %s: cannot prompt for the password because standard input is not a terminal; %s", user, loginFileHint(c))
+			return Login{}, Usage("--user %s: cannot prompt for the password because standard input is not a terminal; %s", user, loginFileHint(c))
 		}
 		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password for "+user+": ")
 		if err != nil {
-			return login{}, err
+			return Login{}, err
 		}
-		l.password = answers[0]
+		l.Password = answers[0]
 	}
 	c.SetContext(context.WithValue(c.Context(), loginKey{}, l))
 	return l, nil
@@ -71,7 +71,7 @@ type loginKey struct{}
 
 // loginFile returns the file with the password of --user.
 func loginFile(c *cobra.Command) string {
-	if f := connectionFlag(c, "password-file"); f != nil {
+	if f := ConnectionFlag(c, "password-file"); f != nil {
 		return f.Value.String()
 	}
 	return ""
@@ -92,10 +92,10 @@ func loginFileHint(c *cobra.Command) string {
 // only for SCRAM-SHA-512, which the broker reports like a wrong password.
 func kafkaLogins(c *cobra.Command) ([][]kgo.Opt, error) {
 	l, err := loginOf(c)
-	if err != nil || l.user == "" {
+	if err != nil || l.User == "" {
 		return [][]kgo.Opt{nil}, err
 	}
-	auth := scram.Auth{User: l.user, Pass: l.password}
+	auth := scram.Auth{User: l.User, Pass: l.Password}
 	return [][]kgo.Opt{{kgo.SASL(auth.AsSha256Mechanism(), auth.AsSha512Mechanism())}, {kgo.SASL(auth.AsSha512Mechanism())}}, nil
 }
 
@@ -117,7 +117,7 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return fmt.Errorf("Kafka at %s rejected the login of %s: wrong user name or password", addresses, user)
 	case errors.Is(err, kerr.IllegalSaslState):
-		return usage("Kafka at %s does not use authentication: omit --user", addresses)
+		return Usage("Kafka at %s does not use authentication: omit --user", addresses)
 	case !errors.Is(err, io.EOF):
 		return nil
 	case certificateNote(c.Context()).Load(): // certificateAdvice names the cause
@@ -130,7 +130,7 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 	case user == "":
 		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and --ca if it uses TLS", addresses)
 	default: // a restarting node also closes connections
-		return &exitError{exitUnready, fmt.Errorf("Kafka at %s closed the connection; if it uses TLS, use --ca with the cluster's CA certificate", addresses)}
+		return &ExitError{ExitUnready, fmt.Errorf("Kafka at %s closed the connection; if it uses TLS, use --ca with the cluster's CA certificate", addresses)}
 	}
 }
 
@@ -145,7 +145,7 @@ func dialer(c *cobra.Command) (func(ctx context.Context, network, address string
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, dialTime)
+		ctx, cancel := context.WithTimeout(ctx, DialTime)
 		defer cancel()
 		cfg := secure.Clone()
 		cfg.ServerName, _, _ = net.SplitHostPort(address) // valid, since the dial succeeded

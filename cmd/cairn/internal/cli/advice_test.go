@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Kafka's names for a cluster that is not whole tell a person nothing: the command says where to
+// look.
+func TestClusterFails(t *testing.T) {
+	for err, want := range map[error]bool{kerr.NotController: true, kerr.RequestTimedOut: true, kerr.TopicAlreadyExists: false, io.EOF: false} {
+		if got := clusterFails(fmt.Errorf("create topic t: %w", err)); got != want {
+			t.Errorf("%v: %v", err, got)
+		}
+	}
+}
+
+func TestUnreachableAdvertisedAddressIsExplained(t *testing.T) {
+	t.Parallel()
+	dial := explainAdvertised(func(context.Context, string, string) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}, []string{"seed:9092"})
+	for address, want := range map[string]bool{"seed:9092": false, "container:9092": true} {
+		if _, err := dial(t.Context(), "tcp", address); !errors.Is(err, syscall.ECONNREFUSED) || strings.Contains(err.Error(), "CAIRN_KAFKA_ADVERTISE") != want {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/engine/api"
+	"cairn/engine/api/client"
+)
+
+// APIArea is a group of routes under /api/v1, such as those for connectors.
+type APIArea struct {
+	// Feature completes "… does not support".
+	Feature string
+	// Timeout must exceed the node's own timeout for these routes.
+	Timeout          time.Duration
+	ResponseBytesMax int64
+	// Explain returns the error for a problem's code, or nil to report its message. It may be nil.
+	Explain func(code, message string) error
+}
+
+// Call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be nil.
+func (a APIArea) Call(ctx context.Context, at *ConsoleClient, method, path string, body, result any) error {
+	_, err := fetchFrom(ctx, at, a, func(node *client.Client, ctx context.Context) (any, error) {
+		return nil, node.Do(ctx, method, path, body, result)
+	})
+	return err
+}
+
+// FetchAPI calls a method of the API's client for the node that the flags select.
+func FetchAPI[T any](c *cobra.Command, a APIArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
+	at, err := ConsoleOf(c)
+	if err != nil {
+		return result, err
+	}
+	return fetchFrom(c.Context(), at, a, method)
+}
+
+func fetchFrom[T any](ctx context.Context, at *ConsoleClient, a APIArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	node, err := at.Versioned(a.ResponseBytesMax)
+	if err == nil {
+		result, err = method(node, ctx)
+	}
+	if problem, ok := errors.AsType[*api.Problem](err); ok {
+		return result, a.errorOf(at.At, problem)
+	}
+	return result, at.WithExitCode(err)
+}
+
+// errorOf returns the error for a response with a status of 300 or more.
+func (a APIArea) errorOf(address string, problem *api.Problem) error {
+	if a.Explain != nil {
+		if err := a.Explain(problem.Code, problem.Message); err != nil {
+			return err
+		}
+	}
+	switch {
+	case problem.Status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
+		return fmt.Errorf("%s does not support %s; it may run an older release of cairn", address, a.Feature)
+	case problem.Status == http.StatusRequestHeaderFieldsTooLarge:
+		return errors.New("the key or name is too long for an HTTP request")
+	case problem.Status == http.StatusServiceUnavailable:
+		return &ExitError{ExitUnready, problem}
+	}
+	return problem
+}

@@ -1,0 +1,198 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/configs"
+	"cairn/platform/discovery"
+)
+
+// DialTime is the timeout for connecting to a server.
+const DialTime = 5 * time.Second
+
+// Site is the dialer of the client commands. It also resolves mDNS names that end in .local.
+var Site discovery.Network
+
+// Web is the HTTP client for connections without TLS.
+var Web = func() *http.Client {
+	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.DialContext = Site.DialContext
+	return &http.Client{Transport: t}
+}()
+
+// AddBootstrap adds the --bootstrap flag and the login flags to a command and its subcommands.
+func AddBootstrap(c *cobra.Command) {
+	c.PersistentFlags().VarP(NewServers("CAIRN_BOOTSTRAP", "9092", false), "bootstrap", "b", "Kafka bootstrap servers, as a comma-separated list of host:port [env: CAIRN_BOOTSTRAP]")
+	AddLogin(c)
+}
+
+// AddHTTP adds the --http flag and the login flags to a command and its subcommands.
+func AddHTTP(c *cobra.Command) {
+	v := NewServers("CAIRN_HTTP", "9600", false)
+	c.PersistentFlags().Var(v, "http", "host:port of the HTTP API of the node to connect to [env: CAIRN_HTTP]")
+	AddLogin(c)
+}
+
+// Servers is the value of a flag that lists server addresses, in any form that configs.Addresses
+// accepts. It stores them as a comma-separated list of host:port, followed by the ZooKeeper chroot
+// if the flag allows a chroot.
+type Servers struct {
+	Text   string
+	Port   string // default port
+	Chroot bool
+}
+
+// NewServers returns a flag value whose default comes from an environment variable, or else is
+// loopback with the default port.
+func NewServers(variable, port string, chroot bool) *Servers {
+	s := &Servers{Text: "127.0.0.1:" + port, Port: port, Chroot: chroot}
+	if text := os.Getenv(variable); text != "" && s.Set(text) != nil {
+		s.Text = text // keep the invalid value; it is reported only if the command uses the flag
+	}
+	return s
+}
+
+// Set implements pflag.Value.
+func (s *Servers) Set(text string) error {
+	list, chroot, err := configs.Addresses(text, s.Port)
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		return errors.New("want host:port")
+	}
+	s.Text = strings.Join(list, ",")
+	if s.Chroot {
+		s.Text += chroot
+	}
+	return nil
+}
+
+// String implements pflag.Value.
+func (s *Servers) String() string { return s.Text }
+
+// Type implements pflag.Value. It returns "string" so that commands can use GetString.
+func (s *Servers) Type() string { return "string" }
+
+// EnvOr returns an environment variable, or the value if that is empty.
+func EnvOr(name, value string) string {
+	if v := os.Getenv(name); v != "" {
+		return v
+	}
+	return value
+}
+
+// Kafka connects to the Kafka cluster that the flags select.
+func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
+	addresses, _ := c.Flags().GetString("bootstrap")
+	socket, err := selectSocket(c, "bootstrap")
+	if err != nil {
+		return nil, err
+	}
+	logins, err := kafkaLogins(c)
+	if err != nil {
+		return nil, err
+	}
+	dial, err := dialer(c)
+	if err != nil {
+		return nil, err
+	}
+	dial = explainAdvertised(dial, strings.Split(addresses, ","))
+	seeds := strings.Split(addresses, ",")
+	if socket != "" {
+		addresses, seeds, dial = string(socket), []string{LocalKafkaSeed}, socket.Kafka
+	}
+	opts = append([]kgo.Opt{
+		kgo.SeedBrokers(seeds...),
+		kgo.ClientID("cairn-cli"),
+		kgo.SoftwareNameAndVersion("cairn", "1"),
+		kgo.Dialer(dial),
+		kgo.AlwaysRetryEOF(), // EOF may mean a restarting node, not a misconfigured client
+		kgo.RetryTimeout(2 * DialTime),
+	}, opts...)
+	ctx, cancel := context.WithTimeout(c.Context(), DialTime)
+	defer cancel()
+	var failure error
+	for _, login := range logins {
+		client, err := kgo.NewClient(slices.Concat(opts, login)...)
+		if err != nil {
+			return nil, fmt.Errorf("connect to Kafka at %s: %w", addresses, err)
+		}
+		if err = ping(ctx, client); err == nil {
+			return client, nil
+		}
+		client.Close()
+		if failure == nil || isThrottledLogin(err) {
+			failure = err
+		}
+		if !errors.Is(err, kerr.SaslAuthenticationFailed) || isThrottledLogin(err) {
+			break
+		}
+	}
+	if refused := loginRefused(c, addresses, failure); refused != nil {
+		return nil, refused
+	}
+	return nil, Unreachable("Kafka", addresses, "--bootstrap", failure)
+}
+
+// ping checks that a broker responds. The client's own Ping ignores its context if the broker
+// accepts connections and then closes them without a response, as a node does while it waits for a
+// quorum.
+func ping(ctx context.Context, client *kgo.Client) error {
+	done := make(chan error, 1)
+	go func() { done <- client.Ping(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// dial connects to a server with a timeout of DialTime.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	defer cancel()
+	return Site.DialContext(ctx, network, address)
+}
+
+// Admin returns an admin client for the Kafka cluster that the flags select.
+func Admin(c *cobra.Command) (*kadm.Client, error) {
+	client, err := Kafka(c)
+	if err != nil {
+		return nil, err
+	}
+	return kadm.NewClient(client), nil
+}
+
+// Unreachable returns the error for a server that does not respond, with advice on what to do.
+func Unreachable(what, address, flag string, err error) error {
+	var dial *net.OpError
+	reason := err
+	if errors.As(err, &dial) {
+		reason = dial
+	}
+	return &ExitError{ExitUnready, fmt.Errorf("cannot reach %s at %s (%w); start a node with `cairn start`, check a running node with `cairn doctor`, or set another address with %s", what, address, reason, flag)}
+}
+
+// DefaultPorts are the default ports of the address flags.
+var DefaultPorts = map[string]string{"bootstrap": "9092", "http": "9600", "servers": "2181"}
+
+// IsLoopback reports whether a host is localhost or a loopback address.
+func IsLoopback(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback()
+}

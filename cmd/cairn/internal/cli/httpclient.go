@@ -1,0 +1,243 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/engine/api/client"
+)
+
+// ConsoleClient is a client for a node's HTTP API, over TCP or over the node's unix socket.
+type ConsoleClient struct {
+	Client *http.Client
+	Base   string // URL prefix: scheme and host
+	At     string // address to show in messages
+	Login  Login
+}
+
+// bufferedConn reads ahead beneath TLS. On its own, crypto/tls reads little more than one 16 KiB record
+// with each system call, which slows down a backup.
+type bufferedConn struct {
+	net.Conn
+	reader *bufio.Reader
+}
+
+// Read implements net.Conn.
+func (c bufferedConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
+
+func dialBuffered(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := Web.Transport.(*http.Transport).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return bufferedConn{c, bufio.NewReaderSize(c, 256<<10)}, nil
+}
+
+// ConsoleOf returns a client for the node that the flags select.
+func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
+	n, err := selectSocket(c, "http")
+	if err != nil {
+		return nil, err
+	}
+	if n != "" {
+		return n.Console(), nil
+	}
+	address, _ := c.Flags().GetString("http")
+	at := &ConsoleClient{Client: Web, Base: "http://" + address, At: address}
+	secure, err := tlsOf(c)
+	if err != nil {
+		return nil, err
+	}
+	if secure != nil {
+		t := Web.Transport.(*http.Transport).Clone()
+		t.TLSClientConfig, t.DialContext = secure, dialBuffered
+		at.Client, at.Base = &http.Client{Transport: t}, "https://"+address
+	}
+	at.Login, err = loginOf(c)
+	if host, _, _ := net.SplitHostPort(address); err == nil && at.Login.User != "" && secure == nil && !IsLoopback(host) {
+		return nil, Usage("--user %s: the password would be sent unencrypted; use --ca with the cluster's CA certificate to enable TLS", at.Login.User)
+	}
+	return at, err
+}
+
+// LocalConsoleOf is like ConsoleOf, but for commands in which --user names the user that the
+// command is about, rather than the user to authenticate as. On the node's own machine it uses the
+// unix socket, which needs no authentication.
+func LocalConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
+	if _, given := AddressGiven(c, "http"); !given {
+		if n, _ := LocalNode(c.Context()); n != "" {
+			return n.Console(), CheckTarget(c, "http", n)
+		}
+	}
+	return ConsoleOf(c)
+}
+
+// Do sends a request for path, with the user's credentials if there are any.
+func (at *ConsoleClient) Do(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, at.Base+path, body)
+	if err != nil {
+		return nil, Usage("--http %s: %w", at.At, err)
+	}
+	if header != nil {
+		r.Header = header
+	}
+	// Add Basic authentication as a further Authorization header, because a request for a ZooKeeper
+	// AdminServer command already has its own.
+	if at.Login.User != "" {
+		others := r.Header.Values("Authorization")
+		r.SetBasicAuth(at.Login.User, at.Login.Password)
+		r.Header["Authorization"] = append(others, r.Header.Get("Authorization"))
+	}
+	return at.Client.Do(r)
+}
+
+// AuthError returns the error for a response that rejects the caller's login or permissions, and
+// nil for any other response.
+func AuthError(resp *http.Response, respBody []byte) error {
+	switch resp.StatusCode {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
+		if !json.Valid(respBody) {
+			return errors.New(strings.TrimSpace(string(respBody)))
+		}
+	}
+	return nil
+}
+
+// ConsoleCall sends a request to a node's HTTP API. If the last argument is not nil, the JSON
+// response is decoded into it.
+func ConsoleCall(c *cobra.Command, method, path string, body []byte, into any) error {
+	return ConsoleCallWithin(30*time.Second, c, method, path, body, into)
+}
+
+// ConsoleCallWithin is like ConsoleCall, with the given timeout.
+func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path string, body []byte, into any) error {
+	at, err := ConsoleOf(c)
+	if err != nil {
+		return err
+	}
+	return at.CallWithin(c.Context(), limit, method, path, body, into)
+}
+
+// CallWithin is like call with a timeout. If into is not nil, the JSON response is decoded into it.
+func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, method, path string, body []byte, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	respBody, err := at.Call(ctx, method, path, body)
+	if err != nil || into == nil {
+		return err
+	}
+	return json.Unmarshal(respBody, into)
+}
+
+// Call sends a JSON request and returns the response body, or the error that the node reported.
+func (at *ConsoleClient) Call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	return at.Send(ctx, method, path, "application/json", bytes.NewReader(body))
+}
+
+// Send is like call, but streams a request body of any content type.
+func (at *ConsoleClient) Send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
+	resp, err := at.Do(ctx, method, path, http.Header{"Content-Type": {kind}}, body)
+	if err != nil {
+		return nil, Unreachable("cairn's HTTP API", at.At, "--http", err)
+	}
+	defer func() { _ = resp.Body.Close() }() // read-only
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, AnswerBytesMax))
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return respBody, err
+	}
+	var failed struct {
+		Error string `json:"error"`
+	}
+	if json.Unmarshal(respBody, &failed) != nil || failed.Error == "" {
+		failed.Error = strings.TrimSpace(string(respBody))
+	}
+	// Say which user failed to authenticate, because the command may be about a different user.
+	if resp.StatusCode == http.StatusUnauthorized && at.Login.User != "" {
+		failed.Error = "login as " + at.Login.User + ": " + failed.Error
+	}
+	return nil, &StatusError{resp.StatusCode, failed.Error}
+}
+
+// StatusError is an HTTP error response from a node.
+type StatusError struct {
+	Status  int
+	Message string
+}
+
+func (r *StatusError) Error() string { return r.Message }
+
+// Versioned returns a client of the node's /api/v1.
+func (at *ConsoleClient) Versioned(responseBytesMax int64) (*client.Client, error) {
+	return client.New(client.Config{URL: at.Base, User: at.Login.User, Password: at.Login.Password, HTTP: at.Client, ResponseBytesMax: responseBytesMax})
+}
+
+// WithExitCode gives an exit code to the client's error for a request that has not reached the node.
+func (at *ConsoleClient) WithExitCode(err error) error {
+	switch {
+	case errors.Is(err, client.ErrInvalidName):
+		return Usage("%w", err)
+	case errors.As(err, new(*url.Error)):
+		return Unreachable("cairn's HTTP API", at.At, "--http", err)
+	}
+	return err
+}
+
+// Elsewhere returns a client for another node's HTTP address, with the same credentials.
+func (at *ConsoleClient) Elsewhere(address string) *ConsoleClient {
+	other := *at
+	scheme, _, _ := strings.Cut(at.Base, "://")
+	other.Base, other.At = scheme+"://"+address, address
+	return &other
+}
+
+// Show fetches path and decodes the JSON response.
+func (at *ConsoleClient) Show(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	said, err := at.Call(ctx, http.MethodGet, path, nil)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(said, into)
+}
+
+// AnswerBytesMax is the maximum size of an HTTP response body that is read into memory.
+const AnswerBytesMax = 4 << 20
+
+// ErrUnknownPath means that the server responded with 404.
+var ErrUnknownPath = errors.New("the server does not support this request")
+
+// ErrAccessDenied means that the node rejected the caller's login or permissions.
+var ErrAccessDenied = errors.New("access denied")
+
+// Get fetches path and decodes the JSON response, even if the status is 503.
+func (at *ConsoleClient) Get(ctx context.Context, path string, into any) error {
+	resp, err := at.Do(ctx, http.MethodGet, path, nil, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }() // read-only
+	if resp.StatusCode == http.StatusNotFound {
+		return ErrUnknownPath
+	}
+	got, err := io.ReadAll(io.LimitReader(resp.Body, AnswerBytesMax))
+	if err != nil {
+		return err
+	}
+	if err := AuthError(resp, got); err != nil {
+		return fmt.Errorf("%w: %w", ErrAccessDenied, err)
+	}
+	return json.Unmarshal(got, into)
+}

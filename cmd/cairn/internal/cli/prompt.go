@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/engine/access"
+	"cairn/platform/plaintext"
+	"cairn/platform/terminal"
+)
+
+// SecretMax is the maximum number of bytes read from standard input for a secret or password.
+const SecretMax = 4096
+
+// Confirm asks a yes-or-no question. It returns false if standard input is not a terminal.
+func Confirm(c *cobra.Command, question string) bool {
+	if !terminal.Is(c.InOrStdin()) {
+		return false
+	}
+	_, _ = fmt.Fprint(c.ErrOrStderr(), question+" [y/N] ")
+	answer, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
+	if err != nil {
+		_, _ = fmt.Fprintln(c.ErrOrStderr()) // the terminal has not echoed a line break
+		return false
+	}
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return answer == "y" || answer == "yes"
+}
+
+// AskPassword reads a new password and validates it before any node is contacted.
+func AskPassword(c *cobra.Command, file string) (string, error) {
+	in := c.InOrStdin()
+	var password string
+	switch {
+	case file != "":
+		var err error
+		if password, err = passwordIn(file); err != nil {
+			return "", err
+		}
+	case terminal.Is(in):
+		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password: ", "Repeat password: ")
+		if err != nil {
+			return "", err
+		}
+		if password = answers[0]; password != answers[1] {
+			return "", errors.New("the passwords do not match")
+		}
+	default:
+		b, err := io.ReadAll(io.LimitReader(in, SecretMax))
+		if err != nil {
+			return "", err
+		}
+		text, _ := plaintext.Decode(b)
+		password = FirstLine(text)
+	}
+	return password, access.CheckPassword(password)
+}
+
+// passwordIn returns the first line of a file.
+func passwordIn(file string) (string, error) {
+	b, err := plaintext.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("--password-file: %w", err)
+	}
+	text, _ := plaintext.Decode(b)
+	return FirstLine(text), nil
+}
+
+// FirstLine returns the first line of a file.
+func FirstLine(b []byte) string {
+	line, _, _ := strings.Cut(string(b), "\n")
+	return strings.TrimSuffix(line, "\r")
+}
