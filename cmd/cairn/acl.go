@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/access/acl"
 )
 
@@ -130,7 +131,7 @@ func aclAdd(verb, short string) *cobra.Command {
 			}
 			for _, r := range results {
 				if r.Err != nil {
-					return fmt.Errorf("%s %s on %s: %w", verb, cliName(r.Operation), r.Name, explained(r.Err, r.ErrMessage))
+					return fmt.Errorf("%s %s on %s: %w", verb, cliName(r.Operation), r.Name, kafkaops.Explained(r.Err, r.ErrMessage))
 				}
 				made++
 			}
@@ -178,7 +179,7 @@ func aclRemove() *cobra.Command {
 			}
 			for _, r := range results {
 				if r.Err != nil {
-					return fmt.Errorf("remove: %w", explained(r.Err, r.ErrMessage))
+					return fmt.Errorf("remove: %w", kafkaops.Explained(r.Err, r.ErrMessage))
 				}
 				gone += len(r.Deleted)
 			}
@@ -217,7 +218,7 @@ func aclList() *cobra.Command {
 		var rows [][]any
 		for _, f := range found {
 			if f.Err != nil {
-				return fmt.Errorf("list ACLs: %w", explained(f.Err, f.ErrMessage))
+				return fmt.Errorf("list ACLs: %w", kafkaops.Explained(f.Err, f.ErrMessage))
 			}
 			for _, d := range f.Described {
 				name := d.Name

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 // explainRefusal adds the likely reason why a broker rejected record r. The client exposes only the
@@ -21,7 +23,7 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if errors.Is(err, kerr.UnknownTopicOrPartition) && autoCreationDisabled(ctx, client) {
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && kafkaops.AutoCreationDisabled(ctx, client) {
 		return fmt.Errorf("%w The broker setting auto.create.topics.enable is false: run `cairn topic create` first", err)
 	}
 	if r == nil || len(r.Key) > 0 || !errors.Is(err, kerr.InvalidRecord) {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 func consumeCommand() *cobra.Command {
@@ -32,7 +33,7 @@ func consumeCommand() *cobra.Command {
 	}
 	cli.AddBootstrap(c)
 	r, f := &consumer{}, c.Flags()
-	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+positionForms+"; with --to-end, the default is start")
+	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+kafkaops.PositionForms+"; with --to-end, the default is start")
 	beginning := f.Bool("from-beginning", false, "the same as --from start")
 	f.Int64Var(&r.last, "last", 0, "print the last N records of each partition, and stop unless --follow is set")
 	follow := f.Bool("follow", false, "with --last, keep printing new records")
@@ -56,7 +57,7 @@ func consumeCommand() *cobra.Command {
 		if r.toEnd = r.toEnd || r.last > 0 && !*follow; *beginning || r.last > 0 || r.toEnd && !f.Changed("from") {
 			*from = "start"
 		}
-		if r.from, err = parsePosition("from", *from); err != nil {
+		if r.from, err = kafkaops.ParsePosition("from", *from); err != nil {
 			return err
 		}
 		if r.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, *keys); err != nil {
@@ -86,35 +87,35 @@ type consumer struct {
 	topics           []string
 	partitions       []int32 // nil for all
 	group            string
-	from             position
+	from             kafkaops.Position
 	last             int64
 	most             int
 	idle             time.Duration
 	toEnd, committed bool
 
 	client       *kgo.Client
-	retryLog     retryLogger
+	retryLog     kafkaops.RetryLogger
 	fetchTracker fetchTracker
 	printer      *recordPrinter
 	errs         io.Writer
 	count        int
 	// spans is what a member of a group reads with --to-end, unless the group has committed offsets.
-	spans map[topicPartition]span
+	spans map[kafkaops.TopicPartition]kafkaops.Span
 }
 
 // subscribes reports whether the client finds the partitions and their start offsets by itself. It
 // then also reads the topics and partitions that are created later.
 func (r *consumer) subscribes() bool {
-	return r.group != "" || !r.toEnd && r.partitions == nil && r.last == 0 && (r.from.kind == atStart || r.from.kind == atEnd)
+	return r.group != "" || !r.toEnd && r.partitions == nil && r.last == 0 && (r.from.Kind == kafkaops.AtStart || r.from.Kind == kafkaops.AtEnd)
 }
 
 func (r *consumer) clientOptions() []kgo.Opt {
 	opts := []kgo.Opt{kgo.WithLogger(&r.retryLog), kgo.WithHooks(&r.fetchTracker)}
 	if r.subscribes() {
-		opts = append(opts, kgo.ConsumeTopics(r.topics...), kgo.ConsumeResetOffset(r.from.clientOffset()))
+		opts = append(opts, kgo.ConsumeTopics(r.topics...), kgo.ConsumeResetOffset(r.from.ClientOffset()))
 	}
 	if r.toEnd || r.last > 0 {
-		opts = append(opts, kgo.MetadataMinAge(retryPause)) // so that a retry finds the new leader
+		opts = append(opts, kgo.MetadataMinAge(kafkaops.RetryPause)) // so that a retry finds the new leader
 	}
 	if r.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -157,9 +158,9 @@ func (r *consumer) read(ctx context.Context) error {
 	case err != nil:
 		return err
 	case r.group != "":
-		r.spans = map[topicPartition]span{}
+		r.spans = map[kafkaops.TopicPartition]kafkaops.Span{}
 		for _, s := range spans {
-			r.spans[s.topicPartition] = s
+			r.spans[s.TopicPartition] = s
 		}
 	case r.toEnd:
 		return r.printSpans(ctx, spans)
@@ -194,7 +195,7 @@ func (r *consumer) begin(ctx context.Context) error {
 // poll prints the records that the client fetches.
 func (r *consumer) poll(ctx context.Context) error {
 	start, last := time.Now(), time.Now()
-	waits, leader := stall{}, leaderOf(r.client)
+	waits, leader := kafkaops.Stall{}, leaderOf(r.client)
 	window, pollTime := silenceMax, pollTime
 	if r.idle > 0 {
 		window, pollTime = r.idle, min(pollTime, max(r.idle/10, time.Millisecond))
@@ -268,16 +269,16 @@ func rejoins(err error) bool {
 // reportStall periodically prints why partitions are unreadable. With --idle or --to-end, it
 // returns an error if the stall lasts too long, because a successful exit would suggest that all
 // records were read.
-func (r *consumer) reportStall(ctx context.Context, waits *stall, now time.Duration, stalled bool) error {
+func (r *consumer) reportStall(ctx context.Context, waits *kafkaops.Stall, now time.Duration, stalled bool) error {
 	limit := time.Duration(0)
 	if r.idle > 0 || r.toEnd {
-		limit = max(giveUpAfter, r.idle)
+		limit = max(kafkaops.GiveUpAfter, r.idle)
 	}
-	report, over := waits.step(now, stalled, limit)
+	report, over := waits.Step(now, stalled, limit)
 	if !report && !over {
 		return nil
 	}
-	why := stallReason(ctx, r.client, &r.retryLog, r.topics...)
+	why := kafkaops.StallReason(ctx, r.client, &r.retryLog, r.topics...)
 	if over {
 		return fmt.Errorf("consume %s: some partitions were unreadable for %v: %s; run `cairn doctor` for details", strings.Join(r.topics, " "), limit, why)
 	}

@@ -11,14 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/cmd/cairn/internal/kafkaops"
 )
-
-// This file reads spans of offsets, for --to-end and --last. It sends its own Fetch requests. The
-// client's consumer does not reveal its position, so it cannot tell that a partition has ended if
-// the last offsets are transaction markers, aborted records, or gaps that compaction has left.
-
-// retryPause is the time between two attempts to read an unavailable partition.
-const retryPause = 250 * time.Millisecond
 
 const (
 	// spanFetchBytes is the size limit of a Fetch response.
@@ -33,20 +28,20 @@ var errEnough = errors.New("enough records")
 var errNoProgress = errors.New("the leader returned no records")
 
 // plan returns the span to read of each selected partition.
-func (r *consumer) plan(ctx context.Context) (spans []span, _ error) {
+func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
 	err := r.retry(ctx, func() (err error) {
-		spans, err = listSpans(ctx, r.client, r.topics, r.partitions, r.from, r.committed)
+		spans, err = kafkaops.ListSpans(ctx, r.client, r.topics, r.partitions, r.from, r.committed)
 		return err
 	})
 	for i := 0; i < len(spans) && r.last > 0 && err == nil; i++ {
-		spans[i].from, err = r.startOfLast(ctx, spans[i])
+		spans[i].From, err = r.startOfLast(ctx, spans[i])
 	}
 	return spans, err
 }
 
 // retry calls f until it succeeds, fails for good, or has failed for too long.
 func (r *consumer) retry(ctx context.Context, f func() error) error {
-	start, waits := time.Now(), stall{}
+	start, waits := time.Now(), kafkaops.Stall{}
 	for {
 		err := f()
 		transient := kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.As(err, new(net.Error)) ||
@@ -61,26 +56,26 @@ func (r *consumer) retry(ctx context.Context, f func() error) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(retryPause):
+		case <-time.After(kafkaops.RetryPause):
 		}
 	}
 }
 
 // startOfLast returns the offset from which a span has r.last records. Not every offset has a
 // record, so it counts records backward from the end, in windows that double in size.
-func (r *consumer) startOfLast(ctx context.Context, whole span) (int64, error) {
+func (r *consumer) startOfLast(ctx context.Context, whole kafkaops.Span) (int64, error) {
 	window, found := whole, int64(0)
-	window.from = whole.to
-	for size := r.last; found < r.last && window.from > whole.from; size = min(size, 1<<60) * 2 {
-		window.from, window.to = max(window.from-size, whole.from), window.from
+	window.From = whole.To
+	for size := r.last; found < r.last && window.From > whole.From; size = min(size, 1<<60) * 2 {
+		window.From, window.To = max(window.From-size, whole.From), window.From
 		if err := r.scan(ctx, window, func(*kgo.FetchPartition, *kgo.Record) error { found++; return nil }); err != nil {
 			return 0, err
 		}
 	}
 	if found <= r.last {
-		return window.from, nil
+		return window.From, nil
 	}
-	start := window.from
+	start := window.From
 	err := r.scan(ctx, window, func(_ *kgo.FetchPartition, record *kgo.Record) error {
 		start = record.Offset + 1
 		if found--; found == r.last {
@@ -92,21 +87,21 @@ func (r *consumer) startOfLast(ctx context.Context, whole span) (int64, error) {
 }
 
 // assign makes the client's consumer read from the start of each span, without an end.
-func (r *consumer) assign(ctx context.Context, spans []span) {
+func (r *consumer) assign(ctx context.Context, spans []kafkaops.Span) {
 	offsets, numbers := map[string]map[int32]kgo.Offset{}, map[string][]int32{}
 	for _, s := range spans {
-		if offsets[s.topic] == nil {
-			offsets[s.topic] = map[int32]kgo.Offset{}
+		if offsets[s.Topic] == nil {
+			offsets[s.Topic] = map[int32]kgo.Offset{}
 		}
-		offsets[s.topic][s.partition] = kgo.NewOffset().At(s.from)
-		numbers[s.topic] = append(numbers[s.topic], s.partition)
+		offsets[s.Topic][s.Partition] = kgo.NewOffset().At(s.From)
+		numbers[s.Topic] = append(numbers[s.Topic], s.Partition)
 	}
 	r.fetchTracker.assign(ctx, r.client, numbers)
 	r.client.AddConsumePartitions(offsets)
 }
 
 // printSpans prints one partition after the other.
-func (r *consumer) printSpans(ctx context.Context, spans []span) error {
+func (r *consumer) printSpans(ctx context.Context, spans []kafkaops.Span) error {
 	for _, s := range spans {
 		err := r.scan(ctx, s, func(p *kgo.FetchPartition, record *kgo.Record) error {
 			if err := r.printer.print(p, record); err != nil {
@@ -133,13 +128,13 @@ func (r *consumer) groupAtEnd(ctx context.Context, emptyPoll bool) (bool, error)
 		return false, nil
 	}
 	committed, probe := r.client.CommittedOffsets(), emptyPoll
-	var unfinished []span
+	var unfinished []kafkaops.Span
 	for _, p := range assigned {
 		rest := r.spans[p] // the zero value for a partition that was added later
-		if o, ok := committed[p.topic][p.partition]; ok && o.Offset >= 0 {
-			rest.from = o.Offset
+		if o, ok := committed[p.Topic][p.Partition]; ok && o.Offset >= 0 {
+			rest.From = o.Offset
 		}
-		if probe = probe || rest.from > rest.to; rest.from < rest.to {
+		if probe = probe || rest.From > rest.To; rest.From < rest.To {
 			unfinished = append(unfinished, rest)
 		}
 	}
@@ -157,26 +152,26 @@ func (r *consumer) groupAtEnd(ctx context.Context, emptyPoll bool) (bool, error)
 }
 
 // scan calls yield for each record of a span. It stops without an error if yield returns errEnough.
-func (r *consumer) scan(ctx context.Context, s span, yield func(*kgo.FetchPartition, *kgo.Record) error) error {
+func (r *consumer) scan(ctx context.Context, s kafkaops.Span, yield func(*kgo.FetchPartition, *kgo.Record) error) error {
 	var topic kadm.TopicDetail
-	for s.from < s.to {
+	for s.From < s.To {
 		var p kgo.FetchPartition
 		err := r.retry(ctx, func() (err error) {
 			if topic.Topic == "" {
-				if topic, err = r.describeTopic(ctx, s.topic); err != nil {
+				if topic, err = r.describeTopic(ctx, s.Topic); err != nil {
 					return err
 				}
 			}
-			if p, s.from, err = r.fetch(ctx, topic, s); err != nil {
+			if p, s.From, err = r.fetch(ctx, topic, s); err != nil {
 				topic = kadm.TopicDetail{} // the leader may have changed
 			}
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("consume %s: %w", s.topicPartition, err)
+			return fmt.Errorf("consume %s: %w", s.TopicPartition, err)
 		}
 		for _, record := range p.Records {
-			if record.Offset >= s.to {
+			if record.Offset >= s.To {
 				break
 			}
 			if err := yield(&p, record); err == errEnough {
@@ -192,7 +187,7 @@ func (r *consumer) scan(ctx context.Context, s span, yield func(*kgo.FetchPartit
 func (r *consumer) describeTopic(ctx context.Context, name string) (kadm.TopicDetail, error) {
 	topics, err := kadm.NewClient(r.client).ListTopicsWithInternal(ctx, name)
 	if err == nil {
-		_, err = selectPartitions(topics[name], nil)
+		_, err = kafkaops.SelectPartitions(topics[name], nil)
 	}
 	if err != nil {
 		return kadm.TopicDetail{}, err
@@ -202,16 +197,16 @@ func (r *consumer) describeTopic(ctx context.Context, name string) (kadm.TopicDe
 
 // fetch reads the first records of a span from the partition's leader. It returns the offset at
 // which to continue, which after an error is the start of the span.
-func (r *consumer) fetch(ctx context.Context, topic kadm.TopicDetail, s span) (_ kgo.FetchPartition, next int64, _ error) {
-	leader, ok := topic.Partitions[s.partition]
+func (r *consumer) fetch(ctx context.Context, topic kadm.TopicDetail, s kafkaops.Span) (_ kgo.FetchPartition, next int64, _ error) {
+	leader, ok := topic.Partitions[s.Partition]
 	if !ok || leader.Leader < 0 {
-		return kgo.FetchPartition{}, s.from, kerr.LeaderNotAvailable
+		return kgo.FetchPartition{}, s.From, kerr.LeaderNotAvailable
 	}
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = s.partition, s.from, spanFetchBytes
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = s.Partition, s.From, spanFetchBytes
 	request := kmsg.NewPtrFetchRequest()
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	options := kgo.ProcessFetchPartitionOpts{Topic: s.topic, Partition: s.partition, Offset: s.from}
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: s.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	options := kgo.ProcessFetchPartitionOpts{Topic: s.Topic, Partition: s.Partition, Offset: s.From}
 	if r.committed {
 		request.IsolationLevel, options.IsolationLevel = 1, kgo.ReadCommitted()
 	}
@@ -220,10 +215,10 @@ func (r *consumer) fetch(ctx context.Context, topic kadm.TopicDetail, s span) (_
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
 	if err != nil {
-		return kgo.FetchPartition{}, s.from, err
+		return kgo.FetchPartition{}, s.From, err
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 { // a quota has throttled the client
-		return kgo.FetchPartition{}, s.from, errNoProgress
+		return kgo.FetchPartition{}, s.From, errNoProgress
 	}
 	raw := &response.Topics[0].Partitions[0]
 	p, next := kgo.ProcessFetchPartition(options, raw, kgo.DefaultDecompressor(), nil)
@@ -232,21 +227,21 @@ func (r *consumer) fetch(ctx context.Context, topic kadm.TopicDetail, s span) (_
 		next, err = r.skipDeleted(ctx, s)
 		return kgo.FetchPartition{}, next, err
 	case p.Err != nil:
-		return p, s.from, p.Err
-	case next <= s.from:
-		return p, s.from, errNoProgress
+		return p, s.From, p.Err
+	case next <= s.From:
+		return p, s.From, errNoProgress
 	}
 	return p, next, nil
 }
 
 // skipDeleted returns the partition's start offset, if records of the span were deleted meanwhile.
-func (r *consumer) skipDeleted(ctx context.Context, s span) (int64, error) {
-	now, err := listSpans(ctx, r.client, []string{s.topic}, []int32{s.partition}, position{kind: atStart}, r.committed)
+func (r *consumer) skipDeleted(ctx context.Context, s kafkaops.Span) (int64, error) {
+	now, err := kafkaops.ListSpans(ctx, r.client, []string{s.Topic}, []int32{s.Partition}, kafkaops.Position{Kind: kafkaops.AtStart}, r.committed)
 	if err != nil {
-		return s.from, err
-	} else if now[0].from <= s.from {
-		return s.from, kerr.OffsetOutOfRange
+		return s.From, err
+	} else if now[0].From <= s.From {
+		return s.From, kerr.OffsetOutOfRange
 	}
-	_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", s.from, min(now[0].from, s.to)-1, s.topicPartition)
-	return now[0].from, nil
+	_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", s.From, min(now[0].From, s.To)-1, s.TopicPartition)
+	return now[0].From, nil
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 // fetchTracker is a Kafka client hook that tracks whether the leader of every assigned partition is
@@ -102,12 +104,12 @@ func (r *fetchTracker) since(leader func(topic string, partition int32) int32, n
 }
 
 // assignment returns the assigned partitions. Its second result is false during a rebalance.
-func (r *fetchTracker) assignment() (list []topicPartition, ok bool) {
+func (r *fetchTracker) assignment() (list []kafkaops.TopicPartition, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for topic, partitions := range r.partitionsByTopic {
 		for _, p := range partitions {
-			list = append(list, topicPartition{topic, p})
+			list = append(list, kafkaops.TopicPartition{Topic: topic, Partition: p})
 		}
 	}
 	return list, r.assigned

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/platform/plaintext"
 )
 
@@ -59,7 +60,7 @@ func groupDescribe() *cobra.Command {
 				return err
 			}
 			defer adm.Close()
-			awaitCoordinators(c.Context(), adm.FindGroupCoordinators, names...)
+			kafkaops.AwaitCoordinators(c.Context(), adm.FindGroupCoordinators, names...)
 			lags, err := adm.Lag(c.Context(), names...)
 			if err != nil {
 				return fmt.Errorf("describe groups: %w", err)
@@ -104,7 +105,7 @@ func groupReset() *cobra.Command {
 		Example: "  cairn group reset readers --topic sensors --to start\n  cairn group reset readers --topic sensors --to '2026-03-14 08:00' --dry-run",
 	}
 	topic := c.Flags().String("topic", "", "topic whose offsets to reset")
-	to := c.Flags().String("to", "", "where the group resumes reading each partition: "+positionForms)
+	to := c.Flags().String("to", "", "where the group resumes reading each partition: "+kafkaops.PositionForms)
 	offset := c.Flags().Int64("offset", -1, "offset to commit for every partition, instead of --to; if it is out of range for a partition, that partition's start or end offset is used")
 	partitions := c.Flags().Int32SliceP("partition", "p", nil, "reset only these partitions, as a comma-separated list (default: all)")
 	dryRun := c.Flags().Bool("dry-run", false, "print the new offsets without committing them")
@@ -115,10 +116,10 @@ func groupReset() *cobra.Command {
 		if *topic == "" || (*to == "") == (*offset < 0) {
 			return cli.Usage("specify --topic and exactly one of --to start, --to end, --to TIME or --offset N")
 		}
-		target := position{kind: atOffset, offset: *offset}
+		target := kafkaops.Position{Kind: kafkaops.AtOffset, Offset: *offset}
 		var err error
 		if *to != "" {
-			if target, err = parsePosition("to", *to); err != nil {
+			if target, err = kafkaops.ParsePosition("to", *to); err != nil {
 				return err
 			}
 		}
@@ -127,13 +128,13 @@ func groupReset() *cobra.Command {
 			return err
 		}
 		defer client.Close()
-		spans, err := listSpans(c.Context(), client, []string{*topic}, *partitions, target, false)
+		spans, err := kafkaops.ListSpans(c.Context(), client, []string{*topic}, *partitions, target, false)
 		if err != nil {
 			return err
 		}
 		var offsets kadm.Offsets
 		for _, s := range spans {
-			offsets.AddOffset(s.topic, s.partition, s.from, -1)
+			offsets.AddOffset(s.Topic, s.Partition, s.From, -1)
 		}
 		if *dryRun {
 			cli.Note(c, "these offsets were not committed (--dry-run)")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	groups "cairn/engine/broker/group"
 )
 
@@ -98,7 +99,7 @@ const groupsPerDeletion = 100
 func deleteGroups(ctx context.Context, adm *kadm.Client, names []string, ignore func(error) bool) (deleted []string, _ error) {
 	var failed []error
 	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names))), groupsPerDeletion) {
-		awaitCoordinators(ctx, adm.FindGroupCoordinators, chunk...)
+		kafkaops.AwaitCoordinators(ctx, adm.FindGroupCoordinators, chunk...)
 		results, err := adm.DeleteGroups(ctx, chunk...)
 		if err != nil {
 			return deleted, errors.Join(append(failed, fmt.Errorf("delete groups: %w", err))...)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
 	"cairn/engine/api/recordfmt"
 )
@@ -32,7 +33,7 @@ func produceCommand() *cobra.Command {
 	cli.AddBootstrap(c)
 	flags := addRecordFlags(c)
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	timeout := c.Flags().Duration("timeout", giveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
+	timeout := c.Flags().Duration("timeout", kafkaops.GiveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
 	dryRun := c.Flags().Bool("dry-run", false, "print the records instead of producing them, without connecting to a cluster")
 	c.Flags().Bool("quiet", false, "print no progress, and no notes on how the file is read")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -54,7 +55,7 @@ func produceCommand() *cobra.Command {
 			return in.print()
 		}
 		p := &producer{
-			retryLog: &retryLogger{}, errs: c.ErrOrStderr(), topic: args[0],
+			retryLog: &kafkaops.RetryLogger{}, errs: c.ErrOrStderr(), topic: args[0],
 			timeout: *timeout, streams: !c.Flags().Changed("timeout") && in.file == nil,
 		}
 		return p.run(in, kgo.ProducerBatchCompression(compression))

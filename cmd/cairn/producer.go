@@ -12,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
 )
 
 // producer writes records and counts acknowledgements. It stops at the first failure.
 type producer struct {
 	client   *kgo.Client
-	retryLog *retryLogger
+	retryLog *kafkaops.RetryLogger
 	errs     io.Writer
 	topic    string
 	// timeout is how long pending records may wait without any acknowledgement. If the streams
@@ -130,7 +131,7 @@ func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 	start, acked := time.Now(), 0
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	for s := (stall{}); ; {
+	for s := (kafkaops.Stall{}); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -140,11 +141,11 @@ func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 		waiting, progress, limit := p.sent-p.acked, p.acked > acked, p.limit()
 		acked = p.acked
 		p.mu.Unlock()
-		report, over := s.step(time.Since(start), waiting > 0 && !progress, limit)
+		report, over := s.Step(time.Since(start), waiting > 0 && !progress, limit)
 		if !report && !over {
 			continue
 		}
-		why := stallReason(ctx, p.client, p.retryLog, p.topic)
+		why := kafkaops.StallReason(ctx, p.client, p.retryLog, p.topic)
 		if over {
 			end(fmt.Errorf("%s not acknowledged within %v, and may or may not have been written: %s; run `cairn doctor` for details",
 				cli.Count(waiting, "record"), p.timeout, why))
@@ -169,7 +170,7 @@ func (p *producer) send(ctx context.Context, r *kgo.Record) {
 	first := p.sent == 1
 	p.mu.Unlock()
 	if first { // not earlier, so that an empty or invalid input creates no topic
-		awaitTopic(ctx, p.client, p.topic)
+		kafkaops.AwaitTopic(ctx, p.client, p.topic)
 	}
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		p.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/access/quota"
 )
 
@@ -79,7 +80,7 @@ func quotaSet() *cobra.Command {
 		var ops []kadm.AlterClientQuotaOp
 		for _, arg := range args {
 			name, text, _ := strings.Cut(arg, "=")
-			value, err := strconv.ParseFloat(withoutUnit(name, text), 64)
+			value, err := strconv.ParseFloat(kafkaops.WithoutUnit(name, text), 64)
 			if _, is := quota.KindOf(name); !is || err != nil {
 				return cli.Usage("invalid quota %q: want QUOTA=NUMBER, where QUOTA is one of %s", arg, strings.Join(quota.Names[:], ", "))
 			}
@@ -133,7 +134,7 @@ func alterQuotas(c *cobra.Command, entity kadm.ClientQuotaEntity, ops []kadm.Alt
 	defer adm.Close()
 	altered, err := adm.AlterClientQuotas(c.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
 	for _, a := range altered {
-		err = errors.Join(err, explained(a.Err, a.ErrMessage))
+		err = errors.Join(err, kafkaops.Explained(a.Err, a.ErrMessage))
 	}
 	if err != nil {
 		return fmt.Errorf("quotas of %s: %w", describe(entity), err)

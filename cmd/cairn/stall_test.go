@@ -13,16 +13,17 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/clitest"
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 // A command that waits speaks after 5 s and then every 30 s, begins anew with each progress, and
 // ends at its limit.
 func TestStall(t *testing.T) {
-	var s stall
+	var s kafkaops.Stall
 	var told []time.Duration
 	for now := time.Duration(0); now < 10*time.Minute; now += time.Second {
 		moved := now < 3*time.Second || now == 100*time.Second
-		speak, over := s.step(now, !moved, 2*time.Minute)
+		speak, over := s.Step(now, !moved, 2*time.Minute)
 		if speak {
 			told = append(told, now/time.Second)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 func tokenCommand() *cobra.Command {
@@ -30,7 +31,7 @@ func tokenCreate() *cobra.Command {
 	life := c.Flags().Duration("max-life", 0, "time after which the token can no longer be renewed; 0 uses the broker's delegation.token.max.lifetime.ms")
 	owner := c.Flags().String("owner", "", "user that the token acts as (default: the authenticated user)")
 	renewers := c.Flags().StringArray("renewer", nil, "another user who may renew the token (repeatable)")
-	c.RunE = kafkaRun(func(c *cobra.Command, client *kgo.Client, _ []string) error {
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
 		request := kadm.CreateDelegationToken{MaxLifetime: orBrokerDefault(*life)}
 		if *owner != "" {
 			request.Owner = new(userPrincipal(*owner))
@@ -64,7 +65,7 @@ func orBrokerDefault(d time.Duration) time.Duration {
 func tokenList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the delegation tokens that you may see, without their secrets", Args: cobra.NoArgs,
-		RunE: kafkaRun(func(c *cobra.Command, client *kgo.Client, _ []string) error {
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
 			tokens, err := kadm.NewClient(client).DescribeDelegationTokens(c.Context())
 			if err != nil {
 				return fmt.Errorf("list delegation tokens: %w", err)
@@ -99,7 +100,7 @@ func tokenHMAC(ctx context.Context, adm *kadm.Client, id string) ([]byte, error)
 func tokenRenew() *cobra.Command {
 	c := &cobra.Command{Use: "renew TOKEN", Short: "Postpone the expiry of a delegation token", Args: cobra.ExactArgs(1)}
 	period := c.Flags().Duration("for", 0, "time from now at which the token expires; 0 uses the broker's delegation.token.expiry.time.ms")
-	c.RunE = kafkaRun(func(c *cobra.Command, client *kgo.Client, args []string) error {
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		adm := kadm.NewClient(client)
 		hmac, err := tokenHMAC(c.Context(), adm, args[0])
 		if err != nil {
@@ -118,7 +119,7 @@ func tokenRenew() *cobra.Command {
 func tokenRevoke() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke TOKEN", Short: "Expire a delegation token now", Args: cobra.ExactArgs(1), Aliases: []string{"expire"},
-		RunE: kafkaRun(func(c *cobra.Command, client *kgo.Client, args []string) error {
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 			adm := kadm.NewClient(client)
 			hmac, err := tokenHMAC(c.Context(), adm, args[0])
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/broker/settings"
 	"cairn/engine/limits"
 	"cairn/platform/plaintext"
@@ -36,7 +37,7 @@ func topicCreate() *cobra.Command {
 	replicas := c.Flags().Int16("replicas", -1, "replication factor; -1 uses the broker's default.replication.factor, which is normally the number of brokers, up to 3")
 	settings := c.Flags().StringArray("config", nil, "topic setting as name=value (repeatable)")
 	c.RunE = func(c *cobra.Command, names []string) error {
-		configs, err := assignments(*settings)
+		configs, err := kafkaops.Assignments(*settings)
 		if err != nil {
 			return err
 		}
@@ -53,7 +54,7 @@ func topicCreate() *cobra.Command {
 		var failed []error
 		for _, t := range created.Sorted() {
 			if t.Err != nil {
-				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, explained(t.Err, t.ErrMessage)))
+				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.ErrMessage)))
 				continue
 			}
 			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.NumPartitions, "partition"), t.ReplicationFactor))
@@ -68,27 +69,6 @@ func topicCreate() *cobra.Command {
 
 // topicID formats a topic id as Kafka's tools do.
 func topicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
-
-// explained appends the broker's error message to a protocol error.
-func explained(err error, message string) error {
-	if message == "" || strings.Contains(err.Error(), message) {
-		return err
-	}
-	return fmt.Errorf("%w: %s", err, message)
-}
-
-func assignments(texts []string) (map[string]*string, error) {
-	m := make(map[string]*string, len(texts))
-	for _, text := range texts {
-		name, value, ok := strings.Cut(text, "=")
-		if !ok || name == "" {
-			return nil, cli.Usage("--config %q, want setting=value", text)
-		}
-		value = withoutUnit(name, value)
-		m[name] = &value
-	}
-	return m, nil
-}
 
 func topicList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List topics", Args: cobra.NoArgs}
@@ -194,7 +174,7 @@ func topicAlter() *cobra.Command {
 	move := addReassignFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var changes []kadm.AlterConfig
-		configs, err := assignments(*set)
+		configs, err := kafkaops.Assignments(*set)
 		if err != nil {
 			return err
 		}
@@ -243,7 +223,7 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 		}
 		for _, r := range responses {
 			if r.Err != nil {
-				return fmt.Errorf("change settings of %s: %w", topic, explained(r.Err, r.ErrMessage))
+				return fmt.Errorf("change settings of %s: %w", topic, kafkaops.Explained(r.Err, r.ErrMessage))
 			}
 		}
 	}
@@ -260,7 +240,7 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 	}
 	for _, r := range responses.Sorted() {
 		if r.Err != nil {
-			return fmt.Errorf("%s: %w", failed, explained(r.Err, r.ErrMessage))
+			return fmt.Errorf("%s: %w", failed, kafkaops.Explained(r.Err, r.ErrMessage))
 		}
 	}
 	return nil
@@ -287,7 +267,7 @@ func topicDelete() *cobra.Command {
 			var failed []error
 			for _, t := range deleted.Sorted() {
 				if t.Err != nil {
-					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, explained(t.Err, t.ErrMessage)))
+					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.ErrMessage)))
 				} else {
 					failed = append(failed, cli.NewPrinter(c).Result("", map[string]any{"topic": t.Topic, "deleted": true}))
 				}
@@ -311,7 +291,7 @@ func topicTrim() *cobra.Command {
 		}
 		defer client.Close()
 		if !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin()) {
-			if *before, err = confirmTrim(c, client, topicPartition{args[0], *partition}); err != nil {
+			if *before, err = confirmTrim(c, client, kafkaops.TopicPartition{Topic: args[0], Partition: *partition}); err != nil {
 				return err
 			}
 		}
@@ -338,17 +318,17 @@ func topicTrim() *cobra.Command {
 
 // confirmTrim asks whether to delete all records of a partition. It returns the end offset that the
 // question showed, so that records that arrive in the meantime stay.
-func confirmTrim(c *cobra.Command, client *kgo.Client, p topicPartition) (int64, error) {
-	spans, err := listSpans(c.Context(), client, []string{p.topic}, []int32{p.partition}, position{kind: atStart}, false)
+func confirmTrim(c *cobra.Command, client *kgo.Client, p kafkaops.TopicPartition) (int64, error) {
+	spans, err := kafkaops.ListSpans(c.Context(), client, []string{p.Topic}, []int32{p.Partition}, kafkaops.Position{Kind: kafkaops.AtStart}, false)
 	if err != nil {
 		return 0, err
 	}
 	s := spans[0]
-	question := fmt.Sprintf("Delete all records of %s (offsets %d to %d)?", plaintext.EscapeName(p.String()), s.from, s.to-1)
-	if s.from < s.to && !cli.Confirm(c, question) {
+	question := fmt.Sprintf("Delete all records of %s (offsets %d to %d)?", plaintext.EscapeName(p.String()), s.From, s.To-1)
+	if s.From < s.To && !cli.Confirm(c, question) {
 		return 0, errors.New("no records were deleted; use --before to delete only the older records")
 	}
-	return s.to, nil
+	return s.To, nil
 }
 
 // effectOf returns the EFFECT column: whether the setting has an effect in cairn. It uses the same

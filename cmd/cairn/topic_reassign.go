@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api/kafkaadmin"
 )
@@ -48,11 +49,11 @@ func topicReassign() *cobra.Command {
 		}
 		return errors.Join(cli.Exclusive(c, []string{"to", "cancel"}, []string{"throttle", "cancel"}), r.parse(c))
 	}
-	c.RunE = kafkaRun(func(c *cobra.Command, client *kgo.Client, args []string) error {
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		r.client, r.topic = client, args[0]
 		topics, err := kadm.NewClient(client).ListTopicsWithInternal(c.Context(), r.topic)
 		if err == nil {
-			*partitions, err = selectPartitions(topics[r.topic], *partitions)
+			*partitions, err = kafkaops.SelectPartitions(topics[r.topic], *partitions)
 		}
 		if err != nil {
 			return fmt.Errorf("reassign %s: %w", r.topic, err)
@@ -94,7 +95,7 @@ func (r *reassignment) resize(factor int) error {
 	}
 	i := slices.IndexFunc(meta.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic != nil && *t.Topic == r.topic })
 	if i < 0 {
-		return fmt.Errorf("change the replication factor of %s: %w", r.topic, errNoTopic)
+		return fmt.Errorf("change the replication factor of %s: %w", r.topic, kafkaops.ErrNoTopic)
 	}
 	if moving, err := r.inProgress(ctx); err != nil {
 		return err
@@ -192,7 +193,7 @@ func (r *reassignment) alter(ctx context.Context, targets map[int32][]int32) err
 	}
 	for _, p := range responses.Sorted() {
 		if p.Err != nil {
-			return fmt.Errorf("reassign %s-%d: %w", p.Topic, p.Partition, explained(p.Err, p.ErrMessage))
+			return fmt.Errorf("reassign %s-%d: %w", p.Topic, p.Partition, kafkaops.Explained(p.Err, p.ErrMessage))
 		}
 	}
 	return nil
@@ -218,7 +219,7 @@ func (r *reassignment) inProgress(ctx context.Context) (list []kadm.ListPartitio
 func listReassignments(ctx context.Context, client *kgo.Client) ([]kmsg.ListPartitionReassignmentsResponseTopic, error) {
 	response, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, client)
 	if err == nil {
-		err = responseError(response.ErrorCode, response.ErrorMessage)
+		err = kafkaops.ResponseError(response.ErrorCode, response.ErrorMessage)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list reassignments: %w", err)
@@ -233,29 +234,32 @@ func throttleSettings(suffix string, value *string) map[string]*string {
 
 // setThrottle throttles all replicas of the topic. In-sync replicas are never held back.
 func (r *reassignment) setThrottle(ctx context.Context) error {
-	err := alterSettings(ctx, r.client, kmsg.ConfigResourceTypeBroker, "", throttleSettings("rate", new(strconv.FormatInt(r.throttle, 10))))
+	err := kafkaops.AlterSettings(ctx, r.client, kmsg.ConfigResourceTypeBroker, "", throttleSettings("rate", new(strconv.FormatInt(r.throttle, 10))))
 	if err != nil {
 		return err
 	}
-	return alterSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic, throttleSettings("replicas", new("*")))
+	return kafkaops.AlterSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic, throttleSettings("replicas", new("*")))
 }
 
 // removeThrottle undoes setThrottle. It keeps the rate while another topic is being reassigned.
 func (r *reassignment) removeThrottle(ctx context.Context) error {
-	list, err := describeSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic)
+	list, err := kafkaops.DescribeSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic)
 	unset := throttleSettings("replicas", nil)
-	if err == nil && !slices.ContainsFunc(list, func(s describedSetting) bool { _, is := unset[s.Name]; return is && settingValue(s) == "*" }) {
+	if err == nil && !slices.ContainsFunc(list, func(s kafkaops.DescribedSetting) bool {
+		_, is := unset[s.Name]
+		return is && kafkaops.SettingValue(s) == "*"
+	}) {
 		return nil
 	}
 	if err == nil {
-		err = alterSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic, unset)
+		err = kafkaops.AlterSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic, unset)
 	}
 	var others []kmsg.ListPartitionReassignmentsResponseTopic
 	if err == nil {
 		others, err = listReassignments(ctx, r.client)
 	}
 	if err == nil && len(others) == 0 {
-		err = alterSettings(ctx, r.client, kmsg.ConfigResourceTypeBroker, "", throttleSettings("rate", nil))
+		err = kafkaops.AlterSettings(ctx, r.client, kmsg.ConfigResourceTypeBroker, "", throttleSettings("rate", nil))
 	}
 	if err != nil {
 		return fmt.Errorf("remove the throttle of %s: %w", r.topic, err)

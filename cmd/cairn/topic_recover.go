@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 const topicRecoverWarning = `Elect a leader for each leaderless partition from its online replicas, even if they are not in sync
@@ -130,7 +131,7 @@ func electUnclean(ctx context.Context, adm *kadm.Client, wanted kadm.TopicsSet) 
 		for _, partitions := range results {
 			for _, r := range partitions {
 				if r.Err != nil && !kerr.IsRetriable(r.Err) {
-					return elected, fmt.Errorf("elect a leader for %s-%d: %w", r.Topic, r.Partition, explained(r.Err, r.ErrMessage))
+					return elected, fmt.Errorf("elect a leader for %s-%d: %w", r.Topic, r.Partition, kafkaops.Explained(r.Err, r.ErrMessage))
 				}
 			}
 		}

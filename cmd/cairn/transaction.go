@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/kafkaadmin"
 )
 
@@ -30,7 +31,7 @@ func transactionCommand() *cobra.Command {
 func transactionList() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their transactions", Args: cobra.NoArgs}
 	open := c.Flags().Bool("open", false, "list only the transactions that have begun and not yet completed")
-	c.RunE = kafkaRun(func(c *cobra.Command, client *kgo.Client, _ []string) error {
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
 		var states []string
 		if *open {
 			states = openStates
@@ -51,7 +52,7 @@ func transactionList() *cobra.Command {
 func transactionDescribe() *cobra.Command {
 	return &cobra.Command{
 		Use: "describe ID…", Short: "Show the state, start time and partitions of transactions", Args: cobra.MinimumNArgs(1),
-		RunE: kafkaRun(func(c *cobra.Command, client *kgo.Client, ids []string) error {
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, ids []string) error {
 			var rows [][]any
 			for _, id := range ids {
 				t, err := describeTransaction(c.Context(), client, id)
@@ -61,7 +62,7 @@ func transactionDescribe() *cobra.Command {
 				partitions := []string{}
 				for _, topic := range t.Topics.Sorted() {
 					for _, p := range topic.Partitions {
-						partitions = append(partitions, topicPartition{topic.Topic, p}.String())
+						partitions = append(partitions, kafkaops.TopicPartition{Topic: topic.Topic, Partition: p}.String())
 					}
 				}
 				rows = append(rows, []any{t.TxnID, t.State, t.ProducerID, t.ProducerEpoch, t.Coordinator, cli.TimeOrDash(t.StartTimestamp), t.TimeoutMillis, partitions})
@@ -73,7 +74,7 @@ func transactionDescribe() *cobra.Command {
 
 func describeTransaction(ctx context.Context, client *kgo.Client, id string) (kadm.DescribedTransaction, error) {
 	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
-	awaitCoordinators(ctx, adm.FindTxnCoordinators, id)
+	kafkaops.AwaitCoordinators(ctx, adm.FindTxnCoordinators, id)
 	described, err := adm.DescribeTransactions(ctx, id)
 	t, found := described[id]
 	switch {
@@ -89,7 +90,7 @@ func transactionHanging() *cobra.Command {
 	return &cobra.Command{
 		Use: "hanging [TOPIC…]", Short: "Find the open transactions in partitions that no coordinator knows about",
 		Aliases: []string{"find-hanging"},
-		RunE: kafkaRun(func(c *cobra.Command, client *kgo.Client, topics []string) error {
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, topics []string) error {
 			details, err := kadm.NewClient(client).ListTopicsWithInternal(c.Context(), topics...)
 			if err == nil {
 				err = details.Error()
@@ -137,14 +138,14 @@ func transactionAbort() *cobra.Command {
 		}
 		return nil
 	}
-	c.RunE = kafkaRun(func(c *cobra.Command, client *kgo.Client, args []string) error {
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		if len(args) == 1 {
 			if err := fenceProducer(c.Context(), client, args[0]); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("The transaction has ended, and its producer is fenced.", map[string]any{"transactional_id": args[0], "fenced": true})
 		}
-		p := topicPartition{*topic, *partition}
+		p := kafkaops.TopicPartition{Topic: *topic, Partition: *partition}
 		if err := abortHanging(c.Context(), client, p, *start); err != nil {
 			return err
 		}
@@ -163,11 +164,11 @@ func fenceProducer(ctx context.Context, client *kgo.Client, id string) error {
 	} else if t.State != "Ongoing" {
 		return fmt.Errorf("transactional ID %q has no transaction to abort: its state is %s", id, t.State)
 	}
-	ctx, cancel := context.WithTimeout(ctx, giveUpAfter)
+	ctx, cancel := context.WithTimeout(ctx, kafkaops.GiveUpAfter)
 	defer cancel()
 	switch err := kafkaadmin.Fence(ctx, client, id, time.Duration(t.TimeoutMillis)*time.Millisecond); {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("transaction %s is still being aborted after %v; run `cairn doctor` to find the unavailable partition", id, giveUpAfter)
+		return fmt.Errorf("transaction %s is still being aborted after %v; run `cairn doctor` to find the unavailable partition", id, kafkaops.GiveUpAfter)
 	case err != nil:
 		return fmt.Errorf("abort transaction %s: %w", id, err)
 	}
@@ -176,8 +177,8 @@ func fenceProducer(ctx context.Context, client *kgo.Client, id string) error {
 
 // abortHanging writes an abort marker to one partition. It refuses to do so for a transaction that
 // the coordinator knows, which could then commit in its other partitions only.
-func abortHanging(ctx context.Context, client *kgo.Client, p topicPartition, start int64) error {
-	hanging, err := findHanging(ctx, client, map[string][]int32{p.topic: {p.partition}})
+func abortHanging(ctx context.Context, client *kgo.Client, p kafkaops.TopicPartition, start int64) error {
+	hanging, err := findHanging(ctx, client, map[string][]int32{p.Topic: {p.Partition}})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package main
+package kafkaops
 
 import (
 	"context"
@@ -13,12 +13,12 @@ import (
 // topicCreationTimeout is how long produce waits for the automatic creation of its topic.
 const topicCreationTimeout = 30 * time.Second
 
-// awaitTopic requests the automatic creation of a missing topic, and waits until the topic exists.
+// AwaitTopic requests the automatic creation of a missing topic, and waits until the topic exists.
 // The Kafka client alone gives up after one second, and a sync on slow flash can take longer.
 //
-// awaitTopic reports no error, because the Kafka client then gets the same error for the first
+// AwaitTopic reports no error, because the Kafka client then gets the same error for the first
 // record.
-func awaitTopic(ctx context.Context, client *kgo.Client, topic string) {
+func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) {
 	ctx, cancel := context.WithTimeout(ctx, topicCreationTimeout)
 	defer cancel()
 	missing := func() bool {
@@ -27,10 +27,10 @@ func awaitTopic(ctx context.Context, client *kgo.Client, topic string) {
 		response, err := request.RequestWith(ctx, client)
 		return err == nil && len(response.Topics) == 1 && response.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
 	}
-	if !missing() || autoCreationDisabled(ctx, client) {
+	if !missing() || AutoCreationDisabled(ctx, client) {
 		return
 	}
-	for pause := 10 * time.Millisecond; missing(); pause = min(2*pause, retryPause) {
+	for pause := 10 * time.Millisecond; missing(); pause = min(2*pause, RetryPause) {
 		select {
 		case <-ctx.Done():
 			return
@@ -39,15 +39,15 @@ func awaitTopic(ctx context.Context, client *kgo.Client, topic string) {
 	}
 }
 
-// autoCreationDisabled reports whether the first online broker has auto.create.topics.enable set to
+// AutoCreationDisabled reports whether the first online broker has auto.create.topics.enable set to
 // false. It returns false if the user is not authorized to read the setting.
-func autoCreationDisabled(ctx context.Context, client *kgo.Client) bool {
-	id, err := onlineBroker(ctx, client, nil)
+func AutoCreationDisabled(ctx context.Context, client *kgo.Client) bool {
+	id, err := OnlineBroker(ctx, client, nil)
 	if err != nil {
 		return false
 	}
-	list, _ := describeSettings(ctx, client, kmsg.ConfigResourceTypeBroker, id)
-	return slices.ContainsFunc(list, func(s describedSetting) bool {
+	list, _ := DescribeSettings(ctx, client, kmsg.ConfigResourceTypeBroker, id)
+	return slices.ContainsFunc(list, func(s DescribedSetting) bool {
 		return s.Name == "auto.create.topics.enable" && s.Value != nil && *s.Value == "false"
 	})
 }

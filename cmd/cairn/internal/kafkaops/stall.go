@@ -1,4 +1,4 @@
-package main
+package kafkaops
 
 import (
 	"context"
@@ -18,26 +18,26 @@ import (
 )
 
 // A command that makes no progress prints the reason after the delay reportAfter, and repeats it at
-// the interval reportEvery. By default it fails after the timeout giveUpAfter.
+// the interval reportEvery. By default it fails after the timeout GiveUpAfter.
 const (
 	reportAfter = 5 * time.Second
 	reportEvery = 30 * time.Second
-	giveUpAfter = time.Minute
+	GiveUpAfter = time.Minute
 )
 
-// stall decides when a stalled command reports the stall and when it gives up. It measures time
+// Stall decides when a stalled command reports the stall and when it gives up. It measures time
 // from the last progress.
-type stall struct {
+type Stall struct {
 	since    time.Duration // time of the last progress
 	reported time.Duration // time of the last report of the current stall; 0 if there was none
 }
 
-// step updates the state. The waits argument is true if the command is currently stalled. The
+// Step updates the state. The waits argument is true if the command is currently stalled. The
 // report result says whether to report the stall now. The over result says whether the stall has
 // lasted for the given limit; a limit of 0 never expires.
-func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (report, over bool) {
+func (s *Stall) Step(now time.Duration, waits bool, limit time.Duration) (report, over bool) {
 	if !waits {
-		*s = stall{since: now}
+		*s = Stall{since: now}
 		return false, false
 	}
 	if limit > 0 && now-s.since >= limit {
@@ -50,18 +50,18 @@ func (s *stall) step(now time.Duration, waits bool, limit time.Duration) (report
 	return true, false
 }
 
-// retryLogger is a logger for the Kafka client. It remembers the last error after which the client
+// RetryLogger is a logger for the Kafka client. It remembers the last error after which the client
 // retried, because the client exposes such errors only through its log.
-type retryLogger struct {
+type RetryLogger struct {
 	mu   sync.Mutex // protects the field last
 	last error
 }
 
 // Level implements kgo.Logger.
-func (r *retryLogger) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+func (r *RetryLogger) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 
 // Log implements kgo.Logger.
-func (r *retryLogger) Log(_ kgo.LogLevel, _ string, pairs ...any) {
+func (r *RetryLogger) Log(_ kgo.LogLevel, _ string, pairs ...any) {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if err, ok := pairs[i+1].(error); ok && pairs[i] == "err" && !errors.Is(err, context.Canceled) {
 			r.mu.Lock()
@@ -71,15 +71,15 @@ func (r *retryLogger) Log(_ kgo.LogLevel, _ string, pairs ...any) {
 	}
 }
 
-func (r *retryLogger) err() error {
+func (r *RetryLogger) err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
 }
 
-// stallReason explains why the topics' partitions cannot be written or read right now. It uses the
+// StallReason explains why the topics' partitions cannot be written or read right now. It uses the
 // cluster's metadata, and falls back to the client's last error.
-func stallReason(ctx context.Context, client *kgo.Client, retryLog *retryLogger, topics ...string) (reason string) {
+func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger, topics ...string) (reason string) {
 	defer func() { reason = plaintext.EscapeText(reason) }() // errors can quote the server
 	ctx, cancel := context.WithTimeout(ctx, cli.DialTime)
 	defer cancel()

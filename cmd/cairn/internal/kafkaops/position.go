@@ -1,0 +1,159 @@
+package kafkaops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/quantity"
+)
+
+// PositionForms describes what ParsePosition accepts.
+const PositionForms = "start, end, an offset, a time such as 2026-03-14T08:00:00Z or '2026-03-14 08:00' (local), or an age such as 2h or 7d"
+
+type positionKind int
+
+const (
+	AtStart positionKind = iota
+	AtEnd
+	AtOffset
+	atTime // the first record whose timestamp is not before the time
+)
+
+// Position is a place in a partition, as a flag gives it.
+type Position struct {
+	Kind   positionKind
+	Offset int64
+	millis int64 // since the epoch
+}
+
+// ParsePosition parses a flag's value in one of the PositionForms.
+func ParsePosition(flag, text string) (Position, error) {
+	switch strings.ToLower(text) {
+	case "start", "earliest", "beginning", "oldest":
+		return Position{Kind: AtStart}, nil
+	case "end", "latest", "newest":
+		return Position{Kind: AtEnd}, nil
+	}
+	if offset, err := strconv.ParseUint(text, 10, 63); err == nil {
+		if offset >= 1e12 && offset < 1e13 { // as an offset, it would silently stand for the end
+			return Position{}, cli.Usage("--%s %s looks like a Unix time in milliseconds, not an offset; write a time as @%[2]s", flag, text)
+		}
+		return Position{Kind: AtOffset, Offset: int64(offset)}, nil
+	}
+	if t, err := quantity.Time(text, time.Now()); err == nil {
+		return Position{Kind: atTime, millis: max(t.UnixMilli(), 0)}, nil // negative times have special meanings
+	}
+	return Position{}, cli.Usage("--%s %q, want %s", flag, text, PositionForms)
+}
+
+// ClientOffset returns the position in the Kafka client's terms.
+func (p Position) ClientOffset() kgo.Offset {
+	switch p.Kind {
+	case AtStart:
+		return kgo.NewOffset().AtStart()
+	case AtOffset:
+		return kgo.NewOffset().At(p.Offset)
+	case atTime:
+		return kgo.NewOffset().AfterMilli(p.millis)
+	}
+	return kgo.NewOffset().AtEnd()
+}
+
+// TopicPartition identifies a partition.
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
+
+func (p TopicPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+// Span is the offsets of a partition from one offset up to, but not including, another.
+type Span struct {
+	TopicPartition
+	From, To int64
+}
+
+// ListSpans returns the span from a position to the current end, for the given partitions (nil for
+// all) of each topic. An offset that is out of range stands for the start or the end. With
+// committed, the end is the last stable offset instead of the high watermark.
+func ListSpans(ctx context.Context, client *kgo.Client, topics []string, partitions []int32, from Position, committed bool) (spans []Span, _ error) {
+	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
+	listEnds := adm.ListEndOffsets
+	if committed {
+		listEnds = adm.ListCommittedOffsets
+	}
+	details, err := adm.ListTopicsWithInternal(ctx, topics...)
+	if err != nil {
+		return nil, fmt.Errorf("read the offsets of %s: %w", strings.Join(topics, ", "), err)
+	}
+	var starts kadm.ListedOffsets
+	var startErr error
+	switch from.Kind {
+	case atTime:
+		starts, startErr = adm.ListOffsetsAfterMilli(ctx, from.millis, topics...)
+	default:
+		starts, startErr = adm.ListStartOffsets(ctx, topics...)
+	}
+	ends, endErr := listEnds(ctx, topics...)
+	for _, topic := range topics {
+		numbers, err := SelectPartitions(details[topic], partitions)
+		if err != nil {
+			return nil, fmt.Errorf("read the offsets of %s: %w", topic, err)
+		}
+		for _, number := range numbers {
+			s := Span{TopicPartition: TopicPartition{topic, number}}
+			start, errAtStart := listedOffset(starts, startErr, s.TopicPartition)
+			if s.To, err = listedOffset(ends, endErr, s.TopicPartition); errAtStart != nil || err != nil {
+				return nil, fmt.Errorf("read the offsets of %s: %w", s.TopicPartition, cmp.Or(errAtStart, err))
+			}
+			if s.From = min(max(start, from.Offset), s.To); from.Kind == AtEnd {
+				s.From = s.To
+			}
+			spans = append(spans, s)
+		}
+	}
+	return spans, nil
+}
+
+// ErrNoTopic is not retriable, unlike the protocol error that it replaces.
+var ErrNoTopic = errors.New("the topic does not exist (UNKNOWN_TOPIC_OR_PARTITION); `cairn topic list` shows the existing topics")
+
+// SelectPartitions returns the wanted partitions of a topic in order, or all if wanted is empty.
+func SelectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
+	switch {
+	case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+		return nil, ErrNoTopic
+	case t.Err != nil:
+		return nil, t.Err
+	case len(wanted) == 0:
+		return slices.Sorted(maps.Keys(t.Partitions)), nil
+	}
+	for _, number := range wanted {
+		if _, ok := t.Partitions[number]; !ok {
+			return nil, fmt.Errorf("partition %d does not exist: the topic has %s, numbered from 0", number, cli.Count(len(t.Partitions), "partition"))
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil
+}
+
+// listedOffset returns one partition's offset. An error of the listing counts only if that partition
+// is missing, so that an offline partition does not prevent reading the others.
+func listedOffset(listed kadm.ListedOffsets, listErr error, p TopicPartition) (int64, error) {
+	o, ok := listed.Lookup(p.Topic, p.Partition)
+	if !ok || o.Err == nil && o.Offset < 0 {
+		return 0, cmp.Or(listErr, error(kerr.LeaderNotAvailable))
+	}
+	return o.Offset, o.Err
+}

@@ -1,0 +1,70 @@
+package kafkaops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
+)
+
+// Run returns a command body that connects to Kafka and calls f.
+func Run(f func(c *cobra.Command, client *kgo.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		client, err := cli.Kafka(c, kgo.MetadataMinAge(RetryPause))
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return f(c, client, args)
+	}
+}
+
+// OnlineBroker returns the ID of the broker that args names, or of the first broker without args.
+func OnlineBroker(ctx context.Context, client *kgo.Client, args []string) (string, error) {
+	brokers, err := kadm.NewClient(client).ListBrokers(ctx)
+	if err != nil {
+		return "", fmt.Errorf("list brokers: %w", err)
+	}
+	for _, id := range brokers.NodeIDs() {
+		if text := strconv.Itoa(int(id)); len(args) == 0 || args[0] == text {
+			return text, nil
+		}
+	}
+	if len(args) == 0 {
+		return "", errors.New("no broker is online")
+	}
+	return "", fmt.Errorf("no online broker has the ID %q; the online brokers are %v", args[0], brokers.NodeIDs())
+}
+
+// ResponseError converts an error code and its optional message.
+func ResponseError(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err == nil || message == nil {
+		return err
+	}
+	return Explained(err, *message)
+}
+
+// This file reads spans of offsets, for --to-end and --last. It sends its own Fetch requests. The
+// client's consumer does not reveal its position, so it cannot tell that a partition has ended if
+// the last offsets are transaction markers, aborted records, or gaps that compaction has left.
+
+// RetryPause is the time between two attempts to read an unavailable partition.
+const RetryPause = 250 * time.Millisecond
+
+// Explained appends the broker's error message to a protocol error.
+func Explained(err error, message string) error {
+	if message == "" || strings.Contains(err.Error(), message) {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, message)
+}

@@ -1,0 +1,135 @@
+package kafkaops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/quantity"
+)
+
+// settingFlags are the flags --config and --unset.
+type settingFlags struct {
+	set, unset *[]string
+	Changes    map[string]*string // nil resets a setting
+}
+
+// AddSettingFlags adds the flags that change settings.
+func AddSettingFlags(c *cobra.Command, of string) *settingFlags {
+	return &settingFlags{
+		set:   c.Flags().StringArray("config", nil, of+" setting as name=value (repeatable)"),
+		unset: c.Flags().StringArray("unset", nil, of+" setting to reset to its default (repeatable)"),
+	}
+}
+
+// Parse validates the flags and sets Changes. It is a command's PreRunE.
+func (f *settingFlags) Parse(*cobra.Command, []string) (err error) {
+	if f.Changes, err = Assignments(*f.set); err != nil {
+		return err
+	}
+	for _, name := range *f.unset {
+		if f.Changes[name] != nil {
+			return cli.Usage("%s is in both --config and --unset", name)
+		}
+		f.Changes[name] = nil
+	}
+	if len(f.Changes) == 0 {
+		return cli.Usage("nothing to change: use --config or --unset")
+	}
+	return nil
+}
+
+// DescribedSetting is a setting as a broker reports it.
+type DescribedSetting = kmsg.DescribeConfigsResponseResourceConfig
+
+// DescribeSettings returns the settings of one resource, sorted by name.
+func DescribeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string) (list []DescribedSetting, _ error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range response.Resources {
+		if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, err
+		}
+		list = append(list, r.Configs...)
+	}
+	slices.SortFunc(list, func(a, b DescribedSetting) int { return cmp.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+// SettingValue returns a setting's value for printing.
+func SettingValue(s DescribedSetting) string {
+	switch {
+	case s.IsSensitive:
+		return "(hidden)"
+	case s.Value == nil:
+		return ""
+	}
+	return *s.Value
+}
+
+// AlterSettings changes settings of one resource atomically. A nil value resets a setting.
+func AlterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, changes map[string]*string) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	for _, setting := range slices.Sorted(maps.Keys(changes)) {
+		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: setting, Value: changes[setting]}
+		if change.Value == nil {
+			change.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		resource.Configs = append(resource.Configs, change)
+	}
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = append(request.Resources, resource)
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, r := range response.Resources {
+		err = errors.Join(err, ResponseError(r.ErrorCode, r.ErrorMessage))
+	}
+	return err
+}
+
+// WithoutUnit converts a setting's value with a unit, such as retention.ms=7d or
+// retention.bytes=100MB, to the plain number that Kafka expects. The setting's name says which
+// units apply. Any other value is returned unchanged, for the broker to validate.
+func WithoutUnit(name, value string) string {
+	words := strings.FieldsFunc(name, func(r rune) bool { return r == '.' || r == '_' })
+	switch {
+	case strings.HasSuffix(name, ".ms"):
+		if d, err := quantity.Duration(value); err == nil && d >= 0 {
+			return strconv.FormatInt(d.Milliseconds(), 10)
+		}
+	case slices.Contains(words, "bytes"), slices.Contains(words, "byte"), strings.HasSuffix(name, ".throttled.rate"), strings.HasSuffix(name, "buffer.size"):
+		if n, err := quantity.Bytes(strings.TrimSuffix(value, "/s")); err == nil {
+			return strconv.FormatInt(n, 10)
+		}
+	}
+	return value
+}
+
+// Assignments parses arguments of the form setting=value.
+func Assignments(texts []string) (map[string]*string, error) {
+	m := make(map[string]*string, len(texts))
+	for _, text := range texts {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return nil, cli.Usage("--config %q, want setting=value", text)
+		}
+		value = WithoutUnit(name, value)
+		m[name] = &value
+	}
+	return m, nil
+}
