@@ -14,6 +14,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/cmd/cairn/internal/recordinput"
 	"cairn/engine/api/recordfmt"
 )
 
@@ -31,7 +32,7 @@ func produceCommand() *cobra.Command {
 			"  cairn produce prices --key apple --tombstone",
 	}
 	cli.AddBootstrap(c)
-	flags := addRecordFlags(c)
+	flags := recordinput.AddRecordFlags(c)
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	timeout := c.Flags().Duration("timeout", kafkaops.GiveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
 	dryRun := c.Flags().Bool("dry-run", false, "print the records instead of producing them, without connecting to a cluster")
@@ -41,15 +42,15 @@ func produceCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := flags.parse(c, args[1:]); err != nil {
+		if err := flags.Parse(c, args[1:]); err != nil {
 			return err
 		}
 		in := &input{c: c, flags: flags, values: args[1:]}
-		if flags.file != "" {
-			if in.file, err = openInput(c, flags); err != nil {
+		if flags.File != "" {
+			if in.file, err = recordinput.OpenInput(c, flags); err != nil {
 				return err
 			}
-			defer in.file.close()
+			defer in.file.Close()
 		}
 		if *dryRun {
 			return in.print()
@@ -66,21 +67,21 @@ func produceCommand() *cobra.Command {
 // input is what produce reads: a file, the VALUE arguments or standard input.
 type input struct {
 	c      *cobra.Command
-	flags  *recordFlags
-	file   *inputFile // nil without --file
+	flags  *recordinput.RecordFlags
+	file   *recordinput.InputFile // nil without --file
 	values []string
 }
 
 // each calls yield for every record, and stops at the first error.
 func (in *input) each(activity string, yield func(*kgo.Record) error) error {
-	convert := func(r recordfile.Record) error { return yield(in.flags.record(r)) }
+	convert := func(r recordfile.Record) error { return yield(in.flags.Record(r)) }
 	switch {
 	case in.file != nil:
-		return in.file.each(in.c, activity, convert)
-	case in.flags.tombstone && in.flags.hasKey:
+		return in.file.EachWithProgress(in.c, activity, convert)
+	case in.flags.Tombstone && in.flags.HasKey:
 		return convert(recordfile.Record{})
-	case in.flags.streamsJSON():
-		return recordfile.Stream(in.c.InOrStdin(), in.flags.options, convert)
+	case in.flags.StreamsJSON():
+		return recordfile.Stream(in.c.InOrStdin(), in.flags.Options, convert)
 	case len(in.values) > 0:
 		in.noteFileName()
 		for _, v := range in.values {
@@ -122,7 +123,7 @@ func (in *input) print() error {
 		return printText(out, r, r.Key != nil)
 	})
 	if err != nil && in.file != nil {
-		err = in.file.rejected(err)
+		err = in.file.Rejected(err)
 	}
 	return cmp.Or(err, w.Flush())
 }

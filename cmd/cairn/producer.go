@@ -14,6 +14,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/cmd/cairn/internal/recordinput"
 )
 
 // producer writes records and counts acknowledgements. It stops at the first failure.
@@ -41,14 +42,14 @@ type producer struct {
 func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 	c := in.c
 	var batchBytes atomic.Int32 // the client reads it when it first produces to the topic
-	batchBytes.Store(batchBytesDefault)
+	batchBytes.Store(recordinput.BatchBytesDefault)
 	opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.WithLogger(p.retryLog), kgo.MaxBufferedBytes(bufferedBytesMax),
 		kgo.ProducerBatchMaxBytesFn(func(string) int32 { return batchBytes.Load() }))
-	format := in.flags.options.Format
+	format := in.flags.Options.Format
 	if in.file != nil {
 		format = in.file.Format
 	}
-	if in.flags.partition >= 0 || format == recordfile.Export && !in.flags.repartition {
+	if in.flags.Partition >= 0 || format == recordfile.Export && !in.flags.Repartition {
 		opts = append(opts, kgo.RecordPartitioner(givenPartitions()))
 	}
 	if p.client, err = cli.Kafka(c, opts...); err != nil {
@@ -56,14 +57,14 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 	}
 	defer p.client.Close()
 	if in.file != nil || format == recordfile.Export {
-		limits, err := describeLimits(c.Context(), p.client, p.topic)
+		limits, err := recordinput.DescribeLimits(c.Context(), p.client, p.topic)
 		if err == nil && in.file != nil {
-			err = in.file.check(c, in.flags, limits)
+			err = in.file.Check(c, in.flags, limits)
 		}
 		if err != nil {
 			return err
 		}
-		batchBytes.Store(limits.batchBytes + batchLengthBytes)
+		batchBytes.Store(limits.BatchBytes + batchLengthBytes)
 	}
 	n, err := p.all(c.Context(), in)
 	err = explainRefusal(c.Context(), p.client, p.refusal(), err)

@@ -10,6 +10,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/cmd/cairn/internal/recordinput"
 	"cairn/engine/api"
 	"cairn/engine/limits"
 	"cairn/platform/plaintext"
@@ -32,7 +33,7 @@ func transformTest() *cobra.Command {
 	c.Flags().String("from", "", "topic whose newest records are the input")
 	limit := c.Flags().Int("limit", 0, fmt.Sprintf("number of records to read, at most %d (default: 100 of a topic, or as many as possible of a file)", limits.PreviewRecordsMax))
 	var produce cobra.Command
-	file := addRecordFlags(&produce)
+	file := recordinput.AddRecordFlags(&produce)
 	produce.Flags().Lookup("file").Usage = "file whose first records are the input, or - for standard input"
 	for _, name := range []string{
 		"file", "key-field", "key-separator", "input-format", "encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals",
@@ -49,7 +50,7 @@ func transformTest() *cobra.Command {
 		}
 		body := api.TransformDraft{Steps: textOrEmpty(set.Steps), JQ: textOrEmpty(set.JQ), From: textOrEmpty(set.From)}
 		var lines []int
-		if file.file != "" {
+		if file.File != "" {
 			body.Records, lines, err = readPreviewFile(c, file, *limit)
 		} else if *limit > 0 {
 			body.Limit = int32(*limit)
@@ -69,7 +70,7 @@ func transformTest() *cobra.Command {
 	return c
 }
 
-func checkPreviewFlags(c *cobra.Command, file *recordFlags, limit int, named bool) error {
+func checkPreviewFlags(c *cobra.Command, file *recordinput.RecordFlags, limit int, named bool) error {
 	steps, _ := c.Flags().GetString("steps") // the flag has that type
 	switch changed := c.Flags().Changed; {
 	case !named && !changed("jq") && !changed("steps"):
@@ -78,7 +79,7 @@ func checkPreviewFlags(c *cobra.Command, file *recordFlags, limit int, named boo
 		return cli.Usage("specify the input with --file or --from")
 	case changed("limit") && (limit < 1 || limit > limits.PreviewRecordsMax):
 		return cli.Usage("--limit %d, want 1 to %d", limit, limits.PreviewRecordsMax)
-	case steps == "-" && file.file == "-":
+	case steps == "-" && file.File == "-":
 		return cli.Usage("only one of --steps and --file can read standard input")
 	case !changed("file") && (changed("key-field") || changed("key-separator") || changed("input-format")):
 		return cli.Usage("--key-field, --key-separator and --input-format require --file")
@@ -86,21 +87,21 @@ func checkPreviewFlags(c *cobra.Command, file *recordFlags, limit int, named boo
 	if err := cli.Exclusive(c, []string{"file", "from"}); err != nil {
 		return err
 	}
-	return file.parse(c, nil)
+	return file.Parse(c, nil)
 }
 
 // readPreviewFile returns the first records of --file that fit into a preview, and their lines.
-func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []api.TransformInput, lines []int, err error) {
-	in, err := openInput(c, flags)
+func readPreviewFile(c *cobra.Command, flags *recordinput.RecordFlags, limit int) (list []api.TransformInput, lines []int, err error) {
+	in, err := recordinput.OpenInput(c, flags)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer in.close()
+	defer in.Close()
 	errEnough := errors.New("enough records")
 	list = []api.TransformInput{}
 	size, values := 0, 0
 	err = in.Each(nil, func(from recordfile.Record) error {
-		r := flags.record(from)
+		r := flags.Record(from)
 		out := api.TransformInput{Key: api.NewBytes(r.Key), Value: api.NewBytes(r.Value)}
 		if from.Timestamp != nil {
 			out.TimestampMs = new(api.Int64(*from.Timestamp))
@@ -111,7 +112,7 @@ func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []ap
 		encoded, _ := json.Marshal(out) // it has only strings
 		size, values = size+len(encoded), values+8+5*len(r.Headers)
 		if len(list) == limits.PreviewRecordsMax || size > limits.PreviewBytesMax || values > previewValuesMax {
-			cli.Note(c, "%s: a preview takes at most %d records and %d MiB, so it ends before line %d", in.name, limits.PreviewRecordsMax, limits.PreviewBytesMax>>20, from.Line)
+			cli.Note(c, "%s: a preview takes at most %d records and %d MiB, so it ends before line %d", in.Name, limits.PreviewRecordsMax, limits.PreviewBytesMax>>20, from.Line)
 			return errEnough
 		}
 		if list, lines = append(list, out), append(lines, from.Line); len(list) == limit {
@@ -120,7 +121,7 @@ func readPreviewFile(c *cobra.Command, flags *recordFlags, limit int) (list []ap
 		return nil
 	})
 	if err != nil && !errors.Is(err, errEnough) {
-		return nil, nil, fmt.Errorf("%s: %w", in.name, err)
+		return nil, nil, fmt.Errorf("%s: %w", in.Name, err)
 	}
 	return list, lines, nil
 }

@@ -1,4 +1,4 @@
-package main
+package recordinput
 
 import (
 	"context"
@@ -20,53 +20,54 @@ import (
 const (
 	// progressFromBytes is the size from which a file is large enough to show progress.
 	progressFromBytes = 4 << 20
-	// batchBytesDefault is the size limit of a batch if the topic's own limit is unknown.
-	batchBytesDefault = 1 << 20
+	// BatchBytesDefault is the size limit of a batch if the topic's own limit is unknown.
+	BatchBytesDefault = 1 << 20
 )
 
-// inputFile is the file of produce --file.
-type inputFile struct {
+// InputFile is the file of produce --file.
+type InputFile struct {
 	*recordfile.File
-	name   string // for messages
+	Name   string // for messages
 	handle *os.File
 	size   int64
 }
 
-// openInput opens --file, and detects its format.
-func openInput(c *cobra.Command, flags *recordFlags) (_ *inputFile, err error) {
-	in := &inputFile{name: flags.file}
-	if flags.file == "-" {
-		in.name = "standard input"
+// OpenInput opens --file, and detects its format.
+func OpenInput(c *cobra.Command, flags *RecordFlags) (_ *InputFile, err error) {
+	in := &InputFile{Name: flags.File}
+	if flags.File == "-" {
+		in.Name = "standard input"
 		in.handle, in.size, err = cli.Spool(c.InOrStdin())
 	} else {
-		in.handle, in.size, err = openSeekable(flags.file)
+		in.handle, in.size, err = openSeekable(flags.File)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--file: %w", err)
 	}
-	if in.File, err = recordfile.Open(flags.file, in.handle, in.size, flags.options); err != nil {
-		err = in.rejected(err)
+	if in.File, err = recordfile.Open(flags.File, in.handle, in.size, flags.Options); err != nil {
+		err = in.Rejected(err)
 	} else {
 		err = flags.checkFormat(in.Format)
 	}
 	if err != nil {
-		in.close()
+		in.Close()
 		return nil, err
 	}
 	for _, text := range in.Notes {
-		cli.Note(c, "%s: %s", in.name, text)
+		cli.Note(c, "%s: %s", in.Name, text)
 	}
 	return in, nil
 }
 
-func (in *inputFile) close() { _ = in.handle.Close() } // read-only or temporary
+// Close closes the file.
+func (in *InputFile) Close() { _ = in.handle.Close() } // read-only or temporary
 
-// rejected describes an error that was found before any record was produced.
-func (in *inputFile) rejected(err error) error {
+// Rejected describes an error that was found before any record was produced.
+func (in *InputFile) Rejected(err error) error {
 	if errors.As(err, new(*recordfile.Error)) {
-		return fmt.Errorf("%s, %w (nothing was produced)", in.name, err)
+		return fmt.Errorf("%s, %w (nothing was produced)", in.Name, err)
 	}
-	return fmt.Errorf("%s: %w (nothing was produced)", in.name, err)
+	return fmt.Errorf("%s: %w (nothing was produced)", in.Name, err)
 }
 
 // openSeekable opens a file so that it can be read several times.
@@ -89,8 +90,8 @@ func openSeekable(name string) (*os.File, int64, error) {
 	return cli.Spool(f)
 }
 
-// each is like File.Each, and shows the progress of a large file.
-func (in *inputFile) each(c *cobra.Command, activity string, yield func(recordfile.Record) error) error {
+// EachWithProgress is like File.Each, and shows the progress of a large file.
+func (in *InputFile) EachWithProgress(c *cobra.Command, activity string, yield func(recordfile.Record) error) error {
 	if in.size < progressFromBytes {
 		return in.Each(nil, yield)
 	}
@@ -100,13 +101,13 @@ func (in *inputFile) each(c *cobra.Command, activity string, yield func(recordfi
 	return err
 }
 
-// check reads the whole file, and returns an error if the topic would reject one of the records.
-func (in *inputFile) check(c *cobra.Command, flags *recordFlags, topic topicLimits) error {
+// Check reads the whole file, and returns an error if the topic would reject one of the records.
+func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimits) error {
 	var records int
 	var highest int32 // partition
-	err := in.each(c, "Checking", func(r recordfile.Record) error {
+	err := in.EachWithProgress(c, "Checking", func(r recordfile.Record) error {
 		records++
-		record := flags.record(r)
+		record := flags.Record(r)
 		highest = max(highest, record.Partition)
 		if cause := topic.objection(record); cause != "" {
 			return &recordfile.Error{Line: r.Line, Cause: cause}
@@ -116,10 +117,10 @@ func (in *inputFile) check(c *cobra.Command, flags *recordFlags, topic topicLimi
 	switch fix := "or use --repartition"; {
 	case err != nil:
 	case records == 0:
-		cli.Note(c, "%s has no records", in.name)
-	case flags.partition >= 0 && topic.partitions > 0 && int(highest) >= topic.partitions:
+		cli.Note(c, "%s has no records", in.Name)
+	case flags.Partition >= 0 && topic.partitions > 0 && int(highest) >= topic.partitions:
 		err = fmt.Errorf("--partition %d: topic %s has only %s", highest, topic.name, cli.Count(topic.partitions, "partition"))
-	case flags.partition >= 0 || int(highest) < max(topic.partitions, 1):
+	case flags.Partition >= 0 || int(highest) < max(topic.partitions, 1):
 	case topic.partitions == 0:
 		err = fmt.Errorf("the records need %d partitions: run `cairn topic create %s --partitions %[1]d` first, %[3]s", int64(highest)+1, topic.name, fix)
 	default:
@@ -127,7 +128,7 @@ func (in *inputFile) check(c *cobra.Command, flags *recordFlags, topic topicLimi
 			int64(highest)+1, topic.name, topic.partitions, fix)
 	}
 	if err != nil {
-		return in.rejected(err)
+		return in.Rejected(err)
 	}
 	return nil
 }
@@ -136,14 +137,14 @@ func (in *inputFile) check(c *cobra.Command, flags *recordFlags, topic topicLimi
 type topicLimits struct {
 	name       string
 	partitions int // 0 if the topic does not exist
-	batchBytes int32
+	BatchBytes int32
 	compacted  bool
 }
 
-// describeLimits returns a topic's limits. It assumes the default settings if the topic does not
+// DescribeLimits returns a topic's limits. It assumes the default settings if the topic does not
 // exist, or if the user is not authorized to read its settings.
-func describeLimits(ctx context.Context, client *kgo.Client, name string) (topicLimits, error) {
-	limits := topicLimits{name: name, batchBytes: batchBytesDefault}
+func DescribeLimits(ctx context.Context, client *kgo.Client, name string) (topicLimits, error) {
+	limits := topicLimits{name: name, BatchBytes: BatchBytesDefault}
 	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
 	topics, err := adm.ListTopicsWithInternal(ctx, name)
 	if err == nil {
@@ -163,7 +164,7 @@ func describeLimits(ctx context.Context, client *kgo.Client, name string) (topic
 			limits.compacted = strings.Contains(setting.MaybeValue(), "compact")
 		case "max.message.bytes":
 			if n, err := strconv.Atoi(setting.MaybeValue()); err == nil {
-				limits.batchBytes = int32(min(n, 2*recordfile.TextBytesMax))
+				limits.BatchBytes = int32(min(n, 2*recordfile.TextBytesMax))
 			}
 		}
 	}
@@ -175,8 +176,8 @@ func (t topicLimits) objection(r *kgo.Record) string {
 	if t.compacted && r.Key == nil {
 		return "the record has no key, but topic " + t.name + " is compacted; use --key-field, --key-separator or --key"
 	}
-	if size := batchSize(r); size > int(t.batchBytes) {
-		return fmt.Sprintf("the record needs %d bytes, but max.message.bytes of topic %s allows %d", size, t.name, t.batchBytes)
+	if size := batchSize(r); size > int(t.BatchBytes) {
+		return fmt.Sprintf("the record needs %d bytes, but max.message.bytes of topic %s allows %d", size, t.name, t.BatchBytes)
 	}
 	return ""
 }

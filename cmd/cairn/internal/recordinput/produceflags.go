@@ -1,4 +1,4 @@
-package main
+package recordinput
 
 import (
 	"bytes"
@@ -14,33 +14,34 @@ import (
 	"cairn/cmd/cairn/internal/recordfile"
 )
 
-// recordFlags are the flags of produce that say how the input becomes records.
-type recordFlags struct {
-	file, format, encoding string
+// RecordFlags are the flags of produce that say how the input becomes records.
+type RecordFlags struct {
+	File, format, encoding string
 	key, keyField          string
 	separator              string
 	headerTexts            []string
-	tombstone, repartition bool
-	partition              int32
+	Tombstone, Repartition bool
+	Partition              int32
 	delimiter, decimal     string
 	csv                    recordfile.CSVOptions
 
 	// The fields below are set by parse.
-	hasKey  bool
+	HasKey  bool
 	headers []kgo.RecordHeader
-	options recordfile.Options
+	Options recordfile.Options
 }
 
-func addRecordFlags(c *cobra.Command) *recordFlags {
-	r, f := &recordFlags{}, c.Flags()
+// AddRecordFlags adds the flags that describe the input records.
+func AddRecordFlags(c *cobra.Command) *RecordFlags {
+	r, f := &RecordFlags{}, c.Flags()
 	f.StringVarP(&r.key, "key", "k", "", "key of every record")
 	f.StringVar(&r.separator, "key-separator", "", `string that separates the key from the value in each line; \t stands for a tab (default: records have no key)`)
 	f.StringVar(&r.keyField, "key-field", "", "CSV column or top-level JSON field whose value becomes the record's key")
 	f.StringArrayVarP(&r.headerTexts, "header", "H", nil, "header to add to every record, as name=value or name:value; a name alone has a null value (repeatable)")
-	f.BoolVarP(&r.tombstone, "tombstone", "Z", false, "produce a null value for --key, or for each key given as an argument or a line; with --key-separator, only empty values become null")
-	f.Int32VarP(&r.partition, "partition", "p", -1, "partition to write all records to; with -1, the producer chooses the partitions")
-	f.BoolVar(&r.repartition, "repartition", false, "ignore the partitions of exported records, and let the producer choose the partitions by key")
-	f.StringVar(&r.file, "file", "", "file to read the records from, or - for standard input; the whole file is checked before any record is produced")
+	f.BoolVarP(&r.Tombstone, "tombstone", "Z", false, "produce a null value for --key, or for each key given as an argument or a line; with --key-separator, only empty values become null")
+	f.Int32VarP(&r.Partition, "partition", "p", -1, "partition to write all records to; with -1, the producer chooses the partitions")
+	f.BoolVar(&r.Repartition, "repartition", false, "ignore the partitions of exported records, and let the producer choose the partitions by key")
+	f.StringVar(&r.File, "file", "", "file to read the records from, or - for standard input; the whole file is checked before any record is produced")
 	f.StringVar(&r.format, "input-format", string(recordfile.Auto), "format of the input: lines, jsonl, json, csv, records (the output of consume --json), or auto, which detects the format of --file")
 	f.StringVar(&r.encoding, "encoding", "", "character encoding of --file, such as windows-1250, or binary to keep the bytes of each line (default: detected)")
 	f.StringVar(&r.delimiter, "csv-delimiter", "", "character that separates the cells, or tab (default: detected)")
@@ -52,9 +53,9 @@ func addRecordFlags(c *cobra.Command) *recordFlags {
 	return r
 }
 
-// parse validates the flags, given the VALUE arguments.
-func (r *recordFlags) parse(c *cobra.Command, values []string) error {
-	r.hasKey = c.Flags().Changed("key")
+// Parse validates the flags, given the VALUE arguments.
+func (r *RecordFlags) Parse(c *cobra.Command, values []string) error {
+	r.HasKey = c.Flags().Changed("key")
 	if err := cli.Exclusive(c, []string{"key", "key-separator", "key-field"}, []string{"partition", "repartition"}); err != nil {
 		return err
 	}
@@ -71,19 +72,19 @@ func (r *recordFlags) parse(c *cobra.Command, values []string) error {
 	if err := r.parseFileOptions(); err != nil {
 		return err
 	}
-	format := r.options.Format
+	format := r.Options.Format
 	switch {
-	case c.Flags().Changed("file") && r.file == "":
+	case c.Flags().Changed("file") && r.File == "":
 		return cli.Usage("--file is empty, want the name of a file, or - for standard input")
-	case r.tombstone && r.hasKey && (len(values) > 0 || r.file != "" || format != recordfile.Auto):
+	case r.Tombstone && r.HasKey && (len(values) > 0 || r.File != "" || format != recordfile.Auto):
 		return cli.Usage("--key with --tombstone produces one record without a value: omit the values, --file and --input-format")
-	case len(values) > 0 && (r.file != "" || format != recordfile.Auto):
+	case len(values) > 0 && (r.File != "" || format != recordfile.Auto):
 		return cli.Usage("VALUE arguments cannot be combined with --file or --input-format")
-	case r.file != "":
+	case r.File != "":
 		return nil
 	case format == recordfile.CSV:
 		return cli.Usage("--input-format csv requires --file; use --file - for standard input")
-	case r.keyField != "" && !r.streamsJSON():
+	case r.keyField != "" && !r.StreamsJSON():
 		return cli.Usage("--key-field requires --file or --input-format jsonl")
 	}
 	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals"} {
@@ -94,24 +95,24 @@ func (r *recordFlags) parse(c *cobra.Command, values []string) error {
 	return r.checkFormat(format)
 }
 
-func (r *recordFlags) parseFileOptions() error {
-	r.options = recordfile.Options{Format: recordfile.Format(strings.ToLower(r.format)), KeyField: r.keyField, CSV: r.csv}
-	if !slices.Contains(recordfile.Formats, r.options.Format) {
+func (r *RecordFlags) parseFileOptions() error {
+	r.Options = recordfile.Options{Format: recordfile.Format(strings.ToLower(r.format)), KeyField: r.keyField, CSV: r.csv}
+	if !slices.Contains(recordfile.Formats, r.Options.Format) {
 		return cli.Usage("--input-format %q, want lines, jsonl, json, csv, records or auto", r.format)
 	}
 	var ok bool
-	if r.options.Encoding, ok = recordfile.EncodingName(r.encoding); !ok && r.encoding != "" {
+	if r.Options.Encoding, ok = recordfile.EncodingName(r.encoding); !ok && r.encoding != "" {
 		return cli.Usage("--encoding %q, want one of %s; save a file in any other encoding as UTF-8", r.encoding, strings.Join(recordfile.Encodings(), ", "))
 	}
-	if r.options.CSV.Decimal, ok = map[string]rune{"": 0, "point": '.', ".": '.', "comma": ',', ",": ','}[r.decimal]; !ok {
+	if r.Options.CSV.Decimal, ok = map[string]rune{"": 0, "point": '.', ".": '.', "comma": ',', ",": ','}[r.decimal]; !ok {
 		return cli.Usage("--csv-decimal %q, want point or comma", r.decimal)
 	}
 	switch delimiter, size := utf8.DecodeRuneInString(r.delimiter); {
 	case r.delimiter == "":
 	case r.delimiter == "tab" || r.delimiter == `\t`:
-		r.options.CSV.Delimiter = '\t'
+		r.Options.CSV.Delimiter = '\t'
 	case size == len(r.delimiter) && recordfile.ValidDelimiter(delimiter):
-		r.options.CSV.Delimiter = delimiter
+		r.Options.CSV.Delimiter = delimiter
 	default:
 		return cli.Usage("--csv-delimiter %q, want tab, or one character that is not a quote or a line break", r.delimiter)
 	}
@@ -121,44 +122,44 @@ func (r *recordFlags) parseFileOptions() error {
 	return nil
 }
 
-// streamsJSON reports whether the requested format is a kind of JSON.
-func (r *recordFlags) streamsJSON() bool {
-	return slices.Contains([]recordfile.Format{recordfile.JSONLines, recordfile.JSON, recordfile.Export}, r.options.Format)
+// StreamsJSON reports whether the requested format is a kind of JSON.
+func (r *RecordFlags) StreamsJSON() bool {
+	return slices.Contains([]recordfile.Format{recordfile.JSONLines, recordfile.JSON, recordfile.Export}, r.Options.Format)
 }
 
 // checkFormat rejects the flags that do not apply to the input's format.
-func (r *recordFlags) checkFormat(format recordfile.Format) error {
+func (r *RecordFlags) checkFormat(format recordfile.Format) error {
 	lines := format == recordfile.Lines || format == recordfile.Auto
 	switch {
 	case r.separator != "" && !lines:
 		return cli.Usage("--key-separator applies to lines, but the input format is %s: use --key-field or --input-format lines", format)
-	case r.tombstone && !lines && r.keyField == "":
+	case r.Tombstone && !lines && r.keyField == "":
 		return cli.Usage("--tombstone needs keys, but the input format is %s: use --key-field or --input-format lines", format)
 	}
 	return nil
 }
 
-// record applies the flags to a record of the input. A negative partition lets the producer choose.
-func (r *recordFlags) record(in recordfile.Record) *kgo.Record {
-	out := &kgo.Record{Key: in.Key, Value: in.Value, Partition: r.partition}
+// Record applies the flags to a record of the input. A negative partition lets the producer choose.
+func (r *RecordFlags) Record(in recordfile.Record) *kgo.Record {
+	out := &kgo.Record{Key: in.Key, Value: in.Value, Partition: r.Partition}
 	switch {
-	case r.hasKey:
+	case r.HasKey:
 		out.Key = []byte(r.key)
 	case r.separator != "":
 		if key, value, ok := cutKey(in.Value, r.separator); ok {
 			out.Key, out.Value = key, value
 		}
-	case r.tombstone && r.keyField == "":
+	case r.Tombstone && r.keyField == "":
 		out.Key = in.Value
 	}
-	if r.tombstone && (r.separator == "" || len(out.Value) == 0) {
+	if r.Tombstone && (r.separator == "" || len(out.Value) == 0) {
 		out.Value = nil
 	}
 	for _, h := range in.Headers {
 		out.Headers = append(out.Headers, kgo.RecordHeader(h))
 	}
 	out.Headers = append(out.Headers, r.headers...)
-	if in.Partition != nil && r.partition < 0 && !r.repartition {
+	if in.Partition != nil && r.Partition < 0 && !r.Repartition {
 		out.Partition = *in.Partition
 	}
 	if in.Timestamp != nil {
