@@ -3,55 +3,19 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/configs"
 	"cairn/engine/node"
 	"cairn/platform/clock"
-	"cairn/platform/identity"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
-	"cairn/platform/plaintext"
 )
-
-// secretIn reads a join secret from a file, in any encoding that text editors commonly save.
-func secretIn(file string) (*identity.Secret, error) {
-	b, err := plaintext.ReadFile(file)
-	if err != nil {
-		return nil, fmt.Errorf("secret-file: %w", err)
-	}
-	text, _ := plaintext.Decode(b)
-	s, err := parseSecret(string(text))
-	if err != nil {
-		return nil, fmt.Errorf("secret-file %s: %w", file, err)
-	}
-	return &s, nil
-}
-
-// secretLine matches the line with the join secret in the cairn.toml of a machine that runs the
-// cairn image.
-var secretLine = regexp.MustCompile(`(?mi)^\s*"?secret"?\s*=(.*)$`)
-
-// parseSecret extracts the join secret from text. If text is a cairn.toml, it uses the "secret"
-// key. Otherwise it uses the first line that is neither blank nor a comment.
-func parseSecret(text string) (identity.Secret, error) {
-	if is := secretLine.FindStringSubmatch(text); is != nil {
-		text, _, _ = strings.Cut(is[1], "#")
-	}
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			return identity.ParseSecret(line)
-		}
-	}
-	return identity.Secret{}, errors.New("no join secret found: `cairn cluster secret` prints a cluster's secret, and `cairn cluster secret new` generates one")
-}
 
 // waitingPause is the interval at which the bootstrap status is reported to the service manager.
 const waitingPause = 5 * time.Second
@@ -79,7 +43,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !onLoopback(l.cfg.LinkListen) {
 				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
-				l.announcement.set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
+				l.announcement.Set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
 			}
 			if expected(l.cfg) != l.cfg.Expect {
 				l.log.Info("this node will only join an existing cluster, because join does not list its link-advertise",
@@ -88,9 +52,9 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 			go l.reportWaiting(ctx, waits)
 		},
 		Find: func(found func(string)) {
-			go lookUp(ctx, l.site, l.cfg.Join, found)
+			go joining.LookUp(ctx, l.site, l.cfg.Join, found)
 			go func() {
-				if err := findMachines(ctx, l.site, *nodeConfig.Secret, func(address string, _ bool) { found(address) }); err != nil {
+				if err := joining.FindMachines(ctx, l.site, *nodeConfig.Secret, func(address string, _ bool) { found(address) }); err != nil {
 					l.log.Debug("multicast discovery is unavailable", "error", err)
 				}
 			}()
@@ -109,10 +73,10 @@ func expected(cfg *configs.Config) int {
 	return cfg.Expect
 }
 
-// ownAddress returns the address at which other machines reach this one, or "" if the machine has
+// OwnAddress returns the address at which other machines reach this one, or "" if the machine has
 // no address yet.
 func (l *process) ownAddress() string {
-	own, err := ownAddress("")
+	own, err := joining.OwnAddress("")
 	host, _, _ := net.SplitHostPort(own)
 	_, port, wrong := net.SplitHostPort(l.cfg.LinkListen)
 	if err != nil || wrong != nil {

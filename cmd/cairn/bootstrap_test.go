@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/platform/identity"
 )
 
@@ -30,7 +31,7 @@ func TestSecretFiles(t *testing.T) {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := secretIn(name); err != nil || got.Text() != secret {
+		if got, err := joining.SecretIn(name); err != nil || got.Text() != secret {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/formation"
@@ -41,7 +42,7 @@ func printCheck(out cli.Printer, cfg *configs.Config) error {
 // settings refer to, and changes nothing.
 func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	if cfg.SecretFile != "" {
-		if _, err := secretIn(cfg.SecretFile); err != nil {
+		if _, err := joining.SecretIn(cfg.SecretFile); err != nil {
 			return node.Checked{}, err
 		}
 	}

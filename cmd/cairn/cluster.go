@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/configs"
 	"cairn/engine/broker/controller"
 	"cairn/engine/ensemble"
@@ -384,7 +385,7 @@ func clusterCA() *cobra.Command {
 
 func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 	if secret != "" {
-		s, address, err := bySecret(c.Context(), secret, at)
+		s, address, err := joining.BySecret(c.Context(), secret, at)
 		if err != nil {
 			return nil, err
 		}
@@ -392,7 +393,7 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 		return []byte(text), err
 	}
 	if _, given := cli.AddressGiven(c, "http"); at != "" && !given {
-		return nil, errNodeWithoutSecret
+		return nil, joining.ErrNodeWithoutSecret
 	}
 	console, err := cli.ConsoleOf(c)
 	if err != nil {

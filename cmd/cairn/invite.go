@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -17,14 +16,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/configs"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
 )
-
-// linkPort is the default port for traffic between nodes.
-const linkPort = "9601"
 
 // restartTimeout is how long a node may take to restart as a member of a cluster.
 const restartTimeout = time.Minute
@@ -38,9 +35,9 @@ func clusterInvite() *cobra.Command {
 			"secret.",
 		Example: "  cairn cluster invite",
 	}
-	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is this machine's LAN address with port "+linkPort)
+	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is this machine's LAN address with port "+joining.LinkPort)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		address, err := ownAddress(*own)
+		address, err := joining.OwnAddress(*own)
 		if err != nil {
 			return err
 		}
@@ -82,24 +79,6 @@ func invitation(c *cobra.Command, path string, body, into any) error {
 		return err
 	}
 	return clusterCall(c, http.MethodPost, path, b, into)
-}
-
-// ownAddress returns the address at which other machines reach this machine. That is the address in
-// the argument or, if the argument is empty, the machine's first LAN address.
-func ownAddress(given string) (string, error) {
-	if given != "" {
-		list, _, err := configs.Addresses(given, linkPort)
-		if err != nil || len(list) != 1 {
-			return "", cli.Usage("--address %s: want host:port", given)
-		}
-		return list[0], nil
-	}
-	for _, a := range discovery.OwnAddresses() {
-		if !a.IsLoopback() && !a.IsLinkLocalUnicast() {
-			return net.JoinHostPort(a.String(), linkPort), nil
-		}
-	}
-	return "", errors.New("this machine has no network address yet: use --address to set the address at which other nodes reach it")
 }
 
 func clusterSecret() *cobra.Command {
@@ -164,7 +143,7 @@ func joinCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		address := ""
 		if len(args) > 0 {
-			list, _, err := configs.Addresses(args[0], linkPort)
+			list, _, err := configs.Addresses(args[0], joining.LinkPort)
 			if err != nil || len(list) != 1 {
 				return cli.Usage("%s: want host:port", args[0])
 			}
@@ -179,7 +158,7 @@ func joinCommand() *cobra.Command {
 		}
 		text, err := askSecret(c, *file)
 		if err == nil && address == "" {
-			address, err = findCluster(c.Context(), text, "cairn join 192.168.1.10")
+			address, err = joining.FindCluster(c.Context(), text, "cairn join 192.168.1.10")
 		}
 		if err != nil {
 			return err
@@ -202,34 +181,11 @@ func joinCommand() *cobra.Command {
 	return c
 }
 
-// findCluster searches the LAN for a node of the cluster that has the given join secret. The last
-// argument is an example of how to specify a node's address on the command line; the error shows
-// that example if no node responds.
-func findCluster(ctx context.Context, secret, named string) (string, error) {
-	s, err := identity.ParseSecret(secret)
-	if err != nil {
-		return "", err
-	}
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	address := ""
-	err = findMachines(ctx, new(discovery.Network), s, func(at string, waits bool) {
-		if address == "" && !waits {
-			address = at
-			end()
-		}
-	})
-	if err == nil && address == "" {
-		err = fmt.Errorf("no node with this join secret was found on the LAN: specify its address, as in `%s`", named)
-	}
-	return address, err
-}
-
 // askSecret reads the join secret from a file or standard input, and validates it before any node
 // is contacted.
 func askSecret(c *cobra.Command, file string) (string, error) {
 	if file != "" {
-		s, err := secretIn(file)
+		s, err := joining.SecretIn(file)
 		if err != nil {
 			return "", err
 		}
@@ -250,7 +206,7 @@ func askSecret(c *cobra.Command, file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	s, err := parseSecret(string(text))
+	s, err := joining.ParseSecret(string(text))
 	return s.Text(), err
 }
 

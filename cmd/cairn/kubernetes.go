@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/cmd/cairn/internal/pod"
 	"cairn/engine/access"
 	"cairn/engine/node"
@@ -95,7 +96,7 @@ func kubernetesSetup() *cobra.Command {
 		if s.admin.Password, err = cli.AskPassword(c, *passwordFile); err != nil {
 			return err
 		}
-		if s.secret, s.node, err = bySecret(c.Context(), *secretFile, *at); err != nil {
+		if s.secret, s.node, err = joining.BySecret(c.Context(), *secretFile, *at); err != nil {
 			return err
 		}
 		host, _, _ := net.SplitHostPort(s.node) // bySecret has validated it

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/configs"
 	"cairn/engine/broker/settings"
 	"cairn/engine/console"
@@ -38,7 +39,7 @@ type process struct {
 	log          *slog.Logger
 	out          io.Writer
 	restarts     <-chan os.Signal // rolling restart requests, as after a package upgrade
-	announcement announcement
+	announcement joining.Announcement
 	files        vfs.FS // waits for descriptors and memory
 	exiting      bool   // the service manager has been told that the process exits
 }
@@ -82,11 +83,11 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
 		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: discovery.OwnNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
 		Find: func(found func(cluster string, node uint64, address string)) {
-			go findNodes(ctx, l.site, found)
+			go joining.FindNodes(ctx, l.site, found)
 			// Each address found here is tried for every node, at the cost of a TLS handshake. With
 			// link-advertise that is wasted, because the other nodes can still reach this one.
 			if l.cfg.SecretFile != "" && l.cfg.LinkAdvertise == "" {
-				go lookUp(ctx, l.site, l.cfg.Join, func(address string) { found("", 0, address) })
+				go joining.LookUp(ctx, l.site, l.cfg.Join, func(address string) { found("", 0, address) })
 			}
 		},
 	})
@@ -181,7 +182,7 @@ func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, read
 			if slices.ContainsFunc(busy, func(b busyPort) bool { return !inUse(b.address) }) {
 				return errPortFree
 			}
-			if soon != nil || time.Since(looked) >= announceInterval {
+			if soon != nil || time.Since(looked) >= joining.AnnounceInterval {
 				looked = time.Now()
 				l.announce(n, soon == nil)
 			}
@@ -197,7 +198,7 @@ func (l *process) announce(n *node.Node, ready bool) {
 	if !ready {
 		services = slices.DeleteFunc(services, func(s discovery.Service) bool { return s.Kind != node.ServiceNode })
 	}
-	l.announcement.set(l.site, l.log, name, services)
+	l.announcement.Set(l.site, l.log, name, services)
 }
 
 func (l *process) waitsForTurn(why string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/cmd/cairn/internal/logwriter"
 	"cairn/configs"
 	"cairn/engine/broker"
@@ -156,7 +157,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	ctx = service.StopContext(ctx)
 	site := &discovery.Network{Waiting: func(what string) { logWaiting(log, what) }}
 	if cfg.SecretFile != "" {
-		if nodeConfig.Secret, err = secretIn(cfg.SecretFile); err != nil {
+		if nodeConfig.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
 			return err
 		}
 	}
@@ -182,7 +183,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		log.Debug("failed to set the timer slack; small requests will use more CPU time", "error", err)
 	}
 	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests(), files: vfs.WithRetries(ctx, vfs.OS(), log)}
-	defer l.announcement.end()
+	defer l.announcement.End()
 	for {
 		if nodeConfig.Secret != nil && !listed {
 			if err := l.outlastShortages(ctx, func() error { return l.bootstrap(ctx, nodeConfig) }); errors.Is(err, errUpgrade) {

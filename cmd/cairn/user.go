@@ -15,11 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/configs"
+	"cairn/cmd/cairn/internal/joining"
 	"cairn/engine/access"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
-	"cairn/platform/identity"
 )
 
 func userCommand() *cobra.Command {
@@ -63,7 +62,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 			return cli.Usage("--role: %w", err)
 		}
 		if _, given := cli.AddressGiven(c, "http"); *at != "" && *secret == "" && !given {
-			return errNodeWithoutSecret
+			return joining.ErrNodeWithoutSecret
 		}
 		password, err := cli.AskPassword(c, *file)
 		if err != nil {
@@ -107,7 +106,7 @@ func confirmZooKeeper(c *cobra.Command, name string) error {
 // userBySecret creates a user or changes a password, with a request that is authenticated by the
 // join secret.
 func userBySecret(ctx context.Context, verb, file, at, saved string, q node.UserChange) error {
-	s, address, err := bySecret(ctx, file, at)
+	s, address, err := joining.BySecret(ctx, file, at)
 	if err != nil {
 		return err
 	}
@@ -123,28 +122,6 @@ func userBySecret(ctx context.Context, verb, file, at, saved string, q node.User
 		return os.WriteFile(saved, []byte(authority), 0o644)
 	}
 	return nil
-}
-
-// errNodeWithoutSecret keeps a command from ignoring --node and using another cluster.
-var errNodeWithoutSecret = cli.Usage("--node requires --secret-file; without the join secret, give the node's address with --http")
-
-// bySecret reads the join secret from a file, and returns it together with a node's address. If the
-// address argument (at) is empty, it discovers a node on the LAN.
-func bySecret(ctx context.Context, file, at string) (s identity.Secret, address string, err error) {
-	read, err := secretIn(file)
-	if err != nil {
-		return s, "", err
-	}
-	if at == "" {
-		if at, err = findCluster(ctx, read.Text(), "--node 192.168.1.10"); err != nil {
-			return s, "", err
-		}
-	}
-	list, _, err := configs.Addresses(at, linkPort)
-	if err != nil || len(list) != 1 {
-		return s, "", cli.Usage("--node %s: want host:port", at)
-	}
-	return *read, list[0], nil
 }
 
 func userCall(c *cobra.Command, verb string, q node.UserChange) error {

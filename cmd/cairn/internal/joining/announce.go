@@ -1,4 +1,4 @@
-package main
+package joining
 
 import (
 	"context"
@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// announceInterval is how often the node's mDNS announcement is brought up to date.
-	announceInterval = 5 * time.Second
+	// AnnounceInterval is how often the node's mDNS announcement is brought up to date.
+	AnnounceInterval = 5 * time.Second
 	// browseTime is the duration of one search of the LAN. Browse sends three queries in that time.
 	browseTime = 4 * time.Second
 	// triedMax is the maximum number of a discovered machine's addresses that are dialed.
 	triedMax = 4
 )
 
-// announcement is what this process announces on the LAN by mDNS. The zero value announces nothing.
-type announcement struct {
+// Announcement is what this process announces on the LAN by mDNS. The zero value announces nothing.
+type Announcement struct {
 	name      string
 	services  []discovery.Service
 	announcer *discovery.Announcer
 }
 
-// set replaces the announced services. With no services, as on a node that listens only on
+// Set replaces the announced services. With no services, as on a node that listens only on
 // loopback, it does not open the mDNS port.
-func (p *announcement) set(site *discovery.Network, log *slog.Logger, name string, services []discovery.Service) {
+func (p *Announcement) Set(site *discovery.Network, log *slog.Logger, name string, services []discovery.Service) {
 	if name == p.name && reflect.DeepEqual(services, p.services) {
 		return
 	}
 	if p.announcer != nil && (name != p.name || len(services) == 0) {
-		p.end()
+		p.End()
 	}
 	if p.name, p.services = name, services; len(services) == 0 {
 		return
@@ -48,18 +48,19 @@ func (p *announcement) set(site *discovery.Network, log *slog.Logger, name strin
 	p.announcer.Set(services)
 }
 
-func (p *announcement) end() {
+// End stops the announcement.
+func (p *Announcement) End() {
 	if p.announcer != nil {
 		_ = p.announcer.Close() // Close never fails
 	}
-	*p = announcement{}
+	*p = Announcement{}
 }
 
-// findMachines searches the LAN once, by mDNS, for machines that announce the fingerprint of the
+// FindMachines searches the LAN once, by mDNS, for machines that announce the fingerprint of the
 // join secret s. It calls found with each host:port. The callback's waits argument is true if the
 // machine does not belong to a cluster yet. A machine that is announced by Avahi instead of by
 // cairn itself has no fingerprint in its announcement, so it is always reported.
-func findMachines(ctx context.Context, site *discovery.Network, s identity.Secret, found func(address string, waits bool)) error {
+func FindMachines(ctx context.Context, site *discovery.Network, s identity.Secret, found func(address string, waits bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
 	return site.Browse(ctx, node.ServiceNode, func(m discovery.Service) {
@@ -73,8 +74,8 @@ func findMachines(ctx context.Context, site *discovery.Network, s identity.Secre
 	})
 }
 
-// findNodes searches the LAN once for nodes of any cluster, and calls found with each address.
-func findNodes(ctx context.Context, site *discovery.Network, found func(cluster string, node uint64, address string)) {
+// FindNodes searches the LAN once for nodes of any cluster, and calls found with each address.
+func FindNodes(ctx context.Context, site *discovery.Network, found func(cluster string, node uint64, address string)) {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
 	// Ignore the error: if multicast is unavailable, the node uses the addresses it already knows.
@@ -90,9 +91,9 @@ func findNodes(ctx context.Context, site *discovery.Network, found func(cluster 
 	})
 }
 
-// lookUp resolves each host:port in names and calls found with every resulting address. One name
+// LookUp resolves each host:port in names and calls found with every resulting address. One name
 // may resolve to all machines, as the name of a headless Kubernetes service does.
-func lookUp(ctx context.Context, site *discovery.Network, names []string, found func(address string)) {
+func LookUp(ctx context.Context, site *discovery.Network, names []string, found func(address string)) {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
 	for _, name := range names {
