@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/joining"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/node"
 	"cairn/platform/clock"
@@ -41,7 +42,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 	}, node.Forming{
 		Secret: *nodeConfig.Secret, Expect: expected(l.cfg), Own: l.ownAddress, Listen: l.cfg.LinkListen, Advertise: l.cfg.LinkAdvertise,
 		Waits: func(name string, waits func() string) {
-			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !onLoopback(l.cfg.LinkListen) {
+			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !nodeconfig.OnLoopback(l.cfg.LinkListen) {
 				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
 				l.announcement.Set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
 			}

@@ -8,6 +8,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/joining"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/formation"
@@ -17,7 +18,7 @@ import (
 
 // printCheck implements `cairn start --check`.
 func printCheck(out cli.Printer, cfg *configs.Config) error {
-	nc, err := nodeConfig(cfg, slog.New(slog.DiscardHandler))
+	nc, err := nodeconfig.Node(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 			return node.Checked{}, err
 		}
 	}
-	listed := listsMembers(cfg, nc.Data)
+	listed := nodeconfig.ListsMembers(cfg, nc.Data)
 	if !listed && cfg.SecretFile != "" && cfg.Given("box") {
 		return node.Checked{}, &cli.ExitError{Code: cli.ExitUsage, Err: configs.ErrNodeWithSecret}
 	}
@@ -82,7 +83,7 @@ func machineFiles(cfg *configs.Config) error {
 	}
 	nc := node.Config{Connectors: connectors}
 	if cfg.HasRole(configs.RoleKafka) && cfg.KafkaListen != "" {
-		if nc.Kafka, err = kafkaConfig(cfg); err != nil {
+		if nc.Kafka, err = nodeconfig.Kafka(cfg); err != nil {
 			return err
 		}
 		if _, err := broker.Check(*nc.Kafka, 0, true); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/joining"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/broker/controller"
 	"cairn/engine/ensemble"
@@ -344,7 +345,7 @@ func clusterRecover() *cobra.Command {
 // argument is a format string that tells the user what to do afterwards, with %v for the list of
 // other servers.
 func recoverNode(out cli.Printer, data, next string) error {
-	got, err := node.Recover(stoppedNode(data))
+	got, err := node.Recover(nodeconfig.StoppedNode(data))
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/broker/seglog"
@@ -49,7 +50,7 @@ func dataReplay() *cobra.Command {
 // logDirsOf returns the data directory and the log directories of the node that c configures.
 func logDirsOf(c *cobra.Command) (data string, dirs []string, err error) {
 	// The settings need not be complete or consistent, because the node may get others as flags.
-	cfg, err := configuration(c)
+	cfg, err := nodeconfig.Load(c)
 	if cfg == nil {
 		return "", nil, err
 	}
@@ -57,7 +58,7 @@ func logDirsOf(c *cobra.Command) (data string, dirs []string, err error) {
 		return "", nil, err
 	}
 	if cfg.ZooCfg != "" { // the file may name the data directory
-		nc, err := nodeConfig(cfg, slog.New(slog.DiscardHandler))
+		nc, err := nodeconfig.Node(cfg, slog.New(slog.DiscardHandler))
 		if err != nil {
 			return "", nil, err
 		}
@@ -121,7 +122,7 @@ func replayJournal(out cli.Printer, dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return out.Result(dir+" does not exist: nothing to replay", map[string]any{"directory": dir, "replayed": false})
 	}
-	cfg, _ := stoppedNode(dir)
+	cfg, _ := nodeconfig.StoppedNode(dir)
 	replayed := false
 	err := relocate.AsOwner(dir, "meta.properties", func() (err error) {
 		replayed, err = seglog.ReplayJournal(seglog.DirConfig{Path: dir, Limits: cfg.Limits.Storage}, seglog.Deps{FS: vfs.OS(), Random: rand.Reader})

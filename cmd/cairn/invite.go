@@ -17,6 +17,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/joining"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
@@ -165,7 +166,7 @@ func joinCommand() *cobra.Command {
 		}
 		q := node.Joining{Address: address, Port: *port, Secret: text}
 		if *data != "" {
-			cfg, deps := stoppedNode(*data)
+			cfg, deps := nodeconfig.StoppedNode(*data)
 			deps.Dial = new(discovery.Network).DialContext
 			if err := node.Enter(c.Context(), cfg, deps, q); err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/clitest"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/platform/discovery"
 )
@@ -29,7 +30,7 @@ func alive(t *testing.T, settings map[string]string) (l *process, out, logs *cli
 	}
 	out, logs, restarts, ended = &clitest.Output{}, &clitest.Output{}, make(chan os.Signal, 1), make(chan error, 1)
 	l = &process{cfg: &cfg, site: &discovery.Network{}, log: slog.New(slog.NewTextHandler(logs, nil)), out: out, restarts: restarts}
-	nodeConfig, err := nodeConfig(&cfg, l.log)
+	nodeConfig, err := nodeconfig.Node(&cfg, l.log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +92,7 @@ func TestRequiredDataIsThere(t *testing.T) {
 	t.Parallel()
 	cfg := configs.Defaults()
 	cfg.Data, cfg.RequireData = t.TempDir(), true
-	if _, err := nodeConfig(&cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "is its disk mounted") {
+	if _, err := nodeconfig.Node(&cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "is its disk mounted") {
 		t.Errorf("an empty directory: %v", err)
 	}
 	if left, err := os.ReadDir(cfg.Data); err != nil || len(left) > 0 {
@@ -120,7 +121,7 @@ func TestLoginOnMachinesWithASecret(t *testing.T) {
 		if err := cfg.Finish(); err != nil {
 			t.Fatal(err)
 		}
-		got, err := nodeConfig(&cfg, slog.New(slog.DiscardHandler))
+		got, err := nodeconfig.Node(&cfg, slog.New(slog.DiscardHandler))
 		if err != nil || got.Kafka.Secure != c.asksKafka || got.ZooKeeper.Login != (c.lan == "true" && c.secret != "") || got.HTTPLogin != c.asksHTTP {
 			t.Errorf("%+v: Kafka %v, HTTP %v, %v", c, got.Kafka.Secure, got.HTTPLogin, err)
 		}

@@ -1,28 +1,15 @@
 package main
 
 import (
-	"crypto/rand"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
-	"cairn/engine/limits"
 	"cairn/engine/node"
-	"cairn/platform/clock"
-	"cairn/platform/mailbox"
-	"cairn/platform/observe"
-	"cairn/platform/vfs"
 )
-
-// stoppedNode returns the configuration and dependencies for commands that work on the data
-// directory of a stopped node.
-func stoppedNode(data string) (node.Config, node.Deps) {
-	wall := clock.System()
-	return node.Config{Version: cli.Version, Data: data, Limits: limits.Derive(0)},
-		node.Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader}
-}
 
 const rejoinHelp = `A node whose data belongs to a different ensemble than that of its peers refuses to serve clients
 and leaves its data unchanged. This happens when most disks of a cluster were replaced and the
@@ -56,7 +43,7 @@ func clusterRejoin() *cobra.Command {
 		case *keep:
 			return recoverNode(out, *data, keptNext)
 		default:
-			if err := node.Discard(stoppedNode(*data)); err != nil {
+			if err := node.Discard(nodeconfig.StoppedNode(*data)); err != nil {
 				return err
 			}
 			if out.JSON {

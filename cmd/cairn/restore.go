@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/ensemble/carry"
 	"cairn/engine/ensemble/zkdata"
@@ -169,7 +170,7 @@ func (r *restorer) offline() error {
 		return &cli.ExitError{Code: cli.ExitUsage, Err: err}
 	}
 	log := slog.New(slog.NewTextHandler(r.c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-	nc, err := nodeConfig(&cfg, log)
+	nc, err := nodeconfig.Node(&cfg, log)
 	if err != nil {
 		return err
 	}

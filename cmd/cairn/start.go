@@ -1,36 +1,25 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
-	"runtime/debug"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/joining"
 	"cairn/cmd/cairn/internal/logwriter"
+	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
-	"cairn/engine/broker"
 	"cairn/engine/broker/settings"
 	"cairn/engine/datadir"
-	"cairn/engine/ensemble/zkserver/zoocfg"
-	"cairn/engine/limits"
-	"cairn/engine/node"
 	"cairn/platform/discovery"
 	"cairn/platform/heap"
 	"cairn/platform/host"
-	"cairn/platform/plaintext"
 	"cairn/platform/service"
 	"cairn/platform/vfs"
 )
@@ -81,7 +70,7 @@ func startCommand() *cobra.Command {
 				cli.Note(c, "cairn.toml in the working directory is not read: to use it, pass --config cairn.toml")
 			}
 		}
-		cfg, err := configuration(c)
+		cfg, err := nodeconfig.Load(c)
 		if err == nil && *check {
 			err = printCheck(cli.NewPrinter(c), cfg)
 		}
@@ -101,32 +90,6 @@ func startCommand() *cobra.Command {
 	return c
 }
 
-// configuration merges the configuration file, the environment variables and the flags, in
-// increasing order of precedence.
-func configuration(c *cobra.Command) (*configs.Config, error) {
-	cfg := configs.Defaults()
-	if name, _ := c.Flags().GetString("config"); name != "" {
-		if err := cfg.ReadFile(name); err != nil {
-			return nil, err
-		}
-	}
-	if err := cfg.ReadEnvironment(os.Environ()); err != nil {
-		return nil, err
-	}
-	for _, name := range configs.Names() {
-		if flag := c.Flags().Lookup(name); flag != nil && flag.Changed {
-			value := flag.Value.String()
-			if list, ok := flag.Value.(pflag.SliceValue); ok {
-				value = strings.Join(list.GetSlice(), ",")
-			}
-			if err := cfg.Set(name, value); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return &cfg, cfg.Finish()
-}
-
 // timerSlack is how long the kernel may delay a timer in order to combine wakeups. It is half of
 // the shortest sleep in cairn, which is one millisecond.
 const timerSlack = 500 * time.Microsecond
@@ -138,7 +101,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: level}))
-	nodeConfig, err := nodeConfig(cfg, log)
+	nodeConfig, err := nodeconfig.Node(cfg, log)
 	if err != nil {
 		return err
 	}
@@ -161,9 +124,9 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 			return err
 		}
 	}
-	listed := listsMembers(cfg, nodeConfig.Data)
+	listed := nodeconfig.ListsMembers(cfg, nodeConfig.Data)
 	if listed {
-		if err := joinConfig(ctx, &nodeConfig, cfg, site, log); err != nil {
+		if err := nodeconfig.Join(ctx, &nodeConfig, cfg, site, log); err != nil {
 			return unlessStopped(ctx, log, err)
 		}
 	}
@@ -226,113 +189,4 @@ func unlessStopped(ctx context.Context, log *slog.Logger, err error) error {
 	}
 	log.Info("stopped during startup", "reason", context.Cause(ctx))
 	return nil
-}
-
-// descriptorsAdvised is a limit on open files with which the commit journal can hold 800 partitions.
-const descriptorsAdvised = 4096
-
-// nodeConfig converts the settings into a node.Config.
-func nodeConfig(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
-	facts, err := host.Read()
-	if err != nil {
-		return node.Config{}, err
-	}
-	memory, err := cfg.MemoryBytes()
-	if err != nil {
-		return node.Config{}, err
-	}
-	if memory == 0 {
-		memory = facts.MemoryBytes / 4 // leave the rest to the page cache and other programs
-	}
-	bounds := limits.Derive(memory)
-	var files syscall.Rlimit // the Go runtime has raised the soft limit already
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
-		bounds.Storage.FitDescriptors(files.Cur)
-	}
-	if files.Cur > 0 && files.Cur < descriptorsAdvised {
-		log.Warn("the limit on open files is low, which slows writes to many partitions; raise it with `ulimit -Hn` or LimitNOFILE",
-			"limit", files.Cur, "advised", descriptorsAdvised)
-	}
-	if err := bounds.Check(); err != nil {
-		return node.Config{}, err
-	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(bounds.Memory))
-	}
-	log.Debug("memory", "bytes", bounds.Memory, "of", facts.MemoryBytes, "from", facts.MemoryFrom, "cpus", facts.CPUs)
-	data, err := filepath.Abs(cfg.Data)
-	if err != nil {
-		return node.Config{}, err
-	}
-	if cfg.RequireData {
-		if id, err := datadir.Read(vfs.OS(), data); err != nil || id.Number == 0 {
-			return node.Config{}, errors.Join(fmt.Errorf("require-data is set, but %s contains no node data: is its disk mounted?", data), err)
-		}
-	}
-	slow, err := cfg.SlowFrom()
-	if err != nil {
-		return node.Config{}, err
-	}
-	nc := node.Config{
-		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
-		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
-	}
-	if nc.DiskTimeout, err = cfg.StalledFrom(); err != nil {
-		return nc, err
-	}
-	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
-		return nc, err
-	}
-	if cfg.ZooCfg != "" {
-		nc.HTTPData = cmp.Or(nc.HTTPData, "admins") // the port was ZooKeeper's AdminServer, which serves no znodes
-		return zooConfig(nc, cfg, log)
-	}
-	if cfg.HasRole(configs.RoleZooKeeper) && cfg.ZooKeeperListen != "" {
-		nc.ZooKeeper = &node.ZooKeeper{
-			Listen: cfg.ZooKeeperListen, Login: cfg.AsksLogin("zookeeper-listen"), LinearizableReads: cfg.LinearizableReads,
-		}
-	}
-	if cfg.HasRole(configs.RoleKafka) && cfg.KafkaListen != "" {
-		if nc.Kafka, err = kafkaConfig(cfg); err != nil {
-			return nc, err
-		}
-	}
-	return nc, nil
-}
-
-func kafkaConfig(cfg *configs.Config) (*broker.Asked, error) {
-	s, err := cfg.KafkaStartup()
-	return &broker.Asked{
-		Listen: s.Listen, ListenChosen: s.ListenChosen, Secure: s.Secure, AdvertisedHost: s.AdvertisedHost, AdvertisedPort: s.AdvertisedPort, Settings: s.Settings,
-	}, err
-}
-
-// zooConfig configures the node from a zoo.cfg. Kafka is served only if kafka-listen is set
-// explicitly.
-func zooConfig(nc node.Config, cfg *configs.Config, log *slog.Logger) (node.Config, error) {
-	file, err := zoocfg.Load(zoocfg.Source{
-		File: cfg.ZooCfg, JVMFlags: []string{os.Getenv("SERVER_JVMFLAGS"), os.Getenv("JVMFLAGS")}, ReadFile: plaintext.ReadFile,
-	})
-	if err != nil {
-		return nc, err
-	}
-	for _, w := range file.Warnings {
-		log.Warn(w, "file", cfg.ZooCfg)
-	}
-	data, http := nc.Data, nc.HTTP
-	nc.TakeFile(file)
-	nc.ZooKeeper.LinearizableReads = cfg.LinearizableReads
-	if cfg.Given("data") {
-		nc.Data = data
-	}
-	if cfg.Given("http-listen") {
-		nc.HTTP = http
-	}
-	if cfg.Given("zookeeper-listen") {
-		nc.ZooKeeper.Listen = cfg.ZooKeeperListen
-	}
-	if cfg.Given("kafka-listen") {
-		nc.Kafka, err = kafkaConfig(cfg)
-	}
-	return nc, err
 }

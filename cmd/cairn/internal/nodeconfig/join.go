@@ -1,4 +1,4 @@
-package main
+package nodeconfig
 
 import (
 	"context"
@@ -21,16 +21,16 @@ import (
 	"cairn/platform/vfs"
 )
 
-// listsMembers reports whether --join lists the members of this node's cluster. With a join secret,
+// ListsMembers reports whether --join lists the members of this node's cluster. With a join secret,
 // the list normally holds only addresses at which to look for the cluster. But a node that was
 // already a member by that list stays one when the operator adds secret-file.
-func listsMembers(cfg *configs.Config, data string) bool {
+func ListsMembers(cfg *configs.Config, data string) bool {
 	return len(cfg.Join) > 0 && (cfg.SecretFile == "" || node.IsListedMember(vfs.OS(), data))
 }
 
-// joinConfig configures the node as a member of the static cluster whose nodes are listed in
-// --join. If the node's number must be derived from its address, joinConfig waits for the network.
-func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
+// Join configures the node as a member of the static cluster whose nodes are listed in
+// --join. If the node's number must be derived from its address, Join waits for the network.
+func Join(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
 	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses, pod: pod.Name()}
 	if p.given == 0 {
 		id, err := datadir.Read(vfs.OS(), nc.Data)
@@ -58,7 +58,7 @@ func joinConfig(ctx context.Context, nc *node.Config, cfg *configs.Config, site 
 		return fmt.Errorf("join: %w", err)
 	}
 	host, _, _ := net.SplitHostPort(cfg.Join[number-1])
-	if nc.Kafka != nil && onLoopback(nc.Kafka.Listen) && nc.Kafka.Settings["listeners"] == "" && !cli.IsLoopback(host) {
+	if nc.Kafka != nil && OnLoopback(nc.Kafka.Listen) && nc.Kafka.Settings["listeners"] == "" && !cli.IsLoopback(host) {
 		log.Warn("Kafka listens only on loopback, so clients on other machines cannot reach this node's partitions: start it with --lan or --kafka-listen",
 			"kafka-listen", nc.Kafka.Listen)
 	}
@@ -92,7 +92,8 @@ func (p *joinMatcher) linkListen(ctx context.Context, own string, lan bool, log 
 	return own
 }
 
-func onLoopback(address string) bool {
+// OnLoopback reports whether a host:port is on the loopback interface.
+func OnLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	return err == nil && cli.IsLoopback(host)
 }
