@@ -13,7 +13,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 )
 
-func testSettings(_ *testing.T, s *server) {
+func testSettings(_ *testing.T, s *testNode) {
 	s.tell([]step{
 		{line: "broker list", out: []string{"1 127.0.0.1"}},
 		{line: "broker alter --config log.segment.bytes=100MiB --config log.retention.ms=30d", out: []string{"Changed 2 settings of all brokers."}},
@@ -36,7 +36,7 @@ func testSettings(_ *testing.T, s *server) {
 	})
 }
 
-func testTransactions(t *testing.T, s *server) {
+func testTransactions(t *testing.T, s *testNode) {
 	s.tell([]step{{line: "topic create ledger"}})
 	producer := s.client(kgo.TransactionalID("billing"))
 	s.begin(producer, "ledger", "uncommitted")
@@ -57,7 +57,7 @@ func testTransactions(t *testing.T, s *server) {
 	}
 }
 
-func testZnodeACLs(_ *testing.T, s *server) {
+func testZnodeACLs(_ *testing.T, s *testNode) {
 	anna := zk.DigestACL(zk.PermAll, "anna", "secret")[0].ID
 	s.tell([]step{
 		{line: "zk create /app/a/b x -p"},

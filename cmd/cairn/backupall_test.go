@@ -14,7 +14,7 @@ import (
 
 // onSocket runs a command line as the operator of the server's machine, and checks its exit code and a
 // part of its output.
-func (s *server) onSocket(code int, want, line string) {
+func (s *testNode) onSocket(code int, want, line string) {
 	s.t.Helper()
 	s.t.Setenv("CAIRN_DATA", s.data)
 	r := cairn("a-test-password", strings.Fields(line)...)

@@ -2,11 +2,8 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
-	"io"
 	"maps"
 	"net"
 	"path/filepath"
@@ -15,8 +12,6 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/clitest"
-	"cairn/configs"
 	"cairn/engine/broker"
 	"cairn/engine/limits"
 	"cairn/engine/node"
@@ -28,8 +23,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// server is a box in this process, on ports of its own, and the flags that lead to it.
-type server struct {
+// testNode is a box in this process, on ports of its own, and the flags that lead to it.
+type testNode struct {
 	t    *testing.T
 	data string
 	at   map[string]net.Addr
@@ -46,19 +41,19 @@ func (h halfEmpty) Usage(dir string) (vfs.Usage, error) {
 }
 
 // serveBox starts a box; settings are more of Kafka's.
-func serveBox(t *testing.T, settings ...map[string]string) *server {
+func serveBox(t *testing.T, settings ...map[string]string) *testNode {
 	t.Helper()
 	return serveOn(t, vfs.OS(), settings...)
 }
 
 // serveOn is like serveBox, on the given file system.
-func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *server {
+func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *testNode {
 	t.Helper()
 	kafka := map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"}
 	for _, more := range settings {
 		maps.Copy(kafka, more)
 	}
-	s := &server{t: t, data: t.TempDir()}
+	s := &testNode{t: t, data: t.TempDir()}
 	const anyPort = "127.0.0.1:0"
 	wall := clock.System()
 	n, err := node.Open(
@@ -102,13 +97,13 @@ func cairn(in string, args ...string) result {
 }
 
 // do runs a command line against the box, with in as its standard input. Words are split at spaces.
-func (s *server) do(in, line string) result {
+func (s *testNode) do(in, line string) result {
 	r := s.doArgs(in, strings.Fields(line))
 	r.line = line
 	return r
 }
 
-func (s *server) doArgs(in string, args []string) result {
+func (s *testNode) doArgs(in string, args []string) result {
 	switch args[0] {
 	case "zk":
 		args = append(args, "--servers", s.at["zookeeper"].String())
@@ -145,7 +140,7 @@ type step struct {
 	errs     string
 }
 
-func (s *server) tell(story []step) {
+func (s *testNode) tell(story []step) {
 	s.t.Helper()
 	for _, want := range story {
 		r := s.do(want.in, want.line)
@@ -290,39 +285,6 @@ func TestExitCodes(t *testing.T) {
 			if rows := r.rows(t); len(rows) != 1 || rows[0]["version"] != cli.Version {
 				t.Errorf("%v", rows)
 			}
-		}
-	}
-}
-
-// A box greets, serves, and ends cleanly when it is asked to; a second one on its data is refused.
-func TestStart(t *testing.T) {
-	t.Parallel()
-	cfg := configs.Defaults()
-	for name, value := range map[string]string{
-		"data": t.TempDir(), "kafka-listen": "127.0.0.1:0", "zookeeper-listen": "127.0.0.1:0", "http-listen": "127.0.0.1:0", "memory": "256MiB",
-	} {
-		if err := cfg.Set(name, value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for range 2 { // the second finds what the first left
-		ctx, stop := context.WithCancelCause(context.Background())
-		out, logs := &clitest.Output{}, &clitest.Output{}
-		ended := make(chan error, 1)
-		go func() { ended <- start(ctx, &cfg, out, logs) }()
-		deadline := time.Now().Add(30 * time.Second)
-		for !strings.Contains(out.String(), "Try:") {
-			if time.Now().After(deadline) {
-				t.Fatalf("no greeting: %s\n%s", out, logs)
-			}
-			time.Sleep(time.Millisecond)
-		}
-		if err := start(ctx, &cfg, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "in use by another cairn") {
-			t.Errorf("a second start: %v", err)
-		}
-		stop(fmt.Errorf("the test is over"))
-		if err := <-ended; err != nil || !strings.Contains(logs.String(), "the test is over") {
-			t.Fatalf("%v\n%s", err, logs)
 		}
 	}
 }

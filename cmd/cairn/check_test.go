@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/configs"
 )
 
@@ -64,7 +65,7 @@ func TestChecksRefuseWhatTheStartRefuses(t *testing.T) {
 		if _, err := configs.ForMachine([]byte(c.text)); c.image == anywhere && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s\ncairn-image: %v; want %q", c.text, err, c.want)
 		}
-		if _, err := configs.ForMachineWith(machineFiles)([]byte(c.text)); c.image <= onMachine && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if _, err := configs.ForMachineWith(server.MachineFiles)([]byte(c.text)); c.image <= onMachine && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s\non the machine: %v; want %q", c.text, err, c.want)
 		}
 	}

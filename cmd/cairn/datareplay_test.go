@@ -14,7 +14,7 @@ import (
 )
 
 // copyOfLiveJournal returns a copy of a log directory whose journal is in use, as a crash leaves it.
-func copyOfLiveJournal(t *testing.T, s *server) string {
+func copyOfLiveJournal(t *testing.T, s *testNode) string {
 	t.Helper()
 	topics := filepath.Join(s.data, "topics")
 	s.do("", "topic create readings --partitions 20")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/server"
 )
 
 // version is set by the build.
@@ -20,14 +21,14 @@ var version = "unknown"
 
 func main() {
 	cli.Version = version
-	runAsInit(runWithin)
+	server.RunAsInit(runWithin)
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
 // rootCommand returns the root command with all its subcommands.
 func rootCommand() *cobra.Command {
 	return cli.NewRoot(
-		startCommand(), versionCommand(),
+		server.StartCommand(), server.VersionCommand(),
 		topicCommand(), groupCommand(), brokerCommand(), transactionCommand(),
 		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
 		zkCommand(),

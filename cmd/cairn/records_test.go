@@ -16,7 +16,7 @@ import (
 )
 
 // exactly runs a command that must succeed, and compares its whole output.
-func (s *server) exactly(t *testing.T, line, want string) {
+func (s *testNode) exactly(t *testing.T, line, want string) {
 	t.Helper()
 	if r := s.do("", line); r.code != cli.ExitOK || r.out != want {
 		t.Errorf("%s: exit %d\n%q\nwant\n%q\n%s", line, r.code, r.out, want, r.errs)
@@ -24,9 +24,9 @@ func (s *server) exactly(t *testing.T, line, want string) {
 }
 
 // with returns the same server for a subtest.
-func (s *server) with(t *testing.T) *server { return &server{t: t, data: s.data, at: s.at} }
+func (s *testNode) with(t *testing.T) *testNode { return &testNode{t: t, data: s.data, at: s.at} }
 
-func (s *server) client(opts ...kgo.Opt) *kgo.Client {
+func (s *testNode) client(opts ...kgo.Opt) *kgo.Client {
 	s.t.Helper()
 	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.at["kafka"].String()))...)
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *server) client(opts ...kgo.Opt) *kgo.Client {
 }
 
 // begin opens a transaction with the given values.
-func (s *server) begin(c *kgo.Client, topic string, values ...string) {
+func (s *testNode) begin(c *kgo.Client, topic string, values ...string) {
 	s.t.Helper()
 	err := c.BeginTransaction()
 	for i := 0; i < len(values) && err == nil; i++ {
@@ -73,7 +73,7 @@ func openTerminal(t *testing.T) (keyboard, terminal *os.File) {
 func TestRecordsAndAdministration(t *testing.T) {
 	t.Parallel()
 	s := serveBox(t, map[string]string{"transaction.state.log.num.partitions": "1"})
-	for name, test := range map[string]func(*testing.T, *server){
+	for name, test := range map[string]func(*testing.T, *testNode){
 		"keys": testKeysAndTombstones, "files": testFiles, "export": testExportAndImport, "positions": testPositions,
 		"gaps": testEndsWithoutRecords, "trim": testTrimAsks, "habits": testHabits,
 		"settings": testSettings, "transactions": testTransactions, "znode ACLs": testZnodeACLs,
@@ -85,7 +85,7 @@ func TestRecordsAndAdministration(t *testing.T) {
 	}
 }
 
-func testKeysAndTombstones(t *testing.T, s *server) {
+func testKeysAndTombstones(t *testing.T, s *testNode) {
 	s.tell([]step{
 		{line: "topic create keys"},
 		{line: "produce keys v -k a -H h=1=2 -H h:3 -H flag"},
@@ -110,7 +110,7 @@ func testKeysAndTombstones(t *testing.T, s *server) {
 	s.exactly(t, `consume keys -e -n 1 -f %t/%p@%o:%h{%k=%v;}\n`, "keys/0@0:h=1=2;h=3;flag=;\n")
 }
 
-func testFiles(t *testing.T, s *server) {
+func testFiles(t *testing.T, s *testNode) {
 	dir := t.TempDir()
 	good := writeFile(t, dir, "good.csv", "\ufeffReadings\r\n\r\nid;t\r\na;21,5\r\nb;3\r\n")
 	bad := writeFile(t, dir, "bad.jsonl", strings.Repeat("{}\n", 5000)+"{\n")
@@ -136,7 +136,7 @@ func testFiles(t *testing.T, s *server) {
 	})
 }
 
-func testExportAndImport(t *testing.T, s *server) {
+func testExportAndImport(t *testing.T, s *testNode) {
 	s.tell([]step{{line: "topic create original copy piped --partitions 3 --config retention.ms=-1"}, {line: "topic create narrow"}})
 	every := make([]byte, 256)
 	for i := range every {
@@ -179,7 +179,7 @@ func testExportAndImport(t *testing.T, s *server) {
 	}
 }
 
-func testPositions(t *testing.T, s *server) {
+func testPositions(t *testing.T, s *testNode) {
 	var export string
 	for i, value := range []string{"a", "b", "c", "d", "x", "y"} { // one per day, from 1 March 2001
 		export += fmt.Sprintf(`{"partition":%d,"timestamp":%d,"value":%q}`+"\n", i/4, time.Date(2001, 3, 1+i%4, 0, 0, 0, 0, time.UTC).UnixMilli(), value)
@@ -208,7 +208,7 @@ func testPositions(t *testing.T, s *server) {
 }
 
 // The last offsets of a partition may be markers and aborted records, which a consumer never sees.
-func testEndsWithoutRecords(t *testing.T, s *server) {
+func testEndsWithoutRecords(t *testing.T, s *testNode) {
 	s.tell([]step{{line: "topic create gaps"}})
 	first, second := s.client(kgo.TransactionalID("gaps-1")), s.client(kgo.TransactionalID("gaps-2"))
 	end := func(how kgo.TransactionEndTry) {
@@ -228,7 +228,7 @@ func testEndsWithoutRecords(t *testing.T, s *server) {
 	}
 }
 
-func testTrimAsks(t *testing.T, s *server) {
+func testTrimAsks(t *testing.T, s *testNode) {
 	s.tell([]step{{line: "topic create trimmed"}, {line: "produce trimmed a b c"}})
 	keyboard, terminal := openTerminal(t)
 	trim := func(typed string, flags ...string) (int, string) {
@@ -249,7 +249,7 @@ func testTrimAsks(t *testing.T, s *server) {
 	s.tell([]step{{line: "produce trimmed d"}, {line: "topic trim trimmed", out: []string{"starts at offset 4"}}}) // a script is not asked
 }
 
-func testHabits(t *testing.T, s *server) {
+func testHabits(t *testing.T, s *testNode) {
 	s.tell([]step{
 		{line: "topics create habits --replication-factor 1 --config retention.ms=7d --config retention.bytes=100MB --config segment.ms=3600000"},
 		{line: "topic describe habits", out: []string{"retention.bytes 100000000", "retention.ms 604800000", "segment.ms 3600000"}},

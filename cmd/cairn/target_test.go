@@ -13,7 +13,7 @@ import (
 )
 
 // address returns the server's address for a flag.
-func (s *server) address(flag string) string {
+func (s *testNode) address(flag string) string {
 	return s.at[strings.ToLower(cli.ProtocolNames[flag])].String()
 }
 

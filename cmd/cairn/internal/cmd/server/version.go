@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"fmt"
@@ -11,7 +11,8 @@ import (
 	"cairn/engine/datadir"
 )
 
-func versionCommand() *cobra.Command {
+// VersionCommand returns `cairn version`.
+func VersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version of this binary, its Go version and its platform",

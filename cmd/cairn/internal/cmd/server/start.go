@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -24,7 +24,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-func startCommand() *cobra.Command {
+// StartCommand returns `cairn start`.
+func StartCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "start", Short: "Start a node: Kafka on :9092, ZooKeeper on :2181, HTTP on :9600", Args: cobra.NoArgs,
 		Long: "Start a node. By default it stores its data in ./cairn-data and listens only on loopback. Each\n" +

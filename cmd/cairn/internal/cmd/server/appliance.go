@@ -1,6 +1,6 @@
 //go:build appliance
 
-package main
+package server
 
 import (
 	"context"
@@ -13,15 +13,15 @@ import (
 	"cairn/platform/appliance"
 )
 
-// runAsInit runs cairn as the machine's init process if it has PID 1, and returns otherwise. This
+// RunAsInit runs cairn as the machine's init process if it has PID 1, and returns otherwise. This
 // code is compiled only into the binary for the bootable cairn image, which keeps the regular
 // binary smaller.
-func runAsInit(run func(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int) {
+func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int) {
 	if os.Getpid() != 1 {
 		return
 	}
 	appliance.Run(appliance.Program{
-		Settings: configs.ForMachineWith(machineFiles),
+		Settings: configs.ForMachineWith(MachineFiles),
 		OnTrial:  func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {

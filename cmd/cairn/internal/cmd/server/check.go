@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"cmp"
@@ -73,10 +73,10 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	return checked, configs.DistinctPorts(checked.Listeners)
 }
 
-// machineFiles validates the connectors, and the key store files that are named in the settings. It
+// MachineFiles validates the connectors, and the key store files that are named in the settings. It
 // runs on machines that boot the cairn image. The cairn-image tool cannot do this check, because the
 // connector types and the files exist only on the machine.
-func machineFiles(cfg *configs.Config) error {
+func MachineFiles(cfg *configs.Config) error {
 	connectors, err := cfg.ConnectorSettings()
 	if err != nil {
 		return err
