@@ -14,6 +14,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/cmd/server"
+	"cairn/cmd/cairn/internal/cmd/topic"
 )
 
 // version is set by the build.
@@ -29,7 +30,7 @@ func main() {
 func rootCommand() *cobra.Command {
 	return cli.NewRoot(
 		server.StartCommand(), server.VersionCommand(),
-		topicCommand(), groupCommand(), brokerCommand(), transactionCommand(),
+		topic.Command(), groupCommand(), brokerCommand(), transactionCommand(),
 		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
 		zkCommand(),
 		clusterCommand(), joinCommand(), kubernetesCommand(),

@@ -1,4 +1,4 @@
-package main
+package topic
 
 import (
 	"context"
@@ -20,7 +20,8 @@ import (
 	"cairn/platform/terminal"
 )
 
-func topicCommand() *cobra.Command {
+// Command returns `cairn topic`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
 	cli.AddBootstrap(c)
 	cli.Group(c)

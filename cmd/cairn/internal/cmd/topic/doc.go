@@ -1,0 +1,2 @@
+// Package topic implements `cairn topic`.
+package topic
