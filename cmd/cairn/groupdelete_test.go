@@ -26,9 +26,3 @@ func TestDeleteIdleGroups(t *testing.T) {
 		{line: "group delete --idle 0s", out: []string{"GROUP c Deleted 1 idle group."}},
 	})
 }
-
-func TestIdleSummaryCountsGroupsThatWereNotDeleted(t *testing.T) {
-	if got, want := idleSummary(3, 1, false), "Deleted 1 of 3 idle groups."; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
 )
@@ -30,7 +31,7 @@ func main() {
 func rootCommand() *cobra.Command {
 	return cli.NewRoot(
 		server.StartCommand(), server.VersionCommand(),
-		topic.Command(), groupCommand(), brokerCommand(), transactionCommand(),
+		topic.Command(), group.Command(), brokerCommand(), transactionCommand(),
 		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
 		zkCommand(),
 		clusterCommand(), joinCommand(), kubernetesCommand(),

@@ -1,4 +1,4 @@
-package main
+package group
 
 import (
 	"errors"
@@ -13,7 +13,8 @@ import (
 	"cairn/platform/plaintext"
 )
 
-func groupCommand() *cobra.Command {
+// Command returns `cairn group`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups"}
 	cli.AddBootstrap(c)
 	cli.Group(c)

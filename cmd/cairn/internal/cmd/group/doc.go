@@ -1,0 +1,2 @@
+// Package group implements `cairn group`.
+package group
