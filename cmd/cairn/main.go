@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
@@ -31,7 +32,7 @@ func main() {
 func rootCommand() *cobra.Command {
 	return cli.NewRoot(
 		server.StartCommand(), server.VersionCommand(),
-		topic.Command(), group.Command(), brokerCommand(), transactionCommand(),
+		topic.Command(), group.Command(), broker.Command(), transactionCommand(),
 		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
 		zkCommand(),
 		clusterCommand(), joinCommand(), kubernetesCommand(),

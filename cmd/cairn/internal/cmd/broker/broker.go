@@ -1,4 +1,4 @@
-package main
+package broker
 
 import (
 	"cmp"
@@ -16,7 +16,8 @@ import (
 	"cairn/engine/broker/settings"
 )
 
-func brokerCommand() *cobra.Command {
+// Command returns `cairn broker`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "broker", Short: "List the Kafka brokers, and show and change their settings"}
 	cli.AddBootstrap(c)
 	cli.Group(c)

@@ -1,0 +1,2 @@
+// Package broker implements `cairn broker`.
+package broker
