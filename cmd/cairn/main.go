@@ -17,6 +17,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
+	"cairn/cmd/cairn/internal/cmd/transaction"
 )
 
 // version is set by the build.
@@ -32,7 +33,7 @@ func main() {
 func rootCommand() *cobra.Command {
 	return cli.NewRoot(
 		server.StartCommand(), server.VersionCommand(),
-		topic.Command(), group.Command(), broker.Command(), transactionCommand(),
+		topic.Command(), group.Command(), broker.Command(), transaction.Command(),
 		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
 		zkCommand(),
 		clusterCommand(), joinCommand(), kubernetesCommand(),

@@ -1,4 +1,4 @@
-package main
+package transaction
 
 import (
 	"context"
@@ -20,7 +20,8 @@ import (
 // openStates are the states of a transaction that blocks read_committed consumers.
 var openStates = []string{"Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"}
 
-func transactionCommand() *cobra.Command {
+// Command returns `cairn transaction`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "transaction", Short: "List, describe and abort Kafka transactions"}
 	cli.AddBootstrap(c)
 	cli.Group(c)

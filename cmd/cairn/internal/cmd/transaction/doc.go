@@ -1,0 +1,2 @@
+// Package transaction implements `cairn transaction`.
+package transaction
