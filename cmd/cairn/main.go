@@ -15,6 +15,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/group"
+	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
 	"cairn/cmd/cairn/internal/cmd/transaction"
@@ -34,7 +35,7 @@ func rootCommand() *cobra.Command {
 	return cli.NewRoot(
 		server.StartCommand(), server.VersionCommand(),
 		topic.Command(), group.Command(), broker.Command(), transaction.Command(),
-		produceCommand(), consumeCommand(), getCommand(), logsCommand(),
+		records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(),
 		zkCommand(),
 		clusterCommand(), joinCommand(), kubernetesCommand(),
 		securityCommand(), userCommand(), aclCommand(), quotaCommand(), tokenCommand(), clientConfigCommand(),

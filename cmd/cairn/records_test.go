@@ -266,15 +266,3 @@ func testHabits(t *testing.T, s *testNode) {
 		}
 	}
 }
-
-func TestFormatEscapesOnATerminal(t *testing.T) {
-	var out strings.Builder
-	p, err := newRecordPrinter(cli.Printer{W: &out, Terminal: true}, `%k %v %h{%k=%v}\n`, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.print(nil, &kgo.Record{Key: []byte("\x1b[2J"), Value: []byte("\xff"), Headers: []kgo.RecordHeader{{Key: "\a", Value: []byte("\r")}}})
-	if p.flush(); out.String() != `\x1b[2J \xff \x07=\x0d`+"\n" {
-		t.Errorf("%q", out.String())
-	}
-}

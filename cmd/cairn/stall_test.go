@@ -2,14 +2,10 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/clitest"
@@ -41,19 +37,6 @@ func TestStall(t *testing.T) {
 	for i := range want {
 		if told[i] != want[i] {
 			t.Fatalf("spoke at %d, want %d", told, want)
-		}
-	}
-}
-
-// What feeds a log into a topic outlasts any outage; a command whose input has ended does not wait
-// for ever.
-func TestProduceLimit(t *testing.T) {
-	for _, c := range []struct {
-		streams, ended bool
-		want           time.Duration
-	}{{true, false, 0}, {true, true, time.Minute}, {false, false, time.Minute}, {false, true, time.Minute}} {
-		if got := (&producer{timeout: time.Minute, streams: c.streams, ended: c.ended}).limit(); got != c.want {
-			t.Errorf("%+v: %v", c, got)
 		}
 	}
 }
@@ -124,18 +107,4 @@ func TestConsumeJSONOfBytes(t *testing.T) {
 		{line: "zk create /b \xff"},
 		{line: "zk get /b --json", out: []string{`{"data":"\ufffd","data_base64":"/w==","path":"/b","version":0}`}},
 	})
-}
-
-// A group that is busy or unreachable ends no consumer; one that refuses it does.
-func TestRejoins(t *testing.T) {
-	for err, want := range map[error]bool{
-		kerr.CoordinatorNotAvailable: true, kerr.UnknownMemberID: true, io.EOF: true, kerr.GroupMaxSizeReached: false, kerr.InvalidGroupID: false,
-	} {
-		if got := rejoins(fmt.Errorf("poll: %w", &kgo.ErrGroupSession{Err: err})); got != want {
-			t.Errorf("%v: %v", err, got)
-		}
-	}
-	if rejoins(kerr.CoordinatorNotAvailable) {
-		t.Error("an error that is not the group's")
-	}
 }

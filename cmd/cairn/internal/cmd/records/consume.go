@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"cmp"
@@ -21,7 +21,8 @@ import (
 	"cairn/cmd/cairn/internal/kafkaops"
 )
 
-func consumeCommand() *cobra.Command {
+// ConsumeCommand returns `cairn consume`.
+func ConsumeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "consume TOPIC…", Short: "Consume records and print one per line, until interrupted or a limit is reached",
 		Args: cobra.MinimumNArgs(1),

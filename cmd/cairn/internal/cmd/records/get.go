@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"context"
@@ -22,7 +22,8 @@ import (
 // getTimeout is how long one request of `cairn get` may take. The node gives up before that.
 const getTimeout = time.Minute
 
-func getCommand() *cobra.Command {
+// GetCommand returns `cairn get`.
+func GetCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "get TOPIC KEY", Short: "Print the last record of a key, or its history",
 		Long: "Looks the key up in the index of a topic with cairn.key.index=true or cairn.append=conditional,\n" +

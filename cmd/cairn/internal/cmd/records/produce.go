@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bufio"
@@ -22,7 +22,8 @@ import (
 // the size of the largest record that produce reads.
 const bufferedBytesMax = recordfile.TextBytesMax + 4<<20
 
-func produceCommand() *cobra.Command {
+// ProduceCommand returns `cairn produce`.
+func ProduceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "produce TOPIC [VALUE…]", Short: "Produce the given values, the records of a file, or each line of standard input",
 		Args: cobra.MinimumNArgs(1),

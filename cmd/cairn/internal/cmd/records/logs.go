@@ -1,4 +1,4 @@
-package main
+package records
 
 import (
 	"bufio"
@@ -35,7 +35,8 @@ const (
 	logPageMax  = 1000
 )
 
-func logsCommand() *cobra.Command {
+// LogsCommand returns `cairn logs`.
+func LogsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "logs TOPIC", Short: "Search and follow the log entries in a topic",
 		Long: "Prints the entries that the connectors syslog, journal, file and node-log have collected,\n" +

@@ -1,0 +1,2 @@
+// Package records implements `cairn produce`, `cairn consume`, `cairn get` and `cairn logs`.
+package records
