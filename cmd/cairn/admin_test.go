@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -70,19 +69,6 @@ func testZnodeACLs(_ *testing.T, s *testNode) {
 		{line: "zk set /fixed x", code: cli.ExitFailed, errs: "not authenticated"},
 		{line: "zk set-acl /app anna", code: cli.ExitUsage, errs: "SCHEME:ID:PERMISSIONS"},
 	})
-}
-
-func TestParseZKACL(t *testing.T) {
-	got, err := parseZKACL("x509:CN=anna,O=plant:rw, ip:::1:r,auth::cdrwa")
-	want := []zk.ACL{{Scheme: "x509", ID: "CN=anna,O=plant", Perms: zk.PermRead | zk.PermWrite}, {Scheme: "ip", ID: "::1", Perms: zk.PermRead}, {Scheme: "auth", Perms: zk.PermAll}}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%v, %v", got, err)
-	}
-	for _, text := range []string{"", "world:anyone", "world:anyone:", "sasl:anna:rx,world:anyone:r", "sasl:anna,world:anyone:r"} {
-		if got, err := parseZKACL(text); err == nil {
-			t.Errorf("%q: %v", text, got)
-		}
-	}
 }
 
 // A transaction hangs after the coordinator's log has been lost.

@@ -19,6 +19,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
 	"cairn/cmd/cairn/internal/cmd/transaction"
+	"cairn/cmd/cairn/internal/cmd/zk"
 )
 
 // version is set by the build.
@@ -36,7 +37,7 @@ func rootCommand() *cobra.Command {
 		server.StartCommand(), server.VersionCommand(),
 		topic.Command(), group.Command(), broker.Command(), transaction.Command(),
 		records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(),
-		zkCommand(),
+		zk.Command(),
 		clusterCommand(), joinCommand(), kubernetesCommand(),
 		securityCommand(), userCommand(), aclCommand(), quotaCommand(), tokenCommand(), clientConfigCommand(),
 		backupCommand(), restoreCommand(),

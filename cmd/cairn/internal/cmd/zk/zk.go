@@ -1,4 +1,4 @@
-package main
+package zk
 
 import (
 	"errors"
@@ -12,7 +12,8 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 )
 
-func zkCommand() *cobra.Command {
+// Command returns `cairn zk`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "zk", Short: "Read and write znodes of a ZooKeeper server"}
 	c.PersistentFlags().Var(cli.NewServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: a comma-separated list of host:port, optionally followed by a chroot path [env: CAIRN_SERVERS]")
 	c.PersistentFlags().String("auth", "", "user:password for ZooKeeper's digest authentication")

@@ -1,0 +1,2 @@
+// Package zk implements `cairn zk`.
+package zk
