@@ -14,6 +14,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/cmd/broker"
+	"cairn/cmd/cairn/internal/cmd/cluster"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/server"
@@ -38,7 +39,7 @@ func rootCommand() *cobra.Command {
 		topic.Command(), group.Command(), broker.Command(), transaction.Command(),
 		records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(),
 		zk.Command(),
-		clusterCommand(), joinCommand(), kubernetesCommand(),
+		cluster.Command(), cluster.JoinCommand(), cluster.KubernetesCommand(),
 		securityCommand(), userCommand(), aclCommand(), quotaCommand(), tokenCommand(), clientConfigCommand(),
 		backupCommand(), restoreCommand(),
 		connectCommand(),

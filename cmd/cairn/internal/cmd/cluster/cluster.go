@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"cmp"
@@ -24,7 +24,8 @@ import (
 	"cairn/platform/discovery"
 )
 
-func clusterCommand() *cobra.Command {
+// Command returns `cairn cluster`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster and change its membership"}
 	cli.AddHTTP(c)
 	cli.Group(c)

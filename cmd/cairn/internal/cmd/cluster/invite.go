@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"bufio"
@@ -128,7 +128,8 @@ func printSecret(out cli.Printer, got secretResponse) error {
 	return cli.PrintJSON(out, got)
 }
 
-func joinCommand() *cobra.Command {
+// JoinCommand returns `cairn join`.
+func JoinCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "join [HOST[:PORT]]", Short: "Join this machine to an existing cluster", Args: cobra.MaximumNArgs(1),
 		Long: "Join the node on this machine to a cluster. HOST is the address that `cairn cluster invite`\n" +

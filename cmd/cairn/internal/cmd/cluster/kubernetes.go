@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -30,7 +30,8 @@ const (
 	setupRetryInterval = 2 * time.Second
 )
 
-func kubernetesCommand() *cobra.Command {
+// KubernetesCommand returns `cairn kubernetes`.
+func KubernetesCommand() *cobra.Command {
 	c := &cobra.Command{Use: "kubernetes", Short: "Run the hooks of the Helm chart, whose image has no shell"}
 	cli.Group(c)
 	c.AddCommand(kubernetesPreStop(), kubernetesSetup())

@@ -1,0 +1,2 @@
+// Package cluster implements `cairn cluster`, `cairn join` and `cairn kubernetes`.
+package cluster
