@@ -17,6 +17,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/cluster"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/records"
+	"cairn/cmd/cairn/internal/cmd/security"
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
 	"cairn/cmd/cairn/internal/cmd/transaction"
@@ -40,7 +41,7 @@ func rootCommand() *cobra.Command {
 		records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(),
 		zk.Command(),
 		cluster.Command(), cluster.JoinCommand(), cluster.KubernetesCommand(),
-		securityCommand(), userCommand(), aclCommand(), quotaCommand(), tokenCommand(), clientConfigCommand(),
+		security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), security.ClientConfigCommand(),
 		backupCommand(), restoreCommand(),
 		connectCommand(),
 		transformCommand(), modelCommand(),

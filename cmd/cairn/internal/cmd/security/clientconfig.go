@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"context"
@@ -16,7 +16,8 @@ import (
 	"cairn/engine/node"
 )
 
-func clientConfigCommand() *cobra.Command {
+// ClientConfigCommand returns `cairn client-config`.
+func ClientConfigCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "client-config --user NAME --for CLIENT", Short: "Print connection and login settings for a Kafka or ZooKeeper client", Args: cobra.NoArgs,
 		Long: "Print ready-to-use settings for a client library. They use the most secure listener, unless\n" +

@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"cmp"
@@ -21,7 +21,8 @@ import (
 	"cairn/platform/discovery"
 )
 
-func userCommand() *cobra.Command {
+// UserCommand returns `cairn user`.
+func UserCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "user", Short: "Manage users and their passwords, roles and certificates",
 		Long: "Manage users. On a node's machine, root and members of the group cairn can do this without a\n" +

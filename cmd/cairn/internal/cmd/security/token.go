@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"context"
@@ -15,7 +15,8 @@ import (
 	"cairn/cmd/cairn/internal/kafkaops"
 )
 
-func tokenCommand() *cobra.Command {
+// TokenCommand returns `cairn token`.
+func TokenCommand() *cobra.Command {
 	c := &cobra.Command{Use: "token", Short: "Create, list, renew and revoke Kafka delegation tokens"}
 	cli.AddBootstrap(c)
 	cli.Group(c)

@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"errors"
@@ -15,7 +15,8 @@ import (
 	"cairn/engine/access/acl"
 )
 
-func aclCommand() *cobra.Command {
+// ACLCommand returns `cairn acl`.
+func ACLCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "acl", Short: "Manage the ACLs that authorize Kafka clients",
 		Long: "Manage the ACLs that authorize Kafka clients. ACLs are enforced only if authorizer.class.name is\n" +

@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"github.com/spf13/cobra"
@@ -6,7 +6,8 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 )
 
-func securityCommand() *cobra.Command {
+// Command returns `cairn security`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "security", Short: "Show and change the security settings that apply to the whole cluster"}
 	cli.AddHTTP(c)
 	cli.Group(c)

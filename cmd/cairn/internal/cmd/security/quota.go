@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"errors"
@@ -15,7 +15,8 @@ import (
 	"cairn/engine/access/quota"
 )
 
-func quotaCommand() *cobra.Command {
+// QuotaCommand returns `cairn quota`.
+func QuotaCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "quota", Short: "Manage the quotas of Kafka clients",
 		Long: "A quota applies to a user, a client id, a combination of both, or an IP address. The name * sets\n" +
