@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/backup"
 	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/cluster"
 	"cairn/cmd/cairn/internal/cmd/group"
@@ -42,7 +43,7 @@ func rootCommand() *cobra.Command {
 		zk.Command(),
 		cluster.Command(), cluster.JoinCommand(), cluster.KubernetesCommand(),
 		security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), security.ClientConfigCommand(),
-		backupCommand(), restoreCommand(),
+		backup.Command(), backup.RestoreCommand(),
 		connectCommand(),
 		transformCommand(), modelCommand(),
 		auditCommand(),

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"crypto/rand"
@@ -25,7 +25,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-func restoreCommand() *cobra.Command {
+// RestoreCommand returns `cairn restore`.
+func RestoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore FILE | --from-zookeeper DIR | --cancel", Short: "Restore a backup, or import znodes from Apache ZooKeeper",
 		Args: cobra.MaximumNArgs(1),

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"encoding/json"
@@ -21,7 +21,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-func backupCommand() *cobra.Command {
+// Command returns `cairn backup`.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backup [--all] --to FILE | --to-zookeeper DIR", Short: "Back up a running cluster, or only its znodes, to a file", Args: cobra.NoArgs,
 		Long: "Write a consistent backup to a file while the cluster keeps serving. The backup includes every\n" +

@@ -1,0 +1,2 @@
+// Package backup implements `cairn backup` and `cairn restore`.
+package backup
