@@ -16,6 +16,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/backup"
 	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/cluster"
+	"cairn/cmd/cairn/internal/cmd/connect"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/security"
@@ -44,7 +45,7 @@ func rootCommand() *cobra.Command {
 		cluster.Command(), cluster.JoinCommand(), cluster.KubernetesCommand(),
 		security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), security.ClientConfigCommand(),
 		backup.Command(), backup.RestoreCommand(),
-		connectCommand(),
+		connect.Command(),
 		transformCommand(), modelCommand(),
 		auditCommand(),
 		dataCommand(), dumpCommand(),

@@ -1,4 +1,4 @@
-package main
+package connect
 
 import (
 	"errors"
@@ -13,7 +13,8 @@ import (
 	"cairn/engine/api"
 )
 
-func connectCommand() *cobra.Command {
+// Command returns `cairn connect`.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "connect", Aliases: []string{"connector", "connectors"}, Short: "Manage connectors, which collect data and forward it",
 		Long: "A connector moves records between this cluster and another system. `cairn connect types` lists\n" +

@@ -1,0 +1,2 @@
+// Package connect implements `cairn connect`.
+package connect
