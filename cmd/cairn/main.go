@@ -23,6 +23,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/topic"
 	"cairn/cmd/cairn/internal/cmd/transaction"
+	"cairn/cmd/cairn/internal/cmd/transform"
 	"cairn/cmd/cairn/internal/cmd/zk"
 )
 
@@ -46,7 +47,7 @@ func rootCommand() *cobra.Command {
 		security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), security.ClientConfigCommand(),
 		backup.Command(), backup.RestoreCommand(),
 		connect.Command(),
-		transformCommand(), modelCommand(),
+		transform.Command(), transform.ModelCommand(),
 		auditCommand(),
 		dataCommand(), dumpCommand(),
 		doctorCommand(), scrubCommand(),

@@ -1,4 +1,4 @@
-package main
+package transform
 
 import (
 	"bytes"
@@ -28,7 +28,8 @@ const (
 
 var transformArea = cli.APIArea{Feature: "transforms", Timeout: transformCallTime, ResponseBytesMax: transformResponseBytesMax, Explain: transformError}
 
-func transformCommand() *cobra.Command {
+// Command returns `cairn transform`.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "transform", Aliases: []string{"transforms"}, Short: "Manage transforms, which filter, aggregate and score records",
 		Long: "A transform reads a topic, applies its steps to each record, and writes the results to other topics\n" +

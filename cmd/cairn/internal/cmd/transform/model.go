@@ -1,4 +1,4 @@
-package main
+package transform
 
 import (
 	"fmt"
@@ -14,7 +14,8 @@ import (
 	"cairn/engine/limits"
 )
 
-func modelCommand() *cobra.Command {
+// ModelCommand returns `cairn model`.
+func ModelCommand() *cobra.Command {
 	c := &cobra.Command{Use: "model", Aliases: []string{"models"}, Short: "Manage the ONNX models with which transforms score records"}
 	cli.AddHTTP(c)
 	cli.Group(c)

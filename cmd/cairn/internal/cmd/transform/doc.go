@@ -1,0 +1,2 @@
+// Package transform implements `cairn transform` and `cairn model`.
+package transform
