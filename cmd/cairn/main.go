@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/audit"
 	"cairn/cmd/cairn/internal/cmd/backup"
 	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/cluster"
@@ -48,7 +49,7 @@ func rootCommand() *cobra.Command {
 		backup.Command(), backup.RestoreCommand(),
 		connect.Command(),
 		transform.Command(), transform.ModelCommand(),
-		auditCommand(),
+		audit.Command(),
 		dataCommand(), dumpCommand(),
 		doctorCommand(), scrubCommand(),
 		machineCommand(), probeCommand(), tuneCommand(),

@@ -1,4 +1,4 @@
-package main
+package audit
 
 import (
 	"cmp"
@@ -24,7 +24,8 @@ const (
 	auditBytesMax = 256 << 20
 )
 
-func auditCommand() *cobra.Command {
+// Command returns `cairn audit`.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "audit", Short: "Sign and verify the records of topics with cairn.audit=true",
 		Long: "Each partition of an audited topic has a Merkle tree with signed checkpoints. Keep the key and\n" +

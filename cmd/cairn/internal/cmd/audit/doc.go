@@ -1,0 +1,2 @@
+// Package audit implements `cairn audit`.
+package audit
