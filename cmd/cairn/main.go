@@ -19,6 +19,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/cluster"
 	"cairn/cmd/cairn/internal/cmd/connect"
 	"cairn/cmd/cairn/internal/cmd/group"
+	"cairn/cmd/cairn/internal/cmd/machine"
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/security"
 	"cairn/cmd/cairn/internal/cmd/server"
@@ -52,7 +53,7 @@ func rootCommand() *cobra.Command {
 		audit.Command(),
 		dataCommand(), dumpCommand(),
 		doctorCommand(), scrubCommand(),
-		machineCommand(), probeCommand(), tuneCommand(),
+		machine.Command(), machine.ProbeCommand(), machine.TuneCommand(),
 		contextCommand(),
 	)
 }

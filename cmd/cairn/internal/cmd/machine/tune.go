@@ -1,4 +1,4 @@
-package main
+package machine
 
 import (
 	"errors"
@@ -14,7 +14,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-func tuneCommand() *cobra.Command {
+// TuneCommand returns `cairn tune`.
+func TuneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "tune", Short: "Tune the kernel's settings for cairn on this machine, or revert them",
 	}

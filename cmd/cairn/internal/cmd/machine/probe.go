@@ -1,4 +1,4 @@
-package main
+package machine
 
 import (
 	"context"
@@ -19,7 +19,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-func probeCommand() *cobra.Command {
+// ProbeCommand returns `cairn probe`.
+func ProbeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "probe", Args: cobra.NoArgs,
 		Short: "Benchmark the disk that holds the data directory, in at most 10 s",

@@ -1,4 +1,4 @@
-package main
+package machine
 
 import (
 	"bytes"
@@ -17,7 +17,8 @@ import (
 	"cairn/platform/plaintext"
 )
 
-func machineCommand() *cobra.Command {
+// Command returns `cairn machine`.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "machine", Short: "Manage a machine that runs the cairn image",
 		Example: "  cairn machine status --http press-3.lan:9600 --user anna --ca ca.pem",

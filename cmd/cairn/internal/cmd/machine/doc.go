@@ -1,0 +1,2 @@
+// Package machine implements `cairn machine`, `cairn probe` and `cairn tune`.
+package machine
