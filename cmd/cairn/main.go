@@ -18,6 +18,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/cluster"
 	"cairn/cmd/cairn/internal/cmd/connect"
+	"cairn/cmd/cairn/internal/cmd/data"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/machine"
 	"cairn/cmd/cairn/internal/cmd/records"
@@ -51,7 +52,7 @@ func rootCommand() *cobra.Command {
 		connect.Command(),
 		transform.Command(), transform.ModelCommand(),
 		audit.Command(),
-		dataCommand(), dumpCommand(),
+		data.Command(), data.DumpCommand(),
 		doctorCommand(), scrubCommand(),
 		machine.Command(), machine.ProbeCommand(), machine.TuneCommand(),
 		contextCommand(),

@@ -1,4 +1,4 @@
-package main
+package data
 
 import (
 	"encoding/json"
@@ -16,7 +16,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-func dumpCommand() *cobra.Command {
+// DumpCommand returns `cairn dump`.
+func DumpCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "dump FILE…", Short: "Print the contents of a partition's segment and index files",
 		Long: "Print the record batches of .log files and the entries of .index, .timeindex and .txnindex\n" +

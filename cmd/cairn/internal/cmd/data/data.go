@@ -1,4 +1,4 @@
-package main
+package data
 
 import (
 	"errors"
@@ -22,7 +22,8 @@ import (
 // startTimeout is how long a command waits for the service to become ready after starting it.
 const startTimeout = 60 * time.Second
 
-func dataCommand() *cobra.Command {
+// Command returns `cairn data`.
+func Command() *cobra.Command {
 	c := &cobra.Command{Use: "data", Short: "Move or import the data of the installed service, or replay a commit journal"}
 	cli.Group(c)
 	c.AddCommand(dataMove(), dataTake(), dataReplay())

@@ -1,4 +1,4 @@
-package main
+package data
 
 import (
 	"crypto/rand"

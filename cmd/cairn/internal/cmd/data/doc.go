@@ -1,0 +1,2 @@
+// Package data implements `cairn data` and `cairn dump`.
+package data
