@@ -20,6 +20,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/connect"
 	"cairn/cmd/cairn/internal/cmd/data"
 	"cairn/cmd/cairn/internal/cmd/group"
+	"cairn/cmd/cairn/internal/cmd/health"
 	"cairn/cmd/cairn/internal/cmd/machine"
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/security"
@@ -53,7 +54,7 @@ func rootCommand() *cobra.Command {
 		transform.Command(), transform.ModelCommand(),
 		audit.Command(),
 		data.Command(), data.DumpCommand(),
-		doctorCommand(), scrubCommand(),
+		health.DoctorCommand(), health.ScrubCommand(),
 		machine.Command(), machine.ProbeCommand(), machine.TuneCommand(),
 		contextCommand(),
 	)

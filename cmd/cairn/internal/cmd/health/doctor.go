@@ -1,4 +1,4 @@
-package main
+package health
 
 import (
 	"context"
@@ -27,7 +27,8 @@ const (
 	codeKafkaReachable doctor.Code = "kafka-reachable"
 )
 
-func doctorCommand() *cobra.Command {
+// DoctorCommand returns `cairn doctor`.
+func DoctorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor", Short: "Diagnose a running node and its cluster; exit code 1 if there is a problem", Args: cobra.NoArgs,
 		Long: "Diagnose a running node and its cluster. Findings are listed by severity:\n" +

@@ -1,4 +1,4 @@
-package main
+package health
 
 import (
 	"encoding/json"
@@ -15,7 +15,8 @@ import (
 	"cairn/engine/doctor"
 )
 
-func scrubCommand() *cobra.Command {
+// ScrubCommand returns `cairn scrub`.
+func ScrubCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "scrub [TOPIC]", Short: "Verify the stored data of all nodes now, and repair what is corrupt", Args: cobra.MaximumNArgs(1),
 		Long: "Verify every file of every running node, or the replicas of one topic, and repair corruption\n" +

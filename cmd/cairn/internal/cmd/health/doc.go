@@ -1,0 +1,2 @@
+// Package health implements `cairn doctor` and `cairn scrub`.
+package health
