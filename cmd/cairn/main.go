@@ -18,6 +18,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/broker"
 	"cairn/cmd/cairn/internal/cmd/cluster"
 	"cairn/cmd/cairn/internal/cmd/connect"
+	"cairn/cmd/cairn/internal/cmd/contextcmd"
 	"cairn/cmd/cairn/internal/cmd/data"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/health"
@@ -56,7 +57,7 @@ func rootCommand() *cobra.Command {
 		data.Command(), data.DumpCommand(),
 		health.DoctorCommand(), health.ScrubCommand(),
 		machine.Command(), machine.ProbeCommand(), machine.TuneCommand(),
-		contextCommand(),
+		contextcmd.Command(),
 	)
 }
 

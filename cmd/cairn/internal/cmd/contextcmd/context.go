@@ -1,4 +1,4 @@
-package main
+package contextcmd
 
 import (
 	"cmp"
@@ -20,7 +20,8 @@ import (
 	"cairn/platform/terminal"
 )
 
-func contextCommand() *cobra.Command {
+// Command returns `cairn context`.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "context", Short: "Save the addresses and credentials of clusters under names",
 		Long: "A context holds the addresses and credentials of one cluster. A command uses the context in\n" +

@@ -1,0 +1,2 @@
+// Package contextcmd implements `cairn context`.
+package contextcmd
