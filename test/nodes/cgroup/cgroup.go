@@ -81,7 +81,15 @@ func (g *Group) Prefix() (args []string) {
 
 // LimitCPU limits the group to a percentage of one core. Zero removes the limit.
 func (g *Group) LimitCPU(percent float64) error {
-	return write(g.cpu, g.pick("cpu.cfs_quota_us", "cpu.max"), g.limit(int64(percent*periodMicroseconds/100)))
+	period := int64(periodMicroseconds)
+	if percent > 0 && percent < 1 {
+		period *= 10 // the kernel's smallest quota is 1 ms
+	}
+	quota := g.limit(int64(percent * float64(period) / 100))
+	if g.v2 {
+		return write(g.cpu, "cpu.max", quota+" "+g.limit(period))
+	}
+	return errors.Join(write(g.cpu, "cpu.cfs_period_us", g.limit(period)), write(g.cpu, "cpu.cfs_quota_us", quota))
 }
 
 // LimitMemory limits the group's memory, and keeps it out of swap. Zero removes the limit.
