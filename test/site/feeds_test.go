@@ -64,6 +64,11 @@ func (s *site) underLoad(do func()) {
 // partition a record. The feeds run until the next audit.
 func (s *site) advance() {
 	s.t.Helper()
+	s.advanceExcept(nil)
+}
+
+func (s *site) advanceExcept(stuck []string) {
+	s.t.Helper()
 	goals := map[string]int{}
 	for topic, f := range s.feeds {
 		f.start()
@@ -72,7 +77,7 @@ func (s *site) advance() {
 	}
 	harness.Eventually(s.t, "a round of inputs", func() error {
 		for topic, f := range s.feeds {
-			if done, failure := f.progress(); done < goals[topic] {
+			if done, failure := f.progress(); done < goals[topic] && !slices.Contains(stuck, topic) {
 				return fmt.Errorf("the feed of %s is stuck: %v", topic, failure)
 			}
 		}

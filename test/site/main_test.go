@@ -18,7 +18,7 @@ import (
 var (
 	firstSeed = flag.Uint64("site.seed", 1, "the first seed")
 	seedCount = flag.Uint64("site.seeds", 1, "the number of seeds")
-	parallel  = flag.Int("site.parallel", 5, "how many seeds run at once")
+	parallel  = flag.Int("site.parallel", 5, "how many sites run at once")
 	only      = flag.String("site.faults", "", "run only these steps of a schedule, with commas between")
 )
 
@@ -55,28 +55,34 @@ func TestFaults(t *testing.T) {
 	// A run mostly waits, so go test's limit of one parallel test per CPU is too low.
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, max(*parallel, 1))
+	runs := 0
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			t.Run(fmt.Sprint(seed), func(t *testing.T) { runSeed(t, seed) })
-		})
+		for _, kind := range []string{"failed", "slow"} { // each on its own site, so that their waits overlap
+			steps := slices.DeleteFunc(schedule(seed, faults[kind]), func(st step) bool {
+				return *only != "" && !slices.Contains(strings.Split(*only, ","), st.name)
+			})
+			if len(steps) == 0 {
+				continue
+			}
+			runs++
+			slots <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-slots }()
+				t.Run(fmt.Sprint(seed, "-", kind), func(t *testing.T) { runSeed(t, seed, steps) })
+			})
+		}
 	}
-	wg.Wait()
+	if wg.Wait(); runs == 0 {
+		t.Fatalf("-site.faults %s names none of the steps in docs/testing.md", *only)
+	}
 }
 
-func runSeed(t *testing.T, seed uint64) {
+func runSeed(t *testing.T, seed uint64, steps []step) {
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("seed %d has failed. Replay it with:\ngo test -tags site ./test/site -v -artifacts -run TestFaults -site.seed %d", seed, seed)
 		}
 	})
-	steps := slices.DeleteFunc(schedule(seed), func(st step) bool {
-		return *only != "" && !slices.Contains(strings.Split(*only, ","), st.name)
-	})
-	if len(steps) == 0 {
-		t.Fatalf("-site.faults %s names none of the steps %v", *only, schedule(seed))
-	}
 	s, began := startSite(t), time.Now()
 	s.openConsole(5 * time.Second)
 	for _, st := range steps {
@@ -100,9 +106,9 @@ func (st step) String() string {
 	return fmt.Sprintf("%s (node %d, outage %q)", st.name, st.node+1, st.outage)
 }
 
-// schedule returns every kind of fault once, in an order that depends only on the seed.
-func schedule(seed uint64) []step {
-	steps := []step{
+// faults are those of hardware that has failed, and of hardware that is slow or too small.
+var faults = map[string][]step{
+	"failed": {
 		{name: "kill-one", inject: (*site).killOne},
 		{name: "kill-all", inject: (*site).killAll},
 		{name: "cut-one", inject: (*site).cutOne},
@@ -111,7 +117,18 @@ func schedule(seed uint64) []step {
 		{name: "outage", inject: (*site).isolate},
 		{name: "full", inject: (*site).fillDisks},
 		{name: "restore", inject: (*site).restore},
-	}
+	},
+	"slow": {
+		{name: "hang", inject: (*site).hangDisk},
+		{name: "storm", inject: (*site).storm},
+		{name: "memory", inject: (*site).limitMemory},
+		{name: "descriptors", inject: (*site).limitDescriptors},
+	},
+}
+
+// schedule returns each fault once, in an order that depends only on the seed.
+func schedule(seed uint64, faults []step) []step {
+	steps := slices.Clone(faults)
 	random := rand.New(rand.NewPCG(seed, 0))
 	random.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
 	outages := []string{"", "", "cloud", "hook", "plant"}

@@ -75,7 +75,7 @@ func startSite(t *testing.T) *site {
 		"hook":  startLink(t, harness.Address(t), s.webhook.address, fromServer),
 		"plant": startLink(t, harness.Address(t), broker, fromClient),
 	}
-	s.Cluster = harness.StartCluster(t, harness.Config{Nodes: nodeCount, Secure: true, DiskBytes: diskBytes, Flags: []string{"--memory", "256MiB"}})
+	s.Cluster = harness.StartCluster(t, harness.Config{Nodes: nodeCount, Secure: true, Cgroup: true, DiskBytes: diskBytes, Flags: []string{"--memory", "256MiB"}})
 	s.local, s.log = s.Kafka(), logFile(filepath.Join(s.Nodes[fileNode].Dir, "log", "app.log"))
 	for topic, flags := range topics {
 		if topic != "bulk" { // the ledger needs all records of the others
