@@ -103,6 +103,13 @@ groups:
           summary: "The disk of {{ $labels.path }} on {{ $labels.instance }} has stalled within the last hour"
           description: Check the disk, its cable, its power supply and the kernel log.
 
+      - alert: CairnResourceShortage
+        expr: increase(cairn_resource_shortages_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "File operations on {{ $labels.instance }} have lacked descriptors, memory, inodes or space"
+          description: Run `cairn doctor`, or read the node's log, to see which resource is short.
+
       - alert: CairnNoRoomForZnodes
         expr: cairn_ensemble_short_of_space > 0
         for: 1m

@@ -32,6 +32,7 @@ func createWideTopic(t *testing.T, c *harness.Cluster, partitions int) *wideTopi
 	c.CLI("topic", "create", "wide", "--partitions", strconv.Itoa(partitions), "--replicas", strconv.Itoa(len(c.Nodes)), "--config", "segment.bytes=1048576")
 	return &wideTopic{t: t, partitions: partitions, client: c.Kafka(
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ConsumeTopics("wide"), kgo.AlwaysRetryEOF(),
+		kgo.RequestTimeoutOverhead(3*time.Second), // a node without descriptors leaves new connections waiting
 	)}
 }
 

@@ -20,6 +20,7 @@ tests:
       - {series: 'cairn_log_refused_full_total{job="cairn", instance="a", dir="/data"}', values: "7x120"}
       - {series: 'cairn_corruption_unresolved{job="cairn", instance="a"}', values: "0x50 1x5 0x65"}
       - {series: 'cairn_log_budget_removed_bytes_total{job="cairn", instance="a"}', values: "7x120"}
+      - {series: 'cairn_resource_shortages_total{job="cairn", instance="a"}', values: "3x120"}
       - {series: 'cairn_disk_stalls_total{job="cairn", instance="a", path="/data"}', values: "1x120"}
       - {series: 'cairn_ensemble_short_of_space{job="cairn", instance="a"}', values: "0x120"}
       - {series: 'cairn_syncer_round_seconds_bucket{job="cairn", instance="a", device="data", le="0.1"}', values: "0+100x120"}
@@ -55,6 +56,7 @@ tests:
       - {series: 'cairn_log_refused_full_total{job="cairn", instance="a", dir="/data"}', values: "0+1x120"}
       - {series: 'cairn_corruption_unresolved{job="cairn", instance="a"}', values: "1x120"}
       - {series: 'cairn_log_budget_removed_bytes_total{job="cairn", instance="a"}', values: "0+1000x120"}
+      - {series: 'cairn_resource_shortages_total{job="cairn", instance="a"}', values: "0+1x120"}
       - {series: 'cairn_disk_stalled{job="cairn", instance="a", path="/data"}', values: "1x120"}
       - {series: 'cairn_ensemble_short_of_space{job="cairn", instance="a"}', values: "1x120"}
       - {series: 'cairn_syncer_round_seconds_bucket{job="cairn", instance="a", device="data", le="0.5"}', values: "0+98x120"}
@@ -88,6 +90,7 @@ tests:
           - {labels: '{alertname="CairnNoRoomForZnodes"}', value: 1}
           - {labels: '{alertname="CairnRecordsRemovedEarly"}', value: 1}
           - {labels: '{alertname="CairnDiskStalled"}', value: 1}
+          - {labels: '{alertname="CairnResourceShortage"}', value: 1}
           - {labels: '{alertname="CairnDiskSlow"}', value: 1}
           - {labels: '{alertname="CairnMachineStrained"}', value: 1}
           - {labels: '{alertname="CairnClockNotSynchronised"}', value: 1}
