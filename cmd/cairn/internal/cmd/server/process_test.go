@@ -14,6 +14,7 @@ import (
 	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
 	"cairn/platform/discovery"
+	"cairn/platform/vfs"
 )
 
 // alive runs one life of a node with these settings, and returns how it ends.
@@ -29,7 +30,7 @@ func alive(t *testing.T, settings map[string]string) (l *process, out, logs *cli
 		t.Fatal(err)
 	}
 	out, logs, restarts, ended = &clitest.Output{}, &clitest.Output{}, make(chan os.Signal, 1), make(chan error, 1)
-	l = &process{cfg: &cfg, site: &discovery.Network{}, log: slog.New(slog.NewTextHandler(logs, nil)), out: out, restarts: restarts}
+	l = &process{files: vfs.OS(), cfg: &cfg, site: &discovery.Network{}, log: slog.New(slog.NewTextHandler(logs, nil)), out: out, restarts: restarts}
 	nodeConfig, err := nodeconfig.Node(&cfg, l.log)
 	if err != nil {
 		t.Fatal(err)
