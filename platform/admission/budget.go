@@ -39,11 +39,11 @@ type Budget struct {
 	longest, longestAt time.Duration
 }
 
-// New returns the budget of a node with the given number of CPUs, of which logins leave one to other
-// work if there are several. Listeners stop accepting while waitingMax logins wait.
+// New returns the budget of a node with the given number of CPUs. Listeners stop accepting while
+// waitingMax logins wait.
 func New(cpus, waitingMax int, m *observe.Metrics) *Budget {
 	b := &Budget{
-		waitingMax: waitingMax, began: time.Now(), schedule: newSchedule(max(cpus-1, 1)), timerAt: never,
+		waitingMax: waitingMax, began: time.Now(), schedule: newSchedule(cpus), timerAt: never,
 		abandoned: m.Counter("cairn_logins_dropped_total", "reason", "abandoned"),
 		evicted:   m.Counter("cairn_logins_dropped_total", "reason", "stalled"),
 		waits:     m.Histogram("cairn_login_wait_seconds"),
@@ -168,6 +168,16 @@ func (q *Queue) AwaitSpace() {
 	if yield {
 		runtime.Gosched()
 	}
+}
+
+// Busy reports whether any of the listener's logins wait.
+func (q *Queue) Busy() bool {
+	if q == nil {
+		return false
+	}
+	q.budget.mu.Lock()
+	defer q.budget.mu.Unlock()
+	return q.waiting > 0
 }
 
 // addWaiting changes the number of waiting logins. The budget's mu must be held.

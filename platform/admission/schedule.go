@@ -16,6 +16,8 @@ const (
 	// shorter than the usual period of 100 ms.
 	slowTurn = 10 * time.Millisecond
 	pauseMax = 50 * time.Millisecond
+	// For shortTime after a slow turn, logins also leave one of several CPUs to other work.
+	shortTime = 2 * time.Second
 	// turnMax is the time after which a turn no longer counts, because it must be blocked.
 	turnMax = 2 * time.Second
 	// streakMax is the number of consecutive turns after which logins in progress let a new one start.
@@ -55,18 +57,19 @@ type entry struct {
 
 // schedule decides which login gets the next turn.
 type schedule struct {
-	turnsMax    int
+	cpus        int
 	running     []*entry
 	continuing  []*entry // queued entries that are not new logins, oldest first
 	lines       []*line  // the lines with new logins; the first is next
 	streak      int
 	pausedUntil time.Duration
+	shortUntil  time.Duration
 	suspects    map[netip.Addr]time.Duration // the time of each address's last failure
 	random      *rand.Rand
 }
 
-func newSchedule(turnsMax int) schedule {
-	return schedule{turnsMax: turnsMax, suspects: map[netip.Addr]time.Duration{}, random: rand.New(rand.NewPCG(1, 1))}
+func newSchedule(cpus int) schedule {
+	return schedule{cpus: cpus, suspects: map[netip.Addr]time.Duration{}, random: rand.New(rand.NewPCG(1, 1))}
 }
 
 // request queues e for a turn.
@@ -100,7 +103,7 @@ func (s *schedule) next(now time.Duration) grant {
 	switch {
 	case len(s.lines)+len(s.continuing) == 0:
 		return g
-	case len(s.running) >= s.turnsMax:
+	case len(s.running) >= s.turnsMax(now):
 		return grant{retryAt: s.running[0].grantedAt + turnMax}
 	case now < s.pausedUntil:
 		return grant{retryAt: s.pausedUntil}
@@ -116,6 +119,13 @@ func (s *schedule) next(now time.Duration) grant {
 		s.running = append(s.running, g.to)
 	}
 	return g
+}
+
+func (s *schedule) turnsMax(now time.Duration) int {
+	if now < s.shortUntil {
+		return max(s.cpus-1, 1)
+	}
+	return max(s.cpus, 1)
 }
 
 // start picks a new login from the first line that has space for one.
@@ -147,7 +157,10 @@ func (s *schedule) release(e *entry, now time.Duration) time.Duration {
 		return 0
 	}
 	took := now - e.grantedAt
-	s.pausedUntil = max(s.pausedUntil, now+min((took-slowTurn)/2, pauseMax))
+	if took > slowTurn {
+		s.pausedUntil = max(s.pausedUntil, now+min((took-slowTurn)/2, pauseMax))
+		s.shortUntil = now + shortTime
+	}
 	return took
 }
 

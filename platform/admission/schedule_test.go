@@ -130,6 +130,22 @@ func TestLoginsPauseAfterASlowTurn(t *testing.T) {
 	}
 }
 
+func TestLoginsLeaveACPUWhileTimeIsShort(t *testing.T) {
+	const took = 2 * slowTurn
+	for after, want := range map[time.Duration]int{pauseMax: 3, shortTime: 4} {
+		s, l := newSchedule(4), &line{startedMax: 8}
+		s.request(&entry{line: l}, 0)
+		s.release(s.next(0).to, took)
+		for range 6 {
+			s.request(&entry{line: l}, took+after)
+			s.next(took + after)
+		}
+		if len(s.running) != want {
+			t.Errorf("%v after a slow turn: %d turns, want %d", after, len(s.running), want)
+		}
+	}
+}
+
 func TestLoginsInProgressComeFirstButNotForever(t *testing.T) {
 	s, l := newSchedule(1), &line{startedMax: 2}
 	endless := &entry{line: l}

@@ -83,7 +83,8 @@ type Guest struct {
 	// Turn is the connection's sequence number, in order of acceptance.
 	Turn uint64
 
-	places *Places
+	places     *Places
+	acceptedAt time.Time
 	// known is true once the connection is authenticated and counts against Places.Max. Places.mu
 	// protects known, protected and unauthenticatedEntry.
 	known                bool
@@ -185,7 +186,7 @@ const (
 func (d *Door) accept(l net.Listener) {
 	pause := time.Duration(0)
 	for {
-		d.logins.AwaitSpace()
+		d.awaitSpace()
 		c, err := l.Accept()
 		if err == nil {
 			pause = 0
@@ -205,10 +206,26 @@ func (d *Door) accept(l net.Listener) {
 	}
 }
 
+const (
+	// firstMessageTime is how long a slow device may need for its first message after it has connected.
+	firstMessageTime = 2 * time.Second
+	spacePoll        = 50 * time.Millisecond
+)
+
+// awaitSpace delays the next accept while too many logins wait, or while it would evict a client that
+// has only just connected. The latter applies only while other logins wait, so silent peers never make
+// the listener idle.
+func (d *Door) awaitSpace() {
+	for d.ctx.Err() == nil && d.logins.Busy() && d.cfg.Places.wouldEvictWithin(firstMessageTime) {
+		time.Sleep(spacePoll)
+	}
+	d.logins.AwaitSpace()
+}
+
 // Admit serves a connection, which need not come from this Door's socket. If a limit is reached, it
 // closes the connection.
 func (d *Door) Admit(c net.Conn) {
-	g := &Guest{Conn: c, raw: c, From: addressOf(c), places: d.cfg.Places}
+	g := &Guest{Conn: c, raw: c, From: addressOf(c), places: d.cfg.Places, acceptedAt: time.Now()}
 	if tcp, ok := c.(*net.TCPConn); ok && d.cfg.Priority.Check(tcp) != nil {
 		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {

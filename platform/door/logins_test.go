@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"cairn/platform/admission"
 	"cairn/platform/observe"
@@ -38,11 +39,17 @@ func TestSilentConnectionsDoNotEvictLogins(t *testing.T) {
 		if got, want := places.Open(), logins+places.StrangersMax; got != want {
 			t.Errorf("%d connections are open, want %d", got, want)
 		}
+		began := time.Now()
+		if d.awaitSpace(); time.Since(began) != firstMessageTime {
+			t.Errorf("while logins wait, new connections are safe for %v", time.Since(began))
+		}
 		for i, c := range clients {
-			if _, _ = c.Write([]byte{2}); i < logins && !served(t, c) {
-				t.Errorf("login %d was evicted", i)
-			}
-			_ = c.Close()
+			go func() {
+				if _, _ = c.Write([]byte{2}); i < logins && !served(t, c) {
+					t.Errorf("login %d was evicted", i)
+				}
+				_ = c.Close()
+			}()
 		}
 		if d.Wait(); places.Open() != 0 {
 			t.Errorf("%d connections are still counted", places.Open())

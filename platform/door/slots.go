@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"net/netip"
 	"sync"
+	"time"
 )
 
 // Places counts a server's connections and enforces the connection limits. The zero value has no
@@ -74,6 +75,14 @@ func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 	}
 	g.unauthenticatedEntry = p.unauthenticated.PushBack(g)
 	return "", 0
+}
+
+// wouldEvictWithin reports whether a new connection would evict one that is younger than age.
+func (p *Places) wouldEvictWithin(age time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	oldest := p.unauthenticated.Front()
+	return oldest != nil && p.unauthenticated.Len() >= p.StrangersMax && time.Since(oldest.Value.(*Guest).acceptedAt) < age
 }
 
 // evictOldest closes the oldest unauthenticated connection. Its slot is freed immediately, and its
