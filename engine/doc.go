@@ -176,6 +176,7 @@
 // The packages under platform abstract the operating system and know nothing of the engine. The
 // most used are vfs (files), door (listeners), mailbox (event loops), syncer (fsync), clock and
 // observe (logs and metrics). platform/appliance runs a machine on which cairn is the only program.
+// Every TLS handshake and password check of a client goes through platform/admission.
 //
 // Imports point in one direction only:
 //
