@@ -101,6 +101,12 @@ func TestWatchBoundsTheOperationsOnAHungDisk(t *testing.T) {
 }
 
 func BenchmarkWatchedWrite(b *testing.B) {
+	b.Run("watch alone", func(b *testing.B) {
+		d := NewWatch([]string{"/"}, func() {}).dirs[0]
+		for b.Loop() {
+			d.begin().End()
+		}
+	})
 	dir := b.TempDir()
 	for name, fs := range map[string]FS{"plain": OS(), "watched": NewWatch([]string{dir}, func() {}).Wrap(OS())} {
 		b.Run(name, func(b *testing.B) {
