@@ -43,7 +43,7 @@ func TestOneHungDiskOfThree(t *testing.T) {
 				t.Error("the hung node is ready")
 			}
 			for _, path := range []string{"/healthz", "/metrics", "/cluster/nodes", "/api/v1/cluster", "/ui/"} {
-				_, err := hung.Get(path)
+				_, err := s.get(hung, path)
 				harness.Must(t, err)
 			}
 			hung.Disk.Thaw()

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -166,7 +167,7 @@ func (s *stallSite) awaitFinding(dir, text string, nodes ...*harness.Node) {
 	for _, n := range nodes {
 		harness.Eventually(s.t, fmt.Sprint("the finding on node ", n.ID), func() error {
 			var report struct{ Findings []struct{ Code, Text string } }
-			b, err := n.Get("/doctor")
+			b, err := s.get(n, "/doctor")
 			err = cmp.Or(err, json.Unmarshal(b, &report))
 			for _, f := range report.Findings {
 				if f.Code == "disk-stalled" && strings.Contains(f.Text, dir) && strings.Contains(f.Text, text) {
@@ -176,6 +177,23 @@ func (s *stallSite) awaitFinding(dir, text string, nodes ...*harness.Node) {
 			return cmp.Or(err, errors.New(string(b)))
 		})
 	}
+}
+
+// get is like Node.Get, but allows for the seconds that a report waits for a blocked component.
+func (s *stallSite) get(n *harness.Node, path string) ([]byte, error) {
+	began := time.Now()
+	response, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + n.HTTP + path)
+	if err != nil {
+		return nil, err
+	}
+	if took := time.Since(began); took > time.Second {
+		s.t.Logf("%s on node %d took %v", path, n.ID, took)
+	}
+	b, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		err = errors.New(response.Status)
+	}
+	return b, errors.Join(err, response.Body.Close())
 }
 
 // awaitHealthy waits until all nodes serve, and all replicas are in sync.
