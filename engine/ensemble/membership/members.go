@@ -100,7 +100,7 @@ type Members struct {
 	joining    joining
 	promises   promises
 	changes    changes
-	applicants map[uint64]applicant     // non-members that have asked to join
+	applicants applicants               // non-members that have asked to join
 	heard      map[uint64]time.Duration // time of the last message from each server
 	builds     map[uint64]Build         // builds reported to this leader in its term
 
@@ -247,7 +247,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return m.proposeRoster(next, "the grace period of removed servers has ended")
 	}
 	if len(m.raft.Conf.VotersOutgoing) > 0 {
-		return m.leaveJoint()
+		return c.leaveJoint(m.raft)
 	}
 	if c.changing && m.raft.Now-c.since < changeMax {
 		return Action{}

@@ -44,10 +44,11 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 	if voters := next.Participants(); voters < m.cfg.VotersMin {
 		return next, jute.BadArguments, fmt.Errorf("the number of voters would be %d, but must be at least %d", voters, m.cfg.VotersMin)
 	}
-	live, behind, peers, unpromoted := 0, 0, m.raft.peers(), m.unpromoted()
+	configured := m.roster.Voters(m.servers)
+	live, behind, peers, unpromoted := 0, 0, m.raft.peers(), m.raft.nonVoters(configured)
 	for _, s := range next.Servers {
 		own, ok := m.roster.Member(uint64(s.ID))
-		if !s.Observer && (ok && peers.Live(own.Raft) || m.applying(uint64(s.ID))) {
+		if !s.Observer && (ok && peers.Live(own.Raft) || m.applicants.recent(uint64(s.ID), m.raft.Now)) {
 			live++
 			if slices.Contains(unpromoted, own.Raft) && !peers.Near(own.Raft) {
 				behind++
@@ -57,7 +58,7 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 	if voters := next.Participants(); live < quorum.Majority(voters) {
 		return next, jute.NewConfigNoQuorum, fmt.Errorf("the new configuration has no quorum: %d of %d voters reachable", live, voters)
 	}
-	if live-behind < quorum.Majority(next.Participants()) && m.dropsVoter(next) {
+	if live-behind < quorum.Majority(next.Participants()) && m.raft.losesVoter(configured, m.roster.Voters(next)) {
 		return next, jute.ReconfigInProgress, errors.New("the new configuration's quorum needs a voter that has not caught up yet")
 	}
 	return next, jute.OK, nil

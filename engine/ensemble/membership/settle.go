@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"time"
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/znode"
@@ -10,45 +11,46 @@ import (
 // Promoting reports whether a configured voter has yet to become a raft voter. On the leader, it
 // ignores promotions that wait for an offline server.
 func (m *Members) Promoting() bool {
-	learners := m.unpromoted()
+	learners := m.raft.nonVoters(m.roster.Voters(m.servers))
 	if len(learners) == 0 || !m.raft.Leads() {
 		return len(learners) > 0
 	}
 	live := m.peers().Live
 	caughtUp := quorum.Peers{
-		Live: func(id uint64) bool { return live(id) || m.applying(quorum.ServerOf(id)) },
+		Live: func(id uint64) bool { return live(id) || m.applicants.recent(quorum.ServerOf(id), m.raft.Now) },
 		Near: func(uint64) bool { return true },
 	}
 	return len(quorum.Next(m.servers, m.roster, quorum.Membership{Voters: m.raft.Conf.Voters, Learners: learners}, caughtUp).Promote) > 0
 }
 
-// unpromoted returns the raft ids of the configured voters that do not vote yet.
-func (m *Members) unpromoted() []uint64 {
-	return slices.DeleteFunc(m.roster.Voters(m.servers), func(id uint64) bool { return slices.Contains(m.raft.Conf.Voters, id) })
+// nonVoters returns those of the raft ids that do not vote.
+func (r *Raft) nonVoters(ids []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return slices.Contains(r.Conf.Voters, id) })
 }
 
-// applying reports whether a server has recently asked to join.
-func (m *Members) applying(server uint64) bool {
-	a, ok := m.applicants[server]
-	return ok && m.raft.Now-a.at <= applicantTimeout
-}
-
-// dropsVoter reports whether a configuration demotes or removes a server that votes.
-func (m *Members) dropsVoter(next quorum.Config) bool {
-	stay := m.roster.Voters(next)
-	return slices.ContainsFunc(m.roster.Voters(m.servers), func(id uint64) bool {
-		return slices.Contains(m.raft.Conf.Voters, id) && !slices.Contains(stay, id)
+// losesVoter reports whether a change of the configured voters drops one that votes.
+func (r *Raft) losesVoter(before, after []uint64) bool {
+	return slices.ContainsFunc(before, func(id uint64) bool {
+		return slices.Contains(r.Conf.Voters, id) && !slices.Contains(after, id)
 	})
+}
+
+// applicants holds the latest request to join of each server.
+type applicants map[uint64]applicant
+
+// recent reports whether a server is still asking to join.
+func (all applicants) recent(server uint64, now time.Duration) bool {
+	a, ok := all[server]
+	return ok && now-a.at <= applicantTimeout
 }
 
 // leaveJoint ends a joint configuration that would otherwise last until the next write. Raft
 // proposes its end whenever an entry is applied, but silently drops that proposal during a leadership
 // transfer. If the transfer fails, a no-op makes raft try again.
-func (m *Members) leaveJoint() Action {
-	c := &m.changes
-	if m.raft.Now-c.since < resignPause || m.raft.Log.Committed() < m.raft.Log.Last() {
+func (c *changes) leaveJoint(r *Raft) Action {
+	if r.Now-c.since < resignPause || r.Log.Committed() < r.Log.Last() {
 		return Action{}
 	}
-	c.proposing, c.since = true, m.raft.Now
+	c.proposing, c.since = true, r.Now
 	return Action{Propose: &znode.Entry{Kind: znode.KindNoop}}
 }
