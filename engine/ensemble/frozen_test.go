@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"cairn/engine/ensemble/jute"
 	"cairn/engine/limits"
 )
 
@@ -65,5 +68,53 @@ func TestFollowersWithDifferentTimeoutsOutliveAFrozenLeader(t *testing.T) {
 			t.Errorf("seed %d: the adopted factor %d outlasts the election", seed, fast.TimeoutFactor())
 		}
 		net.processes[leader.cfg.Box].Pause(false)
+	}
+}
+
+// Each leader freezes during a flush, and resumes after it was replaced. Neither that flush nor its
+// late vote shows that a node is slow, and longer elections would outlast the clients' own timeouts.
+func TestAThawedLeaderDoesNotExtendTheTimeouts(t *testing.T) {
+	for seed := uint64(1); seed <= seedCount(16); seed++ {
+		net := three(t, seed, limits.ZooKeeper{})
+		net.slowDisk = map[uint64]time.Duration{1: 20 * time.Millisecond, 2: 20 * time.Millisecond, 3: 20 * time.Millisecond}
+		for round := range 10 {
+			leader, a, b := net.followers(t)
+			leader.Propose(Write{Entry: op(0, create("/n", "", jute.PersistentSequential))}, func(Applied, error) {})
+			net.s.RunFor(10 * time.Millisecond)
+			net.processes[leader.cfg.Box].Pause(true)
+			net.cut[leader.cfg.Box] = round%2 == 1 // it then resumes without news of the election
+			net.s.RunUntil(time.Minute, func() bool { return a.Status().Role == "leader" || b.Status().Role == "leader" })
+			net.s.RunFor(800 * time.Millisecond)
+			net.processes[leader.cfg.Box].Pause(false)
+			net.s.RunFor(50 * time.Millisecond)
+			clear(net.cut)
+			net.s.RunFor(2 * time.Second)
+			if factor := max(leader.TimeoutFactor(), a.TimeoutFactor(), b.TimeoutFactor()); factor > 2 {
+				t.Fatalf("seed %d, round %d: the timeouts are extended %d-fold", seed, round, factor)
+			}
+		}
+	}
+}
+
+// The same two signs, each delivered directly.
+func TestAPauseIsNoSlowFlushOrVote(t *testing.T) {
+	for name, sign := range map[string]func(*elections){
+		"a flush that spans this node's pause": func(v *elections) {
+			v.raft.Leaderless, v.pace.resumedAt = v.now.Mono, v.now.Mono
+			v.flushed(2 * time.Second)
+			v.raft.Leaderless = 0
+		},
+		"a vote that the leader did not need": func(v *elections) {
+			v.voted = v.now.Mono - 800*time.Millisecond
+			v.answered(&pb.Message{Type: pb.MsgVoteResp.Enum(), Term: new(v.term)})
+		},
+	} {
+		net := three(t, 1, limits.ZooKeeper{})
+		leader := net.leader(t)
+		net.s.RunFor(5 * time.Second)
+		leader.inbox.Post(message{kind: msgCall, extras: &extras{call: func(o *owner) { sign(o.elections) }}})
+		if net.s.RunFor(time.Second); leader.TimeoutFactor() != 1 {
+			t.Errorf("%s extends the timeouts %d-fold", name, leader.TimeoutFactor())
+		}
 	}
 }

@@ -158,9 +158,9 @@ func (v *elections) measureSilence(nodeID uint64) {
 }
 
 // answered measures how long a vote response took, counted from when this candidate voted for
-// itself. It also counts rejections.
+// itself. It also counts rejections. A leader ignores the votes that it did not need.
 func (v *elections) answered(m *pb.Message) {
-	if m.GetType() == pb.MsgVoteResp && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
+	if m.GetType() == pb.MsgVoteResp && !v.raft.Leads() && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
 		v.pace.waited(v.now.Mono, v.now.Mono-v.voted)
 		if m.GetReject() && v.role == raft.StateCandidate {
 			v.rejected()
@@ -190,6 +190,7 @@ func (v *elections) waitAlong(doublings int) {
 // flushed is called with the duration of each log flush. A slow flush delays no heartbeat, so it
 // counts only while clients wait for an election. A vote can wait for two flushes.
 func (v *elections) flushed(took time.Duration) {
+	took = min(took, v.now.Mono-v.pace.resumedAt) // a pause of this process says nothing about the disk
 	if v.raft.Leaderless != 0 && v.e.serving.Load() && took >= slowTicks*v.e.cfg.HeartbeatInterval {
 		v.pace.cover(v.now.Mono, 2*took, doublingsMax)
 	}
