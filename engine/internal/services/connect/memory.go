@@ -128,10 +128,9 @@ func (v *survey) roomiest(c *connector, need int64) (best int32) {
 	return best
 }
 
-func (r *Runtime) ownMemory() peerMemory {
-	status := r.cfg.Memory.Status()
+func peerMemoryOf(status governor.Status, types []*task.Type) peerMemory {
 	m := peerMemory{RoomBytes: status.RoomBytes, Kills: status.Kills}
-	for _, t := range r.types() {
+	for _, t := range types {
 		if t.Full != nil && t.Full() {
 			m.Full = append(m.Full, t.Name)
 		}
@@ -157,8 +156,7 @@ func (m peerMemory) findings(node int32) []task.Finding {
 			"give it more memory, or lower its setting memory", node, plural.Count(m.Kills, "time"))}}
 }
 
-func (r *Runtime) writeMemoryMetrics(w io.Writer) {
-	s := r.cfg.Memory.Status()
+func writeMemoryMetrics(w io.Writer, s governor.Status) {
 	write := func(metric string, value int64) { _, _ = fmt.Fprintf(w, "%s %d\n", metric, value) } // w is a buffer
 	write("cairn_task_memory_limit_bytes", s.LimitBytes)
 	write("cairn_task_memory_available_bytes", s.RoomBytes)

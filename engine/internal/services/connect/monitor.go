@@ -10,12 +10,19 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/doctor"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/observe"
 )
 
 // metricsTimeout is how long a scrape waits for the backlogs of the tasks that do not run.
 const metricsTimeout = time.Second
+
+const (
+	// Passed: this number of connectors and transforms has no finding.
+	codeConnectorsHealthy doctor.Code = "connectors-healthy"
+)
 
 // WriteMetrics writes the metrics of this node's tasks in the Prometheus text format.
 func (r *Runtime) WriteMetrics(w io.Writer) {
@@ -25,7 +32,7 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, metricsTimeout)
 	defer cancel()
-	r.writeMemoryMetrics(w)
+	writeMemoryMetrics(w, r.cfg.Memory.Status())
 	placed := place(s)
 	v := &survey{s, r.conditions(), placed, map[int32]peerResponse{r.cfg.NodeID: r.localStatuses("")}, true}
 	for _, c := range s.byName() {
@@ -136,6 +143,23 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 			"does not spare unsent records; upgrade it, unless it is just starting", nodeList(without))})
 	}
 	return list, healthy
+}
+
+// Diagnose returns the Findings in the form of `cairn doctor`.
+func (r *Runtime) Diagnose() (list []doctor.Finding) {
+	found, healthy := r.Findings()
+	for _, f := range found {
+		grade := doctor.Note
+		if f.Bad {
+			grade = doctor.Bad
+		}
+		list = append(list, doctor.Finding{Grade: grade, Text: f.Text, Code: doctor.Code(f.Code), Subject: f.Subject, Effect: string(f.Effect), Records: f.Records})
+	}
+	if healthy > 0 {
+		list = append(list, doctor.Finding{Grade: doctor.Fine, Code: codeConnectorsHealthy, Subject: "cluster",
+			Text: plural.Count(healthy, "connector") + plural.Choose(healthy, " runs", " run") + " without problems"})
+	}
+	return list
 }
 
 // diagnose returns the findings of one connector, each beginning with its name.

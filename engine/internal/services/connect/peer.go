@@ -84,7 +84,7 @@ func (r *Runtime) respond(ctx context.Context, request peerRequest) (response pe
 	switch request.Op {
 	case opStatus:
 		response = r.localStatuses(request.Name)
-		response.Memory = r.ownMemory()
+		response.Memory = peerMemoryOf(r.cfg.Memory.Status(), r.types())
 	case opRestart:
 		if t != nil && (!request.OnlyFailed || t.runner.phase().state == Failed) {
 			t.runner.stop()

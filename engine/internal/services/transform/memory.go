@@ -1,33 +1,15 @@
 package transform
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
-	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/child"
 )
 
 // burstBytes is the free memory that one batch must use up to be blamed for a shortage.
 const burstBytes = 16 << 20
-
-// withChild calls f with a child that counts towards the lease. stop is for governor.Lease.Watch. The
-// error is governor.ErrShort if the kernel has killed the child for lack of memory.
-func (n *Node) withChild(ctx context.Context, lease *governor.Lease, stop func(error), f func(*child.Process) error) (err error) {
-	p, err := child.Start(ctx, n.limits.ChildBytes, lease.Room(false) < 2*n.limits.ChildBytes)
-	if err != nil {
-		return err
-	}
-	forget := lease.Watch(p.PID(), stop)
-	defer func() {
-		if p.Close(); forget(p.Killed()) {
-			err = governor.ErrShort
-		}
-	}()
-	return f(p)
-}
 
 // processBatch calls the child. If memory runs out, either the batch has used up much of it, which is a
 // crash that can end in a dead letter, or there was little left, and the task must wait for more.
@@ -37,7 +19,7 @@ func (s *session) processBatch() (child.Outcome, error) {
 	s.env.Memory.Share() // the memory of a busy task is measured more often
 	room := s.env.Memory.Room(alone)
 	outcome, err := s.child.Process(b.partition.index, s)
-	if errors.Is(err, governor.ErrShort) && room >= burstBytes {
+	if child.IsShortage(err) && room >= burstBytes {
 		err = &child.Crash{Reason: fmt.Sprintf("the steps exceeded the %d MiB of memory that were free", room>>20), Killed: true}
 	}
 	if crash, ok := errors.AsType[*child.Crash](err); ok && crash.Killed && room >= burstBytes {

@@ -14,7 +14,6 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/policy"
-	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/limits"
@@ -29,8 +28,8 @@ type Deps struct {
 	Host  Host
 	Users *access.Users
 	Clock clock.Clock
-	// Memory admits the children that serve requests. It may be nil.
-	Memory *governor.Governor
+	// Children gets its Bytes from the limits.
+	Children child.Launcher
 	// Catalog returns the cluster's metadata. It is nil if this node does not serve Kafka.
 	Catalog func() *catalog.Snapshot
 }
@@ -49,6 +48,7 @@ type Node struct {
 
 // NewNode returns the transforms' part of a node.
 func NewNode(l limits.Transform, deps Deps) *Node {
+	deps.Children.Bytes = l.ChildBytes
 	return &Node{limits: l, deps: deps, helpers: newPool(l.HelpersMax), uploads: newPool(l.UploadsMax), changing: make(chan struct{}, 1)}
 }
 
@@ -90,10 +90,8 @@ func (n *Node) withHelper(ctx context.Context, c *Caller, f func(*child.Process)
 		return err
 	}
 	defer release()
-	lease := n.deps.Memory.Join(governor.Task{Kind: governor.Request, ChildBytes: child.StartBytes})
-	defer lease.Close()
-	err = lease.Run(ctx, func(ctx context.Context) error { return n.withChild(ctx, lease, nil, f) })
-	if errors.Is(err, governor.ErrShort) {
+	err = n.deps.Children.Serve(ctx, f)
+	if child.IsShortage(err) {
 		return marked{err, host.ErrBusy}
 	}
 	return err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/host"
@@ -72,7 +71,7 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 	for {
 		skipped, retries := r.skipped, 0
 		err := r.runSession(ctx)
-		if errors.Is(err, governor.ErrShort) && r.burst != nil {
+		if child.IsShortage(err) && r.burst != nil {
 			err = r.burst
 		}
 		r.burst = nil
@@ -134,7 +133,7 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 	if s.rules, err = describeOutputs(ctx, r.env.Kafka, &r.spec); err != nil {
 		return err
 	}
-	return r.node.withChild(ctx, r.env.Memory, stop, s.runWith)
+	return r.node.deps.Children.Run(ctx, r.env.Memory, stop, s.runWith)
 }
 
 // runWith loads the steps, the models and the state into a child, and processes the input.

@@ -9,7 +9,6 @@ import (
 
 	"cairn/engine/doctor"
 	"cairn/engine/internal/metastore"
-	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/builtin"
@@ -23,8 +22,6 @@ import (
 )
 
 const (
-	// Passed: this number of connectors and transforms has no finding.
-	codeConnectorsHealthy doctor.Code = "connectors-healthy"
 	// Every user of the machine can read a connector's secret in `cairn.toml`.
 	codeConnectorSecretReadable doctor.Code = "connector-secret-readable"
 )
@@ -79,7 +76,8 @@ type Deps struct {
 // Open opens the runtime, and adds it to the node's metrics and to `cairn doctor`.
 func Open(cfg Config, deps Deps) *Runtime {
 	memory := openGovernor(cfg, deps.Log)
-	t := transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock, Memory: memory}
+	t := transform.Deps{Host: deps.Host, Users: deps.Accounts.Users, Clock: deps.Clock}
+	t.Children.Memory = memory
 	if deps.Broker != nil {
 		t.Catalog = deps.Broker.Catalog
 	}
@@ -107,7 +105,7 @@ func Open(cfg Config, deps Deps) *Runtime {
 		transforms.WriteMetrics(w)
 	}
 	deps.Health.Add(metrics, func() func(*doctor.Facts) {
-		findings := findingsOf(r)
+		findings := r.Diagnose()
 		for _, text := range Warnings(cfg.Files, cfg.Path) {
 			findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeConnectorSecretReadable, Text: text})
 		}
@@ -125,22 +123,6 @@ func openGovernor(cfg Config, log *slog.Logger) *governor.Governor {
 		c.Heap = &governor.Heap{}
 	}
 	return governor.Open(c)
-}
-
-func findingsOf(r *connect.Runtime) (list []doctor.Finding) {
-	found, healthy := r.Findings()
-	for _, f := range found {
-		grade := doctor.Note
-		if f.Bad {
-			grade = doctor.Bad
-		}
-		list = append(list, doctor.Finding{Grade: grade, Text: f.Text, Code: doctor.Code(f.Code), Subject: f.Subject, Effect: string(f.Effect), Records: f.Records})
-	}
-	if healthy > 0 {
-		list = append(list, doctor.Finding{Grade: doctor.Fine, Code: codeConnectorsHealthy, Subject: "cluster",
-			Text: plural.Count(healthy, "connector") + plural.Choose(healthy, " runs", " run") + " without problems"})
-	}
-	return list
 }
 
 // Hook lets a test change the configuration of the connector runtime, and get the runtime.

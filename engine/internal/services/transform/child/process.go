@@ -46,7 +46,7 @@ type Process struct {
 	files       []*os.File
 	stderr      head
 	memoryBytes int64
-	killed      bool
+	killed      bool // a signal has ended it during a request
 }
 
 // Start starts a child that may allocate the given memory. It is killed when the context ends. A lean
@@ -86,9 +86,6 @@ func (p *Process) start() error {
 
 // PID returns the child's process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
-
-// Killed reports whether a request has failed with a Crash that has Killed.
-func (p *Process) Killed() bool { return p.killed }
 
 // Close kills the child, and waits for its end.
 func (p *Process) Close() {
