@@ -9,7 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/connect"
 )
 
 func TestConnectCommands(t *testing.T) {
@@ -93,5 +96,21 @@ func TestConnectorStatusLeavesNullsAndEventsToJSON(t *testing.T) {
 	r := cairn("", "connect", "status", "a", "--http", node.Listener.Addr().String())
 	if !strings.Contains(r.out, "connected:") || strings.Contains(r.out, "null") || strings.Contains(r.out, "events") {
 		t.Errorf("exit %d\n%s%s", r.code, r.out, r.errs)
+	}
+}
+
+func TestConnectorSettingFromFileAsEditorsSaveIt(t *testing.T) {
+	for name, text := range map[string]string{
+		"plain": "a\nb", "final newlines": "a\nb\n\n", "CRLF": "a\r\nb\r\n", "BOM": "\uFEFFa\nb\n", "UTF-16": "\xff\xfea\x00\r\x00\n\x00b\x00\r\x00\n\x00",
+		"empty": "\n", "DER": "\x30\x82\x01\xff",
+	} {
+		file := filepath.Join(t.TempDir(), "value")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		settings, err := connect.ConnectorSettings(&cobra.Command{}, nil, []string{"key=" + file})
+		if refused := name == "empty" || name == "DER"; refused != (err != nil) || !refused && settings["key"] != "a\nb" {
+			t.Errorf("%s: got %q, %v", name, settings["key"], err)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/data"
 	"cairn/engine/broker/seglog"
 	"cairn/platform/vfs"
 )
@@ -92,5 +93,19 @@ func TestDataReplayDoesNotMistakeAnUnreadableDirectoryForAnEmptyOne(t *testing.T
 	}
 	if r := cairn("", "data", "replay", "--data", denied); r.code != cli.ExitFailed || !strings.Contains(r.errs, "with sudo") {
 		t.Errorf("got %+v, want advice to use sudo", r)
+	}
+}
+
+func TestDataReplayWarnsOnlyWithoutALogDirectory(t *testing.T) {
+	t.Parallel()
+	mountPoint := t.TempDir()
+	if text := data.AbsenceWarning("/data", mountPoint); !strings.Contains(text, "not mounted") {
+		t.Errorf("the warning for an empty mount point is %q", text)
+	}
+	if err := os.WriteFile(filepath.Join(mountPoint, "meta.properties"), []byte("version=1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if text := data.AbsenceWarning("/data", mountPoint); text != "" {
+		t.Errorf("the warning for a log directory is %q", text)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/group"
 )
 
 func TestDeleteIdleGroups(t *testing.T) {
@@ -25,4 +26,10 @@ func TestDeleteIdleGroups(t *testing.T) {
 		{line: "group reset c --topic t --to end"},
 		{line: "group delete --idle 0s", out: []string{"GROUP c Deleted 1 idle group."}},
 	})
+}
+
+func TestIdleSummaryCountsGroupsThatWereNotDeleted(t *testing.T) {
+	if got, want := group.IdleSummary(3, 1, false), "Deleted 1 of 3 idle groups."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

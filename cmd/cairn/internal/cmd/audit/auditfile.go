@@ -12,9 +12,9 @@ import (
 	"cairn/platform/plaintext"
 )
 
-// readAuditFile returns the text of a file, or of standard input. If the file has JSON, as --json and
+// ReadAuditFile returns the text of a file, or of standard input. If the file has JSON, as --json and
 // the HTTP API write it, the result has the values of the given field.
-func readAuditFile(c *cobra.Command, name, field string) ([]byte, error) {
+func ReadAuditFile(c *cobra.Command, name, field string) ([]byte, error) {
 	data, err := cli.ReadInput(c, name, auditBytesMax)
 	if err == nil && len(data) > auditBytesMax {
 		return nil, fmt.Errorf("%s is larger than %d MiB", name, auditBytesMax>>20)

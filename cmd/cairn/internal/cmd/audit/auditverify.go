@@ -88,7 +88,7 @@ func (v *auditVerifier) loadKey(c *cobra.Command) (err error) {
 	if v.key, err = auditcheck.ParseKey(v.keyFlag); err == nil {
 		return nil
 	}
-	text, err := readAuditFile(c, v.keyFlag, "key")
+	text, err := ReadAuditFile(c, v.keyFlag, "key")
 	if err == nil {
 		v.key, err = auditcheck.ParseKey(string(text))
 	}
@@ -96,7 +96,7 @@ func (v *auditVerifier) loadKey(c *cobra.Command) (err error) {
 }
 
 func (v *auditVerifier) verifyProof(c *cobra.Command) error {
-	text, err := readAuditFile(c, v.proof, "proof")
+	text, err := ReadAuditFile(c, v.proof, "proof")
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (v *auditVerifier) loadCheckpoints(c *cobra.Command) error {
 	}
 	var all []*auditcheck.Checkpoint
 	for _, name := range v.files {
-		text, err := readAuditFile(c, name, "checkpoint")
+		text, err := ReadAuditFile(c, name, "checkpoint")
 		if err != nil {
 			return err
 		}

@@ -76,7 +76,7 @@ func connectUpdate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		set, err := connectorSettings(c, args[1:], *files)
+		set, err := ConnectorSettings(c, args[1:], *files)
 		if err != nil {
 			return err
 		}
@@ -188,7 +188,7 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 	if path, err = connectorPath(name); err != nil || len(args)+len(files) == 0 {
 		return path + "/test", nil, err
 	}
-	changes, err := connectorSettings(c, args, files)
+	changes, err := ConnectorSettings(c, args, files)
 	if err != nil {
 		return "", nil, err
 	}

@@ -47,7 +47,7 @@ func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []s
 		_, err = connectorPath(name)
 		return config, err
 	}
-	if config.Config, err = connectorSettings(c, args, files); err != nil {
+	if config.Config, err = ConnectorSettings(c, args, files); err != nil {
 		return config, err
 	}
 	config.Name, config.Type = name, cmp.Or(typeName, config.Config["connector.class"])
@@ -57,9 +57,9 @@ func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []s
 	return config, nil
 }
 
-// connectorSettings returns the settings of KEY=VALUE arguments and --from-file flags. Its errors
+// ConnectorSettings returns the settings of KEY=VALUE arguments and --from-file flags. Its errors
 // quote no value, because that may be a secret.
-func connectorSettings(c *cobra.Command, args, files []string) (map[string]string, error) {
+func ConnectorSettings(c *cobra.Command, args, files []string) (map[string]string, error) {
 	settings, stdinUsed := map[string]string{}, false
 	for i, arg := range append(args[:len(args):len(args)], files...) {
 		key, value, ok := strings.Cut(arg, "=")

@@ -99,16 +99,16 @@ func replayJournals(out cli.Printer, warnings io.Writer, data string, dirs []str
 	var failures []error
 	for _, dir := range dirs {
 		failures = append(failures, replayJournal(out, dir))
-		if text := absenceWarning(data, dir); text != "" {
+		if text := AbsenceWarning(data, dir); text != "" {
 			_, _ = fmt.Fprintln(warnings, "cairn: warning:", plaintext.EscapeText(text))
 		}
 	}
 	return errors.Join(failures...)
 }
 
-// absenceWarning returns a warning if there is no log directory at dir, because a live journal may
+// AbsenceWarning returns a warning if there is no log directory at dir, because a live journal may
 // then be somewhere else. That is not an error: the node may never have used the directory.
-func absenceWarning(data, dir string) string {
+func AbsenceWarning(data, dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, "meta.properties")); !errors.Is(err, os.ErrNotExist) {
 		return ""
 	}

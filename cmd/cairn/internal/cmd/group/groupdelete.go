@@ -73,12 +73,12 @@ func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dr
 		}
 		err = errors.Join(err, out.Table([]string{"GROUP"}, rows))
 	}
-	out.Line(idleSummary(len(listed), len(names), dryRun))
+	out.Line(IdleSummary(len(listed), len(names), dryRun))
 	return err
 }
 
-// idleSummary returns the summary line: how many idle groups were found and deleted.
-func idleSummary(found, deleted int, dryRun bool) string {
+// IdleSummary returns the summary line: how many idle groups were found and deleted.
+func IdleSummary(found, deleted int, dryRun bool) string {
 	switch {
 	case found == 0:
 		return "No group has been idle for that long. Nothing was deleted."

@@ -110,7 +110,7 @@ func zkCreate() *cobra.Command {
 	aclText := c.Flags().String("acl", "world:anyone:cdrwa", "ACL of the znode, but not of its parents, as a comma-separated list of SCHEME:ID:PERMISSIONS")
 	var acl []zk.ACL
 	c.PreRunE = func(*cobra.Command, []string) (err error) {
-		acl, err = parseZKACL(*aclText)
+		acl, err = ParseZKACL(*aclText)
 		return err
 	}
 	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {

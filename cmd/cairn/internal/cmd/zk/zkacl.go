@@ -26,8 +26,8 @@ var zkACLEntry = regexp.MustCompile(`^\s*(\w+):(.*?):([cdrwa]+)\s*(?:,|$)`)
 // it is malformed.
 var zkNextEntry = regexp.MustCompile(`,\s*(world|auth|sasl|digest|ip|x509):`)
 
-// parseZKACL parses comma-separated entries in zkCli's form scheme:id:permissions.
-func parseZKACL(text string) (acl []zk.ACL, _ error) {
+// ParseZKACL parses comma-separated entries in zkCli's form scheme:id:permissions.
+func ParseZKACL(text string) (acl []zk.ACL, _ error) {
 	for rest := text; rest != "" || acl == nil; {
 		m := zkACLEntry.FindStringSubmatch(rest)
 		if m == nil || zkNextEntry.MatchString(m[2]) {
@@ -78,7 +78,7 @@ func zkSetACL() *cobra.Command {
 	version := c.Flags().Int32("version", -1, "replace the ACL only if it has this version; -1 matches any version")
 	var acl []zk.ACL
 	c.PreRunE = func(c *cobra.Command, args []string) (err error) {
-		acl, err = parseZKACL(args[1])
+		acl, err = ParseZKACL(args[1])
 		return errors.Join(err, cli.Exclusive(c, []string{"recursive", "version"}))
 	}
 	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {

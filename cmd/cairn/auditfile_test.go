@@ -1,10 +1,12 @@
-package audit
+package main
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cmd/audit"
 )
 
 func TestAuditFilesInJSON(t *testing.T) {
@@ -19,7 +21,7 @@ func TestAuditFilesInJSON(t *testing.T) {
 	} {
 		c := new(cobra.Command)
 		c.SetIn(strings.NewReader(x.text))
-		got, err := readAuditFile(c, "-", x.field)
+		got, err := audit.ReadAuditFile(c, "-", x.field)
 		if string(got) != x.want || (err == nil) != (x.problem == "") || err != nil && !strings.HasSuffix(err.Error(), x.problem) {
 			t.Errorf("%q: %q, %v", x.text, got, err)
 		}
