@@ -55,8 +55,8 @@ type LogPage struct {
 	ScannedRecords Int64      `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
 }
 
-// LogTailEvent is one line of a tail of log entries. The first line is sent at once, and may have no
-// entries.
+// LogTailEvent is one line of a tail of log entries. The first line is sent at once, and may have
+// no entries.
 type LogTailEvent struct {
 	Entries []LogEntry `json:"entries"`
 	Next    string     `json:"next" doc:"The cursor from which a new tail resumes after these entries."`

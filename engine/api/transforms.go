@@ -56,8 +56,8 @@ type TransformSettings struct {
 	CommitIntervalMs *Int64  `json:"commit_interval_ms,omitempty" doc:"The shortest time between two commits: 1000 (the default) to 30000."`
 }
 
-// TransformCreation is the body of a request to create a transform. It needs from, to, and either steps
-// or jq.
+// TransformCreation is the body of a request to create a transform. It needs from, to, and either
+// steps or jq.
 type TransformCreation struct {
 	Name string `json:"name" minLength:"1"`
 	TransformSettings

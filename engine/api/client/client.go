@@ -1,9 +1,10 @@
 // Package client is a Go client of a cairn node's HTTP API, over TCP or the node's Unix socket.
 // [Client.Do], [List] and [Stream] reach every route, and the other methods are shorthands.
 //
-// A path is relative to /api/v1, and may have a query. Escape the names in it with [url.PathEscape].
-// An error that the node reports is an [*api.Problem], and a failure to reach the node is a
-// [*url.Error]. The client does not repeat a failed request, and the context sets its timeout.
+// A path is relative to /api/v1, and may have a query. Escape the names in it with
+// [url.PathEscape]. An error that the node reports is an [*api.Problem], and a failure to reach the
+// node is a [*url.Error]. The client does not repeat a failed request, and the context sets its
+// timeout.
 package client
 
 import (
@@ -76,8 +77,8 @@ func New(cfg Config) (*Client, error) {
 	return &Client{cfg}, nil
 }
 
-// Do sends a request. The body is nil, a file as []byte or io.Reader, or a value for JSON. The result
-// is nil, an io.Writer that gets a download, or a pointer into which the JSON is decoded.
+// Do sends a request. The body is nil, a file as []byte or io.Reader, or a value for JSON. The
+// result is nil, an io.Writer that gets a download, or a pointer into which the JSON is decoded.
 func (c *Client) Do(ctx context.Context, method, path string, body, result any) error {
 	response, err := c.open(ctx, method, path, body)
 	if err != nil {

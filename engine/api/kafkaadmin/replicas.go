@@ -20,8 +20,8 @@ type ReplicaChange struct {
 // The plan moves no replica, and keeps the order of those that stay.
 //
 // It adds the brokers from the partition's least used rack, and among those the least loaded. It
-// removes out-of-sync replicas first, then replicas that share a rack, then those on the most loaded
-// brokers. It never removes the leader, and removes an in-sync preferred leader last.
+// removes out-of-sync replicas first, then replicas that share a rack, then those on the most
+// loaded brokers. It never removes the leader, and removes an in-sync preferred leader last.
 //
 // The error wraps [kerr.InvalidReplicationFactor] or [kerr.LeaderNotAvailable].
 func PlanReplicas(cluster *kmsg.MetadataResponse, partitions []kmsg.MetadataResponseTopicPartition, factor int) (changes []ReplicaChange, _ error) {

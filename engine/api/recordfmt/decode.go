@@ -38,8 +38,8 @@ func Detect(text []byte) bool {
 	return e.Topic != nil && e.Offset != nil && e.Partition != nil && e.Timestamp != nil && e.Key != nil && e.Value != nil
 }
 
-// Unmarshal decodes one record in order to produce it, and so ignores its topic and offset. Only the
-// value is required. An unknown field is an error.
+// Unmarshal decodes one record in order to produce it, and so ignores its topic and offset. Only
+// the value is required. An unknown field is an error.
 func Unmarshal(text []byte) (r Record, err error) {
 	var e exported
 	decoder := json.NewDecoder(bytes.NewReader(text))

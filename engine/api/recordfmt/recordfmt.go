@@ -1,12 +1,12 @@
-// Package recordfmt implements cairn's lossless JSON format of Kafka records. `cairn consume --json`
-// and GET /api/v1/topics/{topic}/export write one record per line, and `cairn produce --file` reads
-// such lines:
+// Package recordfmt implements cairn's lossless JSON format of Kafka records. `cairn consume
+// --json` and GET /api/v1/topics/{topic}/export write one record per line, and `cairn produce
+// --file` reads such lines:
 //
 //	{"key":null,"offset":7,"partition":0,"timestamp":1767225600000,"topic":"t","value":"21.5"}
 //
 // A key or a value is null or a string. If it is not valid UTF-8, the field key_base64 or
-// value_base64 also holds its exact bytes. The optional field headers lists objects with a key and a
-// value in the same form.
+// value_base64 also holds its exact bytes. The optional field headers lists objects with a key and
+// a value in the same form.
 //
 // The package is pure.
 package recordfmt
@@ -18,8 +18,8 @@ import (
 	"cairn/platform/plaintext"
 )
 
-// Record is a Kafka record. A nil key or value is null, which is distinct from empty. Any other field
-// is absent from the JSON if it has its zero value.
+// Record is a Kafka record. A nil key or value is null, which is distinct from empty. Any other
+// field is absent from the JSON if it has its zero value.
 type Record struct {
 	Topic      string
 	Partition  *int32

@@ -24,7 +24,8 @@ type APIArea struct {
 	Explain func(code, message string) error
 }
 
-// Call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be nil.
+// Call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be
+// nil.
 func (a APIArea) Call(ctx context.Context, at *ConsoleClient, method, path string, body, result any) error {
 	_, err := fetchFrom(ctx, at, a, func(node *client.Client, ctx context.Context) (any, error) {
 		return nil, node.Do(ctx, method, path, body, result)
