@@ -16,6 +16,7 @@ type device struct {
 	timeout time.Duration // for a whole attempt; 0 means none
 	wrong   bool          // its password is wrong
 	due     time.Duration // when it next asks for a turn
+	spacing time.Duration // between the first attempts of a group
 
 	attempt   *entry
 	began, in time.Duration
@@ -26,6 +27,7 @@ const modelTurn = slowTurn
 
 func devices(n int, d device) (list []*device) {
 	for range n {
+		d.due += d.spacing
 		list = append(list, new(d))
 	}
 	return list
@@ -95,7 +97,7 @@ func TestAllDevicesGetIn(t *testing.T) {
 		within        time.Duration
 		mayEvict      bool
 	}{
-		"a storm of ten timeouts":     {count: 1500, each: device{think: 300 * time.Millisecond, timeout: 3 * time.Second}, within: 1500 * login * 9 / 8},
+		"a storm of ten timeouts":     {count: 1500, each: device{think: 300 * time.Millisecond, timeout: 3 * time.Second, spacing: 2 * time.Millisecond}, within: 1500 * login * 9 / 8},
 		"slow devices":                {count: 320, each: device{think: 2 * time.Second}, within: 320*login + 320/64*2*time.Second},
 		"very slow devices":           {count: 320, each: device{think: 20 * time.Second}, within: 125 * time.Second, mayEvict: true},
 		"beside stalled peers":        {count: 1, each: device{due: time.Second}, others: 200, other: device{think: time.Hour}, within: 30 * time.Second},

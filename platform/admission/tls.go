@@ -13,6 +13,9 @@ const (
 	// The header of a TLS record has a type, a version and a length (RFC 8446, section 5.1).
 	recordHeaderBytes = 5
 	recordHandshake   = 0x16
+	// firstReadBytes fits the request of a plaintext client. With unread data, closing the connection
+	// would reset it, and the client would report a network failure.
+	firstReadBytes = 512
 	// helloBytesMax is how much of a ClientHello a waiting login keeps in memory. A usual one fits,
 	// with a post-quantum key share.
 	helloBytesMax = 2 << 10
@@ -56,12 +59,12 @@ func Handshake(ctx context.Context, c net.Conn, cfg *tls.Config) (*tls.Conn, err
 // readHello reads the first TLS record, up to helloBytesMax. It leaves validation to crypto/tls.
 func readHello(ctx context.Context, c net.Conn) ([]byte, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	hello := make([]byte, recordHeaderBytes)
-	_, err := io.ReadFull(c, hello)
-	if err == nil && hello[0] == recordHandshake {
-		length := min(int(binary.BigEndian.Uint16(hello[3:])), helloBytesMax-recordHeaderBytes)
-		hello = append(hello, make([]byte, length)...)
-		_, err = io.ReadFull(c, hello[recordHeaderBytes:])
+	hello := make([]byte, firstReadBytes)
+	n, err := io.ReadAtLeast(c, hello, recordHeaderBytes)
+	if hello = hello[:n]; err == nil && hello[0] == recordHandshake {
+		total := min(recordHeaderBytes+int(binary.BigEndian.Uint16(hello[3:])), helloBytesMax)
+		hello = append(hello, make([]byte, max(total-n, 0))...)
+		_, err = io.ReadFull(c, hello[n:])
 	}
 	if !stop() {
 		return nil, ctx.Err()
