@@ -188,6 +188,14 @@ groups:
           summary: "Connector {{ $labels.connector }} has the finding {{ $labels.code }}"
           description: Run `cairn connect status {{ $labels.connector }}` for the details.
 
+      - alert: CairnLoginsDelayed
+        expr: cairn_logins_waiting > 32
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients log in faster than {{ $labels.instance }} can serve them"
+          description: Look for clients that fail to log in or do not reuse their connections, or give cairn more CPU time.
+
       - alert: CairnZnodesDiffer
         expr: increase(digest_mismatches_count[1h]) > 0
         labels: {severity: warning}

@@ -33,6 +33,7 @@ tests:
       - {series: 'cairn_connector_unassigned{job="cairn", instance="a", connector="d"}', values: "0x120"}
       - {series: 'cairn_connector_lost_records_total{job="cairn", instance="a", connector="c"}', values: "7x120"}
       - {series: 'cairn_connector_findings{job="cairn", instance="a", connector="c", code="dead-letters", grade="note"}', values: "1x120"}
+      - {series: 'cairn_logins_waiting{job="cairn", instance="a"}', values: "0x50 500x5 0x65"}
       - {series: 'digest_mismatches_count{job="cairn", instance="a"}', values: "0x120"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
@@ -71,6 +72,7 @@ tests:
       - {series: 'cairn_connector_unassigned{job="cairn", instance="a", connector="d"}', values: "1x120"}
       - {series: 'cairn_connector_lost_records_total{job="cairn", instance="a", connector="c"}', values: "0+1x120"}
       - {series: 'cairn_connector_findings{job="cairn", instance="a", connector="c", code="connector-stalled", grade="bad"}', values: "1x120"}
+      - {series: 'cairn_logins_waiting{job="cairn", instance="a"}', values: "500x120"}
       - {series: 'digest_mismatches_count{job="cairn", instance="a"}', values: "0x100 1x20"}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -99,6 +101,7 @@ tests:
           - {labels: '{alertname="CairnConnectorDown"}', value: 2}
           - {labels: '{alertname="CairnConnectorLosesRecords"}', value: 1}
           - {labels: '{alertname="CairnConnectorNeedsAttention"}', value: 1}
+          - {labels: '{alertname="CairnLoginsDelayed"}', value: 1}
           - {labels: '{alertname="CairnZnodesDiffer"}', value: 1}
     alert_rule_test:
       - alertname: CairnDiskNearlyFull
