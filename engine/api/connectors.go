@@ -15,10 +15,10 @@ type Connector struct {
 
 // ConnectorFinding is a problem of a connector.
 type ConnectorFinding struct {
-	Code    string `json:"code" doc:"The kind of finding, which never changes."`
-	Subject string `json:"subject" doc:"What the finding is about, such as connector/cloud."`
 	Bad     bool   `json:"bad" doc:"Data is at risk, or an operator must act."`
 	Text    string `json:"text"`
+	Code    string `json:"code" doc:"The kind of finding, which never changes."`
+	Subject string `json:"subject" doc:"What the finding is about, such as connector/cloud."`
 	Effect  string `json:"effect,omitempty" enum:"dropped,gap,repeated,altered,dead-lettered" doc:"What has happened to records. Such a finding stays for seven days, or until it is acknowledged."`
 	Records Int64  `json:"records,omitempty" doc:"The number of those records, if it is known."`
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"cairn/engine/api"
@@ -53,6 +54,10 @@ func (n numbered) MarshalJSON() ([]byte, error) {
 				return nil, err
 			}
 			fields = append(fields, fmt.Sprintf("%q:%s", name, text))
+		}
+		switch v.Interface().(type) {
+		case api.ConnectorCounters, api.TransformProgress:
+			slices.Sort(fields) // scripts may rely on the order that releases print
 		}
 		return []byte("{" + strings.Join(fields, ",") + "}"), nil
 	}
