@@ -101,11 +101,14 @@ func awaitLines(t *testing.T, read func() []string, want ...string) {
 	})
 }
 
-func (n *node) awaitConnectorStatus(name, text string) {
+func (n *node) awaitConnectorStatus(name string, texts ...string) {
 	n.t.Helper()
 	harness.Eventually(n.t, "the status of "+name, func() error {
-		if out := n.CLI("connect", "status", name, "--json"); !strings.Contains(out, text) {
-			return fmt.Errorf("%q is not in %s", text, out)
+		out := n.CLI("connect", "status", name, "--json")
+		for _, text := range texts {
+			if !strings.Contains(out, text) {
+				return fmt.Errorf("%q is not in %s", text, out)
+			}
 		}
 		return nil
 	})
@@ -262,7 +265,7 @@ func TestMQTTSinkSurvivesAwkwardRecordsAndAnOutage(t *testing.T) {
 		n.CLI(args...)
 		awaitLines(t, read, "a ff00", "b 7a")
 		n.awaitConnectorStatus("c", `"dead_letters":6`)
-		n.awaitConnectorStatus("c", `"records":2,"repeated":0,"retries":0`)
+		n.awaitConnectorStatus("c", `"records":2,`, `"repeated":0`, `"retries":0`)
 
 		m.process.Forget()
 		n.produceAll(record("c", "y"))

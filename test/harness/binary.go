@@ -30,6 +30,14 @@ var root = sync.OnceValues(func() (string, error) {
 	return "", errors.Join(errors.New("the working directory is outside cairn's repository"), err)
 })
 
+// Source returns the absolute path of a file of the repository, since commands run elsewhere.
+func Source(t testing.TB, path string) string {
+	t.Helper()
+	dir, err := root()
+	Must(t, err)
+	return filepath.Join(dir, path)
+}
+
 // Binary returns the cairn under test: the one in TEST_CAIRN_BINARY, or else a build of the working
 // tree with the Makefile's flags.
 func Binary(t testing.TB) string {

@@ -17,7 +17,7 @@ import (
 	"cairn/test/harness"
 )
 
-const ridgeModel = "../../engine/internal/services/transform/onnx/testdata/ridge.onnx"
+const ridgeModel = "engine/internal/services/transform/onnx/testdata/ridge.onnx"
 
 func readings(from, to int) (records []*kgo.Record) {
 	start := time.Now().Truncate(24 * time.Hour).Add(-24 * time.Hour)
@@ -50,7 +50,7 @@ func TestBackupHasPositionStateAndModels(t *testing.T) {
 	n, file := startNode(t), filepath.Join(t.TempDir(), "all.backup")
 	n.logInAsAdmin()
 	n.createTopic("in", 1)
-	n.CLI("model", "upload", "ridge", ridgeModel)
+	n.CLI("model", "upload", "ridge", harness.Source(t, ridgeModel))
 	n.CLI("transform", "create", "minutes", "--from", "in", "--to", "out", "--steps", harness.File(t, "steps.toml", minuteCounts))
 	input := readings(0, 190)
 	n.produce(input[:90]...)
