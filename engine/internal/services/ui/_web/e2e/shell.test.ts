@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import type { Route } from 'playwright-core'
 import { test } from './harness'
 import { environment, phone } from './tester'
 
@@ -20,6 +21,17 @@ test('shell: log in, keep the deep link, and log out', async (t) => {
   await t.gone('Your session has ended')
   await t.page.reload()
   await t.see('Log in to cairn')
+})
+
+test('shell: no page polls during a logout', async (t) => {
+  await t.open('/')
+  await t.see('Nodes up')
+  const state = new Promise<Route>((resolve) => t.page.route(/session\/state/, resolve, { times: 1 }))
+  await t.button('Log out').click()
+  const held = await state
+  assert.equal(await t.page.locator('.shell').count(), 0, 'a page is still open, and its next poll gets status 401')
+  await held.continue()
+  await t.logIn('admin')
 })
 
 test('shell: a connection that accepts no login leads to HTTPS', async (t) => {

@@ -11,6 +11,8 @@ export function App() {
   const state = useQuery('GET /session/state', {}, 30_000) // a role can change
   const session = state.data?.session
   const [expired, setExpired] = useState(false)
+  // A logout closes the page at once, or its polls would use the ended session until the next state arrives.
+  const [beforeLogout, setBeforeLogout] = useState<typeof state.data>()
   const refusals = useStore(unauthenticated)
   useEffect(() => void (refusals > 0 && state.reload()), [refusals])
   useEffect(() => void (session?.user && setExpired(true)), [session?.user])
@@ -20,7 +22,13 @@ export function App() {
   }, [])
 
   async function logOut() {
-    await api('DELETE /session')
+    setBeforeLogout(state.data)
+    try {
+      await api('DELETE /session')
+    } catch (error) {
+      setBeforeLogout(undefined)
+      throw error
+    }
     secret.set('')
     setExpired(false)
     state.reload()
@@ -28,7 +36,9 @@ export function App() {
 
   return (
     <>
-      {session ? (
+      {session && state.data === beforeLogout ? (
+        <Gate title="Logging out">{state.error !== undefined && <ErrorNotice error={state.error} retry={state.reload} />}</Gate>
+      ) : session ? (
         <SessionContext.Provider value={callerOf(session)}>
           <Shell key={session.user} onLogOut={logOut} />
         </SessionContext.Provider>
