@@ -11,9 +11,9 @@ const (
 	// Logins from suspect addresses get one start in suspectShare while others wait. It is odd, so
 	// that they get both kinds of pick.
 	suspectShare = 9
-	// probes is the number of waiting connections that each arrival checks for a disconnect. About one
-	// in that many waiting connections is then dead.
-	probes = 8
+	// Each arrival checks waiting connections for a disconnect, until it has found this many alive or
+	// this many dead. At most about a third of them are then dead. Each check is a system call.
+	probes = 2
 
 	// The first and the highest value of line.patience.
 	patienceInitial = 3 * time.Second
@@ -62,13 +62,15 @@ func (l *line) pick(random *rand.Rand, now time.Duration) *entry {
 
 // takeAbandoned samples the waiting logins, and removes those whose clients have disconnected.
 func (l *line) takeAbandoned(random *rand.Rand, now time.Duration) (found []*entry) {
-	for range min(probes, l.len()) {
+	for alive := 0; max(alive, len(found)) < probes && l.len() > 0; {
 		list, i := &l.regular, random.IntN(l.len())
 		if i >= len(l.regular) {
 			list, i = &l.suspect, i-len(l.regular)
 		}
 		if (*list)[i].checkAbandoned(now) {
 			found = append(found, take(list, i))
+		} else {
+			alive++
 		}
 	}
 	return found
