@@ -125,10 +125,13 @@ func (r *reader) member(ctx context.Context, seeds []string) error {
 		return err
 	}
 	defer c.CloseAllowingRebalance()
-	for until := r.read.Load() + recordsPerMember; r.read.Load() < until; c.AllowRebalance() {
+	for first := r.read.Load(); r.read.Load() < first+recordsPerMember; c.AllowRebalance() {
 		fetches := c.PollFetches(ctx)
 		for _, e := range fetches.Errors() {
-			if ctx.Err() != nil || isFatal(e.Err) {
+			// A coordinator stores a member only with its assignment. If it is killed before, the client
+			// joins again.
+			rejoins := r.read.Load() == first && errors.Is(e.Err, kerr.UnknownMemberID)
+			if ctx.Err() != nil || isFatal(e.Err) && !rejoins {
 				return e.Err
 			}
 		}
