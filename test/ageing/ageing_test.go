@@ -19,7 +19,7 @@ import (
 
 var (
 	full  = flag.Bool("ageing.full", false, "run the full form: a million producers and transactional ids")
-	nodes = flag.Int("ageing.Nodes", 1, "the number of nodes")
+	nodes = flag.Int("ageing.nodes", 1, "the number of nodes")
 )
 
 // size is how much a run does. Even the short form exceeds every share of the budget.
