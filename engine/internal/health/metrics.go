@@ -64,7 +64,7 @@ func (r *Reporter) nodeMetrics() string {
 	}
 	flag("cairn_ready", r.CheckReady() == nil)
 	flag("cairn_ensemble_serving", d.Ensemble.Status().Serving)
-	fmt.Fprintf(w, "cairn_ensemble_timeout_factor %d\n", d.Ensemble.TimeoutFactor())
+	fmt.Fprintf(w, "%s %d\n", "cairn_ensemble_timeout_factor", d.Ensemble.TimeoutFactor())
 	flag("cairn_clock_synchronised", d.ClockSynchronised())
 	for _, u := range r.cfg.Ignored {
 		flag(observe.Series("cairn_setting_without_effect", "setting", u.Name), true)
