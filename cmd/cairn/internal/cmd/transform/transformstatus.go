@@ -36,8 +36,9 @@ func transformList() *cobra.Command {
 			for i := range all {
 				s := &all[i]
 				row := []any{s.Name, s.From, s.To, s.State}
+				progress := cli.CountersOf(s.Progress)
 				for _, name := range []string{"lag", "written", "errors", "late", "anomalies"} {
-					var cell any = int64(cli.CountersOf(s.Progress)[name])
+					var cell any = int64(progress[name])
 					if s.Progress == nil && p.JSON {
 						cell = nil
 					} else if s.Progress == nil {

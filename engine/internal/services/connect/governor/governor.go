@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -171,7 +172,7 @@ func (g *Governor) effectOf(s sample) (stops, delays bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.now()
-	return g.victim(now, s) != nil, g.filter(func(e *entry) bool { return !e.running && e.need(now) > s.room() }) != nil
+	return g.victim(now, s) != nil, slices.ContainsFunc(g.entries, func(e *entry) bool { return !e.running && e.need(now) > s.room() })
 }
 
 func (g *Governor) interval(now time.Duration, stopping bool) time.Duration {
@@ -196,7 +197,7 @@ func (g *Governor) mark(now time.Duration) {
 			g.counters = k
 		}
 	}
-	if g.kills > 0 || g.filter(func(e *entry) bool { return e.Kind != Request }) != nil {
+	if g.kills > 0 || slices.ContainsFunc(g.entries, func(e *entry) bool { return e.Kind != Request }) {
 		g.marker.set(marker{Counters: g.counters, Kills: g.kills, Last: g.last})
 	} else {
 		g.marker.set(marker{})

@@ -218,7 +218,7 @@ func (q *queue) admit(now time.Duration, s sample) (start []*entry, stop *entry)
 // paced reports whether a task must wait because tasks start one at a time.
 func (q *queue) paced(now time.Duration, e *entry) bool {
 	if e.Kind == Request {
-		return q.kills > 0 && q.filter(func(e *entry) bool { return e.running && e.Kind == Request }) != nil
+		return q.kills > 0 && slices.ContainsFunc(q.entries, func(e *entry) bool { return e.running && e.Kind == Request })
 	}
 	return now < q.nextStart
 }
