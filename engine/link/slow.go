@@ -9,23 +9,23 @@ type timeoutSource interface {
 	TimeoutFactor() int
 }
 
-func (l *Link) timeoutFactor() time.Duration {
+func (l *Link) timeoutFactor() int {
 	if source, ok := l.handlers[Raft].(timeoutSource); ok {
-		return time.Duration(source.TimeoutFactor())
+		return source.TimeoutFactor()
 	}
 	return 1
 }
 
 // extend adapts a timeout to slow nodes. The link's timeouts already allow for a factor of 2.
 func (l *Link) extend(timeout time.Duration) time.Duration {
-	return timeout * max(l.timeoutFactor()/2, 1)
+	return timeout * time.Duration(max(l.timeoutFactor()/2, 1))
 }
 
 // helloMax returns the time limit of a handshake. It grows faster than the other timeouts: after a
 // start all handshakes compete for the CPU, and each one that times out must be paid for again.
 func (l *Link) helloMax() time.Duration {
 	if factor := l.timeoutFactor(); factor > 2 {
-		return helloTimeout * factor
+		return helloTimeout * time.Duration(factor)
 	}
 	return helloTimeout
 }

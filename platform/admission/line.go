@@ -15,9 +15,9 @@ const (
 	// this many dead. At most about a third of them are then dead. Each check is a system call.
 	probes = 2
 
-	// The first and the highest value of line.patience.
-	patienceInitial = 3 * time.Second
-	patienceMax     = 30 * time.Second
+	// The first and the highest value of line.stallTimeout.
+	stallTimeoutInitial = 3 * time.Second
+	stallTimeoutMax     = 30 * time.Second
 )
 
 // line holds the logins of one listener.
@@ -26,9 +26,9 @@ type line struct {
 	started          []*entry // logins in progress, oldest first; at most startedMax
 	startedMax       int
 	picks            uint
-	// patience is the time after which a login in the newer half of started counts as stalled. Slow
+	// stallTimeout is the time after which a login in the newer half of started counts as stalled. Slow
 	// logins that succeed raise it, and evictions lower it.
-	patience time.Duration
+	stallTimeout time.Duration
 }
 
 func (l *line) len() int { return len(l.regular) + len(l.suspect) }
@@ -44,7 +44,7 @@ func (l *line) add(e *entry, suspect bool) {
 // pick removes the login that starts next. That is the oldest, except under overload: the oldest
 // client is then about to time out, so serving in order would complete no login at all. Picks
 // alternate between the newest, which has the most time left, and a random one, so that clients that
-// retry quickly cannot starve the patient ones.
+// retry quickly cannot starve those that wait.
 func (l *line) pick(random *rand.Rand, now time.Duration) *entry {
 	l.picks++
 	list := &l.regular
@@ -85,47 +85,47 @@ func (e *entry) checkAbandoned(now time.Duration) bool {
 // if any.
 //
 // A slow client cannot be told from one that will never continue. So the older half of the logins in
-// progress keeps its space for patienceMax, which lets slow clients finish. The newer half keeps it
-// for l.patience, so that stalled peers cannot lock the others out.
+// progress keeps its space for stallTimeoutMax, which lets slow clients finish. The newer half keeps it
+// for l.stallTimeout, so that stalled peers cannot lock the others out.
 func (l *line) space(now time.Duration) (stalled *entry, at time.Duration) {
 	if len(l.started) < l.startedMax {
 		return nil, now
 	}
 	at = never
-	consider := func(list []*entry, patience time.Duration) {
+	consider := func(list []*entry, stallTimeout time.Duration) {
 		for _, e := range list {
 			if e.queued { // the delay is the node's own
 				continue
 			}
-			if e.startedAt+patience < at {
-				stalled, at = e, e.startedAt+patience
+			if e.startedAt+stallTimeout < at {
+				stalled, at = e, e.startedAt+stallTimeout
 			}
 			return
 		}
 	}
-	if consider(l.started, patienceMax); at > now {
-		consider(l.started[l.startedMax/2:], l.patience)
+	if consider(l.started, stallTimeoutMax); at > now {
+		consider(l.started[l.startedMax/2:], l.stallTimeout)
 	}
 	return stalled, at
 }
 
 func (l *line) start(e *entry, now time.Duration) {
 	if len(l.started) <= l.startedMax/4 {
-		l.patience = patienceInitial
+		l.stallTimeout = stallTimeoutInitial
 	}
 	e.stage, e.startedAt = inProgress, now
 	l.started = append(l.started, e)
 }
 
 func (l *line) evict(e *entry) {
-	l.patience -= l.patience / 8
+	l.stallTimeout -= l.stallTimeout / 8
 	l.reset(e)
 }
 
 // succeed ends a login in progress. The connection's later turns do not count as new logins.
 func (l *line) succeed(e *entry, now time.Duration) {
 	if e.stage == inProgress {
-		l.patience = min(max(l.patience, 2*(now-e.startedAt)), patienceMax)
+		l.stallTimeout = min(max(l.stallTimeout, 2*(now-e.startedAt)), stallTimeoutMax)
 		l.reset(e)
 		e.stage = authenticated
 	}

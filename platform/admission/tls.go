@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -32,7 +33,7 @@ func Handshake(ctx context.Context, c net.Conn, cfg *tls.Config) (*tls.Conn, err
 	}
 	l.working.Lock()
 	defer l.working.Unlock()
-	timeout := patienceMax
+	timeout := stallTimeoutMax
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.Until(deadline)
 	}
@@ -62,8 +63,8 @@ func readHello(ctx context.Context, c net.Conn) ([]byte, error) {
 	hello := make([]byte, firstReadBytes)
 	n, err := io.ReadAtLeast(c, hello, recordHeaderBytes)
 	if hello = hello[:n]; err == nil && hello[0] == recordHandshake {
-		total := min(recordHeaderBytes+int(binary.BigEndian.Uint16(hello[3:])), helloBytesMax)
-		hello = append(hello, make([]byte, max(total-n, 0))...)
+		total := max(n, min(recordHeaderBytes+int(binary.BigEndian.Uint16(hello[3:])), helloBytesMax))
+		hello = slices.Grow(hello, total-n)[:total]
 		_, err = io.ReadFull(c, hello[n:])
 	}
 	if !stop() {

@@ -14,7 +14,7 @@ import (
 func Cost(f func()) time.Duration {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30)) // in case f allocates without end
-	runtime.GC() // also finishes sweeping
+	runtime.GC()                                              // also finishes sweeping
 	before := cpuTime()
 	f()
 	return cpuTime() - before
