@@ -169,7 +169,7 @@
 //	internal/damage         reports of corrupt files; pure
 //	internal/bitflip        locates a single flipped bit from a CRC; pure
 //	internal/policy         the security policy, and the comparison of nodes' settings; pure
-//	internal/builddate      judges wall-clock times by the binary's date
+//	internal/builddate      checks wall-clock times against the binary's date
 //	internal/plural         plurals in messages; pure
 //	internal/timetest       a network for virtual time, and CPU costs; for tests only
 //

@@ -1,4 +1,4 @@
-// Package builddate judges wall-clock times by the date of this binary. It starts no goroutine.
+// Package builddate checks wall-clock times against the binary's date. It starts no goroutine.
 package builddate
 
 import (
