@@ -145,7 +145,7 @@ func (w *lane) connected(c net.Conn) bool {
 	u, secure := c.(tlsConn)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed || secure && !w.l.keys.holds(w.id.to, u.key) {
+	if w.closed || secure && !w.l.keys.holds(w.id.to, u.key) || !secure && w.l.revoked[w.id.to] {
 		_ = c.Close()
 		return false
 	}

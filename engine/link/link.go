@@ -115,6 +115,7 @@ type Link struct {
 	keys       Keys
 	attempts   attempts
 	wrongNode  map[target]time.Time // when a machine with the wrong key last responded at an address
+	revoked    map[uint64]bool      // see noteRevoked
 	rejectedBy map[uint64]bool      // nodes that have rejected this node's key
 	doubledBy  map[uint64]time.Time // when each node last reported another machine with this node's key
 	ensemble   string               // id of this node's ensemble

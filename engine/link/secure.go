@@ -47,9 +47,10 @@ func (l *Link) SetKeys(k Keys) {
 	if k.Only && !l.keys.Only && l.started {
 		time.AfterFunc(plaintextMax, l.closePlaintext)
 	}
+	l.noteRevoked(k)
 	l.keys, l.wrongNode = k, nil
 	for c, in := range l.incoming {
-		if in.greeted && in.key != nil && !k.holds(in.from, *in.key) {
+		if in.greeted && (in.key != nil && !k.holds(in.from, *in.key) || in.key == nil && l.revoked[in.from]) {
 			_ = c.Close()
 		}
 	}
@@ -58,8 +59,25 @@ func (l *Link) SetKeys(k Keys) {
 		if k.Only && !secure {
 			w.move()
 		}
-		return secure && !holds
+		return secure && !holds || !secure && w.isUp() && l.revoked[w.id.to]
 	})
+}
+
+// noteRevoked records the nodes whose key the next list removes or replaces while TLS is required.
+// Their plaintext connections get no grace period. The caller holds mu.
+func (l *Link) noteRevoked(next Keys) {
+	if !l.keys.Only || !next.Only {
+		l.revoked = nil
+		return
+	}
+	if l.revoked == nil {
+		l.revoked = map[uint64]bool{}
+	}
+	for node, key := range l.keys.Of {
+		if !next.holds(node, key) {
+			l.revoked[node] = true
+		}
+	}
 }
 
 // closePlaintext closes the plaintext connections that remain after TLS became required.

@@ -212,6 +212,19 @@ func TestAKeyThatCountsNoMore(t *testing.T) {
 	}
 }
 
+// Plaintext connections have a grace period once TLS is required, but not those of a revoked node.
+func TestRevocationClosesPlaintextConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newKeyed(t, newKey(t), nil)
+		k.talk(t)
+		k.a.SetKeys(Keys{Of: map[uint64]identity.Public{1: k.keys[1], 2: newKey(t).Public()}, Only: true})
+		k.talk(t)
+		k.a.SetKeys(Keys{Of: k.keys, Only: true})
+		down(t, k.a, 2)
+		down(t, k.b, 1)
+	})
+}
+
 // down waits until no lane to a box is connected.
 func down(t *testing.T, l *Link, to uint64) {
 	t.Helper()
