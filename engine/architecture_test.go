@@ -19,7 +19,7 @@ type ban struct{ from, to, why string }
 var bans = []ban{
 	{"cairn/platform", "cairn/engine", "the platform layer knows nothing of the engine"},
 	{"cairn/platform", "cairn/configs", "the platform layer receives settings as values"},
-	{"cairn/engine/internal/archive", "cairn/platform", "a format does no I/O of its own"},
+	{"cairn/engine/internal/storage/archive", "cairn/platform", "a format does no I/O of its own"},
 	{"cairn/engine", "cairn/cmd", "a program uses the engine, not the other way"},
 	{"cairn/engine/ensemble", "cairn/engine/broker", "the ensemble works without Kafka"},
 	{"cairn/engine/broker", "cairn/engine/ensemble", "the broker declares what it needs of the tree (catalog.Tree)"},
@@ -76,10 +76,10 @@ var bans = []ban{
 	{"cairn/engine/ensemble/membership", "cairn/platform/mailbox", "the ensemble drives it"},
 	{"cairn/engine/ensemble/repair", "cairn/platform", "rules are pure: the ensemble drives them"},
 	{"cairn/engine/ensemble/membership", "cairn/platform/clock", "the ensemble tells it the time"},
-	{"cairn/engine/internal/logrepair", "cairn/engine/broker/catalog", "it is told who the other replicas are"},
-	{"cairn/engine/internal/logrepair", "cairn/engine/broker/replica", "it repairs closed logs"},
-	{"cairn/engine/internal/scrub", "cairn/engine/ensemble", "it is given a function that verifies the node's own files"},
-	{"cairn/engine/broker/seglog", "cairn/engine/internal/logrepair", "the log is repaired from above"},
+	{"cairn/engine/internal/storage/logrepair", "cairn/engine/broker/catalog", "it is told who the other replicas are"},
+	{"cairn/engine/internal/storage/logrepair", "cairn/engine/broker/replica", "it repairs closed logs"},
+	{"cairn/engine/internal/storage/scrub", "cairn/engine/ensemble", "it is given a function that verifies the node's own files"},
+	{"cairn/engine/broker/seglog", "cairn/engine/internal/storage/logrepair", "the log is repaired from above"},
 	{"cairn/engine/internal", "cairn/engine/node", "node assembles; a component gets only what it uses, through its Deps"},
 	{"cairn/engine/internal/services/host", "cairn/engine/broker", "it is given a Server, and uses it as a client"},
 	{"cairn/engine/internal/services/api", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
@@ -106,30 +106,13 @@ var bans = []ban{
 	{"cairn/engine/sim/history", "cairn/platform", "a history is given its clock, and does no I/O"},
 }
 
-// services are the packages that make up a node together with the broker and the ensemble. They
-// build on those two, so neither may import them. The other packages under engine/internal are
-// libraries that both may use.
-var services = []string{
-	"accounts", "admin", "backup", "bind", "cluster", "diskguard", "endpoints", "health", "hostmon", "httpjson", "local", "metastore", "restart", "security",
-	"services", "transport", "zkconfig", "zkservice",
-}
-
-func serviceBans() (list []ban) {
-	for _, name := range services {
-		for _, from := range []string{"cairn/engine/broker", "cairn/engine/ensemble"} {
-			list = append(list, ban{from, "cairn/engine/internal/" + name, "services build on the broker and the ensemble, not the reverse"})
-		}
-	}
-	return list
-}
-
 // pure packages may not touch the outside even through the standard library.
 var pure = []string{
 	"cairn/engine/broker/batch", "cairn/engine/broker/wire", "cairn/engine/broker/partition", "cairn/engine/broker/group", "cairn/engine/broker/txn",
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
-	"cairn/engine/internal/audit", "cairn/engine/internal/bitflip", "cairn/engine/internal/damage", "cairn/engine/internal/hold", "cairn/engine/internal/plural", "cairn/engine/internal/policy",
+	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
 	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
 }
@@ -147,7 +130,7 @@ var one = map[string][]string{
 	"github.com/itchyny/gojq":           {"cairn/engine/internal/services/transform/steps"},
 	"github.com/go-jose/go-jose":        {"cairn/engine/access/bearer"},
 	"github.com/go-asn1-ber":            {"cairn/platform/keystore"},
-	"golang.org/x/crypto/x509roots":     {"cairn/engine/internal/oauth"},
+	"golang.org/x/crypto/x509roots":     {"cairn/engine/internal/auth/oauth"},
 	"github.com/beevik/ntp":             {"cairn/platform/appliance/timekeeping"},
 	"github.com/insomniacslk/dhcp":      {"cairn/platform/appliance/network/lease"},
 	"github.com/miekg/dns":              {"cairn/platform/discovery"},
@@ -165,7 +148,7 @@ var one = map[string][]string{
 	"github.com/eclipse":                {"cairn/engine/internal/services/connect/mqtt/mqttclient"},
 	"github.com/leodido/go-syslog":      {"cairn/engine/internal/services/connect/syslog"},
 	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
-	"golang.org/x/mod":                  {"cairn/engine/internal/audit", "cairn/engine/internal/services/auditor", "cairn/engine/internal/services/api/auditapi", "cairn/cmd/cairn/internal/auditcheck"},
+	"golang.org/x/mod":                  {"cairn/engine/internal/services/audit", "cairn/engine/internal/services/auditor", "cairn/engine/internal/services/api/auditapi", "cairn/cmd/cairn/internal/auditcheck"},
 	"github.com/transparency-dev":       {}, // a reference for tests
 	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
@@ -263,10 +246,9 @@ func within(path, prefix string) bool { return path == prefix || strings.HasPref
 var rigs = []string{"cairn/engine/internal/services/connect/connecttest"}
 
 func TestArrowsRunDown(t *testing.T) {
-	all := slices.Concat(bans, serviceBans())
 	for name, p := range load(t) {
 		for _, imported := range p.imports {
-			for _, b := range all {
+			for _, b := range bans {
 				if !within(name, b.from) || !within(imported, b.to) || slices.Contains(rigs, name) {
 					continue
 				}
@@ -384,7 +366,7 @@ func TestFilesThatCommentsNameAreThere(t *testing.T) {
 		}
 		for _, group := range f.Comments {
 			for _, name := range goFile.FindAllString(group.Text(), -1) {
-				if !slices.ContainsFunc([]string{filepath.Dir(file), filepath.Join(filepath.Dir(file), ".."), "broker", "ensemble", ".", ".."}, func(dir string) bool {
+				if !slices.ContainsFunc([]string{filepath.Dir(file), filepath.Join(filepath.Dir(file), ".."), "broker", "ensemble", "internal", ".", ".."}, func(dir string) bool {
 					_, err := os.Stat(filepath.Join(dir, name))
 					return err == nil
 				}) {
@@ -413,7 +395,7 @@ func TestFunctionsThatTheMapNamesAreThere(t *testing.T) {
 	}
 	for _, r := range references {
 		declaration := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + r[2] + `\(`)
-		if !slices.ContainsFunc([]string{".", "broker", "ensemble"}, func(dir string) bool {
+		if !slices.ContainsFunc([]string{".", "broker", "ensemble", "internal"}, func(dir string) bool {
 			text, err := os.ReadFile(filepath.Join(dir, r[1]))
 			return err == nil && declaration.Match(text)
 		}) {

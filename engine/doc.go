@@ -9,7 +9,7 @@
 //   - The ensemble implements ZooKeeper: a tree of znodes that is replicated with raft.
 //   - The broker implements Kafka, and keeps its metadata in that replicated tree.
 //
-// Package node assembles both, together with the services under engine/internal. In the lists
+// Package node assembles both, together with the control plane and the services. In the lists
 // below, "pure" means that a package does no I/O and reads no clock.
 //
 // The node as a whole:
@@ -41,32 +41,38 @@
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
 //	api/recordfmt           the lossless JSON format of exported records; pure
 //
-// The services. Each owns its state and gets its dependencies from node. A new feature belongs
-// here:
+// The control plane, in internal/control. Each package owns its state and gets its dependencies
+// from node:
 //
-//	internal/metastore      cairn's own state in the tree; the broker's adapter to the ensemble
-//	internal/cluster        bootstrap, join, drain, eviction, node keys, addresses, cloned disks
-//	internal/accounts       storage and HTTP routes for users, delegation tokens and the CA
-//	internal/security       stores and changes the security policy; checks joining nodes
-//	internal/backup         full backup and restore of a running cluster
+//	control/metastore       cairn's own state in the tree; the broker's adapter to the ensemble
+//	control/cluster         bootstrap, join, drain, eviction, node keys, addresses, cloned disks
+//	control/accounts        storage and HTTP routes for users, delegation tokens and the CA
+//	control/security        stores and changes the security policy; checks joining nodes
+//	control/backup          full backup and restore of a running cluster
 //	  backup/ownstate       the part for cairn's own znodes: users, ACLs, connectors, the CA
-//	internal/health         /healthz, /readyz, /doctor, /metrics and the summary of each node
-//	internal/hostmon        samples the machine, and reduces the load under resource pressure
-//	internal/diskguard      detects a stalled disk, and moves the node's roles to other nodes
-//	internal/endpoints      /listeners and the mDNS announcements
-//	internal/admin          /cluster, /rebalance, /scrub and ZooKeeper's /commands
-//	internal/restart        the lock of a rolling restart
-//	internal/local          the Unix socket
-//	internal/zkservice      ZooKeeper's client listeners, their TLS keys, and the server
-//	internal/zkconfig       applies zoo.cfg to the ensemble and the server
-//	internal/transport      connects the ensemble and the broker to the link
-//	internal/bind           opens listeners that a reconfiguration can move
-//	internal/httpjson       helpers for JSON routes
+//	control/health          /healthz, /readyz, /doctor, /metrics and the summary of each node
+//	control/hostmon         samples the machine, and reduces the load under resource pressure
+//	control/diskguard       detects a stalled disk, and moves the node's roles to other nodes
+//	control/endpoints       /listeners and the mDNS announcements
+//	control/admin           /cluster, /rebalance, /scrub and ZooKeeper's /commands
+//	control/restart         the lock of a rolling restart
+//	control/local           the Unix socket
+//	control/zkservice       ZooKeeper's client listeners, their TLS keys, and the server
+//	control/zkconfig        applies zoo.cfg to the ensemble and the server
+//	control/transport       connects the ensemble and the broker to the link
+//	control/bind            opens listeners that a reconfiguration can move
+//	control/httpjson        helpers for JSON routes
+//	control/builddate       checks wall-clock times against the binary's date
+//
+// The services. A new feature belongs here:
+//
 //	internal/services       assembles the features that are clients of Kafka and ZooKeeper
 //	  services/host         clients inside the node that act as a principal
 //	  services/records      reads, searches, exports and produces records in bounded memory
 //	  services/logline      the headers of a log entry, and the filter on them; pure
+//	  services/logtap       the latest lines of the node's own log, for the connector node-log
 //	  services/holder       maintains connectors' retention holds; reports backlogs and losses
+//	  services/audit        audit trails: Merkle trees, checkpoints and their znodes; pure
 //	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
@@ -131,6 +137,7 @@
 //
 //	broker                  assembles one broker: startup, registration, log directories
 //	  internal/diskspace    inspects the devices of the log directories
+//	  internal/listenerkeys a Kafka listener's key store and trust store, reloaded on change
 //	broker/kafkaserver      the server for Kafka clients (port 9092), with one file per API
 //	broker/wire             validates request frames before they are decoded; pure
 //	broker/batch            Kafka's record batch format; pure
@@ -151,25 +158,21 @@
 //	broker/txn              the state machine of transactions; pure
 //	broker/coordinator      the group coordinator and the transaction coordinator
 //
-// Internal libraries, which the ensemble and the broker may also import:
+// The libraries in internal/storage and internal/auth, which the two servers may also import:
 //
-//	internal/archive        the file format of full backups
-//	internal/audit          audit trails: Merkle trees, checkpoints and their znodes; pure
-//	internal/budget         one memory limit per node for producer, transaction and group state
-//	internal/hold           retention holds: what they cover, and how losses are counted; pure
-//	internal/keyindex       a partition's index of keys, and the conditions of appends
-//	internal/journal        the files of a log directory's commit journal, and the pacing of commits
-//	internal/scrub          periodically verifies all files, at a limited rate
-//	internal/logrepair      repairs a partition's log in place, from the other replicas
-//	internal/listenerkeys   a Kafka listener's key store and trust store, reloaded on change
-//	internal/oauth          downloads the keys that verify a Kafka listener's access tokens
-//	internal/logtap         the latest lines of the node's own log, for the connector node-log
-//	internal/smallfile      small files with a checksummed copy
-//	internal/quarantine     saves copies of corrupt files before they are repaired
-//	internal/damage         reports of corrupt files; pure
-//	internal/bitflip        locates a single flipped bit from a CRC; pure
-//	internal/policy         the security policy, and the comparison of nodes' settings; pure
-//	internal/builddate      checks wall-clock times against the binary's date
+//	storage/archive         the file format of full backups
+//	storage/budget          one memory limit per node for producer, transaction and group state
+//	storage/hold            retention holds: what they cover, and how losses are counted; pure
+//	storage/keyindex        a partition's index of keys, and the conditions of appends
+//	storage/journal         the files of a log directory's commit journal, and the pacing of commits
+//	storage/scrub           periodically verifies all files, at a limited rate
+//	storage/logrepair       repairs a partition's log in place, from the other replicas
+//	storage/smallfile       small files with a checksummed copy
+//	storage/quarantine      saves copies of corrupt files before they are repaired
+//	storage/damage          reports of corrupt files; pure
+//	storage/bitflip         locates a single flipped bit from a CRC; pure
+//	auth/oauth              downloads the keys that verify a Kafka listener's access tokens
+//	auth/policy             the security policy, and the comparison of nodes' settings; pure
 //	internal/plural         plurals in messages; pure
 //	internal/timetest       a network for virtual time, and CPU costs; for tests only
 //
@@ -180,11 +183,11 @@
 //
 // Imports point in one direction only:
 //
-//	cmd → node → services → servers → owners → pure rules → storage → formats → platform
+//	cmd → node → services → control → broker, ensemble → storage, auth → platform
 //
-// architecture_test.go enforces this, and gives the reason for each ban. hubs_test.go limits the
-// size of the wiring packages. semantics_test.go lists ZooKeeper's rules by number, and checks that
-// each has a test.
+// layers_test.go enforces this by folder. architecture_test.go has the bans within a layer, each
+// with its reason. hubs_test.go limits the methods of a type. semantics_test.go lists ZooKeeper's
+// rules by number, and checks that each has a test.
 //
 // # Owners
 //
@@ -298,12 +301,12 @@
 // # Changing the security policy
 //
 //  1. The node that receives the request asks every node for its settings and for the clients that
-//     the new policy would refuse (internal/security/change.go:plan).
+//     the new policy would refuse (control/security/change.go:plan).
 //  2. It makes the nodes authenticate each other, and writes the policy to /cairn/security.
-//  3. Every node publishes the policy to its servers (internal/security/service.go:follow), which
+//  3. Every node publishes the policy to its servers (control/security/service.go:follow), which
 //     check each request against it (kafkaserver/policy.go:checkPolicy).
 //  4. Every node closes the forbidden connections and saves a copy of the policy
-//     (internal/security/service.go:apply).
+//     (control/security/service.go:apply).
 //
 // # Serving a local program
 //
@@ -312,7 +315,7 @@
 //  2. The console treats the program as an admin, without a login. On request, it upgrades the
 //     connection to the Kafka or the ZooKeeper protocol (console/upgrade.go:Upgrade).
 //  3. A Kafka client must talk to the leader of each partition. The node forwards a connection for
-//     another broker over the link (internal/local/socket.go:routeKafka), and that broker also
+//     another broker over the link (control/local/socket.go:routeKafka), and that broker also
 //     treats it as an admin's.
 //
 // # Changing topics, brokers or settings
@@ -401,14 +404,14 @@
 //  1. The node that gets the request is a Kafka client of every broker, on the same kind of
 //     connection as a client of the Unix socket.
 //  2. For a backup, the brokers delay transaction commits (kafkaserver/backup.go:pauseCommits) while
-//     the node reads all offsets (internal/backup/point.go:takePoint). The node then streams the
-//     committed records below those offsets (internal/backup/committed.go:copyCommitted).
+//     the node reads all offsets (control/backup/point.go:takePoint). The node then streams the
+//     committed records below those offsets (control/backup/committed.go:copyCommitted).
 //  3. For a restore, a znode makes the brokers refuse clients
 //     (kafkaserver/restore.go:refusedByRestore). Each leader appends the records at their original
 //     offsets (replica/restore.go:prepareRestored), and replicates them as usual.
 //  4. The last write to the tree restores the CA and the security policy, and deletes that znode.
 //
-// Package internal/backup lists all steps.
+// Package control/backup lists all steps.
 //
 // # Adding a server to the ensemble
 //
@@ -421,12 +424,12 @@
 //     cluster that admits nodes automatically, quorum/roles.go decides which nodes vote.
 //
 // Each ensemble has an ID, and the link connects only nodes with the same ID. So a node whose log
-// belongs to another ensemble cannot join. Package internal/cluster describes how a new node first
+// belongs to another ensemble cannot join. Package control/cluster describes how a new node first
 // authenticates with the join secret.
 //
 // # Bootstrapping a cluster
 //
-//  1. A node that has a join secret but no cluster waits (internal/cluster/bootstrap.go:Bootstrap,
+//  1. A node that has a join secret but no cluster waits (control/cluster/bootstrap.go:Bootstrap,
 //     package lobby). It searches for other nodes on the LAN and at the configured addresses, and
 //     exchanges its status with them.
 //  2. The nodes agree on a set of initial members, or on an existing cluster to join
@@ -434,23 +437,23 @@
 //     formation.json before it tells the other nodes.
 //  3. The node saves its membership in cluster.json and starts. Once there is a leader, the join
 //     secret and the members' keys are written to the tree
-//     (internal/cluster/bootstrap.go:FinishBootstrap).
+//     (control/cluster/bootstrap.go:FinishBootstrap).
 //
 // # Changing a node's address
 //
 //  1. A node with a key publishes its addresses in the tree, and the other nodes try all of them
-//     (internal/cluster/addresses.go:publishAddresses).
+//     (control/cluster/addresses.go:publishAddresses).
 //  2. A node without a leader searches the LAN for the other nodes, and authenticates them by their
 //     keys.
 //  3. A node that has lost its configured address replaces that address in the ensemble's
-//     configuration (internal/cluster/addresses.go:replaceLostAddress).
+//     configuration (control/cluster/addresses.go:replaceLostAddress).
 //
 // # Stopping a node
 //
 //  1. The controller moves the leadership of the node's partitions to other nodes, and removes the
 //     node from the ISRs (broker/leave.go:leave).
 //  2. The listeners close after the requests in progress have been answered.
-//  3. The node transfers the leadership of the ensemble (internal/metastore/members.go:Resign).
+//  3. The node transfers the leadership of the ensemble (control/metastore/members.go:Resign).
 //  4. Closing the link ends the broker's registration.
 //
 // # Easily missed

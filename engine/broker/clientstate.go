@@ -6,7 +6,7 @@ import (
 
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/peer"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/platform/observe"
 )
 

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/storage/logrepair"
 )
 
 // rpcIntact asks a broker for CRC-checked batches from its replica, to repair a corrupt replica.

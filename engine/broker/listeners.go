@@ -8,9 +8,9 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/access/authority"
+	"cairn/engine/broker/internal/listenerkeys"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/settings"
-	"cairn/engine/internal/listenerkeys"
 )
 
 // Certificates supplies the TLS certificates that listeners use if the operator configures no key

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/trim"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Requests from the controller to brokers. Request names and JSON fields must stay as in the first

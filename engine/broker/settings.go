@@ -9,9 +9,9 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/internal/listenerkeys"
 	"cairn/engine/broker/settings"
-	"cairn/engine/internal/listenerkeys"
-	"cairn/engine/internal/oauth"
+	"cairn/engine/internal/auth/oauth"
 )
 
 // Check validates the operator's settings as Open does, and reads the key stores that they name.

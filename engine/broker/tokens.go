@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/settings"
-	"cairn/engine/internal/oauth"
+	"cairn/engine/internal/auth/oauth"
 )
 
 // openDelegations enables delegation tokens (KIP-48) if delegation.token.secret.key is set, and

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"cairn/engine/internal/smallfile"
+	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/internal/damage"
+	"cairn/engine/internal/storage/damage"
 )
 
 // damagedMax is the maximum number of corruption findings per node.

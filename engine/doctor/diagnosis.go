@@ -19,8 +19,8 @@ import (
 	"cairn/engine/broker/txn"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/quorum"
-	"cairn/engine/internal/budget"
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/storage/budget"
 	"cairn/engine/strain"
 )
 

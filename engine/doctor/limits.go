@@ -3,7 +3,7 @@ package doctor
 import (
 	"fmt"
 
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/engine/strain"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 )
 
 func TestLimitFindings(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/policy"
 )
 
 // Security is the state of the cluster's security policy and of the nodes' security settings.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 )
 
 func TestSecurityFindings(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/smallfile"
+	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )

@@ -10,7 +10,7 @@ import (
 
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/damage"
+	"cairn/engine/internal/storage/damage"
 	"cairn/platform/vfs"
 )
 

@@ -24,7 +24,7 @@ import (
 	"time"
 
 	"cairn/engine/formation"
-	"cairn/engine/internal/smallfile"
+	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/vfs"

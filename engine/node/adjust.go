@@ -6,9 +6,9 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/scrub"
 	"cairn/engine/internal/services/connect/wiring"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/scrub"
 	"cairn/platform/vfs"
 )
 

@@ -1,6 +1,6 @@
 package node
 
-import "cairn/engine/internal/backup"
+import "cairn/engine/internal/control/backup"
 
 // backups returns the service for full backups and restores.
 func (n *Node) backups() *backup.Service {

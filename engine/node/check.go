@@ -10,9 +10,9 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/broker/settings"
 	"cairn/engine/datadir"
+	"cairn/engine/internal/control/zkconfig"
+	"cairn/engine/internal/control/zkservice"
 	"cairn/engine/internal/services/connect/wiring"
-	"cairn/engine/internal/zkconfig"
-	"cairn/engine/internal/zkservice"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
 )

@@ -13,7 +13,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/doctor"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 )
 
 // diagnosed reports whether the doctor has a finding of that grade with the text.

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"cairn/engine/internal/builddate"
+	"cairn/engine/internal/control/builddate"
 	"cairn/platform/clock"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/doctor"
-	"cairn/engine/internal/hostmon"
+	"cairn/engine/internal/control/hostmon"
 	"cairn/platform/clock"
 	"cairn/platform/host"
 	"cairn/platform/host/specimen"

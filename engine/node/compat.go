@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 
-	"cairn/engine/internal/accounts"
-	"cairn/engine/internal/admin"
-	"cairn/engine/internal/cluster"
-	"cairn/engine/internal/endpoints"
-	"cairn/engine/internal/health"
-	"cairn/engine/internal/local"
+	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/admin"
+	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/endpoints"
+	"cairn/engine/internal/control/health"
+	"cairn/engine/internal/control/local"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
 )

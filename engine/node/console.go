@@ -6,9 +6,9 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/console"
-	"cairn/engine/internal/admin"
-	"cairn/engine/internal/backup"
-	"cairn/engine/internal/local"
+	"cairn/engine/internal/control/admin"
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/control/local"
 	"cairn/engine/internal/services"
 	"cairn/engine/internal/services/api/adminapi"
 	"cairn/engine/internal/services/api/nodeapi"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cairn/engine/doctor"
-	"cairn/engine/internal/health"
+	"cairn/engine/internal/control/health"
 )
 
 // Load balancers send nobody to a node without a quorum, and doctor names who is missing.

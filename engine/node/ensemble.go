@@ -9,10 +9,10 @@ import (
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/formation"
-	"cairn/engine/internal/accounts"
-	"cairn/engine/internal/cluster"
-	"cairn/engine/internal/metastore"
-	"cairn/engine/internal/zkconfig"
+	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/control/zkconfig"
 )
 
 // openSpool sets up backup and restore. A backup holds the clients' znodes, and can also include

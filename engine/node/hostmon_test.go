@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/doctor"
-	"cairn/engine/internal/hostmon"
+	"cairn/engine/internal/control/hostmon"
 	"cairn/platform/host"
 	"cairn/platform/host/specimen"
 	"cairn/platform/observe"

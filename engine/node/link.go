@@ -6,8 +6,8 @@ import (
 	"net"
 
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/bind"
-	"cairn/engine/internal/transport"
+	"cairn/engine/internal/control/bind"
+	"cairn/engine/internal/control/transport"
 	"cairn/engine/link"
 	"cairn/platform/door"
 )

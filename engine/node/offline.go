@@ -9,8 +9,8 @@ import (
 	"cairn/engine/datadir"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/admin"
-	"cairn/engine/internal/cluster"
+	"cairn/engine/internal/control/admin"
+	"cairn/engine/internal/control/cluster"
 	"cairn/platform/identity"
 )
 

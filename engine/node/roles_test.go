@@ -11,7 +11,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 )
 
 // taking are servers that take others in by themselves: the first three found the cluster. Each has

@@ -17,8 +17,8 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/doctor"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/scrub"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/scrub"
 	"cairn/platform/vfs"
 )
 

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"cairn/engine/internal/cluster"
-	"cairn/engine/internal/security"
+	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/security"
 	"cairn/platform/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/control/accounts"
 	"cairn/platform/vfs"
 )
 

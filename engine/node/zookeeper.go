@@ -1,9 +1,9 @@
 package node
 
 import (
-	"cairn/engine/internal/builddate"
-	"cairn/engine/internal/zkconfig"
-	"cairn/engine/internal/zkservice"
+	"cairn/engine/internal/control/builddate"
+	"cairn/engine/internal/control/zkconfig"
+	"cairn/engine/internal/control/zkservice"
 )
 
 // checkZooCfg logs the zoo.cfg settings that cairn ignores. It fails instead if ignoring one would

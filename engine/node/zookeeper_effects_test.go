@@ -10,7 +10,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/ensemble/zkserver/zoocfg"
-	"cairn/engine/internal/zkconfig"
+	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/limits"
 )
 

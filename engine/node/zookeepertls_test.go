@@ -15,7 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/zkconfig"
+	"cairn/engine/internal/control/zkconfig"
 )
 
 // overTLS is a session of go-zookeeper.

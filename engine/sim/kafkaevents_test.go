@@ -14,7 +14,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 	"cairn/engine/limits"
 )
 

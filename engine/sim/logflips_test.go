@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/damage"
+	"cairn/engine/internal/storage/damage"
 	"cairn/platform/vfs"
 )
 

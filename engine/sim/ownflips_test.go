@@ -9,8 +9,8 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/smallfile"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/vfs"
 )
 

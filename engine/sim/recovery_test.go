@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/syncer"
 	"cairn/platform/vfs"
 )

@@ -5,7 +5,7 @@ import (
 
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 )
 
 // admits reports whether the node's memory use for transactional ids is below the given threshold

@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"

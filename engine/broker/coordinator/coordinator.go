@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/group"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"

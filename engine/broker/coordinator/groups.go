@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 

@@ -9,7 +9,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/access/acl"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/platform/observe"
 
 	"github.com/twmb/franz-go/pkg/kerr"

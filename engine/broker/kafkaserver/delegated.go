@@ -9,7 +9,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 )
 
 // delegatedListener is the pseudo-listener for connections that a service of a node opens for one of

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/platform/admission"
 	"cairn/platform/clock"
 	"cairn/platform/observe"

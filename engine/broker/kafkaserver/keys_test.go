@@ -13,7 +13,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 	"cairn/engine/limits"
 )
 

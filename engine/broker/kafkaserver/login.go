@@ -10,7 +10,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/platform/admission"
 	"cairn/platform/sockio"
 )

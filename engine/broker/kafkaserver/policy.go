@@ -14,7 +14,7 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/platform/door"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 )
 

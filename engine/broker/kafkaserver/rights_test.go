@@ -9,7 +9,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -14,7 +14,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 	"cairn/platform/observe"
 	"cairn/platform/sockio"

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 )
 
 // write processes a replica's queued appends in order. It validates each append and assigns its

@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 )
 
 // The producer state of all partitions shares one memory limit per node (see package budget). Three

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 	"cairn/platform/vfs"
 )
 

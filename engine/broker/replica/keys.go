@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 )
 
 // Errors of partitions with a key index. Package keyindex describes them.

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 	"cairn/engine/limits"
 	"cairn/platform/vfs"
 )

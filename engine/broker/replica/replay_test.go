@@ -12,7 +12,7 @@ import (
 	"cairn/engine/broker/compact"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/storage/logrepair"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"

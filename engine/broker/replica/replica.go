@@ -10,7 +10,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 )
 
 // Errors of this package. It also returns errors from packages partition, seglog and batch.

@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

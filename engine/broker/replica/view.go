@@ -6,7 +6,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 )
 
 // Config holds the settings of one partition, derived from its topic's settings. It must not be

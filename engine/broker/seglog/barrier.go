@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 )
 
 // barrier prepares a change of the log's existing bytes, which a replay must not undo. It syncs the

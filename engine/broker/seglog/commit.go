@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/observe"
 	"cairn/platform/syncer"
 )

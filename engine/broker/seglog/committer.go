@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 )

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/mailbox"
 	"cairn/platform/vfs"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/syncer"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/vfs"
 )
 

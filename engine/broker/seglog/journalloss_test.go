@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/vfs"
 )
 

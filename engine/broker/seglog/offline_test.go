@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/journal"
+	"cairn/engine/internal/storage/journal"
 	"cairn/platform/vfs"
 )
 

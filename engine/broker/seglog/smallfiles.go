@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"cairn/engine/internal/bitflip"
+	"cairn/engine/internal/storage/bitflip"
 	"cairn/platform/vfs"
 )
 

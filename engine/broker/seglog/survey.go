@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/bitflip"
+	"cairn/engine/internal/storage/bitflip"
 	"cairn/platform/vfs"
 )
 

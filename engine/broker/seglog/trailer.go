@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"cairn/engine/internal/bitflip"
+	"cairn/engine/internal/storage/bitflip"
 	"cairn/platform/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/engine/internal/bitflip"
+	"cairn/engine/internal/storage/bitflip"
 	"cairn/platform/vfs"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/logrepair"
 	"cairn/platform/observe"
 )
 

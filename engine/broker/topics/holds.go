@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // holdTable is this node's copy of the retention holds. It is safe for concurrent use.

@@ -16,7 +16,7 @@ import (
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 	"cairn/platform/vfs"
 )
 

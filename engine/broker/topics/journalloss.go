@@ -6,10 +6,10 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/journal"
-	"cairn/engine/internal/logrepair"
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/journal"
+	"cairn/engine/internal/storage/logrepair"
 )
 
 // If corruption has destroyed a commit of a log directory's journal (seglog.JournalLoss), any log

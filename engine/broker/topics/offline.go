@@ -7,8 +7,8 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/logrepair"
 	"cairn/platform/vfs"
 )
 

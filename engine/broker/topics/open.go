@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/storage/logrepair"
 )
 
 // openNext starts opening queued partitions, up to Config.OpensMax at a time.

@@ -10,8 +10,8 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/logrepair"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/logrepair"
 )
 
 // Corruption in a log is handled in these steps:

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // tally counts the unsent records of one partition that are about to be deleted.

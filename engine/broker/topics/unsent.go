@@ -5,7 +5,7 @@ import (
 
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Unsent responds to a hold's query about the partitions that this node leads. It reads from disk,

@@ -1,7 +1,7 @@
 package txn
 
 import (
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

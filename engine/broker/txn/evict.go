@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"

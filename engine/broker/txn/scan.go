@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 )
 
 // cold tracks the transactional ids that were evicted from memory and remain only in the log.

@@ -3,7 +3,7 @@ package txn
 import (
 	"time"
 
-	"cairn/engine/internal/budget"
+	"cairn/engine/internal/storage/budget"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

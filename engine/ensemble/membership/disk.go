@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/smallfile"
+	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/vfs"
 )
 

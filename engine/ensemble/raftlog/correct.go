@@ -10,8 +10,8 @@ import (
 	"math/bits"
 	"path"
 
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/quarantine"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/quarantine"
 	"cairn/platform/vfs"
 )
 

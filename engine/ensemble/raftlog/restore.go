@@ -8,7 +8,7 @@ import (
 	"io"
 	"path"
 
-	"cairn/engine/internal/damage"
+	"cairn/engine/internal/storage/damage"
 	"cairn/platform/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/access/authority"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver/zkadmin"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/observe"

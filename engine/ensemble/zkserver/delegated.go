@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 )
 
 // ServeAs serves a connection that a service of this node has opened for the principal. ACLs and

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 )
 
 // The cluster's security policy (package policy) secures the client port without changing it. The

@@ -12,7 +12,7 @@ import (
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver/zkadmin"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/platform/observe"
 )
 

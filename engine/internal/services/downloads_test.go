@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/archive"
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/storage/archive"
 )
 
 // link returns the path of a new download ticket.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/archive"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/storage/archive"
 	"cairn/engine/node"
 )
 

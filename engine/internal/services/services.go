@@ -10,6 +10,8 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/console"
+	"cairn/engine/internal/control/transport"
+	"cairn/engine/internal/control/zkservice"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/auditapi"
 	"cairn/engine/internal/services/api/kafkaapi"
@@ -20,8 +22,6 @@ import (
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/lag"
 	"cairn/engine/internal/services/ui"
-	"cairn/engine/internal/transport"
-	"cairn/engine/internal/zkservice"
 	"cairn/engine/limits"
 	"cairn/platform/observe"
 )

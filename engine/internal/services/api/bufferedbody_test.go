@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/limits"
 )

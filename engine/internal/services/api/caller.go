@@ -14,7 +14,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/console"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/services/host"
 )
 

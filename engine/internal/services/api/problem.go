@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/services/host"
 )
 

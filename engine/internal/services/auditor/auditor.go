@@ -26,8 +26,8 @@ import (
 	"cairn/engine/broker/topics"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/audit"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/internal/services/records"
 	"cairn/platform/clock"
 )

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/audit"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/audit"
 )
 
 const keyName = "cairn-audit"

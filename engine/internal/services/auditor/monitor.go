@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/internal/audit"
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/observe"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/audit"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/internal/services/records"
 )
 

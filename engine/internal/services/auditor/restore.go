@@ -9,7 +9,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/audit"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/limits"
 )
 

@@ -8,10 +8,10 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/audit"
-	"cairn/engine/internal/hold"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/internal/services/holder"
+	"cairn/engine/internal/storage/hold"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/audit"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/limits"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/logtap"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/logtap"
 )
 
 // errorBytesMax limits the text of an error in a status.

@@ -15,10 +15,10 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/node"
 	"cairn/platform/unixsocket"
 )

@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/node"
 	"cairn/platform/host"
 )

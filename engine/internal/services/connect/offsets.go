@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 )

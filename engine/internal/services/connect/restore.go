@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"

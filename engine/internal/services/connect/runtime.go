@@ -12,7 +12,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"

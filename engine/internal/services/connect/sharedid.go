@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"

@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"

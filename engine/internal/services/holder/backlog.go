@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/limits"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/hold"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/limits"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/limits"
 )
 

@@ -17,8 +17,8 @@ import (
 	"cairn/engine/broker/peer"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/hold"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/storage/hold"
 )
 
 // ErrNoHold means that a hold does not exist.

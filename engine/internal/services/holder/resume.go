@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Resume returns the position from which a task can read a partition, and the unsent records that

@@ -11,7 +11,7 @@ import (
 	"net"
 	"time"
 
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 )
 

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 )
 
 // ClientID is the client.id of the services' Kafka clients, to which quotas can refer.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/keyindex"
+	"cairn/engine/internal/storage/keyindex"
 	"cairn/engine/limits"
 )
 

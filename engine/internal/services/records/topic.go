@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 )
 
 // retryTime is how long a request to a partition's leader is retried. It covers an election.

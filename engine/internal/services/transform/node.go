@@ -13,7 +13,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/policy"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/limits"

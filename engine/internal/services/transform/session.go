@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/models"
 	"cairn/engine/internal/services/transform/steps"
+	"cairn/engine/internal/storage/hold"
 	"cairn/platform/heap"
 )
 

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/internal/services/transform/inference"
 	"cairn/engine/internal/services/transform/steps"
+	"cairn/engine/internal/storage/hold"
 )
 
 // TypeName is the connector type of a transform.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/archive"
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/storage/archive"
 )
 
 // restoreTimeout is longer than any restore. An upload that stalls fails much sooner.

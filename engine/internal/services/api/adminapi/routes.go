@@ -8,12 +8,12 @@ import (
 	"errors"
 	"net/http"
 
-	"cairn/engine/internal/accounts"
-	"cairn/engine/internal/backup"
-	"cairn/engine/internal/scrub"
-	"cairn/engine/internal/security"
+	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/storage/scrub"
 	"cairn/platform/clock"
 )
 

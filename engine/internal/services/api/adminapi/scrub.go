@@ -5,9 +5,9 @@ import (
 	"context"
 	"net/http"
 
-	"cairn/engine/internal/damage"
-	"cairn/engine/internal/scrub"
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/scrub"
 )
 
 func (n Node) addScrubRoutes(t *api.Table) {

@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/accounts"
-	"cairn/engine/internal/metastore"
-	"cairn/engine/internal/policy"
-	"cairn/engine/internal/security"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
 )

@@ -13,8 +13,8 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/audit"
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/audit"
 	"cairn/engine/internal/services/auditor"
 	"cairn/engine/internal/services/records"
 )

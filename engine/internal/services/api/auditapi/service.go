@@ -13,8 +13,8 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/doctor"
+	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/policy"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/auditor"
 	"cairn/engine/internal/services/host"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/endpoints"
+	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/services/api"
 )
 

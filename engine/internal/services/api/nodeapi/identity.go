@@ -3,7 +3,7 @@ package nodeapi
 import (
 	"context"
 
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 )
 
 // DefaultHTTPData returns the cluster's default for the setting http-data, once this node's copy of the

@@ -8,8 +8,8 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/cluster"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/api"
 	"cairn/platform/identity"
 )

@@ -8,7 +8,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/metastore"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/api"
 )
 

@@ -9,7 +9,7 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/health"
+	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/services/api"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/accounts"
+	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/services/api"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Partition is a task's own record of a partition, which embeds a Cursor.

@@ -3,8 +3,8 @@ package reader
 import (
 	"fmt"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 // A topic was deleted or created again, and the connector cannot tell whether it had read all records

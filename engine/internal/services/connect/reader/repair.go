@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/storage/hold"
 )
 
 // staleTime is how long a leader with a lower epoch than the position's is taken for a former leader.

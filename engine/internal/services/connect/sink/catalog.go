@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 // catalog finds the topics that a connector selects.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 const (

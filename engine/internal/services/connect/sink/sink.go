@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/logtap"
 	"cairn/engine/internal/services/connect/governor"
+	"cairn/engine/internal/services/logtap"
 	"cairn/platform/admission"
 	"cairn/platform/clock"
 )

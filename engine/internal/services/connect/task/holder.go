@@ -3,7 +3,7 @@ package task
 import (
 	"context"
 
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Holder moves a connector's retention hold forward. holder.Holder documents the methods.

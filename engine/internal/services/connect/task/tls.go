@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/internal/oauth"
+	"cairn/engine/internal/auth/oauth"
 	"cairn/platform/keystore"
 )
 

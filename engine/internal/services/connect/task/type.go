@@ -12,7 +12,7 @@ import (
 	"errors"
 	"time"
 
-	"cairn/engine/internal/hold"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Type describes a kind of connector. A type's package builds it in a function, so that an unused

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/reader"
+	"cairn/engine/internal/storage/hold"
 )
 
 func (s *stream) held() hold.Position {

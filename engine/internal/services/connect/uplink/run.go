@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 	"cairn/platform/heap"
 )
 

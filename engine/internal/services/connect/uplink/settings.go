@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 // direction tells which cluster is the source.

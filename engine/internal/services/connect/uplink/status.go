@@ -14,10 +14,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/oauth"
+	"cairn/engine/internal/auth/oauth"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"cairn/engine/internal/hold"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/hold"
 )
 
 // Holder implements task.Holder without holding anything. It counts every missing offset as a lost

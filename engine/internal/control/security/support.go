@@ -1,0 +1,127 @@
+package security
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/metastore"
+)
+
+// featuresPath has a child znode, named by node ID, for each member that has run a release with
+// support for the policy. Online members are asked directly; this record is for offline members.
+const featuresPath = "/cairn/features"
+
+// features is the data of a znode under featuresPath.
+const features = "security-policy"
+
+func featurePath(node uint64) string { return featuresPath + "/" + strconv.FormatUint(node, 10) }
+
+// publishSupport records that this node supports the policy, unless the tree says so already. It
+// does not block, and it retries until the ensemble has a leader. A version on trial records
+// nothing, because its node may go offline in order to roll back.
+func (s *Service) publishSupport() {
+	if s.deps.Cluster.Standalone() || s.onTrial() {
+		return
+	}
+	s.deps.Ensemble.ReadIndex(func(_ uint64, err error) {
+		if err != nil || s.hasPublishedSupport(uint64(s.cfg.NodeID)) {
+			return
+		}
+		s.store.Propose(metastore.Upsert(featurePath(uint64(s.cfg.NodeID)), []byte(features)), func(err error) {
+			switch {
+			case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader), errors.Is(err, ensemble.ErrNoQuorum):
+				s.publishSupport()
+			case err != nil && !errors.Is(err, ensemble.ErrClosed):
+				s.deps.Log.Warn("cannot record that this node supports a security policy; the next start will retry", "error", err)
+			}
+		})
+	})
+}
+
+// onTrial reports whether this node's machine may still roll back to its previous version.
+func (s *Service) onTrial() bool {
+	select {
+	case <-s.deps.UpdateKept:
+		return false
+	default:
+		return s.deps.UpdateKept != nil
+	}
+}
+
+func (s *Service) publishSupportAfterTrial() {
+	select {
+	case <-s.deps.UpdateKept:
+		s.publishSupport()
+	case <-s.ctx.Done():
+	}
+}
+
+func (s *Service) hasPublishedSupport(node uint64) bool {
+	data, _ := s.store.Read(featurePath(node)) // after an error, support counts as unknown
+	return len(data) > 0
+}
+
+// CheckSupported returns an error if some member, online or offline, may run a release that would
+// ignore a security policy.
+func (s *Service) CheckSupported(ctx context.Context) error {
+	var err error
+	cluster.Recheck(ctx, func() bool {
+		var nodes []Node
+		if nodes, err = s.survey(ctx, nil); err != nil {
+			return false
+		}
+		err = s.checkSupported(nodes)
+		return err == nil || allOnline(nodes)
+	})
+	return err
+}
+
+// surveyAll is like survey, but gives nodes that do not respond a few seconds to do so. Commands
+// that change the cluster use it, so that they do not mistake a slow node for an offline or older one.
+func (s *Service) surveyAll(ctx context.Context, planned *policy.Policy) (nodes []Node, err error) {
+	cluster.Recheck(ctx, func() bool {
+		nodes, err = s.survey(ctx, planned)
+		return err == nil && allOnline(nodes)
+	})
+	return nodes, err
+}
+
+func allOnline(nodes []Node) bool {
+	return !slices.ContainsFunc(nodes, func(n Node) bool { return n.State != Online })
+}
+
+// offline returns the IDs of the nodes that the leader cannot reach.
+func offline(nodes []Node) (ids []uint64) {
+	for _, n := range nodes {
+		if n.State == Offline {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// mayRollBack reports whether this node may return to a release that does not support the policy.
+// If a policy is active already, the node's previous version has enforced it too.
+func (s *Service) mayRollBack() bool { return s.onTrial() && !s.deps.Live.Get().Active() }
+
+func (s *Service) checkSupported(nodes []Node) error {
+	var errs []error
+	for _, n := range nodes {
+		switch {
+		case n.State == Silent:
+			errs = append(errs, fmt.Errorf("node %d does not report its security settings, so it probably runs an older release (%s), which does not support this change: upgrade that node first", n.ID, n.Build))
+		case n.report.MayRollBack:
+			errs = append(errs, fmt.Errorf("node %d has just been updated and may still roll back to an older release, which does not support this change: "+
+				"try again when the update is permanent, which takes about two minutes; `cairn machine status` shows the update's state", n.ID))
+		case n.State == Offline && !s.hasPublishedSupport(n.ID):
+			errs = append(errs, fmt.Errorf("node %d is offline and may run an older release, which does not support this change: start this release on that node, or remove the node with `cairn cluster remove %d`", n.ID, n.ID))
+		}
+	}
+	return errors.Join(errs...)
+}
