@@ -5,8 +5,8 @@ import { href } from '../../lib/router'
 import { Button, Card, Checkbox, Empty, Load, Notice, Toolbar } from '../../ui'
 import { TimeField } from './parts'
 import { RecordTable } from './RecordTable'
+import type { ReaderProps } from './readers'
 import { ParamField, select, useValue } from './selection'
-import type { ReaderProps } from './Topic'
 
 const pageItems = 50
 const truncate = 1024

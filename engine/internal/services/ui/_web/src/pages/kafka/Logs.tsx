@@ -3,10 +3,9 @@ import type { LogEntry } from '../../api/schema'
 import { Badge, Checkbox, Empty, Select, Table, Text, Time } from '../../ui'
 import { none } from './parts'
 import { Glimpse, WholeRecord } from './RecordTable'
-import { Follower, Scanner } from './readers'
+import { Follower, type ReaderProps, Scanner } from './readers'
 import { pageItems, tailItemsMax } from './reading'
 import { ParamField, PeriodFields, select, usePartitions, useValue } from './selection'
-import type { ReaderProps } from './Topic'
 
 const severities: [string, string][] = [
   ['', 'All'],

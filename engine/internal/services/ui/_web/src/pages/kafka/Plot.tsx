@@ -6,10 +6,10 @@ import { href } from '../../lib/router'
 import { Button, Card, Chart, Empty, Load, Notice, Text } from '../../ui'
 import { likelyMeasurement, wholeValue } from './fields'
 import { PartitionSelect, refreshMs } from './parts'
+import type { ReaderProps } from './readers'
 import { firstScanMs } from './reading'
 import { type Filter, useFields } from './sample'
 import { ParamField, PeriodFields, select, usePartitions, useValue } from './selection'
-import type { ReaderProps } from './Topic'
 
 const nameOf = (field: string) => (field === wholeValue ? 'The whole value' : field)
 const number = (n: number) =>

@@ -6,10 +6,9 @@ import { Export } from './Export'
 import { integer } from './input'
 import { PartitionSelect, TimeField } from './parts'
 import { RecordTable } from './RecordTable'
-import { Follower, Scanner } from './readers'
+import { Follower, type ReaderProps, Scanner } from './readers'
 import { firstScanMs, pageItems } from './reading'
 import { hourAgo, ParamField, select, usePartitions, useValue } from './selection'
-import type { ReaderProps } from './Topic'
 
 /** A list shows this many bytes of each value. An opened record is loaded whole. */
 const truncate = 1024

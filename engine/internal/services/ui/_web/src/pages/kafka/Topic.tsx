@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks'
 import { api, hasStatus } from '../../api/client'
 import { useQuery } from '../../api/hooks'
-import type { TopicDetail } from '../../api/schema'
 import { count } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, confirm, Empty, Load, Menu, Page, SettingsTable, Stat, Stats, Tabs, toast } from '../../ui'
@@ -20,9 +19,6 @@ import { TopicTransactions } from './Transactions'
 
 const tabs = ['Records', 'Key', 'Plot', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Audit', 'Settings']
 const dialogs = { 'Add partitions': AddPartitions, 'Change replication factor': ChangeReplication, 'Delete old records': TrimTopic }
-
-/** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
-export type ReaderProps = { name: string; topic?: TopicDetail; version: number }
 
 export function TopicPage({ params }: PageProps) {
   const name = params.topic ?? ''

@@ -4,11 +4,15 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { ApiError, hasStatus } from '../../api/client'
+import type { TopicDetail } from '../../api/schema'
 import { count, plural } from '../../lib/format'
 import { navigate, setParams, useParam } from '../../lib/router'
 import { useShown } from '../../lib/visibility'
 import { Badge, Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
 import { type Batch, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
+
+/** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
+export type ReaderProps = { name: string; topic?: TopicDetail; version: number }
 
 type View<T> = { noun: string; table: (items: T[]) => ComponentChildren }
 
