@@ -20,6 +20,10 @@ const (
 	IdleAnonymousMB = 12
 	// IdleResidentMB is the resident memory of that node, which includes pages of the binary.
 	IdleResidentMB = 25
+	// IdlePeakResidentMB is the highest sample of it in the suite small.
+	IdlePeakResidentMB = 30
+	// IdleWrittenKB is what that node writes to its disk in a minute.
+	IdleWrittenKB = 4
 )
 
 // The speeds of the suites access and security.

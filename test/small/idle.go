@@ -63,10 +63,10 @@ func (s *suite) idle(ctx context.Context, dir string) ([]figure, error) {
 		return nil, err
 	}
 	return []figure{
-		{name: "most resident memory", value: float64(most.RSS) / 1e6, unit: "MB", most: 30},
-		{name: "of it not from files", value: float64(most.Anon) / 1e6, unit: "MB", most: 8},
+		{name: "most resident memory", value: float64(most.RSS) / 1e6, unit: "MB", most: budget.IdlePeakResidentMB},
+		{name: "of it not from files", value: float64(most.Anon) / 1e6, unit: "MB", most: budget.IdleAnonymousMB},
 		{name: "processor time, of a core", value: 100 * (cpuThen - cpu).Seconds() / took.Seconds(), unit: "%", most: budget.IdleCPUPercent, speed: true},
-		{name: "written to disk in a minute", value: float64(writtenThen-written) / 1e3 / took.Minutes(), unit: "KB", most: 4},
+		{name: "written to disk in a minute", value: float64(writtenThen-written) / 1e3 / took.Minutes(), unit: "KB", most: budget.IdleWrittenKB},
 	}, nil
 }
 
