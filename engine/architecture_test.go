@@ -267,7 +267,7 @@ const (
 )
 
 // assemblers wire other packages together, so importsMax does not apply to them.
-var assemblers = []string{"cairn/engine/node", "cairn/engine/broker"}
+var assemblers = []string{"cairn/engine/node", "cairn/engine/broker", "cairn/engine/internal/services", "cairn/engine/internal/services/service"}
 
 func TestHubsStaySmall(t *testing.T) {
 	for name, p := range load(t) {

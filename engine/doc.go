@@ -49,11 +49,12 @@
 //	control/accounts        storage and HTTP routes for users, delegation tokens and the CA
 //	control/security        stores and changes the security policy; checks joining nodes
 //	control/backup          full backup and restore of a running cluster
-//	  backup/ownstate       the part for cairn's own znodes: users, ACLs, connectors, the CA
+//	  backup/ownstate       the part for cairn's own znodes: users, ACLs, the CA, services' state
 //	control/health          /healthz, /readyz, /doctor, /metrics and the summary of each node
 //	control/hostmon         samples the machine, and reduces the load under resource pressure
 //	control/diskguard       detects a stalled disk, and moves the node's roles to other nodes
 //	control/endpoints       /listeners and the mDNS announcements
+//	control/listener        the listeners of services: TLS, logins and the security policy
 //	control/admin           /cluster, /rebalance, /scrub and ZooKeeper's /commands
 //	control/restart         the lock of a rolling restart
 //	control/local           the Unix socket
@@ -66,7 +67,8 @@
 //
 // The services. A new feature belongs here:
 //
-//	internal/services       assembles the features that are clients of Kafka and ZooKeeper
+//	internal/services       the list of services; opens them and connects them to the node
+//	  services/service      the contract: what a service gets, and what it returns
 //	  services/host         clients inside the node that act as a principal
 //	  services/records      reads, searches, exports and produces records in bounded memory
 //	  services/logline      the headers of a log entry, and the filter on them; pure
@@ -77,11 +79,12 @@
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
+//	  services/connectors   the service that runs connectors and transforms
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share
 //	    connect/ledger      a task's incidents, their expiry, and the rules for common findings
 //	    connect/governor    admits tasks and child processes by the memory that is free
-//	    connect/stored      the znodes of connectors
+//	    connect/stored      the znodes of connectors, and their backup
 //	    connect/builtin     the list of connector types
 //	    connect/reader      reads topics for uplinks, sinks and transforms, and repairs positions
 //	    connect/sink        makes batches for a type that delivers at least once, and keeps positions
@@ -98,7 +101,6 @@
 //	    connect/files       the type file: follows log files through their rotation
 //	    connect/nodelog     the type node-log
 //	    connect/collect     what these four types share
-//	    connect/wiring      connects the runtime to the node's components
 //	    connect/connecttest runs connectors on real nodes; for tests only
 //	  services/transform    transforms: exactly-once sessions, rights, previews
 //	    transform/child     runs the steps in a child process with limits
@@ -108,7 +110,7 @@
 //	    transform/inference posts requests of the Open Inference Protocol
 //	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
 //	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
-//	    api/auditapi        its routes for audit trails, and the wiring of the auditor
+//	    api/auditapi        the audit service: its routes, its findings and its backup
 //	    api/connectapi      its routes for connectors
 //	    api/transformapi    its routes for transforms and models
 //	    api/connectrest     Kafka Connect's REST API at /connect
@@ -447,6 +449,16 @@
 //     keys.
 //  3. A node that has lost its configured address replaces that address in the ensemble's
 //     configuration (control/cluster/addresses.go:replaceLostAddress).
+//
+// # Starting the services
+//
+//  1. After the servers and the control plane, the node opens each service of the list
+//     (services/list.go:List) with the same configuration and components.
+//  2. It adds their metrics, findings and state to /metrics, /doctor and backups, and opens their
+//     listeners (services/services.go:Open).
+//  3. The Unix socket and the HTTP port open with their routes.
+//
+// The services stop before all other components, in reverse order.
 //
 // # Stopping a node
 //

@@ -62,3 +62,15 @@ type Finding struct {
 	Effect  string `json:"effect,omitempty" doc:"What has happened to records of a connector."`
 	Records Int64  `json:"records,omitempty" doc:"The number of those records, if it is known."`
 }
+
+// NodeDrain is the progress of a drain.
+type NodeDrain struct {
+	Node    int32  `json:"node"`
+	Left    bool   `json:"left" doc:"The node is no longer a member. Its next start deletes its data."`
+	Waiting string `json:"waiting,omitempty" doc:"What the drain is waiting for."`
+}
+
+// RestoreResult describes a completed restore.
+type RestoreResult struct {
+	Notes []string `json:"notes" doc:"What the admin should know, such as a reduced replication factor."`
+}

@@ -6,7 +6,8 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
-	"cairn/engine/internal/services/connect/wiring"
+	"cairn/engine/internal/services"
+	"cairn/engine/internal/services/connectors"
 	"cairn/engine/internal/storage/damage"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/platform/vfs"
@@ -18,7 +19,9 @@ type Adjust struct {
 	Ensemble  func(*ensemble.Config)
 	ZooKeeper func(*zkserver.Config)
 	Broker    broker.Adjust
-	Connect   *wiring.Hook
+	Connect   *connectors.Hook
+	// Services are opened after the built-in services.
+	Services []services.Entry
 }
 
 // helper is satisfied by testing.TB. Config.With and Node.Rooms take a helper as an argument, so

@@ -2,8 +2,8 @@ package node
 
 import "cairn/engine/internal/control/backup"
 
-// backups returns the service for full backups and restores.
-func (n *Node) backups() *backup.Service {
+// openBackups creates the service for full backups and restores.
+func (n *Node) openBackups() error {
 	cfg := backup.Config{Release: n.cfg.Version, Limits: n.cfg.Limits}
 	if f := n.cfg.zooCfg(); f != nil {
 		cfg.Properties = f.Properties
@@ -15,5 +15,6 @@ func (n *Node) backups() *backup.Service {
 			deps.Kafka.Dial = n.raft.DialKafka
 		}
 	}
-	return backup.New(cfg, deps)
+	n.backups = backup.New(cfg, deps)
+	return nil
 }

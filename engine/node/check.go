@@ -12,7 +12,7 @@ import (
 	"cairn/engine/datadir"
 	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/internal/control/zkservice"
-	"cairn/engine/internal/services/connect/wiring"
+	"cairn/engine/internal/services/connectors"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
 )
@@ -28,14 +28,14 @@ type Checked struct {
 }
 
 // CheckConnectors is the part of Check that validates Config.Connectors.
-func CheckConnectors(cfg Config) error { return wiring.Check(cfg.Connectors, cfg.Kafka != nil) }
+func CheckConnectors(cfg Config) error { return connectors.Check(cfg.Connectors, cfg.Kafka != nil) }
 
 // Check validates a configuration and the files that it names, in the same way as Open. It writes
 // nothing, takes no lock and opens no port, so it works while the node runs. A data directory whose
 // identity cannot be read is treated as new.
 func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	n := newNode(cfg, Deps{FS: fs, Observer: observe.Discard()})
-	c := Checked{Listeners: map[string]string{}, Warnings: wiring.Warnings(cfg.Connectors, cfg.ConnectorFile)}
+	c := Checked{Listeners: map[string]string{}, Warnings: connectors.Warnings(cfg.Connectors, cfg.ConnectorFile)}
 	if err := errors.Join(n.checkDataDir(), n.checkIdentity(), CheckConnectors(cfg)); err != nil {
 		return c, err
 	}

@@ -7,17 +7,13 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/console"
 	"cairn/engine/internal/control/admin"
-	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/control/local"
-	"cairn/engine/internal/services"
-	"cairn/engine/internal/services/api/adminapi"
-	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/platform/discovery"
 	"cairn/platform/door"
 )
 
 // sections lists the HTTP routes of all components, in the order of the index page.
-func (n *Node) sections(backups *backup.Service) []console.Section {
+func (n *Node) sections() []console.Section {
 	all := []console.Section{n.health.MetricsSection(), n.endpoints.Section()}
 	all = append(all, n.health.Sections()...)
 	all = append(all, admin.Cluster(n.cluster, n.ensemble, n.health.Conditions)...)
@@ -25,31 +21,18 @@ func (n *Node) sections(backups *backup.Service) []console.Section {
 		all = append(all, admin.Rebalance(n.broker)...)
 	}
 	all = append(all, admin.Scrub(n.scrub)...)
-	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), backups.Sections())
+	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), n.backups.Sections())
 	all = append(all, console.Profiles())
 	all = append(all, n.deps.Sections...)
 	if n.zookeeper != nil {
 		all = append(all, admin.ZooKeeper(n.zookeeper.Server().Admin(), n.spool.UploadBytesMax())...)
 	}
-	return all
+	return append(all, n.services.Load().Sections()...)
 }
 
 // openConsole opens the Unix socket and the HTTP port.
 func (n *Node) openConsole() error {
-	backups := n.backups()
-	cfg := services.Config{NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, History: n.cfg.HTTP != ""}
-	cfg.HTTPData, cfg.NewDirectory = n.cfg.HTTPData, n.id.HTTPData
-	cfg.Connect.Files, cfg.Connect.Path, cfg.Connect.Hook = n.cfg.Connectors, n.cfg.ConnectorFile, n.cfg.adjust.Connect
-	cfg.Connect.Machine, cfg.Connect.FS, cfg.Connect.Data = n.deps.Host, n.deps.FS, n.cfg.Data
-	all := services.Open(cfg, services.Deps{
-		Routes:   adminapi.Node{Clock: n.deps.Clock, Security: n.security, Scrubber: n.scrub, Backups: backups}.Routes,
-		Observer: n.deps.Observer, ZooKeeper: n.zookeeper, Pipes: n.pipes, Ready: n.ready, Sections: n.deps.Sections, Node: nodeapi.Node{
-			Clock: n.deps.Clock, Accounts: n.accounts, Cluster: n.cluster, Ensemble: n.ensemble, Health: n.health,
-			Machine: n.host.Sample, Broker: n.broker, Endpoints: n.endpoints,
-		},
-	})
-	defer n.onClose("services", all.Close) // they close first, so that no stream holds up the HTTP servers
-	sections := append(n.sections(backups), all.Sections()...)
+	sections := n.sections()
 	n.openSocket(sections)
 	if n.cfg.HTTP == "" {
 		return nil
@@ -110,8 +93,17 @@ func (n *Node) openPrometheus() error {
 	return nil
 }
 
-// serveHTTP opens an HTTP listener with the given routes.
+// serveHTTP is like openHTTP, for a listener that closes with the node.
 func (n *Node) serveHTTP(address string, sections []console.Section) (*console.Console, error) {
+	c, err := n.openHTTP(address, sections)
+	if err == nil {
+		n.onClose("http server on "+address, c.Close)
+	}
+	return c, err
+}
+
+// openHTTP opens an HTTP listener with the given routes.
+func (n *Node) openHTTP(address string, sections []console.Section) (*console.Console, error) {
 	cfg := console.Config{
 		Door: door.Config{Address: address, Listen: n.deps.Listen, Logins: n.logins, Log: n.deps.Observer.Log}, Sections: sections,
 		HostNames: n.hostNames,
@@ -122,11 +114,7 @@ func (n *Node) serveHTTP(address string, sections []console.Section) (*console.C
 		cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
 		cfg.Passwords = access.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
 	}
-	c, err := console.Open(cfg)
-	if err == nil {
-		n.onClose("http server on "+address, c.Close)
-	}
-	return c, err
+	return console.Open(cfg)
 }
 
 // hostNames returns the names by which browsers may reach the HTTP listeners.

@@ -19,15 +19,18 @@ import (
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/diskguard"
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/control/transport"
 	"cairn/engine/internal/control/zkservice"
+	"cairn/engine/internal/services"
 	"cairn/engine/internal/services/logtap"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/internal/storage/smallfile"
@@ -71,6 +74,10 @@ type Node struct {
 	host         *hostmon.Monitor
 	health       *health.Reporter
 	endpoints    *endpoints.Directory
+	backups      *backup.Service
+	listeners    *listener.Set // of the services
+	// services is atomic because the disk guard may run before it is set.
+	services atomic.Pointer[services.Services]
 	// console is the HTTP server, or nil. It is atomic because HTTP handlers may run before it is
 	// set.
 	console atomic.Pointer[console.Console]
@@ -125,7 +132,8 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
 		n.openSpool, n.openEnsemble, n.openAccounts, n.openSecurity, n.startLink,
 		n.startZooKeeper, n.openBroker,
-		n.openScrub, n.openHostMonitor, n.openReports, n.openConsole, n.openPrometheus,
+		n.openScrub, n.openHostMonitor, n.openReports, n.openBackups,
+		n.openServices, n.openConsole, n.openPrometheus, n.closeServicesFirst,
 	)
 	if err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -151,7 +159,8 @@ func (n *Node) Stalled() error { return n.disks.Stalled() }
 
 // Addresses returns the addresses of the open listeners, under the keys "kafka", KafkaLogin,
 // "zookeeper" and "http". If several Kafka listeners would have the same key, the keys of all but
-// the first are followed by a space and the listener's name.
+// the first are followed by a space and the listener's name. A service's listener has its name as
+// the key.
 func (n *Node) Addresses() map[string]net.Addr {
 	m := map[string]net.Addr{}
 	if n.broker != nil {
@@ -173,6 +182,9 @@ func (n *Node) Addresses() map[string]net.Addr {
 	}
 	if c := n.console.Load(); c != nil {
 		m["http"] = c.Addr()
+	}
+	for _, l := range n.listeners.Status() {
+		m[l.Name] = l.Bound
 	}
 	return m
 }

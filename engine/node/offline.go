@@ -11,6 +11,7 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/services/api"
 	"cairn/platform/identity"
 )
 
@@ -53,7 +54,7 @@ func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() boo
 	if n.cfg.HTTP == "" {
 		return
 	}
-	if _, err := n.serveHTTP(n.cfg.HTTP, admin.Bootstrap(waitingFor, refused)); err != nil {
+	if _, err := n.serveHTTP(n.cfg.HTTP, admin.Bootstrap(waitingFor, refused, api.Unavailable)); err != nil {
 		n.deps.Observer.Log.Warn("cannot serve the bootstrap status over HTTP", "address", n.cfg.HTTP, "error", err)
 	}
 }

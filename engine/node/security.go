@@ -26,10 +26,11 @@ func IsListedMember(fs vfs.FS, data string) bool {
 
 // openSecurity loads the security policy. It must precede every step that serves clients.
 func (n *Node) openSecurity() (err error) {
+	n.listeners = n.newListeners()
 	own := n.securitySettings()
 	n.security, err = security.Open(security.Config{NodeID: n.id.Number, Settings: security.Describe(own.Settings), ZooCfg: n.cfg.zooCfg() != nil}, security.Deps{
 		Live: &n.policy, Disk: own.Disk, Ensemble: n.ensemble, Cluster: n.cluster, Accounts: n.accounts, Log: n.deps.Observer.Log, Request: n.raft.Request,
-		UpdateKept: n.deps.UpdateKept,
+		Listeners: n.listeners, UpdateKept: n.deps.UpdateKept,
 	})
 	if err == nil {
 		n.onClose("security policy", n.security.Close)

@@ -1,124 +1,69 @@
 package node
 
 import (
-	"io"
-	"slices"
-	"time"
+	"errors"
 
-	"cairn/engine/broker"
-	"cairn/engine/broker/settings"
-	"cairn/engine/doctor"
-	"cairn/engine/internal/control/accounts"
-	"cairn/engine/internal/control/builddate"
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/diskguard"
-	"cairn/engine/internal/control/endpoints"
-	"cairn/engine/internal/control/health"
-	"cairn/engine/internal/control/hostmon"
-	"cairn/engine/internal/control/restart"
-	"cairn/engine/internal/control/zkconfig"
-	"cairn/engine/internal/storage/scrub"
+	"cairn/engine/internal/control/listener"
+	"cairn/engine/internal/services"
+	"cairn/engine/internal/services/service"
+	"cairn/platform/appliance/status"
 )
 
-func (n *Node) openAccounts() (err error) {
-	cfg := accounts.Config{UsersMax: n.cfg.Limits.ClientState.UsersMax, ClusterID: n.id.Cluster}
-	if n.cfg.Kafka != nil {
-		cfg.AdvertisedHosts = append(settings.AdvertisedHosts(n.cfg.Kafka.Settings), n.cfg.Kafka.AdvertisedHost)
+// openServices opens the services and their listeners.
+func (n *Node) openServices() error {
+	cfg := service.Config{
+		NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, Data: n.cfg.Data,
+		History: n.cfg.HTTP != "", HTTPData: n.cfg.HTTPData, NewDirectory: n.id.HTTPData,
+		Connectors: n.cfg.Connectors, ConnectorFile: n.cfg.ConnectorFile,
 	}
-	n.accounts, err = accounts.Open(cfg, accounts.Deps{
-		Ensemble: n.ensemble, Log: n.deps.Observer.Log, Policy: &n.policy, Logins: n.logins, MayStoreSecrets: n.cluster.MayStoreSecrets, EnsembleHosts: n.cluster.AdvertisedHosts,
+	env := service.Env{
+		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
+		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
+		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints,
+		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security,
+	}
+	list := append(services.List(n.cfg.adjust.Connect), n.cfg.adjust.Services...)
+	all, err := services.Open(list, cfg, env, n.listeners)
+	if e, ok := errors.AsType[*listener.Error](err); ok {
+		return &ListenError{e.Flag, e.Address, e.Err}
+	}
+	if err != nil {
+		return err
+	}
+	n.services.Store(all)
+	n.onClose("services", all.Close)
+	return nil
+}
+
+// closeServicesFirst makes Close stop the services before the HTTP servers, which would otherwise
+// wait for the services' streams.
+func (n *Node) closeServicesFirst() error {
+	n.onClose("services", n.services.Load().Close)
+	return nil
+}
+
+// newListeners returns the set in which openServices opens the services' listeners.
+func (n *Node) newListeners() *listener.Set {
+	return listener.NewSet(listener.Deps{
+		Listen: n.deps.Listen, OpenHTTP: n.openHTTP, HTTPLogin: n.cfg.HTTPLogin,
+		Accounts: n.accounts, Policy: &n.policy, Clock: n.deps.Clock, Log: n.deps.Observer.Log, Ready: n.ready,
 	})
-	if err == nil {
-		n.onClose("accounts", n.accounts.Close)
-	}
-	return err
 }
 
-func (n *Node) openScrub() error {
-	deps := scrub.Deps{
-		Node: n.id.Number, Data: n.cfg.Data, FS: n.deps.FS, Clock: n.deps.Clock, Observer: n.deps.Observer, Ready: n.ready,
-		VerifyOwn: n.verifyOwnFiles, OwnDamage: n.ownDamage,
+// serviceRegistrations implements diskguard.Member.Registrations.
+func (n *Node) serviceRegistrations() []string {
+	if all := n.services.Load(); all != nil {
+		return all.Registrations()
 	}
-	if n.broker != nil {
-		n.scrub = n.broker.OpenScrub(deps)
-	} else {
-		n.scrub = scrub.Open(deps)
-	}
-	n.onClose("scrub", n.scrub.Close)
 	return nil
 }
 
-func (n *Node) openHostMonitor() error {
-	n.host = hostmon.New(n.hostDeps())
-	n.host.Start()
-	n.onClose("host monitor", n.host.Close)
+// appliance returns nil unless Deps.Sections has the routes of the cairn image.
+func (n *Node) appliance() *status.Operations {
+	for _, s := range n.deps.Sections {
+		if h, ok := s.Handler.(status.MachineHandler); ok {
+			return &h.Operations
+		}
+	}
 	return nil
-}
-
-func (n *Node) hostDeps() hostmon.Deps {
-	return hostmon.Deps{
-		Host: n.deps.Host, FS: n.deps.FS, Clock: n.deps.Clock, Observer: n.deps.Observer,
-		Dirs: func() []string {
-			if n.broker == nil {
-				return []string{n.cfg.Data}
-			}
-			return append([]string{n.cfg.Data}, n.broker.LogDirs()...)
-		},
-		DataFlushTime: n.syncer.FlushTime,
-		LogFlushTime:  func(device uint64) time.Duration { return n.broker.FlushTime(device) },
-		JournalStats:  func(dir string) hostmon.JournalStats { return broker.JournalStats(n.broker, dir) },
-		Throttle: func(p hostmon.Pressure) {
-			if n.deps.Tight != nil {
-				n.deps.Tight(p.Memory)
-			}
-			if n.broker != nil {
-				n.broker.Care().Cool.Store(p.Temperature)
-				n.broker.Care().Spare.Store(p.Endurance)
-			}
-		},
-	}
-}
-
-// openReports creates the components that report the node's health and its client endpoints.
-func (n *Node) openReports() error {
-	n.security.Attach(n.broker, n.zookeeper)
-	scrubFacts := func() func(*doctor.Facts) {
-		nodes := n.scrub.ClusterStatus().Nodes
-		return func(f *doctor.Facts) { f.Scrubs = nodes }
-	}
-	deps := health.Deps{
-		Clock: n.deps.Clock, Observer: n.deps.Observer, Ensemble: n.ensemble, Cluster: n.cluster, Users: n.accounts.Users,
-		FS: n.deps.FS, Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper,
-		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: builddate.Plausible,
-		Metrics: []func(io.Writer){n.scrub.WriteMetrics},
-		Facts:   []health.FactSource{scrubFacts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts},
-	}
-	unique := n.id.Cluster
-	if n.link != nil {
-		deps.Request, unique = n.raft.Request, n.key.Public().String()
-		n.disks.Attach(diskguard.Member{Ensemble: n.ensemble, Broker: n.broker, Request: n.raft.RequestAsync})
-	}
-	n.health = health.New(health.Config{
-		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics,
-		Ignored: slices.Concat(n.cfg.Unkept, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
-	}, deps)
-
-	// A node configured by zoo.cfg behaves like ZooKeeper, and sends no mDNS announcements.
-	cfg := endpoints.Config{NodeID: n.id.Number, Name: cluster.NodeName(unique), Silent: n.cfg.zooCfg() != nil}
-	if n.cfg.Kafka != nil {
-		cfg.KafkaSettings = n.cfg.Kafka.Settings
-	}
-	n.endpoints = endpoints.New(cfg, endpoints.Deps{
-		Cluster: n.cluster, Broker: n.broker, ZooKeeper: n.zookeeper, Link: n.linkListener, Policy: &n.policy,
-		Addresses: n.Addresses, Conditions: n.health.Conditions, Networks: n.deps.Networks,
-	})
-	return nil
-}
-
-func (n *Node) restartLock() *restart.Lock {
-	l := &restart.Lock{NodeID: n.id.Number, Standalone: n.link == nil, Store: n.store, Status: n.cluster.AwaitStatus, CheckReady: n.health.CheckReady}
-	if n.broker != nil {
-		l.Catalog = n.broker.Catalog
-	}
-	return l
 }

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/service"
 )
 
 // identityWaitMax is how long a request waits for the identity of an ensemble that has just started.
@@ -15,8 +18,8 @@ var errNoIdentity = errors.New("this node has not read the cluster's default for
 // dataForAll returns the function that applies the setting http-data. Its default is "all" only if
 // neither the data directory nor the cluster comes from a release whose HTTP port served no data. So
 // a node that is added to an upgraded cluster, or whose disk is replaced, exposes no data either.
-func dataForAll(cfg *Config, deps *Deps) func(context.Context) (bool, error) {
-	if standalone := deps.Pipes == nil; cfg.HTTPData != "" || !cfg.NewDirectory || standalone {
+func dataForAll(cfg *service.Config, env *service.Env) func(context.Context) (bool, error) {
+	if standalone := env.Pipes == nil; cfg.HTTPData != "" || !cfg.NewDirectory || standalone {
 		open := cfg.HTTPData == "all" || cfg.HTTPData == "" && cfg.NewDirectory
 		return func(context.Context) (bool, error) { return open, nil }
 	}
@@ -27,11 +30,11 @@ func dataForAll(cfg *Config, deps *Deps) func(context.Context) (bool, error) {
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, identityWaitMax, errNoIdentity)
 		defer cancel()
-		open, err := deps.DefaultHTTPData(ctx)
+		identity, err := metastore.New(env.Ensemble).AwaitIdentity(ctx)
 		if err != nil {
 			return false, err
 		}
-		inherited.Store(&open)
-		return open, nil
+		inherited.Store(&identity.HTTPData)
+		return identity.HTTPData, nil
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/console"
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
@@ -24,7 +25,6 @@ import (
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/httpjson"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/api"
 	"cairn/platform/identity"
 )
 
@@ -87,8 +87,8 @@ func Cluster(m *cluster.Manager, e *ensemble.Ensemble, conditions func(context.C
 
 // Bootstrap returns all HTTP routes of a node that has no cluster yet. /healthz succeeds. The other
 // routes report what the node is waiting for, as described by the waitingFor callback. Waiting
-// is a problem only if a cluster has refused the node.
-func Bootstrap(waitingFor func() string, refused func() bool) []console.Section {
+// is a problem only if a cluster has refused the node. unavailable makes the route for /api/v1.
+func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(why func() error) console.Section) []console.Section {
 	trouble := func() string { return "this node belongs to no cluster yet; it waits for " + waitingFor() }
 	fail := func() error { return errors.New(trouble()) }
 	return []console.Section{
@@ -106,7 +106,7 @@ func Bootstrap(waitingFor func() string, refused func() bool) []console.Section 
 			return doctor.Report{Findings: []doctor.Finding{{Grade: grade, Code: codeNodeWithoutCluster, Subject: "cluster", Text: trouble()}}}
 		})},
 		{Path: "/healthz", Handler: httpjson.Probe(func() error { return nil })},
-		api.Unavailable(fail),
+		unavailable(fail),
 		{Path: "/", Handler: httpjson.Probe(fail)}, // /readyz and all other paths
 	}
 }
@@ -170,10 +170,11 @@ func (c clusterRoutes) evict(r *http.Request) (Eviction, error) {
 	return Eviction{OK: true, Secrets: &secrets, Unstarted: unstarted}, nil
 }
 
-func (c clusterRoutes) drain(r *http.Request) (cluster.DrainStatus, error) {
+func (c clusterRoutes) drain(r *http.Request) (v1.NodeDrain, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), metastore.RequestTimeout)
 	defer cancel()
-	return c.manager.Drain(ctx)
+	status, err := c.manager.Drain(ctx)
+	return v1.NodeDrain(status), err
 }
 
 func (c clusterRoutes) cancelDrain(r *http.Request) error {

@@ -54,7 +54,7 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 		}
 	}()
 	e.manifest.Header = archive.Header{Time: s.now(), Release: s.cfg.Release, Znodes: tree.Nodes}
-	if e.manifest.State, err = ownstate.Read(s.deps.Store); err != nil {
+	if e.manifest.State, err = ownstate.Read(s.deps.Store, s.parts...); err != nil {
 		return nil, err
 	}
 	if s.deps.Kafka == nil {

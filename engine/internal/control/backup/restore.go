@@ -79,7 +79,7 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if err := r.deps.CheckRelease(ctx); err != nil {
 		return err
 	}
-	if r.state, err = ownstate.Plan(m, r.deps.Store, r.cfg.Limits.ClientState.UsersMax); err != nil {
+	if r.state, err = ownstate.Plan(m, r.deps.Store, r.cfg.Limits.ClientState.UsersMax, r.parts...); err != nil {
 		return err
 	}
 	r.notes = r.state.Notes
@@ -131,7 +131,7 @@ func (r *restore) run(ctx context.Context) error {
 		if err := r.restoreKafka(ctx); err != nil {
 			return err
 		}
-		r.state.DescribeTopics(r.in.Manifest, r.brokers.Catalog())
+		r.state.DescribeTopics(r.brokers.Catalog())
 	} else if _, _, err := r.in.Next(); err != io.EOF { // a backup without topics has no records
 		return err
 	}

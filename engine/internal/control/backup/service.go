@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/console"
 	"cairn/engine/ensemble/spool"
@@ -73,15 +74,19 @@ type Kafka struct {
 
 // Service runs full backups and restores, one at a time.
 type Service struct {
-	cfg  Config
-	deps Deps
-	busy chan struct{} // holds a value while an operation runs
+	cfg   Config
+	deps  Deps
+	parts []ownstate.Part
+	busy  chan struct{} // holds a value while an operation runs
 }
 
 // New returns a Service. It needs no closing: an operation ends with its HTTP connection.
 func New(cfg Config, deps Deps) *Service {
 	return &Service{cfg: cfg, deps: deps, busy: make(chan struct{}, 1)}
 }
+
+// Include adds a service's state to backups and restores. Call it before the first operation.
+func (s *Service) Include(part ownstate.Part) { s.parts = append(s.parts, part) }
 
 // Sections returns the HTTP routes.
 func (s *Service) Sections() []console.Section {
@@ -225,7 +230,10 @@ func (s *Service) serveRestore(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	httpjson.Write(w, map[string]any{"ok": true, "notes": notes})
+	httpjson.Write(w, struct {
+		v1.RestoreResult
+		OK bool `json:"ok"`
+	}{v1.RestoreResult{Notes: notes}, true})
 	return nil
 }
 

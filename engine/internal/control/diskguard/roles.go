@@ -2,8 +2,9 @@ package diskguard
 
 import (
 	"errors"
-	"strconv"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
@@ -11,9 +12,6 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/connect/stored"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 const (
@@ -33,6 +31,8 @@ type Member struct {
 	Ensemble *ensemble.Ensemble
 	Broker   *broker.Broker // nil if Kafka is disabled
 	Request  Requester
+	// Registrations returns the ephemeral znodes through which the node's services get work.
+	Registrations func() []string
 }
 
 type phase uint8
@@ -114,7 +114,9 @@ func (r *roles) askController(now time.Duration, h *handover) {
 	if s.Leader == 0 || s.Leader == s.Box {
 		return
 	}
-	r.remove(stored.Workers+"/"+strconv.FormatUint(s.Box, 10), func(error) {}) // the outcome stays unknown
+	for _, path := range r.Registrations() {
+		r.remove(path, func(error) {}) // the outcome stays unknown
+	}
 	h.asking, r.leftEpoch = true, r.brokerEpoch()
 	broker.HandOver(r.Broker, int32(s.Leader), r.leftEpoch, func(led int, err error) {
 		r.post(func() {

@@ -21,6 +21,7 @@ import (
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/httpjson"
+	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/zkservice"
 	"cairn/platform/door"
 )
@@ -29,6 +30,17 @@ import (
 type Listeners struct {
 	Kafka     []KafkaListener    `json:"kafka"`
 	ZooKeeper *ZooKeeperListener `json:"zookeeper,omitempty"`
+	Services  []ServiceListener  `json:"services,omitempty"`
+}
+
+// ServiceListener describes a service's listener on this node.
+type ServiceListener struct {
+	Name     string `json:"name"`
+	Protocol string `json:"protocol"`
+	Address  string `json:"address"` // host:port
+	// Login and TLS say what clients must use, at the latest after the policy's transition.
+	Login bool `json:"login,omitempty"`
+	TLS   bool `json:"tls,omitempty"`
 }
 
 // KafkaListener describes one Kafka listener.
@@ -71,6 +83,7 @@ type Deps struct {
 	Broker    *broker.Broker     // nil if Kafka is disabled
 	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
 	Link      *door.Door         // the listener for other nodes; nil if there is none
+	Services  *listener.Set
 	// Addresses returns the addresses of the open client listeners, by name.
 	Addresses func() map[string]net.Addr
 	// Conditions returns the summary of each reachable node.
@@ -104,6 +117,11 @@ func (d *Directory) Listeners(ctx context.Context) Listeners {
 		for _, l := range d.deps.Broker.Doors() {
 			all.Kafka = append(all.Kafka, d.kafkaListener(ctx, l))
 		}
+	}
+	for _, l := range d.deps.Services.Status() {
+		all.Services = append(all.Services, ServiceListener{
+			Name: l.Name, Protocol: l.Service, Address: d.advertised(ctx, l.Bound, "", 0), Login: l.Authentication != policy.Off, TLS: l.TLS != policy.Off,
+		})
 	}
 	return all
 }

@@ -56,6 +56,9 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 	if d.ZooKeeper != nil && d.ZooKeeper.RequiresLogin() {
 		markAuthenticated(f.Doors, "zookeeper")
 	}
+	for _, name := range d.Authenticated() {
+		markAuthenticated(f.Doors, name)
+	}
 	lacking, _ := vfs.Shortages(d.FS)
 	for _, resource := range lacking {
 		if resource != vfs.Space { // the findings about full disks say more

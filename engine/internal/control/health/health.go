@@ -80,6 +80,8 @@ type Deps struct {
 	Failed func() error
 	// Addresses returns the addresses of the open listeners, by name. The caller may modify the map.
 	Addresses func() map[string]net.Addr
+	// Authenticated returns the names of the services' listeners that require a login.
+	Authenticated func() []string
 	// ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.
 	ClockSynchronised func() bool
 	// ClockPlausible reports whether a wall-clock time is plausible, given when this binary was
@@ -104,10 +106,18 @@ type Reporter struct {
 // New returns a Reporter. It holds no resources and needs no Close.
 func New(cfg Config, deps Deps) *Reporter { return &Reporter{cfg: cfg, deps: deps} }
 
-// Add extends Deps.Metrics and Deps.Facts, for a component that opens after the Reporter. It must be
-// called before the routes are served.
-func (r *Reporter) Add(metrics func(io.Writer), facts FactSource) {
-	r.deps.Metrics, r.deps.Facts = append(r.deps.Metrics, metrics), append(r.deps.Facts, facts)
+// Add adds the metrics and the findings of a service. Either may be nil. It must be called before
+// the routes are served.
+func (r *Reporter) Add(metrics func(io.Writer), findings func() []doctor.Finding) {
+	if metrics != nil {
+		r.deps.Metrics = append(r.deps.Metrics, metrics)
+	}
+	if findings != nil {
+		r.deps.Facts = append(r.deps.Facts, func() func(*doctor.Facts) {
+			found := findings()
+			return func(f *doctor.Facts) { f.Connectors = append(f.Connectors, found...) }
+		})
+	}
 }
 
 // ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.

@@ -34,6 +34,7 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/zkservice"
 )
@@ -50,12 +51,13 @@ type Config struct {
 // Deps are the dependencies of a Service.
 type Deps struct {
 	// Live receives the policy that this node must enforce.
-	Live     *policy.Live
-	Disk     Disk
-	Ensemble *ensemble.Ensemble
-	Cluster  *cluster.Manager
-	Accounts *accounts.Accounts
-	Log      *slog.Logger
+	Live      *policy.Live
+	Disk      Disk
+	Ensemble  *ensemble.Ensemble
+	Cluster   *cluster.Manager
+	Accounts  *accounts.Accounts
+	Listeners *listener.Set // of the services
+	Log       *slog.Logger
 	// Request sends a request to HandlePeerRequest on another node. It is not called on a standalone
 	// node.
 	Request func(node uint64, request []byte) ([]byte, error)
@@ -213,6 +215,7 @@ func (s *Service) apply() {
 }
 
 func (s *Service) closeForbidden() {
+	s.deps.Listeners.ApplyPolicy()
 	all := s.servers.Load()
 	if all.broker != nil {
 		broker.ServerOf(all.broker).ApplyPolicy()

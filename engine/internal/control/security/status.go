@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"cairn/engine/broker"
@@ -98,6 +99,7 @@ func (s *Service) HandlePeerRequest(request []byte) []byte {
 // serves now and that the planned policy would refuse.
 func (s *Service) report(planned *policy.Policy) report {
 	r := report{ID: uint64(s.cfg.NodeID), Settings: s.cfg.Settings, Enforced: s.deps.Live.Get(), MayRollBack: s.mayRollBack()}
+	r.Settings.Listeners = append(slices.Clip(r.Settings.Listeners), s.deps.Listeners.Settings()...)
 	r.Saved = *s.applied.Load() == r.Enforced
 	if planned == nil {
 		return r
@@ -110,7 +112,7 @@ func (s *Service) report(planned *policy.Policy) report {
 	if all.zookeeper != nil {
 		clients = append(clients, all.zookeeper.Server().Clients()...)
 	}
-	for _, c := range clients {
+	for _, c := range append(clients, s.deps.Listeners.Clients()...) {
 		if reason := planned.Objection(c); reason != "" && r.Enforced.Objection(c) == "" {
 			r.Refused = append(r.Refused, Refused{r.ID, c, reason})
 		}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cairn/engine/console"
+	"cairn/engine/internal/services/service"
 )
 
 const prefix = "/ui/"
@@ -31,8 +32,13 @@ const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; 
 //go:embed dist
 var dist embed.FS
 
-// Sections returns the HTTP routes of the web console.
-func Sections() []console.Section {
+// Open implements service.Open.
+func Open(service.Config, *service.Env) (service.Service, error) {
+	return service.Service{Sections: sections()}, nil
+}
+
+// sections returns the HTTP routes of the web console.
+func sections() []console.Section {
 	return []console.Section{
 		{Path: prefix, Title: "the web console", For: console.Everybody, Handler: http.HandlerFunc(serve)},
 		{Path: strings.TrimSuffix(prefix, "/"), For: console.Everybody, Handler: http.HandlerFunc(addSlash)},

@@ -12,6 +12,7 @@ import (
 
 	"cairn/cmd/cairn/internal/backupfile"
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api"
 	"cairn/engine/broker"
 	"cairn/platform/terminal"
 )
@@ -124,7 +125,7 @@ func uploadBackup(c *cobra.Command, at *cli.ConsoleClient, content io.Reader, s 
 	query := url.Values{
 		"bytes": {strconv.FormatInt(s.Bytes, 10)}, "batch_bytes_max": {strconv.FormatInt(s.BatchBytesMax, 10)}, "keep_expired": {strconv.FormatBool(keepExpired)},
 	}
-	var reply struct{ Notes []string }
+	var reply api.RestoreResult
 	body, err := postStream(c.Context(), at, "/restore?"+query.Encode(), "application/octet-stream", content)
 	if errors.As(err, new(*cli.ExitError)) {
 		return nil, fmt.Errorf("%w; then run the same command again", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api"
 	"cairn/platform/unixsocket"
 )
 
@@ -96,11 +97,7 @@ func isPermanentDrainError(err error) bool {
 func drain(c *cobra.Command, at *cli.ConsoleClient) error {
 	reported := ""
 	for {
-		var status struct {
-			Node    int32  `json:"node"`
-			Left    bool   `json:"left"`
-			Waiting string `json:"waiting"`
-		}
+		var status api.NodeDrain
 		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", []byte("{}"), &status); err != nil {
 			return err
 		}

@@ -1,5 +1,5 @@
 // Package ownstate reads cairn's own znodes for a full backup, and merges them into a cluster for a
-// restore: users, ACLs, quotas, group settings, connectors, audit trails, the CA and the security
+// restore: users, ACLs, quotas, group settings, the Part of each service, the CA and the security
 // policy. It starts no goroutine, and writes only through the functions that it is given.
 package ownstate
 
@@ -19,7 +19,6 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/audit"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -39,15 +38,14 @@ const (
 )
 
 // Read reads cairn's own znodes from one version of the tree.
-func Read(store *metastore.Store) (all []archive.Znode, err error) {
+func Read(store *metastore.Store, parts ...Part) (all []archive.Znode, err error) {
 	err = store.View(func(t *znode.Tree) {
 		for _, table := range stateTables {
-			rows := Children(t, table)
-			for _, p := range slices.Sorted(maps.Keys(rows)) {
-				all = append(all, archive.Znode{Path: p, Data: rows[p]})
-			}
+			all = append(all, Table(table).Read(t)...)
 		}
-		all = slices.Concat(all, connectorZnodes(t), auditZnodes(t))
+		for _, part := range parts {
+			all = append(all, part.Read(t)...)
+		}
 		for _, p := range stateZnodes {
 			if data, _, _ := t.Peek(p); len(data) > 0 {
 				all = append(all, archive.Znode{Path: p, Data: data})
@@ -82,56 +80,61 @@ type change struct {
 	remove bool
 	// recreate gives an existing znode a new czxid.
 	recreate bool
+	// fromTopics, if not nil, computes the data once the topics are restored.
+	fromTopics func(*catalog.Snapshot) []byte
 }
 
 // Plan validates cairn's own znodes from a backup, and compares them with the cluster's.
-func Plan(m *archive.Manifest, store *metastore.Store, usersMax int) (*State, error) {
+func Plan(m *archive.Manifest, store *metastore.Store, usersMax int, parts ...Part) (*State, error) {
 	current, err := Read(store)
 	if err != nil {
 		return nil, err
 	}
-	s, err := mergeState(current, m.State, usersMax)
+	s, err := mergeState(current, m.State, usersMax, parts...)
 	if err != nil {
 		return nil, err
 	}
 	last := s.changes // they include the CA and the policy, which must be written last
 	s.changes = nil
-	unread := store.View(func(t *znode.Tree) { err = s.mergeConnectors(m, t) })
-	err = errors.Join(unread, err, s.mergeAudit(current, m.State))
+	unread := store.View(func(t *znode.Tree) {
+		for _, part := range parts {
+			err = errors.Join(err, part.Merge(s, m, t))
+		}
+	})
 	s.changes = append(s.changes, last...)
-	return s, err
+	return s, errors.Join(unread, err)
 }
 
-func mergeState(current, saved []archive.Znode, usersMax int) (*State, error) {
-	if err := validateState(saved); err != nil {
+func mergeState(current, saved []archive.Znode, usersMax int, parts ...Part) (*State, error) {
+	if err := validateState(saved, parts); err != nil {
 		return nil, err
 	}
 	s := new(State)
 	for _, table := range stateTables {
-		have, want := rowsOf(current, table), rowsOf(saved, table)
+		have, want := RowsOf(current, table), RowsOf(saved, table)
 		if table == accounts.UsersPath {
 			if err := s.mergeUsers(have, want, usersMax); err != nil {
 				return nil, err
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(want)) {
-			s.changes = append(s.changes, change{Znode: archive.Znode{Path: table + "/" + name, Data: want[name]}})
+			s.Set(table+"/"+name, want[name])
 		}
 		for _, name := range slices.Sorted(maps.Keys(have)) {
 			// Without any ACLs the cluster might be open to every user, so an empty table replaces nothing.
 			if _, stays := want[name]; !stays && len(want) > 0 && table != accounts.UsersPath {
-				s.changes = append(s.changes, change{Znode: archive.Znode{Path: table + "/" + name}, remove: true})
+				s.Delete(table + "/" + name)
 			}
 		}
 	}
-	if ca := dataOf(saved, accounts.CAPath); ca != nil {
-		s.changes = append(s.changes, change{Znode: archive.Znode{Path: accounts.CAPath, Data: ca}})
+	if ca := DataOf(saved, accounts.CAPath); ca != nil {
+		s.Set(accounts.CAPath, ca)
 	}
 	return s, s.mergePolicy(current, saved)
 }
 
-// dataOf returns the data of a znode in a list, or nil.
-func dataOf(all []archive.Znode, p string) []byte {
+// DataOf returns the data of a znode in a list, or nil.
+func DataOf(all []archive.Znode, p string) []byte {
 	if i := slices.IndexFunc(all, func(z archive.Znode) bool { return z.Path == p }); i >= 0 {
 		return all[i].Data
 	}
@@ -140,9 +143,9 @@ func dataOf(all []archive.Znode, p string) []byte {
 
 // mergePolicy restores the security policy. It never relaxes a requirement that the cluster has.
 func (s *State) mergePolicy(current, saved []archive.Znode) error {
-	had, data := dataOf(current, policy.Path), dataOf(saved, policy.Path)
+	had, data := DataOf(current, policy.Path), DataOf(saved, policy.Path)
 	if data == nil {
-		if had == nil && len(rowsOf(saved, accounts.UsersPath)) > 0 {
+		if had == nil && len(RowsOf(saved, accounts.UsersPath)) > 0 {
 			s.Notes = append(s.Notes, "the backup has users but no security policy, so each node's configuration decides whether clients must authenticate; check `cairn security status`")
 		}
 		return nil
@@ -155,43 +158,48 @@ func (s *State) mergePolicy(current, saved []archive.Znode) error {
 			s.Notes = append(s.Notes, "this cluster's security policy was stricter than the backup's, and keeps its requirements; see `cairn security status`")
 		}
 	}
-	if wanted.Active() && len(rowsOf(saved, accounts.UsersPath).admins())+len(rowsOf(current, accounts.UsersPath).admins()) == 0 {
+	if wanted.Active() && len(RowsOf(saved, accounts.UsersPath).admins())+len(RowsOf(current, accounts.UsersPath).admins()) == 0 {
 		return errors.New("the backup has a security policy but no admin: create one with `cairn user create NAME --role admin`")
 	}
 	if !bytes.Equal(data, had) {
-		s.changes = append(s.changes, change{Znode: archive.Znode{Path: policy.Path, Data: data}})
+		s.Set(policy.Path, data)
 	}
 	return nil
 }
 
 // validateState rejects znodes that no backup includes, and a CA or a policy that the nodes could not
 // load.
-func validateState(saved []archive.Znode) error {
+func validateState(saved []archive.Znode, parts []Part) error {
 	for _, z := range saved {
-		var err error
-		switch {
-		case isTaskState(z):
-		case len(z.Path)+len(z.Data) > changeBytesMax:
-			err = errors.New("it is too large")
-		case z.Path == accounts.CAPath:
-			err = accounts.ValidateCA(z.Data)
-		case z.Path == policy.Path:
-			_, err = policy.Parse(z.Data)
-		case z.Path == audit.KeyPath:
-			_, _, err = audit.ParseKey(z.Data)
-		case !jute.ValidPath(z.Path) || !slices.Contains(slices.Concat(stateTables, connectorTables[:], auditTables[:]), path.Dir(z.Path)):
-			err = errors.New("it does not belong in a backup of this release")
-		}
-		if err != nil {
+		if err := validateZnode(z, parts); err != nil {
 			return fmt.Errorf("cannot restore the znode %.200q: %w", z.Path, err)
 		}
 	}
 	return nil
 }
 
+func validateZnode(z archive.Znode, parts []Part) error {
+	for _, part := range parts {
+		if err := part.Validate(z); !errors.Is(err, ErrForeign) {
+			return err
+		}
+	}
+	err := ValidateSize(z)
+	switch {
+	case err != nil:
+	case z.Path == accounts.CAPath:
+		err = accounts.ValidateCA(z.Data)
+	case z.Path == policy.Path:
+		_, err = policy.Parse(z.Data)
+	default:
+		err = ValidateRow(z, stateTables...)
+	}
+	return err
+}
+
 // mergeUsers checks the users that the cluster has after the restore. If the backup's users would
 // replace the cluster's last admin, it removes those admins from want, so that they stay unchanged.
-func (s *State) mergeUsers(have, want rows, usersMax int) error {
+func (s *State) mergeUsers(have, want Rows, usersMax int) error {
 	merged := maps.Clone(have)
 	maps.Copy(merged, want)
 	if len(merged) > max(usersMax, len(have)) {
@@ -257,11 +265,12 @@ func Put(t *znode.Tree, p string, data []byte) []jute.Op {
 	return nil
 }
 
-// rows holds the data of a znode's children, by name. It implements access.Tree for reading.
-type rows map[string][]byte
+// Rows holds the data of a znode's children, by name. It implements access.Tree for reading.
+type Rows map[string][]byte
 
-func rowsOf(all []archive.Znode, table string) rows {
-	r := rows{}
+// RowsOf returns the children of one znode in a list.
+func RowsOf(all []archive.Znode, table string) Rows {
+	r := Rows{}
 	for _, z := range all {
 		if path.Dir(z.Path) == table {
 			r[path.Base(z.Path)] = z.Data
@@ -271,9 +280,9 @@ func rowsOf(all []archive.Znode, table string) rows {
 }
 
 // admins returns the names of the rows that hold a user with the admin role.
-func (r rows) admins() (names []string) {
+func (r Rows) admins() (names []string) {
 	for _, name := range r.Keys() {
-		if users := access.New(rows{name: r[name]}).All(); len(users) == 1 && users[0].Role() == access.Admin {
+		if users := access.New(Rows{name: r[name]}).All(); len(users) == 1 && users[0].Role() == access.Admin {
 			names = append(names, name)
 		}
 	}
@@ -281,16 +290,16 @@ func (r rows) admins() (names []string) {
 }
 
 // Get implements access.Tree.
-func (r rows) Get(key string) (access.Entry, bool) {
+func (r Rows) Get(key string) (access.Entry, bool) {
 	data, ok := r[key]
 	return access.Entry{Data: data}, ok
 }
 
 // Keys implements access.Tree.
-func (r rows) Keys() []string { return slices.Sorted(maps.Keys(r)) }
+func (r Rows) Keys() []string { return slices.Sorted(maps.Keys(r)) }
 
 // Any implements access.Tree.
-func (r rows) Any() bool { return len(r) > 0 }
+func (r Rows) Any() bool { return len(r) > 0 }
 
 // Put implements access.Tree. It always fails.
-func (r rows) Put(context.Context, string, []byte, *access.Entry) error { return errors.ErrUnsupported }
+func (r Rows) Put(context.Context, string, []byte, *access.Entry) error { return errors.ErrUnsupported }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/access"
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/storage/archive"
 )
@@ -18,7 +19,7 @@ const restoreTimeout = 30 * 24 * time.Hour
 
 const backupType = "application/octet-stream"
 
-func (n Node) addBackupRoutes(t *api.Table) {
+func (n routes) addBackupRoutes(t *api.Table) {
 	const adminOnly = "It needs an admin or the Unix socket, even in a cluster without users."
 	api.HandleDownload(t, api.Route{
 		ID: "downloadBackup", Method: http.MethodPost, Path: "/backup", Tag: "Nodes", Access: api.Admins, Summary: "Download a full backup",
@@ -45,7 +46,7 @@ func adminAddress(ctx context.Context) (string, error) {
 	return caller.Address.String(), nil
 }
 
-func (n Node) backUp(ctx context.Context, _ *struct{}, out *api.Download) error {
+func (n routes) backUp(ctx context.Context, _ *struct{}, out *api.Download) error {
 	remote, err := adminAddress(ctx)
 	if err != nil {
 		return err
@@ -61,12 +62,7 @@ type restoreInput struct {
 	RawBody       io.Reader
 }
 
-// RestoreResult describes a completed restore.
-type RestoreResult struct {
-	Notes []string `json:"notes" doc:"What the admin should know, such as a reduced replication factor."`
-}
-
-func (n Node) restore(ctx context.Context, in *restoreInput) (out RestoreResult, _ error) {
+func (n routes) restore(ctx context.Context, in *restoreInput) (out v1.RestoreResult, _ error) {
 	remote, err := adminAddress(ctx)
 	if err == nil {
 		out.Notes, err = n.Backups.Restore(ctx, in.RawBody, archive.Totals{Bytes: in.Bytes, BatchBytesMax: in.BatchBytesMax}, in.KeepExpired, remote)
@@ -74,7 +70,7 @@ func (n Node) restore(ctx context.Context, in *restoreInput) (out RestoreResult,
 	return out, problemOf(err)
 }
 
-func (n Node) cancelRestore(ctx context.Context, _ *struct{}) (api.None, error) {
+func (n routes) cancelRestore(ctx context.Context, _ *struct{}) (api.None, error) {
 	remote, err := adminAddress(ctx)
 	if err == nil {
 		err = n.Backups.CancelRestore(ctx, remote)

@@ -13,20 +13,19 @@ import (
 	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/storage/scrub"
-	"cairn/platform/clock"
 )
 
-// Node has the components that the routes manage.
-type Node struct {
-	Clock    clock.Clock
-	Security *security.Service
-	Scrubber *scrub.Scrubber
-	Backups  *backup.Service
+// routes has the components that the handlers manage.
+type routes struct{ *service.Env }
+
+// Open implements service.Open.
+func Open(_ service.Config, env *service.Env) (service.Service, error) {
+	return service.Service{Routes: routes{env}.add}, nil
 }
 
-// Routes adds the routes to the table.
-func (n Node) Routes(t *api.Table) {
+func (n routes) add(t *api.Table) {
 	n.addSecurityRoutes(t)
 	n.addScrubRoutes(t)
 	n.addBackupRoutes(t)

@@ -10,7 +10,7 @@ import (
 	"cairn/engine/internal/storage/scrub"
 )
 
-func (n Node) addScrubRoutes(t *api.Table) {
+func (n routes) addScrubRoutes(t *api.Table) {
 	api.Handle(t, api.Route{
 		ID: "getScrub", Method: http.MethodGet, Path: "/scrub", Tag: "Nodes", Access: api.Viewers, Summary: "Get each node's scrub progress, and the corruption that it has found",
 	}, n.describeScrub)
@@ -57,11 +57,11 @@ type DamagedFile struct {
 	Detail    string    `json:"detail,omitempty" doc:"How the file was repaired, what was lost, or what an admin has to do."`
 }
 
-func (n Node) describeScrub(context.Context, *struct{}) (ScrubStatus, error) {
+func (n routes) describeScrub(context.Context, *struct{}) (ScrubStatus, error) {
 	return ScrubStatus{api.Convert(n.Scrubber.ClusterStatus().Nodes, scrubOf)}, nil
 }
 
-func (n Node) startScrub(_ context.Context, in *struct{ Body *ScrubRequest }) (ScrubStatus, error) {
+func (n routes) startScrub(_ context.Context, in *struct{ Body *ScrubRequest }) (ScrubStatus, error) {
 	started, err := n.Scrubber.StartAll(scrub.Request(*cmp.Or(in.Body, &ScrubRequest{})))
 	return ScrubStatus{api.Convert(started.Nodes, scrubOf)}, problemOf(err)
 }

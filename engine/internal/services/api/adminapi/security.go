@@ -16,7 +16,7 @@ import (
 // changeTimeout exceeds the timeouts of package security, whose errors say more.
 const changeTimeout = 2 * metastore.RequestTimeout
 
-func (n Node) addSecurityRoutes(t *api.Table) {
+func (n routes) addSecurityRoutes(t *api.Table) {
 	route := func(id, method, path, summary, description string) api.Route {
 		return api.Route{ID: id, Method: method, Path: path, Summary: summary, Description: description, Tag: "Security", Access: api.Admins, Timeout: changeTimeout}
 	}
@@ -65,7 +65,7 @@ type ListenerSecurity struct {
 	TLS            policy.Mode `json:"tls"`
 }
 
-func (n Node) describeSecurity(ctx context.Context, _ *struct{}) (SecurityStatus, error) {
+func (n routes) describeSecurity(ctx context.Context, _ *struct{}) (SecurityStatus, error) {
 	s := n.Security.Status(ctx)
 	nodes := api.Convert(s.Nodes, func(n security.Node) NodeSecurity {
 		listeners := api.Convert(n.Listeners, func(l policy.Listener) ListenerSecurity { return ListenerSecurity(l) })
@@ -108,11 +108,11 @@ type RefusedClient struct {
 	Reason      string `json:"reason"`
 }
 
-func (n Node) enable(ctx context.Context, in *struct{ Body SecurityEnabling }) (SecurityChange, error) {
+func (n routes) enable(ctx context.Context, in *struct{ Body SecurityEnabling }) (SecurityChange, error) {
 	return changeOf(n.Security.Enable(ctx, security.Enabling(in.Body)))
 }
 
-func (n Node) disable(ctx context.Context, _ *struct{}) (SecurityChange, error) {
+func (n routes) disable(ctx context.Context, _ *struct{}) (SecurityChange, error) {
 	return changeOf(n.Security.Disable(ctx))
 }
 
@@ -140,7 +140,7 @@ type CARotation struct {
 	Offline []int32  `json:"offline" doc:"The nodes that apply the step when they return."`
 }
 
-func (n Node) rotateCA(ctx context.Context, in *struct{ Body CARotationRequest }) (CARotation, error) {
+func (n routes) rotateCA(ctx context.Context, in *struct{ Body CARotationRequest }) (CARotation, error) {
 	r, err := n.Security.RotateCA(ctx, accounts.RotationRequest(in.Body))
 	return CARotation{r.Changed, r.Current, r.Next, r.Retired, r.Authority, append([]string{}, r.Reissue...), nodeIDs(r.Offline)}, problemOf(err)
 }

@@ -7,7 +7,6 @@ package auditapi
 
 import (
 	"context"
-	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -15,9 +14,9 @@ import (
 	"cairn/engine/doctor"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/auditor"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/service"
 )
 
 // Passed: the node signs audit checkpoints.
@@ -28,29 +27,23 @@ type Service struct {
 	auditor *auditor.Auditor // nil if Kafka is disabled; routes with the access rule Kafka are then never reached
 }
 
-// Open opens the auditor, and adds it to the node's metrics and to `cairn doctor`. The channel is closed
-// when the node has started.
-func Open(n *nodeapi.Node, h *host.Host, log *slog.Logger, ready <-chan struct{}) *Service {
-	if n.Broker == nil {
-		return &Service{}
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	if env.Broker == nil {
+		return service.Service{Routes: new(Service).Routes, Backup: trails{}}, nil
 	}
-	replicas, _ := broker.TopicsOf(n.Broker)
+	replicas, _ := broker.TopicsOf(env.Broker)
 	a := auditor.Open(auditor.Deps{
-		NodeID: n.ID, Ensemble: n.Ensemble, Catalog: n.Broker.Catalog, Replicas: replicas, Kafka: ownerKafka(h),
-		MayStoreSecrets: n.Cluster.MayStoreSecrets, Clock: n.Clock, Log: log, Ready: ready,
+		NodeID: cfg.NodeID, Ensemble: env.Ensemble, Catalog: env.Broker.Catalog, Replicas: replicas, Kafka: ownerKafka(env.Host),
+		MayStoreSecrets: env.Cluster.MayStoreSecrets, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready,
 	})
-	n.Health.Add(a.WriteMetrics, func() func(*doctor.Facts) {
-		findings := findingsOf(a)
-		return func(f *doctor.Facts) { f.Connectors = append(f.Connectors, findings...) }
-	})
-	return &Service{a}
-}
-
-// Close stops the auditor.
-func (s *Service) Close() {
-	if s.auditor != nil {
-		s.auditor.Close()
-	}
+	return service.Service{
+		Routes:   (&Service{a}).Routes,
+		Metrics:  a.WriteMetrics,
+		Findings: func() []doctor.Finding { return findingsOf(a) },
+		Backup:   trails{},
+		Close:    a.Close,
+	}, nil
 }
 
 func ownerKafka(h *host.Host) func(context.Context, func(*kgo.Client) error) error {

@@ -16,7 +16,7 @@ import (
 	"cairn/engine/internal/services/records"
 )
 
-func keyRoutes(t *api.Table, s *service) {
+func keyRoutes(t *api.Table, s *shared) {
 	route := func(id, path, summary, description string) api.Route {
 		r := routesOf("Records")(id, "GET", "/topics/{topic}"+path, summary,
 			"Needs cairn.key.index=true on the topic. Reads committed records from the leaders. "+description)
@@ -38,7 +38,7 @@ type KeySelection struct {
 }
 
 // withKey looks the key up, and calls f with a reader.
-func (s *service) withKey(ctx context.Context, client *kgo.Client, in *KeySelection, f func(*records.KeyLookup, *records.Reader) error) error {
+func (s *shared) withKey(ctx context.Context, client *kgo.Client, in *KeySelection, f func(*records.KeyLookup, *records.Reader) error) error {
 	key := []byte(valueOf(in.Key))
 	at, err := parseTime("at", in.At, time.Now())
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *service) withKey(ctx context.Context, client *kgo.Client, in *KeySelect
 	return recordsProblem(err)
 }
 
-func (s *service) getKey(ctx context.Context, client *kgo.Client, in *KeySelection) (out v1.KeyRecord, err error) {
+func (s *shared) getKey(ctx context.Context, client *kgo.Client, in *KeySelection) (out v1.KeyRecord, err error) {
 	err = s.withKey(ctx, client, in, func(lookup *records.KeyLookup, rd *records.Reader) error {
 		last, others, err := lookup.Last(ctx, rd, int(in.Truncate))
 		switch {
@@ -95,7 +95,7 @@ type keyHistoryInput struct {
 	After string `query:"after" doc:"The cursor of the previous page. Repeat the other parameters."`
 }
 
-func (s *service) keyHistory(ctx context.Context, client *kgo.Client, in *keyHistoryInput) (out v1.KeyHistory, err error) {
+func (s *shared) keyHistory(ctx context.Context, client *kgo.Client, in *keyHistoryInput) (out v1.KeyHistory, err error) {
 	err = s.withKey(ctx, client, &in.KeySelection, func(lookup *records.KeyLookup, rd *records.Reader) error {
 		page, next, err := lookup.History(ctx, rd, records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), BytesMax: int(in.Truncate)}, in.After)
 		out = v1.KeyHistory{Items: recordsOf(page), Next: next}

@@ -33,7 +33,7 @@ type LagSeries struct {
 
 // lagHistory serves the history of the topics that the caller sees in the group's description. So the
 // brokers have authorized the group and each topic.
-func (s *service) lagHistory(ctx context.Context, client *kgo.Client, in *GroupPath) (LagHistory, error) {
+func (s *shared) lagHistory(ctx context.Context, client *kgo.Client, in *GroupPath) (LagHistory, error) {
 	g := loadGroups(ctx, client, []string{in.Group})[in.Group]
 	if g.err != nil {
 		return LagHistory{}, g.err

@@ -5,15 +5,26 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/lag"
+	"cairn/engine/internal/services/service"
 )
 
-// LagSampler returns the function lag.Deps.Use. It samples with full access, and the route that serves
+func newLagRecorder(env *service.Env) *lag.Recorder {
+	progress := func() (any, bool) {
+		partitions, _ := broker.TopicsOf(env.Broker)
+		p, ok := partitions.Progress(env.Broker.Catalog())
+		return p, ok && env.Ensemble.Status().Serving // without a quorum, the catalog may be stale
+	}
+	return lag.New(lag.Deps{Clock: env.Clock, Use: lagSampler(env.Host, env.Broker.Catalog), Progress: progress})
+}
+
+// lagSampler returns the function lag.Deps.Use. It samples with full access, and the route that serves
 // the history authorizes each caller.
-func LagSampler(h *host.Host, metadata func() *catalog.Snapshot) func(context.Context, func(lag.Source)) {
+func lagSampler(h *host.Host, metadata func() *catalog.Snapshot) func(context.Context, func(lag.Source)) {
 	return func(ctx context.Context, f func(lag.Source)) {
 		if metadata().Topic(catalog.GroupOffsetsTopic) == nil {
 			return // the first group creates the topic

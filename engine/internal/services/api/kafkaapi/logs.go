@@ -14,7 +14,7 @@ import (
 	"cairn/engine/internal/services/records"
 )
 
-func logRoutes(t *api.Table, s *service) {
+func logRoutes(t *api.Table, s *shared) {
 	route := routesOf("Logs")
 	read := route("readLogs", "GET", "/topics/{topic}/logs", "Read or search log entries",
 		"Reads the records of any topic as log entries. One request reads for less than a second. Follow the cursor to continue.")
@@ -120,7 +120,7 @@ type readLogsInput struct {
 	After  string `query:"after" doc:"The cursor of the previous page; repeat the other parameters."`
 }
 
-func (s *service) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out v1.LogPage, _ error) {
+func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out v1.LogPage, _ error) {
 	search, err := in.open(ctx, client, in.ToTime)
 	if err != nil {
 		return out, err
@@ -143,7 +143,7 @@ func (s *service) readLogs(ctx context.Context, client *kgo.Client, in *readLogs
 	return out, err
 }
 
-func (s *service) logPage(ctx context.Context, topic *records.Topic, q records.Query) (page records.Page, err error) {
+func (s *shared) logPage(ctx context.Context, topic *records.Topic, q records.Query) (page records.Page, err error) {
 	err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
 		page, err = rd.Page(ctx, q)
 		return err
@@ -166,7 +166,7 @@ type tailLogsInput struct {
 	After string `query:"after" doc:"Resume from the cursor of an earlier tail, or from a page's tail cursor; repeat the other parameters."`
 }
 
-func (s *service) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stream[v1.LogTailEvent]) error {
+func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stream[v1.LogTailEvent]) error {
 	client, err := api.KafkaClient(ctx)
 	if err != nil {
 		return err

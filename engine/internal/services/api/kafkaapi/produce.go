@@ -53,7 +53,7 @@ type produceInput struct {
 	Body RecordBatch
 }
 
-func (s *service) produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (Produced, error) {
+func (s *shared) produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (Produced, error) {
 	list, now := make([]records.Record, len(in.Body.Records)), time.Now().UnixMilli()
 	for i := range in.Body.Records {
 		var err error
@@ -99,7 +99,7 @@ type produceValueInput struct {
 	RawBody     []byte
 }
 
-func (s *service) produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput) (ProducedRecord, error) {
+func (s *shared) produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput) (ProducedRecord, error) {
 	now := time.Now()
 	r := records.Record{Partition: records.AnyPartition, Timestamp: now.UnixMilli(), Value: in.RawBody}
 	if in.Partition != nil {
@@ -146,7 +146,7 @@ func checkJSON(body []byte) ([]byte, error) {
 	return nil, api.Invalid("the body is not one JSON document: line %d: %v; %s", line, err, advice)
 }
 
-func (s *service) produce(ctx context.Context, client *kgo.Client, name string, list []records.Record) (Produced, error) {
+func (s *shared) produce(ctx context.Context, client *kgo.Client, name string, list []records.Record) (Produced, error) {
 	topic, err := openTopic(ctx, client, name)
 	if err != nil {
 		return Produced{}, err

@@ -59,7 +59,7 @@ type readInput struct {
 	Truncate int32  `query:"truncate" minimum:"0" doc:"Cut keys, values and header values to this many bytes. Default: do not cut."`
 }
 
-func (s *service) readRecords(ctx context.Context, client *kgo.Client, in *readInput) (RecordPage, error) {
+func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readInput) (RecordPage, error) {
 	selection, err := in.selection(in.Partitions)
 	if err != nil {
 		return RecordPage{}, err

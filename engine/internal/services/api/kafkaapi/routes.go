@@ -4,7 +4,8 @@
 // Every handler is a Kafka client that runs as the caller. The brokers authorize and throttle it, so
 // this package decides nothing about access, and must not read a broker's state in any other way.
 // The lag history is served only for what the brokers have just shown to the caller.
-// The package's only state is the bound on concurrent reads. Its goroutines end with their request.
+// Its state is that history, and the bound on concurrent reads. Its goroutines end with their
+// request.
 package kafkaapi
 
 import (
@@ -14,23 +15,31 @@ import (
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/lag"
 	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/services/service"
 	"cairn/engine/limits"
 )
 
 // recordsTimeout leaves a read or a write the time to wait for a leader election.
 const recordsTimeout = 25 * time.Second
 
-// service holds what the routes share.
-type service struct {
+// shared holds what the routes share.
+type shared struct {
 	lag     *lag.Recorder
 	readers *records.Readers
 	// requestBytesMax is the size of the largest request that a broker accepts.
 	requestBytesMax int
 }
 
-// Routes adds the routes to the table.
-func Routes(t *api.Table, l *limits.Limits, history *lag.Recorder) {
-	s := &service{history, records.NewReaders(limits.RecordReadsMax(l.Memory)), l.Kafka.FrameBytesMax}
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	s := &shared{newLagRecorder(env), records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), cfg.Limits.Kafka.FrameBytesMax}
+	if cfg.History && env.Broker != nil {
+		s.lag.Start()
+	}
+	return service.Service{Routes: s.addRoutes, Close: s.lag.Close}, nil
+}
+
+func (s *shared) addRoutes(t *api.Table) {
 	topicRoutes(t)
 	recordRoutes(t, s)
 	groupRoutes(t, s)
@@ -62,7 +71,7 @@ func topicRoutes(t *api.Table) {
 	handle(t, route("trimTopic", "POST", "/topics/{topic}/trim", "Delete the oldest records", ""), trimTopic)
 }
 
-func recordRoutes(t *api.Table, s *service) {
+func recordRoutes(t *api.Table, s *shared) {
 	route := func(id, method, path, summary, description string) api.Route {
 		r := routesOf("Records")(id, method, "/topics/{topic}"+path, summary, description)
 		r.Timeout, r.BodyBytesMax = recordsTimeout, limits.ProduceBodyBytesMax
@@ -85,7 +94,7 @@ func recordRoutes(t *api.Table, s *service) {
 		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, exportRecords)
 }
 
-func groupRoutes(t *api.Table, s *service) {
+func groupRoutes(t *api.Table, s *shared) {
 	route := routesOf("Groups")
 	handle(t, route("listGroups", "GET", "/groups", "List consumer groups with their lag", ""), listGroups)
 	handle(t, route("describeGroup", "GET", "/groups/{group}", "Describe a group's members, offsets and lag", ""), describeGroup)

@@ -35,7 +35,7 @@ type seriesInput struct {
 	Points int32  `query:"points" default:"1000" minimum:"2" maximum:"5000" doc:"The maximum number of points."`
 }
 
-func (s *service) readSeries(ctx context.Context, client *kgo.Client, in *seriesInput) (Series, error) {
+func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesInput) (Series, error) {
 	field, err := records.ParseField(in.Field)
 	if err != nil {
 		return Series{}, api.Invalid("field is %q; %v", in.Field, err)

@@ -22,7 +22,7 @@ type tailInput struct {
 	Truncate int32  `query:"truncate" minimum:"0" doc:"Cut keys, values and header values to this many bytes. Default: do not cut."`
 }
 
-func (s *service) tailRecords(ctx context.Context, in *tailInput, out *api.Stream[TailEvent]) error {
+func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream[TailEvent]) error {
 	client, err := api.KafkaClient(ctx)
 	if err != nil {
 		return err

@@ -30,8 +30,8 @@ func (a *Appliance) change(do func() error) (api.None, error) {
 	return api.None{}, nil
 }
 
-func (n *Node) addApplianceRoutes(t *api.Table) {
-	a := n.Appliance
+func (n *routes) addApplianceRoutes(t *api.Table) {
+	a := (*Appliance)(n.Appliance)
 	route := func(id, method, path, summary, description string) api.Route {
 		return api.Route{ID: id, Method: method, Path: "/appliance" + path, Summary: summary, Description: description, Tag: "The image", Access: api.Admins}
 	}

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/internal/services/api"
 )
 
-func (n *Node) addClientRoutes(t *api.Table) {
+func (n *routes) addClientRoutes(t *api.Table) {
 	route := func(id, path, summary string, rule api.Access) api.Route {
 		return api.Route{ID: id, Method: http.MethodGet, Path: path, Summary: summary, Tag: "Clients", Access: rule}
 	}
@@ -33,7 +33,7 @@ type ClientListener struct {
 	Protocol string `json:"protocol"`
 }
 
-func (n *Node) listClients(ctx context.Context, _ *struct{}) (ClientChoices, error) {
+func (n *routes) listClients(ctx context.Context, _ *struct{}) (ClientChoices, error) {
 	all := n.Endpoints.Listeners(ctx)
 	c := ClientChoices{Listeners: api.Convert(all.Kafka, func(l endpoints.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
 	if c.Kafka, c.ZooKeeper = all.Clients(); len(all.Kafka) == 0 {
@@ -52,7 +52,7 @@ type ClientSettings struct {
 	Note    string `json:"note,omitempty" doc:"Why the cluster would reject the user. Only admins get notes about other users."`
 }
 
-func (n *Node) clientSettings(ctx context.Context, in *struct {
+func (n *routes) clientSettings(ctx context.Context, in *struct {
 	Client   string `path:"client"`
 	User     string `query:"user" doc:"Required if the listener requires authentication."`
 	Listener string `query:"listener" doc:"The name of a Kafka listener. The default is the most secure one."`
@@ -87,7 +87,7 @@ type ClusterCA struct {
 	PEM string `json:"pem"`
 }
 
-func (n *Node) getCA(ctx context.Context, _ *struct{}) (ClusterCA, error) {
+func (n *routes) getCA(ctx context.Context, _ *struct{}) (ClusterCA, error) {
 	certificate, err := n.Accounts.CACertificate(ctx)
 	if err != nil {
 		return ClusterCA{}, api.WithStatus(http.StatusServiceUnavailable, err)

@@ -49,10 +49,10 @@ type NodeSensor struct {
 	Throttles float64 `json:"throttles_at_celsius,omitempty"`
 }
 
-func (n *Node) ownMachine() NodeMachine {
-	m := n.Machine()
+func (n *routes) ownMachine() NodeMachine {
+	m := n.Monitor.Sample()
 	return NodeMachine{
-		Node: n.ID, Appliance: n.Appliance != nil, UnderVoltage: m.UnderVoltage,
+		Node: n.id, Appliance: n.Appliance != nil, UnderVoltage: m.UnderVoltage,
 		MemoryTotal: api.Int64(m.Total), MemoryAvailable: api.Int64(m.Available), MemoryOwn: api.Int64(m.Own), MemoryLimit: api.Int64(m.Limit),
 		Disks: api.Convert(m.Disks, func(d strain.Disk) NodeDisk {
 			return NodeDisk{d.Path, api.Int64(d.Total), api.Int64(d.Free), d.Flush.Seconds()}
@@ -81,11 +81,11 @@ type MetricSeries struct {
 
 // ownHistory returns this node's history. Its times are relative to the present, because the clocks of
 // the nodes may differ.
-func (n *Node) ownHistory(minutes int32) MetricHistory {
-	samples := n.History.Samples()
+func (n *routes) ownHistory(minutes int32) MetricHistory {
+	samples := n.history.Samples()
 	now := n.Clock.Now()
 	samples = slices.DeleteFunc(samples, func(s history.Sample) bool { return now.Mono-s.End > time.Duration(minutes)*time.Minute })
-	h := MetricHistory{Node: n.ID, IntervalSeconds: int32(history.Interval.Seconds())}
+	h := MetricHistory{Node: n.id, IntervalSeconds: int32(history.Interval.Seconds())}
 	h.Times = api.Convert(samples, func(s history.Sample) float64 { return (s.End - now.Mono).Seconds() })
 	for i, m := range history.Metrics {
 		values := make([]*float32, len(samples))

@@ -24,17 +24,10 @@ const (
 	historyQuery = "machine-history"
 )
 
-// Peers exchanges queries with the other nodes. The service host implements it.
-type Peers interface {
-	Ask(ctx context.Context, node int32, name string, request, response any) error
-	Answer(name string, f func(request json.RawMessage) (any, error))
-}
-
-// Connect begins to answer the queries of other nodes. Call it once, before the routes are used.
-func (n *Node) Connect(peers Peers) {
-	n.peers = peers
-	peers.Answer(machineQuery, func(json.RawMessage) (any, error) { return n.ownMachine(), nil })
-	peers.Answer(historyQuery, func(request json.RawMessage) (any, error) {
+// answerQueries begins to respond to the queries of other nodes.
+func (n *routes) answerQueries() {
+	n.Host.Answer(machineQuery, func(json.RawMessage) (any, error) { return n.ownMachine(), nil })
+	n.Host.Answer(historyQuery, func(request json.RawMessage) (any, error) {
 		var minutes int32
 		if err := json.Unmarshal(request, &minutes); err != nil {
 			return nil, err
@@ -43,7 +36,7 @@ func (n *Node) Connect(peers Peers) {
 	})
 }
 
-func (n *Node) addMachineRoutes(t *api.Table) {
+func (n *routes) addMachineRoutes(t *api.Table) {
 	api.Handle(t, statusRoute("listMachines", "/machines", "Describe the machines of all nodes"), n.listMachines)
 	api.Handle(t, statusRoute("getMachine", "/machine", "Describe a node's disks, flash wear, memory and temperature"), n.describeMachine)
 	api.Handle(t, statusRoute("getMetricHistory", "/machine/history", "Get a node's main metrics of the last 24 hours"), n.metricHistory)
@@ -55,18 +48,18 @@ type NodeChoice struct {
 }
 
 // choose returns the ID of the chosen node, or an error if that node is not a member.
-func (n *Node) choose(ctx context.Context, in NodeChoice) (int32, error) {
-	if in.Node == nil || *in.Node == n.ID {
-		return n.ID, nil
+func (n *routes) choose(ctx context.Context, in NodeChoice) (int32, error) {
+	if in.Node == nil || *in.Node == n.id {
+		return n.id, nil
 	}
 	_, err := n.findMember(ctx, *in.Node)
 	return *in.Node, err
 }
 
-func (n *Node) ask(ctx context.Context, timeout time.Duration, node int32, query string, request, response any) error {
+func (n *routes) ask(ctx context.Context, timeout time.Duration, node int32, query string, request, response any) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("no response in time"))
 	defer cancel()
-	switch err := n.peers.Ask(ctx, node, query, request, response); {
+	switch err := n.Host.Ask(ctx, node, query, request, response); {
 	case errors.Is(err, errors.ErrUnsupported):
 		return api.Errorf(http.StatusNotImplemented, "node_too_old", "node %d runs an older release that cannot report this: upgrade that node", node)
 	case err != nil:
@@ -75,15 +68,15 @@ func (n *Node) ask(ctx context.Context, timeout time.Duration, node int32, query
 	return nil
 }
 
-func (n *Node) machineOf(ctx context.Context, node int32) (m NodeMachine, err error) {
-	if node == n.ID {
+func (n *routes) machineOf(ctx context.Context, node int32) (m NodeMachine, err error) {
+	if node == n.id {
 		return n.ownMachine(), nil
 	}
 	err = n.ask(ctx, peerTimeout, node, machineQuery, nil, &m)
 	return m, err
 }
 
-func (n *Node) describeMachine(ctx context.Context, in *NodeChoice) (NodeMachine, error) {
+func (n *routes) describeMachine(ctx context.Context, in *NodeChoice) (NodeMachine, error) {
 	node, err := n.choose(ctx, *in)
 	if err != nil {
 		return NodeMachine{}, err
@@ -103,11 +96,11 @@ type NodeMachineResult struct {
 	Error   *api.Problem `json:"error,omitempty" doc:"The code is node_unreachable or node_too_old."`
 }
 
-func (n *Node) listMachines(ctx context.Context, _ *struct{}) (NodeMachines, error) {
+func (n *routes) listMachines(ctx context.Context, _ *struct{}) (NodeMachines, error) {
 	waiting, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	c, _ := n.Cluster.AwaitStatus(waiting) // if the ensemble does not respond, only this node is listed
-	ids := append(api.Convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.ID)
+	ids := append(api.Convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.id)
 	slices.Sort(ids)
 	results := api.Convert(slices.Compact(ids), func(id int32) NodeMachineResult { return NodeMachineResult{Node: id} })
 	var asking sync.WaitGroup
@@ -124,7 +117,7 @@ func (n *Node) listMachines(ctx context.Context, _ *struct{}) (NodeMachines, err
 	return NodeMachines{results}, nil
 }
 
-func (n *Node) metricHistory(ctx context.Context, in *struct {
+func (n *routes) metricHistory(ctx context.Context, in *struct {
 	NodeChoice
 	Minutes int32 `query:"minutes" default:"1440" minimum:"1" maximum:"1440" doc:"How far to look back."`
 },
@@ -133,7 +126,7 @@ func (n *Node) metricHistory(ctx context.Context, in *struct {
 	now := float64(n.Clock.Now().Wall.UnixMilli())
 	switch {
 	case err != nil:
-	case node == n.ID:
+	case node == n.id:
 		h = n.ownHistory(in.Minutes)
 	default:
 		err = n.ask(ctx, historyTimeout, node, historyQuery, in.Minutes, &h)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/cluster"
@@ -14,7 +15,7 @@ import (
 	"cairn/platform/identity"
 )
 
-func (n *Node) addMemberRoutes(t *api.Table) {
+func (n *routes) addMemberRoutes(t *api.Table) {
 	route := func(id, method, path, summary, description string) api.Route {
 		return api.Route{
 			ID: id, Method: method, Path: path, Summary: summary, Description: description, Tag: "Nodes", Access: api.Admins, Timeout: metastore.RequestTimeout,
@@ -46,7 +47,7 @@ type ClusterInvitation struct {
 	Address    string `json:"address,omitempty"`
 }
 
-func (n *Node) invite(ctx context.Context, in *struct{ Body *ClusterInviting }) (ClusterInvitation, error) {
+func (n *routes) invite(ctx context.Context, in *struct{ Body *ClusterInviting }) (ClusterInvitation, error) {
 	var q cluster.Inviting
 	if in.Body != nil {
 		q = cluster.Inviting{Address: in.Body.Address, Listen: in.Body.Listen}
@@ -63,7 +64,7 @@ type ClusterJoining struct {
 	Listen  string `json:"listen,omitempty" doc:"Where it will listen. The default is that port on all interfaces."`
 }
 
-func (n *Node) join(ctx context.Context, in *struct{ Body ClusterJoining }) (api.None, error) {
+func (n *routes) join(ctx context.Context, in *struct{ Body ClusterJoining }) (api.None, error) {
 	q := in.Body
 	secret, err := identity.ParseSecret(q.Secret)
 	if err != nil {
@@ -77,7 +78,7 @@ type nodeInput struct {
 }
 
 // findMember returns the cluster's status, or an error if the node is not a member.
-func (n *Node) findMember(ctx context.Context, id int32) (ensemble.Cluster, error) {
+func (n *routes) findMember(ctx context.Context, id int32) (ensemble.Cluster, error) {
 	c, err := n.Cluster.AwaitStatus(ctx)
 	if err != nil {
 		return c, api.WithStatus(http.StatusServiceUnavailable, err)
@@ -88,7 +89,7 @@ func (n *Node) findMember(ctx context.Context, id int32) (ensemble.Cluster, erro
 	return c, nil
 }
 
-func (n *Node) remove(ctx context.Context, in *nodeInput) (api.None, error) {
+func (n *routes) remove(ctx context.Context, in *nodeInput) (api.None, error) {
 	c, err := n.findMember(ctx, in.ID)
 	if err == nil {
 		err = n.Cluster.Reconfigure(ctx, jute.ReconfigRequest{Leaving: strconv.Itoa(int(in.ID)), CurConfigID: c.Version})
@@ -106,7 +107,7 @@ type NodeEviction struct {
 }
 
 // evict does not require the node to be a member, because a removed node's disk may be stolen too.
-func (n *Node) evict(ctx context.Context, in *nodeInput) (NodeEviction, error) {
+func (n *routes) evict(ctx context.Context, in *nodeInput) (NodeEviction, error) {
 	unstarted, err := n.Cluster.Evict(ctx, uint64(in.ID))
 	if err != nil {
 		return NodeEviction{}, ProblemOf(err)
@@ -123,7 +124,7 @@ type ClusterLeader struct {
 	Node int32 `json:"node" minimum:"1"`
 }
 
-func (n *Node) transfer(ctx context.Context, in *struct{ Body ClusterLeader }) (api.None, error) {
+func (n *routes) transfer(ctx context.Context, in *struct{ Body ClusterLeader }) (api.None, error) {
 	c, err := n.findMember(ctx, in.Body.Node)
 	if err == nil && c.Leader != uint64(in.Body.Node) {
 		err = metastore.Await(func(done func(error)) { n.Ensemble.Transfer(uint64(in.Body.Node), done) })
@@ -131,18 +132,11 @@ func (n *Node) transfer(ctx context.Context, in *struct{ Body ClusterLeader }) (
 	return api.None{}, ProblemOf(err)
 }
 
-// NodeDrain is the progress of a drain.
-type NodeDrain struct {
-	Node    int32  `json:"node"`
-	Left    bool   `json:"left" doc:"The node is no longer a member. Its next start deletes its data."`
-	Waiting string `json:"waiting,omitempty" doc:"What the drain is waiting for."`
-}
-
-func (n *Node) drain(ctx context.Context, _ *struct{}) (NodeDrain, error) {
+func (n *routes) drain(ctx context.Context, _ *struct{}) (v1.NodeDrain, error) {
 	status, err := n.Cluster.Drain(ctx)
-	return NodeDrain(status), ProblemOf(err)
+	return v1.NodeDrain(status), ProblemOf(err)
 }
 
-func (n *Node) cancelDrain(ctx context.Context, _ *struct{}) (api.None, error) {
+func (n *routes) cancelDrain(ctx context.Context, _ *struct{}) (api.None, error) {
 	return api.None{}, ProblemOf(n.Cluster.CancelDrain(ctx))
 }

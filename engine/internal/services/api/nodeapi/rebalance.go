@@ -12,7 +12,7 @@ import (
 	"cairn/engine/internal/services/api"
 )
 
-func (n *Node) addRebalanceRoutes(t *api.Table) {
+func (n *routes) addRebalanceRoutes(t *api.Table) {
 	api.Handle(t, api.Route{
 		ID: "getRebalance", Method: http.MethodGet, Path: "/rebalance", Tag: "Nodes", Access: api.Viewers,
 		Summary: "List the replica moves in progress, and those that wait",
@@ -65,7 +65,7 @@ type RebalanceAbsence struct {
 
 var errNoKafka = errors.New("this node does not serve Kafka")
 
-func (n *Node) describeRebalance(ctx context.Context, _ *struct{}) (RebalanceStatus, error) {
+func (n *routes) describeRebalance(ctx context.Context, _ *struct{}) (RebalanceStatus, error) {
 	if n.Broker == nil {
 		return RebalanceStatus{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
@@ -110,7 +110,7 @@ type RebalanceControl struct {
 	Paused bool `json:"paused"`
 }
 
-func (n *Node) controlRebalance(_ context.Context, in *struct{ Body RebalanceControl }) (api.None, error) {
+func (n *routes) controlRebalance(_ context.Context, in *struct{ Body RebalanceControl }) (api.None, error) {
 	if n.Broker == nil {
 		return api.None{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}

@@ -2,7 +2,7 @@
 // the same methods as the unversioned routes, and are authorized by role. The wire types are their
 // own, so that the engine's types may change.
 //
-// The package has no state, and starts goroutines only to serve a request.
+// Its only state is the history of metrics. It starts goroutines only to serve a request.
 package nodeapi
 
 import (
@@ -11,41 +11,29 @@ import (
 	"net/http"
 
 	"cairn/engine/access"
-	"cairn/engine/broker"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/control/accounts"
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/endpoints"
-	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/history"
-	"cairn/engine/strain"
-	"cairn/platform/clock"
+	"cairn/engine/internal/services/service"
 )
 
-// Node is what the routes know of the node.
-type Node struct {
-	ID        int32
-	Version   string
-	ZooKeeper bool // whether ZooKeeper is enabled
-
-	Clock     clock.Clock
-	Accounts  *accounts.Accounts
-	Cluster   *cluster.Manager
-	Ensemble  *ensemble.Ensemble
-	Health    *health.Reporter
-	Machine   func() strain.Machine
-	History   *history.History
-	Broker    *broker.Broker // nil if Kafka is disabled
-	Endpoints *endpoints.Directory
-	Appliance *Appliance // nil unless the node runs the cairn image
-
-	peers Peers
+// routes holds what the handlers share.
+type routes struct {
+	*service.Env
+	id      int32
+	version string
+	history *history.History
 }
 
-// Routes adds the routes to the table.
-func Routes(t *api.Table, n *Node) {
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	n := &routes{env, cfg.NodeID, cfg.Version, history.OfNode(cfg, env)}
+	n.answerQueries()
+	return service.Service{Routes: n.add, Close: n.history.Close}, nil
+}
+
+func (n *routes) add(t *api.Table) {
 	n.addStatusRoutes(t)
 	n.addMachineRoutes(t)
 	n.addApplianceRoutes(t)

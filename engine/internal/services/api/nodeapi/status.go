@@ -19,22 +19,22 @@ func statusRoute(id, path, summary string) api.Route {
 	}
 }
 
-func (n *Node) addStatusRoutes(t *api.Table) {
+func (n *routes) addStatusRoutes(t *api.Table) {
 	api.Handle(t, statusRoute("getCluster", "/cluster", "Describe the cluster and its nodes"), n.describeCluster)
 	api.Handle(t, statusRoute("getDoctor", "/doctor", "List problems and what to do about them"), n.diagnose)
 }
 
-func (n *Node) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterStatus, error) {
+func (n *routes) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, health.StatusTimeout)
 	defer cancel()
 	summaries := make(chan []health.Condition, 1)
 	go func() { summaries <- n.Health.Conditions(ctx) }()
 	c, err := n.Cluster.AwaitStatus(ctx)
 	if err != nil {
-		c = ensemble.Cluster{Trouble: "the ensemble does not respond: " + err.Error(), Members: []ensemble.ClusterMember{{Server: uint64(n.ID), Alive: true, Behind: -1}}}
+		c = ensemble.Cluster{Trouble: "the ensemble does not respond: " + err.Error(), Members: []ensemble.ClusterMember{{Server: uint64(n.id), Alive: true, Behind: -1}}}
 	}
 	s := v1.ClusterStatus{
-		ID: n.KafkaClusterID(), Node: n.ID, Version: n.Version, Kafka: n.Broker != nil, ZooKeeper: n.ZooKeeper,
+		ID: n.KafkaClusterID(), Node: n.id, Version: n.version, Kafka: n.Broker != nil, ZooKeeper: n.ZooKeeper != nil,
 		Ready: true, Quorum: c.Serving, Leader: int32(c.Leader), Trouble: c.Trouble,
 		Events: api.Convert(c.Acts, func(a ensemble.Act) v1.ClusterEvent {
 			return v1.ClusterEvent{Time: api.Int64(a.At.UnixMilli()), Text: a.What}
@@ -46,14 +46,6 @@ func (n *Node) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterStat
 	conditions := <-summaries
 	s.Nodes = api.Convert(c.Members, func(m ensemble.ClusterMember) v1.ClusterNode { return describeMember(m, conditions) })
 	return s, nil
-}
-
-// KafkaClusterID returns the cluster's ID, or "" if this node does not know it.
-func (n *Node) KafkaClusterID() string {
-	if n.Broker == nil {
-		return ""
-	}
-	return n.Broker.Catalog().ClusterID
 }
 
 func describeMember(m ensemble.ClusterMember, conditions []health.Condition) v1.ClusterNode {
@@ -71,7 +63,7 @@ func describeMember(m ensemble.ClusterMember, conditions []health.Condition) v1.
 	return node
 }
 
-func (n *Node) diagnose(context.Context, *struct{}) (v1.DoctorReport, error) {
+func (n *routes) diagnose(context.Context, *struct{}) (v1.DoctorReport, error) {
 	findings := doctor.Diagnose(n.Health.Facts())
 	return v1.DoctorReport{
 		Healthy:  !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Grade == doctor.Bad }),

@@ -10,7 +10,7 @@ import (
 	"cairn/engine/internal/services/api"
 )
 
-func (n *Node) addUserRoutes(t *api.Table) {
+func (n *routes) addUserRoutes(t *api.Table) {
 	route := func(id, method, path, summary string) api.Route {
 		return api.Route{ID: id, Method: method, Path: "/users" + path, Summary: summary, Tag: "Users", Access: api.Admins}
 	}
@@ -49,7 +49,7 @@ func roleOf(name string) access.Role {
 	return access.Role(name)
 }
 
-func (n *Node) listUsers(_ context.Context, in *api.PageRequest) (api.Page[User], error) {
+func (n *routes) listUsers(_ context.Context, in *api.PageRequest) (api.Page[User], error) {
 	return api.Paginate(*in, api.Convert(n.Accounts.Users.All(), userOf), func(u User) string { return u.Name })
 }
 
@@ -66,7 +66,7 @@ func (u *UserName) check() error {
 	return nil
 }
 
-func (n *Node) getUser(_ context.Context, in *UserName) (User, error) {
+func (n *routes) getUser(_ context.Context, in *UserName) (User, error) {
 	u, ok := n.Accounts.Users.Find(in.Name)
 	if !ok {
 		return User{}, cmp.Or(in.check(), ProblemOf(access.ErrUnknown))
@@ -82,7 +82,7 @@ type UserCreation struct {
 	ZooKeeper bool   `json:"zookeeper,omitempty" doc:"Also allow logins to ZooKeeper. That stores a value which is equivalent to the password."`
 }
 
-func (n *Node) createUser(ctx context.Context, in *struct{ Body UserCreation }) (User, error) {
+func (n *routes) createUser(ctx context.Context, in *struct{ Body UserCreation }) (User, error) {
 	q := in.Body
 	if err := cmp.Or(access.CheckName(q.Name), access.CheckPassword(q.Password)); err != nil {
 		return User{}, api.Invalid("%v", err)
@@ -126,7 +126,7 @@ func (q *UserUpdate) apply(u access.User) (access.User, error) {
 	return u, nil
 }
 
-func (n *Node) updateUser(ctx context.Context, in *struct {
+func (n *routes) updateUser(ctx context.Context, in *struct {
 	UserName
 	Body UserUpdate
 },
@@ -140,7 +140,7 @@ func (n *Node) updateUser(ctx context.Context, in *struct {
 	return n.getUser(ctx, &in.UserName)
 }
 
-func (n *Node) deleteUser(ctx context.Context, in *UserName) (api.None, error) {
+func (n *routes) deleteUser(ctx context.Context, in *UserName) (api.None, error) {
 	if err := in.check(); err != nil {
 		return api.None{}, err
 	}
@@ -153,7 +153,7 @@ type UserCertificate struct {
 	CA  string `json:"ca" doc:"The CA certificate with which clients verify the nodes, in PEM format."`
 }
 
-func (n *Node) issueCertificate(ctx context.Context, in *struct {
+func (n *routes) issueCertificate(ctx context.Context, in *struct {
 	UserName
 	RevokeOthers bool `query:"revoke_others" doc:"Revoke the user's earlier certificates."`
 },

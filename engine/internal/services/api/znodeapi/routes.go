@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/service"
+	"cairn/engine/limits"
 )
 
 // bulkTimeout limits an import and a recursive delete.
@@ -21,8 +23,13 @@ type Config struct {
 	ImportBytesMax int64
 }
 
-// Routes adds the znode routes to the table.
-func Routes(t *api.Table, cfg Config) {
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	c := Config{FrameBytesMax: env.ZooKeeperFrameBytesMax(), ImportBytesMax: limits.ServicesOf(cfg.Limits).ImportBytesMax}
+	return service.Service{Routes: func(t *api.Table) { addRoutes(t, c) }}, nil
+}
+
+func addRoutes(t *api.Table, cfg Config) {
 	route := func(id, method, path, summary string) api.Route {
 		return api.Route{ID: id, Method: method, Path: "/znodes" + path, Summary: summary, Tag: "Znodes", Access: api.ZooKeeper}
 	}

@@ -24,7 +24,7 @@ import (
 	"cairn/engine/formation"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/connect/wiring"
+	"cairn/engine/internal/services/connectors"
 	"cairn/engine/limits"
 	"cairn/engine/link"
 	"cairn/engine/node"
@@ -134,7 +134,7 @@ func (c *Cluster) configure(id int) (node.Config, node.Deps) {
 	if c.options.Configure != nil {
 		c.options.Configure(id, &cfg, &deps)
 	}
-	return cfg.With(c.t, node.Adjust{Connect: &wiring.Hook{
+	return cfg.With(c.t, node.Adjust{Connect: &connectors.Hook{
 		Configure: func(cfg *connect.Config) {
 			builtin := cfg.Types
 			cfg.Types = func() []*task.Type { return append(builtin(), c.options.Types...) }

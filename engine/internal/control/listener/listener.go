@@ -1,0 +1,171 @@
+// Package listener runs the client listeners of services, and applies the cluster's users, CA and
+// security policy to them. It knows no protocol but TLS; package console serves HTTP.
+//
+// An empty Set has no goroutine. Close stops those of the listeners and their connections.
+package listener
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"cairn/engine/console"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/accounts"
+	"cairn/platform/clock"
+)
+
+// Spec describes a listener that a service wants.
+type Spec struct {
+	// Name is unique among the node's listeners. Flag is the flag that sets Address.
+	Name, Flag string
+	// Address is the host:port to listen on; empty disables the listener.
+	Address string
+	// Protocol is policy.HTTP, or the name of the protocol that Serve speaks.
+	Protocol string
+	// Sections are the routes of an HTTP listener, which has the rules of the node's HTTP port.
+	Sections []console.Section
+	// Serve serves one connection of any other protocol, in which the client must send first. It
+	// must call Conn.Login before it serves a request, and return once the connection is closed.
+	Serve func(*Conn)
+	// ConnectionsMax limits the connections that have passed Conn.Login.
+	ConnectionsMax int
+}
+
+// Error reports a listener that cannot be opened.
+type Error struct {
+	Flag, Address string
+	Err           error
+}
+
+// Error implements error.
+func (e *Error) Error() string { return fmt.Sprintf("listen on %s: %v", e.Address, e.Err) }
+
+// Deps are the dependencies of a Set.
+type Deps struct {
+	Listen func(network, address string) (net.Listener, error)
+	// OpenHTTP opens an HTTP server. HTTPLogin means that it always requires a login.
+	OpenHTTP  func(address string, sections []console.Section) (*console.Console, error)
+	HTTPLogin bool
+	Accounts  *accounts.Accounts
+	Policy    *policy.Live
+	Clock     clock.Clock
+	Log       *slog.Logger
+	// Ready is closed once the node knows the current users and policy.
+	Ready <-chan struct{}
+}
+
+// Set holds the listeners of a node's services. Open and Close must not run concurrently; the other
+// methods may be called from any goroutine.
+type Set struct {
+	deps Deps
+	open atomic.Pointer[[]entry] // never nil
+}
+
+type entry struct {
+	Status
+	io.Closer
+	stream *server // nil for HTTP
+}
+
+// Status describes an open listener.
+type Status struct {
+	policy.Listener
+	Bound net.Addr
+}
+
+// NewSet returns a Set without listeners.
+func NewSet(deps Deps) *Set {
+	s := &Set{deps: deps}
+	s.open.Store(new([]entry))
+	return s
+}
+
+// Open opens a listener. If its address is not available, the error is an *Error.
+func (s *Set) Open(spec Spec) error {
+	all := *s.open.Load()
+	e := entry{Status: Status{Listener: policy.Listener{Service: spec.Protocol, Name: spec.Name, Address: spec.Address}}}
+	switch {
+	case spec.Address == "":
+		return nil
+	case slices.ContainsFunc(all, func(e entry) bool { return e.Name == spec.Name }):
+		return fmt.Errorf("two listeners have the name %q", spec.Name)
+	case spec.Protocol == policy.HTTP:
+		c, err := s.deps.OpenHTTP(spec.Address, spec.Sections)
+		if err != nil {
+			return &Error{spec.Flag, spec.Address, err}
+		}
+		e.Closer, e.Bound = c, c.Addr()
+	case spec.ConnectionsMax <= 0:
+		return fmt.Errorf("listener %s has no connection limit", spec.Name)
+	default:
+		stream, err := openServer(spec, &s.deps)
+		if err != nil {
+			return &Error{spec.Flag, spec.Address, err}
+		}
+		e.Closer, e.Bound, e.stream = stream, stream.door.Address(), stream
+	}
+	mode := policy.RequiredIf(spec.Protocol == policy.HTTP && s.deps.HTTPLogin)
+	e.Authentication, e.TLS = mode, mode
+	s.open.Store(new(append(slices.Clip(all), e)))
+	return nil
+}
+
+// Settings returns what the listeners require of clients by the node's own settings.
+func (s *Set) Settings() (list []policy.Listener) {
+	for _, e := range *s.open.Load() {
+		list = append(list, e.Listener)
+	}
+	return list
+}
+
+// Status returns what the listeners require of clients now.
+func (s *Set) Status() (list []Status) {
+	for _, e := range *s.open.Load() {
+		own := policy.Node{Listeners: []policy.Listener{e.Listener}}
+		list = append(list, Status{own.Under(s.deps.Policy.Get(), s.deps.Accounts.Users.Any()).Listeners[0], e.Bound})
+	}
+	return list
+}
+
+// Authenticated returns the names of the listeners that require a login now.
+func (s *Set) Authenticated() (names []string) {
+	for _, l := range s.Status() {
+		if l.Authentication == policy.Required {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// Clients returns the current and recent clients, except those of HTTP listeners.
+func (s *Set) Clients() (list []policy.Client) {
+	for _, e := range *s.open.Load() {
+		if e.stream != nil {
+			list = append(list, e.stream.clients()...)
+		}
+	}
+	return list
+}
+
+// ApplyPolicy closes the connections that the current security policy forbids. HTTP listeners
+// check each request instead.
+func (s *Set) ApplyPolicy() {
+	for _, e := range *s.open.Load() {
+		if e.stream != nil {
+			e.stream.closeForbidden()
+		}
+	}
+}
+
+// Close closes the listeners and their connections, and waits for each call of Spec.Serve.
+func (s *Set) Close() (err error) {
+	for _, e := range *s.open.Swap(new([]entry)) {
+		err = errors.Join(err, e.Close())
+	}
+	return err
+}

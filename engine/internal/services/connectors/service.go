@@ -1,0 +1,113 @@
+// Package connectors is the service that runs connectors and transforms. It opens the runtime
+// (package connect) with the built-in types, and starts no goroutine of its own.
+package connectors
+
+import (
+	"io"
+	"strconv"
+
+	"cairn/engine/doctor"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/api/connectapi"
+	"cairn/engine/internal/services/api/connectrest"
+	"cairn/engine/internal/services/api/transformapi"
+	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/builtin"
+	"cairn/engine/internal/services/connect/governor"
+	"cairn/engine/internal/services/connect/stored"
+	"cairn/engine/internal/services/holder"
+	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/transform"
+	"cairn/engine/limits"
+	"cairn/platform/host"
+)
+
+const (
+	// Every user of the machine can read a connector's secret in `cairn.toml`.
+	codeConnectorSecretReadable doctor.Code = "connector-secret-readable"
+)
+
+// Open implements service.Open. The hook may be nil.
+func (h *Hook) Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	r, transforms := h.openRuntime(&cfg, env)
+	rest := connectrest.Config{NodeID: cfg.NodeID, ClusterID: env.KafkaClusterID, Version: cfg.Version}
+	return service.Service{
+		Routes: func(t *api.Table) {
+			connectapi.Routes(t, r)
+			transformapi.Routes(t, r, transforms)
+		},
+		Sections: connectrest.Sections(rest, env.API, r),
+		Metrics: func(w io.Writer) {
+			r.WriteMetrics(w)
+			transforms.WriteMetrics(w)
+		},
+		Findings: func() []doctor.Finding {
+			findings := r.Diagnose()
+			for _, text := range Warnings(cfg.Connectors, cfg.ConnectorFile) {
+				findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeConnectorSecretReadable, Text: text})
+			}
+			return findings
+		},
+		Backup:       stored.Backup{},
+		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
+		Close:        r.Close,
+	}, nil
+}
+
+func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *transform.Node) {
+	memory := openGovernor(cfg, env)
+	t := transform.Deps{Host: env.Host, Users: env.Accounts.Users, Clock: env.Clock}
+	t.Children.Memory = memory
+	if env.Broker != nil {
+		t.Catalog = env.Broker.Catalog
+	}
+	transforms := transform.NewNode(limits.TransformOf(cfg.Limits), t)
+	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms), Files: cfg.Connectors, Memory: memory}
+	d := connect.Deps{
+		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
+		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
+	}
+	if b := env.Broker; b != nil {
+		d.Kafka = &connect.Kafka{Catalog: b.Catalog, Serve: b.ServeLocal, Holds: holder.New(metastore.New(env.Ensemble), b)}
+		if env.Pipes != nil {
+			d.Kafka.Dial, d.DialPeer = env.Pipes.DialKafka, env.Pipes.DialConnect
+		}
+	}
+	for _, text := range Warnings(cfg.Connectors, cfg.ConnectorFile) {
+		env.Observer.Log.Warn(text)
+	}
+	r := h.open(c, d)
+	if d.DialPeer != nil {
+		env.Pipes.ServeConnect(r.ServePeer)
+	}
+	return r, transforms
+}
+
+func openGovernor(cfg *service.Config, env *service.Env) *governor.Governor {
+	if env.Machine == "" {
+		return nil
+	}
+	c := governor.Config{Machine: env.Machine, FS: env.FS, Dir: cfg.Data, Log: env.Observer.Log}
+	if env.Machine == host.This {
+		c.Heap = &governor.Heap{}
+	}
+	return governor.Open(c)
+}
+
+// Hook lets a test change the configuration of the connector runtime, and get the runtime.
+type Hook struct {
+	Configure func(*connect.Config)
+	Opened    func(*connect.Runtime)
+}
+
+// open opens the runtime. The hook may be nil.
+func (h *Hook) open(cfg connect.Config, deps connect.Deps) *connect.Runtime {
+	if h == nil {
+		return connect.Open(cfg, deps)
+	}
+	h.Configure(&cfg)
+	r := connect.Open(cfg, deps)
+	h.Opened(r)
+	return r
+}

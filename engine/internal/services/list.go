@@ -1,0 +1,33 @@
+package services
+
+import (
+	"cairn/engine/internal/services/api/adminapi"
+	"cairn/engine/internal/services/api/auditapi"
+	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/services/api/znodeapi"
+	"cairn/engine/internal/services/connectors"
+	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/ui"
+)
+
+// Entry names a service.
+type Entry struct {
+	Name string
+	Open service.Open
+}
+
+// List returns the services of every node. They open in this order, and close in reverse. The hook
+// is nil except in tests.
+func List(hook *connectors.Hook) []Entry {
+	return []Entry{
+		{"web console", ui.Open},
+		{"API", serveAPI},
+		{"node API", nodeapi.Open},
+		{"admin API", adminapi.Open},
+		{"Kafka API", kafkaapi.Open},
+		{"znode API", znodeapi.Open},
+		{"connectors", hook.Open},
+		{"audit", auditapi.Open},
+	}
+}

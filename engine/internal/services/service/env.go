@@ -1,0 +1,91 @@
+package service
+
+import (
+	"cairn/engine/broker"
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/endpoints"
+	"cairn/engine/internal/control/health"
+	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/internal/control/security"
+	"cairn/engine/internal/control/transport"
+	"cairn/engine/internal/control/zkservice"
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/storage/scrub"
+	"cairn/engine/limits"
+	"cairn/platform/appliance/status"
+	"cairn/platform/clock"
+	machine "cairn/platform/host"
+	"cairn/platform/observe"
+	"cairn/platform/vfs"
+)
+
+// Config is the part of a node's configuration that concerns services.
+type Config struct {
+	NodeID int32
+	// ClusterID is the ID that this node proposes for a new cluster. Each node has another one.
+	ClusterID string
+	Version   string
+	Limits    limits.Limits
+	// Data is the node's data directory.
+	Data string
+	// History records the node's main metrics every minute, and the lag of consumer groups.
+	History bool
+	// HTTPData is the setting http-data. NewDirectory is datadir.Identity.HTTPData.
+	HTTPData     string
+	NewDirectory bool
+	// Connectors has the settings of the connectors in ConnectorFile, by name.
+	Connectors    map[string]map[string]string
+	ConnectorFile string
+}
+
+// Env holds the components of a node. A service must not change it.
+type Env struct {
+	Clock    clock.Clock
+	FS       vfs.FS
+	Observer *observe.Observer
+	// Machine is the root of /proc and /sys, or "" if the machine is not monitored.
+	Machine   machine.Root
+	Appliance *status.Operations // nil unless the node runs the cairn image
+	// Ready is closed when the node has started. Background work must wait for it, because Health
+	// and Backups are incomplete until all services are open.
+	Ready <-chan struct{}
+
+	// Host creates Kafka and ZooKeeper clients with the rights of a principal. Use it for all that
+	// a client asks for: the components below check no ACLs.
+	Host *host.Host
+	// API authorizes the requests to Service.Sections.
+	API *api.API
+
+	Ensemble  *ensemble.Ensemble
+	Broker    *broker.Broker     // nil if Kafka is disabled
+	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
+	Pipes     *transport.Pipes   // nil on a standalone node
+	Accounts  *accounts.Accounts
+	Backups   *backup.Service
+	Cluster   *cluster.Manager
+	Endpoints *endpoints.Directory
+	Health    *health.Reporter
+	Monitor   *hostmon.Monitor
+	Scrubber  *scrub.Scrubber
+	Security  *security.Service
+}
+
+// KafkaClusterID returns the cluster ID that Kafka's clients see, or "" if that is not known.
+func (e *Env) KafkaClusterID() string {
+	if e.Broker == nil {
+		return ""
+	}
+	return e.Broker.Catalog().ClusterID
+}
+
+// ZooKeeperFrameBytesMax returns ZooKeeper's limit on a request, or 0 if ZooKeeper is disabled.
+func (e *Env) ZooKeeperFrameBytesMax() int {
+	if e.ZooKeeper == nil {
+		return 0
+	}
+	return e.ZooKeeper.FrameBytesMax()
+}
