@@ -90,7 +90,7 @@ func settingsPage() string {
 		}
 	})
 	p.row("`[kafka]` table in the file", "", "", "Kafka broker settings, listed below.")
-	p.row("`[connector.NAME]` tables in the file", "", "", "[Connectors](../connectors.md#connectors-in-cairntoml), one table each.")
+	p.row("`[connector.NAME]` tables in the file", "", "", "[Connectors](../connect/connectors.md#connectors-in-cairntoml), one table each.")
 
 	p.say("\n## Kafka broker settings\n")
 	p.prose("Put broker settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `cairn broker alter` or `kafka-configs.sh --entity-type brokers`.")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"flag"
 	"io/fs"
 	"os"
@@ -19,7 +18,32 @@ import (
 
 var writeManual = flag.Bool("manual.write", false, "write the generated pages of docs/ instead of comparing them")
 
-const manual = "../../docs"
+const (
+	manual = "../../docs"
+	readme = "../../README.md"
+)
+
+// allPages returns the paths of the README and of the pages in all folders of the manual.
+func allPages(t *testing.T) []string {
+	t.Helper()
+	pages := []string{readme}
+	err := filepath.WalkDir(manual, func(path string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(path, ".md") {
+			pages = append(pages, path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pages
+}
+
+// writtenPages is allPages without the generated reference.
+func writtenPages(t *testing.T) []string {
+	t.Helper()
+	return slices.DeleteFunc(allPages(t), func(page string) bool { return strings.HasPrefix(page, manual+"/reference/") })
+}
 
 func TestReferenceIsCurrent(t *testing.T) {
 	for _, variable := range os.Environ() { // they are the defaults of some flags
@@ -34,7 +58,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"reference/metrics.md":  metricsPage(t, asked.metrics),
 		"reference/findings.md": findingsPage(t),
 		"reference/apis.md":     apisPage(asked),
-		"sizing.md":             withTable(t, "sizing.md", limitsTable()),
+		"operate/sizing.md":     withTable(t, "operate/sizing.md", limitsTable()),
 	} {
 		path = filepath.Join(manual, path)
 		if *writeManual {
@@ -95,14 +119,14 @@ var quoted = regexp.MustCompile("`([^`]+)`")
 // Who searches for a line of the log must find it, so that the page follows when a text changes.
 func TestTroubleshootingQuotesTheCode(t *testing.T) {
 	code, found := source(t), 0
-	for line := range strings.Lines(read(t, filepath.Join(manual, "troubleshooting.md"))) {
+	for line := range strings.Lines(read(t, filepath.Join(manual, "operate/troubleshooting.md"))) {
 		columns := strings.Split(line, "|")
 		if len(columns) != 6 || strings.HasPrefix(columns[1], "---") {
 			continue // only these tables have a line of the log, in their second column
 		}
 		for _, q := range quoted.FindAllStringSubmatch(columns[2], -1) {
 			if found++; !strings.Contains(code, q[1]) && !strings.HasPrefix(q[1], "kcat ") {
-				t.Errorf("docs/troubleshooting.md looks for %q, and nothing says it", q[1])
+				t.Errorf("docs/operate/troubleshooting.md looks for %q, and nothing says it", q[1])
 			}
 		}
 	}
@@ -120,7 +144,7 @@ var (
 // The examples of pages that begin with a fresh node print what the page shows, but for numbers.
 func TestExamplesOfTheManual(t *testing.T) {
 	pages := map[string]string{}
-	for _, name := range []string{"start", "kafka", "backup"} {
+	for _, name := range []string{"start/first-node", "use/kafka", "operate/backup"} {
 		pages[name] = read(t, filepath.Join(manual, name+".md"))
 	}
 	t.Chdir(t.TempDir()) // where they write files
@@ -180,12 +204,8 @@ func anchors(t *testing.T, page string) (all []string) {
 var repositoryPath = regexp.MustCompile("[`|\n]((?:test|engine|platform|cmd|configs|docs|\\.ci)/[\\w./{},*-]*)")
 
 func TestPathsOfTheManual(t *testing.T) {
-	pages, err := filepath.Glob(manual + "/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	found := 0
-	for _, page := range pages {
+	for _, page := range writtenPages(t) {
 		for _, m := range repositoryPath.FindAllStringSubmatch(read(t, page), -1) {
 			found++
 			if there, err := filepath.Glob(filepath.Join("../..", m[1])); err != nil || len(there) == 0 {
@@ -199,12 +219,7 @@ func TestPathsOfTheManual(t *testing.T) {
 }
 
 func TestLinksOfTheManual(t *testing.T) {
-	pages, err := filepath.Glob(manual + "/*.md")
-	more, err2 := filepath.Glob(manual + "/reference/*.md")
-	if err = errors.Join(err, err2); err != nil || len(more) == 0 {
-		t.Fatal(len(more), err)
-	}
-	for _, page := range append(append(pages, more...), "../../README.md") {
+	for _, page := range allPages(t) {
 		for _, l := range link.FindAllStringSubmatch(fence.ReplaceAllString(read(t, page), ""), -1) {
 			path, section, _ := strings.Cut(l[1], "#")
 			if strings.Contains(path, "://") {

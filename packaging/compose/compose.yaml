@@ -1,5 +1,5 @@
 # One cairn node that clients on other machines can reach, with TLS and authentication. For a cluster,
-# run this file on each machine. docs/install.md lists the steps and the variables.
+# run this file on each machine. docs/start/install.md lists the steps and the variables.
 #
 #   cairn cluster secret new > secret
 #   ADVERTISED_HOST=host.lan docker compose up -d

@@ -59,7 +59,7 @@ type exchange struct {
 	request string
 	// until, if not empty, repeats the request until the response contains this text.
 	until string
-	// differs is cairn's status, if docs/connect-rest.md says that it differs from Kafka Connect's 500.
+	// differs is cairn's status, if docs/connect/connect-rest.md says that it differs from Kafka Connect's 500.
 	differs int
 }
 

@@ -20,5 +20,5 @@ func TestTheAccountTutorial(t *testing.T) {
 		Placeholders: []string{"127.0.0.1:9092", c.Nodes[0].Kafka, "127.0.0.1:9600", c.Nodes[0].HTTP},
 		Shell:        harness.Shell(t, append(os.Environ(), "CAIRN_CONTEXT=none")...), // pip may need its settings
 	}
-	harness.Must(c.t, reader.Follow(t.Context(), "../../docs/tutorial-account.md"))
+	harness.Must(c.t, reader.Follow(t.Context(), "../../docs/start/tutorial-account.md"))
 }

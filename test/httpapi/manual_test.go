@@ -15,7 +15,7 @@ import (
 type block struct{ language, text string }
 
 func blocksOf(t *testing.T, page string) (all []block) {
-	text, err := os.ReadFile("../../docs/" + page)
+	text, err := os.ReadFile("../../docs/use/" + page)
 	harness.Must(t, err)
 	for _, m := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```").FindAllStringSubmatch(string(text), -1) {
 		all = append(all, block{m[1], m[2]})

@@ -128,7 +128,7 @@ func policyAnonymous(l *policyLAN, m int) (served []string) {
 }
 
 // Three open nodes with data of the second release are upgraded and secured under load, with the
-// steps in docs/security.md. A fourth node then joins with default settings.
+// steps in docs/secure/security.md. A fourth node then joins with default settings.
 func TestPolicySecuresARunningCluster(t *testing.T) {
 	l := newPolicyLAN(t, 4, func() []string {
 		venv := harness.Download(t, "prepare_kazoo", "$venv")
@@ -234,7 +234,7 @@ func TestPolicySecuresARunningCluster(t *testing.T) {
 	harness.Must(t, errors.Join(migrating.failure, secured.failure))
 }
 
-// The steps in docs/secure-cluster.md, followed by changes that users make to such a cluster.
+// The steps in docs/start/secure-cluster.md, followed by changes that users make to such a cluster.
 func TestPolicyFromEmptyMachines(t *testing.T) {
 	l := newPolicyLAN(t, 3, func() []string { return nil })
 	if l == nil {

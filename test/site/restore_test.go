@@ -101,7 +101,7 @@ func (s *site) destroy() {
 	harness.Must(s.t, os.RemoveAll(filepath.Dir(string(s.log))))
 }
 
-// restartClients replaces the clients that remember the old cluster, as docs/backup.md asks.
+// restartClients replaces the clients that remember the old cluster, as docs/operate/backup.md asks.
 func (s *site) restartClients(restored snapshot) {
 	for _, topic := range []string{"fast", "bulk"} {
 		s.feeds[topic].send = s.newProducer(topic).numbers(0)

@@ -173,7 +173,7 @@ func (p *producer) numbers(paddingBytes int) sender {
 	}
 }
 
-// eventWriter appends a chain of events as docs/event-sourcing.md describes.
+// eventWriter appends a chain of events as docs/use/event-sourcing.md describes.
 type eventWriter struct {
 	*producer
 	last    string // the ID of the last stored event

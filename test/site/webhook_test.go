@@ -13,7 +13,7 @@ import (
 )
 
 // webhook is the HTTP sink's server. It ignores a request whose Idempotency-Key it has seen, so
-// docs/http-sink.md promises it each record once.
+// docs/connect/http-sink.md promises it each record once.
 type webhook struct {
 	t       *testing.T
 	address string

@@ -18,5 +18,5 @@ func TestSensorTutorial(t *testing.T) {
 		Placeholders: []string{"kafka.example.com:9092", central.Kafka},
 		Shell:        harness.Shell(t, "CAIRN_HTTP="+edge.HTTP, "CAIRN_BOOTSTRAP="+edge.Kafka),
 	}
-	harness.Must(t, reader.Follow(t.Context(), "../../docs/tutorial-sensors.md"))
+	harness.Must(t, reader.Follow(t.Context(), "../../docs/start/tutorial-sensors.md"))
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Page is the tutorial's path from the root of the repository.
-const Page = "docs/tutorial-logs.md"
+const Page = "docs/start/tutorial-logs.md"
 
 // The sections of which a reader follows one.
 const (

@@ -73,7 +73,7 @@ func (r route) matches(path string) bool {
 const referenceHead = `# HTTP API routes
 
 This page is generated from the route table. Paths are relative to ` + "`/api/v1`" + `.
-[The HTTP API](../http-api.md) explains the conventions and the access rules, and a node's
+[The HTTP API](../use/http-api.md) explains the conventions and the access rules, and a node's
 ` + "`/api/v1/openapi.json`" + ` describes every parameter and field. Required query parameters are bold.
 `
 

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values.
+# docs/deploy/kubernetes.md explains these values.
 
 # Number of nodes. Lowering it drains the surplus nodes before they stop. 0 stops the cluster.
 replicas: 3

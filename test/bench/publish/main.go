@@ -1,5 +1,5 @@
 // Command publish copies the results of `make bench` into the manual. It fills the marked sections
-// of docs/performance.md, and writes the plots and the results to docs/performance/.
+// of docs/operate/performance.md, and writes the plots and the results to docs/operate/performance/.
 //
 // Usage, from the repository's root:
 //
@@ -43,7 +43,7 @@ func main() {
 }
 
 func publish(f *results.File, docs string) error {
-	path, dir := filepath.Join(docs, "performance.md"), filepath.Join(docs, "performance")
+	path, dir := filepath.Join(docs, "operate", "performance.md"), filepath.Join(docs, "operate", "performance")
 	old, err := os.ReadFile(path)
 	if err != nil {
 		return err

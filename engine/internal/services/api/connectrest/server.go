@@ -1,5 +1,5 @@
 // Package connectrest serves Kafka Connect's REST API below /connect, for the tools that speak it. It
-// follows the status codes and response shapes of Kafka Connect 4.3.1; docs/connect-rest.md lists the
+// follows the status codes and response shapes of Kafka Connect 4.3.1; docs/connect/connect-rest.md lists the
 // differences. Its access rules are those of package connectapi.
 //
 // The package has no state besides its routes, which it builds on the first request. It starts no
