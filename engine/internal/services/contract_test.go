@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/ensemble/jute"
-	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/listener"
@@ -177,7 +175,7 @@ func TestServicesCloseInReverseOrder(t *testing.T) {
 					if open := env.Endpoints.Listeners(t.Context()).Services; open != nil {
 						t.Errorf("%s closes before the listeners %v", name, open)
 					}
-					if err := metastore.New(env.Ensemble).Write(t.Context(), jute.Op{Type: znode.OpEnsure, Path: greeterPath}); err != nil {
+					if err := metastore.New(env.Ensemble).Sync(t.Context()); err != nil {
 						t.Errorf("%s closes after the ensemble: %v", name, err)
 					}
 				},
