@@ -137,7 +137,11 @@
 //
 // The broker:
 //
-//	broker                  assembles one broker: startup, registration, log directories
+//	broker                  assembles one broker: startup, listeners, shutdown
+//	  internal/logdirs      opens the log directories, and tracks their failures and free space
+//	  internal/registration the broker's znode and epoch; controlled shutdown
+//	  internal/coordination connects the two coordinators to the metadata and to other brokers
+//	  internal/forward      routes requests to the active controller
 //	  internal/diskspace    inspects the devices of the log directories
 //	  internal/listenerkeys a Kafka listener's key store and trust store, reloaded on change
 //	broker/kafkaserver      the server for Kafka clients (port 9092), with one file per API
@@ -281,8 +285,8 @@
 //     (kafkaserver/26_end_txn.go). It aborts a transaction by itself after the transaction's
 //     timeout.
 //  6. The coordinator asks the leader of each partition to append a commit or abort marker
-//     (broker/transactions.go:mark), and retries until all have done so. After a failover, the new
-//     coordinator finds the prepare record and sends the markers again.
+//     (broker/internal/coordination/transactions.go:mark), and retries until all have done so.
+//     After a failover, the new coordinator finds the prepare record and sends the markers again.
 //  7. A marker ends the transaction in its partition, so that the last stable offset can advance.
 //     An abort is also added to the transaction index (replica/append.go:noteMarker).
 //  8. A fetch with read_committed stops at the last stable offset, and lists the aborted
@@ -463,7 +467,7 @@
 // # Stopping a node
 //
 //  1. The controller moves the leadership of the node's partitions to other nodes, and removes the
-//     node from the ISRs (broker/leave.go:leave).
+//     node from the ISRs (broker/internal/registration/leave.go:Leave).
 //  2. The listeners close after the requests in progress have been answered.
 //  3. The node transfers the leadership of the ensemble (control/metastore/members.go:Resign).
 //  4. Closing the link ends the broker's registration.

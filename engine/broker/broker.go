@@ -13,7 +13,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"cairn/engine/access"
@@ -21,9 +20,12 @@ import (
 	"cairn/engine/access/authority"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/coordinator"
 	"cairn/engine/broker/fetcher"
+	"cairn/engine/broker/internal/coordination"
+	"cairn/engine/broker/internal/forward"
 	"cairn/engine/broker/internal/listenerkeys"
+	"cairn/engine/broker/internal/logdirs"
+	"cairn/engine/broker/internal/registration"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/replica"
@@ -161,35 +163,24 @@ type Broker struct {
 	incarnation  catalog.UUID
 	catalog      *catalog.Catalog
 	controller   *controller.Controller
+	router       *forward.Router
 	shards       *replica.Shards
-	dirs         []logDir
-	syncers      map[uint64]*syncer.Syncer // by device
+	dirs         *logdirs.Set
+	registration *registration.Registration
 	topics       *topics.Topics
 	care         topics.Care
 	fetcher      *fetcher.Fetcher // nil on a standalone node
 	trim         *trim.Trim
-	clientState  clientState
-	groups       *coordinator.Coordinator
-	producerIDs  *controller.ProducerIDs
-	transactions transactions
+	coordinators *coordination.Coordinators
 	server       *kafkaserver.Server
 	stores       []*listenerkeys.Stores // of the TLS listeners
 	issuers      []*oauth.Issuer        // of the listeners with OAUTHBEARER
 	authorizer   *acl.Config            // nil if no authorizer is configured
 
-	writeRegistration func(catalog.Registration, func(error))  // Tree.Register; tests replace it to inject failures
-	readIndex         func(func(error))                        // Tree.ReadIndex
-	brokerEpoch       atomic.Int64                             // epoch of this broker's registration; 0 if unregistered
-	running           context.Context                          // canceled when the broker stops, to end all waits
-	stop              context.CancelFunc                       // cancels running
-	stopping          atomic.Bool                              // shutting down: do not register again
-	updating          atomic.Bool                              // updateRegistration has a write in flight
-	fullChecks        atomic.Uint32                            // calls of fullSoon; only the latest repeats
-	usedTenths        atomic.Int32                             // disk usage of the logs, from 0 to 10, as reported to the cluster
-	interrupted       atomic.Pointer[error]                    // see Interrupted
-	offline           atomic.Pointer[map[catalog.UUID][]int32] // offline partitions, as last reported by package topics
-	settled           func()                                   // called once startup has finished; set by Begin before metadata updates arrive
-	seen              bool                                     // the metadata has listed this run of the broker; used only by the raft apply goroutine
+	running context.Context    // canceled when the broker stops, to end all waits
+	stop    context.CancelFunc // cancels running
+	settled func()             // called once startup has finished; set by Begin before metadata updates arrive
+	seen    bool               // the metadata has listed this run of the broker; used only by the raft apply goroutine
 }
 
 type closer struct {
@@ -204,10 +195,10 @@ func (b *Broker) onClose(name string, f func() error) { b.closers = append(b.clo
 // the listeners. The broker leads no partition before Begin. If Open fails, it closes everything
 // that it opened.
 func Open(cfg Config, deps Deps) (*Broker, error) {
-	b := &Broker{cfg: cfg, deps: deps, writeRegistration: deps.Tree.Register, readIndex: deps.Tree.ReadIndex}
+	b := &Broker{cfg: cfg, deps: deps}
 	b.running, b.stop = context.WithCancel(context.Background())
 	_, _ = rand.Read(b.incarnation[:]) // never fails
-	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openGroups, b.openTransactions, b.openFetcher, b.openLogs, b.openServer} {
+	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openServer} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
@@ -243,14 +234,16 @@ func (b *Broker) openCatalog() error {
 		})
 	b.catalog.OnChange(func(_, after *catalog.Snapshot) { b.follow(after) })
 	b.openMetrics()
+	b.router = &forward.Router{Self: b.cfg.ID, Catalog: b.catalog, Peers: b.deps.Peers, CheckKeyStores: b.checkKeyStores}
 	b.controller = controller.New(
 		controller.Config{
 			BrokerID: b.cfg.ID, Incarnation: b.incarnation, ClusterID: b.cfg.ClusterID, PartitionsMax: b.cfg.Limits.Storage.PartitionsMax,
 		},
 		controller.Deps{
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,
-			Ensure: b.ensureTopic, Removed: b.deps.Removed,
+			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed,
 		})
+	b.router.Local = b.controller
 	b.onClose("controller", func() error { b.controller.Close(); return nil })
 	return nil
 }
@@ -270,17 +263,23 @@ func (b *Broker) defaults() map[string]string {
 // operator returns the operator's settings, with log.dirs set to the effective log directories.
 func (b *Broker) operator() map[string]string {
 	s := maps.Clone(b.cfg.Asked.Settings)
-	if dirs, err := b.logDirPaths(); err == nil { // on an error, openDirs fails the startup
+	if dirs, err := b.logDirPaths(); err == nil { // on an error, openLogs fails the startup
 		s["log.dirs"] = strings.Join(dirs, ",")
 	}
 	return s
 }
 
 func (b *Broker) openLogs() error {
-	if err := b.openDirs(); err != nil {
+	paths, err := b.logDirPaths()
+	if err != nil {
 		return err
 	}
-	followCommitInterval(b)
+	b.dirs = b.newDirs()
+	b.registration = b.newRegistration()
+	if err := b.dirs.Open(paths, b.onClose); err != nil {
+		return err
+	}
+	b.dirs.FollowCommitInterval(b.catalog)
 	shards := replica.ShardsConfig{
 		Count: max(b.cfg.CPUs, 1), QueueMax: b.cfg.Limits.Storage.ShardQueueMax,
 		StageBytesMax: b.cfg.Limits.Storage.StageBytesMax, WaitersMax: b.cfg.Limits.Storage.WaitersMax, KeyIndex: limits.KeyIndexOf(b.cfg.Limits.Memory),
@@ -300,18 +299,12 @@ func (b *Broker) openLogs() error {
 		b.cfg.Adjust.Topics(&cfg)
 	}
 	b.topics = topics.New(cfg, topics.Deps{
-		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.opened(), Shards: b.shards,
-		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.partitionsOffline, Opened: b.register,
-		Care: &b.care, ReadIntact: intactBatches{b}.read, LossSettled: b.updateRegistrationAsync,
+		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.dirs.Opened(), Shards: b.shards,
+		GoodClock: b.deps.GoodClock, Led: b.coordinators.Led, Follow: b.followPartition, Offline: b.registration.SetOffline, Opened: b.registration.Register,
+		Care: &b.care, ReadIntact: b.readIntact, LossSettled: b.registration.UpdateAsync,
 	})
 	b.onClose("topics", b.topics.Close)
 	return nil
-}
-
-func (b *Broker) sweepDue() {
-	if t := b.topics; t != nil {
-		t.SweepDue()
-	}
 }
 
 func (b *Broker) openServer() error {
@@ -319,14 +312,15 @@ func (b *Broker) openServer() error {
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Listen: b.deps.Listen, Logins: b.deps.Logins,
 		Catalog: b.catalog, Replicas: kafkaserver.LocalReplicas(b.topics), Policy: b.deps.Policy,
 		PolicyTLS:   authority.Lenient{Policy: authority.Optional(b.deps.Certificates.Own, b.deps.Certificates.Authority, b.deps.Users)},
-		ProducerIDs: b.producerIDs, Transactions: b.transactions, CheckHanging: b.transactions.checkHanging, AutoCreator: b.controller,
-		LogDirs: local{b}, Groups: b.groups, Controller: forwarding{b}, ACLs: forwarding{b}, Configs: b.catalog,
-		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.readIndex, AwaitLeader: b.topics.AwaitLeader,
-		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, TrackProducers: b.clientState.track, PauseCompaction: b.care.PauseCompaction,
+		ProducerIDs: b.coordinators.ProducerIDs, Transactions: b.coordinators, CheckHanging: b.coordinators.CheckHangingOn, AutoCreator: b.controller,
+		LogDirs: b.dirs, Groups: b.coordinators.Groups, Controller: b.router, ACLs: b.router, Configs: b.catalog,
+		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.deps.Tree.ReadIndex, AwaitLeader: b.topics.AwaitLeader,
+		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction,
+		TrackProducers: func() kafkaserver.ConnectedProducers { return b.coordinators.Budget.Connections.Open() },
 	}
 	if b.deps.Peers != nil {
 		b.trim = &trim.Trim{Deps: trim.Deps{
-			Self: b.cfg.ID, Clock: b.deps.Clock, Catalog: b.catalog.Current, Recent: b.readIndex, Lookup: b.topics.Lookup,
+			Self: b.cfg.ID, Clock: b.deps.Clock, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex, Lookup: b.topics.Lookup,
 			Registered: b.Registered, Running: b.running, Peers: b.deps.Peers,
 		}}
 		deps.AwaitStarts = b.trim.Await
@@ -354,11 +348,11 @@ func (b *Broker) openServer() error {
 	b.onClose("kafka server", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 		defer cancel()
-		b.groups.Drain() // pending JoinGroup requests would delay the shutdown
+		b.coordinators.Groups.Drain() // pending JoinGroup requests would delay the shutdown
 		server.Stop(ctx)
 		return nil
 	})
-	b.onClose("partition leadership", func() error { b.leave(); return nil })
+	b.onClose("partition leadership", func() error { b.registration.Leave(); return nil })
 	b.onClose("requests to other brokers", func() error { b.stop(); return nil })
 	return nil
 }
@@ -374,7 +368,7 @@ const stopTime = 3 * time.Second
 //  4. The done callback is called once the broker leads all partitions that it should lead.
 func (b *Broker) Begin(done func()) {
 	b.settled = done
-	b.watchSpace()
+	b.dirs.WatchSpace()
 	b.topics.FollowHolds(b.deps.Tree)
 	b.catalog.Follow(b.deps.Tree)
 	b.deps.Follows()
@@ -382,7 +376,7 @@ func (b *Broker) Begin(done func()) {
 	if b.cfg.Adjust.StaleCatalog {
 		b.topics.Start()
 	}
-	b.readIndex(func(err error) {
+	b.deps.Tree.ReadIndex(func(err error) {
 		switch {
 		case err == nil:
 			b.topics.Start()
@@ -395,10 +389,7 @@ func (b *Broker) Begin(done func()) {
 // follow handles a change of the cluster metadata. Once the metadata has the cluster id and lists
 // this run of the broker, follow schedules the startup callback that was passed to Broker.Begin.
 func (b *Broker) follow(s *catalog.Snapshot) {
-	b.watchRegistration(s)
-	if b.outdated(s.Broker(b.cfg.ID)) {
-		b.updateRegistrationAsync() // for example, a log directory failed while the broker was registering
-	}
+	b.registration.Follow(s)
 	if b.seen || s.ClusterID == "" {
 		return
 	}
@@ -406,56 +397,6 @@ func (b *Broker) follow(s *catalog.Snapshot) {
 		b.seen = true
 		b.topics.Settled(b.settled)
 	}
-}
-
-// registerRetryInterval is the delay before the broker tries again to register itself. It must keep
-// trying: a lost quorum may return, and a controller is idle until its own broker has registered.
-const registerRetryInterval = 200 * time.Millisecond
-
-// register writes the znode that announces this broker to the cluster. The logs must be open,
-// because the controller then reads their leader epochs in order to assign higher epochs.
-func (b *Broker) register() {
-	b.measureSpace()
-	broker := &catalog.Broker{
-		ID: b.cfg.ID, Incarnation: b.incarnation, Memory: b.cfg.Limits.Memory, Started: b.deps.Clock.Now().Wall,
-		CleanStop: b.cleanStop(), Rack: b.catalog.Current().Settings.Text("broker.rack"),
-		Endpoints: b.endpoints(), Features: b.deps.features(),
-		LogDirs: b.logDirs(), UsedTenths: int(b.usedTenths.Load()), Offline: b.offlineNow(), Shortage: shortageOf(b),
-	}
-	b.writeRegistration(broker.Registration(), func(err error) {
-		if errors.Is(err, catalog.ErrClosed) {
-			return
-		} else if err != nil {
-			b.deps.Observer.Log.Warn("broker registration failed; will retry", "error", err)
-		}
-		// Retry if the broker has no epoch yet, whatever err is. A write that failed may still have
-		// been applied, and a written registration may expire before this node's metadata shows it.
-		time.AfterFunc(registerRetryInterval, func() {
-			if b.brokerEpoch.Load() == 0 && !b.stopping.Load() {
-				b.register()
-			}
-		})
-	})
-}
-
-// endpoints returns the addresses that other brokers advertise for this broker.
-func (b *Broker) endpoints() (list []catalog.Endpoint) {
-	for _, l := range b.cfg.Asked.listenerSpecs {
-		host, port := hostPort(b.server.Address(l.Name))
-		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
-			// Wildcard listener: other brokers advertise the configured host. This broker itself
-			// advertises the address to which each client connected.
-			host = b.cfg.Host
-		}
-		if l.AdvertisedHost != "" {
-			host = l.AdvertisedHost
-		}
-		if l.AdvertisedPort != 0 {
-			port = int(l.AdvertisedPort)
-		}
-		list = append(list, catalog.Endpoint{Listener: l.Name, Security: l.Protocol, Host: host, Port: int32(port)})
-	}
-	return list
 }
 
 func (b *Broker) settings() kafkaserver.Settings {
@@ -472,14 +413,6 @@ func (b *Broker) sessionID() int32 {
 	var v [4]byte
 	_, _ = rand.Read(v[:]) // never fails
 	return int32(binary.BigEndian.Uint32(v[:])%math.MaxInt32) + 1
-}
-
-// hostPort splits a listener's address.
-func hostPort(a net.Addr) (string, int) {
-	if t, ok := a.(*net.TCPAddr); ok {
-		return t.IP.String(), t.Port
-	}
-	return "", 0
 }
 
 // ServeLocal serves Kafka requests on a connection to the node's Unix socket, and then closes it.
@@ -508,16 +441,21 @@ func (b *Broker) Doors() (list []Door) {
 	return list
 }
 
-// Registered reports whether the cluster metadata lists the current run of this broker as online.
-func (b *Broker) Registered() bool { return b.brokerEpoch.Load() != 0 }
-
 // Catalog returns the broker's current snapshot of the cluster metadata.
 func (b *Broker) Catalog() *catalog.Snapshot { return b.catalog.Current() }
 
-// LogDirs returns the paths of the log directories.
-func (b *Broker) LogDirs() (paths []string) {
-	for _, d := range b.dirs {
-		paths = append(paths, d.path)
-	}
-	return paths
+// Care returns the switches that throttle the broker's background work under resource pressure.
+func (b *Broker) Care() *topics.Care { return &b.care }
+
+// Connections returns the number of open Kafka connections.
+func (b *Broker) Connections() int { return int(kafkaserver.OpenConnections(b.server)) }
+
+// ControlRebalance pauses or resumes the controller's automatic rebalancing of replicas.
+func (b *Broker) ControlRebalance(q controller.RebalanceControl, done func(error)) {
+	b.router.ControlRebalance(q, done)
+}
+
+// RebalanceStatus passes the status of automatic rebalancing to the done callback.
+func (b *Broker) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
+	b.router.RebalanceStatus(done)
 }

@@ -1,6 +1,6 @@
-// Package broker assembles one Kafka broker. It opens its subpackages from the bottom up, registers
-// the broker in the cluster, and monitors the log directories. It stops everything in reverse
-// order. It also forwards controller requests to the node that runs the active controller.
+// Package broker assembles one Kafka broker. It opens its subpackages from the bottom up, and stops
+// them in reverse order. The packages below internal hold the broker's log directories, its
+// registration, its coordinators and its route to the controller. None of them knows the Broker.
 //
 // Requests travel down the layers as function calls:
 //

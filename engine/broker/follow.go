@@ -38,7 +38,7 @@ func (b *Broker) openFetcher() error {
 
 // replicaDeps returns the dependencies of the event loops (shards) that run the replicas.
 func (b *Broker) replicaDeps() replica.Deps {
-	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.clientState.Budget, Moved: func() { b.topics.Moved() },
+	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.coordinators.Budget, Moved: func() { b.topics.Moved() },
 		Failed: func(r *replica.Replica) { b.topics.Failed(r) }, Outdated: func(r *replica.Replica) { b.topics.Outdated(r) }}
 	if b.fetcher != nil {
 		deps.Vouched, deps.Propose = b.fetcher.Vouched, b.proposeInSync
@@ -64,26 +64,6 @@ func (b *Broker) followPartition(r *replica.Replica, leader int32, inSync bool) 
 	}
 }
 
-// watchRegistration reads this broker's epoch from the cluster metadata. If the broker's ephemeral
-// znode expired while the broker was running, watchRegistration registers the broker again.
-func (b *Broker) watchRegistration(s *catalog.Snapshot) {
-	epoch := int64(0)
-	if r := s.Broker(b.cfg.ID); r != nil && r.Incarnation == b.incarnation {
-		epoch = r.Epoch
-	}
-	before := b.brokerEpoch.Swap(epoch)
-	if before == epoch {
-		return
-	}
-	if b.fetcher != nil {
-		b.fetcher.Registered(epoch)
-	}
-	if before != 0 && epoch == 0 && b.fetcher != nil && !b.stopping.Load() {
-		b.deps.Observer.Log.Warn("broker registration expired because this node was unreachable for too long; registering again")
-		b.register()
-	}
-}
-
 // proposeRetryInterval is the delay before an ISR change with an unknown outcome is retried.
 const proposeRetryInterval = 500 * time.Millisecond
 
@@ -91,7 +71,7 @@ const proposeRetryInterval = 500 * time.Millisecond
 // retries, which is safe because the controller applies the change at most once. The replica learns
 // of a successful change through a metadata update.
 func (b *Broker) proposeInSync(r *replica.Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(written bool)) {
-	id, own := b.cfg.ID, b.brokerEpoch.Load()
+	id, own := b.cfg.ID, b.registration.Epoch.Load()
 	change := controller.InSyncChange{
 		Topic: catalog.UUID(r.TopicID()), Partition: r.TopicPartition().Partition, LeaderEpoch: epoch, PartitionEpoch: partitionEpoch,
 		InSync: []controller.InSyncReplica{{Broker: id, Epoch: own}},
@@ -99,11 +79,7 @@ func (b *Broker) proposeInSync(r *replica.Replica, epoch, partitionEpoch int32, 
 	for _, m := range isr {
 		change.InSync = append(change.InSync, controller.InSyncReplica{Broker: m.Broker, Epoch: m.Epoch})
 	}
-	ask := controller.AlterInSync{Broker: id, BrokerEpoch: own, Partitions: []controller.InSyncChange{change}}
-	callController(b, requestInSync, inSyncRequest{ask}, func(a inSyncs, err error) {
-		if err == nil && len(a.InSync) == 1 {
-			err = peer.ErrorOf(a.InSync[0].Code, a.InSync[0].Message)
-		}
+	b.router.AlterInSync(own, change, func(err error) {
 		switch {
 		case err == nil, errors.Is(err, kerr.InvalidUpdateVersion), errors.Is(err, kerr.FencedLeaderEpoch), errors.Is(err, kerr.StaleBrokerEpoch),
 			errors.Is(err, kerr.UnknownTopicID), errors.Is(err, kerr.UnknownTopicOrPartition):

@@ -41,9 +41,9 @@ type helper interface{ Helper() }
 func (b *Broker) Rooms(t helper) Rooms {
 	t.Helper()
 	return Rooms{
-		Catalog: b.catalog, Topics: b.topics, Dirs: b.opened(), Fetcher: b.fetcher, Trim: b.trim,
-		Epoch: &b.brokerEpoch, UsedTenths: &b.usedTenths, Enroll: &b.writeRegistration,
-		Register: b.register, Leave: b.leave, LookAtSpace: b.measureSpace, TellDirectories: func() { b.updateRegistration(b.catalog.Current()) },
-		EnsureTopic: b.ensureTopic, GroupSettings: b.groupSettings, TransactionSettings: b.transactionSettings, Throttled: b.throttled,
+		Catalog: b.catalog, Topics: b.topics, Dirs: b.dirs.Opened(), Fetcher: b.fetcher, Trim: b.trim,
+		Epoch: &b.registration.Epoch, UsedTenths: &b.dirs.UsedTenths, Enroll: &b.registration.Write,
+		Register: b.registration.Register, Leave: b.registration.Leave, LookAtSpace: b.dirs.MeasureSpace, TellDirectories: b.registration.Update,
+		EnsureTopic: b.router.EnsureTopic, GroupSettings: b.coordinators.GroupSettings, TransactionSettings: b.coordinators.TransactionSettings, Throttled: b.throttled,
 	}
 }

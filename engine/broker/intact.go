@@ -3,7 +3,6 @@ package broker
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -36,11 +35,8 @@ type (
 	}
 )
 
-// intactBatches implements the client and the server side of rpcIntact.
-type intactBatches struct{ b *Broker }
-
-func (x intactBatches) handle(_ int32, q intactRequest, done func(intactResponse, error)) {
-	got, err := x.local(q)
+func (b *Broker) handleIntact(_ int32, q intactRequest, done func(intactResponse, error)) {
+	got, err := b.localIntact(q)
 	switch {
 	case errors.Is(err, seglog.ErrNotExist), errors.Is(err, logrepair.ErrOutdated):
 		done(intactResponse{NoCopy: errors.Is(err, seglog.ErrNotExist), Outdated: errors.Is(err, logrepair.ErrOutdated)}, nil)
@@ -54,41 +50,17 @@ func (x intactBatches) handle(_ int32, q intactRequest, done func(intactResponse
 	}
 }
 
-// local reads CRC-checked batches from this broker's replica. It returns seglog.ErrNotExist (no
-// such replica) only if every log directory could be searched.
-func (x intactBatches) local(q intactRequest) (seglog.Intact, error) {
-	b := x.b
+// localIntact reads CRC-checked batches from this broker's replica.
+func (b *Broker) localIntact(q intactRequest) (seglog.Intact, error) {
 	t := b.catalog.Current().TopicByID(q.Topic)
 	if t == nil || t.Partition(q.Partition) == nil {
 		return seglog.Intact{}, errors.New("this broker does not know the partition yet")
 	}
-	tp, failure := seglog.TopicPartition{Topic: t.Name, Partition: q.Partition}, seglog.ErrNotExist
-	if id := t.Partition(q.Partition).Directory(b.cfg.ID); !id.Reserved() &&
-		!slices.ContainsFunc(b.opened(), func(d *seglog.Dir) bool { return catalog.UUID(d.ID()) == id }) {
-		failure = fmt.Errorf("log directory %s is missing", id)
-	}
-	for _, d := range b.dirs {
-		if d.dir == nil {
-			failure = fmt.Errorf("log directory %s is not open", d.path)
-			continue
-		}
-		got, err := d.dir.Integrity.ReadIntact(tp, seglog.ID(q.Topic), q.Offset, intactBytesMax)
-		if len(got.Batches) == 0 && d.dir.HasOutdated(tp) {
-			err = logrepair.ErrOutdated // the replica is being copied again and has not reached q.Offset
-		}
-		if err == nil {
-			return got, nil
-		}
-		if !errors.Is(err, seglog.ErrNotExist) {
-			failure = err
-		}
-	}
-	return seglog.Intact{}, failure
+	return b.dirs.ReadIntact(t, q.Partition, q.Offset, intactBytesMax)
 }
 
-// read implements topics.Deps.ReadIntact.
-func (x intactBatches) read(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error) {
-	b := x.b
+// readIntact implements topics.Deps.ReadIntact.
+func (b *Broker) readIntact(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error) {
 	q := intactRequest{Topic: topic, Partition: partition, Offset: offset}
 	var batches []byte
 	for {

@@ -150,14 +150,14 @@ func (b *Broker) writeGroups(ctx context.Context, w *strings.Builder) {
 	ctx, cancel := context.WithTimeout(ctx, metricsTime)
 	defer cancel()
 	listed := make(chan []group.Listed, 1)
-	b.groups.List(ctx, nil, func(l []group.Listed, _ *kerr.Error) { listed <- l })
+	b.coordinators.Groups.List(ctx, nil, func(l []group.Listed, _ *kerr.Error) { listed <- l })
 	select {
 	case groups := <-listed:
 		for some := range slices.Chunk(groups, groupsAtOnce) {
 			answers := make([]chan group.Answer, len(some))
 			for i, g := range some {
 				answers[i] = make(chan group.Answer, 1)
-				b.groups.Ask(ctx, &group.FetchOffsets{Target: group.To(g.Group), All: true}, func(a group.Answer) { answers[i] <- a })
+				b.coordinators.Groups.Ask(ctx, &group.FetchOffsets{Target: group.To(g.Group), All: true}, func(a group.Answer) { answers[i] <- a })
 			}
 			for i, g := range some {
 				b.writeGroup(ctx, w, g.Group, answers[i])

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -31,34 +32,27 @@ type (
 		More   bool                        `json:",omitempty"`
 	}
 	dropRequest struct{ Topic catalog.UUID }
+	nothing     struct{}
 )
 
 // handlers returns the handlers for requests from other brokers.
 func (b *Broker) handlers() *peer.Handlers {
-	return &peer.Handlers{
+	h := &peer.Handlers{
 		Questions: map[string]peer.Question{
 			rpcEpochs: peer.Answer(b.handleEpochs),
 			rpcDrop: peer.Answer(func(_ int32, q dropRequest, done func(nothing, error)) {
 				b.topics.Dropped(q.Topic, func() { done(nothing{}, nil) })
 			}),
-			trim.Name:               peer.Answer(b.trim.Followed),
-			hold.QueryName:          peer.Answer(b.topics.Unsent),
-			rpcForward:              peer.Answer(b.handleForward),
-			rpcJoin:                 peer.Answer(b.handleJoin),
-			rpcHanging:              peer.Answer(b.transactions.handleHanging),
-			rpcMark:                 peer.Answer(b.handleMark),
-			rpcClientState:          peer.Answer(b.clientState.handle),
-			rpcIntact:               peer.Answer(intactBatches{b}.handle),
-			rpcHeldBack:             peer.Answer(b.handleHeldBack),
-			requestEnsure.name:      requestEnsure.handler(b),
-			requestProducerIDs.name: requestProducerIDs.handler(b),
-			requestInSync.name:      requestInSync.handler(b),
-			requestLeave.name:       requestLeave.handler(b),
-			requestRebalance.name:   requestRebalance.handler(b),
+			trim.Name:      peer.Answer(b.trim.Followed),
+			hold.QueryName: peer.Answer(b.topics.Unsent),
+			rpcIntact:      peer.Answer(b.handleIntact),
 		},
 		Vouch: b.onDurableOffset,
 		Serve: func(c net.Conn, broker int32) { b.server.ServeBox(c, broker) },
 	}
+	maps.Copy(h.Questions, b.router.Handlers())
+	maps.Copy(h.Questions, b.coordinators.Handlers())
+	return h
 }
 
 // onDurableOffset tells the local leader replica up to which offset a follower has flushed.

@@ -8,7 +8,7 @@ import (
 // and serves other brokers' scrub requests. The caller must close the scrubber before the broker.
 func (b *Broker) OpenScrub(deps scrub.Deps) *scrub.Scrubber {
 	deps.Kafka = &scrub.Kafka{
-		Topics: b.topics, Dirs: b.opened(), Peers: b.deps.Peers,
+		Topics: b.topics, Dirs: b.dirs.Opened(), Peers: b.deps.Peers,
 		Settings: func() scrub.Settings {
 			s := b.catalog.Current().BrokerSettings(b.cfg.ID)
 			return scrub.Settings{Interval: s.Milliseconds("cairn.scrub.interval.ms"), BytesPerSecond: s.Int("cairn.scrub.bytes.per.second")}

@@ -1,4 +1,4 @@
-package broker
+package forward
 
 import (
 	"encoding/json"
@@ -10,13 +10,12 @@ import (
 	"cairn/engine/broker/controller"
 )
 
-// forwarding implements the Kafka server's controller interface by forwarding requests to the
+// A Router implements the Kafka server's controller interface by forwarding requests to the
 // active controller. Every broker must accept controller requests, because Kafka's tools send
 // changes of a broker's settings to that broker, wherever the controller runs.
 //
 // If a request cannot be forwarded, because it exceeds the size limit of the peer protocol or gets
 // no response, the result is NOT_CONTROLLER. The client then finds the controller itself.
-type forwarding struct{ b *Broker }
 
 // The requests that are forwarded, named after their Kafka APIs.
 const (
@@ -54,7 +53,7 @@ type (
 
 // forward runs request q on the local controller by calling own(). If that yields NOT_CONTROLLER,
 // it sends q to the active controller. refusal() extracts the request-level error from a response.
-func forward[Q, R any](b *Broker, api string, q Q, own func(Q, func(R)), refusal func(R) *controller.Error, done func(R)) {
+func forward[Q, R any](f *Router, api string, q Q, own func(Q, func(R)), refusal func(R) *controller.Error, done func(R)) {
 	var here R
 	ask := request[forwarded[Q], forwardResponse]{rpcForward,
 		func(_ *controller.Controller, _ int32, _ forwarded[Q], answer func(forwardResponse, error)) {
@@ -67,9 +66,9 @@ func forward[Q, R any](b *Broker, api string, q Q, own func(Q, func(R)), refusal
 				answer(forwardResponse{}, nil)
 			})
 		}}
-	var f forwarded[Q]
-	f.Forward.API, f.Forward.Body = api, q
-	callController(b, ask, f, func(a forwardResponse, _ error) {
+	var envelope forwarded[Q]
+	envelope.Forward.API, envelope.Forward.Body = api, q
+	callController(f, ask, envelope, func(a forwardResponse, _ error) {
 		var there R
 		if a.Forward == nil || json.Unmarshal(a.Forward, &there) != nil {
 			done(here)
@@ -80,8 +79,8 @@ func forward[Q, R any](b *Broker, api string, q Q, own func(Q, func(R)), refusal
 }
 
 // handleForward serves a client request that another broker has forwarded.
-func (b *Broker) handleForward(_ int32, q forwarded[json.RawMessage], done func(forwardResponse, error)) {
-	c, body := b.controller, q.Forward.Body
+func (f *Router) handleForward(_ int32, q forwarded[json.RawMessage], done func(forwardResponse, error)) {
+	c, body := f.Local, q.Forward.Body
 	switch q.Forward.API {
 	case forwardCreateTopics:
 		runForwarded(body, c.CreateTopics, done)
@@ -136,25 +135,25 @@ func first[R any](of func(R) *controller.Error) func([]R) *controller.Error {
 }
 
 // CreateTopics implements kafkaserver.Controller.
-func (f forwarding) CreateTopics(q controller.CreateTopics, done func([]controller.CreatedTopic)) {
-	forward(f.b, forwardCreateTopics, q, f.b.controller.CreateTopics, first(func(r controller.CreatedTopic) *controller.Error { return r.Err }), done)
+func (f *Router) CreateTopics(q controller.CreateTopics, done func([]controller.CreatedTopic)) {
+	forward(f, forwardCreateTopics, q, f.Local.CreateTopics, first(func(r controller.CreatedTopic) *controller.Error { return r.Err }), done)
 }
 
 // DeleteTopics implements kafkaserver.Controller.
-func (f forwarding) DeleteTopics(q controller.DeleteTopics, done func([]controller.DeletedTopic)) {
-	forward(f.b, forwardDeleteTopics, q, f.b.controller.DeleteTopics, first(func(r controller.DeletedTopic) *controller.Error { return r.Err }), done)
+func (f *Router) DeleteTopics(q controller.DeleteTopics, done func([]controller.DeletedTopic)) {
+	forward(f, forwardDeleteTopics, q, f.Local.DeleteTopics, first(func(r controller.DeletedTopic) *controller.Error { return r.Err }), done)
 }
 
 // CreatePartitions implements kafkaserver.Controller.
-func (f forwarding) CreatePartitions(q controller.CreatePartitions, done func([]controller.TopicResult)) {
-	forward(f.b, forwardCreatePartitions, q, f.b.controller.CreatePartitions, first(func(r controller.TopicResult) *controller.Error { return r.Err }), done)
+func (f *Router) CreatePartitions(q controller.CreatePartitions, done func([]controller.TopicResult)) {
+	forward(f, forwardCreatePartitions, q, f.Local.CreatePartitions, first(func(r controller.TopicResult) *controller.Error { return r.Err }), done)
 }
 
 // AlterConfigs implements kafkaserver.Controller.
-func (f forwarding) AlterConfigs(q controller.AlterConfigs, done func([]controller.ResourceResult)) {
+func (f *Router) AlterConfigs(q controller.AlterConfigs, done func([]controller.ResourceResult)) {
 	for i := range q.Resources {
 		// Check key stores before forwarding, because only this node can read their files.
-		if err := f.b.checkKeyStores(&q.Resources[i]); err != nil {
+		if err := f.CheckKeyStores(&q.Resources[i]); err != nil {
 			results := make([]controller.ResourceResult, len(q.Resources))
 			for i, r := range q.Resources {
 				results[i] = controller.ResourceResult{Type: r.Type, Name: r.Name, Err: err}
@@ -163,36 +162,36 @@ func (f forwarding) AlterConfigs(q controller.AlterConfigs, done func([]controll
 			return
 		}
 	}
-	forward(f.b, forwardAlterConfigs, q, f.b.controller.AlterConfigs, first(func(r controller.ResourceResult) *controller.Error { return r.Err }), done)
+	forward(f, forwardAlterConfigs, q, f.Local.AlterConfigs, first(func(r controller.ResourceResult) *controller.Error { return r.Err }), done)
 }
 
 // AlterReassignments implements kafkaserver.Controller.
-func (f forwarding) AlterReassignments(q controller.AlterReassignments, done func([]controller.PartitionResult)) {
-	forward(f.b, forwardReassignments, q, f.b.controller.AlterReassignments, first(func(r controller.PartitionResult) *controller.Error { return r.Err }), done)
+func (f *Router) AlterReassignments(q controller.AlterReassignments, done func([]controller.PartitionResult)) {
+	forward(f, forwardReassignments, q, f.Local.AlterReassignments, first(func(r controller.PartitionResult) *controller.Error { return r.Err }), done)
 }
 
 // AlterQuotas implements kafkaserver.Controller.
-func (f forwarding) AlterQuotas(q controller.AlterQuotas, done func([]controller.QuotaResult)) {
-	forward(f.b, forwardAlterQuotas, q, f.b.controller.AlterQuotas, first(func(r controller.QuotaResult) *controller.Error { return r.Err }), done)
+func (f *Router) AlterQuotas(q controller.AlterQuotas, done func([]controller.QuotaResult)) {
+	forward(f, forwardAlterQuotas, q, f.Local.AlterQuotas, first(func(r controller.QuotaResult) *controller.Error { return r.Err }), done)
 }
 
 // CreateACLs implements kafkaserver.ACLs.
-func (f forwarding) CreateACLs(q []acl.Binding, done func([]controller.ACLResult)) {
-	forward(f.b, forwardCreateACLs, q, f.b.controller.CreateACLs, first(func(r controller.ACLResult) *controller.Error { return r.Err }), done)
+func (f *Router) CreateACLs(q []acl.Binding, done func([]controller.ACLResult)) {
+	forward(f, forwardCreateACLs, q, f.Local.CreateACLs, first(func(r controller.ACLResult) *controller.Error { return r.Err }), done)
 }
 
 // DeleteACLs implements kafkaserver.ACLs.
-func (f forwarding) DeleteACLs(q []acl.Filter, done func([]controller.DeletedACLs)) {
-	forward(f.b, forwardDeleteACLs, q, f.b.controller.DeleteACLs, first(func(r controller.DeletedACLs) *controller.Error { return r.Err }), done)
+func (f *Router) DeleteACLs(q []acl.Filter, done func([]controller.DeletedACLs)) {
+	forward(f, forwardDeleteACLs, q, f.Local.DeleteACLs, first(func(r controller.DeletedACLs) *controller.Error { return r.Err }), done)
 }
 
 // ElectLeaders implements kafkaserver.Controller.
-func (f forwarding) ElectLeaders(q controller.ElectLeaders, done func([]controller.PartitionResult, *controller.Error)) {
+func (f *Router) ElectLeaders(q controller.ElectLeaders, done func([]controller.PartitionResult, *controller.Error)) {
 	refusal := func(e elected) *controller.Error {
 		if e.Err != nil && errors.Is(e.Err, kerr.NotController) {
 			return e.Err
 		}
 		return first(func(r controller.PartitionResult) *controller.Error { return r.Err })(e.Results)
 	}
-	forward(f.b, forwardElectLeaders, q, electLeaders(f.b.controller), refusal, func(e elected) { done(e.Results, e.Err) })
+	forward(f, forwardElectLeaders, q, electLeaders(f.Local), refusal, func(e elected) { done(e.Results, e.Err) })
 }

@@ -1,4 +1,4 @@
-package broker
+package registration
 
 import (
 	"context"
@@ -6,9 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"cairn/engine/broker/controller"
-	"cairn/engine/broker/peer"
 )
 
 const (
@@ -20,27 +17,27 @@ const (
 	leaveRetryInterval = 50 * time.Millisecond
 )
 
-// leave performs a controlled shutdown: it moves this broker's leaderships to other brokers, so
+// Leave performs a controlled shutdown: it moves this broker's leaderships to other brokers, so
 // that clients find a new leader immediately. It gives up if the ensemble has no quorum or no other
 // replica is in sync. Partitions that were not moved get a new leader when the cluster marks this
 // broker offline, or when this node returns.
-func (b *Broker) leave() {
-	epoch := b.brokerEpoch.Load()
-	if b.deps.Peers == nil || epoch == 0 {
+func (reg *Registration) Leave() {
+	epoch := reg.Epoch.Load()
+	if reg.deps.Fetcher == nil || epoch == 0 {
 		return
 	}
-	b.stopping.Store(true)
-	log := b.deps.Observer.Log
+	reg.stopping.Store(true)
+	log := reg.deps.Observer.Log
 	began := time.Now()
 	var led int
 	var err error
-	for time.Since(began) < leaveTime && b.deps.Serving() {
+	for time.Since(began) < leaveTime && reg.deps.Serving() {
 		type left struct {
 			led int
 			err error
 		}
 		done := make(chan left, 1)
-		callController(b, requestLeave, leaveRequest{controller.Leave{Broker: b.cfg.ID, BrokerEpoch: epoch}}, func(a stillLed, err error) { done <- left{int(a.Count), err} })
+		reg.deps.Controller.Leave(epoch, func(led int, err error) { done <- left{led, err} })
 		select {
 		case l := <-done:
 			led, err = l.led, l.err
@@ -61,14 +58,11 @@ func (b *Broker) leave() {
 		log.Info("partition leadership moved to other brokers", "after", time.Since(began).Round(time.Millisecond))
 	}
 	// Stop reporting flushed offsets to leaders, or they would add this broker to the ISR again.
-	b.fetcher.Registered(0)
+	reg.deps.Fetcher.Registered(0)
 }
 
-// HandOver asks the controller on another node to move the leaderships of a broker that keeps
-// running. The broker stays out of the ISRs until it has a new epoch. The done callback receives the
-// number of partitions that the broker still leads.
-func HandOver(b *Broker, controllerID int32, epoch int64, done func(led int, err error)) {
-	b.fetcher.Registered(0)
-	q := leaveRequest{controller.Leave{Broker: b.cfg.ID, BrokerEpoch: epoch}}
-	peer.Ask(b.deps.Peers, controllerID, requestLeave.name, q, func(a stillLed, err error) { done(int(a.Count), err) })
+// HandOver is one attempt of Leave, through the given controller, for a broker that keeps running.
+func (reg *Registration) HandOver(controllerID int32, epoch int64, done func(led int, err error)) {
+	reg.deps.Fetcher.Registered(0)
+	reg.deps.Controller.LeaveThrough(controllerID, epoch, done)
 }

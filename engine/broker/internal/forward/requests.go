@@ -1,4 +1,4 @@
-package broker
+package forward
 
 import (
 	"errors"
@@ -9,33 +9,6 @@ import (
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/peer"
 )
-
-// request is a controller operation that any broker may request.
-type request[Q, R any] struct {
-	name string // the request's name in the peer protocol
-	// do runs the operation on this node's controller, given the id of the requesting broker. The
-	// operation fails with NOT_CONTROLLER if this node is not the active controller.
-	do func(c *controller.Controller, from int32, q Q, done func(R, error))
-}
-
-// callController sends a request to the active controller. It tries this node's controller first,
-// and on NOT_CONTROLLER forwards the request to the controller's broker, as Kafka does (KIP-590).
-// The done callback is called once.
-func callController[Q, R any](b *Broker, what request[Q, R], q Q, done func(R, error)) {
-	what.do(b.controller, b.cfg.ID, q, func(r R, err error) {
-		to := b.catalog.Current().ControllerID
-		if b.deps.Peers == nil || !errors.Is(err, kerr.NotController) || to < 0 || to == b.cfg.ID {
-			done(r, err)
-			return
-		}
-		peer.Ask(b.deps.Peers, to, what.name, q, done)
-	})
-}
-
-// handler returns the function that serves this request for other brokers.
-func (what request[Q, R]) handler(b *Broker) peer.Question {
-	return peer.Answer(func(from int32, q Q, done func(R, error)) { what.do(b.controller, from, q, done) })
-}
 
 // Requests from brokers to the controller, and their responses. Request names and JSON fields must
 // stay as in the first release, for rolling upgrades.
@@ -125,23 +98,24 @@ var requestRebalance = request[rebalanceRequest, rebalance]{"rebalance",
 		c.RebalanceStatus(func(s controller.RebalanceStatus, err error) { done(rebalance{&s}, err) })
 	}}
 
-// ensureTopic creates an internal topic if it does not exist.
-func (b *Broker) ensureTopic(name string, done func(error)) {
-	callController(b, requestEnsure, ensureRequest{name}, func(_ nothing, err error) { done(err) })
+// EnsureTopic creates an internal topic if it does not exist.
+func (f *Router) EnsureTopic(name string, done func(error)) {
+	callController(f, requestEnsure, ensureRequest{name}, func(_ nothing, err error) { done(err) })
 }
 
-func (b *Broker) allocateProducerIDs(done func(first int64, count int32, err error)) {
-	callController(b, requestProducerIDs, nothing{}, func(ids producerIDs, err error) { done(ids.First, ids.Count, err) })
+// AllocateProducerIDs allocates a block of producer ids.
+func (f *Router) AllocateProducerIDs(done func(first int64, count int32, err error)) {
+	callController(f, requestProducerIDs, nothing{}, func(ids producerIDs, err error) { done(ids.First, ids.Count, err) })
 }
 
 // ControlRebalance pauses or resumes the controller's automatic rebalancing of replicas.
-func (b *Broker) ControlRebalance(q controller.RebalanceControl, done func(error)) {
-	callController(b, requestRebalance, rebalanceRequest{&q}, func(_ rebalance, err error) { done(err) })
+func (f *Router) ControlRebalance(q controller.RebalanceControl, done func(error)) {
+	callController(f, requestRebalance, rebalanceRequest{&q}, func(_ rebalance, err error) { done(err) })
 }
 
 // RebalanceStatus passes the status of automatic rebalancing to the done callback.
-func (b *Broker) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
-	callController(b, requestRebalance, rebalanceRequest{}, func(r rebalance, err error) {
+func (f *Router) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
+	callController(f, requestRebalance, rebalanceRequest{}, func(r rebalance, err error) {
 		switch {
 		case r.Rebalance != nil:
 			done(*r.Rebalance, err)
@@ -151,4 +125,28 @@ func (b *Broker) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
 			done(controller.RebalanceStatus{}, errors.New("the controller's response has no rebalance status"))
 		}
 	})
+}
+
+// AlterInSync changes the ISR of one partition that this broker leads.
+func (f *Router) AlterInSync(brokerEpoch int64, change controller.InSyncChange, done func(error)) {
+	ask := controller.AlterInSync{Broker: f.Self, BrokerEpoch: brokerEpoch, Partitions: []controller.InSyncChange{change}}
+	callController(f, requestInSync, inSyncRequest{ask}, func(a inSyncs, err error) {
+		if err == nil && len(a.InSync) == 1 {
+			err = peer.ErrorOf(a.InSync[0].Code, a.InSync[0].Message)
+		}
+		done(err)
+	})
+}
+
+// Leave moves this broker's leaderships to other brokers. The done callback receives the number of
+// partitions that this broker still leads.
+func (f *Router) Leave(brokerEpoch int64, done func(led int, err error)) {
+	q := leaveRequest{controller.Leave{Broker: f.Self, BrokerEpoch: brokerEpoch}}
+	callController(f, requestLeave, q, func(a stillLed, err error) { done(int(a.Count), err) })
+}
+
+// LeaveThrough is like Leave, but asks the given node without consulting the local controller.
+func (f *Router) LeaveThrough(controllerID int32, brokerEpoch int64, done func(led int, err error)) {
+	q := leaveRequest{controller.Leave{Broker: f.Self, BrokerEpoch: brokerEpoch}}
+	peer.Ask(f.Peers, controllerID, requestLeave.name, q, func(a stillLed, err error) { done(int(a.Count), err) })
 }

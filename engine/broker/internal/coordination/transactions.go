@@ -1,4 +1,4 @@
-package broker
+package coordination
 
 import (
 	"context"
@@ -20,27 +20,19 @@ import (
 	"cairn/engine/broker/txn"
 )
 
-// transactions implements kafkaserver.Transactions for the whole cluster. The embedded coordinator
-// handles the transactional ids whose __transaction_state partition this node leads.
-type transactions struct {
-	*coordinator.Transactions
-	b *Broker
+func (c *Coordinators) openTransactions() {
+	c.ProducerIDs = controller.NewProducerIDs(c.deps.AllocateProducerIDs)
+	c.ProducerIDs.Floor = func() int64 { return c.deps.Catalog.Current().ProducerIDFloor() }
+	c.Transactions = coordinator.NewTransactions(c.cfg.Limits.Group, coordinator.TransactionsDeps{
+		Runtime: c.deps.Runtime, Observer: c.deps.Observer, Settings: c.TransactionSettings,
+		PartitionFor: func(id string) int32 { return c.internal(catalog.TransactionStateTopic).PartitionFor(id) },
+		GoodClock:    c.deps.GoodClock, ProducerID: c.ProducerIDs.Next, ProducerIDFloor: c.ProducerIDs.Floor, Mark: c.mark, Budget: c.Budget,
+	})
 }
 
-func (b *Broker) openTransactions() error {
-	b.producerIDs = controller.NewProducerIDs(b.allocateProducerIDs)
-	b.producerIDs.Floor = func() int64 { return b.catalog.Current().ProducerIDFloor() }
-	b.transactions = transactions{b: b, Transactions: coordinator.NewTransactions(b.cfg.Limits.Group, coordinator.TransactionsDeps{
-		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Settings: b.transactionSettings,
-		PartitionFor: func(id string) int32 { return b.internal(catalog.TransactionStateTopic).PartitionFor(id) },
-		GoodClock:    b.deps.GoodClock, ProducerID: b.producerIDs.Next, ProducerIDFloor: b.producerIDs.Floor, Mark: b.mark, Budget: b.clientState.Budget,
-	})}
-	b.onClose("transaction coordinator", func() error { b.transactions.Close(); return nil })
-	return nil
-}
-
-func (b *Broker) transactionSettings() txn.Settings {
-	s := b.catalog.Current()
+// TransactionSettings returns the current settings of the transaction coordinator.
+func (c *Coordinators) TransactionSettings() txn.Settings {
+	s := c.deps.Catalog.Current()
 	return txn.Settings{
 		TimeoutMax:    s.Settings.Milliseconds("transaction.max.timeout.ms"),
 		Expiration:    s.Settings.Milliseconds("transactional.id.expiration.ms"),
@@ -87,24 +79,24 @@ type (
 )
 
 // Join implements kafkaserver.Transactions.
-func (t transactions) Join(ctx context.Context, q *txn.Add, done func(txn.Answer)) {
-	b, s := t.b, t.b.catalog.Current()
+func (c *Coordinators) Join(ctx context.Context, q *txn.Add, done func(txn.Answer)) {
+	s := c.deps.Catalog.Current()
 	leader := int32(-1)
 	if topic := s.Topic(catalog.TransactionStateTopic); topic != nil {
 		leader = s.LeaderOf(topic.Partition(topic.PartitionFor(q.ID)))
 	}
 	switch {
-	case leader == b.cfg.ID:
-		t.Ask(ctx, q, done)
+	case leader == c.cfg.ID:
+		c.Ask(ctx, q, done)
 		return
-	case leader < 0 || b.deps.Peers == nil:
+	case leader < 0 || c.deps.Peers == nil:
 		done(txn.Refuse(kerr.CoordinatorNotAvailable))
 		return
 	}
 	parts := splitPartitions(q.Partitions)
 	var answer txn.Answer
 	gather(len(parts), func(i int, one func(func())) {
-		peer.Ask(b.deps.Peers, leader, rpcJoin, joinRequest{[]byte(q.ID), q.Producer, q.Epoch, parts[i], q.Version, q.Verify}, func(a joined, err error) {
+		peer.Ask(c.deps.Peers, leader, rpcJoin, joinRequest{[]byte(q.ID), q.Producer, q.Epoch, parts[i], q.Version, q.Verify}, func(a joined, err error) {
 			one(func() {
 				answer.Missing = append(answer.Missing, a.Missing...)
 				if err != nil {
@@ -115,9 +107,9 @@ func (t transactions) Join(ctx context.Context, q *txn.Add, done func(txn.Answer
 	}, func() { done(answer) })
 }
 
-func (b *Broker) handleJoin(_ int32, q joinRequest, done func(joined, error)) {
+func (c *Coordinators) handleJoin(_ int32, q joinRequest, done func(joined, error)) {
 	add := &txn.Add{Target: txn.Target{ID: string(q.ID)}, Producer: q.Producer, Epoch: q.Epoch, Partitions: q.Partitions, Version: q.Version, Verify: q.Verify}
-	b.transactions.Ask(b.running, add, func(a txn.Answer) {
+	c.Ask(c.deps.Running, add, func(a txn.Answer) {
 		if a.Err != nil {
 			done(joined{}, &controller.Error{Kind: a.Err})
 			return
@@ -126,17 +118,17 @@ func (b *Broker) handleJoin(_ int32, q joinRequest, done func(joined, error)) {
 	})
 }
 
-// checkHanging implements kafkaserver.Deps.CheckHanging.
-func (t transactions) checkHanging(broker int32, q txn.Hanging, done func(error)) {
-	if broker == t.b.cfg.ID || t.b.deps.Peers == nil {
-		t.CheckHanging(t.b.running, q, done)
+// CheckHangingOn implements kafkaserver.Deps.CheckHanging.
+func (c *Coordinators) CheckHangingOn(broker int32, q txn.Hanging, done func(error)) {
+	if broker == c.cfg.ID || c.deps.Peers == nil {
+		c.CheckHanging(c.deps.Running, q, done)
 		return
 	}
-	peer.Ask(t.b.deps.Peers, broker, rpcHanging, q, func(_ nothing, err error) { done(err) })
+	peer.Ask(c.deps.Peers, broker, rpcHanging, q, func(_ nothing, err error) { done(err) })
 }
 
-func (t transactions) handleHanging(_ int32, q txn.Hanging, done func(nothing, error)) {
-	t.CheckHanging(t.b.running, q, func(err error) {
+func (c *Coordinators) handleHanging(_ int32, q txn.Hanging, done func(nothing, error)) {
+	c.CheckHanging(c.deps.Running, q, func(err error) {
 		if kind, ok := errors.AsType[*kerr.Error](err); ok {
 			err = &controller.Error{Kind: kind}
 		}
@@ -181,20 +173,20 @@ func gather(n int, begin func(i int, one func(func())), done func()) {
 
 // mark asks the partition leaders to write a transaction's commit or abort markers. The transaction
 // coordinator calls it.
-func (b *Broker) mark(m txn.Markers, epoch int32, done func([]txn.Partition)) {
-	s := b.catalog.Current()
+func (c *Coordinators) mark(m txn.Markers, epoch int32, done func([]txn.Partition)) {
+	s := c.deps.Catalog.Current()
 	if slices.ContainsFunc(m.Partitions, func(p txn.Partition) bool { return partitionOf(s, p) == nil }) {
 		// A partition is unknown: it was deleted, or the local metadata lags. Catch up to find out.
-		b.readIndex(func(err error) {
+		c.deps.ReadIndex(func(err error) {
 			if err != nil {
 				done(nil)
 				return
 			}
-			b.markIn(b.catalog.Current(), m, epoch, done)
+			c.markIn(c.deps.Catalog.Current(), m, epoch, done)
 		})
 		return
 	}
-	b.markIn(s, m, epoch, done)
+	c.markIn(s, m, epoch, done)
 }
 
 func partitionOf(s *catalog.Snapshot, p txn.Partition) *catalog.Partition {
@@ -205,7 +197,7 @@ func partitionOf(s *catalog.Snapshot, p txn.Partition) *catalog.Partition {
 }
 
 // markIn sends the transaction markers to the partition leaders in metadata snapshot s.
-func (b *Broker) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done func([]txn.Partition)) {
+func (c *Coordinators) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done func([]txn.Partition)) {
 	var settled []txn.Partition
 	leaders := map[int32][]txn.Partition{}
 	for _, p := range m.Partitions {
@@ -239,20 +231,20 @@ func (b *Broker) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, done fu
 			one(func() { settled = append(settled, a.Marked...) })
 		}
 		switch {
-		case parts[i].leader == b.cfg.ID:
-			b.handleMark(b.cfg.ID, q, answer)
-		case b.deps.Peers == nil:
+		case parts[i].leader == c.cfg.ID:
+			c.handleMark(c.cfg.ID, q, answer)
+		case c.deps.Peers == nil:
 			answer(marked{}, nil)
 		default:
-			peer.Ask(b.deps.Peers, parts[i].leader, rpcMark, q, answer)
+			peer.Ask(c.deps.Peers, parts[i].leader, rpcMark, q, answer)
 		}
 	}, func() { done(settled) })
 }
 
 // handleMark writes transaction markers to partitions that this node leads.
-func (b *Broker) handleMark(_ int32, q markRequest, done func(marked, error)) {
+func (c *Coordinators) handleMark(_ int32, q markRequest, done func(marked, error)) {
 	m := &txn.Markers{Producer: q.Producer, Epoch: q.Epoch, Commit: q.Commit, Version: q.Version, Partitions: q.Partitions}
-	b.transactions.Mark(m, q.CoordinatorEpoch, func(errs []error) {
+	c.Mark(m, q.CoordinatorEpoch, func(errs []error) {
 		var a marked
 		for i, err := range errs {
 			// If a newer coordinator or producer epoch has fenced the marker, the transaction has
@@ -270,8 +262,7 @@ func (b *Broker) handleMark(_ int32, q markRequest, done func(marked, error)) {
 const markTime = 3 * time.Second
 
 // Mark implements kafkaserver.Transactions.
-func (t transactions) Mark(m *txn.Markers, coordinatorEpoch int32, done func([]error)) {
-	b := t.b
+func (c *Coordinators) Mark(m *txn.Markers, coordinatorEpoch int32, done func([]error)) {
 	opts := batch.NewOptions()
 	opts.ProducerID, opts.ProducerEpoch = m.Producer, m.Epoch
 	end := batch.Marker{Type: batch.Abort, CoordinatorEpoch: coordinatorEpoch}
@@ -286,12 +277,12 @@ func (t transactions) Mark(m *txn.Markers, coordinatorEpoch int32, done func([]e
 	gather(len(errs), func(i int, one func(func())) {
 		p := m.Partitions[i]
 		fail := func(err error) { one(func() { errs[i] = err }) }
-		r, err := b.topics.Lookup(p.Topic, p.Partition)
+		r, err := c.deps.Lookup(p.Topic, p.Partition)
 		if err != nil {
 			fail(err)
 			return
 		}
-		raw, err := batch.BuildMarker(nil, opts, b.deps.Clock.Now().UnixMilli(), end)
+		raw, err := batch.BuildMarker(nil, opts, c.deps.Clock.Now().UnixMilli(), end)
 		if err != nil {
 			fail(err)
 			return
@@ -303,7 +294,7 @@ func (t transactions) Mark(m *txn.Markers, coordinatorEpoch int32, done func([]e
 					fail(a.Err)
 					return
 				}
-				b.groups.EndTransaction(p.Partition, m.Producer, m.Commit, func(took bool) {
+				c.Groups.EndTransaction(p.Partition, m.Producer, m.Commit, func(took bool) {
 					if !took {
 						// the group coordinator is still loading this partition
 						fail(kerr.NotLeaderForPartition)

@@ -1,4 +1,4 @@
-package broker
+package coordination
 
 import (
 	"cmp"
@@ -28,19 +28,19 @@ type heldBackRequest struct{ Long time.Duration }
 
 // HeldBack collects the transactions that block read_committed consumers from all brokers that
 // respond in time. Its argument is the age at which an open transaction counts as long-running.
-func (b *Broker) HeldBack(long time.Duration) HeldBack {
-	all := b.heldBack(long)
+func (c *Coordinators) HeldBack(long time.Duration) HeldBack {
+	all := c.heldBack(long)
 	var others []int32
-	for other := range b.catalog.Current().Brokers() {
-		if other.ID != b.cfg.ID && b.deps.Peers != nil {
+	for other := range c.deps.Catalog.Current().Brokers() {
+		if other.ID != c.cfg.ID && c.deps.Peers != nil {
 			others = append(others, other.ID)
 		}
 	}
 	found := make(chan HeldBack, len(others))
 	for _, other := range others {
-		peer.Ask(b.deps.Peers, other, rpcHeldBack, heldBackRequest{long}, func(h HeldBack, _ error) { found <- h })
+		peer.Ask(c.deps.Peers, other, rpcHeldBack, heldBackRequest{long}, func(h HeldBack, _ error) { found <- h })
 	}
-	late := time.NewTimer(metricsTime)
+	late := time.NewTimer(c.cfg.ReportTimeout)
 	defer late.Stop()
 	for range others {
 		select {
@@ -54,24 +54,24 @@ func (b *Broker) HeldBack(long time.Duration) HeldBack {
 	return all
 }
 
-func (b *Broker) handleHeldBack(_ int32, q heldBackRequest, done func(HeldBack, error)) {
-	done(b.heldBack(q.Long), nil)
+func (c *Coordinators) handleHeldBack(_ int32, q heldBackRequest, done func(HeldBack, error)) {
+	done(c.heldBack(q.Long), nil)
 }
 
-func (b *Broker) heldBack(long time.Duration) HeldBack {
-	return HeldBack{txn.SomeOf(b.LateTransactions()), txn.SomeOf(b.openTransactionsFor(long))}
+func (c *Coordinators) heldBack(long time.Duration) HeldBack {
+	return HeldBack{txn.SomeOf(c.LateTransactions()), txn.SomeOf(c.openTransactionsFor(long))}
 }
 
 // openTransactionsFor describes the transactions that this node coordinates and that have been open
 // for at least the given duration, oldest first.
-func (b *Broker) openTransactionsFor(least time.Duration) []string {
-	ctx, cancel := context.WithTimeout(b.running, metricsTime)
+func (c *Coordinators) openTransactionsFor(least time.Duration) []string {
+	ctx, cancel := context.WithTimeout(c.deps.Running, c.cfg.ReportTimeout)
 	defer cancel()
 	found := make(chan []*txn.Described, 1)
-	b.transactions.ListOpen(ctx, func(all []*txn.Described, _ *kerr.Error) { found <- all })
+	c.ListOpen(ctx, func(all []*txn.Described, _ *kerr.Error) { found <- all })
 	select {
 	case all := <-found:
-		return openFor(all, b.deps.Clock.Now().UnixMilli(), least)
+		return openFor(all, c.deps.Clock.Now().UnixMilli(), least)
 	case <-ctx.Done():
 		return nil
 	}
@@ -93,12 +93,12 @@ const lateBy = 5 * time.Minute
 
 // LateTransactions returns the partitions led by this node that have a hanging transaction. Such a
 // transaction is unknown to its coordinator, which would otherwise have aborted it long ago.
-func (b *Broker) LateTransactions() (names []string) {
-	ctx, cancel := context.WithTimeout(b.running, metricsTime)
+func (c *Coordinators) LateTransactions() (names []string) {
+	ctx, cancel := context.WithTimeout(c.deps.Running, c.cfg.ReportTimeout)
 	defer cancel()
-	now, after := b.deps.Clock.Now().Mono, b.transactionSettings().TimeoutMax+lateBy
+	now, after := c.deps.Clock.Now().Mono, c.TransactionSettings().TimeoutMax+lateBy
 	var open []*replica.Replica
-	b.topics.All(func(r *replica.Replica) {
+	c.deps.Replicas(func(r *replica.Replica) {
 		if v := r.View(); v.Leader && v.Err == nil && v.LastStable != v.HighWatermark {
 			open = append(open, r)
 		}

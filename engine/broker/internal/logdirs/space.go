@@ -1,0 +1,78 @@
+package logdirs
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"cairn/engine/broker/internal/diskspace"
+	"cairn/engine/broker/seglog"
+	"cairn/platform/vfs"
+)
+
+const (
+	// spaceInterval is how often the node measures the disk usage of its log directories.
+	spaceInterval = time.Minute
+	// spaceHysteresis is how far the disk usage must differ from the last reported value, in tenths
+	// of the capacity, before a new value is reported. It prevents flapping.
+	spaceHysteresis = 0.8
+)
+
+// MeasureSpace measures the disk usage of the log directories, and stores it in UsedTenths.
+func (set *Set) MeasureSpace() {
+	var logs, available float64
+	for _, dir := range set.Opened() {
+		if u, err := dir.Usage(); err == nil {
+			logs += float64(u.Logs)
+			available += min(float64(u.Free), max(float64(u.Budget-u.Logs), 0))
+		}
+	}
+	used := 10.0
+	if available > 0 {
+		used = 10 * logs / (logs + available)
+	}
+	if math.Abs(used-float64(set.UsedTenths.Load())) > spaceHysteresis {
+		set.UsedTenths.Store(int32(math.Round(used)))
+	}
+}
+
+// fullTime is the delay before the cluster is told that a log directory is full or has free space
+// again. Deleting segments may free space in the meantime.
+const fullTime = 2 * time.Second
+
+// fullSoon is called when a log directory fills up or has free space again. It reports the state to
+// the cluster after the delay fullTime. If the directory is still full then, other brokers take
+// over its partitions and stop waiting for its replicas.
+//
+// It repeats while a directory is full, since a follower then makes no append that would notice
+// free space.
+func (set *Set) fullSoon() {
+	turn := set.fullChecks.Add(1)
+	time.AfterFunc(fullTime, func() {
+		if set.deps.Running.Err() != nil {
+			return
+		}
+		if turn == set.fullChecks.Load() && slices.ContainsFunc(set.Opened(), (*seglog.Dir).Full) {
+			set.fullSoon()
+		}
+		set.deps.OnSpace()
+	})
+}
+
+// WatchSpace periodically reports changes in disk usage until the broker stops. The controller uses
+// the reports to place new replicas on brokers with free space.
+func (set *Set) WatchSpace() {
+	time.AfterFunc(spaceInterval, func() {
+		if set.deps.Running.Err() != nil {
+			return
+		}
+		for _, d := range set.dirs {
+			if vfs.Recoverable(set.deps.FS, d.err) && diskspace.Writable(set.deps.FS, d.path, set.cfg.Limits) {
+				set.interrupted.Store(&d.err)
+			}
+		}
+		set.MeasureSpace()
+		set.deps.OnSpace()
+		set.WatchSpace()
+	})
+}
