@@ -210,7 +210,7 @@ func (p *produce) prepare() {
 			}
 			if a.Restored {
 				if err := checkRestored(a.Batch); err != nil {
-					a.fail(produceCode(p.s, err), err)
+					a.fail(p.s.produceCode(err), err)
 				}
 				continue
 			}
@@ -219,7 +219,7 @@ func (p *produce) prepare() {
 				err = a.readKeys()
 			}
 			if err != nil {
-				a.fail(produceCode(p.s, err), err)
+				a.fail(p.s.produceCode(err), err)
 			} else if transactional && p.req.TransactionID == nil {
 				a.fail(kerr.TransactionalIDAuthorizationFailed.Code, nil) // Kafka returns the same error
 			}
@@ -244,7 +244,7 @@ func (a *produceAppend) done(*replica.AppendRequest) {
 			a.confirmRejection()
 			return
 		}
-		a.fail(produceCode(a.p.s, a.Err), a.Err)
+		a.fail(a.p.s.produceCode(a.Err), a.Err)
 	} else {
 		a.out.BaseOffset, a.out.LogAppendTime = a.BaseOffset, a.LogAppendTime
 	}

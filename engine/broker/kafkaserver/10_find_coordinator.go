@@ -86,9 +86,9 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 			// A transactional producer is starting. Create __consumer_offsets now as well, because
 			// a later AddOffsetsToTxn fails without that topic, and kafkajs does not retry that
 			// request.
-			createInternal(s, catalog.GroupOffsetsTopic)
+			s.createInternal(catalog.GroupOffsetsTopic)
 		}
-		createInternal(s, internal)
+		s.createInternal(internal)
 		return out
 	}
 	leader := snap.LeaderOf(topic.Partition(topic.PartitionFor(key)))
@@ -104,7 +104,7 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 }
 
 // createInternal starts the creation of a coordinator's internal topic.
-func createInternal(s *Server, topic string) {
+func (s *Server) createInternal(topic string) {
 	if err := s.deps.AutoCreator.AutoCreate(topic); err != nil && s.unknownErrors.first(err.Error()) {
 		s.log.Error("cannot create an internal topic", "topic", topic, "err", err)
 	}

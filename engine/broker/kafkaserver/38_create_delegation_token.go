@@ -25,7 +25,7 @@ func handle38CreateDelegationToken(s *Server, r *request) {
 	}
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
 	resp.HMAC = []byte{}
-	tokens, requester, code := tokensOf(s, r)
+	tokens, requester, code := s.tokensOf(r)
 	t := access.Delegation{Requester: acl.UserPrefix + requester.Name}.Of(requester)
 	kind := userKind
 	if req.OwnerPrincipalName != nil && *req.OwnerPrincipalName != "" {

@@ -13,14 +13,14 @@ import (
 func handle39RenewDelegationToken(s *Server, r *request) {
 	req := r.body.(*kmsg.RenewDelegationTokenRequest)
 	resp := kmsg.NewPtrRenewDelegationTokenResponse()
-	resp.ErrorCode, resp.ExpiryTimestamp = renewToken(s, r, req.HMAC, req.RenewTimeMillis, false)
+	resp.ErrorCode, resp.ExpiryTimestamp = s.renewToken(r, req.HMAC, req.RenewTimeMillis, false)
 	r.respond(resp)
 }
 
 // renewToken changes a token's expiry time, for both RenewDelegationToken and
 // ExpireDelegationToken.
-func renewToken(s *Server, r *request, secret []byte, millis int64, ends bool) (code int16, expires int64) {
-	tokens, who, code := tokensOf(s, r)
+func (s *Server) renewToken(r *request, secret []byte, millis int64, ends bool) (code int16, expires int64) {
+	tokens, who, code := s.tokensOf(r)
 	expires = -1 // Kafka's expiry time on errors (DelegationTokenManager.ErrorTimestamp)
 	if code == 0 {
 		code = r.changeToken(func(ctx context.Context, now time.Time) error {

@@ -8,6 +8,6 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func handle40ExpireDelegationToken(s *Server, r *request) {
 	req := r.body.(*kmsg.ExpireDelegationTokenRequest)
 	resp := kmsg.NewPtrExpireDelegationTokenResponse()
-	resp.ErrorCode, resp.ExpiryTimestamp = renewToken(s, r, req.HMAC, req.ExpiryPeriodMillis, true)
+	resp.ErrorCode, resp.ExpiryTimestamp = s.renewToken(r, req.HMAC, req.ExpiryPeriodMillis, true)
 	r.respond(resp)
 }

@@ -16,7 +16,7 @@ func handle41DescribeDelegationToken(s *Server, r *request) {
 	req := r.body.(*kmsg.DescribeDelegationTokenRequest)
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	resp.TokenDetails = []kmsg.DescribeDelegationTokenResponseTokenDetail{}
-	tokens, who, code := tokensOf(s, r)
+	tokens, who, code := s.tokensOf(r)
 	if resp.ErrorCode = code; code != 0 {
 		r.respond(resp)
 		return

@@ -20,7 +20,7 @@ const tokenTime = 20 * time.Second
 
 // tokensOf returns the cluster's delegation tokens and the client's identity, or an error code if
 // the client may not use the token APIs.
-func tokensOf(s *Server, r *request) (*access.Delegations, access.Client, int16) {
+func (s *Server) tokensOf(r *request) (*access.Delegations, access.Client, int16) {
 	l := &r.conn.login
 	who := l.who.Load()
 	switch {

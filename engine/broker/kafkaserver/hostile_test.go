@@ -286,7 +286,7 @@ func FuzzProducedBatch(f *testing.F) {
 			fixCRC(b) // or nothing behind the CRC would ever be looked at
 		}
 		if _, err := r.checkProduced(b, topic, version, clock.Now{Wall: time.UnixMilli(1_700_000_000_000)}); err != nil {
-			if produceCode(r.Server, err) == kerr.UnknownServerError.Code {
+			if r.produceCode(err) == kerr.UnknownServerError.Code {
 				t.Errorf("no code for %v", err)
 			}
 		}

@@ -161,7 +161,7 @@ func (s *Server) goodClock(now clock.Now) bool {
 }
 
 // produceCode extends codeOf with the errors that are specific to Produce.
-func produceCode(s *Server, err error) int16 {
+func (s *Server) produceCode(err error) int16 {
 	switch {
 	case errors.Is(err, partition.ErrOutOfOrderSequence) && s.deps.Serving != nil && !s.deps.Serving():
 		// The sequence number has a gap, and this node is cut off from the ensemble's majority. The

@@ -90,7 +90,7 @@ func (d *Dir) PlanBudget() ([]Trim, error) { return Unsent(nil).PlanBudget(d) }
 
 // excess returns how many bytes must be deleted to meet the goals of Dir.PlanBudget, beyond those
 // that are about to be unlinked (going). It is negative if there is room.
-func excess(d *Dir, u Usage, going int64) int64 {
+func (d *Dir) excess(u Usage, going int64) int64 {
 	return max(u.Logs-u.Budget, d.kept(u.Total)+d.reserve(u.Total)-int64(min(u.Free, 1<<62))-going)
 }
 
@@ -101,7 +101,7 @@ func (unsent Unsent) PlanBudget(d *Dir) ([]Trim, error) {
 		return nil, err
 	}
 	planned, going := d.pendingTrims()
-	need := excess(d, u, going)
+	need := d.excess(u, going)
 	if need <= 0 {
 		return nil, nil
 	}

@@ -251,7 +251,7 @@ func (d *Dir) lockAndRead() error {
 	for i, name := range checkpointNames {
 		var state trailerState
 		if d.stored[i], state, err = d.readCheckpoint(name); err == nil && i == highs && state == trailerMissing {
-			err = capForeignHighs(d)
+			err = d.capForeignHighs()
 		}
 		if err != nil {
 			return err

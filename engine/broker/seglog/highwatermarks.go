@@ -26,7 +26,7 @@ func (d *Dir) CheckpointHighWatermarks(done func(error)) {
 }
 
 // checkpointNew does the work of CheckpointNew.
-func checkpointNew(d *Dir) error {
+func (d *Dir) checkpointNew() error {
 	d.mu.Lock()
 	stored := d.stored
 	d.mu.Unlock()
@@ -50,8 +50,8 @@ func checkpointNew(d *Dir) error {
 }
 
 // checkpointHighs does the work of CheckpointHighWatermarks.
-func checkpointHighs(d *Dir) error {
-	if err := checkpointNew(d); err != nil {
+func (d *Dir) checkpointHighs() error {
+	if err := d.checkpointNew(); err != nil {
 		return err
 	}
 	d.checkpointing.Lock()
@@ -84,7 +84,7 @@ func (c checkpoints) enterHigh(l *Log) {
 
 // durableOf returns the offset up to which the checkpoints or the commit journal prove that a log
 // was durable. An invalid batch below that offset is corruption, and not a torn write.
-func durableOf(d *Dir, tp TopicPartition) int64 {
+func (d *Dir) durableOf(tp TopicPartition) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if f, ok := d.finals[tp]; ok {
@@ -97,7 +97,7 @@ func durableOf(d *Dir, tp TopicPartition) int64 {
 // recovery points. Those programs also checkpoint high watermarks that are not durable, which
 // durableOf must not rely on. It is called while the directory is opened, before the directory is
 // synced.
-func capForeignHighs(d *Dir) error {
+func (d *Dir) capForeignHighs() error {
 	capped := false
 	for tp, high := range d.stored[highs] {
 		if point := d.stored[points][tp]; high > point {

@@ -149,7 +149,7 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 		// records do not count as missing.
 		v.settled = min(v.settled, last.base)
 	}
-	if v.durable = durableOf(d, tp); v.durable <= v.start {
+	if v.durable = d.durableOf(tp); v.durable <= v.start {
 		v.durable = v.settled
 	}
 	v.end, v.tail = math.MaxInt64, tail{base: last.base, next: math.MaxInt64, size: last.size}

@@ -174,7 +174,7 @@ func (l *Log) usable() error {
 func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) { return l.append(now, b, false) }
 
 func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err error) {
-	defer func() { err = cmp.Or(relieve(l), err) }()
+	defer func() { err = cmp.Or(l.relieve(), err) }()
 	info = AppendInfo{FirstOffset: -1, LastOffset: -1, MaxTimestamp: batch.NoTimestamp}
 	if err := l.usable(); err != nil {
 		return info, err

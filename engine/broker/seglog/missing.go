@@ -43,7 +43,7 @@ func (g *Integrity) restoreNames(dir string, found foundFiles) (restored bool, e
 	if g.startsDoubtful {
 		start = -1
 	}
-	for _, base := range found.missingSegments(start, durableOf(d, tp)) {
+	for _, base := range found.missingSegments(start, d.durableOf(tp)) {
 		for _, suffix := range [...]string{suffixDamaged, suffixLog} {
 			name := dir + "/" + offsetName(base) + suffix
 			d.files.Forget(d.fs, name)

@@ -203,7 +203,7 @@ func (o *opening) run() error {
 	}
 	o.start, o.point = d.pointsOf(l.tp)
 	l.cleaned.Store(d.cleanedOf(l.tp))
-	if durable := durableOf(d, l.tp); durable > o.start {
+	if durable := d.durableOf(l.tp); durable > o.start {
 		o.must = durable
 	}
 	bases := slices.Sorted(maps.Keys(files.logs))

@@ -60,9 +60,9 @@ func (j *checkpointJob) Flush() error {
 	case scopeStarts:
 		return j.d.checkpoint(j.d.startsMoved())
 	case scopeNew:
-		return checkpointNew(j.d)
+		return j.d.checkpointNew()
 	case scopeHighs:
-		return checkpointHighs(j.d)
+		return j.d.checkpointHighs()
 	}
 	j.d.dirtyBytes.Store(0)
 	return j.d.checkpoint(j.d.openLogs())

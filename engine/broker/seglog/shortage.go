@@ -12,7 +12,7 @@ import (
 // relieve closes the active segment after an append if descriptors are scarce. A segment must stay
 // open until it is synced, so relieve syncs it on the owner's goroutine. That slows down the appends
 // to what the device can sync, and any number of logs can share one descriptor.
-func relieve(l *Log) (err error) {
+func (l *Log) relieve() (err error) {
 	if l.writer == nil || l.writer.Pressure() == vfs.PressureNone {
 		return nil
 	}
@@ -29,7 +29,7 @@ func relieve(l *Log) (err error) {
 }
 
 // relieveTruncated is like relieve, for the segment that a truncation has left unsynced.
-func relieveTruncated(l *Log) error {
+func (l *Log) relieveTruncated() error {
 	l.mu.Lock()
 	scarce := slices.ContainsFunc(l.dirty, func(s dirtySegment) bool { return s.handle.Pressure() != vfs.PressureNone })
 	l.mu.Unlock()
@@ -71,7 +71,7 @@ func (b *SpanBudget) Take(s Span) bool {
 // probeInodes returns ErrFull unless the files of a new segment can be created. A truncation calls it
 // before its first change, because it cannot stop halfway. Ballast files hold inodes too, so there
 // is no need to probe while all of them exist.
-func probeInodes(l *Log) error {
+func (l *Log) probeInodes() error {
 	d := l.dir
 	if d.ballast.Lacks() == 0 {
 		return nil

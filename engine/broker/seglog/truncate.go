@@ -63,7 +63,7 @@ func (l *Log) truncate(offset int64) error {
 	if err := l.journal.barrier(); err != nil {
 		return err
 	}
-	if err := probeInodes(l); err != nil {
+	if err := l.probeInodes(); err != nil {
 		return err
 	}
 	if err := l.dir.lowerPoint(l, end, start); err != nil {
@@ -85,7 +85,7 @@ func (l *Log) truncate(offset int64) error {
 	if err := l.forgetBeyond(end); err != nil {
 		return err
 	}
-	return relieveTruncated(l)
+	return l.relieveTruncated()
 }
 
 // hide prepares a truncation, before the files change. It marks the data to be removed as gone, so

@@ -25,7 +25,7 @@ func (unsent Unsent) Room(d *Dir) (int64, error) {
 		return 0, err
 	}
 	_, going := d.pendingTrims()
-	room := -excess(d, usage, going)
+	room := -d.excess(usage, going)
 	for _, v := range d.views() {
 		sent := unsent.sentBelow(&v)
 		for i := 0; v.removable && i+1 < len(v.segs) && v.endOf(i) <= sent; i++ {
