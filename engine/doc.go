@@ -157,6 +157,7 @@
 //	broker/trim             makes DeleteRecords wait for the replicas
 //	broker/topics           the log directories: opens, leads, retains and deletes partitions
 //	broker/catalog          the metadata under /cairn/kafka, as immutable snapshots; pure
+//	                        (catalog/internaltopics.go is the table of internal topics)
 //	broker/controller       the cluster controller, which runs on the raft leader's node
 //	broker/settings         every Kafka setting, with its default and its effect
 //	broker/group            the state machine of consumer groups; pure

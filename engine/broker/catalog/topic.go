@@ -1,27 +1,8 @@
 package catalog
 
 import (
-	"strings"
-
 	"cairn/engine/broker/settings"
-	"cairn/engine/limits"
 )
-
-// The internal topics' names (org.apache.kafka.common.internals.Topic).
-const (
-	GroupOffsetsTopic     = "__consumer_offsets"
-	TransactionStateTopic = "__transaction_state"
-)
-
-// IsInternal reports whether topic is the name of one of Kafka's internal topics.
-func IsInternal(topic string) bool {
-	return topic == GroupOffsetsTopic || topic == TransactionStateTopic
-}
-
-// IsTransformState reports whether a topic holds the state or the models of transforms. Clients see
-// such a topic as internal. Unlike Kafka's internal topics, it is written by a producer, and a backup
-// copies its records.
-func IsTransformState(topic string) bool { return strings.HasPrefix(topic, limits.TransformPrefix) }
 
 // Topic is a topic's metadata from the replicated tree. It is immutable, including everything that
 // it refers to.

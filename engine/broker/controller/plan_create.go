@@ -17,9 +17,6 @@ const partitionsPerRequestMax = 10_000
 // topicNameMax is the longest topic name (org.apache.kafka.common.internals.Topic).
 const topicNameMax = 249
 
-// metadataTopic is the name of Kafka's metadata log, which clients may not create.
-const metadataTopic = "__cluster_metadata"
-
 // creation is the state of a CreateTopics request.
 type creation struct {
 	req     CreateTopics
@@ -89,9 +86,9 @@ func (c *creation) check() {
 		c.topics[t.Name] = &topicCreation{req: t}
 		total += max(int64(t.Partitions), int64(len(t.Assignments)), 1)
 	}
-	if _, ok := c.topics[metadataTopic]; ok {
-		c.topics[metadataTopic].result = &CreatedTopic{Name: metadataTopic,
-			Err: refuse(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", metadataTopic)}
+	if _, ok := c.topics[catalog.MetadataTopic]; ok {
+		c.topics[catalog.MetadataTopic].result = &CreatedTopic{Name: catalog.MetadataTopic,
+			Err: refuse(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", catalog.MetadataTopic)}
 	}
 	if total > partitionsPerRequestMax {
 		for name, t := range c.topics {
@@ -337,11 +334,7 @@ func checkReplicas(s *catalog.Snapshot, brokers []int32, factor int) *Error {
 // internalCreation returns the request to create an internal topic, with the partition count and
 // settings from the broker's configuration.
 func internalCreation(s *catalog.Snapshot, name string) *topicCreation {
-	kind := "offsets.topic"
-	if name == catalog.TransactionStateTopic {
-		kind = "transaction.state.log"
-	}
-	partitions, replicas, auto, overrides := s.Settings.InternalTopic(kind, s.BrokerCount())
+	partitions, replicas, auto, overrides := s.Settings.InternalTopic(catalog.RulesOf(name).Coordinator, s.BrokerCount())
 	req := NewTopic{Name: name, Partitions: int32(partitions), ReplicationFactor: int16(replicas)}
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
 		value := overrides[key]

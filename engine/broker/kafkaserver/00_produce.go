@@ -190,7 +190,7 @@ func (p *produce) prepare() {
 			code = kerr.InvalidRequiredAcks.Code
 		case p.req.TransactionID != nil && !p.r.may(acl.Write, acl.TransactionalID, *p.req.TransactionID):
 			code = kerr.TransactionalIDAuthorizationFailed.Code
-		case topic != nil && isInternal(topic) && !p.r.mayWriteInternal(topic.Name, orEmpty(p.req.TransactionID)):
+		case topic != nil && catalog.IsHidden(topic.Name) && !p.r.mayWriteInternal(topic.Name, orEmpty(p.req.TransactionID)):
 			code = kerr.InvalidTopicException.Code
 		}
 		out.Partitions = grow(out.Partitions, len(in.Partitions))

@@ -96,7 +96,7 @@ func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.Meta
 		out.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	case !validTopicName(name):
 		out.ErrorCode = kerr.InvalidTopicException.Code
-	case create && !catalog.IsTransformState(name): // it would get the wrong settings
+	case create && !catalog.IsProtected(name): // it would get the wrong settings
 		if err := s.deps.AutoCreator.AutoCreate(strings.Clone(name)); err != nil {
 			out.ErrorCode = s.codeOf(err)
 		}
@@ -111,7 +111,7 @@ func (r *request) mayCreate(topic string) bool {
 
 func (r *request) describeTopic(snap *catalog.Snapshot, t *catalog.Topic, asked bool) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, isInternal(t)
+	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, catalog.IsHidden(t.Name)
 	out.AuthorizedOperations = r.operations(asked, topicOperations, acl.Topic, t.Name)
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for i, p := range t.Partitions {

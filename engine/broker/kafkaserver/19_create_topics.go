@@ -30,7 +30,7 @@ func (s *Server) handle19CreateTopics(r *request) {
 			continue
 		}
 		if r.isReservedName(t.Topic) {
-			reserved = append(reserved, controller.CreatedTopic{Name: t.Topic, Err: errReservedName})
+			reserved = append(reserved, controller.CreatedTopic{Name: t.Topic, Err: errReservedName(t.Topic)})
 			continue
 		}
 		topic := controller.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}

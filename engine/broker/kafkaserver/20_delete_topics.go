@@ -28,7 +28,7 @@ func (s *Server) handle20DeleteTopics(r *request) {
 	if !r.permitsCluster(acl.Delete) {
 		ask.Topics, denied = r.deletable(ask.Topics)
 	}
-	ask.Topics, denied = r.keepTransformState(ask.Topics, denied)
+	ask.Topics, denied = r.keepProtected(ask.Topics, denied)
 	r.deleteTopics(ask, func(topics []controller.DeletedTopic) {
 		resp := kmsg.NewPtrDeleteTopicsResponse()
 		for _, t := range append(topics, denied...) {

@@ -80,7 +80,7 @@ const deleteWaitMax = 10 * time.Minute
 
 func deletable(t *catalog.Topic) int16 {
 	switch {
-	case isInternal(t):
+	case catalog.IsHidden(t.Name):
 		return kerr.InvalidTopicException.Code
 	case !t.Settings.Delete:
 		return kerr.PolicyViolation.Code

@@ -30,7 +30,7 @@ func (s *Server) handle24AddPartitionsToTxn(r *request) {
 		out := kmsg.NewAddPartitionsToTxnResponseTopic()
 		out.Topic = t.Topic
 		topic, missing := r.findTopic(snap, t.Topic, [16]byte{}, false, acl.Write)
-		if catalog.IsInternal(t.Topic) || catalog.IsTransformState(t.Topic) && !r.mayWriteInternal(t.Topic, req.TransactionalID) {
+		if catalog.IsInternal(t.Topic) || catalog.IsProtected(t.Topic) && !r.mayWriteInternal(t.Topic, req.TransactionalID) {
 			missing = kerr.TopicAuthorizationFailed.Code
 		}
 		for _, number := range t.Partitions {

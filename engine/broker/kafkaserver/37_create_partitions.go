@@ -23,7 +23,7 @@ func (s *Server) handle37CreatePartitions(r *request) {
 			continue
 		}
 		if r.isProtected(t.Topic) {
-			protected = append(protected, controller.TopicResult{Topic: t.Topic, Err: errStatePartitions})
+			protected = append(protected, controller.TopicResult{Topic: t.Topic, Err: errStatePartitions(t.Topic)})
 			continue
 		}
 		more := controller.MorePartitions{Topic: t.Topic, Count: t.Count}

@@ -3,19 +3,17 @@ package kafkaserver
 import (
 	"errors"
 
-	"cairn/engine/access/acl"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/access/acl"
+	"cairn/engine/broker/catalog"
 )
 
 // DescribeQuorum (55), versions 0 to 2: describes the metadata quorum, for
 // kafka-metadata-quorum.sh. In cairn that quorum is the ensemble, with its voters and observers.
 // There is no __cluster_metadata topic to fetch; the offsets are indexes in the ensemble's raft
 // log.
-
-// metadataTopic is the name of Kafka's metadata log (Topic.CLUSTER_METADATA_TOPIC_NAME).
-const metadataTopic = "__cluster_metadata"
 
 // Quorum is the state of the ensemble that DescribeQuorum reports.
 type Quorum struct {
@@ -70,7 +68,7 @@ func (s *Server) answerQuorum(r *request, req *kmsg.DescribeQuorumRequest, q Quo
 			partition := kmsg.NewDescribeQuorumResponseTopicPartition()
 			partition.Partition, partition.LeaderID, partition.LeaderEpoch = p.Partition, -1, -1
 			switch {
-			case t.Topic != metadataTopic || p.Partition != 0:
+			case t.Topic != catalog.MetadataTopic || p.Partition != 0:
 				partition.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case described:
 				// The request lists the partition twice. Describing it again would let a small

@@ -98,7 +98,7 @@ func (g *topicPage) topic(name string, t *catalog.Topic, code int16, from int) b
 		g.resp.Topics = append(g.resp.Topics, out)
 		return true
 	}
-	out.TopicID, out.IsInternal = t.ID, isInternal(t)
+	out.TopicID, out.IsInternal = t.ID, catalog.IsHidden(t.Name)
 	out.AuthorizedOperations = g.r.operations(true, topicOperations, acl.Topic, t.Name)
 	from = min(from, len(t.Partitions)) // the client's cursor may be out of range
 	end := min(len(t.Partitions), from+g.left)

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
+	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/limits"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // The rules that keep one user from gaining another user's rights. Kafka has none of them.
@@ -41,7 +41,7 @@ func isChange(o acl.Operation, t acl.ResourceType) bool {
 func (who *principal) judge(acls *acl.Set, o acl.Operation, t acl.ResourceType, name string) acl.Verdict {
 	v := acl.AllowedByDefault
 	if who.under != nil {
-		if !who.Super && (t == acl.Topic || t == acl.TransactionalID) && strings.HasPrefix(name, limits.TransformPrefix) {
+		if !who.Super && (t == acl.Topic || t == acl.TransactionalID) && catalog.IsProtected(name) {
 			return acl.DeniedByDefault
 		}
 		v = acls.Judge(&who.Client, o, t, name)
@@ -185,7 +185,7 @@ func (r *request) mayAlterSettings(change *controller.ResourceChange) error {
 		return err
 	}
 	if change.Type == controller.TopicResource && r.isProtected(change.Name) && !r.isHarmless(change) {
-		return errStateSettings
+		return errStateSettings(change.Name)
 	}
 	trust := slices.ContainsFunc(change.Changes, func(c controller.ConfigChange) bool {
 		return strings.Contains(strings.ToLower(c.Name), "ssl.truststore.")

@@ -252,7 +252,7 @@ func (r *repairs) start(p *part, x *incident) {
 	}
 	req := logrepair.Request{
 		Dir: dir, Partition: p.tp, TopicID: seglog.ID(p.topicID), Config: p.logConfig(), File: x.cause.File,
-		Peers: r.peersOf(p), Internal: p.config.Internal || catalog.IsTransformState(p.tp.Topic), AcceptLoss: x.accept, Stop: r.stop,
+		Peers: r.peersOf(p), Internal: p.config.Internal || catalog.IsProtected(p.tp.Topic), AcceptLoss: x.accept, Stop: r.stop,
 	}
 	x.waitFor = map[int32]int64{}
 	for _, peer := range req.Peers {

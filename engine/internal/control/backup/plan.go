@@ -69,7 +69,7 @@ func makePlan(m *archive.Manifest, s *catalog.Snapshot, bounds *limits.Limits, o
 
 // internalPartitions returns how many partitions the internal topics have after a restore.
 func internalPartitions(s *catalog.Snapshot, hasOffsets bool) (n int) {
-	for _, name := range []string{catalog.GroupOffsetsTopic, catalog.TransactionStateTopic} {
+	for name := range catalog.CoordinatorTopics() {
 		if t := s.Topic(name); t != nil {
 			n += len(t.Partitions)
 		} else if name == catalog.GroupOffsetsTopic && hasOffsets {

@@ -111,7 +111,7 @@ func (p *point) checkCoordinators(ctx context.Context, b *brokers) error {
 	sameLeader := func(x, y *catalog.Partition) bool {
 		return x.LeaderEpoch == y.LeaderEpoch && p.catalog.LeaderOf(x) == now.LeaderOf(y)
 	}
-	for _, name := range []string{catalog.GroupOffsetsTopic, catalog.TransactionStateTopic} {
+	for name := range catalog.CoordinatorTopics() {
 		before, after := p.catalog.Topic(name), now.Topic(name)
 		if before != after && (before == nil || after == nil || !slices.EqualFunc(before.Partitions, after.Partitions, sameLeader)) {
 			return temporary("the leaders of %s keep changing", name)

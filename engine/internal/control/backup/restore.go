@@ -189,7 +189,7 @@ func (r *restore) deleteTransformTopics(ctx context.Context) error {
 	var topics []*catalog.Topic
 	var names []string
 	for _, saved := range r.in.Manifest.Topics {
-		if t := r.brokers.Catalog().Topic(saved.Name); t != nil && catalog.IsTransformState(t.Name) {
+		if t := r.brokers.Catalog().Topic(saved.Name); t != nil && catalog.IsProtected(t.Name) {
 			topics, names = append(topics, t), append(names, t.Name)
 		}
 	}

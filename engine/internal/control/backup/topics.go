@@ -31,7 +31,7 @@ func sortTopics(ctx context.Context, b *brokers, store *metastore.Store) (restor
 			case t.Internal() || !exists:
 			case t.Deleting || began != 0 && stat.Czxid > began:
 				restored = append(restored, t)
-			case !catalog.IsTransformState(t.Name):
+			case !catalog.IsProtected(t.Name):
 				others = append(others, t.Name)
 			}
 		}

@@ -33,7 +33,7 @@ import (
 )
 
 // CheckpointTopic is the topic in which checkpoints are published.
-const CheckpointTopic = "cairn-audit"
+const CheckpointTopic = catalog.AuditCheckpointTopic
 
 // Errors of Sign and Trail.
 var (

@@ -236,7 +236,8 @@ func (a *Auditor) publish(ctx context.Context, client *kgo.Client, jobs []*job) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	_, err := task.EnsureTopic(ctx, client, CheckpointTopic, 1, map[string]string{"cleanup.policy": "delete", "cairn.durability": "flushed"})
+	row := catalog.RulesOf(CheckpointTopic)
+	_, err := task.EnsureTopic(ctx, client, CheckpointTopic, row.Partitions, row.Settings)
 	if err == nil {
 		err = client.ProduceSync(ctx, all...).FirstErr()
 	}

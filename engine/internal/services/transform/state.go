@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
@@ -36,11 +36,8 @@ const (
 func stateTopic(name, instance string) string { return statePrefix + name + "." + instance }
 
 func ensureStateTopic(ctx context.Context, client *kgo.Client, topic string) error {
-	_, err := task.EnsureTopic(ctx, client, topic, 1, map[string]string{
-		"cleanup.policy": "compact", "cairn.durability": "flushed", "max.message.bytes": fmt.Sprint(stateBatchBytes),
-		// Small segments and short-lived markers keep the time to load the state short.
-		"segment.bytes": "4194304", "delete.retention.ms": "3600000",
-	})
+	row := catalog.RulesOf(topic)
+	_, err := task.EnsureTopic(ctx, client, topic, row.Partitions, row.Settings)
 	return err
 }
 

@@ -53,7 +53,7 @@ func compile(patterns []string) (all []*regexp.Regexp, err error) {
 // Matches reports whether the topic is selected.
 func (m *Matcher) Matches(topic string) bool {
 	whole := func(r *regexp.Regexp) bool { return len(r.FindString(topic)) == len(topic) }
-	if catalog.IsInternal(topic) || catalog.IsTransformState(topic) || slices.ContainsFunc(m.exclude, whole) {
+	if catalog.IsHidden(topic) || slices.ContainsFunc(m.exclude, whole) {
 		return false
 	}
 	_, named := slices.BinarySearch(m.topics, topic)

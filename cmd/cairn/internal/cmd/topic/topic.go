@@ -14,8 +14,8 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
-	"cairn/engine/limits"
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
 )
@@ -86,7 +86,7 @@ func topicList() *cobra.Command {
 		}
 		var rows [][]any
 		for _, t := range topics.Sorted() {
-			if *internal || !t.IsInternal && !strings.HasPrefix(t.Topic, limits.TransformPrefix) {
+			if *internal || !t.IsInternal && !catalog.IsProtected(t.Topic) {
 				rows = append(rows, []any{t.Topic, len(t.Partitions), t.Partitions.NumReplicas()})
 			}
 		}

@@ -8,16 +8,15 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
-	"cairn/engine/limits"
 )
 
 // TopicCreation describes a topic to create.
@@ -87,7 +86,7 @@ func awaitTopic(ctx context.Context, client *kgo.Client, name string, changed fu
 }
 
 func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (api.None, error) {
-	if in.Topic == "__consumer_offsets" || in.Topic == "__transaction_state" {
+	if catalog.IsInternal(in.Topic) {
 		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "topic %s holds the state of all consumer groups or transactions, "+
 			"so this API does not delete it; if you mean to discard that state, use `cairn topic delete`", in.Topic)
 	}
@@ -101,7 +100,7 @@ func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (api.No
 	if err == nil {
 		err = failure(t.ErrorCode, t.ErrorMessage, "delete topic %s", in.Topic)
 	}
-	if errors.Is(err, kerr.InvalidTopicException) && strings.HasPrefix(in.Topic, limits.TransformPrefix) {
+	if errors.Is(err, kerr.InvalidTopicException) && catalog.IsProtected(in.Topic) {
 		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "%v", err)
 	}
 	if err == nil {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	brokercatalog "cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/hold"
 )
@@ -78,7 +79,7 @@ func validateTopics(c task.Config) error {
 }
 
 func selector(c task.Config) hold.Selector {
-	s := hold.Selector{Exclude: []string{"__.*", regexp.QuoteMeta(c.String(task.DeadLettersSetting))}}
+	s := hold.Selector{Exclude: []string{brokercatalog.ReservedPrefix + ".*", regexp.QuoteMeta(c.String(task.DeadLettersSetting))}}
 	for _, name := range c.List(topicsSetting) {
 		if strings.ContainsAny(name, "*?") {
 			s.Patterns = append(s.Patterns, globPattern(name))

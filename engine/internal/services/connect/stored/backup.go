@@ -125,7 +125,7 @@ func describeTopics(m *archive.Manifest, now *catalog.Snapshot) []byte {
 	room := restoredTopicsBytesMax
 	for _, saved := range m.Topics {
 		topic := now.Topic(saved.Name)
-		if topic == nil || strings.HasPrefix(saved.Name, "__") {
+		if topic == nil || strings.HasPrefix(saved.Name, catalog.ReservedPrefix) {
 			continue
 		}
 		described := RestoredTopic{ID: topic.ID[:], Was: saved.ID}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/engine/broker/catalog"
 )
 
 // Setting describes one setting of a connector type.
@@ -207,7 +209,7 @@ func CheckTopic(name string) error {
 	switch {
 	case name == "" || name == "." || name == ".." || len(name) > nameBytesMax || strings.ContainsFunc(name, isNotNameRune):
 		return fmt.Errorf("%q is not a topic name: use 1 to %d letters, digits, '.', '_' and '-'", name, nameBytesMax)
-	case strings.HasPrefix(name, "__"):
+	case strings.HasPrefix(name, catalog.ReservedPrefix):
 		return fmt.Errorf("%q begins with two underscores, which marks an internal topic", name)
 	}
 	return nil

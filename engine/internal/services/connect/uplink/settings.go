@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/hold"
@@ -159,6 +160,6 @@ func selector(c task.Config) (s hold.Selector) {
 	if dead := c.String(task.DeadLettersSetting); !slices.Contains(s.Topics, dead) {
 		s.Exclude = append(s.Exclude, expression(dead))
 	}
-	s.Exclude = append(s.Exclude, "__.*")
+	s.Exclude = append(s.Exclude, catalog.ReservedPrefix+".*")
 	return s
 }

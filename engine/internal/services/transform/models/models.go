@@ -22,13 +22,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
-	"cairn/engine/limits"
 )
 
 // Topic is the name of the topic and of the transactional ID.
-const Topic = limits.TransformPrefix + "_models"
+const Topic = catalog.ModelsTopic
 
 // The topic's partitions.
 const (
@@ -158,9 +158,8 @@ func (s Store) Change(ctx context.Context, name string, file File, plan func(all
 		return Model{}, err
 	}
 	defer client.Close()
-	_, err = task.EnsureTopic(ctx, client, Topic, 2, map[string]string{
-		"cleanup.policy": "compact", "segment.bytes": "8388608", "max.message.bytes": "1048576", "cairn.durability": "flushed",
-	})
+	row := catalog.RulesOf(Topic)
+	_, err = task.EnsureTopic(ctx, client, Topic, row.Partitions, row.Settings)
 	if err == nil {
 		_, _, err = client.ProducerID(ctx) // ends any other change
 	}

@@ -4,17 +4,16 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/controller"
-	"cairn/engine/limits"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/controller"
 )
 
-// A transform that loses its state repeats its output, so clients cannot change the topics of
-// transforms. These rules prevent accidents, and apply after the ACLs. As with Kafka's internal
-// topics, the client id __admin_client overrides them.
+// Clients cannot change topics that have a catalog.Protection. For example, a transform that loses
+// its state repeats its output. These rules prevent accidents, and apply after the ACLs. As with
+// Kafka's internal topics, the client id __admin_client overrides them.
 //
 // The nodes' own clients are recognized by what they send in every release, because a transform may
 // run on an older node than its topic's leader.
@@ -22,36 +21,38 @@ import (
 // taskClientPrefix begins the client id of a connector's or a transform's task.
 const taskClientPrefix = "cairn-connect-"
 
-var (
-	errReservedName = &controller.Error{
-		Kind:    kerr.InvalidTopicException,
-		Message: "Topic names that begin with " + limits.TransformPrefix + " are reserved for transforms.",
-	}
-	errStateDeletion = &controller.Error{
-		Kind:    kerr.InvalidTopicException,
-		Message: "This internal topic holds the state or the models of transforms. Use `cairn transform delete` or `cairn model delete`.",
-	}
-	errStatePartitions = &controller.Error{
-		Kind:    kerr.InvalidTopicException,
-		Message: "The internal topics of transforms have a fixed number of partitions.",
-	}
-	errStateSettings = &controller.Error{
+// The following errors are for topics for which catalog.IsProtected is true.
+
+func errReservedName(topic string) *controller.Error {
+	p := catalog.RulesOf(topic).Protection
+	return &controller.Error{Kind: kerr.InvalidTopicException, Message: "Topic names that begin with " + p.Prefix + " are reserved for " + p.Owner + "."}
+}
+
+func errStateDeletion(topic string) *controller.Error {
+	return &controller.Error{Kind: kerr.InvalidTopicException, Message: catalog.RulesOf(topic).Protection.Deletion}
+}
+
+func errStatePartitions(topic string) *controller.Error {
+	owner := catalog.RulesOf(topic).Protection.Owner
+	return &controller.Error{Kind: kerr.InvalidTopicException, Message: "The internal topics of " + owner + " have a fixed number of partitions."}
+}
+
+func errStateSettings(topic string) *controller.Error {
+	owner := catalog.RulesOf(topic).Protection.Owner
+	return &controller.Error{
 		Kind:    kerr.InvalidConfig,
-		Message: "The internal topics of transforms accept only incremental changes of " + strings.Join(harmlessSettings, ", ") + ".",
+		Message: "The internal topics of " + owner + " accept only incremental changes of " + strings.Join(harmlessSettings, ", ") + ".",
 	}
-)
+}
 
 // harmlessSettings cannot make a transform lose its state.
 var harmlessSettings = []string{
 	"min.insync.replicas", "segment.ms", "min.cleanable.dirty.ratio", "leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
 }
 
-// isInternal reports whether clients see the topic as internal.
-func isInternal(t *catalog.Topic) bool { return t.Internal() || catalog.IsTransformState(t.Name) }
-
-// isProtected reports whether the topic belongs to transforms, and the client may not change it.
+// isProtected reports whether the topic belongs to a service, and the client may not change it.
 func (r *request) isProtected(topic string) bool {
-	if !catalog.IsTransformState(topic) {
+	if !catalog.IsProtected(topic) {
 		return false
 	}
 	fromTask := r.conn.listener == localListener && strings.HasPrefix(r.clientID, taskClientPrefix)
@@ -67,7 +68,7 @@ func (r *request) isReservedName(topic string) bool {
 // mayWriteInternal reports whether the client may produce to an internal topic. The writer of a
 // transform's topic has the topic's name as its transactional id.
 func (r *request) mayWriteInternal(topic, transactionalID string) bool {
-	if !catalog.IsTransformState(topic) {
+	if !catalog.IsProtected(topic) {
 		return r.clientID == adminClientID
 	}
 	return !r.isProtected(topic) || r.conn.listener == localListener && transactionalID == topic
@@ -80,8 +81,8 @@ func (r *request) isHarmless(change *controller.ResourceChange) bool {
 		!slices.ContainsFunc(change.Changes, func(c controller.ConfigChange) bool { return !slices.Contains(harmlessSettings, c.Name) })
 }
 
-// keepTransformState moves the protected topics of a DeleteTopics request to its denied ones.
-func (r *request) keepTransformState(topics []controller.TopicRef, denied []controller.DeletedTopic) ([]controller.TopicRef, []controller.DeletedTopic) {
+// keepProtected moves the protected topics of a DeleteTopics request to its denied ones.
+func (r *request) keepProtected(topics []controller.TopicRef, denied []controller.DeletedTopic) ([]controller.TopicRef, []controller.DeletedTopic) {
 	snap := r.conn.server.deps.Catalog.Current()
 	var allowed []controller.TopicRef
 	for _, t := range topics {
@@ -90,7 +91,7 @@ func (r *request) keepTransformState(topics []controller.TopicRef, denied []cont
 			name = found.Name
 		}
 		if r.isProtected(name) {
-			denied = append(denied, controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: errStateDeletion})
+			denied = append(denied, controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: errStateDeletion(name)})
 		} else {
 			allowed = append(allowed, t)
 		}
