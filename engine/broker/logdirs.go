@@ -50,7 +50,7 @@ func (b *Broker) LogDirFailed() bool { return b.dirs.Failed() }
 
 // Interrupted returns the error of a log directory that a shortage has taken offline, if a restart of
 // the node brings it back. b may be nil.
-func Interrupted(b *Broker) error {
+func (b *Broker) Interrupted() error {
 	if b == nil {
 		return nil
 	}

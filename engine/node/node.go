@@ -151,7 +151,7 @@ func (n *Node) Failed() error {
 	if n.cluster.RestartNeeded() {
 		return ErrPlaced
 	}
-	return cmp.Or(n.ensemble.Failed(), broker.Interrupted(n.broker))
+	return cmp.Or(n.ensemble.Failed(), n.broker.Interrupted())
 }
 
 // Stalled returns an error that names a stalled disk, or nil. Close waits for such a disk.

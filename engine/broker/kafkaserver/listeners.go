@@ -75,7 +75,7 @@ func (s *Server) openListeners() {
 		} else {
 			cfg.Handshake = s.detectTLS()
 		}
-		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(limitConnectionRate(s, cfg.Handshake)), loginTime
+		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(s.limitConnectionRate(cfg.Handshake)), loginTime
 		l.door = door.New(cfg, func(g *door.Guest) { s.serveAccepted(l, g) })
 		s.listeners = append(s.listeners, l)
 	}

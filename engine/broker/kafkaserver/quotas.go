@@ -117,7 +117,7 @@ var errConnectionRate = errors.New("the client's IP address has exceeded its con
 // address's quota, before any expensive work. A connection over the quota is delayed and then
 // closed, so that the client does not reconnect immediately
 // (ConnectionQuotas.recordIpConnectionMaybeThrottle).
-func limitConnectionRate(s *Server, next door.Handshake) door.Handshake {
+func (s *Server) limitConnectionRate(next door.Handshake) door.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		if l := s.deps.Catalog.Current().Quotas.ForAddress(addrOf(c.RemoteAddr())); l.Rate != 0 {
 			now := s.deps.Clock.Now().Mono

@@ -31,7 +31,7 @@ type withdrawal struct{ keepSole bool }
 // Withdraw closes all connections, whose requests may be waiting for the disk, and stops serving
 // metadata, groups, transactions and partitions. With keepSole, the server still serves the
 // partitions whose only in-sync replica is on this node. Withdraw does not block.
-func Withdraw(s *Server, keepSole bool) {
+func (s *Server) Withdraw(keepSole bool) {
 	if s.withdrawn.Swap(&withdrawal{keepSole}) != nil {
 		return
 	}
@@ -50,7 +50,7 @@ func Withdraw(s *Server, keepSole bool) {
 }
 
 // Resume undoes Withdraw.
-func Resume(s *Server) {
+func (s *Server) Resume() {
 	s.budget.extend(0)
 	s.withdrawn.Store(nil)
 }

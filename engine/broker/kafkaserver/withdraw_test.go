@@ -21,7 +21,7 @@ func TestAWithdrawnServerServesOnlyItsSoleReplicas(t *testing.T) {
 			t.Fatalf("error code %d, want %d", p.ErrorCode, want)
 		}
 	}
-	Withdraw(r.Server, true)
+	r.Withdraw(true)
 	produce(codeNone)
 	if !r.withdrawn.Load().refusesPartition(&catalog.Partition{ISR: []int32{1, 2}}, 1) {
 		t.Error("a partition with another in-sync replica is served")
@@ -32,9 +32,9 @@ func TestAWithdrawnServerServesOnlyItsSoleReplicas(t *testing.T) {
 	if groupCode(groupErr) != kerr.NotCoordinator.Code || groupCode(txnErr) != kerr.NotCoordinator.Code {
 		t.Errorf("the coordinators respond with %v and %v", groupErr, txnErr)
 	}
-	Withdraw(r.Server, false)
+	r.Withdraw(false)
 	produce(kerr.NotLeaderForPartition.Code)
-	Resume(r.Server)
+	r.Resume()
 	produce(codeNone)
 }
 
@@ -43,7 +43,7 @@ func TestAWithdrawnServerRespondsWhileWritesHoldAllMemory(t *testing.T) {
 	r.topic("t", 1)
 	r.budget.force(r.budget.max)
 	defer r.budget.give(r.budget.max)
-	Withdraw(r.Server, true)
+	r.Withdraw(true)
 	for _, refused := range []kmsg.Request{kmsg.NewPtrMetadataRequest(), produceRequest("t", 0, -1, nil)} {
 		c := r.dial()
 		c.send(0, kmsg.NewPtrHeartbeatRequest())

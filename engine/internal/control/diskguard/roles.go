@@ -8,7 +8,6 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/metastore"
@@ -104,7 +103,7 @@ func (r *roles) enter(p phase, level ensemble.Participation) {
 	r.phase = p
 	r.Ensemble.Participate(level)
 	if r.Broker != nil {
-		kafkaserver.Withdraw(broker.ServerOf(r.Broker), p == handingOver)
+		broker.ServerOf(r.Broker).Withdraw(p == handingOver)
 	}
 }
 
@@ -118,7 +117,7 @@ func (r *roles) askController(now time.Duration, h *handover) {
 		r.remove(path, func(error) {}) // the outcome stays unknown
 	}
 	h.asking, r.leftEpoch = true, r.brokerEpoch()
-	broker.HandOver(r.Broker, int32(s.Leader), r.leftEpoch, func(led int, err error) {
+	r.Broker.HandOver(int32(s.Leader), r.leftEpoch, func(led int, err error) {
 		r.post(func() {
 			if h.asking = false; err == nil || errors.Is(err, kerr.StaleBrokerEpoch) {
 				h.confirmed, h.complete = true, led == 0
@@ -143,7 +142,7 @@ func (r *roles) rejoin() {
 		r.remove(catalog.BrokerPath(int32(r.Ensemble.Status().Box)), func(error) { r.post(func() { r.deleting = false }) })
 	default:
 		if r.phase = serving; r.Broker != nil {
-			kafkaserver.Resume(broker.ServerOf(r.Broker))
+			broker.ServerOf(r.Broker).Resume()
 		}
 	}
 }
