@@ -7,9 +7,11 @@ import (
 	"testing"
 )
 
-func module(t *testing.T, a, inner string) api {
+func module(t *testing.T, a, inner string) api { return moduleWith(t, a, "a/internal/b", inner) }
+
+func moduleWith(t *testing.T, a, folder, inner string) api {
 	dir := t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module cairn\ngo 1.26", "a/a.go": "package a\n" + a, "a/internal/b/b.go": "package b\n" + inner} {
+	for name, text := range map[string]string{"go.mod": "module cairn\ngo 1.26", "a/a.go": "package a\n" + a, folder + "/b.go": "package b\n" + inner} {
 		name = filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 			t.Fatal(err)
@@ -44,6 +46,23 @@ func TestIncompatible(t *testing.T) {
 		}
 		if slices.Sort(got); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestAnInternalTypeMayMoveWithItsMembers(t *testing.T) {
+	in := func(folder, inner string) api {
+		return moduleWith(t, "import \"cairn/"+folder+"\"\nfunc Get() *b.T { return nil }", folder, inner)
+	}
+	const outer = "type T struct{ Next *T; U U }\n"
+	old := in("a/internal/b", outer+"type U struct{ F int }")
+	for inner, want := range map[string]int{
+		outer + "type U struct{ F, G int }": 0,
+		outer + "type U struct{ G int }":    1,
+		"type T struct{ Next *T }":          1,
+	} {
+		if got := incompatible(old, in("a/internal/c/b", inner)); len(got) != want {
+			t.Errorf("%q: %v, want %d changes", inner, got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"go/types"
 	"strings"
 )
@@ -86,19 +87,46 @@ func (m moves) explain(was, is types.Object) bool {
 }
 
 // same reports whether an old and a new type are identical, once moved types are identified.
-func (m moves) same(was, is types.Type) bool { return describe(was, m) == describe(is, nil) }
+func (m moves) same(was, is types.Type) bool {
+	if old, now := namedIn(was), namedIn(is); len(old) == len(now) {
+		for i := range old {
+			m.followInternal(old[i], now[i])
+		}
+	}
+	return describe(was, m.newName) == describe(is, qualified)
+}
 
-// describe prints a type without aliases and parameter names, and with moved types at their new place.
-func describe(t types.Type, m moves) string {
+// followInternal records the move of a type of an internal package. A program cannot name such a
+// type, so it needs no alias. But a program can use its fields and methods.
+func (m moves) followInternal(was, is *types.Named) {
+	from, to := qualified(was), qualified(is)
+	if from == to || m[from] != "" || !strings.Contains(from, "/internal/") {
+		return
+	}
+	m[from] = to // its members may refer to it
+	if !m.explain(was.Obj(), is.Obj()) {
+		m[from] = from
+	}
+}
+
+func (m moves) newName(n *types.Named) string { return cmp.Or(m[qualified(n)], qualified(n)) }
+
+// namedIn lists the named types from which a type is composed.
+func namedIn(t types.Type) (named []*types.Named) {
+	describe(t, func(n *types.Named) string {
+		named = append(named, n)
+		return ""
+	})
+	return named
+}
+
+// describe prints a type without aliases and parameter names.
+func describe(t types.Type, name func(*types.Named) string) string {
 	var b strings.Builder
-	add := func(prefix string, t types.Type) { b.WriteString(prefix + describe(t, m) + ";") }
+	add := func(prefix string, t types.Type) { b.WriteString(prefix + describe(t, name) + ";") }
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		name := qualified(t)
-		if to, moved := m[name]; moved {
-			name = to
-		}
-		b.WriteString(name)
+		b.WriteString(name(t))
 		for arg := range t.TypeArgs().Types() {
 			add("[]", arg)
 		}
