@@ -36,7 +36,7 @@ import (
 // it rejects the rest, and the sender opens a new stream. A session's writes therefore stay in
 // order even if messages are lost.
 const (
-	frameRaft = 1 + iota
+	frameRaft = 1 + iota // 0 is reserved for the transport
 	frameForward
 	frameRefused
 	frameTouched

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"cairn/platform/descriptors"
 )
 
 // QuestionBytesMax is the maximum size of a request or response of Link.Ask and Join. It is small
@@ -21,7 +23,23 @@ var errNoResponse = errors.New("the node sent an empty response")
 // Ask sends a request to another node and returns the response. It can block for several seconds,
 // so call it on a separate goroutine.
 func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
+	throughTunnel := func(kind byte) ([]byte, error) {
+		b, err := l.tunnel.ask(kind, p, to, request)
+		if err != nil {
+			return nil, fmt.Errorf("send request to node %d: %w", to, err)
+		}
+		return b, nil
+	}
+	if l.tunnel.neededBy(to) {
+		if descriptors.Exhausted() {
+			return throughTunnel(tunnelExhausted)
+		}
+		return throughTunnel(tunnelRequest)
+	}
 	c, err := l.dialDedicated(laneID{to, p, kindAsk})
+	if descriptors.Lacked(err) {
+		return throughTunnel(tunnelExhausted)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("send request to node %d: %w", to, err)
 	}

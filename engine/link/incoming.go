@@ -287,6 +287,10 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 			}
 			continue
 		}
+		if m, ok := decodeTunneled(b); ok && h.protocol == Raft {
+			l.tunnel.receive(h.from, m)
+			continue
+		}
 		handler.Message(h.from, b)
 	}
 }

@@ -102,6 +102,7 @@ type Link struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
+	tunnel   *tunnel
 
 	mu       sync.Mutex // protects the fields below; acquired before lane.mu
 	peers    Peers
@@ -153,6 +154,7 @@ func New(cfg Config, deps Deps) (*Link, error) {
 		}
 	}
 	l.process, l.began = rand.Uint64(), time.Now()
+	l.tunnel = newTunnel(l)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.listener = door.New(door.Config{
 		What: "peer connection", Priority: descriptors.Peer, Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
@@ -244,5 +246,6 @@ func (l *Link) Close() error {
 	}
 	l.running.Wait()
 	l.listener.Wait()
+	l.tunnel.running.Wait()
 	return err
 }

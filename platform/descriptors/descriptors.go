@@ -10,6 +10,7 @@ package descriptors
 import (
 	"errors"
 	"math"
+	"net"
 	"syscall"
 )
 
@@ -52,4 +53,19 @@ func (p Priority) Check(c syscall.Conn) (err error) {
 		})
 	}
 	return err
+}
+
+// Exhausted reports whether the process can open no further descriptor.
+func Exhausted() bool {
+	fd, err := syscall.Open("/", syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+	if err == nil {
+		_ = syscall.Close(fd) // nothing was written
+	}
+	return Lacked(err)
+}
+
+// Lacked reports whether an operation has failed for lack of a descriptor.
+func Lacked(err error) bool {
+	_, lookup := errors.AsType[*net.DNSError](err) // it does not wrap its cause
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || lookup && Exhausted()
 }

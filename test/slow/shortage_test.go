@@ -100,9 +100,14 @@ func TestFewDescriptors(t *testing.T) {
 func TestNoDescriptorAtAll(t *testing.T) {
 	c := harness.StartCluster(t, harness.Config{Nodes: 3, DiskBytes: 1 << 30})
 	w, n := createWideTopic(t, c, 3), c.Nodes[0]
+	c.CLI("topic", "create", "sole", "--partitions", "3", "--replicas", "1")
 	w.send(600 << 10)
 	release := n.ExhaustDescriptors()
 	w.send(600 << 10) // rolls each segment, so the other nodes must take over
+	awaitHarmlessAdvice(t, c.Nodes[1], "out of file descriptors")
+	if text, err := c.Nodes[1].Get("/doctor"); err != nil || strings.Contains(string(text), "no leader") {
+		t.Errorf("the node must keep leading its partition without another replica: %v %s", err, text)
+	}
 	release()
 	awaitLogged(t, n, "wait for a resource.*file descriptors")
 	awaitHarmlessAdvice(t, n, "partitions-in-sync")

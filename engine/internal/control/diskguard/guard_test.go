@@ -1,11 +1,11 @@
 package diskguard
 
 import (
-	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,6 +120,7 @@ func TestHealthyMajority(t *testing.T) {
 		{[]string{healthy, healthy}, true, true},
 		{[]string{healthy, impaired}, false, false},
 		{[]string{healthy, down}, false, false},
+		{[]string{down, down}, false, false},
 		{[]string{healthy, "garbage"}, false, false},
 		{[]string{leaderless, leaderless}, true, false},
 		{[]string{healthy, impaired, healthy, healthy}, true, true},
@@ -131,7 +132,7 @@ func TestHealthyMajority(t *testing.T) {
 			},
 			request: func(to uint64, _ []byte, done func([]byte, error)) {
 				if c.others[to-2] == down {
-					done(nil, errors.New("unreachable"))
+					done(nil, syscall.EMFILE)
 				} else {
 					done([]byte(c.others[to-2]), nil)
 				}

@@ -9,7 +9,6 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/quorum"
-	"cairn/platform/vfs"
 )
 
 // pollInterval is how often a stalled or withdrawn node asks the other voters for their status.
@@ -36,11 +35,6 @@ type Requester func(to uint64, request []byte, done func([]byte, error))
 func (send Requester) status(from, to uint64, done func(s status, ok bool)) {
 	request, _ := json.Marshal(statusRequest{membership.Question{Server: from, Disk: "-", Cluster: true}, true}) // cannot fail
 	send(to, request, func(b []byte, err error) {
-		if vfs.Lacked(err) != "" {
-			// Without a descriptor for the request, this node cannot accept a client either.
-			done(status{Serving: true}, true)
-			return
-		}
 		var s status
 		ok := err == nil && json.Unmarshal(b, &s) == nil
 		done(s, ok)
