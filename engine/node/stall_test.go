@@ -30,7 +30,7 @@ func (h hangingStatfs) Usage(dir string) (vfs.Usage, error) {
 }
 
 // The leader's raft loop calls statfs itself. test/slow has the stalls that fsfreeze can cause.
-func TestADiskThatBlocksTheRaftLoop(t *testing.T) {
+func TestAHungStatfsOnTheRaftLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the disk timeout")
 	}
@@ -52,6 +52,9 @@ func TestADiskThatBlocksTheRaftLoop(t *testing.T) {
 	})
 	producer := s.kafka()
 	if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 3, 3, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 3, 1, nil, "sole"); err != nil {
 		t.Fatal(err)
 	}
 	produce(t, producer, "t", 0, 30)
@@ -81,6 +84,11 @@ func TestADiskThatBlocksTheRaftLoop(t *testing.T) {
 		t.Errorf("the metrics do not show the stall:\n%s", text)
 	}
 	produce(t, producer, "t", 30, 60)
+	for i, p := range s.nodes[id%3+1].broker.Catalog().Topic("sole").Partitions {
+		if p.Leader != p.Replicas[0] {
+			t.Errorf("partition %d has lost its only replica as leader", i)
+		}
+	}
 	thaw()
 	s.eventually("the node rejoins", func() bool { return hung.health.CheckReady() == nil })
 	s.whole("t")

@@ -14,7 +14,7 @@ const (
 	// as long as the disk hangs, so further operations wait as goroutines.
 	runningMax = 128
 	// lastUsageAfter is the age of an unfinished operation from which Usage returns its last result.
-	lastUsageAfter = time.Second
+	lastUsageAfter = 500 * time.Millisecond
 )
 
 // Watch measures the age of the oldest unfinished operation in each of several directory trees. It
@@ -39,6 +39,7 @@ type watchedDir struct {
 	current *cohort   // the operations begun since the last Advance; nil if there were none
 	older   []*cohort // oldest first; at most runningMax
 	usage   map[string]Usage
+	hung    chan struct{} // closed and replaced by each Advance that finds the directory hanging
 }
 
 // cohort counts the unfinished operations that began between the same two calls of Advance.
@@ -54,7 +55,7 @@ func NewWatch(dirs []string, wake func()) *Watch {
 	w := &Watch{wake: wake}
 	for _, dir := range dirs {
 		d := &watchedDir{watch: w, path: path.Clean(dir), opening: make(chan struct{}, runningMax/2), usage: map[string]Usage{}}
-		d.freed.L = &d.mu
+		d.freed.L, d.hung = &d.mu, make(chan struct{})
 		w.dirs = append(w.dirs, d)
 	}
 	return w
@@ -77,9 +78,18 @@ func (w *Watch) Advance(elapsed time.Duration) (ages []time.Duration, idle bool)
 		if len(d.older) > 0 {
 			ages[i], idle = d.older[0].age, false
 		}
+		if d.hangs() {
+			close(d.hung)
+			d.hung = make(chan struct{})
+		}
 		d.mu.Unlock()
 	}
 	return ages, idle
+}
+
+// hangs reports whether an operation has reached lastUsageAfter. The caller holds the lock.
+func (d *watchedDir) hangs() bool {
+	return slices.ContainsFunc(d.older, func(c *cohort) bool { return c.running > 0 && c.age >= lastUsageAfter })
 }
 
 // dirOf returns the innermost watched directory that contains name, or nil.

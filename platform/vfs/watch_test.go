@@ -100,6 +100,35 @@ func TestWatchBoundsTheOperationsOnAHungDisk(t *testing.T) {
 	})
 }
 
+// queuedUsage is a file system whose Usage waits for its result.
+type queuedUsage struct {
+	FS
+	results chan Usage
+}
+
+func (q queuedUsage) Usage(string) (Usage, error) { return <-q.results, nil }
+
+func TestUsageDoesNotWaitForItsOwnHungCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, results, got := NewWatch([]string{"/data"}, func() {}), make(chan Usage, 1), make(chan Usage)
+		defer close(results)
+		fs := w.Wrap(queuedUsage{results: results})
+		results <- Usage{Free: 7}
+		for range 2 {
+			go func() { u, _ := fs.Usage("/data"); got <- u }()
+			synctest.Wait()
+			w.Advance(0)
+			w.Advance(lastUsageAfter)
+			if u := <-got; u.Free != 7 {
+				t.Fatalf("usage %v", u)
+			}
+		}
+		if _, idle := w.Advance(0); idle {
+			t.Error("the hung call is no longer watched")
+		}
+	})
+}
+
 func BenchmarkWatchedWrite(b *testing.B) {
 	b.Run("watch alone", func(b *testing.B) {
 		d := NewWatch([]string{"/"}, func() {}).dirs[0]

@@ -80,7 +80,8 @@ func (w *trackedFS) allocated(name string) (int64, error) {
 }
 
 // Usage returns its last result while the disk hangs, because status reports and event loops call
-// it. Callers ask about a fixed set of directories.
+// it. The call may itself be the first that hangs, so it runs on another goroutine. Callers
+// ask about a fixed set of directories.
 func (w *trackedFS) Usage(dir string) (Usage, error) {
 	d := w.watch.dirOf(dir)
 	if d == nil {
@@ -88,19 +89,36 @@ func (w *trackedFS) Usage(dir string) (Usage, error) {
 	}
 	d.mu.Lock()
 	u, known := d.usage[dir]
-	hangs := len(d.older) > 0 && d.older[0].running > 0 && d.older[0].age >= lastUsageAfter
+	hangs, hung := d.hangs(), d.hung
 	d.mu.Unlock()
 	if known && hangs {
 		return u, nil
 	}
-	defer d.begin().End()
-	u, err := w.fs.Usage(dir)
-	if err == nil {
-		d.mu.Lock()
-		d.usage[dir] = u
-		d.mu.Unlock()
+	type result struct {
+		usage Usage
+		err   error
 	}
-	return u, err
+	done := make(chan result, 1)
+	go func() {
+		pending := d.begin()
+		fresh, err := w.fs.Usage(dir)
+		pending.End()
+		if err == nil {
+			d.mu.Lock()
+			d.usage[dir] = fresh
+			d.mu.Unlock()
+		}
+		done <- result{fresh, err}
+	}()
+	if !known {
+		hung = nil
+	}
+	select {
+	case r := <-done:
+		return r.usage, r.err
+	case <-hung:
+		return u, nil
+	}
 }
 
 type trackedFile struct {
