@@ -134,6 +134,9 @@ type PartitionState struct {
 	// CheckedZxid is the zxid of the metadata in which the controller last checked the ISR and ELR
 	// for unclean restarts (Snapshot.Forgetful). Zero means the zxid at which the state is written.
 	CheckedZxid int64
+	// Unflushed is true if the topic has changed to cairn.durability=flushed, and a member of the ISR
+	// or ELR may have lost unflushed records before that.
+	Unflushed bool
 }
 
 type stateJSON struct {
@@ -146,13 +149,14 @@ type stateJSON struct {
 	LeaderBrokerEpoch int64             `json:"leader_broker_epoch"`
 	Directories       map[string]string `json:"directories,omitempty"`
 	CheckedZxid       int64             `json:"checked_zxid,omitempty"`
+	Unflushed         bool              `json:"unflushed,omitempty"`
 }
 
 // EncodeState encodes a partition's state znode.
 func EncodeState(s PartitionState) []byte {
 	j := stateJSON{
 		ControllerEpoch: s.ControllerEpoch, Leader: &s.Leader, Version: 1, LeaderEpoch: &s.LeaderEpoch,
-		ISR: orEmpty(s.ISR), ELR: s.ELR, LeaderBrokerEpoch: s.LeaderBrokerEpoch, CheckedZxid: s.CheckedZxid,
+		ISR: orEmpty(s.ISR), ELR: s.ELR, LeaderBrokerEpoch: s.LeaderBrokerEpoch, CheckedZxid: s.CheckedZxid, Unflushed: s.Unflushed,
 	}
 	if len(s.Directories) > 0 {
 		j.Directories = make(map[string]string, len(s.Directories))
@@ -176,7 +180,7 @@ func decodeState(data []byte) (PartitionState, error) {
 		return PartitionState{}, fmt.Errorf("partition state: %w", err)
 	}
 	s := PartitionState{
-		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, LeaderBrokerEpoch: j.LeaderBrokerEpoch, CheckedZxid: j.CheckedZxid,
+		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, LeaderBrokerEpoch: j.LeaderBrokerEpoch, CheckedZxid: j.CheckedZxid, Unflushed: j.Unflushed,
 		ISR: j.ISR, ELR: j.ELR, ControllerEpoch: j.ControllerEpoch, Directories: make(map[int32]UUID, len(j.Directories)),
 	}
 	for name, text := range j.Directories {

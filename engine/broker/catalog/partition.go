@@ -46,6 +46,8 @@ type Partition struct {
 	StateZxid int64
 	// checkedZxid is PartitionState.CheckedZxid as stored.
 	checkedZxid int64
+	// Unflushed is PartitionState.Unflushed.
+	Unflushed bool
 	// ControllerEpoch is the epoch of the controller that wrote the state.
 	ControllerEpoch int32
 
@@ -113,7 +115,7 @@ func (p *Partition) With(replicas, adding, removing []int32) *Partition {
 // State returns the partition's state in the form that EncodeState takes.
 func (p *Partition) State() PartitionState {
 	s := PartitionState{
-		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch, CheckedZxid: p.checked(),
+		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch, CheckedZxid: p.checked(), Unflushed: p.Unflushed,
 		ISR: p.ISR, ELR: p.ELR, ControllerEpoch: p.ControllerEpoch, Directories: map[int32]UUID{},
 	}
 	for i, broker := range p.Replicas {

@@ -208,7 +208,8 @@ func (s *Snapshot) ReplicaFull(p *Partition, broker int32) bool {
 //
 //   - The topic acknowledges writes before they are flushed (cairn.durability=replicated), the
 //     broker's previous run did not end with a clean shutdown, and the broker has registered again
-//     since the controller checked the partition (PartitionState.CheckedZxid).
+//     since the controller checked the partition (PartitionState.CheckedZxid). The same applies if
+//     the topic has done so until recently (PartitionState.Unflushed).
 //   - The replica's log directory is LogDir.Incomplete. This holds until the broker withdraws the
 //     flag, because a state that was written after the registration may have been planned before it.
 func (s *Snapshot) Forgetful(t *Topic, p *Partition, broker int32) bool {
@@ -216,7 +217,7 @@ func (s *Snapshot) Forgetful(t *Topic, p *Partition, broker int32) bool {
 	if b == nil {
 		return false
 	}
-	return p.checked() < b.Epoch && !b.CleanStop && !t.Settings.Flushed ||
+	return p.checked() < b.Epoch && !b.CleanStop && (!t.Settings.Flushed || p.Unflushed) ||
 		slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.Incomplete && (d.ID == dir || dir.Reserved()) })
 }
 

@@ -63,7 +63,7 @@ func set(path string, data []byte) catalog.Op {
 // partition epoch. The operation carries the current version, from which work.do computes the new
 // partition epoch for later operations in the same transaction.
 func setState(t *catalog.Topic, index int32, state catalog.PartitionState) catalog.Op {
-	if t.Settings.Flushed {
+	if t.Settings.Flushed && !state.Unflushed {
 		state.CheckedZxid = 0 // an unclean restart loses nothing, so keep the znode small
 	}
 	return catalog.Op{Kind: catalog.OpSet, Path: catalog.StatePath(t.Name, index), Data: catalog.EncodeState(state), Version: t.Partition(index).PartitionEpoch}

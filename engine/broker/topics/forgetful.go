@@ -17,7 +17,7 @@ func (o *owner) keepUnclean() {
 // the previous shutdown was unclean (catalog.Snapshot.Forgetful).
 func (o *owner) awaitsCheck(p *part) bool {
 	t := o.applied.TopicByID(p.topicID)
-	if t == nil || t.Settings.Flushed {
+	if t == nil || t.Settings.Flushed && !t.Partition(p.tp.Partition).Unflushed {
 		return false
 	}
 	cp, self := t.Partition(p.tp.Partition), o.cfg.BrokerID
