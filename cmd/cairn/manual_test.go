@@ -45,6 +45,32 @@ func writtenPages(t *testing.T) []string {
 	return slices.DeleteFunc(allPages(t), func(page string) bool { return strings.HasPrefix(page, manual+"/reference/") })
 }
 
+// The manual stays short enough to read. Words are counted as by wc -w.
+func TestLengthOfTheManual(t *testing.T) {
+	const manualWordsMax, readmeWordsMax = 60_000, 700
+	words := func(page string) int { return len(strings.Fields(read(t, page))) }
+	total := 0
+	for _, page := range writtenPages(t) {
+		total += words(page)
+	}
+	if total > manualWordsMax {
+		t.Errorf("the manual has %d words outside reference/, want at most %d", total, manualWordsMax)
+	}
+	if n := words(readme); n > readmeWordsMax {
+		t.Errorf("README.md has %d words, want at most %d", n, readmeWordsMax)
+	}
+}
+
+func TestIndexOfTheManual(t *testing.T) {
+	index := read(t, filepath.Join(manual, "README.md"))
+	for _, page := range allPages(t) {
+		name := strings.TrimPrefix(page, manual+"/")
+		if filepath.Base(name) != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md does not link to %s", name)
+		}
+	}
+}
+
 func TestReferenceIsCurrent(t *testing.T) {
 	for _, variable := range os.Environ() { // they are the defaults of some flags
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "CAIRN_") {

@@ -73,7 +73,7 @@ func TestFaults(t *testing.T) {
 		}
 	}
 	if wg.Wait(); runs == 0 {
-		t.Fatalf("-site.faults %s names none of the steps in docs/testing.md", *only)
+		t.Fatalf("-site.faults %s names none of the steps in test/site/doc.go", *only)
 	}
 }
 
