@@ -234,8 +234,12 @@ func TestPathsOfTheManual(t *testing.T) {
 	for _, page := range writtenPages(t) {
 		for _, m := range repositoryPath.FindAllStringSubmatch(read(t, page), -1) {
 			found++
-			if there, err := filepath.Glob(filepath.Join("../..", m[1])); err != nil || len(there) == 0 {
-				t.Errorf("%s names %s, which is not there", page, m[1])
+			// engine/{api,limits} names two paths.
+			prefix, names, _ := strings.Cut(strings.TrimRight(m[1], ",}"), "{")
+			for name := range strings.SplitSeq(names, ",") {
+				if there, err := filepath.Glob(filepath.Join("../..", prefix+name)); err != nil || len(there) == 0 {
+					t.Errorf("%s names %s, which is not there", page, prefix+name)
+				}
 			}
 		}
 	}
