@@ -48,6 +48,7 @@ type release struct {
 	time    time.Time // the commit time, used as the timestamp of every file
 	format  string    // the newest data directory format that this version can open
 	arches  []arch
+	manual  []string // the files under docs/, relative to root
 }
 
 func main() {

@@ -64,6 +64,9 @@ func (r *release) contents(a arch, deb bool) []file {
 		{static("copyright"), copyright, 0o644, licence},
 		{made("licences.gz"), "/usr/share/doc/cairn/licences.gz", 0o644, doc},
 	}
+	for _, name := range r.manual {
+		list = append(list, file{filepath.Join(r.root, name), "/usr/share/doc/cairn/" + name, 0o644, doc})
+	}
 	if deb {
 		list = append(list, file{made("changelog.gz"), "/usr/share/doc/cairn/changelog.gz", 0o644, files.TypeFile},
 			file{static("lintian-overrides"), "/usr/share/lintian/overrides/cairn", 0o644, files.TypeFile})

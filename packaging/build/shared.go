@@ -52,11 +52,26 @@ func (r *release) buildShared() error {
 	if err := r.writeLicences(); err != nil {
 		return err
 	}
+	if err := r.listManual(); err != nil {
+		return err
+	}
 	changelog := fmt.Sprintf("cairn (%s) stable; urgency=medium\n\n  * Built from commit %s. Changed behaviour by release: docs/upgrade.md.\n\n -- %s  %s\n",
 		r.version, r.commit, maintainer, r.time.Format("Mon, 02 Jan 2006 15:04:05 -0700"))
 	entry := fmt.Sprintf("- semver: %s\n  date: %s\n  packager: %s\n  changes:\n    - note: Built from commit %s. Changed behaviour by release is in docs/upgrade.md.\n",
 		r.version, r.time.Format(time.RFC3339), maintainer, r.commit)
 	return errors.Join(r.write("changelog.gz", zipped([]byte(changelog))), r.write("changelog.yaml", []byte(entry)))
+}
+
+// listManual finds the manual's pages and their images, which the packages ship for sites without
+// internet access.
+func (r *release) listManual() error {
+	return fs.WalkDir(os.DirFS(r.root), "docs", func(name string, _ fs.DirEntry, err error) error {
+		switch filepath.Ext(name) {
+		case ".md", ".png", ".svg":
+			r.manual = append(r.manual, name)
+		}
+		return err
+	})
 }
 
 var licence = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
