@@ -147,3 +147,18 @@ func TestPlainLoginToZooKeeper(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPasswordsAreHashedWithinTheBudget(t *testing.T) {
+	u := New(new(Memory))
+	var inTurn bool
+	u.Budget = func(work func()) { inTurn = true; work(); inTurn = false }
+	err := u.Alter(t.Context(), "anna", func(now User) (User, error) {
+		if !inTurn {
+			t.Error("the change runs outside the budget")
+		}
+		return now.WithPassword("a-long-password")
+	})
+	if err != nil || u.Count() != 1 {
+		t.Errorf("%d users: %v", u.Count(), err)
+	}
+}

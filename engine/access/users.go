@@ -110,6 +110,9 @@ type Users struct {
 	// given fingerprint; nil accepts all. Set it before the first login, and call Changed after its
 	// result has changed.
 	ValidCA func(fingerprint string) bool
+	// Budget runs each change of a user, which may hash a password, when CPU time is available. By
+	// default it does so at once. Set it before the first change.
+	Budget func(work func())
 
 	tree  Tree
 	decoy [32]byte // key for fake salts of unknown users, used until the tree stores such a key
@@ -125,7 +128,7 @@ type Users struct {
 
 // New returns a user store backed by tree.
 func New(tree Tree) *Users {
-	u := &Users{tree: tree}
+	u := &Users{tree: tree, Budget: func(work func()) { work() }}
 	_, _ = rand.Read(u.decoy[:]) // never fails
 	return u
 }
@@ -212,7 +215,9 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 			}
 			was = &e
 		}
-		next, err := change(now)
+		var next User
+		var err error
+		u.Budget(func() { next, err = change(now) })
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -17,5 +18,15 @@ func TestDelayedLogins(t *testing.T) {
 		if d.logins(logins); (len(d.found) == 0) != (want == "") || want != "" && !strings.Contains(d.found[0].Text, want) {
 			t.Errorf("%+v: %v, want %q", logins, d.found, want)
 		}
+	}
+}
+
+func TestFailingLogins(t *testing.T) {
+	var d diagnosis
+	for _, count := range []int{loginFailuresMany - 1, loginFailuresMany} {
+		d.loginFailures(LoginFailures{count, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 7}, &net.TCPAddr{Port: 9092}, "a reason"})
+	}
+	if want := "10 logins have failed, most recently from 192.0.2.1:7 to :9092, where a reason"; len(d.found) != 1 || !strings.Contains(d.found[0].Text, want) {
+		t.Errorf("%v, want %q", d.found, want)
 	}
 }

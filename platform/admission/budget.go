@@ -2,8 +2,8 @@ package admission
 
 import (
 	"context"
-	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/platform/observe"
@@ -13,9 +13,10 @@ const (
 	// waitingReserve is the number of logins that may wait on a listener even if those of other
 	// listeners have reached the budget's limit.
 	waitingReserve = 32
-	// acceptBatch is the number of connections that a listener accepts before it lets other goroutines
-	// run.
+	// A listener pauses for acceptPause after each acceptBatch connections. Yielding is not enough,
+	// because the runtime rarely polls the network while any goroutine can run.
 	acceptBatch = 16
+	acceptPause = time.Millisecond
 	// recent is how long Status remembers a wait.
 	recent = time.Minute
 )
@@ -37,6 +38,8 @@ type Budget struct {
 	timerAt  time.Duration
 	// longest is the longest recent wait, which ended at longestAt.
 	longest, longestAt time.Duration
+	failures           Failures
+	failedAt           time.Duration
 }
 
 // New returns the budget of a node with the given number of CPUs. Listeners stop accepting while
@@ -54,11 +57,12 @@ func New(cpus, waitingMax int, m *observe.Metrics) *Budget {
 	return b
 }
 
-// Status describes the logins that have not started yet.
+// Status describes the logins that have not started yet, and those that have failed.
 type Status struct {
 	Waiting, WaitingMax int
 	// LongestWait covers the logins that wait now, and about the last minute.
 	LongestWait time.Duration
+	Failures    Failures
 }
 
 // Status returns the current state.
@@ -69,11 +73,24 @@ func (b *Budget) Status() Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.now()
-	s := Status{Waiting: b.waiting, WaitingMax: b.waitingMax, LongestWait: b.schedule.longestWait(now)}
+	s := Status{Waiting: b.waiting, WaitingMax: b.waitingMax, LongestWait: b.schedule.longestWait(now), Failures: b.recentFailures(now)}
 	if now-b.longestAt < recent {
 		s.LongestWait = max(s.LongestWait, b.longest)
 	}
 	return s
+}
+
+// Do calls work during a turn, before new logins. It is for password hashing outside a login, on
+// behalf of an authenticated client. work must not block.
+func (b *Budget) Do(work func()) {
+	if b != nil {
+		l := &Login{queue: b.Queue(context.Background(), 1), wake: make(chan struct{}, 1)}
+		l.entry = entry{login: l, stage: authenticated}
+		l.update(func(s *schedule, now time.Duration) { s.request(&l.entry, now) })
+		l.await()
+		defer l.Release()
+	}
+	work()
 }
 
 func (b *Budget) now() time.Duration { return time.Since(b.began) }
@@ -85,10 +102,12 @@ func (b *Budget) update(change func(now time.Duration)) {
 	now := b.now()
 	change(now)
 	g := b.schedule.next(now)
-	for ; g.to != nil; g = b.schedule.next(now) {
+	for ; g.to != nil || g.evicted != nil; g = b.schedule.next(now) {
 		if g.evicted != nil {
 			g.evicted.login.err = errStalled
+			g.evicted.login.countFailure(reasonStalled, now)
 			evicted = append(evicted, g.evicted.login)
+			continue
 		}
 		if g.to.abandoned {
 			g.to.login.err = errAbandoned
@@ -130,7 +149,8 @@ type Queue struct {
 	ctx      context.Context
 	line     line
 	waiting  int
-	accepted uint
+	accepted atomic.Uint32
+	restore  *time.Timer // restores the backlog after a throttle
 }
 
 // Queue returns the queue for a listener that has memory for inProgressMax logins in progress. Its
@@ -148,9 +168,19 @@ func (q *Queue) AwaitSpace() {
 	if q == nil {
 		return
 	}
+	q.waitWhile(func() bool { return q.budget.waiting >= q.budget.waitingMax && q.waiting >= waitingReserve })
+	if q.accepted.Add(1)%acceptBatch == 0 {
+		time.Sleep(acceptPause)
+	}
+}
+
+// waitWhile calls full with the budget's mu held, and again whenever fewer logins wait, until it
+// returns false or the queue's context ends.
+func (q *Queue) waitWhile(full func() bool) {
 	b := q.budget
 	b.mu.Lock()
-	for b.waiting >= b.waitingMax && q.waiting >= waitingReserve && q.ctx.Err() == nil {
+	defer b.mu.Unlock()
+	for q.ctx.Err() == nil && full() {
 		if b.shrunk == nil {
 			b.shrunk = make(chan struct{})
 		}
@@ -161,12 +191,6 @@ func (q *Queue) AwaitSpace() {
 		case <-q.ctx.Done():
 		}
 		b.mu.Lock()
-	}
-	q.accepted++
-	yield := b.waiting > 0 && q.accepted%acceptBatch == 0
-	b.mu.Unlock()
-	if yield {
-		runtime.Gosched()
 	}
 }
 

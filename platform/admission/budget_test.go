@@ -163,3 +163,43 @@ func TestAFullQueueStopsOnlyItsListener(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherHashingTakesATurnBeforeNewLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := oneCPU()
+		q := b.Queue(t.Context(), 8)
+		block(t, q)
+		block(t, q)
+		var at time.Duration
+		if b.Do(func() { at = b.now() }); at != turnMax {
+			t.Errorf("the work ran after %v, want %v", at, turnMax)
+		}
+	})
+}
+
+func TestFailuresAreReportedUntilTheyStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := oneCPU()
+		q := b.Queue(t.Context(), 8)
+		check := func(count int, reason string) {
+			t.Helper()
+			if got := b.Status().Failures; got.Count != count || got.Reason != reason {
+				t.Errorf("%+v, want %d and %q", got, count, reason)
+			}
+			time.Sleep(failuresGap / 2)
+		}
+		l, _ := connect(t, q)
+		l.Fail()
+		check(1, reasonCredentials)
+		client, done := serveTLS(t, q)
+		_, _ = io.WriteString(client, "GET / HTTP/1.1\r\n")
+		<-done
+		check(2, reasonHandshake)
+		client, done = serveTLS(t, q)
+		_, _ = client.Write([]byte{recordHandshake, 3, 1, 0, 1, 1})
+		<-done
+		check(3, reasonStalled)
+		check(3, reasonStalled)
+		check(0, "")
+	})
+}

@@ -8,7 +8,8 @@
 //  1. A new login waits in its listener's queue once its ClientHello or its first credentials have
 //     arrived. If too many wait, the listener leaves further connections in the kernel's backlog.
 //  2. The listeners take turns, so that a storm on one port does not delay the others.
-//  3. A login whose client has disconnected in the meantime is dropped without any work.
+//  3. A login whose client has disconnected in the meantime is dropped without any work. The
+//     listener then accepts only as many connections as it can serve in time (throttle.go).
 //  4. The further steps of a login in progress come before new logins.
 //  5. After a slow turn, all logins pause, and the rest of the node has the CPU.
 //
@@ -16,5 +17,5 @@
 // the temperature all change it. schedule.go and line.go have the rules, which are pure.
 //
 // A nil Budget, Queue or Login admits everything at once. The package has no goroutine, and runs a
-// timer only while logins wait. It knows no protocol other than TLS.
+// timer only while logins wait, and shortly afterwards. It knows no protocol other than TLS.
 package admission

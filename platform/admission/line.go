@@ -18,17 +18,20 @@ const (
 	// The first and the highest value of line.stallTimeout.
 	stallTimeoutInitial = 3 * time.Second
 	stallTimeoutMax     = 30 * time.Second
+	// reserveMax is the highest number of logins in progress beyond line.startedMax.
+	reserveMax = 32
 )
 
 // line holds the logins of one listener.
 type line struct {
 	regular, suspect []*entry // new logins that wait, oldest first
-	started          []*entry // logins in progress, oldest first; at most startedMax
+	started          []*entry // logins in progress, oldest first; at most startedMax+reserve()
 	startedMax       int
 	picks            uint
 	// stallTimeout is the time after which a login in the newer half of started counts as stalled. Slow
 	// logins that succeed raise it, and evictions lower it.
 	stallTimeout time.Duration
+	throttle     throttle
 }
 
 func (l *line) len() int { return len(l.regular) + len(l.suspect) }
@@ -44,7 +47,8 @@ func (l *line) add(e *entry, suspect bool) {
 // pick removes the login that starts next. That is the oldest, except under overload: the oldest
 // client is then about to time out, so serving in order would complete no login at all. Picks
 // alternate between the newest, which has the most time left, and a random one, so that clients that
-// retry quickly cannot starve those that wait.
+// retry quickly cannot starve those that wait. The reserve is only for the newest, because the
+// others have arrived together with the peers that stall.
 func (l *line) pick(random *rand.Rand, now time.Duration) *entry {
 	l.picks++
 	list := &l.regular
@@ -52,6 +56,8 @@ func (l *line) pick(random *rand.Rand, now time.Duration) *entry {
 		list = &l.suspect
 	}
 	switch {
+	case len(l.started) >= l.startedMax:
+		return take(list, len(*list)-1)
 	case now-(*list)[0].queuedAt < overloadWait:
 		return take(list, 0)
 	case l.picks%2 == 0:
@@ -78,18 +84,35 @@ func (l *line) takeAbandoned(random *rand.Rand, now time.Duration) (found []*ent
 
 func (e *entry) checkAbandoned(now time.Duration) bool {
 	e.abandoned = now-e.queuedAt >= overloadWait && e.gone()
+	if e.abandoned {
+		e.line.renewThrottle(now)
+	}
 	return e.abandoned
 }
 
-// space returns the time from which another login may start, and the login that must then be evicted,
-// if any.
+func (l *line) reserve() int { return min(l.startedMax/2, reserveMax) }
+
+// spaceAt returns the time from which another login may start without an eviction. The reserve is
+// spread over l.stallTimeout, so that it lasts until stalled peers can be evicted. A login that
+// ends returns its share at once.
+func (l *line) spaceAt(now time.Duration) time.Duration {
+	switch n := len(l.started); {
+	case n < l.startedMax:
+		return now
+	case n-l.startedMax < l.reserve():
+		return l.started[n-1].startedAt + l.stallTimeout/time.Duration(l.reserve())
+	}
+	return never
+}
+
+// nextEviction returns the login that has to give up its space next, and when.
 //
 // A slow client cannot be told from one that will never continue. So the older half of the logins in
 // progress keeps its space for stallTimeoutMax, which lets slow clients finish. The newer half keeps it
 // for l.stallTimeout, so that stalled peers cannot lock the others out.
-func (l *line) space(now time.Duration) (stalled *entry, at time.Duration) {
+func (l *line) nextEviction(now time.Duration) (stalled *entry, at time.Duration) {
 	if len(l.started) < l.startedMax {
-		return nil, now
+		return nil, never
 	}
 	at = never
 	consider := func(list []*entry, stallTimeout time.Duration) {
@@ -115,6 +138,7 @@ func (l *line) start(e *entry, now time.Duration) {
 	}
 	e.stage, e.startedAt = inProgress, now
 	l.started = append(l.started, e)
+	l.throttle.countStart(now)
 }
 
 func (l *line) evict(e *entry) {
@@ -125,7 +149,8 @@ func (l *line) evict(e *entry) {
 // succeed ends a login in progress. The connection's later turns do not count as new logins.
 func (l *line) succeed(e *entry, now time.Duration) {
 	if e.stage == inProgress {
-		l.stallTimeout = min(max(l.stallTimeout, 2*(now-e.startedAt)), stallTimeoutMax)
+		step := max(l.stallTimeout*5/4, stallTimeoutInitial) // one slow client says little about the others
+		l.stallTimeout = max(l.stallTimeout, min(2*(now-e.startedAt), step, stallTimeoutMax))
 		l.reset(e)
 		e.stage = authenticated
 	}

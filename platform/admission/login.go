@@ -104,8 +104,11 @@ func (l *Login) Succeed() {
 }
 
 // Fail ends a login whose credentials were wrong. For a while, logins from other addresses come first.
-func (l *Login) Fail() {
+func (l *Login) Fail() { l.fail(reasonCredentials) }
+
+func (l *Login) fail(reason string) {
 	l.update(func(s *schedule, now time.Duration) {
+		l.countFailure(reason, now)
 		s.suspect(l.entry.from, now)
 		l.queue.line.reset(&l.entry)
 	})

@@ -91,11 +91,11 @@ func (s *schedule) request(e *entry, now time.Duration) {
 // grant is a decision of the schedule.
 type grant struct {
 	to      *entry        // gets a turn; nil if none can
-	evicted *entry        // must be closed to make space for it, or nil
-	retryAt time.Duration // without a turn: when to call next again if nothing else happens
+	evicted *entry        // without a turn: must be closed before next is called again, or nil
+	retryAt time.Duration // without either: when to call next again if nothing else happens
 }
 
-// next grants at most one turn.
+// next grants one turn, evicts one login, or does neither.
 func (s *schedule) next(now time.Duration) grant {
 	s.lines = slices.DeleteFunc(s.lines, func(l *line) bool { return l.len() == 0 })
 	s.running = slices.DeleteFunc(s.running, func(e *entry) bool { return now-e.grantedAt >= turnMax })
@@ -108,7 +108,10 @@ func (s *schedule) next(now time.Duration) grant {
 	case now < s.pausedUntil:
 		return grant{retryAt: s.pausedUntil}
 	case len(s.continuing) == 0 || s.streak >= streakMax:
-		g, s.streak = s.start(now), 0
+		if g = s.start(now); g.evicted != nil {
+			return g
+		}
+		s.streak = 0
 	}
 	if g.to == nil && len(s.continuing) > 0 {
 		g.to = take(&s.continuing, 0)
@@ -128,25 +131,25 @@ func (s *schedule) turnsMax(now time.Duration) int {
 	return max(s.cpus, 1)
 }
 
-// start picks a new login from the first line that has space for one.
+// start picks a new login from the first line that has space for one, or makes space.
 func (s *schedule) start(now time.Duration) grant {
 	retryAt := never
 	for i, l := range s.lines {
-		stalled, at := l.space(now)
-		if at > now {
-			retryAt = min(retryAt, at)
+		stalled, evictAt := l.nextEviction(now)
+		if evictAt <= now {
+			l.evict(stalled)
+			return grant{evicted: stalled}
+		}
+		if at := l.spaceAt(now); at > now {
+			retryAt = min(retryAt, at, evictAt)
 			continue
 		}
 		s.lines = append(slices.Delete(s.lines, i, i+1), l)
 		e := l.pick(s.random, now)
-		if e.checkAbandoned(now) {
-			return grant{to: e}
+		if !e.checkAbandoned(now) {
+			l.start(e, now)
 		}
-		if stalled != nil {
-			l.evict(stalled)
-		}
-		l.start(e, now)
-		return grant{to: e, evicted: stalled}
+		return grant{to: e}
 	}
 	return grant{retryAt: retryAt}
 }

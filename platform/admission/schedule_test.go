@@ -15,6 +15,7 @@ type device struct {
 	think   time.Duration // between the turns
 	timeout time.Duration // for a whole attempt; 0 means none
 	wrong   bool          // its password is wrong
+	dead    bool          // it does not retry after an eviction
 	due     time.Duration // when it next asks for a turn
 	spacing time.Duration // between the first attempts of a group
 
@@ -56,19 +57,20 @@ func model(t *testing.T, seed uint64, duration time.Duration, groups ...[]*devic
 			s.request(d.attempt, now)
 		}
 		g := s.next(now)
-		for ; g.to != nil && g.to.abandoned; g = s.next(now) {
-			s.release(g.to, now)
+		for ; g.evicted != nil || g.to != nil && g.to.abandoned; g = s.next(now) {
+			if victim := owners[g.evicted]; victim == nil {
+				s.release(g.to, now)
+			} else if !victim.dead {
+				victim.attempt, victim.due = nil, now
+				victim.evictions++
+			}
 		}
 		if g.to == nil {
 			continue
 		}
 		d := owners[g.to]
-		if s.next(now).to != nil || len(d.line.started) > d.line.startedMax || d.line.len() > len(all)*3/2 {
+		if s.next(now).to != nil || len(d.line.started) > d.line.startedMax+reserveMax || d.line.len() > len(all)*3/2 {
 			t.Fatalf("seed %d, %v: %d turns, %d in progress, %d waiting", seed, now, len(s.running), len(d.line.started), d.line.len())
-		}
-		if victim := owners[g.evicted]; victim != nil {
-			victim.attempt, victim.due = nil, now
-			victim.evictions++
 		}
 		s.release(g.to, now+modelTurn)
 		switch {
@@ -160,5 +162,16 @@ func TestLoginsInProgressComeFirstButNotForever(t *testing.T) {
 	}
 	if turns != 1+streakMax {
 		t.Errorf("the new login starts after %d turns, want %d", turns, 1+streakMax)
+	}
+}
+
+func TestStalledPeersHardlyDelayALaterLogin(t *testing.T) {
+	for due := time.Second; due < 40*time.Second; due += 730 * time.Millisecond {
+		l := &line{startedMax: 64}
+		slow, later := devices(1, device{line: l, think: 15 * time.Second}), devices(1, device{line: l, due: 15*time.Second + due})
+		model(t, uint64(due), later[0].due+250*time.Millisecond, slow, devices(300, device{line: l, due: 14 * time.Second, think: time.Hour, dead: true}), later)
+		if later[0].in == 0 {
+			t.Errorf("a client that arrives %v after a slow login is not in", due)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -50,8 +51,11 @@ func Handshake(ctx context.Context, c net.Conn, cfg *tls.Config) (*tls.Conn, err
 	defer cancel()
 	paced := &pacedConn{Conn: c, login: l, unread: hello}
 	t := tls.Server(paced, cfg)
-	if err = t.HandshakeContext(ctx); err != nil && !paced.broken {
-		l.Fail() // for example, one side rejects the other's certificate
+	switch err = t.HandshakeContext(ctx); {
+	case errors.Is(err, context.DeadlineExceeded):
+		l.update(func(_ *schedule, now time.Duration) { l.countFailure(reasonStalled, now) })
+	case err != nil && !paced.broken:
+		l.fail(reasonHandshake) // for example, one side rejects the other's certificate
 	}
 	paced.login = nil
 	return t, err

@@ -37,6 +37,10 @@ func Limit() int {
 	return int(min(limit.Cur, math.MaxInt32))
 }
 
+// UnauthenticatedMax returns how many descriptors one server may spend on silent connections, and
+// again on logins in progress.
+func UnauthenticatedMax() int { return max(Limit()/12, 1) }
+
 // Max returns the lowest descriptor number that a holder may not keep.
 func (p Priority) Max(limit int) int {
 	reserve := min(max(limit/16, 64), 256, limit/4)

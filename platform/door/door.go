@@ -127,7 +127,7 @@ func New(cfg Config, serve func(*Guest)) *Door {
 	}
 	d := &Door{cfg: cfg, serve: serve, began: time.Now(), want: cfg.Address}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	d.logins = cfg.Logins.Queue(d.ctx, cmp.Or(cfg.Places.StrangersMax, cfg.Places.Max, math.MaxInt))
+	d.logins = cfg.Logins.Queue(d.ctx, cmp.Or(cfg.Places.unauthenticatedMax(), cfg.Places.Max, math.MaxInt))
 	return d
 }
 
@@ -186,6 +186,7 @@ const (
 func (d *Door) accept(l net.Listener) {
 	pause := time.Duration(0)
 	for {
+		d.logins.Throttle(l)
 		d.awaitSpace()
 		c, err := l.Accept()
 		if err == nil {
@@ -254,7 +255,7 @@ func (d *Door) Admit(c net.Conn) {
 		if reason := g.Login.Close(); reason != nil {
 			err = reason
 		} else if g.places.wasEvicted(g) {
-			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.places.StrangersMax)
+			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.places.unauthenticatedMax())
 		}
 		if err != nil {
 			d.logRefusal(g, kindOf(err), err)

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"cairn/platform/descriptors"
 )
 
 // Places counts a server's connections and enforces the connection limits. The zero value has no
@@ -16,7 +18,8 @@ type Places struct {
 	// StrangersMax, if positive, is a separate limit for unauthenticated connections. When it is
 	// exceeded, the oldest unauthenticated connection is closed. With this limit set, a connection
 	// counts against Max only after Guest.Known has marked it as authenticated. Logins that wait for
-	// Config.Logins are exempt, and each listener may have as many again in progress.
+	// Config.Logins are exempt, and each listener may have as many again in progress. A low limit on
+	// open files lowers this limit.
 	StrangersMax int
 
 	// mu protects the fields below. The only external call made while it is held is the Close of an
@@ -45,6 +48,10 @@ func (p *Places) Open() int {
 	return p.authenticated + p.protected + p.unauthenticated.Len()
 }
 
+func (p *Places) unauthenticatedMax() int {
+	return min(p.StrangersMax, descriptors.UnauthenticatedMax())
+}
+
 // enter counts a new connection against the limits. If the connection must be refused, enter
 // returns which limit was reached and that limit's value. If the open argument is true, the
 // connection counts as authenticated.
@@ -69,7 +76,7 @@ func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 		return "", 0
 	}
 	for range 2 { // the second eviction makes up for connections whose protection has ended
-		if p.unauthenticated.Len() >= p.StrangersMax {
+		if p.unauthenticated.Len() >= p.unauthenticatedMax() {
 			p.evictOldest()
 		}
 	}
@@ -82,7 +89,7 @@ func (p *Places) wouldEvictWithin(age time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	oldest := p.unauthenticated.Front()
-	return oldest != nil && p.unauthenticated.Len() >= p.StrangersMax && time.Since(oldest.Value.(*Guest).acceptedAt) < age
+	return oldest != nil && p.unauthenticated.Len() >= p.unauthenticatedMax() && time.Since(oldest.Value.(*Guest).acceptedAt) < age
 }
 
 // evictOldest closes the oldest unauthenticated connection. Its slot is freed immediately, and its

@@ -30,6 +30,22 @@ const (
 	stormTimeout    = 15 * time.Minute
 )
 
+func TestSilentConnectionsLeaveDescriptorsForClients(t *testing.T) {
+	const descriptors = 256
+	c := harness.StartCluster(t, harness.Config{Secure: true, Descriptors: descriptors})
+	n := c.Nodes[0]
+	for _, address := range []string{n.Kafka, n.ZooKeeper, n.HTTP} {
+		for range descriptors {
+			silent, err := net.Dial("tcp", address)
+			harness.Must(t, err)
+			t.Cleanup(func() { _ = silent.Close() })
+		}
+		client, err := tls.Dial("tcp", address, c.TLS)
+		harness.Must(t, err)
+		_ = client.Close()
+	}
+}
+
 // BenchmarkLoginStorm connects many devices at once to three nodes with 5 % of a core each. It fails on
 // an election, an expired session or a device that does not get in. It reports:
 //

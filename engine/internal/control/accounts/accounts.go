@@ -72,6 +72,7 @@ func Open(cfg Config, deps Deps) (*Accounts, error) {
 	users := store.Table(UsersPath, deps.MayStoreSecrets)
 	a := &Accounts{Users: access.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets), Logins: deps.Logins}
 	a.Users.Max, users.Guard = cfg.UsersMax, a.keepLastAdmin(deps.Policy)
+	a.Users.Budget = deps.Logins.Do
 	err := users.Subscribe(a.Users.Changed)
 	if err == nil {
 		err = a.Tokens.Subscribe(nil)

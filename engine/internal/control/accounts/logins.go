@@ -2,8 +2,10 @@ package accounts
 
 import "cairn/engine/doctor"
 
-// LoginFacts reports the logins that wait for the CPU to `cairn doctor`.
+// LoginFacts reports the logins that wait or fail to `cairn doctor`.
 func (a *Accounts) LoginFacts() func(*doctor.Facts) {
-	status := a.Logins.Status()
-	return func(f *doctor.Facts) { f.Logins = doctor.Logins(status) }
+	s := a.Logins.Status()
+	return func(f *doctor.Facts) {
+		f.Logins = doctor.Logins{Waiting: s.Waiting, WaitingMax: s.WaitingMax, LongestWait: s.LongestWait, Failures: doctor.LoginFailures(s.Failures)}
+	}
 }
