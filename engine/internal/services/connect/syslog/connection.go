@@ -22,8 +22,8 @@ import (
 
 const (
 	handshakeTime = 30 * time.Second
-	// handshakesMax limits the TLS handshakes in progress, which take about 50 KB each.
-	handshakesMax = 64
+	// firstByteTime is how long a new connection may stay silent if too many others are silent too.
+	firstByteTime = 2 * time.Second
 	// quietTime is the pause after which a NUL counts as the end of a message.
 	quietTime = 200 * time.Millisecond
 	// notWaiting is the waitingSince of a connection that is storing messages.
@@ -38,6 +38,7 @@ type connection struct {
 	conn   net.Conn // raw, or TLS on top of it
 	// waitingSince is the monotonic time at which the current read began.
 	waitingSince atomic.Int64
+	surplus      bool // it was accepted beyond server.silentMax
 
 	small   []byte // the connection's own buffer
 	buf     []byte // small, or a large buffer
@@ -106,8 +107,16 @@ func notEnabled(protocol string) error {
 
 // detect tells the protocol by the first bytes, and completes the TLS handshake if there is one.
 func (c *connection) detect(ctx context.Context) (string, error) {
+	if c.surplus {
+		_ = c.raw.SetReadDeadline(time.Now().Add(firstByteTime)) // if this fails, so will the read
+	}
 	var first [1]byte
-	if n, _ := c.read(first[:]); n == 0 {
+	n, err := c.read(first[:])
+	c.server.silent.Add(-1)
+	_ = c.raw.SetReadDeadline(time.Time{}) // if this fails, so will the next read
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return "", fmt.Errorf("the sender sent nothing for %v, and too many other connections are silent", firstByteTime)
+	} else if n == 0 {
 		return "", nil // a health check
 	}
 	plain, acknowledged := tcp, relp

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -62,6 +63,7 @@ type server struct {
 	largeBuffers   chan struct{} // holds a token for each large buffer that is in use
 	group          sync.WaitGroup
 	dropped        atomic.Int64
+	silent         atomic.Int64 // connections that have sent nothing yet
 	// unstored counts the records that are not durable, and that no sender will repeat. stored is their
 	// callback.
 	unstored  atomic.Int64
@@ -120,7 +122,9 @@ func newServer(ctx context.Context, env *task.Env) (s *server, err error) {
 // serve returns after the context has ended, and what was read is durable or stopTime has passed.
 func (s *server) serve(ctx context.Context) {
 	s.env.OnReport(s.report)
-	s.logins = s.env.Logins.Queue(ctx, handshakesMax)
+	// A TLS 1.3 sender writes its first message before the node has completed the handshake, so an
+	// eviction can lose that message. Slow handshakes may therefore use most of the connections.
+	s.logins = s.env.Logins.Queue(ctx, min(s.connectionsMax*3/4, descriptors.UnauthenticatedMax()))
 	writing, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	if s.sockets.stream != nil {
@@ -214,9 +218,18 @@ func (s *server) admit(c *connection) bool {
 		delete(s.connections, oldest)
 		_ = oldest.raw.Close()
 	}
-	s.connections[c] = struct{}{}
+	s.connections[c], c.surplus = struct{}{}, s.silent.Add(1) > int64(s.silentMax())
 	s.env.Meters.Connections.Add(1)
 	return true
+}
+
+// silentMax returns how many connections may wait for their first byte without a timeout. Only with
+// plain TCP does a sender connect long before it writes.
+func (s *server) silentMax() int {
+	if slices.Contains(s.protocols, tcp) {
+		return descriptors.Limit() / 4
+	}
+	return min(s.connectionsMax/2, descriptors.UnauthenticatedMax())
 }
 
 func (s *server) release(c *connection) {

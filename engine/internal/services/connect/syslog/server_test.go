@@ -203,3 +203,14 @@ func TestSettingsWithoutEffectAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentConnectionsDoNotKeepSendersOut(t *testing.T) {
+	r := start(t, map[string]string{"protocols": "relp", "max.connections": "2"})
+	r.dial("tcp", "")
+	if _, err := io.ReadAll(r.dial("tcp", "")); err != nil {
+		t.Fatalf("the surplus silent connection stays open: %v", err)
+	}
+	if _, err := r.dial("tcp", "1 open 0\n").Read(make([]byte, 1)); err != nil {
+		t.Errorf("a sender gets no response: %v", err)
+	}
+}
