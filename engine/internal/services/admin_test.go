@@ -3,6 +3,7 @@ package services_test
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,7 +21,7 @@ var adminRows = []row{
 	{ID: "getScrub", Path: "/scrub", Want: forViewers},
 	{ID: "startScrub", Path: "/scrub", Want: forAdmins(200)},
 	{ID: "downloadBackup", Path: "/backup", Want: forAdmins(200)},
-	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(409)},
+	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "cancelRestore", Path: "/restore", Want: forAdmins(409)},
 }
 
@@ -68,7 +69,10 @@ func TestRestoreAndScrub(t *testing.T) {
 
 	h := target.owner()
 	target.anonymous().do("POST", "/restore", file).wantError(403, "forbidden")
-	h.do("POST", "/restore", file[:len(file)-1]).wantError(409, "conflict")
+	if p := h.do("POST", "/restore", []byte("age-encryption.org/v1\n")).wantError(400, "invalid_request"); !strings.Contains(p.Message, "is encrypted") {
+		t.Errorf("an encrypted backup is refused with: %s", p.Message)
+	}
+	h.do("POST", "/restore", file[:len(file)-1]).wantError(400, "invalid_request")
 	target.anonymous().do("DELETE", "/restore", nil).wantError(403, "forbidden")
 	h.do("DELETE", "/restore", nil).want(204)
 	h.do("POST", "/scrub", fields{"topic": name}).wantError(400, "invalid_request")

@@ -30,6 +30,8 @@ const (
 var (
 	// ErrDamaged means that the backup is truncated, corrupt, or contradicts itself.
 	ErrDamaged = errors.New("the backup is damaged")
+	// ErrEncrypted means that the input is an age file.
+	ErrEncrypted = errors.New("the backup is encrypted: use `cairn restore`, or first decrypt it with `age --decrypt`")
 	// ErrTooLarge means that reading the backup needs more memory than the caller allows.
 	ErrTooLarge = errors.New("the backup needs too much memory")
 	// ErrVersion means that the backup has a format version that this release cannot read.

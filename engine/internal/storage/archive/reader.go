@@ -33,13 +33,15 @@ type Reader struct {
 }
 
 // Open reads a backup's manifest. bytesMax limits the size of the manifest and of each frame.
-// Errors wrap ErrDamaged, ErrTooLarge or ErrVersion, or come from r.
+// Errors wrap ErrDamaged, ErrEncrypted, ErrTooLarge or ErrVersion, or come from r.
 func Open(r io.Reader, bytesMax int64) (*Reader, error) {
 	in := &Reader{frames: frameReader{r: r, bytesMax: bytesMax}}
 	magic := make([]byte, len(Magic))
 	switch err := in.frames.read(magic); {
 	case err != nil:
 		return nil, err
+	case string(magic) == "age-encryption.org/"[:len(Magic)]:
+		return nil, ErrEncrypted
 	case !HasMagic(magic):
 		return nil, fmt.Errorf("%w, or is not a full backup: it starts with %q", ErrDamaged, magic)
 	case string(magic) != Magic:

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/storage/archive"
 	"cairn/engine/internal/storage/scrub"
 )
 
@@ -36,7 +37,7 @@ func problemOf(err error) error {
 	switch {
 	case errors.Is(err, security.ErrNoQuorum), errors.Is(err, accounts.ErrNoQuorum), errors.Is(err, accounts.ErrUnknownOutcome):
 		return api.WithStatus(http.StatusServiceUnavailable, err)
-	case errors.Is(err, scrub.ErrInvalid):
+	case errors.Is(err, scrub.ErrInvalid), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrEncrypted):
 		return api.WithStatus(http.StatusBadRequest, err)
 	case errors.Is(err, backup.ErrDisabled):
 		return api.WithStatus(http.StatusForbidden, err)
