@@ -65,8 +65,8 @@ func New(cfg Config) (*Client, error) {
 	}
 	u, err := url.Parse(cfg.URL)
 	switch {
-	case err != nil:
-		return nil, err
+	case err != nil: // it quotes the URL, which may have a password
+		return nil, errors.New("the URL is invalid, want http://HOST:PORT or https://HOST:PORT")
 	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil:
 		return nil, fmt.Errorf("the URL is %q, want http://HOST:PORT or https://HOST:PORT", u.Redacted())
 	case cfg.User != "" && u.Scheme == "http" && !strings.EqualFold(u.Hostname(), "localhost") && !net.ParseIP(u.Hostname()).IsLoopback():

@@ -93,3 +93,12 @@ func TestAStreamReportsHowItEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidURLIsExplainedWithoutItsPassword(t *testing.T) {
+	for _, address := range []string{"127.0.0.1:9600", "http://anna:hidden@localhost:port"} {
+		_, err := New(Config{URL: address})
+		if err == nil || !strings.Contains(err.Error(), "http://HOST:PORT") || strings.Contains(err.Error(), "hidden") {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
