@@ -23,6 +23,9 @@ import (
 
 const greeterPath = "/cairn/greeter"
 
+// No greeting is set.
+const codeGreetingMissing doctor.Code = "greeting-missing"
+
 // greeter is an example of a service. It stores a greeting in the tree, and sends it to each client
 // that logs in with the line "USER:PASSWORD".
 type greeter struct {
@@ -73,7 +76,7 @@ func (g *greeter) findings() []doctor.Finding {
 	if g.text() != "" {
 		return nil
 	}
-	return []doctor.Finding{{Grade: doctor.Note, Code: "greeting-missing", Text: "no greeting is set"}}
+	return []doctor.Finding{{Grade: doctor.Note, Code: codeGreetingMissing, Text: "no greeting is set"}}
 }
 
 func (g *greeter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {

@@ -77,10 +77,15 @@ This page is generated from the route table. Paths are relative to ` + "`/api/v1
 ` + "`/api/v1/openapi.json`" + ` describes every parameter and field. Required query parameters are bold.
 `
 
+//go:generate go test . -run ^TestReference -update
+
 func TestReferenceListsEveryRoute(t *testing.T) {
 	const file = "../../../docs/reference/http-api.md"
 	page, tag := []byte(referenceHead), ""
 	for _, r := range readOpenAPI(openCluster(t)).routes() {
+		if r.Tags[0] == "" {
+			t.Fatalf("%s %s needs a Tag, which is its heading in the reference", r.method, r.path)
+		}
 		if r.Tags[0] != tag {
 			tag = r.Tags[0]
 			page = fmt.Appendf(page, "\n## %s\n\n| Route | Access | Purpose | Query parameters |\n|---|---|---|---|\n", tag)

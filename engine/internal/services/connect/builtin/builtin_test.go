@@ -58,6 +58,8 @@ func TestFilesAreChecked(t *testing.T) {
 	}
 }
 
+//go:generate go test . -run ^TestReference -update
+
 func TestReference(t *testing.T) {
 	want := reference()
 	if *update {
