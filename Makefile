@@ -11,6 +11,8 @@ BOARDS   ?= amd64 arm64 pi
 # `make image` first downloads Debian's newest kernel, from stable or backports, unless FETCH is no.
 FETCH    := yes
 KERNEL   := stable
+# Further flags for go test.
+TESTFLAGS ?=
 # Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
 RACE     := -race -tags invariants -timeout 20m -parallel 4
@@ -80,22 +82,22 @@ repositories: ## Build signed apt and dnf repositories in bin/repositories (CAIR
 
 .PHONY: test
 test: ## Run the quick tests; needs no root and no network beyond Go modules
-	CGO_ENABLED=0 $(GO) test -short -p 4 $(PARALLEL) $(PACKAGES)
-	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test -short ./...
+	CGO_ENABLED=0 $(GO) test $(TESTFLAGS) -short -p 4 $(PARALLEL) $(PACKAGES)
+	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test $(TESTFLAGS) -short ./...
 
 .PHONY: test-long
 test-long: ## Run all tests, with all their seeds and crash points
-	CGO_ENABLED=0 $(GO) test $(PARALLEL) $(PACKAGES)
-	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test ./...
+	CGO_ENABLED=0 $(GO) test $(TESTFLAGS) $(PARALLEL) $(PACKAGES)
+	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test $(TESTFLAGS) ./...
 
 .PHONY: race
 race: ## Run the tests with the race detector and invariant checks (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test $(RACE) -short $$($(GO) list $(PACKAGES) | grep -vx cairn/engine/node)
-	CGO_ENABLED=1 $(GO) test $(RACE) ./engine/node
+	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(RACE) -short $$($(GO) list $(PACKAGES) | grep -vx cairn/engine/node)
+	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(RACE) ./engine/node
 
 .PHONY: race-short
 race-short: ## Run the race detector on the packages that share the most state between goroutines
-	CGO_ENABLED=1 $(GO) test $(RACE) -short $(CONCURRENT)
+	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(RACE) -short $(CONCURRENT)
 
 .PHONY: check
 check: ## Run lint, test-long, race and 100 seeds of the simulation

@@ -112,3 +112,37 @@ func TestEveryImagePartIsListed(t *testing.T) {
 		t.Errorf(".ci/suites lists the parts %v, want %v", listed, parts)
 	}
 }
+
+// Suites share these packages by the names of tests. A new test could be left out of all of them,
+// and a suite whose tests were renamed would pass without running any.
+func TestEverySelectedTestIsListed(t *testing.T) {
+	selection, declaration := regexp.MustCompile(` -(run|skip) (\S+)`), regexp.MustCompile(`(?m)^func (Test\w+)\(\w+ \*testing\.T\)`)
+	for folder, command := range map[string]string{"hardware": "test/check/suite hardware ", "kubernetes": "test/kubernetes/run "} {
+		var names []string
+		files, _ := filepath.Glob(filepath.Join(root, "test", folder, "*_test.go"))
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, found := range declaration.FindAllSubmatch(text, -1) {
+				names = append(names, string(found[1]))
+			}
+		}
+		left := slices.Clone(names)
+		for _, s := range suites(t) {
+			flag := selection.FindStringSubmatch(s.command)
+			if flag == nil || !strings.HasPrefix(s.command, command) {
+				continue
+			}
+			selected := func(name string) bool { return regexp.MustCompile(flag[2]).MatchString(name) == (flag[1] == "run") }
+			if !slices.ContainsFunc(names, selected) {
+				t.Errorf("the suite %s runs no test", s.name)
+			}
+			left = slices.DeleteFunc(left, selected)
+		}
+		if len(left) > 0 {
+			t.Errorf("no suite runs %v of test/%s", left, folder)
+		}
+	}
+}

@@ -58,6 +58,7 @@ check() {
 	if "$@" >"$log" 2>&1; then
 		passed=$((passed + 1))
 		echo "ok   $name"
+		grep -a -E -e '--- (SKIP|FLAKY): ' "$log" || true
 	else
 		failed=$((failed + 1))
 		echo "FAIL $name"
