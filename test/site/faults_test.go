@@ -77,7 +77,31 @@ func (s *site) killOne(st step) {
 	})
 }
 
-func (s *site) killAll(st step) { s.disturb(st, func() { s.Restart() }) }
+func (s *site) killAll(st step) {
+	s.disturb(st, func() { s.Restart() })
+	s.killWithUndelivered()
+}
+
+// killWithUndelivered kills all nodes while the uplink and the sink retry records that have never
+// arrived. Unlike a lost acknowledgement, this exposes a position that is saved before delivery.
+func (s *site) killWithUndelivered() {
+	attempts := map[string]int32{}
+	for name := range outbound {
+		attempts[name] = s.links[name].unanswered.Load()
+		_, drop := s.links[name].state()
+		drop()
+	}
+	s.disturb(step{}, func() {
+		for name, before := range attempts {
+			harness.Until(s.t, "a failed delivery of "+name, func() bool { return s.links[name].unanswered.Load() > before })
+		}
+		s.Kill()
+		for name := range outbound {
+			s.links[name].repair(s.t)
+		}
+		s.Start()
+	})
+}
 
 // cutOne cuts the power of one node. The other replicas keep even the unflushed records.
 func (s *site) cutOne(st step) {
