@@ -128,3 +128,14 @@ func TestAPIChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestAForecastMayBeNullButNotMissing(t *testing.T) {
+	for details, same := range map[string]bool{`{"disk_seconds":null}`: true, `{"disk_seconds":"1"}`: false, `{}`: false} {
+		was, is := Facts{}, Facts{}
+		was.shapeOf("task.details", `{"disk_seconds":1}`)
+		is.shapeOf("task.details", details)
+		if name := "task.details.disk_seconds"; (was[name] == is[name]) != same {
+			t.Errorf("%s has the shape %q, and a number has %q", details, is[name], was[name])
+		}
+	}
+}

@@ -10,6 +10,9 @@ import (
 // dataKey is a name in JSON that is data: a path, an address, a number.
 var dataKey = regexp.MustCompile(`^[/\d]|^0x|:\d+$`)
 
+// forecast matches the numbers that are null until a link has measured a rate, which depends on timing.
+var forecast = regexp.MustCompile(`\.details\.(disk|drain)_seconds$`)
+
 // shape notes which names a JSON value has, and of which type their values are. What is null may be
 // anything.
 func (f Facts) shape(where string, value any) {
@@ -27,6 +30,9 @@ func (f Facts) shape(where string, value any) {
 			f.shape(where+"[]", one)
 		}
 	case nil:
+		if forecast.MatchString(where) {
+			f.shape(where, 0.0)
+		}
 	default:
 		f[where] = fmt.Sprintf("a %T", v)
 	}
