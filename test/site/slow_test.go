@@ -145,23 +145,23 @@ func (s *site) limitDescriptors(st step) {
 		s.Restart(n)
 		n.LimitDescriptors(0)
 		harness.Eventually(s.t, "all replicas", s.inSync)
-		var idle [descriptorsMax]net.Conn
-		closeAll := func() {
-			for _, conn := range idle {
-				if conn != nil {
-					conn.Close()
-				}
-			}
+		for range descriptorsMax {
+			silent, err := net.Dial("tcp", n.Kafka)
+			harness.Must(s.t, err)
+			defer silent.Close()
 		}
-		defer closeAll()
-		harness.Eventually(s.t, "the limit", func() (err error) { // the node closes silent connections in time
-			closeAll()
-			for i := range idle {
-				idle[i], err = net.Dial("tcp", n.Kafka)
-				harness.Must(s.t, err)
-			}
-			return shows(n, "limit-usage")
-		})
 		s.keepsServing(feedsOf(st.node)...)
+		// Silent connections get only a share of the descriptors, so authenticated clients take the rest.
+		for count := 0; shows(n, "limit-usage") != nil; count++ {
+			if count == descriptorsMax {
+				s.t.Fatal(shows(n, "limit-usage"))
+			}
+			idle, err := kgo.NewClient(s.KafkaOptions(kgo.SeedBrokers(n.Kafka))...)
+			harness.Must(s.t, err)
+			defer idle.Close()
+			_ = idle.Ping(harness.Context(s.t)) // the node refuses it at the limit
+		}
+		s.keepsServing(feedsOf(st.node)...)
+		s.risks = append(s.risks, ledger.Risk{Subject: fmt.Sprint("node/", n.ID), Code: "logins-failing"})
 	})
 }
