@@ -1,7 +1,7 @@
 // Package httpapi tests the HTTP API and the command line on real nodes, as the manual describes them:
 //
 //   - Schemathesis generates requests from the OpenAPI document.
-//   - The shell examples of docs/use/http-kafka.md and docs/use/command-line.md run as they are printed.
+//   - The shell examples of http-kafka.md, command-line.md and files.md in docs/use run as printed.
 //   - Nodes join and are evicted, and backups and exports are read back.
 //
 // The suite is behind the build tag httpapi, needs root, and installs its tools:

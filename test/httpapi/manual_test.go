@@ -14,14 +14,16 @@ import (
 // block is a fenced example of the manual.
 type block struct{ language, text string }
 
-func blocksOf(t *testing.T, page string) (all []block) {
-	text, err := os.ReadFile("../../docs/use/" + page)
-	harness.Must(t, err)
-	for _, m := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```").FindAllStringSubmatch(string(text), -1) {
-		all = append(all, block{m[1], m[2]})
+func blocksOf(t *testing.T, pages ...string) (all []block) {
+	for _, page := range pages {
+		text, err := os.ReadFile("../../docs/use/" + page)
+		harness.Must(t, err)
+		for _, m := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```").FindAllStringSubmatch(string(text), -1) {
+			all = append(all, block{m[1], m[2]})
+		}
 	}
 	if len(all) < 5 {
-		t.Fatalf("found only %d examples in %s", len(all), page)
+		t.Fatalf("found only %d examples in %s", len(all), pages)
 	}
 	return all
 }
@@ -54,7 +56,7 @@ func TestTheCommandLineExamples(t *testing.T) {
 	n := newNode(t)
 	n.Kafka = "127.0.0.1:9092"
 	n.start()
-	blocks := blocksOf(t, "command-line.md")
+	blocks := blocksOf(t, "command-line.md", "files.md")
 	samples := map[string]string{}
 	for _, b := range blocks {
 		samples[b.language] = b.text
