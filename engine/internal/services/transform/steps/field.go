@@ -5,15 +5,11 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tidwall/gjson"
 
 	"cairn/engine/limits"
 )
-
-// timeMax is the start of the year 9999. Times before it and their windows can be written in RFC 3339.
-const timeMax = 253370764800000
 
 // field is the path of a field in a JSON value, written as in the HTTP API's plots.
 type field struct {
@@ -103,53 +99,6 @@ func (f *field) number(d document) (float64, error) {
 		return n, nil
 	}
 	return 0, f.errNot("a number", r)
-}
-
-// time returns the field as milliseconds since 1970. unit is that of a number, or "auto".
-func (f *field) time(d document, unit string) (int64, error) {
-	r := f.in(d)
-	if r.Type == gjson.String {
-		if t, ok := parseTime(r.Str); ok {
-			return t, nil
-		}
-	}
-	n, ok := numberOf(r)
-	if !ok || r.Type == gjson.True || r.Type == gjson.False {
-		return 0, f.errNot("a time such as 2026-03-14T08:00:00Z or a number since 1970", r)
-	}
-	if unit == "auto" { // from 1973 to 5138, the magnitude tells the unit
-		if n < 1e8 {
-			return 0, fmt.Errorf("field %s is %.80s, whose unit is unclear: set time_unit", f, r.Raw)
-		}
-		unit = [...]string{"s", "ms", "us", "ns"}[min((int(math.Log10(n))-8)/3, 3)]
-	}
-	whole := int64(max(min(n, 9e18), -1))
-	if exact, err := strconv.ParseInt(strings.Trim(r.Raw, `"`), 10, 64); err == nil && exact >= 0 {
-		whole = exact // a float64 does not hold nanoseconds
-	}
-	switch unit {
-	case "s":
-		return int64(max(min(math.Floor(math.Round(n*1e6)/1e3), timeMax), -1)), nil
-	case "us":
-		return floorTo(whole, 1e3) / 1e3, nil
-	case "ns":
-		return floorTo(whole, 1e6) / 1e6, nil
-	}
-	return whole, nil
-}
-
-// parseTime parses RFC 3339, also with a space for the T. A time without a zone is in UTC.
-func parseTime(text string) (int64, bool) {
-	if len(text) < 10 || len(text) > 40 || text[4] != '-' {
-		return 0, false
-	}
-	text = strings.Replace(text, " ", "T", 1)
-	for _, layout := range [...]string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text, time.UTC); err == nil {
-			return t.UnixMilli(), true
-		}
-	}
-	return 0, false
 }
 
 // floorTo rounds t down to a multiple of unit.

@@ -78,7 +78,7 @@ func (w *windowStage) locate(it *item) (key []byte, t int64, err error) {
 	if w.time != nil {
 		var d document
 		if d, err = it.json(); err == nil {
-			t, err = w.time.time(d, w.unit)
+			t, err = w.times.read(w.time, d, it.Time)
 		}
 	}
 	if err == nil && (t < 0 || t >= timeMax) {

@@ -34,16 +34,19 @@ func TestWindowResult(t *testing.T) {
 func TestTimeField(t *testing.T) {
 	const want = 1773475200123
 	f, _ := parseField("t")
+	read := func(value, unit string) (int64, error) {
+		return parseTimeReader(newSettings(map[string]any{"time_unit": unit}), true).read(f, document{text: `{"t":` + value + "}"}, 0)
+	}
 	for _, c := range [][2]string{
 		{`"2026-03-14T08:00:00.123Z"`, "auto"}, {`"2026-03-14 09:00:00.123456+01:00"`, "auto"}, {`"2026-03-14 08:00:00.123"`, "auto"},
 		{`1773475200.123`, "auto"}, {`1773475200123`, "auto"}, {`"1773475200123999"`, "auto"}, {`1773475200123999999`, "auto"}, {`1773475200123`, "ms"},
 	} {
-		if got, err := f.time(document{text: `{"t":` + c[0] + "}"}, c[1]); got != want || err != nil {
+		if got, err := read(c[0], c[1]); got != want || err != nil {
 			t.Errorf("%s gives %d, %v", c[0], got, err)
 		}
 	}
-	for _, bad := range []string{`5000`, `-5`, `true`, `"14.03.2026"`, `null`} {
-		if got, err := f.time(document{text: `{"t":` + bad + "}"}, "auto"); err == nil {
+	for _, bad := range []string{`5000`, `-5`, `true`, `"01/02/2026"`, `null`} {
+		if got, err := read(bad, "auto"); err == nil {
 			t.Errorf("%s gives %d", bad, got)
 		}
 	}

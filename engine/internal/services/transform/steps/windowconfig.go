@@ -21,7 +21,7 @@ type windowConfig struct {
 	idle      int64 // 0 is never
 	fields    []*field
 	key, time *field // nil for the record's own
-	unit      string
+	times     timeReader
 	keepLate  bool // as dead letters
 	lateTopic string
 	keysMax   int
@@ -30,7 +30,7 @@ type windowConfig struct {
 func parseWindow(s *settings) *windowConfig {
 	s.require("size")
 	c := &windowConfig{tumbling: tumbling{size: s.duration("size", 1, 1)}, fields: s.fields("fields", 64), key: s.field("key"), time: s.field("time")}
-	c.unit = s.choice("time_unit", "auto", "s", "ms", "us", "ns")
+	c.times = parseTimeReader(s, c.time != nil)
 	if c.grace = s.duration("grace", 0, 0); c.grace > limits.StepGraceWindowsMax*c.size {
 		s.fail("grace", "must be at most %d times the size", limits.StepGraceWindowsMax)
 	}
@@ -56,7 +56,7 @@ func parseWindow(s *settings) *windowConfig {
 }
 
 func (c *windowConfig) layout() string {
-	return fmt.Sprintf("window %d %q %q %q %s", c.size, c.fields, c.key, c.time, c.unit)
+	return fmt.Sprintf("window %d %q %q %q %s", c.size, c.fields, c.key, c.time, c.times.layout())
 }
 
 // openWindows returns the number of windows that one timeline keeps open.
