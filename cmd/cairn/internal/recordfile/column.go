@@ -40,7 +40,7 @@ type example struct {
 }
 
 func (e *example) keepFirst(line int, cell string) {
-	if e.line == 0 {
+	if e.line == 0 || line < e.line {
 		*e = example{line, excerpt(cell)}
 	}
 }
@@ -88,6 +88,9 @@ func (c *column) observe(line int, cell string, decimal rune) {
 		c.firstOther.keepFirst(line, cell)
 	}
 }
+
+// onlyNumbers reports whether the cells so far are numbers or missing, and at least one is a number.
+func (c *column) onlyNumbers() bool { return c.numbers > 0 && !c.codes && c.booleans+c.others == 0 }
 
 // settle decides the type and the decimal separator of each column. The requested separator is 0 if
 // it must be inferred.

@@ -21,6 +21,8 @@ type CSVOptions struct {
 	Decimal rune
 	// HeaderLine is the line of the header row. The lines above it are skipped.
 	HeaderLine int
+	// DataLine is the line of the first data row. The rows between it and the header row are skipped.
+	DataLine int
 	// Columns names the columns. Unless HeaderLine is also set, the file then has no header row.
 	Columns []string
 	// Text lists the columns whose cells stay strings, whatever they contain.
@@ -30,53 +32,84 @@ type CSVOptions struct {
 }
 
 func (o CSVOptions) isSet() bool {
-	return o.Delimiter != 0 || o.Decimal != 0 || o.HeaderLine != 0 || o.Columns != nil || o.Text != nil || o.KeepTotals
+	return o.Delimiter != 0 || o.Decimal != 0 || o.HeaderLine != 0 || o.DataLine != 0 || o.Columns != nil || o.Text != nil || o.KeepTotals
 }
 
 // table is the layout of a CSV file.
 type table struct {
-	dialect dialect
-	skipped int // rows above the table
-	header  row // has no cells if the file has no header row
-	columns []column
-	ruler   int // the line of a row of dashes below the header row, or 0
+	dialect  dialect
+	skipped  int // rows above the table
+	header   row // has no cells if the file has no header row
+	columns  []column
+	ruler    int   // the line of a row of dashes below the header row, or 0
+	units    []row // rows below the header row that describe the columns
+	dataLine int   // as in CSVOptions
+
+	campbell       bool // the file is from a Campbell Scientific logger
+	failedReadings int  // cells that clearFailedReadings empties
 }
 
 // openTable reads the whole file, because every cell of a column can affect the column's type.
 func openTable(text text, o CSVOptions) (*table, error) {
-	t := &table{}
+	t := &table{campbell: isCampbell(text.head, o), dataLine: o.DataLine}
+	if t.campbell {
+		o.HeaderLine = campbellHeaderLine
+	}
 	t.dialect, t.skipped = detectDialect(text.head, o)
 	if err := t.readHeader(text, o); err != nil {
 		return nil, err
 	}
-	var first, second, last row
+	if o.DataLine > 0 && o.DataLine <= t.header.line {
+		return nil, errorAt(o.DataLine, "--csv-data-line: the data must begin below the header row, which is on line %d", t.header.line)
+	}
+	last, err := t.survey(text, o)
+	if err != nil {
+		return nil, err
+	}
+	hasNumbers := slices.ContainsFunc(t.columns, func(c column) bool { return c.numbers > 0 })
+	if hasNumbers && !o.KeepTotals && last.width() > 0 && isTotals(last) {
+		return nil, errorAt(last.line, "the last row seems to hold totals, not data; delete the row, or produce it too with --csv-keep-totals")
+	}
+	return t, settle(t.columns, t.dialect.delimiter, o.Decimal)
+}
+
+// survey finds the rows that are not data, shows the others to the columns, and returns the last.
+func (t *table) survey(text text, o CSVOptions) (last row, _ error) {
+	var leading []leadingRow
+	var next row // the first row after the leading ones
 	err := t.rows(text.reader(nil), func(r row) error {
-		switch last = r; {
-		case first.line == 0 && t.ruler == 0 && t.header.line > 0 && isRuler(r):
-			t.ruler = r.line
-			return nil
-		case first.line == 0:
-			first = r
-		case second.line == 0:
-			second = r
+		if t.campbell {
+			t.failedReadings += t.clearFailedReadings(r)
 		}
-		for i := range t.columns {
-			t.columns[i].observe(r.line, r.cells[i], o.Decimal)
+		last = r
+		atTop := next.line == 0 && t.header.line > 0 && o.DataLine == 0
+		repeated := slices.IndexFunc(leading, func(l leadingRow) bool { return slices.Equal(l.cells, r.cells) })
+		switch {
+		case atTop && t.campbell && len(t.units) < campbellUnitRows && (r.cells[0] == "TS" || !hasData(r)):
+			t.units = append(t.units, r)
+		case atTop && leading == nil && t.ruler == 0 && isRuler(r):
+			t.ruler = r.line
+		case repeated >= 0:
+			leading[repeated].count++
+		case atTop && !t.campbell && len(leading) < unitRowsMax && !hasData(r):
+			leading = append(leading, leadingRow{r, 1})
+		default:
+			if t.observe(r, o.Decimal); next.line == 0 {
+				next = r
+			}
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return last, err
 	}
-	if t.header.line > 0 && o.HeaderLine == 0 && holdsUnits(first, second, t.columns) {
-		return nil, errorAt(first.line, "the row seems to hold units or a second header, not data; delete the row, or skip it with --csv-header-line %d and --csv-columns; "+
-			"if it is data, use --csv-header-line %d", first.line, t.header.line)
+	return last, t.settleLeading(leading, next, o)
+}
+
+func (t *table) observe(r row, decimal rune) {
+	for i := range t.columns {
+		t.columns[i].observe(r.line, r.cells[i], decimal)
 	}
-	hasNumbers := slices.ContainsFunc(t.columns, func(c column) bool { return c.numbers > 0 })
-	if hasNumbers && !o.KeepTotals && isTotals(last) {
-		return nil, errorAt(last.line, "the last row seems to hold totals, not data; delete the row, or produce it too with --csv-keep-totals")
-	}
-	return t, settle(t.columns, t.dialect.delimiter, o.Decimal)
 }
 
 func (t *table) readHeader(text text, o CSVOptions) error {
@@ -86,6 +119,8 @@ func (t *table) readHeader(text text, o CSVOptions) error {
 			return io.EOF
 		})
 		switch {
+		case err == nil && t.campbell:
+			return errorAt(1, "the logger's file ends before its column names; is it cut off?")
 		case err == nil && o.HeaderLine > 0:
 			return errorAt(o.HeaderLine, "--csv-header-line: the file has no row on or after this line")
 		case err != io.EOF:
@@ -125,8 +160,7 @@ func (t *table) readHeader(text text, o CSVOptions) error {
 // rows calls yield for every data row. Such a row has a cell for each column.
 func (t *table) rows(text io.Reader, yield func(row) error) error {
 	return t.dialect.rows(text, func(r row) error {
-		// Concatenated files repeat the header row.
-		if r.line == t.header.line || r.line == t.ruler || len(t.columns) > 1 && t.repeatsHeader(r) {
+		if t.skips(r) {
 			return nil
 		}
 		if len(r.cells) < len(t.columns) || r.width() > len(t.columns) {
@@ -140,6 +174,13 @@ func (t *table) rows(text io.Reader, yield func(row) error) error {
 		}
 		return yield(r)
 	})
+}
+
+// skips reports whether a row is known not to be data. Concatenated files repeat such rows.
+func (t *table) skips(r row) bool {
+	return r.line == t.header.line || r.line == t.ruler || r.line < t.dataLine || len(t.columns) > 1 && t.repeatsHeader(r) ||
+		t.campbell && (r.cells[0] == "TOA5" || r.cells[0] == "TOACI1") ||
+		slices.ContainsFunc(t.units, func(units row) bool { return slices.Equal(units.cells, r.cells) })
 }
 
 func (t *table) repeatsHeader(r row) bool {
@@ -167,6 +208,9 @@ func (t *table) each(text io.Reader, keyField string, yield func(Record) error) 
 	}
 	var object []byte
 	return t.rows(text, func(r row) error {
+		if t.campbell {
+			t.clearFailedReadings(r)
+		}
 		record := Record{Line: r.line}
 		object = append(object[:0], '{')
 		for i := range t.columns {
@@ -222,6 +266,10 @@ func (t *table) notes() (notes []string) {
 	if t.ruler > 0 {
 		notes = append(notes, fmt.Sprintf("skipping the row of dashes on line %d", t.ruler))
 	}
+	if t.dataLine > 0 {
+		notes = append(notes, fmt.Sprintf("the data begins on line %d", t.dataLine))
+	}
+	notes = append(notes, t.unitNotes()...)
 	const shown = 30
 	var list []string
 	for i := range t.columns {

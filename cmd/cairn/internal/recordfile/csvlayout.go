@@ -148,20 +148,6 @@ func isRuler(r row) bool {
 	return !slices.ContainsFunc(r.cells, func(cell string) bool { return !isDashes(cell) }) && (r.filled() > 1 || strings.Contains(r.cells[0], "--"))
 }
 
-// holdsUnits reports whether the first row below the header row describes the columns. Such a row has
-// no numbers, and either its cells are in brackets, or it has the only text in a column of numbers.
-func holdsUnits(first, second row, columns []column) bool {
-	if second.line == 0 || slices.ContainsFunc(first.cells, dataLike().MatchString) {
-		return false
-	}
-	if allBracketed(first) && !allBracketed(second) {
-		return true
-	}
-	return len(columns) > 1 && slices.ContainsFunc(columns, func(c column) bool {
-		return c.numbers > 0 && !c.codes && c.booleans+c.others == 1 && c.firstOther.line == first.line
-	})
-}
-
 // allBracketed reports whether a row has at least two cells such as [°C] or (s), and otherwise only
 // dashes.
 func allBracketed(r row) bool {

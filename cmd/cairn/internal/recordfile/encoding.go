@@ -56,6 +56,8 @@ var notText = []struct{ signature, advice string }{
 	{"\xd0\xcf\x11\xe0", "an Excel workbook: save the sheet as CSV"},
 	{"\x1f\x8b", "compressed with gzip: decompress it first"},
 	{"\x28\xb5\x2f\xfd", "compressed with zstd: decompress it first"},
+	{`"TOB1","`, "in Campbell Scientific's binary format: convert it to TOA5"},
+	{`"TOB3","`, "in Campbell Scientific's binary format: convert it to TOA5"},
 	{"PAR1\x15", "in the Parquet format: convert it to CSV or JSON Lines"},
 	{"\xff\xfe\x00\x00", "in UTF-32: save it as UTF-8"},
 	{"\x00\x00\xfe\xff", "in UTF-32: save it as UTF-8"},

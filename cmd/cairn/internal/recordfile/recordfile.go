@@ -6,8 +6,8 @@
 //
 // The package is pure: it reads only the reader that it is given, and starts no goroutine. Its
 // memory use depends on the longest record, not on the size of the file. Therefore it reads a file
-// several times: once for the encoding, once for the types of a CSV file's columns, and once for
-// each call of File.Each.
+// several times: once for the encoding, once for the types of a CSV file's columns, up to twice
+// for its times, and once for each call of File.Each.
 package recordfile
 
 import (
@@ -67,6 +67,7 @@ type Options struct {
 	Encoding string
 	// KeyField names the CSV column or top-level JSON field that supplies each record's key.
 	KeyField string
+	Time     TimeOptions
 	CSV      CSVOptions
 }
 
@@ -91,7 +92,9 @@ type File struct {
 
 	text     text
 	keyField string
-	table    *table // only for CSV
+	table    *table      // only for CSV
+	times    *timeReader // nil without time fields
+	repeats  *repeats
 }
 
 // Open detects the encoding and the layout of a file. The name serves only as a hint of the format.
@@ -104,6 +107,11 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 	f := &File{Format: o.Format, text: t, keyField: o.KeyField}
 	if f.Format == Auto || f.Format == "" {
 		f.Format = detectFormat(name, t, o.CSV.isSet())
+		if f.Format == Lines && o.Time.Fields != nil && t.encodingName != Binary { // only a table or JSON has fields
+			if f.Format = CSV; startOfJSON().Match(t.head) {
+				f.Format = detectJSON(t.head)
+			}
+		}
 	}
 	if err := o.check(f.Format); err != nil {
 		return nil, err
@@ -119,7 +127,22 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 		}
 		f.Notes = append(f.Notes, f.table.notes()...)
 	}
+	if o.Time.Fields != nil {
+		err = f.surveyTimes(o.Time)
+	}
+	if err != nil {
+		return nil, err
+	}
 	return f, nil
+}
+
+func (f *File) surveyTimes(o TimeOptions) error {
+	times := &timeReader{TimeOptions: o}
+	repeats, note, err := times.survey(func(yield func(Record) error) error { return f.Each(nil, yield) })
+	if f.times, f.repeats = times, repeats; note != "" {
+		f.Notes = append(f.Notes, note)
+	}
+	return err
 }
 
 // check rejects the options that do not apply to a format.
@@ -127,6 +150,8 @@ func (o Options) check(f Format) error {
 	switch {
 	case o.KeyField != "" && (f == Lines || f == Export):
 		return fmt.Errorf("--key-field applies to CSV and JSON values, but the input is read as %s; --input-format selects another format", f.describe())
+	case o.Time.Fields != nil && (f == Lines || f == Export):
+		return fmt.Errorf("--time-field applies to CSV and JSON values, but the input is read as %s; --input-format selects another format", f.describe())
 	case o.CSV.isSet() && f != CSV:
 		return fmt.Errorf("the --csv flags apply only to CSV, but the input is read as %s", f.describe())
 	case o.Encoding == Binary && f != Lines:
@@ -140,6 +165,9 @@ func (o Options) check(f Format) error {
 // file's bytes read so far.
 func (f *File) Each(progress func(bytes int64), yield func(Record) error) error {
 	r := f.text.reader(progress)
+	if f.times != nil {
+		yield = f.times.stamp(f.repeats, yield)
+	}
 	if f.Format == CSV {
 		return f.table.each(r, f.keyField, yield)
 	}
@@ -151,6 +179,9 @@ func (f *File) Each(progress func(bytes int64), yield func(Record) error) error 
 func Stream(r io.Reader, o Options, yield func(Record) error) error {
 	if err := o.check(o.Format); err != nil {
 		return err
+	}
+	if o.Time.Fields != nil {
+		yield = (&timeReader{TimeOptions: o.Time}).stamp(nil, yield)
 	}
 	buffered := bufio.NewReader(r)
 	if first, _, err := buffered.ReadRune(); err == nil && first != '\ufeff' {
@@ -205,6 +236,8 @@ func detectFormat(name string, t text, csvOptions bool) Format {
 	case extension == ".json", extension == ".jsonl", extension == ".ndjson":
 	case t.encodingName == Binary:
 		return Lines
+	case campbellStart().Match(t.head):
+		return CSV
 	case extension == ".txt", extension == ".log", !startOfJSON().Match(t.head):
 		if isExport(t) {
 			return Export

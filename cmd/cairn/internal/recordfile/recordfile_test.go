@@ -125,8 +125,9 @@ func TestErrorsNameTheLineAndTheCause(t *testing.T) {
 		cause         string
 	}{
 		{"a.csv", "Title\n\na,b\n1,\"x\ny\"\n2\n", 6, "the number of cells is 1"},
-		{"a.csv", "room,t\n-,°C\nhall,21\n", 2, "units"},
-		{"a.csv", "day,code\n[date],[ID]\n2026-01-01,007\n", 2, "units"},
+		{"a.csv", "room,t\nkiln,offline\nhall,21\n", 2, "skip it with --csv-data-line 3"},
+		{"a.dat", `"TOA5","Station"`, 1, "ends before its column names"},
+		{"a.dat", `"TOB1","Station"`, 1, "convert it to TOA5"},
 		{"a.csv", "a,b\n1,2,5\n", 2, "the number of cells is 3"},
 		{"a.csv", "name\nanna\nx;y\nbert\n", 3, "--csv-delimiter"},
 		{"a.csv", "a,b\n1,2\n3,\"x\n4,y\n", 3, "not closed"},
@@ -174,7 +175,7 @@ func TestErrorsNameTheLineAndTheCause(t *testing.T) {
 	}
 }
 
-func TestTheAdviceForARowOfUnitsWorks(t *testing.T) {
+func TestOptionsOverrideARowOfUnits(t *testing.T) {
 	const content = "day,code\n[date],[ID]\nMonday,007\n"
 	const data = `{"day":"Monday","code":"007"}`
 	for want, o := range map[string]CSVOptions{
@@ -286,6 +287,7 @@ func TestATruncatedFileIsAnError(t *testing.T) {
 func FuzzOpen(f *testing.F) {
 	for _, seed := range []string{
 		"sep=;\nT\n\na;b\n1,5;\" x\"\"\n\"\n", "a\tb\r1\tTRUE\r", "[{\"a\":1},\n2]", exportLine, "\xff\xfea\x00\n\x00", "a,b\nK\xfcche,1e5",
+		toa5, "t,v\n-,°C\n13/02/26,1\n", autumn("01:00 02:00 02:00 03:00"),
 	} {
 		for format := range Formats {
 			f.Add([]byte(seed), uint8(format))
@@ -293,6 +295,7 @@ func FuzzOpen(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, content []byte, format uint8) {
 		records, file, err := readAll("file", string(content), Options{Format: Formats[int(format)%len(Formats)]})
+		_, _, _ = readAll("file", string(content), timeIn(berlin, "t")) // it must not panic
 		lines := 1 + bytes.Count(content, []byte("\n")) + bytes.Count(content, []byte("\r"))
 		if e, ok := errors.AsType[*Error](err); err != nil && (!ok || e.Line < 1 || e.Line > lines) {
 			t.Fatalf("the error has no valid line: %v", err)
