@@ -1,7 +1,9 @@
 package kafkaops
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -16,27 +18,48 @@ const topicCreationTimeout = 30 * time.Second
 // AwaitTopic requests the automatic creation of a missing topic, and waits until the topic exists.
 // The Kafka client alone gives up after one second, and a sync on slow flash can take longer.
 //
-// AwaitTopic reports no error, because the Kafka client then gets the same error for the first
-// record.
-func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) {
+// AwaitTopic returns true if the topic was missing and now exists. It reports no error, because the
+// Kafka client then gets the same error for the first record.
+func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) (created bool) {
 	ctx, cancel := context.WithTimeout(ctx, topicCreationTimeout)
 	defer cancel()
-	missing := func() bool {
-		request := kmsg.NewPtrMetadataRequest()
-		request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
-		response, err := request.RequestWith(ctx, client)
-		return err == nil && len(response.Topics) == 1 && response.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
+	lookUp := func(create bool) error {
+		_, err := lookUpTopic(ctx, client, topic, create)
+		return err
 	}
-	if !missing() || AutoCreationDisabled(ctx, client) {
-		return
+	missing := func(err error) bool { return errors.Is(err, kerr.UnknownTopicOrPartition) }
+	if !missing(lookUp(false)) {
+		return false
 	}
-	for pause := 10 * time.Millisecond; missing(); pause = min(2*pause, RetryPause) {
+	err := lookUp(true)
+	if missing(err) && AutoCreationDisabled(ctx, client) {
+		return false
+	}
+	for pause := 10 * time.Millisecond; missing(err); pause = min(2*pause, RetryPause) {
 		select {
 		case <-ctx.Done():
-			return
+			return false
 		case <-time.After(pause):
 		}
+		err = lookUp(true)
 	}
+	return err == nil || errors.Is(err, kerr.LeaderNotAvailable)
+}
+
+// CountPartitions returns the number of a topic's partitions. Unlike package kadm, it does not create
+// a missing topic even if the client allows automatic creation.
+func CountPartitions(ctx context.Context, client *kgo.Client, topic string) (int, error) {
+	return lookUpTopic(ctx, client, topic, false)
+}
+
+func lookUpTopic(ctx context.Context, client *kgo.Client, topic string, create bool) (partitions int, _ error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, create
+	response, err := request.RequestWith(ctx, client)
+	if err != nil || len(response.Topics) != 1 {
+		return 0, cmp.Or[error](err, kerr.UnknownServerError)
+	}
+	return len(response.Topics[0].Partitions), kerr.ErrorForCode(response.Topics[0].ErrorCode)
 }
 
 // AutoCreationDisabled reports whether the first online broker has auto.create.topics.enable set to

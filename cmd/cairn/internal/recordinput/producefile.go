@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
 )
 
@@ -102,7 +105,8 @@ func (in *InputFile) EachWithProgress(c *cobra.Command, activity string, yield f
 }
 
 // Check reads the whole file, and returns an error if the topic would reject one of the records.
-func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimits) error {
+// It shows each record to times, unless that is nil.
+func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimits, times *TimeCheck) error {
 	var records int
 	var highest int32 // partition
 	err := in.EachWithProgress(c, "Checking", func(r recordfile.Record) error {
@@ -112,7 +116,7 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 		if cause := topic.objection(record); cause != "" {
 			return &recordfile.Error{Line: r.Line, Cause: cause}
 		}
-		return nil
+		return times.Observe(r)
 	})
 	switch fix := "or use --repartition"; {
 	case err != nil:
@@ -121,11 +125,14 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 	case flags.Partition >= 0 && topic.partitions > 0 && int(highest) >= topic.partitions:
 		err = fmt.Errorf("--partition %d: topic %s has only %s", highest, topic.name, cli.Count(topic.partitions, "partition"))
 	case flags.Partition >= 0 || int(highest) < max(topic.partitions, 1):
-	case topic.partitions == 0:
+	case topic.missing:
 		err = fmt.Errorf("the records need %d partitions: run `cairn topic create %s --partitions %[1]d` first, %[3]s", int64(highest)+1, topic.name, fix)
 	default:
 		err = fmt.Errorf("the records need %d partitions, but topic %s has %d: run `cairn topic alter %[2]s --partitions %[1]d`, %[4]s",
 			int64(highest)+1, topic.name, topic.partitions, fix)
+	}
+	if err == nil {
+		err = times.Settle(c.Context())
 	}
 	if err != nil {
 		return in.Rejected(err)
@@ -135,38 +142,39 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 
 // topicLimits are the properties of a topic that can make it reject a record.
 type topicLimits struct {
-	name       string
-	partitions int // 0 if the topic does not exist
+	name string
+	// missing means that the topic does not exist. The other fields then describe what it would get.
+	missing    bool
+	partitions int               // 0 if unknown
+	settings   map[string]string // empty if the user is not authorized to read them
 	BatchBytes int32
 	compacted  bool
 }
 
-// DescribeLimits returns a topic's limits. It assumes the default settings if the topic does not
-// exist, or if the user is not authorized to read its settings.
-func DescribeLimits(ctx context.Context, client *kgo.Client, name string) (topicLimits, error) {
-	limits := topicLimits{name: name, BatchBytes: BatchBytesDefault}
+// DescribeLimits returns a topic's limits, and does not create the topic. It assumes the default
+// settings if the user is not authorized to read them.
+func DescribeLimits(ctx context.Context, client *kgo.Client, name string) (limits topicLimits, err error) {
+	limits = topicLimits{name: name, BatchBytes: BatchBytesDefault, settings: map[string]string{}}
 	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
-	topics, err := adm.ListTopicsWithInternal(ctx, name)
-	if err == nil {
-		err = topics.Error()
-	}
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return limits, nil
-	} else if err != nil {
+	var configs []kadm.Config
+	limits.partitions, err = kafkaops.CountPartitions(ctx, client, name)
+	switch limits.missing = errors.Is(err, kerr.UnknownTopicOrPartition); {
+	case limits.missing:
+		planned, _ := adm.ValidateCreateTopics(ctx, -1, -1, nil, name)
+		limits.partitions, configs = max(int(planned[name].NumPartitions), 0), slices.Collect(maps.Values(planned[name].Configs))
+	case err != nil:
 		return limits, fmt.Errorf("describe topic %s: %w", name, err)
+	default:
+		all, _ := adm.DescribeTopicConfigs(ctx, name)
+		topic, _ := all.On(name, nil)
+		configs = topic.Configs
 	}
-	limits.partitions = len(topics[name].Partitions)
-	configs, _ := adm.DescribeTopicConfigs(ctx, name)
-	topic, _ := configs.On(name, nil)
-	for _, setting := range topic.Configs {
-		switch setting.Key {
-		case "cleanup.policy":
-			limits.compacted = strings.Contains(setting.MaybeValue(), "compact")
-		case "max.message.bytes":
-			if n, err := strconv.Atoi(setting.MaybeValue()); err == nil {
-				limits.BatchBytes = int32(min(n, 2*recordfile.TextBytesMax))
-			}
-		}
+	for _, setting := range configs {
+		limits.settings[setting.Key] = setting.MaybeValue()
+	}
+	limits.compacted = strings.Contains(limits.settings["cleanup.policy"], "compact")
+	if n, err := strconv.Atoi(limits.settings["max.message.bytes"]); err == nil {
+		limits.BatchBytes = int32(min(n, 2*recordfile.TextBytesMax))
 	}
 	return limits, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/engine/api/timefield"
 )
 
 // RecordFlags are the flags of produce that say how the input becomes records.
@@ -24,6 +25,9 @@ type RecordFlags struct {
 	Partition              int32
 	delimiter, decimal     string
 	csv                    recordfile.CSVOptions
+	times                  recordfile.TimeOptions
+	zone                   string
+	allowExpired           bool
 
 	// The fields below are set by parse.
 	HasKey  bool
@@ -37,6 +41,10 @@ func AddRecordFlags(c *cobra.Command) *RecordFlags {
 	f.StringVarP(&r.key, "key", "k", "", "key of every record")
 	f.StringVar(&r.separator, "key-separator", "", `string that separates the key from the value in each line; \t stands for a tab (default: records have no key)`)
 	f.StringVar(&r.keyField, "key-field", "", "CSV column or top-level JSON field whose value becomes the record's key")
+	f.StringArrayVar(&r.times.Fields, "time-field", nil, "CSV column or top-level JSON field whose value becomes the record's timestamp; repeat it for separate date and time columns")
+	f.StringVar(&r.times.Format, "time-format", "", "format of --time-field: dmy, mdy or ymd for the order of a date, s, ms, us or ns for a Unix time, excel, or a strftime pattern such as '%d.%m.%Y %H:%M' (default: detected)")
+	f.StringVar(&r.zone, "time-zone", "", "zone of times that have no offset: a name such as Europe/Berlin, an offset such as +01:00, or local (default: the offset in the column's name, or UTC)")
+	f.BoolVar(&r.allowExpired, "allow-expired", false, "produce records even if --time-field is older than the topic's retention.ms, so that retention may delete them at once")
 	f.StringArrayVarP(&r.headerTexts, "header", "H", nil, "header to add to every record, as name=value or name:value; a name alone has a null value (repeatable)")
 	f.BoolVarP(&r.Tombstone, "tombstone", "Z", false, "produce a null value for --key, or for each key given as an argument or a line; with --key-separator, only empty values become null")
 	f.Int32VarP(&r.Partition, "partition", "p", -1, "partition to write all records to; with -1, the producer chooses the partitions")
@@ -47,6 +55,7 @@ func AddRecordFlags(c *cobra.Command) *RecordFlags {
 	f.StringVar(&r.delimiter, "csv-delimiter", "", "character that separates the cells, or tab (default: detected)")
 	f.StringVar(&r.decimal, "csv-decimal", "", "decimal separator of numbers: point or comma (default: detected)")
 	f.IntVar(&r.csv.HeaderLine, "csv-header-line", 0, "number of the line that has the column names (default: detected)")
+	f.IntVar(&r.csv.DataLine, "csv-data-line", 0, "number of the first line with data, to skip rows of units below the column names (default: detected)")
 	f.StringSliceVar(&r.csv.Columns, "csv-columns", nil, "comma-separated column names, for a file without a header row")
 	f.StringArrayVar(&r.csv.Text, "csv-text", nil, "column whose cells stay strings even if they look like numbers, or * for all columns (repeatable)")
 	f.BoolVar(&r.csv.KeepTotals, "csv-keep-totals", false, "produce the last row even if it seems to hold totals")
@@ -72,6 +81,9 @@ func (r *RecordFlags) Parse(c *cobra.Command, values []string) error {
 	if err := r.parseFileOptions(); err != nil {
 		return err
 	}
+	if err := r.parseTimeOptions(c); err != nil {
+		return err
+	}
 	format := r.Options.Format
 	switch {
 	case c.Flags().Changed("file") && r.File == "":
@@ -86,8 +98,10 @@ func (r *RecordFlags) Parse(c *cobra.Command, values []string) error {
 		return cli.Usage("--input-format csv requires --file; use --file - for standard input")
 	case r.keyField != "" && !r.StreamsJSON():
 		return cli.Usage("--key-field requires --file or --input-format jsonl")
+	case r.HasTimeField() && !r.StreamsJSON():
+		return cli.Usage("--time-field requires --file or --input-format jsonl")
 	}
-	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals"} {
+	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-data-line", "csv-columns", "csv-text", "csv-keep-totals"} {
 		if c.Flags().Changed(name) {
 			return cli.Usage("--%s requires --file; use --file - for standard input", name)
 		}
@@ -119,8 +133,33 @@ func (r *RecordFlags) parseFileOptions() error {
 	if r.csv.HeaderLine < 0 {
 		return cli.Usage("--csv-header-line %d, want 1 or more", r.csv.HeaderLine)
 	}
+	if r.csv.DataLine < 0 {
+		return cli.Usage("--csv-data-line %d, want 1 or more", r.csv.DataLine)
+	}
 	return nil
 }
+
+func (r *RecordFlags) parseTimeOptions(c *cobra.Command) (err error) {
+	for _, name := range []string{"time-format", "time-zone", "allow-expired"} {
+		if c.Flags().Changed(name) && !r.HasTimeField() {
+			return cli.Usage("--%s requires --time-field", name)
+		}
+	}
+	if _, err := timefield.New(timefield.Options{Format: r.times.Format}); err != nil {
+		return cli.Usage("--time-format %w", err)
+	}
+	if r.Options.Time = r.times; strings.EqualFold(r.zone, "local") {
+		r.Options.Time.Zone = time.Local
+	} else if c.Flags().Changed("time-zone") {
+		if r.Options.Time.Zone, err = timefield.LoadZone(r.zone); err != nil {
+			return cli.Usage("--time-zone %w", err)
+		}
+	}
+	return nil
+}
+
+// HasTimeField reports whether the records get their timestamps from a field.
+func (r *RecordFlags) HasTimeField() bool { return r.times.Fields != nil }
 
 // StreamsJSON reports whether the requested format is a kind of JSON.
 func (r *RecordFlags) StreamsJSON() bool {

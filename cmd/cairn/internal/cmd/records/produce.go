@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,6 +31,9 @@ func ProduceCommand() *cobra.Command {
 		Example: "  cairn produce sensors 'temperature 21' --key hall-2 --header unit=celsius\n" +
 			"  journalctl -f | cairn produce logs --key-separator ' '\n" +
 			"  cairn produce sensors --file readings.csv --key-field sensor\n" +
+			"  cairn produce kiln --file logger.dat --time-field TIMESTAMP --time-zone +01:00\n" +
+			"  cairn produce hall --file hall.csv --time-field Date --time-field Time --time-format dmy\n" +
+			"  cairn produce hall --file hall.jsonl --time-field at --time-format '%d.%m.%y %H.%M' --dry-run\n" +
 			"  cairn produce prices --key apple --tombstone",
 	}
 	cli.AddBootstrap(c)
@@ -57,9 +61,10 @@ func ProduceCommand() *cobra.Command {
 			return in.print()
 		}
 		p := &producer{
-			retryLog: &kafkaops.RetryLogger{}, errs: c.ErrOrStderr(), topic: args[0],
+			retryLog: &kafkaops.RetryLogger{}, errs: &lockedWriter{w: c.ErrOrStderr()}, topic: args[0],
 			timeout: *timeout, streams: !c.Flags().Changed("timeout") && in.file == nil,
 		}
+		p.quiet, _ = c.Flags().GetBool("quiet")
 		return p.run(in, kgo.ProducerBatchCompression(compression))
 	}
 	return c
@@ -71,6 +76,8 @@ type input struct {
 	flags  *recordinput.RecordFlags
 	file   *recordinput.InputFile // nil without --file
 	values []string
+	// streamTimes checks the timestamps of standard input. It is nil for any other input.
+	streamTimes *recordinput.TimeCheck
 }
 
 // each calls yield for every record, and stops at the first error.
@@ -82,7 +89,15 @@ func (in *input) each(activity string, yield func(*kgo.Record) error) error {
 	case in.flags.Tombstone && in.flags.HasKey:
 		return convert(recordfile.Record{})
 	case in.flags.StreamsJSON():
-		return recordfile.Stream(in.c.InOrStdin(), in.flags.Options, convert)
+		return recordfile.Stream(in.c.InOrStdin(), in.flags.Options, func(r recordfile.Record) error {
+			if err := in.streamTimes.Observe(r); err != nil {
+				return err
+			}
+			if err := in.streamTimes.Settle(in.c.Context()); err != nil {
+				return err
+			}
+			return convert(r)
+		})
 	case len(in.values) > 0:
 		in.noteFileName()
 		for _, v := range in.values {
@@ -113,13 +128,21 @@ func (in *input) noteFileName() {
 }
 
 // print prints the records as consume would, with a key and a tab before the value if there is a key.
+// With --time-field, each line begins with the timestamp and a tab.
 func (in *input) print() error {
 	out := cli.NewPrinter(in.c)
 	w := bufio.NewWriter(out.W)
 	out.W = w
 	err := in.each("Reading", func(r *kgo.Record) error {
+		var line recordfmt.Record
+		if in.flags.HasTimeField() {
+			line.Timestamp = new(r.Timestamp.UnixMilli())
+		}
 		if out.JSON {
-			return printExported(out, r, recordfmt.Record{})
+			return printExported(out, r, line)
+		}
+		if line.Timestamp != nil {
+			_, _ = fmt.Fprintf(w, "%s\t", r.Timestamp.UTC().Format(time.RFC3339Nano)) // w keeps the error
 		}
 		return printText(out, r, r.Key != nil)
 	})

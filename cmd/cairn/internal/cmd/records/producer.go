@@ -25,7 +25,8 @@ import (
 type producer struct {
 	client   *kgo.Client
 	retryLog *kafkaops.RetryLogger
-	errs     io.Writer
+	errs     io.Writer // safe for concurrent use
+	quiet    bool
 	topic    string
 	// timeout is how long pending records may wait without any acknowledgement. If the streams
 	// field is true, the timeout applies only after the end of the input, so that a log shipper
@@ -40,6 +41,18 @@ type producer struct {
 	err   error
 	// refused is the record whose failure is stored in the err field.
 	refused *kgo.Record
+}
+
+// lockedWriter lets the goroutines of a producer print messages.
+type lockedWriter struct {
+	mu sync.Mutex // protects w
+	w  io.Writer
+}
+
+func (l *lockedWriter) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(b)
 }
 
 // run connects, checks the input if it is a file, produces the records and reports their number.
@@ -60,12 +73,18 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 		return err
 	}
 	defer p.client.Close()
-	if in.file != nil || format == recordfile.Export {
+	if timed := in.flags.HasTimeField() || format == recordfile.Export; timed || in.file != nil {
 		limits, err := recordinput.DescribeLimits(c.Context(), p.client, p.topic)
-		if err == nil && in.file != nil {
-			err = in.file.Check(c, in.flags, limits)
-		}
 		if err != nil {
+			return err
+		}
+		var times *recordinput.TimeCheck
+		if timed {
+			times = recordinput.NewTimeCheck(p.client, limits, in.flags, p.errs)
+		}
+		if in.file == nil {
+			in.streamTimes = times
+		} else if err := in.file.Check(c, in.flags, limits, times); err != nil {
 			return err
 		}
 		batchBytes.Store(limits.BatchBytes + batchLengthBytes)
@@ -75,7 +94,7 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 	if out := cli.NewPrinter(c); out.JSON {
 		_ = out.Object(map[string]any{"topic": p.topic, "acknowledged": n})
 	} else {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "%s acknowledged\n", cli.Count(n, "record"))
+		_, _ = fmt.Fprintf(p.errs, "%s acknowledged\n", cli.Count(n, "record"))
 	}
 	return err
 }
@@ -174,8 +193,9 @@ func (p *producer) send(ctx context.Context, r *kgo.Record) {
 	p.sent++
 	first := p.sent == 1
 	p.mu.Unlock()
-	if first { // not earlier, so that an empty or invalid input creates no topic
-		kafkaops.AwaitTopic(ctx, p.client, p.topic)
+	// Not before the first record, so that an empty or invalid input creates no topic.
+	if first && kafkaops.AwaitTopic(ctx, p.client, p.topic) && !p.quiet {
+		_, _ = fmt.Fprintf(p.errs, "cairn: created topic %s\n", p.topic)
 	}
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		p.mu.Lock()
@@ -206,6 +226,9 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 	if errors.Is(err, kerr.PolicyViolation) {
 		return fmt.Errorf("%w In a topic with cairn.append=conditional, each record needs a key, a unique header cairn-id, "+
 			"and a header cairn-after with the cairn-id of the key's last record (empty for a new key): see `cairn get TOPIC KEY --json`", err)
+	}
+	if errors.Is(err, kerr.InvalidTimestamp) {
+		return fmt.Errorf("%w Compare the timestamps with the broker's clock, and with the topic's message.timestamp.after.max.ms and message.timestamp.before.max.ms", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
