@@ -77,6 +77,7 @@
 //	  services/audit        audit trails: Merkle trees, checkpoints and their znodes; pure
 //	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
 //	  services/history      the main metrics of the last 24 hours, in memory
+//	  services/site         the cluster's site name
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
 //	  services/connectors   the service that runs connectors and transforms

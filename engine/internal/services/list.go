@@ -8,6 +8,7 @@ import (
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/connectors"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/site"
 	"cairn/engine/internal/services/ui"
 )
 
@@ -25,6 +26,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"API", serveAPI},
 		{"node API", nodeapi.Open},
 		{"admin API", adminapi.Open},
+		{"site name", site.Open},
 		{"Kafka API", kafkaapi.Open},
 		{"znode API", znodeapi.Open},
 		{"connectors", hook.Open},
