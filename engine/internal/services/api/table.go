@@ -11,6 +11,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/console"
+	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
 
@@ -85,6 +86,10 @@ type None struct{}
 
 // Table is the list of routes.
 type Table struct {
+	// JQ returns a jq expression as a condition on a topic's records, if the caller may run one. The
+	// routes of transforms set it, because they own the child processes. Only handlers may read it.
+	JQ func(ctx context.Context, topic, expr string) (records.Predicate, error)
+
 	mux     *http.ServeMux
 	files   *http.ServeMux // the routes for which tickets are issued
 	serve   func(*operation, http.ResponseWriter, *http.Request)

@@ -7,6 +7,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -22,25 +23,49 @@ type Exporter interface {
 	Flush() error
 }
 
-// Export writes the matching records of the ranges, one partition after another. It waits for the
-// Exporter in the middle of a batch, so it has a Reader of its own instead of one from Readers.
-func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, e Exporter) error {
+// Export writes the matching records of the ranges, one partition after another. p may be nil. It waits
+// for the Exporter in the middle of a batch, so it has a Reader of its own instead of one from Readers.
+func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, p Predicate, e Exporter) error {
 	rd := new(buffers).reader(t)
+	write := func(rec *Record, match bool) error {
+		switch {
+		case rec.Unreadable != "":
+			return &UnreadableError{*rec}
+		case match:
+			return e.Write(rec)
+		}
+		return nil
+	}
 	for _, r := range ranges {
-		err := rd.Scan(ctx, &r, func(rec *Record) error {
-			switch {
-			case rec.Unreadable != "":
-				return &UnreadableError{*rec}
-			case filter.Match(rec):
-				return e.Write(rec)
-			}
-			return nil
-		})
+		var err error
+		if p == nil {
+			err = rd.scanMatching(ctx, &r, &filter, write)
+		} else {
+			err = rd.scanInPages(ctx, r, filter, p, write)
+		}
 		if err != nil {
 			return err
 		}
 	}
 	return e.Flush()
+}
+
+// scanInPages visits the matching records of a range. The Predicate does not run during a visit.
+func (rd *Reader) scanInPages(ctx context.Context, r Range, filter Filter, p Predicate, visit matchVisitor) error {
+	for page := (Page{Rest: []Range{r}}); len(page.Rest) > 0; {
+		err := p(ctx, func(test Test) (err error) {
+			rd.test = test
+			page, err = rd.Page(ctx, Query{Ranges: page.Rest, Limit: math.MaxInt, Filter: filter, Budget: DefaultBudget}) // its bytes limit a page
+			return err
+		})
+		for i := 0; err == nil && i < len(page.Records); i++ {
+			err = visit(&page.Records[i], true)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // UnreadableError reports a record that an export would have to leave out.

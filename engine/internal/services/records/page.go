@@ -40,6 +40,7 @@ type Page struct {
 	Rest []Range
 	// ScannedRecords and ScannedBytes count what was read, including records that did not match.
 	ScannedRecords, ScannedBytes int64
+	Failures                     Failures
 }
 
 // Page reads the first records of the ranges that match the filter.
@@ -54,7 +55,7 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 	rest := slices.DeleteFunc(slices.Clone(q.Ranges), Range.empty)
 	start, recordsBefore, bytesBefore := time.Now(), rd.records, rd.bytes
 	garbage := rd.garbage
-	if q.Filter.Text == "" {
+	if rd.failures = (Failures{}); q.Filter.Text == "" && rd.test == nil {
 		garbage = nil // only searches are worth collections
 	}
 	garbage.afterMatches(0) // the previous page is garbage now
@@ -63,7 +64,7 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 	for i := range rest {
 		left := int64(len(rest) - i)
 		s := share{rd: rd, bytesEnd: math.MaxInt64}
-		if q.Filter.Text != "" || q.Filter.Key != nil || q.Filter.Where != nil { // without a filter, the limit bounds the work
+		if q.Filter.Text != "" || q.Filter.Key != nil || q.Filter.Where != nil || rd.test != nil { // without a filter, the limit bounds the work
 			s.bytesEnd = rd.bytes + (q.Budget.Bytes-(rd.bytes-bytesBefore))/left
 			s.deadline = time.Now().Add((q.Budget.Time - time.Since(start)) / time.Duration(left))
 		}
@@ -92,7 +93,7 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 		page = slices.Delete(page, keep, len(page))
 		garbage.afterMatches(copied)
 	}
-	out := Page{Rest: slices.DeleteFunc(rest, Range.empty), ScannedRecords: rd.records - recordsBefore, ScannedBytes: rd.bytes - bytesBefore}
+	out := Page{Rest: slices.DeleteFunc(rest, Range.empty), ScannedRecords: rd.records - recordsBefore, ScannedBytes: rd.bytes - bytesBefore, Failures: rd.failures}
 	for _, r := range page {
 		out.Records = append(out.Records, r.Record)
 		garbage.addMatches(r.memory())
@@ -128,8 +129,8 @@ func (r *run) full(limit int) bool {
 func (rd *Reader) takeOldest(ctx context.Context, r *Range, q *Query, s share) ([]Record, error) {
 	var found run
 	var checked int64 // rd.bytes when the share was last checked
-	err := rd.Scan(ctx, r, func(rec *Record) error {
-		if q.Filter.Match(rec) {
+	err := rd.scanMatching(ctx, r, &q.Filter, func(rec *Record, match bool) error {
+		if match {
 			found.add(rec.clone(q.BytesMax))
 		}
 		if found.full(q.Limit) {
@@ -163,8 +164,8 @@ func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share) (
 		start := max(r.Start, r.End-width)
 		window, before := Range{r.Partition, start, r.End}, rd.bytes
 		last, dropped := run{bytes: found.bytes}, 0
-		err := rd.Scan(ctx, &window, func(rec *Record) error {
-			if q.Filter.Match(rec) {
+		err := rd.scanMatching(ctx, &window, &q.Filter, func(rec *Record, match bool) error {
+			if match {
 				last.add(rec.clone(q.BytesMax))
 			}
 			// Drop the oldest match while the newer ones fill the page without it.

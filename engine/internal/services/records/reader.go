@@ -32,14 +32,21 @@ type Reader struct {
 	streamer *batch.Streamer
 	// records and bytes count what has been read. Bytes are counted after decompression.
 	records, bytes int64
+	test           Test // nil outside Readers.Search
+	failures       Failures
 }
 
 // Scan calls visit for each record of a range, in order, and advances the range's start past the
 // visited records. The Record is borrowed until visit returns. An error from visit ends the scan and
 // is returned. Records that are deleted during the scan are skipped.
 func (rd *Reader) Scan(ctx context.Context, r *Range, visit func(*Record) error) error {
+	return inSteps(r, func(size int32) error { return rd.step(ctx, r, size, visit) })
+}
+
+// inSteps calls step with growing fetch sizes until it has emptied the range.
+func inSteps(r *Range, step func(size int32) error) error {
 	for size := int32(fetchBytesMin); !r.empty(); size = min(2*size, limits.RecordFetchBytes) {
-		if err := rd.step(ctx, r, size, visit); err != nil {
+		if err := step(size); err != nil {
 			return err
 		}
 	}

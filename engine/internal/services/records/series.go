@@ -37,6 +37,10 @@ type downsampler struct {
 	points    map[int64]Point // by timestamp >> shift
 }
 
+func newDownsampler(pointsMax int) *downsampler {
+	return &downsampler{pointsMax: pointsMax, points: map[int64]Point{}}
+}
+
 func (d *downsampler) add(timestamp int64, v float64) {
 	d.points[timestamp>>d.shift] = d.points[timestamp>>d.shift].plus(Point{timestamp, 1, v, v, v})
 	for len(d.points) > d.pointsMax {
@@ -49,6 +53,13 @@ func (d *downsampler) add(timestamp int64, v float64) {
 	}
 }
 
+func (d *downsampler) result() (points []Point, intervalMillis int64) {
+	return slices.SortedFunc(maps.Values(d.points), func(a, b Point) int { return cmp.Compare(a.Timestamp, b.Timestamp) }), 1 << min(d.shift, 62)
+}
+
+// linePointsMax is the maximum number of points of all lines together.
+const linePointsMax = 10_000
+
 // SeriesQuery describes a numeric field over time.
 type SeriesQuery struct {
 	Ranges []Range
@@ -58,6 +69,8 @@ type SeriesQuery struct {
 	FromTime, ToTime *int64
 	// Points is the maximum number of points, at least 2.
 	Points int
+	// Lines is the maximum number of keys that also get points of their own.
+	Lines  int
 	Budget Budget
 }
 
@@ -66,6 +79,10 @@ type Series struct {
 	Points []Point
 	// IntervalMillis is the length of the interval that each point summarizes.
 	IntervalMillis int64
+	// Lines are those of the lowest keys, in the order of their bytes. OmittedKeys names the next keys.
+	Lines       []Line
+	OmittedKeys [][]byte
+	Failures    Failures
 	// Sampled is set if the budget did not suffice to read every record.
 	Sampled bool
 	// ScannedRecords were read. Of those that matched the filter, SkippedRecords had no number.
@@ -77,15 +94,17 @@ type Series struct {
 // The ranges are divided into strata, which are read a fetch at a time in rounds. Whenever the budget
 // ends, the records that were read are spread evenly over the ranges.
 func (rd *Reader) Series(ctx context.Context, q SeriesQuery) (Series, error) {
-	d := downsampler{pointsMax: q.Points, points: map[int64]Point{}}
+	d := newDownsampler(q.Points)
+	lines := keyLines{linesMax: q.Lines, pointsMax: min(q.Points, linePointsMax/max(q.Lines, 1))}
 	var out Series
 	s := share{rd: rd, bytesEnd: rd.bytes + q.Budget.Bytes, deadline: time.Now().Add(q.Budget.Time)}
 	var stepEnd int64
-	visit := func(r *Record) error {
+	visit := func(r *Record, match bool) error {
 		out.ScannedRecords++
-		if q.Filter.Match(r) && (q.FromTime == nil || r.Timestamp >= *q.FromTime) && (q.ToTime == nil || r.Timestamp < *q.ToTime) {
+		if match && (q.FromTime == nil || r.Timestamp >= *q.FromTime) && (q.ToTime == nil || r.Timestamp < *q.ToTime) {
 			if v, ok := q.Field.number(r.Value); ok {
 				d.add(r.Timestamp, v)
+				lines.add(r.Key, r.Timestamp, v)
 			} else {
 				out.SkippedRecords++
 			}
@@ -102,14 +121,15 @@ func (rd *Reader) Series(ctx context.Context, q SeriesQuery) (Series, error) {
 				break
 			}
 			stepEnd = rd.bytes + 8*int64(size) // a compressed batch can hold far more than its size
-			if err := rd.step(ctx, &strata[i], size, visit); err != nil && err != errStop {
+			if err := rd.stepMatching(ctx, &strata[i], size, &q.Filter, visit); err != nil && err != errStop {
 				return Series{}, err
 			}
 		}
 		strata = slices.DeleteFunc(strata, Range.empty)
 	}
-	out.Points = slices.SortedFunc(maps.Values(d.points), func(a, b Point) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
-	out.IntervalMillis = 1 << min(d.shift, 62)
+	out.Points, out.IntervalMillis = d.result()
+	out.Lines, out.OmittedKeys = lines.result()
+	out.Failures = rd.failures
 	return out, nil
 }
 

@@ -12,6 +12,8 @@ const (
 	// tailInterval is how often an idle tail asks for the end offsets. Polling takes one request for
 	// each leader and no goroutine, where long fetches would need a goroutine and a buffer for each.
 	tailInterval = 200 * time.Millisecond
+	// tailPredicateInterval replaces it for a tail with a Predicate, which starts a process for each read.
+	tailPredicateInterval = time.Second
 	// tailRefreshInterval is how often a tail looks for new partitions.
 	tailRefreshInterval = 3 * time.Second
 )
@@ -27,11 +29,18 @@ type Tail struct {
 	// Filter and BytesMax are as in Query.
 	Filter   Filter
 	BytesMax int
+	// Predicate may be nil. During a call of send, Failures has those of the records just read.
+	Predicate Predicate
+	Failures  Failures
 }
 
 // Follow calls send with the records that arrive, until ctx ends or a call fails. During the call,
 // Positions are just past those records. A slow send delays the tail, and loses nothing.
 func (t *Tail) Follow(ctx context.Context, send func([]Record) error) error {
+	interval := tailInterval
+	if t.Predicate != nil {
+		interval = tailPredicateInterval
+	}
 	for refreshed := time.Now(); ; {
 		if t.AllPartitions && time.Since(refreshed) >= tailRefreshInterval {
 			if err := t.Topic.retry(ctx, func() error { return t.Topic.refresh(ctx) }); err != nil {
@@ -43,7 +52,7 @@ func (t *Tail) Follow(ctx context.Context, send func([]Record) error) error {
 			return err
 		}
 		select {
-		case <-time.After(tailInterval):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -73,7 +82,7 @@ func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
 	}
 	for Count(rest) > 0 {
 		var page Page
-		err := t.Readers.Use(ctx, t.Topic, func(rd *Reader) (err error) {
+		err := t.Readers.Search(ctx, t.Topic, t.Predicate, func(rd *Reader) (err error) {
 			page, err = rd.Page(ctx, Query{Ranges: rest, Limit: limits.RecordPageMax, Filter: t.Filter, BytesMax: t.BytesMax, Budget: DefaultBudget})
 			return err
 		})
@@ -90,7 +99,7 @@ func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
 			}
 			r.End = r.Start
 		}
-		if len(page.Records) > 0 {
+		if t.Failures = page.Failures; len(page.Records) > 0 || t.Failures.Count > 0 {
 			if err := send(page.Records); err != nil {
 				return err
 			}

@@ -42,11 +42,12 @@ func bytesOf(b []byte) *api.Bytes {
 
 // RecordPage is a page of records.
 type RecordPage struct {
-	Items          []v1.Record `json:"items" doc:"In offset order within each partition. Partitions are merged by timestamp."`
-	Next           string      `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page. A page of a search can be empty and still have a next one."`
-	Remaining      api.Int64   `json:"remaining" doc:"The number of offsets that later pages cover."`
-	ScannedRecords api.Int64   `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
-	ScannedBytes   api.Int64   `json:"scanned_bytes"`
+	Items          []v1.Record     `json:"items" doc:"In offset order within each partition. Partitions are merged by timestamp."`
+	Next           string          `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page. A page of a search can be empty and still have a next one."`
+	Remaining      api.Int64       `json:"remaining" doc:"The number of offsets that later pages cover."`
+	ScannedRecords api.Int64       `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
+	ScannedBytes   api.Int64       `json:"scanned_bytes"`
+	JQFailures     *FilterFailures `json:"jq_failures,omitempty"`
 }
 
 type readInput struct {
@@ -68,6 +69,10 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	if err != nil {
 		return RecordPage{}, err
 	}
+	predicate, err := s.predicate(ctx, &in.RecordFilter)
+	if err != nil {
+		return RecordPage{}, err
+	}
 	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: in.filter(), BytesMax: int(in.Truncate), Budget: in.budget()}
 	if in.After != "" {
 		q.Ranges, err = topic.ParseCursor(in.After)
@@ -78,13 +83,13 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 		return RecordPage{}, recordsProblem(err)
 	}
 	var page records.Page
-	err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
+	err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 		page, err = rd.Page(ctx, q)
 		return err
 	})
 	out := RecordPage{
 		Items: recordsOf(page.Records), Remaining: api.Int64(records.Count(page.Rest)),
-		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes),
+		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
 	}
 	if len(page.Rest) > 0 {
 		out.Next = topic.Cursor(page.Rest)

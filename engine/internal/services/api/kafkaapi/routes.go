@@ -28,11 +28,12 @@ type shared struct {
 	readers *records.Readers
 	// requestBytesMax is the size of the largest request that a broker accepts.
 	requestBytesMax int
+	table           *api.Table // nil until the routes are added
 }
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	s := &shared{newLagRecorder(env), records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), cfg.Limits.Kafka.FrameBytesMax}
+	s := &shared{lag: newLagRecorder(env), readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}
@@ -40,6 +41,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 }
 
 func (s *shared) addRoutes(t *api.Table) {
+	s.table = t
 	topicRoutes(t)
 	recordRoutes(t, s)
 	groupRoutes(t, s)
@@ -91,7 +93,7 @@ func recordRoutes(t *api.Table, s *shared) {
 	stream := routesOf("Records")
 	api.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)
 	api.HandleDownload(t, stream("exportRecords", "GET", "/topics/{topic}/export", "Export records as JSON Lines or CSV",
-		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, exportRecords)
+		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, s.exportRecords)
 }
 
 func groupRoutes(t *api.Table, s *shared) {

@@ -22,6 +22,7 @@ type RecordFilter struct {
 	Search     string  `query:"search" maxLength:"1000" doc:"Only records with this text in their key, value or headers."`
 	MatchCase  bool    `query:"match_case" doc:"Distinguish upper and lower case in the search."`
 	Key        string  `query:"key" doc:"Only records with exactly this key."`
+	JQ         string  `query:"jq" maxLength:"2000" doc:"Only records for which this jq expression gives a result other than false and null, such as .temperature > 80. A record on which it fails does not match."`
 	Isolation  string  `query:"isolation" enum:"read_uncommitted,read_committed" default:"read_uncommitted" doc:"read_committed skips aborted transactions, and stops at open ones."`
 }
 
@@ -31,6 +32,29 @@ func (f *RecordFilter) filter() records.Filter {
 		filter.Key = []byte(f.Key)
 	}
 	return filter
+}
+
+// predicate returns the filter's jq expression, or nil if it has none.
+func (s *shared) predicate(ctx context.Context, f *RecordFilter) (records.Predicate, error) {
+	if strings.TrimSpace(f.JQ) == "" {
+		return nil, nil
+	}
+	return s.table.JQ(ctx, f.Topic, f.JQ)
+}
+
+// FilterFailures describes the records on which a jq filter has failed.
+type FilterFailures struct {
+	Count     api.Int64 `json:"count" doc:"Among the records that were read."`
+	Partition int32     `json:"partition" doc:"Of the first such record."`
+	Offset    api.Int64 `json:"offset"`
+	Reason    string    `json:"reason"`
+}
+
+func failuresOf(f records.Failures) *FilterFailures {
+	if f.Count == 0 {
+		return nil
+	}
+	return &FilterFailures{api.Int64(f.Count), f.Partition, api.Int64(f.Offset), f.Reason}
 }
 
 // open opens the topic, and checks that the caller may read it. Without the check, a caller who may

@@ -11,11 +11,22 @@ import (
 
 // Series is a numeric field over time.
 type Series struct {
-	Points         []SeriesPoint `json:"points" doc:"Ordered by time. Intervals without values have no point."`
-	IntervalMs     api.Int64     `json:"interval_ms" doc:"The length of the interval that each point summarizes."`
-	Sampled        bool          `json:"sampled" doc:"There were too many records to read all, so the points summarize evenly spread samples. Narrow the range for exact figures."`
-	ScannedRecords api.Int64     `json:"scanned_records"`
-	SkippedRecords api.Int64     `json:"skipped_records" doc:"The selected records in which the field is missing, or is not a number."`
+	Points         []SeriesPoint   `json:"points" doc:"Ordered by time. Intervals without values have no point."`
+	IntervalMs     api.Int64       `json:"interval_ms" doc:"The length of the interval that each point summarizes."`
+	Sampled        bool            `json:"sampled" doc:"There were too many records to read all, so the points summarize evenly spread samples. Narrow the range for exact figures."`
+	ScannedRecords api.Int64       `json:"scanned_records"`
+	SkippedRecords api.Int64       `json:"skipped_records" doc:"The selected records in which the field is missing, or is not a number."`
+	Lines          []SeriesLine    `json:"lines,omitempty" doc:"The lines of the lowest keys, in the order of their bytes. A key above 256 bytes gets none."`
+	OmittedValues  api.Int64       `json:"omitted_values,omitempty" doc:"The number of values whose key has no line, if lines were requested."`
+	OmittedKeys    []api.Bytes     `json:"omitted_keys,omitempty" doc:"The lowest 100 keys that have no line."`
+	JQFailures     *FilterFailures `json:"jq_failures,omitempty"`
+}
+
+// SeriesLine is the part of a series that has one key.
+type SeriesLine struct {
+	Key        *api.Bytes    `json:"key,omitempty" doc:"Absent for the records without a key."`
+	Points     []SeriesPoint `json:"points"`
+	IntervalMs api.Int64     `json:"interval_ms"`
 }
 
 // SeriesPoint summarizes the values in one interval.
@@ -33,6 +44,7 @@ type seriesInput struct {
 	ScanTime
 	Field  string `query:"field" maxLength:"1000" doc:"Keys and array indexes separated by dots, such as sensors.0.temperature. Default: the value itself is the number."`
 	Points int32  `query:"points" default:"1000" minimum:"2" maximum:"5000" doc:"The maximum number of points."`
+	Lines  int32  `query:"lines" minimum:"0" maximum:"20" doc:"Also return a line for each of up to this many keys. The lines share at most 10,000 points."`
 }
 
 func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesInput) (Series, error) {
@@ -44,23 +56,54 @@ func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesI
 	if err != nil {
 		return Series{}, err
 	}
-	topic, ranges, err := openRanges(ctx, client, &in.RecordFilter, selection)
+	topic, err := in.open(ctx, client)
 	if err != nil {
 		return Series{}, err
 	}
+	predicate, err := s.predicate(ctx, &in.RecordFilter)
+	if err != nil {
+		return Series{}, err
+	}
+	q := records.SeriesQuery{
+		Field: field, Filter: in.filter(), FromTime: selection.FromTime, ToTime: selection.ToTime, Points: int(in.Points), Lines: int(in.Lines), Budget: in.budget(),
+	}
 	var series records.Series
-	err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
-		series, err = rd.Series(ctx, records.SeriesQuery{
-			Ranges: ranges, Field: field, Filter: in.filter(), FromTime: selection.FromTime, ToTime: selection.ToTime, Points: int(in.Points), Budget: in.budget(),
-		})
+	err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
+		if q.Ranges, err = rd.RangesOfTimes(ctx, topic, selection); err == nil {
+			series, err = rd.Series(ctx, q)
+		}
 		return err
 	})
 	out := Series{
-		Points: make([]SeriesPoint, len(series.Points)), IntervalMs: api.Int64(series.IntervalMillis), Sampled: series.Sampled,
-		ScannedRecords: api.Int64(series.ScannedRecords), SkippedRecords: api.Int64(series.SkippedRecords),
+		Points: pointsOf(series.Points), IntervalMs: api.Int64(series.IntervalMillis), Sampled: series.Sampled,
+		ScannedRecords: api.Int64(series.ScannedRecords), SkippedRecords: api.Int64(series.SkippedRecords), JQFailures: failuresOf(series.Failures),
 	}
-	for i, p := range series.Points {
-		out.Points[i] = SeriesPoint{api.Int64(p.Timestamp), api.Int64(p.Count), p.Min, p.Mean, p.Max}
+	if q.Lines > 0 {
+		out.addLines(&series)
 	}
-	return out, err
+	return out, recordsProblem(err)
+}
+
+func (s *Series) addLines(series *records.Series) {
+	s.OmittedValues = valueCount(series.Points)
+	for _, l := range series.Lines {
+		s.Lines = append(s.Lines, SeriesLine{bytesOf(l.Key), pointsOf(l.Points), api.Int64(l.IntervalMillis)})
+		s.OmittedValues -= valueCount(l.Points)
+	}
+	for _, key := range series.OmittedKeys { // the null key is the lowest, so it is not among them
+		s.OmittedKeys = append(s.OmittedKeys, *bytesOf(key))
+	}
+}
+
+func pointsOf(points []records.Point) []SeriesPoint {
+	return api.Convert(points, func(p records.Point) SeriesPoint {
+		return SeriesPoint{api.Int64(p.Timestamp), api.Int64(p.Count), p.Min, p.Mean, p.Max}
+	})
+}
+
+func valueCount(points []records.Point) (n api.Int64) {
+	for _, p := range points {
+		n += api.Int64(p.Count)
+	}
+	return n
 }

@@ -11,8 +11,9 @@ import (
 
 // TailEvent is one line of a live tail. The first line is sent at once, and may have no records.
 type TailEvent struct {
-	Records []v1.Record `json:"records"`
-	Next    string      `json:"next" doc:"The cursor from which a new tail resumes after these records."`
+	Records    []v1.Record     `json:"records"`
+	Next       string          `json:"next" doc:"The cursor from which a new tail resumes after these records."`
+	JQFailures *FilterFailures `json:"jq_failures,omitempty"`
 }
 
 type tailInput struct {
@@ -31,7 +32,11 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	if err != nil {
 		return err
 	}
-	tail := records.Tail{Topic: topic, Readers: s.readers, AllPartitions: len(in.Partitions) == 0, Filter: in.filter(), BytesMax: int(in.Truncate)}
+	predicate, err := s.predicate(ctx, &in.RecordFilter)
+	if err != nil {
+		return err
+	}
+	tail := records.Tail{Topic: topic, Readers: s.readers, AllPartitions: len(in.Partitions) == 0, Filter: in.filter(), Predicate: predicate, BytesMax: int(in.Truncate)}
 	for _, r := range ranges {
 		tail.Positions = append(tail.Positions, records.Range{Partition: r.Partition, Start: r.End, End: r.End})
 	}
@@ -40,17 +45,21 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	case in.After != "":
 		tail.Positions, err = topic.ParseCursor(in.After)
 	case in.Last > 0:
-		err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
+		err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 			last, err = rd.Page(ctx, records.Query{Ranges: ranges, Newest: true, Limit: int(in.Last), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget})
 			return err
 		})
 		slices.Reverse(last.Records)
+		tail.Failures = last.Failures
+	}
+	if err == nil && (in.After != "" || in.Last == 0) {
+		err = predicate.Check(ctx)
 	}
 	if err != nil {
 		return recordsProblem(err)
 	}
 	send := func(list []records.Record) error {
-		if err := out.Send(TailEvent{recordsOf(list), topic.Cursor(tail.Positions)}); err != nil {
+		if err := out.Send(TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures)}); err != nil {
 			return err
 		}
 		return out.Flush()
@@ -70,7 +79,7 @@ type exportInput struct {
 	Fields []string `query:"fields" maxItems:"100" doc:"Fields of JSON values that get CSV columns of their own, separated by commas, such as temperature,position.x."`
 }
 
-func exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
+func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
 	if len(in.Fields) > 0 && in.Format != "csv" {
 		return api.Invalid("fields needs format=csv")
 	}
@@ -93,13 +102,17 @@ func exportRecords(ctx context.Context, in *exportInput, out *api.Download) erro
 	if err != nil {
 		return err
 	}
+	predicate, err := s.predicate(ctx, &in.RecordFilter)
+	if err != nil {
+		return err
+	}
 	// The download starts with its first byte, so that an early failure still gets an error response.
 	w := &lazyDownload{Download: out, contentType: api.LinesType, name: topic.Name + ".jsonl"}
 	exporter := records.NewJSONLines(w, topic.Name)
 	if in.Format == "csv" {
 		w.contentType, w.name, exporter = csvType+"; charset=utf-8", topic.Name+".csv", records.NewCSV(w, fields)
 	}
-	if err := topic.Export(ctx, ranges, in.filter(), exporter); err != nil {
+	if err := topic.Export(ctx, ranges, in.filter(), predicate, exporter); err != nil {
 		return recordsProblem(err)
 	}
 	w.start()

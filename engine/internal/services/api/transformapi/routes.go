@@ -34,6 +34,7 @@ type routes struct {
 // Routes adds the routes to the table.
 func Routes(t *api.Table, runtime *connect.Runtime, node *transform.Node) {
 	c := routes{runtime, node, transform.Type(nil)}
+	t.JQ = c.predicate
 	route := func(id, method, path, summary string) api.Route {
 		r := api.Route{ID: id, Method: method, Path: path, Summary: summary, Tag: "Transforms", Access: api.Kafka}
 		if method != http.MethodGet {

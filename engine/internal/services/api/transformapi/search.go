@@ -1,0 +1,29 @@
+package transformapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/services/transform"
+)
+
+// predicate implements api.Table.JQ. It admits the same callers as a preview.
+func (c routes) predicate(ctx context.Context, topic, expr string) (records.Predicate, error) {
+	caller := c.caller(ctx)
+	if caller.User == "" && !caller.Admin {
+		return nil, problemOf(c.node.Enroll(ctx, caller))
+	}
+	run := c.node.Predicate(caller, topic, expr)
+	return func(ctx context.Context, f func(records.Test) error) error {
+		err := run(ctx, f)
+		if fault, ok := errors.AsType[transform.FilterError](err); ok {
+			p := api.Errorf(http.StatusBadRequest, "invalid_filter", "%v", fault)
+			p.Details = []api.ProblemDetail{{Location: "query.jq", Message: string(fault)}}
+			return p
+		}
+		return err
+	}, nil
+}

@@ -1,0 +1,95 @@
+package services_test
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/api/kafkaapi"
+)
+
+func jqParameter(expr string) string { return "jq=" + url.QueryEscape(expr) }
+
+func TestJQFilterSelectsRecords(t *testing.T) {
+	h := openCluster(t).anonymous()
+	_, topic := h.newTopic(1, nil)
+	h.produceNumbers(topic, 0, 12)
+	h.do("POST", topic+"/records", `{"records":[{"value":{"text":"offline"}}]}`).want(200)
+	for query, want := range map[string]string{
+		jqParameter(". > 8") + "&limit=2":                                 "9 10 11",
+		jqParameter("select(. % 5 == 0) # 5s") + "&order=newest":          "10 5 0",
+		jqParameter("false, $offset < 11, true and . == 1") + "&search=1": "1 10",
+	} {
+		h.wantValues(topic+"/records?"+query, want)
+	}
+	high := jqParameter(". > 9")
+	if f := fetchJSON[kafkaapi.RecordPage](h, "GET", topic+"/records?"+high, nil).JQFailures; f == nil || f.Count != 1 || f.Offset != 12 ||
+		!strings.HasPrefix(f.Reason, "the value is not JSON") {
+		t.Errorf("the failures are %+v", f)
+	}
+	if s := fetchJSON[kafkaapi.Series](h, "GET", topic+"/series?"+high, nil); len(s.Points) != 2 || s.JQFailures == nil {
+		t.Errorf("the series is %+v", s)
+	}
+	if file := string(h.do("GET", topic+"/export?"+high, nil).want(200).Body); strings.Count(file, "\n") != 2 || !strings.Contains(file, `"offset":11`) {
+		t.Errorf("the export is %s", file)
+	}
+	for _, route := range []string{"/records", "/series", "/export", "/tail"} {
+		p := h.do("GET", topic+route+"?"+jqParameter(".a >"), nil).wantError(400, "invalid_filter")
+		if !strings.HasPrefix(p.Message, "the filter is not valid jq") || strings.Contains(p.Message, "select") {
+			t.Errorf("%s: %s", route, p.Message)
+		}
+	}
+	h.with("X-Forwarded-For", "192.0.2.1").do("GET", topic+"/records?"+high, nil).want(403)
+}
+
+func TestJQFilterIsLimitedAndHoldsNoChildInATail(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for a CPU limit and for a poll")
+	}
+	h := openCluster(t).anonymous()
+	_, topic := h.newTopic(1, nil)
+	h.produceNumbers(topic, 0, 3)
+	var tails []*lines
+	for range 2 { // as many as the node has children for requests
+		tail, event := h.stream(topic+"/tail?last=5&"+jqParameter(". % 2 == 1")), kafkaapi.TailEvent{}
+		defer tail.close()
+		if tails = append(tails, tail); !tail.next(&event) || textValues(event.Records) != "1" {
+			t.Fatalf("the tail starts with %+v", event)
+		}
+	}
+	p := h.do("GET", topic+"/records?"+jqParameter("until(false; .)"), nil).wantError(400, "invalid_filter")
+	if !strings.HasPrefix(p.Message, "the filter exceeded 1s of CPU time") {
+		t.Error(p.Message)
+	}
+	h.do("POST", topic+"/value", "4").want(200)
+	h.do("POST", topic+"/value", "5").want(200)
+	for _, tail := range tails {
+		if event := (kafkaapi.TailEvent{}); !tail.next(&event) || textValues(event.Records) != "5" {
+			t.Fatalf("the tail continues with %+v", event)
+		}
+	}
+}
+
+func TestSeriesHasALineForEachKeyOfAFileSortedBySensor(t *testing.T) {
+	h := openCluster(t).anonymous()
+	_, topic := h.newTopic(1, nil)
+	var batch kafkaapi.RecordBatch
+	for i, key := range []string{"press", "oven", "chiller"} {
+		for second := range int64(10) {
+			batch.Records = append(batch.Records, kafkaapi.NewRecord{
+				Key: api.NewBytes([]byte(key)), Value: api.NewBytes(fmt.Append(nil, i)), TimestampMs: new(api.Int64(firstTimestamp + 1000*second)),
+			})
+		}
+	}
+	h.do("POST", topic+"/records", batch).want(200)
+	s := fetchJSON[kafkaapi.Series](h, "GET", fmt.Sprintf("%s/series?lines=2&from_time=%d&to_time=%d", topic, firstTimestamp+2000, firstTimestamp+5000), nil)
+	var got []string
+	for _, l := range s.Lines {
+		got = append(got, fmt.Sprint(*l.Key.Text, " ", len(l.Points), " ", l.Points[0].Mean))
+	}
+	if fmt.Sprint(got) != "[chiller 3 2 oven 3 1]" || s.OmittedValues != 3 || len(s.OmittedKeys) != 1 || *s.OmittedKeys[0].Text != "press" {
+		t.Fatalf("the lines are %q in %+v", got, s)
+	}
+}
