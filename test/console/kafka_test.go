@@ -25,6 +25,7 @@ var consumers = map[string]*kgo.Client{}
 func init() {
 	for name, do := range map[string]func(context.Context, *cluster, kafkaArguments) error{
 		"join": join, "close": closeConsumer, "begin": beginTransaction, "haystack": produceHaystack, "sampled": awaitLagSample,
+		"legacy": connectToSpare,
 	} {
 		controls["/kafka/"+name] = func(c *cluster, body []byte) (any, error) {
 			var a kafkaArguments
@@ -49,6 +50,15 @@ func (c *cluster) kafka(id int, options ...kgo.Opt) (*kgo.Client, error) {
 func join(_ context.Context, c *cluster, a kafkaArguments) (err error) {
 	consumers[a.Group], err = c.kafka(1, kgo.ClientID("invoicer"), kgo.ConsumerGroup(a.Group), kgo.ConsumeTopics(a.Topic), kgo.DisableAutoCommit())
 	return err
+}
+
+// connectToSpare connects a client without a login to the standalone node.
+func connectToSpare(ctx context.Context, c *cluster, a kafkaArguments) error {
+	client, err := c.kafka(members+1, kgo.ClientID(a.ID))
+	if err != nil {
+		return err
+	}
+	return client.Ping(ctx)
 }
 
 func closeConsumer(ctx context.Context, _ *cluster, a kafkaArguments) error {

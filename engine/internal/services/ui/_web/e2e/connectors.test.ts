@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { testAlsoDegraded } from './harness'
+import { test, testAlsoDegraded } from './harness'
 
 testAlsoDegraded('connectors: create, test, watch a backlog, edit, pause and delete', async (t) => {
   t.allow(400, 404)
@@ -76,4 +76,14 @@ testAlsoDegraded('connectors: create, test, watch a backlog, edit, pause and del
     server.close()
     server.closeAllConnections()
   }
+})
+
+test("connectors: the uplink's form asks for the site while its template needs one", async (t) => {
+  await t.open('/connectors')
+  await t.button('Create connector').click()
+  await t.field('site').and(t.page.locator(':required')).waitFor()
+  await t.check('uplink-create')
+  await t.button('Optional settings').click()
+  await t.field('topic.template').fill('{topic}')
+  await t.field('site').and(t.page.locator(':optional')).waitFor()
 })

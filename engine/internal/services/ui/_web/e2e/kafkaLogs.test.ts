@@ -1,5 +1,6 @@
 import { testAlsoDegraded } from './harness'
 import { createTopic, firstMs, produce, rowsStartWith } from './kafka'
+import { desktop, phone } from './tester'
 
 testAlsoDegraded('logs: filter and follow', async (t) => {
   const name = t.unique('syslog')
@@ -19,6 +20,9 @@ testAlsoDegraded('logs: filter and follow', async (t) => {
   await t.open(`/topics/${name}/logs`)
   await rowsStartWith(t, 'Log entries', /notice plc-1 modbusd Unit 7 responds/, /Battery/, /<b>I\/O error/)
   await t.check('logs')
+  await t.page.setViewportSize(phone)
+  await t.row('Battery').locator('time').waitFor()
+  await t.page.setViewportSize(desktop)
   await t.field('Severity').selectOption('warning')
   await t.field('Host').fill('plc-*')
   await t.see(/^2 matches/)

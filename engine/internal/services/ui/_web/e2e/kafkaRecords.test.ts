@@ -48,8 +48,9 @@ testAlsoDegraded('records: browse by offset and time, search, export and plot', 
 
   await t.link('Plot').click()
   await t.page.getByRole('img', { name: 'temperature over time' }).waitFor() // rather than seq
-  await t.see(/^3,000 values · min 51/)
+  await rowsStartWith(t, 'Keys', /^boiler 1,500 51/, /^pump 1,500 51/)
   await t.check('plot')
+  await t.field('One line per key').uncheck()
   await t.button('flow.rate').click()
   await t.see('3,000 values · min 0 · mean 24.5 · max 49')
   const chart = t.page.getByRole('img', { name: 'flow.rate over time' })

@@ -4,11 +4,13 @@ import { BrokerSettings } from './cluster/BrokerSettings'
 import { Node } from './cluster/Node'
 import { Nodes } from './cluster/Nodes'
 import { Overview } from './cluster/Overview'
+import { Scrub } from './cluster/Scrub'
 import { Connector } from './connectors/Connector'
 import { Connectors } from './connectors/Connectors'
 import { kafkaRoutes } from './kafka/routes'
 import { Acls } from './security/Acls'
 import { Clients } from './security/Clients'
+import { Policy } from './security/Policy'
 import { Quotas } from './security/Quotas'
 import { Users } from './security/Users'
 import { Transform } from './transforms/Transform'
@@ -20,6 +22,7 @@ export const routes: Route[] = [
   { path: '/', page: Overview, nav: { group: 'Cluster', label: 'Overview', icon: 'overview' } },
   { path: '/nodes', page: Nodes, nav: { group: 'Cluster', label: 'Nodes', icon: 'nodes', shown: (caller) => caller.viewer } },
   { path: '/nodes/:node/:tab?', page: Node },
+  { path: '/scrub', page: Scrub, nav: { group: 'Cluster', label: 'Scrub', icon: 'ok', shown: (caller) => caller.viewer } },
   {
     path: '/machine/:tab?',
     page: Appliance,
@@ -36,6 +39,7 @@ export const routes: Route[] = [
   { path: '/transforms/:name', page: Transform },
   { path: '/settings', page: BrokerSettings, nav: { group: 'Kafka', label: 'Broker settings', icon: 'sliders' } },
   { path: '/znodes', page: Znodes, nav: { group: 'ZooKeeper', label: 'Znodes', icon: 'znodes' } },
+  { path: '/security', page: Policy, nav: { group: 'Access', label: 'Security policy', icon: 'lock', shown: (caller) => caller.viewer } },
   { path: '/users', page: Users, nav: { group: 'Access', label: 'Users', icon: 'users', shown: (caller) => caller.admin } },
   { path: '/acls', page: Acls, nav: { group: 'Access', label: 'ACLs', icon: 'shield' } },
   { path: '/quotas', page: Quotas, nav: { group: 'Access', label: 'Quotas', icon: 'gauge' } },

@@ -1,7 +1,9 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks'
+import { useQuery } from '../api/hooks'
 import { href, match, place } from '../lib/router'
 import { useSession } from '../lib/session'
+import { siteName } from '../lib/site'
 import { useStore } from '../lib/store'
 import { theme, toggleTheme } from '../lib/theme'
 import { routes } from '../pages/routes'
@@ -14,8 +16,17 @@ function focusSearch(event: KeyboardEvent) {
   field?.focus()
 }
 
+/** Follows the site name while there is a session. It keeps the last one while the node has no quorum. */
+function useSiteName() {
+  const { data } = useQuery('GET /site', {}, 30_000)
+  useEffect(() => data && siteName.set(data.name), [data])
+  useEffect(() => () => siteName.set(''), [])
+  return useStore(siteName)
+}
+
 export function Shell({ onLogOut }: { onLogOut: () => Promise<void> }) {
   const { segments } = useStore(place)
+  const site = useSiteName()
   const [menuOpen, setMenuOpen] = useState(false)
   const main = useRef<HTMLElement>(null)
   const pageKey = JSON.stringify(segments.slice(0, 2))
@@ -43,6 +54,11 @@ export function Shell({ onLogOut }: { onLogOut: () => Promise<void> }) {
             <img src="icon.svg" alt="" width="26" height="26" />
             cairn
           </a>
+          {site && (
+            <p class="site" title={site}>
+              <Text value={site} />
+            </p>
+          )}
           <Button kind="quiet" icon={menuOpen ? 'close' : 'menu'} label="Menu" expanded={menuOpen} onClick={() => setMenuOpen(!menuOpen)} />
         </div>
         <Navigation current={segments[0] ?? ''} onChoose={() => setMenuOpen(false)} />

@@ -13,6 +13,8 @@ export interface Series {
   color?: number
   /** Draws the values as red dots, without a line. */
   marks?: boolean
+  /** The bounds of a shade around the line. */
+  range?: { low: (number | null)[]; high: (number | null)[] }
 }
 
 interface ChartProps {
@@ -22,8 +24,8 @@ interface ChartProps {
   series: Series[]
   format?: (value: number) => string
   height?: number
-  /** The indexes of an upper and a lower series, which are drawn as one shaded range. */
-  band?: [number, number]
+  /** Null is no gap, but a time at which only other series have values. */
+  sparse?: boolean
   /** Whether the axis includes 0. */
   zero?: boolean
   max?: number
@@ -31,8 +33,11 @@ interface ChartProps {
   onZoom?: (from: number, to: number) => void
 }
 
-const paletteSize = 6
+const paletteSize = 10
 const colorOf = (s: Series, i: number) => (s.marks ? '--bad' : `--series-${(s.color ?? i) % paletteSize}`)
+
+/** Shows the color of the series with this index. */
+export const Swatch = ({ color }: { color: number }) => <i class="swatch" style={{ background: `var(--series-${color % paletteSize})` }} />
 
 function timeLabel(seconds: number, step: number): string {
   const text = dateTime(seconds * 1000, true)
@@ -46,12 +51,20 @@ function isolated(plot: uPlot, series: number): number[] {
   return Array.from(values, (_, i) => i).filter((i) => values[i] != null && values[i - 1] == null && values[i + 1] == null)
 }
 
+/** Returns the indexes of a sparse series' values if there are so few that each deserves a dot. */
+function few(plot: uPlot, series: number): number[] {
+  const indexes = Array.from(plot.data[series] ?? [], (value, i) => (value == null ? -1 : i)).filter((i) => i >= 0)
+  return indexes.length <= 20 ? indexes : []
+}
+
 function options(current: () => ChartProps, width: number, onHover: (index?: number) => void): uPlot.Options {
-  const { series, band, zero = true, max, height = 180, onZoom } = current()
+  const { series, sparse, zero = true, max, height = 180, onZoom } = current()
   const style = getComputedStyle(document.documentElement)
   const color = (name: string) => style.getPropertyValue(name).trim()
   const axis = { stroke: color('--muted'), font: `11px ${color('--sans')}`, ticks: { show: false }, gap: 6 }
   const format = (value: number) => (current().format ?? compact)(value)
+  const shades = series.flatMap((s, i) => (s.range ? [color(colorOf(s, i))] : []))
+  const edge = (stroke: string): uPlot.Series => ({ stroke: `${stroke}55`, width: 0.5, spanGaps: sparse, points: { show: false } })
   function range(_: uPlot, low: number | null, high: number | null): uPlot.Range.MinMax {
     if (low === null || high === null || (low === 0 && high === 0)) return [0, max ?? 1]
     const [from, to] = uPlot.rangeNum(zero ? Math.min(low, 0) : low, zero ? Math.max(high, 0) : high, 0.1, true)
@@ -88,32 +101,37 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
     series: [
       {},
       ...series.map((s, i): uPlot.Series => {
-        const stroke = color(colorOf(s, band?.includes(i) ? 0 : i))
-        if (band?.includes(i)) return { stroke: `${stroke}55`, width: 0.5, points: { show: false } }
+        const stroke = color(colorOf(s, i))
         if (s.marks) return { stroke, paths: () => null, points: { show: true, size: 9, fill: stroke } }
         return {
           stroke,
           width: 1.5,
+          spanGaps: sparse,
           fill: series.length === 1 && zero ? `${stroke}1a` : undefined,
-          points: { show: false, filter: isolated, size: 5, fill: stroke },
+          points: { show: false, filter: sparse ? few : isolated, size: 5, fill: stroke },
         }
       }),
+      ...shades.flatMap((stroke) => [edge(stroke), edge(stroke)]),
     ],
-    bands: band && [{ series: [band[0] + 1, band[1] + 1], fill: `${color('--series-0')}26` }],
+    bands: shades.map((fill, i) => ({ series: [series.length + 2 * i + 1, series.length + 2 * i + 2], fill: `${fill}26` })),
     hooks: { setCursor: [(plot) => onHover(plot.cursor.idx ?? undefined)], setSelect: [zoom] },
   }
 }
 
 /** A line chart over time. Its legend shows the values under the pointer, or else the latest ones. */
 export function Chart(props: ChartProps) {
-  const { label, times, series, band, format = compact, height = 180 } = props
+  const { label, times, series, sparse, format = compact, height = 180 } = props
   const box = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | undefined>(undefined)
   const latest = useRef(props)
   latest.current = props
   const [hovered, setHovered] = useState<number>()
-  const data = (): uPlot.AlignedData => [latest.current.times, ...latest.current.series.map((s) => s.values)]
-  const shape = JSON.stringify([useStore(theme), series.map(colorOf), band, height, props.zero, props.max])
+  const data = (): uPlot.AlignedData => [
+    latest.current.times,
+    ...latest.current.series.map((s) => s.values),
+    ...latest.current.series.flatMap(({ range }) => (range ? [range.high, range.low] : [])),
+  ]
+  const shape = JSON.stringify([useStore(theme), series.map(colorOf), series.map((s) => !s.range), sparse, height, props.zero, props.max])
 
   useLayoutEffect(() => {
     const element = box.current as HTMLElement
@@ -138,10 +156,11 @@ export function Chart(props: ChartProps) {
       <div ref={box} role="img" aria-label={label} style={{ height: `${height}px` }} />
       <figcaption>
         {series.map((s, i) => {
-          const value = hovered === undefined ? s.values.findLast((v) => v !== null) : s.values[hovered]
+          const index = hovered ?? s.values.length
+          const value = hovered === undefined || sparse ? s.values.findLast((v, at) => v !== null && at <= index) : s.values[index]
           return (
-            <span key={s.label}>
-              <i class={band?.includes(i) ? 'faint' : undefined} style={{ background: `var(${colorOf(s, band?.includes(i) ? 0 : i)})` }} />
+            <span key={i}>
+              <i class="swatch" style={{ background: `var(${colorOf(s, i)})` }} />
               <Text value={s.label} /> <b>{value == null ? missing : format(value)}</b>
             </span>
           )

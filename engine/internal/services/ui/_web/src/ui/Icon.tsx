@@ -12,6 +12,7 @@ const paths = {
   znodes: 'M4 3h7v5H4zM14 10h6v4h-6zM14 17h6v4h-6zM7.5 8v11H14M7.5 12H14',
   users: 'M8 8a4 4 0 1 0 8 0a4 4 0 1 0-8 0M4.5 20.5c1-7 14-7 15 0',
   shield: 'M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6z',
+  lock: 'M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3',
   gauge: 'M5 19a9 9 0 1 1 14 0M12 14l4-5',
   code: 'M8 7l-5 5 5 5M16 7l5 5-5 5',
   sliders: 'M4 7h9M17 7h3M4 17h3M11 17h9M13 4.5h4v5h-4zM7 14.5h4v5H7z',

@@ -1,5 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect } from 'preact/hooks'
+import { siteName } from '../lib/site'
+import { useStore } from '../lib/store'
 import { visible } from '../lib/text'
 import type { Tone } from './Status'
 import { Text } from './Text'
@@ -21,9 +23,10 @@ export function Page({
   actions,
   children,
 }: Headed & { title: string; crumbs?: [string, string][]; badge?: ComponentChildren }) {
+  const site = useStore(siteName)
   useEffect(() => {
-    document.title = `${visible(title)} · cairn`
-  }, [title])
+    document.title = visible([title, site, 'cairn'].filter(Boolean).join(' · '))
+  }, [title, site])
   return (
     <div class="page">
       <div class="page-head">
@@ -77,7 +80,8 @@ export const Toolbar = ({ children }: Parent) => <div class="toolbar">{children}
 
 export const Spacer = () => <span class="spacer" />
 
-export const Stats = ({ children }: Parent) => <dl class="stats">{children}</dl>
+/** A row of tiles. On a phone, brief ones collapse into a line of text. */
+export const Stats = ({ brief, children }: Parent & { brief?: boolean }) => <dl class={brief ? 'stats brief' : 'stats'}>{children}</dl>
 
 export function Stat({ label, value, hint, tone }: { label: string; value: ComponentChildren; hint?: ComponentChildren; tone?: Tone }) {
   return (

@@ -89,11 +89,11 @@ export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, det
   }
   const toggle = (id: string) => setExpanded(expanded.includes(id) ? expanded.filter((other) => other !== id) : [...expanded, id])
 
-  function heading(c: Column<T>) {
+  function heading(c: Column<T>, i: number) {
     const active = order?.by === c.title
     const sortByColumn = () => show({ by: c.title, descending: active ? !order?.descending : c.numeric }, 0)
     return (
-      <th key={c.title} scope="col" class={classOf(c)} aria-sort={active ? (order?.descending ? 'descending' : 'ascending') : undefined}>
+      <th key={i} scope="col" class={classOf(c)} aria-sort={active ? (order?.descending ? 'descending' : 'ascending') : undefined}>
         {c.sort ? (
           <button type="button" onClick={sortByColumn}>
             {c.title}
@@ -120,8 +120,8 @@ export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, det
               <Button kind="quiet" small icon={open ? 'down' : 'right'} label="Details" expanded={open} onClick={() => toggle(id)} />
             </td>
           )}
-          {columns.map((c) => (
-            <td key={c.title} class={classOf(c)}>
+          {columns.map((c, i) => (
+            <td key={i} class={classOf(c)}>
               {c.cell(row)}
             </td>
           ))}

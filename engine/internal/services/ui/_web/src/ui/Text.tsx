@@ -53,12 +53,14 @@ export function Code({ value, label, nowrap }: { value: string; label: string; n
   )
 }
 
-export function Time({ ms, millis }: { ms: string | number; millis?: boolean }) {
+/** Shows a time. On a phone, a stacked one has its date on a line of its own, to fit a table. */
+export function Time({ ms, millis, stacked }: { ms: string | number; millis?: boolean; stacked?: boolean }) {
+  const [day, clock] = dateTime(ms, millis).split(' ')
   const date = new Date(Number(ms))
   const iso = Number.isNaN(date.getTime()) ? undefined : date.toISOString()
   return (
-    <time class="nowrap" dateTime={iso} title={iso}>
-      {dateTime(ms, millis)}
+    <time class={stacked ? 'nowrap stacked' : 'nowrap'} dateTime={iso} title={iso}>
+      <span>{day}</span> {clock}
     </time>
   )
 }

@@ -8,6 +8,7 @@ import { Card, Empty, Icon, Load, Message, Page, Stat, Stats } from '../../ui'
 import { recent } from './history'
 import { Metrics, useHistory } from './Metrics'
 import { isRemoved, NodeTable } from './NodeTable'
+import { SiteNameButton } from './SiteName'
 
 export function Overview() {
   if (useSession().viewer) return <ClusterOverview />
@@ -27,7 +28,11 @@ function ClusterOverview() {
   const doctor = useQuery('GET /doctor', {}, 5000)
   const status = cluster.data
   return (
-    <Page title="Overview" description={status && `Cluster ${status.id}, as seen by node ${status.node}`}>
+    <Page
+      title="Overview"
+      description={status && `Cluster ${status.id}, as seen by node ${status.node}`}
+      actions={useSession().admin && <SiteNameButton />}
+    >
       {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
       <Load query={cluster}>{(data) => <Activity cluster={data} />}</Load>
     </Page>

@@ -27,7 +27,10 @@ export function ConnectorForm({
   const [result, setResult] = useState<ConnectorTest>()
   const [showAll, setShowAll] = useState(false)
   const type = chosen ? offered.find((t) => t.name === chosen) : (offered.find((t) => t.name === 'uplink') ?? offered[0])
-  const settings = type?.settings.filter((s) => !s.file_only) ?? []
+  const editable = type?.settings.filter((s) => !s.file_only) ?? []
+  // An uplink requires its site for as long as its topic.template has {site}.
+  const template = values['topic.template'] || editable.find((s) => s.name === 'topic.template')?.default || ''
+  const settings = editable.map((s) => (s.name === 'site' && template.includes('{site}') ? { ...s, required: true } : s))
   const body = { type: type?.name ?? '', config: Object.fromEntries(Object.entries(values).filter(([, value]) => value !== '')) }
 
   /** Shows the node's objections next to their fields. */

@@ -15,8 +15,11 @@ export function Export({ topic, query, notice, onClose }: Props) {
   const fields = (useFields(topic, query, false).data ?? []).filter((f) => f !== wholeValue && !f.includes(','))
   const split = format === 'csv' && fields.length > 0
   const submit = async () => {
-    // The page cannot read the error of a download, so a short read finds a missing right or leader first.
-    await api('GET /topics/{topic}/records', { path: { topic }, query: { partition: query.partition, limit: 1, truncate: 1 } })
+    // The page cannot read the error of a download, so a short read finds a missing right or leader, or a wrong filter, first.
+    await api('GET /topics/{topic}/records', {
+      path: { topic },
+      query: { partition: query.partition, jq: query.jq, limit: 1, truncate: 1, scan_ms: 10 },
+    })
     await download(
       'GET /topics/{topic}/export',
       { path: { topic }, query: { ...query, format, fields: split && columns ? fields : undefined } },
@@ -25,7 +28,10 @@ export function Export({ topic, query, notice, onClose }: Props) {
   }
   return (
     <FormDialog title="Export records" submit="Download" onClose={onClose} onSubmit={submit}>
-      <p>The file has every record that the current filters select, not only this page.</p>
+      <p>
+        The file has every record that the current filters select, not only this page.
+        {query.jq && ' It lacks those on which the jq filter fails.'}
+      </p>
       {notice}
       <Select
         label="Format"

@@ -1,6 +1,7 @@
 import { api, stream } from '../../api/client'
 import type { LogEntry } from '../../api/schema'
 import { Badge, Checkbox, Empty, Select, Table, Text, Time } from '../../ui'
+import { Filters } from './Filters'
 import { none } from './parts'
 import { Glimpse, WholeRecord } from './RecordTable'
 import { Follower, type ReaderProps, Scanner } from './readers'
@@ -61,7 +62,7 @@ export function Logs({ name, topic, version }: ReaderProps) {
       pageSize={tailItemsMax}
       detail={(e) => <WholeRecord topic={name} at={e} />}
       columns={[
-        { title: 'Time', wide: true, cell: (e) => <Time ms={e.timestamp_ms} /> },
+        { title: 'Time', cell: (e) => <Time stacked ms={e.timestamp_ms} /> },
         { title: 'Severity', cell: (e) => <Severity name={e.severity} /> },
         { title: 'Host', wide: true, cell: (e) => <Name value={e.host} /> },
         { title: 'Application', wide: true, cell: (e) => <Name value={e.app} /> },
@@ -71,18 +72,20 @@ export function Logs({ name, topic, version }: ReaderProps) {
   )
   return (
     <>
-      <div class="kafka-filters">
-        <PeriodFields from={from} to={to} />
-        <Select label="Severity" value={severity} options={severities} onChange={(severity) => select({ severity })} />
-        <ParamField name="host" label="Host" placeholder="gateway, plc-*" />
-        <ParamField name="app" label="Application" placeholder="Any" />
-        <div class="kafka-grow">
-          <ParamField name="search" label="Search" placeholder="Text in the entry" />
+      <Filters params={['from', 'to', 'severity', 'host', 'app', 'search']}>
+        <div class="kafka-filters">
+          <PeriodFields from={from} to={to} />
+          <Select label="Severity" value={severity} options={severities} onChange={(severity) => select({ severity })} />
+          <ParamField name="host" label="Host" placeholder="gateway, plc-*" />
+          <ParamField name="app" label="Application" placeholder="Any" />
+          <div class="kafka-grow">
+            <ParamField name="search" label="Search" placeholder="Text in the entry" />
+          </div>
+          <div class="kafka-options">
+            <Checkbox label="Follow" checked={following && !to} onChange={(on) => select({ follow: on ? '1' : '', to: '' })} />
+          </div>
         </div>
-        <div class="kafka-options">
-          <Checkbox label="Follow" checked={following && !to} onChange={(on) => select({ follow: on ? '1' : '', to: '' })} />
-        </div>
-      </div>
+      </Filters>
       {notice}
       {following && !to ? (
         <Follower<LogEntry>

@@ -1,51 +1,53 @@
 import { api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
 import type { Series } from '../../api/schema'
-import { count, duration, plural } from '../../lib/format'
+import { plural } from '../../lib/format'
 import { href } from '../../lib/router'
-import { Button, Card, Chart, Empty, Load, Notice, Text } from '../../ui'
+import { Button, Card, Checkbox, Empty, Load } from '../../ui'
+import { Chips, Filters } from './Filters'
 import { likelyMeasurement, wholeValue } from './fields'
+import { PlotLines, summary } from './PlotLines'
 import { PartitionSelect, refreshMs } from './parts'
 import type { ReaderProps } from './readers'
 import { firstScanMs } from './reading'
-import { type Filter, useFields } from './sample'
+import { type Filter, useFields, useKeys } from './sample'
 import { ParamField, PeriodFields, select, usePartitions, useValue } from './selection'
 
+/** As many as the charts have colors. */
+const linesMax = 10
+
 const nameOf = (field: string) => (field === wholeValue ? 'The whole value' : field)
-const number = (n: number) =>
-  n.toLocaleString('en-US', { maximumSignificantDigits: 7, notation: Math.abs(n) >= 1e15 ? 'scientific' : 'standard' })
 
 export function Plot({ name, topic, version }: ReaderProps) {
   const { selected, partition, notice } = usePartitions(topic)
   const filter = { partition, key: useValue('key') }
   const from = useValue('from')
   const to = useValue('to')
+  const combined = useValue('combined') !== ''
   const suggested = useFields(name, filter, true, version)
+  const keys = useKeys(name, filter, version)
   const typed = useValue('field').trim()
   const field = typed || likelyMeasurement(suggested.data ?? [])
+  const chart = { topic: name, filter, from, to, version, lines: combined ? 0 : linesMax, onKeys: keys.add }
   return (
     <>
-      <div class="kafka-filters">
-        <div class="kafka-grow">
-          <ParamField name="field" label="Field" placeholder={field ? nameOf(field) : 'sensors.0.temperature'} />
+      <Filters params={['key', 'partition', 'from', 'to', 'combined']}>
+        <div class="kafka-filters">
+          <div class="kafka-grow">
+            <ParamField name="field" label="Field" placeholder={field ? nameOf(field) : 'sensors.0.temperature'} />
+          </div>
+          <ParamField name="key" label="Key" placeholder="Any" suggestions={keys.known} />
+          <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
+          <PeriodFields from={from} to={to} />
+          <div class="kafka-options">
+            <Checkbox label="One line per key" checked={!combined} onChange={(on) => select({ combined: on ? '' : '1' })} />
+          </div>
         </div>
-        <ParamField name="key" label="Key" placeholder="Any" />
-        <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
-        <PeriodFields from={from} to={to} />
-      </div>
-      {!!suggested.data?.length && (
-        <fieldset class="kafka-chips">
-          <legend class="sr">Numeric fields of the newest records</legend>
-          {suggested.data.map((f) => (
-            <button key={f} type="button" aria-pressed={f === field} onClick={() => select({ field: f })}>
-              <Text value={nameOf(f)} />
-            </button>
-          ))}
-        </fieldset>
-      )}
+      </Filters>
+      <Chips legend="Fields" names={suggested.data ?? []} chosen={[field ?? '']} label={nameOf} onChoose={(field) => select({ field })} />
       {notice}
       {field ? (
-        <FieldChart key={field} topic={name} field={field} filter={filter} from={from} to={to} version={version} />
+        <FieldChart key={field} field={field} {...chart} />
       ) : (
         <Load query={suggested}>
           {() => (
@@ -61,18 +63,35 @@ export function Plot({ name, topic, version }: ReaderProps) {
   )
 }
 
-type ChartProps = { topic: string; field: string; filter: Filter; from: string; to: string; version: number }
+interface ChartProps {
+  topic: string
+  field: string
+  filter: Filter
+  from: string
+  to: string
+  version: number
+  lines: number
+  onKeys: (keys: string[]) => void
+}
 
-function FieldChart({ topic, field, filter, from, to, version }: ChartProps) {
-  const query = { ...filter, field: field === wholeValue ? '' : field, from_time: from, to_time: to, points: 600 }
-  const read = (signal: AbortSignal, scan_ms?: number) =>
-    api('GET /topics/{topic}/series', { path: { topic }, query: { ...query, scan_ms }, signal })
+function FieldChart({ topic, field, filter, from, to, version, lines, onKeys }: ChartProps) {
+  const query = { ...filter, field: field === wholeValue ? '' : field, from_time: from, to_time: to, points: 600, lines }
+  async function read(signal: AbortSignal, scan_ms?: number) {
+    const s = await api('GET /topics/{topic}/series', { path: { topic }, query: { ...query, scan_ms }, signal })
+    onKeys([...(s.lines ?? []).map((l) => l.key), ...(s.omitted_keys ?? [])].flatMap((key) => key?.text ?? []))
+    return s
+  }
   const quick = useLoad((signal) => read(signal, firstScanMs), [query, version])
   // A full scan follows if the quick one has only sampled. It repeats for a period that ends now.
   const moving = from.startsWith('-')
   const refine = !quick.loading && (moving || quick.data?.sampled === true)
   const full = useLoad(async (signal) => (refine ? read(signal) : undefined), [query, version, refine], moving ? 3 * refreshMs : undefined)
   const series = refine && !full.loading && full.data ? full : quick
+  const allTime = (label: string) => (
+    <Button small onClick={() => select({ from: '', to: '' })}>
+      {label}
+    </Button>
+  )
   return (
     <Load<Series | undefined> query={series}>
       {(s) => {
@@ -83,20 +102,21 @@ function FieldChart({ topic, field, filter, from, to, version }: ChartProps) {
             <a href={href(['topics', topic, 'records'], { start: 'time', time: first.timestamp_ms, key: filter.key ?? '' })}>
               Show records
             </a>
-            {to !== '' && (
-              <Button small onClick={() => select({ from: '', to: '' })}>
-                Reset zoom
+            {filter.key && (
+              <Button small onClick={() => select({ key: '' })}>
+                All keys
               </Button>
             )}
+            {to !== '' && allTime('Reset zoom')}
             <Button small icon="refresh" label="Refresh" onClick={series.reload} />
           </>
         )
         return (
           <Card title={nameOf(field)} description={first && summary(s)} actions={actions}>
             {first ? (
-              <Points field={field} series={s} />
+              <PlotLines name={nameOf(field)} series={s} />
             ) : (
-              <Empty title="No values to plot">
+              <Empty title="No values to plot" action={(from || to) && allTime('Show all time')}>
                 {s.skipped_records === '0'
                   ? 'No record matches the filters.'
                   : `The field is not a number in ${plural(Number(s.skipped_records), 'record')}.`}
@@ -106,43 +126,5 @@ function FieldChart({ topic, field, filter, from, to, version }: ChartProps) {
         )
       }}
     </Load>
-  )
-}
-
-function summary({ points, skipped_records }: Series) {
-  const values = points.reduce((n, p) => n + Number(p.count), 0)
-  const mean = points.reduce((sum, p) => sum + p.mean * (Number(p.count) / values), 0)
-  const parts = [
-    plural(values, 'value'),
-    `min ${number(Math.min(...points.map((p) => p.min)))}`,
-    `mean ${number(mean)}`,
-    `max ${number(Math.max(...points.map((p) => p.max)))}`,
-  ]
-  return [...parts, ...(skipped_records === '0' ? [] : [`${count(skipped_records)} without this number`])].join(' · ')
-}
-
-function Points({ field, series: { points, interval_ms, sampled } }: { field: string; series: Series }) {
-  const reduced = points.some((p) => p.count !== '1')
-  const line = (label: string, of: 'min' | 'mean' | 'max') => ({ label, values: points.map((p) => p[of]) })
-  return (
-    <div class="stack">
-      <Chart
-        label={`${nameOf(field)} over time`}
-        times={points.map((p) => Number(p.timestamp_ms) / 1000)}
-        series={reduced ? [line('Mean', 'mean'), line('Max', 'max'), line('Min', 'min')] : [line('Value', 'mean')]}
-        band={reduced ? [1, 2] : undefined}
-        zero={false}
-        height={340}
-        format={number}
-        onZoom={(from, to) => select({ from: String(Math.max(Math.floor(from * 1000), 0)), to: String(Math.max(Math.ceil(to * 1000), 1)) })}
-      />
-      <p class="muted">{reduced && `Each point covers ${duration(Number(interval_ms))}. `}Drag across the chart to zoom in.</p>
-      {sampled && (
-        <Notice tone="info">
-          There are too many records to read at once, so this plot shows evenly spread samples and can miss a peak. Zoom in for exact
-          figures.
-        </Notice>
-      )}
-    </div>
   )
 }

@@ -1,10 +1,14 @@
+import { useMemo } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
 import type { Bytes, Record as KafkaRecord } from '../../api/schema'
 import { preview } from '../../lib/bytes'
 import { bytes, count } from '../../lib/format'
 import { href } from '../../lib/router'
+import { visible } from '../../lib/text'
 import { Badge, BytesView, Facts, Load, Notice, Table, Text, Time } from '../../ui'
+import { fieldText, parseExactly } from './fields'
+import { none } from './parts'
 import { tailItemsMax } from './reading'
 
 /** Shows bytes on one line, and tells null from empty. */
@@ -22,7 +26,24 @@ function Value({ record: r }: { record: KafkaRecord }) {
   return r.value ? <Glimpse of={r.value} /> : <Badge tone="warn">Tombstone</Badge>
 }
 
-export function RecordTable({ topic, records, open }: { topic: string; records: KafkaRecord[]; open?: string }) {
+type TableProps = { topic: string; records: KafkaRecord[]; open?: string; fields?: string[] }
+
+/** Lists records, with a column for each of the given fields of their JSON values. */
+export function RecordTable({ topic, records, open, fields = [] }: TableProps) {
+  const split = fields.length > 0
+  const documents = useMemo(() => new Map(split ? records.map((r) => [r, parseExactly(r.value?.text ?? '')]) : []), [records, split])
+  const fieldColumn = (field: string) => ({
+    title: visible(field),
+    cell: (r: KafkaRecord) => {
+      const text = fieldText(documents.get(r), field)
+      if (text === undefined) return r.truncated ? <span class="muted">too large</span> : none
+      return (
+        <span class="kafka-key">
+          <Glimpse of={{ text }} />
+        </span>
+      )
+    },
+  })
   return (
     <Table
       label="Records"
@@ -32,28 +53,19 @@ export function RecordTable({ topic, records, open }: { topic: string; records: 
       open={open}
       detail={(r) => (r.truncated ? <WholeRecord topic={topic} at={r} /> : <RecordDetail topic={topic} record={r} />)}
       columns={[
-        { title: 'Time', wide: true, cell: (r) => <Time millis ms={r.timestamp_ms} /> },
+        { title: 'Time', cell: (r) => <Time stacked millis ms={r.timestamp_ms} /> },
         { title: 'Partition', numeric: true, wide: true, cell: (r) => r.partition },
-        {
-          title: 'Offset',
-          numeric: true,
-          cell: (r) => (
-            <>
-              <span class="muted kafka-phone">{r.partition}: </span>
-              {count(r.offset)}
-            </>
-          ),
-        },
+        { title: 'Offset', numeric: true, wide: true, cell: (r) => count(r.offset) },
         {
           title: 'Key',
-          wide: true,
           cell: (r) => (
             <span class="kafka-key">
               <Glimpse of={r.key} />
             </span>
           ),
         },
-        { title: 'Value', grow: true, cell: (r) => <Value record={r} /> },
+        ...fields.map(fieldColumn),
+        { title: 'Value', grow: true, wide: split, cell: (r) => <Value record={r} /> },
         { title: 'Size', numeric: true, wide: true, cell: (r) => bytes(r.size_bytes) },
       ]}
     />

@@ -1,17 +1,22 @@
 import { useState } from 'preact/hooks'
 import { api, stream } from '../../api/client'
-import type { Record as KafkaRecord } from '../../api/schema'
+import type { FilterFailures, Record as KafkaRecord } from '../../api/schema'
+import { setParams } from '../../lib/router'
 import { Button, Checkbox, Empty, Notice, Select } from '../../ui'
 import { Export } from './Export'
+import { Chips, FilterFailed, Filters } from './Filters'
+import { parseColumns, wholeValue } from './fields'
 import { integer } from './input'
 import { PartitionSelect, TimeField } from './parts'
 import { RecordTable } from './RecordTable'
 import { Follower, type ReaderProps, Scanner } from './readers'
 import { firstScanMs, pageItems } from './reading'
+import { useFields, useKeys } from './sample'
 import { hourAgo, ParamField, select, usePartitions, useValue } from './selection'
 
-/** A list shows this many bytes of each value. An opened record is loaded whole. */
-const truncate = 1024
+/** A list loads this many bytes of each value, or more to find its fields. An opened record is loaded whole. */
+const listBytes = 1024
+const fieldsBytes = 64 << 10
 
 const starts: [string, string][] = [
   ['newest', 'Newest first'],
@@ -32,7 +37,16 @@ export function Records({ name, topic, version }: ReaderProps) {
     search: useValue('search'),
     match_case: useValue('case') !== '',
     key: useValue('key'),
+    jq: useValue('jq').trim(),
     isolation: committed ? ('read_committed' as const) : undefined,
+  }
+  const columns = parseColumns(useValue('columns'))
+  const suggested = useFields(name, { partition }, false, version).data?.filter((field) => field !== wholeValue) ?? []
+  const keys = useKeys(name, { partition }, version)
+  const truncate = columns.length > 0 ? fieldsBytes : listBytes
+  function toggleColumn(field: string) {
+    const next = columns.includes(field) ? columns.filter((other) => other !== field) : [...columns, field]
+    setParams({ columns: next.length > 0 ? JSON.stringify(next) : '' })
   }
   const [exporting, setExporting] = useState(false)
   let bounds = {}
@@ -43,11 +57,12 @@ export function Records({ name, topic, version }: ReaderProps) {
     problem = (e as Error).message
   }
   const path = { topic: name }
-  const searching = filter.search !== '' || filter.key !== ''
-  const key = JSON.stringify([start, bounds, filter])
+  const searching = filter.search !== '' || filter.key !== '' || filter.jq !== ''
+  const key = JSON.stringify([start, bounds, filter, truncate])
   const table = (records: KafkaRecord[]) => (
-    <RecordTable topic={name} records={records} open={start === 'offset' ? `${selected}:${offset}` : undefined} />
+    <RecordTable topic={name} records={records} fields={columns} open={start === 'offset' ? `${selected}:${offset}` : undefined} />
   )
+  const failed = (failures: FilterFailures) => <FilterFailed topic={name} failures={failures} />
   const whole = !searching && !committed && start !== 'offset' && start !== 'time'
   const list =
     start === 'live' ? (
@@ -55,9 +70,10 @@ export function Records({ name, topic, version }: ReaderProps) {
         key={key}
         noun="record"
         table={table}
+        failed={failed}
         follow={(after, signal, receive) =>
           stream('GET /topics/{topic}/tail', { path, query: { ...filter, truncate, after, last: pageItems }, signal }, (e) =>
-            receive(e.records, e.next),
+            receive(e.records, e.next, e.jq_failures),
           )
         }
       />
@@ -66,6 +82,7 @@ export function Records({ name, topic, version }: ReaderProps) {
         key={`${version} ${key}`}
         noun="record"
         table={table}
+        failed={failed}
         searching={searching}
         read={(after, limit, signal) =>
           api('GET /topics/{topic}/records', {
@@ -93,28 +110,36 @@ export function Records({ name, topic, version }: ReaderProps) {
     )
   return (
     <>
-      <div class="kafka-filters">
-        <Select
-          label="Show"
-          value={start}
-          options={starts}
-          onChange={(start) => select({ start, offset: '', time: start === 'time' ? hourAgo() : '' })}
-        />
-        {start === 'offset' && <ParamField name="offset" label="Offset" placeholder="0" />}
-        {start === 'time' && <TimeField label="Time" value={time} onChange={(time) => select({ time })} />}
-        <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
-        <ParamField name="key" label="Key" placeholder="Any" />
-        <div class="kafka-grow">
-          <ParamField name="search" label="Search" placeholder="Key, value, header" />
+      <Filters params={['start', 'partition', 'key', 'search', 'jq', 'committed']}>
+        <div class="kafka-filters">
+          <Select
+            label="Show"
+            value={start}
+            options={starts}
+            onChange={(start) => select({ start, offset: '', time: start === 'time' ? hourAgo() : '' })}
+          />
+          {start === 'offset' && <ParamField name="offset" label="Offset" placeholder="0" />}
+          {start === 'time' && <TimeField label="Time" value={time} onChange={(time) => select({ time })} />}
+          <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
+          <ParamField name="key" label="Key" placeholder="Any" suggestions={keys.known} />
+          <div class="kafka-grow">
+            <ParamField name="search" label="Search" placeholder="Key, value, header" />
+          </div>
+          <div class="kafka-grow">
+            <ParamField name="jq" label="jq filter" mono placeholder=".temperature > 80" />
+          </div>
         </div>
-        <div class="kafka-options">
-          <Checkbox label="Match case" checked={filter.match_case} onChange={(on) => select({ case: on ? '1' : '' })} />
-          <Checkbox label="Committed only" checked={committed} onChange={(on) => select({ committed: on ? '1' : '' })} />
-          <Button icon="download" disabled={problem !== ''} onClick={() => setExporting(true)}>
-            Export
-          </Button>
+        <div class="kafka-filters">
+          <Chips legend="Columns" names={[...new Set([...suggested, ...columns])]} chosen={columns} onChoose={toggleColumn} />
+          <div class="kafka-options">
+            <Checkbox label="Match case" checked={filter.match_case} onChange={(on) => select({ case: on ? '1' : '' })} />
+            <Checkbox label="Committed only" checked={committed} onChange={(on) => select({ committed: on ? '1' : '' })} />
+            <Button icon="download" disabled={problem !== ''} onClick={() => setExporting(true)}>
+              Export
+            </Button>
+          </div>
         </div>
-      </div>
+      </Filters>
       {notice}
       {problem ? <Notice tone="warn">{problem}</Notice> : list}
       {exporting && <Export notice={notice} topic={name} query={{ ...filter, ...bounds }} onClose={() => setExporting(false)} />}

@@ -76,7 +76,7 @@ export function TopicPage({ params }: PageProps) {
   const close = () => setDialog(undefined)
   return (
     <Page title={name} crumbs={crumbs} badge={topic && <TopicHealth topic={topic} />} actions={actions}>
-      <Stats>
+      <Stats brief>
         <Stat label="Records" value={amount(topic?.records)} />
         <Stat label="Size" value={size(topic?.size_bytes)} />
         <Stat label="Partitions" value={topic ? count(topic.partition_count) : none} />

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fieldsOf, likelyMeasurement, wholeValue } from './fields'
+import { fieldsOf, fieldText, isCopied, likelyMeasurement, parseColumns, parseExactly, wholeValue } from './fields'
 import { fromLocalInput, integer, ranges, settingLines, sum, toLocalInput } from './input'
+import { align } from './keyLines'
 import { lagLines } from './lagLines'
 import { pageItems, prepend, type Scan, scan, scanRequestsMax, tailItemsMax } from './reading'
 
@@ -104,4 +105,37 @@ test('the lag chart ends with the current lag, and never shows a partial sum for
   })
   const many = [1, 2, 3, 4, 5, 6].map((n) => ({ topic: `t${n}`, partition: 0, lag: String(n) }))
   assert.deepEqual(lagLines(history, many, 5).lines.at(-1), { label: '2 other topics', values: [null, 3] })
+})
+
+test('a column shows each suggested field as it is written', () => {
+  const value = '\ufeff{"id":18446744073709551615,"a.b":{"c\\\\":[-1.50e+3,"7 \\"8\\""]},"on":true,"none":null}'
+  const document = parseExactly(value)
+  assert.deepEqual(
+    fieldsOf([value], false).map((field) => fieldText(document, field)),
+    ['18446744073709551615', '-1.50e+3', '7 "8"', 'true'],
+  )
+  for (const missing of ['constructor', 'id.length', 'a\\.b.c\\\\.length', 'none.x']) assert.equal(fieldText(document, missing), undefined)
+  assert.equal(parseExactly('{"a":01}'), undefined)
+  assert.deepEqual([parseColumns('["a,b","a,b",null]'), parseColumns('a')], [['a,b'], []])
+})
+
+test('a numeric key or time column of an imported file is no measurement', () => {
+  const records = [{ key: { text: '7' }, timestamp_ms: '1700000000000', value: { text: '{"sensor":7,"when":1700000000,"level":3}' } }]
+  assert.deepEqual(
+    ['sensor', 'when', 'level'].map((field) => isCopied(field, records)),
+    [true, true, false],
+  )
+})
+
+test('lines share one time axis', () => {
+  const point = (ms: number) => ({ timestamp_ms: String(ms), count: '1', min: ms, mean: ms, max: ms })
+  const { times, lines } = align([[9, 100].map(point), [9, 20].map(point)])
+  assert.deepEqual(times, [9, 20, 100])
+  assert.deepEqual(
+    lines.map((points) => points.map((p) => p?.mean)),
+    [
+      [9, undefined, 100],
+      [9, 20, undefined],
+    ],
+  )
 })

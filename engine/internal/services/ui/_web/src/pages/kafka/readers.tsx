@@ -4,17 +4,17 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { ApiError, hasStatus } from '../../api/client'
-import type { TopicDetail } from '../../api/schema'
+import type { FilterFailures, TopicDetail } from '../../api/schema'
 import { count, plural } from '../../lib/format'
 import { navigate, setParams, useParam } from '../../lib/router'
 import { useShown } from '../../lib/visibility'
 import { Badge, Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
-import { type Batch, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
+import { addFailures, type Batch, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
 
 /** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
 export type ReaderProps = { name: string; topic?: TopicDetail; version: number }
 
-type View<T> = { noun: string; table: (items: T[]) => ComponentChildren }
+type View<T> = { noun: string; table: (items: T[]) => ComponentChildren; failed?: (failures: FilterFailures) => ComponentChildren }
 
 type ScanProps<T> = View<T> & {
   read: (after: string | undefined, limit: number, signal: AbortSignal) => Promise<Batch<T>>
@@ -29,7 +29,16 @@ export function Scanner<T>(props: ScanProps<T>) {
   return <ScannedPage key={`${refreshes} ${after}`} {...props} after={after} refresh={() => setRefreshes(refreshes + 1)} />
 }
 
-function ScannedPage<T>({ noun, table, read, searching, empty, after, refresh }: ScanProps<T> & { after: string; refresh: () => void }) {
+function ScannedPage<T>({
+  noun,
+  table,
+  failed,
+  read,
+  searching,
+  empty,
+  after,
+  refresh,
+}: ScanProps<T> & { after: string; refresh: () => void }) {
   const [s, setScan] = useState<Scan<T>>({ items: [], next: after || undefined, scanned: 0, state: 'running' })
   const [error, setError] = useState<unknown>()
   const running = s.state === 'running'
@@ -67,6 +76,7 @@ function ScannedPage<T>({ noun, table, read, searching, empty, after, refresh }:
   return (
     <>
       {error !== undefined && <ErrorNotice error={error} retry={() => setState('running')} />}
+      {s.failures && failed?.(s.failures)}
       <Card flush>
         <div class="kafka-bar">
           <span role="status">
@@ -114,15 +124,19 @@ function ScannedPage<T>({ noun, table, read, searching, empty, after, refresh }:
 }
 
 type TailProps<T> = View<T> & {
-  follow: (after: string | undefined, signal: AbortSignal, receive: (items: T[], next: string) => void) => Promise<unknown>
+  follow: (
+    after: string | undefined,
+    signal: AbortSignal,
+    receive: (items: T[], next: string, failures?: FilterFailures) => void,
+  ) => Promise<unknown>
 }
 
 const drawMs = 250
 const reconnectMs = 1000
 
 /** Shows the newest items of a stream. After a pause, a failure or a hidden tab, it resumes at its cursor. */
-export function Follower<T>({ noun, table, follow }: TailProps<T>) {
-  const received = useRef<{ items: T[]; total: number; next?: string }>({ items: [], total: 0 })
+export function Follower<T>({ noun, table, failed, follow }: TailProps<T>) {
+  const received = useRef<{ items: T[]; total: number; next?: string; failures?: FilterFailures }>({ items: [], total: 0 })
   const [shown, setShown] = useState(received.current)
   const [paused, setPaused] = useState(false)
   const [connected, setConnected] = useState(false)
@@ -132,9 +146,14 @@ export function Follower<T>({ noun, table, follow }: TailProps<T>) {
     if (paused || !visible) return
     const abort = new AbortController()
     const draw = setInterval(() => setShown(received.current), drawMs) // a busy topic must not draw each line
-    const receive = (items: T[], next: string) => {
+    const receive = (items: T[], next: string, failures?: FilterFailures) => {
       const old = received.current
-      received.current = { items: prepend(old.items, items), total: old.total + items.length, next }
+      received.current = {
+        items: prepend(old.items, items),
+        total: old.total + items.length,
+        next,
+        failures: addFailures(old.failures, failures),
+      }
       if (old.next === undefined) setShown(received.current)
       setConnected(true)
       setError(undefined)
@@ -164,6 +183,7 @@ export function Follower<T>({ noun, table, follow }: TailProps<T>) {
   return (
     <>
       {error !== undefined && <ErrorNotice error={error} />}
+      {shown.failures && failed?.(shown.failures)}
       <Card flush>
         <div class="kafka-bar">
           <span role="status">

@@ -1,6 +1,8 @@
 // The loops that read pages and follow streams, for records and for log entries. They know no
 // component, and hold a bounded number of items.
 
+import type { FilterFailures } from '../../api/schema'
+
 export const pageItems = 50
 export const tailItemsMax = 200
 /** A search pauses after this many requests, of which each scans for less than a second. */
@@ -9,7 +11,7 @@ export const scanRequestsMax = 30
 /** The first request of a search or a plot scans only this long, so that the page shows something at once. */
 export const firstScanMs = 150
 
-export type Batch<T> = { items: T[]; next?: string; remaining: string; scanned_records: string }
+export type Batch<T> = { items: T[]; next?: string; remaining: string; scanned_records: string; jq_failures?: FilterFailures }
 
 export type Scan<T> = {
   items: T[]
@@ -17,9 +19,14 @@ export type Scan<T> = {
   next?: string
   scanned: number
   remaining?: number
+  failures?: FilterFailures
   /** `full` has a next page, and `paused` can be continued. */
   state: 'running' | 'paused' | 'full' | 'complete'
 }
+
+/** Adds up the failures of a jq filter, and keeps the first reason. */
+export const addFailures = (a?: FilterFailures, b?: FilterFailures) =>
+  a && b ? { ...a, count: String(Number(a.count) + Number(b.count)) } : (a ?? b)
 
 /** Follows cursors until a page is full, the range ends, or the scan has used its requests. */
 export async function scan<T>(
@@ -33,7 +40,8 @@ export async function scan<T>(
     const items = [...s.items, ...batch.items]
     const unfinished = requests < scanRequestsMax ? 'running' : 'paused'
     const state = !batch.next ? 'complete' : items.length >= pageItems ? 'full' : unfinished
-    s = { items, next: batch.next, scanned: s.scanned + Number(batch.scanned_records), remaining: Number(batch.remaining), state }
+    const failures = addFailures(s.failures, batch.jq_failures)
+    s = { items, next: batch.next, scanned: s.scanned + Number(batch.scanned_records), remaining: Number(batch.remaining), state, failures }
     report(s)
   }
 }

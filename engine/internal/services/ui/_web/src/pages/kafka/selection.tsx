@@ -33,7 +33,16 @@ export function usePartitions(topic?: TopicDetail) {
 const typingMs = 400
 
 /** Edits a parameter of the selection, once the user has stopped typing. */
-export function ParamField({ name, label, placeholder }: { name: string; label: string; placeholder?: string }) {
+export function ParamField({
+  name,
+  ...field
+}: {
+  name: string
+  label: string
+  placeholder?: string
+  mono?: boolean
+  suggestions?: string[]
+}) {
   const value = useValue(name)
   const [typed, setTyped] = useState(value)
   useEffect(() => setTyped(value), [value])
@@ -42,7 +51,7 @@ export function ParamField({ name, label, placeholder }: { name: string; label: 
     const timer = setTimeout(() => select({ [name]: typed }), typingMs)
     return () => clearTimeout(timer)
   }, [typed])
-  return <TextField label={label} type={name === 'search' ? 'search' : 'text'} placeholder={placeholder} value={typed} onInput={setTyped} />
+  return <TextField {...field} type={name === 'search' ? 'search' : 'text'} value={typed} onInput={setTyped} />
 }
 
 /** Relative times as the API takes them. */

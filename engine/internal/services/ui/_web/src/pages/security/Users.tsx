@@ -26,6 +26,7 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
+import { OpenPortsHint } from './Policy'
 
 const roles = {
   none: { label: 'No role', hint: 'For applications and devices. ACLs decide what the user may do.' },
@@ -92,6 +93,7 @@ export function Users() {
       <Load query={users}>
         {(data) => (
           <>
+            {data.length > 0 && <OpenPortsHint />}
             <Toolbar>
               <SearchField label="Filter users" value={filter} onInput={setFilter} />
             </Toolbar>

@@ -5,11 +5,12 @@ import type { Record as KafkaRecord, Transform as Status, TransformProgress } fr
 import { capitalize, count, missing } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, Card, Code, confirm, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
-import { Findings, State } from '../connectors/status'
+import { Findings } from '../connectors/status'
 import { Glimpse } from '../kafka/RecordTable'
 import { Anomalies } from './Anomalies'
 import { Failure } from './Preview'
 import { TransformForm } from './TransformForm'
+import { TransformState } from './TransformState'
 
 export function Transform({ params: { name = '' } }: PageProps) {
   const path = { name }
@@ -51,7 +52,7 @@ export function Transform({ params: { name = '' } }: PageProps) {
     <Page
       title={name}
       crumbs={[['Transforms', href(['transforms'])]]}
-      badge={transform && <State state={transform.state} />}
+      badge={transform && <TransformState transform={transform} />}
       actions={actions}
     >
       <Load query={query}>

@@ -5,7 +5,7 @@ import type { Transform, TransformPreview } from '../../api/schema'
 import { Button, ErrorNotice, FormDialog, Row, Select, TextArea, TextField, toast } from '../../ui'
 import { fieldsOf, likelyMeasurement } from '../kafka/fields'
 import { Preview } from './Preview'
-import { stepTypes, withStep } from './templates'
+import { isBareJQ, stepTypes, withStep } from './templates'
 
 const previewRecords = 1000
 
@@ -32,7 +32,7 @@ export function TransformForm({ existing, onSaved, onClose }: Props) {
   const [start, setStart] = useState<Transform['start']>('earliest')
   const [steps, setSteps] = useState(existing?.steps ?? '')
   const [previewed, setPreviewed] = useState<{ of: string; result: TransformPreview }>()
-  const draft = { from: from.trim(), steps }
+  const draft = { from: from.trim(), ...(isBareJQ(steps) ? { jq: steps.trim() } : { steps }) }
   const preview = useAction(async () => {
     setPreviewed(undefined)
     const result = await api('POST /transform-previews', { body: { ...draft, limit: previewRecords } })
@@ -89,7 +89,7 @@ export function TransformForm({ existing, onSaved, onClose }: Props) {
         required
         mono
         rows={9}
-        placeholder="Add a step with the buttons below, or paste a steps file."
+        placeholder="Type a jq expression such as select(.temperature > 80), add a step with the buttons below, or paste a steps file."
         hint={existing?.step_types.includes('window') && "Changing a window's size, fields, key or time discards its open windows."}
         value={steps}
         onInput={setSteps}

@@ -4,10 +4,10 @@ import { useLoad } from '../../api/hooks'
 import type { Transform } from '../../api/schema'
 import { count, missing } from '../../lib/format'
 import { href, navigate } from '../../lib/router'
-import { Badge, Button, Card, Empty, Load, Page, Table, Text } from '../../ui'
-import { State } from '../connectors/status'
+import { Button, Card, Empty, Load, Page, Table, Text } from '../../ui'
 import { Models } from './Models'
 import { TransformForm } from './TransformForm'
+import { TransformState } from './TransformState'
 
 const counter = (title: string, name: 'lag' | 'written' | 'errors', wide?: true) => ({
   title,
@@ -53,12 +53,7 @@ export function Transforms() {
                 {
                   title: 'State',
                   sort: (t) => t.state,
-                  cell: (t) => (
-                    <>
-                      <State state={t.state} />{' '}
-                      {t.state !== 'FAILED' && t.findings.some((f) => f.bad) && <Badge tone="bad">Needs attention</Badge>}
-                    </>
-                  ),
+                  cell: (t) => <TransformState transform={t} />,
                 },
                 {
                   title: 'Flow',

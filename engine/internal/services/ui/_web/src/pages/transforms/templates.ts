@@ -1,7 +1,28 @@
 export const stepTypes = ['jq', 'window', 'anomaly', 'model', 'inference'] as const
 
-/** Appends an example of a step to a steps file. `field` is the path of a number in the input. */
-export function withStep(steps: string, type: (typeof stepTypes)[number], field = 'temperature'): string {
+const signsOfSteps = [
+  /^\s*\[\[?\s*["']?steps?["']?\s*\]/im, // TOML
+  /^\s*\[\[\s*[a-z]\w*\s*\]\]\s*$/im,
+  /^\s*\w+\s*=(?!=)/m,
+  /^\s*\{\s*"steps?"\s*:\s*[[{]/i, // JSON
+  new RegExp(`^\\s*[[{][^]*"type"\\s*:\\s*"(${stepTypes.join('|')})"`, 'i'),
+  /^\s*(steps?:|-\s+\w+:)/i, // YAML, for which the node has a hint
+]
+
+/** Reports whether the text is a jq expression rather than a steps file, even a faulty one. */
+export function isBareJQ(text: string): boolean {
+  const code = text.replace(/^[ \t\ufeff]*#.*$/gm, '').trim()
+  return code !== '' && !signsOfSteps.some((sign) => sign.test(code))
+}
+
+/** Returns a steps file with one jq step. A JSON string is also a TOML string. */
+function jqStep(expr: string): string {
+  return `[[step]]\ntype = "jq"\nexpr = ${/['\p{Cc}]/u.test(expr) ? JSON.stringify(expr) : `'${expr}'`}`
+}
+
+/** Appends an example of a step to a steps file or a jq expression. `field` is the path of a number in the input. */
+export function withStep(text: string, type: (typeof stepTypes)[number], field = 'temperature'): string {
+  const steps = isBareJQ(text) ? jqStep(text.trim()) : text
   const windowed = /^\s*type\s*=\s*["']window["']/m.test(steps)
   const path = windowed ? `${field === '.' ? 'value' : field.replaceAll('.', '_')}.mean` : field
   const quoted = JSON.stringify(path)

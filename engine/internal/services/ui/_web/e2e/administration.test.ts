@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict'
+import { test, testAlsoDegraded } from './harness'
+import { createReadings } from './kafka'
+import { environment } from './tester'
+
+testAlsoDegraded('site: an admin names it, and every user sees the name as text', async (t) => {
+  const name = t.unique('<b>Werk Süd</b> & Lager')
+  await t.open('/')
+  await t.button('Name this site').click()
+  await t.field('Name').fill(name)
+  await t.check('site-name')
+  await t.submit('Save')
+  await t.until('the title has the name', async () => (await t.page.title()) === `Overview · ${name} · cairn`)
+  await t.open('/topics', { user: 'alice', node: 2 })
+  await t.page.locator('header').getByText(name).waitFor()
+  await t.open('/')
+  await t.button('Rename site').click()
+  await t.field('Name').fill('')
+  await t.submit('Save')
+  await t.until('the title has no name', async () => (await t.page.title()) === 'Overview · cairn')
+})
+
+test('policy: see the open ports, pass a transition, enable and disable', async (t) => {
+  t.allow(0, 401)
+  const kafka = (modes: RegExp) =>
+    t
+      .row(/^Kafka/)
+      .filter({ hasText: modes })
+      .waitFor()
+  await t.control('/spare')
+  await t.open('/security', { node: 4, user: '' })
+  await t.button('Enable policy').click()
+  await t.see('The policy needs an admin')
+  await t.link('Users').click()
+  await t.button('Create user').click()
+  await t.field('Name').fill('admin')
+  for (const label of ['Password', 'Repeat the password']) await t.field(label).fill(environment.password)
+  await t.button('Create').click()
+  await t.see('Log in to cairn')
+  await t.logIn('admin')
+  await t.see('Kafka and ZooKeeper accept clients without a login')
+  await t.check('users-open-ports')
+
+  await t.control('/kafka/legacy', { id: '<b>gauge' })
+  await t.link('security policy').click()
+  await kafka(/OffOff/)
+  await t.check('policy')
+  await t.button('Enable policy').click()
+  await t.row('<b>gauge').getByText('Not authenticated').waitFor()
+  await t.check('policy-plan')
+  await t.submit('Start transition')
+  await kafka(/TransitionTransition/)
+  await t.button('End transition').click()
+  await t.field('These clients').selectOption('force')
+  await t.submit('Enable and disconnect')
+  await kafka(/RequiredRequiredRequired/)
+  await t.gone('clients without a login')
+  await t.check('policy-enabled')
+  await t.choose('More actions', 'Disable policy')
+  await t.submit('Disable policy')
+  await kafka(/OffOff/)
+
+  await t.open('/security', { user: 'viewer' })
+  await t.see('Node 3')
+  assert.equal(await t.button('Enable policy').count(), 0)
+})
+
+test('scrub: run one, and accept a loss', async (t) => {
+  t.allow(400)
+  await createReadings(t, 'line-7', 100)
+  await t.open('/scrub')
+  await t.button('Start scrub').click()
+  await t.field('Topic').fill('no-such-topic')
+  await t.button('Start').click()
+  await t.page.locator('dialog [role=alert]').waitFor()
+  await t.field('Topic').fill('')
+  await t.submit('Start')
+  await t.until('all nodes have finished', async () => (await t.row('Idle').locator('time').count()) >= 3)
+  await t.see('No corruption found')
+  await t.check('scrub')
+
+  // Other suites corrupt real files. Here, the node's report is changed on its way to the page.
+  const lost = {
+    partition: 'line-7-0',
+    path: 'line-7-0/0.log',
+    position: '4096',
+    cause: 'wrong CRC',
+    state: 'lost',
+    detail: '3 records are lost',
+  }
+  const report = await t.api('GET', '/scrub')
+  report.nodes[0].damage = [lost]
+  await t.page.route('**/api/v1/scrub', (route) =>
+    route.request().method() === 'GET' ? route.fulfill({ json: report }) : route.fallback(),
+  )
+  await t.row('line-7-0').click()
+  await t.see('3 records are lost')
+  await t.check('scrub-damage')
+  await t.button('Accept the loss').click()
+  await t.field('Type line-7 to confirm').fill('line-7')
+  const [request] = await Promise.all([t.page.waitForRequest((r) => r.method() === 'POST'), t.submit('Discard records')])
+  assert.deepEqual(request.postDataJSON(), { topic: 'line-7', accept_loss: true })
+})

@@ -1,0 +1,125 @@
+import assert from 'node:assert/strict'
+import { test } from './harness'
+import { createTopic, firstMs, produce, rowsStartWith } from './kafka'
+import { desktop, phone, type Tester } from './tester'
+
+const shiftMs = Date.UTC(2024, 2, 14, 6)
+const minutes = 480
+
+/** The temperature of each machine in a minute of the shift. */
+const machines: Record<string, (minute: number) => number> = {
+  'press-1': (m) => 62 + 14 * (1 - Math.exp(-m / 70)) + 4 * Math.sin(m / 9),
+  'press-2': (m) => 44 + 9 * (1 - Math.exp(-m / 90)) + 3 * Math.sin(m / 13) + 48 * Math.exp(-(((m - 335) / 16) ** 2)),
+  oven: (m) => 182 - 125 * Math.exp(-m / 28) - 38 * Math.exp(-(((m - 235) / 13) ** 2)) + 2 * Math.sin(m / 5),
+  chiller: (m) => 7 + 2.5 * Math.sin(m / 7),
+}
+
+/** Creates a topic as the import of a logger's file does: long ago, and one sensor after another. */
+async function importShift(t: Tester, name: string) {
+  await createTopic(t, name)
+  await t.api('PATCH', `/topics/${name}/settings`, { set: { 'retention.ms': '-1' } })
+  const records = Object.entries(machines).flatMap(([sensor, temperatureAt], n) =>
+    Array.from({ length: minutes }, (_, m) => {
+      const ms = shiftMs + 60_000 * m
+      const temperature = Math.round(10 * temperatureAt(m) + ((m * 37 + n) % 7)) / 10
+      const row = { record: m, time: new Date(ms).toISOString(), sensor, temperature, power_kw: 10 + n + (m % 9) }
+      return { timestamp_ms: ms, key: { text: sensor }, value: { text: JSON.stringify(row) } }
+    }),
+  )
+  await produce(t, name, records)
+}
+
+const suggestions = (t: Tester) => t.page.locator('datalist option').evaluateAll((list) => list.map((o) => o.getAttribute('value')))
+
+test('plot: an imported file has a line for each sensor, over its own time', async (t) => {
+  await importShift(t, 'temperatures')
+  await t.api('PUT', '/site', { name: 'Plant Linz, hall 2' })
+  await t.open('/topics/temperatures/plot')
+  await t.see('1,920 values · 2024-03-14 06:00 to 2024-03-14 13:59')
+  await rowsStartWith(t, 'Keys', /^chiller 480 4\.5 /, /^oven 480 57\.2 /, /^press-1 480/, /^press-2 480/)
+  await t.page.locator('figcaption', { hasText: /chiller.*oven.*press-1.*press-2/ }).waitFor()
+  await t.check('plot-keys')
+  await t.api('PUT', '/site', { name: '' })
+
+  await t.open(`/topics/temperatures/plot?from=${shiftMs}&to=${shiftMs + 600_000}`)
+  await rowsStartWith(t, 'Keys', /^chiller 10 /, /^oven 10 /, /^press-1 10 /, /^press-2 10 /)
+  await t.button('oven').click()
+  await t.see(/^10 values · min 57\.2/)
+  assert.deepEqual(await suggestions(t), ['chiller', 'oven', 'press-1', 'press-2'])
+  await t.button('All keys').click()
+  await t.field('One line per key').uncheck()
+  await t.see(/^40 values · min 7/)
+  await t.field('Period').selectOption('-1h')
+  await t.button('Show all time').click()
+  await t.see(/^1,920 values/)
+})
+
+test('plot: keys are left out with a notice, and unique keys share a line', async (t) => {
+  const reading = (i: number, key: string) => ({
+    timestamp_ms: firstMs + 1000 * i,
+    key: { text: key },
+    value: { text: `{"level":${(i % 14) * 10 + (i % 5)}}` },
+  })
+  await createTopic(t, 'tanks')
+  await produce(
+    t,
+    'tanks',
+    Array.from({ length: 420 }, (_, i) => reading(i, `<b>tank-${String(i % 14).padStart(2, '0')}`)),
+  )
+  await t.open('/topics/tanks/plot')
+  await t.see('The plot shows the first 10 keys, and leaves out 120 values of other keys')
+  assert.equal(await t.row('<b>tank').count(), 10)
+  await t.check('plot-many')
+  await t.field('Key').fill('<b>tank-13')
+  await t.see(/^30 values · min 130/)
+
+  await createTopic(t, 'parcels')
+  await produce(
+    t,
+    'parcels',
+    Array.from({ length: 40 }, (_, i) => reading(i, `parcel-${i}`)),
+  )
+  await t.open('/topics/parcels/plot')
+  await t.see('The keys do not seem to repeat')
+  await t.see(/^40 values · min 0/)
+})
+
+test('records: field columns, a jq filter, and a phone', async (t) => {
+  t.allow(400)
+  await importShift(t, 'hall')
+  await produce(t, 'hall', [{ value: { text: 'logger restarted' } }, { value: { text: '{"temperature":9007199254740993}' } }])
+  await t.open('/topics/hall')
+  await t.button('temperature').click()
+  await t.page.reload()
+  await rowsStartWith(t, 'Records', /null 9007199254740993 \{/, /null – logger restarted/, /chiller 5\.\d \{/)
+
+  await t.field('jq filter').fill('.temperature >')
+  await t.see(/The filter is not valid jq: unexpected EOF/)
+  await t.field('jq filter').fill('$key == "press-2" and .temperature > 102')
+  await t.see(/^\d matches in 1,922 records/)
+  await t.see('The jq filter has failed on 1 record')
+  await t.see(/offset 1920: the value is not JSON/)
+  await t.check('records-jq')
+  const matches = await t.row('press-2').count()
+  await t.button('Export').click()
+  assert.equal((await t.download(() => t.submit('Download'))).trim().split('\n').length, matches)
+  await t.field('Show').selectOption('live')
+  await t.see(/^Live$/)
+  await produce(
+    t,
+    'hall',
+    [130, 20].map((temperature) => ({ key: { text: 'press-2' }, value: { text: JSON.stringify({ temperature }) } })),
+  )
+  await rowsStartWith(t, 'Records', /press-2 130 /)
+
+  await t.open('/topics/hall/records?key=oven')
+  await t.page.setViewportSize(phone)
+  const time = t.page.locator('tbody time').first()
+  await time.waitFor()
+  assert.ok(((await time.boundingBox())?.y ?? phone.height) < phone.height * 0.55, 'the records start near the middle of the screen')
+  assert.equal(await t.field('Search').isVisible(), false)
+  await t.button('Filters (1)').click()
+  await t.field('Search').waitFor()
+  await t.page.setViewportSize(desktop)
+  await t.check('records-filters')
+})
