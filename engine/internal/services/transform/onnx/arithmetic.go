@@ -15,10 +15,14 @@ func unary(name string) func(float64) float64 {
 		return math.Log
 	case "Neg":
 		return func(x float64) float64 { return -x }
+	case "Not":
+		return func(x float64) float64 { return truth(x == 0) }
 	case "Relu":
 		return func(x float64) float64 { return max(x, 0) }
 	case "Sigmoid":
 		return sigmoid
+	case "Sign":
+		return sign
 	case "Sqrt":
 		return math.Sqrt
 	case "Tanh":
@@ -55,6 +59,13 @@ func binary(name string) (f func(a, b float64) float64, compares bool) {
 
 func sigmoid(x float64) float64 { return 1 / (1 + math.Exp(-x)) }
 
+func sign(x float64) float64 {
+	if x == 0 || math.IsNaN(x) {
+		return x
+	}
+	return math.Copysign(1, x)
+}
+
 func (n *node) mapElements(k kind, f func(float64) float64) {
 	x := n.numeric(0)
 	y := n.result(k, x.shape...)
@@ -70,12 +81,20 @@ func leakyRelu(n *node) {
 	n.mapElements(n.numeric(0).kind, func(x float64) float64 { return max(x, 0) + alpha*min(x, 0) })
 }
 
-func cast(n *node) {
-	switch to := kindOf(n.integer("to", 0)); to {
+func (n *node) cast(to kind) {
+	switch m := n.model; to {
 	case n.input(0).kind:
 		n.results = append(n.results, n.input(0))
 	case text:
 		refuse("a cast to string is not supported")
+	case boolean:
+		n.mapElements(to, func(x float64) float64 {
+			if m.incomplete && math.IsNaN(x) {
+				return x
+			}
+			return truth(x != 0)
+		})
+		n.results[0].tested = n.input(0).tested
 	default:
 		n.mapElements(to, func(x float64) float64 { return x })
 	}

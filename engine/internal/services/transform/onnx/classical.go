@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// This file has the operators of the domain ai.onnx.ml, apart from trees. Where the specification
-// leaves the scores of two classes open, they are those of onnxruntime.
+// This file has the operators of the domain ai.onnx.ml, that have no file of their own. Where the
+// specification leaves the scores of two classes open, they are those of onnxruntime.
 
 func scaler(n *node) {
 	x, offset, scale := n.row(), n.floats("offset"), n.floats("scale")
@@ -49,39 +49,11 @@ func normalizer(n *node) {
 	})
 }
 
-func labelEncoder(n *node) {
-	keys := append(n.integers("keys_int64s"), n.floats("keys_floats")...)
-	k, values, otherwise := float, n.floats("values_floats"), n.float("default_float", 0)
-	labels := n.attribute("values_strings").labels(attributeTexts)
-	if integers := n.integers("values_int64s"); len(integers) > 0 {
-		k, values, otherwise = int64s, integers, float64(n.integer("default_int64", -1))
-	} else if len(labels) > 0 {
-		k, values, otherwise = text, sequence(len(labels)), float64(len(labels))
-		fallback := n.text("default_string", "_Unused")
-		labels = append(labels, fallback[:min(len(fallback), labelBytesMax)])
-	}
-	if len(keys) == 0 || len(keys) != len(values) {
-		refuse("it needs lists of numeric keys and of values, of one length")
-	}
-	n.reserve(4 * len(keys))
-	table := make(map[float64]float64, len(keys))
-	for i, key := range keys {
-		table[key] = values[i]
-	}
-	n.mapElements(k, func(key float64) float64 {
-		if value, ok := table[key]; ok {
-			return value
-		}
-		return otherwise
-	})
-	n.results[0].labels = labels
-}
-
 // classes returns the labels of a classifier's classes.
 func (n *node) classes() *tensor {
 	t := &tensor{kind: int64s, data: append(n.integers("classlabels_int64s"), n.integers("classlabels_ints")...)}
-	if t.labels = n.attribute("classlabels_strings").labels(attributeTexts); len(t.labels) > 0 {
-		t.kind, t.data = text, sequence(len(t.labels))
+	if labels := n.strings("classlabels_strings"); len(labels) > 0 {
+		t.kind, t.data = text, labels
 	}
 	if len(t.data) == 0 || slices.Max(t.data) >= 1<<53 || slices.Min(t.data) <= -1<<53 {
 		refuse("the class labels are missing, or are integers beyond 2^53")
@@ -93,7 +65,6 @@ func (n *node) classes() *tensor {
 // classify adds the outputs of a classifier. score fills in the scores and returns the best class.
 func (n *node) classify(classes *tensor, operations int64, score func(scores []float64) int) {
 	label, scores := n.result(classes.kind, 1), n.result(float, 1, len(classes.data))
-	label.labels = classes.labels
 	n.emit(scores, operations, func() { label.data[0] = classes.data[score(scores.data)] })
 }
 
@@ -102,9 +73,13 @@ func zipMap(n *node) {
 	if len(x) != len(classes.data) {
 		refuse("it has %d labels for %d scores", len(classes.data), len(x))
 	}
-	keys := classes.labels
-	for _, label := range classes.data[len(keys):] {
-		keys = append(keys, strconv.FormatFloat(label, 'f', 0, 64))
+	keys := make([]string, len(x))
+	for i, label := range classes.data {
+		if classes.kind == text {
+			keys[i] = n.model.strings.list[int(label)]
+		} else {
+			keys[i] = strconv.FormatFloat(label, 'f', 0, 64)
+		}
 	}
 	n.view(n.input(0), len(x))
 	n.results[0].keys = keys

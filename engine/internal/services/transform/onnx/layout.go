@@ -48,11 +48,11 @@ func flatten(n *node) {
 }
 
 func concat(n *node) {
-	first := n.numeric(0)
+	first := n.input(0)
 	axis, total := n.axis(first, 0), 0
 	shape := slices.Clone(first.shape)
 	for i := range n.inputs {
-		x := n.numeric(i)
+		x := n.like(first, i)
 		if len(x.shape) != len(shape) || !slices.Equal(x.shape[:axis], shape[:axis]) || !slices.Equal(x.shape[axis+1:], shape[axis+1:]) {
 			refuse("the shapes %v and %v cannot be joined", first.shape, x.shape)
 		}
@@ -67,6 +67,29 @@ func concat(n *node) {
 				block := len(x.data) / outer
 				rest = rest[copy(rest, x.data[i*block:][:block]):]
 			}
+		}
+	})
+}
+
+// featureVectorizer joins rows. Its specification has only numbers, but skl2onnx also gives it strings.
+func featureVectorizer(n *node) {
+	first, widths, total := n.input(0), n.integers("inputdimensions"), 0
+	for i := range n.inputs {
+		x := n.like(first, i)
+		if len(widths) != len(n.inputs) || widths[i] != float64(len(x.data)) {
+			refuse("inputdimensions must have the number of values in each input")
+		}
+		total = dimension(int64(total + len(x.data)))
+	}
+	k := float
+	if first.kind == text {
+		k = text
+	}
+	y, parts := n.result(k, 1, total), n.inputs
+	n.emit(y, 0, func() {
+		rest := y.data
+		for _, x := range parts {
+			rest = rest[copy(rest, x.data):]
 		}
 	})
 }
@@ -92,7 +115,6 @@ func (n *node) pick(axis int, shape []int) {
 	x, indexes, model := n.input(0), n.numeric(1), n.model
 	outer, along, inner := x.split(axis)
 	y := n.result(x.kind, shape...)
-	y.labels = x.labels
 	n.emit(y, 0, func() {
 		rest := y.data
 		for i := range outer {

@@ -110,14 +110,3 @@ func (m message) numbers(number protowire.Number, typ protowire.Type) []float64 
 	})
 	return list
 }
-
-// labels returns a repeated field of strings that may appear in the output.
-func (m message) labels(number protowire.Number) (list []string) {
-	for label := range m.children(number) {
-		if len(label) > labelBytesMax || len(list) == limits.ModelOutputElementsMax {
-			refuse("at most %d labels of at most %d bytes are supported", limits.ModelOutputElementsMax, labelBytesMax)
-		}
-		list = append(list, string(label))
-	}
-	return list
-}

@@ -1,6 +1,6 @@
-// Package onnx evaluates small ONNX models, one row at a time: the linear models, tree ensembles and
-// dense networks that skl2onnx and similar converters write. No maintained library in pure Go has
-// the operators of ai.onnx.ml.
+// Package onnx evaluates small ONNX models, one row at a time: the imputers, encoders, linear
+// models, support vector machines, tree ensembles and dense networks that skl2onnx and similar
+// converters write. No maintained library in pure Go has the operators of ai.onnx.ml.
 //
 // Load fixes the batch size at one, so it knows the shape of every tensor. It checks all shapes,
 // allocates all buffers, and turns each node into a closure. Run therefore allocates nothing, and
@@ -10,6 +10,7 @@ package onnx
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -28,12 +29,20 @@ const (
 
 // Model is a loaded model. It owns the buffers that Run fills, so only one goroutine may use it.
 type Model struct {
-	inputs    []*tensor
-	outputs   []*tensor
-	names     []string // of the outputs
-	operators []string
-	program   []func()
-	failure   error // of the current run
+	inputs     []*tensor
+	inputNames []string
+	isString   []bool // by feature
+	outputs    []*tensor
+	names      []string // of the outputs
+	operators  []string
+	program    []func()
+	strings    stringTable
+
+	imputes, routes bool // see the methods
+
+	// The state of the current run.
+	failure            error
+	incomplete, routed bool // incomplete means that NaN is a missing value
 }
 
 // loader builds a Model.
@@ -74,6 +83,7 @@ func Load(file []byte) (m *Model, err error) {
 		refuse("not an ONNX model: the file has no graph")
 	}
 	l := &loader{model: &Model{operators: operatorsOf(graph)}, opset: opsetOf(file), tensors: map[string]*tensor{}}
+	l.model.strings.ids = map[string]int{}
 	for constant := range graph.children(graphConstants) {
 		l.define(constant.text(tensorName), l.constant(constant))
 	}
@@ -154,8 +164,8 @@ func (l *loader) define(name string, t *tensor) {
 }
 
 func (l *loader) input(name string, typ message) {
-	if typ == nil || typ.integer(typeElement) == int64(text) {
-		refuse("only tensors of numbers are supported")
+	if typ == nil {
+		refuse("only tensors of numbers or strings are supported")
 	}
 	var shape []int
 	for dim := range typ.child(typeShape).children(shapeDims) {
@@ -170,9 +180,13 @@ func (l *loader) input(name string, typ message) {
 	}
 	t := l.allocate(kindOf(typ.integer(typeElement)), shape...)
 	l.define(name, t)
-	if l.model.inputs = append(l.model.inputs, t); l.model.Features() > limits.StepFieldsMax {
+	m := l.model
+	if m.Features()+len(t.data) > limits.StepFieldsMax {
 		refuse("the model takes more than %d features", limits.StepFieldsMax)
 	}
+	m.inputs, m.inputNames = append(m.inputs, t), append(m.inputNames, fmt.Sprintf("%.80s", name))
+	m.isString = append(m.isString, slices.Repeat([]bool{t.kind == text}, len(t.data))...)
+	m.imputes = m.imputes || t.kind == text
 }
 
 func (l *loader) outputs(graph message) {
@@ -187,6 +201,7 @@ func (l *loader) outputs(graph message) {
 			refuse("the outputs have more than %d values", limits.ModelOutputElementsMax)
 		}
 		l.model.outputs, l.model.names = append(l.model.outputs, t), append(l.model.names, name)
+		l.requireComplete(t)
 	}
 	if len(l.model.inputs) == 0 || len(l.model.outputs) == 0 {
 		refuse("the model has no input or no output")
@@ -194,12 +209,13 @@ func (l *loader) outputs(graph message) {
 }
 
 // Features returns the length of a row: the number of values in all inputs, in their order.
-func (m *Model) Features() (n int) {
-	for _, input := range m.inputs {
-		n += len(input.data)
-	}
-	return n
-}
+func (m *Model) Features() int { return len(m.isString) }
+
+// IsString reports whether the model has a feature at a position of the row, and it is a string.
+func (m *Model) IsString(feature int) bool { return feature < len(m.isString) && m.isString[feature] }
+
+// Inputs returns the names of the inputs. A model for a data frame has an input for each column.
+func (m *Model) Inputs() []string { return m.inputNames }
 
 // Outputs returns the names of the outputs.
 func (m *Model) Outputs() []string { return m.names }
@@ -207,18 +223,17 @@ func (m *Model) Outputs() []string { return m.names }
 // Operators returns the names of the operators that the model uses, sorted.
 func (m *Model) Operators() []string { return m.operators }
 
-// Run evaluates the model on a row of Features values, and appends a JSON object with the outputs by
-// name. An output with one value is that value, the output of ZipMap is an object, and any other is a
-// flat array. NaN and infinities become null.
-func (m *Model) Run(dst []byte, row []float64) ([]byte, error) {
-	if len(row) != m.Features() {
-		return dst, fmt.Errorf("the model takes %s, not %d", plural.Count(m.Features(), "feature"), len(row))
+// Run evaluates the model on a row, and appends a JSON object with the outputs by name. An output with
+// one value is that value, the output of ZipMap is an object, and any other is a flat array. NaN and
+// infinities become null.
+//
+// The row's numbers and its strings are each in the order of the features. NaN and "" are missing
+// values. The error is ErrMissing or ErrTreesLackMissing if the model cannot handle one of them.
+func (m *Model) Run(dst []byte, numbers []float64, strings ...string) ([]byte, error) {
+	defer m.strings.forgetRow()
+	if err := m.begin(numbers, strings); err != nil {
+		return dst, err
 	}
-	for _, input := range m.inputs {
-		row = row[copy(input.data, row):]
-		input.round()
-	}
-	m.failure = nil
 	for _, step := range m.program {
 		if step(); m.failure != nil {
 			return dst, m.failure
@@ -229,9 +244,35 @@ func (m *Model) Run(dst []byte, row []float64) ([]byte, error) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = output.appendJSON(append(appendString(dst, m.names[i]), ':'))
+		dst = m.appendJSON(append(appendString(dst, m.names[i]), ':'), output)
 	}
 	return append(dst, '}'), nil
+}
+
+// begin starts a run, and fills the inputs.
+func (m *Model) begin(numbers []float64, strings []string) (err error) {
+	m.failure, m.incomplete, m.routed = nil, false, false
+	if n := len(numbers) + len(strings); n != m.Features() {
+		return fmt.Errorf("the model takes %s, not %d", plural.Count(m.Features(), "feature"), n)
+	}
+	for i, input := range m.inputs {
+		switch {
+		case input.kind != text && len(numbers) >= len(input.data):
+			numbers = numbers[copy(input.data, numbers):]
+			input.round()
+		case input.kind == text && len(strings) >= len(input.data):
+			for j := range input.data {
+				if input.data[j], err = m.strings.feature(strings[j]); err != nil {
+					return err
+				}
+			}
+			strings = strings[len(input.data):]
+		default:
+			return fmt.Errorf("the row has no values of the type of input %q", m.inputNames[i])
+		}
+		m.incomplete = m.incomplete || slices.ContainsFunc(input.data, math.IsNaN)
+	}
+	return nil
 }
 
 // index converts a value to an index below n. It fails the run if the value is out of range.
@@ -242,6 +283,10 @@ func (m *Model) index(v float64, n int) int {
 	if v >= 0 && v < float64(n) {
 		return int(v)
 	}
-	m.failure = errors.New("the model uses an index beyond " + strconv.Itoa(n-1))
+	if m.incomplete && math.IsNaN(v) {
+		m.failure = ErrMissing
+	} else {
+		m.failure = errors.New("the model uses an index beyond " + strconv.Itoa(n-1))
+	}
 	return 0
 }

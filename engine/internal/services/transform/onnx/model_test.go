@@ -156,8 +156,9 @@ func TestBadIndexFailsOneRow(t *testing.T) {
 // rarely reach. Load must refuse a graph, or it must run.
 func TestRandomGraphs(t *testing.T) {
 	operators := strings.Fields(`Add Less Relu Cast Reshape Flatten Concat Gather ArrayFeatureExtractor MatMul Gemm Softmax ArgMax ReduceSum
-		Normalizer ZipMap LabelEncoder Identity`)
-	attributes := strings.Fields("axis axes to transB keepdims classlabels_int64s keys_int64s values_int64s")
+		Normalizer ZipMap LabelEncoder Identity Where CastLike FeatureVectorizer Imputer OneHotEncoder`)
+	attributes := strings.Fields(`axis axes to transB keepdims classlabels_int64s keys_int64s keys_strings values_int64s values_strings
+		inputdimensions imputed_value_int64s cats_int64s cats_strings zeros`)
 	small, loaded := rapid.IntRange(-2, 3), 0
 	rapid.Check(t, func(t *rapid.T) {
 		for range 20 {
@@ -173,16 +174,22 @@ func TestRandomGraphs(t *testing.T) {
 				var settings []any
 				for _, name := range rapid.SliceOfN(rapid.SampledFrom(attributes), 0, 3).Draw(t, "attributes") {
 					v := small.Draw(t, name)
-					settings = append(settings, nodeAttributes, build(attributeName, name, attributeInt, v, attributeInts, v))
+					settings = append(settings, nodeAttributes, build(attributeName, name, attributeInt, v, attributeInts, v, attributeTexts, "s"))
 				}
 				input := rapid.SampledFrom(names)
-				graph = append(graph, graphNodes, op(rapid.SampledFrom(operators).Draw(t, "operator"), input.Draw(t, "a"), input.Draw(t, "b"), out, settings...))
+				operator := rapid.SampledFrom(operators).Draw(t, "operator")
+				if operator == "Where" {
+					settings = append(settings, nodeInputs, input.Draw(t, "condition"))
+				}
+				graph = append(graph, graphNodes, op(operator, input.Draw(t, "a"), input.Draw(t, "b"), out, settings...))
 				names = append(names, out)
 			}
 			if m, err := Load(graphOf(rapid.IntRange(1, 3).Draw(t, "features"), graph...)); err == nil {
 				loaded++
-				if out, err := m.Run(nil, []float64{1, -1, 2}[:m.Features()]); err == nil && !json.Valid(out) {
-					t.Fatalf("the output is %s", out)
+				for _, row := range [][]float64{{1, -1, 2}, {math.NaN(), 0, 1}} {
+					if out, err := m.Run(nil, row[:m.Features()]); err == nil && !json.Valid(out) {
+						t.Fatalf("the output is %s", out)
+					}
 				}
 			}
 		}
@@ -193,19 +200,22 @@ func TestRandomGraphs(t *testing.T) {
 }
 
 func FuzzLoad(f *testing.F) {
-	for _, file := range modelFiles(f) {
-		f.Add(read(f, file, nil), 0.5)
+	for _, file := range append(modelFiles(f), pipelineFiles(f)...) {
+		f.Add(read(f, file, nil), 0.5, "north")
+		f.Add(read(f, file, nil), math.NaN(), "")
 	}
-	f.Fuzz(func(t *testing.T, file []byte, value float64) {
+	f.Fuzz(func(t *testing.T, file []byte, value float64, category string) {
 		m, err := Load(file)
 		if err != nil {
 			return
 		}
-		row := make([]float64, m.Features())
+		row := make([]any, m.Features())
 		for i := range row {
-			row[i] = value * float64(i-1)
+			if row[i] = value * float64(i-1); m.IsString(i) {
+				row[i] = category
+			}
 		}
-		if out, err := m.Run(nil, row); err == nil && !json.Valid(out) {
+		if out, err := runRow(m, row); err == nil && !json.Valid(out) {
 			t.Fatalf("the output is %s", out)
 		}
 	})

@@ -20,6 +20,7 @@ type node struct {
 	*loader
 	message message
 	inputs  []*tensor // nil for an omitted input
+	read    []bool    // by input: whether the operator has asked for it
 	results []*tensor
 }
 
@@ -38,7 +39,11 @@ func operator(name string) func(*node) {
 	case "Identity":
 		return func(n *node) { n.results = append(n.results, n.input(0)) }
 	case "Cast":
-		return cast
+		return func(n *node) { n.cast(kindOf(n.integer("to", 0))) }
+	case "CastLike":
+		return func(n *node) { n.cast(n.input(1).kind) }
+	case "Where":
+		return where
 	case "LeakyRelu":
 		return leakyRelu
 	case "Reshape":
@@ -49,8 +54,6 @@ func operator(name string) func(*node) {
 		return concat
 	case "Gather":
 		return gather
-	case "ArrayFeatureExtractor":
-		return extractFeatures
 	case "MatMul", "Gemm":
 		return multiply
 	case "Softmax":
@@ -59,6 +62,25 @@ func operator(name string) func(*node) {
 		return func(n *node) { n.argExtreme(name == "ArgMax") }
 	case "ReduceSum", "ReduceMean", "ReduceSumSquare":
 		return func(n *node) { n.reduce(name) }
+	}
+	return mlOperator(name)
+}
+
+// mlOperator is the part of operator for the domain ai.onnx.ml.
+func mlOperator(name string) func(*node) {
+	switch name {
+	case "ArrayFeatureExtractor":
+		return extractFeatures
+	case "FeatureVectorizer":
+		return featureVectorizer
+	case "Imputer":
+		return imputer
+	case "OneHotEncoder":
+		return oneHotEncoder
+	case "SVMRegressor":
+		return svmRegressor
+	case "SVMClassifier":
+		return svmClassifier
 	case "Scaler":
 		return scaler
 	case "Normalizer":
@@ -87,12 +109,19 @@ func (l *loader) compile(m message) {
 			refuse("input %.80q is not computed before this node", string(name))
 		}
 		l.reserve(32) // for the code and the tensor that an input may add
-		n.inputs = append(n.inputs, t)
+		n.inputs, n.read = append(n.inputs, t), append(n.read, false)
 	}
 	if n.attribute("broadcast") != nil {
 		refuse("opset %d is too old: convert the model with opset 7 or later", l.opset)
 	}
 	operator(m.text(nodeOperator))(n)
+	if !handlesMissing(m.text(nodeOperator)) {
+		for i, t := range n.inputs {
+			if n.read[i] {
+				l.requireComplete(t)
+			}
+		}
+	}
 	for name := range m.children(nodeOutputs) {
 		if len(n.results) == 0 {
 			refuse("too many outputs")
@@ -107,6 +136,15 @@ func (l *loader) compile(m message) {
 func (n *node) input(i int) *tensor {
 	if i >= len(n.inputs) || n.inputs[i] == nil {
 		refuse("input %d is missing", i+1)
+	}
+	n.read[i] = true
+	return n.inputs[i]
+}
+
+// like returns an input that must have strings if t has, and numbers otherwise.
+func (n *node) like(t *tensor, i int) *tensor {
+	if (n.input(i).kind == text) != (t.kind == text) {
+		refuse("strings and numbers cannot be joined")
 	}
 	return n.inputs[i]
 }
@@ -181,6 +219,10 @@ func (n *node) text(name, otherwise string) string {
 
 func (n *node) integers(name string) []float64 {
 	return n.attribute(name).numbers(attributeInts, protowire.VarintType)
+}
+
+func (n *node) strings(name string) []float64 {
+	return n.internAll(n.attribute(name).children(attributeTexts))
 }
 
 // floats returns a list of floats, or its variant in double precision.

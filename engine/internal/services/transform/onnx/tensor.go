@@ -44,12 +44,13 @@ func kindOf(dataType int64) kind {
 }
 
 // tensor is a value in the graph. Every kind of element is held as a float64, so that each operator
-// is written once. Integers are exact up to 2^53, and a string is an index into labels.
+// is written once. Integers are exact up to 2^53, and a string is its number in the
+// model's stringTable.
 type tensor struct {
 	kind     kind
 	shape    []int
 	data     []float64 // row-major, never empty
-	labels   []string  // of kind text
+	tested   *tensor   // the strings that this tensor compares with one string, or nil
 	keys     []string  // of the output of ZipMap: one for each element
 	constant bool
 }
@@ -98,8 +99,7 @@ func (l *loader) constant(m message) *tensor {
 	l.reserve(size(t.shape))
 	switch raw := m.child(tensorRaw); {
 	case t.kind == text:
-		t.labels = m.labels(tensorStrings)
-		t.data = sequence(len(t.labels))
+		t.data = l.internAll(m.children(tensorStrings))
 	case len(raw) > 0:
 		t.data = decodeRaw(raw, t.kind, size(t.shape))
 	case t.kind == float:
@@ -149,14 +149,6 @@ func decodeRaw(raw []byte, k kind, n int) []float64 {
 	return data
 }
 
-func sequence(n int) []float64 {
-	list := make([]float64, n)
-	for i := range list {
-		list[i] = float64(i)
-	}
-	return list
-}
-
 func truth(b bool) float64 {
 	if b {
 		return 1
@@ -164,7 +156,7 @@ func truth(b bool) float64 {
 	return 0
 }
 
-// round gives every element the precision of the tensor's kind.
+// round gives every element the precision of the tensor's kind. NaN stays.
 func (t *tensor) round() {
 	switch t.kind {
 	case float:
@@ -177,7 +169,9 @@ func (t *tensor) round() {
 		}
 	case boolean:
 		for i, v := range t.data {
-			t.data[i] = truth(v != 0)
+			if !math.IsNaN(v) {
+				t.data[i] = truth(v != 0)
+			}
 		}
 	}
 }
@@ -187,9 +181,9 @@ func (t *tensor) split(axis int) (outer, along, inner int) {
 	return size(t.shape[:axis]), t.shape[axis], size(t.shape[axis+1:])
 }
 
-func (t *tensor) appendJSON(dst []byte) []byte {
+func (m *Model) appendJSON(dst []byte, t *tensor) []byte {
 	if t.keys == nil && len(t.data) == 1 {
-		return t.appendElement(dst, t.data[0])
+		return m.appendElement(dst, t.kind, t.data[0])
 	}
 	brackets := "[]"
 	if t.keys != nil {
@@ -203,22 +197,22 @@ func (t *tensor) appendJSON(dst []byte) []byte {
 		if t.keys != nil {
 			dst = append(appendString(dst, t.keys[i]), ':')
 		}
-		dst = t.appendElement(dst, v)
+		dst = m.appendElement(dst, t.kind, v)
 	}
 	return append(dst, brackets[1])
 }
 
-func (t *tensor) appendElement(dst []byte, v float64) []byte {
+func (m *Model) appendElement(dst []byte, k kind, v float64) []byte {
 	switch {
 	case math.IsNaN(v) || math.IsInf(v, 0):
 		return append(dst, "null"...)
-	case t.kind == text:
-		return appendString(dst, t.labels[int(v)])
-	case t.kind == boolean:
+	case k == text:
+		return appendString(dst, m.strings.list[int(v)])
+	case k == boolean:
 		return strconv.AppendBool(dst, v != 0)
-	case t.kind == float:
+	case k == float:
 		return strconv.AppendFloat(dst, v, 'g', -1, 32)
-	case t.kind == double:
+	case k == double:
 		return strconv.AppendFloat(dst, v, 'g', -1, 64)
 	}
 	return strconv.AppendFloat(dst, v+0, 'f', 0, 64) // adding 0 turns -0 into 0

@@ -98,6 +98,7 @@ func (n *node) forest(prefix string, targets int) *forest {
 		}
 	}
 	f.readVotes(n, prefix, targets, index)
+	n.watchTrees(f, len(missing) == len(ids) && slices.ContainsFunc(f.nodes, func(t treeNode) bool { return t.missingYes }))
 	return f
 }
 

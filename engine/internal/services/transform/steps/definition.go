@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/transform/onnx"
 	"cairn/engine/limits"
 )
@@ -175,9 +174,10 @@ func (d *Definition) CheckModel(name string, m *onnx.Model) error {
 		case !ok || c.name != name:
 		case m == nil:
 			return fmt.Errorf("%s: model %q does not exist: upload it first", s.title, name)
-		case c.vector == nil && len(c.fields) != m.Features():
-			return fmt.Errorf("%s: model %q takes %s, but the step lists %s", s.title, name,
-				plural.Count(m.Features(), "feature"), plural.Count(len(c.fields), "field"))
+		default:
+			if err := c.checkFields(m); err != nil {
+				return fmt.Errorf("%s: %w", s.title, err)
+			}
 		}
 	}
 	return nil
