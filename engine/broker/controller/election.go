@@ -163,7 +163,9 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 		next.Directories = was.State().Directories
 		return next, false
 	}
-	next.Unflushed = next.Unflushed && len(next.ELR) > 0 // all members of the ISR have been checked
+	if next.Unflushed && f.flushing.done(t, f.now) && len(next.ELR) == 0 { // all members of the ISR have been checked
+		next.Unflushed, changed = false, true
+	}
 	var brokerEpoch int64
 	if next.Leader != catalog.NoLeader {
 		brokerEpoch = s.Broker(next.Leader).Epoch

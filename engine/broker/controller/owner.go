@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -135,7 +136,7 @@ func newOwner(cfg Config, deps Deps) *owner {
 		failures: deps.Observer.Metrics.Counter("cairn_controller_multi_failures_total"),
 		moved:    deps.Observer.Metrics.Counter("cairn_controller_moves_total"),
 	}
-	o.facts = facts{epochs: epochs{}, leaving: leaving{}, partitionsMax: cfg.PartitionsMax, thisBroker: cfg.BrokerID, removed: deps.Removed}
+	o.facts = facts{epochs: epochs{}, leaving: leaving{}, flushing: flushing{}, partitionsMax: cfg.PartitionsMax, thisBroker: cfg.BrokerID, removed: deps.Removed}
 	if o.facts.removed == nil {
 		o.facts.removed = func(int32) bool { return false }
 	}
@@ -210,7 +211,7 @@ func (o *owner) lead(l catalog.Leadership) {
 		p.inFlight, p.part = false, false
 	}
 	o.facts.epochs, o.facts.leaving, o.facts.load, o.facts.absent, o.facts.presence, o.facts.bytes = epochs{}, leaving{}, load{}, nil, nil, nil
-	o.removals = map[catalog.UUID]*removal{}
+	o.removals, o.facts.flushing = map[catalog.UUID]*removal{}, flushing{}
 	if !l.Leader {
 		if o.phase > follower {
 			o.log.Info("this node is no longer the controller", "term", l.Term)
@@ -466,7 +467,7 @@ func (o *owner) wake() time.Duration {
 	}
 	timers := []time.Duration{o.retryAt, o.electAt}
 	if o.phase == active && !o.inFlight {
-		timers = append(timers, o.healAt, o.balanceAt)
+		timers = slices.AppendSeq(append(timers, o.healAt, o.balanceAt), maps.Values(o.facts.flushing))
 	}
 	for _, t := range timers {
 		if t > o.now { // skip timers that have expired: their work is waiting for a message, not for time

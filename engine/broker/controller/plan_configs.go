@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -187,7 +186,7 @@ func (a *alteration) topic(w *work, f *facts, r ResourceChange) *Error {
 		return nil
 	}
 	op := put(w.now.HasTopicConfig(r.Name), catalog.TopicConfigPath(r.Name), catalog.EncodeConfig(next))
-	if !t.Settings.Flushed && tried(w, op).Topic(r.Name).Settings.Flushed && !markUnflushed(w, t) {
+	if !t.Settings.Flushed && tried(w, op).Topic(r.Name).Settings.Flushed && !markUnflushed(w, f, t) {
 		return multiFull
 	}
 	if !endEligible(w, tried(w, op).Topic(r.Name)) {
@@ -297,29 +296,6 @@ func tried(w *work, op catalog.Op) *catalog.Snapshot {
 	trial := w.trial()
 	trial.do(op)
 	return trial.now
-}
-
-// markUnflushed keeps a change to cairn.durability=flushed from hiding an earlier unclean shutdown.
-// Call it before writing that setting. It returns false if the metadata transaction reaches its size
-// limit before all partitions are done.
-func markUnflushed(w *work, t *catalog.Topic) bool {
-	for i, p := range t.Partitions {
-		if p.Unflushed || verified(w.now, t, p, slices.Concat(p.ISR, p.ELR)) {
-			continue
-		}
-		if w.full() {
-			return false
-		}
-		next := p.State()
-		next.Unflushed, next.ControllerEpoch = true, w.now.ControllerEpoch
-		w.do(setState(t, int32(i), next))
-	}
-	return true
-}
-
-// verified reports whether the replicas are all online, and have lost no acknowledged records.
-func verified(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition, replicas []int32) bool {
-	return !slices.ContainsFunc(replicas, func(r int32) bool { return !s.ReplicaOnline(p, r) || s.Forgetful(t, p, r) })
 }
 
 // endEligible clears the ELR of each partition whose ISR meets min.insync.replicas under the

@@ -142,7 +142,6 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 	// broker epoch in the request shows only that it has fetched, not that it has caught up.
 	if !slices.ContainsFunc(p.Replicas, func(r int32) bool { return p.CountsOn(r) && w.now.Forgetful(t, p, r) }) {
 		next.CheckedZxid = w.now.Zxid
-		next.Unflushed = next.Unflushed && !verified(w.now, t, p, slices.Concat(next.ISR, next.ELR))
 	}
 	a.planned[at] = next
 	w.do(setState(t, change.Partition, next))

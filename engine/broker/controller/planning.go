@@ -17,6 +17,7 @@ func (o *owner) plan() bool {
 	o.retryAt = 0
 	s := o.catalog.Current()
 	o.notice(s)
+	o.planFlushing(s)
 	w := &work{now: s}
 	w.do(catalog.Op{Kind: catalog.OpCheck, Path: catalog.ControllerEpochPath, Version: o.version})
 	checks := len(w.ops)
