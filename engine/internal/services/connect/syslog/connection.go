@@ -141,15 +141,35 @@ func (c *connection) detect(ctx context.Context) (string, error) {
 }
 
 // handshake runs a TLS handshake whose first byte has been read.
-func (c *connection) handshake(ctx context.Context) (*tls.Conn, error) {
+func (c *connection) handshake(reading context.Context) (*tls.Conn, error) {
 	login := c.server.logins.Login(c.raw, nil)
-	ctx, cancel := context.WithTimeout(admission.NewContext(ctx, login), handshakeTime)
+	ctx, cancel := context.WithTimeout(admission.NewContext(reading, login), handshakeTime)
 	defer cancel()
-	secure, err := admission.Handshake(ctx, door.Unread(c.raw, door.TLSFirst), c.server.tls)
+	watched := &watchedConn{Conn: door.Unread(c.raw, door.TLSFirst)}
+	secure, err := admission.Handshake(ctx, watched, c.server.tls)
 	if err == nil {
 		login.Succeed()
 	}
-	return secure, cmp.Or(login.Close(), err)
+	evicted := login.Close()
+	interrupted := evicted != nil || errors.Is(err, context.DeadlineExceeded) || err != nil && reading.Err() != nil
+	if interrupted && watched.written.Load() && slices.Contains(c.server.protocols, tlsTCP) {
+		c.server.env.Incident(task.Incident{Code: codeInterrupted, Effect: task.Gap,
+			Text: "the node ended an incomplete TLS handshake with " + c.peer + ", which may already have sent messages; only RELP senders repeat them"})
+	}
+	return secure, cmp.Or(evicted, err)
+}
+
+// watchedConn notes whether the node has responded. Only then can a sender consider its handshake
+// complete.
+type watchedConn struct {
+	net.Conn
+	written atomic.Bool
+}
+
+// Write implements io.Writer.
+func (c *watchedConn) Write(b []byte) (int, error) {
+	c.written.Store(true)
+	return c.Conn.Write(b)
 }
 
 // each calls visit for each piece, until the connection or the context ends.

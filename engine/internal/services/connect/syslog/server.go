@@ -40,6 +40,9 @@ const (
 	codeUnstored task.Code = "syslog-messages-unstored"
 	// A connection ended in the middle of a message, of which only the start is stored.
 	codeTruncated task.Code = "syslog-message-truncated"
+	// The node ended a TLS handshake, because it was too slow or the task stopped. A TLS 1.3 sender may
+	// already have sent its first messages.
+	codeInterrupted task.Code = "syslog-handshake-interrupted"
 	// Connections were refused within the last hour: for their protocol, their certificate, or the limit
 	// `max.connections`.
 	codeRefused task.Code = "syslog-connections-refused"

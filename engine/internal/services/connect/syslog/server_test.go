@@ -46,14 +46,18 @@ type rig struct {
 	done    chan struct{}
 }
 
-func start(t *testing.T, settings map[string]string) *rig {
+func start(t *testing.T, settings map[string]string, changes ...func(*task.Env)) *rig {
 	t.Parallel()
 	address, err := loopback.Address()
 	if err != nil {
 		t.Fatal(err)
 	}
 	settings["listen"], settings["topic"] = address, "logs"
-	s, err := newServer(t.Context(), tasktest.NewEnv(t, Type(), settings))
+	env := tasktest.NewEnv(t, Type(), settings)
+	for _, change := range changes {
+		change(env)
+	}
+	s, err := newServer(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
