@@ -1,9 +1,27 @@
 package door
 
-import "net"
+import (
+	"context"
+	"io"
+	"net"
+	"time"
+)
 
 // TLSFirst is the first byte that a TLS client sends (RFC 8446, section 5.1).
 const TLSFirst = 0x16
+
+// FirstByte reads a client's first byte, which tells TLS from plaintext. It returns io.EOF if the
+// client has closed the connection without sending anything, as a health check does. If ctx ends
+// first, the read fails, and so do all later ones.
+func FirstByte(ctx context.Context, c net.Conn) (byte, error) {
+	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) }) // fails only after Close
+	var first [1]byte
+	_, err := io.ReadFull(c, first[:])
+	if !stop() && err == nil {
+		err = ctx.Err()
+	}
+	return first[0], err
+}
 
 // peeked is a connection whose first byte has been read and pushed back.
 type peeked struct {

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
-	"time"
 
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
@@ -59,23 +58,18 @@ func (s *Server) detectTLS() door.Handshake {
 		if !s.deps.Policy.Get().Exists() {
 			return c, nil, nil
 		}
-		var first [1]byte
-		stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) })
-		_, err := io.ReadFull(c, first[:])
-		if !stop() && err == nil {
-			err = ctx.Err()
-		}
+		first, err := door.FirstByte(ctx, c)
 		switch {
 		case errors.Is(err, io.EOF): // for example, a load balancer's health check
 			return c, nil, nil
 		case err != nil:
 			return nil, nil, err
-		case first[0] == door.TLSFirst && secure != nil: // no valid frame length starts with this byte
-			return secure(ctx, door.Unread(c, first[0]))
+		case first == door.TLSFirst && secure != nil: // no valid frame length starts with this byte
+			return secure(ctx, door.Unread(c, first))
 		case s.deps.Policy.Get().TLS == policy.Required:
 			return nil, nil, policy.ErrPlaintext
 		}
-		return &replayed{c, first[0]}, nil, nil
+		return &replayed{c, first}, nil, nil
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -113,17 +112,12 @@ var errDisplaced = errors.New("closed before its handshake completed, to make sp
 // detectTLS peeks at the first byte and performs a TLS handshake if the client starts one. A
 // plaintext request starts with a zero byte, and a four-letter word with a letter.
 func detectTLS(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(past) }) // if this fails, so will the read
-	first := make([]byte, 1)
-	_, err := io.ReadFull(c, first)
-	if !stop() && err == nil {
-		err = ctx.Err()
-	}
+	first, err := door.FirstByte(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	r := door.Unread(c, first[0])
-	if first[0] != door.TLSFirst {
+	r := door.Unread(c, first)
+	if first != door.TLSFirst {
 		return r, nil
 	}
 	return admission.Handshake(ctx, r, cfg)

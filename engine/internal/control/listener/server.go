@@ -81,20 +81,16 @@ func (s *server) run() {
 
 // detectTLS implements door.Handshake.
 func (s *server) detectTLS(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
-	var first [1]byte
-	stop := context.AfterFunc(ctx, func() { door.Abort(c) })
-	_, err := io.ReadFull(c, first[:])
+	first, err := door.FirstByte(ctx, c)
 	switch {
-	case !stop():
-		return nil, nil, ctx.Err()
 	case errors.Is(err, io.EOF): // a health check, which is not worth a log line
 		return c, nil, nil
 	case err != nil:
 		return nil, nil, err
-	case first[0] != door.TLSFirst:
-		return door.Unread(c, first[0]), nil, s.deps.Policy.Get().Check(true, false)
+	case first != door.TLSFirst:
+		return door.Unread(c, first), nil, s.deps.Policy.Get().Check(true, false)
 	}
-	secure, err := admission.Handshake(ctx, door.Unread(c, first[0]), s.tls)
+	secure, err := admission.Handshake(ctx, door.Unread(c, first), s.tls)
 	return secure, nil, err
 }
 
