@@ -32,7 +32,7 @@ const (
 	noJVM      = "cairn does not run on a JVM"
 	noHTTPS    = "cairn's AdminServer supports only plain HTTP"
 	oneDir     = "cairn keeps its transaction log with its snapshots: all data is stored under dataDir"
-	ownTLS     = "servers use TLS 1.3 with keys that cairn generates, instead of ZooKeeper's quorum TLS and SASL; to enable this encryption between servers, remove this setting, start the servers, and run cairn cluster invite"
+	ownTLS     = "servers use TLS 1.3 with keys that cairn generates, instead of ZooKeeper's quorum TLS and SASL; to enable this encryption between servers, remove this setting, start the servers, create an admin, and run cairn security enable"
 	noRevoked  = "certificate revocation is not checked; to lock out a client, remove its CA from the trust store or delete its user"
 	noKerberos = "Kerberos is not supported: clients authenticate with DIGEST-MD5 or a certificate"
 	noOracle   = "oracle quorums are not supported: a quorum is always a majority of the voting servers"
