@@ -115,6 +115,7 @@ var pure = []string{
 	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
 	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
+	"cairn/engine/api/timefield",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}

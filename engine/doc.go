@@ -40,6 +40,7 @@
 //	api/client              the Go client of /api/v1; api/example uses it
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
 //	api/recordfmt           the lossless JSON format of exported records; pure
+//	api/timefield           parses the times that records state in their fields; pure
 //
 // The control plane, in internal/control. Each package owns its state and gets its dependencies
 // from node:
