@@ -23,6 +23,9 @@ type flagHelp struct{ name, short, kind, fallback string }
 
 var flagLine = regexp.MustCompile(`^ +(?:-(\w), )? *--([\w-]+)(?: (\w+))?  +(.*)$`)
 
+// continuation matches the line break in a wrapped description.
+var continuation = regexp.MustCompile(`\n {7,}`)
+
 var fallbackText = regexp.MustCompile(`\(default (.*)\)$`)
 
 // readHelp asks a build for the help of every command.
@@ -37,6 +40,9 @@ func (c commands) read(ctx context.Context, binary, path string) error {
 		return fmt.Errorf("cairn %s --help: %w", path, err)
 	}
 	one, below := parseHelp(string(text))
+	if path != "" && !strings.Contains(string(text), "Global Flags:") {
+		one.inherit(c[path[:max(strings.LastIndexByte(path, ' '), 0)]])
+	}
 	c[path] = one
 	for _, name := range below {
 		if name == "help" || name == "completion" { // cobra's own
@@ -49,38 +55,52 @@ func (c commands) read(ctx context.Context, binary, path string) error {
 	return nil
 }
 
-// parseHelp reads a page as cobra prints it.
+// parseHelp reads a page as cobra prints it, or as later builds do. These wrap descriptions, have
+// several headings for commands, and count every flag on a page as the command's own.
 func parseHelp(text string) (one *command, below []string) {
 	one = &command{}
 	section := ""
-	for line := range strings.Lines(text) {
+	_, text, _ = strings.Cut(text, "Usage:\n")
+	for line := range strings.Lines(continuation.ReplaceAllString(text, "  ")) {
 		line = strings.TrimRight(line, "\n")
 		if line != "" && line[0] != ' ' {
 			section = line
 			continue
 		}
 		switch section {
-		case "Available Commands:":
-			if words := strings.Fields(line); len(words) > 0 {
-				below = append(below, words[0])
-			}
-		case "Flags:", "Global Flags:":
+		case "", "Aliases:", "Examples:":
+		case "Flags:", "Connection flags:", "Global Flags:":
 			m := flagLine.FindStringSubmatch(line)
 			if m == nil || m[2] == "help" {
 				continue
 			}
 			f := flagHelp{name: m[2], short: m[1], kind: m[3]}
-			if d := fallbackText.FindStringSubmatch(m[4]); d != nil {
+			if d := fallbackText.FindStringSubmatch(strings.Join(strings.Fields(m[4]), " ")); d != nil {
 				f.fallback = d[1]
 			}
-			if section == "Flags:" {
-				one.flags = append(one.flags, f)
-			} else {
+			if section == "Global Flags:" {
 				one.inherited = append(one.inherited, f)
+			} else {
+				one.flags = append(one.flags, f)
+			}
+		default:
+			if words := strings.Fields(line); len(words) > 0 {
+				below = append(below, words[0])
 			}
 		}
 	}
 	return one, below
+}
+
+// inherit moves the flags that the command above has too out of the command's own.
+func (c *command) inherit(above *command) {
+	c.flags = slices.DeleteFunc(c.flags, func(f flagHelp) bool {
+		has := slices.Contains(above.flags, f) || slices.Contains(above.inherited, f)
+		if has {
+			c.inherited = append(c.inherited, f)
+		}
+		return has
+	})
 }
 
 // facts are the commands, and the flags that each takes.

@@ -45,6 +45,35 @@ func TestHelpIsRead(t *testing.T) {
 	}
 }
 
+const wrappedHelpPage = `Findings by severity:
+  bad   a problem
+
+Usage:
+  cairn doctor COMMAND
+
+Run a node:
+  below  Something that is
+         wrapped
+
+Flags:
+      --a-very-long-name string
+                   a file (default
+                   "a b")
+
+Connection flags:
+  -b, --bootstrap string  servers
+`
+
+func TestWrappedHelpIsRead(t *testing.T) {
+	one, below := parseHelp(wrappedHelpPage)
+	bootstrap := []flagHelp{{"bootstrap", "b", "string", ""}}
+	one.inherit(&command{flags: bootstrap})
+	if !slices.Equal(one.flags, []flagHelp{{"a-very-long-name", "", "string", `"a b"`}}) ||
+		!slices.Equal(one.inherited, bootstrap) || !slices.Equal(below, []string{"below"}) {
+		t.Errorf("%+v, below %v", one, below)
+	}
+}
+
 // A released flag that no line has is found, also where a command above defines it.
 func TestWhatNoLineRuns(t *testing.T) {
 	all := commands{
