@@ -50,6 +50,7 @@ func TestLogs(t *testing.T) {
 		"--grep noise":                     "", // only a header has it
 		"--app other":                      "",
 		"-n 2":                             "noise debug pump: 1000\n" + evil,
+		"--from 4h --host oven --last 1":   "oven info pump: late\n",
 		"-n 0":                             "",
 		"--since 4h --host oven --lines 1": "oven info pump: late\n",
 	} {
@@ -64,7 +65,18 @@ func TestLogs(t *testing.T) {
 			t.Errorf("%s: exit %d, %s\n got %q\nwant %q", flags, r.code, r.errs, got, want)
 		}
 	}
-	for flags, want := range map[string]int{"": 100, "--since 4h": len(list) + 1, "-n 1002": 1002} {
+	for flags, want := range map[string]string{
+		`--from start --until 1h --format %t:%k:%h{%k=%v,}%v\n`: "logs:oven:severity=err,app=pump,old\nlogs:oven:severity=info,app=pump,late\n",
+		"-n 1 --format %k:%v": `evil\x1b]0;\x0a:a\x1b[2J\xff` + "\n    fake hot line",
+	} {
+		if r := cairn("", args(flags)...); r.out != want {
+			t.Errorf("%+v, want %q", r, want)
+		}
+	}
+	if rows := cairn("", args("-n 2 --format json")...).rows(t); len(rows) != 2 {
+		t.Errorf("--format json: %v", rows)
+	}
+	for flags, want := range map[string]int{"": 100, "--from start": len(list) + 1, "--since 4h": len(list) + 1, "-n 1002": 1002} {
 		rows := cairn("", args(flags+" --json")...).rows(t)
 		if len(rows) != want || rows[want-2]["message"] != "1000" || rows[want-1]["message_base64"] == nil {
 			t.Errorf("%q: %d entries, want %d", flags, len(rows), want)

@@ -30,6 +30,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/transaction"
 	"cairn/cmd/cairn/internal/cmd/transform"
 	"cairn/cmd/cairn/internal/cmd/zk"
+	"cairn/cmd/cairn/internal/completion"
 )
 
 // version is set by the build.
@@ -43,22 +44,25 @@ func main() {
 
 // rootCommand returns the root command with all its subcommands.
 func rootCommand() *cobra.Command {
-	return cli.NewRoot(
-		server.StartCommand(), server.VersionCommand(),
-		topic.Command(), group.Command(), broker.Command(), transaction.Command(),
-		records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(),
-		zk.Command(),
-		cluster.Command(), cluster.JoinCommand(), cluster.KubernetesCommand(),
-		security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), security.ClientConfigCommand(),
-		backup.Command(), backup.RestoreCommand(),
-		connect.Command(),
-		transform.Command(), transform.ModelCommand(),
-		audit.Command(),
-		data.Command(), data.DumpCommand(),
-		health.DoctorCommand(), health.ScrubCommand(),
-		machine.Command(), machine.ProbeCommand(), machine.TuneCommand(),
-		contextcmd.Command(),
+	topics := topic.Command()
+	topics.AddCommand(cli.Shortcut(records.ProduceCommand(), "cairn produce"), cli.Shortcut(records.ConsumeCommand(), "cairn consume"))
+	section := func(title string, commands ...*cobra.Command) cli.Section {
+		return cli.Section{Title: title, Commands: commands}
+	}
+	root := cli.NewRoot(
+		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand()),
+		section("Write and read data", records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(), zk.Command()),
+		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
+		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
+		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand()),
+		section("Secure a cluster",
+			security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), audit.Command()),
+		section("Protect stored data", backup.Command(), backup.RestoreCommand(), health.ScrubCommand(), data.Command(), data.DumpCommand()),
+		section("Set up machines", machine.ProbeCommand(), machine.TuneCommand(), machine.Command(), cluster.KubernetesCommand()),
+		section("Other commands", server.VersionCommand()),
 	)
+	completion.Attach(root)
+	return root
 }
 
 // run executes the command line and returns the exit code.

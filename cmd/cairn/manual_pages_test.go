@@ -192,6 +192,13 @@ func commandsPage() string {
 	walk(root, func(c *cobra.Command) {
 		p.say("\n## %s\n\n%s\n", c.CommandPath(), sentence(c.Short))
 		p.say("```\n%s\n```", c.UseLine())
+		if path := cli.ShortcutOf(c); path != "" {
+			p.say("\nThe same as [%s](#%s).", path, anchor(path))
+			return
+		}
+		if len(c.Aliases) > 0 {
+			p.say("\nAliases: %s.", code(strings.Join(c.Aliases, "`, `")))
+		}
 		if c.Long != "" {
 			p.say("\n```text\n%s\n```", strings.TrimSpace(c.Long))
 		}
@@ -201,7 +208,7 @@ func commandsPage() string {
 		flags := 0
 		c.InheritedFlags() // joins those of the commands above
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if f.Name == "help" || f.Name == "json" {
+			if f.Name == "help" || f.Name == "json" || f.Hidden {
 				return
 			}
 			if flags++; flags == 1 {
@@ -218,15 +225,13 @@ func commandsPage() string {
 	return p.text()
 }
 
-// walk visits the commands that do something, in the order of --help.
-func walk(c *cobra.Command, visit func(*cobra.Command)) {
-	for _, sub := range c.Commands() {
-		if sub.HasSubCommands() {
-			walk(sub, visit)
-		} else if sub.Name() != "help" && sub.Name() != "completion" {
-			visit(sub)
+// walk visits the commands that do something, in alphabetical order.
+func walk(root *cobra.Command, visit func(*cobra.Command)) {
+	cli.Walk(root, func(c *cobra.Command) {
+		if !cli.IsGroup(c) {
+			visit(c)
 		}
-	}
+	})
 }
 
 // reference is what a running node says of itself.

@@ -12,20 +12,30 @@ import (
 	"cairn/engine/broker/catalog"
 )
 
-// clusterIDAt returns the ID of the cluster at an address, or "" if the server does not tell it. Of
-// the command's login flags, the connection uses only the given ones.
-func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string {
+// probeCommand returns a command, without a context, that connects to an address. Of c's login flags,
+// it has only the given ones.
+func probeCommand(c *cobra.Command, at givenAddress, loginFlags []string) (*cobra.Command, error) {
 	// Read pipes and prompt on behalf of the command itself, which keeps the results.
 	_, err := tlsOf(c)
 	if err == nil && slices.Contains(loginFlags, "user") {
 		_, err = loginOf(c)
+	}
+	if err != nil {
+		return nil, err
 	}
 	probe := &cobra.Command{}
 	for _, flag := range loginFlags {
 		probe.PersistentFlags().AddFlag(ConnectionFlag(c, flag))
 	}
 	probe.PersistentFlags().Var(&Servers{Port: DefaultPorts[at.flag]}, at.flag, "")
-	if err != nil || probe.ParseFlags([]string{"--" + at.flag, at.text}) != nil {
+	return probe, probe.ParseFlags([]string{"--" + at.flag, at.text})
+}
+
+// clusterIDAt returns the ID of the cluster at an address, or "" if the server does not tell it. Of
+// the command's login flags, the connection uses only the given ones.
+func clusterIDAt(c *cobra.Command, at givenAddress, loginFlags []string) string {
+	probe, err := probeCommand(c, at, loginFlags)
+	if err != nil {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), 2*DialTime)

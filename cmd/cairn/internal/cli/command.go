@@ -15,17 +15,24 @@ import (
 // Version is the binary's version. Package main sets it before any command runs.
 var Version = "unknown"
 
-// NewRoot returns a root command with the given subcommands, and the conventions that they share.
-func NewRoot(commands ...*cobra.Command) *cobra.Command {
+// Keys of cobra.Command.Annotations.
+const (
+	groupKey    = "cairn.group"
+	shortcutKey = "cairn.shortcut"
+)
+
+// NewRoot returns a root command with the sections' commands, and the conventions that they share.
+func NewRoot(sections ...Section) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn",
 		Short:         "A Kafka- and ZooKeeper-compatible server for a few cheap machines, in one binary",
+		Example:       "  cairn start\n  cairn produce hello 'first record'\n  cairn consume hello --from start\n  cairn topic list --address node-1.lan",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       Version,
 
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
-			if err := applyContext(c, args); err != nil {
+			if err := SelectCluster(c); err != nil {
 				return err
 			}
 			return RefuseDash(c, args)
@@ -33,11 +40,27 @@ func NewRoot(commands ...*cobra.Command) *cobra.Command {
 	}
 	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)
-	root.AddCommand(commands...)
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
+		_, _ = io.WriteString(c.OutOrStdout(), helpPage(c, sections, columnsOf(c.OutOrStdout())))
+	})
+	for _, s := range sections {
+		root.AddCommand(s.Commands...)
+	}
 	Group(root)
-	checkArgs(root)
+	Walk(root, checkArgs)
 	acceptHabits(root)
 	return root
+}
+
+// SelectCluster sets a command's connection flags from its context and from --address.
+func SelectCluster(c *cobra.Command) error {
+	if IsGroup(c) {
+		return nil
+	}
+	if err := applyContext(c); err != nil {
+		return err
+	}
+	return applyAddress(c)
 }
 
 // Execute runs a command line, prints its error with any advice, and returns the exit code.
@@ -46,47 +69,75 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, in io.Read
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errs)
-	ctx = WithCertificateNote(ctx)
+	ctx = withTarget(WithCertificateNote(ctx))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return ExitOK
 	}
 	errs = root.ErrOrStderr() // a command may have replaced it
-	_, _ = fmt.Fprintln(errs, "cairn:", plaintext.EscapeText(err.Error()))
-	if text := cmp.Or(certificateAdvice(ctx, err), Advice(err)); text != "" {
+	_, _ = fmt.Fprintln(errs, "cairn:", plaintext.EscapeText(withKafkaSentences(err.Error())))
+	code, addressAdvice := ExitFailed, ""
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		code = exit.Code
+	}
+	if code == ExitUnready {
+		addressAdvice = targetOf(ctx).advice
+	}
+	if text := cmp.Or(certificateAdvice(ctx, err), Advice(err), addressAdvice); text != "" {
 		_, _ = fmt.Fprintln(errs, text)
 	}
-	var exit *ExitError
-	if errors.As(err, &exit) {
-		return exit.Code
+	return code
+}
+
+// Walk visits a command and all commands below it, parents first.
+func Walk(c *cobra.Command, visit func(*cobra.Command)) {
+	visit(c)
+	for _, sub := range c.Commands() {
+		Walk(sub, visit)
 	}
-	return ExitFailed
 }
 
 // Group configures c as a command that only holds subcommands. An unknown subcommand is then a
 // usage error instead of a request for help.
 func Group(c *cobra.Command) {
+	c.Annotations = map[string]string{groupKey: "true"}
 	c.Args = cobra.ArbitraryArgs
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()
 		}
-		return Usage("unknown command %q; `%s --help` lists the commands", args[0], c.CommandPath())
+		return unknownCommand(c, args[0])
 	}
 }
 
-// checkArgs reports a wrong number of arguments as a usage error, for a command and all its
-// subcommands.
+// IsGroup reports whether a command only holds subcommands. `cairn backup` has subcommands, but is
+// no group.
+func IsGroup(c *cobra.Command) bool { return c.Annotations[groupKey] != "" }
+
+// Shortcut marks c as a second instance of the command at a path, for a place where users look for it.
+func Shortcut(c *cobra.Command, path string) *cobra.Command {
+	c.Annotations = map[string]string{shortcutKey: path}
+	c.Long = cmp.Or(c.Long, c.Short+".") + "\n\nThis command is the same as `" + path + "`."
+	return c
+}
+
+// ShortcutOf returns the path of the command that c is a shortcut for, or "".
+func ShortcutOf(c *cobra.Command) string { return c.Annotations[shortcutKey] }
+
+// checkArgs makes a command report a wrong number of arguments as a usage error.
 func checkArgs(c *cobra.Command) {
-	if check := c.Args; check != nil {
-		c.Args = func(c *cobra.Command, args []string) error {
-			if err := check(c, args); err != nil {
-				return Usage("%w; usage: %s", err, c.UseLine())
-			}
-			return nil
-		}
+	check := c.Args
+	if check == nil {
+		return
 	}
-	for _, sub := range c.Commands() {
-		checkArgs(sub)
+	c.Args = func(c *cobra.Command, args []string) error {
+		switch err := check(c, args); {
+		case err == nil:
+			return nil
+		case c.HasSubCommands() && len(args) > 0 && len(similarCommands(c, args[0])) > 0:
+			return unknownCommand(c, args[0])
+		default:
+			return Usage("%w; usage: %s", err, c.UseLine())
+		}
 	}
 }

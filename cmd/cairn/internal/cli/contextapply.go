@@ -62,9 +62,9 @@ func FirstVariable(flags ...string) string {
 }
 
 // applyContext sets the connection flags from the selected context, if there is one.
-func applyContext(c *cobra.Command, _ []string) error {
+func applyContext(c *cobra.Command) error {
 	flag := ConnectionFlag(c, "context")
-	if flag == nil || c.HasSubCommands() {
+	if flag == nil {
 		return nil
 	}
 	if flag.Changed && flag.Value.String() == "" {
@@ -96,7 +96,7 @@ func applyContext(c *cobra.Command, _ []string) error {
 func ImplicitContext(c *cobra.Command) (string, error) {
 	name, address := os.Getenv("CAIRN_CONTEXT"), FirstVariable(contexts.AddressFlags...)
 	switch {
-	case name == contexts.None, FirstSet(c, contexts.AddressFlags...) != "", targetsOwnNode(c):
+	case name == contexts.None, FirstSet(c, contexts.AddressFlags...) != "", hasAddress(c), targetsOwnNode(c):
 		return "", nil
 	case name != "" && address != "":
 		return "", Usage("CAIRN_CONTEXT and %s are both set: unset one of them, or use --context", address)
@@ -148,6 +148,12 @@ func UnknownContext(name string) error {
 // applyAddresses sets the address flags. If the context lacks the address that the command needs,
 // it returns an error, because the default address may belong to a different cluster.
 func applyAddresses(c *cobra.Command, name string, settings contexts.Context) error {
+	if hasAddress(c) { // it replaces all of the context's addresses
+		return nil
+	}
+	if !c.Flags().Changed(OwnAddressFlag(c)) {
+		targetOf(c.Context()).context = name
+	}
 	for _, flag := range contexts.AddressFlags {
 		f := ConnectionFlag(c, flag)
 		switch {

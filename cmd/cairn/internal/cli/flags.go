@@ -13,6 +13,17 @@ import (
 // flagError returns a usage error that says what an invalid flag expects. By default, pflag would
 // show the errors of Go's strconv and time parsers.
 func flagError(c *cobra.Command, err error) error {
+	if args := c.Flags().Args(); IsGroup(c) && len(args) > 0 { // the flag may be right for the intended command
+		return unknownCommand(c, args[0])
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		if hint := flagHint(c, unknown); hint != "" {
+			return Usage("%w; %s", err, hint)
+		}
+	}
+	if empty, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && empty.GetSpecifiedName() == "f" && c.Flags().Lookup("follow") != nil {
+		return Usage("-f is --%s in this command, and needs a value; did you mean --follow?", empty.GetFlag().Name)
+	}
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) {
 		if want := wanted(bad.GetFlag().Value.Type(), err); want != "" {

@@ -24,6 +24,7 @@ func AddLogin(c *cobra.Command) {
 	if f.Lookup("user") != nil {
 		return
 	}
+	f.String("address", "", addressHelp)
 	f.String("context", "", contextHelp)
 	f.String("user", os.Getenv("CAIRN_USER"), "name of the user to log in as [env: CAIRN_USER]")
 	f.String("password-file", os.Getenv("CAIRN_PASSWORD_FILE"), "file that contains the password for --user; without this file, the command prompts for the password [env: CAIRN_PASSWORD_FILE]")

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -22,6 +23,9 @@ type Printer struct {
 	W        io.Writer
 	JSON     bool
 	Terminal bool // the output goes to a terminal, not to a file or a pipe
+
+	subjectKey string // see About
+	subject    any
 }
 
 // NewPrinter returns the printer for a command's standard output.
@@ -29,6 +33,13 @@ func NewPrinter(c *cobra.Command) Printer {
 	asJSON, _ := c.Flags().GetBool("json")
 	file, ok := c.OutOrStdout().(*os.File)
 	return Printer{W: c.OutOrStdout(), JSON: asJSON, Terminal: ok && terminal.Is(file)}
+}
+
+// About returns a printer that adds a field to every JSON object of a map or a table. It is for rows
+// whose subject the text output names only in a heading.
+func (p Printer) About(key string, subject any) Printer {
+	p.subjectKey, p.subject = key, subject
+	return p
 }
 
 // Line writes a line of human-readable output. It writes nothing with --json.
@@ -62,6 +73,10 @@ func (p Printer) Result(text string, fields map[string]any) error {
 // written in base64 (see LosslessJSON).
 func (p Printer) Object(v any) error {
 	if m, ok := v.(map[string]any); ok {
+		if p.subjectKey != "" {
+			m = maps.Clone(m)
+			m[p.subjectKey] = p.subject
+		}
 		v = LosslessJSON(m)
 	}
 	b, err := json.Marshal(v)

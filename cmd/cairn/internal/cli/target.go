@@ -17,7 +17,7 @@ import (
 // An address for the command's own protocol always decides where it connects. Without one, the
 // command uses this machine's node. If an address for another protocol or CAIRN_DATA names a
 // cluster, that node must belong to it. The command never follows addresses that a server reports,
-// because behind NAT or a tunnel they lead to another cluster.
+// because behind NAT or a tunnel they lead to another cluster. address.go has the one exception.
 
 // ProtocolNames has the protocol of each address flag.
 var ProtocolNames = map[string]string{"bootstrap": "Kafka", "http": "HTTP", "servers": "ZooKeeper"}
@@ -59,7 +59,13 @@ func (a givenAddress) isDefault(ctx context.Context) bool {
 // the flag's address. It fails if that could reach a cluster other than the one the user has named.
 func selectSocket(c *cobra.Command, flag string) (LocalSocket, error) {
 	socket := findLocalSocket(c, flag)
-	return socket, CheckTarget(c, flag, socket)
+	err := CheckTarget(c, flag, socket)
+	address := ""
+	if socket == "" {
+		address, _ = c.Flags().GetString(flag)
+	}
+	ConnectsTo(c, address) // after the check, which connects to other addresses
+	return socket, err
 }
 
 // checkedTarget is the context key for a flag whose target has passed CheckTarget. Some commands

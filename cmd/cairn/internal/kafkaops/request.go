@@ -61,10 +61,26 @@ func ResponseError(code int16, message *string) error {
 // RetryPause is the time between two attempts to read an unavailable partition.
 const RetryPause = 250 * time.Millisecond
 
-// Explained appends the broker's error message to a protocol error.
+// Explained replaces the general description of a protocol error with the broker's message.
 func Explained(err error, message string) error {
-	if message == "" || strings.Contains(err.Error(), message) {
+	code, ok := errors.AsType[*kerr.Error](err)
+	switch {
+	case err == nil || strings.TrimSpace(message) == "":
 		return err
+	case ok && strings.Contains(code.Error(), message):
+		return code
+	case ok:
+		return explainedError{code, message}
 	}
 	return fmt.Errorf("%w: %s", err, message)
 }
+
+// explainedError is a protocol error with the broker's message.
+type explainedError struct {
+	code    *kerr.Error
+	message string
+}
+
+func (e explainedError) Error() string { return cli.KafkaSentence(e.code, e.message) }
+
+func (e explainedError) Unwrap() error { return e.code }

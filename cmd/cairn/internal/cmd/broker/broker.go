@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,6 +29,7 @@ func Command() *cobra.Command {
 func brokerList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the brokers that are online", Args: cobra.NoArgs,
+		Example: "  cairn broker list",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
 			brokers, err := kadm.NewClient(client).ListBrokers(c.Context())
 			if err != nil {
@@ -52,6 +54,7 @@ func rackOf(b kadm.BrokerDetail) string {
 func brokerDescribe() *cobra.Command {
 	c := &cobra.Command{
 		Use: "describe [ID]", Short: "Show the settings of a broker, by default of the one with the lowest ID", Args: cobra.MaximumNArgs(1),
+		Example: "  cairn broker describe\n  cairn broker describe 2 --all",
 	}
 	all := c.Flags().Bool("all", false, "show all settings, including defaults")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
@@ -70,7 +73,8 @@ func brokerDescribe() *cobra.Command {
 			}
 			rows = append(rows, []any{s.Name, kafkaops.SettingValue(s), s.Source.String(), !s.ReadOnly})
 		}
-		out := cli.NewPrinter(c)
+		number, _ := strconv.Atoi(id) // OnlineBroker has formatted it
+		out := cli.NewPrinter(c).About("broker", number)
 		out.Line("Broker " + id)
 		return out.Table([]string{"SETTING", "VALUE", "SOURCE", "DYNAMIC"}, rows)
 	})

@@ -34,6 +34,14 @@ func Command() *cobra.Command {
 	return c
 }
 
+// StatusCommand returns `cairn status`.
+func StatusCommand() *cobra.Command {
+	c := clusterStatus()
+	c.Example = strings.ReplaceAll(c.Example, "cluster status", "status")
+	cli.AddHTTP(c)
+	return cli.Shortcut(c, "cairn cluster status")
+}
+
 // clusterGet fetches the state of the ensemble from a node.
 func clusterGet(c *cobra.Command) (ensemble.Cluster, error) {
 	var got ensemble.Cluster
@@ -50,11 +58,12 @@ func clusterPost(c *cobra.Command, path string, body any) error {
 	return clusterCall(c, http.MethodPost, path, b, nil)
 }
 
-// reconfigure changes the members of the ensemble. It prints a result only with --json.
-func reconfigure(c *cobra.Command, q node.Reconfig) error {
+// reconfigure changes the members of the ensemble. The last argument confirms the change.
+func reconfigure(c *cobra.Command, q node.Reconfig, done string) error {
 	if err := clusterPost(c, "/reconfig", q); err != nil {
 		return err
 	}
+	cli.Changed(c, "%s", done)
 	return cli.NewPrinter(c).Result("", map[string]any{"joining": q.Joining, "leaving": q.Leaving})
 }
 
@@ -76,6 +85,7 @@ func clusterRun(f func(c *cobra.Command, got ensemble.Cluster, args []string) er
 func clusterStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the health of the cluster and of each node; exit code 1 if the cluster is unhealthy", Args: cobra.NoArgs,
+		Example: "  cairn cluster status\n  cairn cluster status --address node-2.lan --user anna --ca ca.pem",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, _ []string) error {
 			state := clusterState{Cluster: got}
 			// Ask for details only if there is a leader; otherwise these requests would time out.
@@ -200,6 +210,7 @@ func printActs(out cli.Printer, got clusterState) error {
 func clusterMembers() *cobra.Command {
 	return &cobra.Command{
 		Use: "members", Short: "List the nodes of the cluster", Args: cobra.NoArgs,
+		Example: "  cairn cluster members",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, _ []string) error {
 			out := cli.NewPrinter(c)
 			if out.JSON {
@@ -238,9 +249,17 @@ func clusterAdd() *cobra.Command {
 		Use: "add SERVER-LINE…", Short: "Add running nodes to the ensemble, given their ZooKeeper-style lines server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn cluster add 'server.4=box4:2888:3888:observer;2181'",
 		RunE: func(c *cobra.Command, args []string) error {
-			return reconfigure(c, node.Reconfig{Joining: strings.Join(args, ","), Version: -1})
+			return reconfigure(c, node.Reconfig{Joining: strings.Join(args, ","), Version: -1}, "Added "+strings.Join(args, ", "))
 		},
 	}
+}
+
+// serverList names servers in a sentence.
+func serverList(ids []string) string {
+	if len(ids) == 1 {
+		return "server " + ids[0]
+	}
+	return "servers " + strings.Join(ids, ", ")
 }
 
 // lineOf returns the server.N configuration line of a server, with its role changed to the given
@@ -265,7 +284,7 @@ func clusterRole(name, role, short string) *cobra.Command {
 				}
 				lines = append(lines, line)
 			}
-			return reconfigure(c, node.Reconfig{Joining: strings.Join(lines, ","), Version: got.Version})
+			return reconfigure(c, node.Reconfig{Joining: strings.Join(lines, ","), Version: got.Version}, "Gave "+serverList(args)+" the role "+role)
 		}),
 	}
 }
@@ -281,7 +300,7 @@ func clusterRemove() *cobra.Command {
 					return err
 				}
 			}
-			return reconfigure(c, node.Reconfig{Leaving: strings.Join(args, ","), Version: got.Version})
+			return reconfigure(c, node.Reconfig{Leaving: strings.Join(args, ","), Version: got.Version}, "Removed "+serverList(args))
 		}),
 	}
 }
@@ -377,9 +396,13 @@ func clusterCA() *cobra.Command {
 	node := c.Flags().String("node", "", "address of the node to contact when --secret-file is used: the host:port on which that node listens for other nodes (default: discover a node on the LAN)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		text, err := authorityOf(c, *secret, *node)
-		if err == nil {
-			_, err = c.OutOrStdout().Write(text)
+		if err != nil {
+			return err
 		}
+		if out := cli.NewPrinter(c); out.JSON {
+			return out.Object(map[string]any{"pem": text})
+		}
+		_, err = c.OutOrStdout().Write(text)
 		return err
 	}
 	return c

@@ -29,7 +29,7 @@ func clusterUpdate() *cobra.Command {
 			"Each machine is updated when the cluster can keep working without it, and must then stay healthy\n" +
 			"for two minutes. The command stops if a machine rolls back to its previous version. It is safe\n" +
 			"to run the command again at any time.",
-		Example: "  cairn cluster update cairn-amd64.update cairn-pi.update --http press-3.lan:9600 --user anna --ca ca.pem",
+		Example: "  cairn cluster update cairn-amd64.update cairn-pi.update --address press-3.lan --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, args []string) error {
 			at, err := cli.ConsoleOf(c)
 			if err != nil {

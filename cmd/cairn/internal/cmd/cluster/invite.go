@@ -33,7 +33,8 @@ func clusterInvite() *cobra.Command {
 		Long: "Allow other machines to join, and print the join secret. Run this on a node of the cluster, or\n" +
 			"on a standalone node, which keeps its topics and znodes. From then on, all traffic between nodes\n" +
 			"uses TLS. Any machine that has the secret can join; `cairn cluster secret rotate` replaces the\n" +
-			"secret.",
+			"secret.\n\n" +
+			"Unlike in other commands, --address does not select the node to connect to; use --http for that.",
 		Example: "  cairn cluster invite",
 	}
 	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is this machine's LAN address with port "+joining.LinkPort)
@@ -85,15 +86,18 @@ func invitation(c *cobra.Command, path string, body, into any) error {
 func clusterSecret() *cobra.Command {
 	c := &cobra.Command{
 		Use: "secret", Short: "Print the join secret", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return showSecret(c, false) },
+		Example: "  cairn cluster secret > secret.txt",
+		RunE:    func(c *cobra.Command, _ []string) error { return showSecret(c, false) },
 	}
 	c.AddCommand(&cobra.Command{
 		Use: "rotate", Short: "Replace the secret that new nodes need to join the cluster; existing nodes are not affected", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return showSecret(c, true) },
+		Example: "  cairn cluster secret rotate",
+		RunE:    func(c *cobra.Command, _ []string) error { return showSecret(c, true) },
 	}, &cobra.Command{
 		Use: "new", Short: "Generate the secret that nodes need to join a new cluster, without contacting a node", Args: cobra.NoArgs,
 		Long: "Generate a join secret for a new cluster. Save it in a file on each machine, set `secret-file`\n" +
 			"to that file, and set `expect` to the initial number of machines.",
+		Example: "  cairn cluster secret new > secret.txt",
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := identity.NewSecret(rand.Reader)
 			if err != nil {
@@ -139,6 +143,7 @@ func JoinCommand() *cobra.Command {
 		Example: "  cairn join\n  cairn join 192.168.1.10\n  cairn join node-1.lan --secret-file secret.txt --data /var/lib/cairn",
 	}
 	cli.AddHTTP(c)
+	cli.WithoutAddress(c)
 	file := c.Flags().String("secret-file", "", "file that contains the join secret, which cairn cluster invite prints")
 	data := c.Flags().String("data", "", "data directory of the node, if the node is stopped; the node then joins the cluster at its next start")
 	port := c.Flags().Int("port", 9601, "port on which this machine listens for other nodes")

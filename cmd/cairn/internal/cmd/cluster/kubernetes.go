@@ -45,8 +45,10 @@ func kubernetesPreStop() *cobra.Command {
 			"not, run `cairn cluster drain`, and retry until the node has left or refuses. A restart, a scale\n" +
 			"to zero and an uninstall do not drain. POD defaults to the host name. The service account must\n" +
 			"be allowed to get statefulsets/scale.",
+		Example: "  cairn kubernetes pre-stop cairn-2",
 	}
 	cli.AddHTTP(c)
+	cli.WithoutAddress(c)
 	account := c.Flags().String("service-account-dir", pod.ServiceAccountDir, "directory with the files token, ca.crt and namespace")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		apiServer, err := pod.APIServer()

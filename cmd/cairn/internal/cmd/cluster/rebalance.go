@@ -23,7 +23,7 @@ func clusterRebalance() *cobra.Command {
 
 func rebalanceControl(name, short, done string) *cobra.Command {
 	return &cobra.Command{
-		Use: name, Short: short, Args: cobra.NoArgs,
+		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn cluster rebalance " + name,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := cli.ConsoleCall(c, http.MethodPost, "/rebalance/"+name, []byte("{}"), nil); err != nil {
 				return err
@@ -36,6 +36,7 @@ func rebalanceControl(name, short, done string) *cobra.Command {
 func rebalanceStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show running and pending partition reassignments, and why the pending ones are waiting", Args: cobra.NoArgs,
+		Example: "  cairn cluster rebalance status",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got controller.RebalanceStatus
 			if err := cli.ConsoleCall(c, http.MethodGet, "/rebalance", nil, &got); err != nil {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
 )
@@ -18,7 +20,7 @@ func TestMain(m *testing.M) {
 }
 
 func run(args []string, in io.Reader, out, errs io.Writer) int {
-	return cli.Execute(context.Background(), cli.NewRoot(Command(), KubernetesCommand()), args, in, out, errs)
+	return cli.Execute(context.Background(), cli.NewRoot(cli.Section{Commands: []*cobra.Command{Command(), KubernetesCommand()}}), args, in, out, errs)
 }
 
 // result is what a command did.

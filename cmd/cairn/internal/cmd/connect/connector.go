@@ -42,6 +42,7 @@ func connectCreate() *cobra.Command {
 	}
 	typeName := c.Flags().String("type", "", "type of the connector (see cairn connect types)")
 	paused := c.Flags().Bool("paused", false, "create the connector without starting it")
+	ifNotExists := cli.AddIfNotExists(c, "connector")
 	files := addFromFile(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, err := newConnectorConfig(c, args[0], *typeName, args[1:], *files)
@@ -54,12 +55,25 @@ func connectCreate() *cobra.Command {
 		}
 		var created api.ConnectorConfig
 		if err := connectorCall(c, http.MethodPost, "/connectors", creation, &created); err != nil {
+			if *ifNotExists && connectorExists(c, args[0], err) {
+				return cli.AlreadyExists(c, "connector", "name", args[0])
+			}
 			return fmt.Errorf("create connector %s: %w", args[0], err)
 		}
 		return cli.NewPrinter(c).Result(fmt.Sprintf("Created connector %s. `cairn connect status %[1]s` shows its state.", created.Name),
 			map[string]any{"name": created.Name, "type": created.Type, "created": true})
 	}
 	return c
+}
+
+// connectorExists reports whether a connector could not be created because it exists. A transform of
+// that name causes the same error, and is listed as a connector too.
+func connectorExists(c *cobra.Command, name string, createErr error) bool {
+	problem, ok := errors.AsType[*api.Problem](createErr)
+	path, err := connectorPath(name)
+	var existing api.Connector
+	return ok && problem.Code == "connector_exists" && err == nil &&
+		connectorCall(c, http.MethodGet, path, nil, &existing) == nil && existing.Type != "transform"
 }
 
 func connectUpdate() *cobra.Command {
@@ -98,7 +112,7 @@ func connectAction(verb, done, short string) *cobra.Command {
 		method, suffix = http.MethodDelete, ""
 	}
 	return &cobra.Command{
-		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1),
+		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  cairn connect " + verb + " cloud",
 		RunE: func(c *cobra.Command, names []string) error {
 			return eachConnector(names, verb, func(name, path string) error {
 				if err := connectorCall(c, method, path+suffix, nil, nil); err != nil {
@@ -132,6 +146,7 @@ func eachConnector(names []string, verb string, do func(name, path string) error
 func connectConfig() *cobra.Command {
 	return &cobra.Command{
 		Use: "config NAME", Short: "Show the settings of a connector, with secrets masked", Args: cobra.ExactArgs(1),
+		Example: "  cairn connect config cloud",
 		RunE: func(c *cobra.Command, names []string) error {
 			return eachConnector(names, "describe", func(_, path string) error {
 				var config api.ConnectorConfig

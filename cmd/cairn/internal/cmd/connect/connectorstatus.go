@@ -29,6 +29,7 @@ func allConnectors(c *cobra.Command) ([]api.Connector, error) {
 func connectList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the connectors and their states", Args: cobra.NoArgs,
+		Example: "  cairn connect list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := allConnectors(c)
 			if err != nil {
@@ -70,6 +71,7 @@ func connectorSummary(s *api.Connector) (text string) {
 func connectStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [NAME…]", Aliases: []string{"describe"}, Short: "Show the tasks, counters and problems of connectors",
+		Example: "  cairn connect status\n  cairn connect status cloud --json",
 		RunE: func(c *cobra.Command, names []string) error {
 			p := cli.NewPrinter(c)
 			if len(names) > 0 {
@@ -157,6 +159,7 @@ func printTask(p cli.Printer, t *api.ConnectorTask) {
 func connectTypes() *cobra.Command {
 	return &cobra.Command{
 		Use: "types [TYPE]", Short: "List the connector types, or the settings of one type", Args: cobra.MaximumNArgs(1),
+		Example: "  cairn connect types\n  cairn connect types uplink",
 		RunE: func(c *cobra.Command, args []string) error {
 			var types api.ConnectorTypes
 			if err := connectorCall(c, http.MethodGet, "/connector-types", nil, &types); err != nil {

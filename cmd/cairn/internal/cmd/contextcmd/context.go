@@ -43,6 +43,7 @@ func contextSet() *cobra.Command {
 	}
 	f := c.Flags()
 	f.String("host", "", "comma-separated hosts of the nodes; sets --bootstrap, --http and --servers with their default ports")
+	cli.AliasFlag(c, "address", "host")
 	f.StringP("bootstrap", "b", "", "Kafka bootstrap servers, as a comma-separated list of host:port")
 	f.String("http", "", "host:port of a node's HTTP API")
 	f.String("servers", "", "ZooKeeper connect string")
@@ -198,6 +199,7 @@ func contextUse() *cobra.Command {
 	return &cobra.Command{
 		Use: "use NAME", Short: "Select the current context; the name none selects this machine's node again", Args: cobra.ExactArgs(1),
 		Aliases: []string{"select"},
+		Example: "  cairn context use plant\n  cairn context use none",
 		RunE: func(c *cobra.Command, args []string) error {
 			name, text := args[0], "The current context is "+args[0]+"."
 			if name == contexts.None {
@@ -245,6 +247,7 @@ func readContexts() (contexts.File, error) {
 func contextList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the contexts", Args: cobra.NoArgs,
+		Example: "  cairn context list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			f, err := readContexts()
 			if err != nil {
@@ -267,6 +270,7 @@ func contextShow() *cobra.Command {
 	return &cobra.Command{
 		Use: "show [NAME]", Short: "Show the settings of a context, by default of the one that commands use", Args: cobra.MaximumNArgs(1),
 		Aliases: []string{"describe"},
+		Example: "  cairn context show\n  cairn context show plant",
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			var name string
 			if len(args) == 1 {
@@ -298,6 +302,7 @@ func contextShow() *cobra.Command {
 func contextDelete() *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Delete a context and its saved password", Args: cobra.ExactArgs(1),
+		Example: "  cairn context delete plant",
 		RunE: func(c *cobra.Command, args []string) error {
 			name, text := args[0], "Deleted context "+args[0]+"."
 			err := updateContexts(func(f *contexts.File) error {

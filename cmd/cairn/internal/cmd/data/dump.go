@@ -33,7 +33,7 @@ func DumpCommand() *cobra.Command {
 				warned[text] = true
 				_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn: warning:", plaintext.EscapeText(text))
 			}
-			if err := dumpFile(cli.NewPrinter(c), name); err != nil {
+			if err := dumpFile(cli.NewPrinter(c).About("file", name), name); err != nil {
 				return fmt.Errorf("dump %s: %w", name, err)
 			}
 		}

@@ -25,6 +25,7 @@ func Command() *cobra.Command {
 func groupList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List consumer groups", Args: cobra.NoArgs,
+		Example: "  cairn group list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, err := cli.Admin(c)
 			if err != nil {
@@ -55,6 +56,7 @@ func groupList() *cobra.Command {
 func groupDescribe() *cobra.Command {
 	return &cobra.Command{
 		Use: "describe GROUP…", Short: "Show the members, committed offsets and lag of consumer groups", Args: cobra.MinimumNArgs(1),
+		Example: "  cairn group describe readers",
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, err := cli.Admin(c)
 			if err != nil {

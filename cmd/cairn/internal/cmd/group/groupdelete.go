@@ -45,7 +45,10 @@ func groupDelete() *cobra.Command {
 		if len(names) == 0 {
 			return deleteIdleGroups(c, adm, *idle, *dryRun)
 		}
-		_, err = deleteGroups(c.Context(), adm, names, func(error) bool { return false })
+		deleted, err := deleteGroups(c.Context(), adm, names, func(error) bool { return false })
+		for _, name := range deleted {
+			cli.Changed(c, "Deleted group %s", name)
+		}
 		return err
 	}
 	return c

@@ -23,6 +23,7 @@ func groupAlter() *cobra.Command {
 		if err := kafkaops.AlterSettings(c.Context(), client, kmsg.ConfigResourceTypeGroupConfig, args[0], flags.Changes); err != nil {
 			return fmt.Errorf("change settings of group %s: %w", args[0], err)
 		}
+		cli.Changed(c, "Changed %s of group %s", cli.Count(len(flags.Changes), "setting"), args[0])
 		return cli.NewPrinter(c).Result("", map[string]any{"group": args[0], "altered": true})
 	})
 	return c
@@ -31,6 +32,7 @@ func groupAlter() *cobra.Command {
 func groupSettings() *cobra.Command {
 	return &cobra.Command{
 		Use: "settings GROUP", Short: "Show the settings of a consumer group", Args: cobra.ExactArgs(1),
+		Example: "  cairn group settings readers",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 			list, err := kafkaops.DescribeSettings(c.Context(), client, kmsg.ConfigResourceTypeGroupConfig, args[0])
 			if err != nil {

@@ -35,6 +35,7 @@ func DoctorCommand() *cobra.Command {
 			"  bad   a problem that needs action; the exit code is 1\n" +
 			"  note  a warning or information\n" +
 			"  ok    a check that passed",
+		Example: "  cairn doctor\n  cairn doctor --address node-2.lan --user anna --ca ca.pem",
 	}
 	cli.AddBootstrap(c)
 	cli.AddHTTP(c)

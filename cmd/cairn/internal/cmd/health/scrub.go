@@ -23,6 +23,7 @@ func ScrubCommand() *cobra.Command {
 			"from intact copies. Nodes also scrub automatically, once a week by default. The scrub continues\n" +
 			"if this command is interrupted. The exit code is 1 if corruption remains, records were lost, or\n" +
 			"some data could not be verified.",
+		Example: "  cairn scrub\n  cairn scrub sensors\n  cairn scrub --status",
 	}
 	cli.AddHTTP(c)
 	status := c.Flags().Bool("status", false, "show each node's scrub progress and the corruption it has found, without starting a scrub")

@@ -21,7 +21,7 @@ import (
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "machine", Short: "Manage a machine that runs the cairn image",
-		Example: "  cairn machine status --http press-3.lan:9600 --user anna --ca ca.pem",
+		Example: "  cairn machine status --address press-3.lan --user anna --ca ca.pem",
 	}
 	cli.AddHTTP(c)
 	cli.Group(c)
@@ -48,6 +48,7 @@ func explainMissingRoute(err error) error {
 func machineStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the machine's version, clock, network and last update", Args: cobra.NoArgs,
+		Example: "  cairn machine status --address press-3.lan --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got status.Status
 			if err := cli.ConsoleCall(c, http.MethodGet, status.Machine, nil, &got); err != nil {
@@ -83,14 +84,16 @@ func machineStatus() *cobra.Command {
 func machineLog() *cobra.Command {
 	return &cobra.Command{
 		Use: "log", Short: "Print the machine's kernel log and cairn log since boot", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return printPage(c, status.Log) },
+		Example: "  cairn machine log > machine.log",
+		RunE:    func(c *cobra.Command, _ []string) error { return printPage(c, status.Log) },
 	}
 }
 
 func machineLicences() *cobra.Command {
 	return &cobra.Command{
 		Use: "licences", Aliases: []string{"licenses"}, Short: "Print the licences and source versions of the software in the machine's image", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return printPage(c, status.Licences) },
+		Example: "  cairn machine licences",
+		RunE:    func(c *cobra.Command, _ []string) error { return printPage(c, status.Licences) },
 	}
 }
 
@@ -173,7 +176,7 @@ func machineSetTime() *cobra.Command {
 // command prints the message in the last argument.
 func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
-		Use: name, Short: short, Args: cobra.NoArgs,
+		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn machine " + name + " --address press-3.lan --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := cli.ConsoleCall(c, http.MethodPost, path, []byte("{}"), nil); err != nil {
 				return err

@@ -16,6 +16,7 @@ import (
 func machineDisks() *cobra.Command {
 	return &cobra.Command{
 		Use: "disks", Short: "List the machine's disks, and show the progress of a move to another disk", Args: cobra.NoArgs,
+		Example: "  cairn machine disks",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got status.DiskList
 			if err := cli.ConsoleCall(c, http.MethodGet, status.Disks, nil, &got); err != nil {

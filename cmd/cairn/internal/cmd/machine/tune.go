@@ -81,6 +81,7 @@ func tunePlan() *cobra.Command {
 			"  change  cairn tune apply would change this setting\n" +
 			"  ok      the setting has the recommended value\n" +
 			"  note    an issue that no setting can fix",
+		Example: "  cairn tune plan\n  cairn tune plan --data /mnt/ssd",
 	}
 	t := addMachine(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -131,7 +132,8 @@ func printPlan(out cli.Printer, lines []tune.Line, notes []string) error {
 func tuneCheck() *cobra.Command {
 	c := &cobra.Command{
 		Use: "check", Short: "List the kernel settings that differ from the recommended values; exit code 1 if any setting differs",
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		Example: "  cairn tune check",
 	}
 	t := addMachine(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -157,6 +159,7 @@ func tuneApply() *cobra.Command {
 		Short: "Apply the recommended kernel settings until the next reboot; exit code 1 if the kernel rejects a setting",
 		Long: "Apply the changes that `cairn tune plan` lists. They last until the next reboot. The original\n" +
 			"values are saved first, for `cairn tune revert`. Requires root.",
+		Example: "  sudo cairn tune apply",
 	}
 	t, name := addMachine(c), addJournal(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -215,6 +218,7 @@ func tuneRevert() *cobra.Command {
 		Long: "Restore the values that the settings had before the first `cairn tune apply` since boot. A\n" +
 			"setting that was modified after that is reported and left unchanged, unless you use --force.\n" +
 			"Requires root.",
+		Example: "  sudo cairn tune revert",
 	}
 	var root string
 	addRoot(c, &root)

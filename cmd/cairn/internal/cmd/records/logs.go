@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -19,8 +20,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
@@ -44,20 +47,24 @@ func LogsCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		Example: "  cairn logs logs\n" +
 			"  cairn logs logs --since 1h --host 'press-*' --severity warning\n" +
-			"  cairn logs logs --app sshd --grep 'invalid user' -f",
+			"  cairn logs logs --app sshd --grep 'invalid user' -f\n" +
+			"  cairn logs logs --from start --format '%k: %v\\n'",
 	}
 	cli.AddHTTP(c)
 	f := c.Flags()
-	f.String("since", "", "print all entries from this time on: an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
+	f.String("since", "", "print all entries from this time on: start, an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
+	cli.AliasFlag(c, "from", "since")
 	f.String("until", "", "print only entries before this time")
 	hosts := f.StringSlice("host", nil, "print only entries of these hosts or IP addresses; * stands for any text")
 	apps := f.StringSlice("app", nil, "print only entries of these programs or systemd units; * stands for any text")
 	severity := f.StringP("severity", "p", "", "print only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug")
 	grep := f.StringP("grep", "g", "", "print only entries that contain this text; case is ignored unless the text has a capital letter")
 	lines := f.IntP("lines", "n", 0, "print only the last N matching entries (default: 100, or all with --since)")
+	cli.AliasFlag(c, "last", "lines")
 	follow := f.BoolP("follow", "f", false, "keep printing new entries")
+	format := f.String("format", "", `layout of each entry, as in cairn consume: %v message, %k host, %d timestamp, %h{%k=%v } severity, app and other fields, \n newline`)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if err := cli.Exclusive(c, []string{"until", "follow"}); err != nil {
+		if err := cli.Exclusive(c, []string{"until", "follow"}, []string{"format", "json"}); err != nil {
 			return err
 		}
 		if *lines < 0 || *lines > logLinesMax {
@@ -67,9 +74,16 @@ func LogsCommand() *cobra.Command {
 			"host": {strings.Join(*hosts, ",")}, "app": {strings.Join(*apps, ",")}, "severity": {*severity},
 			"search": {*grep}, "match_case": {strconv.FormatBool(*grep != strings.ToLower(*grep))},
 		}}
+		if r.records, err = newRecordPrinter(r.printer, *format, false); err != nil {
+			return err
+		}
+		r.topic, r.printer.JSON = args[0], r.records.out.JSON
 		for _, bound := range [][2]string{{"since", "from_time"}, {"until", "to_time"}} {
 			if text, _ := f.GetString(bound[0]); f.Changed(bound[0]) {
 				t, err := quantity.Time(text, time.Now())
+				if p, invalid := kafkaops.ParsePosition(bound[0], text); invalid == nil && p.Kind == kafkaops.AtStart {
+					t, err = time.UnixMilli(0), nil
+				}
 				if err != nil {
 					return cli.Usage("--%s %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", bound[0], text)
 				}
@@ -94,9 +108,11 @@ func LogsCommand() *cobra.Command {
 // logReader prints the entries of a topic that match a query.
 type logReader struct {
 	node    *cli.ConsoleClient
+	topic   string
 	path    string
 	query   url.Values
 	printer cli.Printer
+	records *recordPrinter // for a layout in --format
 	errs    io.Writer
 }
 
@@ -187,6 +203,14 @@ func getLogs[T any](ctx context.Context, r *logReader, route string, more url.Va
 }
 
 func (r *logReader) print(entries []api.LogEntry) error {
+	if r.records.formatter != nil {
+		for _, e := range entries {
+			if err := r.records.print(&kgo.FetchPartition{Partition: e.Partition}, logRecord(r.topic, &e)); err != nil {
+				return err
+			}
+		}
+		return r.records.flush()
+	}
 	w, p := bufio.NewWriter(r.printer.W), r.printer
 	p.W = w
 	for _, e := range entries {
@@ -209,13 +233,38 @@ func logLine(e *api.LogEntry) string {
 	if e.PID != "" {
 		source += "[" + e.PID + "]"
 	}
+	name := func(text string) string { return plaintext.EscapeName(cmp.Or(text, "-")) }
+	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(int64(e.TimestampMs)).Format("2006-01-02 15:04:05.000"),
+		name(e.Host), name(e.Severity), name(source), logMessage(e))
+}
+
+// logMessage returns an entry's message as logLine describes it.
+func logMessage(e *api.LogEntry) string {
 	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(string(cli.BytesOf(&e.Message)), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
 	if e.Unreadable != "" {
 		message = "(" + e.Unreadable + ")"
 	}
-	name := func(text string) string { return plaintext.EscapeName(cmp.Or(text, "-")) }
-	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(int64(e.TimestampMs)).Format("2006-01-02 15:04:05.000"),
-		name(e.Host), name(e.Severity), name(source), strings.ReplaceAll(plaintext.EscapeText(message), "\n", "\n    "))
+	return strings.ReplaceAll(plaintext.EscapeText(message), "\n", "\n    ")
+}
+
+// logRecord presents an entry to the layout in --format. Its text is escaped as in logLine.
+func logRecord(topic string, e *api.LogEntry) *kgo.Record {
+	record := &kgo.Record{
+		Topic: topic, Partition: e.Partition, Offset: int64(e.Offset), Timestamp: time.UnixMilli(int64(e.TimestampMs)),
+		Key: []byte(plaintext.EscapeName(e.Host)), Value: []byte(logMessage(e)),
+	}
+	add := func(key, value string) {
+		if value != "" {
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: plaintext.EscapeName(key), Value: []byte(plaintext.EscapeName(value))})
+		}
+	}
+	add("severity", e.Severity)
+	add("app", e.App)
+	add("pid", e.PID)
+	for _, key := range slices.Sorted(maps.Keys(e.Fields)) {
+		add(key, e.Fields[key])
+	}
+	return record
 }
 
 func logObject(e *api.LogEntry) map[string]any {

@@ -19,9 +19,10 @@ import (
 func ACLCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "acl", Short: "Manage the ACLs that authorize Kafka clients",
-		Long: "Manage the ACLs that authorize Kafka clients. ACLs are enforced only if authorizer.class.name is\n" +
-			"set in the [kafka] table of the configuration file. To change them, run this command on a node's\n" +
-			"machine as root or as a member of the group cairn, or log in as a user with the admin role.",
+		Long: "Manage the ACLs that authorize Kafka clients. ACLs are enforced after `cairn security enable`, or\n" +
+			"if authorizer.class.name is set in the [kafka] table of the configuration file. To change them, run\n" +
+			"this command on a node's machine as root or as a member of the group cairn, or log in as a user\n" +
+			"with the admin role.",
 	}
 	cli.AddBootstrap(c)
 	cli.Group(c)
@@ -200,7 +201,10 @@ func aclRemove() *cobra.Command {
 }
 
 func aclList() *cobra.Command {
-	c := &cobra.Command{Use: "list [USER]", Short: "List ACLs", Args: cobra.MaximumNArgs(1)}
+	c := &cobra.Command{
+		Use: "list [USER]", Short: "List ACLs", Args: cobra.MaximumNArgs(1),
+		Example: "  cairn acl list\n  cairn acl list sensor-7",
+	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		adm, err := cli.Admin(c)
 		if err != nil {

@@ -57,6 +57,9 @@ func ClientConfigCommand() *cobra.Command {
 		if note := clientUserNote(c.Context(), at, user, settings.UserNote); note != "" {
 			_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn: note:", note)
 		}
+		if out := cli.NewPrinter(c); out.JSON {
+			return out.Object(map[string]any{"client": *client, "text": settings.Text, "needs_ca": settings.NeedsCA})
+		}
 		_, err = io.WriteString(c.OutOrStdout(), settings.Text)
 		return err
 	}

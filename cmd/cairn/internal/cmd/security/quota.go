@@ -169,6 +169,7 @@ func nameIn(entity kadm.ClientQuotaEntity, kind string) string {
 func quotaList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List Kafka client quotas", Args: cobra.NoArgs,
+		Example: "  cairn quota list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, err := cli.Admin(c)
 			if err != nil {

@@ -71,6 +71,7 @@ func securityDisable() *cobra.Command {
 		Long: "Turn off all requirements of the security policy, so that only each node's own settings apply.\n" +
 			"Clients that use TLS and a login keep working. Users and ACLs are kept, and the HTTP port\n" +
 			"requires a login for as long as the cluster has users.",
+		Example: "  cairn security disable",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got node.SecurityChange
 			if err := securityCall(c, http.MethodPost, "/disable", struct{}{}, &got); err != nil {

@@ -20,6 +20,7 @@ func securityStatus() *cobra.Command {
 		Long: "Show the cluster's security policy, and what each listener of each node requires of clients. A\n" +
 			"listener requires whatever the policy or the node's own settings require. The exit code is 1 if\n" +
 			"the nodes differ in security, or if a node may not enforce the policy.",
+		Example: "  cairn security status",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got node.SecurityStatus
 			if err := securityCall(c, http.MethodGet, "", nil, &got); err != nil {

@@ -27,7 +27,7 @@ func TokenCommand() *cobra.Command {
 func tokenCreate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "create", Short: "Create a delegation token, and print its ID and its secret (HMAC)", Args: cobra.NoArgs,
-		Example: "  cairn token create --max-life 7d --bootstrap node-1.lan:9092 --user anna --ca ca.pem",
+		Example: "  cairn token create --max-life 7d --address node-1.lan --user anna --ca ca.pem",
 	}
 	life := c.Flags().Duration("max-life", 0, "time after which the token can no longer be renewed; 0 uses the broker's delegation.token.max.lifetime.ms")
 	owner := c.Flags().String("owner", "", "user that the token acts as (default: the authenticated user)")
@@ -66,6 +66,7 @@ func orBrokerDefault(d time.Duration) time.Duration {
 func tokenList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the delegation tokens that you may see, without their secrets", Args: cobra.NoArgs,
+		Example: "  cairn token list --user anna --ca ca.pem",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
 			tokens, err := kadm.NewClient(client).DescribeDelegationTokens(c.Context())
 			if err != nil {
@@ -99,7 +100,10 @@ func tokenHMAC(ctx context.Context, adm *kadm.Client, id string) ([]byte, error)
 }
 
 func tokenRenew() *cobra.Command {
-	c := &cobra.Command{Use: "renew TOKEN", Short: "Postpone the expiry of a delegation token", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "renew TOKEN", Short: "Postpone the expiry of a delegation token", Args: cobra.ExactArgs(1),
+		Example: "  cairn token renew --for 1d --user anna --ca ca.pem 3q2TgSlUQBKm0yWv8Zr1xA",
+	}
 	period := c.Flags().Duration("for", 0, "time from now at which the token expires; 0 uses the broker's delegation.token.expiry.time.ms")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		adm := kadm.NewClient(client)
@@ -120,6 +124,7 @@ func tokenRenew() *cobra.Command {
 func tokenRevoke() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke TOKEN", Short: "Expire a delegation token now", Args: cobra.ExactArgs(1), Aliases: []string{"expire"},
+		Example: "  cairn token revoke --user anna --ca ca.pem 3q2TgSlUQBKm0yWv8Zr1xA",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 			adm := kadm.NewClient(client)
 			hmac, err := tokenHMAC(c.Context(), adm, args[0])

@@ -2,7 +2,6 @@ package security
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,7 +51,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 	secret := c.Flags().String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); the secret lets you run this command from another machine without logging in")
 	at := c.Flags().String("node", "", "address of the node to contact when --secret-file is used: the host:port on which that node listens for other nodes (default: discover a node on the LAN)")
 	saved := c.Flags().String("save-ca", "", "save the cluster's CA certificate to this file (only with --secret-file)")
+	ifNotExists := new(bool)
 	if verb == "create" {
+		ifNotExists = cli.AddIfNotExists(c, "user")
 		role = c.Flags().String("role", "", "role of the new user: admin (full access) or viewer (read access to metrics and cluster status)")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -61,6 +62,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 		}
 		if _, err := access.ParseRole(*role); err != nil {
 			return cli.Usage("--role: %w", err)
+		}
+		if err := cli.Exclusive(c, []string{"if-not-exists", "save-ca"}); err != nil {
+			return err
 		}
 		if _, given := cli.AddressGiven(c, "http"); *at != "" && *secret == "" && !given {
 			return joining.ErrNodeWithoutSecret
@@ -72,9 +76,12 @@ func userWithPassword(verb, short string) *cobra.Command {
 		q := node.UserChange{Name: args[0], Password: password, Role: *role, ZooKeeper: *zookeeper}
 		q.NoZooKeeper = verb == "passwd" && c.Flags().Changed("zookeeper") && !*zookeeper
 		if *secret != "" {
-			err = userBySecret(c.Context(), verb, *secret, *at, *saved, q)
+			err = userBySecret(c, verb, *secret, *at, *saved, q)
 		} else if err = userCall(c, verb, q); err == nil && verb == "passwd" && q.ZooKeeper {
 			err = confirmZooKeeper(c, q.Name)
+		}
+		if *ifNotExists && err != nil && strings.HasSuffix(err.Error(), access.ErrExists.Error()) { // these routes have no error codes
+			return cli.AlreadyExists(c, "user", "user", q.Name)
 		}
 		if err != nil {
 			return err
@@ -106,11 +113,13 @@ func confirmZooKeeper(c *cobra.Command, name string) error {
 
 // userBySecret creates a user or changes a password, with a request that is authenticated by the
 // join secret.
-func userBySecret(ctx context.Context, verb, file, at, saved string, q node.UserChange) error {
+func userBySecret(c *cobra.Command, verb, file, at, saved string, q node.UserChange) error {
+	ctx := c.Context()
 	s, address, err := joining.BySecret(ctx, file, at)
 	if err != nil {
 		return err
 	}
+	cli.ConnectsTo(c, address)
 	send := node.CreateUser
 	if verb == "passwd" {
 		send = node.SetPassword
@@ -204,6 +213,7 @@ func userCertificate() *cobra.Command {
 func userList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the users with their roles and SASL mechanisms", Args: cobra.NoArgs,
+		Example: "  cairn user list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var list []node.UserShown
 			if err := cli.ConsoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
@@ -221,6 +231,7 @@ func userList() *cobra.Command {
 func userDelete() *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user and close the user's connections", Args: cobra.ExactArgs(1),
+		Example: "  cairn user delete sensor-7",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := userCall(c, "delete", node.UserChange{Name: args[0]}); err != nil {
 				return err

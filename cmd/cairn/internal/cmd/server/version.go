@@ -14,9 +14,10 @@ import (
 // VersionCommand returns `cairn version`.
 func VersionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version of this binary, its Go version and its platform",
-		Args:  cobra.NoArgs,
+		Use:     "version",
+		Short:   "Print the version of this binary, its Go version and its platform",
+		Args:    cobra.NoArgs,
+		Example: "  cairn version",
 		RunE: func(c *cobra.Command, _ []string) error {
 			v := struct {
 				Version string            `json:"version"`

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"sort"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
@@ -32,11 +32,12 @@ func Command() *cobra.Command {
 func topicCreate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "create TOPIC…", Short: "Create topics", Args: cobra.MinimumNArgs(1),
-		Example: "  cairn topic create sensors --partitions 3 --config retention.ms=86400000",
+		Example: "  cairn topic create sensors --partitions 3 --config retention.ms=1d\n  cairn topic create sensors alarms -p 6 -r 3 --if-not-exists",
 	}
-	partitions := c.Flags().Int32("partitions", -1, "number of partitions; -1 uses the broker's default")
-	replicas := c.Flags().Int16("replicas", -1, "replication factor; -1 uses the broker's default.replication.factor, which is normally the number of brokers, up to 3")
+	partitions := c.Flags().Int32P("partitions", "p", -1, "number of partitions; -1 uses the broker's default")
+	replicas := c.Flags().Int16P("replicas", "r", -1, "replication factor; -1 uses the broker's default.replication.factor, which is normally the number of brokers, up to 3")
 	settings := c.Flags().StringArray("config", nil, "topic setting as name=value (repeatable)")
+	ifNotExists := cli.AddIfNotExists(c, "topic")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		configs, err := kafkaops.Assignments(*settings)
 		if err != nil {
@@ -54,13 +55,17 @@ func topicCreate() *cobra.Command {
 		out := cli.NewPrinter(c)
 		var failed []error
 		for _, t := range created.Sorted() {
+			if *ifNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists) {
+				failed = append(failed, cli.AlreadyExists(c, "topic", "topic", t.Topic))
+				continue
+			}
 			if t.Err != nil {
 				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.ErrMessage)))
 				continue
 			}
 			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.NumPartitions, "partition"), t.ReplicationFactor))
 			if out.JSON {
-				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.NumPartitions, "replicas": t.ReplicationFactor})
+				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.NumPartitions, "replicas": t.ReplicationFactor, "created": true})
 			}
 		}
 		return errors.Join(failed...)
@@ -72,7 +77,10 @@ func topicCreate() *cobra.Command {
 func topicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 func topicList() *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List topics", Args: cobra.NoArgs}
+	c := &cobra.Command{
+		Use: "list", Short: "List topics", Args: cobra.NoArgs,
+		Example: "  cairn topic list\n  cairn topic list --internal --address node-1.lan",
+	}
 	internal := c.Flags().Bool("internal", false, "include internal topics")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		adm, err := cli.Admin(c)
@@ -96,7 +104,10 @@ func topicList() *cobra.Command {
 }
 
 func topicDescribe() *cobra.Command {
-	c := &cobra.Command{Use: "describe TOPIC…", Short: "Show the partitions, offsets and settings of topics", Args: cobra.MinimumNArgs(1)}
+	c := &cobra.Command{
+		Use: "describe TOPIC…", Short: "Show the partitions, offsets and settings of topics", Args: cobra.MinimumNArgs(1),
+		Example: "  cairn topic describe sensors\n  cairn topic describe sensors alarms --all --json",
+	}
 	all := c.Flags().Bool("all", false, "show all settings, including defaults")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		adm, err := cli.Admin(c)
@@ -108,8 +119,14 @@ func topicDescribe() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("describe topics: %w", err)
 		}
-		if err := topics.Error(); err != nil {
-			return fmt.Errorf("describe topics %s: %w", strings.Join(names, ", "), err)
+		var failed []error
+		for _, t := range topics.Sorted() {
+			if _, err := kafkaops.SelectPartitions(t, nil); err != nil {
+				failed = append(failed, fmt.Errorf("describe topic %s: %w", t.Topic, err))
+			}
+		}
+		if len(failed) > 0 {
+			return errors.Join(failed...)
 		}
 		configs, err := adm.DescribeTopicConfigs(c.Context(), names...)
 		if err != nil {
@@ -126,7 +143,7 @@ func topicDescribe() *cobra.Command {
 }
 
 func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, configs kadm.ResourceConfigs, all bool) error {
-	out := cli.NewPrinter(c)
+	out := cli.NewPrinter(c).About("topic", t.Topic)
 	starts, err := adm.ListStartOffsets(c.Context(), t.Topic)
 	if err != nil {
 		return fmt.Errorf("read start offsets: %w", err)
@@ -204,7 +221,11 @@ func topicAlter() *cobra.Command {
 		if err := alterTopic(c.Context(), kadm.NewClient(client), args[0], changes, *partitions); err != nil {
 			return err
 		}
+		if len(changes) > 0 {
+			cli.Changed(c, "Changed %s of topic %s", cli.Count(len(changes), "setting"), args[0])
+		}
 		if *partitions > 0 {
+			cli.Changed(c, "Changed topic %s to %s", args[0], cli.Count(*partitions, "partition"))
 			cli.Note(c, "warning: keys of %s now move to other partitions, but their existing records stay.\n"+
 				"This affects the order of a key's records, compaction, and the windows of transforms.", args[0])
 		}
@@ -251,6 +272,7 @@ func topicDelete() *cobra.Command {
 	var discard bool
 	c := &cobra.Command{
 		Use: "delete TOPIC…", Short: "Delete topics and all of their records", Args: cobra.MinimumNArgs(1),
+		Example: "  cairn topic delete sensors alarms",
 		RunE: func(c *cobra.Command, names []string) error {
 			var opts []kgo.Opt
 			if discard {
@@ -270,6 +292,7 @@ func topicDelete() *cobra.Command {
 				if t.Err != nil {
 					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.ErrMessage)))
 				} else {
+					cli.Changed(c, "Deleted topic %s", t.Topic)
 					failed = append(failed, cli.NewPrinter(c).Result("", map[string]any{"topic": t.Topic, "deleted": true}))
 				}
 			}
@@ -281,7 +304,10 @@ func topicDelete() *cobra.Command {
 }
 
 func topicTrim() *cobra.Command {
-	c := &cobra.Command{Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1),
+		Example: "  cairn topic trim sensors --partition 0 --before 1000",
+	}
 	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
 	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; the command asks only on a terminal, and only without --before")

@@ -30,7 +30,10 @@ func Command() *cobra.Command {
 }
 
 func transactionList() *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their transactions", Args: cobra.NoArgs}
+	c := &cobra.Command{
+		Use: "list", Short: "List transactional IDs and the state of their transactions", Args: cobra.NoArgs,
+		Example: "  cairn transaction list --open",
+	}
 	open := c.Flags().Bool("open", false, "list only the transactions that have begun and not yet completed")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
 		var states []string
@@ -53,6 +56,7 @@ func transactionList() *cobra.Command {
 func transactionDescribe() *cobra.Command {
 	return &cobra.Command{
 		Use: "describe ID…", Short: "Show the state, start time and partitions of transactions", Args: cobra.MinimumNArgs(1),
+		Example: "  cairn transaction describe billing-1",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, ids []string) error {
 			var rows [][]any
 			for _, id := range ids {
@@ -91,6 +95,7 @@ func transactionHanging() *cobra.Command {
 	return &cobra.Command{
 		Use: "hanging [TOPIC…]", Short: "Find the open transactions in partitions that no coordinator knows about",
 		Aliases: []string{"find-hanging"},
+		Example: "  cairn transaction hanging\n  cairn transaction hanging orders",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, topics []string) error {
 			details, err := kadm.NewClient(client).ListTopicsWithInternal(c.Context(), topics...)
 			if err == nil {

@@ -61,6 +61,7 @@ func readModel(c *cobra.Command, name string) ([]byte, error) {
 func modelList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the models", Args: cobra.NoArgs,
+		Example: "  cairn model list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := cli.FetchAPI(c, transformArea, (*client.Client).Models)
 			if err != nil {

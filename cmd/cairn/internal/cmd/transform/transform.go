@@ -119,6 +119,7 @@ func transformCreate() *cobra.Command {
 	addTransformFlags(c)
 	c.Flags().String("start", "earliest", "where to start reading: earliest, or latest to skip the existing records")
 	paused := c.Flags().Bool("paused", false, "create the transform without starting it")
+	ifNotExists := cli.AddIfNotExists(c, "transform")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		body, err := transformBody(c)
 		switch {
@@ -131,12 +132,22 @@ func transformCreate() *cobra.Command {
 		}
 		body.Name, body.Paused = args[0], *paused
 		if err := transformCall(c, http.MethodPost, "/transforms", body, nil); err != nil {
+			if *ifNotExists && transformExists(c, args[0], err) {
+				return cli.AlreadyExists(c, "transform", "name", args[0])
+			}
 			return fmt.Errorf("create transform %s: %w", args[0], err)
 		}
 		return cli.NewPrinter(c).Result(fmt.Sprintf("Created transform %s. `cairn transform status %[1]s` shows its progress.", args[0]),
 			map[string]any{"name": args[0], "created": true})
 	}
 	return c
+}
+
+// transformExists reports whether a transform could not be created because it exists. A connector of
+// that name causes the same error.
+func transformExists(c *cobra.Command, name string, createErr error) bool {
+	problem, ok := errors.AsType[*api.Problem](createErr)
+	return ok && problem.Code == "transform_exists" && transformCall(c, http.MethodGet, "/transforms/"+url.PathEscape(name), nil, nil) == nil
 }
 
 func transformUpdate() *cobra.Command {
@@ -175,6 +186,7 @@ func transformAction(noun, verb, done, short string) *cobra.Command {
 	}
 	return &cobra.Command{
 		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1),
+		Example: "  cairn " + noun + " " + verb + " " + map[string]string{"transform": "hot", "model": "faults"}[noun],
 		RunE: func(c *cobra.Command, names []string) error {
 			return eachNamed(noun, verb, names, func(name, path string) error {
 				if err := transformCall(c, method, path+suffix, nil, nil); err != nil {

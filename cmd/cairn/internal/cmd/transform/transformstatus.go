@@ -26,6 +26,7 @@ func allTransforms(c *cobra.Command) ([]api.Transform, error) {
 func transformList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the transforms and their progress", Args: cobra.NoArgs,
+		Example: "  cairn transform list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := allTransforms(c)
 			if err != nil {
@@ -56,6 +57,7 @@ func transformList() *cobra.Command {
 func transformStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [NAME…]", Aliases: []string{"describe"}, Short: "Show the lag, the counters and the problems of transforms",
+		Example: "  cairn transform status\n  cairn transform status hot --json",
 		RunE: func(c *cobra.Command, names []string) error {
 			p := cli.NewPrinter(c)
 			if len(names) > 0 {
@@ -132,6 +134,7 @@ func printTransform(p cli.Printer, s *api.Transform) error {
 func transformSteps() *cobra.Command {
 	return &cobra.Command{
 		Use: "steps NAME", Short: "Print the steps of a transform, as a file for --steps", Args: cobra.ExactArgs(1),
+		Example: "  cairn transform steps minutes > minutes.toml",
 		RunE: func(c *cobra.Command, names []string) error {
 			return eachTransform(c, names, func(s *api.Transform) error {
 				p := cli.NewPrinter(c)

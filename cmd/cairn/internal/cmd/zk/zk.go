@@ -41,6 +41,7 @@ func zkRun(f func(c *cobra.Command, conn *cli.Znodes, args []string) error) func
 func zkGet() *cobra.Command {
 	return &cobra.Command{
 		Use: "get PATH", Short: "Print a znode's data", Args: cobra.ExactArgs(1),
+		Example: "  cairn zk get /app/leader",
 		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 			data, stat, err := conn.Get(args[0])
 			if err != nil {
@@ -57,7 +58,10 @@ func zkGet() *cobra.Command {
 }
 
 func zkList() *cobra.Command {
-	c := &cobra.Command{Use: "ls PATH", Short: "List a znode's children", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "ls PATH", Short: "List a znode's children", Args: cobra.ExactArgs(1),
+		Example: "  cairn zk ls /\n  cairn zk ls /app --recursive",
+	}
 	recursive := c.Flags().BoolP("recursive", "r", false, "list all descendants")
 	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 		return listZnodes(cli.NewPrinter(c), conn, strings.TrimSuffix(args[0], "/"), *recursive)
@@ -91,7 +95,10 @@ func listZnodes(out cli.Printer, conn *cli.Znodes, path string, recursive bool) 
 }
 
 func zkSet() *cobra.Command {
-	c := &cobra.Command{Use: "set PATH DATA", Short: "Replace a znode's data", Args: cobra.ExactArgs(2)}
+	c := &cobra.Command{
+		Use: "set PATH DATA", Short: "Replace a znode's data", Args: cobra.ExactArgs(2),
+		Example: "  cairn zk set /app/leader node-2\n  cairn zk set /app/leader node-3 --version 1",
+	}
 	version := c.Flags().Int32("version", -1, "set the data only if the znode has this version; -1 matches any version")
 	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 		stat, err := conn.Set(args[0], []byte(args[1]), *version)
@@ -104,14 +111,18 @@ func zkSet() *cobra.Command {
 }
 
 func zkCreate() *cobra.Command {
-	c := &cobra.Command{Use: "create PATH [DATA]", Short: "Create a znode", Args: cobra.RangeArgs(1, 2)}
+	c := &cobra.Command{
+		Use: "create PATH [DATA]", Short: "Create a znode", Args: cobra.RangeArgs(1, 2),
+		Example: "  cairn zk create /app/leader node-1 --parents\n  cairn zk create /app/jobs/job- --sequential",
+	}
 	sequence := c.Flags().BoolP("sequential", "s", false, "create a sequential znode, whose name ends in a sequence number")
 	parents := c.Flags().BoolP("parents", "p", false, "also create any missing parent znodes")
 	aclText := c.Flags().String("acl", "world:anyone:cdrwa", "ACL of the znode, but not of its parents, as a comma-separated list of SCHEME:ID:PERMISSIONS")
+	ifNotExists := cli.AddIfNotExists(c, "znode")
 	var acl []zk.ACL
-	c.PreRunE = func(*cobra.Command, []string) (err error) {
+	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
 		acl, err = ParseZKACL(*aclText)
-		return err
+		return errors.Join(err, cli.Exclusive(c, []string{"if-not-exists", "sequential"}))
 	}
 	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 		var data []byte
@@ -128,6 +139,9 @@ func zkCreate() *cobra.Command {
 			flags = zk.FlagSequence
 		}
 		path, err := conn.Create(args[0], data, flags, acl)
+		if *ifNotExists && errors.Is(err, zk.ErrNodeExists) {
+			return cli.AlreadyExists(c, "znode", "path", args[0])
+		}
 		if err != nil {
 			return err
 		}
@@ -142,10 +156,17 @@ func zkCreate() *cobra.Command {
 }
 
 func zkDelete() *cobra.Command {
-	c := &cobra.Command{Use: "rm PATH", Short: "Delete a znode", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "rm PATH", Short: "Delete a znode", Args: cobra.ExactArgs(1),
+		Example: "  cairn zk rm /app/leader\n  cairn zk rm /app --recursive",
+	}
 	recursive := c.Flags().BoolP("recursive", "r", false, "also delete all of the znode's descendants")
 	c.RunE = zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) (err error) {
+		what := "znode " + args[0]
 		if *recursive {
+			if what += " and its descendants"; args[0] == "/" {
+				what = "the descendants of /"
+			}
 			err = deleteBelow(conn, args[0])
 		} else {
 			err = conn.Delete(args[0], -1)
@@ -153,6 +174,7 @@ func zkDelete() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		cli.Changed(c, "Deleted %s", what)
 		return cli.NewPrinter(c).Result("", map[string]any{"path": args[0], "deleted": true})
 	})
 	return c
@@ -177,6 +199,7 @@ func deleteBelow(conn *cli.Znodes, path string) error {
 func zkStat() *cobra.Command {
 	return &cobra.Command{
 		Use: "stat PATH", Short: "Show a znode's version, timestamps and ephemeral owner", Args: cobra.ExactArgs(1),
+		Example: "  cairn zk stat /app/leader",
 		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 			ok, stat, err := conn.Exists(args[0])
 			if err == nil && !ok {
@@ -201,6 +224,7 @@ func printStat(out cli.Printer, path string, s *zk.Stat) error {
 func zkWatch() *cobra.Command {
 	return &cobra.Command{
 		Use: "watch PATH", Short: "Watch a znode and its list of children, and print each event until interrupted", Args: cobra.ExactArgs(1),
+		Example: "  cairn zk watch /app/leader",
 		RunE: func(c *cobra.Command, args []string) error {
 			conn, err := cli.ZooKeeper(c)
 			if err != nil {

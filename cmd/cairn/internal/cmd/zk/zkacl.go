@@ -47,6 +47,7 @@ func ParseZKACL(text string) (acl []zk.ACL, _ error) {
 func zkGetACL() *cobra.Command {
 	return &cobra.Command{
 		Use: "get-acl PATH", Short: "Show a znode's ACL", Args: cobra.ExactArgs(1), Aliases: []string{"getAcl"},
+		Example: "  cairn zk get-acl /app",
 		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
 			acl, stat, err := conn.GetACL(conn.Full(args[0]))
 			if err != nil {
