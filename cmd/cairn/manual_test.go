@@ -162,10 +162,9 @@ func TestTroubleshootingQuotesTheCode(t *testing.T) {
 }
 
 var (
-	consoleText  = regexp.MustCompile("(?ms)^```console\n(.*?)^```")
-	word         = regexp.MustCompile(`'[^']*'|\S+`)
-	confirmation = regexp.MustCompile(`(?m)^Changed .* at \S+\.$`)
-	number       = regexp.MustCompile(`\S*\d\S*`)
+	consoleText = regexp.MustCompile("(?ms)^```console\n(.*?)^```")
+	word        = regexp.MustCompile(`'[^']*'|\S+`)
+	number      = regexp.MustCompile(`\S*\d\S*`)
 )
 
 // The examples of pages that begin with a fresh node print what the page shows, but for numbers.
@@ -189,9 +188,6 @@ func TestExamplesOfTheManual(t *testing.T) {
 						continue
 					}
 					got := s.doArgs("", args[1:])
-					if !confirmation.MatchString(want) { // a page may omit them
-						got.errs = confirmation.ReplaceAllString(got.errs, "")
-					}
 					if run++; looks(got.out+got.errs) != looks(want) {
 						t.Errorf("%s prints\n%s%s\nand docs/%s.md shows\n%s", line, got.out, got.errs, name, want)
 					}

@@ -1,5 +1,5 @@
-// Package terminal prompts for passwords and other secrets with the terminal's echo turned off. It
-// starts no goroutine.
+// Package terminal prompts for passwords and other secrets with the terminal's echo turned off, and
+// reads the terminal's width. It starts no goroutine.
 package terminal
 
 import (
@@ -21,6 +21,20 @@ func Is(in io.Reader) bool {
 	}
 	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	return err == nil
+}
+
+// Columns returns the width of the terminal that out writes to. It returns 0 for any other writer,
+// and for a terminal without a size, such as a serial console.
+func Columns(out io.Writer) int {
+	f, ok := out.(*os.File)
+	if !ok {
+		return 0
+	}
+	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	return int(size.Col)
 }
 
 // Ask prints each prompt and reads a one-line answer to it from the terminal, with echo turned off.

@@ -3,17 +3,15 @@ package cli
 import (
 	"cmp"
 	"io"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
-	"unsafe"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/cmd/cairn/internal/layout"
+	"cairn/platform/terminal"
 )
 
 const (
@@ -132,14 +130,5 @@ func flagRow(f *pflag.Flag) layout.Row {
 
 // columnsOf returns the width for help that goes to w.
 func columnsOf(w io.Writer) int {
-	file, ok := w.(*os.File)
-	if !ok {
-		return helpColumns
-	}
-	var size struct{ rows, columns, _, _ uint16 } // struct winsize
-	_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, file.Fd(), syscall.TIOCGWINSZ, uintptr(unsafe.Pointer(&size)))
-	if errno != 0 || size.columns == 0 { // a serial console has no size
-		return helpColumns
-	}
-	return max(int(size.columns), helpColumnsMin)
+	return max(cmp.Or(terminal.Columns(w), helpColumns), helpColumnsMin)
 }

@@ -37,6 +37,7 @@ func transformTest() *cobra.Command {
 	produce.Flags().Lookup("file").Usage = "file whose first records are the input, or - for standard input"
 	for _, name := range []string{
 		"file", "key-field", "key-separator", "input-format", "encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals",
+		"csv-data-line", "time-field", "time-format", "time-zone",
 	} {
 		c.Flags().AddFlag(produce.Flags().Lookup(name))
 	}
@@ -81,8 +82,8 @@ func checkPreviewFlags(c *cobra.Command, file *recordinput.RecordFlags, limit in
 		return cli.Usage("--limit %d, want 1 to %d", limit, limits.PreviewRecordsMax)
 	case steps == "-" && file.File == "-":
 		return cli.Usage("only one of --steps and --file can read standard input")
-	case !changed("file") && (changed("key-field") || changed("key-separator") || changed("input-format")):
-		return cli.Usage("--key-field, --key-separator and --input-format require --file")
+	case !changed("file") && (changed("key-field") || changed("key-separator") || changed("input-format") || changed("time-field")):
+		return cli.Usage("--key-field, --key-separator, --input-format and --time-field require --file")
 	}
 	if err := cli.Exclusive(c, []string{"file", "from"}); err != nil {
 		return err
