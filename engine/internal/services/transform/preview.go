@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +20,10 @@ import (
 // previewInferenceBatch is the size of a preview's batches if they go to a server. Otherwise each
 // record is a batch, so that a crash names its record.
 const previewInferenceBatch = 64
+
+// A jq step has compared a string with a number, which ignores their values. Convert the string with
+// `tonumber`. Only a preview reports this.
+const codeTypeMismatch task.Code = "transform-string-compared-with-number"
 
 // errFull ends a preview whose output has reached a limit.
 var errFull = errors.New("the preview is full")
@@ -37,7 +42,8 @@ type Preview struct {
 	Read            int
 	Counts          steps.Counts
 	Records, Errors []Sample
-	// Warnings are the findings that a transform would have after these records.
+	// Warnings are the findings that a transform would have after these records, and the
+	// comparisons of a string with a number.
 	Warnings []task.Finding
 	// Truncated means that the preview has ended before the end of its input.
 	Truncated bool
@@ -97,6 +103,9 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config task.Config, input
 		if err := prepare(ctx, p, &s, c, open); err != nil {
 			return err
 		}
+		if err := p.ResumeSurvey([]byte(steps.PreviewSurvey)); err != nil {
+			return err
+		}
 		return v.run(p, input)
 	})
 	return &v.Preview, err
@@ -119,7 +128,7 @@ func (v *previewer) run(p *child.Process, input []Sample) error {
 	if err == nil {
 		summary, err = p.Summarize(1)
 	}
-	v.Warnings = warningsOf(v.Counts.Harm, summary.Missing)
+	v.Warnings = append(warningsOf(v.Counts.Harm, summary.Missing), mismatchWarnings(steps.Mismatches(summary.Survey))...)
 	if crash, ok := errors.AsType[*child.Crash](err); ok {
 		v.current.Reason = crash.Reason
 		v.Errors, err = append(v.Errors, v.current), errFull
@@ -128,6 +137,13 @@ func (v *previewer) run(p *child.Process, input []Sample) error {
 		return nil
 	}
 	return err
+}
+
+func mismatchWarnings(mismatches []steps.Mismatch) (list []task.Finding) {
+	for i, m := range mismatches {
+		list = append(list, task.Finding{Code: codeTypeMismatch, Subject: "comparison/" + strconv.Itoa(i+1), Text: m.String()})
+	}
+	return list
 }
 
 func (v *previewer) feed(p *child.Process, input []Sample) error {

@@ -31,6 +31,7 @@ type jqConfig struct {
 	readsHeaders                    bool
 	changes                         parts
 	expected                        []expected
+	sources                         [5]string // of expr, key, topic, time and headers
 }
 
 func parseJQ(s *settings, outline bool) *jqConfig {
@@ -39,6 +40,7 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 		topics: s.list("topics", limits.StepTopicsMax),
 		textIn: s.choice("input", "json", "text") == "text", textOut: s.choice("output", "json", "text") == "text",
 		readsHeaders: strings.Contains(expr+key+topic+time+headers, "$headers"),
+		sources:      [...]string{expr, key, topic, time, headers},
 	}
 	onlyExpr := key+topic+time+headers == "" && !c.textIn && !c.textOut
 	switch {
@@ -106,18 +108,26 @@ func compile(s *settings, name, text string) (*gojq.Code, *gojq.Query) {
 		s.fail(name, "must be an expression, and cannot import modules")
 		return nil, nil
 	}
+	code, err := compileQuery(query, text)
+	if err != nil {
+		s.fail(name, "is not valid jq: %v", err)
+		return nil, nil
+	}
+	return code, query
+}
+
+// variableNames are in the order of jqConfig.variables.
+var variableNames = []string{"$value", "$key", "$headers", "$time", "$topic", "$partition", "$offset"}
+
+// compileQuery compiles a query that was parsed from text.
+func compileQuery(query *gojq.Query, text string, options ...gojq.CompilerOption) (*gojq.Code, error) {
 	definitions := prelude
 	if strings.Contains(text, "fromjson") || strings.Contains(text, "tonumber") {
 		definitions = lenientParsers + prelude
 	}
 	whole, _ := gojq.Parse(definitions) // it is valid
 	whole.Term = &gojq.Term{Type: gojq.TermTypeQuery, Query: query}
-	code, err := gojq.Compile(whole, withNonFinite(), gojq.WithVariables([]string{"$value", "$key", "$headers", "$time", "$topic", "$partition", "$offset"}))
-	if err != nil {
-		s.fail(name, "is not valid jq: %v", err)
-		return nil, nil
-	}
-	return code, query
+	return gojq.Compile(whole, append(options, withNonFinite(), gojq.WithVariables(variableNames))...)
 }
 
 func (c *jqConfig) start() (stage, stateful) { return c, nil }
@@ -129,6 +139,7 @@ func (c *jqConfig) expects() []expected {
 
 func (c *jqConfig) process(r *run, in, out []item) ([]item, error) {
 	defer r.env.Evaluating(-1)
+	c = r.env.Group.Survey.comparisons.watched(c)
 	for i := range in {
 		it, before := &in[i], len(out)
 		if !it.live() {

@@ -46,9 +46,10 @@ type Missing struct {
 // Survey finds the fields that are never found, which are probably misspelled. The pipelines of all
 // partitions share one. A field costs nothing once it has been found.
 type Survey struct {
-	definition *Definition
-	id         []byte   // identifies the list of fields
-	misses     [][]byte // by step and field
+	definition  *Definition
+	id          []byte           // identifies the list of fields
+	misses      [][]byte         // by step and field
+	comparisons *comparisonWatch // nil except in a preview
 }
 
 // NewSurvey returns a survey that has seen no record.
@@ -63,11 +64,18 @@ func NewSurvey(d *Definition) *Survey {
 }
 
 // Save returns the survey's state.
-func (s *Survey) Save() []byte { return slices.Concat(s.id, slices.Concat(s.misses...)) }
+func (s *Survey) Save() []byte {
+	if s.comparisons != nil {
+		return s.comparisons.save()
+	}
+	return slices.Concat(s.id, slices.Concat(s.misses...))
+}
 
-// Restore continues from a result of Save, unless that is about other fields.
+// Restore continues from a result of Save, unless that is about other fields, or from PreviewSurvey.
 func (s *Survey) Restore(saved []byte) {
-	if rest, ok := bytes.CutPrefix(saved, s.id); ok {
+	if string(saved) == PreviewSurvey {
+		s.comparisons = watchComparisons(s.definition)
+	} else if rest, ok := bytes.CutPrefix(saved, s.id); ok {
 		for _, misses := range s.misses {
 			rest = rest[copy(misses, rest):]
 		}
