@@ -219,7 +219,7 @@ machines = {
     "svc-sigmoid-two-probabilities": (svm.SVC(kernel="sigmoid", gamma=0.05, coef0=-0.5, probability=True, **seed), named[two]),
     "svc-rbf-four-probabilities": (svm.SVC(probability=True, **seed), four),
     "svc-calibrated": (CalibratedClassifierCV(svm.SVC(), cv=2, ensemble=False), three),
-    "nu-svc": (svm.NuSVC(nu=0.3), three),
+    "nu-svc": (svm.NuSVC(nu=0.7), three),  # a small nu gives weights in the thousands, which cancel badly in float32
     "linear-svc-two": (svm.LinearSVC(**seed), two),
     "linear-svc-three": (svm.LinearSVC(**seed), named),
     "svr": (svm.SVR(), amount),
