@@ -72,8 +72,8 @@ func TestJQFilterIsLimitedAndHoldsNoChildInATail(t *testing.T) {
 	}
 }
 
-func TestSeriesHasALineForEachKeyOfAFileSortedBySensor(t *testing.T) {
-	h := openCluster(t).anonymous()
+// sortedBySensor returns a topic with ten readings, a second apart, of one sensor after the other.
+func sortedBySensor(h client) string {
 	_, topic := h.newTopic(1, nil)
 	var batch kafkaapi.RecordBatch
 	for i, key := range []string{"press", "oven", "chiller"} {
@@ -84,6 +84,34 @@ func TestSeriesHasALineForEachKeyOfAFileSortedBySensor(t *testing.T) {
 		}
 	}
 	h.do("POST", topic+"/records", batch).want(200)
+	return topic
+}
+
+func TestPagesAndExportsHaveAllRecordsOfAPeriod(t *testing.T) {
+	h := openCluster(t).anonymous()
+	topic := sortedBySensor(h)
+	times := fmt.Sprintf("from_time=%d&to_time=%d", firstTimestamp+2000, firstTimestamp+4000)
+	for order, want := range map[string]string{"oldest": "[2 3 12 13 22 23]", "newest": "[23 22 13 12 3 2]"} {
+		var offsets []api.Int64
+		for query := times; query != "after="; {
+			page := fetchJSON[kafkaapi.RecordPage](h, "GET", topic+"/records?limit=3&order="+order+"&"+query, nil)
+			for _, r := range page.Items {
+				offsets = append(offsets, r.Offset)
+			}
+			query = "after=" + page.Next
+		}
+		if fmt.Sprint(offsets) != want {
+			t.Errorf("%s first: the offsets are %v, want %s", order, offsets, want)
+		}
+	}
+	if export := string(h.do("GET", topic+"/export?"+times, nil).want(200).Body); strings.Count(export, "\n") != 6 || strings.Count(export, "chiller") != 2 {
+		t.Errorf("the export is\n%s", export)
+	}
+}
+
+func TestSeriesHasALineForEachKeyOfAFileSortedBySensor(t *testing.T) {
+	h := openCluster(t).anonymous()
+	topic := sortedBySensor(h)
 	s := fetchJSON[kafkaapi.Series](h, "GET", fmt.Sprintf("%s/series?lines=2&from_time=%d&to_time=%d", topic, firstTimestamp+2000, firstTimestamp+5000), nil)
 	var got []string
 	for _, l := range s.Lines {

@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// laterOffsetsMax is the number of offsets up to which it is as cheap to read them as to sample them.
+	// Up to laterOffsetsMax offsets and laterBytesMax bytes, it is as cheap to read records as to sample them.
 	laterOffsetsMax = 20_000
+	laterBytesMax   = 8 << 20
 	// orderSamples is the number of records whose timestamps tell whether the others are in order.
 	orderSamples = 64
 )
@@ -32,12 +33,32 @@ func (rd *Reader) RangesOfTimes(ctx context.Context, t *Topic, s Selection) ([]R
 		later[i].Start = ranges[i].End
 	}
 	if Count(later) <= laterOffsetsMax {
-		return whole, nil
+		if older, err := rd.findOlder(ctx, later, end); err != nil || older {
+			return whole, err
+		}
 	}
 	if ordered, err := rd.ascendFrom(ctx, later, end); err != nil || !ordered {
 		return whole, err
 	}
 	return ranges, nil
+}
+
+// findOlder looks for a record before a timestamp in the first laterBytesMax of the ranges, and advances
+// the ranges past what it has read.
+func (rd *Reader) findOlder(ctx context.Context, ranges []Range, timestamp int64) (found bool, err error) {
+	bytesEnd := rd.bytes + laterBytesMax
+	for i := 0; i < len(ranges) && err == nil; i++ {
+		err = rd.Scan(ctx, &ranges[i], func(r *Record) error {
+			if found = r.Unreadable == "" && r.Timestamp < timestamp; found || rd.bytes >= bytesEnd {
+				return errStop
+			}
+			return nil
+		})
+	}
+	if err == errStop {
+		err = nil
+	}
+	return found, err
 }
 
 // ascendFrom reports whether the timestamps of evenly spread records never fall within a partition, and

@@ -73,15 +73,17 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	if err != nil {
 		return RecordPage{}, err
 	}
-	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: in.filter(), BytesMax: int(in.Truncate), Budget: in.budget()}
+	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), BytesMax: int(in.Truncate), Budget: in.budget()}
+	var times *period
 	if in.After != "" {
-		q.Ranges, err = topic.ParseCursor(in.After)
+		q.Ranges, times, err = parsePageCursor(topic, in.After)
 	} else {
-		q.Ranges, err = topic.Ranges(ctx, selection)
+		q.Ranges, times, err = s.selectRanges(ctx, topic, selection)
 	}
 	if err != nil {
 		return RecordPage{}, recordsProblem(err)
 	}
+	q.Filter = times.narrow(in.filter())
 	var page records.Page
 	err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 		page, err = rd.Page(ctx, q)
@@ -92,7 +94,7 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
 	}
 	if len(page.Rest) > 0 {
-		out.Next = topic.Cursor(page.Rest)
+		out.Next = times.cursor(topic, page.Rest)
 	}
 	return out, err
 }

@@ -98,9 +98,13 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 	if err != nil {
 		return err
 	}
-	topic, ranges, err := openRanges(ctx, client, &in.RecordFilter, selection)
+	topic, err := in.open(ctx, client)
 	if err != nil {
 		return err
+	}
+	ranges, times, err := s.selectRanges(ctx, topic, selection)
+	if err != nil {
+		return recordsProblem(err)
 	}
 	predicate, err := s.predicate(ctx, &in.RecordFilter)
 	if err != nil {
@@ -112,7 +116,7 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 	if in.Format == "csv" {
 		w.contentType, w.name, exporter = csvType+"; charset=utf-8", topic.Name+".csv", records.NewCSV(w, fields)
 	}
-	if err := topic.Export(ctx, ranges, in.filter(), predicate, exporter); err != nil {
+	if err := topic.Export(ctx, ranges, times.narrow(in.filter()), predicate, exporter); err != nil {
 		return recordsProblem(err)
 	}
 	w.start()
