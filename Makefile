@@ -15,6 +15,8 @@ KERNEL   := stable
 TESTFLAGS ?=
 # Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
+# The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
+QUICKTEST = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB $(GO) test $(TESTFLAGS) -short -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
 RACE     := -race -tags invariants -timeout 20m -parallel 4
 # Whole nodes, the connector runtime, and the event loops and listeners below them.
 CONCURRENT := ./engine/node ./engine/internal/services/connect ./engine/broker ./engine/ensemble \
@@ -82,8 +84,8 @@ repositories: ## Build signed apt and dnf repositories in bin/repositories (CAIR
 
 .PHONY: test
 test: ## Run the quick tests; needs no root and no network beyond Go modules
-	CGO_ENABLED=0 $(GO) test $(TESTFLAGS) -short -p 4 $(PARALLEL) $(PACKAGES)
-	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test $(TESTFLAGS) -short ./...
+	$(QUICKTEST) -p 4 $(PARALLEL) $(PACKAGES)
+	cd cmd/cairn-image && $(QUICKTEST) ./...
 
 .PHONY: test-long
 test-long: ## Run all tests, with all their seeds and crash points

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -163,8 +164,20 @@ type pkg struct {
 	fields   map[string]int // of each struct; an embedded one counts as one
 }
 
+// load returns the packages outside test. Callers share the result, and must not change it.
 func load(t *testing.T) map[string]*pkg {
 	t.Helper()
+	pkgs, err := loadOnce()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(pkgs) < 10 {
+		t.Fatalf("found only %d packages: the walk is broken", len(pkgs))
+	}
+	return pkgs
+}
+
+var loadOnce = sync.OnceValues(func() (map[string]*pkg, error) {
 	pkgs := map[string]*pkg{}
 	root := ".."
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -197,14 +210,8 @@ func load(t *testing.T) map[string]*pkg {
 		p.add(f, name)
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(pkgs) < 10 {
-		t.Fatalf("found only %d packages: the walk is broken", len(pkgs))
-	}
-	return pkgs
-}
+	return pkgs, err
+})
 
 func (p *pkg) add(f *ast.File, name string) {
 	p.files++
@@ -361,7 +368,7 @@ func TestFilesThatCommentsNameAreThere(t *testing.T) {
 		if err != nil || d.IsDir() || filepath.Ext(file) != ".go" {
 			return err
 		}
-		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
+		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
