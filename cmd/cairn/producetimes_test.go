@@ -67,3 +67,13 @@ func TestProduceSaysThatItCreatedATopic(t *testing.T) {
 		}
 	}
 }
+
+func TestProduceAssumesTheDefaultRetentionIfItMayNotReadTheSettings(t *testing.T) {
+	s := serveBox(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+	t.Setenv("CAIRN_DATA", s.data)
+	expect(t, "", "topic create h", cli.ExitOK, "")
+	expect(t, "", "acl allow ANONYMOUS write --topic h", cli.ExitOK, "")
+	line := "produce h --bootstrap " + s.at["kafka"].String() + importReadings
+	expect(t, oldReadings, line, cli.ExitFailed, "needs DescribeConfigs")
+	expect(t, oldReadings, line+" --allow-expired", cli.ExitOK, "2 records acknowledged")
+}

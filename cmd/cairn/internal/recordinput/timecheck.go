@@ -109,11 +109,11 @@ func (t *TimeCheck) Settle(ctx context.Context) error {
 		if strict = strict && !t.flags.allowExpired; strict && t.missing && t.create(ctx) {
 			return nil
 		}
-		if problem = t.describeExpired(); strict && t.known {
+		if problem = t.describeExpired(); strict {
 			problem += ", or else use --allow-expired"
 		}
 	}
-	if strict && t.known {
+	if strict {
 		return errors.New(problem)
 	}
 	_, _ = fmt.Fprintln(t.warnings, "cairn: warning:", problem)
@@ -123,7 +123,7 @@ func (t *TimeCheck) Settle(ctx context.Context) error {
 func (t *TimeCheck) describeExpired() string {
 	limit := "retention.ms of topic " + t.topic
 	if !t.known {
-		limit = "the default retention.ms, which topic " + t.topic + " may have"
+		limit = "the settings of topic " + t.topic + " cannot be read (that needs DescribeConfigs), and the default retention.ms"
 	}
 	return fmt.Sprintf("the input has %s from %s on that retention may delete within minutes, because %s is %s; to keep old records, run %s",
 		cli.Count(t.expired, "record"), formatTime(t.oldest), limit, formatMillis(t.retention), t.command("retention.ms=-1"))
