@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"cmp"
 	"net/netip"
 	"strings"
 	"unicode/utf8"
@@ -80,7 +81,11 @@ func convertNumber(cell string, decimal rune) (number string, ok bool) {
 		}
 	}
 	if len(whole) > 1 && whole[0] == '0' {
-		return "", false
+		// Instruments pad their readings, as in +021.5. Without the sign, 01.02 may be a date or a code.
+		if signed := strings.TrimLeft(cell, "+-−") != cell; !signed || !hasFraction {
+			return "", false
+		}
+		whole = cmp.Or(strings.TrimLeft(whole, "0"), "0")
 	}
 	if hasFraction {
 		return sign + whole + "." + fraction + exponent, true

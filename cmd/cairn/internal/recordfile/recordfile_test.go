@@ -100,6 +100,8 @@ func TestRecords(t *testing.T) {
 		{"a.csv", "zip,tel,ip,n,ok\n01067,+4930123456,192.168.100.200,.5,TRUE\n80331,5,10.100.100.100,n/a,false\n", Options{KeyField: "zip"},
 			`01067={"zip":"01067","tel":"+4930123456","ip":"192.168.100.200","n":0.5,"ok":true}` + "\n" +
 				`80331={"zip":"80331","tel":"5","ip":"10.100.100.100","n":null,"ok":false}`},
+		{"a.csv", "v,day\n+021.5,01.02\n-000.5,02.02\n+104.0,03.02\n", Options{},
+			`{"v":21.5,"day":"01.02"}` + "\n" + `{"v":-0.5,"day":"02.02"}` + "\n" + `{"v":104.0,"day":"03.02"}`},
 		{"a.csv", "a,b\n\"x\ny\",\" z \"\n", Options{}, `{"a":"x\ny","b":" z "}`},
 		{"a.csv", ",v\n0,18446744073709551617\n", Options{}, `{"index":0,"v":18446744073709551617}`},
 		{"a.csv", "name\nanna\n\nbert\n", Options{}, "{\"name\":\"anna\"}\n{\"name\":\"bert\"}"},

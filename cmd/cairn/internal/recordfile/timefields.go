@@ -19,13 +19,45 @@ var zoneSuffix = lazy.Regexp(`(?:[ ,_(\[]+(?:- )?((?:GMT|UTC)(?: ?[-+]\d[\d:]*)?
 // rounded matches a large number as a spreadsheet shortens it.
 var rounded = lazy.Regexp(`^\d(\.\d{1,5})?E\+\d\d$`)
 
+// Spellings that need a remark: a time of day alone, a date alone, twelve digits that end in a time of
+// day, a number that is no compact date, and a dotted date whose first part could be a year.
+var (
+	clockOnly   = lazy.Regexp(`^\d\d?:\d\d(:\d\d([.,]\d+)?)?( ?[AaPp][Mm])?$`)
+	dateOnly    = lazy.Regexp(`^(\d{1,4}[-./]\w{1,3}[-./]\d{1,4}|\d{8})$`)
+	compactTime = lazy.Regexp(`^\d{6}([01]\d|2[0-3])[0-5]\d[0-5]\d$`)
+	unixTime    = lazy.Regexp(`^(\d{9,11}|\d{13}|\d{15,})(\.\d+)?$`)
+	shortYear   = lazy.Regexp(`^\d\d\.\d\d?\.\d\d(\s|$)`)
+)
+
+// assumptionOf returns the timeReader.assumption for a record and the text of its time.
+func (t *timeReader) assumptionOf(object gjson.Result, text string) (assumption string) {
+	switch {
+	case t.Format != "":
+	case unixTime().MatchString(text):
+		return "reading numbers as Unix time"
+	case shortYear().MatchString(text):
+		assumption = "reading dates as day.month.year (for another order, use --time-format)"
+	}
+	if dateOnly().MatchString(text) {
+		object.ForEach(func(key, value gjson.Result) bool {
+			if !clockOnly().MatchString(value.Str) {
+				return true
+			}
+			assumption = strings.TrimPrefix(assumption+"; all times are midnight: add --time-field "+excerpt(key.Str)+" for the time of day", "; ")
+			return false
+		})
+	}
+	return assumption
+}
+
 // text returns the values of a record's time fields.
 func (t *timeReader) text(r Record) (string, error) {
 	object := gjson.ParseBytes(r.Value)
 	if !object.IsObject() {
 		return "", errors.New("the value is not a JSON object")
 	}
-	if t.names == nil {
+	first := t.names == nil
+	if first {
 		if err := t.findFields(object); err != nil {
 			return "", err
 		}
@@ -50,7 +82,11 @@ func (t *timeReader) text(r Record) (string, error) {
 			return "", fmt.Errorf("%s has lost digits in a spreadsheet; format the column as a whole number, and save the file again", field.Raw)
 		}
 	}
-	return strings.Join(texts, " "), nil
+	text := strings.Join(texts, " ")
+	if first {
+		t.assumption = t.assumptionOf(object, text)
+	}
+	return text, nil
 }
 
 // findFields looks up the time fields in the first record. A name may omit the zone at its end.

@@ -36,6 +36,8 @@ type timeReader struct {
 	// an abbreviation.
 	zoneFrom, unclearZone string
 	orderLine             int // the line that has shown the order of day and month, or 0
+	// assumption tells the user how the first record's time is read, if its spelling leaves a doubt.
+	assumption string
 }
 
 // eachFunc reads all records of a file.
@@ -54,9 +56,14 @@ func (t *timeReader) parse(r Record) (timefield.Time, error) {
 	}
 	at, err := t.parser.Parse(text)
 	switch {
+	case err != nil && clockOnly().MatchString(text):
+		err = fmt.Errorf("%s has no date; name the date's column in a further --time-field, before this one", excerpt(text))
 	case err != nil && t.orderLine > 0 && !errors.As(err, new(*timefield.RepeatedError)):
 		err = fmt.Errorf("%w (line %d has the order %s)", err, t.orderLine, t.Format)
 	case err != nil:
+	case t.Format == "" && !at.Local && compactTime().MatchString(text):
+		err = fmt.Errorf("%s can be a date with a two-digit year, or Unix milliseconds in %d; set --time-format to ms, or to a pattern such as %%y%%m%%d%%H%%M%%S",
+			excerpt(text), time.UnixMilli(at.Millis).UTC().Year())
 	case at.Millis > timestampMax:
 		err = fmt.Errorf("%s is after the year 2262; check --time-format", excerpt(text))
 	case at.Local && t.unclearZone != "":
@@ -195,6 +202,9 @@ func (t *timeReader) note(s timeSpan) string {
 	note := fmt.Sprintf("timestamps from %s to %s", format(s.oldest), format(s.newest))
 	if t.orderLine > 0 {
 		note += fmt.Sprintf("; dates have the order %s, as line %d shows", t.Format, t.orderLine)
+	}
+	if t.assumption != "" {
+		note += "; " + t.assumption
 	}
 	switch {
 	case !s.anyLocal:
