@@ -42,7 +42,7 @@ func TestOneAddressForAllProtocols(t *testing.T) {
 
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
-	expect(t, "", "topic list --address "+web.URL, cli.ExitFailed, "ask for the Kafka port")
+	expect(t, "", "topic list --address "+web.URL, cli.ExitFailed, "did not report its Kafka port")
 }
 
 func TestInvalidAddresses(t *testing.T) {

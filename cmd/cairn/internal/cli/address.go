@@ -148,7 +148,8 @@ func (a nodeAddress) discover(c *cobra.Command, flag string) (string, error) {
 	allFlags := slices.Concat(contexts.TrustFlags, contexts.IdentityFlags)
 	id, listeners, err := describeNode(c, givenAddress{flag: "http", text: net.JoinHostPort(a.host, a.port)}, allFlags)
 	if err != nil {
-		return "", fmt.Errorf("--address %s: ask for the %s port (or give it with --%s): %w", a.text, ProtocolNames[flag], flag, err)
+		return "", fmt.Errorf("--address %s: the node did not report its %s port (%w); for the default port give only the host, or else use --%s instead of --address",
+			a.text, ProtocolNames[flag], err, flag)
 	}
 	// The user has not named these ports, so they get credentials only if TLS authenticates them.
 	loginFlags := contexts.TrustFlags

@@ -16,6 +16,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/cmd/cairn/internal/lazy"
+	"cairn/engine/broker/catalog"
 )
 
 // timeout is how long a user waits for a cluster that does not respond.
@@ -124,7 +125,7 @@ func lookUp(c *cobra.Command, list lister, prefix string) []string {
 // internal, and match only a prefix with an underscore.
 func matching(names []string, prefix string) []string {
 	return slices.DeleteFunc(slices.Sorted(slices.Values(names)), func(name string) bool {
-		return !strings.HasPrefix(name, prefix) || prefix == "" && strings.HasPrefix(name, "__") ||
+		return !strings.HasPrefix(name, prefix) || prefix == "" && strings.HasPrefix(name, catalog.ReservedPrefix) ||
 			!plainName().MatchString(name) || strings.HasPrefix(name, "_activeHelp_") // cobra's marker for a hint
 	})
 }

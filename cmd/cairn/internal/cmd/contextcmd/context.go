@@ -96,7 +96,7 @@ func contextChanges(c *cobra.Command) (contexts.Context, error) {
 			host, port, err := net.SplitHostPort(a)
 			return err != nil || host == "" || port != noPort // an empty host would mean this machine
 		}) {
-			return nil, cli.Usage("--host %q, want hosts without ports; give ports with --bootstrap, --http and --servers", hosts)
+			return nil, cli.Usage("--address or --host %q, want hosts without ports; give ports with --bootstrap, --http and --servers", hosts)
 		}
 		for flag, port := range cli.DefaultPorts {
 			var addresses []string
