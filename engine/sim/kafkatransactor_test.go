@@ -27,6 +27,7 @@ type transactor struct {
 	now         *transaction
 	draining    bool
 	idle        bool
+	dead        bool // it has died amid a transaction, and its successor has not begun
 }
 
 // transaction is what is known of one.
@@ -146,8 +147,9 @@ func (x *transactor) transact() {
 			x.again(x.transact)
 		case i == dies:
 			x.w.trace("%s dies amid transaction %d", x.name, x.number)
+			x.dead = true
 			x.w.sched.After(time.Duration(r.Int64N(int64(2*transactionTime))), x.name, func() {
-				if !x.w.over {
+				if x.dead = false; !x.w.over {
 					x.begin()
 				}
 			})
@@ -323,6 +325,8 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 			if t.outcome = aborted; commits {
 				t.outcome = committed
 				x.w.kafka.commits++
+			} else {
+				x.w.kafka.aborts++
 			}
 			x.w.trace("%s has ended transaction %d, committed %v", x.name, t.number, commits)
 			next()

@@ -39,7 +39,7 @@ type kafka struct {
 
 	starts map[partitionName]int64 // from where on all have it, in the end
 
-	acks, reads, restarts, cutLogs, deletions, commits int
+	acks, reads, restarts, cutLogs, deletions, commits, aborts int
 }
 
 // truth is what is known of a partition for good.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ const (
 )
 
 // One disk stalls, one node is starved of CPU time, or all nodes are slow. While that lasts, every
-// partition accepts records, consumers read, transactions commit, and znodes are written.
+// partition accepts records, consumers read, transactions end, and znodes are written.
 func TestProgress(t *testing.T) {
 	skipIfShort(t)
 	eachSeed(t, config{brokers: true, calm: true, progress: true}, func(w *world, total map[string]int) {
@@ -40,15 +41,20 @@ func TestAnOutageIsFound(t *testing.T) {
 type service struct {
 	name  string
 	count func() int
-	seen  int
-	since time.Duration
+	// unused, if not nil, reports whether no client needs the service now. That is no outage.
+	unused func() bool
+	seen   int
+	since  time.Duration
 }
 
 func (w *world) services() []*service {
 	k := w.kafka
 	all := []*service{
 		{name: "ZooKeeper writes", count: func() int { return w.znodeWrites }},
-		{name: "transactions", count: func() int { return k.commits }},
+		{ // A transactor aborts or dies by its own choice, which can happen several times in a row.
+			name: "transactions", count: func() int { return k.commits + k.aborts },
+			unused: func() bool { return !slices.ContainsFunc(k.transactors, func(x *transactor) bool { return !x.dead }) },
+		},
 		{name: "consumers", count: func() int { return k.reads }},
 	}
 	for _, p := range k.partitions {
@@ -75,7 +81,7 @@ func (w *world) checkProgress() {
 			if w.longestOutage = max(w.longestOutage, outage); outage > outageMax {
 				w.failf("no progress of %s for %v: %s", s.name, outage, w.describe())
 			}
-			if n := s.count(); n != s.seen {
+			if n := s.count(); n != s.seen || s.unused != nil && s.unused() {
 				s.seen, s.since = n, w.now()
 			}
 		}
