@@ -108,6 +108,7 @@ func (l *logFlips) inBatch(b *box, file vfs.Info, position int64, epoch bool) (a
 		return 0, "", false, false
 	}
 	h, partition, copied := s.Header(), path.Base(path.Dir(file.Name)), false
+	offsetCached := false
 	for _, id := range l.f.w.ids {
 		if other := l.f.w.boxes[id]; other.proc != nil && other.proc.Replicas != nil {
 			other.proc.Replicas(func(r *replica.Replica) {
@@ -115,6 +116,7 @@ func (l *logFlips) inBatch(b *box, file vfs.Info, position int64, epoch bool) (a
 				case r.TopicPartition().String() != partition:
 				case other == b:
 					cached = h.LastOffset() >= v.Log.RecentFrom() || v.Leader && v.Log.Verified(h.BaseOffset, position)
+					offsetCached = v.Log.BaseOffsetsVerified(h.BaseOffset)
 				case v.HighWatermark > h.LastOffset() && v.Log.EpochFor(h.LastOffset()) == h.LeaderEpoch:
 					copied = true
 				}
@@ -127,11 +129,15 @@ func (l *logFlips) inBatch(b *box, file vfs.Info, position int64, epoch bool) (a
 		position = int64(s.Position()) + r.Int64N(batch.ChecksumStart)
 	}
 	key = batchKey(partition, h.BaseOffset)
+	cached = cached || offsetCached && position-int64(s.Position()) < baseOffsetSize
 	if in := position - int64(s.Position()); copied && !l.hit[key] && in >= epochPosition && in < epochPosition+4 {
 		l.epochs[key] = true
 	}
 	return position, key, cached, copied
 }
+
+// baseOffsetSize is the length of the base offset, with which a batch starts.
+const baseOffsetSize = 8
 
 // epochPosition is the position of the four bytes of the leader epoch in a batch.
 const epochPosition = 12

@@ -84,6 +84,30 @@ func (v View) checkSums(s *segment, q *sequence) error {
 	return nil
 }
 
+// readSumsBytesMax is the size of the largest segment whose base offsets a read compares with their
+// checksums. That takes a pass over all headers, which would delay a fetch from a larger segment.
+const readSumsBytesMax = 16 << 20
+
+// checkBaseOffsets compares the base offsets of a compacted segment with their checksums, once per
+// retention check. Without it, a read could return a batch that a flipped bit has moved into a gap.
+func (v View) checkBaseOffsets(s *segment) error {
+	if s == v.segs[len(v.segs)-1] || !v.mayEndEarly(s) || s.size > readSumsBytesMax || s.files.summed.Load() {
+		return nil
+	}
+	if _, ok, _ := s.files.storedSums(); !ok {
+		return nil // the scrub reports checksums that are themselves corrupt
+	}
+	h, err := s.files.open(suffixLog)
+	if err != nil {
+		return v.readError(s, 0, err)
+	}
+	found, _ := sumsOf(h.File(), s.size) // checkSums ignores incomplete sums
+	h.Release()
+	err = v.checkSums(s, &sequence{sums: found})
+	s.files.summed.Store(err == nil)
+	return err
+}
+
 // restoreBaseOffset uses the segment's .offsetsum file to find and correct a single wrong base
 // offset. If that file is itself corrupt, it is rewritten instead. Nothing else is repaired. The
 // log must be closed.

@@ -28,6 +28,8 @@ type segmentFiles struct {
 	cut atomic.Int64
 	// verified holds the byte ranges of the .log file that reads have verified recently.
 	verified ranges
+	// summed is set if a read has recently compared the base offsets with the .offsetsum file.
+	summed atomic.Bool
 	// rows is a lower bound on the number of rows in the transaction index. It is used to detect a
 	// truncated file.
 	rows atomic.Int64

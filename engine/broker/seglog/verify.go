@@ -134,6 +134,9 @@ func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, err
 // once it has passed both the batch that holds offset and the file position end. It returns the
 // position after the last valid batch.
 func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err error) {
+	if err := v.checkBaseOffsets(s); err != nil {
+		return 0, err
+	}
 	h, err := s.files.open(suffixLog)
 	if err != nil {
 		return 0, v.readError(s, 0, err)
@@ -212,11 +215,18 @@ func (v View) Verified(offset, position int64) bool {
 	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.verified.covers(position, position+1)
 }
 
+// BaseOffsetsVerified reports whether a read has already compared the base offsets of the segment
+// that holds offset with their checksums. No read repeats that before the next retention check.
+func (v View) BaseOffsetsVerified(offset int64) bool {
+	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.summed.Load()
+}
+
 // forgetVerified makes consumer reads verify older data again. The data may have left the page
 // cache by now, and the copy on the device was never checked.
 func (v View) forgetVerified() {
 	for _, s := range v.segs {
 		s.files.verified.clear()
+		s.files.summed.Store(false)
 	}
 }
 

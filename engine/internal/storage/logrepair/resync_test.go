@@ -61,6 +61,10 @@ func TestBaseOffsetInAGap(t *testing.T) {
 		name, position := n.place(headerOf(h.batches[r.IntN(len(h.batches))]).BaseOffset)
 		bit := r.Int64N([]int64{3, 64}[seed%2])
 		n.must(n.mem.FlipBit(name, position+7-bit/8, uint(bit%8)))
+		var got []int64
+		if err := n.healBy(func() (err error) { got, err = n.consume(); return err }); err != nil || !slices.Equal(got, h.committed(0)) {
+			t.Fatalf("seed %d: before a scrub, a consumer gets %v, %v; want %v", seed, got, err, h.committed(0))
+		}
 		n.heal()
 		n.isWhole(h, 0, fmt.Sprintf("seed %d, bit %d at byte %d", seed, bit, position))
 	}
