@@ -176,13 +176,13 @@ func (s *Salvage) Survey(i int, visit func(p Piece, file io.ReaderAt) error) err
 	}
 	defer h.Release()
 	survey := s.view.survey(s.view.segs[i], h.File(), 0)
+	survey.epochBefore = s.view.epochBefore(s.view.segs[i])
 	survey.each(func(p Piece) bool {
 		err = visit(p, survey.file)
 		return err == nil
 	})
 	if err == nil && survey.epochsWrong {
-		s.view.epochs = nil
-		err = l.dir.check("remove leader epochs", s.removeFile(l.path+"/"+nameEpochs))
+		err = s.dropEpochs()
 	}
 	return err
 }

@@ -23,8 +23,10 @@ type Piece struct {
 	// From and To are the offsets of the batch, or the offsets that the corrupt range may have
 	// held. To is exclusive.
 	From, To int64
-	// Header is the batch header. It is set only for a verified batch.
+	// Header is the batch header. It is set only for a verified batch, and with WrongEpoch.
 	Header batch.Header
+	// WrongEpoch marks a corrupt range that is a single batch whose only fault is its leader epoch.
+	WrongEpoch bool
 	// Damage is nil for a verified batch. For a corrupt range it is the error found at the first
 	// byte.
 	Damage error
@@ -50,6 +52,7 @@ type survey struct {
 	epochs      epochs
 	epochsEnd   int64 // offset up to which the epochs field is complete
 	epochsBelow int32 // Config.EpochsBelow
+	epochBefore int32 // the epoch of the batch before the segment, if known; it may be corrupt too
 	// epochsWrong is set once two consecutive batches agree with each other but contradict the
 	// leader-epoch checkpoint.
 	epochsWrong bool
@@ -113,11 +116,16 @@ func (s *survey) examine(r *batchReader, position int64) Piece {
 	if err == nil {
 		err = s.checkHeader(&r.h, r.pos+r.size)
 	}
+	if errors.Is(err, errWrongEpoch) {
+		return Piece{Position: position, Damage: err, Header: r.h, WrongEpoch: true}
+	}
 	if err != nil {
 		return Piece{Position: position, Damage: err}
 	}
 	return Piece{Position: position, Size: r.size, From: r.h.BaseOffset, To: r.h.NextOffset(), Header: r.h}
 }
+
+var errWrongEpoch = errors.New("unexpected leader epoch")
 
 // checkHeader checks the base offset and the leader epoch of a batch against the neighbouring
 // batches. If two batches overlap, the first counts as corrupt only if there is an offset gap
@@ -144,16 +152,21 @@ func (s *survey) checkHeader(h *batch.Header, after int64) error {
 		want < 0 && h.LeaderEpoch < s.epoch,
 		want < 0 && !follows && epochRaised(h.LeaderEpoch, s.epoch, s.epochsBelow),
 		want < 0 && follows && s.standsOut(h, &following, after):
-		return fmt.Errorf("%w: the batch at offset %d has unexpected leader epoch %d", errDamaged, h.BaseOffset, h.LeaderEpoch)
+		return fmt.Errorf("%w: the batch at offset %d has %w %d", errDamaged, h.BaseOffset, errWrongEpoch, h.LeaderEpoch)
 	}
 	return nil
 }
 
 // standsOut handles a leader epoch that decreases from batch h to the following batch, which means
 // that one of the two is corrupt. It returns true if h is the corrupt batch. That is assumed unless
-// the third batch has an epoch as high as h's again, which points to the middle batch.
+// the following batch is also below the batch before h, or the third batch has an epoch as high as
+// h's again.
 func (s *survey) standsOut(h, following *batch.Header, after int64) bool {
-	if following.LeaderEpoch < max(s.epoch, 0) || following.LeaderEpoch >= h.LeaderEpoch {
+	before := s.epoch
+	if before < 0 && s.epochBefore <= h.LeaderEpoch {
+		before = s.epochBefore
+	}
+	if following.LeaderEpoch < max(before, 0) || following.LeaderEpoch >= h.LeaderEpoch {
 		return false
 	}
 	third, ok := s.headerAt(after + int64(following.Size()))
@@ -207,6 +220,10 @@ func (s *survey) hole(r *batchReader, p Piece) Piece {
 			p.To, p.Size, p.EpochMax = good.From, at-p.Position, good.Header.LeaderEpoch
 			return p
 		}
+		if p.WrongEpoch { // its records are intact, so it must not be lost with the next batch
+			p.To, p.Size = p.Header.NextOffset(), int64(p.Header.Size())
+			return p
+		}
 	}
 	if s.end == math.MaxInt64 {
 		p.To = max(p.From, s.point)
@@ -248,6 +265,7 @@ func (s *survey) skip(r *batchReader, position int64) int64 {
 // Positions in a batch header: see package batch.
 const (
 	lengthPosition = 8
+	epochPosition  = 12
 	magicPosition  = 16
 	crcPosition    = 17
 )

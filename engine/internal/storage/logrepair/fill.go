@@ -193,7 +193,7 @@ func (f *filling) take(source int32, at, end int64, batches []byte) (next int64,
 
 // filling returns a collector that fetches the batches of a damaged region from the other replicas.
 func (r *repair) filling(h *hole) *filling {
-	ours := func(_ int32, b *batch.Header) bool {
+	sameEpoch := func(b *batch.Header) bool {
 		if want := r.salvage.EpochFor(b.LastOffset()); want >= 0 {
 			return b.LeaderEpoch == want
 		}
@@ -201,6 +201,9 @@ func (r *repair) filling(h *hole) *filling {
 			return b.LeaderEpoch == h.EpochMax
 		}
 		return b.LeaderEpoch == h.epoch
+	}
+	ours := func(source int32, b *batch.Header) bool {
+		return sameEpoch(b) || !h.WrongEpoch && r.sharesNextBatch(h, source)
 	}
 	return &filling{span: span{h.From, h.To}, sources: r.Peers, ours: ours, epoch: h.epoch, start: r.salvage.StartOffset(), stop: r.Stop}
 }

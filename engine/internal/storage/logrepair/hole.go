@@ -29,6 +29,7 @@ type hole struct {
 	// startsDifferently is set if the first replacement batch from the other replicas is not the
 	// batch with which the damaged region starts.
 	startsDifferently bool
+	sharesNext        map[int32]bool // results of sharesNextBatch, by replica
 }
 
 // Positions in a batch header: see package batch.
@@ -60,7 +61,7 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 			raw = nil // the file has shrunk since it was scanned
 		}
 	}
-	h := &hole{Piece: p, epoch: likelyEpoch(p, r.salvage.EpochFor(p.To-1), raw)}
+	h := &hole{Piece: p, epoch: likelyEpoch(p, r.salvage.EpochFor(p.To-1), raw), sharesNext: map[int32]bool{}}
 	f := r.filling(h)
 	f.onBatch = func(whole []byte) error {
 		if h.bytes == 0 && raw != nil {

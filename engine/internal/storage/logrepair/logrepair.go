@@ -144,8 +144,19 @@ func (r *repair) segment(i int) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
+	detail := "the segment's batches are intact, and its indexes were rebuilt"
+	if j := slices.IndexFunc(l.holes, func(h *hole) bool { return h.WrongEpoch && h.restored != nil }); j >= 0 {
+		source, corrected, err := r.correctEpoch(l.holes[j])
+		if corrected && err == nil {
+			detail = fmt.Sprintf("a leader epoch was copied from node %d", source)
+			l, err = r.survey(i)
+		}
+		if err != nil {
+			return Outcome{}, err
+		}
+	}
 	if len(l.holes) == 0 {
-		return Outcome{State: damage.Repaired, Detail: "the segment's batches are intact, and its indexes were rebuilt"}, r.salvage.DropIndexes(i)
+		return Outcome{State: damage.Repaired, Detail: detail}, r.salvage.DropIndexes(i)
 	}
 	if out, blocked := r.blocked(l.holes); blocked {
 		return out, nil

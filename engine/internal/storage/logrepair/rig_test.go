@@ -116,13 +116,14 @@ type node struct {
 
 	peers            []*node
 	away, outdated   bool
+	leaderEpoch      int32  // Peer.LeaderEpoch
 	onRead           func() // before another node reads from this one
 	internal, accept bool
 	outcomes         []Outcome
 }
 
 func newNode(t testing.TB, id int32, batches [][]byte) *node {
-	n := &node{t: t, id: id, cfg: seglog.DefaultConfig()}
+	n := &node{t: t, id: id, leaderEpoch: -1, cfg: seglog.DefaultConfig()}
 	n.cfg.SegmentBytes, n.cfg.IndexInterval, n.cfg.SegmentAge, n.cfg.PreallocateStep = 1500+200*int64(id), 200, 0, 0
 	n.boot(vfs.NewMem())
 	var err error
@@ -298,7 +299,7 @@ func (n *node) repair(cause *seglog.CorruptionError) (Outcome, error) {
 	}
 	req := Request{Dir: n.dir, Partition: testTP, TopicID: testID, Config: n.cfg, File: cause.File, Internal: n.internal, AcceptLoss: n.accept}
 	for _, p := range n.peers {
-		req.Peers = append(req.Peers, Peer{ID: p.id, LeaderEpoch: -1, Read: func(offset int64) (seglog.Intact, error) {
+		req.Peers = append(req.Peers, Peer{ID: p.id, LeaderEpoch: p.leaderEpoch, Read: func(offset int64) (seglog.Intact, error) {
 			if p.onRead != nil {
 				p.onRead()
 			}

@@ -98,11 +98,15 @@ func (s *splicing) keep(p seglog.Piece, file io.ReaderAt) error {
 	return stopped(s.Stop)
 }
 
-// write appends one whole batch.
+// write appends one whole batch. It gives the batch the leader epoch of the local checkpoint, from
+// which another replica's copy can differ after an undetected flip.
 func (s *splicing) write(whole []byte) error {
 	h, err := batch.Parse(whole)
 	if err != nil {
 		return err
+	}
+	if epoch := s.salvage.EpochFor(h.LastOffset()); epoch >= 0 {
+		batch.Stamp(whole, h.BaseOffset, epoch)
 	}
 	s.open.observe(&h, whole)
 	s.next = h.NextOffset()
