@@ -35,6 +35,11 @@ type Selection struct {
 	FromTime, ToTime     *int64 // milliseconds since the epoch, not negative
 }
 
+// IncludesTime reports whether a record's timestamp is within the selected times.
+func (s Selection) IncludesTime(r *Record) bool {
+	return (s.FromTime == nil || r.Timestamp >= *s.FromTime) && (s.ToTime == nil || r.Timestamp < *s.ToTime)
+}
+
 // Ranges returns the selected offsets of each selected partition, ordered by partition. As for a
 // Kafka consumer, a time stands for the first offset whose record is not older.
 func (t *Topic) Ranges(ctx context.Context, s Selection) ([]Range, error) {

@@ -65,8 +65,6 @@ type SeriesQuery struct {
 	Ranges []Range
 	Field  Field
 	Filter Filter
-	// FromTime and ToTime exclude the records in Ranges whose timestamps are out of order.
-	FromTime, ToTime *int64
 	// Points is the maximum number of points, at least 2.
 	Points int
 	// Lines is the maximum number of keys that also get points of their own.
@@ -101,7 +99,7 @@ func (rd *Reader) Series(ctx context.Context, q SeriesQuery) (Series, error) {
 	var stepEnd int64
 	visit := func(r *Record, match bool) error {
 		out.ScannedRecords++
-		if match && (q.FromTime == nil || r.Timestamp >= *q.FromTime) && (q.ToTime == nil || r.Timestamp < *q.ToTime) {
+		if match {
 			if v, ok := q.Field.number(r.Value); ok {
 				d.add(r.Timestamp, v)
 				lines.add(r.Key, r.Timestamp, v)

@@ -90,12 +90,12 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string)
 	}
 	// Timestamps need not grow within a partition: the journal's entries keep their own times. So
 	// the start time also applies to each record, and the end time applies only there.
-	from, to := s.selection.FromTime, s.selection.ToTime
+	times := s.selection
 	s.selection.ToTime = nil
-	if !byHeaders.Empty() || f.Search != "" || from != nil || to != nil {
+	if !byHeaders.Empty() || f.Search != "" || times.FromTime != nil || times.ToTime != nil {
 		text := &records.Filter{Text: f.Search, MatchCase: f.MatchCase}
 		s.filter.Where = func(r *records.Record) bool {
-			return (from == nil || r.Timestamp >= *from) && (to == nil || r.Timestamp < *to) &&
+			return times.IncludesTime(r) &&
 				byHeaders.Match(func(name string) []byte { return lastHeader(r, name) }) && text.Match(&records.Record{Value: r.Value})
 		}
 	}

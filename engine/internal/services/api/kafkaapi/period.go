@@ -33,7 +33,7 @@ func (s *shared) selectRanges(ctx context.Context, topic *records.Topic, selecti
 // narrow returns a filter that also requires the period.
 func (p *period) narrow(f records.Filter) records.Filter {
 	if p != nil {
-		f.Where = func(r *records.Record) bool { return r.Timestamp >= p.from && r.Timestamp < p.to }
+		f.Where = records.Selection{FromTime: &p.from, ToTime: &p.to}.IncludesTime
 	}
 	return f
 }

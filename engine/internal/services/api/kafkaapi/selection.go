@@ -120,16 +120,6 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 	return nil, api.Invalid("%s is %q; want milliseconds since the epoch, a time with a zone such as 2026-01-31T12:00:00Z, or a duration before now such as -15m or -7d", name, text)
 }
 
-// openRanges opens the topic, and returns the selected offsets.
-func openRanges(ctx context.Context, client *kgo.Client, f *RecordFilter, s records.Selection) (*records.Topic, []records.Range, error) {
-	topic, err := f.open(ctx, client)
-	if err != nil {
-		return nil, nil, err
-	}
-	ranges, err := topic.Ranges(ctx, s)
-	return topic, ranges, recordsProblem(err)
-}
-
 func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.Topic, error) {
 	topic, err := records.Open(ctx, client, name)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {

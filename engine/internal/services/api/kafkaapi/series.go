@@ -64,9 +64,8 @@ func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesI
 	if err != nil {
 		return Series{}, err
 	}
-	q := records.SeriesQuery{
-		Field: field, Filter: in.filter(), FromTime: selection.FromTime, ToTime: selection.ToTime, Points: int(in.Points), Lines: int(in.Lines), Budget: in.budget(),
-	}
+	q := records.SeriesQuery{Field: field, Filter: in.filter(), Points: int(in.Points), Lines: int(in.Lines), Budget: in.budget()}
+	q.Filter.Where = selection.IncludesTime
 	var series records.Series
 	err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 		if q.Ranges, err = rd.RangesOfTimes(ctx, topic, selection); err == nil {

@@ -28,18 +28,20 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	if err != nil {
 		return err
 	}
-	topic, ranges, err := openRanges(ctx, client, &in.RecordFilter, records.Selection{Partitions: in.Partitions})
+	topic, err := in.open(ctx, client)
 	if err != nil {
 		return err
+	}
+	ranges, err := topic.Ranges(ctx, records.Selection{Partitions: in.Partitions})
+	if err != nil {
+		return recordsProblem(err)
 	}
 	predicate, err := s.predicate(ctx, &in.RecordFilter)
 	if err != nil {
 		return err
 	}
 	tail := records.Tail{Topic: topic, Readers: s.readers, AllPartitions: len(in.Partitions) == 0, Filter: in.filter(), Predicate: predicate, BytesMax: int(in.Truncate)}
-	for _, r := range ranges {
-		tail.Positions = append(tail.Positions, records.Range{Partition: r.Partition, Start: r.End, End: r.End})
-	}
+	tail.Positions = endsOf(ranges)
 	var last records.Page
 	switch {
 	case in.After != "":
