@@ -134,3 +134,24 @@ func TestSuggestions(t *testing.T) {
 		expect(t, "", line, cli.ExitUsage, want)
 	}
 }
+
+func TestHelpForAnUnknownCommand(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"help topc":          "did you mean `cairn topic`?",
+		"help topic lst":     "did you mean `cairn topic list`?",
+		"help invite":        "did you mean `cairn cluster invite`?",
+		"topc --help":        "did you mean `cairn topic`?",
+		"topic lst -h":       "did you mean `cairn topic list`?",
+		"help x":             `unknown command "x"`,
+		"help":               "",
+		"help topic":         "",
+		"help produce hello": "",
+		"backup all.bak -h":  "",
+	} {
+		got := cairn("", strings.Fields(line)...)
+		if got.code != cli.ExitOK || !strings.Contains(got.out, "Usage:") || !strings.Contains(got.errs, want) || want == "" && got.errs != "" {
+			t.Errorf("%s: code %d and %q, want %q", line, got.code, got.errs, want)
+		}
+	}
+}

@@ -42,6 +42,9 @@ func NewRoot(sections ...Section) *cobra.Command {
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
 		_, _ = io.WriteString(c.OutOrStdout(), helpPage(c, sections, columnsOf(c.OutOrStdout())))
+		if err := unknownHelpTopic(c); err != nil {
+			Note(c, "%v", err) // a request for help always exits with 0
+		}
 	})
 	for _, s := range sections {
 		root.AddCommand(s.Commands...)

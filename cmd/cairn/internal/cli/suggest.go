@@ -29,6 +29,19 @@ func unknownCommand(c *cobra.Command, word string) error {
 	return Usage("unknown command %q; `%s --help` lists the commands", word, c.CommandPath())
 }
 
+// unknownHelpTopic returns an error if c's help is shown in place of that of a subcommand which does
+// not exist, as for `cairn help topc` and `cairn topic lst --help`.
+func unknownHelpTopic(c *cobra.Command) error {
+	words := c.Flags().Args()
+	if help, _, _ := c.Root().Find([]string{"help"}); help.HasParent() && help.Flags().Parsed() {
+		_, words, _ = c.Root().Find(help.Flags().Args()) // the help command has found c in this way
+	}
+	if len(words) > 0 && (IsGroup(c) || c.HasSubCommands() && len(similarCommands(c, words[0])) > 0) {
+		return unknownCommand(c, words[0])
+	}
+	return nil
+}
+
 // similarCommands returns the paths of the commands that a user may have meant. These are the first
 // of: a subcommand's name in another case, nearVerbs, the few commands of that name elsewhere in the
 // tree, and subcommands with a similar name.
