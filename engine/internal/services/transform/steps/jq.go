@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"math/big"
 	"reflect"
 	"slices"
@@ -26,6 +25,7 @@ const prelude = `def now: $time / 1000; def localtime: gmtime; def strflocaltime
 type jqConfig struct {
 	expr, key, topic, time, headers *gojq.Code // all but expr may be nil
 	filter                          condition  // a faster equivalent of expr, or nil
+	times                           timeReader
 	topics                          []string
 	textIn, textOut                 bool
 	readsHeaders                    bool
@@ -41,6 +41,7 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 		textIn: s.choice("input", "json", "text") == "text", textOut: s.choice("output", "json", "text") == "text",
 		readsHeaders: strings.Contains(expr+key+topic+time+headers, "$headers"),
 		sources:      [...]string{expr, key, topic, time, headers},
+		times:        parseTimeReader(s, time != ""),
 	}
 	onlyExpr := key+topic+time+headers == "" && !c.textIn && !c.textOut
 	switch {
@@ -48,6 +49,8 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 		s.fail("topics", "is missing: list every topic that the expression in topic can give")
 	case topic == "" && len(c.topics) > 0:
 		s.fail("topic", `is missing: give an expression such as 'if .temp > 80 then "alerts" else null end'`)
+	case time == "" && c.times.hasUnit:
+		s.fail("time", "is missing: time_unit applies to its result")
 	case onlyExpr:
 		s.require("expr")
 	}
@@ -306,17 +309,12 @@ func (c *jqConfig) setTopic(it *item, value any) error {
 	return fmt.Errorf("%s is not listed in topics", gojq.Preview(value))
 }
 
-func (*jqConfig) setTime(it *item, value any) error {
-	ms, ok := gojq.ToFloat64(value)
-	if text, isText := value.(string); isText {
-		var t int64
-		t, ok = parseTime(text)
-		ms = float64(t)
+func (c *jqConfig) setTime(it *item, value any) error {
+	t, err := c.times.readResult(value, it.Time)
+	if err != nil {
+		return err
 	}
-	if !ok || math.IsNaN(ms) || ms < 0 || ms >= timeMax {
-		return fmt.Errorf("%s is neither milliseconds since 1970 nor a time such as 2026-03-14T08:00:00Z", gojq.Preview(value))
-	}
-	it.Time, it.windowed = int64(ms), false
+	it.Time, it.windowed = t, false
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/itchyny/gojq"
 	"github.com/tidwall/gjson"
 
 	"cairn/engine/api/timefield"
@@ -17,11 +18,13 @@ const timeMax = timefield.MillisEnd
 // timeReader reads a time field as the settings time_unit, time_format and time_zone say.
 type timeReader struct {
 	unit, format, zone string
+	hasUnit            bool // time_unit is set
 	parser             *timefield.Parser
 }
 
 func parseTimeReader(s *settings, hasField bool) timeReader {
 	r := timeReader{unit: s.choice("time_unit", "auto", "s", "ms", "us", "ns"), format: s.text("time_format", ""), zone: s.text("time_zone", "")}
+	r.hasUnit = s.text("time_unit", "") != ""
 	o := timefield.Options{Format: r.format, Prefix: "time_"}
 	var err error
 	if r.zone != "" {
@@ -66,16 +69,44 @@ func (r timeReader) read(f *field, d document, timestamp int64) (int64, error) {
 		}
 		return 0, fmt.Errorf("field %s is %.80s, whose unit is unclear: set time_unit", f, value.Raw)
 	}
+	t, err := r.parse(text, timestamp)
+	if err != nil {
+		return 0, fmt.Errorf("field %s: %w", f, err)
+	}
+	return t, nil
+}
+
+// readResult is like read, for the result of a jq expression. Without time_unit and time_format, a
+// number is milliseconds, as $time is.
+func (r timeReader) readResult(value any, timestamp int64) (int64, error) {
+	text, isText := value.(string)
+	number, isNumber := gojq.ToFloat64(value)
+	if isNumber && r.format == "" && !r.hasUnit && number >= 0 && number < timeMax {
+		return int64(number), nil
+	}
+	if text = strings.TrimSpace(text); isNumber {
+		text = string(encode(value))
+	}
+	switch {
+	case r.format != "" && (isText || isNumber), isText && !isNumeric(text):
+		return r.parse(text, timestamp)
+	case r.hasUnit:
+		if t, ok := timefield.Unix(text, strings.TrimPrefix(r.unit, "auto")); ok && t >= 0 && t < timeMax {
+			return t, nil
+		}
+		return 0, fmt.Errorf("%s is not a time since 1970 with time_unit %q", gojq.Preview(value), r.unit)
+	}
+	return 0, fmt.Errorf("%s is neither milliseconds since 1970 nor a time such as 2026-03-14T08:00:00Z", gojq.Preview(value))
+}
+
+func (r timeReader) parse(text string, timestamp int64) (int64, error) {
 	t, err := r.parser.Parse(text)
 	if twice, ok := errors.AsType[*timefield.RepeatedError](err); ok {
 		if near, ok := twice.Near(timestamp); ok {
 			return near, nil
 		}
 	}
-	if err != nil {
-		return 0, fmt.Errorf("field %s: %w", f, err)
-	}
-	return t.Millis, nil
+	return t.Millis, err
 }
 
 func isNumeric(text string) bool {
@@ -85,11 +116,4 @@ func isNumeric(text string) bool {
 	_, isWord := nonFinite(text)
 	_, err := strconv.ParseFloat(text, 64)
 	return err == nil && !isWord
-}
-
-// parseTime parses a date in a spelling that has one meaning. A time without a zone is in UTC.
-func parseTime(text string) (int64, bool) {
-	parser, _ := timefield.New(timefield.Options{}) // the defaults are valid
-	t, err := parser.Parse(text)
-	return t.Millis, err == nil && !isNumeric(strings.TrimSpace(text))
 }

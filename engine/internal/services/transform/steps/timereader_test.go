@@ -37,8 +37,32 @@ func TestInvalidTimeSettings(t *testing.T) {
 		`time = "t"; time_format = "dmy"; time_unit = "s"`: "cannot be combined",
 		`time_zone = "UTC"`:                                "time is missing",
 	} {
-		if _, err := Parse(file(`type = "window"; size = "1m"; ` + settings)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", settings, err)
+		for _, step := range []string{`type = "window"; size = "1m"; `, `type = "jq"; expr = "."; `} {
+			if _, err := Parse(file(step + settings)); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s%s: %v", step, settings, err)
+			}
+		}
+	}
+}
+
+func TestJQReadsTimesWithAUnitAFormatAndAZone(t *testing.T) {
+	const berlin, secondPass = `; time_zone = "Europe/Berlin"`, 1792891800_000 // 2026-10-25T01:30:00Z
+	for _, c := range []struct{ settings, value, want string }{
+		{"", `1773482400`, "1970-01-21T12:38:02Z"},
+		{berlin, `1773482400`, "1970-01-21T12:38:02Z"},
+		{`; time_unit = "s"`, `"1773482400"`, "2026-03-14T10:00:00Z"},
+		{`; time_unit = "auto"`, `1773482400000000000`, "2026-03-14T10:00:00Z"},
+		{`; time_format = "%Y%m%d%H%M"`, `202603141000`, "2026-03-14T10:00:00Z"},
+		{`; time_format = "mdy"` + berlin, `"07/02/26 1:00 PM"`, "2026-07-02T11:00:00Z"},
+		{berlin, `"2026-10-25 02:30"`, "2026-10-25T01:30:00Z"},
+		{"", `"14/03/2026"`, "set time_format to dmy"},
+		{"", `"1773482400"`, "is neither milliseconds"},
+		{"", `"1969-12-31T00:00:00Z"`, "step 1 (jq): time: "},
+		{`; time_unit = "s"`, `1773482400000`, `is not a time since 1970 with time_unit "s"`},
+	} {
+		p := start(t, file(`type = "jq"; time = ".t"`+c.settings, `type = "jq"; expr = 'now | floor | todate'`), Env{})
+		if got := process(p, record("k", secondPass, `{"t":`+c.value+`}`)); len(got) != 1 || !strings.Contains(got[0], c.want) {
+			t.Errorf("%s%s: %q, want %s", c.value, c.settings, got, c.want)
 		}
 	}
 }
