@@ -204,7 +204,7 @@ func (l *Link) noteRejection(to uint64, err error) error {
 	defer l.mu.Unlock()
 	if cause != nil {
 		l.rejectedBy[to] = true
-		return fmt.Errorf("the other node rejected this machine's key: this node was removed or evicted, or has reconnected too often: %w", cause)
+		return fmt.Errorf("the other node rejected this machine's key: that node is still bootstrapping, or this node was removed, was evicted, or has reconnected too often: %w", cause)
 	}
 	if err == nil {
 		delete(l.rejectedBy, to)

@@ -52,7 +52,7 @@ func (n *Node) openConsole() error {
 // openSocket serves the Unix socket, and the Kafka connections that other nodes forward from their
 // own Unix sockets. The node continues if the socket cannot be opened.
 func (n *Node) openSocket(sections []console.Section) {
-	deps := local.Deps{Listen: n.deps.Socket, Log: n.deps.Observer.Log, RequiresLogin: n.requiresLogin}
+	deps := local.Deps{RequiresLogin: n.requiresLogin}
 	if n.zookeeper != nil {
 		deps.ServeZooKeeper = n.zookeeper.Server().ServeLocal
 	}
@@ -63,9 +63,14 @@ func (n *Node) openSocket(sections []console.Section) {
 			n.raft.ServeKafka(n.broker.ServeLocal)
 		}
 	}
+	n.serveSocket(sections, deps)
+}
+
+func (n *Node) serveSocket(sections []console.Section, deps local.Deps) {
 	if n.deps.Socket == nil {
 		return
 	}
+	deps.Listen, deps.Log = n.deps.Socket, n.deps.Observer.Log
 	s, err := local.Open(local.Config{NodeID: n.id.Number, Sections: sections}, deps)
 	if err != nil {
 		n.deps.Observer.Log.Warn("cannot open the Unix socket; local commands will use the TCP ports, which may require a login", "error", err)

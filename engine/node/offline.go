@@ -11,6 +11,7 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/local"
 	"cairn/engine/internal/services/api"
 	"cairn/platform/identity"
 )
@@ -49,12 +50,18 @@ func Form(ctx context.Context, cfg Config, deps Deps, f Forming) error {
 	})
 }
 
-// serveBootstrapStatus opens the HTTP port, so that operators can see what the node is waiting for.
+// serveBootstrapStatus opens the Unix socket and the HTTP port, so that operators can see what the
+// node is waiting for.
 func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() bool) {
+	sections := admin.Bootstrap(waitingFor, refused, api.Unavailable)
+	n.serveSocket(sections, local.Deps{
+		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen
+		Unavailable:   func() error { return admin.NoCluster(waitingFor()) },
+	})
 	if n.cfg.HTTP == "" {
 		return
 	}
-	if _, err := n.serveHTTP(n.cfg.HTTP, admin.Bootstrap(waitingFor, refused, api.Unavailable)); err != nil {
+	if _, err := n.serveHTTP(n.cfg.HTTP, sections); err != nil {
 		n.deps.Observer.Log.Warn("cannot serve the bootstrap status over HTTP", "address", n.cfg.HTTP, "error", err)
 	}
 }

@@ -83,8 +83,8 @@ func selectedSocket() LocalSocket {
 	return LocalSocket(path)
 }
 
-// awaitsCluster reports whether the node at an HTTP address has yet to form or join a cluster. Such a
-// node has no socket, and only reports what it is waiting for.
+// awaitsCluster reports whether the node at an HTTP address has yet to form or join a cluster. In
+// earlier releases, such a node has no socket, and only reports what it is waiting for.
 func awaitsCluster(ctx context.Context, address string) bool {
 	at := ConsoleClient{Client: Web, Base: "http://" + address, At: address}
 	refused, ok := errors.AsType[*StatusError](at.CallWithin(ctx, localTimeout, http.MethodGet, "/listeners", nil, nil))
@@ -92,8 +92,8 @@ func awaitsCluster(ctx context.Context, address string) bool {
 }
 
 // LocalNode returns the socket of the node on this machine, and the status that the node reports on
-// that socket. The socket is "" if this process cannot open it. If CAIRN_DATA selects a node that
-// responds late, the status is empty: the command waits for that node, and does not go to another.
+// that socket. The socket is "" if this process cannot open it. If the node responds late, as while
+// it starts, the status is empty.
 func LocalNode(ctx context.Context) (n LocalSocket, is node.Nearby) {
 	data, err := DataDir("", string(host.This))
 	if err != nil {
@@ -108,7 +108,7 @@ func LocalNode(ctx context.Context) (n LocalSocket, is node.Nearby) {
 		if !n.trusted() {
 			continue
 		}
-		if err := n.ask(ctx, &is); err == nil || errors.Is(err, context.DeadlineExceeded) && os.Getenv("CAIRN_DATA") != "" {
+		if err := n.ask(ctx, &is); err == nil || errors.Is(err, context.DeadlineExceeded) {
 			return n, is
 		}
 	}

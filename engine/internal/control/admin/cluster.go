@@ -85,12 +85,20 @@ func Cluster(m *cluster.Manager, e *ensemble.Ensemble, conditions func(context.C
 	}
 }
 
+// NoCluster returns the error with which a node refuses requests during the bootstrap phase.
+func NoCluster(waitingFor string) error {
+	if waitingFor == "" { // the phase has just ended
+		return errors.New("this node is about to start or stop; try again in a moment")
+	}
+	return errors.New("this node belongs to no cluster yet; it waits for " + waitingFor)
+}
+
 // Bootstrap returns all HTTP routes of a node that has no cluster yet. /healthz succeeds. The other
 // routes report what the node is waiting for, as described by the waitingFor callback. Waiting
 // is a problem only if a cluster has refused the node. unavailable makes the route for /api/v1.
 func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(why func() error) console.Section) []console.Section {
-	trouble := func() string { return "this node belongs to no cluster yet; it waits for " + waitingFor() }
-	fail := func() error { return errors.New(trouble()) }
+	fail := func() error { return NoCluster(waitingFor()) }
+	trouble := func() string { return fail().Error() }
 	return []console.Section{
 		{Path: "/cluster", Title: "what this node is waiting for", Handler: httpjson.Get(func(*http.Request) ensemble.Cluster {
 			return ensemble.Cluster{Trouble: trouble()}

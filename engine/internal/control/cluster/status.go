@@ -12,6 +12,11 @@ import (
 const TroubleRejected = "the other nodes reject this node's key, because the node was removed or evicted, or has lost its data directory. " +
 	"To add the node again, stop it, give it an empty data directory, remove `join` and `node` from its settings, start it, and run `cairn join`"
 
+// TroubleForming replaces TroubleRejected until a new cluster has had a quorum. Its initial members
+// leave the bootstrap phase one after another, and accept no key before that.
+const TroubleForming = "the cluster is still forming: this node waits for the other initial members to accept it. " +
+	"If this lasts more than a minute, run `cairn cluster status` on them"
+
 // Status calls done with the state of all members, like ensemble.Ensemble.Cluster. It reports a
 // standalone node as a cluster with one member.
 func (m *Manager) Status(done func(ensemble.Cluster, error)) {
@@ -21,6 +26,9 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 		}
 		if c.Leader == 0 && m.deps.Link != nil && m.deps.Link.Shunned() {
 			c.Trouble = TroubleRejected
+			if m.Bootstrapping() {
+				c.Trouble = TroubleForming
+			}
 		}
 		if m.IsClone() {
 			c.Trouble = ErrClone.Error()

@@ -63,6 +63,8 @@ type Deps struct {
 	ServeKafka, ServeZooKeeper func(net.Conn)
 	// DialKafka connects to the broker of another node. It is nil on a standalone node.
 	DialKafka func(node uint64) (net.Conn, error)
+	// Unavailable, if not nil, says why the node serves neither protocol yet.
+	Unavailable func() error
 }
 
 // Socket is a running server on the Unix socket.
@@ -102,6 +104,9 @@ func (s *Socket) Close() error {
 }
 
 func (s *Socket) routeZooKeeper(*http.Request) (func(net.Conn), error) {
+	if s.deps.Unavailable != nil {
+		return nil, s.deps.Unavailable()
+	}
 	if s.deps.ServeZooKeeper == nil {
 		return nil, errors.New("this node does not serve ZooKeeper")
 	}
@@ -113,6 +118,8 @@ func (s *Socket) routeKafka(r *http.Request) (func(net.Conn), error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case s.deps.Unavailable != nil:
+		return nil, s.deps.Unavailable()
 	case s.deps.ServeKafka == nil:
 		return nil, errors.New("this node does not serve Kafka")
 	case node == 0 || node == uint64(s.nodeID):

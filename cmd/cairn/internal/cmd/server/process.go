@@ -27,7 +27,6 @@ import (
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 	"cairn/platform/service"
-	"cairn/platform/unixsocket"
 	"cairn/platform/vfs"
 )
 
@@ -40,6 +39,7 @@ type process struct {
 	out          io.Writer
 	restarts     <-chan os.Signal // rolling restart requests, as after a package upgrade
 	announcement joining.Announcement
+	socket       localSocket
 	files        vfs.FS // waits for descriptors and memory
 	exiting      bool   // the service manager has been told that the process exits
 }
@@ -79,7 +79,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 			}
 			return l.site.Listen(ctx, network, address)
 		},
-		Socket:    func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(nodeConfig.Data)) },
+		Socket:    l.socket.take,
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
 		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: discovery.OwnNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
 		Find: func(found func(cluster string, node uint64, address string)) {

@@ -21,6 +21,7 @@ import (
 	"cairn/platform/heap"
 	"cairn/platform/host"
 	"cairn/platform/service"
+	"cairn/platform/unixsocket"
 	"cairn/platform/vfs"
 )
 
@@ -148,6 +149,8 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	}
 	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests(), files: vfs.WithRetries(ctx, vfs.OS(), log)}
 	defer l.announcement.End()
+	l.socket.path = unixsocket.Path(nodeConfig.Data)
+	defer func() { _ = l.socket.close() }() // the next start replaces a stale socket
 	for {
 		if nodeConfig.Secret != nil && !listed {
 			if err := l.outlastShortages(ctx, func() error { return l.bootstrap(ctx, nodeConfig) }); errors.Is(err, errUpgrade) {
