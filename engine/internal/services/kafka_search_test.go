@@ -44,6 +44,29 @@ func TestJQFilterSelectsRecords(t *testing.T) {
 	h.with("X-Forwarded-For", "192.0.2.1").do("GET", topic+"/records?"+high, nil).want(403)
 }
 
+func TestJQFilterWarnsAboutFieldsAndComparisons(t *testing.T) {
+	h := openCluster(t).anonymous()
+	_, topic := h.newTopic(1, nil)
+	filter := jqParameter(".t > 30 and .alarm")
+	h.do("POST", topic+"/records", `{"records":[{"value":{"text":"offline"}}]}`).want(200)
+	if w := fetchJSON[kafkaapi.RecordPage](h, "GET", topic+"/records?"+filter, nil).JQWarnings; w != nil {
+		t.Errorf("without a JSON value, the warnings are %+v", w)
+	}
+	h.do("POST", topic+"/value", `{"t":"21.5"}`).want(200)
+	w := fetchJSON[kafkaapi.RecordPage](h, "GET", topic+"/records?"+filter, nil).JQWarnings
+	if !strings.HasPrefix(fmt.Sprint(w), `&{[.alarm] [the filter compares the string "21.5" with the number 30`) {
+		t.Errorf("the warnings are %+v", w)
+	}
+	tail := h.stream(topic + "/tail?last=5&" + filter)
+	defer tail.close()
+	for _, want := range []string{fmt.Sprint(w), "&{[] []}"} {
+		if event := (kafkaapi.TailEvent{}); !tail.next(&event) || fmt.Sprint(event.JQWarnings) != want {
+			t.Fatalf("the tail warns of %v, want %s", event.JQWarnings, want)
+		}
+		h.do("POST", topic+"/value", `{"t":20,"alarm":false}`).want(200)
+	}
+}
+
 func TestJQFilterIsLimitedAndHoldsNoChildInATail(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it waits for a CPU limit and for a poll")

@@ -53,7 +53,7 @@ func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, p Pre
 // scanInPages visits the matching records of a range. The Predicate does not run during a visit.
 func (rd *Reader) scanInPages(ctx context.Context, r Range, filter Filter, p Predicate, visit matchVisitor) error {
 	for page := (Page{Rest: []Range{r}}); len(page.Rest) > 0; {
-		err := p(ctx, func(test Test) (err error) {
+		_, err := p(ctx, func(test Test) (err error) {
 			rd.test = test
 			page, err = rd.Page(ctx, Query{Ranges: page.Rest, Limit: math.MaxInt, Filter: filter, Budget: DefaultBudget}) // its bytes limit a page
 			return err

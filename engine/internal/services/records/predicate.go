@@ -8,7 +8,16 @@ import (
 
 // Predicate is a condition on records that another process evaluates. It starts that process, calls f,
 // and ends the process. Only a few may run on a node, so f must not wait for an HTTP client.
-type Predicate func(ctx context.Context, f func(Test) error) error
+// The warnings are nil if the records have given nothing to judge by.
+type Predicate func(ctx context.Context, f func(Test) error) (*Warnings, error)
+
+// Warnings are the likely mistakes in a Predicate, judged by the records of one call.
+type Warnings struct {
+	// MissingFields are read by the condition, but missing or null in every record.
+	MissingFields []string
+	// Comparisons describe where a string was compared with a number.
+	Comparisons []string
+}
 
 // Test evaluates a Predicate on records of one partition, in the order of their offsets. It returns
 // a verdict for each. The records are borrowed until it returns.
@@ -37,21 +46,22 @@ const (
 )
 
 // run calls f with a Test, or with nil if the Predicate is nil.
-func (p Predicate) run(ctx context.Context, f func(Test) error) error {
+func (p Predicate) run(ctx context.Context, f func(Test) error) (*Warnings, error) {
 	if p == nil {
-		return f(nil)
+		return nil, f(nil)
 	}
 	return p(ctx, f)
 }
 
 // Check returns the error that any use of the Predicate would have. It may be called on nil.
 func (p Predicate) Check(ctx context.Context) error {
-	return p.run(ctx, func(Test) error { return nil })
+	_, err := p.run(ctx, func(Test) error { return nil })
+	return err
 }
 
 // Search is like Use, but the Reader's pages and series have only records for which p holds. p may
 // be nil.
-func (rs *Readers) Search(ctx context.Context, t *Topic, p Predicate, f func(*Reader) error) error {
+func (rs *Readers) Search(ctx context.Context, t *Topic, p Predicate, f func(*Reader) error) (*Warnings, error) {
 	// The process comes first, so that a request that waits for it does not keep others from reading.
 	return p.run(ctx, func(test Test) error {
 		return rs.Use(ctx, t, func(rd *Reader) error {

@@ -57,10 +57,10 @@ func TestPagesWithATestEqualThoseWithALocalCondition(t *testing.T) {
 func TestExportVisitsRecordsOnlyWhileThePredicateRests(t *testing.T) {
 	const count = 20_000 // several pages
 	running, starts, next := false, 0, int64(0)
-	all := func(_ context.Context, f func(Test) error) error {
+	all := func(_ context.Context, f func(Test) error) (*Warnings, error) {
 		running, starts = true, starts+1
 		defer func() { running = false }()
-		return f(func(list []Record) ([]Verdict, error) { return slices.Repeat([]Verdict{{Match: true}}, len(list)), nil })
+		return nil, f(func(list []Record) ([]Verdict, error) { return slices.Repeat([]Verdict{{Match: true}}, len(list)), nil })
 	}
 	rd := readerOf(numberedLog(count, 500, func(int64) int64 { return 0 }))
 	err := rd.scanInPages(t.Context(), Range{0, 0, count}, Filter{}, all, func(r *Record, _ bool) error {

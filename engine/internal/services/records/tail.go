@@ -1,7 +1,9 @@
 package records
 
 import (
+	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"time"
 
@@ -29,9 +31,11 @@ type Tail struct {
 	// Filter and BytesMax are as in Query.
 	Filter   Filter
 	BytesMax int
-	// Predicate may be nil. During a call of send, Failures has those of the records just read.
+	// Predicate may be nil. During a call of send, Failures has those of the records just read, and
+	// Warnings are the latest ones.
 	Predicate Predicate
 	Failures  Failures
+	Warnings  *Warnings
 }
 
 // Follow calls send with the records that arrive, until ctx ends or a call fails. During the call,
@@ -82,7 +86,7 @@ func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
 	}
 	for Count(rest) > 0 {
 		var page Page
-		err := t.Readers.Search(ctx, t.Topic, t.Predicate, func(rd *Reader) (err error) {
+		warnings, err := t.Readers.Search(ctx, t.Topic, t.Predicate, func(rd *Reader) (err error) {
 			page, err = rd.Page(ctx, Query{Ranges: rest, Limit: limits.RecordPageMax, Filter: t.Filter, BytesMax: t.BytesMax, Budget: DefaultBudget})
 			return err
 		})
@@ -99,7 +103,9 @@ func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
 			}
 			r.End = r.Start
 		}
-		if t.Failures = page.Failures; len(page.Records) > 0 || t.Failures.Count > 0 {
+		changed := warnings != nil && !reflect.DeepEqual(warnings, t.Warnings)
+		if len(page.Records) > 0 || page.Failures.Count > 0 || changed {
+			t.Failures, t.Warnings = page.Failures, cmp.Or(warnings, t.Warnings)
 			if err := send(page.Records); err != nil {
 				return err
 			}

@@ -24,17 +24,56 @@ func (e FilterError) Error() string { return string(e) }
 // use runs it in a child, which is admitted like that of a preview. A fault of the expression is a
 // FilterError.
 func (n *Node) Predicate(c *Caller, topic, expr string) records.Predicate {
-	return func(ctx context.Context, f func(records.Test) error) error {
-		return n.withHelper(ctx, c, func(p *child.Process) error {
+	return func(ctx context.Context, f func(records.Test) error) (warnings *records.Warnings, err error) {
+		err = n.withHelper(ctx, c, func(p *child.Process) error {
 			// The expression is first compiled alone, so that an error quotes only the user's text.
 			for _, text := range []string{expr, "first(select(\n" + expr + "\n)) | 0"} {
 				if err := p.Define(steps.JQ(text), topic); err != nil {
 					return filterError(err)
 				}
 			}
-			return f(func(list []records.Record) ([]records.Verdict, error) { return testRecords(p, list) })
+			if err := p.ResumeSurvey([]byte(steps.SearchSurvey)); err != nil {
+				return filterError(err)
+			}
+			s := search{process: p}
+			err := f(s.test)
+			if err == nil {
+				warnings, err = s.warnings()
+			}
+			return err
 		})
+		return warnings, err
 	}
+}
+
+// search is one use of a Predicate.
+type search struct {
+	process   *child.Process
+	evaluated bool // the expression has run to its end on a value
+}
+
+func (s *search) test(list []records.Record) ([]records.Verdict, error) {
+	results, err := testRecords(s.process, list)
+	for i, v := range results {
+		s.evaluated = s.evaluated || v.Failure == "" && list[i].Value != nil
+	}
+	return results, err
+}
+
+func (s *search) warnings() (w *records.Warnings, _ error) {
+	summary, err := s.process.Summarize(1)
+	if err != nil || !s.evaluated && len(summary.Missing) == 0 {
+		return nil, filterError(err)
+	}
+	w = &records.Warnings{}
+	for _, m := range summary.Missing {
+		w.MissingFields = append(w.MissingFields, m.Field)
+	}
+	for _, m := range steps.Mismatches(summary.Survey) {
+		m.Step = "the filter"
+		w.Comparisons = append(w.Comparisons, m.String())
+	}
+	return w, nil
 }
 
 func testRecords(p *child.Process, list []records.Record) ([]records.Verdict, error) {

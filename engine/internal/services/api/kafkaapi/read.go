@@ -48,6 +48,7 @@ type RecordPage struct {
 	ScannedRecords api.Int64       `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
 	ScannedBytes   api.Int64       `json:"scanned_bytes"`
 	JQFailures     *FilterFailures `json:"jq_failures,omitempty"`
+	JQWarnings     *FilterWarnings `json:"jq_warnings,omitempty"`
 }
 
 type readInput struct {
@@ -85,13 +86,14 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	}
 	q.Filter = times.narrow(in.filter())
 	var page records.Page
-	err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
+	warnings, err := s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 		page, err = rd.Page(ctx, q)
 		return err
 	})
 	out := RecordPage{
 		Items: recordsOf(page.Records), Remaining: api.Int64(records.Count(page.Rest)),
 		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
+		JQWarnings: (*FilterWarnings)(warnings),
 	}
 	if len(page.Rest) > 0 {
 		out.Next = times.cursor(topic, page.Rest)

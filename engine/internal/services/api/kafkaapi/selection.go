@@ -57,6 +57,13 @@ func failuresOf(f records.Failures) *FilterFailures {
 	return &FilterFailures{api.Int64(f.Count), f.Partition, api.Int64(f.Offset), f.Reason}
 }
 
+// FilterWarnings describes the likely mistakes in a jq filter. It is absent if the filter has seen no
+// JSON value.
+type FilterWarnings struct {
+	MissingFields []string `json:"missing_fields,omitempty" doc:"Fields that the filter reads, but that are missing or null in every record that it has seen for this response."`
+	Comparisons   []string `json:"comparisons,omitempty" doc:"A message for each comparison of a string with a number."`
+}
+
 // open opens the topic, and checks that the caller may read it. Without the check, a caller who may
 // only describe the topic would be refused no earlier than its first record arrives.
 func (f *RecordFilter) open(ctx context.Context, client *kgo.Client) (*records.Topic, error) {

@@ -67,7 +67,7 @@ func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesI
 	q := records.SeriesQuery{Field: field, Filter: in.filter(), Points: int(in.Points), Lines: int(in.Lines), Budget: in.budget()}
 	q.Filter.Where = selection.IncludesTime
 	var series records.Series
-	err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
+	_, err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 		if q.Ranges, err = rd.RangesOfTimes(ctx, topic, selection); err == nil {
 			series, err = rd.Series(ctx, q)
 		}

@@ -14,6 +14,7 @@ type TailEvent struct {
 	Records    []v1.Record     `json:"records"`
 	Next       string          `json:"next" doc:"The cursor from which a new tail resumes after these records."`
 	JQFailures *FilterFailures `json:"jq_failures,omitempty"`
+	JQWarnings *FilterWarnings `json:"jq_warnings,omitempty"`
 }
 
 type tailInput struct {
@@ -47,7 +48,7 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	case in.After != "":
 		tail.Positions, err = topic.ParseCursor(in.After)
 	case in.Last > 0:
-		err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
+		tail.Warnings, err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
 			last, err = rd.Page(ctx, records.Query{Ranges: ranges, Newest: true, Limit: int(in.Last), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget})
 			return err
 		})
@@ -61,7 +62,7 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 		return recordsProblem(err)
 	}
 	send := func(list []records.Record) error {
-		if err := out.Send(TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures)}); err != nil {
+		if err := out.Send(TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures), (*FilterWarnings)(tail.Warnings)}); err != nil {
 			return err
 		}
 		return out.Flush()

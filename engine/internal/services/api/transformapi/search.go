@@ -17,13 +17,13 @@ func (c routes) predicate(ctx context.Context, topic, expr string) (records.Pred
 		return nil, problemOf(c.node.Enroll(ctx, caller))
 	}
 	run := c.node.Predicate(caller, topic, expr)
-	return func(ctx context.Context, f func(records.Test) error) error {
-		err := run(ctx, f)
+	return func(ctx context.Context, f func(records.Test) error) (*records.Warnings, error) {
+		warnings, err := run(ctx, f)
 		if fault, ok := errors.AsType[transform.FilterError](err); ok {
 			p := api.Errorf(http.StatusBadRequest, "invalid_filter", "%v", fault)
 			p.Details = []api.ProblemDetail{{Location: "query.jq", Message: string(fault)}}
-			return p
+			return nil, p
 		}
-		return err
+		return warnings, err
 	}, nil
 }

@@ -48,14 +48,16 @@ type Missing struct {
 type Survey struct {
 	definition  *Definition
 	id          []byte           // identifies the list of fields
+	fields      [][]expected     // by step
 	misses      [][]byte         // by step and field
-	comparisons *comparisonWatch // nil except in a preview
+	comparisons *comparisonWatch // nil except in a preview or a search
 }
 
 // NewSurvey returns a survey that has seen no record.
 func NewSurvey(d *Definition) *Survey {
 	s, hash := &Survey{definition: d}, sha256.New()
 	for _, step := range d.steps {
+		s.fields = append(s.fields, step.expected)
 		s.misses = append(s.misses, make([]byte, len(step.expected)))
 		hash.Write(fmt.Appendf(nil, "%q", step.expected))
 	}
@@ -71,11 +73,16 @@ func (s *Survey) Save() []byte {
 	return slices.Concat(s.id, slices.Concat(s.misses...))
 }
 
-// Restore continues from a result of Save, unless that is about other fields, or from PreviewSurvey.
+// Restore continues from a result of Save, unless that is about other fields, or from PreviewSurvey
+// or SearchSurvey.
 func (s *Survey) Restore(saved []byte) {
-	if string(saved) == PreviewSurvey {
+	switch rest, same := bytes.CutPrefix(saved, s.id); {
+	case string(saved) == SearchSurvey:
+		s.expectEveryField()
+		fallthrough
+	case string(saved) == PreviewSurvey:
 		s.comparisons = watchComparisons(s.definition)
-	} else if rest, ok := bytes.CutPrefix(saved, s.id); ok {
+	case same:
 		for _, misses := range s.misses {
 			rest = rest[copy(misses, rest):]
 		}
@@ -89,7 +96,7 @@ func (s *Survey) Missing(records int) (list []Missing) {
 			if n == fieldFound || int(n) < records || len(list) == limits.StepMissingFieldsMax {
 				continue
 			}
-			if m := (Missing{step.title, step.expected[j].String(), step.typ != "jq"}); !slices.Contains(list, m) {
+			if m := (Missing{step.title, s.fields[i][j].String(), step.typ != "jq"}); !slices.Contains(list, m) {
 				list = append(list, m)
 			}
 		}
@@ -103,7 +110,7 @@ func (s *Survey) observe(step int, in, out []item) {
 		if n == fieldFound {
 			continue
 		}
-		e, items := s.definition.steps[step].expected[i], in
+		e, items := s.fields[step][i], in
 		if e.inResult {
 			items = out
 		}

@@ -44,3 +44,27 @@ func TestFindingAFieldOrEditingItEndsItsAbsence(t *testing.T) {
 		t.Errorf("it misses %v, then %v, and after an edit %v", before, survey.Missing(1), edited.Missing(1))
 	}
 }
+
+func TestASearchExpectsEveryFieldOfItsInput(t *testing.T) {
+	for expr, want := range map[string]string{
+		`$key == "k" and .V > 1 or .alrm`:              ".V .alrm",
+		`.v != 1 and (.nme | test("a"))`:               ".nme",
+		`."T (°C)" > 1, ."t (°C)", .["a.b"], .["a.c"]`: `.t (°C) .a\.c`,
+		`.o?.x, .o.y, .lst[0].x`:                       ".o.y .lst",
+		`select(.v) | .w as $w | -.z < $w`:             ".w .z",
+		`any(.list[]; .x > 1), (.o | .x), .list[-1].x`: "",
+		`.n = 1 | .n`:         "",
+		`.[$key], ."\($key)"`: "",
+	} {
+		p := start(t, JQ("first(select("+expr+")) | 0"), Env{})
+		p.env.Group.Survey.Restore([]byte(SearchSurvey))
+		process(p, record("k", 0, `{"v":1,"T (°C)":2,"a.b":false,"o":{"x":1},"list":[{"x":1}]}`))
+		var got []string
+		for _, m := range p.env.Group.Survey.Missing(1) {
+			got = append(got, m.Field)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s misses %q, want %q", expr, got, want)
+		}
+	}
+}
