@@ -144,3 +144,18 @@ func TestSeriesHasALineForEachKeyOfAFileSortedBySensor(t *testing.T) {
 		t.Fatalf("the lines are %q in %+v", got, s)
 	}
 }
+
+func TestSeriesOfSeveralFields(t *testing.T) {
+	h := openCluster(t).anonymous()
+	_, topic := h.newTopic(1, nil)
+	h.do("POST", topic+"/value?key=oven", `{"t":180,"power, kW":12}`).want(200)
+	for _, exact := range []string{"0", "10000"} {
+		s := fetchJSON[kafkaapi.Series](h, "GET", topic+"/series?lines=1&field=t&exact_ms="+exact+"&more_fields="+url.QueryEscape(`power\, kW,none`), nil)
+		if s.Points[0].Mean != 180 || len(s.MoreFields) != 2 || s.MoreFields[0].Lines[0].Points[0].Mean != 12 || s.MoreFields[1].SkippedRecords != 1 {
+			t.Errorf("the series is %+v", s)
+		}
+	}
+	for _, invalid := range []string{`a,b\`, "a,.b", strings.Repeat("a,", 9) + "a"} {
+		h.do("GET", topic+"/series?more_fields="+url.QueryEscape(invalid), nil).want(400)
+	}
+}

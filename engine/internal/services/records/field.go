@@ -40,6 +40,22 @@ func ParseField(path string) (Field, error) {
 	return Field{path, out.String()}, nil
 }
 
+// ParseFields parses paths that are separated by commas. A backslash escapes a comma in a key.
+func ParseFields(list string) (fields []Field, _ error) {
+	for start, i := 0, 0; list != "" && i <= len(list); i++ {
+		if i+1 < len(list) && list[i] == '\\' {
+			i++
+		} else if i == len(list) || list[i] == ',' {
+			f, err := ParseField(list[start:i])
+			if err != nil {
+				return nil, err
+			}
+			fields, start = append(fields, f), i+1
+		}
+	}
+	return fields, nil
+}
+
 // text returns the field's value: a string without its quotes, and anything else as it is written,
 // so that a number keeps every digit. It returns "" for a missing field and for null.
 func (f Field) text(value []byte) string {

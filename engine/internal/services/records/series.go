@@ -57,15 +57,15 @@ func (d *downsampler) result() (points []Point, intervalMillis int64) {
 	return slices.SortedFunc(maps.Values(d.points), func(a, b Point) int { return cmp.Compare(a.Timestamp, b.Timestamp) }), 1 << min(d.shift, 62)
 }
 
-// linePointsMax is the maximum number of points of all lines together.
+// linePointsMax is the maximum number of points of all fields together, and that of all their lines.
 const linePointsMax = 10_000
 
-// SeriesQuery describes a numeric field over time.
+// SeriesQuery describes numeric fields over time.
 type SeriesQuery struct {
 	Ranges []Range
-	Field  Field
+	Fields []Field
 	Filter Filter
-	// Points is the maximum number of points, at least 2.
+	// Points is the maximum number of points of a field, at least 2.
 	Points int
 	// Lines is the maximum number of keys that also get points of their own.
 	Lines  int
@@ -74,40 +74,126 @@ type SeriesQuery struct {
 
 // Series is the result of a SeriesQuery.
 type Series struct {
+	Fields   []FieldSeries // in the query's order
+	Failures Failures
+	// Sampled is set if the budget did not suffice to read every record.
+	Sampled        bool
+	ScannedRecords int64
+}
+
+// FieldSeries is the part of a Series that is about one field.
+type FieldSeries struct {
 	Points []Point
 	// IntervalMillis is the length of the interval that each point summarizes.
 	IntervalMillis int64
 	// Lines are those of the lowest keys, in the order of their bytes. OmittedKeys names the next keys.
 	Lines       []Line
 	OmittedKeys [][]byte
-	Failures    Failures
-	// Sampled is set if the budget did not suffice to read every record.
-	Sampled bool
-	// ScannedRecords were read. Of those that matched the filter, SkippedRecords had no number.
-	ScannedRecords, SkippedRecords int64
+	// SkippedRecords matched the filter, but had no number.
+	SkippedRecords int64
 }
 
-// Series reads a field from the records, and downsamples it by their timestamps.
+// seriesBuilder collects the values of a Series.
+type seriesBuilder struct {
+	Series
+	values []fieldValues
+}
+
+type fieldValues struct {
+	field   Field
+	all     *downsampler
+	lines   keyLines
+	skipped int64
+}
+
+func newSeriesBuilder(q *SeriesQuery) *seriesBuilder {
+	b := &seriesBuilder{}
+	for _, f := range q.Fields {
+		points := linePointsMax / len(q.Fields)
+		lines := keyLines{linesMax: q.Lines, pointsMax: min(q.Points, points/max(q.Lines, 1))}
+		b.values = append(b.values, fieldValues{field: f, all: newDownsampler(min(q.Points, points)), lines: lines})
+	}
+	return b
+}
+
+func (b *seriesBuilder) add(r *Record, match bool) {
+	if b.ScannedRecords++; !match {
+		return
+	}
+	for i := range b.values {
+		f := &b.values[i]
+		if v, ok := f.field.number(r.Value); ok {
+			f.all.add(r.Timestamp, v)
+			f.lines.add(r.Key, r.Timestamp, v)
+		} else {
+			f.skipped++
+		}
+	}
+}
+
+func (b *seriesBuilder) result() Series {
+	out := b.Series
+	for _, f := range b.values {
+		s := FieldSeries{SkippedRecords: f.skipped}
+		s.Points, s.IntervalMillis = f.all.result()
+		s.Lines, s.OmittedKeys = f.lines.result()
+		out.Fields = append(out.Fields, s)
+	}
+	return out
+}
+
+// ExactSeries is like Reader.Series, but reads every record, in offset order. The records of a short
+// period can be anywhere in a file that was sorted by sensor, and no index or batch header tells where
+// timestamps fall. Passing over the others is cheap, because their values are not parsed.
+//
+// It calls use for a Reader once per q.Budget, so that other requests get their turns. It returns
+// false when the limit has passed, or earlier if its pace is less than half of what the limit needs.
+func ExactSeries(ctx context.Context, q SeriesQuery, limit time.Duration, use func(func(*Reader) error) error) (_ Series, ok bool, _ error) {
+	out, rest, began := newSeriesBuilder(&q), slices.Clone(q.Ranges), time.Now()
+	turn := func(rd *Reader) (err error) {
+		s := share{rd: rd, bytesEnd: rd.bytes + q.Budget.Bytes, deadline: time.Now().Add(min(q.Budget.Time, limit-time.Since(began)))}
+		checked := rd.bytes
+		visit := func(r *Record, match bool) error {
+			if out.add(r, match); rd.bytes-checked >= fetchBytesMin {
+				if checked = rd.bytes; s.spent() {
+					return errStop
+				}
+			}
+			return nil
+		}
+		rd.failures = out.Failures
+		for i := 0; i < len(rest) && err == nil; i++ {
+			err = rd.scanMatching(ctx, &rest[i], &q.Filter, visit)
+		}
+		if out.Failures = rd.failures; err == errStop {
+			return nil
+		}
+		return err
+	}
+	for {
+		if err := use(turn); err != nil {
+			return Series{}, false, err
+		}
+		if Count(rest) == 0 {
+			return out.result(), true, nil
+		}
+		done := 1 - float64(Count(rest))/float64(Count(q.Ranges))
+		if time.Since(began).Seconds() >= limit.Seconds()*min(2*done, 1) {
+			return Series{}, false, nil
+		}
+	}
+}
+
+// Series reads fields from the records, and downsamples them by the records' timestamps.
 //
 // The ranges are divided into strata, which are read a fetch at a time in rounds. Whenever the budget
 // ends, the records that were read are spread evenly over the ranges.
 func (rd *Reader) Series(ctx context.Context, q SeriesQuery) (Series, error) {
-	d := newDownsampler(q.Points)
-	lines := keyLines{linesMax: q.Lines, pointsMax: min(q.Points, linePointsMax/max(q.Lines, 1))}
-	var out Series
+	out := newSeriesBuilder(&q)
 	s := share{rd: rd, bytesEnd: rd.bytes + q.Budget.Bytes, deadline: time.Now().Add(q.Budget.Time)}
 	var stepEnd int64
 	visit := func(r *Record, match bool) error {
-		out.ScannedRecords++
-		if match {
-			if v, ok := q.Field.number(r.Value); ok {
-				d.add(r.Timestamp, v)
-				lines.add(r.Key, r.Timestamp, v)
-			} else {
-				out.SkippedRecords++
-			}
-		}
-		if rd.bytes >= stepEnd {
+		if out.add(r, match); rd.bytes >= stepEnd {
 			return errStop
 		}
 		return nil
@@ -125,10 +211,8 @@ func (rd *Reader) Series(ctx context.Context, q SeriesQuery) (Series, error) {
 		}
 		strata = slices.DeleteFunc(strata, Range.empty)
 	}
-	out.Points, out.IntervalMillis = d.result()
-	out.Lines, out.OmittedKeys = lines.result()
 	out.Failures = rd.failures
-	return out, nil
+	return out.result(), nil
 }
 
 // A stratum has at least stratumMin offsets, because neighbouring strata fetch the same batch twice.

@@ -53,16 +53,16 @@ func TestSeriesSummarizesEveryValue(t *testing.T) {
 			times[i] = rapid.Int64Range(-1, 1<<42).Draw(t, "timestamp")
 			log.add(batch.None, Record{Offset: int64(i), Timestamp: times[i], Value: strconv.AppendFloat(nil, v, 'g', -1, 64)})
 		}
-		q := SeriesQuery{Ranges: []Range{{0, 0, int64(len(values))}}, Points: rapid.IntRange(2, 70).Draw(t, "points"), Budget: unlimited}
+		q := SeriesQuery{Fields: []Field{{}}, Ranges: []Range{{0, 0, int64(len(values))}}, Points: rapid.IntRange(2, 70).Draw(t, "points"), Budget: unlimited}
 		s, err := readerOf(log).Series(context.Background(), q)
-		if err != nil || s.Sampled || len(s.Points) > q.Points || q.Points >= len(values) && s.IntervalMillis != 1 {
+		if err != nil || s.Sampled || len(s.Fields[0].Points) > q.Points || q.Points >= len(values) && s.Fields[0].IntervalMillis != 1 {
 			t.Fatalf("%+v: %v", s, err)
 		}
 		total := 0
-		for i, p := range s.Points {
+		for i, p := range s.Fields[0].Points {
 			var own []float64
 			for j, at := range times {
-				if at >= p.Timestamp && (i == len(s.Points)-1 || at < s.Points[i+1].Timestamp) {
+				if at >= p.Timestamp && (i == len(s.Fields[0].Points)-1 || at < s.Fields[0].Points[i+1].Timestamp) {
 					own = append(own, values[j])
 				}
 			}
@@ -92,15 +92,37 @@ func TestSampledSeriesCoversTheWholeRange(t *testing.T) {
 		}
 		log.add(batch.None, records...)
 	}
-	s, err := readerOf(log).Series(t.Context(), SeriesQuery{Ranges: []Range{{0, 0, count}}, Points: 500, Budget: Budget{count / 4 * recordOverhead, time.Hour}})
+	s, err := readerOf(log).Series(t.Context(), SeriesQuery{Fields: []Field{{}}, Ranges: []Range{{0, 0, count}}, Points: 500, Budget: Budget{count / 4 * recordOverhead, time.Hour}})
 	if err != nil || !s.Sampled || s.ScannedRecords > count/3 {
 		t.Fatalf("sampled=%v after %d records: %v", s.Sampled, s.ScannedRecords, err)
 	}
 	previous := int64(0)
-	for _, p := range append(s.Points, Point{Timestamp: count}) {
+	for _, p := range append(s.Fields[0].Points, Point{Timestamp: count}) {
 		if p.Timestamp-previous > count/4 {
 			t.Errorf("no point between %d and %d", previous, p.Timestamp)
 		}
 		previous = p.Timestamp
+	}
+}
+
+func TestExactSeriesReadsAPeriodOfAFileSortedBySensorInTurns(t *testing.T) {
+	const sensors, readings = 7, 3000
+	log := numberedLog(sensors*readings, 700, func(offset int64) int64 { return offset % readings })
+	period := Selection{FromTime: new(int64(10)), ToTime: new(int64(30))}
+	q := SeriesQuery{
+		Ranges: []Range{{0, 0, sensors * readings}}, Fields: []Field{{}}, Filter: Filter{Where: period.IncludesTime},
+		Points: 100, Budget: Budget{readings * recordOverhead, time.Hour},
+	}
+	turns := 0
+	use := func(f func(*Reader) error) error { turns++; return f(readerOf(log)) }
+	if _, ok, err := ExactSeries(t.Context(), q, 0, use); ok || err != nil || turns != 1 {
+		t.Fatalf("without time, ok=%v after %d turns: %v", ok, turns, err)
+	}
+	s, ok, err := ExactSeries(t.Context(), q, time.Hour, use)
+	if !ok || err != nil || turns < sensors || s.ScannedRecords != sensors*readings {
+		t.Fatalf("ok=%v after %d turns and %d records: %v", ok, turns, s.ScannedRecords, err)
+	}
+	if points := s.Fields[0].Points; len(points) != 20 || slices.ContainsFunc(points, func(p Point) bool { return p.Count != sensors }) {
+		t.Errorf("the points are %+v", points)
 	}
 }
