@@ -68,6 +68,10 @@ test('policy: see the open ports, pass a transition, enable and disable', async 
 test('scrub: run one, and accept a loss', async (t) => {
   t.allow(400)
   await createReadings(t, 'line-7', 100)
+  await t.control('/spare') // the other nodes may be old enough for a scheduled scrub
+  await t.open('/scrub', { node: 4, user: '' })
+  await t.see('No full scrub has run yet')
+  await t.check('scrub-never')
   await t.open('/scrub')
   await t.button('Start scrub').click()
   await t.field('Topic').fill('no-such-topic')
@@ -93,6 +97,13 @@ test('scrub: run one, and accept a loss', async (t) => {
   await t.page.route('**/api/v1/scrub', (route) =>
     route.request().method() === 'GET' ? route.fulfill({ json: report }) : route.fallback(),
   )
+  await t.link('Topics').click()
+  await t.field('Filter topics').fill('line-7')
+  await t.row('line-7').getByText('Records lost').waitFor()
+  await t.link('line-7').click()
+  await t.see('Corruption in line-7-0')
+  await t.check('topic-loss')
+  await t.link('Details').click()
   await t.row('line-7-0').click()
   await t.see('3 records are lost')
   await t.check('scrub-damage')

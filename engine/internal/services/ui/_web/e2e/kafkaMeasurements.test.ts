@@ -54,6 +54,32 @@ test('plot: an imported file has a line for each sensor, over its own time', asy
   await t.see(/^1,920 values/)
 })
 
+test('plot: several fields share a chart, and a zoom replaces samples', async (t) => {
+  await importShift(t, 'machines')
+  await t.open('/topics/machines/plot')
+  await t.button('power_kw').click()
+  await t.page.reload()
+  await t.see(/^3,840 values/)
+  assert.equal(await t.row(/(temperature|power_kw) · /).count(), 8)
+  await t.check('plot-fields')
+  await t.button('oven').first().click()
+  await rowsStartWith(t, 'Lines', /^temperature · oven 480 57\.2 /, /^power_kw · oven 480 12 /)
+  await t.page.locator('figcaption', { hasText: 'power_kw · oven (right axis)' }).waitFor()
+  await t.field('Field').fill('<b>none')
+  await t.see('No selected record has a number in <b>none')
+
+  // The topic is small, so its responses are marked as those of a large one would be.
+  const sample = { ...(await t.api('GET', '/topics/machines/series?field=temperature')), sampled: true }
+  await t.page.route('**/machines/series?*', (route) =>
+    route.request().url().includes('exact_ms') ? route.fallback() : route.fulfill({ json: sample }),
+  )
+  await t.open('/topics/machines/plot')
+  await t.see('Zoom in for exact figures')
+  await t.open(`/topics/machines/plot?from=${shiftMs}&to=${shiftMs + 600_000}`)
+  await t.see(/^40 values/)
+  await t.gone('evenly spread samples')
+})
+
 test('plot: keys are left out with a notice, and unique keys share a line', async (t) => {
   const reading = (i: number, key: string) => ({
     timestamp_ms: firstMs + 1000 * i,
@@ -95,8 +121,13 @@ test('records: field columns, a jq filter, and a phone', async (t) => {
 
   await t.field('jq filter').fill('.temperature >')
   await t.see(/The filter is not valid jq: unexpected EOF/)
+  await t.field('jq filter').fill('.sensor > 1 and .temprature > 102')
+  await t.see('.temprature is missing or null in every record')
+  await t.see('The filter compares the string "chiller" with the number 1')
+  await t.check('records-jq-warning')
   await t.field('jq filter').fill('$key == "press-2" and .temperature > 102')
-  await t.see(/^\d matches in 1,922 records/)
+  await t.gone('is missing or null')
+  await t.see(/^[1-9] matches in 1,922 records/)
   await t.see('The jq filter has failed on 1 record')
   await t.see(/offset 1920: the value is not JSON/)
   await t.check('records-jq')

@@ -52,6 +52,8 @@ testAlsoDegraded('records: browse by offset and time, search, export and plot', 
   await t.check('plot')
   await t.field('One line per key').uncheck()
   await t.button('flow.rate').click()
+  await t.see(/^6,000 values/)
+  await t.button('temperature').click()
   await t.see('3,000 values · min 0 · mean 24.5 · max 49')
   const chart = t.page.getByRole('img', { name: 'flow.rate over time' })
   await chart.hover({ position: { x: 300, y: 100 } })

@@ -49,7 +49,9 @@ export type DamagedFile = { cause: string; detail?: string; partition?: string; 
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
 export type DownloadTicket = { expires_seconds: number; url: string }
+export type FieldSeries = { interval_ms: string; lines?: Array<SeriesLine>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; skipped_records: string }
 export type FilterFailures = { count: string; offset: string; partition: number; reason: string }
+export type FilterWarnings = { comparisons?: Array<string>; missing_fields?: Array<string> }
 export type Finding = { code: string; effect?: string; grade: "bad" | "note" | "ok"; records?: string; subject: string; text: string }
 export type Group = { lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
@@ -113,7 +115,7 @@ export type RebalanceWaiting = { in_sync: Array<number>; lost: Array<number>; pa
 export type Record = { headers?: Array<RecordHeader>; key?: Bytes; offset: string; partition: number; size_bytes: number; timestamp_ms: string; truncated?: boolean; unreadable?: string; value?: Bytes }
 export type RecordBatch = { records: Array<NewRecord> }
 export type RecordHeader = { key: Bytes; value?: Bytes }
-export type RecordPage = { items: Array<Record>; jq_failures?: FilterFailures; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
+export type RecordPage = { items: Array<Record>; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
 export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
 export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
@@ -125,7 +127,7 @@ export type SecurityChange = { applied: boolean; offline: Array<number>; omitted
 export type SecurityEnabling = { dry_run?: boolean; force?: boolean; no_acls?: boolean; no_authentication?: boolean; no_tls?: boolean; open_node_port?: boolean; transition?: boolean }
 export type SecurityPolicy = { acls: "off" | "transition" | "required"; authentication: "off" | "transition" | "required"; open_node_port?: boolean; tls: "off" | "transition" | "required" }
 export type SecurityStatus = { findings: Array<Finding>; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
-export type Series = { interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
+export type Series = { interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; more_fields?: Array<FieldSeries>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<SeriesPoint> }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
 export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
@@ -134,7 +136,7 @@ export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
 export type Site = { name: string }
 export type StreamError = { error: Problem }
-export type TailEvent = { jq_failures?: FilterFailures; next: string; records: Array<Record> }
+export type TailEvent = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
 export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
 export type TopicCreated = { id: string; name: string; partition_count?: number; replication_factor?: number }
 export type TopicCreation = { name: string; partition_count?: number; replication_factor?: number; settings?: { [key: string]: string } }
@@ -277,7 +279,7 @@ export interface Routes {
   "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
   "POST /topics/{topic}/records": { args: { path: { topic: string }; body: RecordBatch }; result: Produced }
   "PUT /topics/{topic}/replication-factor": { args: { path: { topic: string }; body: ReplicationChange }; result: ReplicationPlan }
-  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; points?: number | string; lines?: number | string } }; result: Series }
+  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; more_fields?: string; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
   "GET /topics/{topic}/settings": { args: { path: { topic: string } }; result: Settings }
   "PATCH /topics/{topic}/settings": { args: { path: { topic: string }; body: SettingsChange }; result: undefined }
   "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }

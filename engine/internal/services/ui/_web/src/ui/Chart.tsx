@@ -13,6 +13,8 @@ export interface Series {
   color?: number
   /** Draws the values as red dots, without a line. */
   marks?: boolean
+  /** Uses a second axis, on the right. */
+  right?: boolean
   /** The bounds of a shade around the line. */
   range?: { low: (number | null)[]; high: (number | null)[] }
 }
@@ -36,8 +38,14 @@ interface ChartProps {
 const paletteSize = 10
 const colorOf = (s: Series, i: number) => (s.marks ? '--bad' : `--series-${(s.color ?? i) % paletteSize}`)
 
+/** The second round through the palette has dashed lines and hollow swatches. */
+const isDashed = (color: number) => color >= paletteSize
+const swatchStyle = (name: string, color: number) =>
+  isDashed(color) ? { boxShadow: `inset 0 0 0 2px var(${name})` } : { background: `var(${name})` }
+const scaleOf = (s: Series) => (s.right ? 'right' : 'y')
+
 /** Shows the color of the series with this index. */
-export const Swatch = ({ color }: { color: number }) => <i class="swatch" style={{ background: `var(--series-${color % paletteSize})` }} />
+export const Swatch = ({ color }: { color: number }) => <i class="swatch" style={swatchStyle(`--series-${color % paletteSize}`, color)} />
 
 function timeLabel(seconds: number, step: number): string {
   const text = dateTime(seconds * 1000, true)
@@ -63,8 +71,22 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
   const color = (name: string) => style.getPropertyValue(name).trim()
   const axis = { stroke: color('--muted'), font: `11px ${color('--sans')}`, ticks: { show: false }, gap: 6 }
   const format = (value: number) => (current().format ?? compact)(value)
-  const shades = series.flatMap((s, i) => (s.range ? [color(colorOf(s, i))] : []))
-  const edge = (stroke: string): uPlot.Series => ({ stroke: `${stroke}55`, width: 0.5, spanGaps: sparse, points: { show: false } })
+  const shades = series.flatMap((s, i) => (s.range ? [{ fill: color(colorOf(s, i)), scale: scaleOf(s) }] : []))
+  const edge = ({ fill, scale }: (typeof shades)[number]): uPlot.Series => ({
+    scale,
+    stroke: `${fill}55`,
+    width: 0.5,
+    spanGaps: sparse,
+    points: { show: false },
+  })
+  const twoAxes = series.some((s) => s.right)
+  const valueAxis: uPlot.Axis = {
+    ...axis,
+    space: 32,
+    grid: { stroke: color('--line'), width: 1 },
+    size: (_, labels) => 14 + 6.5 * Math.max(3, ...(labels ?? []).map((text) => text.length)),
+    values: (_, ticks) => ticks.map(format),
+  }
   function range(_: uPlot, low: number | null, high: number | null): uPlot.Range.MinMax {
     if (low === null || high === null || (low === 0 && high === 0)) return [0, max ?? 1]
     const [from, to] = uPlot.rangeNum(zero ? Math.min(low, 0) : low, zero ? Math.max(high, 0) : high, 0.1, true)
@@ -78,10 +100,14 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
   return {
     width,
     height,
-    padding: [8, 16, 0, 0],
+    padding: [8, twoAxes ? 0 : 16, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: !!onZoom, y: false, setScale: false }, points: { size: 7 } },
-    scales: { x: { range: (_, from, to) => (current().times.length === 1 ? [from - 60, from + 60] : [from, to]) }, y: { range } },
+    scales: {
+      x: { range: (_, from, to) => (current().times.length === 1 ? [from - 60, from + 60] : [from, to]) },
+      y: { range },
+      right: { range },
+    },
     axes: [
       {
         ...axis,
@@ -90,13 +116,8 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
         grid: { show: false },
         values: (_, ticks, _axis, _space, step) => ticks.map((t) => timeLabel(t, step)),
       },
-      {
-        ...axis,
-        space: 32,
-        grid: { stroke: color('--line'), width: 1 },
-        size: (_, labels) => 14 + 6.5 * Math.max(3, ...(labels ?? []).map((text) => text.length)),
-        values: (_, ticks) => ticks.map(format),
-      },
+      valueAxis,
+      ...(twoAxes ? [{ ...valueAxis, scale: 'right', side: 1, grid: { show: false } }] : []),
     ],
     series: [
       {},
@@ -105,15 +126,17 @@ function options(current: () => ChartProps, width: number, onHover: (index?: num
         if (s.marks) return { stroke, paths: () => null, points: { show: true, size: 9, fill: stroke } }
         return {
           stroke,
+          scale: scaleOf(s),
+          dash: isDashed(s.color ?? i) ? [6 * devicePixelRatio, 4 * devicePixelRatio] : undefined,
           width: 1.5,
           spanGaps: sparse,
           fill: series.length === 1 && zero ? `${stroke}1a` : undefined,
           points: { show: false, filter: sparse ? few : isolated, size: 5, fill: stroke },
         }
       }),
-      ...shades.flatMap((stroke) => [edge(stroke), edge(stroke)]),
+      ...shades.flatMap((shade) => [edge(shade), edge(shade)]),
     ],
-    bands: shades.map((fill, i) => ({ series: [series.length + 2 * i + 1, series.length + 2 * i + 2], fill: `${fill}26` })),
+    bands: shades.map(({ fill }, i) => ({ series: [series.length + 2 * i + 1, series.length + 2 * i + 2], fill: `${fill}26` })),
     hooks: { setCursor: [(plot) => onHover(plot.cursor.idx ?? undefined)], setSelect: [zoom] },
   }
 }
@@ -131,7 +154,15 @@ export function Chart(props: ChartProps) {
     ...latest.current.series.map((s) => s.values),
     ...latest.current.series.flatMap(({ range }) => (range ? [range.high, range.low] : [])),
   ]
-  const shape = JSON.stringify([useStore(theme), series.map(colorOf), series.map((s) => !s.range), sparse, height, props.zero, props.max])
+  const shape = JSON.stringify([
+    useStore(theme),
+    series.map(colorOf),
+    series.map((s) => [!s.range, s.right]),
+    sparse,
+    height,
+    props.zero,
+    props.max,
+  ])
 
   useLayoutEffect(() => {
     const element = box.current as HTMLElement
@@ -160,8 +191,9 @@ export function Chart(props: ChartProps) {
           const value = hovered === undefined || sparse ? s.values.findLast((v, at) => v !== null && at <= index) : s.values[index]
           return (
             <span key={i}>
-              <i class="swatch" style={{ background: `var(${colorOf(s, i)})` }} />
-              <Text value={s.label} /> <b>{value == null ? missing : format(value)}</b>
+              <i class="swatch" style={swatchStyle(colorOf(s, i), s.color ?? i)} />
+              <Text value={s.label} />
+              {s.right && ' (right axis)'} <b>{value == null ? missing : format(value)}</b>
             </span>
           )
         })}

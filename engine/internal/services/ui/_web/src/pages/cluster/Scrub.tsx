@@ -22,6 +22,7 @@ import {
   Time,
   toast,
 } from '../../ui'
+import { topicOf, verdict } from './damage'
 
 /** Sends a request to all nodes, and fails if one has not taken it. */
 async function request(body: ScrubRequest) {
@@ -115,6 +116,7 @@ function Damage({ nodes, onChange }: { nodes: NodeScrub[]; onChange: () => void 
   const { admin } = useSession()
   const files = nodes.flatMap(({ node, damage }) => damage.map((f, i) => ({ ...f, node, id: `${node} ${i} ${f.path}` })))
   const omitted = nodes.reduce((sum, n) => sum + (n.omitted ?? 0), 0)
+  const { title, complete } = verdict(nodes)
   const acceptLoss = (topic: string) =>
     confirm({
       title: `Accept the loss in ${topic}?`,
@@ -135,7 +137,7 @@ function Damage({ nodes, onChange }: { nodes: NodeScrub[]; onChange: () => void 
       />
       {admin && f.partition && f.state !== 'repaired' && f.state !== 'repairing' && (
         <div class="inline">
-          <Button onClick={() => acceptLoss((f.partition ?? '').replace(/-\d+$/, ''))}>Accept the loss</Button>
+          <Button onClick={() => acceptLoss(topicOf(f))}>Accept the loss</Button>
         </div>
       )}
     </div>
@@ -148,7 +150,9 @@ function Damage({ nodes, onChange }: { nodes: NodeScrub[]; onChange: () => void 
         rowKey={(f) => f.id}
         detail={detail}
         empty={
-          <Empty icon="ok" title={nodes.some((n) => n.error) ? 'No corruption found on the nodes that respond' : 'No corruption found'} />
+          <Empty icon={complete ? 'ok' : 'info'} title={title}>
+            {!complete && 'No corruption is known, but data that has not been read may have some.'}
+          </Empty>
         }
         columns={[
           { title: 'Node', cell: (f) => `Node ${f.node}` },

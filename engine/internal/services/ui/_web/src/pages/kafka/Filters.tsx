@@ -1,10 +1,11 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { FilterFailures } from '../../api/schema'
-import { plural } from '../../lib/format'
+import { capitalize, plural } from '../../lib/format'
 import { href, place } from '../../lib/router'
 import { useStore } from '../../lib/store'
-import { Button, Notice, Text } from '../../ui'
+import { Button, Message, Notice, Text } from '../../ui'
+import type { FilterReport } from './reading'
 
 /** Holds a tab's controls. A phone shows them on request, and else only how many of the URL's `params` are set. */
 export function Filters({ params, children }: { params: string[]; children: ComponentChildren }) {
@@ -38,8 +39,29 @@ export function Chips({ legend, names, chosen, label = String, onChoose }: Chips
   )
 }
 
+/** Says what is probably wrong with the jq filter. */
+export function FilterNotices({ topic, report: { jq_failures, jq_warnings } }: { topic: string; report: FilterReport }) {
+  const missing = jq_warnings?.missing_fields ?? []
+  return (
+    <>
+      {missing.length > 0 && (
+        <Notice tone="warn" title={`The jq filter reads ${plural(missing.length, 'field')} that it has not found`}>
+          <Text value={missing.join(', ')} /> {missing.length === 1 ? 'is' : 'are'} missing or null in every record searched. Check the
+          spelling and case.
+        </Notice>
+      )}
+      {jq_warnings?.comparisons?.map((text) => (
+        <Notice key={text} tone="warn">
+          <Message text={capitalize(text)} />
+        </Notice>
+      ))}
+      <FilterFailed topic={topic} failures={jq_failures} />
+    </>
+  )
+}
+
 /** Says on how many records the jq filter has failed, and why. */
-export function FilterFailed({ topic, failures: f }: { topic: string; failures?: FilterFailures }) {
+function FilterFailed({ topic, failures: f }: { topic: string; failures?: FilterFailures }) {
   if (!f) return null
   return (
     <Notice tone="warn" title={`The jq filter has failed on ${plural(f.count, 'record')}, which it leaves out`}>

@@ -1,8 +1,8 @@
 import { useMemo } from 'preact/hooks'
-import type { Series, SeriesLine } from '../../api/schema'
+import type { FieldSeries, Series, SeriesLine } from '../../api/schema'
 import { count, dateTime, duration, plural } from '../../lib/format'
 import { Chart, Notice, Swatch, Table, Text } from '../../ui'
-import { align, byKey, keyLabel, statistics } from './keyLines'
+import { align, allPoints, byKey, fieldsIn, keyLabel, onRightAxis, statistics } from './keyLines'
 import { select } from './selection'
 
 const number = (n: number) =>
@@ -12,37 +12,60 @@ const number = (n: number) =>
 const rounded = (mean: number) => number(Number(Math.abs(mean) >= 10 ? mean.toFixed(2) : mean.toPrecision(3)))
 
 /** Reports whether the keys identify records rather than sensors, so that a line per key would be a dot. */
-const hasUniqueKeys = ({ lines, omitted_values }: Series) =>
+const hasUniqueKeys = ({ lines, omitted_values }: FieldSeries) =>
   !!lines && omitted_values !== undefined && lines.every((l) => statistics(l.points).values === 1)
 
 /** Returns the lines of the keys, or none if the series is drawn as one line. */
-const linesOf = (s: Series) => (hasUniqueKeys(s) || (!s.omitted_values && !s.lines?.some((l) => l.key)) ? [] : byKey(s.lines ?? []))
+const linesOf = (s: FieldSeries) => (hasUniqueKeys(s) || (!s.omitted_values && !s.lines?.some((l) => l.key)) ? [] : byKey(s.lines ?? []))
+
+/** A line of the chart. It is `keyed` unless it has all values of its field. */
+type Line = SeriesLine & { field: string; keyed: boolean; right: boolean }
+
+function drawnLines(names: string[], fields: FieldSeries[]): Line[] {
+  const right = onRightAxis(fields.map((f) => f.points))
+  return fields.flatMap((f, i) => {
+    const lines = linesOf(f)
+    const keyed = lines.length > 0
+    return (keyed ? lines : [f]).filter((l) => l.points.length > 0).map((l) => ({ ...l, field: names[i] ?? '', keyed, right: !!right[i] }))
+  })
+}
 
 /** Describes a series. The mean of different sensors says nothing, so only one line has its statistics here. */
 export function summary(s: Series) {
-  const { values, min, mean, max } = statistics(s.points)
-  const [from, to] = [s.points[0], s.points.at(-1)].map((p) => dateTime(p?.timestamp_ms ?? 0).slice(0, -3))
+  const points = allPoints(s)
+  const { values, min, mean, max } = statistics(points)
+  const [from, to] = [points[0], points.at(-1)].map((p) => dateTime(p?.timestamp_ms ?? 0).slice(0, -3))
   const parts = [
     plural(values, 'value'),
-    linesOf(s).length <= 1 && `min ${number(min)} · mean ${rounded(mean)} · max ${number(max)}`,
-    s.skipped_records !== '0' && `${count(s.skipped_records)} without this number`,
+    !s.more_fields && linesOf(s).length <= 1 && `min ${number(min)} · mean ${rounded(mean)} · max ${number(max)}`,
+    !s.more_fields && s.skipped_records !== '0' && `${count(s.skipped_records)} without this number`,
     from === to ? from : `${from} to ${to}`,
   ]
   return parts.filter(Boolean).join(' · ')
 }
 
-export function PlotLines({ name, series }: { name: string; series: Series }) {
-  const keyed = linesOf(series)
-  const drawn = keyed.length > 0 ? keyed : [series]
+/** `names` are those of the series' fields, and `advice` follows the notice about sampling. */
+export function PlotLines({ names, series, advice }: { names: string[]; series: Series; advice: string }) {
+  const fields = fieldsIn(series)
+  const several = fields.length > 1
+  const drawn = drawnLines(names, fields)
+  const absent = names.filter((_, i) => fields[i]?.points.length === 0)
+  const cut = fields.filter((f) => f.omitted_values && linesOf(f).length > 0)
+  const omitted = cut.reduce((n, f) => n + Number(f.omitted_values), 0)
   const reduced = drawn.filter((l) => l.points.some((p) => p.count !== '1'))
   const chart = useMemo(() => {
     const { times, lines } = align(drawn.map((l) => l.points))
     return {
       times: times.map((ms) => ms / 1000),
-      series: lines.map((points, i) => {
-        const of = (part: 'min' | 'mean' | 'max') => points.map((p) => p?.[part] ?? null)
-        const label = keyed[i] ? keyLabel(keyed[i]) : reduced.length > 0 ? 'Mean' : 'Value'
-        return { label, values: of('mean'), range: reduced.length > 0 ? { low: of('min'), high: of('max') } : undefined }
+      series: drawn.map((line, i) => {
+        const of = (part: 'min' | 'mean' | 'max') => (lines[i] ?? []).map((p) => p?.[part] ?? null)
+        const name = [several && line.field, line.keyed && keyLabel(line)].filter(Boolean).join(' · ')
+        return {
+          label: name || (reduced.length > 0 ? 'Mean' : 'Value'),
+          right: line.right,
+          values: of('mean'),
+          range: reduced.length > 0 ? { low: of('min'), high: of('max') } : undefined,
+        }
       }),
     }
   }, [series])
@@ -52,26 +75,30 @@ export function PlotLines({ name, series }: { name: string; series: Series }) {
       <Chart
         {...chart}
         sparse
-        label={`${name} over time`}
+        label={`${names.join(', ')} over time`}
         zero={false}
         height={320}
         format={number}
         onZoom={(from, to) => select({ from: String(Math.max(Math.floor(from * 1000), 0)), to: String(Math.max(Math.ceil(to * 1000), 1)) })}
       />
-      {hasUniqueKeys(series) && <Notice tone="info">The keys do not seem to repeat, so one line shows all values.</Notice>}
-      {keyed.length > 0 && series.omitted_values && (
+      {absent.length > 0 && (
         <Notice tone="warn">
-          The plot shows the first {plural(keyed.length, 'key')}, and leaves out {plural(series.omitted_values, 'value')} of other keys.
+          No selected record has a number in <Text value={absent.join(', ')} />.
+        </Notice>
+      )}
+      {fields.some(hasUniqueKeys) && <Notice tone="info">The keys do not seem to repeat, so one line shows all values.</Notice>}
+      {omitted > 0 && (
+        <Notice tone="warn">
+          The plot shows the first {plural(cut[0]?.lines?.length ?? 0, 'key')}, and leaves out {plural(omitted, 'value')} of other keys.
           Choose a key in the filters to see its line.
         </Notice>
       )}
       {series.sampled && (
         <Notice tone="info">
-          There are too many records to read at once, so this plot shows evenly spread samples and can miss a peak or a key. Zoom in for
-          exact figures.
+          There are too many records to read at once, so this plot shows evenly spread samples and can miss a peak or a key. {advice}
         </Notice>
       )}
-      {keyed.length > 1 && <KeyTable lines={keyed} />}
+      {(several || drawn.length > 1) && <LineTable lines={drawn} several={several} />}
       <p class="muted">
         {reduced.length > 0 && `Each point is the mean of up to ${duration(interval)}, and the shade spans its minimum and maximum. `}
         Drag across the chart to zoom in.
@@ -80,11 +107,18 @@ export function PlotLines({ name, series }: { name: string; series: Series }) {
   )
 }
 
-function KeyTable({ lines }: { lines: SeriesLine[] }) {
-  const rows = lines.map((line, color) => ({ color, text: line.key?.text, label: keyLabel(line), ...statistics(line.points) }))
-  const key = ({ color, text, label }: (typeof rows)[number]) => (
+function LineTable({ lines, several }: { lines: Line[]; several: boolean }) {
+  const rows = lines.map((line, color) => ({
+    color,
+    field: line.field,
+    text: line.key?.text,
+    label: line.keyed ? keyLabel(line) : '',
+    ...statistics(line.points),
+  }))
+  const key = ({ color, field, text, label }: (typeof rows)[number]) => (
     <>
       <Swatch color={color} />
+      {several && <Text value={label ? `${field} · ` : field} />}
       {text ? (
         <button type="button" class="kafka-pick" title="Plot only this key" onClick={() => select({ key: text })}>
           <Text value={label} />
@@ -97,11 +131,11 @@ function KeyTable({ lines }: { lines: SeriesLine[] }) {
   return (
     <div class="kafka-preview">
       <Table
-        label="Keys"
+        label={several ? 'Lines' : 'Keys'}
         rows={rows}
         rowKey={(r) => String(r.color)}
         columns={[
-          { title: 'Key', grow: true, cell: key },
+          { title: several ? 'Line' : 'Key', grow: true, cell: key },
           { title: 'Values', numeric: true, wide: true, cell: (r) => count(r.values) },
           { title: 'Min', numeric: true, cell: (r) => number(r.min) },
           { title: 'Mean', numeric: true, cell: (r) => rounded(r.mean) },

@@ -1,16 +1,16 @@
 import { useState } from 'preact/hooks'
 import { api, stream } from '../../api/client'
-import type { FilterFailures, Record as KafkaRecord } from '../../api/schema'
+import type { Record as KafkaRecord } from '../../api/schema'
 import { setParams } from '../../lib/router'
 import { Button, Checkbox, Empty, Notice, Select } from '../../ui'
 import { Export } from './Export'
-import { Chips, FilterFailed, Filters } from './Filters'
+import { Chips, FilterNotices, Filters } from './Filters'
 import { parseColumns, wholeValue } from './fields'
 import { integer } from './input'
 import { PartitionSelect, TimeField } from './parts'
 import { RecordTable } from './RecordTable'
 import { Follower, type ReaderProps, Scanner } from './readers'
-import { firstScanMs, pageItems } from './reading'
+import { type FilterReport, firstScanMs, pageItems } from './reading'
 import { useFields, useKeys } from './sample'
 import { hourAgo, ParamField, select, usePartitions, useValue } from './selection'
 
@@ -62,7 +62,7 @@ export function Records({ name, topic, version }: ReaderProps) {
   const table = (records: KafkaRecord[]) => (
     <RecordTable topic={name} records={records} fields={columns} open={start === 'offset' ? `${selected}:${offset}` : undefined} />
   )
-  const failed = (failures: FilterFailures) => <FilterFailed topic={name} failures={failures} />
+  const notices = (report: FilterReport) => <FilterNotices topic={name} report={report} />
   const whole = !searching && !committed && start !== 'offset' && start !== 'time'
   const list =
     start === 'live' ? (
@@ -70,10 +70,10 @@ export function Records({ name, topic, version }: ReaderProps) {
         key={key}
         noun="record"
         table={table}
-        failed={failed}
+        notices={notices}
         follow={(after, signal, receive) =>
           stream('GET /topics/{topic}/tail', { path, query: { ...filter, truncate, after, last: pageItems }, signal }, (e) =>
-            receive(e.records, e.next, e.jq_failures),
+            receive(e.records, e.next, e),
           )
         }
       />
@@ -82,7 +82,7 @@ export function Records({ name, topic, version }: ReaderProps) {
         key={`${version} ${key}`}
         noun="record"
         table={table}
-        failed={failed}
+        notices={notices}
         searching={searching}
         read={(after, limit, signal) =>
           api('GET /topics/{topic}/records', {

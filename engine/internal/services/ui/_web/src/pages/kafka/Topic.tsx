@@ -14,7 +14,7 @@ import { Produce } from './Produce'
 import { amount, none, refreshMs, size } from './parts'
 import { Records } from './Records'
 import { AddPartitions, ChangeReplication, TrimTopic } from './TopicChanges'
-import { TopicHealth } from './Topics'
+import { DamageNotice, TopicHealth, useDamage } from './TopicHealth'
 import { TopicTransactions } from './Transactions'
 
 const tabs = ['Records', 'Key', 'Plot', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Audit', 'Settings']
@@ -25,6 +25,7 @@ export function TopicPage({ params }: PageProps) {
   const tab = params.tab || 'records'
   const query = useQuery('GET /topics/{topic}', { path: { topic: name } }, refreshMs)
   const topic = query.data
+  const damage = useDamage()
   const [dialog, setDialog] = useState<keyof typeof dialogs | 'produce'>()
   const [version, setVersion] = useState(0) // counts the changes that this page has made
   const changed = () => {
@@ -75,7 +76,8 @@ export function TopicPage({ params }: PageProps) {
   const Change = dialog && dialog !== 'produce' ? dialogs[dialog] : undefined
   const close = () => setDialog(undefined)
   return (
-    <Page title={name} crumbs={crumbs} badge={topic && <TopicHealth topic={topic} />} actions={actions}>
+    <Page title={name} crumbs={crumbs} badge={topic && <TopicHealth topic={topic} damage={damage} />} actions={actions}>
+      <DamageNotice topic={name} damage={damage} />
       <Stats brief>
         <Stat label="Records" value={amount(topic?.records)} />
         <Stat label="Size" value={size(topic?.size_bytes)} />

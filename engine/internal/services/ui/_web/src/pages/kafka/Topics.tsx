@@ -1,11 +1,10 @@
 import { useState } from 'preact/hooks'
 import { all, api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
-import type { Topic } from '../../api/schema'
+import type { DamagedFile, Topic } from '../../api/schema'
 import { count } from '../../lib/format'
 import { href, navigate, setParams, useParam } from '../../lib/router'
 import {
-  Badge,
   Button,
   Card,
   Checkbox,
@@ -26,12 +25,7 @@ import {
 } from '../../ui'
 import { big, settingLines, total } from './input'
 import { amount, NoneYet, refreshMs, size, TopicLink } from './parts'
-
-export function TopicHealth({ topic }: { topic: Topic }) {
-  if (topic.offline_partitions > 0) return <Badge tone="bad">{count(topic.offline_partitions)} offline</Badge>
-  if (topic.under_replicated_partitions > 0) return <Badge tone="warn">{count(topic.under_replicated_partitions)} under-replicated</Badge>
-  return <Badge tone="ok">Healthy</Badge>
-}
+import { DamageNotice, healthOf, TopicHealth, useDamage } from './TopicHealth'
 
 export function TopicsPage() {
   const [filter] = useParam('filter')
@@ -39,6 +33,7 @@ export function TopicsPage() {
   const [creating, setCreating] = useState(false)
   // All topics are loaded, so that they can be sorted by size and filtered at once.
   const query = useLoad((signal) => all('GET /topics', { query: { internal: true }, signal }), [], 2 * refreshMs)
+  const damage = useDamage()
   const create = (
     <Button kind="primary" icon="plus" onClick={() => setCreating(true)}>
       Create topic
@@ -46,6 +41,7 @@ export function TopicsPage() {
   )
   return (
     <Page title="Topics" actions={create}>
+      <DamageNotice damage={damage} />
       <Load query={query}>
         {(every) => {
           const topics = every.filter((t) => internal !== '' || !t.internal)
@@ -62,6 +58,7 @@ export function TopicsPage() {
                 <Checkbox label="Show internal topics" checked={internal !== ''} onChange={(on) => setInternal(on ? '1' : '')} />
               </Toolbar>
               <TopicTable
+                damage={damage}
                 topics={topics.filter((t) => t.name.toLowerCase().includes(filter.trim().toLowerCase()))}
                 filtered={topics.length > 0}
               />
@@ -74,7 +71,7 @@ export function TopicsPage() {
   )
 }
 
-function TopicTable({ topics, filtered }: { topics: Topic[]; filtered: boolean }) {
+function TopicTable({ topics, damage, filtered }: { topics: Topic[]; damage: DamagedFile[]; filtered: boolean }) {
   return (
     <Card flush>
       <Table
@@ -90,8 +87,8 @@ function TopicTable({ topics, filtered }: { topics: Topic[]; filtered: boolean }
           { title: 'Name', grow: true, sort: (t) => t.name, cell: (t) => <TopicLink name={t.name} /> },
           {
             title: 'Status',
-            sort: (t) => t.offline_partitions * 1e6 + t.under_replicated_partitions,
-            cell: (t) => <TopicHealth topic={t} />,
+            sort: (t) => healthOf(t, damage).rank,
+            cell: (t) => <TopicHealth topic={t} damage={damage} />,
           },
           { title: 'Partitions', numeric: true, wide: true, sort: (t) => t.partition_count, cell: (t) => count(t.partition_count) },
           { title: 'Replicas', numeric: true, wide: true, sort: (t) => t.replication_factor, cell: (t) => t.replication_factor },

@@ -79,3 +79,7 @@ export function parseColumns(param: string): string[] {
   const list = parseExactly(param)
   return Array.isArray(list) ? [...new Set(list.filter((name) => typeof name === 'string'))].slice(0, fieldsMax) : []
 }
+
+/** Joins paths for the parameter more_fields, in which a comma within a path is escaped. */
+export const fieldList = (paths: string[]) =>
+  paths.map((path) => path.replace(/\\.|,/gs, (token) => (token === ',' ? '\\,' : token))).join(',')

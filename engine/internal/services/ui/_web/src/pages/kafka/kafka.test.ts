@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fieldsOf, fieldText, isCopied, likelyMeasurement, parseColumns, parseExactly, wholeValue } from './fields'
+import { fieldList, fieldsOf, fieldText, isCopied, likelyMeasurement, parseColumns, parseExactly, wholeValue } from './fields'
 import { fromLocalInput, integer, ranges, settingLines, sum, toLocalInput } from './input'
-import { align } from './keyLines'
+import { align, onRightAxis } from './keyLines'
 import { lagLines } from './lagLines'
-import { pageItems, prepend, type Scan, scan, scanRequestsMax, tailItemsMax } from './reading'
+import { addReports, pageItems, prepend, type Scan, scan, scanRequestsMax, tailItemsMax } from './reading'
 
 test('integers keep every digit, as typed or as copied from a table', () => {
   for (const typed of [
@@ -138,4 +138,22 @@ test('lines share one time axis', () => {
       [9, 20, undefined],
     ],
   )
+})
+
+test('fields of another magnitude get the right axis', () => {
+  const sides = (...sizes: number[]) => onRightAxis(sizes.map((n) => [{ min: n, max: n }])).map(Number)
+  assert.deepEqual(sides(20, -60), [0, 0])
+  assert.deepEqual(sides(20, 101_300, 1, 0), [0, 1, 0, 0])
+  assert.deepEqual(sides(0, 1000, 20), [0, 0, 1])
+})
+
+test('commas in a list of fields are escaped once', () => {
+  assert.equal(fieldList(['a,b', 'c\\,d', 'e\\\\,f']), 'a\\,b,c\\,d,e\\\\\\,f')
+})
+
+test('a field is missing only if every response with a JSON value misses it', () => {
+  const missing = (...missing_fields: string[]) => ({ jq_warnings: { missing_fields } })
+  const sum = [{}, missing('.a', '.b'), {}, missing('.b'), missing('.a', '.b')].reduce(addReports, addReports())
+  assert.deepEqual(addReports(sum).jq_warnings?.missing_fields, ['.b'])
+  assert.deepEqual(addReports(sum, { jq_warnings: {} }).jq_warnings?.missing_fields, [])
 })

@@ -4,17 +4,17 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { ApiError, hasStatus } from '../../api/client'
-import type { FilterFailures, TopicDetail } from '../../api/schema'
+import type { TopicDetail } from '../../api/schema'
 import { count, plural } from '../../lib/format'
 import { navigate, setParams, useParam } from '../../lib/router'
 import { useShown } from '../../lib/visibility'
 import { Badge, Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
-import { addFailures, type Batch, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
+import { addReports, type Batch, type FilterReport, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
 
 /** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
 export type ReaderProps = { name: string; topic?: TopicDetail; version: number }
 
-type View<T> = { noun: string; table: (items: T[]) => ComponentChildren; failed?: (failures: FilterFailures) => ComponentChildren }
+type View<T> = { noun: string; table: (items: T[]) => ComponentChildren; notices?: (filter: FilterReport) => ComponentChildren }
 
 type ScanProps<T> = View<T> & {
   read: (after: string | undefined, limit: number, signal: AbortSignal) => Promise<Batch<T>>
@@ -32,7 +32,7 @@ export function Scanner<T>(props: ScanProps<T>) {
 function ScannedPage<T>({
   noun,
   table,
-  failed,
+  notices,
   read,
   searching,
   empty,
@@ -76,7 +76,7 @@ function ScannedPage<T>({
   return (
     <>
       {error !== undefined && <ErrorNotice error={error} retry={() => setState('running')} />}
-      {s.failures && failed?.(s.failures)}
+      {s.filter && notices?.(s.filter)}
       <Card flush>
         <div class="kafka-bar">
           <span role="status">
@@ -127,7 +127,7 @@ type TailProps<T> = View<T> & {
   follow: (
     after: string | undefined,
     signal: AbortSignal,
-    receive: (items: T[], next: string, failures?: FilterFailures) => void,
+    receive: (items: T[], next: string, filter?: FilterReport) => void,
   ) => Promise<unknown>
 }
 
@@ -135,8 +135,8 @@ const drawMs = 250
 const reconnectMs = 1000
 
 /** Shows the newest items of a stream. After a pause, a failure or a hidden tab, it resumes at its cursor. */
-export function Follower<T>({ noun, table, failed, follow }: TailProps<T>) {
-  const received = useRef<{ items: T[]; total: number; next?: string; failures?: FilterFailures }>({ items: [], total: 0 })
+export function Follower<T>({ noun, table, notices, follow }: TailProps<T>) {
+  const received = useRef<{ items: T[]; total: number; next?: string; filter?: FilterReport }>({ items: [], total: 0 })
   const [shown, setShown] = useState(received.current)
   const [paused, setPaused] = useState(false)
   const [connected, setConnected] = useState(false)
@@ -146,13 +146,13 @@ export function Follower<T>({ noun, table, failed, follow }: TailProps<T>) {
     if (paused || !visible) return
     const abort = new AbortController()
     const draw = setInterval(() => setShown(received.current), drawMs) // a busy topic must not draw each line
-    const receive = (items: T[], next: string, failures?: FilterFailures) => {
+    const receive = (items: T[], next: string, filter?: FilterReport) => {
       const old = received.current
       received.current = {
         items: prepend(old.items, items),
         total: old.total + items.length,
         next,
-        failures: addFailures(old.failures, failures),
+        filter: addReports(old.filter, filter),
       }
       if (old.next === undefined) setShown(received.current)
       setConnected(true)
@@ -183,7 +183,7 @@ export function Follower<T>({ noun, table, failed, follow }: TailProps<T>) {
   return (
     <>
       {error !== undefined && <ErrorNotice error={error} />}
-      {shown.failures && failed?.(shown.failures)}
+      {shown.filter && notices?.(shown.filter)}
       <Card flush>
         <div class="kafka-bar">
           <span role="status">

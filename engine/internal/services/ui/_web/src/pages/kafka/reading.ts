@@ -1,7 +1,7 @@
 // The loops that read pages and follow streams, for records and for log entries. They know no
 // component, and hold a bounded number of items.
 
-import type { FilterFailures } from '../../api/schema'
+import type { FilterFailures, FilterWarnings } from '../../api/schema'
 
 export const pageItems = 50
 export const tailItemsMax = 200
@@ -11,7 +11,10 @@ export const scanRequestsMax = 30
 /** The first request of a search or a plot scans only this long, so that the page shows something at once. */
 export const firstScanMs = 150
 
-export type Batch<T> = { items: T[]; next?: string; remaining: string; scanned_records: string; jq_failures?: FilterFailures }
+/** What a page, or an event of a tail, says about the jq filter. */
+export type FilterReport = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings }
+
+export type Batch<T> = FilterReport & { items: T[]; next?: string; remaining: string; scanned_records: string }
 
 export type Scan<T> = {
   items: T[]
@@ -19,14 +22,28 @@ export type Scan<T> = {
   next?: string
   scanned: number
   remaining?: number
-  failures?: FilterFailures
+  filter?: FilterReport
   /** `full` has a next page, and `paused` can be continued. */
   state: 'running' | 'paused' | 'full' | 'complete'
 }
 
 /** Adds up the failures of a jq filter, and keeps the first reason. */
-export const addFailures = (a?: FilterFailures, b?: FilterFailures) =>
+const addFailures = (a?: FilterFailures, b?: FilterFailures) =>
   a && b ? { ...a, count: String(Number(a.count) + Number(b.count)) } : (a ?? b)
+
+/** A field stays missing only while every response misses it. The first comparisons stand for later ones. */
+function addWarnings(a?: FilterWarnings, b?: FilterWarnings): FilterWarnings | undefined {
+  if (!a || !b) return a ?? b
+  return {
+    missing_fields: a.missing_fields?.filter((field) => b.missing_fields?.includes(field)),
+    comparisons: a.comparisons ?? b.comparisons,
+  }
+}
+
+export const addReports = (a?: FilterReport, b?: FilterReport): FilterReport => ({
+  jq_failures: addFailures(a?.jq_failures, b?.jq_failures),
+  jq_warnings: addWarnings(a?.jq_warnings, b?.jq_warnings),
+})
 
 /** Follows cursors until a page is full, the range ends, or the scan has used its requests. */
 export async function scan<T>(
@@ -40,8 +57,8 @@ export async function scan<T>(
     const items = [...s.items, ...batch.items]
     const unfinished = requests < scanRequestsMax ? 'running' : 'paused'
     const state = !batch.next ? 'complete' : items.length >= pageItems ? 'full' : unfinished
-    const failures = addFailures(s.failures, batch.jq_failures)
-    s = { items, next: batch.next, scanned: s.scanned + Number(batch.scanned_records), remaining: Number(batch.remaining), state, failures }
+    const filter = addReports(s.filter, batch)
+    s = { items, next: batch.next, scanned: s.scanned + Number(batch.scanned_records), remaining: Number(batch.remaining), state, filter }
     report(s)
   }
 }
