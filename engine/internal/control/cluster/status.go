@@ -12,11 +12,6 @@ import (
 const TroubleRejected = "the other nodes reject this node's key, because the node was removed or evicted, or has lost its data directory. " +
 	"To add the node again, stop it, give it an empty data directory, remove `join` and `node` from its settings, start it, and run `cairn join`"
 
-// TroubleForming replaces TroubleRejected until a new cluster has had a quorum. Its initial members
-// leave the bootstrap phase one after another, and accept no key before that.
-const TroubleForming = "the cluster is still forming: this node waits for the other initial members to accept it. " +
-	"If this lasts more than a minute, run `cairn cluster status` on them"
-
 // Status calls done with the state of all members, like ensemble.Ensemble.Cluster. It reports a
 // standalone node as a cluster with one member.
 func (m *Manager) Status(done func(ensemble.Cluster, error)) {
@@ -24,17 +19,29 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 		if errors.Is(err, ensemble.ErrAlone) {
 			c, err = m.standaloneStatus(), nil
 		}
-		if c.Leader == 0 && m.deps.Link != nil && m.deps.Link.Shunned() {
-			c.Trouble = TroubleRejected
-			if m.Bootstrapping() {
-				c.Trouble = TroubleForming
-			}
+		if c.Leader == 0 && m.deps.Link != nil {
+			c.Trouble = troubleWithoutLeader(c.Trouble, m.deps.Link.Shunned(), m.Bootstrapping())
 		}
 		if m.IsClone() {
 			c.Trouble = ErrClone.Error()
 		}
 		done(c, err)
 	})
+}
+
+// troubleWithoutLeader explains why a node knows no leader. The initial members of a new cluster leave
+// the bootstrap phase one after another, and accept no key before that, which is no eviction.
+func troubleWithoutLeader(trouble string, rejected, bootstrapping bool) string {
+	const forming = "the cluster is still forming, which normally takes a few seconds: "
+	switch {
+	case bootstrapping && rejected:
+		return forming + "the other initial members do not accept this node yet; if this lasts, run `cairn cluster status` on them"
+	case bootstrapping && trouble != "":
+		return forming + trouble
+	case rejected:
+		return TroubleRejected
+	}
+	return trouble
 }
 
 // AwaitStatus is like Status, but blocks. If the context ends first, it returns the context's cause.

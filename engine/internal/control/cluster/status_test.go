@@ -1,0 +1,17 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAFormingClusterReportsNoEviction(t *testing.T) {
+	for rejected, formed := range map[bool]string{false: "no quorum", true: TroubleRejected} {
+		if got := troubleWithoutLeader("no quorum", rejected, true); !strings.Contains(got, "still forming") || strings.Contains(got, "evicted") {
+			t.Errorf("while forming: %s", got)
+		}
+		if got := troubleWithoutLeader("no quorum", rejected, false); got != formed {
+			t.Errorf("afterwards: %s, want %s", got, formed)
+		}
+	}
+}
