@@ -116,7 +116,7 @@ function LineTable({ lines, several }: { lines: Line[]; several: boolean }) {
     ...statistics(line.points),
   }))
   const key = ({ color, field, text, label }: (typeof rows)[number]) => (
-    <>
+    <div class="kafka-line-name">
       <Swatch color={color} />
       {several && <Text value={label ? `${field} · ` : field} />}
       {text ? (
@@ -126,7 +126,7 @@ function LineTable({ lines, several }: { lines: Line[]; several: boolean }) {
       ) : (
         <Text value={label} />
       )}
-    </>
+    </div>
   )
   return (
     <div class="kafka-preview">
