@@ -157,10 +157,10 @@ func (c *cluster) writebackAfter(delay time.Duration) (wait func() error) {
 
 // usage is the counters of all servers and cards at one moment.
 type usage struct {
-	at               time.Time
-	cpu, jit         time.Duration
-	memory           uint64
-	written, flushes uint64
+	at                time.Time
+	cpu, jit          time.Duration
+	memory, anonymous uint64
+	written, flushes  uint64
 }
 
 func (c *cluster) usage() (u usage, err error) {
@@ -174,7 +174,7 @@ func (c *cluster) usage() (u usage, err error) {
 		if err := errors.Join(cpuErr, memoryErr); err != nil {
 			return u, err
 		}
-		u.cpu, u.memory = u.cpu+cpu, u.memory+memory.PSS
+		u.cpu, u.memory, u.anonymous = u.cpu+cpu, u.memory+memory.PSS, u.anonymous+memory.Anon
 		if c.program.warmUp > 0 {
 			u.jit += compilerTime(s.PID())
 		}
@@ -213,7 +213,8 @@ func (c *cluster) syncedUsage() (usage, error) {
 func (u usage) since(before usage, records int) results.Sample {
 	jit := max(u.jit-before.jit, 0)
 	seconds, cpu := u.at.Sub(before.at).Seconds(), milliseconds(u.cpu-before.cpu-jit)
-	s := results.Sample{Seconds: seconds, CPU: cpu / seconds, JIT: milliseconds(jit) / seconds, Memory: float64(u.memory) / 1e6}
+	s := results.Sample{Seconds: seconds, CPU: cpu / seconds, JIT: milliseconds(jit) / seconds, Memory: float64(u.memory) / 1e6,
+		Anonymous: float64(u.anonymous) / 1e6}
 	if records > 0 {
 		s.CPUPerRecord = cpu * 1e3 / float64(records)
 	}

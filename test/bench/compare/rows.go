@@ -33,13 +33,14 @@ var (
 	cairnReplicated = system{key: "cairn-replicated", name: "cairn, replicated", program: &cairnProgram,
 		topic: map[string]string{"cairn.durability": "replicated"}}
 	release      = system{key: "release", name: results.Release, program: &releaseProgram, durable: true}
-	kafkaDefault = system{key: "kafka", name: "Kafka, default", program: &kafkaProgram}
+	latest       = system{key: "latest", name: results.Latest, program: &latestProgram, durable: true}
+	kafkaDefault = system{key: "kafka", name: results.KafkaDefault, program: &kafkaProgram}
 	kafkaFlush   = system{key: "kafka-flush", name: results.KafkaFlush, program: &kafkaProgram, durable: true,
 		topic: map[string]string{"flush.messages": "1"}}
-	natsDefault    = system{key: "nats", name: "NATS, default", program: &natsProgram}
+	natsDefault    = system{key: "nats", name: results.NATSDefault, program: &natsProgram}
 	natsSync       = system{key: "nats-sync", name: results.NATSSync, program: &natsSyncProgram, durable: true}
 	cairnZooKeeper = system{key: "cairn", name: results.Cairn, program: &cairnZooKeeperProgram, durable: true}
-	zooKeeper      = system{key: "zookeeper", name: "ZooKeeper", program: &zooKeeperProgram, durable: true}
+	zooKeeper      = system{key: "zookeeper", name: results.ZooKeeper, program: &zooKeeperProgram, durable: true}
 )
 
 // These variants flush several files at once, so ext4 can combine their journal commits. The search
@@ -88,6 +89,7 @@ type row struct {
 	client      string
 	idempotent  bool          // for librdkafka; franz-go is always idempotent
 	producers   int           // copied from the system of a trial
+	consumers   int           // that follow the topic during the load
 	linger      time.Duration // for franz-go, if not the default
 	partitions  int
 	recordBytes int
@@ -161,6 +163,8 @@ func fastRows() []row {
 		synchronous("sync", one),
 		{id: "fast-10000x64", table: "fast", title: "10,000 records/s, 64 partitions", scenario: one, systems: brokers, rounds: 3,
 			client: librdkafka, partitions: 64, recordBytes: 100, rate: 10000, duration: 3 * time.Second},
+		{id: "follow", table: "fast", title: "1,000 records/s, 64 partitions, ten consumers", scenario: one, systems: []system{cairn, latest, kafkaDefault},
+			rounds: 5, client: franzGo, consumers: 10, partitions: 64, recordBytes: 100, rate: 1000, duration: 5 * time.Second},
 		bulk("bulk-1", "1 KiB, 1 partition", one, 1, []system{cairn, kafkaFlush, kafkaDefault}),
 		bulk("bulk-64", "1 KiB, 64 partitions", one, 64, append(slices.Clone(withReplicated), natsSyncBatches)),
 		{id: "idle", table: "idle", title: "One idle topic of 64 partitions", scenario: three, kind: idle,
@@ -173,7 +177,7 @@ func fastRows() []row {
 
 // releaseRows have many short rounds, because their limits are as small as the machine's noise.
 func releaseRows() []row {
-	pair, replicas := []system{cairn, release}, []system{cairn, cairn.times(3)}
+	builds, replicas := []system{cairn, release, latest}, []system{cairn, cairn.times(3)}
 	raw := func(id, title string, systems []system, rounds, partitions, recordBytes int, load rawLoad) row {
 		return row{id: id, table: "release", title: title, scenario: scenario{"release", false, 1}, systems: systems, rounds: rounds,
 			client: rawFrames, partitions: partitions, recordBytes: recordBytes, raw: load}
@@ -181,8 +185,8 @@ func releaseRows() []row {
 	const bulkTitle = "Batches of 64 records of 1 KiB, 6 connections × 4 in flight"
 	bulk := rawLoad{batchRecords: 64, connections: 6, window: 4, requests: 6000}
 	return []row{
-		raw("release-sync", "One record of 100 bytes in flight", pair, 20, 1, 100, rawLoad{batchRecords: 1, connections: 1, window: 1, requests: 3000}),
-		raw("release-bulk", bulkTitle, pair, 20, 3, 1024, bulk),
+		raw("release-sync", "One record of 100 bytes in flight", builds, 20, 1, 100, rawLoad{batchRecords: 1, connections: 1, window: 1, requests: 3000}),
+		raw("release-bulk", bulkTitle, builds, 20, 3, 1024, bulk),
 		raw("replication-bulk", bulkTitle, replicas, 10, 3, 1024, bulk),
 		raw("replication-small", "Single records of 1 KiB, 6 connections × 10 in flight", replicas, 10, 3, 1024,
 			rawLoad{batchRecords: 1, connections: 6, window: 10, requests: 40000}),

@@ -24,7 +24,7 @@ func TestRowsCoverAllLimits(t *testing.T) {
 	if len(b.file.Rows) != len(allRows()) {
 		t.Error("two rows have the same ID")
 	}
-	for _, check := range b.file.Checks() {
+	for _, check := range append(b.file.Checks(), b.file.Goals()...) {
 		if !check.Measured {
 			t.Errorf("no row measures %q", check.Name)
 		}

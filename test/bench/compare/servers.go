@@ -24,6 +24,8 @@ var (
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.cairn, c) }}
 	releaseProgram = program{need: "release", client: librdkafka,
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.release, c) }}
+	latestProgram = program{need: "latest", client: librdkafka,
+		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.latest, c) }}
 	kafkaProgram = program{need: "kafka", client: librdkafka, warmUp: 45 * time.Second, settle: time.Second, start: startKafka}
 	natsProgram  = program{need: "nats",
 		start: func(ctx context.Context, o *options, c *cluster) error { return startNATS(ctx, o.nats, c, "") }}

@@ -80,6 +80,14 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 		return sample, false, err
 	}
 	defer closeProducer()
+	if r.consumers > 0 {
+		var following *consumers
+		if following, err = c.client.(*kafkaClient).follow(ctx, topic, r.consumers); err != nil {
+			return sample, false, err
+		}
+		defer following.stop()
+		defer func() { err = errors.Join(err, following.await(ctx, s.Acknowledged())) }()
+	}
 	if err := b.prepare(ctx, c, s, send, r); err != nil {
 		return sample, false, fmt.Errorf("before the measurement: %w", err)
 	}

@@ -54,11 +54,6 @@ func (f *File) Checks() (all []Check) {
 				absolute("Card, "+t.name+": p99 in ms", c, p99, t.p99))
 		}
 	}
-	pair := func(name, row, system string, nodes int, of figure, limit float64, atLeast bool) Check {
-		check := ratio(name, f.cell(row, Cairn, nodes), f.cell(row, system, nodes), of, limit)
-		check.AtLeast = atLeast
-		return check
-	}
 	replication := func(name, row string) Check {
 		return ratio(name, f.cell(row, Cairn, 3), f.cell(row, Cairn, 1), cpuPerRecord, 4)
 	}
@@ -66,11 +61,13 @@ func (f *File) Checks() (all []Check) {
 		ratio("Card: p50 of three replicas ÷ one node", f.cell("card3-1000x64", Cairn, 3), f.cell("card-1000x64", Cairn, 1), p50, 2.5),
 		f.advantage("Card: sustained durable rate, cairn ÷ Kafka", KafkaFlush),
 		f.advantage("Card: sustained durable rate, cairn ÷ NATS", NATSSync),
-		pair("Fast disk: bulk throughput ÷ release 1fd5b15", "release-bulk", Release, 1, rate, 0.95, true),
-		pair("Fast disk: synchronous producer's rate ÷ release 1fd5b15", "release-sync", Release, 1, rate, 0.95, true),
+		f.pair("Fast disk: bulk throughput ÷ release 1fd5b15", "release-bulk", Release, 1, rate, 0.95, true),
+		f.pair("Fast disk: synchronous producer's rate ÷ release 1fd5b15", "release-sync", Release, 1, rate, 0.95, true),
+		f.pair("Fast disk: bulk throughput ÷ release 3a362fa", "release-bulk", Latest, 1, rate, 0.95, true),
+		f.pair("Fast disk: synchronous producer's rate ÷ release 3a362fa", "release-sync", Latest, 1, rate, 0.95, true),
 		replication("Fast disk: CPU time of three replicas ÷ one node, batches of 64 records", "replication-bulk"),
 		replication("Fast disk: CPU time of three replicas ÷ one node, single records", "replication-small"),
-		pair("Three idle nodes: CPU time ÷ release 1fd5b15", "idle", Release, 3, cpu, 0.5, false))
+		f.pair("Three idle nodes: CPU time ÷ release 1fd5b15", "idle", Release, 3, cpu, 0.5, false))
 }
 
 // absolute checks the median of a cell's trials.

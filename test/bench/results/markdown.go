@@ -24,7 +24,7 @@ var (
 	p99Column     = latencyColumn("p99, ms", p99)
 	wearColumn    = medianColumn("Device bytes per byte", wear)
 	cpuColumn     = medianColumn("CPU, µs per record", cpuPerRecord)
-	memoryColumn  = medianColumn("Memory, MB", memory)
+	memoryColumn  = column{"Memory, MB", memoryText}
 	latencyTable  = []column{rateColumn, p50Column, p99Column, cpuColumn, memoryColumn}
 	cardTable     = []column{rateColumn, p50Column, p99Column, wearColumn, cpuColumn, memoryColumn}
 	producedBytes = megabytesColumn("Produce, MB/s", rate)
@@ -45,9 +45,9 @@ var tables = []struct {
 	{"card3", "Three nodes, each on its own SD card model", cardTable},
 	{"fast", "Small records on the fast disk", latencyTable},
 	{"bulk", "Bulk throughput on the fast disk", []column{producedBytes, p99Column, cpuColumn, consumedBytes,
-		medianColumn("CPU to consume, µs per record", func(s Sample) float64 { return s.ConsumeCPU }), memoryColumn}},
+		medianColumn("CPU to consume, µs per record", consumeCPU), memoryColumn}},
 	{"idle", "Idle nodes", []column{{"CPU, ms/s", func(_ *Row, c *Cell) string { return spread(c.figures(cpu)) }}, memoryColumn}},
-	{"release", "Comparison with release 1fd5b15 on the fast disk", latencyTable},
+	{"release", "Comparison with the releases on the fast disk", latencyTable},
 	{"zookeeper", "ZooKeeper writes", cardTable},
 }
 
@@ -64,6 +64,7 @@ func (f *File) Report() string {
 		add(t.name, t.title)
 	}
 	add("limits", "Limits")
+	add("goals", "Goals")
 	return b.String()
 }
 
@@ -97,7 +98,9 @@ func (f *File) section(name string) (text string, known bool) {
 	case "machine":
 		return f.machine(), true
 	case "limits":
-		return f.limits(), true
+		return verdicts(f.Checks()), true
+	case "goals":
+		return verdicts(f.Goals()), true
 	}
 	for _, t := range tables {
 		if t.name == name {
@@ -123,9 +126,9 @@ func (f *File) machine() string {
 	return b.String()
 }
 
-func (f *File) limits() string {
+func verdicts(checks []Check) string {
 	var lines [][]string
-	for _, c := range f.Checks() {
+	for _, c := range checks {
 		if !c.Measured {
 			continue
 		}
@@ -193,6 +196,14 @@ func markdownTable(headings []string, lines [][]string) string {
 
 func medianColumn(heading string, of figure) column {
 	return column{heading, func(_ *Row, c *Cell) string { return number(c.figures(of).Median()) }}
+}
+
+func memoryText(_ *Row, c *Cell) string {
+	text := number(c.figures(memory).Median())
+	if part := c.figures(anonymous).Median(); part > 0 {
+		text += " (" + number(part) + " anonymous)"
+	}
+	return text
 }
 
 // latencyColumn marks the latencies of a system that fell behind as lower bounds.

@@ -40,10 +40,14 @@ type Row struct {
 
 // The names of the systems that the limits refer to.
 const (
-	Cairn      = "cairn"
-	Release    = "cairn 1fd5b15"
-	KafkaFlush = "Kafka, flush each"
-	NATSSync   = "NATS, sync always"
+	Cairn        = "cairn"
+	Release      = "cairn 1fd5b15"
+	Latest       = "cairn 3a362fa"
+	KafkaFlush   = "Kafka, flush each"
+	KafkaDefault = "Kafka, default"
+	NATSSync     = "NATS, sync always"
+	NATSDefault  = "NATS, default"
+	ZooKeeper    = "ZooKeeper"
 )
 
 // Cell is the result of one system in one row.
@@ -75,6 +79,7 @@ type Sample struct {
 	CPUPerRecord float64 `json:"cpu_us_per_record"`
 	JIT          float64 `json:"jit_ms_per_s,omitempty"` // a JVM's compiler threads, which CPU excludes
 	Memory       float64 `json:"memory_mb"`              // proportional set size at the end of the trial
+	Anonymous    float64 `json:"anonymous_mb,omitempty"` // the part of it that no file backs
 	Acknowledged int     `json:"acknowledged"`           // including the trial's warm-up
 	ReadBack     int     `json:"read_back"`              // exceeds Acknowledged if retries caused duplicates
 	ConsumeRate  float64 `json:"consume_records_per_s,omitempty"`
@@ -162,6 +167,8 @@ func wear(s Sample) float64         { return s.Wear }
 func cpu(s Sample) float64          { return s.CPU }
 func cpuPerRecord(s Sample) float64 { return s.CPUPerRecord }
 func memory(s Sample) float64       { return s.Memory }
+func anonymous(s Sample) float64    { return s.Anonymous }
+func consumeCPU(s Sample) float64   { return s.ConsumeCPU }
 func consumeRate(s Sample) float64  { return s.ConsumeRate }
 
 func (c *Cell) figures(of figure) (all measure.Figures) {
