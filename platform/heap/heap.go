@@ -28,15 +28,28 @@ const (
 // times a second under load, which costs a tenth of its CPU time.
 const garbageMin = 16 << 20
 
+// A process that allocates slowly does not need all of garbageMin. It gets what it allocates in
+// collectEvery, but at least garbageLeast.
+const (
+	collectEvery = 2 * time.Second
+	garbageLeast = 4 << 20
+)
+
+// allocatedMetric is the total of all allocations so far, in bytes.
+const allocatedMetric = "/gc/heap/allocs:bytes"
+
 // liveMetric is the size of the live heap after the last collection, in bytes.
 const liveMetric = "/gc/heap/live:bytes"
 
 // Keeper adjusts GOGC after each garbage collection until it is stopped.
 type Keeper struct {
 	garbageMax uint64
-	// percent is the current GOGC. It needs no lock: Keep sets it first, and afterwards only the
-	// finalizer goroutine accesses it.
+	// percent is the current GOGC, and the next two fields are from the last collection. They need no
+	// lock: Keep sets them first, and afterwards only the finalizer goroutine accesses them.
 	percent   int
+	allocated uint64
+	at        time.Time
+
 	stopped   atomic.Bool
 	built     atomic.Bool
 	tight     atomic.Bool
@@ -122,7 +135,9 @@ func (k *Keeper) collected() {
 	if !k.built.Load() {
 		garbageMax, least = garbageMax/2, percentBuilding
 	}
-	most := uint64(garbageMin)
+	allocated, now := read(allocatedMetric), time.Now()
+	most := garbageFor(allocated-k.allocated, now.Sub(k.at))
+	k.allocated, k.at = allocated, now
 	if k.tight.Load() {
 		garbageMax, most = garbageMax/tightPart, most/tightPart
 	}
@@ -136,6 +151,13 @@ func (k *Keeper) collected() {
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })
 }
 
+// garbageFor returns the garbage that a tiny heap may accumulate, given the bytes allocated between
+// the last two collections.
+func garbageFor(allocated uint64, elapsed time.Duration) uint64 {
+	needed := float64(allocated) * float64(collectEvery) / float64(max(elapsed, 1))
+	return uint64(min(max(needed, garbageLeast), garbageMin))
+}
+
 // percentFor returns the GOGC that limits garbage to garbageMax bytes, given the size of the live
 // heap. The third argument is the number of bytes of garbage that even a tiny heap may accumulate,
 // and the fourth is the lowest GOGC to return.
@@ -147,8 +169,10 @@ func percentFor(live, garbageMax, small uint64, least int) int {
 	return max(int(min(100*garbageMax/live, percent)), least)
 }
 
-func live() uint64 {
-	sample := []metrics.Sample{{Name: liveMetric}}
+func live() uint64 { return read(liveMetric) }
+
+func read(metric string) uint64 {
+	sample := []metrics.Sample{{Name: metric}}
 	metrics.Read(sample)
 	if sample[0].Value.Kind() != metrics.KindUint64 {
 		return 0 // the runtime lacks the metric, so the default GOGC applies

@@ -20,6 +20,14 @@ func TestPercent(t *testing.T) {
 	}
 }
 
+func TestGarbageFollowsTheAllocationRate(t *testing.T) {
+	for elapsed, want := range map[time.Duration]uint64{0: 16 << 20, time.Second / 10: 16 << 20, time.Second: 10 << 20, time.Hour: 4 << 20} {
+		if got := garbageFor(5<<20, elapsed); got != want {
+			t.Errorf("5 MiB in %v: %d bytes of garbage, want %d", elapsed, got, want)
+		}
+	}
+}
+
 // A heap that grows large is collected more often, and one that is small again less often.
 func TestKeepFollowsWhatIsAlive(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
