@@ -117,12 +117,17 @@ type fetch struct {
 // fetchWaitMax caps the maximum wait of a fetch. Kafka's clients request half a second.
 const fetchWaitMax = 10 * time.Minute
 
+func newFetch(s *Server) *fetch {
+	f := &fetch{s: s}
+	f.sent = f.release
+	return f
+}
+
 func (s *Server) handle01Fetch(r *request) {
 	req := r.body.(*kmsg.FetchRequest)
 	f, ok := s.fetches.Get().(*fetch)
 	if !ok {
-		f = &fetch{s: s}
-		f.sent = f.release
+		f = newFetch(s)
 	}
 	f.r, f.version, f.over = r, r.version, false
 	if code := f.open(req); code != codeNone {
@@ -263,8 +268,14 @@ func (f *fetch) poll(last bool) {
 func (f *fetch) readAll() (bytes int, ready bool) {
 	left := f.maxBytes
 	var files seglog.SpanBudget
+	var topic *catalog.Topic
+	var code int16
 	for i := range f.parts {
 		p := &f.parts[i]
+		if i == 0 || p.name != f.parts[i-1].name || p.id != f.parts[i-1].id {
+			topic, code = f.r.findTopic(f.snap, p.name, p.id, f.version >= 13, acl.Read)
+		}
+		p.topic, p.code = topic, code
 		f.read(p, left, bytes == 0)
 		if !files.Take(p.span) { // as if the response were full
 			left, ready = 0, true
@@ -278,12 +289,12 @@ func (f *fetch) readAll() (bytes int, ready bool) {
 	return bytes, ready
 }
 
-// read reads one partition. The argument left is the number of bytes that still fit into the
-// response. If atLeastOne is set, the first batch is returned even if it does not fit.
+// read reads one partition, whose topic has been looked up and authorized. The argument left is the
+// number of bytes that still fit into the response. If atLeastOne is set, the first batch is
+// returned even if it does not fit.
 func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	p.highWatermark, p.lastStable, p.logStart, p.preferred = -1, -1, -1, -1
 	p.span, p.aborted, p.diverging, p.replica, p.view = seglog.Span{}, nil, nil, nil, nil
-	p.topic, p.code = f.r.findTopic(f.snap, p.name, p.id, f.version >= 13, acl.Read)
 	if p.code != codeNone {
 		return
 	}
@@ -544,9 +555,11 @@ func (f *fetch) answer() {
 		return
 	}
 	if parked {
-		// This fetch had to wait, so a late timer or wake-up callback may still use it. Release its
-		// file ranges after sending, but do not return it to the sync.Pool.
-		f.r.respondParts(parts, f.releaseSpans)
+		// This fetch had to wait, so a late timer or wake-up callback may still use it. Only its
+		// buffers return to the sync.Pool, in another fetch.
+		next := newFetch(f.s)
+		next.parts, next.encoder, f.parts, f.encoder = f.parts, f.encoder, nil, wire.FetchEncoder{}
+		f.r.respondParts(parts, next.sent)
 		return
 	}
 	f.r.respondParts(parts, f.sent)
