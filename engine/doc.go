@@ -246,7 +246,8 @@
 //  1. kafkaserver/01_fetch.go:readView takes the replica's View, and asks its log for a span (file,
 //     position and length) below the high watermark. Older records are verified first
 //     (seglog/verify.go).
-//  2. platform/sockio sends the header and the span with sendfile. Small spans are copied instead.
+//  2. platform/sockio sends the header and the span with sendfile. Small spans are copied instead,
+//     from a mapping if that part of the file is read often (vfs.Handle.Mapped).
 //  3. If there is nothing to send, the request is parked (kafkaserver/01_fetch.go:park). The shard
 //     wakes it when the replica's View changes.
 //

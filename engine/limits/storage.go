@@ -7,6 +7,9 @@ type Storage struct {
 	// OpenFilesMax is the maximum number of open segment and index files. The least recently used
 	// files are closed first.
 	OpenFilesMax int
+	// MappedBytesMax is how much of the most frequently read segments and indexes is mapped and
+	// locked in memory. Other reads are system calls.
+	MappedBytesMax int64
 	// DirtyBytesMax is how much data may be written to a log directory beyond its partitions'
 	// recovery points before a checkpoint, which advances those points, is requested. It bounds how
 	// much data must be reread after a crash.
@@ -55,6 +58,7 @@ type Storage struct {
 func deriveStorage(memory uint64) Storage {
 	return Storage{
 		OpenFilesMax:          int(clamp(memory/(256<<10), 128, 8192)),
+		MappedBytesMax:        int64(clamp(memory/32, 1<<20, 4<<20)),
 		DirtyBytesMax:         64 << 20,
 		JournalBytes:          16 << 20,
 		JournalEntryBytesMax:  32 << 10,

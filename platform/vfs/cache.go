@@ -26,6 +26,9 @@ type CacheConfig struct {
 	InUseMax int
 	// Elastic lets Acquire exceed InUseMax. The holders must then heed Handle.Pressure.
 	Elastic bool
+	// WindowBytesMax limits the memory that Handle.Mapped keeps mapped and locked, as does
+	// RLIMIT_MEMLOCK. With 0, every read is a system call.
+	WindowBytesMax int64
 }
 
 // ErrCacheFull is returned by Acquire when CacheConfig.InUseMax files are in use.
@@ -43,7 +46,8 @@ var ErrCacheFull = fmt.Errorf("too many files in use")
 // Names are used as keys without normalization. The FS must be comparable (a pointer or an empty
 // struct, like every FS in this package).
 type Cache struct {
-	cfg CacheConfig
+	cfg     CacheConfig
+	windows *windows
 
 	// mu protects the maps, the lists and the entries' fields, unless noted otherwise. It is never
 	// held during a system call.
@@ -75,6 +79,7 @@ type cacheEntry struct {
 	rank       int // the number of files in use when this one was put in use
 	handles    int
 	detached   bool          // the entry is not in Cache.entries
+	forgotten  atomic.Bool   // the entry has left Cache.entries; read without mu
 	place      *list.Element // position in Cache.idle; nil if the entry has handles or is detached
 	mapping    *cacheMapping // the newest and therefore longest mapping
 }
@@ -95,7 +100,7 @@ func NewCache(cfg CacheConfig) *Cache {
 	if cfg.InUseMax <= 0 {
 		cfg.InUseMax = 8 * cfg.FilesMax
 	}
-	return &Cache{cfg: cfg, entries: map[cacheKey]*cacheEntry{}, idle: list.New(), idleMaps: list.New()}
+	return &Cache{cfg: cfg, windows: newWindows(cfg.WindowBytesMax), entries: map[cacheKey]*cacheEntry{}, idle: list.New(), idleMaps: list.New()}
 }
 
 // Handle is a reference to an open file in the Cache. It is not safe for concurrent use.
@@ -181,7 +186,7 @@ func (c *Cache) openLocked(key cacheKey, mode Mode) (*Handle, error) {
 	drop.close()
 
 	e.file, e.err = key.fs.Open(key.name, mode)
-	e.descriptor = descriptorOf(e.file)
+	e.file, e.descriptor = c.windows.wrap(e.file, &e.forgotten), descriptorOf(e.file)
 	close(e.ready)
 	if e.err != nil {
 		c.releaseEntry(e)
@@ -392,6 +397,7 @@ func (c *Cache) detachLocked(e *cacheEntry, drop *garbage) {
 		return
 	}
 	e.detached = true
+	e.forgotten.Store(true)
 	delete(c.entries, e.key)
 	if e.place != nil {
 		c.idle.Remove(e.place)

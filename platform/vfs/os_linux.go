@@ -261,9 +261,18 @@ func (f *osFile) Map(length int64) (Mapping, error) {
 	if length == 0 {
 		return newPages(f.f.Name(), nil), nil
 	}
+	m, err := f.mapAt(0, length)
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// mapAt maps a range of the file that starts at a page boundary.
+func (f *osFile) mapAt(position, length int64) (*pages, error) {
 	var b []byte
 	err := f.control("mmap", func(fd int) (err error) {
-		b, err = unix.Mmap(fd, 0, int(length), unix.PROT_READ, unix.MAP_SHARED)
+		b, err = unix.Mmap(fd, position, int(length), unix.PROT_READ, unix.MAP_SHARED)
 		return err
 	})
 	if err != nil {

@@ -6,8 +6,12 @@ import "golang.org/x/sys/unix"
 // of it comes from the device. A length of 0 means up to the end of the file.
 //
 // It is advice (POSIX_FADV_DONTNEED): pages that are dirty, mapped or only partly in the range
-// stay, and a file without a page cache is not affected.
+// stay, and a file without a page cache is not affected. The windows of a Cache are unmapped first.
 func DropCache(f File, position, length int64) {
+	if windowed := windowedOf(f); windowed != nil {
+		windowed.set.suspend(windowed)
+		defer windowed.set.resume(windowed)
+	}
 	f, pending := unwatch(f)
 	defer pending.End()
 	if file, ok := withoutRetries(f).(*osFile); ok {

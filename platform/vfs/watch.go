@@ -125,6 +125,9 @@ func Begin(fs FS, name string) Pending {
 
 // BeginOn is like Begin, for a system call on a file's descriptor.
 func BeginOn(d Descriptor) Pending {
+	if windowed := windowedOf(d); windowed != nil {
+		d = windowed.Descriptor
+	}
 	if f, ok := d.(*trackedDescriptor); ok {
 		return f.dir.begin()
 	}

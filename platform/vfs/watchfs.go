@@ -133,6 +133,9 @@ type trackedDescriptor struct {
 
 // unwatch begins an operation on f, and returns the file to which the operation applies.
 func unwatch(f File) (File, Pending) {
+	if windowed := windowedOf(f); windowed != nil {
+		f = windowed.File
+	}
 	switch f := f.(type) {
 	case *trackedFile:
 		return f.file, f.dir.begin()

@@ -125,7 +125,7 @@ func (v View) entryBefore(span Span, end int64) (e indexEntry, ok bool) {
 		if i >= onDisk {
 			return pending[i-onDisk], nil
 		}
-		return readIndexEntry(h.File(), i)
+		return readIndexEntry(h.Mapped(), i)
 	}
 	i, searchErr := search(onDisk+int64(len(pending)), func(i int64) (bool, error) {
 		e, err := at(i)

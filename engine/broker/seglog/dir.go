@@ -204,7 +204,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 	}
 	d.pool.New = func() any { b := make([]byte, chunkSize); return &b }
 	if d.files == nil {
-		d.files, d.own = vfs.NewCache(vfs.CacheConfig{FilesMax: cfg.Limits.OpenFilesMax, MappingsMax: 1, Elastic: true}), true
+		d.files, d.own = NewFileCache(cfg.Limits, metrics), true
 	}
 	if err := d.lockAndRead(); err != nil {
 		if d.lock != nil {

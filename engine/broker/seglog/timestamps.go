@@ -107,12 +107,12 @@ func (v View) timestampIn(s *segment, ts, limit int64) (TimestampOffset, bool, e
 	}
 	defer h.Release()
 	buf := make([]byte, scanSize)
-	position, first, err := v.locate(s, h.File(), max(from, v.start), buf)
+	position, first, err := v.locate(s, h.Mapped(), max(from, v.start), buf)
 	if err != nil || first == nil {
 		return none, false, err
 	}
 	size, _ := v.extent(s)
-	r, q := newBatchReader(h.File(), position, size, buf), v.sequence(s)
+	r, q := newBatchReader(h.Mapped(), position, size, buf), v.sequence(s)
 	for {
 		ok, err := q.nextVerified(&r)
 		if err != nil {
@@ -156,7 +156,7 @@ func (v View) timeFloor(s *segment, ts int64) (int64, error) {
 			return 0, err
 		}
 	}
-	e, _, ok, err := floorTime(h.File(), onDisk, s.base, func(e timeEntry) bool { return e.timestamp >= ts })
+	e, _, ok, err := floorTime(h.Mapped(), onDisk, s.base, func(e timeEntry) bool { return e.timestamp >= ts })
 	if isShort(err) || err == nil && (!ok || e.offset < s.base) {
 		return s.base, nil
 	}

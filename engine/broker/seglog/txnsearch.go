@@ -115,7 +115,7 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 		return v.log.dir.check("open transaction index", err)
 	}
 	defer h.Release()
-	x := txnIndex{dir: v.log.dir, files: s.files, file: h.File(), summary: summary, sealed: sealed, buf: q.buf}
+	x := txnIndex{dir: v.log.dir, files: s.files, file: h.Mapped(), summary: summary, sealed: sealed, buf: q.buf}
 	x.checked = !v.log.recovery.AbortedUnchecked
 	if x.rows, err = s.files.countRows(x.file, expected); err != nil {
 		return v.indexError(s, err)

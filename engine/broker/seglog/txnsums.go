@@ -100,7 +100,7 @@ func (f *segmentFiles) checkRows(first int64, rows []byte) (good int64, flipped 
 		return 0, false, err
 	}
 	sums := make([]byte, n*txnSumSize)
-	if err := readFull(h.File(), sums, first*txnSumSize); err != nil {
+	if err := readFull(h.Mapped(), sums, first*txnSumSize); err != nil {
 		return 0, false, err
 	}
 	for ; good < n; good++ {

@@ -144,13 +144,13 @@ func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err er
 	defer h.Release()
 	buf := scanBuffers.Get().(*[]byte)
 	defer scanBuffers.Put(buf)
-	from, err := v.checkedFloor(s, h.File(), offset, *buf)
+	from, err := v.checkedFloor(s, h.Mapped(), offset, *buf)
 	if err != nil {
 		return 0, v.readError(s, 0, err)
 	}
 	size, _ := v.extent(s)
 	readAhead := min(max(end-from+batch.HeaderSize, chunkSize), scanSize)
-	r, q := newBatchReader(h.File(), from, size, (*buf)[:readAhead]), v.sequence(s)
+	r, q := newBatchReader(h.Mapped(), from, size, (*buf)[:readAhead]), v.sequence(s)
 	for ok := true; ok && err == nil && (r.pos+r.size < end || q.next <= offset); {
 		if ok, err = q.nextVerified(&r); err == nil {
 			verified = r.pos + r.size
@@ -309,7 +309,7 @@ func (v View) checkTime(s *segment, e timeEntry) error {
 	defer h.Release()
 	buf := v.log.dir.buffer()
 	defer v.log.dir.putBuffer(buf)
-	_, found, err := v.locate(s, h.File(), e.offset, *buf)
+	_, found, err := v.locate(s, h.Mapped(), e.offset, *buf)
 	switch {
 	case err != nil:
 		return err

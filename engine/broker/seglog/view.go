@@ -140,13 +140,13 @@ func (v View) readIn(s *segment, offset int64, maxBytes int, limit int64, atLeas
 		}
 		return Span{}, true, nil
 	}
-	from, first, err := v.locate(s, h.File(), offset, buf)
+	from, first, err := v.locate(s, h.Mapped(), offset, buf)
 	if err != nil || first == nil {
 		h.Release()
 		return Span{}, false, err
 	}
 	size := int64(first.Size())
-	to, err := v.limitPosition(s, h.File(), limit, buf)
+	to, err := v.limitPosition(s, h.Mapped(), limit, buf)
 	length := min(to-from, int64(maxBytes))
 	if atLeastOne {
 		length = max(length, min(size, to-from))
@@ -155,7 +155,7 @@ func (v View) readIn(s *segment, offset int64, maxBytes int, limit int64, atLeas
 		h.Release()
 		return Span{}, err == nil, err
 	}
-	return Span{File: h.File(), Position: from, Length: int(length), handle: h, segment: s}, true, nil
+	return Span{File: h.Mapped(), Position: from, Length: int(length), handle: h, segment: s}, true, nil
 }
 
 // limitPosition returns the file position of the first batch whose last offset is at or beyond
@@ -258,7 +258,7 @@ func (v View) floor(s *segment, offset int64, buf []byte) (position, lastOffset 
 	if n == 0 {
 		return 0, -1, nil
 	}
-	e, _, ok, err := floorIndex(h.File(), n, s.base, offset+1, buf)
+	e, _, ok, err := floorIndex(h.Mapped(), n, s.base, offset+1, buf)
 	if err != nil && !isShort(err) {
 		return 0, 0, err
 	}

@@ -83,7 +83,7 @@ func New(cfg Config, deps Deps) *Set { return &Set{cfg: cfg, deps: deps} }
 // Open passes everything that it opens to onClose, even if it fails. The caller must close these
 // in reverse order.
 func (set *Set) Open(paths []string, onClose func(name string, f func() error)) error {
-	files := vfs.NewCache(vfs.CacheConfig{FilesMax: set.cfg.Limits.OpenFilesMax, MappingsMax: 1, Elastic: true})
+	files := seglog.NewFileCache(set.cfg.Limits, set.deps.Observer.Metrics)
 	onClose("log file cache", func() error { files.Close(); return nil })
 	devices := make([]uint64, len(paths))
 	for i, p := range paths {

@@ -95,7 +95,7 @@ func (f *files) open(r *run, buf []byte) (*pageReader, *vfs.Handle, error) {
 	case err != nil:
 		return nil, nil, err
 	}
-	return &pageReader{file: h.File(), seed: r.sum, buf: buf}, h, nil
+	return &pageReader{file: h.Mapped(), seed: r.sum, buf: buf}, h, nil
 }
 
 // checkSpace refuses a file that would leave less than half of the space that appends leave unused.
