@@ -78,6 +78,15 @@ func (c *sniffConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// CloseWrite lets the HTTP server end its response to a request that it has not read completely.
+// Close alone would reset the connection, and the client would report that instead of the response.
+func (c *sniffConn) CloseWrite() error {
+	if s := c.secure.Load(); s != nil {
+		return s.CloseWrite()
+	}
+	return door.CloseWrite(c.Conn)
+}
+
 // Close implements io.Closer.
 func (c *sniffConn) Close() error {
 	if s := c.secure.Load(); s != nil {

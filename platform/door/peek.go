@@ -47,8 +47,11 @@ func (p *peeked) Read(b []byte) (int, error) {
 }
 
 // CloseWrite half-closes the underlying connection, if it supports that.
-func (p *peeked) CloseWrite() error {
-	if half, ok := p.Conn.(interface{ CloseWrite() error }); ok {
+func (p *peeked) CloseWrite() error { return CloseWrite(p.Conn) }
+
+// CloseWrite half-closes c, if it supports that.
+func CloseWrite(c net.Conn) error {
+	if half, ok := c.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
 	return nil

@@ -64,6 +64,9 @@ func (h *queuedConn) Close() error {
 	return h.Conn.Close()
 }
 
+// CloseWrite half-closes the underlying connection, if it supports that.
+func (h *queuedConn) CloseWrite() error { return CloseWrite(h.Conn) }
+
 // Login returns Guest.Login.
 func (h *queuedConn) Login() *admission.Login { return h.guest.Login }
 

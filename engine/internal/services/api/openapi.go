@@ -45,7 +45,9 @@ func (t *Table) document(op *operation, content map[string]*huma.MediaType) {
 		OperationID: op.ID, Method: op.Method, Path: op.Path, Tags: []string{op.Tag}, Summary: op.Summary, Description: op.Description,
 		Responses: map[string]*huma.Response{
 			strconv.Itoa(op.Status): {Description: http.StatusText(op.Status), Content: content},
-			"default":               {Description: "An error", Content: problem},
+			// The HTTP server sends this response itself, before it knows the route.
+			"431":     {Description: "The URL and the headers are too large", Content: map[string]*huma.MediaType{"text/plain": {}}},
+			"default": {Description: "An error", Content: problem},
 		},
 		Extensions: map[string]any{"x-access": op.Access.String()},
 	}
