@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/broker/seglog"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/storage/damage"
 	"cairn/engine/internal/storage/scrub"
@@ -106,6 +107,24 @@ func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 		t.Errorf("the leader epoch is still %d", now)
 	}
 	produce(t, s.kafka(), "t", 20, 1)
+}
+
+// Another reader finds damage just after a scrub has started. The scrub waits for that repair.
+func TestScrubVerifiesAPartitionThatIsBeingRepaired(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	s := threeBrokersWith(t, func(uint64) map[string]string { return nil })
+	writeSingly(t, s.kafka(), 3, 20)
+	n, cause := s.nodes[1], &seglog.CorruptionError{File: "t-0/00000000000000000000.index", Err: seglog.ErrCorrupt}
+	logs := n.broker.Rooms(t).Topics
+	for delay := 100 * time.Microsecond; delay < 100*time.Millisecond; delay += delay / 2 {
+		s.whole("t")
+		report := time.AfterFunc(delay, func() { logs.Corrupt(seglog.TopicPartition{Topic: "t"}, cause) })
+		status := scrubbed(t, n, scrub.Request{Topic: "t"})
+		if report.Stop(); status.Skipped > 0 {
+			t.Fatalf("damage reported after %v: %+v", delay, status)
+		}
+	}
 }
 
 // Two replicas are damaged in the same batch while the third is off. They serve the rest, say what

@@ -197,6 +197,14 @@ func (p *pass) logs(ctx context.Context, from position) error {
 	}
 	list, bytes := p.partitions(from)
 	offline := k.Topics.CountOffline(selection)
+	// A fetch or a compaction may just have found damage. That partition is back after its repair.
+	for left := repairsMax; offline > 0 && left > 0; left-- {
+		if err := wait(ctx, func(done func()) { k.Topics.AwaitRepairs(selection, done) }); err != nil {
+			return err
+		}
+		list, bytes = p.partitions(from)
+		offline = k.Topics.CountOffline(selection)
+	}
 	p.update(func(s *Status) { s.BytesTotal, s.Skipped = s.Bytes+bytes, offline })
 	p.stepped = p.deps.Clock.Now().Mono
 	for _, tp := range list {
