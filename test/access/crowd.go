@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/test/budget"
 )
 
 // crowd is many strangers at one address. They are a process of their own.
@@ -124,9 +126,11 @@ func (c crowd) each(ctx context.Context, one func(i int) error) error {
 // halfOpen opens connections from many addresses of loopback, each with the beginning of a
 // handshake, and keeps them.
 func (c crowd) halfOpen(ctx context.Context) error {
+	dialing, cancel := context.WithTimeout(context.WithoutCancel(ctx), budget.Limit(c.Lasts))
+	defer cancel()
 	for i := range halfOpenCount {
 		from := net.IPv4(127, 1, byte(i/perAddress/250), byte(i/perAddress%250+1))
-		nc, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}).DialContext(ctx, "tcp", c.Address)
+		nc, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}).DialContext(dialing, "tcp", c.Address)
 		if err != nil {
 			return fmt.Errorf("connection %d: %w", i+1, err)
 		}
