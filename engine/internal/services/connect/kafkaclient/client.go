@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -35,6 +36,8 @@ const (
 	idleMax = 3 * time.Minute
 	// idleCountMax limits the unused connections, however many brokers a cluster names.
 	idleCountMax = 64
+	// failingMax limits Client.failing in the same way.
+	failingMax = 64
 	// stallDefault is how long a request may make no progress.
 	stallDefault = 30 * time.Second
 	// localResponseBytesMax is above the largest batch that a broker of this cluster accepts.
@@ -88,6 +91,9 @@ type Client struct {
 	reached    string    // the address that answered last
 	throttled  time.Time // no request is sent before this time (KIP-219)
 	closed     bool
+	// failing has the addresses at which the last request for AnyBroker has failed, oldest first. A
+	// broker with a stalled disk still accepts connections and responds to fetches.
+	failing []string
 }
 
 // New returns a client. It connects on the first request.
@@ -131,7 +137,11 @@ func (c *Client) do(ctx context.Context, broker int32, call call) (kmsg.Response
 		return nil, err
 	}
 	resp, err := cn.exchange(ctx, call)
-	if err != nil && !errors.Is(err, ErrUnsupported) {
+	failed := err != nil && !errors.Is(err, ErrUnsupported)
+	if broker == AnyBroker && !errors.Is(ctx.Err(), context.Canceled) {
+		c.setFailing(cn.address, failed)
+	}
+	if failed {
 		cn.close()
 		if ctx.Err() == nil && !errors.Is(err, ErrUnreadable) { // the other connections have probably been cut too
 			c.closeIdle(func(other *conn) bool { return other.address == cn.address })
@@ -140,6 +150,15 @@ func (c *Client) do(ctx context.Context, broker int32, call call) (kmsg.Response
 	}
 	c.release(cn, resp)
 	return resp, err
+}
+
+func (c *Client) setFailing(address string, failed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.failing = slices.DeleteFunc(c.failing, func(other string) bool { return other == address })
+	if failed {
+		c.failing = append(c.failing[max(len(c.failing)+1-failingMax, 0):], address)
+	}
 }
 
 func (c *Client) acquire(ctx context.Context, broker int32) (*conn, error) {
@@ -166,7 +185,8 @@ func (c *Client) acquire(ctx context.Context, broker int32) (*conn, error) {
 	return nil, first
 }
 
-// addresses lists where a request for the broker may go. The caller holds the mutex.
+// addresses lists where a request for the broker may go, with the failing addresses last. The caller
+// holds the mutex.
 func (c *Client) addresses(broker int32) (list []string) {
 	add := func(address string) {
 		if address != "" && !slices.Contains(list, address) {
@@ -181,10 +201,11 @@ func (c *Client) addresses(broker int32) (list []string) {
 	for _, address := range c.cfg.Seeds {
 		add(address)
 	}
-	for _, address := range c.brokers { // one at random: each attempt can take until a timeout
-		add(address)
-		break
+	byFailure := func(a, b string) int { return slices.Index(c.failing, a) - slices.Index(c.failing, b) }
+	if others := slices.Collect(maps.Values(c.brokers)); len(others) > 0 {
+		add(slices.MinFunc(others, byFailure)) // one at random: each attempt can take until a timeout
 	}
+	slices.SortStableFunc(list, byFailure)
 	return list
 }
 
@@ -192,7 +213,7 @@ func (c *Client) takeIdle(addresses []string) *conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, cn := range slices.Backward(c.idle) {
-		if slices.Contains(addresses, cn.address) {
+		if rank := slices.Index(addresses, cn.address); rank == 0 || rank > 0 && !slices.Contains(c.failing, cn.address) {
 			c.idle = slices.Delete(c.idle, i, i+1)
 			cn.reaper.Stop()
 			return cn

@@ -99,6 +99,46 @@ func TestThrottleDelaysTheNextRequest(t *testing.T) {
 	})
 }
 
+// Two brokers with stalled disks, among them the only seed, accept connections but fail each
+// Metadata request. The client has idle connections to both, and has used them last.
+func TestMetadataAvoidsBrokersThatFailIt(t *testing.T) {
+	var stalled atomic.Bool
+	respond := func(correlation int32) []byte {
+		return wire.AppendResponse(nil, correlation, &kmsg.MetadataResponse{Version: 12, Brokers: []kmsg.MetadataResponseBroker{
+			{NodeID: 1, Host: "a", Port: 1}, {NodeID: 2, Host: "b", Port: 1}, {NodeID: 3, Host: "c", Port: 1},
+		}})
+	}
+	healthy, sick := fakeBroker(t, 0, respond), fakeBroker(t, 0, func(correlation int32) []byte {
+		if stalled.Load() {
+			return make([]byte, 8)
+		}
+		return respond(correlation)
+	})
+	c := New(Config{Seeds: []string{"a:1"}, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+		return map[string]*Client{"a:1": sick, "b:1": sick, "c:1": healthy}[address].cfg.Dial(ctx, address)
+	}})
+	defer c.Close()
+	if _, err := c.Metadata(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	failures := 0
+	for range 10 {
+		stalled.Store(false)
+		for _, broker := range []int32{2, 1} { // like the fetches that get NOT_LEADER_OR_FOLLOWER
+			if _, err := Request[*kmsg.MetadataResponse](t.Context(), c, broker, kmsg.NewPtrMetadataRequest()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		stalled.Store(true)
+		if _, err := c.Metadata(t.Context(), nil); err != nil {
+			failures++
+		}
+	}
+	if failures > 2 {
+		t.Errorf("%d of 10 requests have failed, want at most one for each stalled broker", failures)
+	}
+}
+
 func TestHostileResponsesAreRefused(t *testing.T) {
 	manyTopics := append(binary.AppendUvarint([]byte{0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0}, 900_000), make([]byte, 900_000)...)
 	for name, c := range map[string]struct {
