@@ -42,7 +42,12 @@ func newJournals(w *world) *journals {
 func (j *journals) watch(p *process, v *replica.View) {
 	if p.logDir == nil && v.Err == nil {
 		p.logDir = v.Log.Dir()
-		p.logDir.Journal.SetCommitInterval(j.interval)
+		if j.w.cfg.seed%2 == 0 {
+			p.logDir.Journal.SetCommitInterval(j.interval)
+		} else { // as for a target life
+			p.logDir.Journal.SetWearLimit(j.interval)
+			p.logDir.Journal.SetWearInterval(j.interval)
+		}
 	}
 }
 

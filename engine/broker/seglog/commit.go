@@ -16,7 +16,7 @@ const journaledLogsPerOpenFile = 4
 
 // journalCounters are the metrics of a commit journal.
 type journalCounters struct {
-	commits, entries, bytes, written, checkpoints *observe.Counter
+	commits, entries, bytes, written, checkpoints, backoffs *observe.Counter
 }
 
 func newJournalCounters(metrics *observe.Metrics, dir string) journalCounters {
@@ -26,6 +26,7 @@ func newJournalCounters(metrics *observe.Metrics, dir string) journalCounters {
 		bytes:       metrics.Counter("cairn_journal_batch_bytes_total", "dir", dir),
 		written:     metrics.Counter("cairn_journal_written_bytes_total", "dir", dir),
 		checkpoints: metrics.Counter("cairn_journal_checkpoints_total", "dir", dir),
+		backoffs:    metrics.Counter("cairn_journal_backoffs_total", "dir", dir),
 	}
 }
 
@@ -44,6 +45,7 @@ func (j *Journal) submit(r flushRequest) bool {
 	l.mu.Lock()
 	from, ok := l.journal.journalable()
 	bytes, small := l.view.tail.size-from, l.unflushed <= int64(j.d.cfg.Limits.JournalEntryBytesMax)
+	records := l.view.end - l.FlushedEnd()
 	l.mu.Unlock()
 	switch {
 	case !j.active.Load():
@@ -55,7 +57,7 @@ func (j *Journal) submit(r flushRequest) bool {
 	case !ok || !l.journal.queued.CompareAndSwap(false, true):
 		return false
 	}
-	j.post(commitMessage{kind: requested, request: r, bytes: bytes})
+	j.post(commitMessage{kind: requested, request: r, bytes: bytes, records: records})
 	return true
 }
 
@@ -79,9 +81,9 @@ func (s *logJournal) needsSync() bool {
 }
 
 // appended tells the committer that a waiting flush request has grown.
-func (j *Journal) appended(l *Log, bytes int) {
+func (j *Journal) appended(l *Log, info AppendInfo) {
 	if j.pacing.Load() && l.journal.queued.Load() {
-		j.post(commitMessage{kind: grew, bytes: int64(bytes)})
+		j.post(commitMessage{kind: grew, request: flushRequest{log: l}, bytes: int64(info.Bytes), records: info.LastOffset - info.FirstOffset + 1})
 	}
 }
 

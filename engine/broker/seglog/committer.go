@@ -25,14 +25,16 @@ const (
 type commitMessageKind uint8
 
 const (
-	requested   commitMessageKind = iota // a log waits for a commit
-	grew                                 // a waiting log has more records
-	committed                            // the commit has ended
-	wanted                               // the journal should be started
-	switched                             // a file is full, and needs a journal checkpoint
-	switchDue                            // the logs should no longer depend on the current file
-	taskEnded                            // the background task has ended
-	intervalSet                          // cairn.commit.interval.ms has changed
+	requested       commitMessageKind = iota // a log waits for a commit
+	grew                                     // a waiting log has more records
+	committed                                // the commit has ended
+	wanted                                   // the journal should be started
+	switched                                 // a file is full, and needs a journal checkpoint
+	switchDue                                // the logs should no longer depend on the current file
+	taskEnded                                // the background task has ended
+	intervalSet                              // cairn.commit.interval.ms has changed
+	wearIntervalSet                          // the node has chosen another interval
+	wearLimitSet                             // the longest interval that the node may choose has changed
 	closing
 )
 
@@ -41,6 +43,7 @@ type commitMessage struct {
 	failed   bool
 	request  flushRequest
 	bytes    int64
+	records  int64
 	interval time.Duration
 	result   *commitResult
 	tasks    []task // the journal checkpoint to do, or the task that must run again
@@ -52,6 +55,8 @@ type committer struct {
 	j      *Journal
 	rt     mailbox.Runtime
 	closed bool
+
+	wearInterval, wearLimit time.Duration // see Journal.SetWearInterval
 
 	pacer      journal.Pacer
 	waiting    []flushRequest
@@ -78,7 +83,10 @@ func (c *committer) Step(now clock.Now, batch []commitMessage) time.Duration {
 		c.waiting = nil
 		return 0
 	}
-	c.j.pacing.Store(c.pacer.Slow() || c.pacer.Interval > 0)
+	c.pacer.WearInterval = min(c.wearInterval, c.wearLimit)
+	interval := max(c.pacer.Interval, c.pacer.WearInterval)
+	c.j.interval.Store(int64(interval))
+	c.j.pacing.Store(c.pacer.Slow() || interval > 0)
 	if c.switchAt != 0 && now.Mono >= c.switchAt {
 		c.switchAt, c.tasks = 0, append(c.tasks, task{kind: switchTask}, task{kind: pointsTask})
 	}
@@ -99,9 +107,9 @@ func (c *committer) handle(now time.Duration, m *commitMessage) {
 	switch m.kind {
 	case requested:
 		c.waiting = append(c.waiting, m.request)
-		c.pacer.Arrived(now, m.bytes)
+		fallthrough
 	case grew:
-		c.pacer.Arrived(now, m.bytes)
+		c.pacer.Appended(now, journal.Partition(m.request.log.tp), m.records, m.bytes)
 	case committed:
 		c.onCommitted(now, m.result)
 	case wanted:
@@ -116,6 +124,10 @@ func (c *committer) handle(now time.Duration, m *commitMessage) {
 		c.onTaskEnded(now, m)
 	case intervalSet:
 		c.pacer.Interval = m.interval
+	case wearIntervalSet:
+		c.wearInterval = m.interval
+	case wearLimitSet:
+		c.wearLimit = m.interval
 	case closing:
 		c.closed = true
 	}
@@ -131,7 +143,9 @@ func (c *committer) startCommit(now time.Duration) time.Duration {
 	}
 	requests, slow, result := c.waiting, c.pacer.Slow(), &commitResult{}
 	c.waiting, c.committing, c.began = nil, true, now
-	c.pacer.Began(now)
+	if c.pacer.Began(now) {
+		c.j.backoffs.Inc()
+	}
 	c.rt.Spawn("flush", func() { *result = c.j.commit(requests, slow) }, func() {
 		c.j.post(commitMessage{kind: committed, result: result})
 	})

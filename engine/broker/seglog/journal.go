@@ -41,7 +41,7 @@ type Journal struct {
 	pacing atomic.Bool  // commits may be delayed, so the committer needs to know of each append
 	misses atomic.Int64 // small direct flushes while the journal was not active
 	journalCounters
-	revokes, overflows atomic.Int64 // see JournalStats
+	revokes, overflows, interval atomic.Int64 // see JournalStats
 
 	// Set by OpenDir.
 	marked bool                        // meta.properties has journalVersion; later protected by Dir.checkpointing
@@ -98,6 +98,10 @@ type JournalStats struct {
 	// Checkpoints counts retired files, and Revokes the barriers that canceled entries. Overflows
 	// counts the flushes that were direct because both files were full.
 	Checkpoints, Revokes, Overflows int64
+	// Backoffs counts the commits that skipped the interval of SetWearInterval.
+	Backoffs int64
+	// Interval is the current minimum time between two commits.
+	Interval time.Duration
 }
 
 // Stats returns the journal's counters.
@@ -105,6 +109,7 @@ func (j *Journal) Stats() JournalStats {
 	return JournalStats{
 		Commits: int64(j.commits.Get()), Entries: int64(j.entries.Get()), Bytes: int64(j.bytes.Get()), Written: int64(j.written.Get()),
 		Checkpoints: int64(j.checkpoints.Get()), Revokes: j.revokes.Load(), Overflows: j.overflows.Load(),
+		Backoffs: int64(j.backoffs.Get()), Interval: time.Duration(j.interval.Load()),
 	}
 }
 
@@ -113,6 +118,17 @@ func (j *Journal) Stats() JournalStats {
 // their writes. With 0, commits adapt to the device and the load.
 func (j *Journal) SetCommitInterval(interval time.Duration) {
 	j.post(commitMessage{kind: intervalSet, interval: interval})
+}
+
+// SetWearInterval sets the commit interval that the node has chosen for the device's target life. It
+// is capped by SetWearLimit, and does not delay a producer that waits for each acknowledgement.
+func (j *Journal) SetWearInterval(interval time.Duration) {
+	j.post(commitMessage{kind: wearIntervalSet, interval: interval})
+}
+
+// SetWearLimit caps the interval of SetWearInterval. The initial limit is 0.
+func (j *Journal) SetWearLimit(limit time.Duration) {
+	j.post(commitMessage{kind: wearLimitSet, interval: limit})
 }
 
 func (j *Journal) post(m commitMessage) {

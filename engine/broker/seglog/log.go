@@ -203,7 +203,7 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 	}
 	info.StateDue = info.StateDue || l.sinceSave >= l.dir.cfg.Limits.DirtyBytesMax/2
 	l.requestFlush(info.Rolled)
-	l.dir.Journal.appended(l, info.Bytes)
+	l.dir.Journal.appended(l, info)
 	return info, nil
 }
 

@@ -34,7 +34,10 @@ const (
 type Pacer struct {
 	// Interval is the minimum time between the starts of two commits, unless 32 KiB are waiting.
 	Interval time.Duration
+	// WearInterval is like Interval, but backs off for a producer that waits for each acknowledgement.
+	WearInterval time.Duration
 
+	backoff backoff
 	times   [timesKept]time.Duration
 	commits int
 	median  time.Duration
@@ -47,8 +50,25 @@ type Pacer struct {
 // Arrived records that more bytes wait for the next commit.
 func (p *Pacer) Arrived(now time.Duration, bytes int64) { p.arrived, p.bytes = now, p.bytes+bytes }
 
-// Began records that a commit has taken all waiting bytes.
-func (p *Pacer) Began(now time.Duration) { p.began, p.bytes = now, 0 }
+// Appended is like Arrived, for new records of a partition.
+func (p *Pacer) Appended(now time.Duration, to Partition, records, bytes int64) {
+	if p.Arrived(now, bytes); p.WearInterval > 0 {
+		p.backoff.arrived(now, to, records)
+	}
+}
+
+// Began records that a commit has taken all waiting bytes. It reports whether the commit has skipped
+// WearInterval for a producer that waits.
+func (p *Pacer) Began(now time.Duration) (backedOff bool) {
+	if p.WearInterval > 0 {
+		backedOff = p.backoff.exempt() && now < p.began+p.WearInterval
+		p.backoff.began(now, p.began, p.WearInterval)
+	} else {
+		p.backoff = backoff{}
+	}
+	p.began, p.bytes = now, 0
+	return backedOff
+}
 
 // Ended records the end of the commit. A commit without entries wrote nothing, and is not timed.
 func (p *Pacer) Ended(now time.Duration, entries int) {
@@ -74,7 +94,7 @@ func (p *Pacer) Due() time.Duration {
 		due = min(p.arrived+p.median/2, p.began+min(4*p.median, lingerMax))
 	}
 	if p.commits > 0 && p.bytes < urgentBytes {
-		due = max(due, p.began+p.Interval)
+		due = max(due, p.began+p.Interval, p.backoff.due(p.began, p.WearInterval))
 	}
 	return due
 }
