@@ -20,6 +20,9 @@ const (
 	urgentBytes      = 32 << 10
 )
 
+// lighten is the advice for a load that no commit interval makes light enough.
+const lighten = "compress the records, send larger batches, or use a larger disk or one with higher endurance"
+
 // commitIntervals are the values of cairn.commit.interval.ms that Flash.Advice may suggest. The last
 // is the setting's maximum.
 var commitIntervals = [...]time.Duration{
@@ -44,14 +47,23 @@ func (l Load) withInterval(interval time.Duration) float64 {
 	if interval <= 0 {
 		return l.Written
 	}
-	commits := max(float64(day)/float64(interval), l.JournalBytes/urgentBytes)
+	commits := l.commitsWith(interval)
 	if commits >= l.Commits {
 		return l.Written
 	}
-	journal := max(commits*blockBytes, l.JournalBytes+l.Entries*entryHeaderBytes+commits*blockBytes/2)
 	// A journal on a striped volume writes only a part of its bytes to this device.
-	saved := max(l.JournalWritten-journal, 0) * min(l.Written/l.JournalWritten, 1)
+	saved := max(l.JournalWritten-l.journalWith(commits), 0) * min(l.Written/l.JournalWritten, 1)
 	return l.Written - saved
+}
+
+// commitsWith returns the most commits per day that a positive interval allows.
+func (l Load) commitsWith(interval time.Duration) float64 {
+	return max(float64(day)/float64(interval), l.JournalBytes/urgentBytes)
+}
+
+// journalWith estimates JournalWritten for the given commits per day.
+func (l Load) journalWith(commits float64) float64 {
+	return max(commits*blockBytes, l.JournalBytes+l.Entries*entryHeaderBytes+commits*blockBytes/2)
 }
 
 // lifeWith estimates the remaining life of the device with the given commit interval.
@@ -88,7 +100,6 @@ func (f Flash) Advice(interval time.Duration) string {
 		return ""
 	}
 	text := fmt.Sprintf("%s (%s) will wear out in about %s at the current %s a day", f.Name, f.Kind, roughly(f.Left), gigabytes(f.Load.Written))
-	const lighten = "compress the records, send larger batches, or use a larger disk or one with higher endurance"
 	suggested := f.suggestInterval(interval)
 	switch {
 	case suggested > 0:

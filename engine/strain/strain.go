@@ -21,6 +21,10 @@ type Machine struct {
 	Own, Limit uint64
 	Heat       []Heat
 	Flash      []Flash
+	// With a target life, Lives holds the devices to which it applies, and Unmanaged the log
+	// directories on other devices.
+	Lives     []Life
+	Unmanaged []string
 	// UnderVoltage reports that the board's supply voltage is currently too low.
 	UnderVoltage bool
 }
