@@ -50,6 +50,8 @@ type Config struct {
 	// ID is the broker id. ClusterID is proposed as the cluster's id if it has none yet.
 	ID        int32
 	ClusterID string
+	// FlashLifeYears, if not 0, is proposed as the cairn.flash.life.years of a new cluster.
+	FlashLifeYears int
 	// Data is the node's data directory. Logs are stored under it unless the operator sets log
 	// directories.
 	Data string
@@ -238,6 +240,7 @@ func (b *Broker) openCatalog() error {
 	b.controller = controller.New(
 		controller.Config{
 			BrokerID: b.cfg.ID, Incarnation: b.incarnation, ClusterID: b.cfg.ClusterID, PartitionsMax: b.cfg.Limits.Storage.PartitionsMax,
+			FlashLifeYears: b.cfg.FlashLifeYears,
 		},
 		controller.Deps{
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,

@@ -8,6 +8,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/settings"
+	"cairn/engine/strain"
 )
 
 // TopicsDir is the default log directory, relative to the data directory.
@@ -60,6 +61,20 @@ func (b *Broker) Interrupted() error {
 // JournalStats returns the counters of the commit journal in one of the directories from
 // Broker.LogDirs. They are zero if the directory could not be opened.
 func JournalStats(b *Broker, path string) seglog.JournalStats { return b.dirs.JournalStats(path) }
+
+// LifeTarget returns the target life of the devices that hold the log directories. b may be nil.
+func LifeTarget(b *Broker) strain.Target {
+	if b == nil {
+		return strain.Target{}
+	}
+	return logdirs.LifeTarget(b.catalog.Current().Settings)
+}
+
+// SetWearInterval sets the commit interval with which one of the directories from Broker.LogDirs
+// reaches LifeTarget.
+func SetWearInterval(b *Broker, path string, interval time.Duration) {
+	b.dirs.SetWearInterval(path, interval)
+}
 
 // LogDirs returns the paths of the log directories.
 func (b *Broker) LogDirs() (paths []string) { return b.dirs.Paths() }

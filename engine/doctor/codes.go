@@ -54,6 +54,10 @@ const (
 	// A disk has not completed an operation within disk-timeout. Its node gives up its roles if other
 	// nodes can take them over.
 	codeDiskStalled Code = "disk-stalled"
+	// `cairn.flash.life.years` is set, but a log directory's disk is rotating, virtual or not visible.
+	codeFlashLifeIgnored Code = "flash-life-ignored"
+	// A device is written too fast to last for `cairn.flash.life.years`.
+	codeFlashLifeMissed Code = "flash-life-missed"
 	// A flash device is near the end of its life.
 	codeFlashWorn Code = "flash-worn"
 	// A flash device would wear out within five years at the current write rate.

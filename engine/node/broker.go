@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"cairn/engine/broker"
+	"cairn/engine/internal/control/hostmon"
 	"cairn/platform/clock"
 )
 
@@ -20,6 +21,9 @@ func (n *Node) openBroker() error {
 	if e := n.cfg.Ensemble; e != nil && !n.cluster.TracksAddresses() {
 		own, _ := e.Servers.Server(int64(e.Box))
 		cfg.Host = own.Host
+	}
+	if n.deps.Image {
+		cfg.FlashLifeYears = hostmon.DefaultLifeYears(n.deps.Host, n.cfg.Data)
 	}
 	n.tree = n.store.CatalogTree()
 	ca := n.accounts.CA

@@ -127,6 +127,9 @@ type Deps struct {
 	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back
 	// automatically. Until then, the cluster refuses changes that an older release would not support.
 	UpdateKept <-chan struct{}
+	// Image is true on a machine that runs the cairn image. A cluster that such a machine creates on an
+	// SD card or eMMC gets a target life.
+	Image bool
 }
 
 // TakeFile configures the node from a zoo.cfg. The node keeps its data in the subdirectory "cairn"

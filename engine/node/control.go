@@ -18,6 +18,7 @@ import (
 	"cairn/engine/internal/control/restart"
 	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/internal/storage/scrub"
+	"cairn/engine/strain"
 )
 
 func (n *Node) openAccounts() (err error) {
@@ -64,9 +65,11 @@ func (n *Node) hostDeps() hostmon.Deps {
 			}
 			return append([]string{n.cfg.Data}, n.broker.LogDirs()...)
 		},
-		DataFlushTime: n.syncer.FlushTime,
-		LogFlushTime:  func(device uint64) time.Duration { return n.broker.FlushTime(device) },
-		JournalStats:  func(dir string) hostmon.JournalStats { return broker.JournalStats(n.broker, dir) },
+		DataFlushTime:   n.syncer.FlushTime,
+		LogFlushTime:    func(device uint64) time.Duration { return n.broker.FlushTime(device) },
+		JournalStats:    func(dir string) hostmon.JournalStats { return broker.JournalStats(n.broker, dir) },
+		LifeTarget:      func() strain.Target { return broker.LifeTarget(n.broker) },
+		SetWearInterval: func(dir string, interval time.Duration) { broker.SetWearInterval(n.broker, dir, interval) },
 		Throttle: func(p hostmon.Pressure) {
 			if n.deps.Tight != nil {
 				n.deps.Tight(p.Memory)

@@ -76,7 +76,7 @@ func (r Root) Disk(name string) (Disk, bool) {
 	}
 	link, _ := os.Readlink(r.path(at)) // such as ../devices/pci0000:00/0000:00:14.0/usb2/2-1/…/block/sda
 	d := Disk{
-		Name: name, Bytes: uint64(r.number(at, "size")) * sectorBytes, USB: strings.Contains(link, "/usb"),
+		Name: name, Bytes: r.DeviceBytes(name), USB: strings.Contains(link, "/usb"),
 		Model: r.label(at, "device/model"), Serial: r.serial(at),
 		ReadAhead: r.number(at, "queue/read_ahead_kb") << 10, WriteCache: r.text(at, "queue/write_cache") == "write back",
 		Wear: r.wear(at),
@@ -90,6 +90,11 @@ func (r Root) Disk(name string) (Disk, bool) {
 	d.Kind = r.kind(at, d.USB)
 	d.Scheduler, d.Schedulers = r.schedulers(at)
 	return d, true
+}
+
+// DeviceBytes returns the size of any device in /sys/block, or 0 if it is unknown.
+func (r Root) DeviceBytes(name string) uint64 {
+	return uint64(r.number("sys/block", name, "size")) * sectorBytes
 }
 
 // sectorBytes is the kernel's unit for sizes and counters, regardless of the disk's sector size.

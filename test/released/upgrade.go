@@ -147,6 +147,14 @@ func mixed(ctx context.Context, at site, l *clients.Clients, step int) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafkaMax)
 	defer cancel()
+	// Whichever build is the controller must store a target life, and a release must ignore it.
+	altered, err := l.Admin.Client.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "cairn.flash.life.years", Value: new(fmt.Sprint(5 + step))}})
+	if err == nil {
+		err = altered[0].Err
+	}
+	if err != nil {
+		return fmt.Errorf("set a target life: %w", err)
+	}
 	topic := path[1:]
 	if err := createTopic(ctx, l.Admin.Client, topic, 3, map[string]string{"retention.ms": "-1"}); err != nil {
 		return err

@@ -40,6 +40,9 @@ type Config struct {
 	Incarnation catalog.UUID
 	// ClusterID is written if the cluster has no id yet. If it is empty, a random id is generated.
 	ClusterID string
+	// FlashLifeYears, if not 0, is written with the cluster's id as the cluster-wide value of
+	// cairn.flash.life.years, unless this node's configuration has that setting.
+	FlashLifeYears int
 	// PartitionsMax is the maximum number of partitions in the cluster; 0 means no limit.
 	PartitionsMax int
 	// PendingMax is the maximum number of waiting requests; further requests are rejected. The

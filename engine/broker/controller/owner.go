@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"cairn/engine/broker/catalog"
@@ -283,7 +284,11 @@ func (o *owner) takeOver() {
 		// (ConfigurationControlManager.maybeGenerateElrSafetyRecords). Initialize it from this
 		// node's configuration.
 		if _, exists := s.DefaultBrokerOverrides(); !exists {
-			ops = append(ops, create(catalog.DefaultBrokerConfigPath(), catalog.EncodeConfig(map[string]string{"min.insync.replicas": s.Base().Static.MinInSync()})))
+			initial := map[string]string{"min.insync.replicas": s.Base().Static.MinInSync()}
+			if name := "cairn.flash.life.years"; o.cfg.FlashLifeYears > 0 && !s.Settings.IsSet(name) {
+				initial[name] = strconv.Itoa(o.cfg.FlashLifeYears)
+			}
+			ops = append(ops, create(catalog.DefaultBrokerConfigPath(), catalog.EncodeConfig(initial)))
 		}
 		_, _, exists := o.tree.Read(catalog.ClusterIDPath)
 		ops = append(ops, put(exists, catalog.ClusterIDPath, catalog.EncodeClusterID(id)))

@@ -145,6 +145,12 @@ func (b *Broker) resolve(name string) parsed {
 	return p
 }
 
+// IsSet reports whether a broker setting has a static or dynamic value, even one that equals its
+// default.
+func (b *Broker) IsSet(name string) bool {
+	return b.own[name] != "" || b.all[name] != "" || b.static.operator[name] != ""
+}
+
 // Int returns an integer broker setting, or 0 if it is auto or null. The name must exist.
 func (b *Broker) Int(name string) int64 { return b.value(name).number }
 

@@ -18,7 +18,9 @@ cairn.validate.compressed	BOOLEAN	false
 
 // cairnBrokerTable defines cairn's own broker settings, and settings that tools still look for
 // although Kafka 4 no longer lists them.
-const cairnBrokerTable = `cairn.commit.interval.ms	LONG	0	[0,...,1000]	cluster-wide
+const cairnBrokerTable = `cairn.commit.interval.max.ms	LONG	100	[0,...,1000]	cluster-wide
+cairn.commit.interval.ms	LONG	0	[0,...,1000]	cluster-wide
+cairn.flash.life.years	INT	0	[0,...,100]	cluster-wide
 cairn.oauthbearer.truststore.certificates	PASSWORD	<null>		read-only
 cairn.oauthbearer.truststore.location	STRING	<null>		read-only
 cairn.oauthbearer.truststore.password	PASSWORD	<null>		read-only
@@ -79,7 +81,9 @@ var brokerNotes = map[string]note{
 	"broker.id":                                                   {NoEffect, "The id of this broker. cairn takes it from --node, or from the data directory."},
 	"broker.rack":                                                 {Effective, "The rack of this broker."},
 	"replica.selector.class":                                      {Effective, "Selects the replica that consumers fetch from. " + RackAwareSelector + " directs a consumer that sets client.rack to an in-sync replica in that rack. If unset, consumers fetch from the leader."},
-	"cairn.commit.interval.ms":                                    {Effective, "The minimum time between two commits of a log directory's commit journal, which makes small appends durable. A longer interval reduces flash wear and delays acknowledgements by up to the interval. Acknowledged records stay durable. A commit starts early once 32 KiB are waiting. With 0, commits adapt to the disk and the load. The maximum of 1000 keeps offset commits and transactions within their timeouts."},
+	"cairn.commit.interval.ms":                                    {Effective, "The minimum time between two commits of a log directory's commit journal, which makes small appends durable. A longer interval reduces flash wear and delays acknowledgements by up to the interval. Acknowledged records stay durable. A commit starts early once 32 KiB are waiting. With 0, commits adapt to the disk and the load. The maximum of 1000 keeps offset commits and transactions within their timeouts. Any explicit value, including 0, overrides the interval that cairn.flash.life.years would choose."},
+	"cairn.commit.interval.max.ms":                                {Effective, "The longest commit interval that a node may choose to reach cairn.flash.life.years, and so the most that the target delays a commit. It does not limit cairn.commit.interval.ms."},
+	"cairn.flash.life.years":                                      {Effective, "How many years a new flash device with a log directory should last, or 0 for no target. While the device is written too fast, the node chooses a commit interval of up to cairn.commit.interval.max.ms, unless cairn.commit.interval.ms is set. Acknowledged records stay durable. `cairn doctor` reports a target that cannot be met. A new cluster that runs the cairn image on SD cards or eMMC starts with a cluster-wide value of 5."},
 	"cairn.scrub.bytes.per.second":                                {Effective, "The maximum read rate of the scheduled scrub (the background check of stored data for corruption), in bytes per second. A scrub started with `cairn scrub` may read at twice this rate. Either kind of scrub keeps the disk busy for at most a quarter of the time."},
 	"cairn.scrub.interval.ms":                                     {Effective, "The time between two scheduled scrubs (background checks of stored data for corruption), in milliseconds. 0 disables scheduled scrubs."},
 	"cairn.rebalance.away.ms":                                     {Effective, "How long a node may be offline before its replicas are recreated on other nodes, in milliseconds. The timer restarts when another node becomes the controller."},

@@ -1,23 +1,49 @@
 package logdirs
 
 import (
+	"time"
+
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/broker/settings"
+	"cairn/engine/strain"
 )
 
-// FollowCommitInterval passes cairn.commit.interval.ms to the commit journals of the log directories,
-// now and whenever the setting changes.
+// LifeTarget returns the target life of the devices that hold the log directories.
+func LifeTarget(s *settings.Broker) strain.Target {
+	return strain.Target{
+		Years: int(s.Int("cairn.flash.life.years")), IntervalMax: s.Milliseconds("cairn.commit.interval.max.ms"),
+		Overridden: s.IsSet("cairn.commit.interval.ms"),
+	}
+}
+
+// FollowCommitInterval passes cairn.commit.interval.ms and the limit for SetWearInterval to the commit
+// journals of the log directories, now and whenever the settings change.
 func (set *Set) FollowCommitInterval(c *catalog.Catalog) {
 	apply := func(before, after *catalog.Snapshot) {
 		if before != nil && before.Settings == after.Settings {
 			return
 		}
+		var limit time.Duration
+		if target := LifeTarget(after.Settings); target.Years > 0 && !target.Overridden {
+			limit = target.IntervalMax
+		}
 		for _, dir := range set.Opened() {
+			dir.Journal.SetWearLimit(limit)
 			dir.Journal.SetCommitInterval(after.Settings.Milliseconds("cairn.commit.interval.ms"))
 		}
 	}
 	apply(nil, c.Current())
 	c.OnChange(apply)
+}
+
+// SetWearInterval calls seglog.Journal.SetWearInterval for one of the directories from Paths.
+func (set *Set) SetWearInterval(path string, interval time.Duration) {
+	for _, d := range set.dirs {
+		if d.path == path && d.dir != nil {
+			d.dir.Journal.SetWearInterval(interval)
+		}
+	}
 }
 
 // JournalStats returns the counters of the commit journal in one of the directories from

@@ -1,6 +1,6 @@
 // Package hostmon monitors the machine that a node runs on: disk space, memory, temperature, power
 // supply and flash wear. It logs changes of resource pressure, exports metrics, and tells the node
-// when to reduce its load.
+// when to reduce its load, and which commit interval gives its flash devices their target life.
 //
 // It uses one timer and has no goroutine between samples. The thresholds belong to package strain.
 package hostmon
@@ -50,6 +50,10 @@ type Deps struct {
 	LogFlushTime  func(device uint64) time.Duration
 	// JournalStats returns the counters of a log directory: any directory but the first of Dirs.
 	JournalStats func(dir string) JournalStats
+	// LifeTarget returns the current target life. SetWearInterval is called after each periodic sample,
+	// with the commit interval that a log directory needs for it.
+	LifeTarget      func() strain.Target
+	SetWearInterval func(dir string, interval time.Duration)
 	// Throttle is called after each periodic sample, so that the node can reduce its load. It must
 	// not call the Monitor's methods.
 	Throttle func(Pressure)
@@ -68,6 +72,9 @@ type Monitor struct {
 	loads   map[string]*diskLoad      // by disk name
 	logDirs map[string][]string       // the log directories on each disk, by disk name
 	levels  map[strain.Need]*strain.Nerve
+
+	wearing   map[string]*wearing // by device name
+	unmanaged []string            // the log directories that are on none of these devices
 }
 
 // New returns a Monitor. Until Start is called, the Monitor takes samples only on request.
@@ -100,8 +107,8 @@ func (m *Monitor) Close() error {
 	return nil
 }
 
-// Poll takes a sample, logs changes of the pressure levels, and calls Deps.Throttle. After Start, it
-// also schedules the next call.
+// Poll takes a sample, logs changes of the pressure levels, and calls Deps.SetWearInterval and
+// Deps.Throttle. After Start, it also schedules the next call.
 func (m *Monitor) Poll() {
 	disks := m.fileSystems()
 	m.mu.Lock()
@@ -116,6 +123,7 @@ func (m *Monitor) Poll() {
 			m.logChange(resource, f)
 		}
 	}
+	m.pace()
 	low := func(resource strain.Need) bool { return m.levels[resource].Level >= strain.Low }
 	m.deps.Throttle(Pressure{Memory: low(strain.Memory), Temperature: low(strain.Temperature), Endurance: low(strain.Endurance)})
 	if m.timer != nil {
@@ -153,6 +161,9 @@ func (m *Monitor) WriteMetrics(w io.Writer) {
 		write(d.Total, "cairn_disk_size_bytes", "path", d.Path)
 		write(d.Free, "cairn_disk_free_bytes", "path", d.Path)
 	}
+	for _, dir := range m.deps.Dirs()[1:] {
+		write(m.deps.JournalStats(dir).Interval.Seconds(), "cairn_journal_commit_interval_seconds", "dir", dir)
+	}
 	if m.deps.Host == "" {
 		return
 	}
@@ -182,6 +193,14 @@ func (m *Monitor) WriteMetrics(w io.Writer) {
 			write(int64(f.Left.Seconds()), "cairn_disk_life_left_seconds", "disk", f.Name)
 		}
 	}
+	for _, life := range sample.Lives {
+		missed := 0
+		if life.Missed {
+			missed = 1
+		}
+		write(int64(life.Budget), "cairn_disk_write_budget_bytes_per_day", "disk", life.Name)
+		write(missed, "cairn_disk_life_target_missed", "disk", life.Name)
+	}
 	if logged := m.loggedBytes(); logged > 0 && len(m.disks) > 0 {
 		write(float64(written)/float64(logged), "cairn_disk_written_bytes_per_logged_byte")
 	}
@@ -197,7 +216,9 @@ func (m *Monitor) sample(disks []strain.Disk) strain.Machine {
 	now := m.deps.Clock.Now().Mono
 	if m.disks == nil || now-m.disksAt >= disksInterval {
 		m.disks, m.disksAt = m.findDisks(), now
+		m.findWearing()
 	}
+	s.Lives, s.Unmanaged = m.lives()
 	memory := root.MemoryNow()
 	s.Total, s.Available, s.Own, s.Limit = memory.Total, memory.Available, memory.Own, memory.Limit
 	s.UnderVoltage = root.Power().UnderVoltage

@@ -21,11 +21,7 @@ func (m *Monitor) load(now time.Duration, disk string) strain.Load {
 		l = &diskLoad{}
 		m.loads[disk] = l
 	}
-	var sum JournalStats
-	for _, dir := range m.logDirs[disk] {
-		s := m.deps.JournalStats(dir)
-		sum = JournalStats{Commits: sum.Commits + s.Commits, Entries: sum.Entries + s.Entries, Bytes: sum.Bytes + s.Bytes, Written: sum.Written + s.Written}
-	}
+	sum := m.journalTotals(m.logDirs[disk])
 	records := uint64(0)
 	if len(m.logDirs[disk]) > 0 {
 		records = m.loggedBytes() // counted per node, so too high if the logs are on several disks
@@ -36,7 +32,20 @@ func (m *Monitor) load(now time.Duration, disk string) strain.Load {
 	}
 	return strain.Load{
 		Written: m.writes[disk].PerDay(), Records: perDay(&l.records, records),
-		Commits: perDay(&l.commits, uint64(sum.Commits)), Entries: perDay(&l.entries, uint64(sum.Entries)),
-		JournalBytes: perDay(&l.bytes, uint64(sum.Bytes)), JournalWritten: perDay(&l.written, uint64(sum.Written)),
+		Commits: perDay(&l.commits, sum.Commits), Entries: perDay(&l.entries, sum.Entries),
+		JournalBytes: perDay(&l.bytes, sum.JournalBytes), JournalWritten: perDay(&l.written, sum.JournalWritten),
 	}
+}
+
+// journalTotals adds up the counters of the commit journals in the given log directories.
+func (m *Monitor) journalTotals(dirs []string) (sum strain.Totals) {
+	for _, dir := range dirs {
+		s := m.deps.JournalStats(dir)
+		sum.Commits += uint64(s.Commits)
+		sum.Entries += uint64(s.Entries)
+		sum.JournalBytes += uint64(s.Bytes)
+		sum.JournalWritten += uint64(s.Written)
+		sum.Backoffs += uint64(s.Backoffs)
+	}
+	return sum
 }

@@ -20,6 +20,7 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 	if os.Getpid() != 1 {
 		return
 	}
+	machineImage = true
 	appliance.Run(appliance.Program{
 		Settings: configs.ForMachineWith(MachineFiles),
 		OnTrial:  func(kept <-chan struct{}) { machineUpdateKept = kept },

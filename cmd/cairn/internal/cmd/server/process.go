@@ -51,6 +51,9 @@ var machineSections []console.Section
 // machineUpdateKept is node.Deps.UpdateKept on a machine that runs the cairn image.
 var machineUpdateKept <-chan struct{}
 
+// machineImage is node.Deps.Image.
+var machineImage bool
+
 // Reasons for stopping the node.
 var (
 	// errPortFree means that a listener was skipped at startup because its port was in use, and the
@@ -82,6 +85,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		Socket:    l.socket.take,
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
 		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: discovery.OwnNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
+		Image: machineImage,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go joining.FindNodes(ctx, l.site, found)
 			// Each address found here is tried for every node, at the cost of a TLS handshake. With
