@@ -1,6 +1,7 @@
 package card
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sizeBytes is the capacity of a card. Its image is a sparse file.
+// sizeBytes is the default capacity of a card. Its image is a sparse file.
 const sizeBytes = 8 << 30
 
 // closeTimeout is how long Close waits for the kernel to release the card.
@@ -48,7 +49,10 @@ func Available() error {
 
 // Mount creates the directory dir and mounts an empty card of 8 GiB on it. The card's data is kept
 // in an unlinked file on the file system of dir's parent. The caller must call Close.
-func Mount(dir string, model Model) (*Card, error) {
+func Mount(dir string, model Model) (*Card, error) { return MountSize(dir, model, 0) }
+
+// MountSize is like Mount for a card of the given bytes, a multiple of 4096. 0 means 8 GiB.
+func MountSize(dir string, model Model, bytes int64) (*Card, error) {
 	if err := Available(); err != nil {
 		return nil, err
 	}
@@ -57,7 +61,7 @@ func Mount(dir string, model Model) (*Card, error) {
 		return nil, err
 	}
 	c := &Card{Dir: dir}
-	if err = c.mount(); err == nil {
+	if err = c.mount(cmp.Or(bytes, sizeBytes)); err == nil {
 		err = c.SetModel(model)
 	}
 	if err != nil {
@@ -106,11 +110,11 @@ func (c *Card) Close() error {
 
 // mount stacks ext4, a loop device and a FUSE file. Each layer holds the only reference to the layer
 // below it, so unmounting ext4 frees them all.
-func (c *Card) mount() error {
+func (c *Card) mount(bytes int64) error {
 	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 		return err
 	}
-	image, err := newImage(filepath.Dir(c.Dir))
+	image, err := newImage(filepath.Dir(c.Dir), bytes)
 	if err != nil {
 		return err
 	}
@@ -138,13 +142,13 @@ func (c *Card) mount() error {
 
 // newImage returns an unlinked file with an empty ext4. The inode tables and the journal are
 // initialized now, because the kernel would otherwise write them during a measurement.
-func newImage(dir string) (*os.File, error) {
+func newImage(dir string, bytes int64) (*os.File, error) {
 	image, err := os.CreateTemp(dir, "card-*.img")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.Remove(image.Name()) }()
-	if err := image.Truncate(sizeBytes); err != nil {
+	if err := image.Truncate(bytes); err != nil {
 		return nil, errors.Join(err, image.Close())
 	}
 	out, err := exec.Command("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image.Name()).CombinedOutput()

@@ -85,7 +85,7 @@ func (b *bench) measureRow(ctx context.Context, r row) (cells []*results.Cell) {
 				continue
 			}
 			key := clusterKey{r.systems[i].program, cells[i].Nodes}
-			c, err := b.cluster(ctx, key, r.card)
+			c, err := b.cluster(ctx, key, r)
 			if err == nil {
 				err = step(i, c)
 			}
@@ -186,13 +186,13 @@ func describe(s results.Sample) string {
 }
 
 // cluster returns a running cluster. It starts and warms up the cluster at its first use.
-func (b *bench) cluster(ctx context.Context, key clusterKey, onCard bool) (*cluster, error) {
+func (b *bench) cluster(ctx context.Context, key clusterKey, r row) (*cluster, error) {
 	if c := b.clusters[key]; c != nil {
 		return c, nil
 	}
-	c := &cluster{program: key.program, nodes: key.nodes, dir: b.dir + "/" + b.name(key.program.need)}
+	c := &cluster{program: key.program, nodes: key.nodes, cardBytes: r.cardBytes, dir: b.dir + "/" + b.name(key.program.need)}
 	b.clusters[key] = c
-	if err := c.start(ctx, &b.options, onCard); err != nil {
+	if err := c.start(ctx, &b.options, r.card); err != nil {
 		return nil, fmt.Errorf("start %s: %w", key.program.need, err)
 	}
 	if err := b.warmUp(ctx, c); err != nil {

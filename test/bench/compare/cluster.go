@@ -36,9 +36,10 @@ type server interface {
 
 // cluster is the running servers of one program.
 type cluster struct {
-	program *program
-	nodes   int
-	dir     string // holds the configurations, the logs, and the data or the cards' mount points
+	program   *program
+	nodes     int
+	cardBytes int64  // 0 for the default
+	dir       string // holds the configurations, the logs, and the data or the cards' mount points
 
 	data    []string     // each node's data directory
 	cards   []*card.Card // each node's card; empty on the fast disk
@@ -51,7 +52,7 @@ func (c *cluster) start(ctx context.Context, o *options, onCard bool) error {
 	for i := range c.nodes {
 		disk := filepath.Join(c.dir, fmt.Sprintf("disk-%d", i+1))
 		if onCard {
-			mounted, err := card.Mount(disk, card.Model{})
+			mounted, err := card.MountSize(disk, card.Model{}, c.cardBytes)
 			if err != nil {
 				return err
 			}

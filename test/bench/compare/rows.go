@@ -97,6 +97,9 @@ type row struct {
 	inFlight    int
 	duration    time.Duration
 	broker      map[string]string // cluster-wide settings during the trial
+	cardBytes   int64             // if not the default; the row then needs its own scenario
+	adapt       time.Duration     // unmeasured load at the row's rate before the trial
+	powerCut    bool              // the power fails under load before the records are read back; for one cairn node
 	raw         rawLoad           // for the client rawFrames
 }
 
@@ -123,6 +126,11 @@ func cardRows() []row {
 	idempotent.id, idempotent.idempotent = idempotent.id+"-idempotent", true
 	interval := sensors(50, 64, "50 records/s, 64 partitions, `cairn.commit.interval.ms=500`", cairn)
 	interval.id, interval.broker = interval.id+"-interval", map[string]string{"cairn.commit.interval.ms": "500"}
+	// The node samples its card once a minute, and needs two samples to choose an interval.
+	life := sensors(50, 64, "50 records/s, 64 partitions, 32 GB, `cairn.flash.life.years=5`", cairn)
+	life.id, life.broker = life.id+"-life", map[string]string{"cairn.flash.life.years": "5"}
+	life.scenario, life.cardBytes, life.powerCut = scenario{"life", true, 1}, 32e9, true
+	life.adapt, life.duration = 130*time.Second, 2*time.Minute
 	replicated := sensors(1000, 64, main.title, brokers...)
 	replicated.id, replicated.table, replicated.scenario, replicated.target = "card3-1000x64", "card3", three, false
 	// Kafka handles one request per connection at a time, so it replicates faster with fewer requests.
@@ -144,7 +152,7 @@ func cardRows() []row {
 		// These rows run last, so that their memory use does not show in the other rows.
 		sensors(1000, 1000, "1,000 records/s, 1,000 partitions", cairn, kafkaFlush, kafkaDefault),
 		sensors(50, 1000, "50 records/s, 1,000 partitions", cairn),
-		replicated, combined,
+		life, replicated, combined,
 	}
 }
 

@@ -36,7 +36,7 @@ func TestRowsCoverAllLimits(t *testing.T) {
 
 func TestSelectRows(t *testing.T) {
 	rows, err := selectRows("targets", "cairn")
-	if err != nil || len(rows) != 8 || !slices.Equal(needs(rows), []string{"cairn", "card"}) {
+	if err != nil || len(rows) != 9 || !slices.Equal(needs(rows), []string{"cairn", "card"}) {
 		t.Errorf("got %d rows that need %v, error %v", len(rows), needs(rows), err)
 	}
 	if rows, err := selectRows("fast", ""); err != nil || slices.Contains(needs(rows), "card") {

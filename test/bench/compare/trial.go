@@ -9,6 +9,7 @@ import (
 	"cairn/test/bench/results"
 	"cairn/test/bench/stream"
 	"cairn/test/card"
+	"cairn/test/nodes/box"
 )
 
 const (
@@ -139,10 +140,31 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 		}
 		sample.Flushes = float64(after.flushes-before.flushes) / sample.Seconds / float64(c.nodes)
 	}
+	if r.powerCut {
+		if err := c.cutPower(ctx, s, send, r.rate); err != nil {
+			return sample, false, fmt.Errorf("cut the power: %w", err)
+		}
+	}
 	if err := c.setModel(card.Model{}); err != nil {
 		return sample, false, err
 	}
 	return sample, result.Sustained(), s.Drain(ctx, setupTimeout)
+}
+
+// cutPower cuts the power of a single cairn node under load, and starts the node again. The records
+// that were acknowledged just before are then on the card only in the commit journal.
+func (c *cluster) cutPower(ctx context.Context, s *stream.Stream, send stream.Send, rate float64) error {
+	const loadBefore = 3 * time.Second
+	node, restarted := c.servers[0].(*box.Box), make(chan error, 1)
+	time.AfterFunc(loadBefore, func() {
+		err := c.cards[0].CutPower(node.Kill)
+		if err == nil {
+			err = node.Start(ctx)
+		}
+		restarted <- err
+	})
+	_, err := s.Run(ctx, send, stream.Load{Rate: rate, Duration: loadBefore + time.Second, Timeout: setupTimeout})
+	return errors.Join(err, <-restarted)
 }
 
 // wear returns each card's bytes per payload byte, for the records after the first ones. Data that
@@ -175,6 +197,11 @@ func (b *bench) prepare(ctx context.Context, c *cluster, s *stream.Stream, send 
 	}
 	if _, err := s.Run(ctx, send, stream.Load{InFlight: 1, Duration: leadIn, Timeout: setupTimeout}); err != nil {
 		return err
+	}
+	if r.adapt > 0 {
+		if _, err := s.Run(ctx, send, stream.Load{Rate: r.rate, Duration: b.scale(r.adapt), Timeout: setupTimeout}); err != nil {
+			return err
+		}
 	}
 	return s.Drain(ctx, setupTimeout)
 }

@@ -57,7 +57,12 @@ func (f *File) Checks() (all []Check) {
 	replication := func(name, row string) Check {
 		return ratio(name, f.cell(row, Cairn, 3), f.cell(row, Cairn, 1), cpuPerRecord, 4)
 	}
+	const lifeName = "Card, 50 records/s, 64 partitions, target life of five years: "
+	life := f.cell("card-50x64-life", Cairn, 1)
+	gigabytesPerDay := func(s Sample) float64 { return s.Wear * s.Offered * 100 * 86400 / 1e9 } // 100-byte records
 	return append(all,
+		absolute(lifeName+"GB written a day", life, gigabytesPerDay, 10),
+		absolute(lifeName+"p50 in ms", life, p50, 100),
 		ratio("Card: p50 of three replicas ÷ one node", f.cell("card3-1000x64", Cairn, 3), f.cell("card-1000x64", Cairn, 1), p50, 2.5),
 		f.advantage("Card: sustained durable rate, cairn ÷ Kafka", KafkaFlush),
 		f.advantage("Card: sustained durable rate, cairn ÷ NATS", NATSSync),
