@@ -20,6 +20,7 @@
 //  3. After a PrepareCommit or PrepareAbort, the coordinator sends the Markers. If it crashes, the
 //     next leader of the partition finds the same record and sends them again.
 //  4. The coordinator calls Marked. Once all partitions have a marker, the transaction completes.
+//     For a transform, the record of that change shares the next append (deferred.go).
 //
 // Idle ids are evicted from memory when the node's memory budget runs low, and are read back from
 // the log on demand (evict.go, scan.go).

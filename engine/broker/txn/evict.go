@@ -83,7 +83,7 @@ func (s *Transactions) replayed(id string, m metadata) *transaction {
 // restore an outdated state.
 func (s *Transactions) evictable(t *transaction) bool {
 	changedDuringScan := s.cold.scan != nil && t.changedIn == s.cold.scans
-	return !t.state.open() && t.pending == nil && len(t.delayed) == 0 && !changedDuringScan
+	return !t.state.open() && t.pending == nil && !t.deferred && len(t.delayed) == 0 && !changedDuringScan
 }
 
 func (t *transaction) entry(now Time) budget.Entry {

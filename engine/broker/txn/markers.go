@@ -33,13 +33,18 @@ func (s *Transactions) Marked(now Time, m *Markers, partitions []Partition) {
 	}
 }
 
-func (s *Transactions) complete(t *transaction) { s.decide(t, 0, t.completed(), nil) }
+func (s *Transactions) complete(t *transaction) {
+	if s.decide(t, 0, t.completed(), nil); t.defersCompletion() {
+		s.deferCompletion(t)
+	}
+}
 
 // Tick aborts the transactions that have timed out. It also fails the requests that have waited
 // longer than delayMax for a concurrent change of their transaction. It returns the next deadline
 // on the monotonic clock, or 0 if there is none.
 func (s *Transactions) Tick(now Time) (wake time.Duration) {
 	s.now = now
+	wake = s.sealAt()
 	var due []*transaction
 	for t := range s.active {
 		switch at := t.due(); {

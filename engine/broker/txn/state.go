@@ -119,6 +119,7 @@ type transaction struct {
 	bytes     int32         // this id's share of Transactions.bytes
 	changedIn uint32        // value of cold.scans at the id's last change; see Transactions.evictable
 	reused    bool          // the id has had more than one transaction
+	deferred  bool          // the id is in Transactions.deferrals
 }
 
 // busy reports whether a state change is in progress, so that other requests must wait. A

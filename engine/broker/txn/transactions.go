@@ -46,6 +46,8 @@ type Transactions struct {
 	open   int // number of transactions in progress
 	// waiting holds the transactions with an uncommitted change, in log order.
 	waiting []*transaction
+	// deferrals are in log order too.
+	deferrals []deferral
 
 	replies []Reply
 	markers []Markers
@@ -177,9 +179,9 @@ func (s *Transactions) decide(t *transaction, to Ticket, m metadata, answer func
 
 // Seal ends the current batch of new records, and returns the records and the batch's sequence
 // number. The caller appends them to the log, and then passes the number to Committed. If there are
-// no new records, ok is false and the batch stays open.
+// no new records, or all may still wait (deferred.go), ok is false and the batch stays open.
 func (s *Transactions) Seal() (records []Record, number uint64, ok bool) {
-	if len(s.records) == 0 {
+	if len(s.records) == 0 || s.sealAt() != 0 {
 		return nil, 0, false
 	}
 	records, number = s.records, s.batch
@@ -192,6 +194,7 @@ func (s *Transactions) Seal() (records []Record, number uint64, ok bool) {
 // (see Seal). It applies the state changes in those batches.
 func (s *Transactions) Committed(now Time, number uint64) {
 	s.now = now
+	s.endDeferrals(number)
 	for len(s.waiting) > 0 && s.waiting[0].pending.after <= number {
 		t := s.waiting[0]
 		s.waiting = s.waiting[1:]
