@@ -146,6 +146,7 @@ func (s *session) advance(last int64, n int) error {
 	p := s.batch.partition
 	p.At, s.dirty = s.batch.fetched.Advance(p.At, last+1, int64(n)), true
 	s.totals.Read += int64(n)
+	s.cadence.read = s.now()
 	return s.commitIfDue()
 }
 

@@ -13,7 +13,7 @@
 //     (session.go). Its results join the open transaction (output.go). Added partitions wait for
 //     the older records of their keys (growth.go).
 //  6. At most once a second, add the changed state and a new checkpoint, and commit. Then account
-//     for the inputs (findings.go).
+//     for the inputs (findings.go). A few inputs without output wait longer (cadence.go).
 //
 // Any failure ends the session, and the next one starts from the last commit. So no error needs its own
 // recovery, and a commit with an unknown outcome is harmless. After a crash of the child, the next

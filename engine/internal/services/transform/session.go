@@ -53,6 +53,7 @@ type session struct {
 	measured     int64         // totals.Read when the child's memory was last measured
 	repeated     int64         // the records that a restore may repeat
 	nextRefresh  time.Duration // on the monotonic clock
+	cadence      cadence
 
 	garbage  heap.Early
 	streamer batch.Streamer
@@ -69,7 +70,7 @@ func (s *session) run() error {
 	for err == nil {
 		wake := s.nextRefresh
 		if s.dirty {
-			wake = min(wake, s.nextCommit)
+			wake = min(wake, s.commitDue())
 		}
 		timer.Reset(wake - s.now())
 		select {
@@ -189,8 +190,12 @@ func (s *session) refreshModels() error {
 	return err
 }
 
+func (s *session) commitDue() time.Duration {
+	return s.cadence.due(s.nextCommit, s.totals.Read-s.saved.Read, s.transaction.open)
+}
+
 func (s *session) commitIfDue() error {
-	if !s.dirty || s.now() < s.nextCommit {
+	if !s.dirty || s.now() < s.commitDue() {
 		return nil
 	}
 	return s.commit()
@@ -236,6 +241,7 @@ func (s *session) commit() error {
 	if s.nextCommit = s.now() + s.spec.Interval; err != nil {
 		return err
 	}
+	s.cadence.committed = s.now()
 	s.status.setMissing(summary.Missing)
 	s.committed()
 	return nil
