@@ -57,7 +57,7 @@ func (j *Journal) submit(r flushRequest) bool {
 	case !ok || !l.journal.queued.CompareAndSwap(false, true):
 		return false
 	}
-	j.post(commitMessage{kind: requested, request: r, bytes: bytes, records: records})
+	j.post(commitMessage{kind: requested, request: r, bytes: bytes, records: records, accompanied: l.journal.accompanied.Load()})
 	return true
 }
 

@@ -39,14 +39,15 @@ const (
 )
 
 type commitMessage struct {
-	kind     commitMessageKind
-	failed   bool
-	request  flushRequest
-	bytes    int64
-	records  int64
-	interval time.Duration
-	result   *commitResult
-	tasks    []task // the journal checkpoint to do, or the task that must run again
+	kind        commitMessageKind
+	failed      bool
+	accompanied bool // see logJournal
+	request     flushRequest
+	bytes       int64
+	records     int64
+	interval    time.Duration
+	result      *commitResult
+	tasks       []task // the journal checkpoint to do, or the task that must run again
 }
 
 // committer is the event loop that times a journal's commits and its background tasks. It does no
@@ -107,6 +108,7 @@ func (c *committer) handle(now time.Duration, m *commitMessage) {
 	switch m.kind {
 	case requested:
 		c.waiting = append(c.waiting, m.request)
+		c.pacer.Requested(now, m.accompanied)
 		fallthrough
 	case grew:
 		c.pacer.Appended(now, journal.Partition(m.request.log.tp), m.records, m.bytes)

@@ -37,9 +37,10 @@ type Journal struct {
 	cfg   journal.Config
 	inbox *mailbox.Mailbox[commitMessage] // nil if the directory does not use a journal
 
-	active atomic.Bool  // the files are open, and meta.properties says so
-	pacing atomic.Bool  // commits may be delayed, so the committer needs to know of each append
-	misses atomic.Int64 // small direct flushes while the journal was not active
+	active     atomic.Bool  // the files are open, and meta.properties says so
+	pacing     atomic.Bool  // commits may be delayed, so the committer needs to know of each append
+	misses     atomic.Int64 // small direct flushes while the journal was not active
+	transforms transformProducers
 	journalCounters
 	revokes, overflows, interval atomic.Int64 // see JournalStats
 
@@ -77,6 +78,8 @@ type logJournal struct {
 	log *Log
 	// queued is true while a flush request of the log waits for the next commit.
 	queued atomic.Bool
+	// accompanied is true if the latest append is from a transform.
+	accompanied atomic.Bool
 	// writing serializes the calls that can report a writeback error of a segment. The kernel reports
 	// each error once, so the caller fails the directory before it unlocks. Log.flushing may be held.
 	writing sync.Mutex

@@ -186,6 +186,7 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 	if err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
+	l.journal.accompanied.Store(l.dir.Journal.transforms.recognize(l.tp.Topic, b))
 	for len(b) > 0 {
 		run := l.fitting(b, now)
 		if run == 0 {

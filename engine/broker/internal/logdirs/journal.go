@@ -18,8 +18,12 @@ func LifeTarget(s *settings.Broker) strain.Target {
 }
 
 // FollowCommitInterval passes cairn.commit.interval.ms and the limit for SetWearInterval to the commit
-// journals of the log directories, now and whenever the settings change.
+// journals of the log directories, now and whenever the settings change. It also tells the journals
+// which topics belong to transforms.
 func (set *Set) FollowCommitInterval(c *catalog.Catalog) {
+	for _, dir := range set.Opened() {
+		dir.Journal.SetStateTopics(catalog.IsProtected)
+	}
 	apply := func(before, after *catalog.Snapshot) {
 		if before != nil && before.Settings == after.Settings {
 			return

@@ -16,6 +16,9 @@ const (
 	// urgentBytes is the number of waiting bytes at which Pacer.Interval is cut short. Padding is
 	// then at most an eighth of the commit, so waiting longer would save little.
 	urgentBytes = 8 * BlockBytes
+	// companionWait is how long an append waits for its companions. On average, at most one such wait
+	// starts per companionSpacing, after a burst of companionBurst.
+	companionWait, companionSpacing, companionBurst = 10 * time.Millisecond, 100 * time.Millisecond, 10
 	// timesKept is the number of recent commits whose median time is used.
 	timesKept = 16
 )
@@ -45,6 +48,20 @@ type Pacer struct {
 	arrived time.Duration // latest arrival, or the end of the latest commit
 	bytes   int64         // bytes waiting for the next commit
 	entries int           // entries of the latest commit
+
+	companionsUntil time.Duration // when the wait for companions ends; 0 without one
+	companionsPaid  time.Duration // when the earlier waits are paid for, at companionSpacing each
+}
+
+// Requested records a flush request, before its bytes arrive. accompanied means that appends to other
+// partitions will probably follow at once. A commit waits briefly while it has only such requests.
+func (p *Pacer) Requested(now time.Duration, accompanied bool) {
+	switch {
+	case !accompanied:
+		p.companionsUntil = 0
+	case p.bytes == 0 && p.companionsPaid < now+companionBurst*companionSpacing:
+		p.companionsUntil, p.companionsPaid = now+companionWait, max(p.companionsPaid, now)+companionSpacing
+	}
 }
 
 // Arrived records that more bytes wait for the next commit.
@@ -66,7 +83,7 @@ func (p *Pacer) Began(now time.Duration) (backedOff bool) {
 	} else {
 		p.backoff = backoff{}
 	}
-	p.began, p.bytes = now, 0
+	p.began, p.bytes, p.companionsUntil = now, 0, 0
 	return backedOff
 }
 
@@ -92,6 +109,9 @@ func (p *Pacer) Due() time.Duration {
 	var due time.Duration
 	if p.Slow() && p.entries > 1 && p.bytes < nearlyFull {
 		due = min(p.arrived+p.median/2, p.began+min(4*p.median, lingerMax))
+	}
+	if p.bytes < nearlyFull {
+		due = max(due, p.companionsUntil)
 	}
 	if p.commits > 0 && p.bytes < urgentBytes {
 		due = max(due, p.began+p.Interval, p.backoff.due(p.began, p.WearInterval))

@@ -63,3 +63,32 @@ func TestPacerBoundsTheWait(t *testing.T) {
 		}
 	}
 }
+
+func TestPacerWaitsForCompanions(t *testing.T) {
+	p, now := after(ms/5, 1, 0), 2*time.Second
+	request := func(accompanied bool, bytes int64) time.Duration {
+		p.Requested(now, accompanied)
+		p.Arrived(now, bytes)
+		return max(p.Due()-now, 0)
+	}
+	first := request(true, 100)
+	now += ms
+	if second := request(true, 100); first != companionWait || second != companionWait-ms {
+		t.Errorf("two companions wait for %v and %v", first, second)
+	}
+	if wait := request(false, 100) + request(true, 100); wait != 0 {
+		t.Errorf("another producer waits for %v", wait)
+	}
+	if p.Began(now); request(true, BlockBytes) != 0 {
+		t.Error("a full block waits")
+	}
+	var waited time.Duration
+	for end := now + time.Minute; now < end; now += ms {
+		p.Began(now)
+		wait := request(true, 100)
+		now, waited = now+wait, waited+wait
+	}
+	if waited > time.Minute/9 {
+		t.Errorf("a busy transform waits for %v of a minute", waited)
+	}
+}
