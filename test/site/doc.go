@@ -34,6 +34,7 @@
 //
 //	go test -tags site ./test/site                 # the run without faults, and seed 1
 //	go test -tags site ./test/site -site.seeds 20
+//	go test -tags site ./test/site -v -run TestWear -site.wear 120   # bytes written, without faults
 //
 // Each run's goroutine injects the faults and audits. Feeds, links, the webhook and the console have
 // their own goroutines, which end with the run.
