@@ -52,7 +52,7 @@
 //	control/backup          full backup and restore of a running cluster
 //	  backup/ownstate       the part for cairn's own znodes: users, ACLs, the CA, services' state
 //	control/health          /healthz, /readyz, /doctor, /metrics and the summary of each node
-//	control/hostmon         samples the machine, and reduces the load under resource pressure
+//	control/hostmon         samples the machine; reduces the load, and paces commits to spare flash
 //	control/diskguard       detects a stalled disk, and moves the node's roles to other nodes
 //	control/endpoints       /listeners and the mDNS announcements
 //	control/listener        the listeners of services: TLS, logins and the security policy
