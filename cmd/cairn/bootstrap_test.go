@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -44,6 +46,10 @@ func TestStatusDuringBootstrap(t *testing.T) {
 	start(members[0])
 	t.Setenv("CAIRN_DATA", members[0].data)
 	expect(t, "", "cluster status", cli.ExitFailed, "belongs to no cluster yet")
+	err := cli.LocalSocket(unixsocket.Paths(members[0].data)[0]).Console().CallWithin(t.Context(), time.Minute, http.MethodPost, "/cluster/drain", []byte("{}"), nil)
+	if refused, ok := errors.AsType[*cli.StatusError](err); !ok || refused.Status != http.StatusServiceUnavailable {
+		t.Errorf("a drain gets %v, which the preStop hook would not retry", err)
+	}
 	if testing.Short() {
 		return
 	}

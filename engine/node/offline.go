@@ -54,7 +54,7 @@ func Form(ctx context.Context, cfg Config, deps Deps, f Forming) error {
 // node is waiting for.
 func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() bool) {
 	sections := admin.Bootstrap(waitingFor, refused, api.Unavailable)
-	n.serveSocket(sections, local.Deps{
+	n.serveSocket(append(sections, admin.BootstrapDrain(waitingFor)), local.Deps{
 		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen
 		Unavailable:   func() error { return admin.NoCluster(waitingFor()) },
 	})

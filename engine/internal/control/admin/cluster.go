@@ -119,6 +119,14 @@ func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(w
 	}
 }
 
+// BootstrapDrain is the drain route on the Unix socket of a node that has no cluster yet. Its status
+// makes a pod's preStop hook retry, because a member that has lost its volume is about to rejoin.
+func BootstrapDrain(waitingFor func() string) console.Section {
+	return console.Section{Path: "/cluster/drain", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		httpjson.WriteStatus(w, NoCluster(waitingFor()), http.StatusServiceUnavailable)
+	})}
+}
+
 func (c clusterRoutes) invite(r *http.Request) (cluster.Invitation, error) {
 	var q cluster.Inviting
 	if err := httpjson.Decode(r, &q); err != nil {
