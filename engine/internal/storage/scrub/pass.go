@@ -31,6 +31,8 @@ const (
 	// repairsMax bounds how often one segment is repaired and verified again. Each of its files
 	// may need a repair of its own.
 	repairsMax = 6
+	// retryPause is how long a pass waits before it retries a repair that has not succeeded.
+	retryPause = time.Second
 )
 
 // pass is one run of the scrub over the node's files.
@@ -213,6 +215,9 @@ func (p *pass) logs(ctx context.Context, from position) error {
 			offset = from.Offset
 		}
 		err := p.partition(ctx, tp, offset)
+		if errors.Is(err, seglog.ErrCorrupt) && p.repairedLater(ctx, tp) {
+			err = p.partition(ctx, tp, offset)
+		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -223,6 +228,20 @@ func (p *pass) logs(ctx context.Context, from position) error {
 	}
 	p.update(func(s *Status) { s.BytesTotal = s.Bytes })
 	return nil
+}
+
+// repairedLater retries a partition's unfinished repairs after a pause, and reports whether none is
+// left. All nodes scrub at once, so a repair can fail because its source is being repaired too.
+func (p *pass) repairedLater(ctx context.Context, tp seglog.TopicPartition) bool {
+	t := p.deps.Kafka.Topics
+	p.owed += retryPause
+	if p.pace(ctx, 0) != nil || wait(ctx, func(done func()) { t.RetryRepairs(topics.Selection(tp), false, done) }) != nil {
+		return false
+	}
+	p.stepped = p.deps.Clock.Now().Mono
+	return !slices.ContainsFunc(t.Damage(), func(r damage.Report) bool {
+		return r.Partition == tp.String() && !r.Repaired() && r.State != damage.Lost
+	})
 }
 
 // partition verifies a partition's small files, and its segments from the given offset on. It
