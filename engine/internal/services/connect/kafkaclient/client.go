@@ -178,6 +178,9 @@ func (c *Client) acquire(ctx context.Context, broker int32) (*conn, error) {
 		if err == nil {
 			return cn, nil
 		}
+		if broker == AnyBroker && !errors.Is(ctx.Err(), context.Canceled) {
+			c.setFailing(address, true) // or it would displace the brokers that have failed long ago
+		}
 		if i == 0 {
 			first = fmt.Errorf("%w to %s: %w", ErrNotSent, address, err)
 		}

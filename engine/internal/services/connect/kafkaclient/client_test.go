@@ -137,6 +137,20 @@ func TestMetadataAvoidsBrokersThatFailIt(t *testing.T) {
 	if failures > 2 {
 		t.Errorf("%d of 10 requests have failed, want at most one for each stalled broker", failures)
 	}
+
+	// Both recover. Then the seed and the third broker, which has never failed, stop.
+	stalled.Store(false)
+	c.closeIdle(func(*conn) bool { return true })
+	c.cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		if address != "b:1" {
+			return nil, net.ErrClosed
+		}
+		return sick.cfg.Dial(ctx, address)
+	}
+	_, _ = c.Metadata(t.Context(), nil)
+	if _, err := c.Metadata(t.Context(), nil); err != nil {
+		t.Errorf("the second attempt does not find the only running broker: %v", err)
+	}
 }
 
 func TestHostileResponsesAreRefused(t *testing.T) {
