@@ -1,6 +1,7 @@
 package logrepair
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 
@@ -32,8 +33,8 @@ func (r *repair) correctEpoch(h *hole) (source int32, ok bool, err error) {
 func flippedEpoch(local []batch.Header, peer Peer) (wrong batch.Header, epoch int32, ok bool) {
 	compared, flips := 0, 0
 	for _, ours := range local {
-		theirs, found := firstHeader(peer, ours.BaseOffset)
-		if !found || theirs.BaseOffset != ours.BaseOffset || theirs.CRC != ours.CRC {
+		theirs, _ := firstHeader(peer, ours.BaseOffset) // the records are kept without this peer too
+		if theirs == nil || theirs.BaseOffset != ours.BaseOffset || theirs.CRC != ours.CRC {
 			break
 		}
 		if compared++; theirs.LeaderEpoch != ours.LeaderEpoch {
@@ -49,21 +50,20 @@ func flippedEpoch(local []batch.Header, peer Peer) (wrong batch.Header, epoch in
 func (r *repair) sharesNextBatch(h *hole, source int32) bool {
 	shares, known := h.sharesNext[source]
 	if i := slices.IndexFunc(r.Peers, func(p Peer) bool { return p.ID == source }); !known && i >= 0 {
-		if ours, ok := firstHeader(Peer{Read: r.readOwn}, h.To); ok {
-			theirs, _ := firstHeader(r.Peers[i], h.To)
-			shares = ours == theirs
+		if ours, _ := firstHeader(Peer{Read: r.readOwn}, h.To); ours != nil {
+			theirs, err := firstHeader(r.Peers[i], h.To)
+			shares, h.undecided = theirs != nil && *ours == *theirs, cmp.Or(err, h.undecided)
 		}
 		h.sharesNext[source] = shares
 	}
 	return shares
 }
 
-// firstHeader returns the header of a replica's first verified batch at or after an offset.
-func firstHeader(peer Peer, offset int64) (batch.Header, bool) {
+// firstHeader returns the header of a replica's first verified batch at or after an offset, or nil.
+func firstHeader(peer Peer, offset int64) (h *batch.Header, err error) {
 	got, err := peer.Read(offset)
-	if err != nil {
-		return batch.Header{}, false
+	if s := batch.Scan(got.Batches); err == nil && s.Next() {
+		h = s.Header()
 	}
-	h, err := batch.Parse(got.Batches)
-	return h, err == nil
+	return h, err
 }

@@ -2,6 +2,7 @@ package logrepair
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -71,6 +72,11 @@ func TestBatchWithAnotherEpochOnTheLeader(t *testing.T) {
 		b[epochPosition+3] ^= 1
 		all[1].leaderEpoch = 100
 		all[0].garble(headerOf(b).BaseOffset, 30, 20)
+		reads := 0
+		all[1].onRead = func() { reads++; all[1].away = reads == 2 } // the comparison of the next batch
+		if err := all[0].healBy(func() error { _, err := all[0].scrub(); return err }); !errors.Is(err, errChanged) {
+			t.Fatalf("batch %d: a failed read ends the repair with %v, %+v", i, err, all[0].outcomes)
+		}
 		all[0].heal()
 		all[0].isWhole(h, 0, fmt.Sprint("batch ", i))
 	}

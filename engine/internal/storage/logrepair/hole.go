@@ -30,6 +30,7 @@ type hole struct {
 	// batch with which the damaged region starts.
 	startsDifferently bool
 	sharesNext        map[int32]bool // results of sharesNextBatch, by replica
+	undecided         error          // a read that has kept sharesNextBatch from a result
 }
 
 // Positions in a batch header: see package batch.
@@ -76,6 +77,9 @@ func (r *repair) resolve(p seglog.Piece, file io.ReaderAt) (*hole, error) {
 	f.onMissing = func(m missing) error { h.missing = append(h.missing, m); return nil }
 	if err := f.run(); err != nil {
 		return h, err
+	}
+	if h.undecided != nil && len(h.missing) > 0 && !r.AcceptLoss {
+		return h, fmt.Errorf("%w: %s", errChanged, h.undecided.Error()) // not wrapped: it is no local error
 	}
 	h.sources = f.accounted
 	// The whole segment is missing, and the other replicas have batches that cannot be matched to
