@@ -86,7 +86,7 @@ func (v View) checkSums(s *segment, q *sequence) error {
 
 // readSumsBytesMax is the size of the largest segment whose base offsets a read compares with their
 // checksums. That takes a pass over all headers, which would delay a fetch from a larger segment.
-const readSumsBytesMax = 16 << 20
+const readSumsBytesMax = 4 << 20
 
 // checkBaseOffsets compares the base offsets of a compacted segment with their checksums, once per
 // retention check. Without it, a read could return a batch that a flipped bit has moved into a gap.
@@ -94,7 +94,8 @@ func (v View) checkBaseOffsets(s *segment) error {
 	if s == v.segs[len(v.segs)-1] || !v.mayEndEarly(s) || s.size > readSumsBytesMax || s.files.summed.Load() {
 		return nil
 	}
-	if _, ok, _ := s.files.storedSums(); !ok {
+	if _, ok, cause := s.files.storedSums(); !ok {
+		s.files.summed.Store(cause == nil)
 		return nil // the scrub reports checksums that are themselves corrupt
 	}
 	h, err := s.files.open(suffixLog)

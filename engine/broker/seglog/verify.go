@@ -114,6 +114,13 @@ func (v View) ReadVerified(reader Reader, offset int64, maxBytes int, limitOffse
 func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, error) {
 	s := v.segs[max(segmentFor(v.segs, offset), 0)].latest()
 	end := span.Position + int64(span.Length)
+	if span.Length > 0 { // a full response must not cause a pass over each further partition
+		for _, read := range [...]*segment{s, span.segment} {
+			if err := v.checkBaseOffsets(read); err != nil {
+				return read, err
+			}
+		}
+	}
 	if s != span.segment {
 		if _, err := v.verifyRange(s, offset, 0); err != nil || span.Length == 0 {
 			return s, err
@@ -134,9 +141,6 @@ func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, err
 // once it has passed both the batch that holds offset and the file position end. It returns the
 // position after the last valid batch.
 func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err error) {
-	if err := v.checkBaseOffsets(s); err != nil {
-		return 0, err
-	}
 	h, err := s.files.open(suffixLog)
 	if err != nil {
 		return 0, v.readError(s, 0, err)
