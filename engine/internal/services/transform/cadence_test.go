@@ -6,8 +6,9 @@ import (
 )
 
 func TestCadence(t *testing.T) {
+	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
 	for name, tc := range map[string]struct {
-		committed, read, earliest, want time.Duration // in seconds
+		committed, read, earliest, want int // in seconds
 		records                         int64
 		output                          bool
 	}{
@@ -18,8 +19,8 @@ func TestCadence(t *testing.T) {
 		"for a limited time":       {committed: 100, read: 109, earliest: 101, records: 9, want: 110},
 		"a longer interval counts": {committed: 100, read: 109, earliest: 130, records: 9, want: 130},
 	} {
-		c := cadence{tc.committed * time.Second, tc.read * time.Second}
-		if got := c.due(tc.earliest*time.Second, tc.records, tc.output); got != tc.want*time.Second {
+		c := cadence{seconds(tc.committed), seconds(tc.read)}
+		if got := c.due(seconds(tc.earliest), tc.records, tc.output); got != seconds(tc.want) {
 			t.Errorf("%s: the commit is due at %v, want %d s", name, got, tc.want)
 		}
 	}
