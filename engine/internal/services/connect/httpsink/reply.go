@@ -3,15 +3,10 @@ package httpsink
 import (
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"cairn/engine/internal/services/connect/peer"
 )
-
-// retryAfterMax limits the delay that a server can ask for.
-const retryAfterMax = time.Hour
 
 // reply is the server's response.
 type reply struct {
@@ -33,22 +28,4 @@ func (r *reply) asError() error {
 		advice = "; check the URL's path"
 	}
 	return fmt.Errorf("the server responded with status %d (%s)%s", r.status, http.StatusText(r.status), advice)
-}
-
-// retryAfter reads the Retry-After header (RFC 9110, section 10.2.3). It compares a date with the
-// response's own Date if there is one, because this machine's clock may be wrong.
-func retryAfter(h http.Header, now time.Time) time.Duration {
-	text := strings.TrimSpace(h.Get("Retry-After"))
-	if text != "" && strings.Trim(text, "0123456789") == "" {
-		seconds, _ := strconv.ParseInt(text, 10, 32) // it saturates
-		return min(time.Duration(seconds)*time.Second, retryAfterMax)
-	}
-	at, err := http.ParseTime(text)
-	if err != nil {
-		return 0
-	}
-	if date, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = date
-	}
-	return min(max(at.Sub(now), 0), retryAfterMax)
 }

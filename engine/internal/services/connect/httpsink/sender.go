@@ -21,12 +21,10 @@ import (
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/records"
-	"cairn/engine/limits"
 )
 
 const (
 	idempotencyHeader = "Idempotency-Key"
-	idleTimeout       = 90 * time.Second
 	// excerptRunes is how much of a response's body a dead letter quotes.
 	excerptRunes = 300
 	// timeoutDoublingsMax limits how often the timeout of a request doubles. A proxy that buffers the
@@ -58,20 +56,9 @@ func newSender(env *task.Env) (*sender, error) {
 		return nil, err
 	}
 	s := &sender{env: env, peer: peer.New(env, u), format: format(c.String(formatSetting)), header: http.Header{"User-Agent": {"cairn"}}}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: s.peer.Dial, TLSHandshakeTimeout: peer.DialTimeout, IdleConnTimeout: idleTimeout,
-		DisableCompression: true, MaxResponseHeaderBytes: limits.HTTPSinkResponseBytesMax,
+	if s.client, err = peer.NewHTTPClient(env, u, s.peer.Dial); err != nil {
+		return nil, err
 	}
-	if peer.ProxyURL(c) != nil {
-		transport.Proxy = nil // the dialer opens the tunnel
-	}
-	if u.Scheme == "https" {
-		if transport.TLSClientConfig, err = env.ClientTLS(); err != nil {
-			return nil, err
-		}
-	}
-	// A redirect could take the records and the credentials to a server that no admin has chosen.
-	s.client = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	maps.Copy(s.header, auth().Header(c))
 	s.header.Set("Content-Type", cmp.Or(c.String(contentTypeSetting), s.format.contentType()))
 	if c.String(compressionSetting) == "gzip" {
