@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/cmd/connect"
 )
 
 func TestConnectCommands(t *testing.T) {
@@ -108,7 +107,7 @@ func TestConnectorSettingFromFileAsEditorsSaveIt(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		settings, err := connect.ConnectorSettings(&cobra.Command{}, nil, []string{"key=" + file})
+		settings, err := cli.Settings(&cobra.Command{}, nil, []string{"key=" + file})
 		if refused := name == "empty" || name == "DER"; refused != (err != nil) || !refused && settings["key"] != "a\nb" {
 			t.Errorf("%s: got %q, %v", name, settings["key"], err)
 		}

@@ -43,7 +43,7 @@ func connectCreate() *cobra.Command {
 	typeName := c.Flags().String("type", "", "type of the connector (see cairn connect types)")
 	paused := c.Flags().Bool("paused", false, "create the connector without starting it")
 	ifNotExists := cli.AddIfNotExists(c, "connector")
-	files := addFromFile(c)
+	files := cli.AddFromFile(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		config, err := newConnectorConfig(c, args[0], *typeName, args[1:], *files)
 		if err != nil {
@@ -84,13 +84,13 @@ func connectUpdate() *cobra.Command {
 		Example: "  cairn connect update cloud topics=sensors,alarms --unset max.bytes.per.second",
 	}
 	unset := c.Flags().StringSlice("unset", nil, "setting that returns to its default; can be repeated")
-	files := addFromFile(c)
+	files := cli.AddFromFile(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		path, err := connectorPath(args[0])
 		if err != nil {
 			return err
 		}
-		set, err := ConnectorSettings(c, args[1:], *files)
+		set, err := cli.Settings(c, args[1:], *files)
 		if err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func connectTest() *cobra.Command {
 			"  cairn connect test --type uplink bootstrap.servers=kafka.example.com:9092 topics=sensors site=shop7",
 	}
 	typeName := c.Flags().String("type", "", "type of a connector that does not exist yet")
-	files := addFromFile(c)
+	files := cli.AddFromFile(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		path, body, err := connectorTestRequest(c, *typeName, args, *files)
 		if err != nil {
@@ -203,7 +203,7 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 	if path, err = connectorPath(name); err != nil || len(args)+len(files) == 0 {
 		return path + "/test", nil, err
 	}
-	changes, err := ConnectorSettings(c, args, files)
+	changes, err := cli.Settings(c, args, files)
 	if err != nil {
 		return "", nil, err
 	}
