@@ -58,6 +58,11 @@ func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener
 			return nil, errors.Join(err, s.Close())
 		}
 	}
+	for _, opened := range s.open {
+		if opened.Start != nil {
+			opened.Start()
+		}
+	}
 	return s, nil
 }
 

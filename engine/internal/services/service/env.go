@@ -50,8 +50,8 @@ type Env struct {
 	// Machine is the root of /proc and /sys, or "" if the machine is not monitored.
 	Machine   machine.Root
 	Appliance *status.Operations // nil unless the node runs the cairn image
-	// Ready is closed when the node has started. Background work must wait for it, because Health
-	// and Backups are incomplete until all services are open.
+	// Ready is closed when the node has started. Background work must wait for it or for
+	// Service.Start, because Health and Backups are incomplete until all services are open.
 	Ready <-chan struct{}
 
 	// Host creates Kafka and ZooKeeper clients with the rights of a principal. Use it for all that

@@ -40,6 +40,9 @@ type Service struct {
 	// Registration is the path of the ephemeral znode through which this node gets work. The node
 	// deletes it when a disk stalls, so that other nodes take over.
 	Registration string
+	// Start is called once all services are open, for work that must also run on a node that never
+	// becomes ready. It must not block.
+	Start func()
 	// Close stops the service. By then the leases of Env.Host have ended, and the services after it
 	// in the list are closed. The broker and the ensemble still run.
 	Close func()
