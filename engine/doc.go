@@ -79,6 +79,9 @@
 //	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/site         the cluster's site name
+//	  services/notify       sends findings to webhooks, without a quorum or a disk
+//	    notify/alert        when a finding opens and resolves, and which node sends it; pure
+//	    notify/target       a target's settings, znode, messages and requests
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
 //	  services/connectors   the service that runs connectors and transforms

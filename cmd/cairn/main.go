@@ -23,6 +23,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/health"
 	"cairn/cmd/cairn/internal/cmd/machine"
+	"cairn/cmd/cairn/internal/cmd/notify"
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/security"
 	"cairn/cmd/cairn/internal/cmd/server"
@@ -50,7 +51,7 @@ func rootCommand() *cobra.Command {
 		return cli.Section{Title: title, Commands: commands}
 	}
 	root := cli.NewRoot(
-		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand()),
+		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand(), notify.Command()),
 		section("Write and read data", records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),

@@ -7,6 +7,7 @@ import (
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/connectors"
+	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/site"
 	"cairn/engine/internal/services/ui"
@@ -31,5 +32,6 @@ func List(hook *connectors.Hook) []Entry {
 		{"znode API", znodeapi.Open},
 		{"connectors", hook.Open},
 		{"audit", auditapi.Open},
+		{"notifications", notify.Open},
 	}
 }

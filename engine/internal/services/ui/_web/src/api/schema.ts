@@ -85,6 +85,9 @@ export type NodeScrub = { accepted: Array<DamagedFile>; bytes: string; bytes_tot
 export type NodeSecurity = { acls?: string; allow_everyone?: boolean; id: number; listeners: Array<ListenerSecurity>; skips_znode_acls?: boolean; state: "online" | "offline" | "silent" }
 export type NodeSensor = { celsius: number; name: string; throttles_at_celsius?: number }
 export type NodeSummary = { clock_ahead_ms: string; clock_synchronised: boolean; disk_used_percent: number; http?: string; kafka?: string; leaders: number; log_dir_failed: boolean; needed_by?: string; replicas: number; zookeeper?: string }
+export type NotificationConfig = { config: { [key: string]: string } }
+export type NotificationTarget = { config: { [key: string]: string }; error?: string; name: string; open: number; server: string; unsent: number }
+export type NotificationTest = { checks: Array<ConnectorCheck>; ok: boolean }
 export type OffsetChange = { from?: string; lag: string; partition: number; to: string; topic: string }
 export type OffsetReset = { dry_run?: boolean; offset?: string | number; shift?: string | number; timestamp_ms?: string | number; to: "earliest" | "latest" | "offset" | "time" | "shift"; topics?: Array<TopicPartitions> }
 export type OffsetResetResult = { applied: boolean; member_count: number; partitions: Array<OffsetChange> }
@@ -94,6 +97,7 @@ export type PageConnector = { items: Array<Connector>; next?: string; total: num
 export type PageGroup = { items: Array<Group>; next?: string; total: number }
 export type PageKafkaACL = { items: Array<KafkaACL>; next?: string; total: number }
 export type PageModel = { items: Array<Model>; next?: string; total: number }
+export type PageNotificationTarget = { items: Array<NotificationTarget>; next?: string; total: number }
 export type PageQuota = { items: Array<Quota>; next?: string; total: number }
 export type PageTopic = { items: Array<Topic>; next?: string; total: number }
 export type PageTransaction = { items: Array<Transaction>; next?: string; total: number }
@@ -240,6 +244,10 @@ export interface Routes {
   "DELETE /models/{name}": { args: { path: { name: string } }; result: undefined }
   "GET /models/{name}": { args: { path: { name: string } }; result: Model }
   "PUT /models/{name}": { args: { path: { name: string } }; result: Model }
+  "GET /notifications": { args: { query?: { limit?: number | string; after?: string } }; result: PageNotificationTarget }
+  "DELETE /notifications/{name}": { args: { path: { name: string } }; result: undefined }
+  "PUT /notifications/{name}": { args: { path: { name: string }; query?: { replace?: boolean }; body: NotificationConfig }; result: undefined }
+  "POST /notifications/{name}/test": { args: { path: { name: string } }; result: NotificationTest }
   "GET /openapi.json": { args: {  }; result: {  } }
   "DELETE /quotas": { args: { query?: { user?: string; client_id?: string; ip?: string } }; result: undefined }
   "GET /quotas": { args: { query?: { limit?: number | string; after?: string } }; result: PageQuota }

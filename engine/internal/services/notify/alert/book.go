@@ -1,0 +1,130 @@
+// Package alert decides when a finding opens and resolves for one notification target, and which
+// node tells the target.
+//
+// The nodes need no quorum for that. Each keeps a Book, and merges the books of the nodes that it
+// can reach. A Tracker turns their observations into changes of the book.
+//
+// The package is pure: it does no I/O, reads no clock and starts no goroutine.
+package alert
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"cairn/engine/doctor"
+)
+
+// EntriesMax is the size above which a book forgets its oldest resolved findings.
+const EntriesMax = 256
+
+// State is the latest event of a finding.
+type State string
+
+// The states.
+const (
+	Opened   State = "opened"
+	Worsened State = "worsened"
+	Resolved State = "resolved"
+)
+
+// Entry is what a target has been told about one finding, or has yet to be told.
+type Entry struct {
+	Problem
+	State State `json:"state"`
+	// Serial counts the finding's events, and Sent means that the target has accepted the latest.
+	Serial int64 `json:"serial"`
+	Sent   bool  `json:"sent,omitempty"`
+	// Missed means that the finding resolved before the target had accepted its opening.
+	Missed bool `json:"missed,omitempty"`
+	// Author is the node that recorded the event, and Time is its clock in Unix seconds.
+	Author int32 `json:"author"`
+	Time   int64 `json:"time"`
+	// Witness is the only node that showed the finding, or 0 if any node can tell that it has ended.
+	Witness int32 `json:"witness,omitempty"`
+	// Flaps counts how often the finding has returned within a day of resolving.
+	Flaps int `json:"flaps,omitempty"`
+}
+
+// settled reports whether the entry only remains to overrule older copies.
+func (e Entry) settled() bool { return e.State == Resolved && e.Sent }
+
+// dayOld is also true after a large step of the clock, which then costs at most one message.
+func (e Entry) dayOld(wall time.Time) bool {
+	return wall.Sub(time.Unix(e.Time, 0)).Abs() >= 24*time.Hour
+}
+
+// supersedes orders the versions of an entry in the same way on all nodes.
+func (e Entry) supersedes(other Entry) bool {
+	return cmp.Or(
+		cmp.Compare(e.Serial, other.Serial), compareBool(e.Sent, other.Sent),
+		cmp.Compare(other.Author, e.Author), cmp.Compare(e.Time, other.Time),
+	) > 0
+}
+
+// Book has one target's entries, by Problem.Key. It is immutable.
+type Book map[string]Entry
+
+// Merged returns the later version of each entry in the two books.
+func (b Book) Merged(other Book) Book {
+	merged := Book{}
+	maps.Copy(merged, b)
+	for key, e := range other {
+		if e.supersedes(merged[key]) {
+			merged[key] = e
+		}
+	}
+	if excess := len(merged) - EntriesMax; excess > 0 {
+		settled := merged.selected(Entry.settled)
+		slices.SortStableFunc(settled, func(a, b Entry) int { return cmp.Compare(a.Time, b.Time) })
+		for _, e := range settled[:min(excess, len(settled))] {
+			delete(merged, e.Key())
+		}
+	}
+	return merged
+}
+
+// Open returns the findings that have not resolved.
+func (b Book) Open() []Entry { return b.selected(func(e Entry) bool { return e.State != Resolved }) }
+
+// Unsent returns the events that the target has not accepted, the most urgent first.
+func (b Book) Unsent() []Entry { return b.selected(func(e Entry) bool { return !e.Sent }) }
+
+// Delivered returns the changes that mark events as sent.
+func Delivered(events []Entry) Book {
+	changes := Book{}
+	for _, e := range events {
+		if e.Sent = true; e.settled() {
+			e.Text = ""
+		}
+		changes[e.Key()] = e
+	}
+	return changes
+}
+
+func (b Book) selected(keep func(Entry) bool) (list []Entry) {
+	for _, e := range b {
+		if keep(e) {
+			list = append(list, e)
+		}
+	}
+	slices.SortFunc(list, func(a, b Entry) int {
+		return cmp.Or(
+			compareBool(a.State == Resolved, b.State == Resolved),
+			compareBool(a.Grade != doctor.Bad, b.Grade != doctor.Bad), cmp.Compare(a.Key(), b.Key()),
+		)
+	})
+	return list
+}
+
+// compareBool orders false before true.
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}

@@ -1,0 +1,227 @@
+package alert
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"cairn/engine/doctor"
+)
+
+const day = 24 * time.Hour
+
+// cluster runs the rounds of three nodes with the default delay, as the service does.
+type cluster struct {
+	now                 time.Duration
+	nodes               [3]member
+	upgrading, noQuorum bool
+	received            []Entry
+}
+
+type member struct {
+	tracker       Tracker
+	book          Book
+	started       time.Duration
+	down, offline bool // offline: no route to the target
+	stale         bool
+	problems      []Problem
+}
+
+func problem(code, subject string) Problem {
+	return Problem{Finding: doctor.Finding{Grade: doctor.Bad, Code: doctor.Code(code), Subject: subject, Text: "text"}}
+}
+
+func newCluster() *cluster { return &cluster{now: time.Hour} }
+
+func (c *cluster) show(problems ...Problem) {
+	for i := range c.nodes {
+		c.nodes[i].problems = problems
+	}
+}
+
+func (c *cluster) start(i int) {
+	n := &c.nodes[i]
+	n.tracker, n.started, n.down = Tracker{}, c.now, false
+}
+
+func (c *cluster) run(d time.Duration) {
+	for end := c.now + d; c.now < end; c.now += 5 * time.Second {
+		if i := int(c.now / (5 * time.Second) % 3); !c.nodes[i].down {
+			c.step(i)
+		}
+	}
+}
+
+func (c *cluster) step(self int) {
+	n := &c.nodes[self]
+	r := &Round{Now: c.now, Wall: time.Unix(0, 0).Add(c.now), Delay: time.Minute, Self: int32(self + 1), Members: []int32{1, 2, 3}, Upgrading: c.upgrading}
+	for i, m := range c.nodes {
+		if !m.down {
+			o := Observation{Node: int32(i + 1), Uptime: c.now - m.started, Problems: m.problems, Current: !c.noQuorum && !m.stale}
+			r.Observations, n.book = append(r.Observations, o.Filtered(func(doctor.Finding) bool { return true })), n.book.Merged(m.book)
+		}
+	}
+	n.book = n.book.Merged(n.tracker.Step(r, n.book))
+	if due := n.tracker.Due(r, n.book); !n.offline {
+		c.received, n.book = append(c.received, due...), n.book.Merged(Delivered(due))
+	}
+	for _, o := range r.Observations {
+		c.nodes[o.Node-1].book = n.book
+	}
+}
+
+// expect runs the cluster, and checks the events since the last call.
+func (c *cluster) expect(t rapid.TB, d time.Duration, want string) {
+	t.Helper()
+	c.run(d)
+	var got []string
+	for _, e := range c.received {
+		if e.Missed {
+			e.State = "missed"
+		}
+		got = append(got, fmt.Sprint(e.State, " ", e.Code))
+	}
+	if c.received = nil; strings.Join(got, ", ") != want {
+		t.Fatalf("at %v: got %q, want %q", c.now, got, want)
+	}
+}
+
+func TestUnchangedProblemIsSentOnceAcrossRestarts(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c, p := newCluster(), problem("p", rapid.SampledFrom([]string{"cluster", "node/2"}).Draw(t, "subject"))
+		if c.nodes[1].problems = []Problem{p}; p.Subject == "cluster" {
+			c.show(p)
+		}
+		c.noQuorum = rapid.Bool().Draw(t, "no quorum")
+		c.expect(t, 55*time.Second, "")
+		c.expect(t, 25*time.Second, "opened p")
+		for range 20 {
+			i := rapid.IntRange(0, 2).Draw(t, "node")
+			c.start(i)
+			c.nodes[i].down, c.noQuorum = rapid.Bool().Draw(t, "down"), rapid.Bool().Draw(t, "no quorum")
+			c.now += time.Duration(rapid.IntRange(0, 1).Draw(t, "days")) * day
+			c.expect(t, time.Duration(rapid.IntRange(0, 300).Draw(t, "seconds"))*time.Second, "")
+		}
+		c.noQuorum = false
+		c.start(1)
+		c.show()
+		c.expect(t, 5*time.Minute, "resolved p")
+	})
+}
+
+func TestRollingRestartIsSilent(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c, secondsMax := newCluster(), 45
+		if c.upgrading = rapid.Bool().Draw(t, "lock"); c.upgrading {
+			secondsMax = 180
+		}
+		for _, i := range rapid.Permutation([]int{0, 1, 2}).Draw(t, "order") {
+			c.nodes[i].down = true
+			c.show(problem("unreachable", fmt.Sprint("node/", i+1)), problem("leaderless", "cluster"))
+			c.run(time.Duration(rapid.IntRange(1, secondsMax).Draw(t, "down")) * time.Second)
+			c.start(i)
+			c.show()
+			c.run(time.Duration(rapid.IntRange(0, 90).Draw(t, "pause")) * time.Second)
+		}
+		c.upgrading = false
+		c.expect(t, 5*time.Minute, "")
+	})
+}
+
+func TestStuckUpgradeAndLostRecordsAreSent(t *testing.T) {
+	c, lost := newCluster(), problem("lost", "connector/c")
+	c.upgrading, lost.Effect, lost.Records = true, "dropped", 1
+	c.show(lost, problem("p", "node/1"))
+	c.expect(t, 2*time.Minute, "opened lost")
+	c.expect(t, 9*time.Minute, "opened p")
+	lost.Records++
+	c.show(lost, problem("p", "node/1"))
+	c.expect(t, 23*time.Hour, "")
+	c.expect(t, 2*day, "worsened lost")
+}
+
+func TestEventsSurviveAnOutage(t *testing.T) {
+	c := newCluster()
+	for i := range c.nodes {
+		c.nodes[i].offline = true
+	}
+	c.show(problem("a", "cluster"), problem("b", "cluster"))
+	c.run(5 * time.Minute)
+	c.show(problem("b", "cluster"))
+	c.expect(t, time.Hour, "")
+	c.nodes[2].offline = false
+	c.expect(t, time.Hour, "opened b, missed a")
+}
+
+func TestFlappingIsDamped(t *testing.T) {
+	for _, period := range []time.Duration{30 * time.Second, 5 * time.Minute, time.Hour} {
+		c := newCluster()
+		for c.now < day {
+			c.show(problem("p", "node/1"))
+			c.run(period)
+			c.show()
+			c.run(period)
+		}
+		if n := len(c.received); n == 0 || n > 2*flapsMax+1 {
+			t.Errorf("a period of %v causes %d events", period, n)
+		}
+	}
+}
+
+func TestServiceMayTakeTimeToNoticeAgain(t *testing.T) {
+	c, p := newCluster(), problem("stalled", "connector/c")
+	p.Gradual = true
+	c.show(p)
+	c.expect(t, 2*time.Minute, "opened stalled")
+	c.start(2)
+	c.show()
+	c.run(15 * time.Minute)
+	c.show(p)
+	c.expect(t, time.Minute, "")
+	c.show()
+	c.expect(t, 3*time.Minute, "resolved stalled")
+}
+
+func TestStaleNodeSpeaksOnlyForItself(t *testing.T) {
+	c := newCluster()
+	c.nodes[0].stale = true
+	c.nodes[0].problems = []Problem{problem("quorum", "cluster"), problem("other", "node/11"), problem("disk", "node/1/directory/d")}
+	c.expect(t, 2*time.Minute, "opened disk")
+}
+
+func TestBookIsBounded(t *testing.T) {
+	c := newCluster()
+	for generation := range 4 {
+		var many []Problem
+		for i := range 200 {
+			many = append(many, problem("p", fmt.Sprint("site/", generation, "-", i)))
+		}
+		c.show(many...)
+		c.run(90 * time.Second)
+	}
+	if n := len(c.nodes[0].book); n > EntriesMax+1 || !slices.ContainsFunc(c.received, func(e Entry) bool { return e.Code == codeOverflow }) {
+		t.Fatalf("the book has %d entries, or the overflow was not sent", n)
+	}
+	c.show()
+	c.run(5 * time.Minute)
+	c.received = nil
+	c.show(problem("new", "cluster"))
+	c.expect(t, 2*time.Minute, "opened new")
+}
+
+func TestMergesConverge(t *testing.T) {
+	books := rapid.MapOf(rapid.SampledFrom([]string{"a", "b"}), rapid.Custom(func(t *rapid.T) Entry {
+		return Entry{Serial: rapid.Int64Range(1, 3).Draw(t, "serial"), Sent: rapid.Bool().Draw(t, "sent"), Author: rapid.Int32Range(1, 3).Draw(t, "author")}
+	}))
+	rapid.Check(t, func(t *rapid.T) {
+		a, b, c := Book(books.Draw(t, "a")), Book(books.Draw(t, "b")), Book(books.Draw(t, "c"))
+		if x, y := a.Merged(b).Merged(c), c.Merged(b.Merged(a)).Merged(b); !maps.Equal(x, y) {
+			t.Fatalf("%v differs from %v", x, y)
+		}
+	})
+}

@@ -1,0 +1,71 @@
+package notify
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"cairn/engine/doctor"
+	"cairn/engine/internal/services/notify/target"
+	"cairn/platform/observe"
+)
+
+const (
+	// Messages to a notification target fail. Its events wait, and its pings stop. This is a note for
+	// the first two attempts.
+	codeFailing doctor.Code = "notification-failing"
+	// The ping of a notification target fails. This is a note for the first two attempts.
+	codePingFailing doctor.Code = "notification-ping-failing"
+	// The node cannot use a notification target, usually because a newer release has defined it.
+	codeInvalid doctor.Code = "notification-invalid"
+	// The node cannot save which notifications were sent, so a restart may repeat them.
+	codeUnsaved doctor.Code = "notification-state-unsaved"
+)
+
+func (s *notifier) findings() (list []doctor.Finding) {
+	add := func(bad bool, code doctor.Code, subject, format string, args ...any) {
+		grade := doctor.Note
+		if bad {
+			grade = doctor.Bad
+		}
+		list = append(list, doctor.Finding{Grade: grade, Code: code, Subject: subject, Text: fmt.Sprintf(format, args...)})
+	}
+	workers, invalid := s.current()
+	for _, w := range workers {
+		const text = "%s to the notification target %s fail, and are retried: %s; `cairn notify test %[2]s` tries now"
+		name, f := w.target.Name, w.failures()
+		if f.Messages.Count > 0 {
+			add(f.Messages.lasting(), codeFailing, target.Subject(name), text, "messages", name, f.Messages.Cause)
+		}
+		if f.Pings.Count > 0 {
+			add(f.Pings.lasting(), codePingFailing, target.Subject(name)+"/ping", text, "pings", name, f.Pings.Cause)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(invalid)) {
+		add(true, codeInvalid, target.Subject(name),
+			"this node cannot use the notification target %s: %v; upgrade the node, or replace the target", name, invalid[name])
+	}
+	if err := s.node.books.failure(); err != nil && len(workers) > 0 {
+		add(false, codeUnsaved, "", "this node cannot save which notifications were sent, so a restart may repeat them: %v", err)
+	}
+	return list
+}
+
+func (s *notifier) writeMetrics(out io.Writer) {
+	workers, _ := s.current()
+	for _, w := range workers {
+		write := func(metric string, value int64, labels ...string) {
+			series := observe.Series(metric, append([]string{"target", w.target.Name}, labels...)...)
+			_, _ = fmt.Fprintf(out, "%s %d\n", series, value) // out is a buffer
+		}
+		requests := func(kind string, a attemptStatus) {
+			write("cairn_notification_requests_total", a.succeeded+a.failed, "kind", kind)
+			write("cairn_notification_failures_total", a.failed, "kind", kind)
+		}
+		write("cairn_notification_open_findings", int64(len(w.book().Open())))
+		write("cairn_notification_unsent_events", int64(len(w.book().Unsent())))
+		requests("message", w.messages.status())
+		requests("ping", w.pings.status())
+	}
+}

@@ -1,0 +1,159 @@
+// Package notify is the service that sends the findings of `cairn doctor` to webhooks.
+//
+// It must work when little else does, so a message depends on no topic, quorum or disk. For each
+// target, every node repeats these steps (worker.go:step):
+//
+//  1. Diagnose the node.
+//  2. Fetch the other nodes' diagnoses and books over the link, and merge the books.
+//  3. Let package alert decide on new events, and pass them to the other nodes.
+//  4. Send the events that are this node's turn, and tell the other nodes.
+//
+// Books are saved in the background, only so that a restart repeats nothing. FORMAT.md describes
+// them. Each target has one goroutine, and a diagnosis or a save has one while it runs. Without a
+// target there are none.
+package notify
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/control/restart"
+	"cairn/engine/internal/services/notify/target"
+	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/site"
+)
+
+// node is what the workers of one node share.
+type node struct {
+	id        int32
+	env       *service.Env
+	started   time.Duration
+	client    target.Client
+	diagnoses *diagnoses
+	books     *books
+	siteName  func() string
+	upgrading func() bool
+}
+
+// message returns a message without events.
+func (n *node) message() v1.Notification {
+	name := n.siteName()
+	if name == "" {
+		name, _ = os.Hostname() // the cluster ID still identifies the site
+	}
+	return v1.Notification{Site: name, ClusterID: n.env.KafkaClusterID(), Node: n.id}
+}
+
+// notifier runs a worker for each target.
+type notifier struct {
+	node    *node
+	targets *metastore.Table
+	ctx     context.Context
+	cancel  context.CancelFunc
+	group   sync.WaitGroup
+
+	// mu protects the fields below. The ensemble's goroutine takes it, so its holder must not block.
+	mu      sync.Mutex
+	running bool
+	workers map[string]*worker // by the target's name
+	invalid map[string]error   // the targets that this release cannot parse
+}
+
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	store := metastore.New(env.Ensemble)
+	siteName, siteErr := site.Follow(store)
+	upgrading, lockErr := restart.Follow(store)
+	saved, booksErr := openBooks(&cfg, env, store)
+	s := &notifier{targets: store.Table(target.Path, nil), node: &node{
+		id: cfg.NodeID, env: env, started: env.Clock.Now().Mono, client: target.Client{Clock: env.Clock, Log: env.Observer.Log},
+		diagnoses: &diagnoses{node: cfg.NodeID, facts: env.Health.Facts, clock: env.Clock},
+		books:     saved, siteName: siteName, upgrading: upgrading,
+	}}
+	if err := errors.Join(siteErr, lockErr, booksErr, s.targets.Subscribe(s.reconcile)); err != nil {
+		return service.Service{}, err
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	env.Host.Answer(stateQuery, s.answer)
+	return service.Service{
+		Routes:  routes{s, target.Store{Tree: store, MayStoreSecrets: env.Cluster.MayStoreSecrets}}.add,
+		Metrics: s.writeMetrics, Findings: s.findings, Backup: target.Backup(), Start: s.start, Close: s.close,
+	}, nil
+}
+
+func (s *notifier) start() {
+	s.mu.Lock()
+	s.running = true
+	s.mu.Unlock()
+	s.reconcile()
+}
+
+func (s *notifier) close() {
+	s.mu.Lock()
+	s.running = false
+	s.mu.Unlock()
+	s.cancel()
+	s.group.Wait()
+	s.node.books.close()
+	s.node.diagnoses.close()
+}
+
+// reconcile makes the workers match this node's copy of the targets.
+func (s *notifier) reconcile() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.running {
+		return
+	}
+	previous := s.workers
+	s.workers, s.invalid = map[string]*worker{}, map[string]error{}
+	var ids []string
+	for _, name := range s.targets.Keys() {
+		stored, _ := s.targets.Get(name) // if it has just been deleted, another call follows
+		t, err := target.Decode(name, stored.Data)
+		if err != nil {
+			s.invalid[name] = err
+			continue
+		}
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", name, stored.Created, t.Audience()))
+		id := fmt.Sprintf("%x", sum[:8])
+		w := previous[name]
+		if w == nil || w.bookID != id || len(w.target.Differences(t)) > 0 {
+			w = s.startWorker(t, id)
+		}
+		s.workers[name], ids = w, append(ids, id)
+	}
+	for name, w := range previous {
+		if s.workers[name] != w {
+			w.stop()
+		}
+	}
+	s.node.books.use(ids)
+}
+
+func (s *notifier) startWorker(t *target.Target, bookID string) *worker {
+	ctx, cancel := context.WithCancel(s.ctx)
+	w := &worker{node: s.node, target: t, bookID: bookID, stop: cancel}
+	s.group.Go(func() { w.run(ctx) })
+	return w
+}
+
+// current returns the workers in the order of their names, and the targets that have none. The
+// caller must not modify the map.
+func (s *notifier) current() (workers []*worker, invalid map[string]error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(s.workers)) {
+		workers = append(workers, s.workers[name])
+	}
+	return workers, s.invalid
+}

@@ -1,0 +1,110 @@
+package target
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"cairn/engine/api"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/clock"
+)
+
+// unused is only parsed.
+const unused = "http://hooks.invalid/s3cret"
+
+type settings = map[string]string
+
+func mustParse(t testing.TB, values settings) *Target {
+	t.Helper()
+	parsed, err := Parse("chat", values)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parsed
+}
+
+func TestWrongSettingsAreNamed(t *testing.T) {
+	for _, c := range [][2]string{
+		{"url", ""}, {"url", "hooks.invalid/s3cret"}, {"url", "http://u:s3cret@hooks.invalid"}, {"url", unused + "\nmore"},
+		{"url", unused + strings.Repeat("x", configBytesMax)}, {"token", task.Mask}, {"token", "s3cret\n"}, {"format", "xml"},
+		{"delay", "0s"}, {"ping.interval", "1m"}, {"ignore", "disk slow"}, {"tasks.max", "1"}, {"ssl.keystore.location", "k"},
+		{"header.Host", "h"}, {"colour", "red"},
+	} {
+		values := settings{"url": unused}
+		values[c[0]] = c[1]
+		_, err := Parse("chat", values)
+		if wrong := task.SettingErrors(err); len(wrong) != 1 || wrong[0].Setting != c[0] || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%s=%.50q: %v", c[0], c[1], err)
+		}
+	}
+}
+
+func TestDifferencesCompareParsedValues(t *testing.T) {
+	base := mustParse(t, settings{"url": unused, "ignore": "a,b"})
+	if got := base.Differences(mustParse(t, settings{"url": unused + "\r\n", "ignore": "b, a", "delay": "60s", "format": "JSON"})); len(got) > 0 {
+		t.Errorf("equal targets differ in %v", got)
+	}
+	if got := base.Differences(mustParse(t, settings{"url": unused + "2", "header.X": "y"})); !slices.Equal(got, []string{"header.X", "ignore", "url"}) {
+		t.Errorf("the differences are %v", got)
+	}
+}
+
+func FuzzTextStaysText(f *testing.F) {
+	f.Add("<!channel> @all [a](b) \x1b[31m\nPROBLEM \xff", uint8(1))
+	f.Add(strings.Repeat("ü<", 2000), uint8(200))
+	chat := mustParse(f, settings{"url": unused})
+	f.Fuzz(func(t *testing.T, text string, count uint8) {
+		body, _, err := chat.encode(api.Notification{Site: text, Events: slices.Repeat([]api.NotificationEvent{{Text: text}}, int(count))})
+		var n api.Notification
+		if err := errors.Join(err, json.Unmarshal(body, &n)); err != nil || len(n.Events) != int(count) {
+			t.Fatalf("%d events: %v", len(n.Events), err)
+		}
+		if len(n.Text) >= 4000 || !utf8.ValidString(n.Text) || strings.Count(n.Text, "\n") >= max(int(count), 1) ||
+			strings.ContainsAny(n.Text, "<>\x1b\r") || strings.Contains(n.Text, "@a") || strings.Contains(n.Text, "](") {
+			t.Fatalf("%q", n.Text)
+		}
+	})
+}
+
+func TestRequests(t *testing.T) {
+	requests := make(chan string, 10)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		requests <- strings.Join([]string{r.Method, r.URL.Path, r.Header.Get("Authorization"), string(body)}, "|")
+		if r.URL.Path == "/moved" {
+			w.Header().Set("Retry-After", "7")
+			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+		}
+	}))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	c, values := Client{Clock: clock.System()}, settings{"url": server.URL + "/s3cret", "ping.url": server.URL + "/moved", "format": "text", "token": "tk"}
+	message := api.Notification{Site: "Süd", Events: []api.NotificationEvent{{State: "opened", Code: "c", Subject: "node/1", Text: "a < b"}}}
+	err := c.Send(t.Context(), mustParse(t, values), message)
+	if err == nil || !strings.Contains(err.Error(), "ssl.truststore.certificates") || strings.Contains(err.Error(), "s3cret") {
+		t.Fatalf("with an unknown CA: %v", err)
+	}
+	values["ssl.truststore.certificates"] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	if err := c.Send(t.Context(), mustParse(t, values), message); err != nil {
+		t.Fatal(err)
+	}
+	if e, ok := errors.AsType[*StatusError](c.Ping(t.Context(), mustParse(t, values))); !ok || *e != (StatusError{307, 7 * time.Second}) {
+		t.Fatalf("the redirect gives %v", e)
+	}
+	for _, want := range []string{"POST|/s3cret|Bearer tk|Süd: PROBLEM c (node/1): a < b", "GET|/moved||"} {
+		if got := <-requests; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
