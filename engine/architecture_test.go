@@ -153,7 +153,8 @@ var one = map[string][]string{
 	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
 	"golang.org/x/mod":                  {"cairn/engine/internal/services/audit", "cairn/engine/internal/services/auditor", "cairn/engine/internal/services/api/auditapi", "cairn/cmd/cairn/internal/auditcheck"},
 	"github.com/transparency-dev":       {}, // a reference for tests
-	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile"},
+	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile", "cairn/engine/internal/storage/series"},
+	"github.com/minio":                  {"cairn/engine/internal/storage/objects"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }
 

@@ -95,6 +95,7 @@
 //	    connect/sink        makes batches for a type that delivers at least once, and keeps positions
 //	    connect/dispatch    sends a sink's batches: retries, splits and dead letters
 //	    connect/peer        dials a remote server or its proxy; the rule for failed requests
+//	    connect/backups     the type backup: its schedule and its findings
 //	    connect/httpsink    the type http-sink
 //	    connect/mqtt        the types mqtt-source and mqtt-sink
 //	      mqtt/mqttclient   one connection in MQTT 3.1.1 or 5, in bounded memory
@@ -173,6 +174,8 @@
 // The libraries in internal/storage and internal/auth, which the two servers may also import:
 //
 //	storage/archive         the file format of full backups
+//	storage/series          scheduled backups: their format, and how to verify, prune and read them
+//	storage/objects         stores their objects in a directory or an S3 bucket
 //	storage/budget          one memory limit per node for producer, transaction and group state
 //	storage/hold            retention holds: what they cover, and how losses are counted; pure
 //	storage/keyindex        a partition's index of keys, and the conditions of appends

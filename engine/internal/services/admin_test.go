@@ -22,6 +22,7 @@ var adminRows = []row{
 	{ID: "startScrub", Path: "/scrub", Want: forAdmins(200)},
 	{ID: "downloadBackup", Path: "/backup", Want: forAdmins(200)},
 	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(400)},
+	{ID: "restoreTopic", Path: "/restore/topic?topic=a&as=b", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "cancelRestore", Path: "/restore", Want: forAdmins(409)},
 }
 

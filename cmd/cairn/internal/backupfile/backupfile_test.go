@@ -172,3 +172,12 @@ func TestIncompleteBackupKeepsTheOldFile(t *testing.T) {
 		t.Error("a directory was accepted")
 	}
 }
+
+// Verify reads and validates the whole backup.
+func (in *Input) Verify(keys Keys, progress Progress) (broker.BackupSummary, error) {
+	content, err := in.Content(keys, progress)
+	if err != nil {
+		return broker.BackupSummary{}, err
+	}
+	return broker.VerifyBackup(content, func(float64) {})
+}

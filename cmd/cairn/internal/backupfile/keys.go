@@ -80,6 +80,9 @@ func WithRecipients(keys, files []string) (Encryption, error) {
 // Keys holds the secrets that may decrypt a backup. The zero value can read only an unencrypted one.
 type Keys struct{ identities []age.Identity }
 
+// Identities returns the secrets in age's form.
+func (k *Keys) Identities() []age.Identity { return k.identities }
+
 // AddPassphrase adds a passphrase.
 func (k *Keys) AddPassphrase(passphrase string) error {
 	identity, err := age.NewScryptIdentity(passphrase)

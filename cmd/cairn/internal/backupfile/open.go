@@ -92,15 +92,6 @@ func (in *Input) Content(keys Keys, progress Progress) (io.Reader, error) {
 	return decrypted{content}, nil
 }
 
-// Verify reads and validates the whole backup.
-func (in *Input) Verify(keys Keys, progress Progress) (broker.BackupSummary, error) {
-	content, err := in.Content(keys, progress)
-	if err != nil {
-		return broker.BackupSummary{}, err
-	}
-	return broker.VerifyBackup(content, func(float64) {})
-}
-
 // position reads an Input from its start, and reports the progress.
 type position struct {
 	in       *Input

@@ -26,4 +26,8 @@
 //  5. Apply the log start offsets, the topics' own settings and the committed offsets.
 //  6. Write the ACLs, quotas, users and connectors. Then write the CA and the security policy, and
 //     delete the marker, in one transaction (package ownstate).
+//
+// A scheduled backup takes the same consistency point, but copies only what its series lacks
+// (increment.go, resume.go). A single topic is restored with steps 1, 4 and 5, while the cluster keeps
+// serving (onetopic.go).
 package backup

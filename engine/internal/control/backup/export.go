@@ -20,6 +20,8 @@ import (
 // being closed as idle, and pauses a broker that has restarted.
 const pauseRenewal = time.Second
 
+var errUnfinished = errors.New("the cluster has an unfinished restore: repeat `cairn restore`, or run `cairn restore --cancel`")
+
 // export is a backup in progress.
 type export struct {
 	manifest   archive.Manifest
@@ -41,7 +43,7 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 	if unfinished, err := s.restoring(); err != nil {
 		return nil, err
 	} else if unfinished {
-		return nil, errors.New("the cluster has an unfinished restore: repeat `cairn restore`, or run `cairn restore --cancel`")
+		return nil, errUnfinished
 	}
 	tree, err := s.deps.Spool.SnapshotClients(ctx)
 	if err != nil {
@@ -68,6 +70,9 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 		snapshot, err := e.brokers.sync(ctx)
 		if err != nil {
 			return err
+		}
+		if snapshot.Restoring { // it has begun since the first check
+			return errUnfinished
 		}
 		p, err := takePoint(ctx, e.brokers, snapshot, s.now)
 		if err == nil {

@@ -19,11 +19,17 @@ import (
 // A leader reuses its buffers for requests of up to about 1 MiB.
 const chunkBytes = 768 << 10
 
+// records is the part of an archive.Reader that is restored.
+type records struct {
+	Manifest *archive.Manifest
+	Next     func() (archive.Partition, []byte, error)
+}
+
 // loader writes a backup's records and offsets into the topics that the restore has created.
 type loader struct {
 	brokers *brokers
 	marker  *marker
-	in      *archive.Reader
+	in      records
 	ids     []catalog.UUID // by topic index
 	// oldest holds, by topic index, the lowest max timestamp of any batch in Unix milliseconds.
 	oldest map[int32]int64

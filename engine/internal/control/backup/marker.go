@@ -24,6 +24,7 @@ var errSuperseded = errors.New("another `cairn restore` has taken over")
 // the earlier run if it is still alive.
 type marker struct {
 	store   *metastore.Store
+	path    string // catalog.RestorePath, or a child of topicMarkers for a single topic
 	token   []byte
 	version int32
 	// resumed is true if an earlier run created the znode.
@@ -37,8 +38,8 @@ func markerZxid(t *znode.Tree) int64 {
 }
 
 // claimMarker creates the marker, or takes it over from an earlier run.
-func claimMarker(ctx context.Context, store *metastore.Store) (*marker, error) {
-	m := &marker{store: store, token: []byte(rand.Text())}
+func claimMarker(ctx context.Context, store *metastore.Store, at string) (*marker, error) {
+	m := &marker{store: store, path: at, token: []byte(rand.Text())}
 	err := store.Retry(ctx, func() error {
 		data, stat, exists, err := m.read()
 		switch {
@@ -46,12 +47,12 @@ func claimMarker(ctx context.Context, store *metastore.Store) (*marker, error) {
 			return err
 		case exists:
 			m.version, m.resumed = stat.Version+1, true
-			return store.Write(ctx, jute.Op{Type: jute.OpSetData, Path: catalog.RestorePath, Data: m.token, Version: stat.Version})
+			return store.Write(ctx, jute.Op{Type: jute.OpSetData, Path: m.path, Data: m.token, Version: stat.Version})
 		}
 		m.version, m.resumed = 0, false
 		return store.Write(ctx,
-			jute.Op{Type: znode.OpEnsure, Path: path.Dir(catalog.RestorePath)},
-			jute.Op{Type: jute.OpCreate2, Path: catalog.RestorePath, Data: m.token, ACL: metastore.OpenACL})
+			jute.Op{Type: znode.OpEnsure, Path: path.Dir(m.path)},
+			jute.Op{Type: jute.OpCreate2, Path: m.path, Data: m.token, ACL: metastore.OpenACL})
 	})
 	if errors.Is(err, catalog.ErrNodeExists) || errors.Is(err, catalog.ErrBadVersion) {
 		return nil, errSuperseded
@@ -63,7 +64,7 @@ func claimMarker(ctx context.Context, store *metastore.Store) (*marker, error) {
 }
 
 func (m *marker) read() (data []byte, stat jute.Stat, exists bool, err error) {
-	err = m.store.View(func(t *znode.Tree) { data, stat, exists = t.Peek(catalog.RestorePath) })
+	err = m.store.View(func(t *znode.Tree) { data, stat, exists = t.Peek(m.path) })
 	return data, stat, exists, err
 }
 
@@ -121,7 +122,7 @@ func (m *marker) attempt(ctx context.Context, onMarker jute.OpCode, build func(*
 	if err := m.check(); err != nil {
 		return err
 	}
-	ops := []jute.Op{{Type: onMarker, Path: catalog.RestorePath, Version: m.version}}
+	ops := []jute.Op{{Type: onMarker, Path: m.path, Version: m.version}}
 	err := m.store.View(func(t *znode.Tree) { ops = append(ops, build(t)...) })
 	if err == nil {
 		err = m.store.Write(ctx, ops...)

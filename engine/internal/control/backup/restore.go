@@ -49,7 +49,7 @@ func (s *Service) restore(ctx context.Context, body io.Reader, opts restoreOptio
 	if err := r.check(ctx, body, opts); err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
-	if r.marker, err = claimMarker(ctx, s.deps.Store); err == nil {
+	if r.marker, err = claimMarker(ctx, s.deps.Store, catalog.RestorePath); err == nil {
 		err = r.run(ctx)
 	}
 	switch {
@@ -162,7 +162,7 @@ func (r *restore) clearTopics(ctx context.Context) error {
 func (r *restore) restoreKafka(ctx context.Context) error {
 	b, m := r.brokers, r.marker
 	producerID := producerIDAfter(r.in.Manifest.Header.ProducerID, b.Catalog())
-	l := &loader{brokers: b, marker: m, in: r.in, oldest: map[int32]int64{}}
+	l := &loader{brokers: b, marker: m, in: records{r.in.Manifest, r.in.Next}, oldest: map[int32]int64{}}
 	for _, step := range []func() error{
 		func() error { return skipProducerIDs(ctx, b, m, producerID) },
 		func() error { return r.restoreBrokerDefaults(ctx) },
@@ -257,7 +257,7 @@ func (s *Service) cancel(ctx context.Context) error {
 	} else if err := s.checkNoKafka(); err != nil {
 		return err
 	}
-	m, err := claimMarker(ctx, s.deps.Store)
+	m, err := claimMarker(ctx, s.deps.Store, catalog.RestorePath)
 	if err != nil {
 		return err
 	}

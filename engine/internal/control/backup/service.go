@@ -122,8 +122,8 @@ func guard(contentType string, serve func(http.ResponseWriter, *http.Request) er
 
 // begin starts an operation, unless the given system property disables it or another one is running.
 func (s *Service) begin(property string) error {
-	if property != "" && s.cfg.Properties[property] == "false" {
-		return fmt.Errorf("%w by %s=false", ErrDisabled, property)
+	if err := s.checkEnabled(property); err != nil {
+		return err
 	}
 	select {
 	case s.busy <- struct{}{}:
@@ -131,6 +131,13 @@ func (s *Service) begin(property string) error {
 	case <-time.After(busyWait):
 		return errors.New("this node is running another backup or restore: retry when that has finished")
 	}
+}
+
+func (s *Service) checkEnabled(property string) error {
+	if property != "" && s.cfg.Properties[property] == "false" {
+		return fmt.Errorf("%w by %s=false", ErrDisabled, property)
+	}
+	return nil
 }
 
 func (s *Service) end() { <-s.busy }

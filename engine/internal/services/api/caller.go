@@ -50,6 +50,13 @@ func Warn(ctx context.Context, text string) {
 // caller is anonymous.
 func CallerOf(ctx context.Context) *Caller { return &callOf(ctx).caller }
 
+// LacksAdminRole reports whether ctx belongs to a request that has neither come through the Unix
+// socket nor logged in as an admin. It is false for the node's own work.
+func LacksAdminRole(ctx context.Context) bool {
+	c, ok := ctx.Value(callKey{}).(*call)
+	return ok && c.caller.Role != access.Admin
+}
+
 // KafkaClient returns a new client that acts as the caller, and is closed when the request ends. The
 // route's access rule must be Kafka.
 func KafkaClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {

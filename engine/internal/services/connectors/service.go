@@ -63,7 +63,7 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runt
 		t.Catalog = env.Broker.Catalog
 	}
 	transforms := transform.NewNode(limits.TransformOf(cfg.Limits), t)
-	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms), Files: cfg.Connectors, Memory: memory}
+	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms, env.Backups), Files: cfg.Connectors, Memory: memory}
 	d := connect.Deps{
 		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
 		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,

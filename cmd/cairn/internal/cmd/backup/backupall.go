@@ -32,7 +32,7 @@ func addFullBackupFlags(c *cobra.Command) {
 	f.StringArray("recipients-file", nil, "with --all: encrypt the backup for the age public keys in this file; can be repeated")
 	f.Bool("no-encryption", false, "with --all: do not encrypt the backup, although it contains the CA's private key and the password hashes")
 	f.Bool("quiet", false, "with --all: do not show progress")
-	c.AddCommand(backupKeygenCommand())
+	c.AddCommand(backupKeygenCommand(), initCommand(), listCommand(), verifyCommand(), pruneCommand())
 }
 
 func backupKeygenCommand() *cobra.Command {
@@ -128,12 +128,14 @@ func postStream(ctx context.Context, at *cli.ConsoleClient, path, kind string, b
 	}
 	defer resp.Body.Close()                                  //nolint:errcheck // read-only
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // a partial reason is still useful
-	var reply struct{ Error string }
+	var reply struct{ Error, Message string }
 	switch {
+	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/api/"):
+		return nil, fmt.Errorf("%s does not support restoring a single topic: upgrade that node", at.At)
 	case resp.StatusCode == http.StatusNotFound:
 		return nil, fmt.Errorf("%s does not support full backups: upgrade that node, or wait until it has joined its cluster", at.At)
-	case json.Unmarshal(text, &reply) == nil && reply.Error != "":
-		return nil, errors.New(reply.Error)
+	case json.Unmarshal(text, &reply) == nil && reply.Error+reply.Message != "":
+		return nil, errors.New(reply.Error + reply.Message)
 	}
 	return nil, errors.New(strings.TrimSpace(string(text)))
 }

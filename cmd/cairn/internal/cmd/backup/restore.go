@@ -28,13 +28,16 @@ import (
 // RestoreCommand returns `cairn restore`.
 func RestoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore FILE | --from-zookeeper DIR | --cancel", Short: "Restore a backup, or import znodes from Apache ZooKeeper",
+		Use: "restore FILE | --from LOCATION | --from-zookeeper DIR | --cancel", Short: "Restore a backup, or import znodes from Apache ZooKeeper",
 		Args: cobra.MaximumNArgs(1),
 		Long: "Restore a full backup (from `cairn backup --all`) into a running cluster of any size that has no\n" +
 			"topics. This requires an admin or the node's Unix socket. The whole file is verified before\n" +
 			"anything changes. Kafka clients are refused until the restore has completed. If it is\n" +
 			"interrupted, repeat it, or end it with --cancel. If FILE is -, the backup is read from standard\n" +
 			"input, through a temporary file of at most 1 GiB.\n\n" +
+			"With --from, a run of a scheduled backup is restored in the same way. From a bucket, it is first\n" +
+			"downloaded to TMPDIR. With --topic, one topic is restored into a cluster that keeps serving.\n\n" +
+			locationHelp + "\n\n" +
 			"Any other backup, a ZooKeeper snapshot, or the data directory of a stopped ZooKeeper 3.8 or 3.9\n" +
 			"replaces the znodes as follows. The replacement is atomic across all nodes. Ephemeral znodes,\n" +
 			"sessions and /zookeeper/config are not imported.\n\n" +
@@ -44,16 +47,28 @@ func RestoreCommand() *cobra.Command {
 			"With --data, the znodes are written to a stopped node that has no znodes yet. ACLs, quotas and\n" +
 			"users are not restored in this mode.",
 		Example: "  cairn restore /backup/site.cairn --identity backup.key\n" +
+			"  cairn restore --from https://s3.example.com/backups/shop7 --identity backup.key\n" +
+			"  cairn restore --from /mnt/usb/cairn --identity backup.key --at 2h --topic orders --as orders-old\n" +
 			"  cairn restore /backup/tree.cairn\n  cairn restore --data /var/lib/cairn /backup/tree.cairn\n" +
 			"  cairn restore --from-zookeeper /var/lib/zookeeper --data /var/lib/cairn",
 	}
 	addBackupFlags(c)
 	addFullRestoreFlags(c)
+	addRunFlags(c)
 	data := c.Flags().String("data", "", "data directory of a stopped node to restore into")
 	from := c.Flags().String("from-zookeeper", "", "import the znodes from this dataDir of a stopped Apache ZooKeeper server")
 	logs := c.Flags().String("zookeeper-logs", "", "dataLogDir of the ZooKeeper server given by --from-zookeeper, if it differs from dataDir")
 	memory := c.Flags().String("memory", "", "memory limit of the stopped node given by --data, such as 512MiB (default: a quarter of the machine's memory)")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := checkRunFlags(c, args); err != nil {
+			return err
+		}
+		if location, _ := c.Flags().GetString("from"); location != "" {
+			if err := restoreRun(c, location); err != nil {
+				return fmt.Errorf("restore: %w", err)
+			}
+			return nil
+		}
 		if cancel, _ := c.Flags().GetBool("cancel"); cancel {
 			if len(args) > 0 || cli.FirstSet(c, append([]string{"data", "from-zookeeper"}, fullRestoreFlags...)...) != "" {
 				return cli.Usage("--cancel takes no backup, and no flags that describe one")

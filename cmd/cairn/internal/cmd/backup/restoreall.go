@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 )
 
 // fullRestoreFlags lists the flags of `cairn restore` that apply only to a full backup.
-var fullRestoreFlags = []string{"passphrase-file", "identity", "check", "keep-expired"}
+var fullRestoreFlags = []string{"passphrase-file", "identity", "check", "keep-expired", "topic"}
 
 func addFullRestoreFlags(c *cobra.Command) {
 	f := c.Flags()
@@ -26,6 +27,8 @@ func addFullRestoreFlags(c *cobra.Command) {
 	f.StringArray("identity", nil, "decrypt a full backup with the age private key in this file; can be repeated")
 	f.Bool("check", false, "only verify a full backup and describe its content; no node is contacted")
 	f.Bool("keep-expired", false, "set retention.ms=-1 on the topics of a full backup, so that old records are not deleted after the restore")
+	f.String("topic", "", "restore only this topic of a full or scheduled backup, while the cluster keeps serving")
+	f.String("as", "", "with --topic: the name of the new topic (default: the original name)")
 	f.Bool("cancel", false, "instead of restoring, delete the topics of an unfinished full restore and serve Kafka clients again")
 	f.Bool("quiet", false, "do not show progress")
 }
@@ -93,30 +96,64 @@ func restoreAll(c *cobra.Command, name string, in *backupfile.Input) error {
 	if err != nil {
 		return err
 	}
-	onlyCheck, _ := c.Flags().GetBool("check")
-	var at *cli.ConsoleClient
-	if !onlyCheck { // prompt for the password before the long verification
-		if at, err = adminConsoleOf(c); err != nil {
+	to, err := destinationOf(c)
+	if err != nil {
+		return err
+	}
+	return verifyAndRestore(c, to, name, map[string]any{"file": name}, func(progress backupfile.Progress, use func(io.Reader) error) error {
+		r, err := in.Content(keys, progress)
+		if err != nil {
 			return err
 		}
+		return use(r)
+	})
+}
+
+// destinationOf returns the node to restore into, or nil with --check. It may prompt for a password,
+// so call it before the long verification.
+func destinationOf(c *cobra.Command) (*cli.ConsoleClient, error) {
+	if onlyCheck, _ := c.Flags().GetBool("check"); onlyCheck {
+		return nil, nil
 	}
+	return adminConsoleOf(c)
+}
+
+// content passes a decrypted full backup to use. It can be called repeatedly.
+type content func(progress backupfile.Progress, use func(io.Reader) error) error
+
+// verifyAndRestore validates a whole backup, and then sends it to the node, if there is one.
+func verifyAndRestore(c *cobra.Command, to *cli.ConsoleClient, name string, fields map[string]any, read content) error {
+	var summary broker.BackupSummary
 	meter := cli.NewProgressMeter(c, "Verifying")
-	summary, err := in.Verify(keys, meter.Update)
+	err := read(meter.Update, func(r io.Reader) (err error) {
+		summary, err = broker.VerifyBackup(r, func(float64) {})
+		return err
+	})
 	if meter.Finish(err); err != nil {
 		return fmt.Errorf("%s: %w; nothing was changed", name, err)
 	}
-	if onlyCheck {
-		return printSummary(c, name+" is intact", summary, map[string]any{"file": name})
+	if to == nil {
+		return printSummary(c, name+" is intact", summary, fields)
 	}
 	meter = cli.NewProgressMeter(c, "Restoring")
-	content, err := in.Content(keys, meter.Update)
-	if err == nil {
-		summary.Notes, err = uploadBackup(c, at, content, summary)
-	}
+	err = read(meter.Update, func(r io.Reader) (err error) {
+		summary.Notes, err = uploadBackup(c, to, r, summary)
+		return err
+	})
 	if meter.Finish(err); err != nil {
 		return err
 	}
-	return printSummary(c, "Restored "+name, summary, map[string]any{"file": name})
+	if topic, as := topicOf(c); topic != "" {
+		fields["topic"], name = as, fmt.Sprintf("topic %s as %s. Read %s", topic, as, name)
+	}
+	return printSummary(c, "Restored "+name, summary, fields)
+}
+
+// topicOf returns the only topic to restore and its new name, or empty strings.
+func topicOf(c *cobra.Command) (topic, as string) {
+	topic, _ = c.Flags().GetString("topic")
+	as, _ = c.Flags().GetString("as")
+	return topic, cmp.Or(as, topic)
 }
 
 // uploadBackup sends a decrypted backup to a node, and returns the node's notes about the restore.
@@ -125,8 +162,19 @@ func uploadBackup(c *cobra.Command, at *cli.ConsoleClient, content io.Reader, s 
 	query := url.Values{
 		"bytes": {strconv.FormatInt(s.Bytes, 10)}, "batch_bytes_max": {strconv.FormatInt(s.BatchBytesMax, 10)}, "keep_expired": {strconv.FormatBool(keepExpired)},
 	}
+	route := "/restore?"
+	var notes []string
+	if topic, as := topicOf(c); topic != "" {
+		route, notes = "/api/v1/restore/topic?", s.Notes
+		query.Del("keep_expired")
+		query["topic"], query["as"] = []string{topic}, []string{as}
+		if s.Topics > 1 { // the totals include the other topics
+			query.Del("bytes")
+			query.Del("batch_bytes_max")
+		}
+	}
 	var reply api.RestoreResult
-	body, err := postStream(c.Context(), at, "/restore?"+query.Encode(), "application/octet-stream", content)
+	body, err := postStream(c.Context(), at, route+query.Encode(), "application/octet-stream", content)
 	if errors.As(err, new(*cli.ExitError)) {
 		return nil, fmt.Errorf("%w; then run the same command again", err)
 	}
@@ -137,7 +185,7 @@ func uploadBackup(c *cobra.Command, at *cli.ConsoleClient, content io.Reader, s 
 	if err := json.NewDecoder(body).Decode(&reply); err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", at.At, err)
 	}
-	return reply.Notes, nil
+	return append(notes, reply.Notes...), nil
 }
 
 // cancelRestore ends an unfinished full restore.

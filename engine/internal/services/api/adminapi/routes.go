@@ -23,7 +23,7 @@ type routes struct{ *service.Env }
 
 // Open implements service.Open.
 func Open(_ service.Config, env *service.Env) (service.Service, error) {
-	return service.Service{Routes: routes{env}.add}, nil
+	return service.Service{Routes: routes{env}.add, Findings: routes{env}.unfinishedTopics}, nil
 }
 
 func (n routes) add(t *api.Table) {

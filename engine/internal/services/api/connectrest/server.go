@@ -132,11 +132,12 @@ func (s *server) serve(gate console.Gate, x *route, w http.ResponseWriter, r *ht
 	if expands(r, "info") { // that includes the settings
 		access = api.Admins
 	}
-	if err := s.api.Authorize(gate, access, w, r); err != nil {
+	ctx, err := s.api.Authorize(gate, access, w, r)
+	if err != nil {
 		fail(w, err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r.Body = http.MaxBytesReader(w, r.Body, limits.ConnectBodyBytesMax)
 	result, err := x.handle(r.WithContext(ctx))

@@ -2,6 +2,7 @@
 package builtin
 
 import (
+	"cairn/engine/internal/services/connect/backups"
 	"cairn/engine/internal/services/connect/files"
 	"cairn/engine/internal/services/connect/httpsink"
 	"cairn/engine/internal/services/connect/journal"
@@ -14,14 +15,14 @@ import (
 )
 
 // Types returns the connector types, for describing and validating settings.
-func Types() []*task.Type { return typesOn(nil) }
+func Types() []*task.Type { return typesOn(nil, nil) }
 
 // On returns the function that the runtime of a node calls when it first needs a type.
-func On(transforms *transform.Node) func() []*task.Type {
-	return func() []*task.Type { return typesOn(transforms) }
+func On(transforms *transform.Node, cluster backups.Cluster) func() []*task.Type {
+	return func() []*task.Type { return typesOn(transforms, cluster) }
 }
 
-func typesOn(transforms *transform.Node) []*task.Type {
+func typesOn(transforms *transform.Node, cluster backups.Cluster) []*task.Type {
 	var types []*task.Type
 
 	// Replication between clusters.
@@ -35,6 +36,9 @@ func typesOn(transforms *transform.Node) []*task.Type {
 
 	// Between this cluster's topics.
 	types = append(types, transform.Type(transforms))
+
+	// Scheduled backups.
+	types = append(types, backups.Type(cluster))
 
 	return types
 }

@@ -256,6 +256,7 @@ export interface Routes {
   "PUT /rebalance": { args: { body: RebalanceControl }; result: undefined }
   "DELETE /restore": { args: {  }; result: undefined }
   "POST /restore": { args: { query?: { keep_expired?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
+  "POST /restore/topic": { args: { query: { topic: string; as: string; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
   "GET /scrub": { args: {  }; result: ScrubStatus }
   "POST /scrub": { args: { body?: ScrubRequest }; result: ScrubStatus }
   "GET /security": { args: {  }; result: SecurityStatus }

@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/backupfile"
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/node"
+)
+
+func addRunFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.String("from", "", "restore a run of the scheduled backups in this directory or at this URL")
+	f.Int64("run", 0, "with --from: the number of the run (default: the newest)")
+	f.String("at", "", "with --from: the last run up to this time, such as 2026-12-24T18:00 or 2h")
+	addRepositoryFlags(c)
+}
+
+// checkRunFlags checks the flags that select a run or a topic. An empty value must not turn the
+// restore of one topic or run into that of another.
+func checkRunFlags(c *cobra.Command, args []string) error {
+	f := c.Flags()
+	for _, name := range []string{"from", "run", "at", "series", "topic", "as"} {
+		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
+			return cli.Usage("--%s cannot be %q", name, flag.DefValue)
+		}
+	}
+	selector, other := cli.FirstSet(c, "run", "at", "series", "signing-key-file"), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs", "passphrase-file")
+	switch from := f.Changed("from"); {
+	case f.Changed("as") && !f.Changed("topic"):
+		return cli.Usage("--as requires --topic")
+	case !from && selector != "":
+		return cli.Usage("--%s requires --from", selector)
+	case from && other != "":
+		return cli.Usage("--from cannot be combined with --%s", other)
+	case from && len(args) > 0:
+		return cli.Usage("specify either a backup file or --from")
+	case f.Changed("run") && f.Changed("at"):
+		return cli.Usage("specify either --run or --at")
+	}
+	return nil
+}
+
+// restoreRun restores a run of a scheduled backup.
+func restoreRun(c *cobra.Command, location string) error {
+	r, err := repositoryOf(c, location)
+	if err != nil {
+		return err
+	}
+	keys, err := keysOf(c, location, backupfile.PublicKey)
+	if err != nil {
+		return err
+	}
+	var at time.Time
+	if text, _ := c.Flags().GetString("at"); text != "" {
+		if at, err = quantity.Time(text, time.Now()); err != nil {
+			return cli.Usage("--at: %w", err)
+		}
+	}
+	number, _ := c.Flags().GetInt64("run")
+	run, err := r.Find(c.Context(), number, at)
+	if err != nil {
+		return err
+	}
+	if run.Signed && r.SigningKey == "" {
+		cli.Note(c, "this backup is signed; pass --signing-key-file to check the signature")
+	}
+	to, err := destinationOf(c)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("run %d of series %s", run.Number, run.Series)
+	topic, _ := c.Flags().GetString("topic")
+	meter := cli.NewProgressMeter(c, "Reading")
+	snapshot, err := r.Fetch(c.Context(), run, topic, keys.Identities(), meter.Update)
+	if meter.Finish(err); err != nil {
+		return fmt.Errorf("%s: %w; nothing was changed", name, err)
+	}
+	defer snapshot.Close()
+	return verifyAndRestore(c, to, name, map[string]any{"series": run.Series, "run": run.Number}, contentOf(snapshot))
+}
+
+func contentOf(snapshot *node.BackupSnapshot) content {
+	return func(progress backupfile.Progress, use func(io.Reader) error) error {
+		out, in := io.Pipe()
+		written := make(chan error, 1)
+		go func() {
+			err := snapshot.WriteArchive(in, func(bytes int64, done float64) { progress(bytes, done) })
+			in.CloseWithError(err)
+			written <- err
+		}()
+		err := use(out)
+		_ = out.Close() // ends the goroutine
+		if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {
+			return cause
+		}
+		return err
+	}
+}

@@ -1,0 +1,179 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/backupfile"
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/node"
+)
+
+// objectTimeout limits the transfer of one object, and responseTimeout the wait for a response.
+const (
+	objectTimeout   = 30 * time.Minute
+	responseTimeout = time.Minute
+)
+
+const locationHelp = "LOCATION is the directory or the URL of a backup connector. A URL needs the variables\n" +
+	"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and may need AWS_REGION, AWS_SESSION_TOKEN or, for a\n" +
+	"private CA, SSL_CERT_FILE."
+
+func addRepositoryFlags(c *cobra.Command) {
+	c.Flags().String("series", "", "use only this series of scheduled backups")
+	c.Flags().String("signing-key-file", "", "accept only scheduled backups that were signed with the signing.key in this file")
+}
+
+// repositoryOf returns the scheduled backups at a location.
+func repositoryOf(c *cobra.Command, location string) (r *node.BackupRepository, err error) {
+	if strings.Contains(location, "://") {
+		r, err = bucketAt(location)
+	} else if location, err = filepath.Abs(location); err == nil {
+		r = node.BackupsInDirectory(location, objectTimeout)
+	}
+	if err != nil {
+		return nil, cli.Usage("%w", err)
+	}
+	r.Series, _ = c.Flags().GetString("series")
+	if file, _ := c.Flags().GetString("signing-key-file"); c.Flags().Changed("signing-key-file") {
+		if r.SigningKey, err = backupfile.ReadPassphrase(file); r.SigningKey == "" {
+			return nil, cli.Usage("--signing-key-file: %w", cmp.Or(err, errors.New("the first line is empty")))
+		}
+	}
+	return r, nil
+}
+
+func bucketAt(url string) (*node.BackupRepository, error) {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DisableCompression, transport.ResponseHeaderTimeout = true, responseTimeout
+	bucket := node.BackupBucket{
+		URL: url, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), Transport: transport, Timeout: objectTimeout,
+		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: os.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: os.Getenv("AWS_SESSION_TOKEN"),
+	}
+	if bucket.AccessKey == "" || bucket.SecretKey == "" {
+		return nil, errors.New("a bucket needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
+	return node.BackupsInBucket(bucket)
+}
+
+// onRepository completes a command whose argument is a location.
+func onRepository(c *cobra.Command, run func(*node.BackupRepository, cli.Printer) error) *cobra.Command {
+	addRepositoryFlags(c)
+	c.Args, c.Long = cobra.ExactArgs(1), c.Long+" No node and no private key is needed.\n\n"+locationHelp
+	c.RunE = func(c *cobra.Command, args []string) error {
+		r, err := repositoryOf(c, args[0])
+		if err == nil {
+			err = run(r, cli.NewPrinter(c))
+		}
+		if err != nil {
+			return fmt.Errorf("backup %s: %w", c.Name(), err)
+		}
+		return nil
+	}
+	return c
+}
+
+func initCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "init DIR", Short: "Prepare a directory for scheduled backups", Args: cobra.ExactArgs(1),
+		Long: "Create DIR and a marker file in it. A backup connector writes only to a directory with that file,\n" +
+			"so it notices a disk that is not mounted. The node's user must be able to write to DIR.",
+		Example: "  cairn backup init /mnt/usb/cairn",
+		RunE: func(c *cobra.Command, args []string) error {
+			if strings.Contains(args[0], "://") {
+				return cli.Usage("backup init takes a directory; a bucket needs no preparation")
+			}
+			dir, err := filepath.Abs(args[0])
+			if err == nil {
+				err = node.InitBackupDirectory(dir)
+			}
+			if err != nil {
+				return fmt.Errorf("backup init: %w", err)
+			}
+			return cli.NewPrinter(c).Result("Prepared "+dir+" for scheduled backups.", map[string]any{"directory": dir})
+		},
+	}
+}
+
+func listCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "list LOCATION", Short: "List the runs of scheduled backups", Long: "List each run with the bytes that it added.",
+		Example: "  cairn backup list https://s3.example.com/backups/shop7",
+	}
+	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+		runs, damage, err := r.Runs(c.Context())
+		if err != nil {
+			return err
+		}
+		var rows [][]any
+		for _, run := range runs {
+			rows = append(rows, []any{run.Series, run.Number, run.Time.UTC().Format(time.RFC3339), run.ClusterID, run.Topics, run.Bytes})
+		}
+		return cmp.Or(out.Table([]string{"SERIES", "RUN", "TIME", "CLUSTER ID", "TOPICS", "BYTES"}, rows), damage.Err())
+	})
+}
+
+func verifyCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "verify LOCATION", Short: "Check that scheduled backups are complete and unaltered",
+		Long:    "Read every object that a run needs, and name those that are missing or altered. The exit status\nis then 1.",
+		Example: "  cairn backup verify /mnt/usb/cairn\n  cairn backup verify https://s3.example.com/backups/shop7 --quick",
+	}
+	quick := c.Flags().Bool("quick", false, "check only that the packs of records exist, without downloading them")
+	c.Flags().Bool("quiet", false, "do not show progress")
+	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+		meter := cli.NewProgressMeter(c, "Verifying")
+		v, err := r.Verify(c.Context(), *quick, meter.Update)
+		if meter.Finish(err); err != nil {
+			return err
+		}
+		for _, line := range v.Damage {
+			out.Line(line)
+		}
+		out.Line(fmt.Sprintf("Checked %s with %s (%s).", cli.Count(v.Runs, "run"), cli.Count(v.Packs, "pack"), cli.Mebibytes(v.Bytes)))
+		if err := cli.PrintJSON(out, v); err != nil || len(v.Damage) == 0 {
+			return err
+		}
+		return fmt.Errorf("found %s: put back an intact copy, or delete and create the connector to begin a new series", cli.Count(len(v.Damage), "damaged object"))
+	})
+}
+
+func pruneCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "prune LOCATION", Short: "Delete old runs of scheduled backups",
+		Long: "Delete the runs of each series that neither flag keeps, and the objects that no remaining run\n" +
+			"needs. The connector may be running.",
+		Example: "  cairn backup prune https://s3.example.com/backups/shop7 --keep-within 30d --keep-last 100",
+	}
+	last := c.Flags().Int("keep-last", 0, "keep this many of the newest runs")
+	age := c.Flags().String("keep-within", "", "keep the runs within this time before the newest run, such as 30d")
+	dryRun := c.Flags().Bool("dry-run", false, "only show what would be deleted")
+	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+		within, err := quantity.Duration(cmp.Or(*age, "0s"))
+		switch {
+		case err != nil:
+			return cli.Usage("--keep-within: %w", err)
+		case *last < 0 || within < 0 || *last == 0 && within == 0:
+			return cli.Usage("say what to keep, with a positive --keep-last or --keep-within")
+		}
+		p, err := r.Prune(c.Context(), *last, within, *dryRun)
+		if err != nil {
+			return err
+		}
+		verb := "Deleted"
+		if *dryRun {
+			verb = "Would delete"
+		}
+		out.Line(fmt.Sprintf("%s %s and %s (%s), leaving %s.", verb, cli.Count(p.Runs, "run"), cli.Count(p.Objects, "object"), cli.Mebibytes(p.Bytes), cli.Count(p.Kept, "run")))
+		return cli.PrintJSON(out, p)
+	})
+}

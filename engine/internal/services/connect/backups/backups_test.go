@@ -1,0 +1,59 @@
+package backups
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/storage/series"
+)
+
+func TestScheduleAndFindings(t *testing.T) {
+	now, failure := time.Unix(1e9, 0), errors.New("refused")
+	ago := func(d time.Duration) history {
+		return history{Last: &backup.Increment{Run: series.Run{Time: now.Add(-d)}}}
+	}
+	for name, c := range map[string]struct {
+		status
+		wait time.Duration
+		want string
+	}{
+		"new":             {status{history: history{Began: now}}, 0, ""},
+		"never completed": {status{history: history{Began: now.Add(-3 * time.Hour)}}, 0, "backup-overdue:true "},
+		"recent":          {status{history: ago(20 * time.Minute)}, 40 * time.Minute, ""},
+		"clock set back":  {status{history: ago(-1000 * time.Hour)}, 0, ""},
+		"one failure":     {status{history: ago(time.Hour), failure: failure, failures: 1}, time.Second, "backup-failed:false "},
+		"long outage":     {status{history: ago(99 * time.Hour), failure: failure, failures: 400, failingFor: time.Hour}, retryDelayMax, "backup-failed:true backup-overdue:true "},
+	} {
+		c.interval = time.Hour
+		got := ""
+		for _, f := range c.report(now).Findings {
+			got += fmt.Sprintf("%s:%v ", f.Code, f.Bad)
+		}
+		if got != c.want || c.delay(now) != c.wait {
+			t.Errorf("%s: got %q and a delay of %v", name, got, c.delay(now))
+		}
+	}
+}
+
+func TestSettings(t *testing.T) {
+	identity, _ := age.GenerateX25519Identity()
+	for change, want := range map[string]string{
+		"interval=1d": "<nil>", "url=": "either this or directory", "directory=/mnt": "either this or directory", "directory=mnt": "absolute",
+		"url=s3://bucket/site": "https://HOST/BUCKET", "url=https://s3.invalid": "bucket name", "url=https://a:SECRET@s3.invalid/bucket": "credentials",
+		"secret.access.key=": "requires", "keep.runs=3": "never deletes", "signing.key=SECRET": "at least 20",
+		"recipients=age1": "public keys", "recipients=" + identity.String(): "private key",
+	} {
+		values := map[string]string{urlSetting: "https://s3.invalid/bucket", accessKeySetting: "a", secretKeySetting: "b", recipientsSetting: identity.Recipient().String()}
+		key, value, _ := strings.Cut(change, "=")
+		values[key] = value
+		if _, err := Type(nil).Parse(values, true); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), "SECRET") {
+			t.Errorf("%s: got %v, want %q", change, err, want)
+		}
+	}
+}

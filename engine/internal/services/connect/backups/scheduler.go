@@ -1,0 +1,190 @@
+package backups
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/series"
+)
+
+// The keys of the task's state.
+const (
+	seriesKey  = "series"
+	historyKey = "history"
+)
+
+const (
+	// clockCheckInterval is how soon the schedule follows a clock that was set.
+	clockCheckInterval = time.Minute
+	// prunesPerCycle is how often a directory is pruned within keep.runs. Pruning reads every index.
+	prunesPerCycle = 8
+)
+
+// scheduler is a running task.
+type scheduler struct {
+	env        *task.Env
+	cluster    Cluster
+	target     target
+	recipients series.Recipients
+
+	firstFailure time.Duration // on the monotonic clock
+	pruned       int64         // the run after which the directory was last pruned, or 0
+
+	mu     sync.Mutex // protects status, which only the task's goroutine writes
+	status status
+}
+
+func run(ctx context.Context, env *task.Env, cluster Cluster) (err error) {
+	s := &scheduler{env: env, cluster: cluster}
+	if s.recipients, err = series.ParseRecipients(env.Config.List(recipientsSetting)); err != nil {
+		return task.Permanent(err)
+	}
+	if s.target, err = openTarget(env); err != nil {
+		return err
+	}
+	s.status = status{target: s.target.name, interval: env.Config.Duration(intervalSetting)}
+	if json.Unmarshal(env.State.Get(historyKey), &s.status.history) != nil || s.status.Scope != s.scope() || env.State.Get(task.RestoredKey) != nil {
+		if _, err := s.beginSeries(ctx, ""); err != nil {
+			return err
+		}
+	}
+	env.OnReport(func() task.Report {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.status.report(s.now())
+	})
+	for s.prune(ctx); s.wait(ctx); s.prune(ctx) {
+		s.update(func(st *status) { st.running, st.uploaded = true, 0 })
+		if err := s.attempt(ctx); ctx.Err() == nil {
+			s.record(err)
+		}
+	}
+	return ctx.Err()
+}
+
+// scope changes when earlier packs are of no use to a new run.
+func (s *scheduler) scope() string {
+	keys := slices.Sorted(slices.Values(s.env.Config.List(recipientsSetting)))
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", s.env.ClusterID, s.target.name, keys)))
+}
+
+func (s *scheduler) beginSeries(ctx context.Context, diverged string) (*series.State, error) {
+	state := series.NewState(s.now())
+	s.pruned = 0
+	return state, s.save(ctx, state, history{Scope: s.scope(), Began: s.now(), Diverged: diverged})
+}
+
+// wait returns true when an attempt is due, and false when the context has ended.
+func (s *scheduler) wait(ctx context.Context) bool {
+	for s.status.failures == 0 && s.status.delay(s.now()) > clockCheckInterval {
+		if !task.Sleep(ctx, clockCheckInterval) {
+			return false
+		}
+	}
+	return task.Sleep(ctx, s.status.delay(s.now())) && ctx.Err() == nil
+}
+
+// attempt tries one run. It disturbs the cluster only after the target has responded.
+func (s *scheduler) attempt(ctx context.Context) error {
+	defer s.target.disconnect()
+	state, err := series.DecodeState(s.env.State.Get(seriesKey))
+	if err != nil {
+		return fmt.Errorf("read the positions: %w; reset the connector's offsets to begin a new series", err)
+	}
+	if err = state.Check(ctx, s.target); errors.Is(err, series.ErrDiverged) {
+		s.env.Log.Warn("beginning a new series of backups", "reason", err)
+		state, err = s.beginSeries(ctx, err.Error())
+	}
+	if err != nil {
+		return err
+	}
+	c, h := s.env.Config, s.status.history
+	done, err := s.cluster.WriteIncrement(ctx, series.WriterConfig{
+		Store: s.target, Recipients: s.recipients, SigningKey: strings.TrimSpace(c.String(signingSetting)),
+		Save: func(state *series.State) error { return s.save(ctx, state, h) },
+		Stored: func(bytes int) {
+			s.env.Meters.Bytes.Add(int64(bytes))
+			s.update(func(st *status) { st.uploaded += int64(bytes) })
+		},
+	}, state, c.Duration(pauseSetting))
+	if errors.Is(err, backup.ErrCompactionPause) {
+		return fmt.Errorf("%w: raise %s, which is %v", err, pauseSetting, c.Duration(pauseSetting))
+	} else if err != nil {
+		return err
+	}
+	s.env.Meters.Records.Add(done.Records)
+	s.env.Settle(task.Outcome{Inputs: done.Records, Delivered: done.Records})
+	s.env.Log.Info("completed a backup", "series", done.Series, "run", done.Number, "bytes", done.Bytes, "records", done.Records, "missed", done.Missed)
+	h.Last = &done
+	return s.save(ctx, state, h)
+}
+
+// save commits the task's state. A failed commit ends the task, because only a restart can tell
+// whether the task still owns the state.
+func (s *scheduler) save(ctx context.Context, state *series.State, h history) error {
+	positions, err := state.Encode()
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	err = s.env.State.Commit(ctx, task.Change{Put: map[string][]byte{seriesKey: positions, historyKey: text, task.RestoredKey: nil}})
+	if err == nil {
+		s.update(func(st *status) { st.history = h })
+	} else if !errors.Is(err, task.ErrStateTooLarge) {
+		s.env.Fail(err)
+	}
+	return err
+}
+
+// record notes the outcome of an attempt.
+func (s *scheduler) record(err error) {
+	now, failures := s.env.Clock.Now().Mono, 0
+	if err != nil {
+		s.env.Meters.Retries.Add(1)
+		if err, failures = s.env.ExplainTLS(err), s.status.failures+1; failures == 1 {
+			s.firstFailure = now
+			s.env.Log.Warn("a backup has failed; retrying", "error", err)
+		}
+	}
+	s.update(func(st *status) {
+		st.running, st.failure, st.failures, st.failingFor = false, err, failures, now-s.firstFailure
+	})
+}
+
+// prune deletes a directory's old runs when that is due. It counts runs, so that a wrong clock deletes
+// nothing. It is also due when the task starts, so that lowering keep.runs frees a full disk.
+func (s *scheduler) prune(ctx context.Context) {
+	keep, last := s.env.Config.Int(keepSetting), s.status.Last
+	if !s.env.Config.Has(directorySetting) || keep == 0 || last == nil || s.status.failures > 0 ||
+		s.pruned != 0 && last.Number-s.pruned < keep/prunesPerCycle {
+		return
+	}
+	repository := series.Repository{Store: s.target, Series: last.Series}
+	_, err := repository.Prune(ctx, int(keep), 0, false)
+	if err == nil {
+		s.pruned = last.Number
+	} else if errors.Is(err, series.ErrNoRuns) || ctx.Err() != nil {
+		err = nil // the next attempt reports a missing disk
+	}
+	s.update(func(st *status) { st.pruneFailure = err })
+}
+
+func (s *scheduler) update(change func(*status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.status)
+}
+
+func (s *scheduler) now() time.Time { return s.env.Clock.Now().Wall.UTC() }

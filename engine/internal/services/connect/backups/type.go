@@ -1,0 +1,136 @@
+// Package backups is the connector type backup, which adds a run to a series of backups at an
+// interval. Package backup reads the cluster, and package series stores the runs.
+//
+// The task has no goroutine but the runtime's. It must hold back no records and keep no files on the
+// node, so that an outage of the target cannot affect producers.
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/objects"
+	"cairn/engine/internal/storage/series"
+)
+
+const (
+	urlSetting        = "url"
+	regionSetting     = "region"
+	accessKeySetting  = "access.key.id"
+	secretKeySetting  = "secret.access.key"
+	directorySetting  = "directory"
+	keepSetting       = "keep.runs"
+	recipientsSetting = "recipients"
+	signingSetting    = "signing.key"
+	intervalSetting   = "interval"
+	pauseSetting      = "compaction.pause.max"
+	timeoutSetting    = "request.timeout.ms"
+)
+
+// signingKeyBytesMin makes a key hard to guess from a manifest.
+const signingKeyBytesMin = 20
+
+// Cluster is what gets backed up. backup.Service documents the method.
+type Cluster interface {
+	WriteIncrement(ctx context.Context, cfg series.WriterConfig, state *series.State, pauseMax time.Duration) (backup.Increment, error)
+}
+
+// Type returns the type. The cluster may be nil if no task will run.
+func Type(cluster Cluster) *task.Type {
+	return &task.Type{
+		Name: "backup", Doc: "Writes incremental, encrypted backups of the whole cluster to S3-compatible storage or a directory.",
+		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(settings(), connectionSettings()), Validate: validate, Admit: admit, Test: test,
+		Run: func(ctx context.Context, env *task.Env) error { return run(ctx, env, cluster) },
+	}
+}
+
+func settings() []task.Setting {
+	const second, year = int64(time.Second), int64(365 * 24 * time.Hour)
+	return []task.Setting{
+		{Name: recipientsSetting, Kind: task.List, Required: true, Destination: true, Doc: "The age public keys that can decrypt the backups, from `cairn backup keygen`."},
+		{Name: intervalSetting, Kind: task.Duration, Default: "1h", Min: second, Max: year, Doc: "The time from one run to the next."},
+		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX`."},
+		{Name: directorySetting, FileOnly: true, Check: checkDirectory, Doc: "A directory instead of a bucket, prepared with `cairn backup init`."},
+		{Name: keepSetting, Kind: task.Int, Default: "168", Max: 1_000_000, Doc: "The least number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
+		{Name: signingSetting, Secret: true, Check: checkSigningKey, Doc: "A random text that signs each run, so that a restore can detect a forged backup."},
+		{Name: pauseSetting, Kind: task.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
+		{Name: timeoutSetting, Kind: task.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB."},
+	}
+}
+
+// connectionSettings apply only to a bucket.
+func connectionSettings() []task.Setting {
+	return slices.Concat([]task.Setting{
+		{Name: regionSetting, Check: task.CheckHeaderValue, Doc: "The bucket's region. The default is the one in an AWS host name, or else us-east-1."},
+		{Name: accessKeySetting, Check: task.CheckHeaderValue, Doc: "The access key ID. The node uses no credentials from its environment or a metadata service."},
+		{Name: secretKeySetting, Secret: true, Doc: "The secret access key."},
+	}, task.ClientTLSSettings(), peer.ProxySettings())
+}
+
+func checkURL(text string) error {
+	_, _, _, err := objects.ParseBucketURL(text)
+	return err
+}
+
+func checkDirectory(text string) error {
+	if !path.IsAbs(text) {
+		return fmt.Errorf("%q is not an absolute path", text)
+	}
+	return nil
+}
+
+func checkSigningKey(text string) error {
+	if text = strings.TrimSpace(text); len(text) < signingKeyBytesMin || strings.ContainsAny(text, "\r\n") {
+		return fmt.Errorf("expected one line of at least %d characters, such as the output of `openssl rand -hex 16`", signingKeyBytesMin)
+	}
+	return nil
+}
+
+// admit applies the rule of full backups. In a cluster without users, any local program may manage
+// other connectors, but this one would give it the CA's private key.
+func admit(ctx context.Context, _ task.Config, _ []task.Peer) error {
+	if api.LacksAdminRole(ctx) {
+		return api.Errorf(http.StatusForbidden, "forbidden", "a backup holds the CA's private key, so scheduling one requires an admin: "+
+			"log in as a user with the role admin, or use the Unix socket by setting CAIRN_DATA to the node's data directory")
+	}
+	return nil
+}
+
+func validate(c task.Config) error {
+	errs := []error{task.ValidateTLS(c), peer.ValidateProxy(c)}
+	refuse := func(wrong bool, setting, message string) {
+		if wrong {
+			errs = append(errs, task.Invalid(setting, "%s", message))
+		}
+	}
+	if _, err := series.ParseRecipients(c.List(recipientsSetting)); err != nil {
+		refuse(true, recipientsSetting, err.Error())
+	}
+	switch {
+	case c.Has(urlSetting) == c.Has(directorySetting):
+		refuse(true, urlSetting, "set either this or "+directorySetting)
+	case c.Has(directorySetting):
+		for _, s := range connectionSettings() {
+			refuse(c.Has(s.Name), s.Name, "this applies only to a bucket")
+		}
+	default:
+		for _, name := range []string{accessKeySetting, secretKeySetting} {
+			refuse(strings.TrimSpace(c.String(name)) == "", name, "a bucket requires this setting")
+		}
+		refuse(c.Has(keepSetting), keepSetting, "the node never deletes from a bucket: run `cairn backup prune` on another machine")
+		u, _, _, _ := objects.ParseBucketURL(c.String(urlSetting)) // checkURL has passed
+		tls := task.UsesTLSSettings(c)
+		refuse(tls != "" && u.Scheme != "https", tls, "this needs a URL that begins with https://")
+	}
+	return errors.Join(errs...)
+}

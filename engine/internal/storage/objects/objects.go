@@ -1,0 +1,55 @@
+// Package objects stores immutable objects in a directory or in an S3 bucket, for scheduled backups.
+//
+// A directory runs each operation on a goroutine of its own, so that a hung mount cannot block the
+// caller. The package must not interpret objects, or look for credentials that it was not given.
+package objects
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// Errors of a Store.
+var (
+	// ErrMissing means that the store works, and does not have the object.
+	ErrMissing = errors.New("the object is missing")
+	// ErrDenied means that the credentials do not permit the operation.
+	ErrDenied = errors.New("access is denied")
+	// ErrTooLarge means that an object exceeds the caller's limit.
+	ErrTooLarge = errors.New("the object is too large")
+)
+
+// Store holds objects, whose names are relative paths with slashes. Callers must validate the names.
+type Store interface {
+	// Put stores an object atomically and durably. After an error the store may still be reading the
+	// data, so the caller must not reuse it.
+	Put(ctx context.Context, name string, data []byte) error
+	// Get returns an object of at most bytesMax bytes.
+	Get(ctx context.Context, name string, bytesMax int64) ([]byte, error)
+	// Probe returns nil if the object exists.
+	Probe(ctx context.Context, name string) error
+	// List returns the objects and folders directly in a folder, which is "" for the top.
+	List(ctx context.Context, folder string) ([]Entry, error)
+	// Delete deletes an object, if it exists.
+	Delete(ctx context.Context, name string) error
+}
+
+// Entry is an object or a folder. Its name has no slash.
+type Entry struct {
+	Name  string
+	Bytes int64
+}
+
+// readAll reads an object whose size is announced, or is -1.
+func readAll(r io.Reader, size, bytesMax int64) ([]byte, error) {
+	if size <= bytesMax {
+		b := bytes.NewBuffer(make([]byte, 0, max(size, 0)+bytes.MinRead))
+		if n, err := b.ReadFrom(io.LimitReader(r, bytesMax+1)); err != nil || n <= bytesMax {
+			return b.Bytes(), err
+		}
+	}
+	return nil, fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, bytesMax)
+}

@@ -1,0 +1,91 @@
+package objects
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cairn/platform/vfs"
+)
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want %q", err, text)
+	}
+}
+
+func TestDirectory(t *testing.T) {
+	fs, ctx := vfs.NewMem(), t.Context()
+	d := NewDirectory(fs, "/usb", time.Hour)
+	wantError(t, d.Put(ctx, "a/b/c", nil), "mount the disk")
+	if err := errors.Join(d.Init(), d.Put(ctx, "a/b/c", []byte("data"))); err != nil {
+		t.Fatal(err)
+	}
+	if data, err := NewDirectory(fs.CrashStrict(), "/usb", time.Hour).Get(ctx, "a/b/c", 4); string(data) != "data" {
+		t.Errorf("after a power cut: %q, %v", data, err)
+	}
+}
+
+func TestDirectoryLimits(t *testing.T) {
+	fs, ctx := vfs.NewMem(), t.Context()
+	d := NewDirectory(fs, "/usb", time.Hour)
+	d.Init()
+	usage, _ := fs.Usage("/usb")
+	fs.SetCapacity(usage.Device, 1_000_000)
+	d.Put(ctx, "a", make([]byte, 900_000))
+	wantError(t, d.Put(ctx, "b", make([]byte, 60_000)), "would be free")
+	_, err := d.Get(ctx, "a", 899_999)
+	wantError(t, err, "too large")
+}
+
+type hungFS struct {
+	vfs.FS
+	calls chan string
+}
+
+func (h hungFS) Stat(name string) (vfs.Info, error) {
+	h.calls <- name
+	return vfs.Info{}, vfs.ErrNotExist
+}
+
+func TestHungDirectoryBlocksOneGoroutine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := hungFS{calls: make(chan string)}
+		d := NewDirectory(fs, "/nfs", time.Minute)
+		for range 3 {
+			wantError(t, d.Probe(t.Context(), "a"), "does not respond")
+		}
+		<-fs.calls // synctest fails if another one stays blocked
+	})
+}
+
+func TestBucketExplainsErrors(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if path.Dir(r.URL.Path) != "/bucket/site" || !strings.Contains(r.Header.Get("Authorization"), "Credential=given/") || len(r.Header.Get("X-Amz-Content-Sha256")) != 64 {
+			t.Errorf("unexpected request for %s with %v", r.URL, r.Header)
+		}
+		w.Header().Set("Location", "/elsewhere")
+		if path.Base(r.URL.Path) == "PermanentRedirect" {
+			w.WriteHeader(301)
+		} else {
+			w.WriteHeader(403)
+		}
+		fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", path.Base(r.URL.Path))
+	}))
+	defer server.Close()
+	t.Setenv("AWS_ACCESS_KEY_ID", "ambient")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "ambient")
+	_, err := NewBucket(BucketConfig{URL: server.URL + "/bucket"})
+	wantError(t, err, "needs an access key")
+	b, _ := NewBucket(BucketConfig{URL: server.URL + "/bucket//site/", AccessKey: "given", SecretKey: "secret", Timeout: time.Hour})
+	for code, want := range map[string]string{"RequestTimeTooSkewed": "set the clock", "AccessDenied": "permissions", "NoSuchBucket": "create the bucket", "PermanentRedirect": "region"} {
+		wantError(t, b.Put(t.Context(), code, []byte("data")), want)
+	}
+}

@@ -1,0 +1,105 @@
+package series
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"filippo.io/age"
+
+	"cairn/engine/internal/storage/objects"
+)
+
+// cache gives random access to verified packs. A restore proceeds by partition, so it returns to each
+// pack many times. A directory's packs are read in place. Others are kept, still encrypted, in one
+// unlinked temporary file.
+type cache struct {
+	series     string
+	identities []age.Identity
+	directory  *objects.Directory // nil for a bucket
+
+	spool   *os.File
+	size    int64
+	spooled map[Ref]*io.SectionReader
+
+	current   Ref
+	file      io.Closer // of the current pack in a directory
+	plaintext *io.SectionReader
+}
+
+func (c *cache) add(ref Ref, data []byte) (err error) {
+	if c.directory != nil {
+		return nil
+	}
+	if c.spool == nil {
+		if c.spool, err = os.CreateTemp("", "cairn-restore-"); err == nil {
+			c.spooled, err = map[Ref]*io.SectionReader{}, os.Remove(c.spool.Name())
+		}
+	}
+	if err == nil {
+		_, err = c.spool.Write(data)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; set TMPDIR to a directory with room for the backup", err)
+	}
+	c.spooled[ref] = io.NewSectionReader(c.spool, c.size, int64(len(data)))
+	c.size += int64(len(data))
+	return nil
+}
+
+// open returns the plaintext of an added pack, which is valid until the next call.
+func (c *cache) open(ref Ref) (_ *io.SectionReader, err error) {
+	if ref == c.current {
+		return c.plaintext, nil
+	}
+	c.release()
+	name, pack := ref.in(c.series, packsFolder), c.spooled[ref]
+	if c.directory != nil {
+		f, size, err := c.directory.Open(name)
+		if err != nil {
+			return nil, named(name, err)
+		}
+		c.file, pack = f, io.NewSectionReader(f, 0, size)
+	}
+	if c.plaintext, err = decrypt(pack, pack.Size(), c.identities); err == nil {
+		c.current = ref
+	}
+	return c.plaintext, err
+}
+
+func (c *cache) release() {
+	if c.file != nil {
+		c.file.Close()
+	}
+	c.current, c.file = "", nil
+}
+
+func (c *cache) close() {
+	if c.release(); c.spool != nil {
+		_ = c.spool.Close() // its content is no longer needed
+	}
+}
+
+// packsReader reads the concatenated plaintext of packs.
+type packsReader struct {
+	cache    *cache
+	packs    []Ref
+	position int64
+}
+
+// Read implements io.Reader.
+func (r *packsReader) Read(b []byte) (int, error) {
+	for ; len(r.packs) > 0; r.packs, r.position = r.packs[1:], 0 {
+		pack, err := r.cache.open(r.packs[0])
+		if err != nil {
+			return 0, err
+		}
+		n, err := pack.ReadAt(b, r.position)
+		if r.position += int64(n); err != io.EOF {
+			return n, err
+		} else if n > 0 {
+			return n, nil
+		}
+	}
+	return 0, io.EOF
+}

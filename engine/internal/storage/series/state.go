@@ -1,0 +1,84 @@
+package series
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"cairn/engine/internal/storage/objects"
+)
+
+var seriesName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9]{8}-[a-z2-7]{8}$`) })
+
+// ErrDiverged means that a store does not hold what a State describes, so the series cannot continue.
+var ErrDiverged = errors.New("the target does not match the previous backup")
+
+// State is what a site must remember to continue a series, because it need not be able to read the
+// store. Every object that it refers to is durable.
+type State struct {
+	Series string `json:"series"`
+	// Next is the number of the next run, and Bytes is what earlier attempts have stored for that run.
+	Next  int64 `json:"next"`
+	Bytes int64 `json:"bytes,omitempty"`
+	// Newest is the name of the newest index or manifest.
+	Newest    string           `json:"newest,omitempty"`
+	Positions map[Key]Position `json:"positions,omitempty"`
+}
+
+// Position says how far a partition is stored.
+type Position struct {
+	// The records from Start to Offset are final. Offset is at most the last stable offset.
+	Start  int64 `json:"start,omitempty"`
+	Offset int64 `json:"offset,omitempty"`
+	// Epoch is the leader epoch of the last batch before Offset.
+	Epoch int32 `json:"epoch,omitempty"`
+	Index Ref   `json:"index,omitempty"`
+	// Bytes is what has been stored since the partition was last copied from its start.
+	Bytes     int64 `json:"bytes,omitempty"`
+	Compacted bool  `json:"compacted,omitempty"`
+}
+
+// NewState begins a series.
+func NewState(now time.Time) *State {
+	return &State{Series: now.UTC().Format("20060102-") + strings.ToLower(rand.Text()[:8]), Next: 1}
+}
+
+// DecodeState reverses Encode.
+func DecodeState(data []byte) (*State, error) {
+	s := new(State)
+	return s, decode(data, s)
+}
+
+// Encode returns the state in a compact form.
+func (s *State) Encode() ([]byte, error) { return encode(s) }
+
+// Check fails if the store is unreachable. The error wraps ErrDiverged if the store was emptied or
+// replaced, or if it is ahead of the state, as after a cold restore. A store that denies reads passes.
+func (s *State) Check(ctx context.Context, store objects.Store) error {
+	switch err := store.Probe(ctx, manifestName(s.Series, s.Next)); {
+	case err == nil:
+		return fmt.Errorf("%w: it already has run %d of series %s", ErrDiverged, s.Next, s.Series)
+	case !errors.Is(err, objects.ErrMissing) && !errors.Is(err, objects.ErrDenied):
+		return err
+	}
+	return s.checkNewest(ctx, store)
+}
+
+func (s *State) checkNewest(ctx context.Context, store objects.Store) error {
+	if s.Newest == "" {
+		return nil
+	}
+	switch err := store.Probe(ctx, s.Newest); {
+	case errors.Is(err, objects.ErrMissing):
+		return fmt.Errorf("%w: it lacks %s", ErrDiverged, s.Newest)
+	case errors.Is(err, objects.ErrDenied):
+		return nil
+	default:
+		return err
+	}
+}
