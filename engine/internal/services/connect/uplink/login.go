@@ -85,13 +85,19 @@ func usesTLS(c task.Config) bool { return strings.HasSuffix(c.String("security.p
 // remoteClient returns a client of the other cluster. Its traffic counts in the task's meters.
 func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
 	c := env.Config
-	meter := &kafkaclient.Meter{BytesPerSecond: c.Int("max.bytes.per.second"), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
+	return RemoteClient(env, c.Int("max.bytes.per.second"), kafkaclient.Config{
+		ClientID: c.String("client.id"), PinCluster: true, ResponseBytesMax: limits.UplinkResponseBytesMax + int(c.Int("max.record.bytes")),
+	})
+}
+
+// RemoteClient completes cfg from bootstrap.servers and the RemoteSettings, and returns its client.
+// Of env it uses Config, Clock, Log and Meters. A rate of zero means no limit.
+func RemoteClient(env *task.Env, bytesPerSecond int64, cfg kafkaclient.Config) (*kafkaclient.Client, error) {
+	c := env.Config
+	meter := &kafkaclient.Meter{BytesPerSecond: bytesPerSecond, Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
 	proxied := peer.ProxyDialer(c, func(ctx context.Context, _, address string) (net.Conn, error) { return meter.Dial(ctx, address) })
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return proxied(ctx, "tcp", address) }
-	cfg := kafkaclient.Config{
-		Seeds: c.List("bootstrap.servers"), Dial: dial, ClientID: c.String("client.id"), PinCluster: true,
-		ResponseBytesMax: limits.UplinkResponseBytesMax + int(c.Int("max.record.bytes")),
-	}
+	cfg.Seeds, cfg.Dial = c.List("bootstrap.servers"), dial
 	var base *tls.Config
 	if usesTLS(c) || c.Has(tokenURLSetting) {
 		var err error

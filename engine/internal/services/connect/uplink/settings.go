@@ -41,7 +41,7 @@ func Downlink() *task.Type {
 
 func newType(d direction, template string) *task.Type {
 	return &task.Type{
-		Placement: task.Once, Settings: slices.Concat(copySettings(template), loginSettings(), task.ClientTLSSettings(), peer.ProxySettings()),
+		Placement: task.Once, Settings: slices.Concat(copySettings(template), RemoteSettings()),
 		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
 		Linger: func(c task.Config) time.Duration { return lingersMax * c.Duration("linger.ms") },
 		Test:   func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
@@ -80,13 +80,24 @@ func checkClientID(id string) error {
 	return nil
 }
 
-func validate(c task.Config) error {
-	errs := []error{validateTemplate(c), validateLogin(c), peer.ValidateProxy(c)}
+// RemoteSettings returns the settings for the login, TLS and a proxy.
+func RemoteSettings() []task.Setting {
+	return slices.Concat(loginSettings(), task.ClientTLSSettings(), peer.ProxySettings())
+}
+
+// ValidateRemote checks bootstrap.servers and the RemoteSettings.
+func ValidateRemote(c task.Config) error {
+	errs := []error{validateLogin(c), peer.ValidateProxy(c)}
 	for _, address := range c.List("bootstrap.servers") {
 		if host, port, _ := net.SplitHostPort(address); task.CheckAddress(address) != nil || host == "" || port == "0" {
 			errs = append(errs, task.Invalid("bootstrap.servers", "%q is not an address of the form HOST:PORT, such as kafka.example.com:9092", address))
 		}
 	}
+	return errors.Join(errs...)
+}
+
+func validate(c task.Config) error {
+	errs := []error{validateTemplate(c), ValidateRemote(c)}
 	for _, setting := range []string{"topics", "topics.exclude", "topics.priority"} {
 		for _, pattern := range c.List(setting) {
 			if err := checkPattern(pattern); err != nil {
