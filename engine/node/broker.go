@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"cairn/engine/broker"
+	"cairn/engine/internal/control/bind"
 	"cairn/engine/internal/control/hostmon"
 	"cairn/platform/clock"
 )
@@ -28,7 +29,7 @@ func (n *Node) openBroker() error {
 	n.tree = n.store.CatalogTree()
 	ca := n.accounts.CA
 	b, err := broker.Open(cfg, broker.Deps{
-		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: n.deps.Listen,
+		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: bind.WithRareProbes(n.deps.Listen),
 		Syncer: n.syncer, Tree: n.tree, Follows: n.tree.Start, Serving: n.ensemble.Serving, Quorum: n.store.DescribeQuorum(n.cluster.Status),
 		GoodClock: n.clockSafeForRetention, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
 		Peers: n.brokers, Removed: n.store.Removed, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
