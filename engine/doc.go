@@ -38,6 +38,7 @@
 //
 //	api                     JSON bodies of /api/v1; pure
 //	api/client              the Go client of /api/v1; api/example uses it
+//	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
 //	api/recordfmt           the lossless JSON format of exported records; pure
 //	api/timefield           parses the times that records state in their fields; pure
@@ -84,6 +85,10 @@
 //	    notify/target       a target's settings, znode, messages and requests
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
+//	  services/fleet        fleet health: wiring and routes
+//	    fleet/link          the settings with which a site reaches its centre
+//	    fleet/reporter      a site's reports, sent from memory
+//	    fleet/centre        the states of the sites that report here, as findings and metrics
 //	  services/connectors   the service that runs connectors and transforms
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share

@@ -20,6 +20,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/connect"
 	"cairn/cmd/cairn/internal/cmd/contextcmd"
 	"cairn/cmd/cairn/internal/cmd/data"
+	"cairn/cmd/cairn/internal/cmd/fleet"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/health"
 	"cairn/cmd/cairn/internal/cmd/machine"
@@ -55,7 +56,7 @@ func rootCommand() *cobra.Command {
 		section("Write and read data", records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), records.LogsCommand(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
-		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand()),
+		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand(), fleet.Command()),
 		section("Secure a cluster",
 			security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), audit.Command()),
 		section("Protect stored data", backup.Command(), backup.RestoreCommand(), health.ScrubCommand(), data.Command(), data.DumpCommand()),

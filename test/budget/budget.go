@@ -26,6 +26,14 @@ const (
 	IdleWrittenKB = 4
 )
 
+// The suite fleet.
+const (
+	FleetCentreMB   = 200             // the resident memory of a centre with 1,000 sites
+	FleetCentreCPU  = 0.02            // the share of a core that it uses; a speed
+	FleetMonthMB    = 30              // what an idle site sends and receives in 31 days, with IP headers
+	FleetSilenceMax = 7 * time.Minute // from a site's last report to the centre's finding
+)
+
 // The speeds of the suites access and security.
 const (
 	// DisturbedRatio limits a client's 99th percentile beside a flood or a throttled client, as a

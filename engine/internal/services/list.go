@@ -7,6 +7,7 @@ import (
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/connectors"
+	"cairn/engine/internal/services/fleet"
 	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/site"
@@ -22,6 +23,7 @@ type Entry struct {
 // List returns the services of every node. They open in this order, and close in reverse. The hook
 // is nil except in tests.
 func List(hook *connectors.Hook) []Entry {
+	hook, runtime := hook.Shared()
 	return []Entry{
 		{"web console", ui.Open},
 		{"API", serveAPI},
@@ -31,6 +33,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"Kafka API", kafkaapi.Open},
 		{"znode API", znodeapi.Open},
 		{"connectors", hook.Open},
+		{"fleet", fleet.Open(runtime)},
 		{"audit", auditapi.Open},
 		{"notifications", notify.Open},
 	}

@@ -53,6 +53,12 @@ export type FieldSeries = { interval_ms: string; lines?: Array<SeriesLine>; omit
 export type FilterFailures = { count: string; offset: string; partition: number; reason: string }
 export type FilterWarnings = { comparisons?: Array<string>; missing_fields?: Array<string> }
 export type Finding = { code: string; effect?: string; grade: "bad" | "note" | "ok"; records?: string; subject: string; text: string }
+export type FleetLink = { settings: { [key: string]: string }; status?: FleetLinkStatus }
+export type FleetLinkSettings = { settings: { [key: string]: string } }
+export type FleetLinkStatus = { error?: string; failing_seconds?: string; node: number; sent_ms?: string }
+export type FleetProblem = { code: string; subject: string; text: string }
+export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; versions?: Array<string> }
+export type FleetSite = { age_seconds?: string; name: string; reason?: string; received_ms?: string; repeated?: boolean; report?: FleetReport; state: "silent" | "duplicate" | "invalid" | "bad" | "unknown" | "never-seen" | "ok" }
 export type Group = { lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
@@ -94,6 +100,7 @@ export type OffsetResetResult = { applied: boolean; member_count: number; partit
 export type OpenTransaction = { hanging: boolean; id?: string; last_write_ms: string; partition: number; producer_epoch: number; producer_id: string; start_offset: string }
 export type OpenTransactions = { transactions: Array<OpenTransaction> }
 export type PageConnector = { items: Array<Connector>; next?: string; total: number }
+export type PageFleetSite = { items: Array<FleetSite>; next?: string; total: number }
 export type PageGroup = { items: Array<Group>; next?: string; total: number }
 export type PageKafkaACL = { items: Array<KafkaACL>; next?: string; total: number }
 export type PageModel = { items: Array<Model>; next?: string; total: number }
@@ -231,6 +238,10 @@ export interface Routes {
   "GET /doctor": { args: {  }; result: DoctorReport }
   "POST /downloads": { args: { body: DownloadRequest }; result: DownloadTicket }
   "GET /downloads/{ticket}": { args: { path: { ticket: string } }; result: undefined }
+  "DELETE /fleet/link": { args: {  }; result: undefined }
+  "GET /fleet/link": { args: {  }; result: FleetLink }
+  "PUT /fleet/link": { args: { body: FleetLinkSettings }; result: undefined }
+  "GET /fleet/sites": { args: { query?: { limit?: number | string; after?: string } }; result: PageFleetSite }
   "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string; topic?: string } }; result: PageGroup }
   "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}": { args: { path: { group: string } }; result: GroupDetail }

@@ -7,6 +7,7 @@ import { Overview } from './cluster/Overview'
 import { Scrub } from './cluster/Scrub'
 import { Connector } from './connectors/Connector'
 import { Connectors } from './connectors/Connectors'
+import { Sites } from './fleet/Sites'
 import { kafkaRoutes } from './kafka/routes'
 import { Acls } from './security/Acls'
 import { Clients } from './security/Clients'
@@ -28,6 +29,7 @@ export const routes: Route[] = [
     page: Appliance,
     nav: { group: 'Cluster', label: 'This machine', icon: 'chip', shown: (caller) => caller.viewer && !!caller.appliance },
   },
+  { path: '/sites', page: Sites, nav: { group: 'Cluster', label: 'Sites', icon: 'sites', shown: (caller) => caller.viewer } },
   ...kafkaRoutes,
   {
     path: '/connectors',

@@ -4,6 +4,7 @@ const circle = 'M3 12a9 9 0 1 0 18 0a9 9 0 1 0-18 0'
 const paths = {
   overview: 'M3 12h4l3-7 4 14 3-7h4',
   nodes: 'M4 4h16v7H4zM4 13h16v7H4zM7.5 7.5h.01M7.5 16.5h.01',
+  sites: `${circle}M3 12h18M12 3c-5 5-5 13 0 18M12 3c5 5 5 13 0 18`,
   topics: 'M12 3l9 4.5-9 4.5-9-4.5zM3 12l9 4.5 9-4.5M3 16.5l9 4.5 9-4.5',
   groups: 'M3 12h6M9 12c4 0 3-7 8-7M9 12h8M9 12c4 0 3 7 8 7M20.5 5h.01M20.5 12h.01M20.5 19h.01',
   transactions: 'M4 8h15l-4-4M20 16H5l4 4',

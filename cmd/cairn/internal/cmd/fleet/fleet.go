@@ -1,0 +1,33 @@
+// Package fleet implements `cairn fleet`. The commands for the centre use only the Kafka protocol, and
+// those for a site use its HTTP API. The package starts no goroutine.
+package fleet
+
+import (
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/fleet"
+)
+
+// Command returns `cairn fleet`.
+func Command() *cobra.Command {
+	c := &cobra.Command{
+		Use: "fleet", Short: "Watch the health of many sites from a central cluster",
+		Long: "Each site sends a short report to the centre every two minutes, over a connection that the site\n" +
+			"opens. The centre may be any Kafka cluster. Run add, remove and status against the centre, and\n" +
+			"link and unlink against a site.",
+	}
+	cli.Group(c)
+	c.AddCommand(addCommand(), removeCommand(), statusCommand(), linkCommand(), unlinkCommand())
+	return c
+}
+
+// checkNames is a command's PreRunE.
+func checkNames(_ *cobra.Command, sites []string) error {
+	for _, site := range sites {
+		if err := fleet.CheckName(site); err != nil {
+			return cli.Usage("%w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
+)
+
+var errUnknownSite = errors.New("the centre has no such site; `cairn fleet status` lists the sites")
+
+func removeCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "remove SITE", Short: "Delete a site's login and reports at the centre", Args: cobra.ExactArgs(1), PreRunE: checkNames,
+		Long: "Delete the user, ACL, quota and topic that `cairn fleet add` has created. The login and the\n" +
+			"topics of the site's uplink remain.",
+		Example: "  cairn fleet remove shop7",
+	}
+	cli.AddBootstrap(c)
+	topicOnly := c.Flags().Bool("topic-only", false, "delete no user, ACL or quota, for a centre that manages them in another way")
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
+		if err := remove(c.Context(), centre{kadm.NewClient(client)}, args[0], *topicOnly); err != nil {
+			return fmt.Errorf("site %s: %w", args[0], err)
+		}
+		return cli.NewPrinter(c).Result("Removed site "+args[0]+".", map[string]any{"site": args[0], "deleted": true})
+	})
+	return c
+}
+
+func remove(ctx context.Context, at centre, site string, topicOnly bool) error {
+	switch exists, err := at.exists(ctx, site); {
+	case err != nil:
+		return err
+	case !exists:
+		return errUnknownSite
+	case !topicOnly:
+		if err := at.revoke(ctx, site); err != nil {
+			return err
+		}
+	}
+	return at.deleteTopic(ctx, site)
+}

@@ -1,0 +1,57 @@
+package api
+
+// FleetReport is the health of a site, as it sends it to the centre. All text is untrusted.
+type FleetReport struct {
+	ClusterID        string         `json:"cluster_id,omitempty"`
+	Node             int32          `json:"node" doc:"The node that has sent the report."`
+	Sender           string         `json:"sender" doc:"Random. It changes when that node restarts, and after each election."`
+	Quorum           bool           `json:"quorum" doc:"If false, every node reports for itself."`
+	IntervalSeconds  int32          `json:"interval_seconds" doc:"The time between two reports."`
+	Versions         []string       `json:"versions,omitempty" doc:"The releases that the nodes run."`
+	Nodes            int32          `json:"nodes" doc:"0 if unknown."`
+	NodesOnline      int32          `json:"nodes_online"`
+	DiskUsedPercent  int32          `json:"disk_used_percent" doc:"Of the fullest disk."`
+	BacklogRecords   Int64          `json:"backlog_records,omitempty" doc:"What connectors and transforms have yet to deliver."`
+	BacklogBytes     Int64          `json:"backlog_bytes,omitempty"`
+	BackupAgeSeconds *Int64         `json:"backup_age_seconds,omitempty" doc:"The time since the last scheduled backup succeeded. Absent if unknown."`
+	ProblemCount     int32          `json:"problem_count,omitempty" doc:"The number of bad findings, including those that do not fit into the report."`
+	Problems         []FleetProblem `json:"problems,omitempty"`
+	Notes            []string       `json:"notes,omitempty" doc:"The codes of the findings that are notes."`
+}
+
+// FleetProblem is a bad finding of a site.
+type FleetProblem struct {
+	Code    string `json:"code"`
+	Subject string `json:"subject"`
+	Text    string `json:"text"`
+}
+
+// FleetSite is what the centre knows about a site.
+type FleetSite struct {
+	Name       string       `json:"name"`
+	State      string       `json:"state" enum:"silent,duplicate,invalid,bad,unknown,never-seen,ok"`
+	Reason     string       `json:"reason,omitempty" doc:"Explains any state but ok."`
+	Repeated   bool         `json:"repeated,omitempty" doc:"The state is bad, and the report before had problems too."`
+	ReceivedMs *Int64       `json:"received_ms,omitempty" doc:"When the last report arrived, by the centre's clock."`
+	AgeSeconds *Int64       `json:"age_seconds,omitempty" doc:"The time since then."`
+	Report     *FleetReport `json:"report,omitempty"`
+}
+
+// FleetLinkSettings tell a site how to reach its centre.
+type FleetLinkSettings struct {
+	Settings map[string]string `json:"settings" doc:"site, interval, and an uplink's settings for the address, the login, TLS and a proxy."`
+}
+
+// FleetLink is a site's connection to its centre.
+type FleetLink struct {
+	Settings map[string]string `json:"settings" doc:"With [hidden] in place of each secret. Empty if the cluster does not report."`
+	Status   *FleetLinkStatus  `json:"status,omitempty" doc:"Absent until a node has tried these settings."`
+}
+
+// FleetLinkStatus is the result of a node's attempts to report.
+type FleetLinkStatus struct {
+	Node           int32  `json:"node"`
+	SentMs         *Int64 `json:"sent_ms,omitempty" doc:"When the centre last accepted a report of this node."`
+	Error          string `json:"error,omitempty" doc:"Why the last attempt has failed."`
+	FailingSeconds Int64  `json:"failing_seconds,omitempty"`
+}

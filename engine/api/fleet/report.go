@@ -1,0 +1,111 @@
+package fleet
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"cairn/engine/api"
+)
+
+// With these limits, a report without problems and notes always fits into ReportBytesMax.
+const (
+	textBytesMax    = 400
+	subjectBytesMax = 120
+	versionsMax     = 4
+	findingsMax     = 20
+)
+
+// Encode returns a report as at most ReportBytesMax of JSON. It shortens texts, and then omits notes
+// and the last problems.
+func Encode(r api.FleetReport) []byte {
+	for r = bounded(r); ; {
+		data, _ := json.Marshal(r) // the type has no value that JSON lacks
+		switch {
+		case len(data) <= ReportBytesMax:
+			return data
+		case r.Notes != nil:
+			r.Notes = nil
+		default:
+			r.Problems = r.Problems[:len(r.Problems)-1]
+		}
+	}
+}
+
+// Decode parses an untrusted report. It ignores unknown fields, which later releases may add. Each
+// text of the result is one short line without control characters. The error quotes no text.
+func Decode(data []byte) (*api.FleetReport, error) {
+	if len(data) > ReportBytesMax {
+		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(data), ReportBytesMax)
+	}
+	var r api.FleetReport
+	if json.Unmarshal(data, &r) != nil {
+		return nil, errors.New("it is not a JSON object with the fields of a report")
+	}
+	if interval := IntervalOf(&r); interval < IntervalMin || interval > IntervalMax {
+		return nil, fmt.Errorf("its interval is %v, and must be between %v and %v", interval, IntervalMin, IntervalMax)
+	}
+	return new(bounded(r)), nil
+}
+
+// IntervalOf returns the interval that a report announces, or the default for nil.
+func IntervalOf(r *api.FleetReport) time.Duration {
+	if r == nil {
+		return IntervalDefault
+	}
+	return time.Duration(r.IntervalSeconds) * time.Second
+}
+
+// bounded returns a copy whose values are within their limits.
+func bounded(r api.FleetReport) api.FleetReport {
+	short := func(text string) string { return line(text, nameBytesMax) }
+	r.ClusterID, r.Sender, r.Versions = short(r.ClusterID), short(r.Sender), mapFirst(r.Versions, versionsMax, short)
+	r.Nodes, r.NodesOnline, r.DiskUsedPercent = max(r.Nodes, 0), max(r.NodesOnline, 0), min(max(r.DiskUsedPercent, 0), 100)
+	r.BacklogRecords, r.BacklogBytes = max(r.BacklogRecords, 0), max(r.BacklogBytes, 0)
+	if r.BackupAgeSeconds != nil {
+		r.BackupAgeSeconds = new(min(max(*r.BackupAgeSeconds, 0), 1<<32)) // it must fit a time.Duration
+	}
+	r.ProblemCount = max(r.ProblemCount, int32(len(r.Problems)))
+	r.Problems = mapFirst(r.Problems, findingsMax, func(p api.FleetProblem) api.FleetProblem {
+		return api.FleetProblem{Code: code(p.Code), Subject: line(p.Subject, subjectBytesMax), Text: line(p.Text, textBytesMax)}
+	})
+	r.Notes = mapFirst(r.Notes, findingsMax, code)
+	return r
+}
+
+func mapFirst[T any](list []T, countMax int, f func(T) T) (mapped []T) {
+	for _, item := range list[:min(len(list), countMax)] {
+		mapped = append(mapped, f(item))
+	}
+	return mapped
+}
+
+// code returns a finding's code in a form that the centre can put into its own messages. With a dot,
+// a chat service might show it as a link.
+func code(text string) string {
+	if !isName(text) || strings.Contains(text, ".") {
+		return "invalid-code"
+	}
+	return text
+}
+
+// line shortens a text, and replaces the characters that could affect the text around it.
+func line(text string, bytesMax int) string {
+	const ellipsis = "…"
+	text = strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsSpace(r):
+			return ' '
+		case unicode.In(r, unicode.Cc, unicode.Bidi_Control):
+			return unicode.ReplacementChar
+		}
+		return r
+	}, text)
+	if len(text) > bytesMax {
+		return strings.ToValidUTF8(text[:bytesMax-len(ellipsis)], "") + ellipsis
+	}
+	return text
+}

@@ -1,0 +1,125 @@
+package centre
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cairn/engine/api"
+	"cairn/engine/api/fleet"
+	"cairn/engine/doctor"
+	"cairn/platform/clock"
+)
+
+// world is a centre and its sites, in virtual time.
+type world struct {
+	*Monitor
+	mu      sync.Mutex
+	phases  []int
+	sites   []fleet.History
+	stopped func(site int) bool
+	err     error
+	reads   int
+}
+
+func eachSeed(t *testing.T, f func(*testing.T, *world)) {
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			t.Log("seed", seed)
+			w, ready, random := &world{stopped: func(int) bool { return false }}, make(chan struct{}), rand.New(rand.NewPCG(seed, 0))
+			for i := range 30 {
+				w.phases, w.sites = append(w.phases, random.IntN(120)), append(w.sites, fleet.History{Site: fmt.Sprint("s", i)})
+			}
+			close(ready)
+			w.Monitor = New(Deps{Clock: clock.System(), Ready: ready, Read: func(context.Context) ([]fleet.History, error) {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.reads++
+				return append([]fleet.History{}, w.sites...), w.err
+			}})
+			defer w.Close()
+			w.Wake()
+			w.expect(t, 10*time.Minute, 0)
+			f(t, w)
+		})
+	}
+}
+
+func (w *world) change(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+// expect lets time pass, and checks how many distinct bad findings were open. It returns when each
+// subject was first seen.
+func (w *world) expect(t *testing.T, d time.Duration, want int) map[string]time.Time {
+	t.Helper()
+	seen := map[string]time.Time{}
+	for range d / time.Second {
+		time.Sleep(time.Second)
+		synctest.Wait()
+		w.change(func() {
+			for i := range w.sites {
+				if int(time.Now().Unix()%120) == w.phases[i] && !w.stopped(i) && w.err == nil {
+					w.sites[i].Entries = []fleet.Entry{{Received: time.Now(), Report: &api.FleetReport{IntervalSeconds: 120, Quorum: true}}}
+				}
+			}
+		})
+		for _, f := range w.Findings() {
+			if f.Grade == doctor.Bad && seen[f.Subject].IsZero() {
+				seen[f.Subject] = time.Now()
+			}
+		}
+	}
+	if len(seen) != want {
+		t.Fatalf("the bad findings are %v, want %d", seen, want)
+	}
+	return seen
+}
+
+func TestSilenceShowsWithinSevenMinutes(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *world) {
+		w.stopped = func(site int) bool { return site == 7 }
+		if delay := w.expect(t, 8*time.Minute, 1)["site/s7"].Sub(w.sites[7].Entries[0].Received); delay <= 6*time.Minute || delay > 7*time.Minute {
+			t.Fatalf("the finding came %v after the last report", delay)
+		}
+	})
+}
+
+func TestMassSilenceIsOneFinding(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *world) {
+		returns := time.Now().Add(20 * time.Minute)
+		w.stopped = func(site int) bool { return site < 6 || site < 25 && time.Now().Before(returns) }
+		w.expect(t, 30*time.Minute, 1)
+		w.stopped = func(site int) bool { return site < 6 || site == 29 }
+		if w.expect(t, 7*time.Minute, 2)["site/s29"].IsZero() {
+			t.Fatal("the group hides a later failure")
+		}
+	})
+}
+
+func TestOwnOutageBlamesNoSite(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *world) {
+		w.change(func() { w.err = errors.New("no quorum") })
+		w.expect(t, 20*time.Minute, 0)
+		w.change(func() { w.err = nil })
+		w.stopped = func(site int) bool { return site == 7 }
+		w.expect(t, 6*time.Minute, 0)
+		w.expect(t, time.Minute, 1)
+	})
+}
+
+func TestPollingEndsWithTheLastSite(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *world) {
+		w.change(func() { w.sites, w.reads = nil, 0 })
+		if w.expect(t, 5*time.Minute, 0); w.reads != 1 || w.Findings() != nil {
+			t.Fatalf("%d reads, and the findings %v", w.reads, w.Findings())
+		}
+	})
+}

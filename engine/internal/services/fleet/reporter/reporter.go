@@ -1,0 +1,197 @@
+// Package reporter sends a site's reports to its centre. The ensemble's leader reports for the
+// cluster. Without a quorum, each node reports for itself.
+//
+// A report is made when it is sent, and is never stored: an uplink would stop without a quorum, with
+// a full disk and at its monthly limit, and would then replay outdated reports.
+//
+// A Reporter has one goroutine while the cluster has a link, and none otherwise.
+package reporter
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/api"
+	"cairn/engine/api/fleet"
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/fleet/link"
+	"cairn/engine/internal/services/service"
+)
+
+const (
+	// roleCheckInterval is the longest time until a new leader reports.
+	roleCheckInterval = 5 * time.Second
+	startGrace        = 30 * time.Second
+	// sendTimeout ends an attempt that a centre keeps alive by responding slowly.
+	sendTimeout = 3 * time.Minute
+)
+
+// Reporter is one node's part in reporting. It is safe for concurrent use.
+type Reporter struct {
+	node        int32
+	env         *service.Env
+	collect     func(context.Context) api.FleetReport
+	unsubscribe func()
+	started     chan struct{}
+	running     sync.WaitGroup
+
+	session      atomic.Pointer[session] // nil without a link; only follow writes it
+	meters       task.Meters
+	sent, failed atomic.Int64
+}
+
+// session is one version of the settings.
+type session struct {
+	zxid    int64
+	data    []byte
+	cancel  context.CancelFunc
+	outcome atomic.Pointer[outcome] // nil while this node does not report
+}
+
+// outcome is the result of a session's attempts so far.
+type outcome struct {
+	sentMs       *api.Int64
+	failure      string
+	failingSince time.Duration
+}
+
+// Open follows the link's settings. collect describes the cluster's health, and must not block for long.
+func Open(node int32, env *service.Env, collect func(context.Context) api.FleetReport) (_ *Reporter, err error) {
+	r := &Reporter{node: node, env: env, collect: collect, started: make(chan struct{})}
+	env.Host.Answer(link.StatusQuery, func(request json.RawMessage) (any, error) {
+		var zxid int64
+		err := json.Unmarshal(request, &zxid)
+		return r.localStatus(zxid), err
+	})
+	r.unsubscribe, err = env.Ensemble.Subscribe(link.Path, r.follow)
+	return r, err
+}
+
+// Start implements service.Service.Start.
+func (r *Reporter) Start() { close(r.started) }
+
+// Close stops the reports.
+func (r *Reporter) Close() {
+	r.unsubscribe()
+	if s := r.session.Load(); s != nil {
+		s.cancel()
+	}
+	r.running.Wait()
+}
+
+// follow runs under the ensemble's lock. It keeps the settings, because the tree cannot be read
+// without a quorum.
+func (r *Reporter) follow(b ensemble.Batch) {
+	data, stat, _ := b.Tree.Peek(link.Path)
+	if old := r.session.Load(); old != nil {
+		if old.zxid == stat.Mzxid {
+			return
+		}
+		old.cancel()
+	}
+	if len(data) == 0 {
+		r.session.Store(nil)
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &session{zxid: stat.Mzxid, data: data, cancel: cancel}
+	r.session.Store(s)
+	r.running.Go(func() {
+		select {
+		case <-r.started:
+			r.run(ctx, s)
+		case <-ctx.Done():
+		}
+	})
+}
+
+func (s *session) config() (task.Config, error) {
+	settings, err := link.Decode(s.data)
+	if err != nil {
+		return task.Config{}, err
+	}
+	return settings.Parse()
+}
+
+func (r *Reporter) run(ctx context.Context, s *session) {
+	config, err := s.config()
+	if err != nil {
+		r.record(s, fmt.Sprintf("this release cannot use the link's settings: %v", err))
+		return
+	}
+	select { // a node that starts is not a problem, unless it takes too long
+	case <-r.env.Ready:
+	case <-time.After(min(startGrace, fleet.MissedMax*config.Duration("interval"))):
+	case <-ctx.Done():
+	}
+	out := sender{env: &task.Env{Config: config, Clock: r.env.Clock, Log: r.env.Observer.Log, Meters: &r.meters}}
+	defer out.close()
+	plan, nonce := schedule{interval: config.Duration("interval")}, rand.Uint64()
+	for ctx.Err() == nil {
+		status, now := r.env.Ensemble.Status(), r.env.Clock.Now().Mono
+		switch {
+		case plan.due(roleOf(&status), now):
+			report := r.collect(ctx)
+			report.Node, report.Quorum, report.IntervalSeconds = r.node, plan.role == leader, int32(plan.interval/time.Second)
+			report.Sender = strconv.FormatUint(nonce+status.Term, 36)
+			plan.attempted(r.send(ctx, s, &out, report), now, rand.Float64())
+		case plan.role == follower:
+			out.close()
+			s.outcome.Store(nil)
+			task.Sleep(ctx, min(roleCheckInterval, plan.interval))
+		default:
+			task.Sleep(ctx, min(roleCheckInterval, plan.next-now))
+		}
+	}
+}
+
+func roleOf(s *ensemble.Status) role {
+	switch {
+	case !s.Serving:
+		return leaderless
+	case s.Leader == s.Box:
+		return leader
+	}
+	return follower
+}
+
+func (r *Reporter) send(ctx context.Context, s *session, out *sender, report api.FleetReport) (succeeded bool) {
+	limited, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	err := out.send(limited, fleet.Encode(report))
+	if err == nil {
+		r.record(s, "")
+	} else if ctx.Err() == nil {
+		r.record(s, out.env.Config.Redact(err.Error()))
+	}
+	return err == nil
+}
+
+// record publishes the result of an attempt. It logs only changes, since a log may be on flash.
+func (r *Reporter) record(s *session, failure string) {
+	now, o := r.env.Clock.Now(), outcome{}
+	if last := s.outcome.Load(); last != nil {
+		o = *last
+	}
+	switch {
+	case failure != "" && o.failure == "":
+		o.failingSince = now.Mono
+		r.env.Observer.Log.Warn("cannot report to the fleet's centre; retrying", "error", failure)
+	case failure == "" && o.failure != "":
+		r.env.Observer.Log.Info("reports reach the fleet's centre again")
+	}
+	if o.failure = failure; failure == "" {
+		o.sentMs = new(api.Int64(now.UnixMilli()))
+		r.sent.Add(1)
+	} else {
+		r.failed.Add(1)
+	}
+	s.outcome.Store(&o)
+}

@@ -1,0 +1,93 @@
+package reporter
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"cairn/engine/api"
+	"cairn/engine/api/fleet"
+	"cairn/engine/doctor"
+	"cairn/engine/internal/services/fleet/link"
+)
+
+const (
+	// This site's reports do not reach the centre. This is a note until three reports are missing.
+	codeReportsFailing doctor.Code = "fleet-reports-failing"
+	// Passed: the centre has accepted this site's last report.
+	codeReportsSent doctor.Code = "fleet-reports-sent"
+)
+
+// Link returns the masked settings, and the status of the node that reports. It needs no quorum.
+func (r *Reporter) Link(ctx context.Context) api.FleetLink {
+	s := r.session.Load()
+	if s == nil {
+		return api.FleetLink{Settings: link.Settings{}}
+	}
+	settings, _ := link.Decode(s.data) // the status has the error
+	return api.FleetLink{Settings: settings.Masked(), Status: r.status(ctx, s)}
+}
+
+func (r *Reporter) status(ctx context.Context, s *session) (status *api.FleetLinkStatus) {
+	ensemble := r.env.Ensemble.Status()
+	if roleOf(&ensemble) != follower || ensemble.Leader == 0 {
+		return r.localStatus(s.zxid)
+	}
+	ctx, cancel := context.WithTimeout(ctx, link.StatusTimeout)
+	defer cancel()
+	if err := r.env.Host.Ask(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); err != nil {
+		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: fmt.Sprintf("node %d must report, and its status is unknown: %v", ensemble.Leader, err)}
+	}
+	return status
+}
+
+// localStatus returns nil unless this node has tried the settings of that zxid.
+func (r *Reporter) localStatus(zxid int64) *api.FleetLinkStatus {
+	s := r.session.Load()
+	if s == nil || s.zxid != zxid {
+		return nil
+	}
+	o := s.outcome.Load()
+	if o == nil {
+		return nil
+	}
+	status := &api.FleetLinkStatus{Node: r.node, SentMs: o.sentMs, Error: o.failure}
+	if o.failure != "" {
+		status.FailingSeconds = api.Int64((r.env.Clock.Now().Mono - o.failingSince) / time.Second)
+	}
+	return status
+}
+
+// Findings implements service.Service.Findings.
+func (r *Reporter) Findings() []doctor.Finding {
+	s := r.session.Load()
+	if s == nil {
+		return nil
+	}
+	status := r.status(context.Background(), s)
+	switch {
+	case status == nil:
+		return nil
+	case status.Error == "":
+		return []doctor.Finding{{Grade: doctor.Fine, Code: codeReportsSent, Subject: "cluster", Text: "this site's reports reach the centre"}}
+	}
+	grade, failing := doctor.Note, time.Duration(status.FailingSeconds)*time.Second
+	if config, err := s.config(); err != nil || failing >= (fleet.MissedMax-1)*config.Duration("interval") {
+		grade = doctor.Bad
+	}
+	return []doctor.Finding{{
+		Grade: grade, Code: codeReportsFailing, Subject: "cluster", Text: fmt.Sprintf("reports to the centre have been failing for %v: %s", failing, status.Error),
+	}}
+}
+
+// WriteMetrics implements service.Service.Metrics.
+func (r *Reporter) WriteMetrics(w io.Writer) {
+	if r.session.Load() == nil {
+		return
+	}
+	write := func(name string, value int64) { _, _ = fmt.Fprintln(w, name, value) } // w is a buffer
+	write("cairn_fleet_reports_total", r.sent.Load())
+	write("cairn_fleet_report_failures_total", r.failed.Load())
+	write("cairn_fleet_network_bytes_total", r.meters.NetworkBytes.Load())
+}

@@ -1,0 +1,8 @@
+// Package fleet tests fleet health with real processes. It needs root and Java:
+//
+//	test/check/suite fleet
+//
+// Sites report to a secured cairn and to Apache Kafka, fail in each way that has a state, and try to
+// use each other's topics. TestIdleSite and TestManySites measure the costs at the default interval,
+// so they take minutes; see the flags that begin with -fleet.
+package fleet
