@@ -85,10 +85,11 @@ func (s Store) Delete(ctx context.Context, name string) error {
 		return ErrNotFound
 	}
 	err = s.Tree.WriteIdempotent(ctx, jute.Op{Type: jute.OpDelete, Path: Path + "/" + name, Version: -1})
-	if errors.Is(err, catalog.ErrNoNode) { // an earlier attempt has succeeded
-		return nil
+	if err != nil && !errors.Is(err, catalog.ErrNoNode) { // an earlier attempt may have succeeded
+		return err
 	}
-	return err
+	s.persistCommit(ctx)
+	return nil
 }
 
 func (s Store) put(ctx context.Context, t *Target, replace bool) error {
@@ -113,7 +114,16 @@ func (s Store) put(ctx context.Context, t *Target, replace bool) error {
 	}
 	// The parent's version makes the checks above hold for concurrent writers.
 	guard := []jute.Op{{Type: znode.OpEnsure, Path: Path}, {Type: jute.OpSetData, Path: Path, Version: version}}
-	return s.Tree.Write(ctx, append(guard, metastore.Upsert(Path+"/"+t.Name, data)...)...)
+	if err = s.Tree.Write(ctx, append(guard, metastore.Upsert(Path+"/"+t.Name, data)...)...); err == nil {
+		s.persistCommit(ctx)
+	}
+	return err
+}
+
+// persistCommit adds an entry without effect to the raft log. A node saves that an entry is committed
+// only with the next entry, so a node that starts without a quorum would not apply the latest change.
+func (s Store) persistCommit(ctx context.Context) {
+	_ = s.Tree.WriteIdempotent(ctx, jute.Op{Type: znode.OpEnsure, Path: Path}) // any later write does the same
 }
 
 func (s Store) read(ctx context.Context) (rows ownstate.Rows, version int32, err error) {
