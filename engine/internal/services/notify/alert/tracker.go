@@ -81,6 +81,9 @@ type watch struct {
 	unbroken time.Duration
 	// absent is the time for which the finding has provably been gone.
 	absent time.Duration
+	// duringUpgrade means that the restart lock was held within the last delay. Observations lag, and
+	// the lock is free for a moment between two nodes.
+	duringUpgrade bool
 	// lastSeen is valid if seen is true.
 	seen     bool
 	lastSeen time.Duration
@@ -96,6 +99,7 @@ type event struct {
 // take over at any time. The zero value is ready.
 type Tracker struct {
 	previous    time.Duration
+	upgradeEnds time.Duration
 	watches     map[string]watch
 	unsentSince map[event]time.Duration
 }
@@ -163,6 +167,9 @@ func (t *Tracker) Due(r *Round, b Book) (due []Entry) {
 func (t *Tracker) advance(r *Round, b Book, seen map[string]sighting) {
 	// A longer gap means that the node was suspended, and has observed nothing.
 	elapsed := min(r.Now-t.previous, 2*intervalMax)
+	if r.Upgrading {
+		t.upgradeEnds = r.Now + r.Delay
+	}
 	next := map[string]watch{}
 	for key, w := range t.watches {
 		if w.present = max(w.present-elapsed/2, 0); w.seen && r.Now-w.lastSeen < r.Delay {
@@ -184,14 +191,14 @@ func (t *Tracker) advance(r *Round, b Book, seen map[string]sighting) {
 		if w.unbroken += elapsed; !w.seen || w.lastSeen != t.previous {
 			w.unbroken = 0
 		}
-		next[key] = watch{present: w.present, unbroken: w.unbroken, seen: true, lastSeen: r.Now}
+		next[key] = watch{present: w.present, unbroken: w.unbroken, duringUpgrade: r.Now < t.upgradeEnds, seen: true, lastSeen: r.Now}
 	}
 	t.previous, t.watches = r.Now, next
 }
 
 // opens postpones findings during a rolling restart, unless records were harmed.
 func (w watch) opens(r *Round, p Problem) bool {
-	if r.Upgrading && p.Effect == "" {
+	if w.duringUpgrade && p.Effect == "" {
 		return r.reached(w.present, upgradeDelays)
 	}
 	// Without the lock, a recent start is the only sign of a rolling restart. A finding about the whole
