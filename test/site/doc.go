@@ -30,6 +30,10 @@
 // count exactly the dropped records and at least the repeated ones, and a fault must explain each
 // finding. Power cuts keep what has reached the device; only engine/sim tears writes.
 //
+// With -site.notify, each fault that needs a person lasts until its notification has arrived, which
+// may take two minutes from the finding. The site recovers from kill-all, flip, storm and memory by
+// itself.
+//
 // The suite is behind the build tag site, and needs root:
 //
 //	go test -tags site ./test/site                 # the run without faults, and seed 1

@@ -73,6 +73,7 @@ func (s *site) killOne(st step) {
 		s.Kill(s.Nodes[st.node])
 		s.burst("fast", 1, s.feeds["fast"].send)
 		s.awaitRecords(snapshot{"copy": s.feeds["fast"].recent()})
+		s.awaitNotification(st.subject(), "node-unreachable")
 		s.Start(s.Nodes[st.node])
 	})
 }
@@ -110,6 +111,7 @@ func (s *site) cutOne(st step) {
 		s.feeds["logs"].stop()
 		s.CutPower(s.Nodes[st.node])
 		s.withdrawLostLines()
+		s.awaitNotification(st.subject(), "node-unreachable")
 		s.Start(s.Nodes[st.node])
 	})
 }
@@ -123,6 +125,7 @@ func (s *site) cutAll(st step) {
 		s.syncDisks()
 		s.disturb(st, func() { records, lines = s.cutAfterReading(overtake) })
 		if s.t.Logf("       the power cut took %d records and %d lines", records, lines); records > 0 && lines > 0 {
+			s.awaitNotification("connector/copy", "input-truncated")
 			return
 		}
 	}
@@ -202,6 +205,7 @@ func (s *site) isolate(step) {
 		for name := range outbound {
 			s.awaitFinding("connector/"+name, "connector-stalled")
 		}
+		s.awaitNotification("connector/", "connector-stalled")
 		for name, l := range s.links {
 			l.repair(s.t)
 			s.interrupted(name)
@@ -231,6 +235,7 @@ func (s *site) fillDisks(st step) {
 				}
 				return err
 			})
+			s.awaitNotification("node/", "disk-space-low")
 			for _, n := range s.Nodes {
 				n.Disk.Free()
 			}
@@ -240,4 +245,5 @@ func (s *site) fillDisks(st step) {
 		s.interrupted(connectors...) // the quorum can fail too while the disks are full
 		s.mayRestart()
 	})
+	s.awaitNotification("connector/cloud", "input-deleted")
 }

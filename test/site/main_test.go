@@ -47,6 +47,9 @@ func TestNoFaults(t *testing.T) {
 	for _, n := range s.Nodes {
 		s.underLoad(func() { s.Stop(n); s.Start(n) })
 	}
+	if in := s.inboxes["bad"]; in != nil && len(in.Events()) > 0 {
+		t.Errorf("routine operations have caused the notifications %v", in.Events())
+	}
 	s.finish()
 }
 

@@ -45,6 +45,7 @@ func (s *site) restore(st step) {
 	s.addCollectors()
 	s.manage("resume", connectors...)
 	s.awaitFinding("connector/plant", "mqtt-restore-gap")
+	s.awaitNotification("connector/plant", "mqtt-restore-gap")
 	s.underLoad(func() {})
 	s.keepCheckpoint()
 
@@ -92,6 +93,7 @@ func (s *site) acknowledge() {
 // destroy replaces all machines with empty ones.
 func (s *site) destroy() {
 	s.Kill()
+	s.clearInboxes()
 	s.lock.conn.Close()
 	s.local.Close()
 	for _, n := range s.Nodes {

@@ -52,8 +52,9 @@ type site struct {
 	center        *harness.Cluster
 	local, remote *kgo.Client // read the site and the center
 	webhook       *webhook
-	links         map[string]*link // by the connector that uses them
-	feeds         map[string]*feed // by the topic that gets their inputs
+	inboxes       map[string]*harness.Inbox // by grade; nil without -site.notify
+	links         map[string]*link          // by the connector that uses them
+	feeds         map[string]*feed          // by the topic that gets their inputs
 	log           logFile
 	events        *eventWriter
 	syslogAddress string
@@ -85,6 +86,7 @@ func startSite(t *testing.T) *site {
 	}
 	s.addCollectors()
 	s.createConnectors()
+	s.addOwner()
 	s.createFeeds(broker)
 	s.lock = s.acquireLock()
 	s.underLoad(func() {})
@@ -163,6 +165,7 @@ func (s *site) keepCheckpoint() {
 func (s *site) finish() {
 	s.underLoad(func() {})
 	s.verifyTrail()
+	s.clearInboxes()
 	if !strings.Contains(strings.Join(ledger.IDs(s.audited["windows"]), " "), "Anomaly:true") {
 		s.t.Error("the readings have caused no anomaly, so that step is untested")
 	}

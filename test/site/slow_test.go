@@ -74,6 +74,7 @@ func (s *site) hangDisk(st step) {
 		for _, n := range s.Nodes {
 			harness.Eventually(s.t, "the stall", func() error { return shows(n, "disk-stalled") })
 		}
+		s.awaitNotification(st.subject(), "disk-stalled")
 		s.keepsServing(feedsOf(st.node)...)
 		s.Nodes[st.node].Disk.Thaw()
 	})
@@ -152,15 +153,25 @@ func (s *site) limitDescriptors(st step) {
 		}
 		s.keepsServing(feedsOf(st.node)...)
 		// Silent connections get only a share of the descriptors, so authenticated clients take the rest.
-		for count := 0; shows(n, "limit-usage") != nil; count++ {
-			if count == descriptorsMax {
-				s.t.Fatal(shows(n, "limit-usage"))
+		var clients []*kgo.Client
+		defer func() {
+			for _, idle := range clients {
+				idle.Close()
 			}
-			idle, err := kgo.NewClient(s.KafkaOptions(kgo.SeedBrokers(n.Kafka))...)
-			harness.Must(s.t, err)
-			defer idle.Close()
-			_ = idle.Ping(harness.Context(s.t)) // the node refuses it at the limit
+		}()
+		exhaust := func() {
+			for count := 0; shows(n, "limit-usage") != nil; count++ {
+				if count == descriptorsMax {
+					s.t.Fatal(shows(n, "limit-usage"))
+				}
+				idle, err := kgo.NewClient(s.KafkaOptions(kgo.SeedBrokers(n.Kafka), kgo.ConnIdleTimeout(2*harness.Timeout))...)
+				harness.Must(s.t, err)
+				clients = append(clients, idle)
+				_ = idle.Ping(harness.Context(s.t)) // the node refuses it at the limit
+			}
 		}
+		exhaust()
+		s.awaitNotification(st.subject(), "limit-usage", exhaust) // the node closes the silent connections
 		s.keepsServing(feedsOf(st.node)...)
 		s.risks = append(s.risks, ledger.Risk{Subject: fmt.Sprint("node/", n.ID), Code: "logins-failing"})
 	})
