@@ -117,7 +117,7 @@ var pure = []string{
 	"cairn/engine/internal/services/notify/alert",
 	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
-	"cairn/engine/api/timefield",
+	"cairn/engine/api/timefield", "cairn/engine/internal/services/sitefile/resource",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}
@@ -129,7 +129,7 @@ var one = map[string][]string{
 	"github.com/tidwall/wal":            {"cairn/engine/ensemble/raftlog"},
 	"github.com/shirou/gopsutil":        {"cairn/platform/host"},
 	"github.com/VictoriaMetrics":        {"cairn/platform/observe"},
-	"github.com/BurntSushi/toml":        {"cairn/configs", "cairn/engine/internal/services/transform/steps"},
+	"github.com/BurntSushi/toml":        {"cairn/configs", "cairn/cmd/cairn/internal/sitefile", "cairn/engine/internal/services/transform/steps"},
 	"github.com/itchyny/gojq":           {"cairn/engine/internal/services/transform/steps"},
 	"github.com/go-jose/go-jose":        {"cairn/engine/access/bearer"},
 	"github.com/go-asn1-ber":            {"cairn/platform/keystore"},

@@ -83,6 +83,11 @@
 //	  services/notify       sends findings to webhooks, without a quorum or a disk
 //	    notify/alert        when a finding opens and resolves, and which node sends it; pure
 //	    notify/target       a target's settings, znode, messages and requests
+//	  services/sitefile     exports, compares and applies the site file; reports drift
+//	    sitefile/resource   the contract of a kind of resource, and the planner; pure
+//	    sitefile/kinds      the kinds topic, acl, quota and user
+//	    sitefile/connectkinds  the kinds for connectors, transforms and models
+//	    sitefile/settingskind  a kind for any other store of settings with secrets
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
 //	  services/fleet        fleet health: wiring and routes

@@ -28,6 +28,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/security"
 	"cairn/cmd/cairn/internal/cmd/server"
+	"cairn/cmd/cairn/internal/cmd/site"
 	"cairn/cmd/cairn/internal/cmd/topic"
 	"cairn/cmd/cairn/internal/cmd/transaction"
 	"cairn/cmd/cairn/internal/cmd/transform"
@@ -57,6 +58,7 @@ func rootCommand() *cobra.Command {
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
 		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand(), fleet.Command()),
+		section("Set up a site from a file", site.ExportCommand(), site.DiffCommand(), site.ApplyCommand()),
 		section("Secure a cluster",
 			security.Command(), security.UserCommand(), security.ACLCommand(), security.QuotaCommand(), security.TokenCommand(), audit.Command()),
 		section("Protect stored data", backup.Command(), backup.RestoreCommand(), health.ScrubCommand(), data.Command(), data.DumpCommand()),

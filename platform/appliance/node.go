@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"cairn/platform/appliance/settings"
@@ -138,10 +139,11 @@ func (m *machine) health() slot.Health {
 //
 //   - It keeps or rolls back a newly installed version, depending on the machine's health.
 //   - It rolls back changed settings that no admin has confirmed in time.
-//   - It creates the first admin.
+//   - It creates the first admin, and then has an imported site file applied.
 //   - It writes a failure report if the machine gets no IP address.
 func (m *machine) supervise() {
 	shown, noAddressReported, refused := starting, false, ""
+	applySiteFile := sync.OnceFunc(func() { go m.applySiteFile() })
 	for {
 		h := m.health()
 		if now := map[bool]ledState{true: serving, false: starting}[h.Joined]; now != shown {
@@ -171,6 +173,10 @@ func (m *machine) supervise() {
 				refused = err.Error()
 				m.log.Warn("cannot create the first admin yet", "error", err)
 			}
+		}
+		// A node without settings must stay unused, or it could not join a cluster once it has them.
+		if s := &m.settingsStore.settings; h.Joined && s.Admin == (settings.Admin{}) && len(bytes.TrimSpace(s.Node)) > 0 {
+			applySiteFile()
 		}
 		if h.Network&slot.Address == 0 && !noAddressReported && time.Since(m.began) > noAddressTimeout {
 			noAddressReported = true

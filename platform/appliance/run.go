@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cairn/platform/appliance/firstboot"
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
@@ -28,6 +29,8 @@ type Program struct {
 	Run func(ctx context.Context, pages []Page, args []string, out, errs io.Writer) int
 	// Settings parses the content of a cairn.toml.
 	Settings func(file []byte) (settings.Settings, error)
+	// SiteFile, if not nil, parses a site file from the boot partition.
+	SiteFile firstboot.Load
 	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B
 	// slot, as when the running version is newly installed. The channel is closed once the version is
 	// permanent.
@@ -167,6 +170,7 @@ func (m *machine) prepare() (err error) {
 	m.data.warnOfErrors(m.log)
 	dropStaleCopies(nodeDir, m.log)
 	m.settingsStore = m.openSettings()
+	m.takeSiteFile()
 	if err := m.finishMoves(); err != nil {
 		return err
 	}

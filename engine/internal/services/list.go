@@ -11,6 +11,7 @@ import (
 	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/site"
+	"cairn/engine/internal/services/sitefile"
 	"cairn/engine/internal/services/ui"
 )
 
@@ -30,6 +31,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"node API", nodeapi.Open},
 		{"admin API", adminapi.Open},
 		{"site name", site.Open},
+		{"site file", sitefile.Open},
 		{"Kafka API", kafkaapi.Open},
 		{"znode API", znodeapi.Open},
 		{"connectors", hook.Open},

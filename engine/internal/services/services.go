@@ -17,6 +17,7 @@ import (
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/limits"
 )
 
@@ -38,6 +39,7 @@ func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener
 	}, api.Deps{
 		Host: s.host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
 	})
+	env.Kinds = s.kinds
 	var specs []listener.Spec
 	for _, entry := range list {
 		opened, err := entry.Open(cfg, &env)
@@ -105,6 +107,13 @@ func (s *Services) addRoutes(t *api.Table) {
 			opened.Routes(t)
 		}
 	}
+}
+
+func (s *Services) kinds() (all []*resource.Kind) {
+	for _, opened := range s.open {
+		all = append(all, opened.Kinds...)
+	}
+	return all
 }
 
 // serveAPI is the service that serves the routes of all others.

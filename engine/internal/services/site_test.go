@@ -10,6 +10,9 @@ import (
 var siteRows = []row{
 	{ID: "getSite", Path: "/site", Want: statuses{401, 200, 200, 200}},
 	{ID: "setSite", Path: "/site", Body: fields{"name": ""}, Want: forAdmins(200)},
+	{ID: "exportSite", Path: "/site-file", Want: forAdmins(200)},
+	{ID: "applySite", Path: "/site-file", Body: []byte(`{"dry_run":true}`), Want: forAdmins(200)},
+	{ID: "downloadSiteResource", Path: "/site-file/model/unknown", Want: forAdmins(404)},
 }
 
 func TestSiteNameIsKeptByBackups(t *testing.T) {

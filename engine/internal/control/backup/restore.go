@@ -93,8 +93,8 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if err != nil {
 		return err
 	}
-	if len(others) > 0 {
-		return errHasTopics(others)
+	if _, err := r.replaceable(ctx, others); err != nil {
+		return err
 	}
 	if err := r.brokers.syncAll(ctx); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (r *restore) run(ctx context.Context) error {
 	}
 	// The ensemble replaces the znodes atomically, and only after it has read and validated them.
 	if unchanged, err := r.deps.Spool.RestoreClients(r.in.Tree()); err != nil {
-		r.changed = !unchanged
+		r.changed = r.changed || !unchanged
 		return fmt.Errorf("restore the znodes: %w", err)
 	}
 	r.changed = true
@@ -153,10 +153,12 @@ func (r *restore) clearTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(others) > 0 {
-		return errHasTopics(others)
+	empty, err := r.replaceable(ctx, others)
+	if err != nil {
+		return err
 	}
-	return deleteTopics(ctx, r.brokers, r.marker, leftovers)
+	r.changed = len(empty) > 0
+	return deleteTopics(ctx, r.brokers, r.marker, append(leftovers, empty...))
 }
 
 func (r *restore) restoreKafka(ctx context.Context) error {

@@ -18,6 +18,7 @@ import (
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/holder"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/sitefile/connectkinds"
 	"cairn/engine/internal/services/transform"
 	"cairn/engine/limits"
 	"cairn/platform/host"
@@ -50,6 +51,7 @@ func (h *Hook) Open(cfg service.Config, env *service.Env) (service.Service, erro
 			return findings
 		},
 		Backup:       stored.Backup{},
+		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
 		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
 		Close:        r.Close,
 	}, nil

@@ -32,6 +32,7 @@ func Open(connectors func() *connect.Runtime) service.Open {
 			Metrics:  func(w io.Writer) { site.WriteMetrics(w); monitor.WriteMetrics(w) },
 			Findings: func() []doctor.Finding { return append(site.Findings(), monitor.Findings()...) },
 			Backup:   link.Backup(),
+			Kinds:    link.NewStore(env).Kinds(),
 			Start:    site.Start,
 			Close:    func() { site.Close(); stopMonitor() },
 		}, nil

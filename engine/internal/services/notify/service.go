@@ -84,8 +84,9 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	env.Host.Answer(stateQuery, s.answer)
+	targets := target.Store{Tree: store, MayStoreSecrets: env.Cluster.MayStoreSecrets}
 	return service.Service{
-		Routes:  routes{s, target.Store{Tree: store, MayStoreSecrets: env.Cluster.MayStoreSecrets}}.add,
+		Routes: routes{s, targets}.add, Kinds: targets.Kinds(),
 		Metrics: s.writeMetrics, Findings: s.findings, Backup: target.Backup(), Start: s.start, Close: s.close,
 	}, nil
 }

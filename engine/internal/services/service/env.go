@@ -14,6 +14,7 @@ import (
 	"cairn/engine/internal/control/zkservice"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/limits"
 	"cairn/platform/appliance/status"
@@ -59,6 +60,8 @@ type Env struct {
 	Host *host.Host
 	// API authorizes the requests to Service.Sections.
 	API *api.API
+	// Kinds returns every service's Service.Kinds. Call it only after all services are open.
+	Kinds func() []*resource.Kind
 
 	Ensemble  *ensemble.Ensemble
 	Broker    *broker.Broker     // nil if Kafka is disabled

@@ -13,6 +13,7 @@ import (
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/services/sitefile/resource"
 )
 
 // Open opens a service. It runs before the node is ready, possibly without a quorum, and must not
@@ -37,6 +38,8 @@ type Service struct {
 	// Backup is the service's state in the tree. Any node can back up the cluster, so set it even
 	// where the service is disabled.
 	Backup ownstate.Part
+	// Kinds are the service's tables in the site file.
+	Kinds []*resource.Kind
 	// Registration is the path of the ephemeral znode through which this node gets work. The node
 	// deletes it when a disk stalls, so that other nodes take over.
 	Registration string

@@ -20,6 +20,7 @@ import (
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -39,7 +40,8 @@ type routes struct{ store *metastore.Store }
 
 // Open implements service.Open.
 func Open(_ service.Config, env *service.Env) (service.Service, error) {
-	return service.Service{Routes: routes{metastore.New(env.Ensemble)}.add, Backup: backup{tablePath}}, nil
+	s := routes{metastore.New(env.Ensemble)}
+	return service.Service{Routes: s.add, Backup: backup{tablePath}, Kinds: []*resource.Kind{s.kind()}}, nil
 }
 
 // Name returns the name in this node's copy of the tree, or "" if none is set.

@@ -46,19 +46,19 @@ type Creator struct {
 
 func creatorIn(c task.Config) Creator {
 	address, _ := netip.ParseAddr(c.String(addressSetting)) // an absent address is the unknown one
-	return Creator{c.String(userSetting), c.String(userIDSetting), address, c.Bool(certifiedSetting), c.Bool(proxiedSetting)}
+	return Creator{c.String(userSetting), c.String(CreatorIDSetting), address, c.Bool(certifiedSetting), c.Bool(proxiedSetting)}
 }
 
 // CreatorIn returns the user and the ID in a transform's stored settings.
 func CreatorIn(settings map[string]string) Creator {
-	return Creator{User: settings[userSetting], ID: settings[userIDSetting]}
+	return Creator{User: settings[userSetting], ID: settings[CreatorIDSetting]}
 }
 
 // Settings returns the changes that make c the creator of a transform. A nil value removes its setting.
 func (c Creator) Settings() map[string]*string {
-	settings := map[string]*string{userSetting: nil, userIDSetting: nil, addressSetting: nil, certifiedSetting: nil, proxiedSetting: nil}
+	settings := map[string]*string{userSetting: nil, CreatorIDSetting: nil, addressSetting: nil, certifiedSetting: nil, proxiedSetting: nil}
 	if c.User != "" {
-		settings[userSetting], settings[userIDSetting] = &c.User, &c.ID
+		settings[userSetting], settings[CreatorIDSetting] = &c.User, &c.ID
 		settings[certifiedSetting], settings[proxiedSetting] = new(strconv.FormatBool(c.Certified)), new(strconv.FormatBool(c.Proxied))
 		if c.Address.IsValid() {
 			settings[addressSetting] = new(c.Address.String())

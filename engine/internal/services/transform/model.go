@@ -59,6 +59,11 @@ func (n *Node) PutModel(ctx context.Context, c *Caller, name string, body io.Rea
 	if err != nil {
 		return Model{}, err
 	}
+	return n.StoreModel(ctx, c, name, file, transforms)
+}
+
+// StoreModel is PutModel for a file that is in memory already, and that CheckModel has accepted.
+func (n *Node) StoreModel(ctx context.Context, c *Caller, name string, file models.File, transforms []Spec) (Model, error) {
 	open, end, err := n.owner(ctx)
 	if err != nil {
 		return Model{}, err
@@ -170,4 +175,33 @@ func (n *Node) DeleteModel(ctx context.Context, c *Caller, name string, transfor
 		_, err = n.changeModel(ctx, open, name, nil, plan)
 	}
 	return err
+}
+
+// DownloadModel writes a model's file. What it has written is valid only if it succeeds.
+func (n *Node) DownloadModel(ctx context.Context, name string, w io.Writer) error {
+	open, end, err := n.owner(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	var unwritten error
+	err = readModel(ctx, open, name, func(_ int64, part []byte) {
+		if unwritten == nil {
+			_, unwritten = w.Write(part)
+		}
+	})
+	return errors.Join(err, unwritten)
+}
+
+// readModel calls visit with the size of a model's file and each of its parts, which is borrowed.
+func readModel(ctx context.Context, store models.Store, name string, visit func(size int64, part []byte)) error {
+	all, _, err := store.List(ctx)
+	if err != nil {
+		return err
+	}
+	m, exists := all[name]
+	if !exists {
+		return fmt.Errorf("%w: %.200s", ErrNoModel, name)
+	}
+	return store.Read(ctx, name, m, func(part []byte) { visit(m.Bytes, part) })
 }

@@ -30,7 +30,7 @@ const (
 	HoldSetting     = "hold.input"
 
 	userSetting      = "creator.user"
-	userIDSetting    = "creator.id"
+	CreatorIDSetting = "creator.id"
 	addressSetting   = "creator.address"
 	certifiedSetting = "creator.certified"
 	proxiedSetting   = "creator.proxied"
@@ -57,7 +57,7 @@ func Type(n *Node) *task.Type {
 			},
 			{Name: HoldSetting, Kind: task.Bool, Default: "true", Doc: "Whether retention keeps the records that the transform has not read."},
 			{Name: userSetting, Doc: "The user whose ACLs apply. Without one, the transform has full access."},
-			{Name: userIDSetting, Doc: "The ID that the user must have, so that a later user of the same name inherits nothing."},
+			{Name: CreatorIDSetting, Doc: "The ID that the user must have, so that a later user of the same name inherits nothing."},
 			{Name: addressSetting, Check: checkAddress, Doc: "The IP address to which ACLs for hosts apply."},
 			{Name: certifiedSetting, Kind: task.Bool, Default: "false", Doc: "Whether the user has logged in with a client certificate."},
 			{Name: proxiedSetting, Kind: task.Bool, Default: "false", Doc: "Whether the address is that of a reverse proxy."},

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"cairn/cmd/cairn/internal/sitefile"
 	"cairn/configs"
 	"cairn/engine/console"
 	"cairn/platform/appliance"
@@ -23,6 +24,7 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 	machineImage = true
 	appliance.Run(appliance.Program{
 		Settings: configs.ForMachineWith(MachineFiles),
+		SiteFile: sitefile.LoadInitial,
 		OnTrial:  func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {

@@ -103,3 +103,13 @@ func reassignments(ctx context.Context, client *kgo.Client, topic *kmsg.Metadata
 	}
 	return moves, failure(resp.ErrorCode, resp.ErrorMessage, "list the reassignments of %s", wanted.Topic)
 }
+
+// SetReplicationFactor starts the reassignments that change a topic's replication factor. It first
+// waits briefly until all nodes know the given number of partitions.
+func SetReplicationFactor(ctx context.Context, client *kgo.Client, topic string, partitions, factor int) error {
+	awaitTopic(ctx, client, topic, func(found *kmsg.MetadataResponseTopic) bool {
+		return found == nil || len(found.Partitions) >= partitions
+	})
+	_, err := setReplicationFactor(ctx, client, &replicationInput{TopicPath{Topic: topic}, ReplicationChange{ReplicationFactor: int32(factor)}})
+	return err
+}

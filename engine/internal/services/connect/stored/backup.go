@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -51,7 +52,8 @@ func (Backup) Validate(z archive.Znode) error {
 }
 
 // Merge implements ownstate.Part. If the cluster has the same connector, that keeps its settings
-// and gets the backup's state. Another one of its name stays as it is.
+// and gets the backup's state. Another one of its name stays as it is, unless the initial site file
+// has created it.
 func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error {
 	var described []byte // shared by all connectors
 	topics := func(now *catalog.Snapshot) []byte {
@@ -80,6 +82,7 @@ func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error
 		case rewound != nil:
 			definition.Data = rewound
 			secrets.Data, _, _ = t.Peek(secrets.Path)
+		case ownstate.FromInitialFile(t, definition.Path) && sameType(current, definition.Data):
 		case !interrupted || !leftover:
 			s.Notes = append(s.Notes, fmt.Sprintf("connector %s was not restored, because the cluster has a connector of that name", name))
 			continue
@@ -104,6 +107,12 @@ func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error
 		s.Notes = append(s.Notes, "these connectors continue at their positions once cairn.toml has their tables: "+strings.Join(files, ", "))
 	}
 	return nil
+}
+
+// sameType reports whether two definitions have the same type, and neither is from a cairn.toml.
+func sameType(current, saved []byte) bool {
+	var d, was Definition
+	return json.Unmarshal(current, &d) == nil && json.Unmarshal(saved, &was) == nil && d.Type == was.Type && d.Digest+was.Digest == ""
 }
 
 // mergeTaskStates adds the changes that give a znode the backup's children, and no others that an

@@ -166,6 +166,13 @@ func (d *Definition) Stateful() bool {
 	return slices.ContainsFunc(d.steps, func(s step) bool { return s.prefix != "" })
 }
 
+// KeepsStateOf reports whether the steps continue with all the state of earlier steps.
+func (d *Definition) KeepsStateOf(earlier *Definition) bool {
+	return !slices.ContainsFunc(earlier.steps, func(old step) bool {
+		return old.prefix != "" && !slices.ContainsFunc(d.steps, func(s step) bool { return s.prefix == old.prefix })
+	})
+}
+
 // CheckModel returns an error unless a model fits every step that uses the name.
 func (d *Definition) CheckModel(name string, m *onnx.Model) error {
 	for _, s := range d.steps {

@@ -146,6 +146,12 @@ export type Setting = { doc?: string; has_effect: boolean; inherited?: string; n
 export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
 export type Site = { name: string }
+export type SiteChange = { action: "create" | "update" | "delete" | "release"; blocked?: boolean; fields?: Array<SiteField>; loss?: string; resource: string }
+export type SiteExport = { tables: Array<SiteTable> }
+export type SiteFault = { key?: string; message: string; table: number }
+export type SiteField = { from: string; key: string; to: string }
+export type SitePlan = { applied: boolean; changes: Array<SiteChange>; faults?: Array<SiteFault>; needed_files?: Array<string>; skipped?: string; unmanaged?: Array<string>; unrecorded?: boolean }
+export type SiteTable = { kind: string; list?: boolean; name?: string; values: { [key: string]: string } }
 export type StreamError = { error: Problem }
 export type TailEvent = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
 export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
@@ -281,6 +287,9 @@ export interface Routes {
   "PATCH /settings": { args: { query?: { node?: number | string }; body: SettingsChange }; result: undefined }
   "GET /site": { args: {  }; result: Site }
   "PUT /site": { args: { body: Site }; result: Site }
+  "GET /site-file": { args: {  }; result: SiteExport }
+  "POST /site-file": { args: {  }; result: SitePlan }
+  "GET /site-file/{kind}/{name}": { args: { path: { kind: string; name: string } }; result: undefined }
   "GET /topics": { args: { query?: { limit?: number | string; after?: string; filter?: string; internal?: boolean } }; result: PageTopic }
   "POST /topics": { args: { body: TopicCreation }; result: TopicCreated }
   "DELETE /topics/{topic}": { args: { path: { topic: string } }; result: undefined }

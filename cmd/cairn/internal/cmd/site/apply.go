@@ -1,0 +1,129 @@
+package site
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/sitefile"
+	"cairn/engine/api"
+	"cairn/platform/plaintext"
+)
+
+// options are the flags that diff and apply share.
+type options struct {
+	variables    []string
+	variableFile string
+}
+
+func (o *options) add(c *cobra.Command) *cobra.Command {
+	c.Flags().StringArrayVar(&o.variables, "var", nil, "set a variable, as NAME=VALUE (repeatable)")
+	c.Flags().StringVar(&o.variableFile, "var-file", "", "TOML file with variables; --var overrides them")
+	cli.AddHTTP(c)
+	return c
+}
+
+// DiffCommand returns `cairn diff`.
+func DiffCommand() *cobra.Command {
+	var o options
+	return o.add(&cobra.Command{
+		Use:   "diff FILE",
+		Short: "Compare the cluster with a site file",
+		Long: "Validates a site file, and shows what `cairn apply` would change. The exit code is 0 without differences,\n" +
+			"1 with differences, 2 if the file or the request is refused, and 3 if the cluster is unavailable.",
+		Example: "  cairn diff site.toml --var site=shop7",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			plan, err := o.send(c, args[0], api.SiteRequest{DryRun: true})
+			if exit, ok := errors.AsType[*cli.ExitError](err); err != nil && (!ok || exit.Code == cli.ExitFailed) {
+				return cli.Usage("%w", err) // 1 must mean only that there are differences
+			}
+			if err == nil && len(plan.Changes) > 0 {
+				return fmt.Errorf("found %s", cli.Count(len(plan.Changes), "difference"))
+			}
+			return err
+		},
+	})
+}
+
+// ApplyCommand returns `cairn apply`.
+func ApplyCommand() *cobra.Command {
+	var o options
+	var q api.SiteRequest
+	var initial bool
+	c := &cobra.Command{
+		Use:   "apply FILE",
+		Short: "Make the cluster match a site file",
+		Long: "Validates a site file, and then makes the changes that `cairn diff` shows. If a change cannot be undone,\n" +
+			"nothing happens unless --allow-loss names its resource. After an interruption, run the command again.",
+		Example: "  cairn apply site.toml --var site=shop7\n  cairn apply site.toml --allow-loss topic/orders",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if initial {
+				q.Initial = api.InitialIfUnused
+			}
+			plan, err := o.send(c, args[0], q)
+			if err != nil {
+				return err
+			}
+			return conclude(c, &plan)
+		},
+	}
+	c.Flags().StringArrayVar(&q.AllowLoss, "allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders (repeatable)")
+	c.Flags().BoolVar(&q.Adopt, "adopt", false, "record that the file owns its resources, even if none differs")
+	c.Flags().BoolVar(&initial, "initial", false, "apply the file only once, to a new cluster, as a disk image does at its first boot")
+	return o.add(c)
+}
+
+// send sends a file to the node, and prints the plan.
+func (o *options) send(c *cobra.Command, name string, q api.SiteRequest) (plan api.SitePlan, _ error) {
+	f, err := o.load(c, name)
+	if err != nil {
+		return plan, cli.Usage("%w", err)
+	}
+	call, err := connect(c)
+	if err == nil {
+		plan, err = f.Send(c.Context(), call, q)
+	}
+	if _, wrong := errors.AsType[sitefile.Error](err); wrong {
+		return plan, cli.Usage("%w", err)
+	} else if err != nil {
+		return plan, err
+	}
+	return plan, printPlan(c, &plan, len(f.Kept))
+}
+
+func (o *options) load(c *cobra.Command, name string) (*sitefile.File, error) {
+	sources := sitefile.Sources{Variables: map[string]string{}, LookupEnv: os.LookupEnv, ReadFile: func(other string, bytesMax int64) ([]byte, error) {
+		if !filepath.IsAbs(other) {
+			other = filepath.Join(filepath.Dir(name), other)
+		}
+		return cli.ReadInput(c, other, bytesMax)
+	}}
+	if o.variableFile != "" {
+		content, err := plaintext.ReadFile(o.variableFile)
+		if err == nil {
+			sources.Variables, err = sitefile.ParseVariables(o.variableFile, content)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, text := range o.variables {
+		variable, value, ok := strings.Cut(text, "=")
+		if !ok || value == "" { // an unset shell variable must not reset a setting
+			return nil, fmt.Errorf("--var is %q, want NAME=VALUE", text)
+		}
+		sources.Variables[variable] = value
+	}
+	content, err := cli.ReadInput(c, name, plaintext.BytesMax)
+	if err != nil {
+		return nil, err
+	}
+	return sitefile.Parse(name, content, sources)
+}

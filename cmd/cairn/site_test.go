@@ -1,0 +1,177 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/sitefile"
+	"cairn/platform/appliance/firstboot"
+	"cairn/platform/unixsocket"
+)
+
+// siteNode starts a node that enforces ACLs. want runs a command through its socket.
+func siteNode(t *testing.T) (s *testNode, want func(line, in string, code int, parts ...string) string) {
+	s = serveBox(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+	t.Setenv("CAIRN_DATA", s.data)
+	return s, func(line, in string, code int, parts ...string) string {
+		t.Helper()
+		r := cairn(in, strings.Fields(line)...)
+		for _, part := range append(parts, "") {
+			if all := r.out + r.errs; r.code != code || !strings.Contains(all, part) || strings.Contains(all, "s3cret") {
+				t.Errorf("%s with\n%s\nexit %d, want %d with %q:\n%s", line, in, r.code, code, part, all)
+				break
+			}
+		}
+		return r.out
+	}
+}
+
+func awaitFinding(t *testing.T, code string, present bool) {
+	t.Helper()
+	for end := time.Now().Add(30 * time.Second); strings.Contains(cairn("", "doctor", "--json").out, code) != present; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("finding %s: want present = %v", code, present)
+		}
+	}
+}
+
+func TestSiteFileMistakesChangeNothing(t *testing.T) {
+	_, want := siteNode(t)
+	empty := want("export", "", cli.ExitOK)
+	want("apply -", empty, cli.ExitOK, "No differences.")
+	const transform = "[transform.t]\nfrom = 'a_b'\nto = 'c'\n"
+	for text, cause := range map[string]string{
+		"[topics.x]":                               "line 2: topics/x: unknown table",
+		"[[user]]\nname = 'x'":                     "line 2: user: write this table as [user.NAME]",
+		"retension.ms = 5":                         "line 2: topic/a_b: retension.ms: unknown key",
+		"retention.ms = 'week'":                    "line 2: topic/a_b: retention.ms: Invalid value",
+		"replication.factor = 3":                   "line 2: topic/a_b: replication.factor: 3 exceeds",
+		"partitions = 900000":                      "line 2: topic/a_b: partitions: the cluster would have",
+		"[topic.'a.b']":                            "collides",
+		"[topic.'a b']":                            "line 2: topic/a b:",
+		"[topic.__consumer_offsets]":               "internal topic",
+		"[user.u]\npassword = 's3cret'":            "line 3: user/u: password: the password has too few",
+		"[[acl]]\nprincipal = 'u'":                 "line 2: acl: an ACL needs",
+		"[[quota]]\nuser = 'u'":                    "line 2: quota: a quota needs",
+		"[connector.c]\ntype = 'x'":                "line 3: connector/c: type: there is no type",
+		"[notification.n]\nurl = 's3cret'":         "line 3: notification/n: url:",
+		"[model.m]\nfile = 'main.go'":              "line 3: model/m: file: invalid model",
+		transform + "jq = '(('":                    "line 5: transform/t: jq:",
+		"absent = true\n" + transform + "jq = '.'": "line 4: transform/t: from: topic a_b does not exist",
+		transform + "jq = '.'\n[topic.c]\n[transform.back]\nfrom = 'c'\nto = 'a_b'\njq = '.'": "cycle",
+	} {
+		want("apply -", "[topic.a_b]\n"+text, cli.ExitUsage, cause)
+	}
+	want("apply - --var stie=x", "[topic.a]", cli.ExitUsage, "no variable stie")
+	if got := want("export", "", cli.ExitOK); got != empty {
+		t.Errorf("the cluster has changed:\n%s", got)
+	}
+}
+
+func TestSiteFileLifeCycle(t *testing.T) {
+	s, want := siteNode(t)
+	const admin = "[user.root]\nrole = 'admin'\npassword = 's3cret-root'\n"
+	url := "http://" + s.at["http"].String()
+	file := admin + `
+[topic.orders]
+partitions = 2
+retention.ms = "30d"
+cairn.full = "refuse"
+[[acl]]
+principal = "till"
+topic = "orders"
+operations = ["read", "write"]
+[connector.hook]
+type = "http-sink"
+topics = "orders"
+url = "` + url + `"
+token = "s3cret-token"
+stall.timeout.ms = "1h"
+[notification.owner]
+url = "` + url + `/s3cret"
+token = "s3cret-token"
+delay = "1h"
+[transform.minutes]
+state = "paused"
+from = "orders"
+to = "minutes"
+steps = '[{"type": "window", "size": "1m", "fields": ["x"]}]'
+`
+	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(file) }
+	want("diff -", file, cli.ExitFailed, "create topic/orders", "found 7 differences")
+	want("apply -", file, cli.ExitOK, "password: [hidden]")
+	want("apply - --json", with(`"30d"`, "2592000000", `"1h"`, `"60m"`, `"read"`, `"READ"`), cli.ExitOK, `"applied":false,"changes":[]`)
+	for _, c := range [][3]string{
+		{`"30d"`, "30", "topic/orders"}, {`retention.ms = "30d"`, "", "topic/orders"}, {"refuse", "trim", "topic/orders"},
+		{"partitions = 2", "partitions = 3", "topic/orders"}, {"partitions = 2", "cleanup.policy = 'compact'", "topic/orders"},
+		{"partitions = 2", "absent = true", "topic/orders"}, {`topics = "orders"`, `topics = "x"`, "connector/hook"},
+		{`"1m"`, `"2m"`, "transform/minutes"}, {`from = "orders"`, `from = "new"`, "transform/minutes"}, {"user.root", "user.other", "user/root"},
+	} {
+		want("apply -", with(c[0], c[1])+"[topic.new]", cli.ExitFailed, "nothing was changed", "add --allow-loss "+c[2]+"\n")
+	}
+	want("apply -", with("'admin'", "'viewer'"), cli.ExitUsage, "last admin")
+	want("apply -", "# nothing", cli.ExitUsage, "no tables")
+	want("apply -", with(`"s3cret-token"`, "{ file = 'missing', optional = true }", url, url+"/x"), cli.ExitUsage, "send this secret again", "give this secret again")
+	want("diff -", file, cli.ExitOK, "left alone: topic/minutes, topic/minutes.dead-letters.")
+
+	file = with("s3cret", "s3cret2", "30d", "40d", `'[{`, `'[{"type": "jq", "expr": "."}, {`)
+	want("apply -", file, cli.ExitOK, "token: [hidden] -> [hidden]", "5 changes")
+	want("diff -", file, cli.ExitOK)
+	want("connect update hook format=json", "", cli.ExitOK)
+	awaitFinding(t, "site-file-drift", true)
+	exported := want("export", "", cli.ExitOK)
+	want("apply - --json", exported, cli.ExitOK, `"applied":false`, `"unrecorded":true`)
+	want("apply - --adopt", exported, cli.ExitOK)
+	awaitFinding(t, "site-file-drift", false)
+
+	want("apply - --allow-loss notification/owner", admin, cli.ExitOK, "release topic/orders", "delete acl/", "state: (unset) -> paused")
+	want("diff -", admin, cli.ExitOK, "topic/orders, connector/hook, transform/minutes.")
+	want("apply - --allow-loss connector/hook", admin+"[connector.hook]\nabsent = true", cli.ExitOK, "delete connector/hook")
+}
+
+func TestSiteFileOfTheManual(t *testing.T) {
+	_, want := siteNode(t)
+	_, text, _ := strings.Cut(read(t, manual+"/operate/site-file.md"), "```toml\n")
+	text, _, _ = strings.Cut(text, "```")
+	dir := t.TempDir()
+	os.CopyFS(dir, fstest.MapFS{"site.toml": {Data: []byte(text)}, "secrets/shop7-till": {Data: []byte("s3cret-till\n")}})
+	want("apply "+dir+"/site.toml --var site=shop7", "", cli.ExitOK, "name: shop7", "6 changes")
+}
+
+func TestSiteFileOnTheBootPartition(t *testing.T) {
+	s, want := siteNode(t)
+	site := firstboot.Site{
+		Boot: t.TempDir(), Kept: filepath.Join(t.TempDir(), "kept"), Load: sitefile.LoadInitial,
+		Change: func(f func() error) error { return f() }, Wipe: func(name string, _ int) error { return os.Remove(name) },
+	}
+	boot := func(first bool, more, outcome string) {
+		t.Helper()
+		os.CopyFS(site.Boot, fstest.MapFS{
+			"site.toml":           {Data: []byte("[user.'${site}']\npassword = { file = 'secrets/a' }\n[topic.early]\n" + more)},
+			"site-variables.toml": {Data: []byte("site = 'shop7'")}, "secrets/a.txt": {Data: []byte("s3cret-a\r\n")},
+		})
+		if err := site.Take(first); err != nil {
+			t.Fatal(err)
+		}
+		got, err := site.Apply(t.Context(), unixsocket.Path(s.data))
+		if err != nil {
+			got = err.Error()
+		}
+		if left, _ := os.ReadDir(site.Boot); !strings.Contains(got, outcome) || len(left) > 0 || site.Pending() != (err != nil) {
+			t.Fatalf("got %q with the files %v, want %q", got, left, outcome)
+		}
+	}
+	want("topic create early --partitions 1", "", cli.ExitOK) // as a client can, before the file is applied
+	boot(false, "", "already has topics")
+	boot(true, "partitons = 2", "site.toml: line 4")
+	awaitFinding(t, "site-file-refused", true)
+	boot(false, "partitions = 2", "applied and wiped")
+	awaitFinding(t, "site-file-incomplete", true)
+	boot(true, "[topic.a]", "already applied")
+	want("export", "", cli.ExitOK, "cluster.\n\n[topic.early]\npartitions = 1\n\n[user.shop7]")
+}

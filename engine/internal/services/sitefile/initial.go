@@ -1,0 +1,48 @@
+package sitefile
+
+import (
+	"context"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/internal/control/backup/ownstate"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/sitefile/resource"
+)
+
+// The data of ownstate.InitialPath.
+const (
+	initialBegun = "begun"
+	initialDone  = "done"
+)
+
+// whyNotInitial returns the reason why an initial file must not be applied, or "".
+func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Record) (string, error) {
+	stage, err := s.store.Read(ownstate.InitialPath)
+	switch {
+	case err != nil:
+		return "", err
+	case quorum.IncarnationOf(s.env.Ensemble.RaftID()) != 0:
+		return "this node has joined an existing cluster", nil
+	case string(stage) == initialBegun:
+		return "", nil
+	case stage != nil || len(owned) > 0:
+		return "the cluster has already applied a site file", nil
+	case mode != v1.InitialFirstBoot && len(have["topic"]) > 0:
+		return "the cluster already has topics", nil
+	}
+	return "", nil
+}
+
+// markInitial records that an initial file is being applied, or else ends one that has begun.
+func (s *site) markInitial(ctx context.Context, begin bool) error {
+	stage, err := s.store.Read(ownstate.InitialPath)
+	if err != nil || begin == (string(stage) == initialBegun) {
+		return err
+	}
+	next := initialDone
+	if begin {
+		next = initialBegun
+	}
+	return s.lock.write(ctx, metastore.Upsert(ownstate.InitialPath, []byte(next))...)
+}

@@ -1,0 +1,168 @@
+// Package resource defines what a site file can describe, and plans the changes that make a cluster
+// match one. Each kind of resource is a [Kind], which a service returns in service.Service.Kinds.
+//
+// The planner knows no particular kind. The package does no I/O and starts no goroutine.
+package resource
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	v1 "cairn/engine/api"
+)
+
+const (
+	// Hidden stands for a stored secret.
+	Hidden = v1.HiddenSecret
+	// FileKey has the SHA-256 of a resource's file, if its kind has Download.
+	FileKey = "sha256"
+	// absentKey asks for the deletion of a resource of any kind.
+	absentKey = "absent"
+)
+
+// Values are a resource's settings, none of them empty. Nil means that the resource does not exist.
+type Values = map[string]string
+
+// State holds resources by kind and name.
+type State map[string]map[string]Values
+
+// Stage orders the kinds. Resources are created in this order, and removed in reverse.
+type Stage int
+
+// The stages.
+const (
+	Reporting Stage = iota // first, so that the owner learns of a later failure
+	Topics                 // early, or a new user's client might create them with defaults
+	Rights                 // before the users whom they restrict
+	Users                  // before what they own
+	Content                // what tasks load, such as models
+	Tasks
+)
+
+// Kind adapts one kind of resource. Name, Read, Resolve, Put and Delete are required. A function must
+// not modify its arguments, unless its comment allows that.
+type Kind struct {
+	// Name is the first part of the table's header, [KIND.NAME].
+	Name  string
+	Stage Stage
+	// Single means that the header is [KIND], and that the only resource has the name "".
+	Single bool
+	// Expand means that the header is [[KIND]]. It returns the resources of one table, by name.
+	Expand func(Values) (map[string]Values, error)
+
+	// Read returns the existing resources as a file would describe them, with Hidden for each secret.
+	Read func(context.Context) (map[string]Values, error)
+	// Resolve validates want, and modifies it: a value that means the same as in have becomes have's. So
+	// an unchanged secret becomes Hidden. A mistake should be the result of Invalid.
+	Resolve func(name string, have, want Values) error
+	// Secret reports whether a key's value must not be shown.
+	Secret func(values Values, key string) bool
+	// Loss says what an update or a deletion destroys, or returns "".
+	Loss func(have, want Values) string
+	// Leave returns what becomes of a resource that has left the file. Without it, that is deleted.
+	Leave func(have Values) Values
+	// First selects the resources that are put before the others of the kind, and removed after them.
+	First func(Values) bool
+
+	// Check refuses a change that would fail, with the result of Invalid. It must write nothing.
+	Check func(context.Context, *Run, *Change) error
+	// Put creates or updates a resource. After an interruption, Read must show what is left to do.
+	Put    func(context.Context, *Run, *Change) error
+	Delete func(context.Context, *Run, *Change) error
+	// Download writes the file that belongs to a resource.
+	Download func(ctx context.Context, name string, w io.Writer) error
+}
+
+// Run is what the changes of one request share.
+type Run struct {
+	// Kafka has full access.
+	Kafka *kgo.Client
+	// After is the cluster once all changes are made.
+	After State
+	// Files has the parts of each attached file, by its SHA-256.
+	Files map[string][][]byte
+}
+
+// ID returns the name by which users refer to a resource, such as topic/orders.
+func (k *Kind) ID(name string) string {
+	if k.Single {
+		return k.Name
+	}
+	return k.Name + "/" + name
+}
+
+func (k *Kind) header() string {
+	switch {
+	case k.Single:
+		return "[" + k.Name + "]"
+	case k.Expand != nil:
+		return "[[" + k.Name + "]]"
+	}
+	return "[" + k.Name + ".NAME]"
+}
+
+// Keep is the Kind.Leave of a resource that stays as it is.
+func Keep(have Values) Values { return have }
+
+// Fault is a mistake in a table. Key is empty if it concerns the whole table.
+type Fault struct{ Key, Message string }
+
+func (f *Fault) Error() string { return strings.TrimPrefix(f.Key+": "+f.Message, ": ") }
+
+// Invalid returns a *Fault.
+func Invalid(key, format string, args ...any) error {
+	return &Fault{key, fmt.Sprintf(format, args...)}
+}
+
+// OnlyKeys refuses any key other than the given ones.
+func OnlyKeys(values Values, keys ...string) error {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if !slices.Contains(keys, key) {
+			return Invalid(key, "unknown key; the keys are %s", strings.Join(keys, ", "))
+		}
+	}
+	return nil
+}
+
+// Choose checks that a key has one of the lower-case choices, in any case, and normalizes it. The first
+// choice is the default, which it removes.
+func Choose(values Values, key string, choices ...string) error {
+	switch value := strings.ToLower(strings.TrimSpace(values[key])); {
+	case value == "" || value == choices[0]:
+		delete(values, key)
+	case slices.Contains(choices, value):
+		values[key] = value
+	default:
+		return Invalid(key, "%.100q is not one of %s", values[key], strings.Join(choices, ", "))
+	}
+	return nil
+}
+
+// Compact removes the empty values, and returns its argument.
+func Compact(values Values) Values {
+	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
+	return values
+}
+
+// Keys returns the keys that either has, in order.
+func Keys(a, b Values) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// OnDeletion returns the Kind.Loss of a resource whose updates lose nothing.
+func OnDeletion(loss string) func(have, want Values) string {
+	return func(_, want Values) string {
+		if want == nil {
+			return loss
+		}
+		return ""
+	}
+}
