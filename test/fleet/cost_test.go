@@ -106,10 +106,10 @@ func simulate(t *testing.T, c *centre, count int) (reports []func() error) {
 func cpuTime(t *testing.T, pid int) time.Duration {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	harness.Must(t, err)
-	var user, system time.Duration
+	var user, system int64
 	_, err = fmt.Sscan(strings.Join(strings.Fields(string(text))[13:15], " "), &user, &system)
 	harness.Must(t, err)
-	return (user + system) * 10 * time.Millisecond
+	return time.Duration(10*(user+system)) * time.Millisecond
 }
 
 // TestManySites spreads the reports evenly, so that no two share a flush. The centre's doctor and

@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -164,6 +165,20 @@ func TestSiteWithBacklogAndHungDisk(t *testing.T) {
 	client.Produce(t.Context(), kgo.StringRecord("2"), nil)
 	c.await("ship", "bad", "stalled")
 	site.Nodes[0].Disk.Thaw()
+}
+
+func TestBackupAge(t *testing.T) {
+	c := startCentre(t, 1)
+	dir, recipient := t.TempDir(), strings.TrimSpace(c.CLI("backup", "keygen", "backup.key"))
+	c.CLI("backup", "init", dir)
+	table := fmt.Sprintf("[connector.usb]\ntype = 'backup'\ndirectory = %q\nrecipients = %q\n", dir, recipient)
+	startSite(t, harness.Config{Name: "site", TOML: table}, c.add("shop7", quick))
+	c.await("shop7", "ok", `"backup_age_seconds":`)
+	harness.Eventually(t, "the metric", func() error {
+		return contains(get(t, c.Node, "/metrics"), `cairn_fleet_site_backup_age_seconds{site="shop7"} `)
+	})
+	out := c.CLI("fleet", "status")
+	harness.Must(t, harness.Expect(strings.Count(out, " ago") == 2, "the table lacks an age: %s", out))
 }
 
 func TestCentreOfThreeNodes(t *testing.T) {
