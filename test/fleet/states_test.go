@@ -167,6 +167,14 @@ func TestSiteWithBacklogAndHungDisk(t *testing.T) {
 	site.Nodes[0].Disk.Thaw()
 }
 
+func TestPrintedTableIsASiteFile(t *testing.T) {
+	c, site := startCentre(t, 1), harness.StartCluster(t, harness.Config{Name: "site"})
+	file := site.File("site.toml", c.CLI(append([]string{"fleet", "add", "shop7"}, c.addFlags...)...))
+	site.CLI("apply", file)
+	c.await("shop7", "ok")
+	site.CLI("diff", file)
+}
+
 func TestBackupAge(t *testing.T) {
 	c := startCentre(t, 1)
 	dir, recipient := t.TempDir(), strings.TrimSpace(c.CLI("backup", "keygen", "backup.key"))
