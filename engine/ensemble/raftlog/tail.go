@@ -8,11 +8,15 @@ import (
 	"cairn/platform/vfs"
 )
 
-// preallocBytes is how far the active segment is filled with zeros beyond its last record.
-const preallocBytes = 128 << 10
+// The active segment is filled with zeros for preallocWrites writes like the current one, within
+// these bounds. The flush that writes the zeros delays its clients: 128 KiB take 13 ms on an SD card.
+const (
+	preallocWrites                  = 8
+	preallocBytesMin, preallocBytes = 16 << 10, 128 << 10
+)
 
 // zeros is the buffer that preallocate writes repeatedly.
-var zeros [16 << 10]byte
+var zeros [preallocBytesMin]byte
 
 // tail is this package's own file handle for the active segment, separate from the WAL library's
 // handle. It is used to flush with fdatasync, because the library offers only fsync, and to
@@ -54,11 +58,11 @@ func (l *Log) openTail() (err error) {
 func (l *Log) preallocate(n int) error {
 	s := &l.segments[len(l.segments)-1]
 	end := s.bytes + int64(n)
-	if n > preallocBytes/8 || end <= l.tail.zeroedTo || end >= int64(l.cfg.SegmentBytes) {
+	if n > preallocBytes/preallocWrites || end <= l.tail.zeroedTo || end >= int64(l.cfg.SegmentBytes) {
 		return nil
 	}
 	at := max(l.tail.zeroedTo, s.bytes)
-	end = min(s.bytes+preallocBytes, int64(l.cfg.SegmentBytes))
+	end = min(s.bytes+int64(max(preallocWrites*n, preallocBytesMin)), int64(l.cfg.SegmentBytes))
 	for at < end {
 		piece := zeros[:min(int64(len(zeros)), end-at)]
 		if _, err := l.tail.file.WriteAt(piece, at); errors.Is(err, vfs.ErrNoSpace) {

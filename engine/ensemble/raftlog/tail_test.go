@@ -37,7 +37,8 @@ func TestSmallWritesDoNotChangeTheLength(t *testing.T) {
 		put(t, l, i, strings.Repeat("x", 100))
 		lengths[fileBytes(t, dir, l)] = true
 	}
-	if written := l.Synced().Length; len(lengths) != int(written/preallocBytes)+1 {
+	written := l.Synced().Length
+	if perFill := preallocBytesMin / (written / writes); len(lengths) != int((writes+perFill-1)/perFill) {
 		t.Fatalf("%d lengths while %d bytes were written in %d writes", len(lengths), written, writes)
 	}
 	put(t, l, writes+1, strings.Repeat("x", 1<<20))
