@@ -26,7 +26,6 @@ func (x *Index) Check(c *Conditions, offset int64) error {
 	if !x.satisfies(waiter{offset: offset, adds: true}) {
 		return ErrWait
 	}
-	x.heads.prefetch(c.records.entries)
 	for i := range c.records.entries {
 		if x.confirms(c, i) {
 			continue
@@ -105,7 +104,6 @@ func (x *Index) Await(batches []*Conditions, offset int64, wake func()) {
 		if len(keys) >= limits.ConditionalRecordsMax {
 			break
 		}
-		x.heads.prefetch(c.records.entries)
 		for i := range c.after {
 			if key := c.records.entries[i].key; !x.confirms(c, i) {
 				if _, known := x.headOf(key); !known {

@@ -10,7 +10,6 @@ import "slices"
 type heads struct {
 	buckets [][headWays]uint64 // chosen by the key; 0 is an empty slot
 	count   int
-	touched uint64 // keeps the compiler from removing the loads of prefetch
 }
 
 const headWays = 16
@@ -24,20 +23,6 @@ func (h *heads) bucket(key Key) []uint64 {
 		return nil
 	}
 	return h.buckets[key.bucket(int64(len(h.buckets)))][:]
-}
-
-// prefetch loads the buckets of the entries into the CPU's cache. The loads do not depend on each
-// other, so their cache misses overlap, which those of has and replace cannot.
-func (h *heads) prefetch(entries []entry) {
-	if len(h.buckets) == 0 {
-		return
-	}
-	var sum uint64
-	for i := range entries {
-		b := h.bucket(entries[i].key)
-		sum += b[0] + b[headWays-1]
-	}
-	h.touched = sum
 }
 
 func (h *heads) has(key Key, id eventID) bool {

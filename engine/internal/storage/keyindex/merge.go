@@ -181,15 +181,12 @@ func (c *cursor) advance() error {
 }
 
 func (c *cursor) copyPostings(w *runWriter) error {
-	const perPage = countAt / postingBytes
-	for i, end := c.current.first, c.current.first+c.current.count; i < end; {
-		page, err := c.postings.page(c.section.first+i/perPage, c.section.end)
+	for i := range c.current.count {
+		b, err := c.postings.item(c.section, c.current.first+i)
 		if err != nil {
 			return &runError{c.run, err}
 		}
-		n := min(end-i, perPage-i%perPage)
-		w.addEncodedPostings(page[i%perPage*postingBytes:][:n*postingBytes])
-		i += n
+		w.addPosting(readPosting(b))
 	}
 	return nil
 }

@@ -27,14 +27,6 @@ func (w *runWriter) addPosting(p posting) {
 	w.count++
 }
 
-// addEncodedPostings is addPosting for consecutive postings of another run.
-func (w *runWriter) addEncodedPostings(b []byte) {
-	for ; len(b) > 0; b = b[postingBytes:] {
-		*(*[postingBytes]byte)(w.postings.next()) = [postingBytes]byte(b)
-		w.count++
-	}
-}
-
 func (w *runWriter) addHead(key Key, last head) {
 	for block := key.bucket(w.blocks); w.blocksBegun <= block; w.blocksBegun++ {
 		w.block = w.filter.next()
