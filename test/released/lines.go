@@ -112,6 +112,8 @@ func runLine(ctx context.Context, line, dir string, env []string) (status int, o
 	b, err := cmd.Output()
 	var exit *exec.ExitError
 	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+		return 0, "", errors.New("interrupted")
 	case ctx.Err() != nil:
 		return 0, "", fmt.Errorf("it has not ended after %v", lineMax)
 	case errors.As(err, &exit):
