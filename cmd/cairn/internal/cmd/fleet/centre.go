@@ -57,8 +57,41 @@ func writeACL(site string) *kadm.ACLBuilder {
 		Topics(fleet.TopicPrefix + site).ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite)
 }
 
+// granted reports whether the site's ACL exists. It is created before the user and deleted after it,
+// so it identifies a user as the site's even without the topic.
+func (c centre) granted(ctx context.Context, site string) (found bool, _ error) {
+	results, err := c.DescribeACLs(ctx, writeACL(site))
+	for _, r := range results {
+		found, err = found || len(r.Described) > 0, errors.Join(err, kafkaops.Explained(r.Err, r.ErrMessage))
+	}
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return false, nil
+	}
+	return found, failed("look up its ACL", err)
+}
+
+// checkUserFree refuses a name whose user exists for another purpose, such as fleet-admin. The site
+// would get that user's rights, and lock its owner out.
+func (c centre) checkUserFree(ctx context.Context, site string) error {
+	name := fleet.UserPrefix + site
+	users, err := c.DescribeUserSCRAMs(ctx, name)
+	if u := users[name]; err == nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
+		err = kafkaops.Explained(u.Err, u.ErrMessage)
+	}
+	if err != nil || len(users[name].CredInfos) == 0 {
+		return failed("look up its user", err)
+	}
+	if granted, err := c.granted(ctx, site); err != nil || granted {
+		return err
+	}
+	return fmt.Errorf("the user %s already exists, and is not a site's: choose another name, or delete the user", name)
+}
+
 // grant creates the site's ACL and quota, and then its user.
 func (c centre) grant(ctx context.Context, site, password string) error {
+	if err := c.checkUserFree(ctx, site); err != nil {
+		return err
+	}
 	acls, err := c.CreateACLs(ctx, writeACL(site))
 	for _, r := range acls {
 		err = errors.Join(err, kafkaops.Explained(r.Err, r.ErrMessage))

@@ -33,14 +33,20 @@ func removeCommand() *cobra.Command {
 	return c
 }
 
+// remove also deletes a login that has outlived the site's topic.
 func remove(ctx context.Context, at centre, site string, topicOnly bool) error {
-	switch exists, err := at.exists(ctx, site); {
+	hasTopic, err := at.exists(ctx, site)
+	known := hasTopic
+	if err == nil && !known && !topicOnly {
+		known, err = at.granted(ctx, site)
+	}
+	switch {
 	case err != nil:
 		return err
-	case !exists:
+	case !known:
 		return errUnknownSite
 	case !topicOnly:
-		if err := at.revoke(ctx, site); err != nil {
+		if err := at.revoke(ctx, site); err != nil || !hasTopic {
 			return err
 		}
 	}
