@@ -2,6 +2,7 @@ package reporter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -18,6 +19,9 @@ const (
 	// Passed: the centre has accepted this site's last report.
 	codeReportsSent doctor.Code = "fleet-reports-sent"
 )
+
+// olderLeader is the error after a downgrade, or after a node of an older release has returned.
+const olderLeader = "the ensemble's leader runs an older release, which sends no reports; upgrade all nodes"
 
 // Link returns the masked settings, and the status of the node that reports. It needs no quorum.
 func (r *Reporter) Link(ctx context.Context) api.FleetLink {
@@ -36,7 +40,9 @@ func (r *Reporter) status(ctx context.Context, s *session) (status *api.FleetLin
 	}
 	ctx, cancel := context.WithTimeout(ctx, link.StatusTimeout)
 	defer cancel()
-	if err := r.env.Host.Ask(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); err != nil {
+	if err := r.env.Host.Ask(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); errors.Is(err, errors.ErrUnsupported) {
+		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: olderLeader}
+	} else if err != nil {
 		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: fmt.Sprintf("node %d must report, and its status is unknown: %v", ensemble.Leader, err)}
 	}
 	return status
@@ -69,6 +75,8 @@ func (r *Reporter) Findings() []doctor.Finding {
 	switch {
 	case status == nil:
 		return nil
+	case status.Error == olderLeader:
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeReportsFailing, Subject: "cluster", Text: olderLeader}}
 	case status.Error == "":
 		return []doctor.Finding{{Grade: doctor.Fine, Code: codeReportsSent, Subject: "cluster", Text: "this site's reports reach the centre"}}
 	}
