@@ -80,6 +80,7 @@
 //	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/site         the cluster's site name
+//	  services/shutdowns    the nodes that have shut down gracefully, in memory
 //	  services/notify       sends findings to webhooks, without a quorum or a disk
 //	    notify/alert        when a finding opens and resolves, and which node sends it; pure
 //	    notify/target       a target's settings, znode, messages and requests

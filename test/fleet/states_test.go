@@ -152,6 +152,50 @@ func TestSiteOfThreeNodes(t *testing.T) {
 	c.await("plant", "ok", `"nodes_online":3`)
 }
 
+func TestRollingRestartIsNoProblem(t *testing.T) {
+	c := startCentre(t, 1)
+	site := startSite(t, harness.Config{Name: "site", Nodes: 3, Secure: true}, c.add("plant", quick))
+	site.AwaitBrokers()
+	site.CLI("topic", "create", "unreplicated", "--partitions", "3", "--replicas", "1")
+	for _, n := range site.Nodes {
+		site.Stop(n)
+		c.await("plant", "ok", `"nodes_online":2`, "node-unreachable", "partitions-leaderless")
+		site.Start(n)
+		c.await("plant", "ok", `"nodes_online":3`)
+	}
+	site.Kill(site.Nodes[1])
+	c.await("plant", "bad", `"code":"node-unreachable"`, `"quorum":true`)
+}
+
+func TestNewLinkSurvivesAStartWithoutAQuorum(t *testing.T) {
+	c, site := startCentre(t, 1), harness.StartCluster(t, harness.Config{Name: "site", Nodes: 3})
+	site.AwaitBrokers()
+	site.CLI("fleet", "link", site.File("link.json", c.add("plant", quick)))
+	leader := site.Nodes[c.await("plant", "ok").Report.Node-1]
+	site.Kill()
+	harness.Must(t, leader.Spawn())
+	c.await("plant", "bad", "has no quorum")
+}
+
+func TestSiteTakesNoExistingUser(t *testing.T) {
+	c := startCentre(t, 1)
+	c.Cluster.CreateUser("fleet-manager")
+	_, added := c.run(append([]string{"fleet", "add", "manager"}, c.addFlags...)...)
+	_, removed := c.run("fleet", "remove", "manager")
+	harness.Must(t, contains(harness.Stderr(added), "is not a site's"), contains(harness.Stderr(removed), "no such site"))
+}
+
+func TestSiteWhoseTopicWasDeleted(t *testing.T) {
+	c := startCentre(t, 1)
+	for range 2 {
+		c.add("shop7")
+		_, err := kadm.NewClient(c.Cluster.Kafka()).DeleteTopic(harness.Context(t), "_fleet.status.shop7")
+		harness.Must(t, err)
+	}
+	c.CLI("fleet", "remove", "shop7")
+	harness.Must(t, harness.Expect(!strings.Contains(c.CLI("user", "list"), "shop7"), "the site's user remains"))
+}
+
 func TestSiteWithBacklogAndHungDisk(t *testing.T) {
 	c := startCentre(t, 1)
 	site := startSite(t, harness.Config{Name: "site", DiskBytes: 512 << 20}, c.add("ship", "--config=interval=3s"))

@@ -154,6 +154,24 @@ func TestRollingUpgradeByHand(t *testing.T) {
 	harness.Must(t, harness.Expect(len(s.inbox.Events()) == 0, "the upgrade has caused notifications"))
 }
 
+// As under Kubernetes, no node takes the restart lock. Each is down for longer than the delay.
+func TestSlowRollingRestart(t *testing.T) {
+	s := startSite(t, 3, "--delay=8s")
+	for _, n := range s.Nodes {
+		s.Stop(n)
+		s.awaitRounds(16)
+		s.Start(n)
+	}
+	s.awaitRounds(15)
+	harness.Must(t, harness.Expect(len(s.inbox.Events()) == 0, "the restart has caused notifications"))
+}
+
+func TestNodeThatStaysShutDownIsSent(t *testing.T) {
+	s := startSite(t, 3, shortDelay)
+	s.Stop(s.Nodes[0])
+	s.await("opened", "node-unreachable", "node/1")
+}
+
 // As after a package upgrade, each node takes the restart lock. It is down for longer than the delay.
 func TestRollingUpgradeWithTheLock(t *testing.T) {
 	s := startSite(t, 3, "--delay=8s")

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	stateQuery  = "notify"
-	peerTimeout = 4 * time.Second
+	stateQuery    = "notify"
+	shutdownQuery = "notify-shutdown"
+	peerTimeout   = 4 * time.Second
 )
 
 // stateRequest asks another node for its state of one target.

@@ -9,8 +9,8 @@
 //  4. Send the events that are this node's turn, and tell the other nodes.
 //
 // Books are saved in the background, only so that a restart repeats nothing. FORMAT.md describes
-// them. Each target has one goroutine, and a diagnosis or a save has one while it runs. Without a
-// target there are none.
+// them. Each target has one goroutine, and a start, a diagnosis or a save has one while it runs.
+// Without a target there are none.
 package notify
 
 import (
@@ -27,8 +27,10 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/restart"
+	"cairn/engine/internal/services/notify/alert"
 	"cairn/engine/internal/services/notify/target"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/shutdowns"
 	"cairn/engine/internal/services/site"
 )
 
@@ -41,7 +43,13 @@ type node struct {
 	diagnoses *diagnoses
 	books     *books
 	siteName  func() string
-	upgrading func() bool
+	shutdowns *shutdowns.Tracker
+	lockHeld  func() bool // the restart lock
+}
+
+// upgrading reports whether a rolling restart seems to be in progress.
+func (n *node) upgrading(delay time.Duration) bool {
+	return n.lockHeld() || len(n.shutdowns.Within(alert.ShutdownDelays*delay)) > 0
 }
 
 // message returns a message without events.
@@ -72,12 +80,12 @@ type notifier struct {
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	store := metastore.New(env.Ensemble)
 	siteName, siteErr := site.Follow(store)
-	upgrading, lockErr := restart.Follow(store)
+	lockHeld, lockErr := restart.Follow(store)
 	saved, booksErr := openBooks(&cfg, env, store)
 	s := &notifier{targets: store.Table(target.Path, nil), node: &node{
 		id: cfg.NodeID, env: env, started: env.Clock.Now().Mono, client: target.Client{Clock: env.Clock, Log: env.Observer.Log},
 		diagnoses: &diagnoses{node: cfg.NodeID, facts: env.Health.Facts, clock: env.Clock},
-		books:     saved, siteName: siteName, upgrading: upgrading,
+		books:     saved, siteName: siteName, lockHeld: lockHeld, shutdowns: shutdowns.New(cfg.NodeID, env, shutdownQuery),
 	}}
 	if err := errors.Join(siteErr, lockErr, booksErr, s.targets.Subscribe(s.reconcile)); err != nil {
 		return service.Service{}, err
@@ -104,6 +112,9 @@ func (s *notifier) close() {
 	s.mu.Unlock()
 	s.cancel()
 	s.group.Wait()
+	if workers, _ := s.current(); len(workers) > 0 {
+		s.node.shutdowns.AnnounceShutdown()
+	}
 	s.node.books.close()
 	s.node.diagnoses.close()
 }
@@ -145,6 +156,7 @@ func (s *notifier) startWorker(t *target.Target, bookID string) *worker {
 	ctx, cancel := context.WithCancel(s.ctx)
 	w := &worker{node: s.node, target: t, bookID: bookID, stop: cancel}
 	s.group.Go(func() { w.run(ctx) })
+	s.group.Go(func() { s.node.shutdowns.AnnounceReady(ctx) })
 	return w
 }
 

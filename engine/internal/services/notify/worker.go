@@ -51,7 +51,7 @@ func (w *worker) step(ctx context.Context) {
 	if ctx.Err() != nil { // the other nodes only seem to be gone
 		return
 	}
-	r.Wall, r.Upgrading, r.Observations = n.env.Clock.Now().Wall, n.upgrading(), []alert.Observation{w.state().Observation}
+	r.Wall, r.Upgrading, r.Observations = n.env.Clock.Now().Wall, n.upgrading(r.Delay), []alert.Observation{w.state().Observation}
 	var reported failures
 	for _, p := range peers {
 		r.Observations, reported = append(r.Observations, p.Observation), reported.or(p.Failures)

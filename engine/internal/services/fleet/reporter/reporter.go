@@ -4,7 +4,7 @@
 // A report is made when it is sent, and is never stored: an uplink would stop without a quorum, with
 // a full disk and at its monthly limit, and would then replay outdated reports.
 //
-// A Reporter has one goroutine while the cluster has a link, and none otherwise.
+// A Reporter has goroutines only while the cluster has a link.
 package reporter
 
 import (
@@ -23,6 +23,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/fleet/link"
 	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/services/shutdowns"
 )
 
 const (
@@ -38,6 +39,7 @@ type Reporter struct {
 	node        int32
 	env         *service.Env
 	collect     func(context.Context) api.FleetReport
+	shutdowns   *shutdowns.Tracker
 	unsubscribe func()
 	started     chan struct{}
 	running     sync.WaitGroup
@@ -64,7 +66,7 @@ type outcome struct {
 
 // Open follows the link's settings. collect describes the cluster's health, and must not block for long.
 func Open(node int32, env *service.Env, collect func(context.Context) api.FleetReport) (_ *Reporter, err error) {
-	r := &Reporter{node: node, env: env, collect: collect, started: make(chan struct{})}
+	r := &Reporter{node: node, env: env, collect: collect, shutdowns: shutdowns.New(node, env, shutdownQuery), started: make(chan struct{})}
 	env.Host.Answer(link.StatusQuery, func(request json.RawMessage) (any, error) {
 		var zxid int64
 		err := json.Unmarshal(request, &zxid)
@@ -82,6 +84,7 @@ func (r *Reporter) Close() {
 	r.unsubscribe()
 	if s := r.session.Load(); s != nil {
 		s.cancel()
+		defer r.shutdowns.AnnounceShutdown()
 	}
 	r.running.Wait()
 }
@@ -103,6 +106,7 @@ func (r *Reporter) follow(b ensemble.Batch) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &session{zxid: stat.Mzxid, data: data, cancel: cancel}
 	r.session.Store(s)
+	r.running.Go(func() { r.shutdowns.AnnounceReady(ctx) })
 	r.running.Go(func() {
 		select {
 		case <-r.started:
@@ -138,7 +142,9 @@ func (r *Reporter) run(ctx context.Context, s *session) {
 		status, now := r.env.Ensemble.Status(), r.env.Clock.Now().Mono
 		switch {
 		case plan.due(roleOf(&status), now):
+			restarting := r.shutdowns.Within(restartGrace) // nodes may return or stop during the collection
 			report := r.collect(ctx)
+			demoteRestarts(&report, append(restarting, r.shutdowns.Within(restartGrace)...))
 			report.Node, report.Quorum, report.IntervalSeconds = r.node, plan.role == leader, int32(plan.interval/time.Second)
 			report.Sender = strconv.FormatUint(nonce+status.Term, 36)
 			plan.attempted(r.send(ctx, s, &out, report), now, rand.Float64())

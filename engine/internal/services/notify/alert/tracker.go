@@ -13,8 +13,12 @@ import (
 const (
 	// resolveDelays is how long a finding must be absent. Each flap multiplies it by four.
 	resolveDelays = 2
-	// upgradeDelays is the longest that a rolling restart postpones a finding.
+	// ShutdownDelays is how long a node's graceful shutdown counts as part of a rolling restart.
+	ShutdownDelays = 5
+	// upgradeDelays is the longest that one node's restart postpones a finding.
 	upgradeDelays = 10
+	// rolloutDelays is the longest that successive restarts postpone a finding about the whole cluster.
+	rolloutDelays = 30
 	// warmUpDelays is how long after a node's start a Gradual finding may still return. With the
 	// default delay, it exceeds the default of stall.timeout.ms.
 	warmUpDelays = 20
@@ -42,7 +46,7 @@ type Round struct {
 	Self         int32
 	Members      []int32
 	Observations []Observation
-	// Upgrading means that a node holds the lock of a rolling restart.
+	// Upgrading means that a node holds the lock of a rolling restart, or has shut down gracefully.
 	Upgrading bool
 }
 
@@ -81,7 +85,7 @@ type watch struct {
 	unbroken time.Duration
 	// absent is the time for which the finding has provably been gone.
 	absent time.Duration
-	// duringUpgrade means that the restart lock was held within the last delay. Observations lag, and
+	// duringUpgrade means that Round.Upgrading was true within the last delay. Observations lag, and
 	// the lock is free for a moment between two nodes.
 	duringUpgrade bool
 	// lastSeen is valid if seen is true.
@@ -199,9 +203,12 @@ func (t *Tracker) advance(r *Round, b Book, seen map[string]sighting) {
 // opens postpones findings during a rolling restart, unless records were harmed.
 func (w watch) opens(r *Round, p Problem) bool {
 	if w.duringUpgrade && p.Effect == "" {
+		if p.Subject == wholeCluster && !r.reached(r.sinceStart(), upgradeDelays) { // the nodes' downtimes add up
+			return r.reached(w.present, rolloutDelays)
+		}
 		return r.reached(w.present, upgradeDelays)
 	}
-	// Without the lock, a recent start is the only sign of a rolling restart. A finding about the whole
+	// Otherwise, a recent start is the only sign of a rolling restart. A finding about the whole
 	// cluster can return with each node's restart, so it must outlast the latest one without a break.
 	if p.Subject == wholeCluster && !r.reached(r.sinceStart(), upgradeDelays) {
 		return r.reached(min(w.unbroken, r.sinceStart()), 1) || r.reached(w.present, upgradeDelays)

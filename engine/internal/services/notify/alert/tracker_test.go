@@ -118,7 +118,7 @@ func TestRollingRestartIsSilent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, secondsMax := newCluster(), 45
 		if c.upgrading = rapid.Bool().Draw(t, "lock"); c.upgrading {
-			secondsMax = 180
+			secondsMax = 300
 		}
 		for _, i := range rapid.Permutation([]int{0, 1, 2}).Draw(t, "order") {
 			c.nodes[i].down = true
@@ -131,6 +131,18 @@ func TestRollingRestartIsSilent(t *testing.T) {
 		c.upgrading = false
 		c.expect(t, 5*time.Minute, "")
 	})
+}
+
+func TestSlowRestartsAreSilentUnlessTheyNeverEnd(t *testing.T) {
+	c := newCluster()
+	c.upgrading = true
+	c.show(problem("leaderless", "cluster"))
+	for i := range 7 { // as in a larger cluster, where node 1 restarts last
+		c.nodes[1+i%2].down = true
+		c.expect(t, 4*time.Minute, "")
+		c.start(1 + i%2)
+	}
+	c.expect(t, 3*time.Minute, "opened leaderless")
 }
 
 func TestStuckUpgradeAndLostRecordsAreSent(t *testing.T) {
