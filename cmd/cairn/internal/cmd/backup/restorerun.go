@@ -66,7 +66,7 @@ func restoreRun(c *cobra.Command, location string) error {
 	number, _ := c.Flags().GetInt64("run")
 	run, err := r.Find(c.Context(), number, at)
 	if err != nil {
-		return err
+		return explainBucketTLS(err)
 	}
 	if run.Signed && r.SigningKey == "" {
 		cli.Note(c, "this backup is signed; pass --signing-key-file to check the signature")

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -65,6 +66,14 @@ func bucketAt(url string) (*node.BackupRepository, error) {
 	return node.BackupsInBucket(bucket)
 }
 
+// explainBucketTLS replaces a certificate error, which cli.Advice would attribute to a node.
+func explainBucketTLS(err error) error {
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return errors.New(err.Error() + "; check the URL and the clock, and for a private CA, set SSL_CERT_FILE to its certificate")
+	}
+	return err
+}
+
 // onRepository completes a command whose argument is a location.
 func onRepository(c *cobra.Command, run func(*node.BackupRepository, cli.Printer) error) *cobra.Command {
 	addRepositoryFlags(c)
@@ -75,7 +84,7 @@ func onRepository(c *cobra.Command, run func(*node.BackupRepository, cli.Printer
 			err = run(r, cli.NewPrinter(c))
 		}
 		if err != nil {
-			return fmt.Errorf("backup %s: %w", c.Name(), err)
+			return fmt.Errorf("backup %s: %w", c.Name(), explainBucketTLS(err))
 		}
 		return nil
 	}
