@@ -2,6 +2,7 @@ package series
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ func (r *Repository) Prune(ctx context.Context, last int, within time.Duration, 
 		}
 		return named(name, r.Store.Delete(ctx, name))
 	}
+	var damaged []error // a damaged series must not stop the pruning of its successor
 	err = r.eachSeries(ctx, func(series string, numbers []int64) error {
 		kept, err := r.countWithin(ctx, series, numbers, within)
 		if err != nil {
@@ -33,11 +35,12 @@ func (r *Repository) Prune(ctx context.Context, last int, within time.Duration, 
 		}
 		kept = min(max(kept, last, 1), len(numbers))
 		used, err := r.usageOf(ctx, series, numbers[:kept])
-		if err == nil {
-			err = used.damage.Err()
-		}
 		if err != nil {
-			return fmt.Errorf("series %s was not pruned: %w", series, err)
+			return err
+		}
+		if err := used.damage.Err(); err != nil {
+			damaged = append(damaged, fmt.Errorf("series %s was not pruned: %w", series, err))
+			return nil
 		}
 		p.Kept += kept
 		for _, number := range slices.Backward(numbers[kept:]) { // first, so that every run stays complete
@@ -64,20 +67,26 @@ func (r *Repository) Prune(ctx context.Context, last int, within time.Duration, 
 		}
 		return nil
 	})
-	return p, err
+	return p, errors.Join(append(damaged, err)...)
 }
 
 // countWithin returns how many of the newest runs include all within a duration before the newest.
-// It reads every manifest, because a site's clock may have been wrong for a run in between.
+// It reads every manifest, because a site's clock may have been wrong for a run in between. A
+// damaged manifest has no time, so it expires with the run after it.
 func (r *Repository) countWithin(ctx context.Context, series string, numbers []int64, within time.Duration) (count int, _ error) {
 	var oldest time.Time
 	for i := 0; within > 0 && i < len(numbers); i++ {
 		m, err := r.manifest(ctx, series, numbers[i])
-		if err != nil {
+		if isDamage(err) {
+			if count == i {
+				count++
+			}
+			continue
+		} else if err != nil {
 			return 0, err
 		}
-		if i == 0 {
-			oldest = m.Time.Add(-within)
+		if i == 0 { // a run that is dated in the future must not expire all others
+			oldest = slices.MinFunc([]time.Time{m.Time, time.Now()}, time.Time.Compare).Add(-within)
 		}
 		if !m.Time.Before(oldest) {
 			count = i + 1

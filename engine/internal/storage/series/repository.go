@@ -26,6 +26,8 @@ func (r *Repository) Runs(ctx context.Context) (runs []Run, damage Damage, err e
 		for _, number := range slices.Backward(numbers) {
 			if m, err := r.manifest(ctx, series, number); err == nil {
 				runs = append(runs, m.Run)
+			} else if errors.Is(err, objects.ErrMissing) {
+				continue // it was pruned after the listing
 			} else if err := damage.add(err); err != nil {
 				return err
 			}
@@ -41,21 +43,15 @@ func (r *Repository) Runs(ctx context.Context) (runs []Run, damage Damage, err e
 func (r *Repository) Find(ctx context.Context, number int64, at time.Time) (Run, error) {
 	var found, empty []Run
 	err := r.eachSeries(ctx, func(series string, numbers []int64) error {
-		for _, n := range numbers {
-			if number != 0 && n != number {
-				continue
-			}
-			switch m, err := r.manifest(ctx, series, n); {
-			case err != nil:
-				return fmt.Errorf("%w; --series and --run select another run", err)
-			case !at.IsZero() && m.Time.Truncate(time.Second).After(at): // times are shown in seconds
-				continue
-			case m.hasRecords():
-				found = append(found, m.Run)
-			default:
-				empty = append(empty, m.Run)
-			}
-			break
+		numbers = slices.DeleteFunc(numbers, func(n int64) bool { return number != 0 && n != number })
+		switch m, err := r.lastUpTo(ctx, series, numbers, at); {
+		case err != nil:
+			return fmt.Errorf("%w; --series and --run select another run", err)
+		case m == nil:
+		case m.hasRecords():
+			found = append(found, m.Run)
+		default:
+			empty = append(empty, m.Run)
 		}
 		return nil
 	})
@@ -77,6 +73,27 @@ func (r *Repository) Find(ctx context.Context, number int64, at time.Time) (Run,
 		return Run{}, fmt.Errorf("several series match; choose one with --series: %s", strings.Join(choices, ", "))
 	}
 	return newest, nil
+}
+
+// lastUpTo returns the last of some runs up to a time, or nil. A run that is dated long before that
+// time may have been made after it, by a site whose clock was reset. Then earlier runs are read too.
+func (r *Repository) lastUpTo(ctx context.Context, series string, numbers []int64, at time.Time) (last *manifest, _ error) {
+	const plausible = 24 * time.Hour
+	for _, n := range numbers {
+		switch m, err := r.manifest(ctx, series, n); {
+		case last != nil && isDamage(err):
+		case err != nil:
+			return nil, err
+		case at.IsZero():
+			return m, nil
+		case m.Time.Truncate(time.Second).After(at): // times are shown in seconds
+		case at.Sub(m.Time) <= plausible:
+			return m, nil
+		case last == nil || m.Time.After(last.Time):
+			last = m
+		}
+	}
+	return last, nil
 }
 
 func (m *manifest) hasRecords() bool {
@@ -102,24 +119,33 @@ func (r *Repository) eachSeries(ctx context.Context, visit func(series string, n
 		if !seriesName().MatchString(folder.Name) || r.Series != "" && folder.Name != r.Series {
 			continue
 		}
-		entries, err := r.Store.List(ctx, folder.Name+"/"+runsFolder)
+		numbers, err := r.numbers(ctx, folder.Name)
 		if err != nil {
-			return fmt.Errorf("list the runs of series %s: %w", folder.Name, err)
+			return err
 		}
-		var numbers []int64
-		for _, e := range entries {
-			if n := parseNumber(e.Name); n > 0 {
-				numbers = append(numbers, n)
-			}
-		}
-		slices.Sort(numbers)
-		if slices.Reverse(numbers); numbers != nil {
+		if numbers != nil {
 			if result = visit(folder.Name, numbers); result != nil {
 				break
 			}
 		}
 	}
 	return result
+}
+
+// numbers returns the numbers of a series' runs in descending order.
+func (r *Repository) numbers(ctx context.Context, series string) (numbers []int64, _ error) {
+	entries, err := r.Store.List(ctx, series+"/"+runsFolder)
+	if err != nil {
+		return nil, fmt.Errorf("list the runs of series %s: %w", series, err)
+	}
+	for _, e := range entries {
+		if n := parseNumber(e.Name); n > 0 {
+			numbers = append(numbers, n)
+		}
+	}
+	slices.Sort(numbers)
+	slices.Reverse(numbers)
+	return numbers, nil
 }
 
 func (r *Repository) manifest(ctx context.Context, series string, number int64) (m *manifest, err error) {

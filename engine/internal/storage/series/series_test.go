@@ -83,6 +83,7 @@ type model struct {
 	identity *age.X25519Identity
 	saved    []byte
 	logs     [3]log
+	skew     time.Duration       // of the site's clock
 	want     map[int64][3][]byte // by run
 }
 
@@ -133,7 +134,7 @@ func (m *model) run() error {
 	}
 	m.want[state.Next] = want
 	w := NewWriter(m.t.Context(), WriterConfig{Store: m.store, Recipients: Recipients{m.identity.Recipient()}, SigningKey: "key", PackBytes: 250, Save: m.save}, state)
-	err := w.Begin(&archive.Manifest{Header: archive.Header{Time: hour(state.Next)}, Topics: []archive.Topic{topic}}, strings.NewReader("znodes"))
+	err := w.Begin(&archive.Manifest{Header: archive.Header{Time: hour(state.Next).Add(m.skew)}, Topics: []archive.Topic{topic}}, strings.NewReader("znodes"))
 	for i := 0; i < len(m.logs) && err == nil; i++ {
 		err = m.copyLog(w, KeyOf(topic.ID, i), &m.logs[i])
 	}
@@ -206,7 +207,7 @@ func TestEveryRunRestoresAfterFailuresAndPruning(t *testing.T) {
 					_, err = m.Prune(t.Context(), 1+m.random.IntN(3), 0, false)
 				}
 				if errors.Is(err, errInjected) {
-					err = nil
+					err = must(DecodeState(m.saved)).Sweep(t.Context(), m.store, m.save)
 				}
 				runs, damage, listErr := m.Runs(t.Context())
 				for _, run := range runs {

@@ -25,6 +25,8 @@ type State struct {
 	// Next is the number of the next run, and Bytes is what earlier attempts have stored for that run.
 	Next  int64 `json:"next"`
 	Bytes int64 `json:"bytes,omitempty"`
+	// Sweeps makes each sweep change the state, so that saving it detects another writer.
+	Sweeps int64 `json:"sweeps,omitempty"`
 	// Newest is the name of the newest index or manifest.
 	Newest    string           `json:"newest,omitempty"`
 	Positions map[Key]Position `json:"positions,omitempty"`

@@ -57,3 +57,13 @@ func TestSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailureMakesPruningDueOnce(t *testing.T) {
+	s := status{history: history{Last: &backup.Increment{Run: series.Run{Number: 200}}}}
+	if s.pruneDue(168, 190) || !s.pruneDue(168, 179) || !s.pruneDue(168, 0) {
+		t.Error("pruning is not due just at the start and after 21 runs")
+	}
+	if s.failures = 1; !s.pruneDue(168, 190) || s.pruneDue(168, 200) {
+		t.Error("pruning is not due once after a failure")
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/series"
+	"cairn/platform/vfs"
 )
 
 // The keys of the task's state.
@@ -98,7 +99,7 @@ func (s *scheduler) attempt(ctx context.Context) error {
 	defer s.target.disconnect()
 	state, err := series.DecodeState(s.env.State.Get(seriesKey))
 	if err != nil {
-		return fmt.Errorf("read the positions: %w; reset the connector's offsets to begin a new series", err)
+		return fmt.Errorf("read the positions: %w; delete and create the connector to begin a new series", err)
 	}
 	if err = state.Check(ctx, s.target); errors.Is(err, series.ErrDiverged) {
 		s.env.Log.Warn("beginning a new series of backups", "reason", err)
@@ -108,9 +109,15 @@ func (s *scheduler) attempt(ctx context.Context) error {
 		return err
 	}
 	c, h := s.env.Config, s.status.history
+	save := func(state *series.State) error { return s.save(ctx, state, h) }
+	if c.Has(directorySetting) && s.status.failures > 0 {
+		if err := state.Sweep(ctx, s.target, save); err != nil { // the run may still fit
+			s.env.Log.Warn("cannot delete the packs of failed backups", "error", err)
+		}
+	}
 	done, err := s.cluster.WriteIncrement(ctx, series.WriterConfig{
 		Store: s.target, Recipients: s.recipients, SigningKey: strings.TrimSpace(c.String(signingSetting)),
-		Save: func(state *series.State) error { return s.save(ctx, state, h) },
+		Save: save,
 		Stored: func(bytes int) {
 			s.env.Meters.Bytes.Add(int64(bytes))
 			s.update(func(st *status) { st.uploaded += int64(bytes) })
@@ -164,18 +171,17 @@ func (s *scheduler) record(err error) {
 }
 
 // prune deletes a directory's old runs when that is due. It counts runs, so that a wrong clock deletes
-// nothing. It is also due when the task starts, so that lowering keep.runs frees a full disk.
+// nothing.
 func (s *scheduler) prune(ctx context.Context) {
 	keep, last := s.env.Config.Int(keepSetting), s.status.Last
-	if !s.env.Config.Has(directorySetting) || keep == 0 || last == nil || s.status.failures > 0 ||
-		s.pruned != 0 && last.Number-s.pruned < keep/prunesPerCycle {
+	if !s.env.Config.Has(directorySetting) || keep == 0 || !s.status.pruneDue(keep, s.pruned) {
 		return
 	}
 	repository := series.Repository{Store: s.target, Series: last.Series}
 	_, err := repository.Prune(ctx, int(keep), 0, false)
 	if err == nil {
 		s.pruned = last.Number
-	} else if errors.Is(err, series.ErrNoRuns) || ctx.Err() != nil {
+	} else if errors.Is(err, series.ErrNoRuns) || errors.Is(err, vfs.ErrNotExist) || ctx.Err() != nil {
 		err = nil // the next attempt reports a missing disk
 	}
 	s.update(func(st *status) { st.pruneFailure = err })

@@ -71,6 +71,15 @@ func (s *status) delay(now time.Time) time.Duration {
 	return max(s.interval-now.Sub(s.Last.Time), 0)
 }
 
+// pruneDue takes the run after which the task last pruned, or 0. To free a full disk, pruning is also
+// due after a failure, and when the task starts, perhaps with a lower keep.runs.
+func (s *status) pruneDue(keep, pruned int64) bool {
+	if s.Last == nil || s.Last.Number == pruned {
+		return false
+	}
+	return pruned == 0 || s.failures > 0 || s.Last.Number-pruned >= keep/prunesPerCycle
+}
+
 func (s *status) report(now time.Time) task.Report {
 	details := map[string]any{"target": s.target, "running": s.running}
 	summary := "no backup yet"

@@ -1,0 +1,87 @@
+package series
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWrongClock(t *testing.T) {
+	const century = 100 * 365 * 24 * time.Hour
+	m, ctx := newModel(t, 1), t.Context()
+	today := time.Since(hour(24)).Truncate(time.Hour)
+	for _, skew := range []time.Duration{today, today, 0, 0, today, today + century} {
+		m.skew = skew
+		must(0, m.run())
+	}
+	if run := must(m.Find(ctx, 0, hour(1).Add(today))); run.Number != 1 {
+		t.Errorf("the time of run 1 selects run %d", run.Number)
+	}
+	if p := must(m.Prune(ctx, 0, 30*24*time.Hour, false)); p.Runs != 0 {
+		t.Errorf("%d of today's runs were deleted", p.Runs)
+	}
+}
+
+func TestPruningPastDamage(t *testing.T) {
+	m := modelWithRuns(t, 5)
+	const earlier = "19690101-aaaaaaaa"
+	m.store.objects[manifestName(earlier, 1)] = []byte("damaged")
+	m.store.objects[manifestName(must(DecodeState(m.saved)).Series, 1)] = []byte("damaged")
+	if p, err := m.Prune(t.Context(), 0, time.Hour, false); p.Runs != 3 || !strings.Contains(fmt.Sprint(err), earlier+" was not pruned") {
+		t.Errorf("got %+v and %v", p, err)
+	}
+	m.store.objects[manifestName(must(DecodeState(m.saved)).Series, 4)] = []byte("damaged")
+	if p, _ := m.Prune(t.Context(), 0, time.Hour, false); p.Runs != 0 {
+		t.Error("a damaged run was deleted, although it may be recent")
+	}
+}
+
+// interrupted is a store that calls a function before the nth read.
+type interrupted struct {
+	*memory
+	n  int
+	by func()
+}
+
+func (s *interrupted) Get(ctx context.Context, name string, bytesMax int64) ([]byte, error) {
+	if s.n--; s.n == 0 {
+		s.by()
+	}
+	return s.memory.Get(ctx, name, bytesMax)
+}
+
+func TestPrunedObjectsAreNotDamage(t *testing.T) {
+	prunedAtRead := func(n int) *Repository {
+		m := modelWithRuns(t, 4)
+		return &Repository{Store: &interrupted{m.store, n, func() { must(m.Prune(t.Context(), 1, 0, false)) }}}
+	}
+	for _, n := range []int{1, 5, 20} {
+		if v := must(prunedAtRead(n).Verify(t.Context(), false, quiet)); len(v.Damage) > 0 {
+			t.Errorf("read %d: %v", n, v.Damage)
+		}
+	}
+	if runs, damage, err := prunedAtRead(1).Runs(t.Context()); len(runs) != 1 || damage != nil || err != nil {
+		t.Errorf("the list has %v, %v and %v", runs, damage, err)
+	}
+}
+
+func TestSweep(t *testing.T) {
+	m, ctx := modelWithRuns(t, 2), t.Context()
+	outdated, before := must(DecodeState(m.saved)), len(m.store.objects)
+	for range 3 {
+		m.store.failIn = 2
+		m.run()
+	}
+	if err := outdated.Sweep(ctx, m.store, func(*State) error { return errInjected }); !errors.Is(err, errInjected) || len(m.store.objects) != before+3 {
+		t.Fatalf("a replaced writer gets %v, and leaves %d packs", err, len(m.store.objects)-before)
+	}
+	if must(0, outdated.Sweep(ctx, m.store, m.save)); len(m.store.objects) != before {
+		t.Errorf("%d packs are left", len(m.store.objects)-before)
+	}
+	must(0, m.run())
+	must(0, outdated.Sweep(ctx, m.store, m.save))
+	must(0, m.check(must(m.Find(ctx, 0, time.Time{}))))
+}
