@@ -91,6 +91,8 @@ func TestMistakes(t *testing.T) {
 		{user + `{ env = "X" }`, "X is not set"},
 		{user + `{ env = "EMPTY", optional = true }`, "EMPTY is empty"},
 		{user + `{ env = "X", optinal = true }`, "write a reference"},
+		{"```toml\n[topic.a]\n```", "Markdown code fence"},
+		{user + `"${x:-y}"`, "write a variable as"},
 		{user + `"${x}"`, "the variable x has no value"},
 		{user + strings.Repeat("[", 1e5), "line 2: a bracket"},
 		{strings.Repeat("a.", 1e5), "line 1: a bracket"},

@@ -135,6 +135,8 @@ func syntaxError(text string, wrong toml.ParseError) error {
 		cause = `replace the typographic quotes with "`
 	case strings.ContainsAny(line, "\u00a0\u200b\u202f\ufeff\x00\x1a"):
 		cause = "remove the non-breaking space or invisible character"
+	case strings.HasPrefix(strings.TrimSpace(line), "```"):
+		cause = "remove the Markdown code fence"
 	case strings.HasPrefix(strings.TrimSpace(line), "["):
 		cause = "write a header as [KIND.NAME], and put a name with other characters than letters, digits, '_' and '-' in quotes"
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"cairn/cmd/cairn/internal/lazy"
 )
@@ -59,6 +60,9 @@ func ParseVariables(name string, content []byte) (map[string]string, error) {
 }
 
 func (v variables) expand(text string) (_ string, err error) {
+	if strings.Contains(placeholder().ReplaceAllString(text, " "), "${") { // or ${env:NAME} would become a password
+		return "", errors.New(`write a variable as ${name}, with letters, digits, '_' and '-'; an environment variable as { env = "NAME" }; and a literal ${ as $${`)
+	}
 	size := 0
 	text = placeholder().ReplaceAllStringFunc(text, func(match string) string {
 		if match == "$${" || err != nil {
