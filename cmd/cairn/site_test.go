@@ -73,6 +73,59 @@ func TestSiteFileMistakesChangeNothing(t *testing.T) {
 	}
 }
 
+func TestSiteFileChecksTransformsFirst(t *testing.T) {
+	_, want := siteNode(t)
+	empty := want("export", "", cli.ExitOK)
+	const file = `
+[topic.in]
+[user.u]
+password = "s3cret-user"
+[[acl]]
+principal = "u"
+topic = "in"
+operations = "read"
+[[acl]]
+principal = "u"
+topic = "out"
+pattern = "prefixed"
+operations = "write,create"
+[transform.t]
+state = "paused"
+from = "in"
+to = "out"
+jq = "."
+creator.user = "u"
+creator.address = "127.0.0.1"
+`
+	for _, c := range [][3]string{
+		{`"read"`, `"describe"`, `line 16: transform/t: from: user "u" needs an ACL`},
+		{"prefixed", "literal", "write topic out.dead-letters"},
+		{",create", "", "may not create"},
+		{"creator.address", "#", "only on loopback"},
+		{"[user", "[topic.out]\ncairn.append = 'conditional'\n[user", "refuses transactions"},
+		{"[user", "[topic.'out.dead-letters']\ncleanup.policy = 'compact'\n[user", "would lose dead letters"},
+		{"s3cret-user", "${env:s3cret}", "line 4: password: write a variable as"},
+	} {
+		want("apply -", strings.Replace(file, c[0], c[1], 1), cli.ExitUsage, c[2])
+	}
+	if got := want("export", "", cli.ExitOK); got != empty {
+		t.Errorf("the cluster has changed:\n%s", got)
+	}
+	want("apply -", file, cli.ExitOK)
+	reversed := file + "absent = true\n[transform.back]\nfrom = 'out'\nto = 'in'\njq = '.'"
+	want("apply - --allow-loss transform/t", reversed, cli.ExitUsage, "cycle", "without this change first")
+	want("diff -", file, cli.ExitOK)
+}
+
+func TestSiteFileDoesNotBypassACLs(t *testing.T) {
+	s, want := siteNode(t)
+	t.Setenv("CAIRN_DATA", t.TempDir())
+	at := " --http " + s.at["http"].String()
+	want("export"+at, "", cli.ExitFailed, "requires an admin")
+	want("apply -"+at, "[topic.a]", cli.ExitFailed, "requires an admin")
+	want("apply - --http "+serveBox(t).at["http"].String(), "[topic.a]", cli.ExitOK, "create topic/a")
+}
+
 func TestSiteFileLifeCycle(t *testing.T) {
 	s, want := siteNode(t)
 	const admin = "[user.root]\nrole = 'admin'\npassword = 's3cret-root'\n"

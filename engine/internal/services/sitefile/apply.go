@@ -31,7 +31,7 @@ type attempt struct {
 }
 
 func (s *site) apply(ctx context.Context, q *v1.SiteRequest, files map[string][][]byte) (v1.SitePlan, error) {
-	// The caller is an admin. A lease in that name would end when the file changes the admin's password.
+	// The caller has full access. A lease in its name would end when the file changes its password.
 	access := host.Request{Protocol: host.Kafka, Unlimited: true}
 	access.Principal.Owner = true
 	lease, err := s.env.Host.Begin(ctx, access)
@@ -40,13 +40,15 @@ func (s *site) apply(ctx context.Context, q *v1.SiteRequest, files map[string][]
 	}
 	defer lease.End()
 	ctx = lease.Context()
-	a := &attempt{site: s, request: q, run: resource.Run{Files: files}}
+	a := &attempt{site: s, request: q, run: resource.Run{Files: files, Security: s.access.Security(ctx)}}
 	if a.run.Kafka, err = lease.Kafka(); err != nil {
 		return v1.SitePlan{}, err
 	}
 	proceed, err := a.prepare(ctx)
 	if q.Initial != "" && len(a.result.Faults) > 0 {
 		s.drift.refusal.Store(&a.result.Faults[0].Message)
+	} else if a.result.Skipped != "" {
+		s.drift.refusal.Store(nil)
 	}
 	if !proceed {
 		return a.result, err
@@ -84,7 +86,7 @@ func (a *attempt) prepare(ctx context.Context) (proceed bool, err error) {
 	if len(q.Tables) == 0 && len(a.plan.Changes) > 0 {
 		a.plan.Refuse(resource.NoTable, "site file", errors.New("it has no tables, and would remove everything that the last file owns"))
 	}
-	if err := a.check(ctx); err != nil {
+	if err := a.check(ctx, have); err != nil {
 		return false, fmt.Errorf("%w; nothing was changed", err)
 	}
 	if a.result.Faults = a.plan.Faults; a.result.Faults != nil {
@@ -102,7 +104,7 @@ func (a *attempt) prepare(ctx context.Context) (proceed bool, err error) {
 }
 
 // check adds the faults that only the kinds' checks can find. It needs an otherwise complete plan.
-func (a *attempt) check(ctx context.Context) error {
+func (a *attempt) check(ctx context.Context, have resource.State) error {
 	if a.plan.Faults != nil {
 		return nil
 	}
@@ -111,12 +113,13 @@ func (a *attempt) check(ctx context.Context) error {
 			a.result.NeededFiles = append(a.result.NeededFiles, sum)
 		}
 	}
-	a.run.After = a.plan.After
+	a.run.After, a.run.Before = a.plan.After, have.Clone(a.site.kinds())
 	for _, c := range a.plan.Changes {
-		if c.Kind.Check == nil || !c.Writes() || a.result.NeededFiles != nil {
-			continue
+		var err error
+		if c.Kind.Check != nil && c.Writes() && a.result.NeededFiles == nil {
+			err = a.call(ctx, c.Kind.Check, c)
 		}
-		err := a.call(ctx, c.Kind.Check, c)
+		a.run.Before.Apply(c)
 		if _, wrong := errors.AsType[*resource.Fault](err); wrong {
 			a.plan.Refuse(c.Table, c.Resource, err)
 		} else if err != nil {

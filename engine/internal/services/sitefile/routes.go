@@ -41,6 +41,9 @@ func (s *site) addRoutes(t *api.Table) {
 }
 
 func (s *site) export(ctx context.Context, _ *struct{}) (v1.SiteExport, error) {
+	if err := s.access.Authorize(ctx); err != nil {
+		return v1.SiteExport{}, err
+	}
 	have, err := s.read(ctx)
 	return v1.SiteExport{Tables: resource.Export(s.kinds(), have)}, err
 }
@@ -51,6 +54,9 @@ type resourcePath struct {
 }
 
 func (s *site) download(ctx context.Context, in *resourcePath, out *api.Download) error {
+	if err := s.access.Authorize(ctx); err != nil {
+		return err
+	}
 	have, err := s.read(ctx)
 	if err != nil {
 		return err
@@ -64,6 +70,9 @@ func (s *site) download(ctx context.Context, in *resourcePath, out *api.Download
 }
 
 func (s *site) post(ctx context.Context, in *struct{ RawBody io.Reader }) (v1.SitePlan, error) {
+	if err := s.access.Authorize(ctx); err != nil {
+		return v1.SitePlan{}, err
+	}
 	select {
 	case s.serving <- struct{}{}:
 		defer func() { <-s.serving }()

@@ -32,10 +32,11 @@ import (
 const syncTimeout = 10 * time.Second
 
 type site struct {
-	env   *service.Env
-	store *metastore.Store
-	lock  *lock
-	drift drift
+	env    *service.Env
+	store  *metastore.Store
+	lock   *lock
+	access kinds.Access
+	drift  drift
 	// serving has a value during a request to compare or apply, which bounds their memory.
 	serving      chan struct{}
 	fileBytesMax int64
@@ -44,7 +45,7 @@ type site struct {
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s := &site{env: env, store: metastore.New(env.Ensemble), serving: make(chan struct{}, 1), fileBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8))}
-	s.lock = newLock(cfg.NodeID, s.store, env.Host)
+	s.lock, s.access = newLock(cfg.NodeID, s.store, env.Host), kinds.Access{NodeID: cfg.NodeID, Env: env}
 	opened := service.Service{Routes: s.addRoutes, Backup: backup{recordPath}}
 	if env.Broker != nil {
 		opened.Kinds, opened.Findings = kinds.All(env.Broker.Catalog, env.Accounts.Users, cfg.Limits.Storage.PartitionsMax), s.findings

@@ -23,6 +23,13 @@ import (
 // ErrDenied matches the errors that report a missing right.
 var ErrDenied = errors.New("not authorized")
 
+// The formats of refusals that a planned transform also gets.
+const (
+	deniedServer   = "only admins can name an inference server, and user %q is not one"
+	deniedTopic    = "user %q needs an ACL that allows it to %s topic %s"
+	deniedCreation = "topic %s does not exist, and user %q may not create it"
+)
+
 // marked is an error that also matches one of the package's sentinels.
 type marked struct {
 	error
@@ -166,7 +173,7 @@ func (n *Node) callerAs(c Creator) *Caller {
 // A missing topic has an error, and passes if the creator may describe it.
 func (id *identity) authorize(ctx context.Context, s *Spec) (topics map[string]*kafkaclient.Topic, err error) {
 	if len(s.Outline.URLs()) > 0 && !id.caller().Admin {
-		return nil, denied(s.textSetting, "only admins can name an inference server, and user %q is not one", id.User)
+		return nil, denied(s.textSetting, deniedServer, id.User)
 	}
 	names := append([]string{s.From}, s.outputs()...)
 	var failing task.Streak
@@ -185,7 +192,7 @@ func (id *identity) authorize(ctx context.Context, s *Spec) (topics map[string]*
 		}
 		t := topics[name]
 		if errors.Is(t.Err, kerr.TopicAuthorizationFailed) || t.Err == nil && (t.Operations < 0 || t.Operations&(1<<operation) == 0) {
-			return nil, denied(setting, "user %q needs an ACL that allows it to %s topic %s", id.User, verb, name)
+			return nil, denied(setting, deniedTopic, id.User, verb, name)
 		}
 	}
 	return topics, nil
@@ -208,7 +215,7 @@ func (id *identity) createOutputs(ctx context.Context, s *Spec, topics map[strin
 			err = kafkaclient.Error(response.Topics[0].ErrorCode, response.Topics[0].ErrorMessage)
 		}
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
-			return denied(s.settingOf(name), "topic %s does not exist, and user %q may not create it", name, id.User)
+			return denied(s.settingOf(name), deniedCreation, name, id.User)
 		} else if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}

@@ -88,6 +88,17 @@ func describeOutputs(ctx context.Context, open opener, s *Spec) (map[string]*rul
 	}
 }
 
+// checkOutput refuses an output topic whose settings do not suit a transform.
+func (s *Spec) checkOutput(name string, settings map[string]string) error {
+	switch {
+	case settings["cairn.append"] == "conditional":
+		return task.Invalid(s.settingOf(name), "topic %s has cairn.append=conditional, and so refuses transactions", name)
+	case name == s.DeadLetters && strings.Contains(settings["cleanup.policy"], "compact"):
+		return task.Invalid(task.DeadLettersSetting, "topic %s is compacted, so it would lose dead letters", name)
+	}
+	return nil
+}
+
 func rulesIn(response *kmsg.DescribeConfigsResponse, s *Spec) (map[string]*rules, error) {
 	all := map[string]*rules{}
 	for _, resource := range response.Resources {
@@ -110,11 +121,9 @@ func rulesIn(response *kmsg.DescribeConfigsResponse, s *Spec) (map[string]*rules
 			int(min(max(number("max.message.bytes"), batchBytesMin), batchBytesMax)), strings.Contains(settings["cleanup.policy"], "compact"),
 			number("message.timestamp.before.max.ms"), number("message.timestamp.after.max.ms"), settings["cairn.durability"] == "replicated",
 		}
-		switch {
-		case settings["cairn.append"] == "conditional":
-			return nil, task.Invalid(s.settingOf(name), "topic %s has cairn.append=conditional, and so refuses transactions", name)
-		case t.compacted && name == s.DeadLetters:
-			return nil, task.Invalid(task.DeadLettersSetting, "topic %s is compacted, so it would lose dead letters", name)
+		switch err := s.checkOutput(name, settings); {
+		case err != nil:
+			return nil, err
 		case settings["message.timestamp.type"] == "LogAppendTime":
 			t.beforeMs, t.afterMs = -1, -1
 		}

@@ -6,11 +6,13 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"maps"
 	"slices"
 
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/internal/services/transform"
+	modelstore "cairn/engine/internal/services/transform/models"
 	"cairn/engine/limits"
 )
 
@@ -27,7 +29,7 @@ func modelKind(node *transform.Node) *resource.Kind {
 		Name: modelTable, Stage: resource.Content, Read: a.read, Resolve: resolveModel, Leave: resource.Keep,
 		Loss: resource.OnDeletion("deletes the model's file"), Check: a.check, Put: a.put, Download: node.DownloadModel,
 		Delete: func(ctx context.Context, run *resource.Run, c *resource.Change) error {
-			return node.DeleteModel(ctx, &transform.Caller{Admin: true}, c.Name, plannedSpecs(run, ""))
+			return node.DeleteModel(ctx, &transform.Caller{Admin: true}, c.Name, plannedSpecs(run.After, ""))
 		},
 	}
 }
@@ -59,22 +61,38 @@ func resolveModel(name string, have, want resource.Values) error {
 }
 
 func (a models) check(ctx context.Context, run *resource.Run, c *resource.Change) error {
-	specs := plannedSpecs(run, "")
-	switch n := len(run.After[modelTable]); {
+	specs := plannedSpecs(run.After, "")
+	switch {
 	case c.Want == nil && slices.ContainsFunc(specs, func(s transform.Spec) bool { return s.Uses(c.Name) }):
 		return resource.Invalid("", "a transform still uses this model")
 	case c.Want == nil:
 		return nil
-	case n > limits.ModelsMax:
-		return resource.Invalid("", "the cluster would have %d models, and the limit is %d", n, limits.ModelsMax)
 	case c.Changed(ownerKey) && run.After["user"][c.Want[ownerKey]] == nil:
 		return resource.Invalid(ownerKey, "user %q does not exist", c.Want[ownerKey])
 	}
-	err := a.node.CheckModel(ctx, c.Name, run.Files[c.Want[resource.FileKey]], specs)
+	existing, err := a.node.Models(ctx)
+	if err = cmp.Or(err, run.CheckCount(c, limits.ModelsMax, "models"), checkModelBytes(run, c, existing)); err != nil {
+		return err
+	}
+	err = a.node.CheckModel(ctx, c.Name, run.Files[c.Want[resource.FileKey]], specs)
 	if errors.Is(err, transform.ErrInvalidModel) {
 		return resource.Invalid("file", "%v", err)
 	}
 	return err
+}
+
+// checkModelBytes applies the limit on all models together, as they are just after a change.
+func checkModelBytes(run *resource.Run, c *resource.Change, existing map[string]transform.Model) error {
+	all := maps.Clone(run.Before[modelTable])
+	all[c.Name] = c.Want
+	var total int64
+	for name, values := range all {
+		total += cmp.Or(modelstore.File(run.Files[values[resource.FileKey]]).Size(), existing[name].Bytes)
+	}
+	if total > limits.ModelsBytesMax {
+		return resource.Invalid("file", "all models together would exceed the limit of %d MiB: delete one first, in a separate apply", limits.ModelsBytesMax>>20)
+	}
+	return nil
 }
 
 func (a models) put(ctx context.Context, run *resource.Run, c *resource.Change) error {
@@ -84,7 +102,7 @@ func (a models) put(ctx context.Context, run *resource.Run, c *resource.Change) 
 	}
 	err := a.node.Enroll(ctx, caller)
 	if err == nil {
-		_, err = a.node.StoreModel(ctx, caller, c.Name, run.Files[c.Want[resource.FileKey]], plannedSpecs(run, ""))
+		_, err = a.node.StoreModel(ctx, caller, c.Name, run.Files[c.Want[resource.FileKey]], plannedSpecs(run.After, ""))
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package connectkinds
 import (
 	"context"
 
+	"cairn/engine/access"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/internal/services/sitefile/settingskind"
@@ -29,10 +30,10 @@ func specOf(typ *task.Type, values resource.Values) transform.Spec {
 	return s
 }
 
-// plannedSpecs returns the transforms that exist after all changes, except for the named one.
-func plannedSpecs(run *resource.Run, except string) (specs []transform.Spec) {
+// plannedSpecs returns the transforms of a state, except for the named one.
+func plannedSpecs(state resource.State, except string) (specs []transform.Spec) {
 	typ := transform.Type(nil)
-	for name, values := range run.After[transform.TypeName] {
+	for name, values := range state[transform.TypeName] {
 		if name != except {
 			specs = append(specs, specOf(typ, values))
 		}
@@ -69,6 +70,9 @@ func (a transforms) check(ctx context.Context, run *resource.Run, c *resource.Ch
 	if user := s.Creator.User; user != "" && run.After["user"][user] == nil {
 		return resource.Invalid("creator.user", "user %q does not exist", user)
 	}
+	if s.Creator.User != "" && roleOf(run.After, s.Creator) != access.Admin && len(reachable(run.Security(), s.Creator)) == 0 {
+		return resource.Invalid("creator.user", `Kafka listens only on loopback, so this user also needs creator.address = "127.0.0.1"`)
+	}
 	files := map[string][][]byte{}
 	for _, name := range s.Outline.Models() {
 		model := run.After[modelTable][name]
@@ -77,7 +81,13 @@ func (a transforms) check(ctx context.Context, run *resource.Run, c *resource.Ch
 		}
 		files[name] = run.Files[model[resource.FileKey]]
 	}
-	return settingskind.FaultsOf(a.node.CheckPlanned(ctx, &s, plannedSpecs(run, c.Name), files))
+	if err := s.CheckIn(a.cluster(run, run.After, c.Name, &s)); err != nil {
+		return settingskind.FaultsOf(err)
+	}
+	if err := s.CheckIn(a.cluster(run, run.Before, c.Name, &s)); err != nil {
+		return resource.Invalid("", "%v; %s", err, resource.TwoSteps)
+	}
+	return settingskind.FaultsOf(a.node.CheckPlanned(ctx, &s, files))
 }
 
 func (a transforms) put(ctx context.Context, _ *resource.Run, c *resource.Change) error {

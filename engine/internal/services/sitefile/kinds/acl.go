@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/access/acl"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/controller"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/sitefile/resource"
 )
@@ -109,7 +110,10 @@ func bindingOf(v resource.Values) (acl.Binding, error) {
 }
 
 // checkACL asks whether the broker accepts ACLs at all, since their requests have no dry run.
-func checkACL(ctx context.Context, run *resource.Run, _ *resource.Change) error {
+func checkACL(ctx context.Context, run *resource.Run, c *resource.Change) error {
+	if err := run.CheckCount(c, controller.ACLsMax, "ACLs"); err != nil {
+		return err
+	}
 	resp, err := (&kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeCluster, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, ResourceName: new(acl.ClusterName),
 		Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeDeny,

@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/access/quota"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/controller"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/sitefile/resource"
 )
@@ -26,7 +27,7 @@ func entityType(key string) string { return strings.ReplaceAll(key, "_", "-") }
 type quotas struct{ metadata func() *catalog.Snapshot }
 
 func (q quotas) kind() *resource.Kind {
-	return &resource.Kind{Name: "quota", Stage: resource.Rights, Expand: expandQuota, Read: q.read, Resolve: resolveQuota, Put: alterQuota, Delete: alterQuota}
+	return &resource.Kind{Name: "quota", Stage: resource.Rights, Expand: expandQuota, Read: q.read, Resolve: resolveQuota, Check: checkQuota, Put: alterQuota, Delete: alterQuota}
 }
 
 func (q quotas) read(context.Context) (map[string]resource.Values, error) {
@@ -97,6 +98,10 @@ func resolveQuota(_ string, _, want resource.Values) error {
 		return resource.Invalid("", "a quota needs one of %s", strings.Join(quota.Names[:], ", "))
 	}
 	return nil
+}
+
+func checkQuota(_ context.Context, run *resource.Run, c *resource.Change) error {
+	return run.CheckCount(c, controller.QuotasMax, "quotas")
 }
 
 func alterQuota(ctx context.Context, run *resource.Run, c *resource.Change) error {

@@ -91,6 +91,8 @@ func (u users) check(_ context.Context, run *resource.Run, c *resource.Change) e
 		return resource.Invalid(roleKey, "the cluster would lose its last admin: keep this user an admin, or add another one")
 	case c.Have == nil && u.accounts.Max > 0 && len(after) > u.accounts.Max:
 		return resource.Invalid("", "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", len(after), u.accounts.Max)
+	case u.accounts.Max > 0:
+		return run.CheckCount(c, u.accounts.Max, "users")
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	v1 "cairn/engine/api"
+	"cairn/engine/internal/auth/policy"
 )
 
 const (
@@ -22,6 +23,8 @@ const (
 	Hidden = v1.HiddenSecret
 	// FileKey has the SHA-256 of a resource's file, if its kind has Download.
 	FileKey = "sha256"
+	// TwoSteps is the advice for a change that would succeed only after a later one.
+	TwoSteps = "a later change in this file resolves that, so apply the file without this change first"
 	// absentKey asks for the deletion of a resource of any kind.
 	absentKey = "absent"
 )
@@ -31,6 +34,23 @@ type Values = map[string]string
 
 // State holds resources by kind and name.
 type State map[string]map[string]Values
+
+// Clone returns a copy that shares only the Values.
+func (s State) Clone(kinds []*Kind) State {
+	clone := State{}
+	for _, k := range kinds {
+		clone[k.Name] = map[string]Values{}
+		maps.Copy(clone[k.Name], s[k.Name])
+	}
+	return clone
+}
+
+// Apply makes a change in a result of Clone.
+func (s State) Apply(c *Change) {
+	if s[c.Kind.Name][c.Name] = c.Want; c.Want == nil {
+		delete(s[c.Kind.Name], c.Name)
+	}
+}
 
 // Stage orders the kinds. Resources are created in this order, and removed in reverse.
 type Stage int
@@ -83,10 +103,24 @@ type Kind struct {
 type Run struct {
 	// Kafka has full access.
 	Kafka *kgo.Client
-	// After is the cluster once all changes are made.
-	After State
+	// After is the cluster once all changes are made. During a Check, Before is the cluster just before
+	// that change. Removals come last, so it still has the resources that the file removes.
+	After, Before State
+	// Security returns what this node requires of clients.
+	Security func() policy.Node
 	// Files has the parts of each attached file, by its SHA-256.
 	Files map[string][][]byte
+}
+
+// CheckCount refuses a creation if the cluster will have the most resources of that kind by then.
+func (r *Run) CheckCount(c *Change, most int, plural string) error {
+	switch after := len(r.After[c.Kind.Name]); {
+	case c.Have != nil || len(r.Before[c.Kind.Name]) < most:
+		return nil
+	case after > most:
+		return Invalid("", "the cluster would have %d %s, and the limit is %d", after, plural, most)
+	}
+	return Invalid("", "the cluster would exceed its limit of %d %s; %s", most, plural, TwoSteps)
 }
 
 // ID returns the name by which users refer to a resource, such as topic/orders.

@@ -53,11 +53,7 @@ type Plan struct {
 
 // NewPlan compares a file with a cluster. The kinds must be ordered by stage.
 func NewPlan(kinds []*Kind, tables []v1.SiteTable, have State, owned Record) *Plan {
-	p := &Plan{After: State{}, Listed: map[string]bool{}}
-	for _, k := range kinds {
-		p.After[k.Name] = map[string]Values{}
-		maps.Copy(p.After[k.Name], have[k.Name])
-	}
+	p := &Plan{After: have.Clone(kinds), Listed: map[string]bool{}}
 	for i, t := range tables {
 		if err := p.addTable(kinds, i, t, have[t.Kind]); err != nil {
 			p.Refuse(i, strings.TrimSuffix(t.Kind+"/"+t.Name, "/"), err)
@@ -164,11 +160,11 @@ func (p *Plan) addUnlisted(k *Kind, have map[string]Values, owned Record) {
 }
 
 func (p *Plan) add(c *Change) {
-	c.Resource, p.After[c.Kind.Name][c.Name] = c.Kind.ID(c.Name), c.Want
+	c.Resource = c.Kind.ID(c.Name)
+	p.After.Apply(c)
 	switch {
 	case c.Want == nil:
 		c.Action = "delete"
-		delete(p.After[c.Kind.Name], c.Name)
 	case c.Have == nil:
 		c.Action = "create"
 	case c.Table == NoTable:
