@@ -29,7 +29,8 @@ const (
 //     no interval. The other streams share these commits, so one exemption is enough.
 //  3. A producer that batches while it waits looks the same, and so does a sensor whose period equals
 //     the interval. They get no faster, and only spread their records over more commits. That waste
-//     ends the exemption, and pauses the search.
+//     ends the exemption, and pauses the search. Commits of a single record still count during the
+//     pause, because their records cannot be spread further.
 type backoff struct {
 	// waiting holds the streams of the next commit, and previous those of the latest one.
 	waiting, previous map[Partition]burst
@@ -100,7 +101,7 @@ func (b *backoff) began(now, previous, interval time.Duration) {
 			b.pausedUntil = now + time.Duration(min(e.early*pausePerCommit, exemptionMax))*interval
 			*e = exemption{}
 		}
-	case now >= b.pausedUntil:
+	case now >= b.pausedUntil || b.waiting[allPartitions].records == 1:
 		b.search(now, previous, interval)
 	}
 	clear(b.previous)

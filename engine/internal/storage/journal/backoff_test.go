@@ -125,6 +125,14 @@ func TestWearIntervalBacksOffForAProducerThatWaits(t *testing.T) {
 	}
 }
 
+func TestAPausedSearchStillFindsALoneProducer(t *testing.T) {
+	alone := []source{{batch: 1, waits: true}}
+	free, _ := simulate(t, 0, alone, Pacer{})
+	if got, _ := simulate(t, 0, alone, Pacer{WearInterval: 100 * ms, backoff: backoff{pausedUntil: simulated}}); got < 0.85*free {
+		t.Errorf("the producer keeps %.2f of its rate", got/free)
+	}
+}
+
 func TestWearIntervalHoldsForProducersThatDoNotWait(t *testing.T) {
 	var tenHertz []source
 	for i := range int32(16) {
