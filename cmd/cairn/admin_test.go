@@ -23,6 +23,8 @@ func testSettings(_ *testing.T, s *testNode) {
 		{line: "broker alter --config log.segment.bytes=big", code: cli.ExitFailed, errs: "log.segment.bytes"},
 		{line: "broker alter --config log.dirs=/x", code: cli.ExitFailed, errs: "log.dirs"},
 		{line: "broker alter 7 --unset log.retention.ms", code: cli.ExitFailed, errs: "the online brokers are [1]"},
+		{line: "broker alter --config cairn.flash.life.year=5", errs: "cairn has no setting cairn.flash.life.year;"},
+		{line: "broker alter --unset cairn.flash.life.year"},
 		{line: "broker alter", code: cli.ExitUsage, errs: "nothing to change"},
 		{line: "group alter tuned --config consumer.session.timeout.ms=50s"},
 		{line: "group settings tuned", out: []string{"consumer.session.timeout.ms 50000"}},

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -103,7 +104,11 @@ func brokerAlter() *cobra.Command {
 			return fmt.Errorf("change settings of %s: %w", what, err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(flags.Changes)) {
-			if d, ok := settings.BrokerDefinition(name); ok && d.Effect == settings.NoEffect && flags.Changes[name] != nil {
+			switch d, known := settings.BrokerDefinition(name); {
+			case flags.Changes[name] == nil:
+			case !known && !strings.HasPrefix(name, "listener.name."): // brokers store unknown names, as in Kafka
+				cli.Note(c, "cairn has no setting %s; check the name with `cairn broker describe --all`", name)
+			case known && d.Effect == settings.NoEffect:
 				cli.Note(c, "cairn accepts the setting %s, but ignores it", name)
 			}
 		}
