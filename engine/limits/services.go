@@ -8,6 +8,9 @@ type Services struct {
 	// RequestsMax is the maximum number of short requests that use Kafka or ZooKeeper at a time, and
 	// StreamsMax is the maximum number of streams. Each may hold a few megabytes.
 	RequestsMax, StreamsMax int
+	// SmallWritesMax is the maximum number of requests that produce at most APISmallBodyBytesMax at a
+	// time. They need little memory, but may each wait for a whole commit interval.
+	SmallWritesMax int
 	// LargeBodiesMax is the maximum number of request bodies above APIBodyBytesMax that are in memory at
 	// a time.
 	LargeBodiesMax int
@@ -20,6 +23,7 @@ func ServicesOf(l Limits) Services {
 	return Services{
 		RequestsMax:    int(clamp(l.Memory/(16<<20), 4, 16)),
 		StreamsMax:     int(clamp(l.Memory/(32<<20), 4, 16)),
+		SmallWritesMax: int(clamp(l.Memory/(4<<20), 16, ForwardedConnectionsMax/4)),
 		LargeBodiesMax: int(clamp(l.Memory/(128<<20), 1, 8)),
 		ImportBytesMax: int64(clamp(l.Memory/16, 4<<20, 64<<20)),
 	}

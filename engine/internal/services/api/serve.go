@@ -210,6 +210,7 @@ func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
 		}
 	}
 	q := host.Request{Principal: c.caller.Principal, Protocol: host.Kafka, Stream: op.stream}
+	q.SmallWrite = op.Produces && c.request.ContentLength >= 0 && c.request.ContentLength <= limits.APISmallBodyBytesMax
 	if op.Access == ZooKeeper {
 		q.Protocol = host.ZooKeeper
 	}

@@ -71,6 +71,8 @@ type Route struct {
 	Status int
 	// BodyBytesMax overrides the default limit on the request body.
 	BodyBytesMax int64
+	// Produces means that the route produces its body, and needs memory only in proportion to that.
+	Produces bool
 	// Timeout is the deadline of the handler's context. The default is 15 seconds; streams and
 	// downloads have none.
 	Timeout time.Duration

@@ -65,6 +65,7 @@ type Host struct {
 	cfg               Config
 	deps              Deps
 	requests, streams *slots
+	smallWrites       *slots
 	largeBodies       *slots
 	forwarded         atomic.Int32 // open connections from other nodes
 	answers           sync.Map     // the name of a query → its Answer
@@ -76,7 +77,7 @@ type Host struct {
 // New returns a host.
 func New(cfg Config, deps Deps) *Host {
 	h := &Host{cfg: cfg, deps: deps, requests: newSlots(cfg.Limits.RequestsMax), streams: newSlots(cfg.Limits.StreamsMax)}
-	h.largeBodies = newSlots(max(cfg.Limits.LargeBodiesMax, 1))
+	h.smallWrites, h.largeBodies = newSlots(cfg.Limits.SmallWritesMax), newSlots(max(cfg.Limits.LargeBodiesMax, 1))
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
@@ -100,6 +101,8 @@ type Request struct {
 	// Stream means that the lease may last indefinitely. Such leases have a separate limit, so that
 	// they cannot block short requests.
 	Stream bool
+	// SmallWrite means that the lease counts against limits.Services.SmallWritesMax.
+	SmallWrite bool
 	// Unlimited means that the caller bounds the number of such leases itself, so that it takes no slot.
 	Unlimited bool
 	// Valid, if not nil, is called periodically. The lease is revoked when it returns false.
@@ -161,6 +164,8 @@ func (h *Host) takeSlot(ctx context.Context, q *Request) (release func(), err er
 		return func() {}, nil
 	case q.Stream:
 		pool = h.streams
+	case q.SmallWrite:
+		pool = h.smallWrites
 	}
 	return pool.take(ctx, holder{q.Principal.Name(), q.Principal.Address}, limits.ServiceWaitMax)
 }

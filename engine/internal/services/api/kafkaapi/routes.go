@@ -82,9 +82,11 @@ func recordRoutes(t *api.Table, s *shared) {
 	value := route("produceValue", "POST", "/value", "Produce the request body as one record",
 		"A JSON body is validated, and stored as UTF-8. Any other body is stored byte for byte. Responds once every in-sync replica has the record.")
 	value.Consumes = []string{"application/json", "text/plain", "application/octet-stream"}
+	batch := route("produceRecords", "POST", "/records", "Produce records",
+		"Responds once every in-sync replica has the records. If only some are stored, the error has the code partially_produced, and its details list the others.")
+	value.Produces, batch.Produces = true, true
 	handle(t, value, s.produceValue)
-	handle(t, route("produceRecords", "POST", "/records", "Produce records",
-		"Responds once every in-sync replica has the records. If only some are stored, the error has the code partially_produced, and its details list the others."), s.produceRecords)
+	handle(t, batch, s.produceRecords)
 	handle(t, route("readRecords", "GET", "/records", "Read or search records",
 		"One request of a search reads for less than a second. Follow the cursor to continue, and stop following it to cancel."), s.readRecords)
 	handle(t, route("readSeries", "GET", "/series", "Read a numeric JSON field over time", "Reduces the values to points for a plot, by the records' timestamps."), s.readSeries)
