@@ -67,3 +67,20 @@ func TestAFailureMakesPruningDueOnce(t *testing.T) {
 		t.Error("pruning is not due once after a failure")
 	}
 }
+
+func TestWastedUploadsAreBounded(t *testing.T) {
+	s, now := status{interval: time.Hour, failure: errors.New("refused"), uploaded: 64 << 20}, time.Unix(1e9, 0)
+	for end := now.AddDate(0, 0, 30); now.Before(end); now = now.Add(s.delay(now)) {
+		s.failures++
+		s.countWaste(0)
+	}
+	if text := s.findings(now)[0].Text; s.failures > 40 || !strings.Contains(text, "waits 24h") {
+		t.Errorf("%d attempts in a month, and the finding %q", s.failures, text)
+	}
+	unreachable := s
+	unreachable.uploaded = 0
+	unreachable.countWaste(0)
+	if s.countWaste(60 << 20); s.delay(now) != retryDelayMax || unreachable.delay(now) != retryDelayMax {
+		t.Errorf("the delay is %v after progress, and %v without an upload", s.delay(now), unreachable.delay(now))
+	}
+}

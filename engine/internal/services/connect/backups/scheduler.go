@@ -65,8 +65,9 @@ func run(ctx context.Context, env *task.Env, cluster Cluster) (err error) {
 	})
 	for s.prune(ctx); s.wait(ctx); s.prune(ctx) {
 		s.update(func(st *status) { st.running, st.uploaded = true, 0 })
+		before := s.savedBytes()
 		if err := s.attempt(ctx); ctx.Err() == nil {
-			s.record(err)
+			s.record(err, s.savedBytes()-before)
 		}
 	}
 	return ctx.Err()
@@ -155,8 +156,19 @@ func (s *scheduler) save(ctx context.Context, state *series.State, h history) er
 	return err
 }
 
+// savedBytes returns the size of the records that the saved positions cover. A checkpoint alone is no
+// progress, because each attempt may copy a compacted partition from its start.
+func (s *scheduler) savedBytes() (bytes int64) {
+	if state, err := series.DecodeState(s.env.State.Get(seriesKey)); err == nil { // attempt reports the error
+		for _, p := range state.Positions {
+			bytes += p.Bytes
+		}
+	}
+	return bytes
+}
+
 // record notes the outcome of an attempt.
-func (s *scheduler) record(err error) {
+func (s *scheduler) record(err error, progress int64) {
 	now, failures := s.env.Clock.Now().Mono, 0
 	if err != nil {
 		s.env.Meters.Retries.Add(1)
@@ -167,6 +179,7 @@ func (s *scheduler) record(err error) {
 	}
 	s.update(func(st *status) {
 		st.running, st.failure, st.failures, st.failingFor = false, err, failures, now-s.firstFailure
+		st.countWaste(progress)
 	})
 }
 

@@ -32,6 +32,11 @@ const (
 	divergedShown = 7 * 24 * time.Hour
 	// retryDelayMax is long, because each attempt may repeat an upload.
 	retryDelayMax = 15 * time.Minute
+	// An attempt is wasteful if it fails after wastefulBytesMin, and less than half of that is progress.
+	// After wastefulTolerated such attempts, each one quadruples the delay, up to wastefulDelayMax.
+	wastefulBytesMin  = 1 << 20
+	wastefulTolerated = 2
+	wastefulDelayMax  = 24 * time.Hour
 )
 
 // history is the durable part of the status.
@@ -58,11 +63,29 @@ type status struct {
 	failures     int
 	failingFor   time.Duration
 	pruneFailure error
+	// wasteful counts the wasteful attempts since the last progress.
+	wasteful int
+}
+
+// countWaste takes the bytes by which the last attempt has advanced the saved positions.
+func (s *status) countWaste(progress int64) {
+	if s.failure == nil || progress > s.uploaded/2 {
+		s.wasteful = 0
+	} else if s.uploaded >= wastefulBytesMin {
+		s.wasteful++
+	}
+}
+
+// throttled reports whether the next attempt is postponed to save traffic.
+func (s *status) throttled() bool {
+	return !s.running && s.wasteful > wastefulTolerated && s.uploaded >= wastefulBytesMin
 }
 
 // delay returns the time until the next attempt. After the clock was set back, a run is due at once.
 func (s *status) delay(now time.Time) time.Duration {
 	switch {
+	case s.throttled():
+		return min(time.Minute<<min(2*(s.wasteful-wastefulTolerated-1), 20), wastefulDelayMax)
 	case s.failures > 0:
 		return min(time.Second<<min(s.failures-1, 20), s.interval, retryDelayMax)
 	case s.Last == nil || s.Last.Time.After(now):
@@ -99,7 +122,10 @@ func (s *status) findings(now time.Time) (all []task.Finding) {
 	add := func(code task.Code, bad bool, format string, args ...any) {
 		all = append(all, task.Finding{Code: code, Bad: bad, Text: fmt.Sprintf(format, args...)})
 	}
-	if s.failure != nil {
+	if s.throttled() {
+		add(codeFailed, s.failingFor >= failureGrace, "the backup to %s has failed: %v; %d attempts have uploaded data that must be sent again, "+
+			"so the retry waits %v to save traffic; `cairn connect restart` retries at once", s.target, s.failure, s.wasteful, s.delay(now))
+	} else if s.failure != nil {
 		add(codeFailed, s.failingFor >= failureGrace, "the backup to %s has failed, and is retried: %v", s.target, s.failure)
 	}
 	since := s.Began
