@@ -85,3 +85,29 @@ func TestSweep(t *testing.T) {
 	must(0, outdated.Sweep(ctx, m.store, m.save))
 	must(0, m.check(must(m.Find(ctx, 0, time.Time{}))))
 }
+
+func TestPruneAcrossSeries(t *testing.T) {
+	m, ctx := newModel(t, 1), t.Context()
+	var names []string // foreign, continued by a clone, two earlier ones, current
+	for range 5 {
+		state := NewState(hour(0))
+		m.saved, names = must(state.Encode()), append(names, state.Series)
+		for range 3 {
+			must(0, m.run())
+		}
+	}
+	const onAnotherDisk = "19690101-aaaaaaaa"
+	earlier := []Ended{{names[1], 3}, {names[2], 4}, {onAnotherDisk, 9}, {names[3], 4}}
+	if err := PruneAcross(ctx, m.store, onAnotherDisk, earlier, 1); !errors.Is(err, ErrNoRuns) {
+		t.Fatalf("without the current series: %v", err)
+	}
+	must(0, PruneAcross(ctx, m.store, names[4], earlier, 5))
+	for i, want := range []int{3, 3, 0, 2, 3} {
+		if got := must(m.numbers(ctx, names[i])); len(got) != want {
+			t.Errorf("series %d has the runs %v, want %d", i, got, want)
+		}
+	}
+	if left, v := must(m.store.List(ctx, names[2])), must(m.Verify(ctx, false, quiet)); len(left)+len(v.Damage) > 0 {
+		t.Errorf("%v are left, and the damage is %v", left, v.Damage)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"filippo.io/age"
 
 	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/series"
 )
 
@@ -83,4 +84,20 @@ func TestWastedUploadsAreBounded(t *testing.T) {
 	if s.countWaste(60 << 20); s.delay(now) != retryDelayMax || unreachable.delay(now) != retryDelayMax {
 		t.Errorf("the delay is %v after progress, and %v without an upload", s.delay(now), unreachable.delay(now))
 	}
+}
+
+func TestOnlyOwnSeriesAreRemembered(t *testing.T) {
+	positions, _ := (&series.State{Series: "b", Next: 7}).Encode()
+	state := map[string][]byte{seriesKey: positions, ownKey: []byte(`{"cluster_id":"c","earlier":[{"series":"a","next":2}]}`)}
+	check := func(clusterID string, ending bool, want string) {
+		t.Helper()
+		if got := fmt.Sprint(loadOwnSeries(func(key string) []byte { return state[key] }, clusterID, ending)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	check("c", false, "{c [{a 2}]}")
+	check("c", true, "{c [{a 2} {b 7}]}")
+	check("other", true, "{other []}")
+	state[task.RestoredKey] = []byte("{}")
+	check("c", true, "{c []}")
 }

@@ -21,6 +21,7 @@ import (
 const (
 	seriesKey  = "series"
 	historyKey = "history"
+	ownKey     = "own"
 )
 
 const (
@@ -39,13 +40,14 @@ type scheduler struct {
 
 	firstFailure time.Duration // on the monotonic clock
 	pruned       int64         // the run after which the directory was last pruned, or 0
+	own          ownSeries
 
 	mu     sync.Mutex // protects status, which only the task's goroutine writes
 	status status
 }
 
 func run(ctx context.Context, env *task.Env, cluster Cluster) (err error) {
-	s := &scheduler{env: env, cluster: cluster}
+	s := &scheduler{env: env, cluster: cluster, own: loadOwnSeries(env.State.Get, env.ClusterID, false)}
 	if s.recipients, err = series.ParseRecipients(env.Config.List(recipientsSetting)); err != nil {
 		return task.Permanent(err)
 	}
@@ -81,7 +83,7 @@ func (s *scheduler) scope() string {
 
 func (s *scheduler) beginSeries(ctx context.Context, diverged string) (*series.State, error) {
 	state := series.NewState(s.now())
-	s.pruned = 0
+	s.pruned, s.own = 0, loadOwnSeries(s.env.State.Get, s.env.ClusterID, true)
 	return state, s.save(ctx, state, history{Scope: s.scope(), Began: s.now(), Diverged: diverged})
 }
 
@@ -147,7 +149,8 @@ func (s *scheduler) save(ctx context.Context, state *series.State, h history) er
 	if err != nil {
 		return err
 	}
-	err = s.env.State.Commit(ctx, task.Change{Put: map[string][]byte{seriesKey: positions, historyKey: text, task.RestoredKey: nil}})
+	own, _ := json.Marshal(s.own) // it has only strings and integers
+	err = s.env.State.Commit(ctx, task.Change{Put: map[string][]byte{seriesKey: positions, historyKey: text, ownKey: own, task.RestoredKey: nil}})
 	if err == nil {
 		s.update(func(st *status) { st.history = h })
 	} else if !errors.Is(err, task.ErrStateTooLarge) {
@@ -190,8 +193,7 @@ func (s *scheduler) prune(ctx context.Context) {
 	if !s.env.Config.Has(directorySetting) || keep == 0 || !s.status.pruneDue(keep, s.pruned) {
 		return
 	}
-	repository := series.Repository{Store: s.target, Series: last.Series}
-	_, err := repository.Prune(ctx, int(keep), 0, false)
+	err := series.PruneAcross(ctx, s.target, last.Series, s.own.Earlier, int(keep))
 	if err == nil {
 		s.pruned = last.Number
 	} else if errors.Is(err, series.ErrNoRuns) || errors.Is(err, vfs.ErrNotExist) || ctx.Err() != nil {
