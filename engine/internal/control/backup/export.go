@@ -74,10 +74,10 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 		if snapshot.Restoring { // it has begun since the first check
 			return errUnfinished
 		}
-		p, err := takePoint(ctx, e.brokers, snapshot, s.now)
+		p, err := takePoint(ctx, e.brokers, snapshot, s.now, s.unfinished)
 		if err == nil {
 			p.describe(&e.manifest)
-			e.topics = p.topics
+			e.topics, e.notes = p.topics, p.notes
 		}
 		return err
 	})

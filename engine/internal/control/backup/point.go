@@ -22,6 +22,7 @@ type point struct {
 	topics  []*source // the compacted topics first
 	offsets []archive.GroupOffsets
 	time    time.Time
+	notes   []string
 }
 
 // source is a topic that is being backed up.
@@ -40,7 +41,7 @@ type partitionOf struct {
 }
 
 // takePoint makes one attempt to take a consistency point. It closes the client's connections.
-func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() time.Time) (*point, error) {
+func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() time.Time, unfinished func(*catalog.Topic) bool) (*point, error) {
 	defer b.close() // resumes commits after an error
 	p := &point{catalog: s}
 	var internal []*source
@@ -48,6 +49,8 @@ func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() 
 		switch src := (&source{t, make([]sourceRange, len(t.Partitions))}); {
 		case t.Internal():
 			internal = append(internal, src)
+		case unfinished(t):
+			p.notes = append(p.notes, fmt.Sprintf("topic %s is only partly restored, so the backup leaves it out", t.Name))
 		case !t.Deleting:
 			p.topics = append(p.topics, src)
 		}
@@ -66,6 +69,7 @@ func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() 
 		func() error { p.time = now(); return p.listOffsets(ctx, b, p.topics, highWatermark) },
 		func() error { return b.instructAll(ctx, s, kafkaserver.BackupResumeCommits) },
 		func() error { return p.checkCoordinators(ctx, b) },
+		func() error { return p.checkRestores(b.Catalog()) },
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -115,6 +119,17 @@ func (p *point) checkCoordinators(ctx context.Context, b *brokers) error {
 		before, after := p.catalog.Topic(name), now.Topic(name)
 		if before != after && (before == nil || after == nil || !slices.EqualFunc(before.Partitions, after.Partitions, sameLeader)) {
 			return temporary("the leaders of %s keep changing", name)
+		}
+	}
+	return nil
+}
+
+// checkRestores fails if a topic's restore may have ended between the reads of its settings and of
+// its marker. The backup would have the settings that refuse producers.
+func (p *point) checkRestores(now *catalog.Snapshot) error {
+	for _, t := range p.topics {
+		if current := now.TopicByID(t.ID); t.Overrides[sizeLimit] == "0" && (current == nil || current.Overrides[sizeLimit] != "0") {
+			return temporary("the settings of topic %s keep changing", t.Name)
 		}
 	}
 	return nil

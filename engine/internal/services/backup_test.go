@@ -1,0 +1,23 @@
+package services_test
+
+import (
+	"bytes"
+	"testing"
+
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/storage/archive"
+)
+
+func TestBackupLeavesOutAPartlyRestoredTopic(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, clusterOptions{})
+	store := metastore.New(c.node(1).Rooms(t).Ensemble)
+	must(0, store.Write(t.Context(), metastore.Upsert("/cairn/restoring/partial", nil)...))(t) // as an interrupted restore leaves it
+	for _, name := range []string{"partial", "closed"} {
+		c.owner().do("POST", "/topics", fields{"name": name, "settings": fields{"max.message.bytes": "0"}}).want(201)
+	}
+	saved := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup", nil).want(200).Body), 1<<20))(t)
+	if topics := saved.Manifest.Topics; len(topics) != 1 || topics[0].Name != "closed" {
+		t.Fatalf("the backup has the topics %+v", topics)
+	}
+}
