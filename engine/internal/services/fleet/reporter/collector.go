@@ -3,6 +3,8 @@ package reporter
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +20,12 @@ const (
 	backupType     = "backup"
 	healthQuery    = "fleet-health"
 	collectTimeout = 10 * time.Second
+)
+
+const (
+	// A node is online, but its findings are missing from the site's report. This is a note if the node
+	// restarts or runs an older release. Only fleet reports have this code.
+	codeNodeOmitted doctor.Code = "fleet-node-omitted"
 )
 
 // Connectors returns the status of all connectors and transforms.
@@ -63,7 +71,11 @@ func (c *Collector) Collect(ctx context.Context) api.FleetReport {
 	for i, m := range facts.Cluster.Members {
 		if node := int32(m.Server); m.Alive && node != facts.Node {
 			report.NodesOnline++
-			pending.Go(func() { _ = c.env.Host.Ask(ctx, node, healthQuery, nil, &others[i]) })
+			pending.Go(func() {
+				if err := c.env.Host.Ask(ctx, node, healthQuery, nil, &others[i]); err != nil {
+					others[i] = unknownHealth(node, err)
+				}
+			})
 		}
 	}
 	if facts.Unready == nil && !facts.Partial {
@@ -90,6 +102,18 @@ func (c *Collector) healthOf(facts *doctor.Facts) nodeHealth {
 		}
 	}
 	return h
+}
+
+// unknownHealth stands for a node whose query has failed. demoteRestarts recognizes the subject.
+func unknownHealth(node int32, err error) nodeHealth {
+	f := doctor.Finding{
+		Grade: doctor.Bad, Code: codeNodeOmitted, Subject: fmt.Sprint("node/", node),
+		Text: fmt.Sprintf("node %d is online, but has not sent its findings (%v); run `cairn doctor` on that node", node, err),
+	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		f.Grade = doctor.Note
+	}
+	return nodeHealth{Findings: []doctor.Finding{f}}
 }
 
 // addNode adds what the nodes before have not found. Notes can last for years, so they go without

@@ -1,6 +1,7 @@
 package reporter
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -19,5 +20,15 @@ func TestRestartHidesNoOtherProblem(t *testing.T) {
 		if demoteRestarts(&r, restarting); !slices.Equal(r.Problems, all[demoted:]) || len(r.Notes) != min(demoted, 2) {
 			t.Errorf("while %v restart, the problems are %v, and the notes %v", restarting, r.Problems, r.Notes)
 		}
+	}
+}
+
+func TestFailedQueryIsAProblemExceptInAnUpgrade(t *testing.T) {
+	var r api.FleetReport
+	addNode(&r, unknownHealth(2, errors.New("timeout")))
+	addNode(&r, unknownHealth(3, errors.New("refused")))
+	addNode(&r, unknownHealth(4, errors.ErrUnsupported))
+	if demoteRestarts(&r, []int32{3}); len(r.Problems) != 1 || r.Problems[0].Subject != "node/2" || len(r.Notes) != 1 {
+		t.Errorf("the problems are %v, and the notes %v", r.Problems, r.Notes)
 	}
 }
