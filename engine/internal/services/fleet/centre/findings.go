@@ -32,6 +32,10 @@ const (
 	namesMax = 5
 	// singleFindingsMax limits the findings of one kind. Further sites share one.
 	singleFindingsMax = 50
+	// A site has a finding for each of its first problemKindsMax kinds of problems, which its reason
+	// names. furtherFindingsMax limits those after the first, for all sites together.
+	problemKindsMax    = 3
+	furtherFindingsMax = 20
 )
 
 // kind describes the findings of the sites in one state.
@@ -94,6 +98,27 @@ func diagnose(sites []api.FleetSite, groups silenceGroups) (found []doctor.Findi
 				break
 			}
 			found = append(found, k.finding("site/"+site.Name, single[i:i+1]))
+		}
+	}
+	return append(found, furtherProblems(sites)...)
+}
+
+// furtherProblems makes another problem at a bad site cause a notification. The subjects have numbers
+// instead of codes, so that a site cannot cause ever new findings.
+func furtherProblems(sites []api.FleetSite) (found []doctor.Finding) {
+	for _, site := range sites {
+		if !site.Repeated {
+			continue
+		}
+		codes := map[string]bool{}
+		for _, p := range site.Report.Problems {
+			codes[p.Code] = true
+		}
+		for n := 2; n <= min(len(codes), problemKindsMax) && len(found) < furtherFindingsMax; n++ {
+			found = append(found, doctor.Finding{
+				Grade: doctor.Bad, Code: codeBad, Subject: fmt.Sprintf("site/%s/%d", site.Name, n),
+				Text: fmt.Sprintf("site %s has at least %d kinds of problems: %s; see `cairn fleet status %[1]s`", site.Name, n, site.Reason),
+			})
 		}
 	}
 	return found

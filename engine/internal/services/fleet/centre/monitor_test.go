@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -122,4 +123,18 @@ func TestPollingEndsWithTheLastSite(t *testing.T) {
 			t.Fatalf("%d reads, and the findings %v", w.reads, w.Findings())
 		}
 	})
+}
+
+func TestFurtherProblemsAreNewFindings(t *testing.T) {
+	report, subjects := &api.FleetReport{}, map[string]bool{}
+	for i, code := range []string{"a", "a", "b", "c", "d"} {
+		report.Problems = append(report.Problems, api.FleetProblem{Code: code, Subject: "untrusted", Text: "untrusted"})
+		found := diagnose([]api.FleetSite{{Name: "s", State: fleet.Bad, Repeated: true, Report: report}}, nil)
+		for _, f := range found {
+			subjects[f.Subject] = true
+		}
+		if want := []int{1, 1, 2, 3, 3}[i]; len(found) != want || len(subjects) != want || strings.Contains(fmt.Sprint(found), "untrusted") {
+			t.Errorf("with %d problems, the findings are %v", i+1, found)
+		}
+	}
 }
