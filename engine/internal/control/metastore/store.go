@@ -95,6 +95,13 @@ func (s *Store) WriteIdempotent(ctx context.Context, ops ...jute.Op) error {
 	return s.Retry(ctx, func() error { return s.Write(ctx, ops...) })
 }
 
+// PersistCommit adds an entry without effect to the raft log, given the path of an existing znode. A
+// node saves that an entry is committed only with the next entry, so a node that starts without a
+// quorum would not apply the latest change.
+func (s *Store) PersistCommit(ctx context.Context, existing string) {
+	_ = s.WriteIdempotent(ctx, jute.Op{Type: znode.OpEnsure, Path: existing}) // any later write does the same
+}
+
 // Retry calls the change function again for as long as it fails with ensemble.ErrUncertain,
 // ensemble.ErrNotLeader or ErrReconfigInProgress. It calls Sync before each retry.
 func (s *Store) Retry(ctx context.Context, change func() error) error {

@@ -9,7 +9,6 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/service"
@@ -89,9 +88,7 @@ func (s Store) Delete(ctx context.Context) error {
 func (s Store) write(ctx context.Context, ops ...jute.Op) error {
 	err := s.tree.WriteIdempotent(ctx, ops...)
 	if err == nil {
-		// A node saves that an entry is committed only with the next entry, and would not apply the change
-		// after a start without a quorum. If this write fails, any later one does the same.
-		_ = s.tree.WriteIdempotent(ctx, jute.Op{Type: znode.OpEnsure, Path: tablePath})
+		s.tree.PersistCommit(ctx, tablePath)
 		_, err = s.read(ctx)
 	}
 	return err

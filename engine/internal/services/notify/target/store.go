@@ -88,7 +88,7 @@ func (s Store) Delete(ctx context.Context, name string) error {
 	if err != nil && !errors.Is(err, catalog.ErrNoNode) { // an earlier attempt may have succeeded
 		return err
 	}
-	s.persistCommit(ctx)
+	s.Tree.PersistCommit(ctx, Path)
 	return nil
 }
 
@@ -115,15 +115,9 @@ func (s Store) put(ctx context.Context, t *Target, replace bool) error {
 	// The parent's version makes the checks above hold for concurrent writers.
 	guard := []jute.Op{{Type: znode.OpEnsure, Path: Path}, {Type: jute.OpSetData, Path: Path, Version: version}}
 	if err = s.Tree.Write(ctx, append(guard, metastore.Upsert(Path+"/"+t.Name, data)...)...); err == nil {
-		s.persistCommit(ctx)
+		s.Tree.PersistCommit(ctx, Path)
 	}
 	return err
-}
-
-// persistCommit adds an entry without effect to the raft log. A node saves that an entry is committed
-// only with the next entry, so a node that starts without a quorum would not apply the latest change.
-func (s Store) persistCommit(ctx context.Context) {
-	_ = s.Tree.WriteIdempotent(ctx, jute.Op{Type: znode.OpEnsure, Path: Path}) // any later write does the same
 }
 
 func (s Store) read(ctx context.Context) (rows ownstate.Rows, version int32, err error) {
