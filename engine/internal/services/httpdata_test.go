@@ -22,3 +22,13 @@ func TestANewDirectoryInheritsTheClustersDefaultForHTTPData(t *testing.T) {
 		c.anonymous().on(3).do("GET", path, nil).want(200)
 	}
 }
+
+func TestSiteFileObeysHTTPData(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, clusterOptions{Configure: func(_ int, cfg *node.Config, _ *node.Deps) { cfg.HTTPData = "admins" }})
+	request := []byte(`{"dry_run":true}`)
+	c.anonymous().do("GET", "/site-file", nil).wantError(403, "http_data_disabled")
+	c.anonymous().do("POST", "/site-file", request).wantError(403, "http_data_disabled")
+	c.owner().do("POST", "/site-file", request).want(200)
+	openCluster(t).anonymous().do("POST", "/site-file", request).want(200)
+}

@@ -200,13 +200,21 @@ func (b *slowBody) Read(p []byte) (n int, _ error) {
 	return n, b.err
 }
 
+// CheckDataForAll returns the error for a caller other than an admin, unless http-data admits all.
+func (a *API) CheckDataForAll(ctx context.Context) error {
+	if open, err := a.cfg.DataForAll(ctx); err != nil {
+		return WithStatus(http.StatusServiceUnavailable, err)
+	} else if !open {
+		return Errorf(http.StatusForbidden, "http_data_disabled", "this node serves topics and znodes over HTTP only to admins, "+
+			"so that a port that was opened for metrics exposes no data: log in as an admin, or set http-data = \"all\" (--http-data all) and restart the node")
+	}
+	return nil
+}
+
 func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
 	if c.caller.Role != access.Admin {
-		if open, err := a.cfg.DataForAll(c.request.Context()); err != nil {
-			return nil, WithStatus(http.StatusServiceUnavailable, err)
-		} else if !open {
-			return nil, Errorf(http.StatusForbidden, "http_data_disabled", "this node serves topics and znodes over HTTP only to admins, "+
-				"so that a port that was opened for metrics exposes no data: log in as an admin, or set http-data = \"all\" (--http-data all) and restart the node")
+		if err := a.CheckDataForAll(c.request.Context()); err != nil {
+			return nil, err
 		}
 	}
 	q := host.Request{Principal: c.caller.Principal, Protocol: host.Kafka, Stream: op.stream}

@@ -18,11 +18,14 @@ type Access struct {
 	Env    *service.Env
 }
 
-// Authorize refuses a caller whom Kafka would restrict, because the kinds work with full access. In
-// a cluster without users, the routes for admins accept any local client.
+// Authorize refuses a caller whom Kafka or http-data would restrict, because the kinds work with full
+// access. In a cluster without users, the routes for admins accept any local client.
 func (a Access) Authorize(ctx context.Context) error {
 	if !api.LacksAdminRole(ctx) || a.Env.Broker == nil {
 		return nil
+	}
+	if err := a.Env.API.CheckDataForAll(ctx); err != nil {
+		return err
 	}
 	err := broker.ServerOf(a.Env.Broker).Admits(&api.CallerOf(ctx).Principal)
 	if errors.Is(err, policy.ErrNoListener) || err == nil && a.Security(ctx)().ACLs == policy.Required {
