@@ -2,8 +2,10 @@ package services_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/storage/archive"
 )
@@ -19,5 +21,18 @@ func TestBackupLeavesOutAPartlyRestoredTopic(t *testing.T) {
 	saved := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup", nil).want(200).Body), 1<<20))(t)
 	if topics := saved.Manifest.Topics; len(topics) != 1 || topics[0].Name != "closed" {
 		t.Fatalf("the backup has the topics %+v", topics)
+	}
+}
+
+func TestFirstBootFileIsSkippedAfterARestore(t *testing.T) {
+	t.Parallel()
+	h := newCluster(t, clusterOptions{}).owner()
+	skipped := func() string {
+		return fetchJSON[v1.SitePlan](h, "POST", "/site-file", []byte(`{"initial":"first-boot","dry_run":true}`)).Skipped
+	}
+	before := skipped()
+	h.do("POST", "/restore", h.do("POST", "/backup", nil).want(200).Body).want(200)
+	if after := skipped(); before != "" || !strings.Contains(after, "restored") {
+		t.Fatalf("the reason is %q before the restore, and %q after it", before, after)
 	}
 }

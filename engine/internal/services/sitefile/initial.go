@@ -16,9 +16,17 @@ const (
 	initialDone  = "done"
 )
 
+// restoredPath exists in a cluster that was restored before an initial file began. Creating
+// ownstate.InitialPath instead would let a later restore replace topics and connectors.
+const restoredPath = rootPath + "/restored"
+
 // whyNotInitial returns the reason why an initial file must not be applied, or "".
 func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Record) (string, error) {
 	stage, err := s.store.Read(ownstate.InitialPath)
+	if err != nil {
+		return "", err
+	}
+	restored, err := s.store.Read(restoredPath)
 	switch {
 	case err != nil:
 		return "", err
@@ -28,6 +36,8 @@ func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Re
 		return "", nil
 	case stage != nil || len(owned) > 0:
 		return "the cluster has already applied a site file", nil
+	case restored != nil:
+		return "the cluster was restored from a backup", nil
 	case mode != v1.InitialFirstBoot && len(have["topic"]) > 0:
 		return "the cluster already has topics", nil
 	}

@@ -84,8 +84,8 @@ func (b backup) Validate(z archive.Znode) error {
 	return json.Unmarshal(z.Data, new(resource.Record))
 }
 
-// Merge implements ownstate.Part. The backup's record replaces the cluster's, and an interrupted
-// initial file does not continue on top of the restored resources.
+// Merge implements ownstate.Part. The backup's record replaces the cluster's, and an initial file
+// neither begins nor continues on top of the restored resources.
 func (b backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error {
 	for path := range ownstate.Children(t, recordPath) {
 		if ownstate.DataOf(m.State, path) == nil {
@@ -94,6 +94,8 @@ func (b backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) err
 	}
 	if _, _, exists := t.Peek(ownstate.InitialPath); exists {
 		s.Set(ownstate.InitialPath, []byte(initialDone))
+	} else {
+		s.Set(restoredPath, []byte(initialDone))
 	}
 	return b.Table.Merge(s, m, t)
 }
