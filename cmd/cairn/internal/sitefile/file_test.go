@@ -110,6 +110,14 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
+func TestVariableFileRefusesEmptyValues(t *testing.T) {
+	for text, want := range map[string]string{"a = 0": "<nil>", "a = ''": "f: variable a is empty", "[variables]\na = 'x'\nb = ''": "f: variable b is empty"} {
+		if _, err := ParseVariables("f", []byte(text)); !strings.HasPrefix(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add(sample)
 	f.Fuzz(func(t *testing.T, text string) {

@@ -56,6 +56,11 @@ func ParseVariables(name string, content []byte) (map[string]string, error) {
 	if err = cmp.Or(err, invalid); err != nil {
 		return nil, Error{fmt.Errorf("%s: %w", name, err)}
 	}
+	for _, variable := range slices.Sorted(maps.Keys(v.values)) {
+		if v.values[variable] == "" { // a blank in a generated file must not reset a setting
+			return nil, Error{fmt.Errorf("%s: variable %.100s is empty: give it a value, or remove it to use the default in the site file's [variables]", name, variable)}
+		}
+	}
 	return v.values, nil
 }
 
