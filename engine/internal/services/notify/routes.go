@@ -86,7 +86,7 @@ func (s routes) test(ctx context.Context, in *nameInput) (v1.NotificationTest, e
 	workers, invalid := s.latest(ctx)
 	if invalid[in.Name] != nil {
 		check("read the settings", invalid[in.Name])
-		return result, nil
+		return result, nil //nolint:nilerr // a failed check is a result of the test
 	}
 	i := slices.IndexFunc(workers, func(w *worker) bool { return w.target.Name == in.Name })
 	if i < 0 {
