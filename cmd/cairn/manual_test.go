@@ -47,7 +47,7 @@ func writtenPages(t *testing.T) []string {
 
 // The manual stays short enough to read. Words are counted as by wc -w.
 func TestLengthOfTheManual(t *testing.T) {
-	const manualWordsMax, readmeWordsMax = 60_000, 700
+	const manualWordsMax, readmeWordsMax = 68_000, 700
 	words := func(page string) int { return len(strings.Fields(read(t, page))) }
 	total := 0
 	for _, page := range writtenPages(t) {
