@@ -3,7 +3,7 @@ package ownstate
 import "cairn/engine/ensemble/znode"
 
 // InitialPath exists in a cluster that has set itself up from an initial site file, as a replacement
-// machine does before anybody can restore it. A restore may replace what that file has created, if no
+// machine does before an admin can restore it. A restore may replace what that file has created, if no
 // record is lost. No backup has this znode.
 const InitialPath = znode.PathSecret + "/site-file/initial"
 
