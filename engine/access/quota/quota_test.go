@@ -131,3 +131,20 @@ func TestNamesTakeLittleMemory(t *testing.T) {
 		t.Errorf("the key of a long name has %d bytes, and is that of another one: %v", len(one.Key), one.Key == other.Key)
 	}
 }
+
+func TestEachSpellingOfAnAddressApplies(t *testing.T) {
+	for spelling, client := range map[string]string{
+		"2001:DB8::1": "2001:db8::1", "2001:db8:0:0:0:0:0:1": "2001:db8::1", "::ffff:192.0.2.1": "192.0.2.1", "fe80::1%eth0": "fe80::1",
+	} {
+		e := Entity{IP: Named(spelling)}
+		s := Set{}.With(Entity{IP: Default}, Rates{Connections: 9}).With(e, Rates{Connections: 2})
+		addr := netip.MustParseAddr(client)
+		got := [...]float64{
+			s.ForAddress(addr).Rate, s.ForAddress(addr.Prev()).Rate, s.With(e, nil).ForAddress(addr).Rate,
+			s.With(Entity{IP: Named(client)}, Rates{Connections: 5}).ForAddress(addr).Rate,
+		}
+		if want := [...]float64{2, 9, 9, 5}; got != want {
+			t.Errorf("%s: got %v, want %v", spelling, got, want)
+		}
+	}
+}

@@ -4,20 +4,36 @@ import (
 	"crypto/sha256"
 	"iter"
 	"net/netip"
+	"strings"
 
 	"cairn/engine/ordered"
 )
 
 // Set is an immutable set of all quotas of a cluster. The zero Set is empty.
-type Set struct{ rates ordered.Map[Rates] }
+type Set struct {
+	rates ordered.Map[Rates]
+	// addresses has the quotas of IP addresses again, because an IPv6 address has many spellings. A
+	// key is the canonical form, a space and the entity's name.
+	addresses ordered.Map[Rates]
+}
 
 // With returns the set with an entity's quotas replaced by rates. Empty rates remove the entity.
 func (s Set) With(e Entity, rates Rates) Set {
-	if len(rates) == 0 {
-		return Set{s.rates.Without(e.Key())}
+	s.rates = replace(s.rates, e.Key(), rates)
+	if addr, err := netip.ParseAddr(e.IP.Name); err == nil {
+		s.addresses = replace(s.addresses, canonical(addr)+" "+e.IP.Name, rates)
 	}
-	return Set{s.rates.Put(e.Key(), rates)}
+	return s
 }
+
+func replace(m ordered.Map[Rates], key string, rates Rates) ordered.Map[Rates] {
+	if len(rates) == 0 {
+		return m.Without(key)
+	}
+	return m.Put(key, rates)
+}
+
+func canonical(addr netip.Addr) string { return addr.Unmap().WithZone("").String() }
 
 // Len is the number of entities with a quota.
 func (s Set) Len() int { return s.rates.Len() }
@@ -91,13 +107,20 @@ func short(key string) string {
 	return string(sum[:])
 }
 
-// ForAddress returns the connection creation rate limit for an IP address.
+// ForAddress returns the connection creation rate limit for an IP address. If several spellings of
+// the address have a quota, the canonical one takes precedence.
 func (s Set) ForAddress(from netip.Addr) Limit {
 	if s.Len() == 0 {
 		return Limit{}
 	}
-	own := Entity{IP: Named(from.Unmap().WithZone("").String())}
+	own := Entity{IP: Named(canonical(from))}
 	rate, ok := s.Of(own)[Connections]
+	for key, rates := range s.addresses.All(own.IP.Name + " ") {
+		if ok || !strings.HasPrefix(key, own.IP.Name+" ") {
+			break
+		}
+		rate, ok = rates[Connections]
+	}
 	if !ok {
 		rate = s.Of(Entity{IP: Default})[Connections]
 	}
