@@ -2,17 +2,21 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/storage/archive"
 )
 
 // replaceable fails if the named topics keep the backup from being restored. All do, except in a
 // cluster that has set itself up from a site file. There, a topic that has never had a record gives
-// way to the backup's topic of that name, and is returned.
+// way to the backup's topic of that name, and is returned. replaceableAutomatic has the rule for
+// automatic topics.
 func (r *restore) replaceable(ctx context.Context, names []string) (replaced []*catalog.Topic, _ error) {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(r.state.Automatic, name) })
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -21,6 +25,66 @@ func (r *restore) replaceable(ctx context.Context, names []string) (replaced []*
 	} else if initial == nil {
 		return nil, errHasTopics(names)
 	}
+	topics, err := r.measure(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	var used []string
+	for _, t := range topics {
+		// The checkpoints of empty audited topics are worth nothing.
+		if t.Name != catalog.AuditCheckpointTopic && slices.ContainsFunc(t.ranges, func(r sourceRange) bool { return r.end > 0 }) {
+			used = append(used, t.Name)
+		} else if r.hasTopic(t.Name) {
+			replaced = append(replaced, t.Topic)
+		}
+	}
+	if used != nil {
+		return nil, errHasTopics(used)
+	}
+	return replaced, nil
+}
+
+// replaceableAutomatic returns the automatic topics that give way to the backup's topics, and a note
+// for each that has records. Devices write to a replacement machine before an admin can restore it. A
+// topic that is older than the backup belongs to no such machine, so its records fail the restore.
+func (r *restore) replaceableAutomatic(ctx context.Context, names []string) (replaced []*catalog.Topic, notes []string, _ error) {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(r.state.Automatic, name) || !r.hasTopic(name) })
+	if len(names) == 0 {
+		return nil, nil, nil
+	}
+	topics, err := r.measure(ctx, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, t := range topics {
+		var records, created int64
+		for _, partition := range t.ranges {
+			records += partition.end
+		}
+		err := r.deps.Store.View(func(tree *znode.Tree) {
+			_, stat, _ := tree.Peek(catalog.TopicPath(t.Name))
+			created = stat.Ctime
+		})
+		switch replaced = append(replaced, t.Topic); {
+		case err != nil:
+			return nil, nil, err
+		case records == 0:
+		case created < r.in.Manifest.Header.Time.UnixMilli():
+			return nil, nil, errHasTopics([]string{t.Name})
+		default:
+			notes = append(notes, fmt.Sprintf("topic %s: the backup's records have replaced those that this cluster had recorded (%d)", t.Name, records))
+		}
+	}
+	return replaced, notes, nil
+}
+
+// hasTopic reports whether the backup has a topic.
+func (r *restore) hasTopic(name string) bool {
+	return slices.ContainsFunc(r.in.Manifest.Topics, func(saved archive.Topic) bool { return saved.Name == name })
+}
+
+// measure returns the named topics with their end offsets.
+func (r *restore) measure(ctx context.Context, names []string) ([]*source, error) {
 	var p point
 	err := retry(ctx, func() error {
 		p = point{catalog: r.brokers.Catalog()}
@@ -31,20 +95,5 @@ func (r *restore) replaceable(ctx context.Context, names []string) (replaced []*
 		}
 		return p.listOffsets(ctx, r.brokers, p.topics, highWatermark)
 	})
-	if err != nil {
-		return nil, err
-	}
-	var used []string
-	for _, t := range p.topics {
-		// The checkpoints of empty audited topics are worth nothing.
-		if t.Name != catalog.AuditCheckpointTopic && slices.ContainsFunc(t.ranges, func(r sourceRange) bool { return r.end > 0 }) {
-			used = append(used, t.Name)
-		} else if slices.ContainsFunc(r.in.Manifest.Topics, func(saved archive.Topic) bool { return saved.Name == t.Name }) {
-			replaced = append(replaced, t.Topic)
-		}
-	}
-	if used != nil {
-		return nil, errHasTopics(used)
-	}
-	return replaced, nil
+	return p.topics, err
 }

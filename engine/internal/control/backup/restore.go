@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -96,6 +97,9 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if _, err := r.replaceable(ctx, others); err != nil {
 		return err
 	}
+	if _, _, err := r.replaceableAutomatic(ctx, others); err != nil {
+		return err
+	}
 	if err := r.brokers.syncAll(ctx); err != nil {
 		return err
 	}
@@ -157,8 +161,12 @@ func (r *restore) clearTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.changed = len(empty) > 0
-	return deleteTopics(ctx, r.brokers, r.marker, append(leftovers, empty...))
+	automatic, notes, err := r.replaceableAutomatic(ctx, others)
+	if err != nil {
+		return err
+	}
+	r.changed, r.notes = len(empty)+len(automatic) > 0, append(r.notes, notes...)
+	return deleteTopics(ctx, r.brokers, r.marker, slices.Concat(leftovers, empty, automatic))
 }
 
 func (r *restore) restoreKafka(ctx context.Context) error {

@@ -1,11 +1,13 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +48,30 @@ func (r *Runtime) Create(ctx context.Context, name string, config map[string]str
 		return config, nil
 	})
 	return info, err
+}
+
+// CreateDefault creates a connector with stored.DefaultInstance, whose settings have no secrets. The
+// same transaction creates the znode marker, and nothing happens if that exists. So a default connector
+// that an operator has deleted stays deleted.
+func (r *Runtime) CreateDefault(ctx context.Context, name string, config map[string]string, marker string) error {
+	return r.change(ctx, func(s *snapshot) ([]jute.Op, error) {
+		switch marked, err := r.store.Read(marker); {
+		case err != nil || marked != nil:
+			return nil, err
+		case s.staging:
+			return nil, fmt.Errorf("%w: a backup is being restored", ErrUnavailable)
+		case s.connectors[name] != nil || r.cfg.Files[name] != nil:
+			return nil, fmt.Errorf("%w: %s", ErrExists, name)
+		case len(s.connectors) >= limits.ConnectorsMax:
+			return nil, errTooMany()
+		}
+		typ, values, err := resolve(r.types(), name, config, nil, false)
+		if err != nil {
+			return nil, err
+		}
+		d := stored.Definition{Type: typ.Name, Instance: stored.DefaultInstance, Settings: values, Target: string(Running)}
+		return append(r.saveOps(name, nil, d, map[string]string{}), jute.Op{Type: znode.OpEnsure, Path: path.Dir(marker)}, createOp(marker, []byte(name))), nil
+	})
 }
 
 // Put creates a connector or replaces its configuration. Its tasks restart if that has changed.
@@ -140,7 +166,7 @@ func (r *Runtime) checkWritable(name string, c *connector) error {
 
 // saveOps returns the operations that store a definition, its secrets and its retention hold.
 func (r *Runtime) saveOps(name string, old *connector, d stored.Definition, secrets map[string]string) []jute.Op {
-	if d.Instance = strings.ToLower(rand.Text()[:instanceLength]); old != nil {
+	if d.Instance = cmp.Or(d.Instance, strings.ToLower(rand.Text()[:instanceLength])); old != nil {
 		d.Instance, d.Origin = old.Instance, old.Origin
 	}
 	next := &connector{Definition: d, name: name, secrets: secrets, typ: r.typeOf(d.Type)}

@@ -69,6 +69,9 @@ func Children(t *znode.Tree, parent string) map[string][]byte {
 
 // State is the list of changes that restore cairn's own znodes.
 type State struct {
+	// Automatic names the topics that cairn has created without being asked. Unlike a user's topic,
+	// such a topic does not keep a new cluster from being restored.
+	Automatic []string
 	changes []change
 	// Notes tell the operator what the restore does differently.
 	Notes []string

@@ -24,6 +24,8 @@ type Config struct {
 	// Topic is created with the broker's defaults if it does not exist. Key chooses the partition, which
 	// then stays the same.
 	Topic, Key string
+	// Uncompressed saves the megabytes of a compressor, and its CPU time.
+	Uncompressed bool
 	// State is what Save has stored last, or nil.
 	State []byte
 	// Restored means that State is from a backup, so the target cannot tell the fate of its last batch.
@@ -93,6 +95,9 @@ func PossiblyTwiceOf(state []byte) int64 {
 func Open(ctx context.Context, cfg Config) (*Writer, error) {
 	cluster := &Cluster{Client: cfg.Client, Idempotent: true, RequestBytes: limits.UplinkRequestBytesMax}
 	w := &Writer{cfg: cfg, codec: batch.Zstd, pause: func(ctx context.Context, n int) bool { return task.Sleep(ctx, task.Backoff(n)) }}
+	if cfg.Uncompressed {
+		w.codec = batch.None
+	}
 	w.locate = func(ctx context.Context, name string) (*kafkaclient.Topic, error) {
 		err := cluster.Describe(ctx, []string{name})
 		if err == nil && errors.Is(cluster.Topic(name).Err, kerr.UnknownTopicOrPartition) {

@@ -53,7 +53,7 @@ func (Backup) Validate(z archive.Znode) error {
 
 // Merge implements ownstate.Part. If the cluster has the same connector, that keeps its settings
 // and gets the backup's state. Another one of its name stays as it is, unless the initial site file
-// has created it.
+// has created it. A default connector always gives way.
 func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error {
 	var described []byte // shared by all connectors
 	topics := func(now *catalog.Snapshot) []byte {
@@ -79,6 +79,7 @@ func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error
 		switch rewound := Rewound(current, definition.Data); {
 		case !exists:
 			total++
+		case DefaultOf(current) != nil:
 		case rewound != nil:
 			definition.Data = rewound
 			secrets.Data, _, _ = t.Peek(secrets.Path)
@@ -93,7 +94,7 @@ func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error
 		s.Recreate(definition.Path, definition.Data)
 		if AwaitsResume(definition.Data) {
 			paused = append(paused, name)
-		} else {
+		} else if DefaultOf(definition.Data) == nil {
 			files = append(files, name)
 		}
 	}

@@ -49,6 +49,9 @@ const (
 	MarksName     = "closed"
 )
 
+// DefaultInstance is the Instance of a connector that cairn has created by itself.
+const DefaultInstance = "default"
+
 // Definition is what an operator has asked for.
 type Definition struct {
 	Type string `json:"type"`
@@ -179,8 +182,9 @@ func Rewound(current, saved []byte) []byte {
 }
 
 // paused encodes a restored definition so that it waits for a resume, unless it waits for its table.
+// A default connector cannot disturb the original, and keeps its state.
 func (d Definition) paused() []byte {
-	if d.Restored = d.Digest == "" || len(d.Files) > 0; d.Restored && d.Target != "STOPPED" {
+	if d.Restored = !d.isDefault() && (d.Digest == "" || len(d.Files) > 0); d.Restored && d.Target != "STOPPED" {
 		d.Target = "PAUSED"
 	}
 	return Marshal(d)
@@ -190,4 +194,16 @@ func (d Definition) paused() []byte {
 func AwaitsResume(data []byte) bool {
 	var d Definition
 	return json.Unmarshal(data, &d) == nil && d.Restored
+}
+
+// isDefault reports whether cairn has created the connector, and it still uses no remote system.
+func (d Definition) isDefault() bool { return d.Instance == DefaultInstance && d.Settings["url"] == "" }
+
+// DefaultOf returns the definition in a znode's data if it is that of a default connector, or nil.
+func DefaultOf(data []byte) *Definition {
+	var d Definition
+	if json.Unmarshal(data, &d) != nil || !d.isDefault() {
+		return nil
+	}
+	return &d
 }
