@@ -57,6 +57,7 @@
 //	control/diskguard       detects a stalled disk, and moves the node's roles to other nodes
 //	control/endpoints       /listeners and the mDNS announcements
 //	control/listener        the listeners of services: TLS, logins and the security policy
+//	control/privatelog      a replicated log that one service on its leader appends to and trims
 //	control/admin           /cluster, /rebalance, /scrub and ZooKeeper's /commands
 //	control/restart         the lock of a rolling restart
 //	control/local           the Unix socket
@@ -95,6 +96,12 @@
 //	    fleet/link          the settings with which a site reaches its centre
 //	    fleet/reporter      a site's reports, sent from memory
 //	    fleet/centre        the states of the sites that report here, as findings and metrics
+//	  services/mqtt         the MQTT server: wiring, metrics, findings, retained messages in backups
+//	    mqtt/topic          topic names, filters and their indexes; pure
+//	    mqtt/packet         the wire format of MQTT 3.1, 3.1.1 and 5; pure
+//	    mqtt/state          sessions, queues and retained messages, and their log records; pure
+//	    mqtt/hub            the protocol's state machine, on the leader of the private log; pure
+//	    mqtt/server         runs the hub, forwards clients to it, and has the Go API
 //	  services/connectors   the service that runs connectors and transforms
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share
