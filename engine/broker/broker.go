@@ -174,6 +174,7 @@ type Broker struct {
 	fetcher      *fetcher.Fetcher // nil on a standalone node
 	trim         *trim.Trim
 	coordinators *coordination.Coordinators
+	private      privateWatch
 	server       *kafkaserver.Server
 	stores       []*listenerkeys.Stores // of the TLS listeners
 	issuers      []*oauth.Issuer        // of the listeners with OAUTHBEARER
@@ -234,7 +235,7 @@ func (b *Broker) openCatalog() error {
 		func(p catalog.Problem) {
 			b.deps.Observer.Log.Error("cannot parse znode", "path", p.Path, "error", p.Err)
 		})
-	b.catalog.OnChange(func(_, after *catalog.Snapshot) { b.follow(after) })
+	b.catalog.OnChange(func(_, after *catalog.Snapshot) { b.follow(after); b.private.notify() })
 	b.openMetrics()
 	b.router = &forward.Router{Self: b.cfg.ID, Catalog: b.catalog, Peers: b.deps.Peers, CheckKeyStores: b.checkKeyStores}
 	b.controller = controller.New(
@@ -303,7 +304,7 @@ func (b *Broker) openLogs() error {
 	}
 	b.topics = topics.New(cfg, topics.Deps{
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.dirs.Opened(), Shards: b.shards,
-		GoodClock: b.deps.GoodClock, Led: b.coordinators.Led, Follow: b.followPartition, Offline: b.registration.SetOffline, Opened: b.registration.Register,
+		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.registration.SetOffline, Opened: b.registration.Register,
 		Care: &b.care, ReadIntact: b.readIntact, LossSettled: b.registration.UpdateAsync,
 	})
 	b.onClose("topics", b.topics.Close)

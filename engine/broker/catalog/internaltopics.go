@@ -20,6 +20,7 @@ const (
 const (
 	ModelsTopic          = limits.TransformPrefix + "_models"
 	AuditCheckpointTopic = "cairn-audit"
+	MQTTTopic            = "__mqtt"
 )
 
 // ReservedPrefix begins the name of every hidden topic. Connectors and transforms do not accept
@@ -36,6 +37,9 @@ type TopicRules struct {
 	// Coordinator is set for a coordinator's log. It is the prefix of the broker settings with which
 	// the controller creates the topic. A backup copies the records of all topics except these.
 	Coordinator string
+	// Private is set for a log that one service on its leader appends to and trims. Clients cannot
+	// read or write it, backups and leader balancing skip it, and the controller creates it.
+	Private bool
 	// Protection, if set, reserves the topic for a service.
 	Protection *Protection
 	// Partitions and Settings are those with which a service creates the topic. Settings is shared,
@@ -58,10 +62,19 @@ var transformProtection = &Protection{
 	Deletion: "This internal topic holds the state or the models of transforms. Use `cairn transform delete` or `cairn model delete`.",
 }
 
+var mqttProtection = &Protection{
+	Prefix: MQTTTopic, Owner: "the MQTT server",
+	Deletion: "This internal topic holds the sessions and the retained messages of the MQTT server.",
+}
+
 // internalTopics lists the topics that cairn creates for itself. The first matching row applies.
 var internalTopics = []TopicRules{
 	{Name: GroupOffsetsTopic, Hidden: true, Coordinator: "offsets.topic"},
 	{Name: TransactionStateTopic, Hidden: true, Coordinator: "transaction.state.log"},
+	{Name: MQTTTopic, Hidden: true, Private: true, Protection: mqttProtection, Partitions: 1, Settings: map[string]string{
+		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "cairn.full": "refuse", "segment.bytes": "8388608",
+		"cairn.durability": "flushed", "min.insync.replicas": "auto", "unclean.leader.election.enable": "false", "message.timestamp.type": "CreateTime",
+	}},
 	{Name: ModelsTopic, Hidden: true, Protection: transformProtection, Partitions: 2, Settings: map[string]string{
 		"cleanup.policy": "compact", "segment.bytes": "8388608", "max.message.bytes": "1048576", "cairn.durability": "flushed",
 	}},
@@ -90,8 +103,16 @@ func (r *TopicRules) covers(topic string) bool {
 	return topic == r.Name
 }
 
-// IsInternal reports whether topic is the name of one of Kafka's internal topics.
-func IsInternal(topic string) bool { return RulesOf(topic).Coordinator != "" }
+// IsInternal reports whether topic is the name of one of Kafka's internal topics, or of a private log.
+func IsInternal(topic string) bool {
+	r := RulesOf(topic)
+	return r.Coordinator != "" || r.Private
+}
+
+// IsPrivate reports whether the topic is a service's private log.
+func IsPrivate(topic string) bool {
+	return strings.HasPrefix(topic, ReservedPrefix) && RulesOf(topic).Private
+}
 
 // IsHidden reports whether clients see the topic as internal.
 func IsHidden(topic string) bool { return RulesOf(topic).Hidden }
@@ -99,7 +120,7 @@ func IsHidden(topic string) bool { return RulesOf(topic).Hidden }
 // IsProtected reports whether the name is reserved for a service.
 func IsProtected(topic string) bool { return RulesOf(topic).Protection != nil }
 
-// CoordinatorTopics returns the names for which IsInternal is true.
+// CoordinatorTopics returns the names of the coordinators' logs.
 func CoordinatorTopics() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, r := range internalTopics {

@@ -25,7 +25,7 @@ func imbalanced(s *catalog.Snapshot, percentage int64) []TopicPartition {
 	each := func(f func(t *catalog.Topic, index int32, p *catalog.Partition)) {
 		for t := range s.Topics() {
 			for i, p := range t.Partitions {
-				if !t.Deleting && p.HasState {
+				if !t.Deleting && p.HasState && !catalog.IsPrivate(t.Name) { // a move would disconnect its service's clients
 					f(t, int32(i), p)
 				}
 			}

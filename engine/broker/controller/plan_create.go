@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -334,7 +335,11 @@ func checkReplicas(s *catalog.Snapshot, brokers []int32, factor int) *Error {
 // internalCreation returns the request to create an internal topic, with the partition count and
 // settings from the broker's configuration.
 func internalCreation(s *catalog.Snapshot, name string) *topicCreation {
-	partitions, replicas, auto, overrides := s.Settings.InternalTopic(catalog.RulesOf(name).Coordinator, s.BrokerCount())
+	rules := catalog.RulesOf(name)
+	partitions, replicas, auto, overrides := int(rules.Partitions), settings.AutoReplication(s.BrokerCount()), true, rules.Settings
+	if !rules.Private {
+		partitions, replicas, auto, overrides = s.Settings.InternalTopic(rules.Coordinator, s.BrokerCount())
+	}
 	req := NewTopic{Name: name, Partitions: int32(partitions), ReplicationFactor: int16(replicas)}
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
 		value := overrides[key]

@@ -49,7 +49,7 @@ type spreadPartition struct {
 }
 
 // newSpread collects the movable partitions: those with a leader, a full ISR and no reassignment.
-// Topics with a manual assignment are never moved.
+// Private logs and topics with a manual assignment are never moved.
 func newSpread(s *catalog.Snapshot, f *facts) *spread {
 	v := &spread{bytes: map[int32]map[replicaKey]int64{}}
 	for id, has := range f.bytes {
@@ -68,7 +68,7 @@ func newSpread(s *catalog.Snapshot, f *facts) *spread {
 		return v
 	}
 	for t := range s.Topics() {
-		if t.Deleting || t.Placed {
+		if t.Deleting || t.Placed || catalog.IsPrivate(t.Name) {
 			continue
 		}
 		skew := map[int32]int{}

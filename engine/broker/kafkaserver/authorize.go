@@ -88,6 +88,9 @@ func (r *request) restricted() *principal {
 // may reports whether the client is authorized for an operation on the named resource. Denials are
 // logged.
 func (r *request) may(o acl.Operation, t acl.ResourceType, name string) bool {
+	if t == acl.Topic && r.isPrivate(o, name) {
+		return false
+	}
 	r.conn.noteUnenforced(o, t, name)
 	who := r.restricted()
 	if who == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/access/acl"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
 )
@@ -62,7 +63,13 @@ func (r *request) isProtected(topic string) bool {
 // isReservedName reports whether the client may not create the topic. The HTTP API creates the topic
 // of models, so any client on the local listener may.
 func (r *request) isReservedName(topic string) bool {
-	return r.isProtected(topic) && r.conn.listener != localListener
+	return catalog.IsPrivate(topic) || r.isProtected(topic) && r.conn.listener != localListener
+}
+
+// isPrivate reports whether the operation would write a private log, or reveal its records to a
+// network client. No ACL and no client id overrides this rule.
+func (r *request) isPrivate(o acl.Operation, topic string) bool {
+	return catalog.IsPrivate(topic) && (o == acl.Write || o == acl.Read && !r.conn.hasFullAccess())
 }
 
 // mayWriteInternal reports whether the client may produce to an internal topic. The writer of a

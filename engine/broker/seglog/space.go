@@ -169,3 +169,11 @@ func (d *Dir) short() bool {
 	u, err := d.fs.Usage(d.cfg.Path)
 	return err == nil && int64(min(u.Free, 1<<62)) <= d.kept(u.Total)
 }
+
+// Space returns the size of the log's device, or 0 if that is unknown, and whether only the reserved
+// space is left.
+func (v View) Space() (total uint64, short bool) {
+	d := v.log.dir
+	u, _ := d.fs.Usage(d.cfg.Path) // zero after an error
+	return u.Total, d.short()
+}

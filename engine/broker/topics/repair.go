@@ -254,6 +254,9 @@ func (r *repairs) start(p *part, x *incident) {
 		Dir: dir, Partition: p.tp, TopicID: seglog.ID(p.topicID), Config: p.logConfig(), File: x.cause.File,
 		Peers: r.peersOf(p), Internal: p.config.Internal || catalog.IsProtected(p.tp.Topic), AcceptLoss: x.accept, Stop: r.stop,
 	}
+	if catalog.IsPrivate(p.tp.Topic) { // its service recovers from a gap, and reports it
+		req.Internal = false
+	}
 	x.waitFor = map[int32]int64{}
 	for _, peer := range req.Peers {
 		x.waitFor[peer.ID] = r.brokerEpoch(peer.ID)

@@ -139,6 +139,9 @@ func (r *restore) run(ctx context.Context) error {
 	} else if _, _, err := r.in.Next(); err != io.EOF { // a backup without topics has no records
 		return err
 	}
+	if err := ownstate.ImportExternal(ctx, r.in.Manifest, r.parts); err != nil {
+		return err
+	}
 	r.notes = append(r.notes, r.in.Notes...)
 	if err := r.state.Write(ctx, r.marker.write, r.marker.release); err != nil {
 		return err

@@ -122,6 +122,8 @@ func (h *Host) ServeForwarded(c net.Conn) {
 	switch {
 	case err != nil:
 		err = fmt.Errorf("invalid greeting: %w", err)
+	case g.Query != nil && h.serveStream(c, g.Query.Name):
+		return
 	case g.Query != nil:
 		h.serveQuery(c, g.Query)
 		return

@@ -69,6 +69,7 @@ type Host struct {
 	largeBodies       *slots
 	forwarded         atomic.Int32 // open connections from other nodes
 	answers           sync.Map     // the name of a query → its Answer
+	acceptors         sync.Map     // the name of a stream → its function from Accept
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

@@ -54,7 +54,15 @@ func (h *Host) ask(ctx context.Context, node int32, name string, request, respon
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = c.Close() }) // at the latest when this function returns
-	if err := writeMessage(c, greeting{Query: &query{name, encoded}}); err != nil {
+	if err := sendQuery(c, name, encoded); err != nil {
+		return err
+	}
+	return json.NewDecoder(io.LimitReader(c, limits.ServiceAnswerBytesMax)).Decode(response)
+}
+
+// sendQuery sends the greeting, and reads the verdict.
+func sendQuery(c net.Conn, name string, request json.RawMessage) error {
+	if err := writeMessage(c, greeting{Query: &query{name, request}}); err != nil {
 		return err
 	}
 	var v verdict
@@ -66,7 +74,7 @@ func (h *Host) ask(ctx context.Context, node int32, name string, request, respon
 	case v.Error != "":
 		return errors.New(v.Error)
 	}
-	return json.NewDecoder(io.LimitReader(c, limits.ServiceAnswerBytesMax)).Decode(response)
+	return nil
 }
 
 // serveQuery ignores write errors, which only mean that the other node has given up.

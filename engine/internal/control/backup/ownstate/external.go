@@ -1,0 +1,43 @@
+package ownstate
+
+import (
+	"context"
+
+	"cairn/engine/internal/storage/archive"
+)
+
+// External is a Part whose state is outside the tree. A backup stores that state in the form of
+// znodes, which the Part validates as usual. Both methods may block.
+type External interface {
+	Part
+	// Export returns the state. It runs before the backup's consistency point.
+	Export(context.Context) ([]archive.Znode, error)
+	// Import restores the state from the manifest, after the topics. It may be repeated.
+	Import(context.Context, *archive.Manifest) error
+}
+
+// ExportExternal adds the state of each External part to the manifest.
+func ExportExternal(ctx context.Context, m *archive.Manifest, parts []Part) error {
+	for _, part := range parts {
+		if external, ok := part.(External); ok {
+			znodes, err := external.Export(ctx)
+			if err != nil {
+				return err
+			}
+			m.State = append(m.State, znodes...)
+		}
+	}
+	return nil
+}
+
+// ImportExternal restores the state of each External part.
+func ImportExternal(ctx context.Context, m *archive.Manifest, parts []Part) error {
+	for _, part := range parts {
+		if external, ok := part.(External); ok {
+			if err := external.Import(ctx, m); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
