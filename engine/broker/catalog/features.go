@@ -1,5 +1,10 @@
 package catalog
 
+import (
+	"errors"
+	"fmt"
+)
+
 // Transactions is Kafka's name for the transactions feature. cairn uses level 0 (disabled) and
 // level 2, at which every transaction bumps the producer epoch (KIP-890).
 const Transactions = "transaction.version"
@@ -7,6 +12,16 @@ const Transactions = "transaction.version"
 // ServedGroups is Kafka's name for the feature that enables the consumer group protocol (KIP-848)
 // at level 1.
 const ServedGroups = "group.version"
+
+// ShareGroups is Kafka's name for the feature that enables share groups (KIP-932) at level 1, and
+// their dead-letter topics (KIP-1191) at level 2.
+const ShareGroups = "share.version"
+
+// MQTT and Schemas are cairn's own features for the MQTT server and the schema registry, at level 1.
+const (
+	MQTT    = "cairn.mqtt"
+	Schemas = "cairn.schemas"
+)
 
 // Events is cairn's own feature for the topic settings cairn.append, cairn.key.index and
 // cairn.audit, at level 1. Kafka clients are not told about it.
@@ -18,7 +33,7 @@ const Trial = "cairn.trial"
 
 // Features returns the minimum and maximum level of each feature that this release supports.
 func Features() map[string][2]int16 {
-	return map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}, Events: {0, 1}}
+	return map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}, ShareGroups: {0, 2}, Events: {0, 1}, MQTT: {0, 1}, Schemas: {0, 1}}
 }
 
 // Level returns the highest level of a feature that every registered broker supports. A new level
@@ -32,4 +47,21 @@ func (s *Snapshot) Level(feature string) int16 {
 		}
 	}
 	return level
+}
+
+// CheckFeature returns nil if a feature may create its first state: every registered broker supports
+// the feature, and none may still roll its update back. Otherwise the error says what to do.
+func (s *Snapshot) CheckFeature(feature string) error {
+	if s.BrokerCount() == 0 {
+		return errors.New("the cluster is starting: retry in a few seconds")
+	}
+	for b := range s.Brokers() {
+		if b.Features[feature][1] < 1 {
+			return fmt.Errorf("node %d runs an older release: upgrade it", b.ID)
+		}
+		if _, trial := b.Features[Trial]; trial {
+			return fmt.Errorf("node %d may still roll its update back: retry in a few minutes", b.ID)
+		}
+	}
+	return nil
 }

@@ -264,6 +264,9 @@ func (a *alteration) group(w *work, r ResourceChange) *Error {
 	if err := w.now.Settings.ValidateGroup(next); err != nil {
 		return refuse(kerr.InvalidConfig, "%v", err)
 	}
+	if refused := checkDeadLetterSettings(w.now, current, next); refused != nil {
+		return refused
+	}
 	path := catalog.GroupConfigPath(r.Name)
 	switch {
 	case exists && len(next) == 0:

@@ -34,7 +34,7 @@ func (s *Groups) describe(q *Describe) {
 func (s *Groups) List(list []Listed, states []string) []Listed {
 	start := len(list)
 	for _, g := range s.groups {
-		if state := g.shownState(); inStates(state, states) || MemoryOf(s).matchesIdle(g, states) {
+		if state := g.shownState(); InStates(state, states) || MemoryOf(s).matchesIdle(g, states) {
 			list = append(list, Listed{Group: g.id, ProtocolType: g.protocolType, State: state, Served: g.served != nil})
 		}
 	}
@@ -43,7 +43,8 @@ func (s *Groups) List(list []Listed, states []string) []Listed {
 	return list
 }
 
-func inStates(state string, states []string) bool {
+// InStates reports whether a state passes the state filter of ListGroups.
+func InStates(state string, states []string) bool {
 	for _, s := range states {
 		if strings.EqualFold(strings.TrimSpace(s), state) {
 			return true

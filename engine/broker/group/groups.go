@@ -61,7 +61,7 @@ func (s *Groups) Configure(settings Settings, spare int64) { s.settings, s.spare
 // later calls of Step or Tick, for example when a JoinGroup waits for other members.
 func (s *Groups) Step(now Time, q Request) {
 	s.now, s.refused = now, false
-	if err := s.check(q); err != nil {
+	if err := checkGroupID(q); err != nil {
 		s.reply(q.target().Ticket, 0, Refuse(q, err))
 		return
 	}
@@ -91,9 +91,9 @@ func (s *Groups) Step(now Time, q Request) {
 	}
 }
 
-// check rejects group ids that are empty or too long for a record. Like Kafka's coordinator, it
+// checkGroupID rejects ids that are empty or too long for a record. Like Kafka's coordinator, it
 // allows the empty id in requests that need no membership, for the sake of old clients.
-func (s *Groups) check(q Request) *kerr.Error {
+func checkGroupID(q Request) *kerr.Error {
 	id := q.GroupID()
 	if len(id) > nameBytesMax {
 		return kerr.InvalidGroupID
@@ -159,6 +159,9 @@ func (s *Groups) Bytes() int64 { return s.bytes }
 
 // Len returns the number of groups.
 func (s *Groups) Len() int { return len(s.groups) }
+
+// Has reports whether a group exists.
+func (s *Groups) Has(id string) bool { return s.groups[id] != nil }
 
 // Offsets returns the number of committed offsets of all groups.
 func (s *Groups) Offsets() int { return s.offsets }

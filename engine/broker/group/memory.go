@@ -106,16 +106,20 @@ func (m Memory) List(now Time, list []Listed, states []string) []Listed {
 
 // matchesIdle reports whether one of the filters is an IdleFilter that the group satisfies.
 func (m Memory) matchesIdle(g *group, filters []string) bool {
+	least, ok := ParseIdleFilter(filters)
+	return ok && g.state == Empty && g.txnOffsets == 0 && len(g.pendingJoin) == 0 && m.idleMillis(g) >= least
+}
+
+// ParseIdleFilter returns the milliseconds of the first IdleFilter among state filters.
+func ParseIdleFilter(filters []string) (least int64, ok bool) {
 	for _, filter := range filters {
-		text, ok := strings.CutPrefix(filter, idlePrefix)
-		if !ok {
-			continue
-		}
-		if least, err := strconv.ParseInt(text, 10, 64); err == nil && g.state == Empty && g.txnOffsets == 0 && len(g.pendingJoin) == 0 {
-			return m.idleMillis(g) >= least
+		if text, ok := strings.CutPrefix(filter, idlePrefix); ok {
+			if least, err := strconv.ParseInt(text, 10, 64); err == nil {
+				return least, true
+			}
 		}
 	}
-	return false
+	return 0, false
 }
 
 // idleMillis returns the milliseconds since an empty group was last used. If the node's clock was
@@ -128,7 +132,7 @@ func (m Memory) idleMillis(g *group) int64 {
 			last = max(last, o.committed)
 		}
 	}
-	if now := m.s.now.Wall; last < wallMin && now >= wallMin {
+	if now := m.s.now.Wall; last < WallMin && now >= WallMin {
 		if last = m.s.unknownSince; last == 0 {
 			return 0
 		}

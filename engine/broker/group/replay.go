@@ -174,10 +174,10 @@ func (s *Groups) Expire(now Time) {
 	}
 }
 
-// wallMin is the start of 2020 in Unix milliseconds. An earlier timestamp must come from a node
+// WallMin is the start of 2020 in Unix milliseconds. An earlier timestamp must come from a node
 // whose clock was not set. For such a timestamp, retention counts from when expiry first ran with a
 // trusted clock (Groups.unknownSince).
-const wallMin = 1_577_836_800_000
+const WallMin = 1_577_836_800_000
 
 func (s *Groups) expireOffsets(g *group) (expired int) {
 	simple := g.protocolType == ""
@@ -199,7 +199,7 @@ func (s *Groups) expireOffsets(g *group) (expired int) {
 		for _, p := range inOrder(g.offsets[topic]) {
 			o := g.offsets[topic][p]
 			base := since(o)
-			if base < wallMin {
+			if base < WallMin {
 				base = s.unknownSince
 			}
 			old := s.now.Wall-base >= s.settings.Retention.Milliseconds()

@@ -180,6 +180,7 @@ type Listed struct {
 	ProtocolType string
 	State        string
 	Served       bool // the group uses the consumer protocol (KIP-848)
+	Share        bool // the group is a share group (KIP-932)
 }
 
 // Refuse returns the response to q with the top-level error err.

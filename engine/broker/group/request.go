@@ -15,7 +15,7 @@ import (
 // wanted.
 type Ticket uint64
 
-// Request is a request to the group coordinator. Only the types in this file implement it. Step
+// Request is a request to the group coordinator. Step handles the types in this file. It
 // takes ownership of a request, so the caller must not modify or reuse any part of it.
 type Request interface {
 	// GroupID returns the id of the group, which determines the coordinator.

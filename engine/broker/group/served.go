@@ -317,7 +317,7 @@ func (s serving) advance(g *group, changed bool) {
 		if changed || v.version == 0 {
 			reads = g.read()
 		}
-		hash := hashOf(topics, reads)
+		hash := HashOf(topics, reads)
 		g.topics, v.version = reads, topics.Version()
 		if changed = changed || hash != v.hash; changed {
 			v.epoch++

@@ -36,9 +36,9 @@ func (noTopics) Partitions(assign.Topic) int32        { return 0 }
 func (noTopics) Names() iter.Seq[string]              { return func(func(string) bool) {} }
 func (noTopics) Version() int64                       { return 1 }
 
-// hashOf hashes the ids and partition counts of the named topics, which is all that an assignment
+// HashOf hashes the ids and partition counts of the named topics, which is all that an assignment
 // depends on. It returns 0 if names is empty.
-func hashOf(topics Topics, names map[string]struct{}) int64 {
+func HashOf(topics Topics, names map[string]struct{}) int64 {
 	if len(names) == 0 {
 		return 0
 	}

@@ -137,11 +137,7 @@ func (s *Server) handle01Fetch(r *request) {
 		r.respondParts(parts, f.sent)
 		return
 	}
-	f.maxBytes = max(min(int(req.MaxBytes), s.settings().FetchMaxBytes), 0)
-	if l := r.conn.limit(quota.Fetch, r.clientID); l.Rate > 0 {
-		// keep one response below the quota's burst allowance
-		f.maxBytes = min(f.maxBytes, int(min(l.Rate*quota.Burst.Seconds()/2, 1<<30)))
-	}
+	f.maxBytes = r.conn.fetchBytesMax(r.clientID, req.MaxBytes)
 	f.minBytes = max(min(int(req.MinBytes), f.maxBytes), 0)
 	f.committed, f.checksPurges = req.IsolationLevel == 1, checksPurges(req)
 	if f.rack = ""; s.settings().RackAware && !r.conn.isPeer() {
@@ -152,6 +148,16 @@ func (s *Server) handle01Fetch(r *request) {
 		f.deadline = r.now() + min(time.Duration(req.MaxWaitMillis)*time.Millisecond, fetchWaitMax)
 	}
 	f.poll(false)
+}
+
+// fetchBytesMax limits a requested response size by fetch.max.bytes, and keeps it below the burst
+// allowance of the client's quota.
+func (c *conn) fetchBytesMax(clientID string, requested int32) int {
+	n := max(min(int(requested), c.server.settings().FetchMaxBytes), 0)
+	if l := c.limit(quota.Fetch, clientID); l.Rate > 0 {
+		n = min(n, int(min(l.Rate*quota.Burst.Seconds()/2, 1<<30)))
+	}
+	return n
 }
 
 // open determines the partitions to fetch, from the request and its session, if any.

@@ -17,7 +17,7 @@ import (
 // COORDINATOR_LOAD_IN_PROGRESS. A client that may not describe the cluster sees only the groups
 // that it may describe.
 
-const classicType, servedType = "classic", "consumer"
+const classicType, servedType, shareType = "classic", "consumer", "share"
 
 func (s *Server) handle16ListGroups(r *request) {
 	req := r.body.(*kmsg.ListGroupsRequest)
@@ -33,6 +33,8 @@ func (s *Server) handle16ListGroups(r *request) {
 			kind := classicType
 			if l.Served {
 				kind = servedType
+			} else if l.Share {
+				kind = shareType
 			}
 			if !wanted(kind) || !all && !sees(l.Group) {
 				continue

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"cairn/engine/broker/catalog"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ApiVersions (18), versions 0 to 4: lists the supported APIs and versions.
+// ApiVersions (18), versions 0 to 5: lists the supported APIs and versions.
 //
 // The response header is always version 0. A request with an unknown version gets a version 0
 // response with UNSUPPORTED_VERSION and the full list (conn.unknownApiVersions). From version 3 on,
@@ -23,14 +24,18 @@ import (
 // epoch is the zxid of the cluster metadata, which increases with every change. Features with a
 // minimum level of 0 are listed only from version 4 on, because older clients cannot parse them
 // (KAFKA-17011).
+//
+// In version 5, a client may name the cluster and the node that it expects. If the address now leads
+// to another node, the client gets REBOOTSTRAP_REQUIRED (KIP-1242).
 
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 func (s *Server) handle18ApiVersions(r *request) {
 	req := r.body.(*kmsg.ApiVersionsRequest)
-	if r.version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
+	snap := s.deps.Catalog.Current()
+	if err := checkApiVersions(req, snap.ClusterID, s.cfg.BrokerID); err != nil {
 		resp := kmsg.NewPtrApiVersionsResponse()
-		resp.ErrorCode = kerr.InvalidRequest.Code
+		resp.ErrorCode = err.Code
 		r.respond(resp)
 		return
 	}
@@ -38,10 +43,9 @@ func (s *Server) handle18ApiVersions(r *request) {
 		r.conn.software.Store(shown(req.ClientSoftwareName + " " + req.ClientSoftwareVersion))
 	}
 	resp := s.apiVersions(codeNone)
-	snap := s.deps.Catalog.Current()
 	resp.FinalizedFeaturesEpoch = snap.Zxid
 	features := catalog.Features()
-	delete(features, catalog.Events)
+	maps.DeleteFunc(features, func(name string, _ [2]int16) bool { return strings.HasPrefix(name, "cairn.") })
 	for _, name := range slices.Sorted(maps.Keys(features)) {
 		levels := features[name]
 		if r.version >= 4 {
@@ -52,6 +56,18 @@ func (s *Server) handle18ApiVersions(r *request) {
 		}
 	}
 	r.respond(resp)
+}
+
+// checkApiVersions validates a request. cluster is empty while a starting node does not know it.
+func checkApiVersions(req *kmsg.ApiVersionsRequest, cluster string, node int32) *kerr.Error {
+	switch {
+	case req.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)),
+		req.Version >= 5 && (req.ClusterID == nil) != (req.NodeID == -1):
+		return kerr.InvalidRequest
+	case req.ClusterID != nil && (req.NodeID != node || cluster != "" && *req.ClusterID != cluster):
+		return kerr.RebootstrapRequired
+	}
+	return nil
 }
 
 // apiVersions builds an ApiVersions response with the given error code.

@@ -36,6 +36,8 @@ type Deps struct {
 	Transactions Transactions
 	Controller   Controller
 	Configs      Configs
+	// Shares serves the APIs of share groups, and must not block. If it is nil, they are not offered.
+	Shares func(*Call)
 	// ACLs changes the ACLs. It may be nil only if there is no authorizer.
 	ACLs ACLs
 	// Users authenticates clients. It may be nil if no listener requires authentication.

@@ -101,8 +101,12 @@ type apiMetrics struct {
 // New returns a server that is not listening yet. It fails if the API table or the configuration is
 // inconsistent.
 func New(cfg Config, deps Deps) (*Server, error) {
+	var optional []api
+	if deps.Shares != nil {
+		optional = apisShares()
+	}
 	s := &Server{
-		cfg: cfg, limits: cfg.Limits, deps: deps, log: deps.Observer.Log, table: newTable(),
+		cfg: cfg, limits: cfg.Limits, deps: deps, log: deps.Observer.Log, table: newTable(optional...),
 		conns: map[*conn]struct{}{}, caughtUp: make(catchUp),
 		openers: make(chan *batch.Opener, openersMax),
 		bulky:   make(chan struct{}, max(cfg.Limits.BulkyMax, 1)),

@@ -66,9 +66,9 @@ func (a *api) serves(version int16) bool { return a.min <= version && version <=
 // apiTable lists the supported APIs, sorted by key.
 type apiTable []api
 
-// newTable builds the API table from the data, group, transaction and admin tables.
-func newTable() apiTable {
-	t := slices.Concat(apisData(), apisGroups(), apisTransactions(), apisAdmin())
+// newTable builds the API table from the data, group, transaction and admin tables, and any more.
+func newTable(more ...api) apiTable {
+	t := slices.Concat(apisData(), apisGroups(), apisTransactions(), apisAdmin(), more)
 	for i := range t {
 		t[i].schema = wire.SchemaOf(t[i].key)
 		t[i].pool = new(sync.Pool)

@@ -14,7 +14,7 @@ func apisData() []api {
 			new: func() kmsg.Request { return new(kmsg.ListOffsetsRequest) }, handle: (*Server).handle02ListOffsets},
 		{key: 3, name: "Metadata", minAdvertised: 0, min: 0, max: 13, bulky: true, borrows: true,
 			new: func() kmsg.Request { return new(kmsg.MetadataRequest) }, handle: (*Server).handle03Metadata},
-		{key: 18, name: "ApiVersions", minAdvertised: 0, min: 0, max: 4,
+		{key: 18, name: "ApiVersions", minAdvertised: 0, min: 0, max: 5,
 			new: func() kmsg.Request { return new(kmsg.ApiVersionsRequest) }, handle: (*Server).handle18ApiVersions},
 		{key: 21, name: "DeleteRecords", minAdvertised: 0, min: 0, max: 2,
 			new: func() kmsg.Request { return new(kmsg.DeleteRecordsRequest) }, handle: (*Server).handle21DeleteRecords},

@@ -9,8 +9,8 @@ import (
 )
 
 // Group settings, as shown by kafka-configs.sh --entity-type groups. They apply to consumer groups
-// (KIP-848), share groups (KIP-932) and streams groups (KIP-1071). cairn implements only consumer
-// groups. It stores and describes the other settings, and documents them as having no effect.
+// (KIP-848), share groups (KIP-932) and streams groups (KIP-1071). cairn has no streams groups. It
+// stores and describes their settings, and documents them as having no effect.
 
 // SourceGroup is the source of a value that is set on one group.
 const SourceGroup Source = 8

@@ -40,6 +40,7 @@ type Topic struct {
 	Conditional         bool          // cairn.append=conditional
 	KeyIndex            bool          // cairn.key.index
 	Audit               bool          // cairn.audit
+	DeadLetters         bool          // errors.deadletterqueue.group.enable
 	DeleteRetention     time.Duration // delete.retention.ms
 	MinCompactionLag    time.Duration // min.compaction.lag.ms
 	MaxCompactionLag    time.Duration // max.compaction.lag.ms
@@ -102,6 +103,7 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 		remoteStorageEnable: get("remote.storage.enable").truth,
 	}
 	t.Conditional, t.KeyIndex, t.Audit = get(appendSetting).text == "conditional", get(keyIndexSetting).truth, get(auditSetting).truth
+	t.DeadLetters = get(DeadLettersEnable).truth
 	if get("message.timestamp.type").text == "LogAppendTime" {
 		t.TimestampType = LogAppendTime
 	}

@@ -210,6 +210,11 @@ func (e *FetchEncoder) End(nodes []FetchNode) ([]sockio.Part, error) {
 	default:
 		e.nodes(0, nodes)
 	}
+	return e.frame()
+}
+
+// frame sets the frame's length, and interleaves the encoded bytes with the records.
+func (e *FetchEncoder) frame() ([]sockio.Part, error) {
 	total := int64(len(e.buf)) - 4 + e.records
 	if err := checkResponseLength(total); err != nil {
 		return nil, err

@@ -467,6 +467,22 @@ var schemas = [...]*Schema{
 			}}}},
 		}}}},
 	}}},
+	90: {Key: 90, MaxVersion: 1, FirstFlexible: 0, body: record{fields: []field{{min: 0, max: 127, kind: kindArray, size: 48, element: &field{max: 127, kind: kindRecord, record: &record{fields: []field{{min: 0, max: 127, kind: kindString, nullableFrom: 127},
+		{min: 0, max: 127, kind: kindArray, size: 48, element: &field{max: 127, kind: kindRecord, record: &record{fields: []field{{min: 0, max: 127, kind: kindString, nullableFrom: 127},
+			{min: 0, max: 127, kind: kindArray, size: 4, element: &field{max: 127, kind: kindFixed, size: 4}},
+		}}}},
+	}}}},
+	}}},
+	91: {Key: 91, MaxVersion: 0, FirstFlexible: 0, body: record{fields: []field{{min: 0, max: 127, kind: kindString, nullableFrom: 127},
+		{min: 0, max: 127, kind: kindArray, size: 48, element: &field{max: 127, kind: kindRecord, record: &record{fields: []field{{min: 0, max: 127, kind: kindString, nullableFrom: 127},
+			{min: 0, max: 127, kind: kindArray, size: 24, element: &field{max: 127, kind: kindRecord, record: &record{fields: []field{{min: 0, max: 127, kind: kindFixed, size: 4},
+				{min: 0, max: 127, kind: kindFixed, size: 8},
+			}}}},
+		}}}},
+	}}},
+	92: {Key: 92, MaxVersion: 0, FirstFlexible: 0, body: record{fields: []field{{min: 0, max: 127, kind: kindString, nullableFrom: 127},
+		{min: 0, max: 127, kind: kindArray, size: 24, element: &field{max: 127, kind: kindRecord, record: &record{fields: []field{{min: 0, max: 127, kind: kindString, nullableFrom: 127}}}}},
+	}}},
 }
 
 var responseSchemas = [...]*Schema{

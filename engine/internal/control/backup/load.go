@@ -167,21 +167,26 @@ func (l *loader) commitOffsets(ctx context.Context) error {
 	return nil
 }
 
-func (l *loader) commit(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
+// coordinator returns the broker that coordinates a group.
+func (l *loader) coordinator(ctx context.Context, group string) (int32, error) {
 	b, s := l.brokers, l.brokers.Catalog()
 	t := s.Topic(catalog.GroupOffsetsTopic)
 	if t == nil { // the first FindCoordinator request creates the topic
-		if err := b.call(ctx, b.NodeID, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: req.Group}, new(kmsg.FindCoordinatorResponse)); err != nil {
-			return err
+		if err := b.call(ctx, b.NodeID, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: group}, new(kmsg.FindCoordinatorResponse)); err != nil {
+			return -1, err
 		}
-		return temporary("the cluster has not created the topic %s", catalog.GroupOffsetsTopic)
+		return -1, temporary("the cluster has not created the topic %s", catalog.GroupOffsetsTopic)
 	}
-	coordinator, err := leader(s, t, t.PartitionFor(req.Group))
+	return leader(s, t, t.PartitionFor(group))
+}
+
+func (l *loader) commit(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
+	coordinator, err := l.coordinator(ctx, req.Group)
 	if err != nil {
 		return err
 	}
 	var resp kmsg.OffsetCommitResponse
-	if err := b.call(ctx, coordinator, req, &resp); err != nil {
+	if err := l.brokers.call(ctx, coordinator, req, &resp); err != nil {
 		return err
 	}
 	for _, topic := range resp.Topics {

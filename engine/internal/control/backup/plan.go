@@ -56,7 +56,7 @@ func makePlan(m *archive.Manifest, s *catalog.Snapshot, bounds *limits.Limits, o
 	for _, change := range slices.Sorted(maps.Keys(changed)) {
 		p.notes = append(p.notes, nameTopics(changed[change])+": "+change)
 	}
-	partitions := m.PartitionCount() + internalPartitions(s, len(m.Offsets) > 0)
+	partitions := m.PartitionCount() + internalPartitions(s, len(m.Offsets)+len(m.Shares) > 0)
 	switch {
 	case partitions > bounds.Storage.PartitionsMax:
 		return nil, fmt.Errorf("the restore needs %d partitions, but this node's limit is %d: give the nodes more memory with --memory", partitions, bounds.Storage.PartitionsMax)

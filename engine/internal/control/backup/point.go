@@ -21,6 +21,7 @@ type point struct {
 	catalog *catalog.Snapshot
 	topics  []*source // the compacted topics first
 	offsets []archive.GroupOffsets
+	shares  []archive.GroupOffsets
 	time    time.Time
 	notes   []string
 }
@@ -197,13 +198,21 @@ func (p *point) readGroups(ctx context.Context, b *brokers) error {
 	}
 	for broker := range p.catalog.Brokers() {
 		var list kmsg.ListGroupsResponse
-		if err := b.call(ctx, broker.ID, &kmsg.ListGroupsRequest{Version: 4}, &list); err != nil {
+		if err := b.call(ctx, broker.ID, &kmsg.ListGroupsRequest{Version: 5}, &list); err != nil {
 			return err
 		}
 		if err := codeError(list.ErrorCode, nil); err != nil {
 			return fmt.Errorf("list the groups of node %d: %w", broker.ID, err)
 		}
-		for groups := list.Groups; len(groups) > 0; {
+		for _, g := range list.Groups {
+			if !isShareGroup(g) {
+				continue
+			}
+			if err := p.readShareGroup(ctx, b, broker.ID, g.Group, indexes); err != nil {
+				return fmt.Errorf("read the state of share group %q: %w", g.Group, err)
+			}
+		}
+		for groups := slices.DeleteFunc(list.Groups, isShareGroup); len(groups) > 0; {
 			req := &kmsg.OffsetFetchRequest{Version: 8}
 			for size := 0; len(groups) > 0 && size < nameBytesPerRequest && len(req.Groups) < partitionsPerRequest; groups = groups[1:] {
 				req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: groups[0].Group}) // nil Topics means all
@@ -273,8 +282,8 @@ func (p *point) describe(m *archive.Manifest) {
 		}
 		m.Topics = append(m.Topics, topic)
 	}
-	m.Offsets = p.offsets
-	for _, g := range m.Offsets {
+	m.Offsets, m.Shares = p.offsets, p.shares
+	for _, g := range slices.Concat(m.Offsets, m.Shares) {
 		for i := range g.Offsets { // a client can commit any offset, even one that does not exist yet
 			o := &g.Offsets[i]
 			o.Offset = min(o.Offset, m.Range(o.Partition).End)

@@ -8,6 +8,7 @@ package archive
 
 import (
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -44,6 +45,8 @@ type Manifest struct {
 	Topics []Topic
 	// Offsets may have several entries for one group.
 	Offsets []GroupOffsets
+	// Shares holds the start offsets of share groups. The metadata is a partition's delivery state.
+	Shares []GroupOffsets
 	// State holds cairn's own znodes, such as users, ACLs and the CA.
 	State []Znode
 }
@@ -139,7 +142,7 @@ func (m *Manifest) PartitionCount() (n int) {
 // GroupCount returns the number of groups that have committed offsets.
 func (m *Manifest) GroupCount() int {
 	groups := map[string]bool{}
-	for _, g := range m.Offsets {
+	for _, g := range slices.Concat(m.Offsets, m.Shares) {
 		groups[string(g.Group)] = true
 	}
 	return len(groups)

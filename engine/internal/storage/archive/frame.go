@@ -16,6 +16,7 @@ const (
 	kindHeader  kind = 'H'
 	kindTopic   kind = 'T'
 	kindOffsets kind = 'G'
+	kindShares  kind = 'Q'
 	kindState   kind = 'S'
 	kindTree    kind = 'Z'
 	kindRecords kind = 'R'

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"unicode"
@@ -43,6 +44,8 @@ func readManifest(f *frameReader) (*Manifest, error) {
 			err = decodeNext(f, &m.Topics)
 		case f.kind == kindOffsets:
 			err = decodeNext(f, &m.Offsets)
+		case f.kind == kindShares:
+			err = decodeNext(f, &m.Shares)
 		case f.kind == kindState:
 			err = decodeNext(f, &m.State)
 		default:
@@ -93,7 +96,7 @@ func (m *Manifest) validate() string {
 			}
 		}
 	}
-	for _, g := range m.Offsets {
+	for _, g := range slices.Concat(m.Offsets, m.Shares) {
 		for _, o := range g.Offsets {
 			if r := m.Range(o.Partition); r == nil || o.Offset < 0 || o.Offset > r.End || max(len(g.Group), len(o.Metadata)) > math.MaxInt16 {
 				return fmt.Sprintf("group %.300q has an invalid committed offset (%d)", g.Group, o.Offset)

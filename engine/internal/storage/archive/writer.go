@@ -25,7 +25,8 @@ func NewWriter(w io.Writer) *Writer {
 // Begin writes the manifest and the clients' znodes. The tree argument supplies the znodes in the
 // format of package carry.
 func (w *Writer) Begin(m *Manifest, tree io.Reader) error {
-	err := errors.Join(w.object(kindHeader, m.Header), objects(w, kindTopic, m.Topics), objects(w, kindOffsets, m.Offsets), objects(w, kindState, m.State))
+	err := errors.Join(w.object(kindHeader, m.Header), objects(w, kindTopic, m.Topics), objects(w, kindOffsets, m.Offsets),
+		objects(w, kindShares, m.Shares), objects(w, kindState, m.State))
 	for buf := make([]byte, treeFrameBytes); err == nil; {
 		n, readErr := io.ReadFull(tree, buf)
 		last := readErr == io.EOF || readErr == io.ErrUnexpectedEOF
