@@ -107,4 +107,4 @@ func (c *Config) cleanAddresses() error {
 }
 
 // addressSettings are the settings whose value is a single address.
-var addressSettings = []string{"kafka-listen", "zookeeper-listen", "http-listen", "link-listen", "link-advertise", "kafka-advertise"}
+var addressSettings = []string{"kafka-listen", "zookeeper-listen", "http-listen", "link-listen", "link-advertise", "kafka-advertise", "schema-registry-listen"}

@@ -33,6 +33,8 @@ type Config struct {
 	KafkaListen     string `toml:"kafka-listen"`
 	ZooKeeperListen string `toml:"zookeeper-listen"`
 	HTTPListen      string `toml:"http-listen"`
+	// SchemaRegistryListen is the address of the schema registry, which is disabled by default.
+	SchemaRegistryListen string `toml:"schema-registry-listen"`
 	// HTTPHosts lists the host names by which web browsers may reach the HTTP listener, besides IP
 	// addresses, localhost and the machine's own names. Other clients may use any name.
 	HTTPHosts HostList `toml:"http-hosts"`
@@ -150,7 +152,8 @@ func Defaults() Config {
 func (c *Config) strings() map[string]*string {
 	return map[string]*string{
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
-		"kafka-advertise": &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
+		"schema-registry-listen": &c.SchemaRegistryListen,
+		"kafka-advertise":        &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
 		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen, "link-advertise": &c.LinkAdvertise,
 		"slow-requests": &c.SlowRequests, "disk-timeout": &c.DiskTimeout, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,
 	}
@@ -258,6 +261,9 @@ func (c *Config) Finish() error {
 		if role != RoleKafka && role != RoleZooKeeper {
 			return fmt.Errorf("roles: %w", unknown("role", role, []string{RoleKafka, RoleZooKeeper}))
 		}
+	}
+	if c.SchemaRegistryListen != "" && (c.KafkaListen == "" || !strings.Contains(c.Roles, RoleKafka)) {
+		return errors.New("schema-registry-listen needs Kafka on this node: set kafka-listen, and include kafka in roles")
 	}
 	if c.Data == "" {
 		return errors.New("data is empty, want a directory")

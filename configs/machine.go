@@ -120,7 +120,7 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 // It always rejects unsupported settings. A node tolerates such settings only if cairn's first
 // release created its data directory, which is never the case on a machine with the cairn image.
 func (c *Config) checkStart() error {
-	listeners := map[string]string{"http-listen": c.HTTPListen}
+	listeners := map[string]string{"http-listen": c.HTTPListen, "schema-registry-listen": c.SchemaRegistryListen}
 	if c.HasRole(RoleZooKeeper) {
 		listeners["zookeeper-listen"] = c.ZooKeeperListen
 	}

@@ -92,6 +92,8 @@
 //	    sitefile/settingskind  a kind for any other store of settings with secrets
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
+//	  services/schemas      the schema registry: wiring, routes, findings and the site file
+//	    schemas/lookup      how other services find schemas
 //	  services/fleet        fleet health: wiring and routes
 //	    fleet/link          the settings with which a site reaches its centre
 //	    fleet/reporter      a site's reports, sent from memory

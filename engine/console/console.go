@@ -118,7 +118,9 @@ func Open(cfg Config) (*Console, error) {
 		}
 		mux.Handle(s.Path, guard.protect(&s, s.bounded()))
 	}
-	mux.Handle("/{$}", guard.protect(&Section{For: Everybody}, index(cfg.Sections)))
+	if !slices.ContainsFunc(cfg.Sections, func(s Section) bool { return s.Path == "/" && s.Router != nil }) {
+		mux.Handle("/{$}", guard.protect(&Section{For: Everybody}, index(cfg.Sections)))
+	}
 	c := &Console{
 		address: accepted.Addr(),
 		served:  make(chan error, 1),

@@ -67,6 +67,9 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 			c.Listeners["Kafka's listener "+l.Name] = l.Listen
 		}
 	}
+	if cfg.SchemaRegistry != "" {
+		c.Listeners["schema-registry-listen"] = cfg.SchemaRegistry
+	}
 	if !cfg.MayLack(cfg.HTTP) {
 		c.Listeners["http-listen"] = cfg.HTTP
 	}

@@ -43,6 +43,8 @@ type Config struct {
 	HTTPHosts []string
 	// HTTPData is the setting http-data: "admins", "all", or empty to let the data directory decide.
 	HTTPData string
+	// SchemaRegistry is the listen address of the schema registry; empty disables it.
+	SchemaRegistry string
 	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
 	HTTPLogin bool
 	// HeedSettings matters only for a data directory created by cairn's first release. That release

@@ -12,7 +12,7 @@ import (
 // openServices opens the services and their listeners.
 func (n *Node) openServices() error {
 	cfg := service.Config{
-		NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, Data: n.cfg.Data,
+		NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, Data: n.cfg.Data, SchemaRegistry: n.cfg.SchemaRegistry,
 		History: n.cfg.HTTP != "", HTTPData: n.cfg.HTTPData, NewDirectory: n.id.HTTPData,
 		Connectors: n.cfg.Connectors, ConnectorFile: n.cfg.ConnectorFile,
 	}

@@ -201,7 +201,8 @@ func (p *produce) prepare() {
 			a.out.Partition = in.Partitions[j].Partition
 			a.out.BaseOffset, a.out.LogAppendTime, a.out.LogStartOffset = -1, -1, -1
 			a.Batch, a.Acks, a.Timeout = in.Partitions[j].Records, p.acks, timeout
-			a.ExpectedEpoch, a.Internal, a.Verified, a.Restored = replica.Any, false, 0, p.r.fromBackup()
+			a.Exact = p.r.fromRegistry()
+			a.ExpectedEpoch, a.Internal, a.Verified, a.Restored = replica.Any, false, 0, a.Exact || p.r.fromBackup()
 			a.Flush = p.r.clientID == logsClientID
 			a.Taken, a.Kept, a.Answered = 0, 0, 0
 			if code != codeNone {

@@ -33,6 +33,8 @@ type principals struct {
 	denied  *observe.Counter
 	audited observe.Seldom
 	changes atomic.Int64 // number of user changes seen so far
+	// registryTopic is the argument of ProtectRegistryTopic, or nil.
+	registryTopic atomic.Pointer[string]
 }
 
 // principal is a connection's identity for authorization.

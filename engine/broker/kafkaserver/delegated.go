@@ -115,11 +115,29 @@ func (s *Server) ServeAs(nc net.Conn, p *policy.Principal) {
 		return
 	}
 	c := newConn(s, delegatedListener, nc)
+	c.delegate(p)
+	s.serve(c)
+}
+
+// delegate gives the connection the identity of a service's client.
+func (c *conn) delegate(p *policy.Principal) {
+	s := c.server
 	c.localHost, c.localPort, c.clientAddr = LocalHost(s.cfg.BrokerID), localPort, p.Host()
 	c.login.known = func() bool { return true } // the service limits its connections
 	c.login.encrypted = p.User != nil || p.Encrypted
 	if c.login.delegator = p; s.knowsUser(p) {
 		c.login.who.Store(p.User)
 	}
-	s.serve(c)
+}
+
+// Permits returns a function that authorizes the principal's operations as ServeAs would, by the
+// current ACLs. It is for a service whose own resources belong to topics. The error is that of Admits.
+func (s *Server) Permits(p *policy.Principal) (func(acl.Operation, acl.ResourceType, string) bool, error) {
+	c := &conn{server: s}
+	err := s.Admits(p)
+	c.delegate(p)
+	who, acls := c.principal(), &s.deps.Catalog.Current().ACLs
+	return func(o acl.Operation, t acl.ResourceType, name string) bool {
+		return p.Owner || err == nil && who.judge(acls, o, t, name).Allowed()
+	}, err
 }

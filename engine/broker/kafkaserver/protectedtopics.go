@@ -22,24 +22,24 @@ import (
 // taskClientPrefix begins the client id of a connector's or a transform's task.
 const taskClientPrefix = "cairn-connect-"
 
-// The following errors are for topics for which catalog.IsProtected is true.
+// The following errors are for topics for which request.isProtected is true.
 
 func errReservedName(topic string) *controller.Error {
-	p := catalog.RulesOf(topic).Protection
+	p := protectionOf(topic)
 	return &controller.Error{Kind: kerr.InvalidTopicException, Message: "Topic names that begin with " + p.Prefix + " are reserved for " + p.Owner + "."}
 }
 
 func errStateDeletion(topic string) *controller.Error {
-	return &controller.Error{Kind: kerr.InvalidTopicException, Message: catalog.RulesOf(topic).Protection.Deletion}
+	return &controller.Error{Kind: kerr.InvalidTopicException, Message: protectionOf(topic).Deletion}
 }
 
 func errStatePartitions(topic string) *controller.Error {
-	owner := catalog.RulesOf(topic).Protection.Owner
+	owner := protectionOf(topic).Owner
 	return &controller.Error{Kind: kerr.InvalidTopicException, Message: "The internal topics of " + owner + " have a fixed number of partitions."}
 }
 
 func errStateSettings(topic string) *controller.Error {
-	owner := catalog.RulesOf(topic).Protection.Owner
+	owner := protectionOf(topic).Owner
 	return &controller.Error{
 		Kind:    kerr.InvalidConfig,
 		Message: "The internal topics of " + owner + " accept only incremental changes of " + strings.Join(harmlessSettings, ", ") + ".",
@@ -53,7 +53,7 @@ var harmlessSettings = []string{
 
 // isProtected reports whether the topic belongs to a service, and the client may not change it.
 func (r *request) isProtected(topic string) bool {
-	if !catalog.IsProtected(topic) {
+	if !catalog.IsProtected(topic) && !r.isRegistryTopic(topic) {
 		return false
 	}
 	fromTask := r.conn.listener == localListener && strings.HasPrefix(r.clientID, taskClientPrefix)
@@ -63,7 +63,7 @@ func (r *request) isProtected(topic string) bool {
 // isReservedName reports whether the client may not create the topic. The HTTP API creates the topic
 // of models, so any client on the local listener may.
 func (r *request) isReservedName(topic string) bool {
-	return catalog.IsPrivate(topic) || r.isProtected(topic) && r.conn.listener != localListener
+	return catalog.IsPrivate(topic) || catalog.IsProtected(topic) && r.isProtected(topic) && r.conn.listener != localListener
 }
 
 // isPrivate reports whether the operation would write a private log, or reveal its records to a

@@ -52,6 +52,9 @@ type AppendRequest struct {
 	// Restored is set by a full restore. The batches belong to no producer, and must continue the log
 	// at their own base offsets. They keep their timestamps, and may exceed max.message.bytes.
 	Restored bool
+	// Exact makes a Restored append a compare-and-swap: it fails with seglog.ErrOutOfRange unless the
+	// log ends at its base offset, and is never taken for a retry.
+	Exact bool
 	// Behind is usually nil. Otherwise it is an earlier batch of the same producer that was
 	// rejected before it reached this partition, and must be appended first. See
 	// partition.Producers.Refused.

@@ -18,7 +18,7 @@ func prepareRestored(r *Replica, a *AppendRequest, at int64) (retry bool, err er
 	for scan.Next() {
 		h := scan.Header()
 		switch {
-		case end == at && h.NextOffset() <= at:
+		case !a.Exact && end == at && h.NextOffset() <= at:
 			skipped, a.end = skipped+h.Size(), h.NextOffset()
 		case h.BaseOffset != end:
 			return false, fmt.Errorf("%w: a restored batch starts at offset %d, but the log ends at %d", seglog.ErrOutOfRange, h.BaseOffset, end)

@@ -111,7 +111,8 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	}
 	nc := node.Config{
 		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
-		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
+		SchemaRegistry: cfg.SchemaRegistryListen,
+		Limits:         bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
 	}
 	if nc.DiskTimeout, err = cfg.StalledFrom(); err != nil {
 		return nc, err

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/internal/control/zkservice"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/schemas/lookup"
 	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/limits"
@@ -35,6 +36,8 @@ type Config struct {
 	Data string
 	// History records the node's main metrics every minute, and the lag of consumer groups.
 	History bool
+	// SchemaRegistry is the listen address of the schema registry; empty disables it.
+	SchemaRegistry string
 	// HTTPData is the setting http-data. NewDirectory is datadir.Identity.HTTPData.
 	HTTPData     string
 	NewDirectory bool
@@ -60,6 +63,8 @@ type Env struct {
 	Host *host.Host
 	// API authorizes the requests to Service.Sections.
 	API *api.API
+	// Schemas finds the schemas of records, even if the registry is disabled.
+	Schemas lookup.Registry
 	// Kinds returns every service's Service.Kinds. Call it only after all services are open.
 	Kinds func() []*resource.Kind
 

@@ -43,6 +43,7 @@ func StartCommand() *cobra.Command {
 	f.String("kafka-advertise", "", "host:port advertised to Kafka clients (default: the address that the client connected to)")
 	f.String("zookeeper-listen", d.ZooKeeperListen, "listen address for ZooKeeper clients")
 	f.String("http-listen", d.HTTPListen, "listen address for the HTTP API: metrics, health checks and admin commands")
+	f.String("schema-registry-listen", "", "listen address for the schema registry, such as :8081 (default: disabled)")
 	f.StringSlice("http-hosts", nil, "further host names by which web browsers may reach the HTTP API, such as the name of a proxy or *.example.com (repeatable or comma-separated); IP addresses, localhost and the machine's own names always work")
 	f.String("http-data", "", "who may use topics and znodes through the HTTP port: admins, or all clients that Kafka or ZooKeeper would accept (default: all; but admins with --zoo-cfg, or if an earlier release created the data directory or the cluster)")
 	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")

@@ -1,0 +1,69 @@
+// Package lookup is the contract through which other services use the schema registry. It has no
+// state, and must not import the registry or a parser of schemas.
+package lookup
+
+import (
+	"context"
+	"errors"
+
+	"cairn/engine/api"
+)
+
+// Latest stands for a subject's highest version that is not deleted.
+const Latest = -1
+
+// ErrNotFound means that the registry's topic, read to its end, has no such schema.
+var ErrNotFound = errors.New("not found")
+
+// Reference names a schema on which another one depends.
+type Reference = api.SchemaReference
+
+// Import is the text of a referenced schema.
+type Import = api.SchemaImport
+
+// Schema is a registered schema. Its slices must not be modified.
+type Schema struct {
+	ID               int32
+	GUID, Type, Text string
+	References       []Reference
+	// Imports has all direct and indirect references, dependencies first.
+	Imports []Import
+}
+
+// Version is one version of a subject.
+type Version struct {
+	Subject     string
+	Version, ID int32
+	Deleted     bool
+}
+
+// Mirror describes a link that copies another cluster's schemas into this cluster.
+type Mirror struct {
+	Link string
+	// Subject, if not nil, returns the other cluster's name for a subject of this cluster.
+	Subject func(local string) string
+}
+
+// Reader finds schemas, also those of another registry that uses this cluster. It checks no rights.
+// An error that does not wrap ErrNotFound may be temporary.
+type Reader interface {
+	ByID(ctx context.Context, id int32) (Schema, error)
+	ByGUID(ctx context.Context, guid string) (Schema, error)
+	// ByVersion also finds a soft-deleted version, if it is given by its number.
+	ByVersion(ctx context.Context, subject string, version int32) (Schema, Version, error)
+	// Uses returns the versions that have the ID, including soft-deleted ones.
+	Uses(ctx context.Context, id int32) ([]Version, error)
+	// Subjects returns the subjects in order, including soft-deleted ones.
+	Subjects(ctx context.Context) ([]string, error)
+}
+
+// Registry adds what links need to a Reader.
+type Registry interface {
+	Reader
+	// Register adds a version unless the subject has the schema. It checks no rights, and fails if
+	// the registry is disabled on this node.
+	Register(ctx context.Context, subject string, schema api.NewSchema) (Schema, Version, error)
+	// SetMirror makes the registry read-only whenever find returns a Mirror. Each request calls
+	// find. Call SetMirror only while the services open.
+	SetMirror(find func() *Mirror)
+}
