@@ -118,6 +118,7 @@ var pure = []string{
 	"cairn/engine/internal/services/mqtt/topic", "cairn/engine/internal/services/mqtt/packet", "cairn/engine/internal/services/mqtt/state", "cairn/engine/internal/services/mqtt/hub",
 	"cairn/engine/internal/services/logline", "cairn/engine/internal/services/transform/steps", "cairn/engine/internal/services/transform/onnx",
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
+	"cairn/engine/api/schemafmt",
 	"cairn/engine/api/timefield", "cairn/engine/internal/services/sitefile/resource",
 }
 
@@ -132,6 +133,8 @@ var one = map[string][]string{
 	"github.com/VictoriaMetrics":        {"cairn/platform/observe"},
 	"github.com/BurntSushi/toml":        {"cairn/configs", "cairn/cmd/cairn/internal/sitefile", "cairn/engine/internal/services/transform/steps"},
 	"github.com/itchyny/gojq":           {"cairn/engine/internal/services/transform/steps"},
+	"github.com/twmb/avro":              {"cairn/engine/api/schemafmt"},
+	"github.com/bufbuild/protocompile":  {"cairn/engine/api/schemafmt"},
 	"github.com/go-jose/go-jose":        {"cairn/engine/access/bearer"},
 	"github.com/go-asn1-ber":            {"cairn/platform/keystore"},
 	"golang.org/x/crypto/x509roots":     {"cairn/engine/internal/auth/oauth"},

@@ -41,6 +41,7 @@
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
 //	api/recordfmt           the lossless JSON format of exported records; pure
+//	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure
 //	api/timefield           parses the times that records state in their fields; pure
 //
 // The control plane, in internal/control. Each package owns its state and gets its dependencies

@@ -1,0 +1,136 @@
+package schemafmt
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"unicode/utf8"
+)
+
+const (
+	// cacheBytesMax limits the parsed schemas of a Decoder. It keeps cachedMin in any case, so that
+	// the schemas of a key and a value do not evict each other.
+	cacheBytesMax = 2 << 20
+	cachedMin     = 2
+	// entryBytes is the cost of an entry without its schema.
+	entryBytes = 512
+)
+
+// ErrUnknownSchema means that the registry does not have the schema that a record names.
+var ErrUnknownSchema = errors.New("not found in the schema registry")
+
+// Decode converts an envelope that was written with s to compact JSON:
+//
+//   - Fields keep their declared names and order. A union is its branch, and an enum its symbol.
+//   - Integers and decimals are numbers with every digit. NaN and the infinities are strings.
+//   - Dates and timestamps are RFC 3339 text, and bytes are base64.
+//   - An absent Protobuf field is its default, or null if the field tracks presence.
+//   - JSON is checked for its syntax only.
+func (s *Schema) Decode(e Envelope) (text []byte, err error) {
+	defer contain(&err)
+	switch {
+	case len(e.payload) > JSONBytesMax:
+		err = errLarge
+	case s.format == Avro:
+		text, err = decodeAvro(s.avro, e.payload)
+	case s.format == Protobuf:
+		text, err = decodeProtobuf(s.protobuf, e)
+	case !utf8.Valid(e.payload):
+		err = errors.New("invalid JSON: the text is not UTF-8")
+	default:
+		text, err = appendCompact(nil, e.payload)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > JSONBytesMax {
+		return nil, errLarge
+	}
+	return text, nil
+}
+
+// Decoder decodes keys and values, and caches their schemas. It is not safe for concurrent use.
+type Decoder struct {
+	lookup func(Ref) (Source, error)
+	cache  map[Ref]cached
+	bytes  int
+}
+
+type cached struct {
+	schema *Schema
+	err    error
+}
+
+func (c cached) bytes() int {
+	if c.schema == nil {
+		return entryBytes
+	}
+	return entryBytes + c.schema.memoryBytes
+}
+
+// Decoded is a key or value as JSON, with its schema.
+type Decoded struct {
+	Ref
+	Format Format
+	JSON   []byte
+}
+
+// NewDecoder returns a decoder that gets schemas from lookup, which returns ErrUnknownSchema for
+// one that does not exist. Failed lookups are cached until Retry.
+func NewDecoder(lookup func(Ref) (Source, error)) *Decoder {
+	return &Decoder{lookup: lookup, cache: map[Ref]cached{}}
+}
+
+// Decode decodes a key or value, with the header that Open takes. The error is ErrNoSchema, or wraps
+// the lookup's error, or describes the data. Ref and Format are set as far as they are known.
+func (d *Decoder) Decode(data, header []byte) (Decoded, error) {
+	envelope, err := Open(data, header)
+	if err != nil {
+		return Decoded{}, err
+	}
+	decoded, found := Decoded{Ref: envelope.Ref}, d.find(envelope.Ref)
+	if err = found.err; err == nil {
+		decoded.Format = found.schema.format
+		decoded.JSON, err = found.schema.Decode(envelope)
+	}
+	if err != nil {
+		return decoded, fmt.Errorf("schema %s: %w", envelope.Ref, err)
+	}
+	return decoded, nil
+}
+
+// Retry makes the decoder repeat the lookups that have failed.
+func (d *Decoder) Retry() {
+	maps.DeleteFunc(d.cache, func(_ Ref, c cached) bool {
+		if c.err != nil {
+			d.bytes -= c.bytes()
+		}
+		return c.err != nil
+	})
+}
+
+func (d *Decoder) find(ref Ref) cached {
+	found, ok := d.cache[ref]
+	if ok {
+		return found
+	}
+	source, err := d.lookup(ref)
+	switch {
+	case err != nil:
+		found.err = err
+	case source.Format == JSON: // decoding does not need the schema
+		found.schema = &Schema{format: JSON}
+	default:
+		found.schema, found.err = Parse(source)
+	}
+	d.bytes += found.bytes()
+	for other, c := range d.cache {
+		if d.bytes <= cacheBytesMax || len(d.cache) < cachedMin {
+			break
+		}
+		d.bytes -= c.bytes()
+		delete(d.cache, other)
+	}
+	d.cache[ref] = found
+	return found
+}
