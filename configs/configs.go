@@ -45,6 +45,16 @@ type Config struct {
 	// KafkaAdvertise is the host:port advertised to Kafka clients. Empty means the address that the
 	// client connected to.
 	KafkaAdvertise string `toml:"kafka-advertise"`
+	// MQTTListen lists the addresses of the MQTT listeners. Empty disables MQTT on this node.
+	MQTTListen AddressList `toml:"mqtt-listen"`
+	// MQTTLogin is "required" or "optional". Empty means "required" if Lan and SecretFile are set.
+	MQTTLogin string `toml:"mqtt-login"`
+	// MQTTKeepAliveMax limits the keep-alive of MQTT 5 clients. Empty means 60s, and 0 means no limit.
+	MQTTKeepAliveMax string `toml:"mqtt-keepalive-max"`
+	// MQTTOrigins lists the hosts whose web pages may use MQTT over WebSocket.
+	MQTTOrigins HostList `toml:"mqtt-origins"`
+	// FloatingIP is an IPv4 address that one of the nodes with this setting holds at a time.
+	FloatingIP string `toml:"floating-ip"`
 	// Lan makes listeners without an explicit address listen on all interfaces instead of loopback.
 	// If SecretFile is also set, these listeners require authentication.
 	Lan bool `toml:"lan"`
@@ -154,6 +164,7 @@ func (c *Config) strings() map[string]*string {
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
 		"schema-registry-listen": &c.SchemaRegistryListen,
 		"kafka-advertise":        &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
+		"mqtt-login": &c.MQTTLogin, "mqtt-keepalive-max": &c.MQTTKeepAliveMax, "floating-ip": &c.FloatingIP,
 		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen, "link-advertise": &c.LinkAdvertise,
 		"slow-requests": &c.SlowRequests, "disk-timeout": &c.DiskTimeout, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,
 	}
@@ -167,11 +178,18 @@ func (c *Config) switches() map[string]*bool {
 	}
 }
 
+// lists returns the settings that Finish splits into lists, by name.
+func (c *Config) lists() map[string]*[]string {
+	return map[string]*[]string{
+		"http-hosts": (*[]string)(&c.HTTPHosts), "mqtt-listen": (*[]string)(&c.MQTTListen), "mqtt-origins": (*[]string)(&c.MQTTOrigins),
+	}
+}
+
 // Names returns the names of all settings, sorted.
 func Names() []string {
 	c := Defaults()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(c.strings())), maps.Keys(c.switches()))
-	names = append(names, "kafka", "connector", "join", "box", "node", "expect", "http-hosts")
+	names = append(slices.AppendSeq(names, maps.Keys(c.lists())), "kafka", "connector", "join", "box", "node", "expect")
 	slices.Sort(names)
 	return names
 }
@@ -207,8 +225,8 @@ func (c *Config) Set(name, value string) error {
 		c.given[name] = true
 		return nil
 	}
-	if name == "http-hosts" {
-		c.HTTPHosts, c.given[name] = HostList{value}, true // split later, by cleanHosts
+	if p, ok := c.lists()[name]; ok {
+		*p, c.given[name] = []string{value}, true
 		return nil
 	}
 	if name == "connector" {
@@ -254,6 +272,9 @@ func (c *Config) Finish() error {
 		return err
 	}
 	if err := c.checkJoin(); err != nil {
+		return err
+	}
+	if err := c.finishMQTT(); err != nil {
 		return err
 	}
 	c.findIgnored()

@@ -24,16 +24,22 @@ func (l *HostList) UnmarshalTOML(value any) error {
 // that come with a name that is copied from a browser. The first group is the name.
 var hostPattern = regexp.MustCompile(`^(?:https?://)?((?:\*\.)?[a-z0-9_-]+(?:\.[a-z0-9_-]+)*)\.?(?::\d+)?/?$`)
 
-// cleanHosts splits and validates the http-hosts setting, and reduces each entry to its host name.
-func (c *Config) cleanHosts() error {
+func (c *Config) cleanHosts() (err error) {
+	if c.HTTPHosts, err = c.HTTPHosts.clean("http-hosts"); err != nil {
+		return fmt.Errorf("%w; IP addresses need not be listed", err)
+	}
+	return nil
+}
+
+// clean splits and validates the value of a setting, and reduces each entry to its host name.
+func (l *HostList) clean(setting string) (HostList, error) {
 	var names HostList
-	for _, entry := range strings.FieldsFunc(strings.Join(c.HTTPHosts, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
+	for _, entry := range strings.FieldsFunc(strings.Join(*l, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		match := hostPattern.FindStringSubmatch(strings.ToLower(entry))
 		if match == nil {
-			return fmt.Errorf("http-hosts contains %q, want an ASCII host name such as cairn.example.com or *.example.com; IP addresses need not be listed", entry)
+			return nil, fmt.Errorf("%s contains %q, want an ASCII host name such as cairn.example.com or *.example.com", setting, entry)
 		}
 		names = append(names, match[1])
 	}
-	c.HTTPHosts = names
-	return nil
+	return names, nil
 }

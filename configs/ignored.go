@@ -17,6 +17,9 @@ func (c *Config) findIgnored() {
 			}
 		}
 	}
+	if len(c.MQTTListen) == 0 {
+		without("MQTT is not served: mqtt-listen is empty", "mqtt-login", "mqtt-keepalive-max", "mqtt-origins")
+	}
 	switch {
 	case c.ZooCfg != "":
 		without(fileSays, "lan", "roles")

@@ -141,6 +141,9 @@ func (c *Config) checkStart() error {
 			listeners["Kafka listener "+l.Name] = l.Listen
 		}
 	}
+	for i, address := range c.MQTTListen {
+		listeners[fmt.Sprint("entry ", i+1, " of mqtt-listen")] = address
+	}
 	return DistinctPorts(listeners)
 }
 

@@ -69,6 +69,8 @@ type Config struct {
 	// address at which the client connected to this node. It may be nil.
 	Host     string
 	PeerHost func(broker int32, came string) string
+	// FixedHost is kafkaserver.Config.FixedHost.
+	FixedHost func(local string) string
 	// SlowRequests is the threshold for logging a request as slow; 0 disables that log.
 	SlowRequests time.Duration
 	Adjust       Adjust
@@ -337,7 +339,7 @@ func (b *Broker) openServer() error {
 	}
 	server, err := kafkaserver.New(
 		kafkaserver.Config{
-			BrokerID: b.cfg.ID, Limits: b.cfg.Limits.Kafka, PeerHost: b.cfg.PeerHost, SlowRequests: b.cfg.SlowRequests,
+			BrokerID: b.cfg.ID, Limits: b.cfg.Limits.Kafka, PeerHost: b.cfg.PeerHost, FixedHost: b.cfg.FixedHost, SlowRequests: b.cfg.SlowRequests,
 			Listeners: listeners, Authorizer: b.authorizer,
 			LoginAgain:       set.Milliseconds("connections.max.reauth.ms"),
 			LoginFailedDelay: set.Milliseconds("connection.failed.authentication.delay.ms"),

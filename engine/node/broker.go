@@ -5,6 +5,7 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/internal/control/bind"
+	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/hostmon"
 	"cairn/platform/clock"
 )
@@ -22,6 +23,9 @@ func (n *Node) openBroker() error {
 	if e := n.cfg.Ensemble; e != nil && !n.cluster.TracksAddresses() {
 		own, _ := e.Servers.Server(int64(e.Box))
 		cfg.Host = own.Host
+	}
+	if n.cfg.FloatingIP.IsValid() && n.deps.Networks != nil {
+		cfg.FixedHost = endpoints.FixedHost(n.cfg.FloatingIP, n.deps.Networks)
 	}
 	if n.deps.Image {
 		cfg.FlashLifeYears = hostmon.DefaultLifeYears(n.deps.Host, n.cfg.Data)

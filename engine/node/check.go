@@ -73,6 +73,9 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	if !cfg.MayLack(cfg.HTTP) {
 		c.Listeners["http-listen"] = cfg.HTTP
 	}
+	for i, address := range cfg.MQTT.Listen {
+		c.Listeners[fmt.Sprint("entry ", i+1, " of mqtt-listen")] = address
+	}
 	if cfg.Ensemble != nil {
 		c.Listeners["link-listen"] = cfg.Ensemble.Listen
 	}

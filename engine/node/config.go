@@ -13,6 +13,7 @@ import (
 	"cairn/engine/console"
 	"cairn/engine/ensemble/zkserver/zoocfg"
 	"cairn/engine/formation"
+	"cairn/engine/internal/services/service"
 	"cairn/engine/limits"
 	"cairn/engine/link"
 	"cairn/platform/clock"
@@ -34,6 +35,10 @@ type Config struct {
 	// ZooKeeper configures the server for ZooKeeper clients; nil disables it. The replicated tree
 	// exists in either case.
 	ZooKeeper *ZooKeeper
+	// MQTT configures the MQTT server, which needs Kafka.
+	MQTT MQTT
+	// FloatingIP, if valid, is an address that one node holds at a time. It needs Kafka.
+	FloatingIP netip.Addr
 	// Ensemble lists the members of the cluster. If it is nil, they come from cluster.json in the
 	// data directory. Without that file, the node is standalone.
 	Ensemble *formation.Ensemble
@@ -78,6 +83,9 @@ type Config struct {
 
 	adjust Adjust // see With
 }
+
+// MQTT configures the listeners for MQTT clients.
+type MQTT = service.MQTT
 
 // ZooKeeper configures the server for ZooKeeper clients.
 type ZooKeeper struct {

@@ -13,6 +13,7 @@ import (
 func (n *Node) openServices() error {
 	cfg := service.Config{
 		NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, Data: n.cfg.Data, SchemaRegistry: n.cfg.SchemaRegistry,
+		MQTT: n.cfg.MQTT, FloatingIP: n.cfg.FloatingIP,
 		History: n.cfg.HTTP != "", HTTPData: n.cfg.HTTPData, NewDirectory: n.id.HTTPData,
 		Connectors: n.cfg.Connectors, ConnectorFile: n.cfg.ConnectorFile,
 	}
@@ -20,7 +21,7 @@ func (n *Node) openServices() error {
 		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
 		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
 		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints,
-		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security,
+		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Listeners: n.listeners,
 	}
 	list := append(services.List(n.cfg.adjust.Connect), n.cfg.adjust.Services...)
 	all, err := services.Open(list, cfg, env, n.listeners)

@@ -17,11 +17,12 @@ const refreshInterval = 3 * time.Second
 
 // Announcer responds to mDNS queries for this machine's services until it is closed.
 type Announcer struct {
-	host    string
-	log     *slog.Logger
-	changed chan struct{} // capacity 1; signals a call of Set
-	cancel  context.CancelFunc
-	done    chan struct{}
+	host     string
+	floating netip.Addr
+	log      *slog.Logger
+	changed  chan struct{} // capacity 1; signals a call of Set
+	cancel   context.CancelFunc
+	done     chan struct{}
 
 	mu       sync.Mutex // protects services
 	services []Service
@@ -46,7 +47,7 @@ type stationKey struct {
 // the Announcer sends no responses: see the package comment.
 func (n *Network) Announce(host string, log *slog.Logger) *Announcer {
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &Announcer{host: domain(host), log: log, changed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
+	a := &Announcer{host: domain(host), floating: n.Floating, log: log, changed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
 	go a.run(ctx)
 	return a
 }
@@ -126,10 +127,11 @@ func (a *Announcer) refresh() {
 // address. If any responder fails to start, update returns the last error, and the next refresh
 // tries again.
 func (a *Announcer) update(interfaces []net.Interface, services []Service) (last error) {
-	machine := reachable()
+	machine := slices.DeleteFunc(reachable(), func(own netip.Addr) bool { return own == a.floating })
 	kept := map[stationKey]*station{}
 	for _, i := range interfaces {
 		near, _ := networks(i) // a removed interface has no addresses
+		near = without(near, a.floating)
 		var link []netip.Addr
 		for _, p := range near[:min(len(near), addressesMax)] {
 			link = append(link, p.Addr())

@@ -38,6 +38,9 @@ type Network struct {
 	// for. It is called whenever the description changes, and once a minute otherwise. When the
 	// wait ends, it is called with "".
 	Waiting func(what string)
+	// Floating, if valid, is an address that moves between machines. It is never announced as this
+	// machine's.
+	Floating netip.Addr
 
 	system func(ctx context.Context, host string) ([]netip.Addr, error) // nil: the system's resolver
 	links  func() ([]*link, error)                                      // nil: openLinks

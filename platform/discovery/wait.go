@@ -192,6 +192,13 @@ func OwnNetworks() []netip.Prefix {
 	return own
 }
 
+// FixedNetworks is OwnNetworks without the floating address.
+func (n *Network) FixedNetworks() []netip.Prefix { return without(OwnNetworks(), n.Floating) }
+
+func without(list []netip.Prefix, address netip.Addr) []netip.Prefix {
+	return slices.DeleteFunc(list, func(p netip.Prefix) bool { return p.Addr() == address })
+}
+
 // OwnNames returns the host names and addresses by which other machines may know this machine.
 func OwnNames() []string {
 	names := []string{"localhost"}

@@ -92,6 +92,9 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 	c.clientAddr = addrOf(nc.RemoteAddr())
 	if local, ok := nc.LocalAddr().(*net.TCPAddr); ok {
 		c.localHost, c.localPort = advertisedHost(local.AddrPort().Addr(), interfaceAddresses), int32(local.Port)
+		if fixed := c.server.cfg.FixedHost; fixed != nil {
+			c.localHost = fixed(c.localHost)
+		}
 	}
 	return c
 }

@@ -33,6 +33,9 @@ type Config struct {
 	// The second argument is the address of this node that the client connected to. PeerHost is nil
 	// if there are no other nodes.
 	PeerHost func(broker int32, came string) string
+	// FixedHost, if not nil, replaces the address that a client connected to before it is advertised,
+	// because a floating address must not stand for one broker.
+	FixedHost func(local string) string
 	// LoginAgain is the time after which SASL clients must re-authenticate; 0 means never
 	// (connections.max.reauth.ms). LoginFailedDelay is the delay of the response to a failed
 	// authentication (connection.failed.authentication.delay.ms).

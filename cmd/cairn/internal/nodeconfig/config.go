@@ -120,6 +120,13 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
 		return nc, err
 	}
+	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.MQTTAsksLogin(), Origins: cfg.MQTTOrigins}
+	if nc.MQTT.KeepAliveMax, err = cfg.MQTTKeepAlive(); err != nil {
+		return nc, err
+	}
+	if nc.FloatingIP, err = cfg.Floating(); err != nil {
+		return nc, err
+	}
 	if cfg.ZooCfg != "" {
 		nc.HTTPData = cmp.Or(nc.HTTPData, "admins") // the port was ZooKeeper's AdminServer, which serves no znodes
 		return zooConfig(nc, cfg, log)
@@ -129,7 +136,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 			Listen: cfg.ZooKeeperListen, Login: cfg.AsksLogin("zookeeper-listen"), LinearizableReads: cfg.LinearizableReads,
 		}
 	}
-	if cfg.HasRole(configs.RoleKafka) && cfg.KafkaListen != "" {
+	if cfg.ServesKafka() {
 		if nc.Kafka, err = Kafka(cfg); err != nil {
 			return nc, err
 		}

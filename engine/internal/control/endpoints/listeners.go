@@ -237,6 +237,22 @@ func (d *Directory) ownHost(ctx context.Context) string {
 	return "127.0.0.1"
 }
 
+// FixedHost returns a function that replaces the floating address with the machine's own address in
+// the same subnet, and leaves any other host as it is.
+func FixedHost(floating netip.Addr, networks func() []netip.Prefix) func(host string) string {
+	return func(host string) string {
+		if host != floating.String() {
+			return host
+		}
+		for _, own := range networks() {
+			if own.Contains(floating) && own.Addr() != floating {
+				return own.Addr().String()
+			}
+		}
+		return host
+	}
+}
+
 func isWildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return ip != nil && ip.IsUnspecified()

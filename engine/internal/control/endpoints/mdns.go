@@ -7,15 +7,19 @@ import (
 
 	"cairn/engine/broker/settings"
 	"cairn/engine/doctor"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/listener"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
 )
 
 // The DNS-SD service types that a node announces, and the keys in their TXT records.
 const (
-	ServiceNode      = "_cairn._tcp"
-	ServiceKafka     = "_kafka._tcp"
-	ServiceZooKeeper = "_zookeeper._tcp"
+	ServiceNode       = "_cairn._tcp"
+	ServiceKafka      = "_kafka._tcp"
+	ServiceMQTT       = "_mqtt._tcp"
+	ServiceSecureMQTT = "_secure-mqtt._tcp"
+	ServiceZooKeeper  = "_zookeeper._tcp"
 
 	TextJoin    = "join"    // the fingerprint of the join secret (identity.Secret.Mark)
 	TextNode    = "node"    // the node ID
@@ -57,6 +61,9 @@ func (d *Directory) Announcements() (name string, services []discovery.Service) 
 	}
 	add(ServiceKafka, kafka, kafkaText)
 	add(ServiceZooKeeper, listeners["zookeeper"], text)
+	if kind, at := mqttOnLAN(d.deps.Services.Status()); at != nil {
+		add(kind, at, text)
+	}
 	if d.deps.Link != nil {
 		nodeText := maps.Clone(text)
 		if s, ok := d.deps.Cluster.LastSecret(); ok {
@@ -88,4 +95,19 @@ func kafkaOnLAN(listeners map[string]net.Addr) (at net.Addr, login bool) {
 		}
 	}
 	return nil, false
+}
+
+// mqttOnLAN returns the service type and the address of the first MQTT listener that other machines
+// can reach. The address is nil if there is none.
+func mqttOnLAN(listeners []listener.Status) (kind string, at net.Addr) {
+	for _, l := range listeners {
+		switch a, ok := l.Bound.(*net.TCPAddr); {
+		case !ok || a.IP.IsLoopback() || l.Service != listener.MQTT:
+		case l.TLS == policy.Required:
+			return ServiceSecureMQTT, a
+		default:
+			return ServiceMQTT, a
+		}
+	}
+	return "", nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/netip"
 	"time"
 
 	"cairn/engine/access"
@@ -16,18 +17,22 @@ const (
 	loginTimeout = 10 * time.Second
 	// refusalTimeout is how long a service has to tell a client that its login has failed.
 	refusalTimeout = time.Second
-	// unauthenticatedMax limits the connections that have not called Conn.Login yet.
-	unauthenticatedMax = 64
+	// The bounds of the limit on connections that have not called Conn.Login yet.
+	unauthenticatedMin, unauthenticatedMax = 64, 1024
 )
 
 // Errors of Conn.Login. ErrCredentials does not reveal whether the user exists.
 var (
 	ErrCredentials = errors.New("the user, password or certificate is not valid")
 	ErrFull        = errors.New("too many connections")
+	ErrAnonymous   = errors.New("this listener requires a login")
 )
 
+var errPlaintextAdmin = errors.New("an admin's password was sent without TLS: change it, and give the client a user without a role")
+
 // Conn is a client's connection, after its TLS handshake if it has one. The listener closes it when
-// the security policy comes to forbid it, when its user is deleted, and when the node stops.
+// the security policy comes to forbid it, when its user is deleted or its certificate is revoked,
+// and when the node stops.
 type Conn struct {
 	net.Conn
 	server *server
@@ -36,6 +41,8 @@ type Conn struct {
 	expiry *time.Timer    // closes the connection unless Login succeeds
 	tried  bool           // Login has been called
 	user   *access.Client // does not change once the connection is in server.admitted
+	// certificate is the ID of the user's certificates, if the client has logged in with one.
+	certificate string
 }
 
 // Encrypted reports whether the connection uses TLS.
@@ -44,12 +51,24 @@ func (c *Conn) Encrypted() bool {
 	return ok
 }
 
+// Certified reports whether the client has presented a certificate, which may be invalid.
+func (c *Conn) Certified() bool {
+	secure, ok := c.Conn.(*tls.Conn)
+	return ok && len(secure.ConnectionState().PeerCertificates) > 0
+}
+
+// LocalIP returns the address to which the client has connected.
+func (c *Conn) LocalIP() netip.Addr {
+	local, _ := c.LocalAddr().(*net.TCPAddr)
+	return local.AddrPort().Addr().Unmap().WithZone("")
+}
+
 // Login authenticates the client by its password or, if name is empty, by its certificate. It
 // returns nil for an anonymous client that the security policy allows. Authorization is left to
 // the service. A connection has one attempt, and is closed soon after a failure.
 //
-// The error is ErrCredentials, ErrFull, an error of policy.Policy.Check, or says why the connection
-// is already closed.
+// The error is ErrCredentials, ErrFull, ErrAnonymous, an error of policy.Policy.Check, or says why
+// the connection is already closed.
 func (c *Conn) Login(name, password string) (*access.Client, error) {
 	if c.tried {
 		return nil, ErrCredentials
@@ -68,9 +87,11 @@ func (c *Conn) admit(name, password string) error {
 		return err
 	}
 	if err := c.check(); err != nil {
+		c.logRefusal(err)
 		return err
 	}
 	if !c.guest.Known() {
+		c.logRefusal(ErrFull)
 		return ErrFull
 	}
 	c.server.admitted.Store(c, nil)
@@ -82,10 +103,9 @@ func (c *Conn) authenticate(name, password string) error {
 	var verify func()
 	switch secure, encrypted := c.Conn.(*tls.Conn); {
 	case name != "":
-		c.user = new(access.Client)
-		verify = func() { *c.user, err = c.server.passwords.Check(c.guest.From, name, password) }
+		verify = func() { err = c.verifyPassword(name, password) }
 	case encrypted:
-		verify = func() { c.user, err = c.server.certificates.Client(secure.ConnectionState()) }
+		verify = func() { err = c.verifyCertificate(secure) }
 	default:
 		return nil
 	}
@@ -93,16 +113,48 @@ func (c *Conn) authenticate(name, password string) error {
 		return dropped
 	}
 	c.guest.Login.Fail()
+	c.logRefusal(err)
+	return ErrCredentials
+}
+
+func (c *Conn) verifyPassword(name, password string) error {
+	user, err := c.server.passwords.Check(c.guest.From, name, password)
+	if c.user = &user; err == nil && c.isPlaintextAdmin() {
+		return errPlaintextAdmin
+	}
+	return err
+}
+
+func (c *Conn) verifyCertificate(secure *tls.Conn) (err error) {
+	if c.user, err = c.server.certificates.Client(secure.ConnectionState()); c.user != nil {
+		c.certificate = c.currentCertificate()
+	}
+	return err
+}
+
+func (c *Conn) currentCertificate() string {
+	user, _ := c.server.deps.Accounts.Users.Find(c.user.Name)
+	return user.Certificate()
+}
+
+func (c *Conn) isPlaintextAdmin() bool {
+	return c.server.spec.AdminsNeedTLS && !c.Encrypted() && c.server.deps.Accounts.Users.RoleOf(*c.user) == access.Admin
+}
+
+func (c *Conn) logRefusal(err error) {
 	if times, due := c.server.logLimit.Due("login", c.server.now()); due {
 		c.server.deps.Log.Warn("login refused", "listener", c.server.spec.Name, "remote", c.RemoteAddr().String(), "reason", err, "times", times)
 	}
-	return ErrCredentials
 }
 
 // check returns an error if the connection may not be served now.
 func (c *Conn) check() error {
 	deps := c.server.deps
-	if c.user != nil && !deps.Accounts.Users.Is(*c.user) {
+	switch {
+	case c.user == nil && c.server.spec.Login:
+		return ErrAnonymous
+	case c.user == nil:
+	case !deps.Accounts.Users.Is(*c.user), c.isPlaintextAdmin(), c.certificate != "" && c.certificate != c.currentCertificate():
 		return ErrCredentials
 	}
 	return deps.Policy.Get().Check(c.user != nil, c.Encrypted())

@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 
@@ -17,7 +18,11 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/accounts"
 	"cairn/platform/clock"
+	"cairn/platform/door"
 )
+
+// MQTT is the Spec.Protocol of MQTT listeners.
+const MQTT = "mqtt"
 
 // Spec describes a listener that a service wants.
 type Spec struct {
@@ -32,8 +37,13 @@ type Spec struct {
 	// Serve serves one connection of any other protocol, in which the client must send first. It
 	// must call Conn.Login before it serves a request, and return once the connection is closed.
 	Serve func(*Conn)
-	// ConnectionsMax limits the connections that have passed Conn.Login.
+	// ConnectionsMax limits the connections that have passed Conn.Login. Listeners of the same
+	// protocol share the limit.
 	ConnectionsMax int
+	// Login makes Conn.Login refuse anonymous clients even without a security policy.
+	Login bool
+	// AdminsNeedTLS refuses an admin's password on a plaintext connection.
+	AdminsNeedTLS bool
 }
 
 // Error reports a listener that cannot be opened.
@@ -64,6 +74,8 @@ type Deps struct {
 type Set struct {
 	deps Deps
 	open atomic.Pointer[[]entry] // never nil
+	// unauthorized is set by ReportUnauthorized.
+	unauthorized atomic.Pointer[func() []policy.Client]
 }
 
 type entry struct {
@@ -103,16 +115,27 @@ func (s *Set) Open(spec Spec) error {
 	case spec.ConnectionsMax <= 0:
 		return fmt.Errorf("listener %s has no connection limit", spec.Name)
 	default:
-		stream, err := openServer(spec, &s.deps)
+		stream, err := openServer(spec, placesFor(spec, all), &s.deps)
 		if err != nil {
 			return &Error{spec.Flag, spec.Address, err}
 		}
 		e.Closer, e.Bound, e.stream = stream, stream.door.Address(), stream
 	}
 	mode := policy.RequiredIf(spec.Protocol == policy.HTTP && s.deps.HTTPLogin)
-	e.Authentication, e.TLS = mode, mode
+	e.Authentication, e.TLS = policy.RequiredIf(spec.Login || mode == policy.Required), mode
 	s.open.Store(new(append(slices.Clip(all), e)))
 	return nil
+}
+
+// placesFor returns the connection limits of a new listener.
+func placesFor(spec Spec, open []entry) *door.Places {
+	for _, e := range open {
+		if e.Service == spec.Protocol {
+			return e.stream.places
+		}
+	}
+	// After a failover, all clients connect at once.
+	return &door.Places{Max: spec.ConnectionsMax, StrangersMax: min(max(spec.ConnectionsMax/4, unauthenticatedMin), unauthenticatedMax)}
 }
 
 // Settings returns what the listeners require of clients by the node's own settings.
@@ -142,11 +165,24 @@ func (s *Set) Authenticated() (names []string) {
 	return names
 }
 
+// ReportUnauthorized sets the function that lists the clients which lack a service's ACL. They may
+// be connected to other nodes.
+func (s *Set) ReportUnauthorized(list func() []policy.Client) { s.unauthorized.Store(&list) }
+
 // Clients returns the current and recent clients, except those of HTTP listeners.
 func (s *Set) Clients() (list []policy.Client) {
 	for _, e := range *s.open.Load() {
 		if e.stream != nil {
 			list = append(list, e.stream.clients()...)
+		}
+	}
+	if unauthorized := s.unauthorized.Load(); unauthorized != nil {
+		for _, c := range (*unauthorized)() {
+			if i := slices.IndexFunc(list, func(own policy.Client) bool { return own.Identity == c.Identity }); i >= 0 {
+				list[i].MissingACL = c.MissingACL
+			} else {
+				list = append(list, c)
+			}
 		}
 	}
 	return list
@@ -158,6 +194,16 @@ func (s *Set) ApplyPolicy() {
 	for _, e := range *s.open.Load() {
 		if e.stream != nil {
 			e.stream.closeForbidden()
+		}
+	}
+}
+
+// Disconnect resets the connections to one of this machine's addresses, except those of HTTP
+// listeners.
+func (s *Set) Disconnect(local netip.Addr) {
+	for _, e := range *s.open.Load() {
+		if e.stream != nil {
+			e.stream.abortIf(func(c *Conn) bool { return c.LocalIP() == local })
 		}
 	}
 }

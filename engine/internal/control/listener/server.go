@@ -23,6 +23,7 @@ type server struct {
 	spec         Spec
 	deps         *Deps
 	door         *door.Door
+	places       *door.Places
 	certificates *authority.Policy
 	tls          *tls.Config
 	passwords    *access.Passwords
@@ -35,13 +36,13 @@ type server struct {
 	running sync.WaitGroup
 }
 
-func openServer(spec Spec, deps *Deps) (*server, error) {
+func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
 	a := deps.Accounts
-	s := &server{spec: spec, deps: deps, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
+	s := &server{spec: spec, deps: deps, places: places, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
 	s.tls, s.passwords = s.certificates.LenientConfig(), access.NewPasswords(a.Users, s.now)
 	s.door = door.New(door.Config{
 		What: spec.Name + " connection", Address: spec.Address, Listen: deps.Listen, Log: deps.Log,
-		Places:    &door.Places{Max: spec.ConnectionsMax, StrangersMax: unauthenticatedMax},
+		Places:    places,
 		Handshake: s.detectTLS, HandshakeTimeout: loginTimeout, Logins: a.Logins,
 	}, s.serve)
 	if err := s.door.Open(); err != nil {
@@ -105,9 +106,11 @@ func (s *server) serve(g *door.Guest) {
 	}
 }
 
-func (s *server) closeForbidden() {
+func (s *server) closeForbidden() { s.abortIf(func(c *Conn) bool { return c.check() != nil }) }
+
+func (s *server) abortIf(selected func(*Conn) bool) {
 	for key := range s.admitted.Range {
-		if c := key.(*Conn); c.check() != nil {
+		if c := key.(*Conn); selected(c) {
 			c.abort()
 		}
 	}

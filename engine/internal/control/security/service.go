@@ -130,6 +130,16 @@ func (s *Service) Attach(b *broker.Broker, zk *zkservice.Service) {
 	s.closeForbidden() // the policy may have changed since the servers started
 }
 
+// Effective returns the policy that this node enforces, which requires ACLs also if the node's own
+// settings do. The second result is the setting allow.everyone.if.no.acl.found.
+func (s *Service) Effective() (_ policy.Policy, allowEveryone bool) {
+	p := s.deps.Live.Get()
+	if s.cfg.Settings.ACLs == policy.Required {
+		p.ACLs = policy.Required
+	}
+	return p, s.cfg.Settings.AllowEveryone
+}
+
 // Close waits for the service's goroutines. Call it before the ensemble closes.
 func (s *Service) Close() error {
 	s.mu.Lock()

@@ -1,6 +1,9 @@
 package service
 
 import (
+	"net/netip"
+	"time"
+
 	"cairn/engine/broker"
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/control/accounts"
@@ -9,6 +12,7 @@ import (
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/control/transport"
 	"cairn/engine/internal/control/zkservice"
@@ -34,6 +38,9 @@ type Config struct {
 	Limits    limits.Limits
 	// Data is the node's data directory.
 	Data string
+	MQTT MQTT
+	// FloatingIP is the setting floating-ip, or the invalid address.
+	FloatingIP netip.Addr
 	// History records the node's main metrics every minute, and the lag of consumer groups.
 	History bool
 	// SchemaRegistry is the listen address of the schema registry; empty disables it.
@@ -44,6 +51,18 @@ type Config struct {
 	// Connectors has the settings of the connectors in ConnectorFile, by name.
 	Connectors    map[string]map[string]string
 	ConnectorFile string
+}
+
+// MQTT configures a node's MQTT listeners.
+type MQTT struct {
+	// Listen has their addresses. If it is empty, the node accepts no MQTT clients.
+	Listen []string
+	// Login refuses anonymous clients even without a security policy.
+	Login bool
+	// KeepAliveMax limits the keep-alive of MQTT 5 clients; 0 means no limit.
+	KeepAliveMax time.Duration
+	// Origins are the hosts whose web pages may connect, such as *.example.com.
+	Origins []string
 }
 
 // Env holds the components of a node. A service must not change it.
@@ -77,6 +96,7 @@ type Env struct {
 	Cluster   *cluster.Manager
 	Endpoints *endpoints.Directory
 	Health    *health.Reporter
+	Listeners *listener.Set
 	Monitor   *hostmon.Monitor
 	Scrubber  *scrub.Scrubber
 	Security  *security.Service

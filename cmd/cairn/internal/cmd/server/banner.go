@@ -21,7 +21,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
 	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
 	for _, listener := range []struct{ key, name, remark string }{
-		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"http", "HTTP", ""},
+		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"mqtt", "MQTT", ""}, {"http", "HTTP", ""},
 	} {
 		for _, key := range keys {
 			if first, _, _ := strings.Cut(key, " "); first == listener.key {
@@ -53,6 +53,10 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 		t, ok := at[key].(*net.TCPAddr)
 		switch {
 		case !ok || t.IP.IsLoopback() || strings.HasPrefix(key, node.KafkaLogin):
+		case strings.HasPrefix(key, "mqtt"):
+			if !cfg.MQTTAsksLogin() && !n.Secured() {
+				fmt.Fprintf(&b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
+			}
 		case cfg.AsksLogin(key+"-listen") || n.Secured():
 		case key == "http":
 			b.WriteString("Note: http is open to the network, and requires a login once a user exists.\n")

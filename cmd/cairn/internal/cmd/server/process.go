@@ -84,7 +84,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		},
 		Socket:    l.socket.take,
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
-		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: discovery.OwnNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
+		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: l.site.FixedNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
 		Image: machineImage,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go joining.FindNodes(ctx, l.site, found)
@@ -138,7 +138,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 func serviceStatus(n *node.Node, busy []busyPort) string {
 	at := n.Addresses()
 	text := "serving"
-	for _, name := range []string{"kafka", node.KafkaLogin, "zookeeper", "http"} {
+	for _, name := range []string{"kafka", node.KafkaLogin, "zookeeper", "mqtt", "http"} {
 		if a, ok := at[name]; ok {
 			text += fmt.Sprintf(" %s on %s", name, a)
 		}
@@ -228,8 +228,9 @@ func (l *process) skipBusyPorts(c *node.Config) (busy []busyPort) {
 		return true
 	}
 	if c.Kafka != nil && skip("kafka-listen", c.Kafka.Listen) {
-		c.Kafka = nil
+		c.Kafka, c.MQTT.Listen = nil, nil // MQTT needs the broker
 	}
+	c.MQTT.Listen = slices.DeleteFunc(slices.Clone(c.MQTT.Listen), func(address string) bool { return skip("mqtt-listen", address) })
 	if c.ZooKeeper != nil && skip("zookeeper-listen", c.ZooKeeper.Listen) {
 		c.ZooKeeper = nil
 	}

@@ -46,6 +46,11 @@ func StartCommand() *cobra.Command {
 	f.String("schema-registry-listen", "", "listen address for the schema registry, such as :8081 (default: disabled)")
 	f.StringSlice("http-hosts", nil, "further host names by which web browsers may reach the HTTP API, such as the name of a proxy or *.example.com (repeatable or comma-separated); IP addresses, localhost and the machine's own names always work")
 	f.String("http-data", "", "who may use topics and znodes through the HTTP port: admins, or all clients that Kafka or ZooKeeper would accept (default: all; but admins with --zoo-cfg, or if an earlier release created the data directory or the cluster)")
+	f.StringSlice("mqtt-listen", nil, "listen address for MQTT clients, such as :1883, which also accepts TLS and WebSocket (repeatable or comma-separated; default: MQTT is off)")
+	f.String("mqtt-login", "", "whether MQTT clients must log in even without a security policy: required or optional (default: required if --lan and --secret-file are set)")
+	f.String("mqtt-keepalive-max", "", "longest keep-alive of an MQTT 5 client, which bounds how long an idle client takes to notice a lost node; 0 means no limit (default: 60s)")
+	f.StringSlice("mqtt-origins", nil, "hosts whose web pages may use MQTT over WebSocket, such as panel.example.com or *.example.com (repeatable or comma-separated)")
+	f.String("floating-ip", "", "unused IPv4 address of the nodes' subnet, which one of the nodes with this setting holds at a time; requires CAP_NET_ADMIN and CAP_NET_RAW")
 	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
 	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: the position of the entry that has this machine's address and the port of --link-listen)")
 	f.Int("box", 0, "alias of --node, kept for compatibility with earlier releases")
@@ -121,7 +126,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: u.Name, Why: u.Why})
 	}
 	ctx = service.StopContext(ctx)
-	site := &discovery.Network{Waiting: func(what string) { logWaiting(log, what) }}
+	site := &discovery.Network{Floating: nodeConfig.FloatingIP, Waiting: func(what string) { logWaiting(log, what) }}
 	if cfg.SecretFile != "" {
 		if nodeConfig.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
 			return err

@@ -1,0 +1,20 @@
+package api
+
+// MQTTACL allows or denies a user an operation on the MQTT topics that match a filter.
+type MQTTACL struct {
+	User       string `json:"user" doc:"A user's name, ANONYMOUS for clients without a login, or * for all clients."`
+	Permission string `json:"permission" enum:"allow,deny"`
+	Operation  string `json:"operation" enum:"read,write" doc:"read is to subscribe and receive, and write is to publish."`
+	Filter     string `json:"filter" doc:"A topic filter. The level {user} stands for the client's user name."`
+}
+
+// MQTTACLs lists the ACLs that a request has found, created or deleted.
+type MQTTACLs struct {
+	ACLs     []MQTTACL `json:"acls"`
+	Enforced bool      `json:"enforced" doc:"Whether this node enforces ACLs."`
+}
+
+// NewMQTTACLs is a request to create ACLs.
+type NewMQTTACLs struct {
+	ACLs []MQTTACL `json:"acls" minItems:"1" maxItems:"100"`
+}
