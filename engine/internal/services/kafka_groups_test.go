@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -114,6 +115,38 @@ func TestGroupsWithMembers(t *testing.T) {
 			h.do("POST", group+"/reset", `{"to":"latest"}`).want(200)
 		})
 	}
+}
+
+func TestShareGroupRoutes(t *testing.T) {
+	c := openCluster(t)
+	h := c.anonymous()
+	name, topic := h.newTopic(1, nil)
+	h.produceNumbers(topic, 0, 5)
+	group := "/groups/" + name
+	h.retry("POST", group+"/reset", `{"to":"earliest","share":true,"topics":[{"topic":"`+name+`"}]}`).want(200)
+	worker := c.kafka(kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.FetchMaxWait(50*time.Millisecond))
+	for _, r := range worker.PollFetches(t.Context()).Records() {
+		if r.Offset%2 == 0 {
+			r.Ack(kgo.AckAccept)
+		}
+	}
+	g := awaitJSON(h, group, func(g kafkaapi.GroupDetail) bool { return isInt64(g.Lag, 2) })
+	if p := g.Partitions[0]; g.Type != "share" || !isInt64(p.CommittedOffset, 1) || !slices.Equal(p.Members, []string{g.Members[0].ID}) {
+		t.Fatalf("%+v", g)
+	}
+	awaitJSON(h, "/groups?topic="+name, func(p api.Page[kafkaapi.Group]) bool { return p.Total == 1 && isInt64(p.Items[0].Lag, 2) })
+	if lags := (kafkaapi.LagSource{Client: c.kafka()}).Lags(t.Context(), []string{name}); lags[name][name] != 2 {
+		t.Errorf("the history samples %v", lags)
+	}
+	h.do("POST", group+"/reset", `{"to":"latest"}`).wantError(409, "non_empty_group")
+	h.do("DELETE", group+"/offsets/"+name, nil).wantError(409, "non_empty_group")
+	worker.Close()
+	h.do("POST", group+"/reset", `{"to":"shift","shift":-1}`).want(200)
+	awaitJSON(h, group, func(g kafkaapi.GroupDetail) bool { return isInt64(g.Lag, 5) })
+	h.do("DELETE", group+"/offsets/"+name+"?partition=0", nil).wantError(400, "invalid_request")
+	h.do("DELETE", group+"/offsets/"+name, nil).want(204)
+	awaitJSON(h, group, func(g kafkaapi.GroupDetail) bool { return len(g.Partitions) == 0 })
+	h.do("DELETE", group, nil).want(204)
 }
 
 func TestAbortTransaction(t *testing.T) {

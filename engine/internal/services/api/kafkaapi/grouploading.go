@@ -19,7 +19,8 @@ import (
 type loadedGroup struct {
 	GroupDetail
 	committed map[partitionKey]int64
-	err       error // wraps kerr.GroupIDNotFound if the group does not exist
+	shareLag  map[partitionKey]*api.Int64 // of each partition of a share group; nil if unknown
+	err       error                       // wraps kerr.GroupIDNotFound if the group does not exist
 }
 
 // loadGroups returns the members and committed offsets of each group.
@@ -46,7 +47,9 @@ func loadGroups(ctx context.Context, client *kgo.Client, names []string) map[str
 	}
 	step(describeClassicGroups, func(*loadedGroup) bool { return true })
 	step(describeConsumerGroups, func(g *loadedGroup) bool { return g.err == kerr.GroupIDNotFound })
-	step(fetchCommitted, func(g *loadedGroup) bool { return g.err == nil })
+	step(describeShareGroups, func(g *loadedGroup) bool { return g.err == kerr.GroupIDNotFound })
+	step(fetchCommitted, func(g *loadedGroup) bool { return g.err == nil && g.Type != shareType })
+	step(fetchShareOffsets, func(g *loadedGroup) bool { return g.err == nil && g.Type == shareType })
 	for name, g := range groups {
 		if g.err == kerr.GroupIDNotFound {
 			g.err = &brokerError{fmt.Sprintf("group %q does not exist", name), g.err}
@@ -156,20 +159,30 @@ func addLag(ctx context.Context, client *kgo.Client, groups map[string]*loadedGr
 
 // listPartitions lists the partitions that are assigned to a member, or have a committed offset.
 func (g *loadedGroup) listPartitions() {
-	owners := map[partitionKey]string{}
+	owners := map[partitionKey][]string{}
 	for key := range g.committed {
-		owners[key] = ""
+		owners[key] = nil
+	}
+	for key := range g.shareLag {
+		owners[key] = nil
 	}
 	for _, m := range g.Members {
 		for _, t := range m.Assignment {
 			for _, p := range t.Partitions {
-				owners[partitionKey{t.Topic, p}] = m.ID
+				key := partitionKey{t.Topic, p}
+				owners[key] = append(owners[key], m.ID)
 			}
 		}
 	}
 	g.Partitions, g.Topics = []GroupPartition{}, []string{}
 	for _, key := range slices.SortedFunc(maps.Keys(owners), comparePartitions) {
-		g.Partitions = append(g.Partitions, GroupPartition{Topic: key.topic, Partition: key.partition, CommittedOffset: optional(g.committed, key), Member: owners[key]})
+		p := GroupPartition{Topic: key.topic, Partition: key.partition, CommittedOffset: optional(g.committed, key)}
+		if members := owners[key]; g.Type == shareType {
+			p.Members = members
+		} else if len(members) > 0 {
+			p.Member = members[len(members)-1]
+		}
+		g.Partitions = append(g.Partitions, p)
 		g.Topics = append(g.Topics, key.topic)
 	}
 	g.Topics = slices.Compact(g.Topics)
@@ -180,11 +193,15 @@ func (g *loadedGroup) setLag(starts, ends map[partitionKey]int64) {
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
 		key := partitionKey{p.Topic, p.Partition}
-		if p.StartOffset, p.EndOffset = optional(starts, key), optional(ends, key); p.StartOffset == nil || p.EndOffset == nil {
+		p.StartOffset, p.EndOffset = optional(starts, key), optional(ends, key)
+		if p.StartOffset == nil || p.EndOffset == nil || g.Type == shareType && g.shareLag[key] == nil {
 			complete = false
 			continue
 		}
 		p.Lag = new(max(*p.EndOffset-max(*p.StartOffset, valueOf(p.CommittedOffset)), 0))
+		if g.Type == shareType {
+			*p.Lag = min(*p.Lag, *g.shareLag[key]) // the broker may still count records that retention has deleted
+		}
 		total += *p.Lag
 	}
 	if complete {

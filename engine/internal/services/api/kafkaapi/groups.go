@@ -20,12 +20,12 @@ type GroupPath struct {
 	Group string `path:"group" doc:"The group's ID, percent-encoded."`
 }
 
-// Group summarizes a consumer group.
+// Group summarizes a consumer group or a share group.
 type Group struct {
 	Name         string     `json:"name"`
 	State        string     `json:"state" doc:"Kafka's name of the state, such as Stable, Empty or PreparingRebalance."`
-	Type         string     `json:"type" doc:"The group protocol: classic, or consumer for KIP-848."`
-	ProtocolType string     `json:"protocol_type" doc:"consumer for consumers; other applications, such as Kafka Connect, have their own."`
+	Type         string     `json:"type" doc:"The group protocol: classic, consumer for KIP-848, or share for KIP-932."`
+	ProtocolType string     `json:"protocol_type" doc:"consumer for consumers, and share for share consumers; other applications, such as Kafka Connect, have their own."`
 	MemberCount  int32      `json:"member_count"`
 	Topics       []string   `json:"topics" doc:"The topics that the group is assigned, or has offsets for."`
 	Lag          *api.Int64 `json:"lag,omitempty" doc:"The sum of the partitions' lag. Absent if any of them is unknown."`
@@ -58,11 +58,12 @@ type TopicPartitions struct {
 type GroupPartition struct {
 	Topic           string     `json:"topic"`
 	Partition       int32      `json:"partition"`
-	CommittedOffset *api.Int64 `json:"committed_offset,omitempty"`
+	CommittedOffset *api.Int64 `json:"committed_offset,omitempty" doc:"In a share group, the offset before which all records are finished."`
 	StartOffset     *api.Int64 `json:"start_offset,omitempty"`
 	EndOffset       *api.Int64 `json:"end_offset,omitempty" doc:"Absent if the partition has no reachable leader."`
-	Lag             *api.Int64 `json:"lag,omitempty" doc:"The offsets left to read: from the committed offset, or from the start if that is later or nothing is committed."`
+	Lag             *api.Int64 `json:"lag,omitempty" doc:"The offsets left to read: from the committed offset, or from the start if that is later or nothing is committed. In a share group, finished records do not count."`
 	Member          string     `json:"member,omitempty" doc:"The ID of the member that is assigned the partition."`
+	Members         []string   `json:"members,omitempty" doc:"Replaces member in a share group, whose members share partitions."`
 }
 
 type listGroupsInput struct {
@@ -127,6 +128,7 @@ func groupsOfTopic(ctx context.Context, client *kgo.Client, names []string, topi
 				return nil, g.err
 			}
 			maps.DeleteFunc(g.committed, func(key partitionKey, _ int64) bool { return key.topic != topic })
+			maps.DeleteFunc(g.shareLag, func(key partitionKey, _ *api.Int64) bool { return key.topic != topic })
 			for i := range g.Members {
 				g.Members[i].Assignment = slices.DeleteFunc(g.Members[i].Assignment, func(t TopicPartitions) bool { return t.Topic != topic })
 			}

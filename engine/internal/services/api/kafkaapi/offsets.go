@@ -24,6 +24,7 @@ type OffsetReset struct {
 	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"With to=time: the first record that is not older, or the end."`
 	Shift       *api.Int64        `json:"shift,omitempty" doc:"With to=shift: how far to move each committed offset; negative to read again."`
 	Topics      []TopicPartitions `json:"topics,omitempty" minItems:"1" maxItems:"1000" doc:"Default: all partitions of every topic for which the group has an offset."`
+	Share       bool              `json:"share,omitempty" doc:"If the group does not exist, create a share group instead of a consumer group."`
 	DryRun      bool              `json:"dry_run,omitempty" doc:"Only preview the reset. This also works while the group has members."`
 }
 
@@ -83,6 +84,9 @@ func resetOffsets(ctx context.Context, client *kgo.Client, in *resetInput) (Offs
 		return out, nil
 	}
 	out.Applied = true
+	if reset.Share || g.Type == shareType {
+		return out, alterShareOffsets(ctx, client, in.Group, out.Partitions)
+	}
 	return out, commit(ctx, client, in.Group, out.Partitions)
 }
 
@@ -178,9 +182,14 @@ func commit(ctx context.Context, client *kgo.Client, group string, changes []Off
 	case nil:
 		return nil
 	case kerr.UnknownMemberID, kerr.RebalanceInProgress, kerr.IllegalGeneration, kerr.StaleMemberEpoch:
-		return &brokerError{fmt.Sprintf("group %q has active members: stop them before you reset its offsets", group), kerr.NonEmptyGroup}
+		return activeMembers(group, "reset its offsets")
 	}
 	return fmt.Errorf("reset the offsets of group %q (%d of %d partitions done): %w", group, done, len(changes), err)
+}
+
+// activeMembers returns the error for an action that needs an empty group.
+func activeMembers(group, action string) error {
+	return &brokerError{fmt.Sprintf("group %q has active members: stop them before you %s", group, action), kerr.NonEmptyGroup}
 }
 
 func deleteGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (api.None, error) {
@@ -193,7 +202,7 @@ func deleteGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (api.No
 		return api.None{}, err
 	}
 	if g.ErrorCode == kerr.NonEmptyGroup.Code {
-		return api.None{}, &brokerError{fmt.Sprintf("group %q has active members: stop them before you delete it", in.Group), kerr.NonEmptyGroup}
+		return api.None{}, activeMembers(in.Group, "delete it")
 	}
 	return api.None{}, failure(g.ErrorCode, nil, "delete group %q", in.Group)
 }
@@ -216,6 +225,9 @@ func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInp
 		if n := int32(len(topic.Partitions)); p < 0 || p >= n {
 			return api.None{}, recordsProblem(&records.PartitionError{Topic: in.Topic, Partition: p, Partitions: n})
 		}
+	}
+	if loadGroups(ctx, client, []string{in.Group})[in.Group].Type == shareType {
+		return api.None{}, deleteShareOffsets(ctx, client, in)
 	}
 	wanted := kmsg.OffsetDeleteRequestTopic{Topic: in.Topic}
 	for _, p := range topic.Partitions {

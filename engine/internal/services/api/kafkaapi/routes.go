@@ -100,13 +100,13 @@ func recordRoutes(t *api.Table, s *shared) {
 
 func groupRoutes(t *api.Table, s *shared) {
 	route := routesOf("Groups")
-	handle(t, route("listGroups", "GET", "/groups", "List consumer groups with their lag", ""), listGroups)
+	handle(t, route("listGroups", "GET", "/groups", "List consumer groups and share groups with their lag", ""), listGroups)
 	handle(t, route("describeGroup", "GET", "/groups/{group}", "Describe a group's members, offsets and lag", ""), describeGroup)
 	handle(t, route("getLagHistory", "GET", "/groups/{group}/lag", "Read a group's lag over the last 24 hours",
 		"Every node samples all groups, and keeps the samples in memory until it restarts."), s.lagHistory)
 	handle(t, route("deleteGroup", "DELETE", "/groups/{group}", "Delete a group and its offsets", "The group must have no members."), deleteGroup)
 	handle(t, route("resetOffsets", "POST", "/groups/{group}/reset", "Reset a group's offsets, or preview a reset", "The group must have no members, except for a preview."), resetOffsets)
-	handle(t, route("deleteOffsets", "DELETE", "/groups/{group}/offsets/{topic}", "Delete a group's offsets for a topic", "No member may be subscribed to the topic."), deleteOffsets)
+	handle(t, route("deleteOffsets", "DELETE", "/groups/{group}/offsets/{topic}", "Delete a group's offsets for a topic", "No member may be subscribed to the topic. A share group must have no members."), deleteOffsets)
 }
 
 func transactionRoutes(t *api.Table) {
