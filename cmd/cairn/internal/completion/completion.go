@@ -31,7 +31,7 @@ var (
 	// named has the resource that NAME stands for below each command.
 	named = map[string]lister{"connect": connectors, "transform": transforms, "model": models, "user": users, "context": contextNames}
 	// flags has the resource for the flags of any command.
-	flags = map[string]lister{"topic": topics, "checkpoint-topic": topics, "group": groups, "context": contextNames}
+	flags = map[string]lister{"topic": topics, "checkpoint-topic": topics, "group": groups, "share": groups, "context": contextNames}
 	// transformFlags name topics only below `cairn transform`.
 	transformFlags = []string{"from", "to", "dead-letters"}
 )

@@ -15,7 +15,7 @@ import (
 
 // Command returns `cairn group`.
 func Command() *cobra.Command {
-	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups"}
+	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups and share groups"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
 	c.AddCommand(groupList(), groupDescribe(), groupReset(), groupDelete(), groupSettings(), groupAlter())
@@ -24,7 +24,7 @@ func Command() *cobra.Command {
 
 func groupList() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List consumer groups", Args: cobra.NoArgs,
+		Use: "list", Short: "List consumer groups and share groups", Args: cobra.NoArgs,
 		Example: "  cairn group list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, err := cli.Admin(c)
@@ -45,6 +45,8 @@ func groupList() *cobra.Command {
 				kind := "consumer"
 				if _, ok := classic[g.Group]; ok {
 					kind = "classic"
+				} else if g.ProtocolType == "share" {
+					kind = "share"
 				}
 				rows = append(rows, []any{g.Group, g.State, g.ProtocolType, kind})
 			}
@@ -55,7 +57,7 @@ func groupList() *cobra.Command {
 
 func groupDescribe() *cobra.Command {
 	return &cobra.Command{
-		Use: "describe GROUP…", Short: "Show the members, committed offsets and lag of consumer groups", Args: cobra.MinimumNArgs(1),
+		Use: "describe GROUP…", Short: "Show the members, offsets and lag of groups", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn group describe readers",
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, err := cli.Admin(c)
@@ -70,6 +72,12 @@ func groupDescribe() *cobra.Command {
 			}
 			for _, g := range lags.Sorted() {
 				if g.State == "Dead" || errors.Is(g.Error(), kerr.GroupIDNotFound) {
+					if share, ok := findShareGroup(c.Context(), adm, g.Group); ok {
+						if err := describeShareGroup(c.Context(), cli.NewPrinter(c), adm, share); err != nil {
+							return err
+						}
+						continue
+					}
 					if served, err := consumerGroupLag(c.Context(), adm, g.Group); err == nil {
 						g = served
 					}
@@ -111,6 +119,7 @@ func groupReset() *cobra.Command {
 	to := c.Flags().String("to", "", "where the group resumes reading each partition: "+kafkaops.PositionForms)
 	offset := c.Flags().Int64("offset", -1, "offset to commit for every partition, instead of --to; if it is out of range for a partition, that partition's start or end offset is used")
 	partitions := c.Flags().Int32SliceP("partition", "p", nil, "reset only these partitions, as a comma-separated list (default: all)")
+	share := c.Flags().Bool("share", false, "if the group does not exist, create a share group instead of a consumer group")
 	dryRun := c.Flags().Bool("dry-run", false, "print the new offsets without committing them")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("offset") && *offset < 0 {
@@ -142,9 +151,12 @@ func groupReset() *cobra.Command {
 		if *dryRun {
 			cli.Note(c, "these offsets were not committed (--dry-run)")
 		} else {
-			err = kadm.NewClient(client).CommitAllOffsets(c.Context(), args[0], offsets)
+			err = setOffsets(c.Context(), kadm.NewClient(client), args[0], offsets, *share)
 		}
-		if errors.Is(err, kerr.UnknownMemberID) {
+		if *share && errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("group %s is not a share group: choose another name, or leave out --share", args[0])
+		}
+		if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 			return fmt.Errorf("group %s has active members: stop them before you reset its offsets; `cairn group describe %[1]s` lists them", args[0])
 		}
 		if err != nil {

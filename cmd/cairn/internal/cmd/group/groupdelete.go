@@ -18,7 +18,7 @@ import (
 
 func groupDelete() *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete GROUP…", Short: "Delete consumer groups and their committed offsets",
+		Use: "delete GROUP…", Short: "Delete groups and their offsets",
 		Example: "  cairn group delete readers\n  cairn group delete --idle 24h --dry-run",
 	}
 	idle := c.Flags().Duration("idle", 0, "delete every group that has had no members and no offset commits for this long; use this flag instead of GROUP arguments")

@@ -14,8 +14,8 @@ import (
 
 func groupAlter() *cobra.Command {
 	c := &cobra.Command{
-		Use: "alter GROUP", Short: "Change the settings of a group that uses the consumer protocol (KIP-848)", Args: cobra.ExactArgs(1),
-		Example: "  cairn group alter readers --config consumer.session.timeout.ms=60s",
+		Use: "alter GROUP", Short: "Change the settings of a share group, or of a group that uses the consumer protocol (KIP-848)", Args: cobra.ExactArgs(1),
+		Example: "  cairn group alter readers --config consumer.session.timeout.ms=60s\n  cairn group alter workers --config share.auto.offset.reset=earliest",
 	}
 	flags := kafkaops.AddSettingFlags(c, "group")
 	c.PreRunE = flags.Parse
@@ -31,7 +31,7 @@ func groupAlter() *cobra.Command {
 
 func groupSettings() *cobra.Command {
 	return &cobra.Command{
-		Use: "settings GROUP", Short: "Show the settings of a consumer group", Args: cobra.ExactArgs(1),
+		Use: "settings GROUP", Short: "Show the settings of a group", Args: cobra.ExactArgs(1),
 		Example: "  cairn group settings readers",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 			list, err := kafkaops.DescribeSettings(c.Context(), client, kmsg.ConfigResourceTypeGroupConfig, args[0])
@@ -40,7 +40,7 @@ func groupSettings() *cobra.Command {
 			}
 			var rows [][]any
 			for _, s := range list {
-				if strings.HasPrefix(s.Name, "consumer.") { // the others are for share groups and streams groups
+				if !strings.HasPrefix(s.Name, "streams.") { // cairn has no streams groups
 					rows = append(rows, []any{s.Name, kafkaops.SettingValue(s), s.Source.String()})
 				}
 			}

@@ -30,7 +30,8 @@ func ConsumeCommand() *cobra.Command {
 			"  cairn consume sensors --last 5 --format '%p:%o %k %v\\n'\n" +
 			"  cairn consume sensors --from 2h --to-end\n" +
 			"  cairn consume sensors --to-end --committed --json > sensors.jsonl\n" +
-			"  cairn consume logs --group shipper",
+			"  cairn consume logs --group shipper\n" +
+			"  cairn consume jobs --share workers --exec ./resize.sh",
 	}
 	cli.AddBootstrap(c)
 	r, f := &consumer{}, c.Flags()
@@ -47,7 +48,11 @@ func ConsumeCommand() *cobra.Command {
 	keys := f.Bool("keys", false, "print the key and a tab before each value")
 	format := f.StringP("format", "f", "", `layout of each record, as in rpk: %v value, %k key, %t topic, %p partition, %o offset, %d timestamp, %h{%k=%v } headers, \n newline`)
 	f.BoolVar(&r.committed, "committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
+	w := addWorkerFlags(c, r)
 	c.RunE = func(c *cobra.Command, topics []string) (err error) {
+		if err := w.checkFlags(c); err != nil {
+			return err
+		}
 		err = cli.Exclusive(c, []string{"from", "from-beginning", "last"}, []string{"group", "last"}, []string{"group", "partition"},
 			[]string{"to-end", "follow"}, []string{"format", "keys"}, []string{"format", "json"})
 		if err != nil {
@@ -66,6 +71,9 @@ func ConsumeCommand() *cobra.Command {
 			return err
 		}
 		r.errs, r.topics = c.ErrOrStderr(), slices.Compact(slices.Sorted(slices.Values(topics)))
+		if w.share != "" {
+			return w.run(c)
+		}
 		return r.run(c)
 	}
 	return c

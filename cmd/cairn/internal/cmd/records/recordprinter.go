@@ -2,6 +2,7 @@ package records
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"strings"
 
@@ -52,6 +53,22 @@ func (p *recordPrinter) print(partition *kgo.FetchPartition, r *kgo.Record) erro
 }
 
 func (p *recordPrinter) flush() error { return p.buffer.Flush() }
+
+// render returns a record as the input of a program: a value alone has no newline. It redirects the
+// printer, which must not print afterwards.
+func (p *recordPrinter) render(r *kgo.Record) ([]byte, error) {
+	var text bytes.Buffer
+	p.buffer.Reset(&text)
+	p.out.Terminal = false
+	if err := p.print(&kgo.FetchPartition{Partition: r.Partition}, r); err != nil {
+		return nil, err
+	}
+	err := p.buffer.Flush()
+	if p.formatter == nil && !p.out.JSON && !p.keys {
+		return bytes.TrimSuffix(text.Bytes(), []byte("\n")), err
+	}
+	return text.Bytes(), err
+}
 
 // printExported adds a record's key, value and headers to a line of the export format, and prints it.
 func printExported(out cli.Printer, r *kgo.Record, line recordfmt.Record) error {
