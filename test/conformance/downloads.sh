@@ -81,3 +81,11 @@ prepare_kazoo() { python_env kazoo "${KAZOO_VERSION:+kazoo==$KAZOO_VERSION}"; }
 
 # prepare_kazoo_tests sets "venv", with kazoo and what its own tests need.
 prepare_kazoo_tests() { python_env kazoo-tests "${KAZOO_VERSION:+kazoo==$KAZOO_VERSION}"; }
+
+# confluent_kafka sets "confluent_kafka_path", a PYTHONPATH with confluent-kafka.
+confluent_kafka() {
+	need pip3 python3-pip
+	cached confluent-kafka-2.16.2 fetch_confluent_kafka
+	confluent_kafka_path=$cache/confluent-kafka-2.16.2
+}
+fetch_confluent_kafka() { pip3 install --quiet --root-user-action=ignore --no-deps --target "$1" confluent-kafka==2.16.2; }

@@ -34,11 +34,10 @@ type writer struct {
 }
 
 // prepare installs the clients.
-const prepare = `fetch() { pip3 install --quiet --root-user-action=ignore --no-deps --target "$1" confluent-kafka==2.16.2; }
-need javac openjdk-17-jdk-headless; need pip3 python3-pip; kafka_jars; cached confluent-kafka-2.16.2 fetch`
+const prepare = "need javac openjdk-17-jdk-headless; kafka_jars; confluent_kafka"
 
 func (c *cluster) startWriters(topic string) (all []writer) {
-	classes, modules, _ := strings.Cut(harness.Download(c.t, prepare, "$kafka_classpath\n$cache/confluent-kafka-2.16.2"), "\n")
+	classes, modules, _ := strings.Cut(harness.Download(c.t, prepare, "$kafka_classpath\n$confluent_kafka_path"), "\n")
 	bootstrap := strings.Join(c.Brokers(), ",")
 	all = c.startProgram("java", "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=OFF", "-Dlog4j2.StatusLogger.level=OFF",
 		"-cp", classes, "writers/Writer.java", bootstrap, topic)

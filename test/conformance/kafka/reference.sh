@@ -1,6 +1,6 @@
 # Sourced: a real Kafka broker of one node from the jars, to compare with. start_reference sets reference to its address.
 
-kafka_version=4.3.1 # the newest release of which every jar is published
+kafka_version=${TEST_KAFKA_RELEASE:-4.3.1} # the default is the newest release of which every jar is published
 
 kafka_jars() {
 	maven_jars "kafka-$kafka_version" "org.apache.kafka:kafka_2.13:$kafka_version" "org.apache.kafka:kafka-tools:$kafka_version"
