@@ -101,6 +101,7 @@ type row struct {
 	adapt       time.Duration     // unmeasured load at the row's rate before the trial
 	powerCut    bool              // the power fails under load before the records are read back; for one cairn node
 	raw         rawLoad           // for the client rawFrames
+	queue       queueLoad         // measures a consumer instead of a producer
 }
 
 // wearDuration is the length of a trial that measures wear: Linux's default writeback interval.
@@ -108,7 +109,7 @@ const wearDuration = 30 * time.Second
 
 // allRows returns the rows in the order in which they run.
 func allRows() []row {
-	return slices.Concat(cardRows(), fastRows(), releaseRows(), zooKeeperRows())
+	return slices.Concat(cardRows(), fastRows(), queueRows(), releaseRows(), zooKeeperRows())
 }
 
 var brokers = []system{cairn, kafkaFlush, natsSync, kafkaDefault, natsDefault}
@@ -180,6 +181,21 @@ func fastRows() []row {
 			client: librdkafka, partitions: 64, recordBytes: 100, duration: 5 * time.Second},
 		synchronous("sync3", three),
 		bulk("bulk3-64", "1 KiB, 64 partitions", three, 64, brokers),
+	}
+}
+
+// queueRows compare share consumers with Kafka's, and plain consumers with the last release without
+// share groups.
+func queueRows() []row {
+	queue := func(id, title string, peer system, rounds int, load queueLoad) row {
+		load.batchRecords = 100
+		return row{id: id, table: "queues", title: title, scenario: scenario{"queues", false, 1}, systems: []system{cairn, peer}, rounds: rounds,
+			client: franzGo, partitions: 1, recordBytes: 100, queue: load}
+	}
+	return []row{
+		queue("share-single", "Share consumer, one record at a time", kafkaDefault, 3, queueLoad{records: 4000, fetchRecords: 1}),
+		queue("share-batches", "Share consumer, 500 records at a time", kafkaDefault, 3, queueLoad{records: 1_000_000, fetchRecords: 500}),
+		queue("plain-consumer", "Plain consumer, 500 records at a time", latest, 40, queueLoad{records: 1_000_000, fetchRecords: 500, plain: true}),
 	}
 }
 

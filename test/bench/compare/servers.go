@@ -111,10 +111,11 @@ func startCairn(ctx context.Context, binary string, c *cluster) error {
 	return connectKafka(ctx, c, brokers)
 }
 
-// kafkaSettings differ from Kafka's defaults in three ways, none of which slows Kafka down:
+// kafkaSettings differ from Kafka's defaults in four ways, none of which slows Kafka down:
 //   - The controller writes no empty record every 500 ms, which would count as wear.
 //   - The files of deleted topics are removed at once, and not during a later trial.
 //   - A write with acks=all needs two of three replicas, as in cairn.
+//   - The topics of groups have one replica, so that share groups work on one node.
 const kafkaSettings = `process.roles=broker,controller
 node.id=%d
 controller.quorum.voters=%s
@@ -125,6 +126,9 @@ metadata.max.idle.interval.ms=0
 log.initial.task.delay.ms=100
 log.segment.delete.delay.ms=100
 min.insync.replicas=%d
+offsets.topic.replication.factor=1
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
 `
 
 // kafkaJVM has the heap and collector flags of kafka-server-start.sh. The class path has no logging

@@ -46,8 +46,12 @@ func (b *bench) trial(ctx context.Context, c *cluster, sys system, r row) (sampl
 	if err := c.client.createTopic(ctx, topic, r.partitions, sys.topic); err != nil {
 		return sample, false, fmt.Errorf("create a topic of %d partitions: %w", r.partitions, err)
 	}
-	if r.client == rawFrames {
-		if sample, err = b.rawTrial(ctx, c, topic, r); err != nil {
+	if r.client == rawFrames || r.queue.records > 0 {
+		measure := b.rawTrial
+		if r.queue.records > 0 {
+			measure = b.queueTrial
+		}
+		if sample, err = measure(ctx, c, topic, r); err != nil {
 			return sample, false, err
 		}
 		return sample, false, c.deleteTopic(ctx, topic)

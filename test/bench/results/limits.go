@@ -70,6 +70,9 @@ func (f *File) Checks() (all []Check) {
 		f.pair("Fast disk: synchronous producer's rate ÷ release 1fd5b15", "release-sync", Release, 1, rate, 0.95, true),
 		f.pair("Fast disk: bulk throughput ÷ release 3a362fa", "release-bulk", Latest, 1, rate, 0.95, true),
 		f.pair("Fast disk: synchronous producer's rate ÷ release 3a362fa", "release-sync", Latest, 1, rate, 0.95, true),
+		f.pair("Share consumer, batches: CPU time ÷ Kafka", "share-batches", KafkaDefault, 1, cpuPerRecord, 0.5, false),
+		f.pair("Share consumer, single records: CPU time ÷ Kafka", "share-single", KafkaDefault, 1, cpuPerRecord, 0.5, false),
+		f.pair("Plain consumer's rate ÷ release 3a362fa", "plain-consumer", Latest, 1, rate, 0.98, true),
 		replication("Fast disk: CPU time of three replicas ÷ one node, batches of 64 records", "replication-bulk"),
 		replication("Fast disk: CPU time of three replicas ÷ one node, single records", "replication-small"),
 		f.pair("Three idle nodes: CPU time ÷ release 1fd5b15", "idle", Release, 3, cpu, 0.5, false))

@@ -46,6 +46,7 @@ var tables = []struct {
 	{"fast", "Small records on the fast disk", latencyTable},
 	{"bulk", "Bulk throughput on the fast disk", []column{producedBytes, p99Column, cpuColumn, consumedBytes,
 		medianColumn("CPU to consume, µs per record", consumeCPU), memoryColumn}},
+	{"queues", "Working off a backlog of 100-byte records on the fast disk", []column{rateColumn, cpuColumn, memoryColumn}},
 	{"idle", "Idle nodes", []column{{"CPU, ms/s", func(_ *Row, c *Cell) string { return spread(c.figures(cpu)) }}, memoryColumn}},
 	{"release", "Comparison with the releases on the fast disk", latencyTable},
 	{"zookeeper", "ZooKeeper writes", cardTable},
