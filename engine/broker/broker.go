@@ -26,6 +26,7 @@ import (
 	"cairn/engine/broker/internal/listenerkeys"
 	"cairn/engine/broker/internal/logdirs"
 	"cairn/engine/broker/internal/registration"
+	"cairn/engine/broker/internal/shareserver"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/replica"
@@ -176,6 +177,7 @@ type Broker struct {
 	fetcher      *fetcher.Fetcher // nil on a standalone node
 	trim         *trim.Trim
 	coordinators *coordination.Coordinators
+	shares       *shareserver.Server
 	private      privateWatch
 	server       *kafkaserver.Server
 	stores       []*listenerkeys.Stores // of the TLS listeners
@@ -203,7 +205,7 @@ func Open(cfg Config, deps Deps) (*Broker, error) {
 	b := &Broker{cfg: cfg, deps: deps}
 	b.running, b.stop = context.WithCancel(context.Background())
 	_, _ = rand.Read(b.incarnation[:]) // never fails
-	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openServer} {
+	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openShares, b.openServer} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
@@ -322,6 +324,7 @@ func (b *Broker) openServer() error {
 		LogDirs: b.dirs, Groups: b.coordinators.Groups, Controller: b.router, ACLs: b.router, Configs: b.catalog,
 		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.deps.Tree.ReadIndex, AwaitLeader: b.topics.AwaitLeader,
 		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction,
+		Shares:         b.shares.Serve,
 		TrackProducers: func() kafkaserver.ConnectedProducers { return b.coordinators.Budget.Connections.Open() },
 	}
 	if b.deps.Peers != nil {
@@ -347,10 +350,10 @@ func (b *Broker) openServer() error {
 	if err != nil {
 		return err
 	}
+	b.server = server // requests may need it at once
 	if err := server.Start(); err != nil {
 		return &ListenError{b.cfg.Asked.failedAddress(err), err}
 	}
-	b.server = server
 	b.onClose("kafka server", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 		defer cancel()

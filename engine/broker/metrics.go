@@ -14,6 +14,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
+	"cairn/engine/broker/internal/sharegroup"
 	"cairn/engine/broker/replica"
 	"cairn/platform/observe"
 )
@@ -157,7 +158,11 @@ func (b *Broker) writeGroups(ctx context.Context, w *strings.Builder) {
 			answers := make([]chan group.Answer, len(some))
 			for i, g := range some {
 				answers[i] = make(chan group.Answer, 1)
-				b.coordinators.Groups.Ask(ctx, &group.FetchOffsets{Target: group.To(g.Group), All: true}, func(a group.Answer) { answers[i] <- a })
+				var q group.Request = &group.FetchOffsets{Target: group.To(g.Group), All: true}
+				if g.Share {
+					q = &sharegroup.ReadOffsets{Target: group.To(g.Group)}
+				}
+				b.coordinators.Groups.Ask(ctx, q, func(a group.Answer) { answers[i] <- a })
 			}
 			for i, g := range some {
 				b.writeGroup(ctx, w, g.Group, answers[i])
@@ -176,6 +181,9 @@ func (b *Broker) writeGroup(ctx context.Context, w *strings.Builder, name string
 	select {
 	case a := <-answered:
 		offsets, _ = a.(*group.FetchAnswer)
+		if shared, ok := a.(*sharegroup.Answer); ok {
+			b.writeShareGroup(w, name, shared.Offsets)
+		}
 	case <-ctx.Done():
 	}
 	if offsets == nil {
@@ -187,8 +195,25 @@ func (b *Broker) writeGroup(ctx context.Context, w *strings.Builder, name string
 			if err != nil || r == nil || p.Offset < 0 {
 				continue
 			}
-			series := observe.Series("cairn_group_lag_records", "group", name, "topic", t.Topic, "partition", strconv.Itoa(int(p.Partition)))
-			fmt.Fprintf(w, "%s %d\n", series, max(r.View().HighWatermark-p.Offset, 0))
+			writeLag(w, name, t.Topic, p.Partition, max(r.View().HighWatermark-p.Offset, 0))
 		}
 	}
+}
+
+func (b *Broker) writeShareGroup(w *strings.Builder, name string, offsets []sharegroup.Offset) {
+	for _, o := range offsets {
+		t := b.catalog.Current().TopicByID(o.Topic)
+		if t == nil || o.State == nil {
+			continue
+		}
+		if r, err := b.topics.Lookup(t.Name, o.Number); err == nil && r != nil {
+			v := r.View()
+			writeLag(w, name, t.Name, o.Number, o.State.Lag(v.Start, v.HighWatermark))
+		}
+	}
+}
+
+func writeLag(w *strings.Builder, id, topic string, partition int32, lag int64) {
+	series := observe.Series("cairn_group_lag_records", "group", id, "topic", topic, "partition", strconv.Itoa(int(partition)))
+	fmt.Fprintf(w, "%s %d\n", series, lag)
 }

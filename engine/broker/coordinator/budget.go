@@ -82,7 +82,7 @@ func (k *groupKind) evict(g *groups) {
 	account := k.budget.Groups
 	if account.Excess() > 0 && k.now.Mono >= g.evictAfter {
 		g.evictAfter = k.now.Mono + k.budget.EvictionPause()
-		account.Evicted(k.now.Mono, group.MemoryOf(g.Groups).RemoveUnused(groupTime(k.now)))
+		account.Evicted(k.now.Mono, group.MemoryOf(g.Groups).RemoveUnused(groupTime(k.now))+g.shares.RemoveUnused())
 		g.holder.Set(g.Bytes())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/group"
+	"cairn/engine/broker/settings"
 	"cairn/engine/internal/storage/budget"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
@@ -29,6 +30,8 @@ type Deps struct {
 	Observer *observe.Observer
 	// Settings returns the broker's current group settings.
 	Settings func() group.Settings
+	// ShareSettings returns the settings of a share group. Share groups need it, and Settings().Topics.
+	ShareSettings func(group string) *settings.ShareGroup
 	// PartitionFor returns a group's partition of __consumer_offsets, or -1 if that topic does not
 	// exist yet.
 	PartitionFor func(group string) int32

@@ -8,6 +8,7 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group"
+	"cairn/engine/broker/internal/sharegroup"
 	"cairn/engine/internal/storage/budget"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
@@ -63,6 +64,7 @@ func (k *groupKind) open(partition, _ int32, now clock.Now) shard[group.Request,
 	}
 	return &groups{
 		Groups: group.New(k.settings, k.cfg.Limits), kind: k, gone: k.deletions[partition], at: groupTime(now), holder: k.budget.Groups.NewHolder(),
+		shares: sharegroup.New(k.cfg.Limits),
 	}
 }
 
@@ -99,6 +101,8 @@ func (k *groupKind) end(all iter.Seq[shard[group.Request, group.Answer]]) {
 //     Kafka 3.9 do not handle the latter.
 func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
 	switch q.(type) {
+	case sharegroup.Request:
+		return sharegroup.Refuse(err, "")
 	case *group.Heartbeat:
 		if err == kerr.CoordinatorLoadInProgress {
 			err = nil
@@ -111,11 +115,12 @@ func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
 	return group.Refuse(q, err)
 }
 
-// stale reports whether q is an OffsetFetch that must be rejected because another node has become
+// stale reports whether q is a read that must be rejected because another node has become
 // the coordinator. Writes need no such check, because their appends are fenced by the leader epoch.
 func (k *groupKind) stale(q group.Request, partition, epoch int32) bool {
 	_, reads := q.(*group.FetchOffsets)
-	return reads && !k.deps.Leads(partition, epoch)
+	_, shares := q.(sharegroup.Request) // many of these write nothing
+	return (reads || shares) && !k.deps.Leads(partition, epoch)
 }
 
 func (k *groupKind) waitsForMembers(q group.Request) bool {
@@ -138,12 +143,20 @@ type groups struct {
 	at    group.Time // when loading of the partition began
 	sweep sweep
 
+	shares       *sharegroup.Groups
+	shareAnswers []outgoing[group.Answer]
+	appends      appends
+
 	holder     *budget.Holder
 	evictAfter time.Duration
 }
 
-func (g *groups) replay(offset, producer int64, r *batch.Record) error {
-	err := g.Replay(g.at, offset, producer, r.Key, r.Value)
+func (g *groups) replay(offset, producer int64, r *batch.Record) (err error) {
+	if sharegroup.Owns(r.Key) {
+		err = g.shares.Replay(r.Key, r.Value)
+	} else {
+		err = g.Replay(g.at, offset, producer, r.Key, r.Value)
+	}
 	g.holder.Set(g.Bytes())
 	return err
 }
@@ -155,12 +168,16 @@ func (g *groups) endTransaction(producer int64, commit bool) { g.EndTransaction(
 func (g *groups) loaded(now clock.Now) []any {
 	g.Configure(g.kind.settings, g.kind.spare())
 	g.Loaded(groupTime(now))
+	g.shares.Loaded(g.kind.shareEnv())
 	g.gone.in = 0
 	g.delete(g.gone.topics)
 	return []any{"groups", g.Len(), "offsets", g.Offsets()}
 }
 
 func (g *groups) ask(now clock.Now, to ticket, q group.Request) {
+	if g.askShares(to, q) {
+		return
+	}
 	group.SetTicket(q, group.Ticket(to))
 	g.Configure(g.kind.settings, g.kind.spare())
 	g.Step(groupTime(now), q)
@@ -171,33 +188,31 @@ func (g *groups) ask(now clock.Now, to ticket, q group.Request) {
 }
 
 func (g *groups) answers() (all []outgoing[group.Answer]) {
+	all, g.shareAnswers = g.shareAnswers, nil
 	for _, r := range g.TakeReplies() {
-		all = append(all, outgoing[group.Answer]{ticket(r.To), r.After, r.Answer})
+		all = append(all, outgoing[group.Answer]{ticket(r.To), g.appends.ofConsumers(r.After), r.Answer})
 	}
 	return all
 }
 
 func (g *groups) tick(now clock.Now) time.Duration {
 	wake := g.Tick(groupTime(now))
+	if g.shares.Len() > 0 {
+		wake = sooner(wake, g.shares.Tick(g.kind.shareEnv()))
+	}
 	if g.sweep.due(now.Mono, g.kind.cfg.ExpireInterval, g.Len()) && g.kind.deps.GoodClock(now) {
 		g.Expire(groupTime(now))
+		g.shares.RemoveUnused()
 	}
 	g.holder.Set(g.Bytes())
 	g.kind.evict(g)
 	return sooner(wake, g.sweep.at)
 }
 
-func (g *groups) seal() ([]batch.Pair, uint64, bool) {
-	records, number, ok := g.Seal()
-	if ok && g.gone.in == 0 {
-		g.gone.in = number
-	}
-	return records, number, ok
-}
-
 func (g *groups) committed(_ clock.Now, number uint64) {
-	g.Committed(number)
-	if g.gone.in == number {
+	g.appends.committed = number
+	g.Committed(g.appends.consumers)
+	if g.gone.in != 0 && g.gone.in == g.appends.consumers {
 		*g.gone = deletions{}
 	}
 }
@@ -246,6 +261,7 @@ func (c *Coordinator) list(states []string) (all []group.Listed, err *kerr.Error
 			return nil, kerr.CoordinatorLoadInProgress
 		}
 		all = group.MemoryOf(p.shard.(*groups).Groups).List(groupTime(c.kind.now), all, states)
+		all = p.shard.(*groups).shares.List(groupTime(c.kind.now), all, states)
 	}
 	return all, nil
 }

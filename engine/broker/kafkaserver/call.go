@@ -35,13 +35,15 @@ type Call struct {
 	// Context is canceled when the connection closes.
 	Context  context.Context
 	ClientID string
+	// FromPeer is set if the client is another node.
+	FromPeer bool
 
 	r *request
 }
 
 func handleShare(s *Server, r *request) {
 	r.moments.kept = r.now()
-	s.deps.Shares(&Call{Body: r.body, Context: r.context(), ClientID: r.clientID, r: r})
+	s.deps.Shares(&Call{Body: r.body, Context: r.context(), ClientID: r.clientID, FromPeer: r.conn.isPeer(), r: r})
 }
 
 // ClientHost is the client's address as Kafka shows it for members of groups.

@@ -8,6 +8,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/coordinator"
 	"cairn/engine/broker/group"
+	"cairn/engine/broker/settings"
 )
 
 // openGroups starts the group coordinator. The coordinator is notified of leadership changes in
@@ -18,6 +19,11 @@ func (c *Coordinators) openGroups() {
 		coordinator.Deps{
 			Runtime: c.deps.Runtime, Observer: c.deps.Observer, Settings: c.GroupSettings, Budget: c.Budget, Leads: c.leadsOffsets,
 			PartitionFor: func(id string) int32 { return c.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: c.deps.GoodClock, Unique: uuid,
+			ShareSettings: func(id string) *settings.ShareGroup {
+				s := c.deps.Catalog.Current()
+				overrides, _ := s.GroupOverrides(id)
+				return s.Settings.ShareGroup(overrides)
+			},
 		})
 	c.deps.Catalog.OnChange(func(before, after *catalog.Snapshot) {
 		var gone []string

@@ -1,0 +1,157 @@
+package shareserver
+
+import (
+	"maps"
+	"slices"
+
+	"cairn/engine/access/acl"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/group"
+	"cairn/engine/broker/internal/share"
+	"cairn/engine/broker/internal/sharegroup"
+	"cairn/engine/broker/kafkaserver"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DescribeShareGroupOffsets (90), versions 0 and 1: returns the start offsets of share groups, and in
+// version 1 their lag (KIP-1226). Both are -1 where a group has not started. The lag is also -1 while a
+// partition's leader is unavailable.
+
+type (
+	describedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+	describedPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+	askedTopic         = kmsg.DescribeShareGroupOffsetsRequestGroupTopic
+)
+
+// offsetsQuery is the state of a DescribeShareGroupOffsets request.
+type offsetsQuery struct {
+	call       *kafkaserver.Call
+	snap       *catalog.Snapshot
+	withStates bool
+	lagging    map[group.Partition][]lagging
+}
+
+// lagging is a part of the response that needs the bounds of its log.
+type lagging struct {
+	out   *describedPartition
+	state share.State
+}
+
+func (s *Server) handle90DescribeOffsets(c *kafkaserver.Call, req *kmsg.DescribeShareGroupOffsetsRequest) {
+	if c.TooMany("partitions", count(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) int {
+		return count(g.Topics, func(t *askedTopic) int { return len(t.Partitions) })
+	}), itemsMax) {
+		return
+	}
+	q := offsetsQuery{call: c, snap: s.deps.Catalog(), lagging: map[group.Partition][]lagging{}}
+	_, tagged := kafkaserver.ShareState(&req.UnknownTags)
+	resp, seen := new(kmsg.DescribeShareGroupOffsetsResponse), map[string]bool{}
+	for _, g := range req.Groups {
+		if seen[g.GroupID] {
+			continue
+		}
+		// A list of topics could repeat a partition with a large state.
+		seen[g.GroupID], q.withStates = true, tagged && g.Topics == nil
+		a, f := s.ask(s.admit(c, acl.Describe, g.GroupID), &sharegroup.ReadOffsets{Target: group.To(g.GroupID)})
+		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID, ErrorCode: f.code, ErrorMessage: f.message}
+		if g.Topics == nil || f.failed() {
+			g.Topics = q.visibleTopics(a.Offsets)
+		}
+		for _, t := range g.Topics {
+			out.Topics = append(out.Topics, q.describe(t, a.Offsets))
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	if req.Version >= 1 {
+		q.addLag(&s.brokers)
+	}
+	c.Respond(resp)
+}
+
+func (q *offsetsQuery) visibleTopics(offsets []sharegroup.Offset) (all []askedTopic) {
+	for some := range group.ByTopic(offsets) {
+		if t := live(q.snap.TopicByID(some[0].Topic)); t != nil && q.call.Sees(t.Name) {
+			asked := askedTopic{Topic: t.Name}
+			for _, o := range some {
+				asked.Partitions = append(asked.Partitions, o.Number)
+			}
+			all = append(all, asked)
+		}
+	}
+	return all
+}
+
+func (q *offsetsQuery) describe(asked askedTopic, offsets []sharegroup.Offset) describedTopic {
+	out := describedTopic{Topic: asked.Topic, Partitions: make([]describedPartition, len(asked.Partitions))}
+	var f failure
+	if !q.call.May(acl.Describe, acl.Topic, asked.Topic) {
+		f = fail(kerr.TopicAuthorizationFailed, "")
+	} else if t := live(q.snap.Topic(asked.Topic)); t != nil {
+		out.TopicID = t.ID
+	}
+	for i, number := range asked.Partitions {
+		p, id := &out.Partitions[i], group.Partition{Topic: out.TopicID, Number: number}
+		*p = describedPartition{Partition: number, StartOffset: -1, Lag: -1, ErrorCode: f.code, ErrorMessage: f.message}
+		at, ok := slices.BinarySearchFunc(offsets, id, sharegroup.Offset.Compare)
+		if !ok || offsets[at].State == nil {
+			continue
+		}
+		o := offsets[at]
+		p.StartOffset, _ = o.State.Start() // stored states have been validated
+		p.LeaderEpoch = max(o.LeaderEpoch, 0)
+		if q.withStates {
+			p.UnknownTags.Set(kafkaserver.ShareStateTag, o.State)
+		}
+		q.lagging[id] = append(q.lagging[id], lagging{p, o.State})
+	}
+	return out
+}
+
+// addLag asks the partitions' leaders for the bounds of their logs.
+func (q *offsetsQuery) addLag(b *brokers) {
+	const earliest, latest, perRequest = -2, -1, 500
+	led := map[int32][]group.Partition{}
+	for _, p := range slices.SortedFunc(maps.Keys(q.lagging), group.Partition.Compare) {
+		if at := q.snap.TopicByID(p.Topic).Partition(p.Number); at != nil {
+			led[q.snap.LeaderOf(at)] = append(led[q.snap.LeaderOf(at)], p)
+		}
+	}
+	delete(led, catalog.NoLeader)
+	for _, leader := range slices.Sorted(maps.Keys(led)) {
+		for some := range slices.Chunk(led[leader], perRequest) {
+			starts := q.listOffsets(b, leader, some, earliest)
+			if starts == nil {
+				break
+			}
+			for i, end := range q.listOffsets(b, leader, some, latest) {
+				for _, l := range q.lagging[some[i]] {
+					if end >= 0 {
+						l.out.Lag = l.state.Lag(starts[i], end)
+					}
+				}
+			}
+		}
+	}
+}
+
+// listOffsets returns an offset or -1 for each partition, or nil if the leader does not respond.
+func (q *offsetsQuery) listOffsets(b *brokers, leader int32, some []group.Partition, timestamp int64) (offsets []int64) {
+	req, resp := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}, new(kmsg.ListOffsetsResponse)
+	for _, p := range some {
+		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.snap.TopicByID(p.Topic).Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{Partition: p.Number, CurrentLeaderEpoch: -1, Timestamp: timestamp},
+		}})
+	}
+	if b.call(q.call.Context, leader, req, resp) != nil || len(resp.Topics) != len(some) {
+		return nil
+	}
+	for _, t := range resp.Topics {
+		if len(t.Partitions) != 1 {
+			return nil
+		}
+		offsets = append(offsets, t.Partitions[0].Offset)
+	}
+	return offsets
+}

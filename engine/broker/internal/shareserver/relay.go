@@ -1,0 +1,153 @@
+package shareserver
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/group"
+	"cairn/engine/broker/internal/sharegroup"
+	"cairn/engine/broker/kafkaserver"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The limits of one request to another node.
+const (
+	relayStoresMax = 128
+	relayBytesMax  = 64 << 10
+)
+
+// relay takes the leaders' loads and writes to the coordinators. Those for another node travel in
+// batches, as JSON in kafkaserver.ShareStateTag of an otherwise empty AlterShareGroupOffsets request.
+// Package peer's requests would cost a connection and a TLS handshake for each acknowledgement.
+type relay struct {
+	s     *Server
+	mu    sync.Mutex // protects lanes and their fields
+	lanes map[int32]*lane
+}
+
+// lane holds the stores that wait for a connection to one node. Each share-partition has at most one.
+type lane struct {
+	waiting []relayed
+	senders int
+}
+
+type relayed struct {
+	GroupID []byte // need not be valid UTF-8
+	Store   sharegroup.Store
+	done    chan *sharegroup.Answer
+}
+
+type relayedAnswer struct {
+	Code    int16               `json:",omitempty"`
+	Message string              `json:",omitempty"`
+	Offsets []sharegroup.Offset `json:",omitempty"`
+}
+
+// store makes one attempt, and waits for the answer.
+func (r *relay) store(q *sharegroup.Store) *sharegroup.Answer {
+	snap := r.s.deps.Catalog()
+	t := live(snap.Topic(catalog.GroupOffsetsTopic))
+	if t == nil {
+		return sharegroup.Refuse(kerr.GroupIDNotFound, "")
+	}
+	switch node := snap.LeaderOf(t.Partition(t.PartitionFor(q.Group))); {
+	case node == r.s.cfg.ID:
+		return r.s.submit(q)()
+	case node >= 0:
+		if a, ok := receive(r.s.ctx, r.enqueue(node, q)); ok {
+			return a
+		}
+	}
+	return sharegroup.Refuse(kerr.CoordinatorNotAvailable, "")
+}
+
+func (r *relay) enqueue(node int32, q *sharegroup.Store) <-chan *sharegroup.Answer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lanes == nil {
+		r.lanes = map[int32]*lane{}
+	}
+	if r.lanes[node] == nil {
+		r.lanes[node] = new(lane)
+	}
+	l, done := r.lanes[node], make(chan *sharegroup.Answer, 1)
+	l.waiting = append(l.waiting, relayed{[]byte(q.Group), *q, done})
+	if l.senders < connectionsMax && r.s.spawn(func() { r.run(node, l) }) {
+		l.senders++
+	}
+	return done
+}
+
+// take returns the next batch. If there is none, the sender must end.
+func (r *relay) take(l *lane) []relayed {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := 0
+	for size := 0; n < min(len(l.waiting), relayStoresMax) && size < relayBytesMax; n++ {
+		size += len(l.waiting[n].GroupID) + len(l.waiting[n].Store.State)
+	}
+	some := slices.Clone(l.waiting[:n])
+	if l.waiting = slices.Delete(l.waiting, 0, n); n == 0 {
+		l.senders--
+	}
+	return some
+}
+
+func (r *relay) run(node int32, l *lane) {
+	for some := r.take(l); len(some) > 0; some = r.take(l) {
+		answers, err := r.send(node, some)
+		for i, q := range some {
+			switch {
+			case err != nil:
+				q.done <- sharegroup.Refuse(kerr.CoordinatorNotAvailable, err.Error())
+			case answers[i].Code != 0:
+				q.done <- sharegroup.Refuse(kerr.TypedErrorForCode(answers[i].Code), answers[i].Message)
+			case q.Store.Sequence == 0 && len(answers[i].Offsets) != 1:
+				q.done <- sharegroup.Refuse(kerr.CorruptMessage, "")
+			default:
+				q.done <- &sharegroup.Answer{Offsets: answers[i].Offsets}
+			}
+		}
+	}
+}
+
+func (r *relay) send(node int32, some []relayed) (answers []relayedAnswer, err error) {
+	req, resp := new(kmsg.AlterShareGroupOffsetsRequest), new(kmsg.AlterShareGroupOffsetsResponse)
+	body, _ := json.Marshal(some) // cannot fail: numbers and bytes
+	req.UnknownTags.Set(kafkaserver.ShareStateTag, body)
+	if err := r.s.brokers.call(r.s.ctx, node, req, resp); err != nil {
+		return nil, err
+	}
+	body, _ = kafkaserver.ShareState(&resp.UnknownTags)
+	if json.Unmarshal(body, &answers) != nil || len(answers) != len(some) {
+		return nil, fmt.Errorf("the response of node %d does not match the request", node)
+	}
+	return answers, nil
+}
+
+// serve handles a batch from another node.
+func (r *relay) serve(c *kafkaserver.Call, body []byte) {
+	var some []relayed
+	resp := new(kmsg.AlterShareGroupOffsetsResponse)
+	if json.Unmarshal(body, &some) != nil || len(some) > relayStoresMax {
+		some, resp.ErrorCode = nil, kerr.InvalidRequest.Code
+	}
+	var pending []func() *sharegroup.Answer
+	for _, q := range some {
+		q.Store.Target = group.To(string(q.GroupID))
+		pending = append(pending, r.s.submit(&q.Store))
+	}
+	var answers []relayedAnswer
+	for _, wait := range pending {
+		a := wait()
+		answers = append(answers, relayedAnswer{fail(a.Err, "").code, a.Message, a.Offsets})
+	}
+	body, _ = json.Marshal(answers) // cannot fail: numbers, strings and bytes
+	resp.UnknownTags.Set(kafkaserver.ShareStateTag, body)
+	c.Respond(resp)
+}

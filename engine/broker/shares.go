@@ -1,0 +1,37 @@
+package broker
+
+import (
+	"net"
+
+	"cairn/engine/broker/internal/shareserver"
+)
+
+// ShareReport lists the records that a share group has not processed in one partition, and what keeps
+// the group from making progress there.
+type ShareReport = shareserver.Report
+
+// ShareReports returns the reports of this node, sorted. Partitions without incidents have none.
+func (b *Broker) ShareReports() []ShareReport { return b.shares.Reports() }
+
+func (b *Broker) openShares() error {
+	b.shares = shareserver.New(shareserver.Config{ID: b.cfg.ID, Limits: b.cfg.Limits.Group}, shareserver.Deps{
+		Clock: b.deps.Clock, Observer: b.deps.Observer, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex,
+		Coordinator: b.coordinators.Groups.Ask, Refused: b.coordinators.Budget.Groups.Refused,
+		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker,
+	})
+	b.onClose("share groups", func() error { b.shares.Close(); return nil })
+	return nil
+}
+
+// dialBroker opens a Kafka connection with full access to a broker, which may be this one.
+func (b *Broker) dialBroker(id int32) (net.Conn, error) {
+	switch {
+	case id == b.cfg.ID:
+		client, server := net.Pipe()
+		go b.server.ServeLocal(server)
+		return client, nil
+	case b.deps.Peers == nil:
+		return nil, errStandalone
+	}
+	return b.deps.Peers.Open(id)
+}
