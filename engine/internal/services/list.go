@@ -8,6 +8,8 @@ import (
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/connectors"
 	"cairn/engine/internal/services/fleet"
+	"cairn/engine/internal/services/mqtt"
+	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/site"
@@ -25,6 +27,7 @@ type Entry struct {
 // is nil except in tests.
 func List(hook *connectors.Hook) []Entry {
 	hook, runtime := hook.Shared()
+	srv := server.New()
 	return []Entry{
 		{"web console", ui.Open},
 		{"API", serveAPI},
@@ -34,6 +37,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"site file", sitefile.Open},
 		{"Kafka API", kafkaapi.Open},
 		{"znode API", znodeapi.Open},
+		{"MQTT", mqtt.Open(srv)},
 		{"connectors", hook.Open},
 		{"fleet", fleet.Open(runtime)},
 		{"audit", auditapi.Open},

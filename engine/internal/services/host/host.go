@@ -86,6 +86,9 @@ func New(cfg Config, deps Deps) *Host {
 // Close cancels the contexts of all leases, and refuses new leases.
 func (h *Host) Close() { h.cancel() }
 
+// Context returns a context that ends when the node begins to stop, before its listeners close.
+func (h *Host) Context() context.Context { return h.ctx }
+
 // Protocol selects the server that a lease uses.
 type Protocol uint8
 

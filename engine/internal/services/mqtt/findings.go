@@ -1,0 +1,83 @@
+package mqtt
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/engine/doctor"
+	"cairn/engine/internal/plural"
+	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/mqtt/state"
+)
+
+const (
+	// A node has been unable to serve MQTT clients for ten seconds.
+	codeUnavailable doctor.Code = "mqtt-unavailable"
+	// An MQTT subscriber or source has missed messages in the last 24 hours. This is a note if they had
+	// QoS 0, had expired, or belonged to a session that has ended.
+	codeDropped doctor.Code = "mqtt-messages-dropped"
+	// The MQTT server has refused requests or evicted sessions in the last 24 hours, for lack of memory
+	// or disk space.
+	codeLimit doctor.Code = "mqtt-limit"
+	// MQTT clients have sent unauthorized, malformed or oversized requests in the last 24 hours.
+	codeRefused doctor.Code = "mqtt-requests-refused"
+	// Records of the MQTT server's log were lost on all replicas. Sessions may have been reset, and
+	// retained messages may be missing or outdated.
+	codeDamaged doctor.Code = "mqtt-log-damaged"
+)
+
+const (
+	// outageMin is longer than an election.
+	outageMin                  = 10 * time.Second
+	findingLifetime state.Time = 24 * 3600 * 1000
+)
+
+func (r reporter) findings() []doctor.Finding {
+	if lasted, cause := r.server.Outage(); cause != nil && lasted >= outageMin && r.server.InUse() {
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeUnavailable, Text: fmt.Sprintf("the MQTT server is unavailable on node %d: %v", r.node, cause)}}
+	}
+	status, _ := r.status() // empty during an election
+	return tallyFindings(&status)
+}
+
+// tallyFindings returns at most one finding for each code.
+func tallyFindings(s *server.Status) (all []doctor.Finding) {
+	for _, rule := range []struct {
+		cause      state.Cause
+		code       doctor.Code
+		grade      doctor.Grade // the worst of a code comes first
+		noun, text string       // text gets the count and the latest name
+	}{
+		{state.DamagedRecords, codeDamaged, doctor.Bad, "record", "lost %[1]s of its log and reset all sessions, so check the disks"},
+		{state.DroppedDamage, codeDamaged, doctor.Bad, "message", "dropped %[1]s because its log is damaged"},
+		{state.DroppedFeed, codeDropped, doctor.Bad, "message", "dropped %s that a source had not read (latest: %q), so resume or delete that connector"},
+		{state.DroppedMemory, codeDropped, doctor.Bad, "message", "dropped %s from the longest queues (latest: %q), so delete unused sessions or raise --memory"},
+		{state.DroppedLog, codeDropped, doctor.Bad, "message", "dropped %s from the largest queues to limit its log (latest: %q), so delete unused sessions"},
+		{state.DroppedDiskFull, codeDropped, doctor.Bad, "message", "not recorded or retained %[1]s with QoS 0 because its disk was full"},
+		{state.DroppedSlow, codeDropped, doctor.Note, "message", "dropped %s with QoS 0 for slow subscribers (latest: %q)"},
+		{state.DroppedTooLarge, codeDropped, doctor.Note, "message", "dropped %s above a subscriber's maximum packet size (latest: %q)"},
+		{state.DroppedSession, codeDropped, doctor.Note, "message", "dropped %s of expired or deleted sessions (latest: %q)"},
+		{state.DroppedExpired, codeDropped, doctor.Note, "message", "dropped %s that expired before delivery (latest: %q)"},
+		{state.RefusedDiskFull, codeLimit, doctor.Bad, "message", "refused %[1]s because its disk was full, so free some space"},
+		{state.RefusedSessions, codeLimit, doctor.Bad, "request", "refused %s to connect or subscribe (latest: %q), so raise --memory"},
+		{state.RefusedRetained, codeLimit, doctor.Bad, "message", "refused to retain %s (latest: %q), so delete retained messages or raise --memory"},
+		{state.EvictedSessions, codeLimit, doctor.Note, "session", "evicted %s (latest: %q), so give clients stable IDs or clean sessions"},
+		{state.RefusedDenied, codeRefused, doctor.Note, "request", "refused %s without permission (latest: %q)"},
+		{state.RefusedOwner, codeRefused, doctor.Note, "connection", "refused %s to another user's session (latest: %q), so change the client ID or delete that session"},
+		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB (latest: %q)"},
+		{state.RefusedMalformed, codeRefused, doctor.Note, "connection", "closed %s that violated the protocol (latest: %q)"},
+	} {
+		t := s.Tallies[rule.cause]
+		if t.Count == 0 || s.Now-t.At > findingLifetime {
+			continue
+		}
+		text := fmt.Sprintf(rule.text, plural.Count(t.Count, rule.noun), t.Name)
+		if i := slices.IndexFunc(all, func(f doctor.Finding) bool { return f.Code == rule.code }); i >= 0 {
+			all[i].Text += "; it has " + text
+		} else {
+			all = append(all, doctor.Finding{Grade: rule.grade, Code: rule.code, Subject: "cluster", Text: "the MQTT server has " + text})
+		}
+	}
+	return all
+}

@@ -1,0 +1,126 @@
+package hub
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"cairn/engine/internal/services/mqtt/packet"
+	"cairn/engine/internal/services/mqtt/state"
+)
+
+// Errors of the calls that services make.
+var (
+	ErrDenied   = errors.New("not authorized")
+	ErrQuota    = errors.New("the MQTT server has reached a limit")
+	ErrNotFound = errors.New("not found on the MQTT server")
+)
+
+// Publish publishes valid messages in order, up to the first that is refused. It calls done after
+// their commit.
+func (h *Hub) Publish(who Identity, messages []state.Message, done func(error)) {
+	rights := h.rightsOf(who)
+	var err error
+	for i := 0; i < len(messages) && err == nil; i++ {
+		m := &h.incoming
+		*m = messages[i]
+		if m.PacketID, m.Will, m.Offset = 0, false, 0; !m.Restored {
+			m.ClientID, m.User = who.ClientID, who.User
+		}
+		switch reason := h.check(m, rights); {
+		case reason == packet.NotAuthorized:
+			err = fmt.Errorf("%w to publish to %q", ErrDenied, m.Topic)
+		case reason.Failed() && h.diskFull:
+			err = fmt.Errorf("%w: its disk is full", ErrQuota)
+		case reason.Failed():
+			err = fmt.Errorf("%w: there is no space to retain %q; delete retained messages, or raise --memory", ErrQuota, m.Topic)
+		default:
+			h.publish(m, nil)
+			h.limitQueues()
+		}
+	}
+	h.hold(held{run: func() { done(err) }})
+}
+
+// Disconnect closes a client's connection, and can delete its session. It calls done after the commit.
+func (h *Hub) Disconnect(clientID string, deleteSession bool, done func(error)) {
+	x := h.state.Session(clientID)
+	if x == nil || isTap(x) {
+		done(fmt.Errorf("client %q: %w", clientID, ErrNotFound))
+		return
+	}
+	if c := connOf(x); c != nil {
+		h.Close(c, packet.Administrative)
+	}
+	if deleteSession && h.state.Session(clientID) != nil {
+		h.deleteSession(x)
+	}
+	h.hold(held{run: func() { done(nil) }})
+}
+
+// retainedQuery collects one page of retained messages.
+type retainedQuery struct {
+	waiter
+	rights        Rights
+	filter, after string
+	// awaited is the ID of the message that the query waits for. It keeps to that message, or a topic
+	// that changes all the time would never be committed.
+	awaited      int64
+	name         string
+	limit, bytes int
+	page         []state.Message
+	done         func(page []state.Message, more bool)
+}
+
+// Retained calls done with a page of the retained messages that the caller may receive, ordered by
+// topic. Their Expiry is the remaining lifetime. The empty filter matches every topic.
+func (h *Hub) Retained(who Identity, filter, after string, limit int, done func(page []state.Message, more bool)) {
+	q := &retainedQuery{rights: h.rightsOf(who), filter: filter, after: after, limit: pageLimit(limit), done: done}
+	q.waiter = waiter{hub: h, run: q.collect}
+	q.wake()
+}
+
+func pageLimit(asked int) int {
+	if asked <= 0 {
+		return pageItemsMax
+	}
+	return min(asked, pageItemsMax)
+}
+
+func (q *retainedQuery) collect() {
+	h := q.hub
+	for q.name != "" || q.advance() {
+		if len(q.page) == q.limit || q.bytes >= pageBytes {
+			q.done(q.page, true)
+			return
+		}
+		m, ready := h.fetch(q.awaited, &q.waiter)
+		if !ready {
+			return
+		}
+		if current, _ := h.state.Retained.Get(q.name); m == nil && current.ID == q.awaited {
+			h.forgetRetained(q.name)
+		} else if m != nil && !m.Expires.Passed(h.now) {
+			m.Payload, m.Properties, m.Expiry = bytes.Clone(m.Payload), bytes.Clone(m.Properties), h.lifetime(m)
+			q.page, q.bytes, q.after = append(q.page, *m), q.bytes+m.Size(), q.name
+		}
+		q.name = ""
+	}
+	q.done(q.page, false)
+}
+
+// advance finds the next topic.
+func (q *retainedQuery) advance() bool {
+	index := &q.hub.state.Retained
+	candidates := index.From(q.after)
+	if q.filter != "" {
+		candidates = index.Matching(q.filter, q.after)
+	}
+	for name, v := range candidates {
+		if name != q.after && !v.Expires.Passed(q.hub.now) && q.rights.MayReceive(name) {
+			q.name, q.awaited = name, v.ID
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,73 @@
+package hub
+
+import (
+	"cairn/engine/internal/services/mqtt/packet"
+	"cairn/engine/internal/services/mqtt/state"
+	"cairn/engine/internal/services/mqtt/topic"
+)
+
+// onSubscribe handles SUBSCRIBE and UNSUBSCRIBE.
+func (c *Conn) onSubscribe(f packet.Frame) error {
+	p, err := packet.ParseSubscribe(f, c.version)
+	if err != nil {
+		return err
+	}
+	reasons, response := make([]packet.Reason, len(p.Filters)), packet.SUBACK
+	for i, filter := range p.Filters {
+		if f.Type == packet.SUBSCRIBE {
+			reasons[i] = c.subscribe(filter, p.SubscriptionID)
+		} else {
+			reasons[i], response = c.unsubscribe(filter.Filter), packet.UNSUBACK
+		}
+		if c.hub.limitQueues(); c.session == nil {
+			return nil
+		}
+	}
+	ack := packet.AppendSuback(nil, c.version, response, p.ID, reasons)
+	if !c.fits(len(ack)) {
+		return packet.Unspecified
+	}
+	c.gate(ack)
+	return nil
+}
+
+// subscribe returns the granted QoS, or a failure.
+func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
+	h, x, o := c.hub, c.session, f.Options
+	_, rest, shared := topic.SplitShared(f.Filter)
+	i, exists := x.Find(f.Filter)
+	switch cost := state.SubscriptionCost(f.Filter); {
+	case !c.rights.MaySubscribe(rest):
+		h.count(state.RefusedDenied, 1, x.ID)
+		return packet.NotAuthorized
+	case !exists && x.SubscriptionMemory+cost > h.cfg.Limits.SessionMemory/2, c.buffer.bytes > h.cfg.Limits.BufferBytes+PacketBytesMax:
+		h.count(state.RefusedSessions, 1, x.ID) // one client must not displace all others
+		return packet.QuotaExceeded
+	case !exists && !h.reserve(cost, x.ID):
+		return packet.QuotaExceeded
+	case shared && o.QoS() == 2: // QoS 2 would bind a message to one member [MQTT-4.8.2-4]
+		o--
+	case c.bridge && !shared:
+		o |= packet.NoLocal | packet.RetainAsPublished
+	}
+	retained := !shared && !o.Has(packet.RetainedNever) && (!exists || !o.Has(packet.RetainedIfNew))
+	h.change(x.Persistent, &state.Subscribed{ClientID: x.ID, Filter: f.Filter, Options: o, ID: id, Retained: retained})
+	c.noteSubscription(x.Subscriptions[i])
+	if retained {
+		c.bufferRetained(x.Subscriptions[i])
+	}
+	return packet.Reason(o.QoS())
+}
+
+func (c *Conn) noteSubscription(sub *state.Subscription) {
+	c.identified, c.grouped = c.identified || sub.ID != 0, c.grouped || sub.Group != nil
+}
+
+func (c *Conn) unsubscribe(filter string) packet.Reason {
+	x := c.session
+	if _, exists := x.Find(filter); !exists {
+		return packet.NoSubscription
+	}
+	c.hub.change(x.Persistent, &state.Unsubscribed{ClientID: x.ID, Filter: filter})
+	return packet.Success
+}

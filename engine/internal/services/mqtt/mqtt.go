@@ -1,0 +1,46 @@
+// Package mqtt connects the MQTT server to a node: to the broker's private log, to the other nodes,
+// and to metrics, findings and backups. Package server describes the runtime, and package hub the
+// protocol. The listeners, the ACLs and the routes are services of their own.
+//
+// The package only wires, and starts no goroutine.
+package mqtt
+
+import (
+	"context"
+	"net"
+
+	"cairn/engine/broker"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/control/privatelog"
+	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/service"
+)
+
+// streamName names the connections between nodes.
+const streamName = "mqtt"
+
+// Open returns the service that runs srv.
+func Open(srv *server.Server) service.Open {
+	return func(cfg service.Config, env *service.Env) (service.Service, error) {
+		backup := retainedBackup{srv, cfg.Limits.Memory}
+		if env.Broker == nil {
+			return service.Service{Backup: backup}, nil
+		}
+		private := broker.PrivateOf(env.Broker)
+		srv.Attach(env.Host.Context(), server.Deps{
+			NodeID: cfg.NodeID, Memory: cfg.Limits.Memory, Runtime: private.Runtime, Log: env.Observer.Log, TrustedClock: private.KeptClock,
+			Topic:     privatelog.Topic{Broker: env.Broker, Name: catalog.MQTTTopic, Feature: catalog.MQTT},
+			HasQuorum: func() bool { return env.Ensemble.Status().Leader != 0 },
+			Dial:      func(ctx context.Context, node int32) (net.Conn, error) { return env.Host.Stream(ctx, node, streamName) },
+		})
+		r := reporter{srv, cfg.NodeID}
+		return service.Service{
+			Metrics: r.writeMetrics, Findings: r.findings, Backup: backup, Close: srv.Close,
+			Start: func() {
+				env.Host.Accept(streamName, srv.ServeLink)
+				private.Watch(srv.Changed)
+				srv.Start()
+			},
+		}, nil
+	}
+}

@@ -1,0 +1,194 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/internal/services/mqtt/hub"
+	"cairn/engine/internal/services/mqtt/packet"
+)
+
+const (
+	// connectBytesMax has space for a will of the largest size.
+	connectBytesMax = 80 << 10
+	connectTimeout  = 10 * time.Second
+	// closeTimeout is how long the last packets of a connection may take.
+	closeTimeout = 2 * time.Second
+	// lingerTime is how long the rest of an oversized packet is discarded. Closing a socket with unread
+	// data resets the connection, and the client would not get the reason.
+	lingerTime = 500 * time.Millisecond
+)
+
+// Conn is a client's stream of MQTT bytes. Close must unblock Read and Write.
+type Conn struct {
+	net.Conn
+	// Transport is "tcp", "tls", "ws" or "wss".
+	Transport string
+	// Login is called once, after a valid CONNECT. The client is told ErrCredentials, ErrQuota or
+	// ErrUnavailable, and otherwise that it is not authorized.
+	Login func(Credentials) (user string, err error)
+}
+
+// Credentials are those of a CONNECT.
+type Credentials struct {
+	ClientID, User, Password string
+	HasUser, HasPassword     bool
+}
+
+// client is a connection on the node that accepted it.
+type client struct {
+	reader     reader
+	outbox     outbox
+	route      *route
+	id         uint64
+	version    packet.Version
+	silenceMax time.Duration
+	unreported int // written bytes; the outbox's goroutine owns it
+
+	answered, lingering atomic.Bool
+	flushed             chan struct{}
+	closing             atomic.Pointer[time.Timer]
+}
+
+// Serve serves a connection until it ends, and closes it.
+func (s *Server) Serve(conn Conn) {
+	defer conn.Conn.Close()
+	if c := s.accept(&conn); c != nil {
+		c.leave(c.reader.forward(c.route.ctx, c.silenceMax, c.input))
+	}
+}
+
+// accept opens the connection on the hub, or refuses it and returns nil.
+func (s *Server) accept(conn *Conn) *client {
+	c := &client{reader: reader{conn: conn.Conn, buffers: s.buffers}, flushed: make(chan struct{})}
+	conn.Conn.SetReadDeadline(time.Now().Add(connectTimeout))
+	f, err := c.reader.first(connectBytesMax)
+	if err != nil {
+		return nil
+	}
+	hello := &hub.Hello{Node: s.deps.NodeID}
+	if hello.Connect, err = packet.ParseConnect(f); err == nil {
+		err = s.login(conn, hello)
+	}
+	if c.version = hello.Connect.Version; err == nil {
+		c.route, err = s.awaitRoute(context.Background())
+	}
+	if err != nil {
+		conn.Conn.SetWriteDeadline(time.Now().Add(closeTimeout))
+		if refusal := packet.AppendConnack(nil, c.version, packet.Connack{Reason: reasonOf(err)}); refusal != nil {
+			_, _ = conn.Write(refusal) // the connection ends either way
+		}
+		return nil
+	}
+	c.silenceMax = time.Duration(hello.Connect.KeepAlive) * time.Second * 3 / 2
+	c.outbox.conn, c.outbox.written, c.outbox.ended = conn.Conn, c.written, c.ended
+	c.id = c.route.add(c)
+	c.route.send(frame{kind: frameOpen, id: c.id, hello: hello})
+	return c
+}
+
+// login completes hello, and removes its credentials.
+func (s *Server) login(conn *Conn, hello *hub.Hello) error {
+	p := &hello.Connect
+	if hello.AssignedID = p.ClientID == ""; hello.AssignedID {
+		p.ClientID = "auto-" + rand.Text()[:18] // 23 bytes, which every client can store
+	}
+	most := max(cmp.Or(s.options.KeepAliveMax, time.Minute)/time.Second, 1)
+	if p.Version == packet.V5 && most < math.MaxUint16 && (p.KeepAlive == 0 || p.KeepAlive > uint16(most)) {
+		p.KeepAlive, hello.AssignedKeepAlive = uint16(most), true
+	}
+	user, err := conn.Login(Credentials{p.ClientID, p.User, p.Password, p.HasUser, p.HasPassword})
+	p.User, p.Password = "", ""
+	hello.Who = Identity{User: user, ClientID: p.ClientID, Address: conn.RemoteAddr().String(), Transport: conn.Transport}
+	return err
+}
+
+func reasonOf(err error) packet.Reason {
+	switch reason, ok := errors.AsType[packet.Reason](err); {
+	case ok:
+		return reason
+	case errors.Is(err, ErrCredentials):
+		return packet.BadCredentials
+	case errors.Is(err, ErrQuota):
+		return packet.QuotaExceeded
+	case errors.Is(err, ErrUnavailable), errors.Is(err, ErrDisabled):
+		return packet.Unavailable
+	}
+	return packet.NotAuthorized
+}
+
+func (c *client) input(data []byte) { c.route.send(frame{kind: frameData, id: c.id, data: data}) }
+
+// leave tells the hub why the input has ended, and waits for the remaining output.
+func (c *client) leave(err error) {
+	reason, _ := errors.AsType[packet.Reason](err)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		reason = packet.KeepAliveTimeout
+	}
+	c.lingering.Store(reason == packet.TooLarge)
+	c.route.send(frame{kind: frameClose, id: c.id, n: int(reason)})
+	if reason == packet.TooLarge {
+		c.reader.conn.SetReadDeadline(time.Now().Add(lingerTime))
+		_, _ = io.Copy(io.Discard, c.reader.conn) // until the deadline, or the client closes
+	}
+	c.closeSoon()
+	<-c.flushed
+	c.closing.Load().Stop()
+	c.route.remove(c.id)
+}
+
+func (c *client) receive(data []byte) {
+	c.answered.Store(true)
+	c.outbox.write(data)
+}
+
+func (c *client) finish(reason packet.Reason) {
+	var last []byte
+	switch {
+	case !reason.Failed():
+	case c.answered.Load():
+		last = packet.AppendDisconnect(nil, c.version, packet.Busy) // DISCONNECT has no code Unavailable
+	default:
+		last = packet.AppendConnack(nil, c.version, packet.Connack{Reason: reason})
+	}
+	c.outbox.seal(last)
+	c.closeSoon()
+}
+
+func (c *client) written(n int) {
+	if c.unreported += n; c.unreported >= hub.ReportBytes {
+		c.route.send(frame{kind: frameWritten, id: c.id, n: c.unreported})
+		c.unreported = 0
+	}
+}
+
+func (c *client) ended(err error) {
+	if err != nil {
+		c.closeSoon() // the client may have sent messages and DISCONNECT before it closed its socket
+	} else if !c.lingering.Load() {
+		c.outbox.conn.Close()
+	}
+	close(c.flushed)
+}
+
+// closeSoon ends the connection even if the client does not read, or the hub does not respond.
+func (c *client) closeSoon() {
+	if c.closing.Load() != nil {
+		return
+	}
+	timer := time.AfterFunc(closeTimeout, func() {
+		c.outbox.seal(nil)
+		c.outbox.conn.Close()
+	})
+	if !c.closing.CompareAndSwap(nil, timer) {
+		timer.Stop()
+	}
+}

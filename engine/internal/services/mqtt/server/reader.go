@@ -1,0 +1,162 @@
+package server
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"cairn/engine/internal/services/mqtt/packet"
+)
+
+const (
+	// Each connection has a buffer of idleBytes, and borrows one of burstBytes while it is busy.
+	idleBytes, burstBytes = 256, 8 << 10
+	// A packet that exceeds the buffer gets its own memory. Above freeBytes, that comes from one of two
+	// budgets, so that a few slow packets of the largest size do not delay the usual ones.
+	freeBytes, mediumBytes = 4 << 10, 64 << 10
+	// stallTimeout is how long the next burstBytes of such a packet may take.
+	stallTimeout = 30 * time.Second
+)
+
+// buffers is the memory that a node's connections share for reading.
+type buffers struct {
+	bursts, medium, large *semaphore.Weighted
+	pool                  sync.Pool
+}
+
+func newBuffers(memory uint64) *buffers {
+	share := int64(min(max(memory/64, PacketBytesMax), 16<<20))
+	return &buffers{
+		bursts: semaphore.NewWeighted(share / burstBytes), medium: semaphore.NewWeighted(share), large: semaphore.NewWeighted(2 * share),
+		pool: sync.Pool{New: func() any { return new([burstBytes]byte) }},
+	}
+}
+
+// reader splits a client's stream at the ends of packets.
+type reader struct {
+	conn    net.Conn
+	buffers *buffers
+	idle    [idleBytes]byte
+	burst   *[burstBytes]byte
+	unread  []byte // in burst or idle
+	busy    bool   // the latest read would have filled idle
+}
+
+// first reads the first packet, which must be a CONNECT. Its memory grows only as its bytes arrive.
+func (r *reader) first(bytesMax int) (packet.Frame, error) {
+	var data []byte
+	for {
+		f, size, err := packet.Split(data)
+		switch {
+		case err != nil || len(data) > 0 && packet.Type(data[0]>>4) != packet.CONNECT || size > bytesMax:
+			return f, packet.Malformed
+		case size <= len(data):
+			r.unread = append(r.idle[:0], data[size:]...)
+			return f, nil
+		}
+		n, err := r.conn.Read(r.idle[:])
+		if data = append(data, r.idle[:n]...); n == 0 && err != nil {
+			return f, err
+		}
+	}
+}
+
+// forward passes whole packets to send, which owns them, until the stream fails. silenceMax may be 0.
+func (r *reader) forward(ctx context.Context, silenceMax time.Duration, send func([]byte)) error {
+	defer r.returnBurst()
+	for {
+		whole, next, err := measure(r.unread)
+		if whole > 0 {
+			send(slices.Clone(r.unread[:whole]))
+			r.unread = r.unread[whole:]
+		}
+		switch {
+		case err != nil:
+		case next > PacketBytesMax:
+			err = packet.TooLarge
+		default:
+			if r.arrange(next); next > cap(r.unread) {
+				err = r.forwardLarge(ctx, next, send)
+			} else {
+				err = r.fill(silenceMax)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// measure returns the size of the whole packets in b, and the least size of the next one.
+func measure(b []byte) (whole, next int, err error) {
+	for {
+		if _, next, err = packet.Split(b[whole:]); err != nil || next > len(b)-whole {
+			return whole, next, err
+		}
+		whole += next
+	}
+}
+
+// arrange moves the unread bytes to the start of the buffer that suits the connection now.
+func (r *reader) arrange(next int) {
+	wanted := r.busy || next > idleBytes
+	if wanted && r.burst == nil && r.buffers.bursts.TryAcquire(1) {
+		r.burst = r.buffers.pool.Get().(*[burstBytes]byte)
+	}
+	if wanted && r.burst != nil {
+		r.unread = append(r.burst[:0], r.unread...)
+		return
+	}
+	r.unread = append(r.idle[:0], r.unread...)
+	r.returnBurst()
+}
+
+func (r *reader) returnBurst() {
+	if r.burst != nil {
+		r.buffers.pool.Put(r.burst)
+		r.buffers.bursts.Release(1)
+		r.burst = nil
+	}
+}
+
+func (r *reader) fill(silenceMax time.Duration) error {
+	var deadline time.Time
+	if silenceMax > 0 {
+		deadline = time.Now().Add(silenceMax)
+	}
+	r.conn.SetReadDeadline(deadline)
+	n, err := r.conn.Read(r.unread[len(r.unread):cap(r.unread)])
+	if n == 0 {
+		return err
+	}
+	r.unread = r.unread[:len(r.unread)+n]
+	r.busy = len(r.unread) >= idleBytes
+	return nil
+}
+
+func (r *reader) forwardLarge(ctx context.Context, size int, send func([]byte)) error {
+	if budget := r.buffers.medium; size > freeBytes {
+		if size > mediumBytes {
+			budget = r.buffers.large
+		}
+		if err := budget.Acquire(ctx, int64(size)); err != nil {
+			return err
+		}
+		defer budget.Release(int64(size))
+	}
+	data := make([]byte, size)
+	for part := range slices.Chunk(data[copy(data, r.unread):], burstBytes) {
+		r.conn.SetReadDeadline(time.Now().Add(stallTimeout))
+		if _, err := io.ReadFull(r.conn, part); err != nil {
+			return err
+		}
+	}
+	r.unread, r.busy = nil, false
+	send(data)
+	return nil
+}

@@ -1,0 +1,155 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"cairn/engine/internal/services/mqtt/hub"
+	"cairn/engine/internal/services/mqtt/packet"
+)
+
+// frameKind is sent between nodes, so only add to the end.
+type frameKind byte
+
+const (
+	framePing    frameKind = iota // both directions; the hub's first one means that it is ready
+	frameOpen                     // to the hub, with hello
+	frameData                     // both directions: whole packets, or the response to a call
+	frameWritten                  // to the hub: n bytes of credit
+	frameClose                    // both directions; to the hub, n is the reason
+	frameCall                     // to the hub
+)
+
+// frame is one event of a connection or a call. The hub owns the data that it gets, and lends the
+// data that it sends.
+type frame struct {
+	kind  frameKind
+	id    uint64
+	n     int
+	data  []byte
+	hello *hub.Hello
+}
+
+// receiver is this node's end of a connection or a call. Its methods must not block.
+type receiver interface {
+	// receive borrows data.
+	receive(data []byte)
+	// finish means that nothing more arrives. A failed reason means that the route has ended.
+	finish(packet.Reason)
+}
+
+// route connects this node's clients to one hub, for as long as that hub lives.
+type route struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	// send blocks while the hub is behind. It drops the frame if the route has ended.
+	send func(frame)
+	// runner is nil if the hub is on another node.
+	runner *runner
+
+	mu        sync.Mutex // protects the following; a leaf lock
+	lastID    uint64
+	receivers map[uint64]receiver // nil after close
+}
+
+func newRoute(s *Server) *route {
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	return &route{ctx: ctx, cancel: func(cause error) { cancel(cause); s.Changed() }, receivers: map[uint64]receiver{}}
+}
+
+// add returns the ID for a receiver's frames.
+func (r *route) add(to receiver) uint64 {
+	r.mu.Lock()
+	r.lastID++
+	id, open := r.lastID, r.receivers != nil
+	if open {
+		r.receivers[id] = to
+	}
+	r.mu.Unlock()
+	if !open {
+		to.finish(packet.Unavailable)
+	}
+	return id
+}
+
+func (r *route) remove(id uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.receivers, id)
+}
+
+// deliver takes a frame from the hub.
+func (r *route) deliver(f frame) {
+	r.mu.Lock()
+	to := r.receivers[f.id]
+	r.mu.Unlock()
+	switch {
+	case to == nil:
+	case f.kind == frameData:
+		to.receive(f.data)
+	case f.kind == frameClose:
+		to.finish(packet.Success)
+	}
+}
+
+// close finishes all receivers, and returns the first cause of the route's end.
+func (r *route) close(cause error) error {
+	r.cancel(cause)
+	r.mu.Lock()
+	all := r.receivers
+	r.receivers = nil
+	r.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(all)) { // a simulation must be repeatable
+		all[id].finish(packet.Unavailable)
+	}
+	return context.Cause(r.ctx)
+}
+
+// inbox is the receiver of a call or a tap. The hub's credit bounds it.
+type inbox struct {
+	arrived  chan struct{}
+	mu       sync.Mutex // protects the following; a leaf lock
+	queue    [][]byte
+	finished bool
+}
+
+func newInbox() *inbox { return &inbox{arrived: make(chan struct{}, 1)} }
+
+func (in *inbox) receive(data []byte) {
+	in.update(func() { in.queue = append(in.queue, slices.Clone(data)) })
+}
+
+func (in *inbox) finish(packet.Reason) { in.update(func() { in.finished = true }) }
+
+func (in *inbox) update(change func()) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	change()
+	select {
+	case in.arrived <- struct{}{}:
+	default:
+	}
+}
+
+// take waits for the data of at least one frame.
+func (in *inbox) take(ctx context.Context) ([][]byte, error) {
+	for ctx.Err() == nil {
+		in.mu.Lock()
+		queue, finished := in.queue, in.finished
+		in.queue = nil
+		in.mu.Unlock()
+		switch {
+		case len(queue) > 0:
+			return queue, nil
+		case finished:
+			return nil, ErrUnavailable
+		}
+		select {
+		case <-in.arrived:
+		case <-ctx.Done():
+		}
+	}
+	return nil, context.Cause(ctx)
+}
