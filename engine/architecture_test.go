@@ -120,6 +120,7 @@ var pure = []string{
 	"cairn/cmd/cairn/internal/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
 	"cairn/engine/api/schemafmt",
 	"cairn/engine/api/timefield", "cairn/engine/internal/services/sitefile/resource",
+	"cairn/engine/internal/services/schemas/subjects", "cairn/engine/internal/services/schemas/compat", "cairn/engine/internal/services/schemas/canonical",
 }
 
 var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/slog", "os/exec"}

@@ -93,8 +93,16 @@
 //	    sitefile/settingskind  a kind for any other store of settings with secrets
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/lag          the lag of consumer groups over the last 24 hours, in memory
-//	  services/schemas      the schema registry: wiring, routes, findings and the site file
+//	  services/schemas      the schema registry: wiring, findings and metrics
 //	    schemas/lookup      how other services find schemas
+//	    schemas/subjects    the registry's state, records and rules; pure
+//	    schemas/compat      compatibility of Avro, Protobuf and JSON Schema; pure
+//	    schemas/canonical   the normal forms of schemas, and the printer of .proto files; pure
+//	    schemas/store       reads the registry's topic, and appends to it conditionally
+//	    schemas/registry    the operations, with rights and mirroring
+//	    schemas/rest        the REST API for serializers
+//	    schemas/schemaapi   the routes in /api/v1
+//	    schemas/schemakinds the tables of the site file
 //	  services/fleet        fleet health: wiring and routes
 //	    fleet/link          the settings with which a site reaches its centre
 //	    fleet/reporter      a site's reports, sent from memory

@@ -11,6 +11,7 @@ import (
 	"cairn/engine/internal/services/mqtt"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/notify"
+	"cairn/engine/internal/services/schemas"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/site"
 	"cairn/engine/internal/services/sitefile"
@@ -35,6 +36,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"admin API", adminapi.Open},
 		{"site name", site.Open},
 		{"site file", sitefile.Open},
+		{"schema registry", schemas.Open},
 		{"Kafka API", kafkaapi.Open},
 		{"znode API", znodeapi.Open},
 		{"MQTT", mqtt.Open(srv)},

@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/schemas"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/limits"
@@ -40,6 +41,7 @@ func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener
 		Host: s.host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
 	})
 	env.Kinds = s.kinds
+	env.Schemas = schemas.NewRegistry(&cfg, &env)
 	var specs []listener.Spec
 	for _, entry := range list {
 		opened, err := entry.Open(cfg, &env)

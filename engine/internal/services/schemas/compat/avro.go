@@ -1,0 +1,122 @@
+package compat
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cairn/engine/api/schemafmt"
+)
+
+// avroCheck applies the schema resolution of Avro's specification. Where that leaves a choice, it
+// agrees with org.apache.avro.SchemaCompatibility, which ignores logical types.
+type avroCheck struct {
+	*budget
+	// records has the result of each pair of reader and writer. A pair in progress is compatible.
+	records map[[2]*schemafmt.AvroType]string
+}
+
+func checkAvro(b *budget, reader, writer *schemafmt.AvroType) string {
+	return avroCheck{b, map[[2]*schemafmt.AvroType]string{}}.check(reader, writer)
+}
+
+func (c avroCheck) check(r, w *schemafmt.AvroType) (reason string) {
+	defer c.leave()
+	switch {
+	case !c.enter(1 + len(r.Aliases)):
+		return tooComplex
+	case w.Kind == "union":
+		for _, branch := range w.Branches {
+			reason = cmp.Or(reason, c.check(r, branch))
+		}
+		return reason
+	case r.Kind == "union":
+		return c.checkBranches(r, w)
+	case !avroMatches(r, w):
+		return fmt.Sprintf("the reader's %s cannot read the writer's %s", describeAvro(r), describeAvro(w))
+	case r.Kind == "array" || r.Kind == "map":
+		return within(r.Kind, "", c.check(r.Items, w.Items))
+	case r.Kind == "fixed" && r.Size != w.Size:
+		return fmt.Sprintf("%s has %d bytes for the reader, and %d for the writer", describeAvro(r), r.Size, w.Size)
+	case r.Kind == "enum" && r.EnumDefault == "":
+		return c.checkSymbols(r, w)
+	case r.Kind == "record":
+		pair := [2]*schemafmt.AvroType{r, w}
+		if _, seen := c.records[pair]; !seen {
+			c.records[pair] = ""
+			c.records[pair] = c.checkFields(r, w)
+		}
+		return c.records[pair]
+	}
+	return ""
+}
+
+func (c avroCheck) checkBranches(r, w *schemafmt.AvroType) (reason string) {
+	for _, branch := range r.Branches {
+		if c.spend(1+len(branch.Aliases)) && avroMatches(branch, w) {
+			if reason = c.check(branch, w); reason == "" {
+				return ""
+			}
+		}
+	}
+	return cmp.Or(reason, "the reader's union lacks the writer's "+describeAvro(w))
+}
+
+func (c avroCheck) checkSymbols(r, w *schemafmt.AvroType) string {
+	c.spend(len(r.Symbols))
+	known := setOf(r.Symbols)
+	if i := slices.IndexFunc(w.Symbols, func(s string) bool { return !known[s] }); i >= 0 {
+		return fmt.Sprintf("the reader's %s lacks the symbol %.100q, and has no default", describeAvro(r), w.Symbols[i])
+	}
+	return ""
+}
+
+func (c avroCheck) checkFields(r, w *schemafmt.AvroType) (reason string) {
+	c.spend(pairSteps + len(w.Fields))
+	written := make(map[string]*schemafmt.AvroType, len(w.Fields))
+	for _, f := range w.Fields {
+		written[f.Name] = f.Type
+	}
+	for _, f := range r.Fields {
+		c.spend(1 + len(f.Aliases))
+		name, problem := f.Name, ""
+		for _, alias := range f.Aliases {
+			if written[alias] == nil || alias == name {
+				continue
+			}
+			if written[name] != nil {
+				problem = "its name and aliases match several fields of the writer"
+			}
+			name = alias
+		}
+		if from := written[name]; from != nil {
+			problem = cmp.Or(problem, c.check(f.Type, from))
+		} else if !f.HasDefault {
+			problem = "the writer lacks it, and the reader has no default"
+		}
+		if reason == "" {
+			reason = within("field", f.Name, problem)
+		}
+	}
+	return reason
+}
+
+// avroMatches compares the kinds and names of two types that are not unions.
+func avroMatches(r, w *schemafmt.AvroType) bool {
+	switch r.Kind {
+	case w.Kind:
+		return unqualified(r.Name) == unqualified(w.Name) || slices.Contains(r.Aliases, w.Name)
+	case "long":
+		return w.Kind == "int"
+	case "float", "double":
+		return w.Kind == "int" || w.Kind == "long" || w.Kind == "float"
+	case "bytes", "string":
+		return w.Kind == "bytes" || w.Kind == "string"
+	}
+	return false
+}
+
+func unqualified(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
+
+func describeAvro(t *schemafmt.AvroType) string { return strings.TrimSpace(t.Kind + " " + t.Name) }

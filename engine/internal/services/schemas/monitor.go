@@ -1,0 +1,109 @@
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/api"
+	"cairn/engine/doctor"
+	"cairn/engine/internal/services/schemas/registry"
+	"cairn/engine/internal/services/schemas/rest"
+	"cairn/engine/internal/services/schemas/subjects"
+)
+
+const (
+	// The schema registry cannot read its topic. It serves only the schemas that it already has.
+	codeUnavailable doctor.Code = "schemas-unavailable"
+	// The schema registry refuses changes, because another registry runs or a node needs an upgrade.
+	codeReadOnly doctor.Code = "schemas-read-only"
+	// The schemas have nearly reached their share of the node's memory.
+	codeFull doctor.Code = "schemas-full"
+	// The registry's topic has records that are not understood.
+	codeSkipped doctor.Code = "schemas-skipped"
+	// Another registry has given one ID to several schemas.
+	codeConflict doctor.Code = "schemas-id-conflict"
+	// The registry's topic has a cleanup policy that deletes old schemas.
+	codeExpiring doctor.Code = "schemas-expiring"
+)
+
+const pollInterval = 5 * time.Second
+
+// monitor reads the topic periodically, so that the node has all schemas when it loses the leader.
+type monitor struct {
+	registry *registry.Registry
+	server   *rest.Server
+	bytesMax int64
+	problem  atomic.Pointer[doctor.Finding]
+}
+
+func (m *monitor) run(ctx context.Context, ready <-chan struct{}) {
+	for next := (<-chan time.Time)(nil); ; ready, next = nil, time.After(pollInterval) {
+		select {
+		case <-ready:
+		case <-next:
+		case <-ctx.Done():
+			return
+		}
+		m.problem.Store(m.poll(ctx))
+	}
+}
+
+func (m *monitor) poll(ctx context.Context) *doctor.Finding {
+	if _, err := m.registry.Store.Latest(ctx); err != nil {
+		return &doctor.Finding{Grade: doctor.Bad, Code: codeUnavailable, Text: err.Error()}
+	}
+	if m.registry.Owner().Mirror != nil {
+		return nil
+	}
+	if err := m.registry.Store.CheckWritable(ctx); subjects.CodeOf(err) != 0 {
+		return &doctor.Finding{Grade: doctor.Note, Code: codeReadOnly, Subject: "cluster", Text: err.Error()}
+	}
+	return nil
+}
+
+func (m *monitor) state() *subjects.State {
+	state, _ := m.registry.Store.Cached()
+	return cmp.Or(state, &subjects.State{})
+}
+
+func (m *monitor) findings() (all []doctor.Finding) {
+	const topic = "topic/" + api.SchemasTopic
+	add := func(grade doctor.Grade, code doctor.Code, subject, format string, args ...any) {
+		all = append(all, doctor.Finding{Grade: grade, Code: code, Subject: subject, Text: fmt.Sprintf(format, args...)})
+	}
+	if problem := m.problem.Load(); problem != nil {
+		all = append(all, *problem)
+	}
+	state := m.state()
+	if state.Bytes > m.bytesMax/10*9 {
+		add(doctor.Bad, codeFull, "", "the schemas take %d%% of their limit of %d MiB, at which new ones are refused: delete subjects permanently, or raise --memory",
+			100*state.Bytes/m.bytesMax, m.bytesMax>>20)
+	}
+	if state.Skipped > 0 {
+		add(doctor.Note, codeSkipped, topic, "the schema registry does not understand %d of the records in %s: the node's log has the first offsets", state.Skipped, api.SchemasTopic)
+	}
+	if ids := state.Conflicts(); ids != nil {
+		add(doctor.Bad, codeConflict, topic, "several schemas have the ID %d, so records may be decoded wrongly: list them at /schemas/ids/%[1]d/versions, "+
+			"and delete all but one permanently", ids[0])
+	}
+	if t := m.registry.Catalog().Topic(api.SchemasTopic); t != nil && t.Settings.Delete {
+		add(doctor.Bad, codeExpiring, topic, "retention can delete schemas: set cleanup.policy=compact on topic %s", t.Name)
+	}
+	return all
+}
+
+// writeMetrics ignores write errors, which mean that the client has disconnected.
+func (m *monitor) writeMetrics(w io.Writer) {
+	state := m.state()
+	_, _ = fmt.Fprintln(w, "cairn_schemas", state.Len())
+	_, _ = fmt.Fprintln(w, "cairn_schemas_bytes", state.Bytes)
+	_, _ = fmt.Fprintln(w, "cairn_schemas_limit_bytes", m.bytesMax)
+	_, _ = fmt.Fprintln(w, "cairn_schemas_skipped_records", state.Skipped)
+	for _, class := range []int{2, 4, 5} {
+		_, _ = fmt.Fprintf(w, "%s{status=\"%dxx\"} %d\n", "cairn_schemas_requests_total", class, m.server.Requests[class].Load())
+	}
+}

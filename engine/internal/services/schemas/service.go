@@ -1,0 +1,79 @@
+// Package schemas is the schema registry's service. It wires the packages below it, and reports their
+// findings and metrics. Backups need no part of it, because all state is in a topic.
+//
+// With the registry enabled, one goroutine keeps the node's copy current. Without it, the service
+// only reads the topic on request, because another registry may own it.
+package schemas
+
+import (
+	"context"
+	"sync"
+
+	"cairn/engine/api"
+	"cairn/engine/broker"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/console"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/listener"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/schemas/registry"
+	"cairn/engine/internal/services/schemas/rest"
+	"cairn/engine/internal/services/schemas/schemaapi"
+	"cairn/engine/internal/services/schemas/schemakinds"
+	"cairn/engine/internal/services/schemas/store"
+	"cairn/engine/internal/services/schemas/subjects"
+	"cairn/engine/internal/services/service"
+)
+
+func isEnabled(cfg *service.Config, env *service.Env) bool {
+	return cfg.SchemaRegistry != "" && env.Broker != nil
+}
+
+// stateBytesMax is the memory that the schemas may take.
+func stateBytesMax(cfg *service.Config) int64 {
+	return int64(min(max(cfg.Limits.Memory/8, 12<<20), 256<<20))
+}
+
+// NewRegistry returns the value for service.Env.Schemas. It needs env.Host.
+func NewRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
+	deps := store.Deps{Host: env.Host, Sync: metastore.New(env.Ensemble).Sync, Clock: env.Clock, Log: env.Observer.Log}
+	var permits func(*policy.Principal) (registry.Permits, error)
+	if env.Broker == nil {
+		err := subjects.Unavailable.Errorf("Schemas are unavailable, because Kafka is disabled on this node")
+		deps.Catalog = func() *catalog.Snapshot { return &catalog.Snapshot{} }
+		deps.Sync = func(context.Context) error { return err }
+		permits = func(*policy.Principal) (registry.Permits, error) { return nil, err }
+	} else {
+		server := broker.ServerOf(env.Broker)
+		deps.Catalog, deps.HighWatermark, permits = env.Broker.Catalog, server.HighWatermark, server.Permits
+	}
+	s := store.New(store.Config{NodeID: cfg.NodeID, Enabled: isEnabled(cfg, env), BytesMax: stateBytesMax(cfg)}, deps)
+	parsersMax := int(min(1+cfg.Limits.Memory/(256<<20), 4))
+	return registry.New(parsersMax, registry.Deps{Store: s, Catalog: deps.Catalog, Permits: permits})
+}
+
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	r, enabled := env.Schemas.(*registry.Registry), isEnabled(&cfg, env)
+	s := service.Service{Routes: schemaapi.Routes(r, enabled), Kinds: schemakinds.Kinds(r, enabled)}
+	if !enabled {
+		return s, nil
+	}
+	broker.ServerOf(env.Broker).ProtectRegistryTopic(api.SchemasTopic)
+	server := &rest.Server{Registry: r, API: env.API, Host: env.Host}
+	s.Listeners = []listener.Spec{{
+		Name: "schema-registry", Flag: "schema-registry-listen", Address: cfg.SchemaRegistry, Protocol: policy.HTTP,
+		Sections: []console.Section{{Path: "/", Router: server}},
+	}}
+	m := &monitor{registry: r, server: server, bytesMax: stateBytesMax(&cfg)}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	s.Metrics, s.Findings = m.writeMetrics, m.findings
+	s.Start = func() { running.Go(func() { m.run(ctx, env.Ready) }) }
+	s.Close = func() {
+		cancel()
+		running.Wait()
+		r.Store.Close()
+	}
+	return s, nil
+}

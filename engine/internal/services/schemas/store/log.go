@@ -1,0 +1,258 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api"
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/kafkaserver"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/services/schemas/subjects"
+)
+
+const (
+	// writerHeader has the ID of the node that wrote a record.
+	writerHeader = "cairn-registry-node"
+	// registryProtocol is the protocol type of the group in which other registries elect a primary.
+	registryProtocol = "sr"
+	fetchBytes       = 256 << 10
+	// readTimeout ends the wait for a leader that has lost its power or network.
+	readTimeout = 4 * time.Second
+
+	latestOffset, earliestOffset = -1, -2
+)
+
+var (
+	errOvertaken = errors.New("other changes keep coming first")
+	errOmitted   = errors.New("the response omits the partition")
+)
+
+// topicLog makes the Kafka requests for the registry's topic. It does not retry them.
+type topicLog struct {
+	node int32
+	deps Deps
+
+	mu     sync.Mutex // protects the fields below; no request is made while it is held
+	lease  *host.Lease
+	client *kgo.Client
+}
+
+func topicSettings() map[string]string {
+	return map[string]string{"cleanup.policy": "compact", "cairn.durability": "flushed", "unclean.leader.election.enable": "false"}
+}
+
+func (l *topicLog) topic() *catalog.Topic {
+	if t := l.deps.Catalog().Topic(api.SchemasTopic); t != nil && !t.Deleting {
+		return t
+	}
+	return nil
+}
+
+func (l *topicLog) connect() (*kgo.Client, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lease != nil {
+		return l.client, context.Cause(l.lease.Context())
+	}
+	lease, err := l.deps.Host.Begin(context.Background(), host.Request{Principal: policy.Principal{Owner: true}, Unlimited: true})
+	if err != nil {
+		return nil, err
+	}
+	if l.client, err = lease.Kafka(kgo.ClientID(kafkaserver.RegistryClientID)); err != nil {
+		lease.End()
+		return nil, err
+	}
+	l.lease = lease
+	return l.client, nil
+}
+
+func (l *topicLog) disconnect() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lease != nil {
+		l.lease.End()
+		l.lease, l.client = nil, nil
+	}
+}
+
+func askLeader[R kmsg.Response](ctx context.Context, l *topicLog, t *catalog.Topic, request kmsg.Request, timeout time.Duration) (none R, _ error) {
+	leader := l.deps.Catalog().LeaderOf(t.Partition(0))
+	if leader == catalog.NoLeader {
+		return none, errors.New("its partition has no leader")
+	}
+	client, err := l.connect()
+	if err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	response, err := client.Broker(int(leader)).Request(ctx, request)
+	if err != nil {
+		return none, fmt.Errorf("node %d: %w", leader, err)
+	}
+	return response.(R), nil
+}
+
+// end returns the high watermark. A new leader reports none until it covers all acknowledged records.
+func (l *topicLog) end(ctx context.Context, t *catalog.Topic) (int64, error) {
+	if end, ok := l.deps.HighWatermark(t); ok && t.Partition(0).Leader == l.node {
+		return end, nil
+	}
+	return l.listOffset(ctx, t, latestOffset)
+}
+
+func (l *topicLog) listOffset(ctx context.Context, t *catalog.Topic, which int64) (int64, error) {
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Timestamp, p.CurrentLeaderEpoch = which, t.Partition(0).LeaderEpoch
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	response, err := askLeader[*kmsg.ListOffsetsResponse](ctx, l, t, request, readTimeout)
+	if err != nil {
+		return 0, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return 0, errOmitted
+	}
+	result := response.Topics[0].Partitions[0]
+	return result.Offset, kerr.ErrorForCode(result.ErrorCode)
+}
+
+// read visits the records from start up to end. They are borrowed until visit returns.
+func (l *topicLog) read(ctx context.Context, t *catalog.Topic, start, end int64, visit func(*records.Record) error) error {
+	for r := (records.Range{Start: start, End: end}); r.Start < r.End; {
+		fetched, err := l.fetch(ctx, t, r.Start)
+		switch before := r.Start; {
+		case errors.Is(err, kerr.OffsetOutOfRange):
+			if r.Start, err = l.listOffset(ctx, t, earliestOffset); err == nil && r.Start <= before {
+				err = kerr.OffsetOutOfRange
+			}
+		case err != nil:
+		case len(fetched.RecordBatches) > 0:
+			err = records.WalkFetched(ctx, &batch.Streamer{}, fetched, &r, visit)
+		default:
+			err = fmt.Errorf("the leader returned no records at offset %d", r.Start)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *topicLog) fetch(ctx context.Context, t *catalog.Topic, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = offset, fetchBytes, t.Partition(0).LeaderEpoch
+	request := kmsg.NewPtrFetchRequest()
+	request.MaxBytes = fetchBytes
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	response, err := askLeader[*kmsg.FetchResponse](ctx, l, t, request, readTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return nil, errOmitted
+	}
+	result := &response.Topics[0].Partitions[0]
+	return result, kerr.ErrorForCode(result.ErrorCode)
+}
+
+// write appends one batch at the offset. The error is errOvertaken if the log does not end there.
+func (l *topicLog) write(ctx context.Context, t *catalog.Topic, offset int64, all []subjects.Record) error {
+	builder := batch.NewBuilder(batch.NewOptions())
+	for _, r := range all {
+		builder.Append(l.deps.Clock.Now().UnixMilli(), r.Key, r.Value, batch.HeaderField{Key: writerHeader, Value: strconv.AppendInt(nil, int64(l.node), 10)})
+	}
+	built, err := builder.Build(nil)
+	if err != nil {
+		return err
+	}
+	batch.Stamp(built, offset, -1)
+	request := kmsg.NewPtrProduceRequest()
+	request.Acks = -1
+	request.Topics = []kmsg.ProduceRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: built}}}}
+	response, err := askLeader[*kmsg.ProduceResponse](ctx, l, t, request, operationTimeout)
+	if err != nil {
+		return err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return errOmitted
+	}
+	result := response.Topics[0].Partitions[0]
+	switch err = kerr.ErrorForCode(result.ErrorCode); {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return errOvertaken
+	case err != nil && result.ErrorMessage != nil:
+		return errors.New(*result.ErrorMessage)
+	}
+	return err
+}
+
+func writerOf(r *records.Record) int32 {
+	for _, h := range r.Headers {
+		if node, err := strconv.ParseInt(string(h.Value), 10, 32); err == nil && h.Key == writerHeader {
+			return int32(node)
+		}
+	}
+	return 0
+}
+
+func (l *topicLog) create(ctx context.Context) error {
+	client, err := l.connect()
+	if err != nil {
+		return err
+	}
+	settings := topicSettings()
+	settings["segment.bytes"] = "4194304" // only sealed segments are compacted
+	_, err = task.EnsureTopic(ctx, client, api.SchemasTopic, 1, settings)
+	return err
+}
+
+// adopt gives an existing topic the settings without which schemas could be lost.
+func (l *topicLog) adopt(ctx context.Context, t *catalog.Topic) error {
+	var changes []kadm.AlterConfig
+	for name, value := range topicSettings() {
+		if t.Overrides[name] != value {
+			changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+		}
+	}
+	client, err := l.connect()
+	if err != nil || changes == nil {
+		return err
+	}
+	responses, err := kadm.NewClient(client).AlterTopicConfigs(ctx, changes, t.Name)
+	for _, r := range responses {
+		if r.Err != nil {
+			return fmt.Errorf("change its settings: %w %s", r.Err, r.ErrMessage)
+		}
+	}
+	return err
+}
+
+// otherRegistry returns the group of another registry that runs on this cluster, or "".
+func (l *topicLog) otherRegistry(ctx context.Context) (string, error) {
+	client, err := l.connect()
+	if err != nil {
+		return "", err
+	}
+	groups, err := kadm.NewClient(client).ListGroups(ctx, "Stable", "PreparingRebalance", "CompletingRebalance")
+	for _, g := range groups.Sorted() {
+		if g.ProtocolType == registryProtocol {
+			return g.Group, nil
+		}
+	}
+	return "", err
+}

@@ -1,0 +1,167 @@
+package subjects
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cairn/engine/api"
+	"cairn/engine/api/schemafmt"
+	"cairn/engine/internal/services/schemas/canonical"
+)
+
+// unparsedBytesMax is the size up to which JSON is identified before the parser has applied its
+// limits. Most requests are for known schemas, and then need no parser.
+const unparsedBytesMax = 16 << 10
+
+// candidate is a schema from a request.
+type candidate struct {
+	*Schema
+	parsed *schemafmt.Schema // nil until it is needed
+}
+
+// Source returns a schema with all that it references.
+func (s *State) Source(c *Schema) (schemafmt.Source, error) {
+	source := schemafmt.Source{Format: c.Format, Text: c.Text}
+	seen := map[string]bool{}
+	var visit func([]api.SchemaReference) error
+	visit = func(references []api.SchemaReference) error {
+		for _, r := range references {
+			if seen[r.Name] {
+				continue
+			}
+			if seen[r.Name] = true; len(seen) > schemafmt.ImportsMax {
+				return errManyReferences()
+			}
+			// If several versions have one name, the schema's own reference takes precedence.
+			if i := slices.IndexFunc(c.References, func(own api.SchemaReference) bool { return own.Name == r.Name }); i >= 0 {
+				r = c.References[i]
+			}
+			v, err := s.resolve(r, true)
+			if err == nil {
+				err = visit(v.References)
+			}
+			if err != nil {
+				return err
+			}
+			source.Imports = append(source.Imports, schemafmt.Import{Name: r.Name, Text: v.Text})
+		}
+		return nil
+	}
+	err := visit(c.References)
+	return source, err
+}
+
+// Parse parses a schema. The result is large, and is not cached.
+func (s *State) Parse(c *Schema) (*schemafmt.Schema, error) {
+	source, err := s.Source(c)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := schemafmt.Parse(source)
+	if err != nil {
+		return nil, InvalidSchema.Errorf("Invalid %s schema: %v", c.Format, err)
+	}
+	return parsed, nil
+}
+
+// Serialized returns a Protobuf schema as a FileDescriptorProto in base64.
+func (s *State) Serialized(c *Schema) (string, error) {
+	parsed, err := s.Parse(c)
+	if err != nil {
+		return "", err
+	}
+	return canonical.Serialized(parsed.Protobuf())
+}
+
+func (s *State) resolve(r api.SchemaReference, deleted bool) (*Version, error) {
+	v, err := s.Version(r.Subject, r.Version, deleted && r.Version > 0)
+	if err != nil {
+		return nil, InvalidSchema.Errorf("Invalid reference %.300q: subject '%.300s' has no version %d", r.Name, r.Subject, r.Version)
+	}
+	return v, nil
+}
+
+func errManyReferences() error {
+	return InvalidSchema.Errorf("The schema has more than %d direct and indirect references", schemafmt.ImportsMax)
+}
+
+// identify resolves the references of a request, and computes its GUID.
+func (s *State) identify(q *api.NewSchema, deleted bool) (*candidate, error) {
+	c := &candidate{Schema: &Schema{Format: cmp.Or(schemafmt.Format(strings.ToUpper(q.Type)), schemafmt.Avro), Text: strings.TrimPrefix(q.Schema, "\uFEFF")}}
+	switch {
+	case c.Format != schemafmt.Avro && c.Format != schemafmt.Protobuf && c.Format != schemafmt.JSON:
+		return nil, InvalidSchema.Errorf("Invalid schema type %.40q: use AVRO, PROTOBUF or JSON", q.Type)
+	case strings.TrimSpace(c.Text) == "":
+		return nil, InvalidSchema.Errorf("Empty schema")
+	case len(q.References) > schemafmt.ImportsMax:
+		return nil, errManyReferences()
+	}
+	for _, r := range q.References {
+		v, err := s.resolve(r, deleted)
+		if err != nil {
+			return nil, err
+		}
+		if v.Format != c.Format {
+			return nil, InvalidSchema.Errorf("Invalid reference %.300q: its type is %s, not %s", r.Name, v.Format, c.Format)
+		}
+		r.Version = v.Number
+		if slices.ContainsFunc(c.References, func(other api.SchemaReference) bool { return other.Name == r.Name && other != r }) {
+			return nil, InvalidSchema.Errorf("Invalid reference %.300q: two references have this name", r.Name)
+		}
+		c.References = append(c.References, r)
+	}
+	text := c.Text
+	if c.Format == schemafmt.Protobuf || len(text) > unparsedBytesMax {
+		if err := c.parse(s); err != nil {
+			return nil, err
+		}
+	}
+	if c.Format == schemafmt.Protobuf {
+		text = canonical.Protobuf(c.parsed.Protobuf())
+	}
+	c.GUID = c.digest(text)
+	return c, nil
+}
+
+func (c *candidate) parse(s *State) (err error) {
+	if c.parsed == nil {
+		c.parsed, err = s.Parse(c.Schema)
+	}
+	return err
+}
+
+// format gives a parsed candidate the text that is stored. A .proto file keeps its comments.
+func (c *candidate) format(s *State, normalize bool) error {
+	switch {
+	case c.Format == schemafmt.Protobuf:
+		if serialized := !strings.ContainsAny(c.Text, ";{"); serialized || normalize {
+			c.Text = canonical.Protobuf(c.parsed.Protobuf())
+			if _, err := s.Parse(c.Schema); err != nil {
+				return fmt.Errorf("%w (after its conversion to a .proto file)", err)
+			}
+		}
+	case c.Format == schemafmt.Avro && strings.HasPrefix(canonical.Avro(c.Text), `"`):
+		c.Text = canonical.Avro(c.Text) // clients expect "string" for {"type":"string"}
+	case normalize:
+		c.Text = canonical.JSON(c.Text)
+	default:
+		c.Text = canonical.Compact(c.Text)
+	}
+	return nil
+}
+
+// among returns the newest of the versions that has the candidate's schema, or nil.
+func (c *candidate) among(s *State, versions []*Version) *Version {
+	for _, v := range slices.Backward(versions) {
+		if c.equals(s, v.Schema) {
+			return v
+		}
+	}
+	return nil
+}
+
+func (c *candidate) equals(s *State, stored *Schema) bool {
+	return stored.GUID == c.GUID || stored.Format == c.Format && s.identityOf(stored) == c.GUID
+}
