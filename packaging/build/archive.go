@@ -144,7 +144,7 @@ func (r *release) writeImage() error {
 			"config": map[string]any{
 				"User": fmt.Sprintf("%d:%[1]d", imageUser), "Entrypoint": []string{"/cairn"}, "Cmd": []string{"start"},
 				"Env":          []string{"CAIRN_DATA=/data", "CAIRN_LAN=true"},
-				"ExposedPorts": map[string]any{"9092/tcp": struct{}{}, "2181/tcp": struct{}{}, "9600/tcp": struct{}{}, "9601/tcp": struct{}{}},
+				"ExposedPorts": map[string]any{"9092/tcp": struct{}{}, "2181/tcp": struct{}{}, "9600/tcp": struct{}{}, "9601/tcp": struct{}{}, "1883/tcp": struct{}{}, "8081/tcp": struct{}{}},
 				"Volumes":      map[string]any{"/data": struct{}{}},
 				"Labels":       map[string]string{"org.opencontainers.image.title": "cairn", "org.opencontainers.image.version": r.version, "org.opencontainers.image.licenses": "Apache-2.0"},
 			},

@@ -70,6 +70,18 @@ func TestChartDefaults(t *testing.T) {
 	}
 }
 
+func TestChartOpensOptionalPorts(t *testing.T) {
+	off, err := render()
+	must(t, err)
+	on, err := render("--set", "mqtt.enabled=true,mqtt.external=NodePort,schemaRegistry.enabled=true")
+	must(t, err)
+	for _, text := range []string{"CAIRN_MQTT_LISTEN", "CAIRN_SCHEMA_REGISTRY_LISTEN", "{port: 1883}, {port: 8081}]", "targetPort: schemas", "nodePort: 31883"} {
+		if strings.Contains(off, text) || !strings.Contains(on, text) {
+			t.Errorf("%q should appear only if the ports are enabled", text)
+		}
+	}
+}
+
 // A pod that clients could not reach must not start, so it must not have a configuration file.
 func TestChartConfiguresOnlyReachablePods(t *testing.T) {
 	for values, want := range map[string]int{
@@ -99,7 +111,8 @@ func TestChartRefusesUnsafeValues(t *testing.T) {
 		"replicas=-1":                 "replicas",
 		"antiAffinity=hard":           "antiAffinity",
 		"settings.kafka-listen=:9092": "kafka-listen",
-		"external.enabled=true":       "external.host is required",
+		"mqtt.enabled=true,mqtt.external=NodePort,security.enabled=false": "requires security.enabled",
+		"external.enabled=true":                                          "external.host is required",
 		"external.enabled=true,external.type=LoadBalancer":               "external.domain is required",
 		"external.enabled=true,external.host=lan,security.enabled=false": "requires security.enabled",
 	} {

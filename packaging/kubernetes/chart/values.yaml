@@ -51,12 +51,12 @@ podDisruptionBudget:
 
 networkPolicy:
   enabled: true
-  # NetworkPolicy peers that may use Kafka, ZooKeeper and HTTP. The default is the release's namespace.
+  # NetworkPolicy peers that may use the client ports. The default is the release's namespace.
   clients:
     - podSelector: {}
   # Further peers that may use only HTTP, such as Prometheus.
   monitoring: []
-  # Peers that may use the external listener. Empty means any address.
+  # Peers that may use the external listener and mqtt.external. Empty means any address.
   external: []
 
 serviceMonitor:
@@ -76,6 +76,18 @@ external:
   # LoadBalancer: the bootstrap address is SERVICE.DOMAIN:9094, and each pod has POD.DOMAIN:9094.
   domain: ""
   annotations: {}
+
+# MQTT on port 1883, which also accepts TLS and WebSocket.
+mqtt:
+  enabled: false
+  # NodePort or LoadBalancer adds a Service for devices outside Kubernetes.
+  external: ""
+  nodePort: 31883
+  annotations: {}
+
+# The schema registry on port 8081.
+schemaRegistry:
+  enabled: false
 
 # Top-level settings of cairn.toml, such as log-level.
 settings: {}

@@ -1,5 +1,5 @@
 {{- $name := include "cairn.name" . }}
-{{- include "cairn.checkSettings" (list "settings" .Values.settings "data lan join node box expect secret-file link-listen link-advertise kafka-listen kafka-advertise zookeeper-listen http-listen zoo-cfg kafka connector") }}
+{{- include "cairn.checkSettings" (list "settings" .Values.settings "data lan join node box expect secret-file link-listen link-advertise kafka-listen kafka-advertise zookeeper-listen http-listen mqtt-listen schema-registry-listen floating-ip zoo-cfg kafka connector") }}
 {{- include "cairn.checkSettings" (list "kafka" .Values.kafka "listeners advertised.listeners listener.security.protocol.map") }}
 {{- /* Only the first pods may bootstrap the cluster. The others wait to join it. */}}
 {{- $initial := int (min (int .Values.replicas | default 3) 3) }}

@@ -17,11 +17,19 @@ spec:
       ports: [{port: 9601}, {port: 9600}, {port: 9092}]
     {{- with .Values.networkPolicy.clients }}
     - from: {{ toJson . }}
-      ports: [{port: 9092}, {port: 2181}, {port: 9600}]
+      ports: [{port: 9092}, {port: 2181}, {port: 9600}
+        {{- if ($.Values.mqtt).enabled }}, {port: 1883}{{ end }}
+        {{- if ($.Values.schemaRegistry).enabled }}, {port: 8081}{{ end }}]
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}
     - from: {{ toJson . }}
       ports: [{port: 9600}]
+    {{- end }}
+    {{- if and (.Values.mqtt).enabled (.Values.mqtt).external }}
+    - ports: [{port: 1883}]
+      {{- with .Values.networkPolicy.external }}
+      from: {{ toJson . }}
+      {{- end }}
     {{- end }}
     {{- if .Values.external.enabled }}
     - ports: [{port: 9094}]

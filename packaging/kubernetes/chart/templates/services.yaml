@@ -11,6 +11,12 @@ spec:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: zookeeper, port: 2181, targetPort: zookeeper}
     - {name: http, port: 9600, targetPort: http}
+    {{- if (.Values.mqtt).enabled }}
+    - {name: mqtt, port: 1883, targetPort: mqtt}
+    {{- end }}
+    {{- if (.Values.schemaRegistry).enabled }}
+    - {name: schemas, port: 8081, targetPort: schemas}
+    {{- end }}
 ---
 # Lists all pods, including those that are not ready, for joining nodes and for Prometheus.
 apiVersion: v1

@@ -62,6 +62,15 @@ spec:
             - {name: CAIRN_ZOOKEEPER_LISTEN, value: ":2181"}
             - {name: CAIRN_HTTP_LISTEN, value: ":9600"}
             {{- end }}
+            {{- if (.Values.mqtt).enabled }}
+            - {name: CAIRN_MQTT_LISTEN, value: ":1883"}
+            {{- if not (or .Values.security.enabled (hasKey .Values.settings "mqtt-login")) }}
+            - {name: CAIRN_MQTT_LOGIN, value: optional}
+            {{- end }}
+            {{- end }}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - {name: CAIRN_SCHEMA_REGISTRY_LISTEN, value: ":8081"}
+            {{- end }}
             {{- if .Values.serviceMonitor.enabled }}
             - {name: CAIRN_PUBLIC_METRICS, value: "true"}
             {{- end }}
@@ -71,6 +80,12 @@ spec:
             - {name: zookeeper, containerPort: 2181}
             - {name: http, containerPort: 9600}
             - {name: nodes, containerPort: 9601}
+            {{- if (.Values.mqtt).enabled }}
+            - {name: mqtt, containerPort: 1883}
+            {{- end }}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - {name: schemas, containerPort: 8081}
+            {{- end }}
             {{- if .Values.external.enabled }}
             - {name: external, containerPort: 9094}
             {{- end }}
