@@ -93,8 +93,12 @@ func observe() ([]found, error) {
 
 // addAddress records an address. IPv6 addresses that the kernel creates itself (link-local
 // addresses, and non-permanent addresses from router advertisements) are left out of Addresses.
+// The node's floating address (platform/floating) is ignored, or the next plan would delete it.
 func (f *found) addAddress(a netlink.Addr) {
 	p := prefixOf(a.IPNet)
+	if p.Addr().Is4() && p.IsSingleIP() && a.Flags&unix.IFA_F_PERMANENT == 0 {
+		return
+	}
 	f.all = append(f.all, p)
 	if p.Addr().Is4() || a.Flags&unix.IFA_F_PERMANENT != 0 && !p.Addr().IsLinkLocalUnicast() {
 		f.Addresses = append(f.Addresses, p)

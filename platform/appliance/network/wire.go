@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/network/lease"
+	"cairn/platform/internal/arp"
 )
 
 // Header lengths and DHCP ports.
@@ -17,7 +18,6 @@ const (
 	etherHeader = 14
 	ipHeader    = 20
 	udpHeader   = 8
-	arpLength   = 28
 	frameMax    = 1 << 11
 	clientPort  = 68
 	serverPort  = 67
@@ -142,22 +142,12 @@ func payload(frame []byte) []byte {
 
 // ask sends an ARP request (RFC 826).
 func (w *wire) ask(a *lease.ARP) error {
-	b := append(w.frame(unix.ETH_P_ARP), 0, 1, 8, 0, 6, 4, 0, 1) // Ethernet, IPv4, a request
-	sender, target := a.Sender.As4(), a.Target.As4()
-	b = append(append(b, a.Card...), sender[:]...)
-	b = append(append(b, 0, 0, 0, 0, 0, 0), target[:]...)
-	_, err := w.file.Write(b)
+	_, err := w.file.Write(arp.Packet(*a).Request())
 	return err
 }
 
 // parseARP parses an ARP request or reply.
 func parseARP(frame []byte) (a lease.ARP, ok bool) {
-	if len(frame) < etherHeader+arpLength {
-		return a, false
-	}
-	b := frame[etherHeader:]
-	if [6]byte(b) != [6]byte{0, 1, 8, 0, 6, 4} {
-		return a, false
-	}
-	return lease.ARP{Card: net.HardwareAddr(b[8:14]), Sender: netip.AddrFrom4([4]byte(b[14:])), Target: netip.AddrFrom4([4]byte(b[24:]))}, true
+	p, ok := arp.Parse(frame)
+	return lease.ARP(p), ok
 }
