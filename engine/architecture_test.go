@@ -143,7 +143,8 @@ var one = map[string][]string{
 	"github.com/insomniacslk/dhcp":      {"cairn/platform/appliance/network/lease"},
 	"github.com/miekg/dns":              {"cairn/platform/discovery"},
 	"github.com/hashicorp/mdns":         {"cairn/platform/discovery"},
-	"github.com/vishvananda":            {"cairn/platform/appliance/network"},
+	"github.com/vishvananda":            {"cairn/platform/appliance/network", "cairn/platform/floating"},
+	"github.com/coder/websocket":        {"cairn/engine/internal/services/mqtt/gateway"},
 	"github.com/xdg-go/scram":           {}, // a client for tests
 	"github.com/xdg-go/stringprep":      {"cairn/engine/access"},
 	"github.com/klauspost/compress":     {"cairn/engine/broker/batch", "cairn/engine/internal/services/connect/delivery", "cairn/engine/internal/services/connect/files", "cairn/cmd/cairn-image/initramfs", "cairn/cmd/cairn-image/disk"},

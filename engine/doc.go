@@ -82,6 +82,7 @@
 //	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
 //	  services/history      the main metrics of the last 24 hours, in memory
 //	  services/site         the cluster's site name
+//	  services/floatingip   keeps one IP address on a working node
 //	  services/shutdowns    the nodes that have shut down gracefully, in memory
 //	  services/notify       sends findings to webhooks, without a quorum or a disk
 //	    notify/alert        when a finding opens and resolves, and which node sends it; pure
@@ -113,6 +114,9 @@
 //	    mqtt/state          sessions, queues and retained messages, and their log records; pure
 //	    mqtt/hub            the protocol's state machine, on the leader of the private log; pure
 //	    mqtt/server         runs the hub, forwards clients to it, and has the Go API
+//	    mqtt/rights         what a client may publish and receive
+//	    mqtt/acls           stores MQTT ACLs: routes, the site file and backups
+//	    mqtt/gateway        the listeners: WebSocket, logins and their findings
 //	  services/connectors   the service that runs connectors and transforms
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share

@@ -47,6 +47,12 @@ const (
 	BackupRatio    = 2.0              // a backup's time, divided by kcat's
 )
 
+// The speeds of the suite mqtt, from a fault to newly acknowledged messages.
+const (
+	MQTTFailover    = 3 * time.Second // for clients that know every node
+	FloatingAddress = 5 * time.Second // for a client with one address
+)
+
 // The speeds of the suite faults. A failover ends with the next acknowledged write.
 const (
 	FailoverP95       = time.Second // Kafka after a kill, and ZooKeeper after any fault

@@ -8,7 +8,9 @@ import (
 	"cairn/engine/internal/services/api/znodeapi"
 	"cairn/engine/internal/services/connectors"
 	"cairn/engine/internal/services/fleet"
+	"cairn/engine/internal/services/floatingip"
 	"cairn/engine/internal/services/mqtt"
+	"cairn/engine/internal/services/mqtt/acls"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/schemas"
@@ -35,6 +37,8 @@ func List(hook *connectors.Hook) []Entry {
 		{"node API", nodeapi.Open},
 		{"admin API", adminapi.Open},
 		{"site name", site.Open},
+		{"floating address", floatingip.Open},
+		{"MQTT ACLs", acls.Open},
 		{"site file", sitefile.Open},
 		{"schema registry", schemas.Open},
 		{"Kafka API", kafkaapi.Open},

@@ -18,13 +18,14 @@ import (
 // ACLCommand returns `cairn acl`.
 func ACLCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "acl", Short: "Manage the ACLs that authorize Kafka clients",
+		Use: "acl", Short: "Manage the ACLs that authorize Kafka and MQTT clients",
 		Long: "Manage the ACLs that authorize Kafka clients. ACLs are enforced after `cairn security enable`, or\n" +
 			"if authorizer.class.name is set in the [kafka] table of the configuration file. To change them, run\n" +
 			"this command on a node's machine as root or as a member of the group cairn, or log in as a user\n" +
-			"with the admin role.",
+			"with the admin role. With --mqtt, the commands manage MQTT ACLs instead, through the HTTP API.",
 	}
 	cli.AddBootstrap(c)
+	cli.AddHTTP(c)
 	cli.Group(c)
 	c.AddCommand(aclAdd("allow", "Allow a user to perform operations on resources"), aclAdd("deny", "Deny a user operations on resources, even if another ACL allows them"), aclRemove(), aclList())
 	return c
@@ -33,6 +34,7 @@ func ACLCommand() *cobra.Command {
 // aclResourceFlags are the flags that select the resources and the client host of an ACL.
 type aclResourceFlags struct {
 	topics, groups, transactions *[]string
+	mqtt                         *[]string
 	cluster                      *bool
 	host                         *string
 }
@@ -42,6 +44,7 @@ func addACLResourceFlags(c *cobra.Command) aclResourceFlags {
 		topics:       c.Flags().StringArray("topic", nil, "topic that the ACL applies to (repeatable); readings* matches every topic whose name starts with readings, and * matches all topics"),
 		groups:       c.Flags().StringArray("group", nil, "consumer group that the ACL applies to (repeatable); app* matches every group whose name starts with app"),
 		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id that the ACL applies to (repeatable); app* matches every id that starts with app"),
+		mqtt:         c.Flags().StringArray("mqtt", nil, "MQTT topic filter that the ACL applies to (repeatable), for the operations read, write and all; the level {user} stands for the client's user name"),
 		cluster:      c.Flags().Bool("cluster", false, "select Kafka's Cluster resource, whose ACLs control cluster-wide operations"),
 		host:         c.Flags().String("host", "", "client IP address that the ACL applies to (default: any address)"),
 	}
@@ -55,7 +58,7 @@ func (o aclResourceFlags) named() bool {
 // error if the flags select no resource.
 func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
 	if !o.named() {
-		return cli.Usage("no resource specified: use --topic, --group, --transactional-id or --cluster")
+		return cli.Usage("no resource specified: use --topic, --group, --transactional-id or --cluster, or --mqtt")
 	}
 	about := func(names []string, add func(*kadm.ACLBuilder, ...string) *kadm.ACLBuilder) error {
 		for _, name := range names {
@@ -103,10 +106,14 @@ func aclAdd(verb, short string) *cobra.Command {
 		Use: verb + " USER OPERATION…", Short: short, Args: cobra.MinimumNArgs(2),
 		Long: "Valid operations are read, write, create, delete, alter, describe, describe-configs,\n" +
 			"alter-configs, cluster-action, idempotent-write and all. The user * matches all users.",
-		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings*' --group dashboard",
+		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings*' --group dashboard\n" +
+			"  cairn acl " + verb + " '*' write --mqtt 'plant/{user}/#'",
 	}
 	on := addACLResourceFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(*on.mqtt) > 0 {
+			return addMQTTACLs(c, on, verb, args)
+		}
 		operations, err := operationsOf(args[1:])
 		if err != nil {
 			return err
@@ -152,11 +159,15 @@ func aclRemove() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove USER [OPERATION…]", Short: "Remove a user's allow and deny ACLs", Args: cobra.MinimumNArgs(1),
 		Long: "Remove the user's ACLs that match the given operations and resources. If you give no operation,\n" +
-			"all operations match. If you give no resource flag, all resources match.",
+			"all operations match. If you give no resource flag, all Kafka resources match.",
 		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
 	}
 	on := addACLResourceFlags(c)
+	anyFilter := c.Flags().Bool("all-mqtt", false, "select the user's MQTT ACLs, whatever their filter")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(*on.mqtt) > 0 || *anyFilter {
+			return removeMQTTACLs(c, on, args, *anyFilter)
+		}
 		operations, err := operationsOf(args[1:])
 		if err != nil {
 			return err
@@ -205,7 +216,11 @@ func aclList() *cobra.Command {
 		Use: "list [USER]", Short: "List ACLs", Args: cobra.MaximumNArgs(1),
 		Example: "  cairn acl list\n  cairn acl list sensor-7",
 	}
+	mqtt := c.Flags().Bool("mqtt", false, "list the MQTT ACLs instead of Kafka's")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if *mqtt {
+			return listMQTTACLs(c, args)
+		}
 		adm, err := cli.Admin(c)
 		if err != nil {
 			return err

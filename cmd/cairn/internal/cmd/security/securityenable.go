@@ -31,9 +31,9 @@ func securityEnable() *cobra.Command {
 	f.BoolVar(&q.Transition, "transition", false, "start a transition period: accept TLS, logins and ACL changes, but do not refuse any client yet")
 	f.BoolVar(&q.DryRun, "dry-run", false, "only list the clients that the policy would refuse")
 	f.BoolVar(&q.Force, "yes", false, "enable the policy without asking, even if it refuses clients")
-	f.BoolVar(&q.NoAuthentication, "no-authentication", false, "do not require Kafka and ZooKeeper clients to authenticate")
-	f.BoolVar(&q.NoTLS, "no-tls", false, "do not require Kafka and ZooKeeper clients to use TLS")
-	f.BoolVar(&q.NoACLs, "no-acls", false, "do not enforce Kafka ACLs")
+	f.BoolVar(&q.NoAuthentication, "no-authentication", false, "do not require Kafka, ZooKeeper and MQTT clients to authenticate")
+	f.BoolVar(&q.NoTLS, "no-tls", false, "do not require Kafka, ZooKeeper and MQTT clients to use TLS")
+	f.BoolVar(&q.NoACLs, "no-acls", false, "do not enforce Kafka and MQTT ACLs")
 	f.BoolVar(&q.OpenNodePort, "open-node-port", false, "leave the port for traffic between nodes unauthenticated, in order to add a server to an ensemble that is defined by zoo.cfg")
 	c.RunE = func(c *cobra.Command, _ []string) error { return enableSecurity(c, q) }
 	return c
