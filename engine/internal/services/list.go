@@ -11,6 +11,7 @@ import (
 	"cairn/engine/internal/services/floatingip"
 	"cairn/engine/internal/services/mqtt"
 	"cairn/engine/internal/services/mqtt/acls"
+	"cairn/engine/internal/services/mqtt/gateway"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/schemas"
@@ -37,16 +38,17 @@ func List(hook *connectors.Hook) []Entry {
 		{"node API", nodeapi.Open},
 		{"admin API", adminapi.Open},
 		{"site name", site.Open},
-		{"floating address", floatingip.Open},
-		{"MQTT ACLs", acls.Open},
 		{"site file", sitefile.Open},
 		{"schema registry", schemas.Open},
 		{"Kafka API", kafkaapi.Open},
 		{"znode API", znodeapi.Open},
 		{"MQTT", mqtt.Open(srv)},
+		{"MQTT listeners", gateway.Open(srv)},
+		{"MQTT ACLs", acls.Open},
 		{"connectors", hook.Open},
 		{"fleet", fleet.Open(runtime)},
 		{"audit", auditapi.Open},
 		{"notifications", notify.Open},
+		{"floating address", floatingip.Open},
 	}
 }
