@@ -104,6 +104,7 @@
 //	    schemas/rest        the REST API for serializers
 //	    schemas/schemaapi   the routes in /api/v1
 //	    schemas/schemakinds the tables of the site file
+//	  services/queues       the findings about share groups
 //	  services/fleet        fleet health: wiring and routes
 //	    fleet/link          the settings with which a site reaches its centre
 //	    fleet/reporter      a site's reports, sent from memory

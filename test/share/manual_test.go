@@ -54,7 +54,11 @@ func TestManual(t *testing.T) {
 	await(worker+" --max 1", "GROUP_AUTHORIZATION_FAILED")
 	c.CLI("acl", "allow", "resizer", "read", "--topic", "jobs", "--group", "workers")
 	await(worker+" --max 5 --exec false", "delivery 5 failed")
-	await("cairn doctor --json", "share-records-exhausted")
+	var doctors string // only the partition's leader reports
+	for _, n := range c.Nodes {
+		doctors += "CAIRN_DATA=" + n.Data() + " cairn doctor --json || true\n"
+	}
+	await(doctors, "share-records-exhausted")
 
 	_, err = shell(blocks[1][1])
 	harness.Must(t, err)

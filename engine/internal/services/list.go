@@ -14,6 +14,7 @@ import (
 	"cairn/engine/internal/services/mqtt/gateway"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/notify"
+	"cairn/engine/internal/services/queues"
 	"cairn/engine/internal/services/schemas"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/services/site"
@@ -41,6 +42,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"site file", sitefile.Open},
 		{"schema registry", schemas.Open},
 		{"Kafka API", kafkaapi.Open},
+		{"queues", queues.Open},
 		{"znode API", znodeapi.Open},
 		{"MQTT", mqtt.Open(srv)},
 		{"MQTT listeners", gateway.Open(srv)},
