@@ -49,11 +49,11 @@ func TestManual(t *testing.T) {
 		})
 	})
 	c.CreateUser("resizer")
-	worker := fmt.Sprintf("cairn consume jobs --share workers --retry-delay 0s --bootstrap %s --user resizer --password-file %s --ca %s",
+	worker := fmt.Sprintf("cairn consume jobs --share workers --bootstrap %s --user resizer --password-file %s --ca %s",
 		c.Nodes[1].Kafka, c.File("password", harness.Password), c.File("ca.pem", c.CA))
 	await(worker+" --max 1", "GROUP_AUTHORIZATION_FAILED")
 	c.CLI("acl", "allow", "resizer", "read", "--topic", "jobs", "--group", "workers")
-	await(worker+" --max 5 --exec false", "delivery 5 failed")
+	await(worker+" --max 5 --retry-delay 0s --exec false", "delivery 5 failed")
 	var doctors string // only the partition's leader reports
 	for _, n := range c.Nodes {
 		doctors += "CAIRN_DATA=" + n.Data() + " cairn doctor --json || true\n"
