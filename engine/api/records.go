@@ -11,6 +11,16 @@ type Record struct {
 	SizeBytes   int32          `json:"size_bytes" doc:"The size of the key, the value and the headers, before truncation."`
 	Truncated   bool           `json:"truncated,omitempty" doc:"The parameter truncate has cut the key, the value or a header short."`
 	Unreadable  string         `json:"unreadable,omitempty" doc:"Why the key, the value and the headers are missing, if the record cannot be read."`
+	KeySchema   *RecordSchema  `json:"key_schema,omitempty" doc:"With decode=true, if the key names a schema."`
+	ValueSchema *RecordSchema  `json:"value_schema,omitempty" doc:"With decode=true, if the value names a schema."`
+}
+
+// RecordSchema is the schema that a key or value names. Without an Error, that key or value is JSON.
+type RecordSchema struct {
+	ID    int32  `json:"id,omitempty"`
+	GUID  string `json:"guid,omitempty" doc:"Instead of the ID, if the record has a GUID."`
+	Type  string `json:"type,omitempty" doc:"AVRO, PROTOBUF or JSON. Absent if the schema was not found."`
+	Error string `json:"error,omitempty" doc:"Why the data cannot be decoded. The record then has the stored bytes."`
 }
 
 // RecordHeader is a header of a record.

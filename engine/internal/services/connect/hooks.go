@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"sync/atomic"
 
 	"cairn/engine/internal/services/connect/task"
 )
@@ -76,5 +77,34 @@ func (r *Runtime) purgeTopics(ctx context.Context, c *connector) {
 	config := r.looseConfig(c)
 	if err := r.call(ctx, c.name, config, &state{}, &task.Meters{}, c.typ.Purge); err != nil {
 		r.logger(c.name, config).Warn("cannot remove the state of a deleted connector; the next deletion of such a connector tries again", "error", err)
+	}
+}
+
+// known returns the last snapshot without waiting for a quorum. It is empty if there is none.
+func (r *Runtime) known() *snapshot {
+	if s := r.latest.Load(); s != nil {
+		return s
+	}
+	if s, err := r.load(); err == nil {
+		return s
+	}
+	return &snapshot{}
+}
+
+// Derive returns a function that computes a value from the connectors that this node knows, and
+// keeps the value until they change.
+func Derive[T any](r *Runtime, compute func(ofType func(string) []task.Peer) T) func() T {
+	type derived struct {
+		from  *snapshot
+		value T
+	}
+	var last atomic.Pointer[derived]
+	return func() T {
+		s, d := r.known(), last.Load()
+		if d == nil || d.from != s {
+			d = &derived{s, compute(func(typeName string) []task.Peer { return r.peers(s, typeName, "") })}
+			last.Store(d)
+		}
+		return d.value
 	}
 }

@@ -48,6 +48,7 @@ type Deps struct {
 	MayStoreSecrets func() error
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	Logins          *admission.Budget
+	Schemas         task.Schemas
 	// Kafka is nil if this node does not serve Kafka. It then neither runs nor manages connectors.
 	Kafka *Kafka
 	// DialPeer connects to ServePeer on another node. It is nil on a standalone node.

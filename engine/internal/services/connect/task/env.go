@@ -14,6 +14,7 @@ import (
 
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/logtap"
+	"cairn/engine/internal/services/schemas/lookup"
 	"cairn/platform/admission"
 	"cairn/platform/clock"
 )
@@ -38,6 +39,8 @@ type Env struct {
 	Instance string
 	// Peers returns the connectors of the same type, including this one. It needs a quorum.
 	Peers func(context.Context) ([]Peer, error)
+	// Stored returns the connectors of a type, as far as this node knows them. It may be nil in tests.
+	Stored func(typeName string) []Peer
 	// Running returns the running tasks of a type, on all nodes. It may be nil in tests.
 	Running func(ctx context.Context, typeName string) ([]Running, error)
 	// ClusterID and NodeID identify this cluster and this node.
@@ -67,6 +70,8 @@ type Env struct {
 	// Broker(id).Request sends a raw request to one broker. The client is closed when the call that
 	// got this Env returns, and stays usable until then.
 	Kafka func(...kgo.Opt) (*kgo.Client, error)
+	// Schemas is this cluster's schema registry. It may be nil in tests.
+	Schemas Schemas
 	// NodeCertificate returns this node's certificate from the cluster's CA, which it creates if needed.
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// Logins is the node's CPU budget for the TLS handshakes and password checks of a type that listens.
@@ -79,6 +84,9 @@ type Env struct {
 	producers   []*Producer
 	deadLetters deadLetters
 }
+
+// Schemas is a schema registry, with full access.
+type Schemas = lookup.Registry
 
 // RestoredKey is present in the state of a task that has come from a backup. The other keys
 // are older than the restored topics, whose offsets are the same but whose IDs and leader epochs are
