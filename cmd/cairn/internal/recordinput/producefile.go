@@ -111,7 +111,10 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 	var highest int32 // partition
 	err := in.EachWithProgress(c, "Checking", func(r recordfile.Record) error {
 		records++
-		record := flags.Record(r)
+		record, err := flags.Encoded(r)
+		if err != nil {
+			return err
+		}
 		highest = max(highest, record.Partition)
 		if cause := topic.objection(record); cause != "" {
 			return &recordfile.Error{Line: r.Line, Cause: cause}

@@ -28,6 +28,8 @@ type RecordFlags struct {
 	times                  recordfile.TimeOptions
 	zone                   string
 	allowExpired           bool
+	// Encode applies the schemas to a record.
+	Encode func(*kgo.Record) error
 
 	// The fields below are set by parse.
 	HasKey  bool
@@ -215,4 +217,14 @@ func cutKey(line []byte, separator string) (key, value []byte, found bool) {
 		return bytes.Cut(line, []byte("\t"))
 	}
 	return key, value, found
+}
+
+// Encoded is like Record, and also applies Encode.
+func (r *RecordFlags) Encoded(in recordfile.Record) (*kgo.Record, error) {
+	out := r.Record(in)
+	err := r.Encode(out)
+	if err != nil && in.Line > 0 {
+		err = &recordfile.Error{Line: in.Line, Cause: err.Error()}
+	}
+	return out, err
 }

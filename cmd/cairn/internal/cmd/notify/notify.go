@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -149,10 +148,7 @@ func deleteCommand() *cobra.Command {
 	}
 }
 
-// pathOf also escapes dots, so that the names . and .. reach the node's validation.
-func pathOf(name string) string {
-	return "/notifications/" + strings.ReplaceAll(url.PathEscape(cmp.Or(name, " ")), ".", "%2E")
-}
+func pathOf(name string) string { return "/notifications/" + cli.PathSegment(name) }
 
 func explain(code, message string) error {
 	switch code {

@@ -31,6 +31,7 @@ func ProduceCommand() *cobra.Command {
 		Example: "  cairn produce sensors 'temperature 21' --key hall-2 --header unit=celsius\n" +
 			"  journalctl -f | cairn produce logs --key-separator ' '\n" +
 			"  cairn produce sensors --file readings.csv --key-field sensor\n" +
+			"  cairn produce sensors --file readings.csv --schema sensors-value\n" +
 			"  cairn produce kiln --file logger.dat --time-field TIMESTAMP --time-zone +01:00\n" +
 			"  cairn produce hall --file hall.csv --time-field Date --time-field Time --time-format dmy\n" +
 			"  cairn produce hall --file hall.jsonl --time-field at --time-format '%d.%m.%y %H.%M' --dry-run\n" +
@@ -38,6 +39,7 @@ func ProduceCommand() *cobra.Command {
 	}
 	cli.AddBootstrap(c)
 	flags := recordinput.AddRecordFlags(c)
+	encoder := addSchemaFlags(c)
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	timeout := c.Flags().Duration("timeout", kafkaops.GiveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
 	dryRun := c.Flags().Bool("dry-run", false, "print the records instead of producing them, without connecting to a cluster")
@@ -50,12 +52,17 @@ func ProduceCommand() *cobra.Command {
 		if err := flags.Parse(c, args[1:]); err != nil {
 			return err
 		}
+		if err := encoder.open(c); err != nil {
+			return err
+		}
+		flags.Encode = encoder.encode
 		in := &input{c: c, flags: flags, values: args[1:]}
 		if flags.File != "" {
 			if in.file, err = recordinput.OpenInput(c, flags); err != nil {
 				return err
 			}
 			defer in.file.Close()
+			encoder.rows = in.file.Format == recordfile.CSV
 		}
 		if *dryRun {
 			return in.print()
@@ -82,7 +89,13 @@ type input struct {
 
 // each calls yield for every record, and stops at the first error.
 func (in *input) each(activity string, yield func(*kgo.Record) error) error {
-	convert := func(r recordfile.Record) error { return yield(in.flags.Record(r)) }
+	convert := func(r recordfile.Record) error {
+		record, err := in.flags.Encoded(r)
+		if err != nil {
+			return err
+		}
+		return yield(record)
+	}
 	switch {
 	case in.file != nil:
 		return in.file.EachWithProgress(in.c, activity, convert)
@@ -109,8 +122,8 @@ func (in *input) each(activity string, yield func(*kgo.Record) error) error {
 	}
 	lines := bufio.NewScanner(in.c.InOrStdin()) // unlike in a file, every line counts, byte for byte
 	lines.Buffer(make([]byte, 64<<10), recordfile.TextBytesMax)
-	for lines.Scan() {
-		if err := convert(recordfile.Record{Value: bytes.Clone(lines.Bytes())}); err != nil {
+	for line := 1; lines.Scan(); line++ {
+		if err := convert(recordfile.Record{Line: line, Value: bytes.Clone(lines.Bytes())}); err != nil {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ type recordPrinter struct {
 	keys      bool
 	formatter *kgo.RecordFormatter // nil without --format
 	formatted []byte
+	decoder   *recordDecoder // nil without --decode
 }
 
 // newRecordPrinter returns a printer for the flags --format and --keys.
@@ -40,7 +41,12 @@ func newRecordPrinter(out cli.Printer, layout string, keys bool) (*recordPrinter
 	return p, nil
 }
 
-func (p *recordPrinter) print(partition *kgo.FetchPartition, r *kgo.Record) error {
+func (p *recordPrinter) print(partition *kgo.FetchPartition, r *kgo.Record) (err error) {
+	if p.decoder != nil {
+		if r, err = p.decoder.decode(r); err != nil {
+			return err
+		}
+	}
 	switch {
 	case p.formatter != nil:
 		p.formatted = p.formatter.AppendPartitionRecord(p.formatted[:0], partition, r)

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/contexts"
+)
+
+// ConsoleBesideKafka returns a client for the HTTP API of the cluster that a Kafka command uses.
+// flag names the command's flag for that address. Without its value, the address is the first of:
+//
+//  1. The Unix socket, if Kafka uses it.
+//  2. The URL in --address.
+//  3. The context's address, CAIRN_HTTP, or the default port of a bootstrap server, if it reports
+//     Kafka's cluster ID.
+func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
+	if text, _ := c.Flags().GetString(flag); text != "" {
+		return consoleAt(c, text)
+	}
+	if socket, err := selectSocket(c, "bootstrap"); err != nil {
+		return nil, err
+	} else if socket != "" {
+		return socket.Console(), nil
+	}
+	if a, err := parseAddress(ConnectionFlag(c, "address").Value.String()); err == nil && a.protocol == "http" {
+		return consoleAt(c, net.JoinHostPort(a.host, a.port)) // applyAddress has compared the clusters
+	}
+	kafka, err := Kafka(c) // for its error
+	if err != nil {
+		return nil, err
+	}
+	kafka.Close()
+	id, candidates := kafkaClusterID(c), httpCandidates(c)
+	for _, address := range candidates {
+		at, err := consoleAt(c, address)
+		if err != nil || id != "" && id == clusterIDAt(c, givenAddress{flag: "http", text: address}, slices.Concat(contexts.TrustFlags, contexts.IdentityFlags)) {
+			return at, err
+		}
+	}
+	return nil, &ExitError{ExitUnready, fmt.Errorf("the HTTP API of this cluster was not found at %s: give its address with --%s", SomeNames(candidates), flag)}
+}
+
+func httpCandidates(c *cobra.Command) (addresses []string) {
+	if name := targetOf(c.Context()).context; name != "" {
+		if _, settings, err := LoadContext(name); err == nil && settings["http"] != "" {
+			return []string{settings["http"]}
+		}
+	} else if given, ok := AddressGiven(c, "http"); ok && !hasAddress(c) {
+		return []string{given.text}
+	}
+	for _, server := range (givenAddress{flag: "bootstrap", text: ConnectionFlag(c, "bootstrap").Value.String()}).list() {
+		host, _, _ := net.SplitHostPort(server)
+		addresses = append(addresses, net.JoinHostPort(host, DefaultPorts["http"]))
+	}
+	return slices.Compact(addresses)
+}
+
+// consoleAt returns a client for an HTTP address, with the command's login.
+func consoleAt(c *cobra.Command, address string) (*ConsoleClient, error) {
+	probe, err := probeCommand(c, givenAddress{flag: "http", text: address}, slices.Concat(contexts.TrustFlags, contexts.IdentityFlags))
+	if err != nil {
+		return nil, err
+	}
+	probe.SetContext(c.Context())
+	return ConsoleOf(probe)
+}
