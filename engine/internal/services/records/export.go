@@ -84,8 +84,9 @@ type jsonLines struct {
 func NewJSONLines(w io.Writer, topic string) Exporter { return jsonLines{w, topic} }
 
 func (e jsonLines) Write(r *Record) error {
+	key, value := r.stored()
 	_, err := e.w.Write(recordfmt.Marshal(recordfmt.Record{
-		Topic: e.topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: &r.Timestamp, Key: r.Key, Value: r.Value, Headers: exportedHeaders(r),
+		Topic: e.topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: &r.Timestamp, Key: key, Value: value, Headers: exportedHeaders(r),
 	}))
 	return err
 }

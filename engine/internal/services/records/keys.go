@@ -261,7 +261,7 @@ func (p *keyPage) read(ctx context.Context, offsets []int64) (done int, err erro
 	r := Range{Partition: p.partition, Start: ascending[0], End: ascending[len(ascending)-1] + 1}
 	err = p.reader.Scan(ctx, &r, func(record *Record) error {
 		i, wanted := slices.BinarySearch(ascending, record.Offset)
-		if !wanted || record.Unreadable == "" && (record.Key == nil || string(record.Key) != string(p.lookup.key)) {
+		if key, _ := record.stored(); !wanted || record.Unreadable == "" && (key == nil || string(key) != string(p.lookup.key)) {
 			return nil
 		}
 		read = append(read, record.clone(p.bytesMax))

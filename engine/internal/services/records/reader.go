@@ -34,6 +34,7 @@ type Reader struct {
 	records, bytes int64
 	test           Test // nil outside Readers.Search
 	failures       Failures
+	decoding       decoding
 }
 
 // Scan calls visit for each record of a range, in order, and advances the range's start past the
@@ -118,6 +119,9 @@ func (rd *Reader) visitBatch(ctx context.Context, r *Range, h *batch.Header, who
 			}
 			rec = Record{Partition: r.Partition, Offset: offset, Timestamp: stored.Timestamp(h), Headers: rec.Headers[:0]}
 			rec.load(stored, omitted)
+			if rd.decoding.schemas != nil {
+				rd.bytes += rd.decoding.apply(ctx, &rec)
+			}
 			return deliver()
 		})
 	}

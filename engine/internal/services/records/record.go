@@ -21,6 +21,8 @@ type Record struct {
 	Unreadable string
 	// Batch is the stored batch of an unreadable record. A copy of the Record does not have it.
 	Batch []byte
+	// Decoded is nil unless the topic has Schemas, and the key or the value names a schema.
+	Decoded *Decoded
 }
 
 // Header is a header of a record.
@@ -39,6 +41,9 @@ const (
 // memory returns the approximate memory that the record takes, in bytes.
 func (r *Record) memory() int {
 	n := recordOverhead + len(r.Key) + len(r.Value)
+	if d := r.Decoded; d != nil {
+		n += recordOverhead + len(d.storedKey) + len(d.storedValue)
+	}
 	for _, h := range r.Headers {
 		n += headerOverhead + len(h.Key) + len(h.Value)
 	}
@@ -56,6 +61,12 @@ func (r *Record) clone(bytesMax int) Record {
 		return bytes.Clone(b)
 	}
 	c.Key, c.Value, c.Headers, c.Batch = cut(r.Key), cut(r.Value), nil, nil
+	if d := r.Decoded; d != nil {
+		c.Decoded = &Decoded{Key: d.Key, Value: d.Value}
+		if bytesMax == 0 {
+			c.Decoded.storedKey, c.Decoded.storedValue = bytes.Clone(d.storedKey), bytes.Clone(d.storedValue)
+		}
+	}
 	for _, h := range r.Headers {
 		c.Headers = append(c.Headers, Header{h.Key, cut(h.Value)})
 	}

@@ -30,6 +30,8 @@ type Topic struct {
 	Name string
 	// Committed selects read_committed: reads skip aborted transactions and stop at open ones.
 	Committed bool
+	// Schemas, if not nil, makes reads return keys and values that name a schema as JSON.
+	Schemas Schemas
 
 	client     *kgo.Client
 	id         [16]byte

@@ -34,6 +34,7 @@ type KeySelection struct {
 	Base64     bool    `query:"base64" doc:"The parameter key is in base64, with the standard or the URL alphabet."`
 	At         string  `query:"at" doc:"Only records with a timestamp at or before this time: milliseconds since the epoch, RFC 3339, or a duration before now such as -15m."`
 	Partitions []int32 `query:"partition" doc:"Partitions, separated by commas. Default: all."`
+	Decode     bool    `query:"decode" doc:"Convert keys and values that name a schema to JSON. The parameter key remains the stored bytes."`
 	Truncate   int32   `query:"truncate" minimum:"0" doc:"Cut keys, values and header values to this many bytes. Default: do not cut."`
 }
 
@@ -54,7 +55,7 @@ func (s *shared) withKey(ctx context.Context, client *kgo.Client, in *KeySelecti
 			return api.Invalid("key is not base64: %v", err)
 		}
 	}
-	topic, err := (&RecordFilter{TopicPath: in.TopicPath}).open(ctx, client)
+	topic, err := s.open(ctx, client, &RecordFilter{TopicPath: in.TopicPath, Decode: in.Decode})
 	if err != nil {
 		return err
 	}

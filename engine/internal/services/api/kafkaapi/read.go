@@ -18,6 +18,9 @@ func recordsOf(list []records.Record) []v1.Record {
 			Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Key: bytesOf(r.Key), Value: bytesOf(r.Value),
 			SizeBytes: int32(r.Size), Truncated: r.Truncated, Unreadable: r.Unreadable,
 		}
+		if d := r.Decoded; d != nil {
+			out[i].KeySchema, out[i].ValueSchema = d.Key, d.Value
+		}
 		for _, h := range r.Headers {
 			out[i].Headers = append(out[i].Headers, v1.RecordHeader{Key: *bytesOf(append([]byte{}, h.Key...)), Value: bytesOf(h.Value)})
 		}
@@ -66,7 +69,7 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	if err != nil {
 		return RecordPage{}, err
 	}
-	topic, err := in.open(ctx, client)
+	topic, err := s.open(ctx, client, &in.RecordFilter)
 	if err != nil {
 		return RecordPage{}, err
 	}

@@ -26,6 +26,7 @@ const recordsTimeout = 25 * time.Second
 type shared struct {
 	lag     *lag.Recorder
 	readers *records.Readers
+	schemas records.Schemas
 	// requestBytesMax is the size of the largest request that a broker accepts.
 	requestBytesMax int
 	table           *api.Table // nil until the routes are added
@@ -33,7 +34,7 @@ type shared struct {
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	s := &shared{lag: newLagRecorder(env), readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
+	s := &shared{lag: newLagRecorder(env), schemas: env.Schemas, readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}

@@ -23,6 +23,7 @@ type RecordFilter struct {
 	MatchCase  bool    `query:"match_case" doc:"Distinguish upper and lower case in the search."`
 	Key        string  `query:"key" doc:"Only records with exactly this key."`
 	JQ         string  `query:"jq" maxLength:"2000" doc:"Only records for which this jq expression gives a result other than false and null, such as .temperature > 80. A record on which it fails does not match."`
+	Decode     bool    `query:"decode" doc:"Convert keys and values that name a schema to JSON. Filters and fields then apply to that JSON. An export in jsonl keeps the stored bytes."`
 	Isolation  string  `query:"isolation" enum:"read_uncommitted,read_committed" default:"read_uncommitted" doc:"read_committed skips aborted transactions, and stops at open ones."`
 }
 
@@ -73,6 +74,16 @@ func (f *RecordFilter) open(ctx context.Context, client *kgo.Client) (*records.T
 	}
 	topic.Committed = f.Isolation == "read_committed"
 	return topic, topic.CheckRead()
+}
+
+// open is like RecordFilter.open, and applies the parameter decode. The right to read a record
+// includes the right to decode it.
+func (s *shared) open(ctx context.Context, client *kgo.Client, f *RecordFilter) (*records.Topic, error) {
+	topic, err := f.open(ctx, client)
+	if err == nil && f.Decode {
+		topic.Schemas = s.schemas
+	}
+	return topic, err
 }
 
 // RecordBounds holds the parameters that select records by offset and time.

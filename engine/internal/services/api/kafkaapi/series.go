@@ -75,7 +75,7 @@ func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesI
 	if err != nil {
 		return Series{}, err
 	}
-	topic, err := in.open(ctx, client)
+	topic, err := s.open(ctx, client, &in.RecordFilter)
 	if err != nil {
 		return Series{}, err
 	}

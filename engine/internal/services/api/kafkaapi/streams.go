@@ -29,7 +29,7 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	if err != nil {
 		return err
 	}
-	topic, err := in.open(ctx, client)
+	topic, err := s.open(ctx, client, &in.RecordFilter)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 	if err != nil {
 		return err
 	}
-	topic, err := in.open(ctx, client)
+	topic, err := s.open(ctx, client, &in.RecordFilter)
 	if err != nil {
 		return err
 	}
