@@ -49,7 +49,7 @@ func (n *Node) admit(ctx context.Context, config task.Config, peers []task.Peer)
 		return err
 	}
 	defer end()
-	if err := n.withHelper(ctx, id.caller(), func(p *child.Process) error { return prepare(ctx, p, &s, id.caller(), open) }); err != nil {
+	if err := n.withHelper(ctx, id.caller(), func(p *child.Process) error { return n.prepare(ctx, p, &s, id.caller(), open) }); err != nil {
 		return err
 	}
 	if err := id.createOutputs(ctx, &s, topics); err != nil {
@@ -75,8 +75,13 @@ func checkCount(c *Caller, others []Spec) error {
 }
 
 // prepare gives a child the steps and their models. A fault of either is a *task.SettingError.
-func prepare(ctx context.Context, p *child.Process, s *Spec, c *Caller, open opener) error {
-	if err := p.Define(s.Text, s.From); isFault(err) {
+func (n *Node) prepare(ctx context.Context, p *child.Process, s *Spec, c *Caller, open opener) error {
+	p.Schemas = n.schemaFinder(ctx)
+	err := p.Define(s.Text, s.From)
+	if err == nil {
+		err = p.CheckSchemas()
+	}
+	if isFault(err) {
 		return task.Invalid(s.textSetting, "%v", err)
 	} else if err != nil {
 		return err

@@ -8,9 +8,7 @@ import (
 	"cairn/engine/internal/services/transform/steps"
 )
 
-// Infer implements child.Handler. It waits for a server that is down. A transaction must not stay open
-// meanwhile, and cannot be committed in the middle of a batch, so the session then starts again. It
-// also does if the batch has several records, which may be too many for the server.
+// Infer implements child.Handler. It waits for a server that is down.
 func (s *session) Infer(call steps.Call) ([]byte, error) {
 	if s.inference == nil {
 		return nil, inference.ErrUnknownServer
@@ -29,15 +27,25 @@ func (s *session) Infer(call steps.Call) ([]byte, error) {
 			s.env.Meters.Retries.Add(1)
 			s.status.set(noteInference, "it is waiting for its inference server: "+s.env.ExplainTLS(err).Error())
 		}
-		if s.dirty || s.transaction.open || s.batch.records > 1 {
-			task.Sleep(s.ctx, max(s.nextCommit-s.now(), 0)) // then the next session commits its first record
-			return nil, errRestart
-		}
-		if !task.Sleep(s.ctx, min(task.Backoff(tries), refreshInterval)) {
-			return nil, s.ctx.Err()
+		if err := s.pause(tries); err != nil {
+			return nil, err
 		}
 		if !s.identity.caller().Admin {
 			return nil, errRestart
 		}
 	}
+}
+
+// pause waits in the middle of a batch, before another request to a server. A transaction must not
+// stay open meanwhile, and cannot be committed yet, so the session then starts again. It also does if
+// the batch has several records, which may be too many for the server.
+func (s *session) pause(tries int) error {
+	if s.dirty || s.transaction.open || s.batch.records > 1 {
+		task.Sleep(s.ctx, max(s.nextCommit-s.now(), 0)) // then the next session commits its first record
+		return errRestart
+	}
+	if !task.Sleep(s.ctx, min(task.Backoff(tries), refreshInterval)) {
+		return s.ctx.Err()
+	}
+	return nil
 }

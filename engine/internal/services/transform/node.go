@@ -15,6 +15,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/transform/child"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
@@ -32,6 +33,9 @@ type Deps struct {
 	Children child.Launcher
 	// Catalog returns the cluster's metadata. It is nil if this node does not serve Kafka.
 	Catalog func() *catalog.Snapshot
+	Schemas records.Schemas
+	// Mirrored reports whether a link copies the schemas from another cluster.
+	Mirrored func() bool
 }
 
 // Node is what the transforms of one node share. It holds no resources, and is safe for concurrent use.

@@ -100,7 +100,7 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config task.Config, input
 	}
 	defer end()
 	err = n.withHelper(ctx, c, func(p *child.Process) error {
-		if err := prepare(ctx, p, &s, c, open); err != nil {
+		if err := n.prepare(ctx, p, &s, c, open); err != nil {
 			return err
 		}
 		if err := p.ResumeSurvey([]byte(steps.PreviewSurvey)); err != nil {

@@ -139,7 +139,7 @@ func (r *runner) runSession(ctx context.Context) (err error) {
 // runWith loads the steps, the models and the state into a child, and processes the input.
 func (s *session) runWith(p *child.Process) (err error) {
 	r, ctx := s.runner, s.ctx
-	s.child = p
+	s.child, p.Schemas = p, s.awaitSchema
 	r.status.pid.Store(int64(s.child.PID()))
 	defer r.status.pid.Store(0)
 	if err := s.child.Define(r.spec.Text, r.spec.From); isFault(err) {

@@ -79,8 +79,8 @@ func (s *search) warnings() (w *records.Warnings, _ error) {
 func testRecords(p *child.Process, list []records.Record) ([]records.Verdict, error) {
 	v := verdicts{list, make([]records.Verdict, len(list))}
 	for i := range list {
-		if r := &list[i]; r.Size > limits.RecordBytesMax {
-			v.results[i].Failure = fmt.Sprintf("the record has %d bytes, and a filter takes at most %d", r.Size, limits.RecordBytesMax)
+		if r := &list[i]; max(r.Size, len(r.Key)+len(r.Value)) > limits.RecordBytesMax {
+			v.results[i].Failure = fmt.Sprintf("the record has %d bytes, and a filter takes at most %d", max(r.Size, len(r.Key)+len(r.Value)), limits.RecordBytesMax)
 		} else {
 			p.Add(new(recordOf(r, nil)))
 		}

@@ -28,6 +28,7 @@ const (
 	noteLag
 	// From here on, an operator must act.
 	noteInference
+	noteSchema
 	noteIdle
 	noteMemory
 	noteCount
@@ -35,7 +36,7 @@ const (
 
 var noteCodes = [noteCount]task.Code{
 	noteInput: codeInputUnavailable, noteCommit: codeCommitSlow, noteLag: codeLag,
-	noteInference: codeInferenceUnavailable, noteIdle: codeIdleBroken, noteMemory: codeStateLarge,
+	noteInference: codeInferenceUnavailable, noteSchema: codeSchemaUnavailable, noteIdle: codeIdleBroken, noteMemory: codeStateLarge,
 }
 
 // status is what a running task shows to other goroutines.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/engine/internal/services/transform/steps"
 	"cairn/engine/limits"
 )
 
@@ -40,6 +41,10 @@ func (r Refusal) Error() string { return string(r) }
 
 // Process is a running child. After an error other than a Refusal, only Close may be called.
 type Process struct {
+	// Schemas serves the decode and encode steps. An error other than steps.ErrUnknownSchema ends the
+	// request, and is returned unchanged.
+	Schemas steps.SchemaFinder
+
 	*pipe
 	ctx         context.Context
 	cmd         *exec.Cmd

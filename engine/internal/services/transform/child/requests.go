@@ -196,10 +196,14 @@ func (p *Process) call(request kind, f fields, visit func(*message) error) (mess
 			return m, nil
 		case m.kind == kindFailed:
 			return message{}, Refusal(m.string())
+		case m.kind == kindFindSchema:
+			err = p.sendSchema(&m)
 		case visit == nil:
-			return message{}, errMalformed
+			err = errMalformed
+		default:
+			err = visit(&m)
 		}
-		if err := visit(&m); err != nil {
+		if err != nil {
 			return message{}, err
 		}
 	}

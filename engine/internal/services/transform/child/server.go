@@ -85,7 +85,7 @@ func (s *server) respond(m *message) error {
 
 // timeFor returns the CPU time that a request may take.
 func timeFor(k kind) time.Duration {
-	if k == kindModel || k == kindChanges || k == kindMeasure || k == kindSummary {
+	if k == kindModel || k == kindChanges || k == kindMeasure || k == kindSummary || k == kindCheckSchemas {
 		return limits.TransformLoadTime
 	}
 	return limits.TransformCallTime
@@ -100,7 +100,7 @@ func (s *server) handle(m *message) (fields, error) {
 	case kindChanges:
 		s.sendChanges()
 		return nil, nil
-	case kindResume, kindMoveKeys, kindSummary:
+	case kindResume, kindMoveKeys, kindSummary, kindCheckSchemas:
 		return s.handleGroup(m)
 	case kindMeasure:
 		debug.FreeOSMemory() // loading has left garbage
@@ -147,6 +147,8 @@ func (s *server) handleGroup(m *message) (fields, error) {
 	switch g := s.group; {
 	case g == nil:
 		return nil, errUndefined
+	case m.kind == kindCheckSchemas:
+		return nil, s.definition.CheckSchemas(s.findSchema)
 	case m.kind == kindResume:
 		g.Survey.Restore(m.bytes())
 	case m.kind == kindMoveKeys:
@@ -200,7 +202,7 @@ func (s *server) pipeline(partition int32) (*steps.Pipeline, error) {
 	if s.definition == nil {
 		return nil, errUndefined
 	}
-	p, err := steps.New(s.definition, steps.Env{Topic: s.topic, Partition: partition, Group: s.group, Models: s.models, Infer: s.infer, Evaluating: s.watchdog.evaluating.Store})
+	p, err := steps.New(s.definition, steps.Env{Topic: s.topic, Partition: partition, Group: s.group, Models: s.models, Infer: s.infer, Schema: s.findSchema, Evaluating: s.watchdog.evaluating.Store})
 	if err == nil {
 		s.pipelines[partition] = p
 	}
@@ -231,20 +233,29 @@ func (s *server) infer(_ context.Context, call steps.Call) ([]byte, error) {
 	if size := len(call.Body) + len(call.Probe); size > limits.TransformMessageBytesMax-len(call.URL)-64 {
 		return nil, &steps.Rejection{Reason: fmt.Sprintf("the request has %d bytes, and the limit is %d", size, limits.TransformMessageBytesMax)}
 	}
-	s.send(kindInfer, s.fields().string(call.URL).int(int64(call.Timeout)).bytes(call.Body).bytes(call.Probe))
-	if err := s.out.Flush(); err != nil {
-		return nil, err
-	}
-	m, err := s.receive()
+	m, err := s.ask(kindInfer, s.fields().string(call.URL).int(int64(call.Timeout)).bytes(call.Body).bytes(call.Probe), kindInferred)
 	if err != nil {
 		return nil, err
 	}
 	body, rejection := m.bytes(), m.bytes()
 	switch {
-	case m.err != nil || m.kind != kindInferred:
+	case m.err != nil:
 		return nil, errMalformed
 	case rejection != nil:
 		return nil, &steps.Rejection{Reason: string(rejection)}
 	}
 	return body, nil
+}
+
+// ask sends a message to the node, and returns its reply.
+func (s *server) ask(request kind, f fields, reply kind) (message, error) {
+	s.send(request, f)
+	if err := s.out.Flush(); err != nil {
+		return message{}, err
+	}
+	m, err := s.receive()
+	if err == nil && m.kind != reply {
+		err = errMalformed
+	}
+	return m, err
 }

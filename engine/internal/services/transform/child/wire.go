@@ -23,21 +23,23 @@ type kind byte
 
 // The node's messages.
 const (
-	kindDefine    kind = iota + 1 // text of the steps, input topic
-	kindModelPart                 // size of the file, data
-	kindModel                     // name; the parts so far are its file
-	kindRestore                   // partition, key, value
-	kindInput                     // record
-	kindProcess                   // partition; the inputs so far are its records
-	kindCloseIdle                 // partition, time
-	kindFlush                     // partition
-	kindEvict                     // partition
-	kindChanges                   // no fields
-	kindMeasure                   // no fields
-	kindResume                    // saved survey
-	kindMoveKeys                  // no fields
-	kindSummary                   // number of records from which a field is missing
-	kindInferred                  // response body, reason for a rejection (null if there is none)
+	kindDefine       kind = iota + 1 // text of the steps, input topic
+	kindModelPart                    // size of the file, data
+	kindModel                        // name; the parts so far are its file
+	kindRestore                      // partition, key, value
+	kindInput                        // record
+	kindProcess                      // partition; the inputs so far are its records
+	kindCloseIdle                    // partition, time
+	kindFlush                        // partition
+	kindEvict                        // partition
+	kindChanges                      // no fields
+	kindMeasure                      // no fields
+	kindResume                       // saved survey
+	kindMoveKeys                     // no fields
+	kindSummary                      // number of records from which a field is missing
+	kindInferred                     // response body, reason for a rejection (null if there is none)
+	kindCheckSchemas                 // no fields
+	kindSchema                       // steps.Schema as JSON (null if it is unknown)
 )
 
 // The child's messages.
@@ -46,6 +48,7 @@ const (
 	kindDeadLetter                  // record, reason
 	kindEntry                       // partition, key, value
 	kindInfer                       // URL, timeout, request body, probe
+	kindFindSchema                  // steps.SchemaQuery as JSON
 	kindDone                        // fields that depend on the request
 	kindFailed                      // reason
 )

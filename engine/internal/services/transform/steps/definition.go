@@ -86,7 +86,7 @@ func parse(text string, outline bool) (*Definition, error) {
 func parseStep(number int, table map[string]any, outline bool) (step, error) {
 	s := newSettings(table)
 	s.require("type")
-	typ := s.choice("type", "jq", "window", "anomaly", "model", "inference")
+	typ := s.choice("type", "jq", "window", "anomaly", "model", "inference", "decode", "encode")
 	if s.err != nil {
 		return step{}, fmt.Errorf("step %d: %w", number, s.err)
 	}
@@ -100,6 +100,10 @@ func parseStep(number int, table map[string]any, outline bool) (step, error) {
 		result.config = parseAnomaly(s)
 	case "model":
 		result.config = parseModel(s)
+	case "decode":
+		result.config = parseDecode(s)
+	case "encode":
+		result.config = parseEncode(s)
 	default:
 		result.config = parseInference(s)
 	}

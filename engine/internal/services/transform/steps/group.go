@@ -9,10 +9,13 @@ type Group struct {
 	KeysMove bool
 
 	pipelines []*Pipeline
+	schemas   map[*schemaConfig]*schemaState
 }
 
 // NewGroup returns a group without pipelines. New adds them.
-func NewGroup(d *Definition) *Group { return &Group{Survey: NewSurvey(d)} }
+func NewGroup(d *Definition) *Group {
+	return &Group{Survey: NewSurvey(d), schemas: map[*schemaConfig]*schemaState{}}
+}
 
 // Checksum returns the sum of the checksums of all stored entries. It is valid after Restore, and
 // after EmitChanges of every pipeline. So it reveals a restored entry that is missing or outdated.

@@ -1,5 +1,5 @@
 // Package steps is what a transform does to records: it parses the steps file, and runs its steps (jq,
-// window, anomaly, model and inference) on the records of one partition.
+// window, anomaly, model, inference, decode and encode) on the records of one partition.
 //
 // A Pipeline is pure. Its output depends on the records and on the restored state, and never on how the
 // records are batched or where a restart falls, which is what makes exactly-once processing possible.
@@ -68,6 +68,8 @@ type Env struct {
 	// Infer posts a request to an inference server and returns the response's body. A *Rejection refuses
 	// the records; any other error fails the call to the pipeline.
 	Infer func(ctx context.Context, call Call) ([]byte, error)
+	// Schema serves the decode and encode steps.
+	Schema SchemaFinder
 	// Evaluating, if not nil, gets the offset of each record before jq expressions run on it, and -1 at
 	// the end of the step. It lets a watchdog identify the record in an endless loop.
 	Evaluating func(offset int64)
@@ -187,8 +189,8 @@ func (p *Pipeline) SetModel(name string, m *onnx.Model) error {
 	return err
 }
 
-// Process runs the steps on records. It fails only if ctx ends or Env.Infer fails. The state is then
-// partly updated, and the pipeline must be discarded.
+// Process runs the steps on records. It fails only if ctx ends or Env.Infer or Env.Schema fails. The
+// state is then partly updated, and the pipeline must be discarded.
 func (p *Pipeline) Process(ctx context.Context, records []Record) (Result, error) {
 	return p.run(ctx, records, nil)
 }
