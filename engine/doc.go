@@ -134,6 +134,7 @@
 //	    connect/mqtt        the types mqtt-source and mqtt-sink
 //	      mqtt/mqttclient   one connection in MQTT 3.1.1 or 5, in bounded memory
 //	    connect/uplink      the types uplink and downlink
+//	    connect/translate   replaces the schema IDs in the records of a link
 //	    connect/delivery    writes to Kafka exactly once, as an idempotent producer that is stored
 //	    connect/kafkaclient single requests to an untrusted cluster over a slow, metered link
 //	    connect/syslog      the type syslog: UDP, TCP, TLS and RELP

@@ -61,6 +61,8 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runt
 	memory := openGovernor(cfg, env)
 	t := transform.Deps{Host: env.Host, Users: env.Accounts.Users, Clock: env.Clock}
 	t.Children.Memory = memory
+	var mirrored func() bool // set before env.Ready is closed, and so before any task runs
+	t.Schemas, t.Mirrored = env.Schemas, func() bool { return mirrored() }
 	if env.Broker != nil {
 		t.Catalog = env.Broker.Catalog
 	}
@@ -69,6 +71,7 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runt
 	d := connect.Deps{
 		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
 		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
+		Schemas: env.Schemas,
 	}
 	if b := env.Broker; b != nil {
 		d.Kafka = &connect.Kafka{Catalog: b.Catalog, Serve: b.ServeLocal, Holds: holder.New(metastore.New(env.Ensemble), b)}
@@ -80,6 +83,11 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runt
 		env.Observer.Log.Warn(text)
 	}
 	r := h.open(c, d)
+	mirror := connect.Derive(r, builtin.Mirror)
+	mirrored = func() bool { return mirror() != nil }
+	if env.Schemas != nil {
+		env.Schemas.SetMirror(mirror)
+	}
 	if d.DialPeer != nil {
 		env.Pipes.ServeConnect(r.ServePeer)
 	}

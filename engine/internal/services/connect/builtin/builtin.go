@@ -11,6 +11,7 @@ import (
 	"cairn/engine/internal/services/connect/syslog"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/uplink"
+	"cairn/engine/internal/services/schemas/lookup"
 	"cairn/engine/internal/services/transform"
 )
 
@@ -21,6 +22,9 @@ func Types() []*task.Type { return typesOn(nil, nil) }
 func On(transforms *transform.Node, cluster backups.Cluster) func() []*task.Type {
 	return func() []*task.Type { return typesOn(transforms, cluster) }
 }
+
+// Mirror describes the link that copies a remote schema registry, or returns nil.
+func Mirror(ofType func(string) []task.Peer) *lookup.Mirror { return uplink.Mirror(ofType) }
 
 func typesOn(transforms *transform.Node, cluster backups.Cluster) []*task.Type {
 	var types []*task.Type

@@ -59,6 +59,7 @@ func test(ctx context.Context, env *task.Env, d direction) []task.Check {
 		}
 		checks = append(checks, checkSource(ctx, source, name), write)
 	}
+	checks = append(checks, checkRegistry(ctx, env, d, slices.Sorted(maps.Keys(topics)))...)
 	producer := task.Check{Name: "get a producer ID", Note: "delivery is exactly once"}
 	if _, producer.Err = target.NewProducer(ctx); producer.Err != nil {
 		producer.Note = ""

@@ -45,9 +45,17 @@ func (r *runner) create(ctx context.Context, t *topic, settings map[string]strin
 // among them: a site keeps records for days, and the center for as long as it sees fit. The result is
 // empty if the cluster does not tell, since a remote one need not grant DescribeConfigs.
 func topicSettings(ctx context.Context, client *kafkaclient.Client, name string) (map[string]string, error) {
+	settings, err := describeSettings(ctx, client, name, policySetting, sizeSetting)
+	if n, _ := strconv.Atoi(settings[sizeSetting]); n <= messageBytesDefault {
+		delete(settings, sizeSetting)
+	}
+	return settings, err
+}
+
+func describeSettings(ctx context.Context, client *kafkaclient.Client, name string, names ...string) (map[string]string, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{policySetting, sizeSetting},
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: names,
 	}}
 	settings := map[string]string{}
 	resp, err := kafkaclient.Request[*kmsg.DescribeConfigsResponse](ctx, client, kafkaclient.AnyBroker, req)
@@ -61,10 +69,7 @@ func topicSettings(ctx context.Context, client *kafkaclient.Client, name string)
 		return nil, fmt.Errorf("read the settings of topic %s: %w", name, err)
 	}
 	for _, c := range resp.Resources[0].Configs {
-		if c.Value == nil {
-			continue
-		}
-		if n, _ := strconv.Atoi(*c.Value); c.Name == policySetting || c.Name == sizeSetting && n > messageBytesDefault {
+		if c.Value != nil && slices.Contains(names, c.Name) {
 			settings[c.Name] = *c.Value
 		}
 	}

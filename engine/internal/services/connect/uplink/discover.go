@@ -161,7 +161,7 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 		return fmt.Errorf("a connector copies at most %d topics and %d partitions; divide them among several connectors", limits.UplinkTopicsMax, limits.UplinkPartitionsMax)
 	}
 	start := int64(reader.Earliest)
-	if !r.Started && r.env.Config.String("start.from") == "latest" {
+	if !r.Started && r.env.Config.String("start.from") == "latest" && !r.mirrors(t.name) {
 		start = reader.Latest
 	}
 	*partitions += added
@@ -180,6 +180,9 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 		r.env.Meters.UseTopic(t.name)
 	}
 	r.topics[t.name], t.meta, t.gone, t.priority = t, meta, false, r.selection.priority(t.name)
+	if r.mirrors(t.name) {
+		t.priority = -1 // a schema must arrive before its records
+	}
 	return nil
 }
 

@@ -14,6 +14,9 @@
 // the order of merged partitions (order.go), the resumption from a backup (restore.go, overlap.go),
 // and the refill of a downlink's truncated topic (refill.go).
 //
+// Schema IDs keep their meaning if a downlink mirrors the registry (mirror.go), or if the link
+// translates them while it builds a batch (schemas.go).
+//
 // Without a backlog, the task waits in long polls (source.go), and then gathers records for linger.ms.
 // Another goroutine samples the backlog for the status (status.go).
 //

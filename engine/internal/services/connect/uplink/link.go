@@ -65,6 +65,9 @@ func (r *runner) connect(ctx context.Context) error {
 		r.switchCluster(id)
 	}
 	if r.link.failures > 0 {
+		if r.schemas.translator != nil { // the remote cluster may have been restored meanwhile
+			r.schemas.translator.Forget()
+		}
 		r.env.Log.Info("the link is up again", "down", time.Since(r.link.since).Round(time.Second))
 		for _, s := range r.streams {
 			s.err, s.failures, s.retryAt = nil, 0, time.Time{}
@@ -91,6 +94,13 @@ func (r *runner) switchCluster(id string) {
 
 // sourceFailed and targetFailed make a stream wait before its next attempt.
 func (r *runner) sourceFailed(s *stream, err error) {
+	if _, waits := errors.AsType[schemaError](err); waits {
+		if s.next = nil; !r.source.Metered {
+			r.source.forget(s)
+		}
+		r.failed(s, err, false)
+		return
+	}
 	r.source.forget(s)
 	if errors.Is(err, kerr.OffsetOutOfRange) && s.failures < failuresShown { // repair moves the position
 		r.failed(s, nil, false)

@@ -50,10 +50,10 @@ func loginSettings() []task.Setting {
 	}
 }
 
-func validateLogin(c task.Config) error {
+func validateLogin(c task.Config, https bool) error {
 	protocol, mechanism := c.String("security.protocol"), c.String("sasl.mechanism")
 	errs := []error{task.ValidateTLS(c)}
-	if name := task.UsesTLSSettings(c); name != "" && !usesTLS(c) && !strings.HasPrefix(c.String(tokenURLSetting), "https:") {
+	if name := task.UsesTLSSettings(c); name != "" && !https && !usesTLS(c) && !strings.HasPrefix(c.String(tokenURLSetting), "https:") {
 		errs = append(errs, task.Invalid("security.protocol", "it is %s, but %s needs SSL or SASL_SSL", protocol, name))
 	}
 	switch usesSASL := strings.HasPrefix(protocol, "SASL"); {

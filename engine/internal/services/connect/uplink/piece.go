@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/reader"
+	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/limits"
 )
 
@@ -53,6 +55,8 @@ type quota struct {
 	stop int64
 	// visit, if not nil, borrows each record instead of the batch. The piece ends before one that it refuses.
 	visit func(offset int64, r *delivery.Record) bool
+	// translation applies to each record that is copied or visited.
+	translation translation
 }
 
 // visiting returns the quota for a look at the records below an offset.
@@ -74,6 +78,8 @@ type builder struct {
 	window  window
 	opened  int64
 	headers []batch.HeaderField
+	// untranslated is why the piece has ended before a record that must wait.
+	untranslated error
 }
 
 // build reads a piece of a stream. After an error, what was read before it is returned first.
@@ -93,16 +99,23 @@ func (b *builder) build(ctx context.Context, src *source, s *stream, from reader
 		if once {
 			defer b.borrow(ctx, src)()
 		}
+		if q.translation.Translator != nil {
+			q.translation.Fetched()
+		}
 		rest := b.add(data)
 		if src.keep(s, b.to.Offset, rest); b.to.Offset == before || once || src.draining && !q.exact {
 			break
 		}
+	}
+	if b.untranslated != nil && (q.exact || b.to == from) {
+		return nil, schemaError{b.untranslated}
 	}
 	return b.finish(), nil
 }
 
 func (b *builder) start(from reader.Position, q quota, rt *route, w window) {
 	b.piece, b.quota, b.route, b.window, b.opened = &piece{from: from, to: from, oldest: math.MaxInt64}, q, rt, w, 0
+	b.untranslated = nil
 	b.encoder.Reset(b.codec, q.bytes)
 }
 
@@ -185,6 +198,8 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 	switch {
 	case !b.route.pass(&out):
 		b.skipped++
+	case !b.translate(&out, r, after):
+		return errStop
 	case b.quota.visit != nil:
 		if b.headers = out.Headers; !b.quota.visit(offset, new(out)) { // a copy keeps out off the heap
 			return errStop
@@ -207,6 +222,21 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 	}
 	b.to, b.opened = after, b.opened+int64(size)
 	return nil
+}
+
+// translate reports whether a record has the target's schema IDs now. Otherwise the piece ends before
+// the record, or is its dead letter.
+func (b *builder) translate(out *delivery.Record, r *batch.Record, after reader.Position) bool {
+	err := b.quota.translation.apply(out)
+	if !errors.Is(err, translate.ErrBadRecord) {
+		b.untranslated = err
+	} else if b.to == b.from {
+		b.dead, b.reason, b.to = &kgo.Record{Offset: after.Offset - 1, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}, err, after
+		for _, h := range r.Headers() {
+			b.dead.Headers = append(b.dead.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
+		}
+	}
+	return err == nil
 }
 
 // headersOf returns the headers of a record, unless they would take too much memory.

@@ -246,7 +246,7 @@ func (r *runner) build(ctx context.Context, s *stream, from reader.Position, q q
 		if r.direction == down {
 			source, target = target, source
 		}
-		t.route = newRoute(t.name, targetName(c, t.name), source, target, c.Bool("relay"))
+		t.route = newRoute(t.name, targetName(c, t.name), source, target, c.Bool("relay") || r.mirrors(t.name))
 		if r.direction == down {
 			t.route.former = r.Former
 		}
@@ -257,6 +257,10 @@ func (r *runner) build(ctx context.Context, s *stream, from reader.Position, q q
 	w := openWindow(r.env.Clock.Now().UnixMilli())
 	if t.window != nil {
 		w = t.window.after(time.Since(t.learned))
+	}
+	var err error
+	if q.translation, err = r.newTranslation(ctx, t); err != nil {
+		return nil, err
 	}
 	return r.builder.build(ctx, r.source, s, from, q, w)
 }

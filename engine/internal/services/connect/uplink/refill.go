@@ -109,6 +109,7 @@ func (r *runner) checkTargets(ctx context.Context) {
 func (r *runner) checkTarget(ctx context.Context, s *stream) error {
 	meta := r.target.Topic(s.topic.target)
 	if errors.Is(meta.Err, kerr.UnknownTopicOrPartition) || meta.Err == nil && meta.ID != s.topic.targetID {
+		r.restartMirror(s.topic)
 		return nil // assign handles a replaced topic
 	}
 	l := &kafkaclient.EpochLookup{Partition: s.destination().Partition, Leader: meta.LeaderOf(s.partition), Epoch: s.refill.Epoch}

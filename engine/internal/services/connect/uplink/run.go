@@ -42,6 +42,7 @@ type runner struct {
 	sender    *delivery.Sender
 	builder   builder
 	status    *status
+	schemas   schemas
 
 	// streams are those of the selected topics, by topic and partition.
 	streams    []*stream
@@ -90,6 +91,9 @@ func run(ctx context.Context, env *task.Env, d direction) error {
 	}
 	defer local.Close()
 	defer r.remote.Close()
+	if r.schemas.translator != nil {
+		defer r.schemas.translator.Close()
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
@@ -120,6 +124,9 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	}
 	if r.selection, err = newSelection(c); err != nil {
 		return nil, nil, task.Permanent(err)
+	}
+	if r.schemas.translator, err = newTranslator(env, d); err != nil {
+		return nil, nil, err
 	}
 	if local, r.remote, err = clients(env); err != nil {
 		return nil, nil, err
@@ -244,6 +251,7 @@ func (r *runner) follow(ctx context.Context) {
 		}
 	}
 	r.repair(ctx)
+	r.surveySchemas(ctx)
 	for _, t := range r.topics {
 		r.endTurns(t)
 	}

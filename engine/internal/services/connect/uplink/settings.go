@@ -12,6 +12,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/storage/hold"
 )
 
@@ -41,7 +42,7 @@ func Downlink() *task.Type {
 
 func newType(d direction, template string) *task.Type {
 	return &task.Type{
-		Placement: task.Once, Settings: slices.Concat(copySettings(template), RemoteSettings()),
+		Placement: task.Once, Settings: slices.Concat(copySettings(template), RemoteSettings(), schemaSettings()),
 		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
 		Linger: func(c task.Config) time.Duration { return lingersMax * c.Duration("linger.ms") },
 		Test:   func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
@@ -86,8 +87,11 @@ func RemoteSettings() []task.Setting {
 }
 
 // ValidateRemote checks bootstrap.servers and the RemoteSettings.
-func ValidateRemote(c task.Config) error {
-	errs := []error{validateLogin(c), peer.ValidateProxy(c)}
+func ValidateRemote(c task.Config) error { return validateRemote(c, false) }
+
+// validateRemote allows the TLS settings with any protocol if the link also uses HTTPS.
+func validateRemote(c task.Config, https bool) error {
+	errs := []error{validateLogin(c, https), peer.ValidateProxy(c)}
 	for _, address := range c.List("bootstrap.servers") {
 		if host, port, _ := net.SplitHostPort(address); task.CheckAddress(address) != nil || host == "" || port == "0" {
 			errs = append(errs, task.Invalid("bootstrap.servers", "%q is not an address of the form HOST:PORT, such as kafka.example.com:9092", address))
@@ -97,7 +101,7 @@ func ValidateRemote(c task.Config) error {
 }
 
 func validate(c task.Config) error {
-	errs := []error{validateTemplate(c), ValidateRemote(c)}
+	errs := []error{validateTemplate(c), validateRemote(c, strings.HasPrefix(c.String(translate.URLSetting), "https:")), validateSchemas(c)}
 	for _, setting := range []string{"topics", "topics.exclude", "topics.priority"} {
 		for _, pattern := range c.List(setting) {
 			if err := checkPattern(pattern); err != nil {

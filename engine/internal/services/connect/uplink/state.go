@@ -105,6 +105,10 @@ type topic struct {
 	gone     bool
 	priority int // lower is more urgent
 	route    *route
+	// schemaID is the last one that a value seemed to have. unaudited is meta once the source has said
+	// that the topic is not audited.
+	schemaID  int32
+	unaudited *kafkaclient.Topic
 	// What the target's refusals have taught, and when.
 	bytesMax int
 	window   *window

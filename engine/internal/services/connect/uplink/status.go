@@ -17,6 +17,7 @@ import (
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/storage/hold"
 )
 
@@ -239,7 +240,7 @@ func (st *status) report() task.Report {
 
 // findings returns the problems that the task knows of, except those of the link as a whole.
 func (r *runner) findings() []task.Finding {
-	list := slices.Clone(r.notes)
+	list := slices.Concat(r.notes, r.schemas.findings)
 	if !r.link.undiscovered.Lasts() {
 		list = slices.DeleteFunc(list, mayPass)
 	}
@@ -291,7 +292,7 @@ func sourceFinding(topic string, err error) task.Finding {
 func needsOperator(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	code, refused := errors.AsType[*kerr.Error](err)
-	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
+	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errAudited, translate.ErrRefused, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 // roughly formats a number of seconds for people.

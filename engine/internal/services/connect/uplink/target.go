@@ -69,6 +69,9 @@ func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, erro
 	if err != nil && !t.gone {
 		return nil, err
 	}
+	if r.mirrors(t.name) { // also if the source does not tell its settings
+		settings = map[string]string{policySetting: "compact", sizeSetting: settings[sizeSetting]}
+	}
 	err = r.create(ctx, t, settings)
 	if _, refused := errors.AsType[*kerr.Error](err); refused {
 		err = fmt.Errorf("%w; create it in the target, or grant Create", err)
@@ -86,6 +89,10 @@ func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, erro
 func (r *runner) assign(ctx context.Context, s *stream) bool {
 	t := s.topic
 	if t.target != targetName(r.env.Config, t.name) {
+		return false
+	}
+	if err := r.admitMirror(ctx, t); err != nil {
+		r.failed(s, err, false)
 		return false
 	}
 	meta, err := r.locate(ctx, t)

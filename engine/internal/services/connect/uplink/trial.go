@@ -123,6 +123,9 @@ func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *p
 	} else if unanswered {
 		reason = fmt.Errorf("%d bytes are too large for the link or the target; lower max.record.bytes to save the attempts: %w", len(f.Data), reason)
 	}
+	if r.schemas.translator != nil {
+		reason = fmt.Errorf("%w; any schema IDs in this dead letter are the target's", reason)
+	}
 	record := r.builder.onlyRecord(f.Data)
 	record.Offset, s.countMax = p.first, 1
 	return r.deadLetter(ctx, s, p, record, reason)

@@ -9,6 +9,9 @@ import (
 	"cairn/engine/api"
 )
 
+// Topic stores the registry.
+const Topic = api.SchemasTopic
+
 // Latest stands for a subject's highest version that is not deleted.
 const Latest = -1
 

@@ -1,0 +1,74 @@
+package translate
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/schemas/lookup"
+)
+
+// The settings of a link that translates.
+const (
+	URLSetting      = "schema.registry.url"
+	KeysSetting     = "schema.translate.keys"
+	userSetting     = "schema.registry.username"
+	passwordSetting = "schema.registry.password"
+)
+
+// Settings returns the settings for translation.
+func Settings() []task.Setting {
+	return []task.Setting{
+		{Name: URLSetting, Destination: true, Check: checkURL, Doc: "The remote cluster's schema registry. If set, the link registers each record's schema in the target, and replaces its ID."},
+		{Name: userSetting, Doc: "The user for that registry."},
+		{Name: passwordSetting, Secret: true, Doc: "That user's password."},
+		{Name: KeysSetting, Kind: task.Bool, Default: "false", Doc: "Also replace the schema IDs in keys. A record keeps its partition, although its new key hashes differently."},
+	}
+}
+
+func checkURL(text string) error {
+	if strings.ContainsAny(text, ",?#") {
+		return errors.New("expected one URL, without a query")
+	}
+	_, err := peer.ParseURL(text, "https", "http")
+	return err
+}
+
+// Validate checks the Settings together.
+func Validate(c task.Config) error {
+	switch {
+	case !c.Has(URLSetting) && (c.Has(userSetting) || c.Bool(KeysSetting)):
+		return task.Invalid(URLSetting, "this setting is required with %s or %s", userSetting, KeysSetting)
+	case c.Has(userSetting) != c.Has(passwordSetting):
+		return task.Invalid(passwordSetting, "set both this setting and %s, or neither", userSetting)
+	}
+	return nil
+}
+
+// New returns the translator of a link that has URLSetting. up means that this cluster is the source.
+func New(env *task.Env, up bool, rename func(topic string) string) (*Translator, error) {
+	c := env.Config
+	u, err := peer.ParseURL(c.String(URLSetting), "https", "http")
+	if err != nil {
+		return nil, err
+	}
+	r := &remote{url: strings.TrimRight(u.String(), "/"), user: c.String(userSetting), password: c.String(passwordSetting), explain: env.ExplainTLS}
+	if r.client, err = peer.NewHTTPClient(env, u, peer.New(env, u).Dial); err != nil {
+		return nil, err
+	}
+	t := &Translator{source: r, target: env.Schemas, remote: r, rename: rename, keys: c.Bool(KeysSetting)}
+	if up {
+		t.source, t.target = t.target, t.source
+	}
+	return t, nil
+}
+
+// Check reads the subject of a remote topic, to test the connection and the login.
+func (t *Translator) Check(ctx context.Context, remoteTopic string) error {
+	if _, _, err := t.remote.ByVersion(ctx, remoteTopic+"-value", lookup.Latest); !errors.Is(err, lookup.ErrNotFound) {
+		return err
+	}
+	return nil
+}
