@@ -35,7 +35,7 @@ var (
 	// ErrBadRecord means that a record can never be translated. After any other error, it must wait.
 	ErrBadRecord = errors.New("cannot translate the record")
 	// ErrRefused matches the errors that need an operator.
-	ErrRefused = errors.New("refused")
+	ErrRefused = lookup.ErrRefused
 )
 
 // refusal is an error that matches ErrRefused.

@@ -18,6 +18,9 @@ const Latest = -1
 // ErrNotFound means that the registry's topic, read to its end, has no such schema.
 var ErrNotFound = errors.New("not found")
 
+// ErrRefused matches the errors of a request that a retry cannot cure.
+var ErrRefused = errors.New("refused")
+
 // Reference names a schema on which another one depends.
 type Reference = api.SchemaReference
 

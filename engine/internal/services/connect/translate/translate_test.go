@@ -1,0 +1,71 @@
+package translate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"cairn/engine/api"
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/schemas/lookup"
+)
+
+// recorder is a target that numbers its registrations from 101.
+type recorder struct {
+	registry
+	log []string
+}
+
+func (r *recorder) Register(_ context.Context, subject string, s api.NewSchema) (lookup.Schema, lookup.Version, error) {
+	r.log = append(r.log, fmt.Sprint(subject, " ", s.Schema, s.References))
+	return lookup.Schema{ID: int32(100 + len(r.log))}, lookup.Version{Version: 1}, nil
+}
+
+func TestRemoteSource(t *testing.T) {
+	const loop = `{"schema":"x","references":[{"name":"n","subject":"loop","version":1}]}`
+	responses := map[string]string{
+		"/subjects/t-value/versions/latest": `{}`,
+		"/subjects/t-value/versions/1":      `{"schema":"old"}`,
+		"/subjects/part/versions/4":         `{"schema":"part"}`,
+		"/schemas/ids/1":                    `{"schema":"new","references":[{"name":"n","subject":"part","version":4}]}`,
+		"/schemas/ids/1/versions":           `[{"subject":"t-other-value","version":1},{"subject":"t-value","version":2}]`,
+		"/schemas/ids/2":                    `{"error_code":40403}`,
+		"/schemas/ids/3":                    loop,
+		"/schemas/ids/3/versions":           `[{"subject":"t-a.Record","version":1}]`,
+		"/subjects/loop/versions/1":         loop,
+		"/schemas/ids/4":                    `{"schema":"` + strings.Repeat("x", responseBytesMax) + `"}`,
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body := responses[r.URL.Path]
+		if body == "" || strings.Contains(body, "error_code") {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		io.WriteString(w, body)
+	}))
+	defer server.Close()
+	source, target := &remote{client: server.Client(), url: server.URL}, &recorder{}
+	translator := &Translator{source: source, target: target, remote: source, rename: func(topic string) string { return "s." + topic }}
+	for range 2 {
+		translator.Fetched()
+		stored := []byte{0, 0, 0, 0, 1, 7}
+		r := delivery.Record{Key: stored, Value: stored}
+		if err := translator.Record(t.Context(), "t", &r); err != nil || r.Key[4] != 1 || !slices.Equal(r.Value, []byte{0, 0, 0, 0, 103, 7}) {
+			t.Errorf("%+v, %v", r, err)
+		}
+	}
+	// ID 5 gets a 404 that is not a registry's, which must not cost the record.
+	for id, want := range map[byte]error{2: ErrBadRecord, 3: ErrRefused, 4: ErrRefused, 5: ErrRefused} {
+		if err := translator.Record(t.Context(), "t", &delivery.Record{Value: []byte{0, 0, 0, 0, id}}); !errors.Is(err, want) {
+			t.Errorf("ID %d: got %v, want %v", id, err, want)
+		}
+	}
+	if want := []string{"s.t-value old[]", "s.part part[]", "s.t-value new[{n s.part 1}]"}; !slices.Equal(target.log, want) {
+		t.Errorf("registered %q, want %q", target.log, want)
+	}
+}

@@ -1,0 +1,42 @@
+package steps
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"cairn/engine/api/schemafmt"
+)
+
+func TestDecodeAndEncode(t *testing.T) {
+	p := start(t, file(`type = "decode"`, `type = "encode"; subject = "out"; version = 1`), Env{Schema: func(q SchemaQuery) (Schema, error) {
+		switch q.Ref.ID {
+		case 0:
+			return Schema{9, schemafmt.Source{Format: schemafmt.JSON, Text: `{"minimum":0}`}}, nil
+		case 1:
+			return Schema{1, schemafmt.Source{Text: `"long"`}}, nil
+		case 2:
+			return Schema{}, ErrUnknownSchema
+		}
+		return Schema{}, io.ErrClosedPipe
+	}})
+	headers := []Header{{schemafmt.ValueHeader, []byte{0, 0, 0, 0, 1}}}
+	result, err := p.Process(t.Context(), []Record{
+		{Value: []byte{14}, Headers: headers}, {Offset: 1}, {Offset: 2, Value: []byte{1}, Headers: headers},
+		{Offset: 3, Value: []byte{0, 0, 0, 0, 2}}, {Offset: 4, Value: []byte("7")},
+	})
+	out, dead := result.Records, result.DeadLetters
+	if err != nil || len(out) != 2 || string(out[0].Value) != "\x00\x00\x00\x00\x097" || len(out[0].Headers) != 0 || out[1].Value != nil ||
+		len(dead) != 3 || dead[0].Record.Headers[0].Key != schemafmt.ValueHeader {
+		t.Fatalf("%+v, %v", result, err)
+	}
+	for i, reason := range []string{"step 2 (encode): minimum", "schema 2: not found", "does not start with a schema ID"} {
+		if !strings.Contains(dead[i].Reason, reason) {
+			t.Errorf("%q lacks %q", dead[i].Reason, reason)
+		}
+	}
+	if _, err := p.Process(t.Context(), []Record{{Value: []byte{0, 0, 0, 0, 3}}}); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("an unavailable registry must fail the call, and not the record: %v", err)
+	}
+}
