@@ -118,6 +118,8 @@
 //	    mqtt/rights         what a client may publish and receive
 //	    mqtt/acls           stores MQTT ACLs: routes, the site file and backups
 //	    mqtt/gateway        the listeners: WebSocket, logins and their findings
+//	    mqtt/recording      creates the default source, and removes deleted sources' feeds
+//	    mqtt/mqttapi        the routes for status, clients and messages
 //	  services/connectors   the service that runs connectors and transforms
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
 //	    connect/task        the contract of a connector type, and the parts that types share

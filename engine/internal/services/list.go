@@ -6,12 +6,15 @@ import (
 	"cairn/engine/internal/services/api/kafkaapi"
 	"cairn/engine/internal/services/api/nodeapi"
 	"cairn/engine/internal/services/api/znodeapi"
+	"cairn/engine/internal/services/connect/builtin"
 	"cairn/engine/internal/services/connectors"
 	"cairn/engine/internal/services/fleet"
 	"cairn/engine/internal/services/floatingip"
 	"cairn/engine/internal/services/mqtt"
 	"cairn/engine/internal/services/mqtt/acls"
 	"cairn/engine/internal/services/mqtt/gateway"
+	"cairn/engine/internal/services/mqtt/mqttapi"
+	"cairn/engine/internal/services/mqtt/recording"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/notify"
 	"cairn/engine/internal/services/queues"
@@ -47,7 +50,9 @@ func List(hook *connectors.Hook) []Entry {
 		{"MQTT", mqtt.Open(srv)},
 		{"MQTT listeners", gateway.Open(srv)},
 		{"MQTT ACLs", acls.Open},
-		{"connectors", hook.Open},
+		{"connectors", hook.Open(builtin.MQTT{Server: srv})},
+		{"MQTT recording", recording.Open(srv, runtime)},
+		{"MQTT API", mqttapi.Open(srv)},
 		{"fleet", fleet.Open(runtime)},
 		{"audit", auditapi.Open},
 		{"notifications", notify.Open},

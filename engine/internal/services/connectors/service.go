@@ -29,9 +29,15 @@ const (
 	codeConnectorSecretReadable doctor.Code = "connector-secret-readable"
 )
 
-// Open implements service.Open. The hook may be nil.
-func (h *Hook) Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	r, transforms := h.openRuntime(&cfg, env)
+// Open returns the function that opens the service. The hook may be nil.
+func (h *Hook) Open(mqtt builtin.MQTT) service.Open {
+	return func(cfg service.Config, env *service.Env) (service.Service, error) {
+		r, transforms := h.openRuntime(&cfg, env, mqtt)
+		return serviceOf(&cfg, env, r, transforms), nil
+	}
+}
+
+func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transforms *transform.Node) service.Service {
 	rest := connectrest.Config{NodeID: cfg.NodeID, ClusterID: env.KafkaClusterID, Version: cfg.Version}
 	return service.Service{
 		Routes: func(t *api.Table) {
@@ -54,10 +60,10 @@ func (h *Hook) Open(cfg service.Config, env *service.Env) (service.Service, erro
 		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
 		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
 		Close:        r.Close,
-	}, nil
+	}
 }
 
-func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *transform.Node) {
+func (h *Hook) openRuntime(cfg *service.Config, env *service.Env, mqtt builtin.MQTT) (*connect.Runtime, *transform.Node) {
 	memory := openGovernor(cfg, env)
 	t := transform.Deps{Host: env.Host, Users: env.Accounts.Users, Clock: env.Clock}
 	t.Children.Memory = memory
@@ -67,7 +73,7 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env) (*connect.Runt
 		t.Catalog = env.Broker.Catalog
 	}
 	transforms := transform.NewNode(limits.TransformOf(cfg.Limits), t)
-	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms, env.Backups), Files: cfg.Connectors, Memory: memory}
+	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms, env.Backups, mqtt), Files: cfg.Connectors, Memory: memory}
 	d := connect.Deps{
 		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
 		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,

@@ -72,7 +72,7 @@ type State struct {
 	// Automatic names the topics that cairn has created without being asked. Unlike a user's topic,
 	// such a topic does not keep a new cluster from being restored.
 	Automatic []string
-	changes []change
+	changes   []change
 	// Notes tell the operator what the restore does differently.
 	Notes []string
 }

@@ -15,18 +15,21 @@ import (
 	"cairn/engine/internal/services/transform"
 )
 
+// MQTT is the cluster's own MQTT server.
+type MQTT = mqtt.Builtin
+
 // Types returns the connector types, for describing and validating settings.
-func Types() []*task.Type { return typesOn(nil, nil) }
+func Types() []*task.Type { return typesOn(nil, nil, MQTT{}) }
 
 // On returns the function that the runtime of a node calls when it first needs a type.
-func On(transforms *transform.Node, cluster backups.Cluster) func() []*task.Type {
-	return func() []*task.Type { return typesOn(transforms, cluster) }
+func On(transforms *transform.Node, cluster backups.Cluster, server MQTT) func() []*task.Type {
+	return func() []*task.Type { return typesOn(transforms, cluster, server) }
 }
 
 // Mirror describes the link that copies a remote schema registry, or returns nil.
 func Mirror(ofType func(string) []task.Peer) *lookup.Mirror { return uplink.Mirror(ofType) }
 
-func typesOn(transforms *transform.Node, cluster backups.Cluster) []*task.Type {
+func typesOn(transforms *transform.Node, cluster backups.Cluster, server MQTT) []*task.Type {
 	var types []*task.Type
 
 	// Replication between clusters.
@@ -36,7 +39,7 @@ func typesOn(transforms *transform.Node, cluster backups.Cluster) []*task.Type {
 	types = append(types, syslog.Type(), journal.Type(), files.Type(), nodelog.Type())
 
 	// MQTT and HTTP.
-	types = append(types, mqtt.Source(), mqtt.Sink(), httpsink.Type())
+	types = append(types, mqtt.Source(server), mqtt.Sink(server), httpsink.Type())
 
 	// Between this cluster's topics.
 	types = append(types, transform.Type(transforms))

@@ -62,10 +62,7 @@ func OpenWriter(ctx context.Context, env *task.Env, changes func() map[string][]
 		Save: func(ctx context.Context, state []byte) error {
 			put := changes()
 			put[writerKey] = state
-			if n := delivery.PossiblyTwiceOf(state) - delivery.PossiblyTwiceOf(env.State.Get(writerKey)); n > 0 {
-				env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: n,
-					Text: "topic " + topic + " could not tell whether it had a batch, which was then written again"})
-			}
+			ReportRepeats(env, topic, env.State.Get(writerKey), state)
 			return env.State.Commit(ctx, task.Change{Put: put})
 		},
 		DeadLetter: w.deadLetter,
@@ -87,12 +84,26 @@ func OpenWriter(ctx context.Context, env *task.Env, changes func() map[string][]
 func SavedPosition(state task.State) []byte { return delivery.PositionOf(state.Get(writerKey)) }
 
 func (w *Writer) deadLetter(ctx context.Context, r delivery.Record, cause error) error {
+	w.deadRecords, w.deadBytes = w.deadRecords+1, w.deadBytes+len(r.Key)+len(r.Value)
+	return DeadLetter(ctx, w.env, r, cause)
+}
+
+// DeadLetter writes a record that its topic has refused to the dead letter topic.
+func DeadLetter(ctx context.Context, env *task.Env, r delivery.Record, cause error) error {
 	letter := &kgo.Record{Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		letter.Headers = append(letter.Headers, kgo.RecordHeader(h))
 	}
-	w.deadRecords, w.deadBytes = w.deadRecords+1, w.deadBytes+len(r.Key)+len(r.Value)
-	return w.env.DeadLetter(ctx, task.DeadLetter{Record: letter, Reason: cause})
+	return env.DeadLetter(ctx, task.DeadLetter{Record: letter, Reason: cause})
+}
+
+// ReportRepeats records an incident if a delivery.Writer's state has more possible repeats than the
+// stored one.
+func ReportRepeats(env *task.Env, topic string, stored, state []byte) {
+	if n := delivery.PossiblyTwiceOf(state) - delivery.PossiblyTwiceOf(stored); n > 0 {
+		env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: n,
+			Text: "topic " + topic + " could not tell whether it had a batch, which was then written again"})
+	}
 }
 
 // Write is like delivery.Writer's, and counts the records.

@@ -1,5 +1,6 @@
-// Package mqtt has the connector types mqtt-source and mqtt-sink, which are clients of an existing
-// MQTT broker. Both deliver at least once with QoS 1.
+// Package mqtt has the connector types mqtt-source and mqtt-sink. Without a URL, they use the
+// cluster's own MQTT server (builtin.go). With one, they are clients of another broker, and both
+// deliver at least once with QoS 1.
 //
 // The source acknowledges a message only when its record is durable. Until then the broker keeps the
 // message in a persistent session, so the source needs no position. The sink advances its position
@@ -56,7 +57,7 @@ const reconnectDelayMin = 500 * time.Millisecond
 
 func brokerSettings() []task.Setting {
 	return append([]task.Setting{
-		{Name: urlSetting, Required: true, Destination: true, Doc: "The broker: mqtt://HOST[:1883], or mqtts://HOST[:8883] for TLS.", Check: func(text string) error {
+		{Name: urlSetting, Destination: true, Doc: "The broker: mqtt://HOST[:1883], or mqtts://HOST[:8883] for TLS. The default is the built-in MQTT server.", Check: func(text string) error {
 			_, err := parseURL(text)
 			return err
 		}},
@@ -100,6 +101,9 @@ func parseURL(text string) (*url.URL, error) {
 }
 
 func validateBroker(c task.Config) error {
+	if !c.Has(urlSetting) {
+		return nil
+	}
 	errs := []error{task.ValidateTLS(c), peer.ValidateProxy(c)}
 	u, _ := parseURL(c.String(urlSetting)) // the setting's Check has accepted it
 	if setting := task.UsesTLSSettings(c); setting != "" && u.Scheme != "mqtts" {
@@ -110,6 +114,8 @@ func validateBroker(c task.Config) error {
 	}
 	return errors.Join(errs...)
 }
+
+func qosOf(c task.Config) byte { return c.String(qosSetting)[0] - '0' }
 
 // broker opens a connector's connections.
 type broker struct {
@@ -128,7 +134,7 @@ func newBroker(env *task.Env) (*broker, error) {
 	}
 	const clusterIDBytes = 8
 	cluster := env.Origin[:min(len(env.Origin), clusterIDBytes)]
-	return &broker{Peer: peer.New(env, u), env: env, url: u, qos: c.String(qosSetting)[0] - '0', config: mqttclient.Config{
+	return &broker{Peer: peer.New(env, u), env: env, url: u, qos: qosOf(c), config: mqttclient.Config{
 		ClientID: cmp.Or(c.String(clientIDSetting), "cairn-"+cluster+"-"+env.Name),
 		Username: c.String(usernameSetting), Password: c.String(passwordSetting), KeepAlive: c.Duration(keepAliveSetting),
 		PacketBytesMax: env.MemoryBytes / 2, WindowMessages: limits.MQTTInFlightMax, WindowBytes: env.MemoryBytes / 4,

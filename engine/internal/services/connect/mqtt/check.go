@@ -16,12 +16,18 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
-func testSink(ctx context.Context, env *task.Env) []task.Check {
+func (b Builtin) testSink(ctx context.Context, env *task.Env) []task.Check {
+	if !env.Config.Has(urlSetting) {
+		return []task.Check{sink.CheckTopics(ctx, env), b.check(ctx)}
+	}
 	const defaultExpiry = 7 * 24 * time.Hour // of a source that may share the sink's session
 	return append([]task.Check{sink.CheckTopics(ctx, env)}, test(ctx, env, defaultExpiry, nil)...)
 }
 
-func testSource(ctx context.Context, env *task.Env) []task.Check {
+func (b Builtin) testSource(ctx context.Context, env *task.Env) []task.Check {
+	if !env.Config.Has(urlSetting) {
+		return []task.Check{b.check(ctx)}
+	}
 	return test(ctx, env, env.Config.Duration(expirySetting), env.Config.List(filtersSetting))
 }
 

@@ -80,23 +80,29 @@ func TestADeviceCannotForgeTheSourcesMark(t *testing.T) {
 
 func TestWrongSettingsAreNamed(t *testing.T) {
 	source := map[string]string{"url": "tcp://broker", "topic": "t", "mqtt.topics": "a/#"}
+	builtin := map[string]string{"topic": "t", "mqtt.topics": "#"}
 	sink := map[string]string{"url": "ssl://broker:8884/", "topics": "t*"}
 	for _, c := range []struct {
 		typ             *task.Type
 		base            map[string]string
 		key, value, bad string
 	}{
-		{Source(), source, "mqtt.version", "5", ""},
-		{Source(), source, "url", "broker:1883", "url"},
-		{Source(), source, "url", "mqtt://u:hunter2@broker", "url"},
-		{Source(), source, "url", "mqtt://broker:99999", "url"},
-		{Source(), source, "mqtt.topics", "a/#/b", "mqtt.topics"},
-		{Source(), source, "password", "hunter2", "username"},
-		{Sink(), sink, "mqtt.topic", "a/{key}", ""},
-		{Sink(), sink, "mqtt.topic", "a/{value}", "mqtt.topic"},
-		{Sink(), sink, "mqtt.topic", "a/#", "mqtt.topic"},
-		{Sink(), sink, "topics", "t.*|u", "topics"},
-		{Sink(), sink, "topics", "_dead_letters", "topics"},
+		{Source(Builtin{}), source, "mqtt.version", "5", ""},
+		{Source(Builtin{}), source, "url", "broker:1883", "url"},
+		{Source(Builtin{}), source, "url", "mqtt://u:hunter2@broker", "url"},
+		{Source(Builtin{}), source, "url", "mqtt://broker:99999", "url"},
+		{Source(Builtin{}), source, "mqtt.topics", "a/#/b", "mqtt.topics"},
+		{Source(Builtin{}), source, "password", "hunter2", "username"},
+		{Source(Builtin{}), source, "linger.ms", "5", "linger.ms"},
+		{Source(Builtin{}), builtin, "linger.ms", "5", ""},
+		{Source(Builtin{}), builtin, "password", "hunter2", "password"},
+		{Source(Builtin{}), builtin, "mqtt.topics", "$share/g/a", "mqtt.topics"},
+		{Sink(Builtin{}), sink, "url", "", ""},
+		{Sink(Builtin{}), sink, "mqtt.topic", "a/{key}", ""},
+		{Sink(Builtin{}), sink, "mqtt.topic", "a/{value}", "mqtt.topic"},
+		{Sink(Builtin{}), sink, "mqtt.topic", "a/#", "mqtt.topic"},
+		{Sink(Builtin{}), sink, "topics", "t.*|u", "topics"},
+		{Sink(Builtin{}), sink, "topics", "_dead_letters", "topics"},
 	} {
 		values := map[string]string{c.key: c.value}
 		for key, value := range c.base {

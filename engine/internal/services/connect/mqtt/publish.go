@@ -3,33 +3,12 @@ package mqtt
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/connect/mqtt/mqttclient"
 	"cairn/engine/internal/services/connect/peer"
-	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 )
-
-var errLoop = errors.New("the record came from an mqtt-source")
-
-// encode returns a record's MQTT topic.
-func (p *publisher) encode(b *sink.Batch, r *records.Record) ([]byte, error) {
-	c := p.env.Config
-	if loops(r, b.Topic, p.id, c.Bool(relaySetting)) {
-		return nil, errLoop
-	}
-	topic, err := topicOf(c.String(templateSetting), b.Topic, r)
-	if size := int64(len(r.Value)); c.Has(bytesSetting) && size > c.Int(bytesSetting) {
-		err = fmt.Errorf("the value has %d bytes, and %s is %d", size, bytesSetting, c.Int(bytesSetting))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the record cannot become an MQTT message: %w", err)
-	}
-	return []byte(topic), nil
-}
 
 // publish completes the items in order, and returns how many are complete. An item that fails in
 // the pipeline goes to the dispatcher, which sends it alone: a DISCONNECT does not name its

@@ -80,8 +80,8 @@ func TestSinkPassesARefusedRecord(t *testing.T) {
 				}
 			}
 			proxy := peertest.Proxy(t, "socks5", "", "")
-			env := tasktest.NewEnv(t, mqtt.Sink(), map[string]string{"url": url, "topics": name, "proxy.url": proxy.URL}, cluster.Address(1, "kafka"))
-			tasktest.Start(t, mqtt.Sink(), env)
+			env := tasktest.NewEnv(t, mqtt.Sink(mqtt.Builtin{}), map[string]string{"url": url, "topics": name, "proxy.url": proxy.URL}, cluster.Address(1, "kafka"))
+			tasktest.Start(t, mqtt.Sink(mqtt.Builtin{}), env)
 			connecttest.Eventually(t, "all records are settled", func() bool { return env.Meters.Inputs.Load() == 4 })
 			if m := env.Meters; m.DeadLetters.Load() != 1 || m.Records.Load() != 3 || proxy.Tunnels.Load() == 0 {
 				t.Errorf("%d dead letters, %d records, %d tunnels", m.DeadLetters.Load(), m.Records.Load(), proxy.Tunnels.Load())
@@ -111,10 +111,10 @@ func TestSourceCountsOnlyFaults(t *testing.T) {
 	state := &tasktest.State{}
 	run := func(session byte, crash bool, want ...task.Code) {
 		t.Helper()
-		env := tasktest.NewEnv(t, mqtt.Source(), map[string]string{"url": url, "mqtt.topics": "a", "topic": "in"}, cluster.Address(1, "kafka"))
+		env := tasktest.NewEnv(t, mqtt.Source(mqtt.Builtin{}), map[string]string{"url": url, "mqtt.topics": "a", "topic": "in"}, cluster.Address(1, "kafka"))
 		env.State, env.Origin = state, "original"
 		present <- session
-		stop, _ := tasktest.Start(t, mqtt.Source(), env)
+		stop, _ := tasktest.Start(t, mqtt.Source(mqtt.Builtin{}), env)
 		connecttest.Eventually(t, "the messages are stored", func() bool {
 			return env.Meters.Records.Load() == 2 && strings.HasPrefix(env.Report().Summary, "connected")
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/connect/mqtt/mqttclient"
@@ -21,13 +20,9 @@ const (
 	bytesSetting    = "max.message.bytes"
 )
 
-// An MQTT sink has skipped records that an MQTT source wrote, to prevent a loop. `relay=true` sends
-// them.
-const codeLoopSkipped task.Code = "mqtt-loop-skipped"
-
 // Sink returns the connector type mqtt-sink.
-func Sink() *task.Type {
-	return sink.Define(&task.Type{
+func Sink(b Builtin) *task.Type {
+	return sink.Define(b.extend(&task.Type{
 		Name: sinkType, Doc: "Publishes the records of topics to an MQTT broker.",
 		Settings: slices.Concat([]task.Setting{
 			{Name: templateSetting, Default: "{topic}", Check: checkTemplate, Doc: "The MQTT topic. It may contain {topic}, {partition}, {key} and {header.NAME}."},
@@ -36,15 +31,14 @@ func Sink() *task.Type {
 			{Name: inFlightSetting, Kind: task.Int, Default: "100", Min: 1, Max: limits.MQTTInFlightMax, Doc: "The maximum number of unacknowledged messages."},
 			{Name: bytesSetting, Kind: task.Bytes, Min: 1, Doc: "The size above which a value becomes a dead letter. An MQTT 5 broker announces its own limit."},
 		}, brokerSettings(), task.ClientTLSSettings()),
-		Validate: validateBroker, Test: testSink, Run: runSink,
-	})
+		Validate: validateBroker, Test: b.testSink, Run: runSink,
+	}, b.runSink, templateSetting, retainSetting, relaySetting, inFlightSetting, bytesSetting, qosSetting))
 }
 
 // publisher is a running mqtt-sink.
 type publisher struct {
 	*broker
-	id         string // the value of sinkHeader
-	skipped    atomic.Int64
+	*sinkRules
 	dispatcher *dispatch.Dispatcher
 
 	mu       sync.Mutex // protects the fields below; it is held while connecting, and for a whole delivery
@@ -59,7 +53,7 @@ func runSink(ctx context.Context, env *task.Env) error {
 	if err != nil {
 		return err
 	}
-	p := &publisher{broker: b, id: env.Origin + "/" + env.Name, window: 1}
+	p := &publisher{broker: b, sinkRules: newSinkRules(env), window: 1}
 	p.dispatcher = dispatch.New(env, b.Peer, dispatch.Link{
 		Encode: p.encode, Send: p.sendAlone, Route: func(b *sink.Batch) string { return b.Topic }, LastWins: true,
 	})
@@ -102,12 +96,8 @@ func (p *publisher) watch(ctx context.Context) error {
 
 func (p *publisher) report() (task.Report, map[string]any) {
 	report, details := p.Report()
-	skipped := p.skipped.Load()
-	details["client_id"], details["skipped_records"] = p.config.ClientID, skipped
-	if skipped > 0 && !p.env.Config.Bool(relaySetting) {
-		report.Findings = append(report.Findings, task.Finding{Code: codeLoopSkipped, Text: "records that came from an mqtt-source were skipped to prevent a loop; set relay=true to send them"})
-	}
-	return report, details
+	details["client_id"] = p.config.ClientID
+	return p.annotate(report, details)
 }
 
 // deliver implements sink.Target.
@@ -115,10 +105,7 @@ func (p *publisher) deliver(ctx context.Context, batches []*sink.Batch) (int, er
 	var items []dispatch.Item
 	for _, b := range batches {
 		for i := range b.Records {
-			if r := &b.Records[i]; loops(r, b.Topic, p.id, p.env.Config.Bool(relaySetting)) {
-				p.skipped.Add(1)
-				b.Filtered(r)
-			} else {
+			if r := &b.Records[i]; !p.skips(b, r) {
 				items = append(items, dispatch.Item{Batch: b, Record: r})
 			}
 		}

@@ -21,6 +21,7 @@ const (
 	kafkaTopicSetting = "topic"
 	expirySetting     = "mqtt.session.expiry"
 	mergeSetting      = "mqtt.topics.merge"
+	lingerSetting     = "linger.ms"
 )
 
 const (
@@ -37,18 +38,19 @@ const (
 const stopGrace = 1500 * time.Millisecond
 
 // Source returns the connector type mqtt-source.
-func Source() *task.Type {
-	return &task.Type{
+func Source(b Builtin) *task.Type {
+	return b.extend(&task.Type{
 		Name: sourceType, Doc: "Subscribes to an MQTT broker, and writes each message to a topic.", Direction: task.Source, Live: true, Placement: task.Once,
 		Settings: slices.Concat([]task.Setting{
 			{Name: filtersSetting, Kind: task.List, Required: true, Doc: "The MQTT topic filters, such as plant/+/temperature or sensors/#."},
 			{Name: kafkaTopicSetting, Kind: task.Topic, Required: true, Doc: "The topic for the records. It is created if it does not exist."},
+			{Name: lingerSetting, Kind: task.Duration, Default: "1000", Max: int64(time.Minute), Doc: "How long the built-in server's messages gather after a write. A longer time saves writes to the disk."},
 			{Name: expirySetting, Kind: task.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is away."},
 			{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers. " +
 				"With auto, that ends if most of the messages match no filter."},
 		}, brokerSettings(), task.ClientTLSSettings()),
-		Validate: validateSource, Test: testSource, Run: runSource,
-	}
+		Validate: validateSource, Test: b.testSource, Run: runSource,
+	}, b.runSource, filtersSetting, kafkaTopicSetting, lingerSetting)
 }
 
 func validateSource(c task.Config) error {
@@ -56,7 +58,12 @@ func validateSource(c task.Config) error {
 	for _, filter := range c.List(filtersSetting) {
 		if err := mqttclient.CheckFilter(filter); err != nil {
 			errs = append(errs, task.Invalid(filtersSetting, "%v", err))
+		} else if !c.Has(urlSetting) && unshared(filter) != filter {
+			errs = append(errs, task.Invalid(filtersSetting, "a source of %s cannot join the shared subscription %.100q", builtinName, filter))
 		}
+	}
+	if c.Has(urlSetting) && c.Has(lingerSetting) {
+		errs = append(errs, task.Invalid(lingerSetting, "this setting applies only without %s", urlSetting))
 	}
 	return errors.Join(errs...)
 }

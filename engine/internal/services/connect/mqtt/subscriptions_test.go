@@ -22,7 +22,7 @@ func TestSubscriptionsThatAStoredSessionNeeds(t *testing.T) {
 		"restored": {"auto", []byte("{}"), []string{"p/#", "+/status"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			env := tasktest.NewEnv(t, Source(), map[string]string{
+			env := tasktest.NewEnv(t, Source(Builtin{}), map[string]string{
 				urlSetting: "mqtt://127.0.0.1", clientIDSetting: "c", kafkaTopicSetting: "in",
 				filtersSetting: "p/#,+/status", mergeSetting: c.merge,
 			})

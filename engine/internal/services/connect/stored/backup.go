@@ -149,6 +149,18 @@ func describeTopics(m *archive.Manifest, now *catalog.Snapshot) []byte {
 	return Marshal(facts)
 }
 
+// DefinitionsOf returns the connectors of a tree by name, except those that cannot be decoded.
+func DefinitionsOf(t *znode.Tree) map[string]Definition {
+	all := map[string]Definition{}
+	for p, data := range ownstate.Children(t, Definitions) {
+		var d Definition
+		if json.Unmarshal(data, &d) == nil {
+			all[strings.TrimPrefix(p, Definitions+"/")] = d
+		}
+	}
+	return all
+}
+
 // connectorNames returns the names of the connectors in a tree.
 func connectorNames(t *znode.Tree) (names []string) {
 	for p := range ownstate.Children(t, Definitions) {
