@@ -24,6 +24,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/health"
 	"cairn/cmd/cairn/internal/cmd/machine"
+	"cairn/cmd/cairn/internal/cmd/mqtt"
 	"cairn/cmd/cairn/internal/cmd/notify"
 	"cairn/cmd/cairn/internal/cmd/records"
 	"cairn/cmd/cairn/internal/cmd/schema"
@@ -55,7 +56,7 @@ func rootCommand() *cobra.Command {
 	}
 	root := cli.NewRoot(
 		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand(), notify.Command()),
-		section("Write and read data", records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), schema.Command(), records.LogsCommand(), zk.Command()),
+		section("Write and read data", records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
 		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand(), fleet.Command()),

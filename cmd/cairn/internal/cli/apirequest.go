@@ -17,7 +17,7 @@ import (
 type APIArea struct {
 	// Feature completes "… does not support".
 	Feature string
-	// Timeout must exceed the node's own timeout for these routes.
+	// Timeout must exceed the node's own timeout for these routes. It is 0 for streams.
 	Timeout          time.Duration
 	ResponseBytesMax int64
 	// Explain returns the error for a problem's code, or nil to report its message. It may be nil.
@@ -43,8 +43,11 @@ func FetchAPI[T any](c *cobra.Command, a APIArea, method func(*client.Client, co
 }
 
 func fetchFrom[T any](ctx context.Context, at *ConsoleClient, a APIArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
+	if a.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
+	}
 	node, err := at.Versioned(a.ResponseBytesMax)
 	if err == nil {
 		result, err = method(node, ctx)

@@ -1,0 +1,136 @@
+// Package mqtt is the command group `cairn mqtt`. It uses the built-in MQTT server through /api/v1, so
+// contexts, logins and the Unix socket work. It starts no goroutine.
+package mqtt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api"
+	"cairn/engine/api/client"
+)
+
+// Command returns `cairn mqtt`.
+func Command() *cobra.Command {
+	c := &cobra.Command{
+		Use: "mqtt", Short: "Publish and watch MQTT messages, and manage MQTT clients",
+		Long: "These commands use the built-in MQTT server, which `cairn start --mqtt-listen :1883` turns on.\n" +
+			"They connect to a node's HTTP port. `cairn consume mqtt` reads the recorded messages.",
+	}
+	cli.Group(c)
+	cli.AddHTTP(c)
+	c.AddCommand(statusCommand(), publishCommand(), subscribeCommand(), retainedCommand(), clientsCommand(), disconnectCommand())
+	return c
+}
+
+func statusCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "status", Short: "Show the numbers of clients and messages", Args: cobra.NoArgs, Example: "  cairn mqtt status",
+		RunE: func(c *cobra.Command, _ []string) error {
+			var s api.MQTTStatus
+			out := cli.NewPrinter(c)
+			switch err := call(c, http.MethodGet, "/mqtt", nil, &s); {
+			case err != nil:
+				return err
+			case out.JSON:
+				return out.Response(s)
+			case !s.Enabled:
+				out.Line("MQTT is off. Start a node with --mqtt-listen :1883 to turn it on.")
+				return nil
+			}
+			out.Line(fmt.Sprintf("Hub            node %d", s.Hub))
+			out.Line(fmt.Sprintf("Sessions       %d, %d connected", s.Sessions, s.Connected))
+			out.Line(fmt.Sprintf("Subscriptions  %d", s.Subscriptions))
+			out.Line(fmt.Sprintf("Retained       %d", s.Retained))
+			out.Line(fmt.Sprintf("Messages       %d received, %d sent, %d dropped", s.Received, s.Sent, s.Dropped))
+			out.Line(fmt.Sprintf("Log            %s of %s", cli.Mebibytes(int64(s.LogBytes)), cli.Mebibytes(int64(s.LogBytesMax))))
+			return nil
+		},
+	}
+}
+
+func clientsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "clients", Short: "List the connected clients, and the sessions of absent ones", Args: cobra.NoArgs, Example: "  cairn mqtt clients",
+		RunE: func(c *cobra.Command, _ []string) error {
+			var rows [][]any
+			out := cli.NewPrinter(c)
+			err := use(c, time.Minute, func(ctx context.Context, node *client.Client) error {
+				return client.List(ctx, node, "/mqtt/clients?limit=1000", func(one *api.MQTTClient) error {
+					if out.JSON {
+						return out.Response(one)
+					}
+					rows = append(rows, clientRow(one))
+					return nil
+				})
+			})
+			if err != nil {
+				return err
+			}
+			return out.Table([]string{"ID", "USER", "STATE", "ADDRESS", "QUEUED", "DROPPED", "SUBSCRIPTIONS"}, rows)
+		},
+	}
+}
+
+func clientRow(c *api.MQTTClient) []any {
+	state := "absent"
+	if c.Connected {
+		state = "connected"
+	}
+	var filters []string
+	for _, s := range c.Subscriptions {
+		filters = append(filters, s.Filter)
+	}
+	return []any{c.ID, cmp.Or(c.User, "-"), state, cmp.Or(c.Address, "-"), c.Queued, c.Dropped, cmp.Or(cli.SomeNames(filters), "-")}
+}
+
+func disconnectCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "disconnect ID", Short: "Close a client's connection, or delete its session", Args: cobra.ExactArgs(1),
+		Long:    "Close a client's connection. Most devices reconnect at once; to lock one out, delete its user.",
+		Example: "  cairn mqtt disconnect pump-1\n  cairn mqtt disconnect retired-sensor --delete-session",
+	}
+	deleteSession := c.Flags().Bool("delete-session", false, "also delete the client's subscriptions and queued messages")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path := fmt.Sprintf("/mqtt/clients?id=%s&session=%t", url.QueryEscape(args[0]), *deleteSession)
+		switch err := call(c, http.MethodDelete, path, nil, nil); {
+		case err != nil:
+			return err
+		case *deleteSession:
+			cli.Changed(c, "Deleted the session of MQTT client %s", args[0])
+		default:
+			cli.Changed(c, "Disconnected MQTT client %s", args[0])
+		}
+		return nil
+	}
+	return c
+}
+
+func call(c *cobra.Command, method, path string, body, result any) error {
+	return use(c, time.Minute, func(ctx context.Context, node *client.Client) error { return node.Do(ctx, method, path, body, result) })
+}
+
+// use calls f with a client of the selected node. A timeout of 0 is for streams.
+func use(c *cobra.Command, timeout time.Duration, f func(context.Context, *client.Client) error) error {
+	area := cli.APIArea{Feature: "MQTT", Timeout: timeout, Explain: explain}
+	_, err := cli.FetchAPI(c, area, func(node *client.Client, ctx context.Context) (any, error) { return nil, f(ctx, node) })
+	return err
+}
+
+func explain(code, message string) error {
+	switch code {
+	case "invalid_request":
+		return cli.Usage("%s", message)
+	case "mqtt_client_not_found":
+		return errors.New(message + "; `cairn mqtt clients` lists the clients")
+	}
+	return nil
+}
