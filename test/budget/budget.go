@@ -34,6 +34,19 @@ const (
 	FleetSilenceMax = 7 * time.Minute // from a site's last report to the centre's finding
 )
 
+// The targets of test/bench/run-mqtt. Each ratio divides cairn's figure by another from the same run.
+const (
+	MQTTCPUOfMosquitto     = 0.5
+	MQTTCPUOfNATS          = 0.35
+	MQTTRateOfMosquitto    = 2
+	MQTTRateOfFlushingNATS = 20
+	MQTTMemoryOfNATS       = 0.3
+	MQTTAbsentCPU          = 1.1 // with 5,000 absent sessions, to without
+	// The wear at 50 messages a second, to that of a Kafka producer.
+	MQTTWearQoS0, MQTTWearQoS1 = 0.25, 1.25
+	MQTTFailover               = 3 * time.Second
+)
+
 // The speeds of the suites access and security.
 const (
 	// DisturbedRatio limits a client's 99th percentile beside a flood or a throttled client, as a
