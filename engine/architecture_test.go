@@ -85,6 +85,7 @@ var bans = []ban{
 	{"cairn/engine/internal/services/host", "cairn/engine/broker", "it is given a Server, and uses it as a client"},
 	{"cairn/engine/internal/services/api", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
 	{"cairn/engine/internal/services/api", "cairn/engine/ensemble/zkserver", "routes use ZooKeeper as the caller, through package host"},
+	{"cairn", "cairn/engine/internal/services/mqtt/devicetest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/timetest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/connecttest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/peer/peertest", "it is for tests and is not shipped"},

@@ -113,6 +113,7 @@
 //	    mqtt/topic          topic names, filters and their indexes; pure
 //	    mqtt/packet         the wire format of MQTT 3.1, 3.1.1 and 5; pure
 //	    mqtt/state          sessions, queues and retained messages, and their log records; pure
+//	    mqtt/devicetest     model clients for simulations; for tests only
 //	    mqtt/hub            the protocol's state machine, on the leader of the private log; pure
 //	    mqtt/server         runs the hub, forwards clients to it, and has the Go API
 //	    mqtt/rights         what a client may publish and receive
@@ -255,6 +256,7 @@
 //	the catalog                      the ensemble's goroutine  catalog.Snapshot
 //	groups and committed offsets     coordinator.Coordinator   -
 //	transactions                     coordinator.Transactions  -
+//	MQTT sessions and messages       a runner in mqtt/server   server.Server
 //	followed partitions              fetcher.Fetcher           -
 //	flushes of one device            syncer.Syncer             -
 //	commits of one log directory     seglog's committer        -
@@ -501,6 +503,16 @@
 //  3. A node that has lost its configured address replaces that address in the ensemble's
 //     configuration (control/cluster/addresses.go:replaceLostAddress).
 //
+// # Publishing an MQTT message
+//
+//  1. The client's node splits the stream into packets (services/mqtt/server/reader.go:forward), and
+//     passes them to the hub, over the link if another node leads __mqtt.
+//  2. The hub adds a record to its next append, and queues the offset for each subscriber
+//     (services/mqtt/hub/publish.go:publish).
+//  3. When the high watermark has passed the append, the hub acknowledges and delivers the message
+//     (services/mqtt/hub/commit.go:Committed).
+//  4. A source reads the log (services/mqtt/server/call.go:readFeed), and produces to its topic.
+//
 // # Starting the services
 //
 //  1. After the servers and the control plane, the node opens each service of the list
@@ -548,7 +560,9 @@
 //	ELR             eligible leader replicas (KIP-966)
 //	ensemble        the nodes that replicate the tree: voters and observers
 //	epoch           a generation number: of a partition leader, the controller, a producer or a broker
+//	feed            a source's durable MQTT subscription, which it reads by offset
 //	hold            keeps records from retention, for a connector or an audit trail
+//	hub             the state machine that serves all MQTT clients, on the leader of __mqtt
 //	HW              high watermark: every record before this offset is acknowledged
 //	index           the position of an entry in the raft log
 //	ISR             in-sync replicas

@@ -22,6 +22,8 @@ type Adjust struct {
 	Connect   *connectors.Hook
 	// Services are opened after the built-in services.
 	Services []services.Entry
+	// Without names built-in services that are not opened.
+	Without []string
 }
 
 // helper is satisfied by testing.TB. Config.With and Node.Rooms take a helper as an argument, so

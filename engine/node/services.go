@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"slices"
 
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/services"
@@ -24,6 +25,7 @@ func (n *Node) openServices() error {
 		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Listeners: n.listeners,
 	}
 	list := append(services.List(n.cfg.adjust.Connect), n.cfg.adjust.Services...)
+	list = slices.DeleteFunc(list, func(e services.Entry) bool { return slices.Contains(n.cfg.adjust.Without, e.Name) })
 	all, err := services.Open(list, cfg, env, n.listeners)
 	if e, ok := errors.AsType[*listener.Error](err); ok {
 		return &ListenError{e.Flag, e.Address, e.Err}

@@ -209,6 +209,9 @@ func (w *world) nodeConfig(b *box) node.Config {
 	if w.cfg.events {
 		adjust.Broker.Shards = func(c *replica.ShardsConfig) { c.KeyIndex = tinyKeyIndex }
 	}
+	if w.cfg.mqtt {
+		configureMQTT(&cfg, &adjust, b.id)
+	}
 	w.churn.configure(&cfg, &adjust)
 	if w.cfg.bug != nil {
 		w.cfg.bug(&adjust)

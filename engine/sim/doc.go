@@ -19,6 +19,7 @@
 //   - TestFounding starts nodes that know only a join secret and the expected cluster size. They
 //     bootstrap a cluster over TLS while connections fail and power is cut. The run then continues
 //     like TestSeeds.
+//   - TestMQTT has MQTT devices on all nodes, and cuts the power right after acknowledgements.
 //   - TestProgress has clients of both protocols, and one lasting fault: a stalled disk, a starved
 //     node, or slowness of all nodes. No service may stop for longer than outageMax meanwhile.
 //

@@ -46,6 +46,9 @@ func (f *faults) start(w *world) {
 	if w.cfg.power {
 		f.kinds, f.every = []func(){f.lay, f.lay, f.lay, f.kill}, 700*time.Millisecond
 	}
+	if w.cfg.mqtt {
+		f.kinds, f.every = w.mqtt.faults(f), 500*time.Millisecond+f.duration(time.Second)
+	}
 	if w.cfg.journal {
 		f.kinds, f.every = w.kafka.journals.faults(f), 100*time.Millisecond+f.duration(400*time.Millisecond)
 	}

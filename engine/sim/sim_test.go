@@ -121,6 +121,8 @@ func (w *world) testName() string {
 		return "TestConditionalAppends"
 	case w.kafka != nil:
 		return "TestBrokers"
+	case w.cfg.mqtt:
+		return "TestMQTT"
 	case w.founding != nil:
 		return "TestFounding"
 	}

@@ -48,6 +48,7 @@ type world struct {
 	prepared              int  // of what everybody works on
 	over                  bool
 	kafka                 *kafka        // nil: the boxes have no broker
+	mqtt                  *devices      // nil: the nodes do not serve MQTT
 	founding              *founding     // nil: the boxes know each other from the start
 	founded               time.Duration // since when all serve that found a cluster
 
@@ -102,6 +103,8 @@ type config struct {
 	progress bool
 	// diskTimeout replaces the constant of that name.
 	diskTimeout time.Duration
+	// mqtt: the only clients are MQTT devices. See mqtt_test.go.
+	mqtt bool
 	// founds: the boxes know a secret and how many they are, and found a cluster.
 	founds bool
 	// began is what the clocks say at first; zero: a time before the binary's day, at which they
@@ -174,6 +177,9 @@ func (w *world) shape() {
 	}
 	if w.admits = w.cfg.seed%2 == 0 || w.cfg.founds; w.admits && voters == 3 {
 		learners = 1 + int(w.cfg.seed/2%3) // with two more, five vote
+	}
+	if w.cfg.mqtt && w.cfg.seed%8 != 0 { // only a few runs need nodes without a replica
+		voters, learners = 3, 0
 	}
 	for id := uint64(1); id <= uint64(voters+learners); id++ {
 		w.ids = append(w.ids, id)
@@ -412,6 +418,10 @@ func (w *world) run() {
 
 // populate brings in who uses the boxes; the result tells whether what they work on is there.
 func (w *world) populate() (ready func() bool) {
+	if w.cfg.mqtt {
+		w.mqtt = startDevices(w)
+		return w.mqtt.ready
+	}
 	k := w.kafka
 	if k != nil {
 		k.admin = newAdmin(w)
@@ -437,7 +447,7 @@ func (w *world) settle() {
 		w.kafka.drain()
 	}
 	calm := func() bool {
-		if w.kafka != nil && !w.kafka.whole() {
+		if w.kafka != nil && !w.kafka.whole() || w.mqtt.lacks() != "" {
 			return false
 		}
 		for _, c := range w.clients {
@@ -455,7 +465,7 @@ func (w *world) settle() {
 		return true
 	}
 	limit := quietMax
-	if w.kafka != nil {
+	if w.kafka != nil || w.mqtt != nil {
 		limit = wholeMax
 	}
 	if w.stuck = !w.runUntil(limit, calm) && w.failure == ""; w.stuck {
@@ -489,6 +499,9 @@ func (w *world) describe() string {
 	if w.kafka != nil {
 		parts = append(parts, w.kafka.describe())
 	}
+	if w.mqtt != nil {
+		parts = append(parts, w.mqtt.lacks())
+	}
 	return strings.Join(parts, "; ")
 }
 
@@ -517,6 +530,9 @@ func (w *world) end() {
 	}
 	w.sched.Pass()
 	w.awaitClosed()
+	for end := w.now() + 2*silence; w.mqtt != nil && w.now() < end; { // an abandoned dial outlives its node
+		w.step()
+	}
 }
 
 // judgeTrees compares every box's tree with what was acknowledged.

@@ -1,0 +1,25 @@
+package mqtt
+
+import (
+	"strings"
+	"testing"
+
+	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/mqtt/state"
+)
+
+func TestEachCauseIsAFindingForADay(t *testing.T) {
+	for cause := range state.Causes {
+		if cause == state.DroppedDenied { // the ACLs work as intended
+			continue
+		}
+		s := server.Status{Now: findingLifetime}
+		s.Tallies[cause] = state.Tally{Count: 7, Name: "a\nb"}
+		if found := tallyFindings(&s); len(found) != 1 || !strings.Contains(found[0].Text, " 7 ") || strings.ContainsAny(found[0].Text, "%\n") {
+			t.Errorf("cause %d gives %+v", cause, found)
+		}
+		if s.Now++; tallyFindings(&s) != nil {
+			t.Errorf("cause %d is reported for longer than a day", cause)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"cairn/engine/internal/services/mqtt/packet"
+	"cairn/engine/internal/services/mqtt/state"
+)
+
+func TestStalledSubscribersLoseOnlyTheirOwnMessages(t *testing.T) {
+	const messages = 1000
+	r := newRig(t)
+	fast, got := r.join(clean("fast"), 0, "#"), 0
+	var stalled []*wire
+	for i := range 50 {
+		stalled = append(stalled, r.join(clean(fmt.Sprint(i)), 0, fmt.Sprint(i)))
+	}
+	for i := range messages {
+		r.publish(1, state.Message{Topic: fmt.Sprint(i % 50), Payload: make([]byte, 10_000)})
+		fast.expect(fmt.Sprint(i%50, " qos0 #0"))
+	}
+	if o, most := &r.hub.output, r.cfg.Limits.BufferBytes*5/4; o.borrowed > most || o.buffered > most {
+		t.Errorf("%d bytes are unwritten and %d buffered", o.borrowed, o.buffered)
+	}
+	for _, w := range slices.Concat(stalled, stalled) {
+		got += len(w.drain())
+	}
+	r.expectCount(state.DroppedSlow, messages-got)
+}
+
+func TestTheLongestAbsentSessionsAreEvicted(t *testing.T) {
+	r := newRig(t, smallLog, func(c *Config) { c.Limits.SessionMemory = 16 << 10 })
+	stays := r.join(persistent("stays"), 0, "t")
+	for i := range 2000 {
+		if r.join(persistent(fmt.Sprint(i)), 1, "t").hangUp(); i%100 == 0 {
+			r.compareWithReplay()
+		}
+	}
+	r.expectCount(state.EvictedSessions, 2001-r.hub.state.Sessions.Len())
+	r.open(persistent("1990")).expect("CONNACK 0100")
+	r.open(persistent("1900")).expect("CONNACK 0000")
+	for i := range 30 {
+		r.open(clean(fmt.Sprint("online", i)))
+	}
+	r.open(clean("one more")).expect("CONNACK 0097")
+	r.publish(1, state.Message{Topic: "t"})
+	stays.expect("t qos0 #0")
+}
+
+func TestTheLongestQueueLosesItsOldestMessages(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.Limits.QueueMemory = 100 * state.EntryCost })
+	r.join(persistent("all"), 1, "#").hangUp()
+	r.join(persistent("few"), 1, "rare").hangUp()
+	r.publish(1, state.Message{Topic: "rare", QoS: 1})
+	r.publish(500, state.Message{Topic: "often", QoS: 1})
+	r.publish(1, state.Message{Topic: "last", QoS: 1})
+	r.crash(0)
+	r.open(persistent("few")).expect("CONNACK 0100", "rare qos1 #1")
+	got := r.open(persistent("all")).drain()[1:]
+	if n := len(got); n < 80 || n > 100 || got[0] != "often qos1 #1" || got[n-1] != fmt.Sprint("last qos1 #", n) {
+		t.Errorf("got %q", got)
+	}
+	r.expectCount(state.DroppedMemory, 502-len(got))
+}
+
+func TestTheLogKeepsItsBudget(t *testing.T) {
+	const messages = 2000
+	r := newRig(t, smallLog, func(c *Config) {
+		c.InitialFeeds = []state.Feed{{Name: "paused", Filters: []string{"often"}}, {Name: "idle", Filters: []string{"never"}}}
+	})
+	r.join(persistent("dense"), 1, "often").hangUp()
+	r.join(persistent("sparse"), 1, "rare").hangUp()
+	r.publish(1, state.Message{Topic: "rare", QoS: 1})
+	r.publish(1, state.Message{Topic: "kept", Retain: true, Payload: []byte("x")})
+	for i := range messages {
+		if r.publish(1, state.Message{Topic: "often", QoS: 1, Payload: make([]byte, 300)}); i%300 == 0 {
+			r.crash(0)
+		}
+		size := 0
+		for _, b := range r.log.batches {
+			size += len(b.data)
+		}
+		if int64(size) > r.cfg.Limits.LogBytes*5/4 {
+			t.Fatalf("the log has %d bytes after %d messages", size, i)
+		}
+	}
+	r.compareWithReplay()
+	feed, unread := r.hub.state.Feed("paused"), 0
+	for _, b := range r.log.batches {
+		chunk, _ := state.ParseChunk(b.base, b.data)
+		for _, stored := range chunk.Between(feed.Offset, feed.End()) {
+			if new(state.Message).Decode(stored.Value) {
+				unread++
+			}
+		}
+	}
+	r.expectCount(state.DroppedFeed, messages-unread)
+	r.expectCount(state.DroppedLog, messages+1-len(r.open(persistent("dense")).drain()))
+	w := r.open(persistent("sparse"))
+	w.expect("CONNACK 0100", "rare qos1 #1")
+	w.subscribe("kept", 1)
+	w.expect("SUBACK 00010001", "kept qos0 #0 retained")
+}
+
+func TestExistingRetainedTopicsContinueAtTheLimit(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.Limits.RetainedMemory = 2 * state.RetainedCost("a") })
+	for _, step := range []struct {
+		name, payload string
+		want          error
+	}{{"a", "1", nil}, {"b", "1", nil}, {"c", "1", ErrQuota}, {"a", "longer", nil}, {"b", "", nil}, {"c", "2", nil}} {
+		if err := r.publish(1, state.Message{Topic: step.name, Payload: []byte(step.payload), QoS: 1, Retain: true}); !errors.Is(err, step.want) {
+			t.Fatalf("%v: %v", step, err)
+		}
+	}
+	r.crash(0)
+	var got string
+	for _, after := range []string{"", "a"} {
+		r.hub.Retained(Identity{}, "#", after, 1, func(page []state.Message, more bool) { got += fmt.Sprintf("%s %v;", page[0].Payload, more) })
+		r.settle()
+	}
+	if got != "longer true;2 false;" {
+		t.Errorf("the pages are %s", got)
+	}
+}
+
+func TestQoS0ContinuesOnAFullDisk(t *testing.T) {
+	r := newRig(t)
+	w := r.join(clean("c"), 1, "#")
+	r.hub.SetSpace(r.cfg.Limits.LogBytes, true)
+	w.publish(packet.Publish{Topic: "t", QoS: 1})
+	w.publish(packet.Publish{Topic: "t", Retain: true, Payload: []byte("x")})
+	w.expect("PUBACK 000197", "t qos0 #0")
+	r.expectCount(state.DroppedDiskFull, 1)
+}

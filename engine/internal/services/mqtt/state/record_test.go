@@ -1,0 +1,53 @@
+package state
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"testing"
+)
+
+func samples() []Record {
+	return []Record{
+		&fence{}, &Header{1, 2, 3, 4, 5},
+		&Message{Topic: "t", Payload: []byte("p"), QoS: 2, Retain: true, Will: true, Properties: []byte{1, 1}, Expiry: 3, ClientID: "c", User: "u", Time: 4, Expires: 5, PacketID: 6},
+		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, 1, 2, 3, []byte("w")}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6},
+		&Ended{"c"}, &Subscribed{"c", "#", 1, 2, true}, &Unsubscribed{"c", "#"}, &Incoming{"c", 1, true}, &Received{"c", 1}, &Completed{"c", 1},
+		&Cut{"c", 1, 2}, &GroupCompleted{"g", 1}, &Retention{"t", true, Retained{3, 4, 5, 1}}, &Feed{"f", []string{"#"}, 1, 2, 3, 4},
+		&Tally{DamagedRecords, 1, 2, "c"}, &part{Mark{1, 2}, true, [][]byte{{0}}},
+		&entries{"c", false, Queue{1, []Entry{{7, 3, 2, true, Releasing}, {Gone, 4, 1, false, Done}}}}, &moved{1, 2}, &Mark{1, 2},
+	}
+}
+
+// Released logs and backups have these bytes.
+func TestTheFormatIsStable(t *testing.T) {
+	want := [kinds]string{
+		"00", "01020406080a", "020a040c08060a0274026302750401010270", "0302026d", "0402630275040204060277", "05026302020406080a0c",
+		"060263", "0702630223020402", "0802630223", "0902630202", "0a026302", "0b026302", "0c02630204", "0d026702", "0e02740206080a02",
+		"0f026602022302040608", "102402040263", "11020402020200", "1202630002040e060e0f0810", "130204", "140204",
+	}
+	for i, r := range samples() {
+		value := Encode(nil, r)
+		if decoded, err := decode(value); err != nil || hex.EncodeToString(value) != want[i] || !bytes.Equal(Encode(nil, decoded), value) {
+			t.Errorf("%T is %x, want %s; it is read as %+v: %v", r, value, want[i], decoded, err)
+		}
+	}
+	if _, err := decode([]byte{byte(kinds)}); !errors.Is(err, ErrFormat) {
+		t.Errorf("an unknown kind: %v", err)
+	}
+}
+
+func FuzzRecord(f *testing.F) {
+	for _, r := range samples() {
+		f.Add(Encode(nil, r))
+	}
+	f.Fuzz(func(t *testing.T, value []byte) {
+		DecodeMessages(value)
+		if r, err := decode(value); err == nil {
+			encoded := Encode(nil, r)
+			if again, err := decode(encoded); err != nil || !bytes.Equal(Encode(nil, again), encoded) {
+				t.Fatalf("%+v became %+v: %v", r, again, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,39 @@
+package services_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"cairn/engine/broker/catalog"
+)
+
+// Two of the three nodes forward their calls to the hub. The node that is restored has MQTT off.
+func TestRetainedMQTTMessagesAreRestored(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	original, payload := recordingCluster(t, clusterOptions{Nodes: 3}).owner(), strings.Repeat("x", 600_000)
+	for id := 1; id <= 3; id++ {
+		eventually(t, "the message is published", func() bool {
+			return original.on(id).do("POST", "/mqtt/messages", retainedMessage(fmt.Sprint("$nodes/", id), payload)).Status == 204
+		})
+		original.on(id).do("POST", "/mqtt/messages", retainedMessage("$SYS/a", "b")).want(403)
+	}
+	replacement := newCluster(t, clusterOptions{}).owner()
+	replacement.do("POST", "/restore", backupOf(original.on(2))).want(200)
+	for _, h := range []client{original, original.on(3), replacement} {
+		if n := strings.Count(string(h.do("GET", "/mqtt/retained?filter=$nodes/%23", nil).want(200).Body), payload); n != 3 {
+			t.Errorf("%d of 3 messages are retained", n)
+		}
+	}
+}
+
+func TestTheMQTTLogIsPrivate(t *testing.T) {
+	t.Parallel()
+	c, path := recordingCluster(t, clusterOptions{Users: true}), "/topics/"+catalog.MQTTTopic
+	c.as("admin").do("GET", path, nil).want(200)
+	c.as("admin").do("GET", path+"/records", nil).want(403)
+	if r := c.owner().do("DELETE", path, nil); r.Status/100 != 4 {
+		t.Errorf("deleting the log gives %d: %s", r.Status, r.Body)
+	}
+}
