@@ -48,15 +48,15 @@ func (c *Conn) complete(e *state.Entry) {
 	c.window.inFlight--
 	c.window.exactlyOnce -= int(e.QoS) - 1
 	if c.hub.state.PopDone(&c.session.Queue); c.session.Persistent {
-		c.logHead(lazily)
+		c.logHead(c.window.headDelay())
 	}
 }
 
-// logHead adds the head of the session's queue to the next append.
+// logHead adds the head of the session's queue to a later append.
 func (c *Conn) logHead(delay state.Time) {
 	l := &c.hub.log
 	if c.mark(listedCompleted) {
 		l.completed = append(l.completed, c)
 	}
-	l.commitWithin(delay)
+	l.commitHeadsWithin(delay)
 }

@@ -24,7 +24,8 @@ type commitLog struct {
 	held      []held // in the order of their offsets
 	heldBytes int
 
-	// These changes get their records when the next append starts.
+	// These changes get their records when an append starts. headsDue is the deadline of the first two.
+	headsDue        state.Time
 	completed       []*Conn
 	completedGroups []*dispatch
 	tallied         [state.Causes]bool
@@ -91,8 +92,12 @@ func (h *Hub) appendIfDue() {
 	if l.appending != nil || !l.due.Passed(h.now) && l.Waiting() < uncommittedBytesMax/4 {
 		return
 	}
-	h.addLazyRecords()
-	if l.due = 0; l.Waiting() == 0 {
+	// Heads wait for a second even if there are appends, or each delivery would cost a record.
+	if l.headsDue.Passed(h.now + lazily - soon) {
+		l.addHeads()
+	}
+	h.addTallies()
+	if l.due = l.headsDue; l.Waiting() == 0 {
 		return
 	}
 	if l.appending, l.appended = l.Take(); l.Waiting() > 0 {
@@ -101,8 +106,12 @@ func (h *Hub) appendIfDue() {
 	h.effects.Append(l.committed, l.appending)
 }
 
-func (h *Hub) addLazyRecords() {
-	l := &h.log
+func (l *commitLog) commitHeadsWithin(delay state.Time) {
+	l.headsDue = earliest(l.headsDue, l.Time+delay)
+	l.due = earliest(l.due, l.headsDue)
+}
+
+func (l *commitLog) addHeads() {
 	for _, c := range l.completed {
 		if x := c.session; x != nil {
 			c.window.logged(x.Head, l.Add(&state.Completed{ClientID: x.ID, Head: x.Head}), l.committed)
@@ -114,12 +123,17 @@ func (h *Hub) addLazyRecords() {
 			l.Add(d.completedBelow(d.Head))
 		}
 	}
+	l.completed, l.completedGroups, l.headsDue = emptied(l.completed), emptied(l.completedGroups), 0
+}
+
+func (h *Hub) addTallies() {
+	l := &h.log
 	for cause, changed := range l.tallied {
 		if changed {
 			l.Add(&h.state.Tallies[cause])
 		}
 	}
-	l.completed, l.completedGroups, l.tallied = emptied(l.completed), emptied(l.completedGroups), [state.Causes]bool{}
+	clear(l.tallied[:])
 }
 
 // Committed reports that the append in progress is committed.
@@ -143,7 +157,8 @@ func (h *Hub) Committed() {
 
 // Sync commits the records that would otherwise wait, and then calls done.
 func (h *Hub) Sync(done func()) {
-	h.addLazyRecords()
+	h.log.addHeads()
+	h.addTallies()
 	h.log.commitWithin(atOnce)
 	h.hold(held{run: done})
 }

@@ -29,6 +29,14 @@ func (w *window) logged(head, offset, committed int64) {
 	}
 }
 
+// headDelay returns how long the head may wait for its record before packet IDs become scarce.
+func (w *window) headDelay() state.Time {
+	if w.next-max(w.committedHead, w.loggedHead) > state.Window/2 {
+		return soon
+	}
+	return lazily
+}
+
 // outcome is the result of an attempt to send a message.
 type outcome uint8
 

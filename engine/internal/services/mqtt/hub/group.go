@@ -124,7 +124,7 @@ func (d *dispatch) complete(e *state.Entry) {
 	e.Stage = state.Done
 	if h.state.PopDone(&d.Queue); d.mark(listedCompleted) {
 		h.log.completedGroups = append(h.log.completedGroups, d)
-		h.log.commitWithin(lazily)
+		h.log.commitHeadsWithin(lazily)
 	}
 }
 

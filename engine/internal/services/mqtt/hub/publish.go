@@ -113,6 +113,7 @@ func (h *Hub) publish(m *state.Message, from *Conn) bool {
 	}
 	durable := m.QoS > 0 || m.Will || m.Restored
 	targets := h.store(m, durable)
+	matched := h.state.Matched()
 	var direct []state.Target
 	for _, t := range targets {
 		switch {
@@ -133,7 +134,7 @@ func (h *Hub) publish(m *state.Message, from *Conn) bool {
 			h.broadcast(b, direct)
 		}
 	}
-	return len(targets) > 0
+	return matched
 }
 
 // store adds a message to the log if anything needs it there, and returns its targets.

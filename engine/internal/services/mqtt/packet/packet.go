@@ -67,7 +67,7 @@ func Split(b []byte) (f Frame, size int, err error) {
 	}
 	length, n := varint(b[1:])
 	switch size = 1 + n + length; {
-	case n < 0:
+	case n < 0, b[0]>>4 == 0:
 		return f, 0, Malformed
 	case n == 0:
 		return f, len(b) + 1, nil

@@ -74,6 +74,7 @@ func TestInvalidPackets(t *testing.T) {
 		want       Reason
 	}{
 		{"five length bytes", "\x30\x80\x80\x80\x80\x01", Malformed},
+		{"type 0", "\x00\x00", Malformed},
 		{"QoS 3", "\x36\x06\x00\x01a\x00\x01\x00", Malformed},
 		{"wildcard", "\x30\x04\x00\x01#\x00", Malformed},
 		{"no topic", "\x30\x03\x00\x00\x00", ProtocolError},

@@ -170,10 +170,13 @@ func (c *client) written(n int) {
 	}
 }
 
+// ended leaves the input open if it can, for the same reason as lingerTime.
 func (c *client) ended(err error) {
-	if err != nil {
+	switch half, ok := c.outbox.conn.(interface{ CloseWrite() error }); {
+	case err != nil:
 		c.closeSoon() // the client may have sent messages and DISCONNECT before it closed its socket
-	} else if !c.lingering.Load() {
+	case ok && half.CloseWrite() == nil:
+	case !c.lingering.Load():
 		c.outbox.conn.Close()
 	}
 	close(c.flushed)

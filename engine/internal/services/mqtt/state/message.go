@@ -134,6 +134,9 @@ func (s *State) Route(m *Message) []Target {
 	return s.targets
 }
 
+// Matched reports whether the latest Route has found a subscription, even if No Local excluded it.
+func (s *State) Matched() bool { return len(s.matches) > 0 }
+
 // Publish applies a Message record, and returns the result of Route. It queues the message for the
 // targets with QoS 1 or 2.
 func (s *State) Publish(offset int64, m *Message) []Target {
