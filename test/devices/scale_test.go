@@ -50,7 +50,7 @@ func TestTenThousandClients(t *testing.T) {
 			}
 		}
 		s.awaitRecorded(int64(count))
-		s.checkLimit(len(clients), count)
+		s.checkLimit("mqtt-connections-full", len(clients), count)
 		closeAll(clients)
 		s.checkRestart()
 	})
@@ -68,7 +68,7 @@ func TestHundredThousandRetainedTopics(t *testing.T) {
 		}
 		harness.Must(t, sender.Publish(message(0))) // existing topics continue at the limit
 		s.awaitRecorded(int64(len(accepted)))
-		s.checkLimit(len(accepted), count)
+		s.checkLimit("mqtt-limit", len(accepted), count)
 		s.checkRestart()
 		if lines := strings.Count(s.CLI("mqtt", "retained"), "\n"); lines != len(accepted) {
 			t.Errorf("the command lists %d of %d retained messages", lines, len(accepted))
@@ -95,7 +95,7 @@ func TestMillionClientIDs(t *testing.T) {
 		t.Fatalf("the connected client got %q: %v", got, err)
 	}
 	s.awaitRecorded(1)
-	s.checkLimit(int(s.status().Sessions), count+1)
+	s.checkLimit("mqtt-limit", int(s.status().Sessions), count+1)
 	s.checkRestart()
 	for _, id := range []string{regular.ID, fmt.Sprint("once-", count-1)} {
 		if !s.dial(mqttload.Options{ID: id, Persistent: true}).SessionPresent {
@@ -121,7 +121,7 @@ func sendAll(t *testing.T, c *mqttload.Client, count int, message func(i int) mq
 }
 
 // checkLimit checks that the node is within its budgets, and reports it if it has not kept everything.
-func (s *site) checkLimit(kept, offered int) {
+func (s *site) checkLimit(finding string, kept, offered int) {
 	s.t.Helper()
 	status := s.status()
 	s.t.Logf("kept %d of %d in %.0f MB, with %v of CPU time and a log of %d MB", kept, offered, anonymousMB(s.t, s.PID()), s.CPUTime(), status.LogBytes/1e6)
@@ -130,7 +130,7 @@ func (s *site) checkLimit(kept, offered int) {
 	}
 	harness.Eventually(s.t, "the findings", func() error {
 		out, _ := s.TryCLI("", "doctor", "--json") // a bad finding is an exit code
-		return harness.Expect(strings.Contains(out, `"mqtt-limit"`) || kept == offered, "the doctor does not report the limit: %s", out)
+		return harness.Expect(strings.Contains(out, finding) || kept == offered, "the doctor does not report the limit: %s", out)
 	})
 }
 

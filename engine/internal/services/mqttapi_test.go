@@ -66,7 +66,7 @@ func TestMQTTRoutesFollowTheACLs(t *testing.T) {
 	c := recordingCluster(t, clusterOptions{Settings: authorizer, Users: true})
 	admin, bob := c.as("admin"), c.as("bob")
 	for _, operation := range []string{"read", "write"} {
-		admin.do("POST", "/mqtt/acls", fields{"acls": []fields{{"user": "bob", "permission": "allow", "operation": operation, "filter": "users/{user}/#"}}})
+		admin.do("POST", "/mqtt/acls", fields{"acls": []fields{{"user": "bob", "permission": "allow", "operation": operation, "filter": "users/{user}/#"}}}).want(200)
 	}
 	admin.do("POST", "/mqtt/messages", retainedMessage("users/alice/a", "secret")).want(204)
 	bob.do("POST", "/mqtt/messages", retainedMessage("users/bob/a", "20 °C")).want(204)
