@@ -44,7 +44,6 @@ const (
 	MQTTAbsentCPU          = 1.1 // with 5,000 absent sessions, to without
 	// The wear at 50 messages a second, to that of a Kafka producer.
 	MQTTWearQoS0, MQTTWearQoS1 = 0.25, 1.25
-	MQTTFailover               = 3 * time.Second
 )
 
 // The speeds of the suites access and security.
