@@ -23,7 +23,7 @@ type avroGenerator struct {
 }
 
 func (g *avroGenerator) choose(place string, n int) int {
-	if own := sha256.Sum256(fmt.Append(nil, g.seed, place, "/", g.variant)); own[0] < 20 {
+	if own := sha256.Sum256(fmt.Append(nil, g.seed, place, "/", g.variant)); own[0] < 5 {
 		return int(own[1]) % n
 	}
 	return int(sha256.Sum256(fmt.Append(nil, g.seed, place))[0]) % n
@@ -131,7 +131,7 @@ func TestAvroVerdictsEqualJavas(t *testing.T) {
 		subject, writer := fmt.Sprint("s", seed), generateAvro(seed, 0)
 		r.register(subject, writer)
 		seen := map[string]bool{writer: true}
-		for variant := 1; variant <= 6 && len(pairs) < *avroPairs; variant++ {
+		for variant := 1; variant <= 40 && len(seen) <= 5 && len(pairs) < *avroPairs; variant++ {
 			if reader := generateAvro(seed, variant); !seen[reader] {
 				pairs, seen[reader] = append(pairs, reader+"\t"+writer), true
 				ours = append(ours, r.want(200, "POST", "/compatibility"+versionsOf(subject)+"/1", object{"schema": reader}))

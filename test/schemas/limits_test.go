@@ -26,7 +26,9 @@ func TestExtremeSchemas(t *testing.T) {
 	r := start(t, harness.Config{Flags: []string{"--memory", "64MiB"}}).at(0)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a $ref was fetched") }))
 	defer server.Close()
-	nested := func(open, inner, end string) string { return strings.Repeat(open, 20_000) + inner + strings.Repeat(end, 20_000) }
+	nested := func(open, inner, end string) string {
+		return strings.Repeat(open, 20_000) + inner + strings.Repeat(end, 20_000)
+	}
 	for name, c := range map[string]struct {
 		typ, text string
 		// first is the code of the registration, and second that of a version with EDIT replaced.
@@ -72,7 +74,7 @@ func TestManyIdleClients(t *testing.T) {
 
 func TestTenThousandSchemas(t *testing.T) {
 	const count, addedBytesMax = 10_000, 16_000_000
-	c := start(t, harness.Config{Flags: []string{"--memory", "64MiB"}})
+	c := start(t, harness.Config{Cgroup: true, Flags: []string{"--memory", "64MiB"}})
 	r, n := c.at(0), c.Nodes[0]
 	schema := func(i int) string {
 		return fmt.Sprintf(`{"type":"record","name":"Reading%d","namespace":"plant","fields":[%s]}`, i, repeated(10, `{"name":"sensor%[1]d","type":"double"}`))

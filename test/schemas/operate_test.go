@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"cairn/test/harness"
 )
 
@@ -66,7 +68,14 @@ func TestBackupKeepsIDs(t *testing.T) {
 	key, file := from.Dir+"/backup.key", from.Dir+"/site.cairn"
 	from.CLI("backup", "--all", "--to", file, "--recipients-file", from.File("backup.pub", from.CLI("backup", "keygen", key)))
 	r = to.at(0)
-	r.wantBody("/subjects", "[]")
+	r.register("early", avroWith("early")) // a client was faster than the restore
+	r.want(200, "DELETE", "/subjects/early", nil)
+	r.want(200, "DELETE", "/subjects/early?permanent=true", nil)
+	admin := kadm.NewClient(to.Kafka())
+	harness.Eventually(t, "the deletion of the emptied topic", func() error {
+		_, err := admin.DeleteTopic(harness.Context(t), schemasTopic)
+		return err
+	})
 	to.CLI("restore", file, "--identity", key)
 	r.wantBody(pathOfID(kept.ID)+"/schema", avroWith("a"))
 	if next := r.register("next", avroWith("c")); next.ID != deleted.ID+1 {

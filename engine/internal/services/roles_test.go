@@ -35,7 +35,7 @@ var coreRows = []row{
 }
 
 func TestEachRoleOnEachRoute(t *testing.T) {
-	rows := slices.Concat(coreRows, nodeRows, adminRows, siteRows, mqttACLRows, mqttAPIRows, notifyRows, fleetRows, znodeRows, kafkaRows, auditRows, connectorRows, transformRows)
+	rows := slices.Concat(coreRows, nodeRows, adminRows, siteRows, registryRows, mqttACLRows, mqttAPIRows, notifyRows, fleetRows, znodeRows, kafkaRows, auditRows, connectorRows, transformRows)
 	// The rows create fixed names, so repeated runs need a node of their own.
 	c := newCluster(t, clusterOptions{Settings: authorizer, Users: true})
 	routes := map[string]route{}

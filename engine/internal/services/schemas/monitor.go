@@ -37,6 +37,7 @@ type monitor struct {
 	registry *registry.Registry
 	server   *rest.Server
 	bytesMax int64
+	protect  func(topic string)
 	problem  atomic.Pointer[doctor.Finding]
 }
 
@@ -49,6 +50,12 @@ func (m *monitor) run(ctx context.Context, ready <-chan struct{}) {
 			return
 		}
 		m.problem.Store(m.poll(ctx))
+		// A restore or a mirror needs the topic's deletion, which is allowed after that of all schemas.
+		if state := m.state(); state.Len() == 0 && state.HighestID() > 0 {
+			m.protect("")
+		} else {
+			m.protect(api.SchemasTopic)
+		}
 	}
 }
 

@@ -59,13 +59,13 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	if !enabled {
 		return s, nil
 	}
-	broker.ServerOf(env.Broker).ProtectRegistryTopic(api.SchemasTopic)
 	server := &rest.Server{Registry: r, API: env.API, Host: env.Host}
 	s.Listeners = []listener.Spec{{
 		Name: "schema-registry", Flag: "schema-registry-listen", Address: cfg.SchemaRegistry, Protocol: policy.HTTP,
 		Sections: []console.Section{{Path: "/", Router: server}},
 	}}
-	m := &monitor{registry: r, server: server, bytesMax: stateBytesMax(&cfg)}
+	m := &monitor{registry: r, server: server, bytesMax: stateBytesMax(&cfg), protect: broker.ServerOf(env.Broker).ProtectRegistryTopic}
+	m.protect(api.SchemasTopic)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	s.Metrics, s.Findings = m.writeMetrics, m.findings

@@ -21,7 +21,8 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
 	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
 	for _, listener := range []struct{ key, name, remark string }{
-		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"mqtt", "MQTT", ""}, {"http", "HTTP", ""},
+		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"mqtt", "MQTT", ""},
+		{"schema-registry", "Schemas", ""}, {"http", "HTTP", ""},
 	} {
 		for _, key := range keys {
 			if first, _, _ := strings.Cut(key, " "); first == listener.key {

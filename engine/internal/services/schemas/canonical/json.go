@@ -67,7 +67,7 @@ func avroType(document any, namespace string) any {
 			t["items"] = avroType(t["items"], namespace)
 		case kind == "map":
 			t["values"] = avroType(t["values"], namespace)
-		case kind != "" && len(t) == 1:
+		case kind != "" && (len(t) == 1 || len(t) == 2 && t["name"] != nil): // Avro ignores such a name
 			return avroType(kind, namespace)
 		}
 	}

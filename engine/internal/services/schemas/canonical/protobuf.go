@@ -27,6 +27,7 @@ type printer struct {
 	depth   int
 	syntax  string
 	options *optionPrinter
+	sorted  bool // see SortedProtobuf
 }
 
 // scope holds the messages that a file or a message declares. Records identify a message by its
@@ -46,11 +47,19 @@ func Serialized(file protoreflect.FileDescriptor) (string, error) {
 }
 
 // Protobuf prints a file with full type names, sorted imports and options, and no comments.
-func Protobuf(file protoreflect.FileDescriptor) string {
+func Protobuf(file protoreflect.FileDescriptor) string { return printFile(file, false) }
+
+// SortedProtobuf is like Protobuf, and also sorts the fields. That can change the indexes of nested
+// messages, so the result is only for comparisons.
+func SortedProtobuf(file protoreflect.FileDescriptor) string { return printFile(file, true) }
+
+func printFile(file protoreflect.FileDescriptor, sorted bool) string {
 	f := protodesc.ToFileDescriptorProto(file)
-	p := &printer{syntax: cmp.Or(f.GetSyntax(), "proto2"), options: newOptionPrinter(file)}
+	p := &printer{syntax: cmp.Or(f.GetSyntax(), "proto2"), options: newOptionPrinter(file), sorted: sorted}
 	if p.syntax == "editions" {
-		p.line("edition = %q;", strings.TrimPrefix(f.GetEdition().String(), "EDITION_"))
+		// The linker hides the edition of a serialized descriptor, and the parser knows only this one.
+		edition := cmp.Or(f.GetEdition(), descriptorpb.Edition_EDITION_2023)
+		p.line("edition = %q;", strings.TrimPrefix(edition.String(), "EDITION_"))
 	} else {
 		p.line("syntax = %q;", p.syntax)
 	}
@@ -115,7 +124,7 @@ func (p *printer) declarations(s *scope, extensions []*field, enums []*descripto
 // messagesBefore prints the messages that come before those which the fields declare.
 func (p *printer) messagesBefore(s *scope, fields ...*field) {
 	for _, f := range fields {
-		if s.implicit[f.GetTypeName()] {
+		if s.implicit[f.GetTypeName()] && !p.sorted {
 			p.messages(s, s.index[f.GetTypeName()])
 		}
 	}
@@ -132,7 +141,11 @@ func (p *printer) messages(s *scope, end int) {
 func (p *printer) message(parent *scope, m *message) {
 	s := p.newScope(parent.name+"."+m.GetName(), m.NestedType, slices.Concat(m.Field, m.Extension))
 	p.statements(m.Options)
-	for rest := m.Field; len(rest) > 0; {
+	rest := slices.Clone(m.Field)
+	if p.sorted {
+		slices.SortFunc(rest, func(a, b *field) int { return cmp.Compare(a.GetNumber(), b.GetNumber()) })
+	}
+	for len(rest) > 0 {
 		first, n := rest[0], 1
 		for inOneof(first) && n < len(rest) && inOneof(rest[n]) && rest[n].GetOneofIndex() == first.GetOneofIndex() {
 			n++

@@ -28,6 +28,7 @@ type schemaBody struct {
 	Schema     string               `json:"schema"`
 	Deleted    bool                 `json:"deleted,omitempty"`
 	MaxID      int32                `json:"maxId,omitempty"`
+	Subjects   any                  `json:"subjects,omitempty"`
 	*subjects.Contract
 }
 

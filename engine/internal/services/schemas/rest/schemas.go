@@ -26,7 +26,12 @@ func getSchema(ctx context.Context, q *request) (_ any, err error) {
 	} else {
 		v.Schema, err = q.ByID(ctx, q.id)
 	}
-	return q.formatted(ctx, &v, err)
+	body, err := q.formatted(ctx, &v, err)
+	if err == nil && q.flag("includeSubjects") { // an extension of Karapace
+		q.id = v.ID
+		body.(*schemaBody).Subjects, err = listSubjectsOfID(ctx, q)
+	}
+	return body, err
 }
 
 func listIDsOfGUID(ctx context.Context, q *request) (any, error) {

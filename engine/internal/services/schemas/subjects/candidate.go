@@ -3,8 +3,10 @@ package subjects
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"cairn/engine/api"
 	"cairn/engine/api/schemafmt"
@@ -18,7 +20,8 @@ const unparsedBytesMax = 16 << 10
 // candidate is a schema from a request.
 type candidate struct {
 	*Schema
-	parsed *schemafmt.Schema // nil until it is needed
+	parsed  *schemafmt.Schema // nil until it is needed
+	digests *identity
 }
 
 // Source returns a schema with all that it references.
@@ -40,7 +43,7 @@ func (s *State) Source(c *Schema) (schemafmt.Source, error) {
 			}
 			v, err := s.resolve(r, true)
 			if err == nil {
-				err = visit(v.References)
+				err = visit(v.imports())
 			}
 			if err != nil {
 				return err
@@ -49,8 +52,34 @@ func (s *State) Source(c *Schema) (schemafmt.Source, error) {
 		}
 		return nil
 	}
-	err := visit(c.References)
+	err := visit(c.imports())
 	return source, err
+}
+
+// importStatement matches an import in a .proto file.
+var importStatement = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bimport\s+(?:public\s+)?"([^"]+)"`) })
+
+// imports returns the references under the names by which the schema uses them. Karapace ignores the
+// names of Protobuf references, so its topics have wrong ones. If one reference and one import are
+// left over, they belong together.
+func (c *Schema) imports() []api.SchemaReference {
+	unused := func(r api.SchemaReference) bool { return !strings.Contains(c.Text, `"`+r.Name+`"`) }
+	if c.Format != schemafmt.Protobuf {
+		return c.References
+	}
+	i := slices.IndexFunc(c.References, unused)
+	if i < 0 || slices.ContainsFunc(c.References[i+1:], unused) {
+		return c.References
+	}
+	missing := slices.DeleteFunc(importStatement().FindAllStringSubmatch(c.Text, 2*schemafmt.ImportsMax), func(match []string) bool {
+		return strings.HasPrefix(match[1], "google/") || strings.HasPrefix(match[1], "confluent/") ||
+			slices.ContainsFunc(c.References, func(r api.SchemaReference) bool { return r.Name == match[1] })
+	})
+	renamed := slices.Clone(c.References)
+	if len(missing) == 1 {
+		renamed[i].Name = missing[0][1]
+	}
+	return renamed
 }
 
 // Parse parses a schema. The result is large, and is not cached.
@@ -88,7 +117,7 @@ func errManyReferences() error {
 }
 
 // identify resolves the references of a request, and computes its GUID.
-func (s *State) identify(q *api.NewSchema, deleted bool) (*candidate, error) {
+func (s *State) identify(subject string, q *api.NewSchema, deleted bool) (*candidate, error) {
 	c := &candidate{Schema: &Schema{Format: cmp.Or(schemafmt.Format(strings.ToUpper(q.Type)), schemafmt.Avro), Text: strings.TrimPrefix(q.Schema, "\uFEFF")}}
 	switch {
 	case c.Format != schemafmt.Avro && c.Format != schemafmt.Protobuf && c.Format != schemafmt.JSON:
@@ -112,17 +141,30 @@ func (s *State) identify(q *api.NewSchema, deleted bool) (*candidate, error) {
 		}
 		c.References = append(c.References, r)
 	}
-	text := c.Text
-	if c.Format == schemafmt.Protobuf || len(text) > unparsedBytesMax {
-		if err := c.parse(s); err != nil {
-			return nil, err
+	if err := c.setIdentity(s, subject); err != nil {
+		return nil, err
+	}
+	c.GUID = c.digests.guid
+	return c, nil
+}
+
+func (c *candidate) setIdentity(s *State, subject string) error {
+	if c.Format == schemafmt.Protobuf { // the instances of an application all send the same text
+		text := c.digest(c.Text)
+		versions, _ := s.Versions(subject, true)
+		for _, v := range versions {
+			if c.digests = v.identity.Load(); c.digests != nil && c.digests.text == text {
+				return nil
+			}
 		}
 	}
-	if c.Format == schemafmt.Protobuf {
-		text = canonical.Protobuf(c.parsed.Protobuf())
+	if c.Format == schemafmt.Protobuf || len(c.Text) > unparsedBytesMax {
+		if err := c.parse(s); err != nil {
+			return err
+		}
 	}
-	c.GUID = c.digest(text)
-	return c, nil
+	c.digests = c.computeIdentity(c.parsed)
+	return nil
 }
 
 func (c *candidate) parse(s *State) (err error) {
@@ -142,7 +184,7 @@ func (c *candidate) format(s *State, normalize bool) error {
 				return fmt.Errorf("%w (after its conversion to a .proto file)", err)
 			}
 		}
-	case c.Format == schemafmt.Avro && strings.HasPrefix(canonical.Avro(c.Text), `"`):
+	case c.Format == schemafmt.Avro && canonical.Compact(c.Text) == `{"type":`+canonical.Avro(c.Text)+`}`:
 		c.Text = canonical.Avro(c.Text) // clients expect "string" for {"type":"string"}
 	case normalize:
 		c.Text = canonical.JSON(c.Text)
@@ -162,6 +204,15 @@ func (c *candidate) among(s *State, versions []*Version) *Version {
 	return nil
 }
 
+// equals ignores the order of Protobuf fields if another registry has stored the schema.
 func (c *candidate) equals(s *State, stored *Schema) bool {
-	return stored.GUID == c.GUID || stored.Format == c.Format && s.identityOf(stored) == c.GUID
+	equal := stored.GUID == c.GUID
+	if !equal && stored.Format == c.Format {
+		known := s.identityOf(stored)
+		equal = known != nil && (stored.derived || known.guid != stored.GUID) && known.sorted == c.digests.sorted
+	}
+	if equal && c.Format == schemafmt.Protobuf {
+		stored.identity.Store(c.digests)
+	}
+	return equal
 }

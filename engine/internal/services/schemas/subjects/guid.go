@@ -46,21 +46,33 @@ func (c *Schema) digest(text string) GUID {
 	return GUID(sum[:len(GUID{})])
 }
 
-// identityOf returns the GUID that a stored schema would get as a new one. That differs from its own
-// if another registry has stored it.
-func (s *State) identityOf(c *Schema) GUID {
+// identity has the digests by which schemas are compared. They differ only for Protobuf.
+type identity struct {
+	text   GUID // of the text from which the others were computed
+	guid   GUID // what a new schema gets
+	sorted GUID // ignores the order of fields, which other registries change
+}
+
+// computeIdentity needs the parsed schema only for Protobuf.
+func (c *Schema) computeIdentity(parsed *schemafmt.Schema) *identity {
+	text := c.digest(c.Text)
+	if c.Format != schemafmt.Protobuf {
+		return &identity{text, text, text}
+	}
+	return &identity{text, c.digest(canonical.Protobuf(parsed.Protobuf())), c.digest(canonical.SortedProtobuf(parsed.Protobuf()))}
+}
+
+// identityOf returns the identity of a stored schema without its contract, or nil if it is invalid.
+func (s *State) identityOf(c *Schema) *identity {
 	if known := c.identity.Load(); known != nil {
-		return *known
+		return known
 	}
-	text := c.Text
+	var parsed *schemafmt.Schema
 	if c.Format == schemafmt.Protobuf {
-		parsed, err := s.Parse(c)
-		if err != nil {
-			return c.GUID
+		if parsed, _ = s.Parse(c); parsed == nil {
+			return nil
 		}
-		text = canonical.Protobuf(parsed.Protobuf())
 	}
-	guid := (&Schema{Format: c.Format, References: c.References}).digest(text)
-	c.identity.Store(&guid)
-	return guid
+	c.identity.Store((&Schema{Format: c.Format, Text: c.Text, References: c.References}).computeIdentity(parsed))
+	return c.identity.Load()
 }

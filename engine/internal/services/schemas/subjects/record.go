@@ -121,7 +121,7 @@ func (s *State) applySchema(subject string, number int32, value *recordValue) er
 	}
 	var err error
 	if schema.GUID, err = ParseGUID(value.GUID); err != nil {
-		schema.GUID = schema.digest(schema.Text)
+		schema.GUID, schema.derived = schema.digest(schema.Text), true
 	}
 	s.put(Version{schema, subject, number, value.Deleted != nil && *value.Deleted})
 	return nil
@@ -174,7 +174,10 @@ func (s *State) tombstones(typ, subject string, version int32) []Record {
 
 func (v *Version) record() Record {
 	value := recordValue{
-		Subject: v.Subject, Version: v.Number, ID: v.ID, GUID: v.GUID.String(), References: v.References, Text: v.Text, Deleted: &v.Deleted, Contract: v.Contract,
+		Subject: v.Subject, Version: v.Number, ID: v.ID, References: v.References, Text: v.Text, Deleted: &v.Deleted, Contract: v.Contract,
+	}
+	if !v.derived {
+		value.GUID = v.GUID.String()
 	}
 	if v.Format != schemafmt.Avro {
 		value.Format = v.Format

@@ -42,7 +42,7 @@ func (s *State) Find(subject string, q *api.NewSchema, deleted bool) (*Version, 
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.identify(q, true)
+	c, err := s.identify(subject, q, true)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (s *State) Register(ctx context.Context, subject string, q *api.NewSchema) 
 		return nil, nil, err
 	}
 	importing := s.Mode(subject) == Import
-	c, err := s.identify(q, importing)
+	c, err := s.identify(subject, q, importing)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -146,7 +146,7 @@ func (s *State) chooseID(c *candidate, all []*Version, asked int32, importing bo
 // Check returns why a schema is incompatible with a version of the subject. With ByLevel or
 // lookup.Latest, a transitive level applies to all versions.
 func (s *State) Check(ctx context.Context, subject string, number int32, q *api.NewSchema) (reasons []string, _ error) {
-	c, err := s.identify(q, false)
+	c, err := s.identify(subject, q, false)
 	if err != nil {
 		return nil, err
 	}

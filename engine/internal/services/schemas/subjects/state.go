@@ -47,13 +47,14 @@ type State struct {
 type Schema struct {
 	ID         int32
 	GUID       GUID
+	derived    bool // the record had no GUID
 	Format     schemafmt.Format
 	Text       string
 	References []api.SchemaReference
 	// Contract is nil unless another registry has stored one.
 	Contract *Contract
-	// identity caches the GUID that cairn would give the schema.
-	identity atomic.Pointer[GUID]
+	// identity is a cache. It comes from Text, or from the last request that had this schema.
+	identity atomic.Pointer[identity]
 }
 
 // Contract holds the parts of a data contract, which clients interpret.
