@@ -155,7 +155,7 @@ func (c *Client) hasACL(op policy.Operation) bool {
 	return c.rules.allows(c.id.User, nameOf(op.Operation), op.Name)
 }
 
-// noteUnenforced remembers an operation that no ACL allows, for `cairn security status`.
+// noteUnenforced remembers an operation that no ACL allows, for `cairn security enable`.
 func (c *Client) noteUnenforced(op policy.Operation) {
 	if len(c.missing) < limits.UnauthorizedOperationsMax && len(op.Name) <= filterBytesMax && !slices.Contains(c.missing, op) && !c.hasACL(op) {
 		op.Name = strings.Clone(op.Name)
