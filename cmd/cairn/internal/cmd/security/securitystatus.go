@@ -53,7 +53,10 @@ func printSecurity(out cli.Printer, got node.SecurityStatus) error {
 	for _, n := range got.Nodes {
 		for _, l := range n.Listeners {
 			acls := "-"
-			if l.Service == "kafka" {
+			if l.Service == "mqtt" {
+				l.Name = "" // it repeats the protocol
+			}
+			if l.Service == "kafka" || l.Service == "mqtt" {
 				acls = cmp.Or(string(n.ACLs), "unknown")
 			}
 			rows = append(rows, []any{n.ID, strings.TrimSpace(l.Service + " " + l.Name), l.Address, cmp.Or(string(l.Authentication), "unknown"), l.TLS, acls})
