@@ -112,7 +112,7 @@ var bans = []ban{
 var pure = []string{
 	"cairn/engine/broker/batch", "cairn/engine/broker/wire", "cairn/engine/broker/partition", "cairn/engine/broker/group", "cairn/engine/broker/txn",
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
-	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair",
+	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair", "cairn/engine/broker/internal/share", "cairn/engine/broker/internal/sharegroup",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
 	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
 	"cairn/engine/internal/services/notify/alert",

@@ -185,6 +185,9 @@
 //	  internal/logdirs      opens the log directories, and tracks their failures and free space
 //	  internal/registration the broker's znode and epoch; controlled shutdown
 //	  internal/coordination connects the two coordinators to the metadata and to other brokers
+//	  internal/shareserver  share groups: their APIs, sessions, deliveries and dead letters
+//	  internal/share        the delivery state of a share group's records in one partition; pure
+//	  internal/sharegroup   the coordinator's state machine for share groups; pure
 //	  internal/forward      routes requests to the active controller
 //	  internal/diskspace    inspects the devices of the log directories
 //	  internal/listenerkeys a Kafka listener's key store and trust store, reloaded on change
@@ -255,6 +258,7 @@
 //	the controller's decisions       controller.Controller     the znodes
 //	the catalog                      the ensemble's goroutine  catalog.Snapshot
 //	groups and committed offsets     coordinator.Coordinator   -
+//	share sessions, record locks     shareserver.Server        -
 //	transactions                     coordinator.Transactions  -
 //	MQTT sessions and messages       a runner in mqtt/server   server.Server
 //	followed partitions              fetcher.Fetcher           -

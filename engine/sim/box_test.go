@@ -190,6 +190,10 @@ func (w *world) nodeConfig(b *box) node.Config {
 			"offsets.topic.num.partitions": strconv.Itoa(offsetsPartitions), "transaction.state.log.num.partitions": "2", "cairn.rebalance.away.ms": "3000",
 		}}
 	}
+	if w.cfg.shares {
+		cfg.Kafka.Settings["group.share.record.lock.duration.ms"] = "1000"
+		cfg.Kafka.Settings["errors.deadletterqueue.auto.create.topics.enable"] = "true"
+	}
 	if w.cfg.flipsLogs() {
 		cfg.Kafka.Settings["cairn.scrub.interval.ms"] = "4000"
 	}

@@ -3,7 +3,7 @@
 // clock is virtual, and one seed determines the behavior of the network, the disks and the clients.
 // The package contains only tests.
 //
-// There are five kinds of run:
+// There are these kinds of run:
 //
 //   - TestSeeds runs nodes without a broker, with ZooKeeper clients. Package history checks what
 //     the clients observed.
@@ -16,6 +16,7 @@
 //   - TestJournal is TestBrokers with frequent power cuts, also in the middle of a sync and of a
 //     replay. In both, the commit journal has only a few blocks (journal_test.go), and each power
 //     cut is followed by a check that the node has kept what it had flushed (recovery_test.go).
+//   - TestShareGroups is TestBrokers with the workers of a share group (kafkashare_test.go).
 //   - TestFounding starts nodes that know only a join secret and the expected cluster size. They
 //     bootstrap a cluster over TLS while connections fail and power is cut. The run then continues
 //     like TestSeeds.

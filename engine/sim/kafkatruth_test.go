@@ -30,6 +30,7 @@ type kafka struct {
 	journals     *journals
 	outages      *outages         // nil in a run without
 	events       *events          // nil in a run without conditional appends
+	shares       *shares          // nil in a run without a share group
 	ids          map[int64]string // whose a producer id is
 	looked       map[*replica.Replica]*replica.View
 	all          []*replica.Replica // of the present look
@@ -125,6 +126,7 @@ func (k *kafka) start() {
 	k.reader = newReader(k.w, 0)
 	k.outages.start()
 	k.events = startEvents(k.w)
+	k.shares = startShares(k.w)
 }
 
 // drain has nothing new begin.
@@ -377,7 +379,9 @@ func (k *kafka) whole() bool {
 func (k *kafka) inSync() bool { return k.lacks(false) == "" }
 
 // describe says what is missing for everybody to have everything.
-func (k *kafka) describe() string { return k.lacks(true) + k.outages.lacks() + k.events.lacks() }
+func (k *kafka) describe() string {
+	return k.lacks(true) + k.outages.lacks() + k.events.lacks() + k.shares.lacks()
+}
 
 func (k *kafka) lacks(records bool) string {
 	var lacks []string
@@ -423,6 +427,7 @@ func (k *kafka) judge() {
 	k.judgeTransactions()
 	k.outages.judge()
 	k.events.verify()
+	k.shares.judge()
 	for _, p := range k.partitions {
 		var boxes []uint64
 		var start int64 // from where on all have it

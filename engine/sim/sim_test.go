@@ -84,7 +84,7 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	if cfg.progress && n == seedsDefault {
 		n = progressSeeds
 	}
-	if testing.Short() && (cfg.journal || cfg.events) {
+	if testing.Short() && (cfg.journal || cfg.events || cfg.shares) {
 		n = min(n, 2)
 	} else if testing.Short() {
 		n = min(n, shortSeeds)
@@ -117,6 +117,8 @@ func (w *world) testName() string {
 		return "TestProgress"
 	case w.cfg.journal:
 		return "TestJournal"
+	case w.cfg.shares:
+		return "TestShareGroups"
 	case w.cfg.events:
 		return "TestConditionalAppends"
 	case w.kafka != nil:

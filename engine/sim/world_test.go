@@ -99,6 +99,8 @@ type config struct {
 	outages bool
 	// events: writers also race on a topic with conditional appends. See kafkaevents_test.go.
 	events bool
+	// shares: a share group also consumes. See kafkashare_test.go.
+	shares bool
 	// progress: one fault lasts, and both protocols must be served meanwhile. See progress_test.go.
 	progress bool
 	// diskTimeout replaces the constant of that name.

@@ -225,7 +225,7 @@ func kmsgAnswer(r *rig) []byte {
 }
 
 // fuzzTable is the table, for the fuzz target.
-var fuzzTable = sync.OnceValue(newTable)
+var fuzzTable = sync.OnceValue(func() apiTable { return newTable() })
 
 // FuzzRequest feeds a frame, after its length, to what stands between the socket and a handler:
 // header, prescan, decode. What the prescan accepts must decode, and cost no more than it said.

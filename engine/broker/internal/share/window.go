@@ -80,9 +80,6 @@ type Window struct {
 	version uint64
 }
 
-// Start returns the share-partition start offset.
-func (w *Window) Start() int64 { return w.start }
-
 // Version returns a number that increases whenever the State changes.
 func (w *Window) Version() uint64 { return w.version }
 
@@ -109,10 +106,10 @@ func (w *Window) Release(member string) {
 	w.Counts.Released += w.releaseIf(func(r *run) bool { return r.member == member })
 }
 
-// Trim finishes the records before the log start offset. Those that wait for a dead letter still get
-// one.
+// Trim finishes the records before the log start offset, if any of them waits for delivery.
+// Those that wait for a dead letter still get one.
 func (w *Window) Trim(logStart int64) {
-	if logStart > w.start {
+	if logStart > w.firstAvailable() {
 		w.Counts.Expired += w.skip(w.start, logStart, available)
 		w.skip(w.start, logStart, acquired)
 		w.tidy()

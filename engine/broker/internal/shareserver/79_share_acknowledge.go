@@ -71,6 +71,9 @@ func (s *Server) handle79Acknowledge(c *kafkaserver.Call, req *kmsg.ShareAcknowl
 	if req.ShareSessionEpoch == finalEpoch {
 		s.sessions.close(n)
 	}
+	if !slices.ContainsFunc(targets, func(t *target) bool { return len(t.acks) > 0 || t.ackFailure.failed() }) {
+		targets = nil // as in Kafka
+	}
 	r := redirects{call: c, snap: s.deps.Catalog()}
 	resp := &kmsg.ShareAcknowledgeResponse{AcquisitionLockTimeoutMillis: int32(n.queue.settings(r.snap).Lock.Milliseconds())}
 	for some := range group.ByTopic(targets) {
