@@ -6,8 +6,8 @@ import (
 	"cairn/engine/broker/internal/shareserver"
 )
 
-// ShareReport lists the records that a share group has not processed in one partition, and what keeps
-// the group from making progress there.
+// ShareReport lists the records that a share group has not processed in one partition, and what
+// keeps the group from making progress there.
 type ShareReport = shareserver.Report
 
 // ShareReports returns the reports of this node, sorted. Partitions without incidents have none.

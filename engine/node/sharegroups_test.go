@@ -140,9 +140,9 @@ func (m *shareMember) reset(offset int64) error {
 
 // Settings: group.share.delivery.count.limit, share.delivery.count.limit, group.share.max.size,
 // group.share.heartbeat.interval.ms, share.heartbeat.interval.ms, group.share.session.timeout.ms,
-// share.session.timeout.ms, group.share.partition.max.record.locks, share.partition.max.record.locks,
-// group.share.record.lock.duration.ms, share.record.lock.duration.ms, share.renew.acknowledge.enable,
-// group.share.max.share.sessions.
+// share.session.timeout.ms, group.share.partition.max.record.locks,
+// share.partition.max.record.locks, group.share.record.lock.duration.ms,
+// share.record.lock.duration.ms, share.renew.acknowledge.enable, group.share.max.share.sessions.
 func TestSettingsOfShareGroupsHold(t *testing.T) {
 	own := []string{
 		"share.delivery.count.limit=2", "share.heartbeat.interval.ms=6000", "share.session.timeout.ms=20000",
@@ -301,6 +301,35 @@ func TestACLsAndQuotasOfShareGroups(t *testing.T) {
 			m.want(got, "GROUP_AUTHORIZATION_FAILED")
 		}
 		m.want(m.progress(), "[0 200]")
+	})
+}
+
+func TestShareSessionsAreBoundedAndFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, c := configured(t, nil)
+		m, greedy := newShareMember(t, n, "a"), newShareMember(t, n, "b")
+		m.want(m.beat(0), "<nil>")
+		m.want(m.fetch(0, 1), "[]")
+		req := greedy.fetchRequest()
+		req.IsRenewAck, req.MaxBytes, req.MaxRecords = true, 0, 0 // keeps the responses small
+		for p := range int32(9000) {
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+		}
+		var err error
+		for ; err == nil && len(greedy.id) < 20; greedy.id += "b" {
+			err = kerr.ErrorForCode(greedy.request(req).(*kmsg.ShareFetchResponse).ErrorCode)
+		}
+		m.want(err, "SHARE_SESSION_LIMIT_REACHED")
+		produce(t, c, "t", 0, 1)
+		m.want(m.fetch(0, 1), "[0-0:1]")
+		m.client.Close()
+		greedy.client.Close()
+		eventually(t, "the memory to be freed", func() bool {
+			var metrics strings.Builder
+			n.deps.Observer.Metrics.Write(&metrics)
+			return strings.Contains(metrics.String(), "cairn_share_memory_bytes 0\n")
+		})
+		m.want(newShareMember(t, n, "c").fetch(0, 1), "[0-0:2]")
 	})
 }
 

@@ -13,8 +13,8 @@ import (
 	"cairn/engine/broker/batch"
 )
 
-// Workers of a read_committed share group accept, release, reject and abandon records while nodes fail,
-// partitions move and records are deleted:
+// Workers of a read_committed share group accept, release, reject and abandon records while nodes
+// fail, partitions move and records are deleted:
 //
 //   - No fetch that starts after a confirmed accept delivers that record.
 //   - No aborted record is delivered.

@@ -19,9 +19,8 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 	}
 	next := s.Settings.Topic(overrides)
 	var before []string
-	var current map[string]string
 	if topic != nil {
-		before, current = eventSettings(topic.Settings), topic.Overrides
+		before = eventSettings(topic.Settings)
 		if !topic.Settings.Delete && next.Audit && !next.Conditional && !policySet {
 			return nil, refuse(kerr.InvalidConfig, "cairn.audit=true requires cleanup.policy=delete, with which retention deletes the records of this compacted topic. "+
 				"To accept that, set cleanup.policy=delete too. To keep all records, also set retention.ms=-1.")
@@ -38,7 +37,7 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 			return nil, err
 		}
 	}
-	return overrides, checkDeadLetterSettings(s, current, overrides)
+	return overrides, nil
 }
 
 // checkReleases rejects a setting unless all nodes are known to support it.

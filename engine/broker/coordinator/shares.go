@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A partition of __consumer_offsets has two state machines: one for consumer groups and one for share
-// groups. Their records go into the same appends, and a group id belongs to at most one of them.
+// A partition of __consumer_offsets has two state machines: one for consumer groups and one for
+// share groups. Their records go into the same appends, and a group id belongs to at most one of
+// them.
 
 // appends numbers a partition's appends, of which at most one is in flight.
 type appends struct {

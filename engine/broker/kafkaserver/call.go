@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareStateTag is the tagged field in which backups read and restore the states of the records after
-// a share group's start offset. If a DescribeShareGroupOffsets request has the tag, so has each
-// partition of the response. AlterShareGroupOffsets accepts that value for a partition.
+// ShareStateTag is the tagged field in which backups read and restore the states of the records
+// after a share group's start offset. If a DescribeShareGroupOffsets request has the tag, so has
+// each partition of the response. AlterShareGroupOffsets accepts that value for a partition.
 const ShareStateTag = 0xca55
 
 // ShareState returns the value of ShareStateTag.
@@ -27,8 +27,9 @@ func ShareState(tags *kmsg.Tags) (state []byte, ok bool) {
 	return state, ok
 }
 
-// Call is a request that another package serves. One goroutine at a time may use it, and must end it
-// with Respond, RespondShareFetch or a true result of TooMany, even if the connection has closed.
+// Call is a request that another package serves. One goroutine at a time may use it, and must end
+// it with Respond, RespondShareFetch or a true result of TooMany, even if the connection has
+// closed.
 type Call struct {
 	// Body is the decoded request. Its strings may be kept, but its byte slices may not.
 	Body kmsg.Request
@@ -63,7 +64,8 @@ func (c *Call) GroupOperations(asked bool, id string) int32 {
 // TooMany closes the connection and returns true if the request lists more items than are allowed.
 func (c *Call) TooMany(what string, n, most int) bool { return c.r.tooMany(what, n, most) }
 
-// Leader returns the local leader replica of a partition that the client may read, or an error code.
+// Leader returns the local leader replica of a partition that the client may read, or an error
+// code.
 func (c *Call) Leader(snap *catalog.Snapshot, topic [16]byte, partition int32) (Replica, int16) {
 	t, code := c.r.findTopic(snap, "", topic, true, acl.Read)
 	if code != codeNone {
@@ -97,8 +99,8 @@ func (c *Call) FetchBytesMax(requested int32) int {
 // Respond sends the response.
 func (c *Call) Respond(resp kmsg.Response) { c.r.respond(resp) }
 
-// RespondShareFetch sends a response with records (see wire.EncodeShareFetch), and charges them to the
-// client's fetch quota. The sent callback is called once their files are no longer needed.
+// RespondShareFetch sends a response with records (see wire.EncodeShareFetch), and charges them to
+// the client's fetch quota. The sent callback is called once their files are no longer needed.
 func (c *Call) RespondShareFetch(resp *kmsg.ShareFetchResponse, records []sockio.Part, sent func()) {
 	c.r.recordUsage(quota.Fetch, float64(total(len(records), func(i int) int { return int(records[i].Length) })))
 	c.r.tellThrottle(resp)

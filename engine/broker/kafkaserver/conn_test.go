@@ -98,7 +98,7 @@ func TestBehaviour01ApiVersionsOfTheFuture(t *testing.T) {
 		}
 		found := false
 		for _, k := range resp.ApiKeys {
-			found = found || k.ApiKey == 18 && k.MaxVersion == 4
+			found = found || k.ApiKey == 18 && k.MaxVersion == 5
 		}
 		if resp.ErrorCode != 35 || !found {
 			t.Errorf("code %d, keys %v", resp.ErrorCode, resp.ApiKeys)
@@ -134,7 +134,7 @@ func TestBehaviour02ApiVersions(t *testing.T) {
 	c := r.dial()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "apache-kafka-java", "4.0.0"
-	for _, version := range []int16{0, 1, 2, 3, 4} {
+	for _, version := range []int16{0, 1, 2, 3, 4, 5} {
 		resp := ask(c, version, req, kmsg.NewPtrApiVersionsResponse())
 		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(r.table) {
 			t.Errorf("v%d: code %d, %d keys", version, resp.ErrorCode, len(resp.ApiKeys))
@@ -142,7 +142,7 @@ func TestBehaviour02ApiVersions(t *testing.T) {
 		if k := resp.ApiKeys[0]; k.ApiKey != 0 || k.MinVersion != 0 || k.MaxVersion != 13 {
 			t.Errorf("Produce: %+v", k)
 		}
-		if f := resp.FinalizedFeatures; version >= 3 && (len(f) != 2 || f[1].Name != catalog.Transactions || f[1].MaxVersionLevel != 2 || resp.FinalizedFeaturesEpoch <= 0) {
+		if f := resp.FinalizedFeatures; version >= 3 && (len(f) != 3 || f[1].Name != catalog.ShareGroups || f[2].Name != catalog.Transactions || f[2].MaxVersionLevel != 2 || resp.FinalizedFeaturesEpoch <= 0) {
 			t.Errorf("v%d: features %+v in epoch %d", version, f, resp.FinalizedFeaturesEpoch)
 		}
 		if (len(resp.SupportedFeatures) > 0) != (version >= 4) { // older clients cannot read a least level of 0

@@ -12,7 +12,7 @@ import (
 )
 
 func TestTableIsSound(t *testing.T) {
-	table := newTable()
+	table := newTable(apisShares()...)
 	if err := table.check(); err != nil {
 		t.Error(err)
 	}

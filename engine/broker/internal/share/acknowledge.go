@@ -16,15 +16,15 @@ const (
 	Renew // extends the acquisition lock (KIP-1222)
 )
 
-// Acknowledgement covers a range of offsets, including Last. It has one type for all offsets, or one
-// for each.
+// Acknowledgement covers a range of offsets, including Last. It has one type for all offsets, or
+// one for each.
 type Acknowledgement struct {
 	First, Last int64
 	Types       []int8
 }
 
-// WellFormed reports whether acknowledgements are in order and have valid types. The renews argument
-// is the request's IsRenewAck field.
+// WellFormed reports whether acknowledgements are in order and have valid types. The renews
+// argument is the request's IsRenewAck field.
 func WellFormed(all []Acknowledgement, renews bool) bool {
 	invalid := func(t int8) bool { return t < Gap || t > Renew || t == Renew && !renews }
 	previous := int64(-1)
@@ -128,8 +128,8 @@ func (w *Window) Dead() (all []Dead) {
 	return all
 }
 
-// Archive finishes records that Dead has returned. The written argument is false if they got no dead
-// letters, because the group no longer has a dead-letter topic.
+// Archive finishes records that Dead has returned. The written argument is false if they got no
+// dead letters, because the group no longer has a dead-letter topic.
 func (w *Window) Archive(all []Dead, written bool) {
 	for _, d := range all {
 		w.skip(d.First, d.Last+1, rejected)

@@ -28,8 +28,8 @@ type Range struct {
 	Count       int16
 }
 
-// Next returns the offsets whose batches the caller should read for Acquire. The range is empty if the
-// limit on records in flight is reached.
+// Next returns the offsets whose batches the caller should read for Acquire. The range is empty if
+// the limit on records in flight is reached.
 func (w *Window) Next(d Demand) (first, end int64) {
 	first = w.firstAvailable()
 	left, grows := w.allowance(d, first)
@@ -108,8 +108,9 @@ type acquisition struct {
 
 // again acquires the available records of the unit at an offset, and returns the offset after them.
 //
-// A record that crashes its consumer must not exhaust the deliveries of its neighbours. So from half
-// the delivery limit on, each attempt delivers half as many records, and the last attempt only one.
+// A record that crashes its consumer must not exhaust the deliveries of its neighbours. So from
+// half the delivery limit on, each attempt delivers half as many records, and the last attempt only
+// one.
 func (a *acquisition) again(at int64) (end int64) {
 	w := a.w
 	head := w.runs[w.find(at)]
@@ -138,7 +139,8 @@ func (a *acquisition) again(at int64) (end int64) {
 		if limit > 2 && r.count >= limit-1 {
 			most = 1
 		} else if r.count >= threshold && !halved {
-			// As in Kafka, there is no limit if earlier records of the unit have already reached it.
+			// As in Kafka, there is no limit if earlier records of the unit have already reached
+			// it.
 			if part := max(1, size>>(r.count-threshold+1)); part > taken {
 				most = min(most, part)
 			}

@@ -5,14 +5,14 @@ import (
 	"errors"
 )
 
-// State is the stored form of a Window. It omits acquisitions, as Kafka does: after a change of leader,
-// an acquired record is available, and that delivery does not count.
+// State is the stored form of a Window. It omits acquisitions, as Kafka does: after a change of
+// leader, an acquired record is available, and that delivery does not count.
 //
 //	state  start offset uvarint | run...
 //	run    length uvarint | delivery count (6 bits), status (2 bits)
 //
-// The statuses are 0 available, 1 finished, and two that wait for a dead letter: 2 rejected and 3 at
-// the delivery limit. A State is immutable.
+// The statuses are 0 available, 1 finished, and two that wait for a dead letter: 2 rejected and 3
+// at the delivery limit. A State is immutable.
 type State []byte
 
 const (

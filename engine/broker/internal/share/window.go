@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// InFlightMax is the most offsets in flight. share.partition.max.record.locks is a soft limit, which a
-// large batch may exceed. This hard limit bounds the size of a State.
+// InFlightMax is the most offsets in flight. share.partition.max.record.locks is a soft limit,
+// which a large batch may exceed. This hard limit bounds the size of a State.
 const InFlightMax = 12_000
 
 // status is the delivery state of a record. The values are stored.
@@ -42,8 +42,8 @@ type Counts struct {
 	Expired int64
 }
 
-// unit is a range of offsets that was first acquired together, which Kafka calls an in-flight batch.
-// It is delivered again as a whole. The zero value is for records whose unit is unknown.
+// unit is a range of offsets that was first acquired together, which Kafka calls an in-flight
+// batch. It is delivered again as a whole. The zero value is for records whose unit is unknown.
 type unit struct{ first, end int64 }
 
 // delivery is what the records of a run have in common.
@@ -66,16 +66,16 @@ func (r *run) size() int64 { return r.end - r.first }
 // runBytes is the memory of a run.
 const runBytes = 64
 
-// Window holds the records in flight. All records before it are finished, and none after it has been
-// delivered.
+// Window holds the records in flight. All records before it are finished, and none after it has
+// been delivered.
 type Window struct {
 	// The caller may replace Rules and reset Counts at any time.
 	Rules  Rules
 	Counts Counts
 
 	start, end int64
-	// runs covers start to end without gaps. Between calls, adjacent runs differ and the first is not
-	// finished.
+	// runs covers start to end without gaps. Between calls, adjacent runs differ and the first is
+	// not finished.
 	runs    []run
 	version uint64
 }
@@ -116,7 +116,8 @@ func (w *Window) Trim(logStart int64) {
 	}
 }
 
-// Truncate forgets the offsets from logEnd on, which the log has lost and will use for other records.
+// Truncate forgets the offsets from logEnd on, which the log has lost and will use for other
+// records.
 func (w *Window) Truncate(logEnd int64) {
 	if logEnd < w.end {
 		i := w.split(logEnd)
@@ -193,8 +194,8 @@ func (w *Window) split(offset int64) int {
 	return i + 1
 }
 
-// cut returns the runs that cover exactly the window's part of a range. They are valid until the next
-// change of w.runs.
+// cut returns the runs that cover exactly the window's part of a range. They are valid until the
+// next change of w.runs.
 func (w *Window) cut(first, end int64) []run {
 	i := w.split(first)
 	j := w.split(max(first, end))

@@ -2,8 +2,8 @@
 // their assignments, and the stored state of their share-partitions.
 //
 // Kafka keeps that state in a separate coordinator and topic. Here it is in __consumer_offsets with
-// the group (record.go), so that a reset or a deletion involves only one log. Package coordinator runs
-// a Groups beside each group.Groups, and keeps their group ids apart.
+// the group (record.go), so that a reset or a deletion involves only one log. Package coordinator
+// runs a Groups beside each group.Groups, and keeps their group ids apart.
 //
 // The package is pure: it has no I/O, clock, goroutine or lock.
 package sharegroup
@@ -102,7 +102,8 @@ func (s *Groups) RemoveUnused() (n int) {
 	return n
 }
 
-// Tick removes expired members and the states of deleted topics. It returns the next deadline, or 0.
+// Tick removes expired members and the states of deleted topics. It returns the next deadline, or
+// 0.
 func (s *Groups) Tick(env Env) time.Duration {
 	s.env = env
 	if s.wake != 0 && s.wake <= env.Now.Mono {

@@ -19,8 +19,8 @@ const (
 	memberBytesMax = 256 << 10
 )
 
-// member is a member whose topics are sorted. Member epochs are not stored, because no partition has
-// to be revoked: after a load, the epoch is 0 until the member's next heartbeat.
+// member is a member whose topics are sorted. Member epochs are not stored, because no partition
+// has to be revoked: after a load, the epoch is 0 until the member's next heartbeat.
 type member struct {
 	Member
 	previous int32
@@ -140,8 +140,9 @@ func (s *Groups) assign(g *shareGroup, m *member) Assigned {
 	return out
 }
 
-// advance starts a new epoch if changed is true, or if the subscribed topics have changed. Callers write
-// a member's record afterwards, so that a power cut cannot change the members within an epoch.
+// advance starts a new epoch if changed is true, or if the subscribed topics have changed. Callers
+// write a member's record afterwards, so that a power cut cannot change the members within an
+// epoch.
 func (s *Groups) advance(g *shareGroup, changed bool) {
 	topics := s.env.Topics
 	if !changed && g.version == topics.Version() {

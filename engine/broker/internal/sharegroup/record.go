@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// The records of share groups in __consumer_offsets. The key types are far from Kafka's, and earlier
-// releases of cairn skip them. Strings are compact strings, and varints are zigzag-encoded.
+// The records of share groups in __consumer_offsets. The key types are far from Kafka's, and
+// earlier releases of cairn skip them. Strings are compact strings, and varints are zigzag-encoded.
 //
 //	group key     int16 9320 | group
 //	      value   int8 0 | epoch varint | hash int64 | time varint
@@ -20,8 +20,8 @@ import (
 //	      value   int8 0 | owner int64 | sequence varint | leader epoch varint | version varint |
 //	              share.State
 //
-// Each value is complete, so compaction may keep only the last of a key, and any prefix of the log is a
-// valid state. A group's tombstone follows those of its members and states.
+// Each value is complete, so compaction may keep only the last of a key, and any prefix of the log
+// is a valid state. A group's tombstone follows those of its members and states.
 const (
 	groupRecord int16 = 9320 + iota
 	memberRecord
@@ -73,8 +73,8 @@ func Owns(key []byte) bool {
 	return groupRecord <= kind && kind <= stateRecord
 }
 
-// Replay applies a record for which Owns is true. It borrows key and value, and skips a malformed record
-// with group.ErrRecord. Memory limits do not apply.
+// Replay applies a record for which Owns is true. It borrows key and value, and skips a malformed
+// record with group.ErrRecord. Memory limits do not apply.
 func (s *Groups) Replay(key, value []byte) error {
 	k, v := &kbin.Reader{Src: key}, &kbin.Reader{Src: value}
 	kind, id := k.Int16(), k.CompactString()

@@ -17,8 +17,8 @@ type Request interface {
 	run(s *Groups, g *shareGroup) *Answer
 }
 
-// Heartbeat is ShareGroupHeartbeat. The epoch is 0 to join and -1 to leave. Rack and Topics are nil if
-// they have not changed.
+// Heartbeat is ShareGroupHeartbeat. The epoch is 0 to join and -1 to leave. Rack and Topics are nil
+// if they have not changed.
 type Heartbeat struct {
 	group.Target
 	Member
@@ -47,11 +47,12 @@ type DeleteOffsets struct {
 type Store struct {
 	group.Target `json:"-"`
 	Offset
-	// Owner is a random number other than 0, which the leader chooses for each load. A write fails with
-	// FENCED_STATE_EPOCH after a load by another owner, a reset or a deletion.
+	// Owner is a random number other than 0, which the leader chooses for each load. A write fails
+	// with FENCED_STATE_EPOCH after a load by another owner, a reset or a deletion.
 	Owner uint64
-	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one. With 0,
-	// the request is a load: the answer has the stored state, or the request's if there was none.
+	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one.
+	// With 0, the request is a load: the answer has the stored state, or the request's if there was
+	// none.
 	Sequence uint64
 }
 
@@ -96,7 +97,8 @@ type Answer struct {
 	State    string
 	Epoch    int32
 	Interval time.Duration
-	// Members holds all members for Describe, and the sender of a Heartbeat if it needs its assignment.
+	// Members holds all members for Describe, and the sender of a Heartbeat if it needs its
+	// assignment.
 	Members []Assigned
 	Offsets []Offset
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareGroupDescribe (77), version 1: returns the state, members and assignments of share groups. The
-// members are withheld from a client that may not describe all of their topics.
+// ShareGroupDescribe (77), version 1: returns the state, members and assignments of share groups.
+// The members are withheld from a client that may not describe all of their topics.
 
 func (s *Server) handle77Describe(c *kafkaserver.Call, req *kmsg.ShareGroupDescribeRequest) {
 	if c.TooMany("groups", len(req.GroupIDs), itemsMax) {

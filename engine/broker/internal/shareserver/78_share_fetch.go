@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareFetch (78), versions 1 and 2: applies acknowledgements as ShareAcknowledge does, and then acquires
-// records from the partitions of the share session (fetch.go). Version 2 adds an exact limit on records
-// (KIP-1206), and requests that only renew locks (KIP-1222). As in Kafka, the leader does not check that
-// the member is in the group.
+// ShareFetch (78), versions 1 and 2: applies acknowledgements as ShareAcknowledge does, and then
+// acquires records from the partitions of the share session (fetch.go). Version 2 adds an exact
+// limit on records (KIP-1206), and requests that only renew locks (KIP-1222). As in Kafka, the
+// leader does not check that the member is in the group.
 
 const (
 	recordLimitMode = 1 // of ShareAcquireMode

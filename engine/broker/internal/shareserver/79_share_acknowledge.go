@@ -13,9 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareAcknowledge (79), versions 1 and 2: accepts, releases, rejects or (version 2) renews acquired
-// records. The acknowledgements of a partition apply together or not at all, and are confirmed once they
-// are durable. The session epoch -1 then closes the session, which releases the member's other records.
+// ShareAcknowledge (79), versions 1 and 2: accepts, releases, rejects or (version 2) renews
+// acquired records. The acknowledgements of a partition apply together or not at all, and are
+// confirmed once they are durable. The session epoch -1 then closes the session, which releases the
+// member's other records.
 
 // target is a partition that a request concerns, with its results.
 type target struct {

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeShareGroupOffsets (90), versions 0 and 1: returns the start offsets of share groups, and in
-// version 1 their lag (KIP-1226). Both are -1 where a group has not started. The lag is also -1 while a
-// partition's leader is unavailable.
+// DescribeShareGroupOffsets (90), versions 0 and 1: returns the start offsets of share groups, and
+// in version 1 their lag (KIP-1226). Both are -1 where a group has not started. The lag is also -1
+// while a partition's leader is unavailable.
 
 type (
 	describedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic

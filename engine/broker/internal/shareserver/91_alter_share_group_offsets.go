@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterShareGroupOffsets (91), version 0: sets the start offsets of a group without members, and forgets
-// the delivery counts. It creates a missing group. Other nodes use the API for relay.go.
+// AlterShareGroupOffsets (91), version 0: sets the start offsets of a group without members, and
+// forgets the delivery counts. It creates a missing group. Other nodes use the API for relay.go.
 
 func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareGroupOffsetsRequest) {
 	if body, ok := kafkaserver.ShareState(&req.UnknownTags); ok && c.FromPeer {

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// connectionsMax limits the idle connections to a broker, and the relay's requests in flight to it.
+	// connectionsMax limits the idle connections to a broker, and the relay's requests in flight to
+	// it.
 	connectionsMax = 3
 	// callTimeout exceeds the time after which a broker gives up on an append.
 	callTimeout      = storeTimeout + time.Second
@@ -31,8 +32,8 @@ type brokers struct {
 	idle map[int32][]net.Conn
 }
 
-// call sends a request of a flexible version, and decodes the response. If the broker has closed a reused
-// connection, call sends the request again.
+// call sends a request of a flexible version, and decodes the response. If the broker has closed a
+// reused connection, call sends the request again.
 func (b *brokers) call(ctx context.Context, broker int32, req kmsg.Request, resp kmsg.Response) error {
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("cairn-share")).AppendRequest(nil, req, 0)
 	resp.SetVersion(req.GetVersion())

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A record that is rejected, or reaches the delivery limit, stays in flight until its dead letter is
-// written (KIP-1191). A change of leader in between may repeat the dead letter.
+// A record that is rejected, or reaches the delivery limit, stays in flight until its dead letter
+// is written (KIP-1191). A change of leader in between may repeat the dead letter.
 
 // quietFailures is how many attempts may fail before a Report says so. They take about a second.
 const quietFailures = 5
@@ -107,8 +107,8 @@ func (p *partition) writeLetters(g *settings.ShareGroup, dead []share.Dead) ([]s
 	return dead, nil
 }
 
-// deadLetterTopic returns the named topic if it may get dead letters. The broker writes them with its own
-// rights, so the topic's owner must have agreed.
+// deadLetterTopic returns the named topic if it may get dead letters. The broker writes them with
+// its own rights, so the topic's owner must have agreed.
 func (s *Server) deadLetterTopic(snap *catalog.Snapshot, name string) (*catalog.Topic, error) {
 	t, prefix := live(snap.Topic(name)), snap.Settings.Text("errors.deadletterqueue.topic.name.prefix")
 	switch {

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// grace is how long a fetch may exceed its maximum wait for the metadata or for the coordinator, so that
-// a client that never waits gets records too.
+// grace is how long a fetch may exceed its maximum wait for the metadata or for the coordinator, so
+// that a client that never waits gets records too.
 const grace = time.Second
 
 // fetch is the part of a ShareFetch request that waits for records and acquires them.
@@ -38,8 +38,9 @@ func newFetch(s *Server, c *kafkaserver.Call, n *session, req *kmsg.ShareFetchRe
 	}
 }
 
-// checkMetadata starts to bring the metadata up to date, if another node could be leading one of the
-// partitions. A replaced leader would otherwise deliver records that were accepted at its successor.
+// checkMetadata starts to bring the metadata up to date, if another node could be leading one of
+// the partitions. A replaced leader would otherwise deliver records that were accepted at its
+// successor.
 func (s *Server) checkMetadata(entries []*entry) <-chan error {
 	snap, done := s.deps.Catalog(), make(chan error, 1)
 	for _, e := range entries {
@@ -93,13 +94,14 @@ func (f *fetch) wake() {
 	}
 }
 
-// poll tries to acquire records, and reports whether the response is due. If last is set, the minimum
-// number of bytes does not apply.
+// poll tries to acquire records, and reports whether the response is due. If last is set, the
+// minimum number of bytes does not apply.
 func (f *fetch) poll(last bool) (due bool) {
 	var led []*target
 	for _, t := range f.targets {
 		if t.failure = f.locate(t); t.failure.failed() {
-			// An error that the client has already seen does not end the wait for the other partitions.
+			// An error that the client has already seen does not end the wait for the other
+			// partitions.
 			due = due || t.entry.told.Load() || !t.entry.failed.Swap(true)
 		} else if t.joined != nil {
 			led = append(led, t)

@@ -17,15 +17,17 @@ const (
 	reportsMax = 256 // a further report replaces the oldest
 )
 
-// Report holds the incidents of a share-partition on this node. It ends a day after the last of them.
+// Report holds the incidents of a share-partition on this node. It ends a day after the last of
+// them.
 type Report struct {
 	Group, Topic string
 	Partition    int32
-	// Exhausted records were archived at the delivery limit without a dead letter. Expired records were
-	// removed from the log before their delivery.
+	// Exhausted records were archived at the delivery limit without a dead letter. Expired records
+	// were removed from the log before their delivery.
 	Exhausted, Rejected, Expired int64
-	// DeadLetterError says why DeadLettersWaiting records cannot be archived, and StateError why the
-	// coordinator does not load or store the state. Each is empty while there is no such problem.
+	// DeadLetterError says why DeadLettersWaiting records cannot be archived, and StateError why
+	// the coordinator does not load or store the state. Each is empty while there is no such
+	// problem.
 	DeadLettersWaiting          int64
 	DeadLetterError, StateError string
 

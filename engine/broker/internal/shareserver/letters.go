@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// letterBytesMax limits a batch of dead letters. It has room for a record of Kafka's default limit.
+	// letterBytesMax limits a batch of dead letters. It has room for a record of Kafka's default
+	// limit.
 	letterBytesMax = 1<<20 + 64<<10
 	// letterOverhead exceeds the size of a dead letter without its key, value, group and topic.
 	letterOverhead = 290
@@ -29,7 +30,8 @@ type letters struct {
 	builder  *batch.Builder
 	uncopied int // letters that should have a copy, but whose record is too large, unreadable or deleted
 
-	// The last batch that was read from the log: its header, and the records that are not passed yet.
+	// The last batch that was read from the log: its header, and the records that are not passed
+	// yet.
 	header  batch.Header
 	records []byte
 	opener  batch.Opener
@@ -53,8 +55,8 @@ func (l *letters) addAll(dead []share.Dead) ([]share.Dead, error) {
 	return dead, nil
 }
 
-// record returns the record at an offset, or nil if it cannot be copied. Offsets must ascend. exists is
-// false for a transaction marker, which needs no dead letter.
+// record returns the record at an offset, or nil if it cannot be copied. Offsets must ascend.
+// exists is false for a transaction marker, which needs no dead letter.
 func (l *letters) record(offset int64) (r *batch.Record, exists bool, err error) {
 	if offset < l.view.Start {
 		return nil, true, nil

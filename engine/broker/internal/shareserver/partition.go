@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// crowdedLocksMax replaces share.partition.max.record.locks while the server's memory is full, so that
-// all groups continue with fewer records in flight.
+// crowdedLocksMax replaces share.partition.max.record.locks while the server's memory is full, so
+// that all groups continue with fewer records in flight.
 const crowdedLocksMax = 16
 
 // partition is a share-partition on its leader, for one leader epoch and one load of its state.

@@ -11,15 +11,16 @@ import (
 	"cairn/engine/broker/seglog"
 )
 
-// skipsMax limits how often one attempt moves past gaps and aborted records, so that acknowledgements
-// need not wait long for the partition.
+// skipsMax limits how often one attempt moves past gaps and aborted records, so that
+// acknowledgements need not wait long for the partition.
 const skipsMax = 32
 
 // acquired is the result of an attempt to acquire records.
 type acquired struct {
 	ranges []share.Range
 	span   seglog.Span // the batches with those records; must be released
-	// again asks for another attempt at once. loading is set while an answer of the coordinator is due.
+	// again asks for another attempt at once. loading is set while an answer of the coordinator is
+	// due.
 	again, loading bool
 	// refusal says why the coordinator will not load the state.
 	refusal string
@@ -75,8 +76,8 @@ func (p *partition) acquire(n *session, d share.Demand, limit readLimit) (out ac
 	return acquired{again: true}, nil
 }
 
-// backlog returns how many bytes are ready for delivery, counting to about most. If it cannot tell, it
-// returns most, so that the caller tries to acquire them.
+// backlog returns how many bytes are ready for delivery, counting to about most. If it cannot tell,
+// it returns most, so that the caller tries to acquire them.
 func (p *partition) backlog(d share.Demand, most int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,8 +116,8 @@ type reading struct {
 	sizes   []int
 }
 
-// readBatches finds the batches with the offsets from first up to end. It copies only their headers.
-// If there are batches, the caller must release the span.
+// readBatches finds the batches with the offsets from first up to end. It copies only their
+// headers. If there are batches, the caller must release the span.
 func readBatches(v *replica.View, first, end int64, committed bool, limit readLimit) (r reading, err error) {
 	visible := visibleEnd(v, committed)
 	if first >= min(end, visible) {
@@ -145,9 +146,9 @@ func readBatches(v *replica.View, first, end int64, committed bool, limit readLi
 	return r, nil
 }
 
-// batchEnd rounds an offset up to the end of a batch, but not beyond visible. Without this limit, each
-// small fetch would verify the checksums of as many bytes as the client allows. The read that follows
-// reports any error.
+// batchEnd rounds an offset up to the end of a batch, but not beyond visible. Without this limit,
+// each small fetch would verify the checksums of as many bytes as the client allows. The read that
+// follows reports any error.
 func batchEnd(v *replica.View, offset, visible int64) int64 {
 	if offset >= visible {
 		return visible
@@ -176,8 +177,8 @@ func isAborted(h *batch.Header, aborted []seglog.AbortedTxn) bool {
 	})
 }
 
-// covering narrows the span to the batches with the offsets from first to last. It keeps at least one
-// batch even if those offsets are a gap, because clients ignore a partition without records.
+// covering narrows the span to the batches with the offsets from first to last. It keeps at least
+// one batch even if those offsets are a gap, because clients ignore a partition without records.
 func (r *reading) covering(first, last int64) seglog.Span {
 	span := r.span
 	span.Length = 0

@@ -22,15 +22,17 @@ const (
 )
 
 // relay takes the leaders' loads and writes to the coordinators. Those for another node travel in
-// batches, as JSON in kafkaserver.ShareStateTag of an otherwise empty AlterShareGroupOffsets request.
-// Package peer's requests would cost a connection and a TLS handshake for each acknowledgement.
+// batches, as JSON in kafkaserver.ShareStateTag of an otherwise empty AlterShareGroupOffsets
+// request. Package peer's requests would cost a connection and a TLS handshake for each
+// acknowledgement.
 type relay struct {
 	s     *Server
 	mu    sync.Mutex // protects lanes and their fields
 	lanes map[int32]*lane
 }
 
-// lane holds the stores that wait for a connection to one node. Each share-partition has at most one.
+// lane holds the stores that wait for a connection to one node. Each share-partition has at most
+// one.
 type lane struct {
 	waiting []relayed
 	senders int

@@ -1,6 +1,6 @@
 // Package shareserver serves the APIs of share groups (KIP-932), with one file per API. It owns the
-// share sessions, and the share-partitions that this node leads. The rules are in package share, and
-// the coordinator's part is in package sharegroup.
+// share sessions, and the share-partitions that this node leads. The rules are in package share,
+// and the coordinator's part is in package sharegroup.
 //
 // # Delivering a record
 //
@@ -39,10 +39,12 @@ import (
 )
 
 const (
-	// itemsMax limits the groups, topics or partitions of a request, and the partitions of a session.
+	// itemsMax limits the groups, topics or partitions of a request, and the partitions of a
+	// session.
 	itemsMax         = 10_000
 	memberIDBytesMax = 36 // KafkaApis.isMemberIdValid
-	// storeTimeout is how long a client waits for the coordinator (share.coordinator.write.timeout.ms).
+	// storeTimeout is how long a client waits for the coordinator
+	// (share.coordinator.write.timeout.ms).
 	storeTimeout = 5 * time.Second
 )
 
@@ -180,8 +182,9 @@ func failCode(code int16) failure { return fail(kerr.TypedErrorForCode(code), ""
 
 func (f failure) failed() bool { return f.code != 0 }
 
-// admit checks that all nodes support share groups, and that the client may use the group. Unlike with
-// catalog.Snapshot.CheckFeature, a node may be on trial, because older releases skip the new records.
+// admit checks that all nodes support share groups, and that the client may use the group. Unlike
+// with catalog.Snapshot.CheckFeature, a node may be on trial, because older releases skip the new
+// records.
 func (s *Server) admit(c *kafkaserver.Call, o acl.Operation, id string) failure {
 	if snap := s.deps.Catalog(); snap.Level(catalog.ShareGroups) == 0 && snap.BrokerCount() > 0 {
 		return fail(kerr.UnsupportedVersion, "Share groups are unavailable until all nodes run a release that supports them.")
@@ -204,7 +207,8 @@ func (s *Server) admitMember(c *kafkaserver.Call, id, member *string) failure {
 	return f
 }
 
-// submit sends a request to this node's coordinator, and returns a function that waits for the answer.
+// submit sends a request to this node's coordinator, and returns a function that waits for the
+// answer.
 func (s *Server) submit(q sharegroup.Request) func() *sharegroup.Answer {
 	answered := make(chan *sharegroup.Answer, 1)
 	s.deps.Coordinator(s.ctx, q, func(a group.Answer) { answered <- a.(*sharegroup.Answer) })

@@ -36,8 +36,9 @@ const sweepInterval = 10 * time.Second
 // sessions holds the share sessions and share-partitions by group.
 type sessions struct {
 	s *Server
-	// mu protects the fields below, the maps of each queue, and the epoch and entries of each session.
-	// No partition.mu may be taken while it is held, because a partition may be waiting for its disk.
+	// mu protects the fields below, the maps of each queue, and the epoch and entries of each
+	// session. No partition.mu may be taken while it is held, because a partition may be waiting
+	// for its disk.
 	mu     sync.Mutex
 	queues map[string]*queue
 	count  int
@@ -81,8 +82,8 @@ type session struct {
 // entry is a partition of a session.
 type entry struct {
 	group.Partition
-	// used is set once the session has reached the share-partition. told is set if the last response
-	// about it had no error, so that responses without records may omit it.
+	// used is set once the session has reached the share-partition. told is set if the last
+	// response about it had no error, so that responses without records may omit it.
 	used, told atomic.Bool
 	// failed is set once the partition has had an error.
 	failed atomic.Bool
@@ -199,8 +200,8 @@ func (t *sessions) dropIfEmpty(q *queue) {
 	}
 }
 
-// partition returns the share-partition on a leader replica, and creates it if necessary. The result is
-// nil if the session has ended or there is no memory.
+// partition returns the share-partition on a leader replica, and creates it if necessary. The
+// result is nil if the session has ended or there is no memory.
 func (t *sessions) partition(n *session, id group.Partition, r kafkaserver.Replica) *partition {
 	t.mu.Lock()
 	q, epoch := n.queue, r.View().LeaderEpoch
@@ -217,8 +218,8 @@ func (t *sessions) partition(n *session, id group.Partition, r kafkaserver.Repli
 	return p
 }
 
-// forget removes a share-partition that has been dropped. If ifUnused is set, it does so only if the
-// group has no sessions, and reports whether it did.
+// forget removes a share-partition that has been dropped. If ifUnused is set, it does so only if
+// the group has no sessions, and reports whether it did.
 func (t *sessions) forget(p *partition, ifUnused bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -244,8 +245,8 @@ func (t *sessions) partitions() (all []*partition) {
 	return all
 }
 
-// sweep drops the share-partitions that this node no longer leads or that nothing uses, and all of them
-// after Close.
+// sweep drops the share-partitions that this node no longer leads or that nothing uses, and all of
+// them after Close.
 func (t *sessions) sweep() {
 	stopped := t.s.ctx.Err() != nil
 	for _, p := range t.partitions() {

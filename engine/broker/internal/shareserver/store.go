@@ -21,8 +21,8 @@ type storeState struct {
 	running         bool   // a goroutine loads or writes the state
 	owner, sequence uint64 // see sharegroup.Store
 	version         uint64 // the window's last stored version
-	// No records are delivered while checked < checks. Each new session asks for a check, because an
-	// operator may have reset or deleted the group while it had no members.
+	// No records are delivered while checked < checks. Each new session asks for a check, because
+	// an operator may have reset or deleted the group while it had no members.
 	checks, checked uint64
 	waiting         []confirmation
 	refusal         *sharegroup.Answer // of the last attempt, if it failed
@@ -131,8 +131,8 @@ func (p *partition) load() *sharegroup.Answer {
 	if p.window, err = share.Restore(a.Offsets[0].State); err != nil {
 		return sharegroup.Refuse(kerr.CorruptMessage, err.Error())
 	}
-	// An unclean election or cairn.durability=replicated may have lost records that the state covers. New
-	// records have their offsets, in a later leader epoch.
+	// An unclean election or cairn.durability=replicated may have lost records that the state
+	// covers. New records have their offsets, in a later leader epoch.
 	v := p.replica.View()
 	if !p.leads(v) {
 		return sharegroup.Refuse(kerr.FencedStateEpoch, "")

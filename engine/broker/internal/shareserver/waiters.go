@@ -9,8 +9,9 @@ import (
 	"cairn/engine/broker/replica"
 )
 
-// waiters is the queue of fetches that wait on a share-partition. An event wakes only the first, and a
-// fetch that leaves wakes the next. So workers take turns, and a record does not wake all of them.
+// waiters is the queue of fetches that wait on a share-partition. An event wakes only the first,
+// and a fetch that leaves wakes the next. So workers take turns, and a record does not wake all of
+// them.
 type waiters struct {
 	mu      sync.Mutex // protects the fields; nothing else is locked while it is held
 	queue   []*fetch
