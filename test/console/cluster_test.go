@@ -27,26 +27,36 @@ const settings = `[kafka]
 "transaction.state.log.num.partitions" = 3
 `
 
-// cluster has three members, and a fourth, standalone node that runs only if a test starts it.
+// cluster has three members, and two standalone nodes that run only if a test starts them.
 type cluster struct {
 	*harness.Cluster
-	t *testing.T
+	t    *testing.T
+	mqtt string // the MQTT address of servicesNode
 }
 
 func startCluster(t *testing.T) *cluster {
 	cfg := harness.Config{TOML: settings, Flags: []string{"--memory", "256MiB"}, DefaultClock: true}
-	c := &cluster{harness.NewCluster(t, cfg), t}
+	c := &cluster{harness.NewCluster(t, cfg), t, harness.Address(t)}
 	for range members {
 		c.Add(cfg)
 	}
+	cfg.Flags = append(cfg.Flags, "--mqtt-listen", c.mqtt, "--schema-registry-listen", harness.Address(t))
+	c.Add(cfg)
 	c.form()
-	for _, u := range [][2]string{{"admin", "admin"}, {"viewer", "viewer"}, {"alice", "none"}} {
-		harness.Must(c.t, c.call(1, "POST", "/users", map[string]any{"name": u[0], "role": u[1], "password": harness.Password, "zookeeper": true}, nil))
-	}
+	harness.Must(t, c.createUsers(1))
 	for id := 1; id <= members; id++ {
 		harness.Eventually(c.t, "every node knows the users", func() error { return c.call(id, "GET", "/users/alice", nil, nil) })
 	}
 	return c
+}
+
+func (c *cluster) createUsers(id int) error {
+	for _, u := range [][2]string{{"admin", "admin"}, {"viewer", "viewer"}, {"alice", "none"}} {
+		if err := c.call(id, "POST", "/users", map[string]any{"name": u[0], "role": u[1], "password": harness.Password, "zookeeper": true}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // form joins the members as an operator does, with an invitation.

@@ -19,13 +19,13 @@ import (
 // kafkaArguments are the arguments of the controls that act as Kafka clients.
 type kafkaArguments struct{ Topic, Group, ID string }
 
-// consumers holds the running consumer of each group.
+// consumers holds the running consumer of each group. Share consumers have their ID appended.
 var consumers = map[string]*kgo.Client{}
 
 func init() {
 	for name, do := range map[string]func(context.Context, *cluster, kafkaArguments) error{
 		"join": join, "close": closeConsumer, "begin": beginTransaction, "haystack": produceHaystack, "sampled": awaitLagSample,
-		"legacy": connectToSpare,
+		"legacy": connectToSpare, "share": joinShareGroup,
 	} {
 		controls["/kafka/"+name] = func(c *cluster, body []byte) (any, error) {
 			var a kafkaArguments
@@ -52,6 +52,12 @@ func join(_ context.Context, c *cluster, a kafkaArguments) (err error) {
 	return err
 }
 
+// joinShareGroup adds a member that never acknowledges.
+func joinShareGroup(_ context.Context, c *cluster, a kafkaArguments) (err error) {
+	consumers[a.Group+a.ID], err = c.kafka(servicesNode, kgo.ClientID(a.ID), kgo.ShareGroup(a.Group), kgo.ConsumeTopics(a.Topic))
+	return err
+}
+
 // connectToSpare connects a client without a login to the standalone node.
 func connectToSpare(ctx context.Context, c *cluster, a kafkaArguments) error {
 	client, err := c.kafka(members+1, kgo.ClientID(a.ID))
@@ -62,7 +68,7 @@ func connectToSpare(ctx context.Context, c *cluster, a kafkaArguments) error {
 }
 
 func closeConsumer(ctx context.Context, _ *cluster, a kafkaArguments) error {
-	return consumers[a.Group].LeaveGroupContext(ctx)
+	return consumers[a.Group+a.ID].LeaveGroupContext(ctx)
 }
 
 // beginTransaction produces one record, and leaves its transaction open.

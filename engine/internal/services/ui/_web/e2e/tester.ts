@@ -7,7 +7,7 @@ import type { Browser, Locator, Page } from 'playwright-core'
 
 interface Environment {
   chromium: string
-  /** The URLs of the three members, and of a standalone node that is not started. */
+  /** The URLs of the three members, and of two standalone nodes that are not started. */
   nodes: string[]
   control: string
   proxy: string
@@ -63,6 +63,8 @@ export class Tester {
   readonly control = control
   readonly until = until
   private place = ''
+  /** The node that the test uses unless it names another. */
+  private home = 1
   private problems: string[] = []
   private allowed = new Set([503]) // a node is killed, or an overloaded machine delays a poll
   private killed = new Set<number>()
@@ -75,8 +77,13 @@ export class Tester {
   /** Returns a name that differs between the two runs of a test. */
   unique = (name: string) => (this.degraded ? `${name}-degraded` : name)
 
+  /** Moves the test to the standalone node that has the MQTT server and the schema registry. */
+  async withServices() {
+    this.home = await control('/services')
+  }
+
   /** Loads a route. Another user or node gets a new browser profile, and logs in. */
-  async open(route: string, { user = 'admin', node = 1, proxy = false }: Place = {}) {
+  async open(route: string, { user = 'admin', node = this.home, proxy = false }: Place = {}) {
     const root = proxy ? environment.proxy : (environment.nodes[node - 1] as string)
     const fresh = this.place !== `${user} ${root}`
     if (fresh) await this.newPage(new URL(root).host)
@@ -164,10 +171,10 @@ export class Tester {
     return readFileSync(await file.path(), 'utf8')
   }
 
-  /** Calls the API of node 1 as the admin. A string is sent as it is. */
+  /** Calls the API as the admin. A string is sent as it is. */
   api(method: string, path: string, body?: unknown) {
     const headers = { Authorization: `Basic ${btoa(`admin:${environment.password}`)}`, 'Content-Type': 'application/json' }
-    return request(`${environment.nodes[0]}/api/v1${path}`, {
+    return request(`${environment.nodes[this.home - 1]}/api/v1${path}`, {
       method,
       headers,
       body: typeof body === 'string' ? body : JSON.stringify(body),

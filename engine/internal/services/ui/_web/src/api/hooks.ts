@@ -61,7 +61,8 @@ export function useQuery<R extends RouteName>(route: R, args: Args<R>, intervalM
 export interface Paging {
   /** The number of items on earlier pages. */
   skipped: number
-  total: number
+  /** Absent if it is unknown. */
+  total?: number
   previous?: () => void
   next?: () => void
 }

@@ -46,6 +46,7 @@ export type ConnectorType = { direction: "source" | "sink"; doc: string; name: s
 export type ConnectorTypes = { items: Array<ConnectorType> }
 export type ConnectorUpdate = { set?: { [key: string]: string }; unset?: Array<string> }
 export type DamagedFile = { cause: string; detail?: string; partition?: string; path: string; position: string; state: "repairing" | "waiting" | "repaired" | "lost" | "unrepairable" }
+export type DeletedSchemas = { versions: Array<number> }
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
 export type DownloadTicket = { expires_seconds: number; url: string }
@@ -62,7 +63,7 @@ export type FleetSite = { age_seconds?: string; name: string; reason?: string; r
 export type Group = { lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
-export type GroupPartition = { committed_offset?: string; end_offset?: string; lag?: string; member?: string; partition: number; start_offset?: string; topic: string }
+export type GroupPartition = { committed_offset?: string; end_offset?: string; lag?: string; member?: string; members?: Array<string>; partition: number; start_offset?: string; topic: string }
 export type HangingTransaction = { partition: number; start_offset: string | number }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
@@ -76,10 +77,20 @@ export type LogPage = { items: Array<LogEntry>; next?: string; remaining: string
 export type LogTailEvent = { entries: Array<LogEntry>; next: string }
 export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
+export type MQTTACL = { filter: string; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
+export type MQTTACLs = { acls: Array<MQTTACL>; enforced: boolean }
+export type MQTTClient = { address?: string; connected: boolean; dropped: string; id: string; node?: number; persistent: boolean; queued: string; subscriptions: Array<MQTTSubscription>; user?: string; version?: string }
+export type MQTTEvent = { messages: Array<MQTTMessage>; skipped: string }
+export type MQTTMessage = { content_type?: string; payload: Bytes; qos: number; retain: boolean; size: number; timestamp_ms: string; topic: string }
+export type MQTTPublish = { content_type?: string; payload: Bytes; qos?: number; retain?: boolean; topic: string }
+export type MQTTStatus = { connected: string; dropped: string; enabled: boolean; hub: number; log_bytes: string; log_bytes_max: string; received: string; retained: string; sent: string; sessions: string; subscriptions: string }
+export type MQTTSubscription = { filter: string; qos: number }
 export type MetricHistory = { interval_seconds: number; node: number; series: Array<MetricSeries>; times: Array<number> }
 export type MetricSeries = { name: string; unit: string; values: Array<number | null> }
 export type Model = { bytes: string; features: number; name: string; operators: Array<string>; outputs: Array<string>; owner: string; sha256: string; uploaded_ms: string; used_by: Array<string>; version: number }
+export type NewMQTTACLs = { acls: Array<MQTTACL> }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
+export type NewSchema = { id?: number; normalize?: boolean; references?: Array<SchemaReference>; schema: string; type?: string; version?: number }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
 export type NodeDrain = { left: boolean; node: number; waiting?: string }
 export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
@@ -95,7 +106,7 @@ export type NotificationConfig = { config: { [key: string]: string } }
 export type NotificationTarget = { config: { [key: string]: string }; error?: string; name: string; open: number; server: string; unsent: number }
 export type NotificationTest = { checks: Array<ConnectorCheck>; ok: boolean }
 export type OffsetChange = { from?: string; lag: string; partition: number; to: string; topic: string }
-export type OffsetReset = { dry_run?: boolean; offset?: string | number; shift?: string | number; timestamp_ms?: string | number; to: "earliest" | "latest" | "offset" | "time" | "shift"; topics?: Array<TopicPartitions> }
+export type OffsetReset = { dry_run?: boolean; offset?: string | number; share?: boolean; shift?: string | number; timestamp_ms?: string | number; to: "earliest" | "latest" | "offset" | "time" | "shift"; topics?: Array<TopicPartitions> }
 export type OffsetResetResult = { applied: boolean; member_count: number; partitions: Array<OffsetChange> }
 export type OpenTransaction = { hanging: boolean; id?: string; last_write_ms: string; partition: number; producer_epoch: number; producer_id: string; start_offset: string }
 export type OpenTransactions = { transactions: Array<OpenTransaction> }
@@ -103,6 +114,7 @@ export type PageConnector = { items: Array<Connector>; next?: string; total: num
 export type PageFleetSite = { items: Array<FleetSite>; next?: string; total: number }
 export type PageGroup = { items: Array<Group>; next?: string; total: number }
 export type PageKafkaACL = { items: Array<KafkaACL>; next?: string; total: number }
+export type PageMQTTClient = { items: Array<MQTTClient>; next?: string; total: number }
 export type PageModel = { items: Array<Model>; next?: string; total: number }
 export type PageNotificationTarget = { items: Array<NotificationTarget>; next?: string; total: number }
 export type PageQuota = { items: Array<Quota>; next?: string; total: number }
@@ -123,15 +135,25 @@ export type RebalanceControl = { paused: boolean }
 export type RebalanceMove = { adding: Array<number>; in_sync: Array<number>; partition: number; removing: Array<number>; replicas: Array<number>; topic: string }
 export type RebalanceStatus = { absent: Array<RebalanceAbsence>; events: Array<ClusterEvent>; moving: Array<RebalanceMove>; moving_count: number; moving_max: number; paused: boolean; waiting: Array<RebalanceWaiting>; waiting_count: number }
 export type RebalanceWaiting = { in_sync: Array<number>; lost: Array<number>; partition: number; reason: string; replicas: Array<number>; topic: string; wanted_replicas: number }
-export type Record = { headers?: Array<RecordHeader>; key?: Bytes; offset: string; partition: number; size_bytes: number; timestamp_ms: string; truncated?: boolean; unreadable?: string; value?: Bytes }
+export type Record = { headers?: Array<RecordHeader>; key?: Bytes; key_schema?: RecordSchema; offset: string; partition: number; size_bytes: number; timestamp_ms: string; truncated?: boolean; unreadable?: string; value?: Bytes; value_schema?: RecordSchema }
 export type RecordBatch = { records: Array<NewRecord> }
 export type RecordHeader = { key: Bytes; value?: Bytes }
 export type RecordPage = { items: Array<Record>; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
+export type RecordSchema = { error?: string; guid?: string; id?: number; type?: string }
 export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
 export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
 export type ReplicationPlan = { partitions: Array<ReplicaChange> }
 export type RestoreResult = { notes: Array<string> }
+export type Schema = { guid: string; id: number; imports?: Array<SchemaImport>; references?: Array<SchemaReference>; schema: string; subject?: string; type: string; version?: number }
+export type SchemaCheck = { compatible: boolean; reasons?: Array<string> }
+export type SchemaImport = { name: string; text: string }
+export type SchemaReference = { name: string; subject: string; version: number }
+export type SchemaRegistry = { compatibility: string; enabled: boolean; mirror?: string; mode: string; subjects: Array<SchemaSubjectSummary> }
+export type SchemaSettings = { compatibility?: string; force?: boolean; mode?: string }
+export type SchemaSubject = { compatibility: string; mode: string; name: string; versions: Array<SchemaVersion> }
+export type SchemaSubjectSummary = { compatibility: string; deleted?: boolean; latest_id: number; latest_version: number; name: string; type: string; versions: number }
+export type SchemaVersion = { deleted?: boolean; id: number; type: string; version: number }
 export type ScrubRequest = { accept_loss?: boolean; topic?: string }
 export type ScrubStatus = { nodes: Array<NodeScrub> }
 export type SecurityChange = { applied: boolean; offline: Array<number>; omitted?: number; policy: SecurityPolicy; refused: Array<RefusedClient>; secured_node_port?: boolean; unconfirmed: Array<number> }
@@ -261,6 +283,15 @@ export interface Routes {
   "DELETE /models/{name}": { args: { path: { name: string } }; result: undefined }
   "GET /models/{name}": { args: { path: { name: string } }; result: Model }
   "PUT /models/{name}": { args: { path: { name: string } }; result: Model }
+  "GET /mqtt": { args: {  }; result: MQTTStatus }
+  "DELETE /mqtt/acls": { args: { query?: { user?: string; permission?: "allow" | "deny"; operation?: "read" | "write"; filter?: string } }; result: MQTTACLs }
+  "GET /mqtt/acls": { args: { query?: { user?: string; permission?: "allow" | "deny"; operation?: "read" | "write"; filter?: string } }; result: MQTTACLs }
+  "POST /mqtt/acls": { args: { body: NewMQTTACLs }; result: MQTTACLs }
+  "DELETE /mqtt/clients": { args: { query: { id: string; session?: boolean } }; result: undefined }
+  "GET /mqtt/clients": { args: { query?: { limit?: number | string; after?: string; id?: string; search?: string; connected?: boolean } }; result: PageMQTTClient }
+  "POST /mqtt/messages": { args: { body: MQTTPublish }; result: undefined }
+  "GET /mqtt/retained": { args: { query?: { filter?: string; truncate?: number | string } }; result: MQTTEvent }
+  "GET /mqtt/tail": { args: { query?: { filter?: string; truncate?: number | string; retained?: boolean } }; result: MQTTEvent }
   "GET /notifications": { args: { query?: { limit?: number | string; after?: string } }; result: PageNotificationTarget }
   "DELETE /notifications/{name}": { args: { path: { name: string } }; result: undefined }
   "PUT /notifications/{name}": { args: { path: { name: string }; query?: { replace?: boolean }; body: NotificationConfig }; result: undefined }
@@ -274,6 +305,17 @@ export interface Routes {
   "DELETE /restore": { args: {  }; result: undefined }
   "POST /restore": { args: { query?: { keep_expired?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
   "POST /restore/topic": { args: { query: { topic: string; as: string; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
+  "GET /schemas": { args: { query?: { deleted?: boolean } }; result: SchemaRegistry }
+  "PATCH /schemas": { args: { body: SchemaSettings }; result: SchemaSettings }
+  "GET /schemas/guids/{guid}": { args: { path: { guid: string } }; result: Schema }
+  "GET /schemas/ids/{id}": { args: { path: { id: number | string } }; result: Schema }
+  "DELETE /schemas/subjects/{subject}": { args: { path: { subject: string }; query?: { permanent?: boolean } }; result: DeletedSchemas }
+  "GET /schemas/subjects/{subject}": { args: { path: { subject: string } }; result: SchemaSubject }
+  "PATCH /schemas/subjects/{subject}": { args: { path: { subject: string }; body: SchemaSettings }; result: SchemaSettings }
+  "POST /schemas/subjects/{subject}/check": { args: { path: { subject: string }; body: NewSchema }; result: SchemaCheck }
+  "POST /schemas/subjects/{subject}/versions": { args: { path: { subject: string }; body: NewSchema }; result: Schema }
+  "DELETE /schemas/subjects/{subject}/versions/{version}": { args: { path: { subject: string; version: string }; query?: { permanent?: boolean } }; result: DeletedSchemas }
+  "GET /schemas/subjects/{subject}/versions/{version}": { args: { path: { subject: string; version: string } }; result: Schema }
   "GET /scrub": { args: {  }; result: ScrubStatus }
   "POST /scrub": { args: { body?: ScrubRequest }; result: ScrubStatus }
   "GET /security": { args: {  }; result: SecurityStatus }
@@ -299,19 +341,19 @@ export interface Routes {
   "GET /topics/{topic}/audit/{partition}/consistency": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; from: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/proof": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; offset: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/tree": { args: { path: { topic: string; partition: number | string } }; result: AuditTree }
-  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
-  "GET /topics/{topic}/key": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; truncate?: number | string } }; result: KeyRecord }
-  "GET /topics/{topic}/key/history": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; truncate?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: KeyHistory }
+  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
+  "GET /topics/{topic}/key": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string } }; result: KeyRecord }
+  "GET /topics/{topic}/key/history": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: KeyHistory }
   "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
   "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
   "POST /topics/{topic}/partitions": { args: { path: { topic: string }; body: PartitionCountChange }; result: undefined }
-  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
+  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
   "POST /topics/{topic}/records": { args: { path: { topic: string }; body: RecordBatch }; result: Produced }
   "PUT /topics/{topic}/replication-factor": { args: { path: { topic: string }; body: ReplicationChange }; result: ReplicationPlan }
-  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; more_fields?: string; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
+  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; more_fields?: string; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
   "GET /topics/{topic}/settings": { args: { path: { topic: string } }; result: Settings }
   "PATCH /topics/{topic}/settings": { args: { path: { topic: string }; body: SettingsChange }; result: undefined }
-  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; isolation?: "read_uncommitted" | "read_committed"; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
+  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
   "GET /topics/{topic}/transactions": { args: { path: { topic: string } }; result: OpenTransactions }
   "POST /topics/{topic}/transactions/abort": { args: { path: { topic: string }; body: HangingTransaction }; result: undefined }
   "POST /topics/{topic}/trim": { args: { path: { topic: string }; body: Trim }; result: TrimResult }

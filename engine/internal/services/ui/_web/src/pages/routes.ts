@@ -9,8 +9,13 @@ import { Connector } from './connectors/Connector'
 import { Connectors } from './connectors/Connectors'
 import { Sites } from './fleet/Sites'
 import { kafkaRoutes } from './kafka/routes'
+import { Mqtt } from './mqtt/Mqtt'
+import { SchemaPage } from './schemas/Schema'
+import { Schemas } from './schemas/Schemas'
+import { Subject } from './schemas/Subject'
 import { Acls } from './security/Acls'
 import { Clients } from './security/Clients'
+import { MqttAcls } from './security/MqttAcls'
 import { Policy } from './security/Policy'
 import { Quotas } from './security/Quotas'
 import { Users } from './security/Users'
@@ -31,6 +36,9 @@ export const routes: Route[] = [
   },
   { path: '/sites', page: Sites, nav: { group: 'Cluster', label: 'Sites', icon: 'sites', shown: (caller) => caller.viewer } },
   ...kafkaRoutes,
+  { path: '/schemas', page: Schemas, nav: { group: 'Kafka', label: 'Schemas', icon: 'schemas' } },
+  { path: '/schemas/:subject', page: Subject },
+  { path: '/schemas/ids/:id', page: SchemaPage },
   {
     path: '/connectors',
     page: Connectors,
@@ -40,10 +48,12 @@ export const routes: Route[] = [
   { path: '/transforms', page: Transforms, nav: { group: 'Kafka', label: 'Transforms', icon: 'transforms' } },
   { path: '/transforms/:name', page: Transform },
   { path: '/settings', page: BrokerSettings, nav: { group: 'Kafka', label: 'Broker settings', icon: 'sliders' } },
+  { path: '/mqtt/:tab?', page: Mqtt, nav: { group: 'Devices', label: 'MQTT', icon: 'mqtt' } },
   { path: '/znodes', page: Znodes, nav: { group: 'ZooKeeper', label: 'Znodes', icon: 'znodes' } },
   { path: '/security', page: Policy, nav: { group: 'Access', label: 'Security policy', icon: 'lock', shown: (caller) => caller.viewer } },
   { path: '/users', page: Users, nav: { group: 'Access', label: 'Users', icon: 'users', shown: (caller) => caller.admin } },
   { path: '/acls', page: Acls, nav: { group: 'Access', label: 'ACLs', icon: 'shield' } },
+  { path: '/acls/mqtt', page: MqttAcls },
   { path: '/quotas', page: Quotas, nav: { group: 'Access', label: 'Quotas', icon: 'gauge' } },
   { path: '/clients', page: Clients, nav: { group: 'Access', label: 'Client settings', icon: 'code' } },
 ]

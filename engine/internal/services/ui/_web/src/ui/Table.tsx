@@ -157,7 +157,8 @@ export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, det
       {(paging.previous || paging.next) && (
         <div class="pager">
           <span>
-            {count(paging.skipped + Math.min(shown.length, 1))}–{count(paging.skipped + shown.length)} of {count(paging.total)}
+            {count(paging.skipped + Math.min(shown.length, 1))}–{count(paging.skipped + shown.length)}
+            {paging.total !== undefined && ` of ${count(paging.total)}`}
           </span>
           <Button small icon="left" label="Previous page" disabled={!paging.previous} onClick={paging.previous} />
           <Button small icon="right" label="Next page" disabled={!paging.next} onClick={paging.next} />

@@ -22,8 +22,8 @@ function marked(text: string, multiline: boolean) {
 }
 
 /** Shows text from users. Hidden characters become marks, and its direction cannot affect its neighbors. */
-export function Text({ value }: { value: string }) {
-  return <bdi dir="ltr">{marked(value, false)}</bdi>
+export function Text({ value, multiline = false }: { value: string; multiline?: boolean }) {
+  return <bdi dir="ltr">{marked(value, multiline)}</bdi>
 }
 
 /** Shows a message of the node, in which `backticks` enclose a command. */

@@ -44,7 +44,7 @@ export function Export({ topic, query, notice, onClose }: Props) {
         hint={
           format === 'csv'
             ? 'For spreadsheets. Text that looks like a formula gets a leading apostrophe.'
-            : 'Lossless. cairn produce --file imports it.'
+            : 'Lossless, and never decoded. cairn produce --file imports it.'
         }
       />
       {split && (

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useQuery } from '../../api/hooks'
 import type { GroupDetail, GroupPartition } from '../../api/schema'
-import { count } from '../../lib/format'
+import { count, plural } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, Card, confirm, Empty, Load, Menu, Page, Stat, Stats, Table, Text, toast } from '../../ui'
 import { big, ranges } from './input'
@@ -14,11 +14,14 @@ export function GroupPage({ params }: PageProps) {
   const name = params.group ?? ''
   const query = useQuery('GET /groups/{group}', { path: { group: name } }, refreshMs)
   const group = query.data
+  const share = group?.type === 'share'
   const [resetting, setResetting] = useState(false)
   const remove = async () => {
     const deleted = await confirm({
       title: `Delete group ${name}?`,
-      body: 'This deletes its committed offsets. Consumers that join it later start where auto.offset.reset says.',
+      body: share
+        ? 'This deletes its record of what was accepted. Consumers that join it later start where share.auto.offset.reset says.'
+        : 'This deletes its committed offsets. Consumers that join it later start where auto.offset.reset says.',
       action: 'Delete group',
       run: () => api('DELETE /groups/{group}', { path: { group: name } }),
     })
@@ -35,7 +38,13 @@ export function GroupPage({ params }: PageProps) {
     </>
   )
   return (
-    <Page title={name} crumbs={[['Consumer groups', href(['groups'])]]} badge={group && <State name={group.state} />} actions={actions}>
+    <Page
+      title={name}
+      crumbs={[['Consumer groups', href(['groups'])]]}
+      badge={group && <State name={group.state} />}
+      description={share && 'A share group: its members share partitions, and acknowledge each record. Lag counts the unfinished records.'}
+      actions={actions}
+    >
       <Load query={query}>
         {(g) => (
           <>
@@ -58,6 +67,9 @@ export function GroupPage({ params }: PageProps) {
 
 function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void }) {
   const clients = new Map(group.members.map((m) => [m.id, m.client_id || m.id]))
+  const share = group.type === 'share'
+  const assignees = ({ member, members = member ? [member] : [] }: GroupPartition) =>
+    members.length > 1 ? plural(members.length, 'member') : clients.get(members[0] ?? '')
   const forget = async (topic: string) => {
     const deleted = await confirm({
       title: `Delete the offsets for ${topic}?`,
@@ -69,7 +81,7 @@ function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void
   }
   const menu = (p: GroupPartition) => [
     {
-      label: 'Show unread records',
+      label: share ? 'Show records from the start offset' : 'Show unread records',
       onSelect: () =>
         navigate(href(['topics', p.topic, 'records'], { start: 'offset', partition: p.partition, offset: p.committed_offset ?? '0' })),
     },
@@ -84,17 +96,23 @@ function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void
         sort={{ by: 'Lag', descending: true }}
         linked
         pageSize={20}
-        empty={<Empty title="No committed offsets" />}
+        empty={<Empty title={share ? 'No start offsets' : 'No committed offsets'} />}
         columns={[
           { title: 'Topic', grow: true, sort: (p) => p.topic, cell: (p) => <TopicLink name={p.topic} /> },
           { title: 'Partition', numeric: true, sort: (p) => p.partition, cell: (p) => p.partition },
           {
             title: 'Client',
             wide: true,
-            sort: (p) => p.member,
-            cell: (p) => <span class="kafka-key">{p.member ? <Text value={clients.get(p.member) ?? ''} /> : none}</span>,
+            sort: assignees,
+            cell: (p) => <span class="kafka-key">{assignees(p) ? <Text value={assignees(p) ?? ''} /> : none}</span>,
           },
-          { title: 'Committed', numeric: true, wide: true, sort: (p) => big(p.committed_offset), cell: (p) => amount(p.committed_offset) },
+          {
+            title: share ? 'Start offset' : 'Committed',
+            numeric: true,
+            wide: true,
+            sort: (p) => big(p.committed_offset),
+            cell: (p) => amount(p.committed_offset),
+          },
           { title: 'End offset', numeric: true, wide: true, sort: (p) => big(p.end_offset), cell: (p) => amount(p.end_offset) },
           { title: 'Lag', numeric: true, sort: (p) => big(p.lag), cell: (p) => amount(p.lag) },
           { title: 'Actions', actions: true, cell: (p) => <Menu label={`Actions for ${p.topic}-${p.partition}`} items={menu(p)} /> },

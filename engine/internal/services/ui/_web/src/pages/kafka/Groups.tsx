@@ -4,7 +4,7 @@ import { useLoad } from '../../api/hooks'
 import type { Group } from '../../api/schema'
 import { count } from '../../lib/format'
 import { href, setParams, useParam } from '../../lib/router'
-import { Card, Empty, Load, Page, SearchField, Stat, Stats, Table, Text, Toolbar } from '../../ui'
+import { Badge, Card, Empty, Load, Page, SearchField, Stat, Stats, Table, Text, Toolbar } from '../../ui'
 import { big, total } from './input'
 import { amount, NoneYet, refreshMs, State, TopicLinks } from './parts'
 
@@ -69,9 +69,12 @@ function GroupTable({ groups, empty }: { groups: Group[]; empty: ComponentChildr
             grow: true,
             sort: (g) => g.name,
             cell: (g) => (
-              <a href={href(['groups', g.name])}>
-                <Text value={g.name || '(no name)'} />
-              </a>
+              <>
+                <a href={href(['groups', g.name])}>
+                  <Text value={g.name || '(no name)'} />
+                </a>{' '}
+                {g.type === 'share' && <Badge tone="info">Share group</Badge>}
+              </>
             ),
           },
           { title: 'Topics', wide: true, cell: (g) => <TopicLinks names={g.topics} /> },

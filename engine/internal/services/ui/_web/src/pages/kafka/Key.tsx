@@ -17,7 +17,7 @@ export function Key({ name, version }: ReaderProps) {
   const at = useValue('at')
   const base64 = useValue('base64') !== ''
   const history = useValue('history') !== ''
-  const query = { key, at, base64, truncate }
+  const query = { key, at, base64, truncate, decode: true }
   return (
     <>
       <div class="kafka-filters">
@@ -41,7 +41,7 @@ export function Key({ name, version }: ReaderProps) {
   )
 }
 
-type Selection = { key: string; at: string; base64: boolean; truncate: number }
+type Selection = { key: string; at: string; base64: boolean; truncate: number; decode: boolean }
 
 const hasCode = (error: unknown, code: string) => error instanceof ApiError && error.code === code
 
@@ -83,7 +83,7 @@ function Lookup({ topic, query, history }: { topic: string; query: Selection; hi
             missing
           ) : (
             <Card flush>
-              <RecordTable topic={topic} records={items} open={history ? undefined : `${items[0]?.partition}:${items[0]?.offset}`} />
+              <RecordTable topic={topic} records={items} decode open={history ? undefined : `${items[0]?.partition}:${items[0]?.offset}`} />
             </Card>
           )}
           {(next || cursors.length > 0) && (

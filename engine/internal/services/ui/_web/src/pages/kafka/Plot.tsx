@@ -4,6 +4,7 @@ import type { Series } from '../../api/schema'
 import { plural } from '../../lib/format'
 import { href } from '../../lib/router'
 import { Button, Card, Checkbox, Empty, Load, toast } from '../../ui'
+import { Undecoded } from './decoding'
 import { Chips, Filters } from './Filters'
 import { fieldList, likelyMeasurement, parseColumns, wholeValue } from './fields'
 import { allPoints } from './keyLines'
@@ -26,7 +27,7 @@ const nameOf = (field: string) => (field === wholeValue ? 'The whole value' : fi
 
 export function Plot({ name, topic, version }: ReaderProps) {
   const { selected, partition, notice } = usePartitions(topic)
-  const filter = { partition, key: useValue('key') }
+  const filter = { partition, key: useValue('key'), decode: true }
   const from = useValue('from')
   const to = useValue('to')
   const combined = useValue('combined') !== ''
@@ -68,6 +69,7 @@ export function Plot({ name, topic, version }: ReaderProps) {
         onChoose={toggle}
       />
       {notice}
+      <Undecoded topic={name} newest={keys.newest} />
       {fields.length > 0 ? (
         <FieldChart key={JSON.stringify(fields)} fields={fields} {...chart} />
       ) : (

@@ -1,12 +1,13 @@
 import { useMemo } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
-import type { Bytes, Record as KafkaRecord } from '../../api/schema'
+import type { Bytes, Record as KafkaRecord, RecordSchema } from '../../api/schema'
 import { preview } from '../../lib/bytes'
-import { bytes, count } from '../../lib/format'
+import { bytes, capitalize, count } from '../../lib/format'
 import { href } from '../../lib/router'
 import { visible } from '../../lib/text'
-import { Badge, BytesView, Facts, Load, Notice, Table, Text, Time } from '../../ui'
+import { Badge, BytesView, editable, Facts, Load, Notice, Table, Text, Time } from '../../ui'
+import { SchemaLink } from './decoding'
 import { fieldText, parseExactly } from './fields'
 import { none } from './parts'
 import { tailItemsMax } from './reading'
@@ -23,13 +24,19 @@ export function Glimpse({ of }: { of?: Bytes }) {
 
 function Value({ record: r }: { record: KafkaRecord }) {
   if (r.unreadable) return <Badge tone="bad">Unreadable</Badge>
+  if (r.value_schema?.error)
+    return (
+      <>
+        <Badge tone="warn">Not decoded</Badge> <Glimpse of={editable(r.value)} />
+      </>
+    )
   return r.value ? <Glimpse of={r.value} /> : <Badge tone="warn">Tombstone</Badge>
 }
 
-type TableProps = { topic: string; records: KafkaRecord[]; open?: string; fields?: string[] }
+type TableProps = { topic: string; records: KafkaRecord[]; open?: string; fields?: string[]; decode: boolean }
 
 /** Lists records, with a column for each of the given fields of their JSON values. */
-export function RecordTable({ topic, records, open, fields = [] }: TableProps) {
+export function RecordTable({ topic, records, open, fields = [], decode }: TableProps) {
   const split = fields.length > 0
   const documents = useMemo(() => new Map(split ? records.map((r) => [r, parseExactly(r.value?.text ?? '')]) : []), [records, split])
   const fieldColumn = (field: string) => ({
@@ -51,7 +58,7 @@ export function RecordTable({ topic, records, open, fields = [] }: TableProps) {
       rowKey={(r) => `${r.partition}:${r.offset}`}
       pageSize={tailItemsMax}
       open={open}
-      detail={(r) => (r.truncated ? <WholeRecord topic={topic} at={r} /> : <RecordDetail topic={topic} record={r} />)}
+      detail={(r) => (r.truncated ? <WholeRecord topic={topic} at={r} decode={decode} /> : <RecordDetail topic={topic} record={r} />)}
       columns={[
         { title: 'Time', cell: (r) => <Time stacked millis ms={r.timestamp_ms} /> },
         { title: 'Partition', numeric: true, wide: true, cell: (r) => r.partition },
@@ -73,8 +80,8 @@ export function RecordTable({ topic, records, open, fields = [] }: TableProps) {
 }
 
 /** Loads a record without truncation, and shows it. */
-export function WholeRecord({ topic, at }: { topic: string; at: { partition: number; offset: string } }) {
-  const query = { partition: [at.partition], from_offset: at.offset, to_offset: String(BigInt(at.offset) + 1n) }
+export function WholeRecord({ topic, at, decode }: { topic: string; at: { partition: number; offset: string }; decode?: boolean }) {
+  const query = { partition: [at.partition], from_offset: at.offset, to_offset: String(BigInt(at.offset) + 1n), decode }
   const page = useLoad((signal) => api('GET /topics/{topic}/records', { path: { topic }, query, signal }), [at.partition, at.offset])
   return (
     <Load query={page}>
@@ -85,10 +92,18 @@ export function WholeRecord({ topic, at }: { topic: string; at: { partition: num
   )
 }
 
-const Part = ({ label, of }: { label: string; of: Bytes }) => (
+const Part = ({ label, of, schema }: { label: string; of: Bytes; schema?: RecordSchema }) => (
   <div class="kafka-part">
-    <strong>{label}</strong>
-    <BytesView label={label} bytes={of} />
+    <div class="inline">
+      <strong>{label}</strong>
+      {schema && <SchemaLink schema={schema} />}
+    </div>
+    {schema?.error && (
+      <Notice tone="warn" title={`The ${label.toLowerCase()} cannot be decoded, so these are its stored bytes`}>
+        <Text value={capitalize(schema.error)} />
+      </Notice>
+    )}
+    <BytesView label={label} bytes={schema?.error ? editable(of) : of} />
   </div>
 )
 
@@ -99,9 +114,9 @@ function RecordDetail({ topic, record: r }: { topic: string; record: KafkaRecord
     <div class="kafka-record">
       <div class="stack">
         {r.unreadable && <Notice tone="bad">{r.unreadable}</Notice>}
-        {r.value && <Part label="Value" of={r.value} />}
+        {r.value && <Part label="Value" of={r.value} schema={r.value_schema} />}
         {!r.value && !r.unreadable && <Notice tone="info">The value is null. In a compacted topic, this tombstone deletes the key.</Notice>}
-        {r.key && <Part label="Key" of={r.key} />}
+        {r.key && <Part label="Key" of={r.key} schema={r.key_schema} />}
       </div>
       <div class="stack">
         <Facts

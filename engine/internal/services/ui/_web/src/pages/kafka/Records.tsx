@@ -3,6 +3,7 @@ import { api, stream } from '../../api/client'
 import type { Record as KafkaRecord } from '../../api/schema'
 import { setParams } from '../../lib/router'
 import { Button, Checkbox, Empty, Notice, Select } from '../../ui'
+import { Undecoded } from './decoding'
 import { Export } from './Export'
 import { Chips, FilterNotices, Filters } from './Filters'
 import { parseColumns, wholeValue } from './fields'
@@ -32,7 +33,9 @@ export function Records({ name, topic, version }: ReaderProps) {
   const time = useValue('time')
   const { selected, partition, notice } = usePartitions(topic)
   const committed = useValue('committed') !== ''
+  const decode = useValue('raw') === ''
   const filter = {
+    decode,
     partition,
     search: useValue('search'),
     match_case: useValue('case') !== '',
@@ -41,8 +44,8 @@ export function Records({ name, topic, version }: ReaderProps) {
     isolation: committed ? ('read_committed' as const) : undefined,
   }
   const columns = parseColumns(useValue('columns'))
-  const suggested = useFields(name, { partition }, false, version).data?.filter((field) => field !== wholeValue) ?? []
-  const keys = useKeys(name, { partition }, version)
+  const suggested = useFields(name, { partition, decode }, false, version).data?.filter((field) => field !== wholeValue) ?? []
+  const keys = useKeys(name, { partition, decode }, version)
   const truncate = columns.length > 0 ? fieldsBytes : listBytes
   function toggleColumn(field: string) {
     const next = columns.includes(field) ? columns.filter((other) => other !== field) : [...columns, field]
@@ -60,7 +63,13 @@ export function Records({ name, topic, version }: ReaderProps) {
   const searching = filter.search !== '' || filter.key !== '' || filter.jq !== ''
   const key = JSON.stringify([start, bounds, filter, truncate])
   const table = (records: KafkaRecord[]) => (
-    <RecordTable topic={name} records={records} fields={columns} open={start === 'offset' ? `${selected}:${offset}` : undefined} />
+    <RecordTable
+      topic={name}
+      records={records}
+      fields={columns}
+      decode={decode}
+      open={start === 'offset' ? `${selected}:${offset}` : undefined}
+    />
   )
   const notices = (report: FilterReport) => <FilterNotices topic={name} report={report} />
   const whole = !searching && !committed && start !== 'offset' && start !== 'time'
@@ -110,7 +119,7 @@ export function Records({ name, topic, version }: ReaderProps) {
     )
   return (
     <>
-      <Filters params={['start', 'partition', 'key', 'search', 'jq', 'committed']}>
+      <Filters params={['start', 'partition', 'key', 'search', 'jq', 'committed', 'raw']}>
         <div class="kafka-filters">
           <Select
             label="Show"
@@ -134,6 +143,7 @@ export function Records({ name, topic, version }: ReaderProps) {
           <div class="kafka-options">
             <Checkbox label="Match case" checked={filter.match_case} onChange={(on) => select({ case: on ? '1' : '' })} />
             <Checkbox label="Committed only" checked={committed} onChange={(on) => select({ committed: on ? '1' : '' })} />
+            <Checkbox label="Decode" checked={decode} onChange={(on) => select({ raw: on ? '' : '1' })} />
             <Button icon="download" disabled={problem !== ''} onClick={() => setExporting(true)}>
               Export
             </Button>
@@ -141,6 +151,7 @@ export function Records({ name, topic, version }: ReaderProps) {
         </div>
       </Filters>
       {notice}
+      {searching && <Undecoded topic={name} newest={keys.newest} />}
       {problem ? <Notice tone="warn">{problem}</Notice> : list}
       {exporting && <Export notice={notice} topic={name} query={{ ...filter, ...bounds }} onClose={() => setExporting(false)} />}
     </>

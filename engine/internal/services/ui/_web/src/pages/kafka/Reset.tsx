@@ -64,6 +64,9 @@ export function ResetOffsets({ group, onClose, onDone }: { group: GroupDetail; o
         />
         {topic && <PartitionSelect partitions={partitions} value={partition} onChange={setPartition} />}
       </Row>
+      {group.type === 'share' && (
+        <Notice tone="info">The group receives every record from the new offset on, even those that it has accepted or rejected.</Notice>
+      )}
     </PreviewDialog>
   )
 }

@@ -3,13 +3,13 @@
 
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { ApiError, hasStatus } from '../../api/client'
+import { hasStatus } from '../../api/client'
 import type { TopicDetail } from '../../api/schema'
 import { count, plural } from '../../lib/format'
 import { navigate, setParams, useParam } from '../../lib/router'
-import { useShown } from '../../lib/visibility'
-import { Badge, Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
-import { addReports, type Batch, type FilterReport, isTemporary, prepend, type Scan, scan, tailItemsMax } from './reading'
+import { Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
+import { LiveBar, useLive } from './live'
+import { addReports, type Batch, type FilterReport, prepend, type Scan, scan, tailItemsMax } from './reading'
 
 /** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
 export type ReaderProps = { name: string; topic?: TopicDetail; version: number }
@@ -131,21 +131,11 @@ type TailProps<T> = View<T> & {
   ) => Promise<unknown>
 }
 
-const drawMs = 250
-const reconnectMs = 1000
-
 /** Shows the newest items of a stream. After a pause, a failure or a hidden tab, it resumes at its cursor. */
 export function Follower<T>({ noun, table, notices, follow }: TailProps<T>) {
   const received = useRef<{ items: T[]; total: number; next?: string; filter?: FilterReport }>({ items: [], total: 0 })
   const [shown, setShown] = useState(received.current)
-  const [paused, setPaused] = useState(false)
-  const [connected, setConnected] = useState(false)
-  const [error, setError] = useState<unknown>()
-  const visible = useShown()
-  useEffect(() => {
-    if (paused || !visible) return
-    const abort = new AbortController()
-    const draw = setInterval(() => setShown(received.current), drawMs) // a busy topic must not draw each line
+  async function connect(signal: AbortSignal, onEvent: () => void) {
     const receive = (items: T[], next: string, filter?: FilterReport) => {
       const old = received.current
       received.current = {
@@ -155,55 +145,26 @@ export function Follower<T>({ noun, table, notices, follow }: TailProps<T>) {
         filter: addReports(old.filter, filter),
       }
       if (old.next === undefined) setShown(received.current)
-      setConnected(true)
-      setError(undefined)
+      onEvent()
     }
-    const run = async () => {
-      while (!abort.signal.aborted) {
-        try {
-          await follow(received.current.next, abort.signal, receive)
-        } catch (e) {
-          if (abort.signal.aborted) return
-          setError(e)
-          // The cursor of a deleted topic is useless, even if a new topic gets its name.
-          if (hasStatus(e, 400) || hasStatus(e, 404)) received.current = { items: [], total: 0 }
-          if (e instanceof ApiError && !isTemporary(e.status)) return setPaused(true)
-        }
-        setConnected(false)
-        await new Promise((resolve) => setTimeout(resolve, reconnectMs))
-      }
+    try {
+      await follow(received.current.next, signal, receive)
+    } catch (e) {
+      // The cursor of a deleted topic is useless, even if a new topic gets its name.
+      if (hasStatus(e, 400) || hasStatus(e, 404)) received.current = { items: [], total: 0 }
+      throw e
     }
-    void run()
-    return () => {
-      abort.abort()
-      clearInterval(draw)
-      setConnected(false)
-    }
-  }, [paused, visible])
+  }
+  const live = useLive(connect, () => setShown(received.current))
   return (
     <>
-      {error !== undefined && <ErrorNotice error={error} />}
+      <ErrorNotice error={live.error} />
       {shown.filter && notices?.(shown.filter)}
       <Card flush>
-        <div class="kafka-bar">
-          <span role="status">
-            {paused ? (
-              <Badge tone="neutral">Paused</Badge>
-            ) : connected ? (
-              <Badge tone="ok">Live</Badge>
-            ) : (
-              <Badge tone="warn">Connecting</Badge>
-            )}
-          </span>
-          <span>
-            {plural(shown.total, noun)}
-            {shown.total > tailItemsMax && <span class="muted"> · showing the last {tailItemsMax}</span>}
-          </span>
-          <Spacer />
-          <Button small icon={paused ? 'play' : 'pause'} onClick={() => setPaused(!paused)}>
-            {paused ? 'Resume' : 'Pause'}
-          </Button>
-        </div>
+        <LiveBar live={live}>
+          {plural(shown.total, noun)}
+          {shown.total > tailItemsMax && <span class="muted"> · showing the last {tailItemsMax}</span>}
+        </LiveBar>
         {shown.items.length > 0 ? table(shown.items) : <Empty title={`Waiting for the next ${noun}`} />}
       </Card>
     </>

@@ -2,14 +2,12 @@ import { useState } from 'preact/hooks'
 import { ApiError, all, api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
 import type { KafkaACL } from '../../api/schema'
-import { plural, words } from '../../lib/format'
+import { plural } from '../../lib/format'
 import { useParam } from '../../lib/router'
 import {
   Badge,
   Button,
   Card,
-  Checkbox,
-  confirm,
   Empty,
   FormDialog,
   Load,
@@ -24,6 +22,7 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
+import { AclTabs, confirmDeletion, Operations, type Permission, PermissionSelect, ruleColumn } from './aclParts'
 import { useUserNames } from './names'
 
 type ResourceType = KafkaACL['resource_type']
@@ -52,20 +51,11 @@ export function Acls() {
   const [creating, setCreating] = useState(false)
   const describe = (acl: KafkaACL) =>
     `${acl.permission} ${acl.principal} ${acl.operation} on ${describeResource(acl)}${acl.host === '*' ? '' : ` from ${acl.host}`}`
-  const remove = (acl: KafkaACL) =>
-    confirm({
-      title: 'Delete this ACL?',
-      body: `${describe(acl)}. Connected clients are affected at once.`,
-      action: 'Delete ACL',
-      run: async () => {
-        await api('DELETE /acls', { query: acl })
-        toast('Deleted the ACL')
-        acls.reload()
-      },
-    })
+  const remove = (acl: KafkaACL) => confirmDeletion(describe(acl), () => api('DELETE /acls', { query: acl }).then(acls.reload))
   if (acls.error instanceof ApiError && acls.error.code === 'security_disabled') {
     return (
       <Page title="ACLs">
+        <AclTabs current="kafka" />
         <Card>
           <Empty icon="shield" title="This cluster does not enforce ACLs">
             <Message text="Every client that can connect may use every topic and group. `cairn security enable` turns ACLs on." />
@@ -98,6 +88,7 @@ export function Acls() {
   )
   return (
     <Page title="ACLs" description="What Kafka clients may do. Admins are exempt, and a Deny wins over an Allow." actions={create}>
+      <AclTabs current="kafka" />
       <Load query={acls}>
         {(data) => (
           <>
@@ -105,7 +96,7 @@ export function Acls() {
               <SearchField label="Filter ACLs" value={filter} onInput={setFilter} />
             </Toolbar>
             <Card flush>
-              <Table
+              <Table<KafkaACL>
                 label="ACLs"
                 rows={data.filter((a) => describe(a).toLowerCase().includes(filter.trim().toLowerCase()))}
                 rowKey={(a) => JSON.stringify(a)}
@@ -121,11 +112,7 @@ export function Acls() {
                       </b>
                     ),
                   },
-                  {
-                    title: 'Rule',
-                    sort: (a) => `${a.permission} ${a.operation}`,
-                    cell: (a) => <Badge tone={a.permission === 'deny' ? 'bad' : 'ok'}>{words(`${a.permission} ${a.operation}`)}</Badge>,
-                  },
+                  ruleColumn,
                   { title: 'Resource', grow: true, sort: describeResource, cell: resource },
 
                   {
@@ -150,7 +137,7 @@ function CreateAcl({ onCreated, onClose }: { onCreated: () => void; onClose: () 
   const [type, setType] = useState<ResourceType>('topic')
   const [name, setName] = useState('')
   const [chosen, setChosen] = useState<Operation[]>([])
-  const [permission, setPermission] = useState<'allow' | 'deny'>('allow')
+  const [permission, setPermission] = useState<Permission>('allow')
   const [host, setHost] = useState('')
   const offered: Operation[] = [...resources[type].operations, 'all']
   const operations = offered.filter((o) => chosen.includes(o))
@@ -195,26 +182,9 @@ function CreateAcl({ onCreated, onClose }: { onCreated: () => void; onClose: () 
           <TextField label="Resource name" required mono hint="End with * to match a prefix." value={name} onInput={setName} />
         )}
       </Row>
-      <fieldset>
-        <legend>Operations</legend>
-        <div class="choices">
-          {offered.map((o) => (
-            <Checkbox
-              key={o}
-              label={words(o)}
-              checked={chosen.includes(o)}
-              onChange={(on) => setChosen(on ? [...chosen, o] : chosen.filter((other) => other !== o))}
-            />
-          ))}
-        </div>
-      </fieldset>
+      <Operations offered={offered} chosen={chosen} onChange={setChosen} />
       <Row>
-        <Select
-          label="Permission"
-          value={permission}
-          onChange={setPermission}
-          options={(['allow', 'deny'] as const).map((p) => [p, words(p)] as const)}
-        />
+        <PermissionSelect value={permission} onChange={setPermission} />
         <TextField label="Client IP address" mono placeholder="Any" value={host} onInput={setHost} />
       </Row>
     </FormDialog>

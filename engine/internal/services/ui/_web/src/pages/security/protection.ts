@@ -2,7 +2,7 @@
 
 import type { ListenerSecurity, SecurityPolicy, SecurityStatus } from '../../api/schema'
 
-const services: Record<string, string> = { kafka: 'Kafka', zookeeper: 'ZooKeeper', http: 'HTTP' }
+const services: Record<string, string> = { kafka: 'Kafka', zookeeper: 'ZooKeeper', http: 'HTTP', mqtt: 'MQTT' }
 
 export const serviceName = (service: string) => (Object.hasOwn(services, service) ? services[service] : undefined) ?? service
 

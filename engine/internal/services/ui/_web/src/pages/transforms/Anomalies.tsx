@@ -19,11 +19,11 @@ export function Anomalies({ topic, anomaly: { field, into }, empty }: { topic: s
   const marked = { search: `${JSON.stringify(into)}:true`, match_case: true }
   const plot = useLoad(
     async (signal) => {
-      const newest = { ...marked, isolation, order: 'newest' as const, limit: 50, truncate: 1024 }
+      const newest = { ...marked, isolation, order: 'newest' as const, limit: 50, truncate: 1024, decode: true }
       const { items } = await api('GET /topics/{topic}/records', { path, query: newest, signal })
       const keys = [...new Set(items.flatMap((r) => r.key?.text ?? []))]
       const key = typed ?? keys[0] ?? ''
-      const query = { ...period, isolation, field, key, points: 600 }
+      const query = { ...period, isolation, field, key, points: 600, decode: true }
       const line = await api('GET /topics/{topic}/series', { path, query, signal })
       const marks = await api('GET /topics/{topic}/series', { path, query: { ...query, ...marked }, signal })
       return { keys, key, line, marks }

@@ -1,4 +1,4 @@
-export const stepTypes = ['jq', 'window', 'anomaly', 'model', 'inference'] as const
+export const stepTypes = ['jq', 'window', 'anomaly', 'model', 'inference', 'decode', 'encode'] as const
 
 const signsOfSteps = [
   /^\s*\[\[?\s*["']?steps?["']?\s*\]/im, // TOML
@@ -32,6 +32,8 @@ export function withStep(text: string, type: (typeof stepTypes)[number], field =
     anomaly: `field = ${quoted}`,
     model: `model = "NAME"\nfields = [${quoted}]`,
     inference: `url = "http://HOST:8080/v2/models/NAME/infer"\nfields = [${quoted}]`,
+    decode: 'part = "value"',
+    encode: 'subject = "NAME-value"\nversion = 1',
   }
   return `${steps.trimEnd()}\n\n[[step]]\ntype = "${type}"\n${settings[type]}\n`.trimStart()
 }
