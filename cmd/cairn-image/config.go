@@ -60,6 +60,7 @@ expect = %d # initial number of machines; omit this line on machines added later
 secret = %q
 
 # Add node settings, such as memory or log-level, here: a line below [admin] belongs to that table.
+# For MQTT devices, add mqtt-listen = ":1883", and floating-ip if they should have one address.
 # Add Kafka settings at the end of the file, below a line that says [kafka].
 
 [admin]
