@@ -17,7 +17,7 @@ func (c *Config) findIgnored() {
 			}
 		}
 	}
-	if len(c.MQTTListen) == 0 {
+	if len(c.MQTTListen) == 0 && (c.MQTTLogin != "" || c.MQTTKeepAliveMax != "" || len(c.MQTTOrigins) > 0) {
 		without("MQTT is not served: mqtt-listen is empty", "mqtt-login", "mqtt-keepalive-max", "mqtt-origins")
 	}
 	switch {
