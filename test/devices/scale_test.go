@@ -176,12 +176,13 @@ func extraPorts(t *testing.T) func(*harness.Node) int {
 	}
 }
 
-// mqttFiles counts the files that mention MQTT, which includes the raft log if a znode does.
+// mqttFiles counts the files that mention MQTT, which includes the raft log if a znode does. Only
+// a broker's registration may name the feature.
 func mqttFiles(t *testing.T) func(*harness.Node) int {
 	return func(n *harness.Node) (count int) {
 		harness.Must(t, filepath.WalkDir(n.Data(), func(path string, _ os.DirEntry, _ error) error {
 			data, _ := os.ReadFile(path) // it may be a directory, or gone
-			if strings.Contains(path+string(data), "mqtt") {
+			if strings.Contains(path+strings.ReplaceAll(string(data), `"cairn.mqtt":`, ""), "mqtt") {
 				count++
 			}
 			return nil

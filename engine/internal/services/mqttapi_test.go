@@ -38,13 +38,13 @@ func awaitRecorded(h client, values ...string) {
 	slices.Sort(values)
 	eventually(h.c.t, fmt.Sprint("the records ", values), func() bool {
 		r := h.do("GET", "/topics/mqtt/records", nil)
-		var page struct{ Records []v1.Record }
+		var page struct{ Items []v1.Record }
 		var got []string
 		if r.Status != 200 {
 			return false
 		}
 		r.into(&page)
-		for _, record := range page.Records {
+		for _, record := range page.Items {
 			got = append(got, *record.Value.Text)
 		}
 		slices.Sort(got)
