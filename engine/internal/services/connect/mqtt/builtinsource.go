@@ -99,7 +99,11 @@ func (b Builtin) runSource(ctx context.Context, env *task.Env) error {
 		return err
 	}
 	r.observe(nil)
-	return r.follow(ctx)
+	err := r.follow(ctx)
+	if errors.Is(err, server.ErrNotFound) { // a deleted connector can lose its subscription just before it is stopped
+		task.Sleep(ctx, stopGrace)
+	}
+	return err
 }
 
 // forgetRestored drops a position from a backup, which does not contain the server's log.
@@ -174,7 +178,7 @@ func (r *recorder) follow(ctx context.Context) error {
 		case gathered+size > 0:
 			task.Sleep(ctx, gatherTime(r.env.Config.Duration(lingerSetting), now-paused, gathered+size, int64(r.readBytes())))
 			paused, gathered, unsaved = now, 0, true
-		case unsaved && now-paused >= idleTime:
+		case unsaved:
 			if err := r.writer.Flush(ctx); err != nil {
 				return err
 			}
