@@ -26,11 +26,15 @@ const (
 
 func scaled(count int) int { return count / 100 * *percent }
 
-// inBothSizes runs a test on a node that must refuse or evict, and on one that has room for all. The
-// kernel enforces the memory.
+// within describes a node whose memory budget the kernel enforces.
+func within(memory int64) harness.Config {
+	return harness.Config{MemoryBytes: memory, Flags: []string{"--memory", fmt.Sprint(memory>>20, "MiB")}}
+}
+
+// inBothSizes runs a test on a node that must refuse or evict, and on one that has room for all.
 func inBothSizes(t *testing.T, test func(t *testing.T, s *site, roomy bool)) {
 	for _, memory := range []int64{smallMemory, largeMemory} {
-		t.Run(fmt.Sprint(memory>>20, "MiB"), func(t *testing.T) { test(t, startSite(t, harness.Config{MemoryBytes: memory}), memory == largeMemory) })
+		t.Run(fmt.Sprint(memory>>20, "MiB"), func(t *testing.T) { test(t, startSite(t, within(memory)), memory == largeMemory) })
 	}
 }
 
@@ -86,7 +90,7 @@ func TestHundredThousandRetainedTopics(t *testing.T) {
 }
 
 func TestMillionClientIDs(t *testing.T) {
-	s, count := startSite(t, harness.Config{MemoryBytes: smallMemory}), scaled(1_000_000)
+	s, count := startSite(t, within(smallMemory)), scaled(1_000_000)
 	regular := mqttload.Options{ID: "regular", Persistent: true}
 	device := s.dial(regular)
 	harness.Must(t, device.Subscribe("commands/regular", 1), leaveSessions(s.addresses[0], count))
