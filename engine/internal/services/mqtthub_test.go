@@ -2,6 +2,8 @@ package services_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -35,5 +37,22 @@ func TestTheMQTTLogIsPrivate(t *testing.T) {
 	c.as("admin").do("GET", path+"/records", nil).want(403)
 	if r := c.owner().do("DELETE", path, nil); r.Status/100 != 4 {
 		t.Errorf("deleting the log gives %d: %s", r.Status, r.Body)
+	}
+}
+
+func TestEveryNodeDeletesTrimmedMQTTSegments(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c, message := recordingCluster(t, clusterOptions{Nodes: 3}), retainedMessage("$unrecorded", strings.Repeat("x", 600_000))
+	for range 50 { // three checkpoints
+		eventually(t, "the message is published", func() bool { return c.owner().do("POST", "/mqtt/messages", message).Status == 204 })
+	}
+	for id := 1; id <= 3; id++ {
+		eventually(t, "the first segment is deleted", func() bool {
+			dir := filepath.Join(c.data(id), "topics", catalog.MQTTTopic+"-0")
+			_, noReplica := os.Stat(dir)
+			_, err := os.Stat(filepath.Join(dir, "00000000000000000000.log"))
+			return noReplica == nil && os.IsNotExist(err)
+		})
 	}
 }

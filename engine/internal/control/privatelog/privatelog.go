@@ -14,6 +14,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/coordinator"
 	"cairn/engine/broker/replica"
+	"cairn/engine/broker/seglog"
 )
 
 // appendTimeout exceeds the time that it takes to remove an unreachable replica from the ISR.
@@ -63,13 +64,31 @@ func (t Topic) Check() error {
 
 // Led returns the log if this node leads it.
 func (t Topic) Led() (Log, bool) {
-	topics, _ := broker.TopicsOf(t.Broker)
-	r, err := topics.Lookup(t.Name, 0)
+	r, err := t.lookup()
 	if err != nil {
 		return Log{}, false
 	}
 	v := r.View()
 	return Log{r, v.LeaderEpoch}, v.Err == nil && v.Leader
+}
+
+// Sweep deletes this node's segments below the log start offset. Retention would leave them for minutes,
+// in which a busy log can fill the disk. Sweep does not block.
+func (t Topic) Sweep() {
+	r, err := t.lookup()
+	if err != nil {
+		return
+	}
+	if v := r.View(); v.Err == nil && v.Log.FirstOffset() < v.Start {
+		if end, last := v.Log.SegmentEnd(v.Log.FirstOffset()); !last && end <= v.Start {
+			r.Trim(v.Start, func(seglog.Removed, error) {}) // the next call tries again
+		}
+	}
+}
+
+func (t Topic) lookup() (*replica.Replica, error) {
+	topics, _ := broker.TopicsOf(t.Broker)
+	return topics.Lookup(t.Name, 0)
 }
 
 // Log is a private log in one leader epoch. Logs are equal if their replica and epoch are.

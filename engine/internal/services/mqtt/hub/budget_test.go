@@ -135,3 +135,15 @@ func TestQoS0ContinuesOnAFullDisk(t *testing.T) {
 	w.expect("PUBACK 000197", "t qos0 #0")
 	r.expectCount(state.DroppedDiskFull, 1)
 }
+
+func TestOnePacketSearchesALimitedNumberOfRetainedTopics(t *testing.T) {
+	const topics = 2000
+	r := newRig(t)
+	for i := range topics {
+		r.publish(1, state.Message{Topic: fmt.Sprint(i), Retain: true, Payload: []byte("x")})
+	}
+	w, filters := r.join(clean("c"), 0), slices.Repeat([]packet.Filter{{Filter: "#"}}, examinedMax/topics+10)
+	w.send(packet.AppendSubscribe(nil, w.version, &packet.Subscribe{ID: 1, Filters: filters}))
+	w.subscribe("#", 0)
+	r.expectCount(state.RefusedSessions, 9)
+}

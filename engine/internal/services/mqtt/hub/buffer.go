@@ -84,9 +84,14 @@ func (c *Conn) canBuffer() bool {
 	return c.buffer.bytes < h.fairShare(h.output.buffered) || c.buffer.bytes == 0 && h.output.buffered < 2*h.cfg.Limits.BufferBytes
 }
 
+// bufferRetained runs the whole search once, so that its cost counts against examinedMax.
 func (c *Conn) bufferRetained(sub *state.Subscription) {
 	scan := &retainedScan{Subscription: *sub, before: c.hub.log.Next}
-	if _, found := scan.next(c.hub); found {
+	found := false
+	for _, v := range c.hub.state.Retained.Matching(sub.Filter, "") {
+		found = found || scan.wants(v, c.hub.now)
+	}
+	if found {
 		c.push(delivery{scan: scan})
 	}
 }
@@ -167,12 +172,16 @@ func (c *Conn) sendRetained(scan *retainedScan) bool {
 // next moves to the next message that is delivered with QoS 0. The others are in the session's queue.
 func (s *retainedScan) next(h *Hub) (id int64, found bool) {
 	for name, v := range h.state.Retained.Matching(s.Filter, s.from) {
-		if v.ID < s.before && min(v.QoS, s.Options.QoS()) == 0 && !v.Expires.Passed(h.now) {
+		if s.wants(v, h.now) {
 			s.from = name
 			return v.ID, true
 		}
 	}
 	return 0, false
+}
+
+func (s *retainedScan) wants(v state.Retained, now state.Time) bool {
+	return v.ID < s.before && min(v.QoS, s.Options.QoS()) == 0 && !v.Expires.Passed(now)
 }
 
 // forgetRetained deletes a retained message whose record is lost.

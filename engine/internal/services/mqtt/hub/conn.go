@@ -48,6 +48,7 @@ func (c *Conn) receiving() bool { return c != nil && c.session != nil && c.gates
 
 // Input processes whole packets from a client. It borrows data until it returns.
 func (h *Hub) Input(c *Conn, data []byte) {
+	h.state.Retained.Examined = 0
 	for len(data) > 0 && c.session != nil {
 		f, size, err := packet.Split(data)
 		if err != nil || size > len(data) {

@@ -22,6 +22,9 @@ const (
 	aliasMax = 64
 	// A connection's unwritten output may always reach creditMin, and never much exceeds creditMax.
 	creditMin, creditMax = 2 * ReportBytes, 256 << 10
+	// examinedMax limits the retained topics that one input's subscriptions may search. A single packet
+	// of wildcard filters could otherwise occupy the hub for minutes.
+	examinedMax = 2_000_000
 	// uncommittedBytesMax limits both the records and the responses that wait for a commit.
 	uncommittedBytesMax = 1 << 20
 	feedsMax            = 256

@@ -40,7 +40,8 @@ func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
 	case !c.rights.MaySubscribe(rest):
 		h.count(state.RefusedDenied, 1, x.ID)
 		return packet.NotAuthorized
-	case !exists && x.SubscriptionMemory+cost > h.cfg.Limits.SessionMemory/2, c.buffer.bytes > h.cfg.Limits.BufferBytes+PacketBytesMax:
+	case !exists && x.SubscriptionMemory+cost > h.cfg.Limits.SessionMemory/2, c.buffer.bytes > h.cfg.Limits.BufferBytes+PacketBytesMax,
+		h.state.Retained.Examined > examinedMax:
 		h.count(state.RefusedSessions, 1, x.ID) // one client must not displace all others
 		return packet.QuotaExceeded
 	case !exists && !h.reserve(cost, x.ID):

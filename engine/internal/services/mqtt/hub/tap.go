@@ -24,6 +24,7 @@ func isTap(x *state.Session) bool { return strings.HasPrefix(x.ID, TapPrefix) }
 
 // openTap subscribes, and sends the first output.
 func (c *Conn) openTap(filters []packet.Filter) {
+	c.hub.state.Retained.Examined = 0
 	for _, f := range filters {
 		if reason := c.subscribe(f, 0); reason.Failed() {
 			c.beginTapOutput(reason, 0)

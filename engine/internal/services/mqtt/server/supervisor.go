@@ -47,6 +47,7 @@ func (v *supervisor) run() {
 	s := v.server
 	for s.ctx.Err() == nil {
 		v.reconcile()
+		s.deps.Topic.Sweep()
 		wait := retryInterval
 		if s.Serving() || !s.InUse() {
 			wait, v.backoff = superviseInterval, 0

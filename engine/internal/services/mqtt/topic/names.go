@@ -14,6 +14,8 @@ const pageItemsMax = 128
 type Names[V any] struct {
 	pages [][]item[V] // none is empty
 	count int
+	// Examined counts the names that Matching has compared, so that a caller can limit its work.
+	Examined int64
 }
 
 type item[V any] struct {
@@ -100,7 +102,7 @@ func (n *Names[V]) Matching(filter, first string) iter.Seq2[string, V] {
 		for from, more := first, true; more; {
 			more = false
 			for name, v := range n.From(from) {
-				if !Match(filter, name) {
+				if n.Examined++; !Match(filter, name) {
 					from, more = nextCandidate(filter, name), true
 					break
 				}
