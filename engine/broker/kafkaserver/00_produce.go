@@ -330,7 +330,7 @@ func (p *produce) lost() string {
 func (p *produce) nameLeaders() {
 	var named map[int32]bool
 	for _, a := range p.appends[:p.used] {
-		leader, epoch, ok := p.s.currentLeader(p.snap, a.topic, a.out.Partition, a.out.ErrorCode)
+		leader, epoch, ok := currentLeader(p.snap, a.topic, a.out.Partition, a.out.ErrorCode)
 		if !ok {
 			continue
 		}

@@ -78,7 +78,7 @@ func (c *Call) Leader(snap *catalog.Snapshot, topic [16]byte, partition int32) (
 // Redirect returns the leader to report with a partition's error code, if any (KIP-951).
 func (c *Call) Redirect(snap *catalog.Snapshot, topic [16]byte, partition int32, code int16) (leader kmsg.ShareFetchResponseNodeEndpoint, epoch int32, ok bool) {
 	s := c.r.conn.server
-	if id, epoch, ok := s.currentLeader(snap, snap.TopicByID(topic), partition, code); ok {
+	if id, epoch, ok := currentLeader(snap, snap.TopicByID(topic), partition, code); ok {
 		for _, n := range s.nodes(c.r.conn, snap) {
 			if n.id == id {
 				return kmsg.ShareFetchResponseNodeEndpoint{NodeID: id, Host: n.host, Port: n.port, Rack: n.rack}, epoch, true

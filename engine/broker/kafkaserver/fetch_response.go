@@ -32,7 +32,7 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 				}
 			}
 			if f.version >= 16 {
-				if leader, epoch, ok := f.s.currentLeader(f.snap, p.topic, p.partition, p.code); ok {
+				if leader, epoch, ok := currentLeader(f.snap, p.topic, p.partition, p.code); ok {
 					out.CurrentLeader = &wire.FetchLeader{ID: leader, Epoch: epoch}
 					if named == nil {
 						named = map[int32]bool{}

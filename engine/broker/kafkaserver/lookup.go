@@ -141,7 +141,7 @@ func (s *Server) controllerID(snap *catalog.Snapshot) int32 {
 
 // currentLeader returns the leader to report to a client that sent its request to the wrong node
 // (KIP-951). ok is false if code is not a leadership error or the partition has no leader.
-func (s *Server) currentLeader(snap *catalog.Snapshot, t *catalog.Topic, p int32, code int16) (leader, epoch int32, ok bool) {
+func currentLeader(snap *catalog.Snapshot, t *catalog.Topic, p int32, code int16) (leader, epoch int32, ok bool) {
 	if code != kerr.NotLeaderForPartition.Code && code != kerr.FencedLeaderEpoch.Code || t == nil {
 		return -1, -1, false
 	}

@@ -67,7 +67,7 @@ func (s *Server) newRequest(a *api) *request {
 }
 
 // recycle returns a finished request to its API's pool. No references to r may remain.
-func (s *Server) recycle(r *request) {
+func recycle(r *request) {
 	if p, ok := r.body.(*kmsg.ProduceRequest); ok && r.api.reused {
 		if cap(p.Topics) > 1 {
 			p.Topics = nil // the next request is charged only for the topics that it has

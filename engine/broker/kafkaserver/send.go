@@ -115,7 +115,7 @@ func (c *conn) finish(batch []*request) {
 	c.dequeue(len(batch))
 	c.mu.Unlock()
 	for _, r := range batch {
-		c.server.recycle(r)
+		recycle(r)
 	}
 	signal(c.moved)
 }

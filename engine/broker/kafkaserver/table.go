@@ -43,7 +43,7 @@ type api struct {
 	// point into the frame, and must be cloned if they are needed after responding.
 	borrows bool
 
-	// reused is true if the API's requests are decoded into pooled structs (see Server.recycle).
+	// reused is true if the API's requests are decoded into pooled structs (see recycle).
 	// The handler must keep no reference to a request after responding, and kmsg must overwrite
 	// every field when it decodes the message.
 	reused bool
