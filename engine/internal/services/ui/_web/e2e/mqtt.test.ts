@@ -139,3 +139,17 @@ test('mqtt: ACLs decide what a user sees and publishes', async (t) => {
   assert.equal(response.status(), 403)
   await t.page.locator('dialog').getByRole('alert').waitFor()
 })
+
+test('mqtt: a full tree says what it leaves out, and a filter finds it', async (t) => {
+  await start(t)
+  await t.api('POST', '/mqtt/acls', { acls: [{ user: 'alice', permission: 'allow', operation: 'write', filter: 'lamps/#' }] })
+  await t.control(
+    '/mqtt/retain',
+    Array.from({ length: 10_100 }, (_, i) => `lamps/${Math.floor(i / 100)}/${i % 100}`),
+  )
+  await t.open('/mqtt?filter=lamps/%23')
+  await t.see('leaves out 100 messages of further topics')
+  await rowsStartWith(t, 'MQTT topics', /^lamps 10,000 topics/, /^\d+ \d+ topics/, /^\d+ \d+ topics/)
+  await t.field('Topic filter').fill('lamps/+/7')
+  await t.see('101 topics · 101 messages')
+})

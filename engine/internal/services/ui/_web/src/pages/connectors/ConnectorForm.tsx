@@ -68,7 +68,7 @@ export function ConnectorForm({
   }
   const inUse = (s: ConnectorSetting) =>
     s.name in invalid || Object.keys(values).some((key) => key === s.name || (isPrefix(s) && key.startsWith(s.name)))
-  const shown = settings.filter((s) => showAll || s.required || s.name === 'topics' || inUse(s))
+  const shown = settings.filter((s) => showAll || s.required || ['topics', 'url'].includes(s.name) || inUse(s))
   return (
     <FormDialog
       wide

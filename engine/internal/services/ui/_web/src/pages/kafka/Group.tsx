@@ -20,7 +20,7 @@ export function GroupPage({ params }: PageProps) {
     const deleted = await confirm({
       title: `Delete group ${name}?`,
       body: share
-        ? 'This deletes its record of what was accepted. Consumers that join it later start where share.auto.offset.reset says.'
+        ? 'This deletes its start offsets and acknowledgements. Consumers that join it later start where share.auto.offset.reset says.'
         : 'This deletes its committed offsets. Consumers that join it later start where auto.offset.reset says.',
       action: 'Delete group',
       run: () => api('DELETE /groups/{group}', { path: { group: name } }),

@@ -9,7 +9,7 @@ import { ParamField, useValue } from '../kafka/selection'
 import { payloadBytesMax, TopicDialog } from './TopicDialog'
 import { type Level, TopicTree } from './tree'
 
-/** A branch with more topics is closed until the user opens it. */
+/** A branch with more topics is closed until the user opens it, unless it holds all of them. */
 const openTopicsMax = 30
 
 export function Topics() {

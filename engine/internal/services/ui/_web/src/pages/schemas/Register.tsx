@@ -34,7 +34,7 @@ export function Register({ base, onDone, onClose }: { base?: Schema; onDone?: ()
         )}
         <Select<string> label="Format" value={type} onChange={setType} options={formats} />
       </Row>
-      <TextArea label="Schema" required mono rows={16} value={schema} onInput={setSchema} />
+      <TextArea label="Schema" required mono rows={12} value={schema} onInput={setSchema} />
       <References rows={rows} onChange={setRows} />
     </FormDialog>
   )
