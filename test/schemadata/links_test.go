@@ -1,4 +1,4 @@
-//go:build schemas
+//go:build schemadata
 
 package schemadata
 
@@ -138,7 +138,8 @@ func TestMirror(t *testing.T) {
 	s.says("keep their schema IDs", "doctor")
 	s.link("schemas", "downlink", centre, "topics=_schemas", "start.from=latest")
 	s.says("this cluster already has schemas", "doctor")
-	s.CLI("topic", "delete", "_schemas")
+	s.deleteRegistry()
+	s.Cluster.Restart()
 	s.says("with ID 2", "schema", "create", "readings-value", s.Cluster.File("known.avsc", record("celsius")))
 	s.Cluster.Restart()
 	s.says("mirror", "schema", "create", "readings-value", s.Cluster.File("new.avsc", record("kelvin")))
@@ -148,7 +149,7 @@ func TestMirror(t *testing.T) {
 		t.Errorf("a mirror must end the finding: %s", out)
 	}
 
-	s.CLI("topic", "delete", "_schemas")
+	s.deleteRegistry()
 	centre.register("later", record("later"))
 	s.says("3 subjects", "schema", "describe")
 }

@@ -1,4 +1,4 @@
-//go:build schemas
+//go:build schemadata
 
 package schemadata
 
@@ -21,11 +21,21 @@ type site struct {
 
 func start(t *testing.T, name string, topics ...string) *site {
 	s := &site{t: t, registry: harness.Address(t)}
-	s.Node = harness.StartCluster(t, harness.Config{Name: name, Flags: []string{"--schema-registry-listen", s.registry}}).Nodes[0]
+	s.Node = harness.StartCluster(t, harness.Config{Name: name, TOML: s.config()}).Nodes[0]
 	for _, topic := range topics {
 		s.CLI("topic", "create", topic, "--partitions", "1")
 	}
 	return s
+}
+
+func (s *site) config() string { return fmt.Sprintf("schema-registry-listen = %q\n", s.registry) }
+
+// deleteRegistry deletes the registry's topic, which only a node without the registry allows.
+func (s *site) deleteRegistry() {
+	s.Configure("")
+	s.Cluster.Restart()
+	s.CLI("topic", "delete", "_schemas")
+	s.Configure(s.config())
 }
 
 // record returns an Avro record of doubles.

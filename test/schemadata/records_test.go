@@ -1,4 +1,4 @@
-//go:build schemas
+//go:build schemadata
 
 package schemadata
 

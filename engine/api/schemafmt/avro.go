@@ -48,25 +48,24 @@ type AvroField struct {
 type avroResolver struct {
 	defaults []any // indexed by the values of defaultProperty
 	named    map[string]*AvroType
-	fields   []*AvroField
 }
 
-func parseAvro(source Source) (*AvroType, []*AvroField, error) {
+func parseAvro(source Source) (*AvroType, error) {
 	r := avroResolver{named: map[string]*AvroType{}}
 	document, err := combineAvro(source)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := r.prepare(document); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	text, err := json.Marshal(document)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	parsed, err := avro.Parse(string(text), avro.WithLaxNames(checkAvroName))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	node := parsed.Root()
 	r.declare(node)
@@ -74,7 +73,7 @@ func parseAvro(source Source) (*AvroType, []*AvroField, error) {
 	if len(source.Imports) > 0 {
 		root = root.Fields[len(root.Fields)-1].Type
 	}
-	return root, r.fields, nil
+	return root, nil
 }
 
 // checkAvroName also allows hyphens, which other registries have accepted.
@@ -194,7 +193,6 @@ func (r *avroResolver) define(node *avro.SchemaNode) *AvroType {
 		if index, ok := from.Props[defaultProperty].(int64); ok {
 			field.HasDefault, field.Default = true, r.defaults[index]
 		}
-		r.fields = append(r.fields, field)
 	}
 	return t
 }

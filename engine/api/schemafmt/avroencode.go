@@ -27,20 +27,6 @@ type avroEncoder struct {
 	out       []byte
 }
 
-// InvalidDefaults returns an error if the default of an Avro field does not fit the field's type.
-// Parse accepts such a schema, because records can be decoded without defaults.
-func (s *Schema) InvalidDefaults() error {
-	e := avroEncoder{stepsLeft: stepsFor(TokensMax)}
-	for _, field := range s.avroFields {
-		if field.HasDefault {
-			if err := e.defaultOf(field, 0); err != nil {
-				return inField(field.Name, err)
-			}
-		}
-	}
-	return nil
-}
-
 func (e *avroEncoder) top(t *AvroType, value any) error {
 	if t.Kind != "bytes" || t.Logical != "" {
 		return e.value(t, value, 0)

@@ -44,7 +44,6 @@ type Schema struct {
 	format      Format
 	memoryBytes int // an estimate
 	avro        *AvroType
-	avroFields  []*AvroField // of all records
 	protobuf    protoreflect.FileDescriptor
 	json        *jsonSchema
 }
@@ -58,7 +57,7 @@ func Parse(source Source) (_ *Schema, err error) {
 	}
 	switch s.format {
 	case Avro:
-		s.avro, s.avroFields, err = parseAvro(source)
+		s.avro, err = parseAvro(source)
 	case Protobuf:
 		s.protobuf, err = parseProtobuf(source)
 	case JSON:
@@ -80,20 +79,6 @@ func (s *Schema) Avro() *AvroType { return s.avro }
 
 // Protobuf returns the linked file, or nil for another format.
 func (s *Schema) Protobuf() protoreflect.FileDescriptor { return s.protobuf }
-
-// JSON returns the documents of a JSON Schema and of its imports, with numbers as json.Number. It
-// returns nil for another format.
-func (s *Schema) JSON() (root any, imports map[string]any) {
-	if s.json == nil {
-		return nil, nil
-	}
-	imports = map[string]any{}
-	for _, imported := range s.json.source.Imports {
-		imports[imported.Name], _ = parseDocument(imported.Text) // only an unused import can be invalid
-	}
-	root, _ = parseDocument(s.json.source.Text)
-	return root, imports
-}
 
 // JSONSchema returns the compiled schema, or nil for another format. It is for inspection only:
 // Encode validates within limits.

@@ -90,6 +90,7 @@ func TestEncodeAndDecode(t *testing.T) {
 		{avroOf(`{"type":"long","logicalType":"timestamp-millis"}`), "", `-1`, `"1969-12-31T23:59:59.999Z"`},
 		{avroOf(`{"type":"long","logicalType":"timestamp-micros"}`), "", `"2026-01-02T03:04:05.5+01:00"`, `"2026-01-02T02:04:05.5Z"`},
 		{avroOf(`{"type":"int","logicalType":"date"}`), "", `"1960-02-29"`, `"1960-02-29"`},
+		{avroOf(`{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}`), "", `{}`, `!"a": invalid default`},
 		{avroOf(doubling()), "", `{}`, `!too many steps`},
 		{Source{Text: `{"type":"array","items":"x.E"}`, Imports: []Import{{"e.avsc", `{"type":"enum","name":"x.E","symbols":["A","B"]}`}}}, "", `["B"]`, `["B"]`},
 		{protoOf(readingProto), "", `{"id":"5"}`, `{"id":5,"name":"","celsius":null,"next":null}`},
@@ -190,10 +191,6 @@ func TestParse(t *testing.T) {
 	} {
 		_, err := Parse(c.source)
 		expect(t, c.source.Text, nil, err, c.want)
-	}
-	s, err := Parse(avroOf(`{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}`))
-	if err != nil || s.InvalidDefaults() == nil || !s.Avro().Fields[0].HasDefault {
-		t.Errorf("a wrong default must parse, and be reported: %v", err)
 	}
 }
 

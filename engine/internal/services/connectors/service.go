@@ -91,9 +91,7 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env, mqtt builtin.M
 	r := h.open(c, d)
 	mirror := connect.Derive(r, builtin.Mirror)
 	mirrored = func() bool { return mirror() != nil }
-	if env.Schemas != nil {
-		env.Schemas.SetMirror(mirror)
-	}
+	env.Schemas.SetMirror(mirror)
 	if d.DialPeer != nil {
 		env.Pipes.ServeConnect(r.ServePeer)
 	}

@@ -49,9 +49,13 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-// Is makes every error with the status 404 a lookup.ErrNotFound.
+// Is makes every error with the status 404 a lookup.ErrNotFound, and any other below 500 a
+// lookup.ErrRefused.
 func (e *Error) Is(target error) bool {
-	return target == lookup.ErrNotFound && e.Code.Status() == http.StatusNotFound
+	if e.Code.Status() == http.StatusNotFound {
+		return target == lookup.ErrNotFound
+	}
+	return target == lookup.ErrRefused && e.Code.Status() < http.StatusInternalServerError
 }
 
 // CodeOf returns the code of an *Error, or 0.
