@@ -28,7 +28,7 @@ func TestCollidingSites(t *testing.T) {
 	centre.register("prices-value", record("euros"))
 	var losing atomic.Bool // the registry acts on requests, and its responses are lost
 	var lost atomic.Int64
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: centre.registry})
+	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: centre.registry}) }}
 	forward.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	forward.ModifyResponse = func(r *http.Response) error {
 		if losing.Load() && r.StatusCode == http.StatusOK {
@@ -115,7 +115,7 @@ func testTranslation(t *testing.T, typ string) {
 		remote.CLI("acl", "allow", "s", "write", "create", "--topic", "s.*")
 	}
 	local.link("l", typ, remote, "topics=orders,counters,borrowed,clash,audited", "topic.template=s.{topic}", "errors.deadletterqueue.topic.name=dead",
-		"security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "sasl.username=s", "sasl.password="+harness.Password, "ssl.truststore.certificates="+remote.Cluster.CA,
+		"security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-256", "sasl.username=s", "sasl.password="+harness.Password, "ssl.truststore.certificates="+remote.Cluster.CA,
 		"schema.registry.url=https://"+remote.registry, "schema.registry.username=s", "schema.registry.password="+harness.Password, "schema.translate.keys=true")
 	target.decodes("s.orders", "\"k\"\t{\"price\":{\"cents\":5}}\n\t{\"price\":{\"cents\":6}}\n", "--keys")
 	target.decodes("s.counters", counters)

@@ -16,7 +16,8 @@ import (
 //  1. The Unix socket, if Kafka uses it.
 //  2. The URL in --address.
 //  3. The context's address, CAIRN_HTTP, or the default port of a bootstrap server, if it reports
-//     Kafka's cluster ID.
+//     Kafka's cluster ID. A user without a role cannot read that ID. It then suffices that the
+//     address comes from the same place as Kafka's, or that both have their default ports.
 func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
 	if text, _ := c.Flags().GetString(flag); text != "" {
 		return consoleAt(c, text)
@@ -34,29 +35,36 @@ func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
 		return nil, err
 	}
 	kafka.Close()
-	id, candidates := kafkaClusterID(c), httpCandidates(c)
+	id := kafkaClusterID(c)
+	candidates, presumed := httpCandidates(c)
 	for _, address := range candidates {
 		at, err := consoleAt(c, address)
-		if err != nil || id != "" && id == clusterIDAt(c, givenAddress{flag: "http", text: address}, slices.Concat(contexts.TrustFlags, contexts.IdentityFlags)) {
-			return at, err
+		if err != nil {
+			return nil, err
+		}
+		reported := clusterIDAt(c, givenAddress{flag: "http", text: address}, slices.Concat(contexts.TrustFlags, contexts.IdentityFlags))
+		if reported != "" && reported == id || reported == "" && presumed && listens(at.At) {
+			return at, nil
 		}
 	}
 	return nil, &ExitError{ExitUnready, fmt.Errorf("the HTTP API of this cluster was not found at %s: give its address with --%s", SomeNames(candidates), flag)}
 }
 
-func httpCandidates(c *cobra.Command) (addresses []string) {
+// httpCandidates also reports whether the addresses may be used without a cluster ID.
+func httpCandidates(c *cobra.Command) (addresses []string, presumed bool) {
 	if name := targetOf(c.Context()).context; name != "" {
 		if _, settings, err := LoadContext(name); err == nil && settings["http"] != "" {
-			return []string{settings["http"]}
+			return []string{settings["http"]}, true
 		}
-	} else if given, ok := AddressGiven(c, "http"); ok && !hasAddress(c) {
-		return []string{given.text}
+	} else if given, ok := AddressGiven(c, "http"); ok && !ConnectionFlag(c, "bootstrap").Changed {
+		return []string{given.text}, true
 	}
+	presumed = true
 	for _, server := range (givenAddress{flag: "bootstrap", text: ConnectionFlag(c, "bootstrap").Value.String()}).list() {
-		host, _, _ := net.SplitHostPort(server)
-		addresses = append(addresses, net.JoinHostPort(host, DefaultPorts["http"]))
+		host, port, _ := net.SplitHostPort(server)
+		addresses, presumed = append(addresses, net.JoinHostPort(host, DefaultPorts["http"])), presumed && port == DefaultPorts["bootstrap"]
 	}
-	return slices.Compact(addresses)
+	return slices.Compact(addresses), presumed
 }
 
 // consoleAt returns a client for an HTTP address, with the command's login.

@@ -80,8 +80,8 @@ func (r *Runtime) purgeTopics(ctx context.Context, c *connector) {
 	}
 }
 
-// known returns the last snapshot without waiting for a quorum. It is empty if there is none.
-func (r *Runtime) known() *snapshot {
+// knownSnapshot returns the last snapshot without waiting for a quorum. It is empty if there is none.
+func knownSnapshot(r *Runtime) *snapshot {
 	if s := r.latest.Load(); s != nil {
 		return s
 	}
@@ -100,7 +100,7 @@ func Derive[T any](r *Runtime, compute func(ofType func(string) []task.Peer) T) 
 	}
 	var last atomic.Pointer[derived]
 	return func() T {
-		s, d := r.known(), last.Load()
+		s, d := knownSnapshot(r), last.Load()
 		if d == nil || d.from != s {
 			d = &derived{s, compute(func(typeName string) []task.Peer { return r.peers(s, typeName, "") })}
 			last.Store(d)

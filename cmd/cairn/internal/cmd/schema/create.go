@@ -106,6 +106,9 @@ func (f *file) read(c *cobra.Command, name string) error {
 	if f.Type = constant(f.Type); f.Type == "" {
 		f.Type = string(detectFormat(name, f.Schema))
 	}
+	if err := json.Unmarshal(data, new(json.RawMessage)); f.Type == "" && err != nil {
+		return fmt.Errorf("%s has no Protobuf message, and is not valid JSON: %w", name, err)
+	}
 	if f.Type == "" {
 		return cli.Usage("cannot tell the format of %s: use --type avro, protobuf or json", name)
 	}
