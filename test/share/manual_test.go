@@ -51,6 +51,7 @@ func TestManual(t *testing.T) {
 	c.CreateUser("resizer")
 	worker := fmt.Sprintf("cairn consume jobs --share workers --bootstrap %s --user resizer --password-file %s --ca %s",
 		c.Nodes[1].Kafka, c.File("password", harness.Password), c.File("ca.pem", c.CA))
+	c.CLI("acl", "allow", "resizer", "read", "--topic", "jobs", "--group", "others")
 	await(worker+" --max 1", "GROUP_AUTHORIZATION_FAILED")
 	c.CLI("acl", "allow", "resizer", "read", "--topic", "jobs", "--group", "workers")
 	await(worker+" --max 5 --retry-delay 0s --exec false", "delivery 5 failed")

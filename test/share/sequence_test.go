@@ -10,21 +10,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const stepsPerSeed = 60
+const stepsPerSeed, batchRecordsMax = 60, 8
 
 // sequence chooses requests from a seed and from the responses so far.
 type sequence struct {
 	*rand.Rand
-	transactions, trims, fewLocks bool
+	transactions, committed, trims, fewLocks bool
 }
 
 // randomRequests lets three members compete for one partition. With several partitions, a broker
 // would be free to choose among them.
 func randomRequests(seed uint64) script {
 	return func(s *server, name string) []string {
-		r := sequence{Rand: rand.New(rand.NewPCG(seed, 0)), transactions: seed%4 == 1, trims: seed%4 == 2, fewLocks: seed%8 == 3}
+		r := sequence{Rand: rand.New(rand.NewPCG(seed, 0)), transactions: seed%4 == 1, committed: seed%8 == 1, trims: seed%4 == 2, fewLocks: seed%8 == 3}
 		settings := []string{"share.record.lock.duration.ms=60000", fmt.Sprint("share.delivery.count.limit=", 2+r.IntN(4))}
-		if seed%8 == 1 {
+		if r.committed {
 			settings = append(settings, "share.isolation.level=read_committed")
 		}
 		if r.fewLocks {
@@ -80,7 +80,7 @@ func (r sequence) size(most int) int {
 }
 
 func (r sequence) produce(m *member) string {
-	values := make([]string, r.size(8))
+	values := make([]string, r.size(batchRecordsMax))
 	for i := range values {
 		values[i] = string(rune('a' + r.IntN(26)))
 	}
@@ -101,7 +101,16 @@ func (r sequence) fetch(m *member) (request, response string) {
 	}
 	req := m.fetchRequest(int32(r.size(10)), acks...)
 	req.ShareAcquireMode, req.BatchSize = int8(r.IntN(2)), 1+r.Int32N(req.MaxRecords)
-	return fmt.Sprintf("fetch %d, batch size %d, mode %d%s", req.MaxRecords, req.BatchSize, req.ShareAcquireMode, describeAcks(acks...)), m.fetch(req)
+	if r.committed { // only Kafka counts leading aborted records toward the limit
+		req.MaxRecords = 1000
+	}
+	response = m.fetch(req)
+	// Unlike cairn, Kafka responds with nothing when it skips deleted or aborted records.
+	for i := 0; i < batchRecordsMax && response == "ok" && (r.trims || r.committed); i++ {
+		req.ShareSessionEpoch, req.MaxWaitMillis, req.Topics = m.session, 10, nil
+		response = m.fetch(req)
+	}
+	return fmt.Sprintf("fetch %d, batch size %d, mode %d%s", req.MaxRecords, req.BatchSize, req.ShareAcquireMode, describeAcks(acks...)), response
 }
 
 // acks acknowledges some of the ranges that a member holds, with one type or with one for each offset.
