@@ -9,6 +9,7 @@ kafka_jars() {
 
 # kafka_tool CLASS ARG… runs a class of Kafka's jars with little memory and no logs.
 kafka_tool() {
+	case $kafka_version:$1 in 4.[4-9].*:kafka.admin.ConfigCommand) shift && set -- org.apache.kafka.tools.ConfigCommand "$@" ;; esac # it has moved
 	java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dlog4j2.level=ERROR -Dlog4j2.StatusLogger.level=OFF -cp "$kafka_classpath" "$@"
 }
 
