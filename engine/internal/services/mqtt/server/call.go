@@ -16,6 +16,9 @@ import (
 // One read of a feed scans at most feedScanBytes of the log, feedChunkBytes at a time.
 const feedChunkBytes, feedScanBytes = 256 << 10, 16 << 20
 
+// feedMessagesMax limits one read, because a tiny message takes several times its size in memory.
+const feedMessagesMax = 8192
+
 // operation names a method of the API.
 type operation string
 
@@ -194,6 +197,7 @@ func (r *runner) execute(h *hub.Hub, q *request, reply func(response)) {
 // readFeed reads the log on the caller's goroutine, so that feeds do not slow the hub down.
 func (r *runner) readFeed(feed Feed, from, end int64, bytesMax int) response {
 	p := response{Feed: feed, Next: from}
+	var m Message
 	// The messages borrow their chunks, so pinned counts the memory that the response keeps.
 	for size, scanned, pinned := 0, 0, 0; p.Next < end && size < bytesMax && scanned < feedScanBytes && pinned < 2*bytesMax; {
 		chunk, err := state.ReadChunk(r.log, p.Next, feedChunkBytes)
@@ -201,13 +205,16 @@ func (r *runner) readFeed(feed Feed, from, end int64, bytesMax int) response {
 			return response{err: fmt.Errorf("%w: %w", ErrUnavailable, err)}
 		}
 		records, before := chunk.Between(p.Next, end), size
-		p.Next, p.messages = min(chunk.Next, end), slices.Grow(p.messages, len(records))
+		p.Next = min(chunk.Next, end)
 		for _, stored := range records {
-			if size >= bytesMax {
-				p.Next = stored.Offset
-				break
+			if size >= bytesMax || len(p.messages) == feedMessagesMax {
+				p.Next, p.More = stored.Offset, true
+				return p
 			}
-			if m := (Message{Offset: stored.Offset}); m.Decode(stored.Value) && feed.Matches(&m) {
+			if m.Offset = stored.Offset; m.Decode(stored.Value) && feed.Matches(&m) {
+				if p.messages == nil { // assume that the others are almost as large
+					p.messages = make([]Message, 0, min(end-m.Offset, int64(bytesMax/m.Size()*9/8), feedMessagesMax))
+				}
 				p.messages, size = append(p.messages, m), size+m.Size()
 			}
 		}

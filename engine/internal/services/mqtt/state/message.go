@@ -37,9 +37,9 @@ func (m *Message) fields(c *codec) {
 	number(c, &m.Time)
 	number(c, &m.Expiry)
 	number(c, &m.Expires)
-	text(c, &m.Topic)
-	text(c, &m.ClientID)
-	text(c, &m.User)
+	c.name(&m.Topic)
+	c.name(&m.ClientID)
+	c.name(&m.User)
 	text(c, &m.Properties)
 	text(c, &m.Payload)
 }
@@ -69,8 +69,8 @@ func AppendMessage(dst []byte, m *Message) []byte {
 
 // DecodeMessages decodes a list. The messages borrow b.
 func DecodeMessages(b []byte) (all []Message, err error) {
+	var m Message
 	for c := (codec{b: b, reading: true}); len(c.b) > 0; {
-		var m Message
 		number(&c, &m.Offset)
 		if m.fields(&c); c.failed {
 			return nil, ErrFormat

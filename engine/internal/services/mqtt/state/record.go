@@ -124,6 +124,19 @@ func text[S ~string | ~[]byte](c *codec, field *S) {
 	}
 }
 
+// name is text for a string that often repeats. It allocates only if the field's value changes.
+func (c *codec) name(field *string) {
+	if !c.reading {
+		text(c, field)
+		return
+	}
+	n := c.length(0)
+	if *field != string(c.b[:n]) {
+		*field = string(c.b[:n])
+	}
+	c.b = c.b[n:]
+}
+
 func list[T any](c *codec, field *[]T, each func(*codec, *T)) {
 	if n := c.length(len(*field)); c.reading {
 		*field = make([]T, n)

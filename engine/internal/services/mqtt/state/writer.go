@@ -59,11 +59,10 @@ type Writer struct {
 	// Next is the offset of the next record.
 	Next int64
 
-	open    batch.Builder
-	sealed  [][]byte
-	ends    []int64 // the offset after each sealed batch
-	waiting int     // the size of the sealed batches
-	codec   codec
+	open      batch.Builder
+	sealed    []byte // whole batches
+	oversized bool   // sealed is the rest of a buffer that is too large to reuse
+	codec     codec
 }
 
 // Add adds a record, and returns its offset.
@@ -102,19 +101,23 @@ func (w *Writer) AddCheckpoint(s *State) int64 {
 }
 
 // Waiting returns about how many bytes have been added and not taken.
-func (w *Writer) Waiting() int { return w.waiting + w.open.Size() - batch.HeaderSize }
+func (w *Writer) Waiting() int { return len(w.sealed) + w.open.Size() - batch.HeaderSize }
 
 // Take returns the batches for the next append, and the offset after them. Waiting must be positive.
 func (w *Writer) Take() (data []byte, end int64) {
 	w.seal()
-	n := 0
-	for size := 0; n < len(w.sealed) && size < appendBytes; n++ {
-		size += len(w.sealed[n])
+	size := 0
+	for scan := batch.Scan(w.sealed); size < appendBytes && scan.Next(); {
+		size, end = size+scan.Header().Size(), scan.Header().NextOffset()
 	}
-	if data, end = w.sealed[0], w.ends[n-1]; n > 1 {
-		data = slices.Concat(w.sealed[:n]...)
+	switch data = slices.Clone(w.sealed[:size]); {
+	case size < len(w.sealed):
+		w.sealed, w.oversized = w.sealed[size:], true
+	case w.oversized || size > appendBytes:
+		w.sealed, w.oversized = nil, false
+	default:
+		w.sealed = w.sealed[:0]
 	}
-	w.sealed, w.ends, w.waiting = slices.Delete(w.sealed, 0, n), slices.Delete(w.ends, 0, n), w.waiting-len(data)
 	return data, end
 }
 
@@ -139,9 +142,7 @@ func (w *Writer) seal() {
 	if w.open.Count() == 0 {
 		return
 	}
-	data, _ := w.open.Build(make([]byte, 0, w.open.Size())) // fails only without records, or above 2 GiB
-	w.sealed, w.ends = append(w.sealed, data), append(w.ends, w.Next)
-	w.waiting += len(data)
-	w.Position += int64(len(data))
+	w.sealed, _ = w.open.Build(w.sealed) // fails only without records, or above 2 GiB
+	w.Position += int64(w.open.Size())
 	w.open.Reset(batch.Options{})
 }
