@@ -116,7 +116,7 @@ func (r *Runtime) publishOps(name string, c *connector, count int) ([]jute.Op, e
 	case c.Type != typ.Name && (len(c.Files) > 1 || len(c.Files) == 1 && c.Files[self] == ""):
 		return nil, fmt.Errorf("another node's cairn.toml has a connector of this name with the type %s: rename one of them", c.Type)
 	case c.Type != typ.Name:
-		return r.deleteOps(c), nil // the next round creates it
+		return c.deleteOps(), nil // the next round creates it
 	case c.Files[self] == own && slices.Contains(slices.Collect(maps.Values(c.Files)), c.Digest):
 		return nil, nil
 	default:
@@ -143,7 +143,7 @@ func (r *Runtime) withdrawOps(c *connector) []jute.Op {
 	case len(d.Files) == len(c.Files):
 		return nil
 	case len(d.Files) == 0 && r.cfg.Files[c.name] == nil && !c.Held && !r.hasState(c):
-		return r.deleteOps(c)
+		return c.deleteOps()
 	}
 	return []jute.Op{setOp(c.path(), stored.Marshal(d), c.version)}
 }

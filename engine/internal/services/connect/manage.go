@@ -180,7 +180,7 @@ func (r *Runtime) saveOps(name string, old *connector, d stored.Definition, secr
 }
 
 // deleteOps returns the operations that delete everything of a connector but its tasks' state.
-func (r *Runtime) deleteOps(c *connector) []jute.Op {
+func (c *connector) deleteOps() []jute.Op {
 	ops := []jute.Op{{Type: jute.OpDelete, Path: c.path(), Version: c.version}}
 	for _, p := range []string{stored.Secrets + "/" + c.name, c.ownerPath()} {
 		ops = append(ops, jute.Op{Type: znode.OpEnsure, Path: p}, deleteOp(p))
@@ -225,7 +225,7 @@ func (r *Runtime) Delete(ctx context.Context, name string) error {
 		}
 		deleted = c
 		shared = slices.ContainsFunc(s.byName(), func(other *connector) bool { return other != c && other.id == c.id })
-		return r.deleteOps(c), nil
+		return c.deleteOps(), nil
 	})
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
@@ -246,7 +246,7 @@ func (r *Runtime) List(ctx context.Context) ([]Info, error) {
 	}
 	list, placed := []Info{}, place(s)
 	for _, c := range s.byName() {
-		list = append(list, r.info(c, placed))
+		list = append(list, c.info(placed))
 	}
 	return list, nil
 }
@@ -257,10 +257,10 @@ func (r *Runtime) Get(ctx context.Context, name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return r.info(c, place(s)), nil
+	return c.info(place(s)), nil
 }
 
-func (r *Runtime) info(c *connector, placed placement) Info {
+func (c *connector) info(placed placement) Info {
 	info := Info{Name: c.name, Type: c.Type, Instance: c.Instance, Config: maps.Clone(c.Settings), Target: State(c.Target), Files: slices.Sorted(maps.Keys(c.Files))}
 	if c.typ != nil {
 		info.Direction, info.Placement = c.typ.Direction, c.typ.Placement

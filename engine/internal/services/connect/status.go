@@ -76,7 +76,7 @@ func taskNodes(c *connector, placed placement) []int32 {
 }
 
 func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
-	status := Status{Info: r.info(c, v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c)...)}
+	status := Status{Info: c.info(v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c)...)}
 	for id, node := range taskNodes(c, v.placed) {
 		if v.local && node != 0 && node != r.cfg.NodeID {
 			continue
