@@ -4,6 +4,7 @@ package mqtt
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -40,6 +41,7 @@ func startCluster(t *testing.T, cfg harness.Config) *cluster {
 		n.Configure(fmt.Sprintf("mqtt-listen = %q", c.addresses[i]))
 	}
 	c.Start()
+	c.awaitInSync()
 	c.hub()
 	return c
 }
@@ -57,9 +59,16 @@ func (c *cluster) hub() *harness.Node {
 	return c.Nodes[status.Hub-1]
 }
 
-// awaitInSync waits until the cluster can lose any node.
+// awaitInSync waits until the cluster can lose any node. A log that was created before all nodes had
+// registered gets its last replica later, which makes all clients reconnect.
 func (c *cluster) awaitInSync() {
 	c.t.Helper()
+	for _, n := range c.Nodes {
+		harness.Until(c.t, "a replica on each node", func() bool {
+			found, _ := filepath.Glob(filepath.Join(n.Data(), "*", "__mqtt*"))
+			return len(found) > 0
+		})
+	}
 	for _, n := range c.Nodes {
 		harness.Eventually(c.t, "the replicas", func() error {
 			page, err := n.Get("/metrics")
