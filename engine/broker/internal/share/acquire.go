@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"sort"
 	"time"
 )
@@ -55,13 +56,11 @@ func (w *Window) Next(d Demand) (first, end int64) {
 func (w *Window) Acquire(now time.Duration, d Demand, batches []Batch) []Range {
 	defer w.tidy()
 	first := w.firstAvailable()
-	for len(batches) > 1 && batches[0].Hidden {
-		batches = batches[1:]
-	}
-	if b := batches[0]; b.Hidden {
-		w.skip(first, b.End, available)
+	if !slices.ContainsFunc(batches, func(b Batch) bool { return !b.Hidden }) {
+		w.skip(first, batches[len(batches)-1].End, available)
 		return nil
-	} else if b.First > first {
+	}
+	if b := batches[0]; b.First > first {
 		w.skip(first, b.First, available)
 		return nil
 	}
