@@ -101,7 +101,7 @@ func (r sequence) fetch(m *member) (request, response string) {
 	}
 	req := m.fetchRequest(int32(r.size(10)), acks...)
 	req.ShareAcquireMode, req.BatchSize = int8(r.IntN(2)), 1+r.Int32N(req.MaxRecords)
-	if r.committed { // only Kafka counts leading aborted records toward the limit
+	if r.committed { // if aborted records use up the limit, only Kafka sends an empty response
 		req.MaxRecords = 1000
 	}
 	response = m.fetch(req)
