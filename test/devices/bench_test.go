@@ -26,7 +26,7 @@ import (
 var (
 	natsBinary = flag.String("devices.nats", "nats-server", "the binary of NATS")
 	rounds     = flag.Int("devices.rounds", 5, "the trials of each server in a benchmark")
-	trialTime  = flag.Duration("devices.trial", 2*time.Second, "the length of a trial")
+	trialTime  = flag.Duration("devices.trial", 2*time.Second, "the length of a trial of throughput")
 )
 
 const payloadBytes, crowd = 100, 5000
@@ -127,9 +127,10 @@ func BenchmarkConnections(b *testing.B) {
 	}))
 }
 
-// BenchmarkWear runs three nodes at once, each on its own disk. The first period is a warm-up.
+// BenchmarkWear runs three nodes at once, each on its own disk. The first period is a warm-up, in
+// which a node may create its commit journal.
 func BenchmarkWear(b *testing.B) {
-	const perSecond, trialsPerPeriod = 50, 5
+	const perSecond = 50
 	cfg := harness.Config{DiskBytes: 2 << 30}
 	kafka := harness.StartCluster(b, cfg)
 	kafka.CLI("topic", "create", "readings", "--partitions", "1")
@@ -145,8 +146,8 @@ func BenchmarkWear(b *testing.B) {
 			return c.Publish(mqttload.Message{Topic: "sensors/1", Payload: payload, QoS: qos})
 		})
 	}
-	count, wear := int(trialTime.Seconds()*trialsPerPeriod*perSecond), make([]measure.Figures, len(nodes))
-	periods := []int{count, 2 * count}
+	wear := make([]measure.Figures, len(nodes))
+	periods := []int{15 * perSecond, 20 * perSecond}
 	harness.Must(b, mqttload.Each(len(nodes), len(nodes), func(i int) error {
 		for _, count := range periods {
 			written, err := writtenBy(nodes[i], count, time.Second/perSecond, senders[i])
