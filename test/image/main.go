@@ -49,6 +49,7 @@ var parts = []part{
 	{"three", (*suite).three, false, false},
 	{"tutorial", (*suite).logTutorial, false, false},
 	{"transform", (*suite).transform, false, false},
+	{"sitefile", (*suite).siteFile, false, false},
 	{"cuts", (*suite).cuts, false, false},
 	{"blackouts", (*suite).blackouts, false, false},
 	{"moments", (*suite).moments, false, false},

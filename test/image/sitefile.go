@@ -1,0 +1,80 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"time"
+
+	"cairn/test/clients"
+	"cairn/test/image/disk"
+)
+
+const siteSecret = "the-password-of-the-till"
+
+// copySiteFile writes a site file, with line ends of Windows, and copies it to the boot partition.
+const copySiteFile = `printf '%s\r\n' '[topic."${site}-orders"]' 'partitions = 3' '[user.till]' 'password = { file = "secrets/till" }' >site.toml
+echo 'site = "shop7"' >site-variables.toml
+umask 077; mkdir secrets; echo ` + siteSecret + ` >secrets/till
+mcopy -s -i image@@4M site.toml site-variables.toml secrets ::`
+
+// siteFile boots a machine with a site file on its boot partition.
+func (s *suite) siteFile(ctx context.Context, dir string) error {
+	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
+	defer cancel()
+	_, settings, err := s.settings(ctx, dir, 1)
+	if err != nil {
+		return err
+	}
+	machines, err := s.machines(dir, 1, settings)
+	if err != nil {
+		return err
+	}
+	defer cut(machines)
+	m := machines[0]
+	copying := exec.CommandContext(ctx, "sh", "-ec", copySiteFile)
+	copying.Dir = dir
+	if out, err := copying.CombinedOutput(); err != nil {
+		return fmt.Errorf("copy the site file: %w: %s", err, out)
+	}
+	if err := expectSecret(m.Disk(), true); err != nil {
+		return err
+	}
+	if err := together(ctx, machines); err != nil {
+		return err
+	}
+	shell, err := s.adminShell(ctx, dir, m)
+	if err != nil {
+		return err
+	}
+	if err := clients.Until(ctx, func() error {
+		return shell("cairn diff site.toml --var site=shop7; cairn topic list", "shop7-orders")
+	}); err != nil {
+		return err
+	}
+	if err := clients.Until(ctx, func() error { return expectSecret(m.Disk(), false) }); err != nil {
+		return err
+	}
+	fmt.Println("ok     the site file is applied, and its secret is nowhere on the disk")
+	return nil
+}
+
+// expectSecret checks whether siteSecret is anywhere on the disk, free blocks included.
+func expectSecret(d *disk.Disk, want bool) error {
+	const step = 1 << 20
+	buf, found := make([]byte, step+len(siteSecret)), false
+	for at := int64(0); at < d.Size() && !found; at += step {
+		n, err := d.ReadAt(buf[:min(int64(len(buf)), d.Size()-at)], at)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		found = bytes.Contains(buf[:n], []byte(siteSecret))
+	}
+	if found != want {
+		return fmt.Errorf("the disk contains the secret: got %t, want %t", found, want)
+	}
+	return nil
+}
