@@ -141,12 +141,17 @@ func TestTruncationUnderAWindow(t *testing.T) {
 		"by another process": func(r *windowRig) error { return os.Truncate(r.name, 0) },
 		"after Forget":       func(r *windowRig) error { r.cache.Forget(r.fs, r.name); return os.Truncate(r.name, 10) },
 	} {
-		r := newWindowRig(t, 1, windowBytes)
-		r.heat(100)
-		r.must(truncate(r))
-		if n, err := r.Mapped().ReadAt(make([]byte, 8), 100); n != 0 || !errors.Is(err, io.EOF) {
-			t.Errorf("%s: read %d bytes, %v; want EOF", name, n, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			if name == "by another process" && os.Getenv("CAIRN_EMULATED") == "arm" {
+				t.Skip("qemu-arm does not report the address of a fault")
+			}
+			r := newWindowRig(t, 1, windowBytes)
+			r.heat(100)
+			r.must(truncate(r))
+			if n, err := r.Mapped().ReadAt(make([]byte, 8), 100); n != 0 || !errors.Is(err, io.EOF) {
+				t.Errorf("read %d bytes, %v; want EOF", n, err)
+			}
+		})
 	}
 }
 
