@@ -3,7 +3,7 @@
 GO       ?= go
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
-LDFLAGS  := -s -w -X main.version=$(VERSION)
+LDFLAGS  := -s -w -funcalign=16 -X main.version=$(VERSION)
 BUILD    := CGO_ENABLED=0 GO='$(GO)' '$(CURDIR)/packaging/go-build' -tags nethttpomithttp2 -ldflags '$(LDFLAGS)'
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 FUZZTIME ?= 20s
