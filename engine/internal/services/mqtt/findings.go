@@ -63,6 +63,7 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		{state.RefusedSessions, codeLimit, doctor.Bad, "request", "refused %s to connect or subscribe (latest: %q), so raise --memory"},
 		{state.RefusedRetained, codeLimit, doctor.Bad, "message", "refused to retain %s (latest: %q), so delete retained messages or raise --memory"},
 		{state.EvictedSessions, codeLimit, doctor.Note, "session", "evicted %s (latest: %q), so give clients stable IDs or clean sessions"},
+		{state.ClosedStalled, codeLimit, doctor.Note, "connection", "closed %s that stalled and blocked other subscribers (latest: %q), so check those clients or raise --memory"},
 		{state.RefusedDenied, codeRefused, doctor.Note, "request", "refused %s without permission (latest: %q)"},
 		{state.RefusedOwner, codeRefused, doctor.Note, "connection", "refused %s to another user's session (latest: %q), so change the client ID or delete that session"},
 		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB (latest: %q)"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"cairn/engine/internal/services/mqtt/packet"
 	"cairn/engine/internal/services/mqtt/state"
@@ -146,4 +147,29 @@ func TestOnePacketSearchesALimitedNumberOfRetainedTopics(t *testing.T) {
 	w.send(packet.AppendSubscribe(nil, w.version, &packet.Subscribe{ID: 1, Filters: filters}))
 	w.subscribe("#", 0)
 	r.expectCount(state.RefusedSessions, 9)
+}
+
+func TestStalledSubscribersAreClosedWhenOthersStarve(t *testing.T) {
+	r := newRig(t)
+	healthy := r.join(clean("healthy"), 1, "t")
+	var stalled []*wire
+	for i := range 8 {
+		stalled = append(stalled, r.join(clean(fmt.Sprint(i)), 0, fmt.Sprint(i)))
+		r.publish(1, state.Message{Topic: fmt.Sprint(i), Payload: make([]byte, 500_000+i)})
+	}
+	r.publish(1, state.Message{Topic: "t", QoS: 1, Payload: make([]byte, 10_000)})
+	r.pass(4 * time.Second)
+	r.expectCount(state.ClosedStalled, 0)
+	if wake := r.hub.Flush(); wake == 0 || wake > r.now.Mono+time.Second {
+		t.Errorf("the next check is at %v", wake)
+	}
+	r.pass(time.Second)
+	healthy.expect("t qos1 #1")
+	r.pass(time.Minute) // no subscriber starves now
+	r.expectCount(state.ClosedStalled, 4)
+	for i, w := range stalled {
+		if w.closed != (i >= 1 && i <= 4) {
+			t.Errorf("subscriber %d: closed is %v", i, w.closed)
+		}
+	}
 }

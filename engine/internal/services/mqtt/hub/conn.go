@@ -26,6 +26,8 @@ type Conn struct {
 
 	out       []byte
 	unwritten int // includes out
+	// progressAt is when the connection last finished a write, or began to borrow credit.
+	progressAt state.Time
 	// held counts the connection's held actions, and gates those of them that deliveries must follow.
 	held, gates int
 	// unacknowledged counts the client's messages against receiveMax.

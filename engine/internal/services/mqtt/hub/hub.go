@@ -150,9 +150,10 @@ func (h *Hub) Flush() time.Duration {
 	h.limitQueues() // wills may have added to them
 	h.reclaimer.step()
 	h.flushOutput()
+	stallsDue := h.closeStalled()
 	h.appendIfDue()
 	h.cache.startRead(h.effects)
-	wake := earliest(earliest(h.sessionsDue, h.retainedDue), h.answerFeedWaits())
+	wake := earliest(earliest(h.sessionsDue, h.retainedDue), earliest(stallsDue, h.answerFeedWaits()))
 	if h.log.appending == nil {
 		wake = earliest(wake, h.log.due)
 	}

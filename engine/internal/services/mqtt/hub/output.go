@@ -1,5 +1,7 @@
 package hub
 
+import "cairn/engine/internal/services/mqtt/state"
+
 // listing says in which lists a waiter is.
 type listing uint8
 
@@ -54,6 +56,8 @@ type output struct {
 	// buffered is the memory of all waiting deliveries with QoS 0.
 	buffered   int
 	aliasBytes int64
+	// stallsDue is the earliest time of the next scan for stalled connections.
+	stallsDue state.Time
 
 	scratch     []byte
 	identifiers []uint32
@@ -69,8 +73,8 @@ func (h *Hub) flushOutput() {
 	o.ready = emptied(o.ready)
 }
 
-// fairShare returns how much of a shared buffer one connection may have: half of what is free. So
-// stalled connections always leave space for the others.
+// fairShare returns how much of a shared buffer one connection may have: half of what is free.
+// A large message may exceed that share, so stalled connections can fill the buffer: see closeStalled.
 func (h *Hub) fairShare(used int) int { return (h.cfg.Limits.BufferBytes - used) / 2 }
 
 // Written reports that a connection has written n bytes of its output.
@@ -83,6 +87,9 @@ func (h *Hub) Written(c *Conn, n int) {
 
 func (c *Conn) addUnwritten(n int) {
 	o := &c.hub.output
+	if n < 0 || c.unwritten <= creditMin {
+		c.progressAt = c.hub.now
+	}
 	o.borrowed += max(c.unwritten+n, creditMin) - max(c.unwritten, creditMin)
 	if c.unwritten += n; n < 0 && c.hub.fairShare(o.borrowed) > 0 {
 		o.starved.wake(listedStarved)
