@@ -75,7 +75,7 @@ func (b retainedBackup) Merge(_ *ownstate.State, m *archive.Manifest, _ *znode.T
 	return nil
 }
 
-// Import keeps the cluster's retained messages on topics that the backup lacks.
+// Import keeps the cluster's retained messages, and adds those of the backup's other topics.
 func (b retainedBackup) Import(ctx context.Context, m *archive.Manifest) error {
 	for _, z := range m.State {
 		messages, _ := decodePage(z)

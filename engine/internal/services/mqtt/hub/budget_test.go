@@ -173,3 +173,22 @@ func TestStalledSubscribersAreClosedWhenOthersStarve(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreKeepsExistingRetainedMessages(t *testing.T) {
+	r := newRig(t)
+	r.publish(1, state.Message{Topic: "a", Retain: true, QoS: 1, Payload: []byte("new")})
+	for _, name := range []string{"a", "b"} {
+		if err := r.publish(1, state.Message{Topic: name, Retain: true, Restored: true, Payload: []byte("old")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got string
+	r.hub.Retained(Identity{}, "#", "", 0, func(page []state.Message, _ bool) {
+		for _, m := range page {
+			got += fmt.Sprintf("%s=%s;", m.Topic, m.Payload)
+		}
+	})
+	if r.settle(); got != "a=new;b=old;" {
+		t.Errorf("the retained messages are %s", got)
+	}
+}

@@ -17,7 +17,7 @@ var (
 )
 
 // Publish publishes valid messages in order, up to the first that is refused. It calls done after
-// their commit.
+// their commit. It skips a restored message whose topic already has a retained message.
 func (h *Hub) Publish(who Identity, messages []state.Message, done func(error)) {
 	rights := h.rightsOf(who)
 	var err error
@@ -26,6 +26,8 @@ func (h *Hub) Publish(who Identity, messages []state.Message, done func(error)) 
 		*m = messages[i]
 		if m.PacketID, m.Will, m.Offset = 0, false, 0; !m.Restored {
 			m.ClientID, m.User = who.ClientID, who.User
+		} else if v, ok := h.state.Retained.Get(m.Topic); ok && !v.Expires.Passed(h.now) {
+			continue
 		}
 		switch reason := h.check(m, rights); {
 		case reason == packet.NotAuthorized:
