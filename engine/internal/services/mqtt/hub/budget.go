@@ -12,10 +12,19 @@ func (h *Hub) freeSessionMemory() int64 {
 	return h.cfg.Limits.SessionMemory - h.state.Usage.SessionMemory - h.output.aliasBytes
 }
 
-// reserve evicts the sessions of other clients, the longest absent first, until the given number of
-// bytes is free. It counts a refusal if that fails.
+// reserve evicts the sessions of other clients until the given number of bytes is free: first those
+// with empty queues, and then the longest absent. It counts a refusal if that fails.
 func (h *Hub) reserve(bytes int64, clientID string) bool {
 	enough := func() bool { return bytes <= max(h.freeSessionMemory(), 0) }
+	for !enough() {
+		x := h.state.NextIdle()
+		if x == nil {
+			break
+		}
+		if x.ID != clientID {
+			h.evict(x)
+		}
+	}
 	for x := range h.state.Absent() {
 		if enough() {
 			break

@@ -192,3 +192,21 @@ func TestARestoreKeepsExistingRetainedMessages(t *testing.T) {
 		t.Errorf("the retained messages are %s", got)
 	}
 }
+
+func TestSessionsWithQueuedMessagesAreEvictedLast(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.Limits.SessionMemory = 16 << 10 })
+	r.join(persistent("returns"), 1, "t").hangUp()
+	r.join(persistent("gone"), 1, "$share/g/t").hangUp()
+	r.publish(1, state.Message{Topic: "t", QoS: 1})
+	for i := range 200 {
+		if r.join(persistent(fmt.Sprint(i)), 1, "other").hangUp(); i == 100 {
+			r.crash(0)
+		}
+	}
+	r.expectCount(state.DroppedSession, 0)
+	r.open(persistent("returns")).expect("CONNACK 0100", "t qos1 #1")
+	for i := range 30 {
+		r.open(clean(fmt.Sprint("online", i)))
+	}
+	r.expectCount(state.DroppedSession, 1)
+}

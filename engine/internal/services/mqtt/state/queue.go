@@ -161,7 +161,9 @@ func (r *Cut) apply(s *State, _ int64) {
 	}
 	x.Entries = slices.Concat(x.Entries[:sent], x.Entries[below:])
 	s.Usage.Entries -= below - sent
-	s.PopDone(&x.Queue)
+	if s.PopDone(&x.Queue); len(x.Entries) == 0 && !x.Present {
+		s.unexamined = s.oldest
+	}
 }
 
 // GroupCompleted removes a group's entries whose message ID is below BelowID. A group's sequence

@@ -69,6 +69,28 @@ func (s *State) Absent() iter.Seq[*Session] {
 	}
 }
 
+// NextIdle returns the longest absent session with an empty queue, or nil. It continues after its
+// previous result, because an absent session's queue only grows until a Cut.
+func (s *State) NextIdle() *Session {
+	for s.unexamined != nil {
+		x := s.unexamined
+		if s.unexamined = x.newer; len(x.Entries) == 0 && !x.holdsGroupQueue() {
+			return x
+		}
+	}
+	return nil
+}
+
+// holdsGroupQueue reports whether a group's messages would be deleted with the session.
+func (x *Session) holdsGroupQueue() bool {
+	for _, sub := range x.Subscriptions {
+		if g := sub.Group; g != nil && len(g.Members) == 1 && len(g.Entries) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Cost returns the memory that the session takes without its subscriptions and its queue.
 func (x *Session) Cost() int64 {
 	n := sessionCost + len(x.ID) + len(x.User) + len(x.Will) + incomingCost*len(x.Incoming)
@@ -87,6 +109,11 @@ func (s *State) setPresent(x *Session, present bool) {
 	s.Usage.SessionMemory += x.Cost()
 	if !present {
 		x.older = s.newest
+	}
+	if s.unexamined == x {
+		s.unexamined = x.newer
+	} else if s.unexamined == nil && !present {
+		s.unexamined = x
 	}
 	fromOlder, fromNewer := &s.oldest, &s.newest
 	if x.older != nil {

@@ -51,6 +51,8 @@ type State struct {
 	moved map[int64]int64
 	// oldest and newest are the ends of the list of absent sessions.
 	oldest, newest *Session
+	// unexamined is where NextIdle continues in that list, or nil at its end.
+	unexamined *Session
 
 	matches []*Subscription // reused by Route
 	targets []Target        // reused by Route
