@@ -210,3 +210,18 @@ func TestSessionsWithQueuedMessagesAreEvictedLast(t *testing.T) {
 	}
 	r.expectCount(state.DroppedSession, 1)
 }
+
+type receivesNothing struct{ allRights }
+
+func (receivesNothing) MayReceive(string) bool { return false }
+
+func TestForbiddenMessagesAreNotAClientsLoss(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.Authorize = func(Identity) Rights { return receivesNothing{} } })
+	w := r.join(clean("c"), 1, "#")
+	r.publish(1, state.Message{Topic: "t", QoS: 1})
+	w.expect()
+	r.expectCount(state.DroppedDenied, 1)
+	if n := w.conn.session.Dropped; n != 0 {
+		t.Errorf("the client's dropped count is %d", n)
+	}
+}

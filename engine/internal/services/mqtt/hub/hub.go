@@ -183,7 +183,9 @@ func (h *Hub) count(cause state.Cause, n int64, name string) {
 // drop counts messages that a session does not get.
 func (h *Hub) drop(x *state.Session, cause state.Cause, n int64) {
 	if !isTap(x) {
-		x.Dropped += n
+		if cause != state.DroppedDenied { // a forbidden message is no loss to the client
+			x.Dropped += n
+		}
 		h.count(cause, n, x.ID)
 	} else if cause == state.DroppedSlow {
 		x.Dropped += n
