@@ -22,6 +22,8 @@ const (
 	lookupInterval = time.Second
 )
 
+var errUndecodable = errors.New("cannot decode")
+
 func addSchemasFrom(c *cobra.Command) {
 	c.Flags().String(schemasFromFlag, "", "host:port of the HTTP API that serves the schemas (default: that of the cluster)")
 }
@@ -35,6 +37,8 @@ type recordDecoder struct {
 	// failure is set if the registry is unavailable. The command then ends, so that a group does not
 	// commit records that could have been decoded.
 	failure error
+	// needKey and needValue make decode return errUndecodable instead of that part's raw bytes.
+	needKey, needValue bool
 }
 
 func newRecordDecoder(c *cobra.Command, node *cli.ConsoleClient) *recordDecoder {
@@ -69,7 +73,7 @@ func (d *recordDecoder) lookup(ref schemafmt.Ref) (schemafmt.Source, error) {
 }
 
 // decode returns a copy of a record with JSON for its key and value. A part that cannot be decoded
-// keeps its bytes, and the reason goes to standard error.
+// keeps its bytes, and the reason goes to standard error, unless the part is needed.
 func (d *recordDecoder) decode(stored *kgo.Record) (*kgo.Record, error) {
 	if time.Since(d.retried) >= lookupInterval {
 		d.decoder.Retry()
@@ -79,8 +83,13 @@ func (d *recordDecoder) decode(stored *kgo.Record) (*kgo.Record, error) {
 	var key, value *api.RecordSchema
 	r.Key, key = d.decoder.ShowKey(r.Key, schemafmt.FindHeader(r.Headers, schemafmt.KeyHeader))
 	r.Value, value = d.decoder.ShowValue(r.Value, schemafmt.FindHeader(r.Headers, schemafmt.ValueHeader))
-	if d.failure != nil {
+	switch {
+	case d.failure != nil:
 		return nil, d.failure
+	case d.needKey && key != nil && key.Error != "":
+		return nil, fmt.Errorf("%w the key: %s", errUndecodable, cli.OneLine(key.Error))
+	case d.needValue && value != nil && value.Error != "":
+		return nil, fmt.Errorf("%w the value: %s", errUndecodable, cli.OneLine(value.Error))
 	}
 	d.settle(&r, "key", schemafmt.KeyHeader, key)
 	d.settle(&r, "value", schemafmt.ValueHeader, value)

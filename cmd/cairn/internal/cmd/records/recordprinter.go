@@ -66,11 +66,15 @@ func (p *recordPrinter) render(r *kgo.Record) ([]byte, error) {
 	var text bytes.Buffer
 	p.buffer.Reset(&text)
 	p.out.Terminal = false
+	valueOnly := p.formatter == nil && !p.out.JSON && !p.keys
+	if p.decoder != nil { // the program expects JSON
+		p.decoder.needKey, p.decoder.needValue = !valueOnly, true
+	}
 	if err := p.print(&kgo.FetchPartition{Partition: r.Partition}, r); err != nil {
 		return nil, err
 	}
 	err := p.buffer.Flush()
-	if p.formatter == nil && !p.out.JSON && !p.keys {
+	if valueOnly {
 		return bytes.TrimSuffix(text.Bytes(), []byte("\n")), err
 	}
 	return text.Bytes(), err

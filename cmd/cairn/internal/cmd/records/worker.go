@@ -174,10 +174,12 @@ func (w *worker) printAll(records []*sharemember.Record) error {
 // runJob sets a record's outcome. It returns an error only if the worker must stop.
 func (w *worker) runJob(ctx, running context.Context, r *sharemember.Record) error {
 	input, err := w.printer.render(r.Record)
-	if err != nil {
+	if err == nil {
+		err = w.job.run(ctx, r, input)
+	} else if !errors.Is(err, errUndecodable) {
 		return err
 	}
-	switch err := w.job.run(ctx, r, input); {
+	switch {
 	case err == nil:
 		r.Outcome = kgo.AckAccept
 	case ctx.Err() != nil:
