@@ -91,6 +91,9 @@ func notifyTwice(parent context.Context) (first, second context.Context, release
 	first, endFirst := context.WithCancel(second)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // Notify would undo nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	go func() {
 		for _, end := range []func(){endFirst, endSecond} {
 			select {

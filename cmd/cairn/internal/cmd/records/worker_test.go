@@ -2,7 +2,10 @@ package records
 
 import (
 	"io"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -12,6 +15,28 @@ import (
 	"cairn/cmd/cairn/internal/sharemember"
 	"cairn/engine/api/schemafmt"
 )
+
+func TestWorkerStopsOnHangupUnlessIgnored(t *testing.T) {
+	signal.Ignore(syscall.SIGHUP)
+	_, _, release := notifyTwice(t.Context())
+	if !signal.Ignored(syscall.SIGHUP) {
+		t.Error("SIGHUP is no longer ignored")
+	}
+	release()
+
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGHUP) // undoes Ignore
+	defer signal.Stop(signals)
+	first, second, release := notifyTwice(t.Context())
+	defer release()
+	syscall.Kill(os.Getpid(), syscall.SIGHUP)
+	<-first.Done()
+	if second.Err() != nil {
+		t.Error("the first SIGHUP kills the job")
+	}
+	syscall.Kill(os.Getpid(), syscall.SIGHUP)
+	<-second.Done()
+}
 
 func TestWorkerReleasesUndecodableRecords(t *testing.T) {
 	const valid, truncated = "\x00\x00\x00\x00\x01\x02a", "\x00\x00\x00\x00\x01\x08a"
