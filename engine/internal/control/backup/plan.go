@@ -24,6 +24,7 @@ type plan struct {
 	topics []fittedTopic // in the order of the manifest
 	// brokerDefaults holds the new cluster-wide dynamic settings, or is nil if they stay unchanged.
 	brokerDefaults map[string]string
+	shares         []archive.GroupOffsets
 	notes          []string
 	keepExpired    bool // see restoreOptions
 }
@@ -56,6 +57,8 @@ func makePlan(m *archive.Manifest, s *catalog.Snapshot, bounds *limits.Limits, o
 	for _, change := range slices.Sorted(maps.Keys(changed)) {
 		p.notes = append(p.notes, nameTopics(changed[change])+": "+change)
 	}
+	p.shares, notes = fitShareGroups(m)
+	p.notes = append(p.notes, notes...)
 	partitions := m.PartitionCount() + internalPartitions(s, len(m.Offsets)+len(m.Shares) > 0)
 	switch {
 	case partitions > bounds.Storage.PartitionsMax:

@@ -51,6 +51,22 @@ func TestBrokerDefaultsAreFitted(t *testing.T) {
 	}
 }
 
+func TestPlanSkipsShareGroupWithConsumerGroupName(t *testing.T) {
+	bounds := limits.Derive(limits.MemoryMin)
+	both, queue := archive.GroupOffsets{Group: []byte("both")}, archive.GroupOffsets{Group: []byte("queue")}
+	m := &archive.Manifest{Offsets: []archive.GroupOffsets{both}, Shares: []archive.GroupOffsets{both, both, queue, queue}}
+	p, err := makePlan(m, catalog.Empty(catalog.Base{}), &bounds, restoreOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(p.shares) != 2 || string(p.shares[0].Group) != "queue" || string(p.shares[1].Group) != "queue" {
+		t.Errorf("got %+v, want the two parts of group queue", p.shares)
+	}
+	if len(p.notes) != 1 || !strings.HasPrefix(p.notes[0], `share group "both" was not restored`) {
+		t.Errorf("got the notes %q", p.notes)
+	}
+}
+
 func TestPlanRefusesWhatDoesNotFit(t *testing.T) {
 	bounds := limits.Derive(limits.MemoryMin)
 	for want, c := range map[string]struct {

@@ -184,7 +184,7 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 		func() error { return l.appendRecords(ctx) },
 		func() error { return l.moveStarts(ctx) },
 		func() error { return l.commitOffsets(ctx) },
-		func() error { return l.restoreShareGroups(ctx) },
+		func() error { return l.restoreShareGroups(ctx, r.plan.shares) },
 		func() error { return r.restoreTopicSettings(ctx) },
 		// An allocation that was in flight at the first call may have overwritten the skipped ids.
 		func() error { return skipProducerIDs(ctx, b, m, producerID) },

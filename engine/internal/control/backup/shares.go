@@ -48,9 +48,28 @@ func (p *point) readShareGroup(ctx context.Context, b *brokers, coordinator int3
 	return codeError(resp.Groups[0].ErrorCode, nil)
 }
 
+// fitShareGroups leaves out the share groups that have the name of a consumer group, because the
+// coordinator would refuse them. A rollback to a release without share groups allows such a pair.
+func fitShareGroups(m *archive.Manifest) (fitted []archive.GroupOffsets, notes []string) {
+	taken, noted := map[string]bool{}, map[string]bool{}
+	for _, g := range m.Offsets {
+		taken[string(g.Group)] = true
+	}
+	for _, g := range m.Shares {
+		switch name := string(g.Group); {
+		case !taken[name]:
+			fitted = append(fitted, g)
+		case !noted[name]: // a large group has several parts
+			noted[name] = true
+			notes = append(notes, fmt.Sprintf("share group %q was not restored, because the backup has a consumer group with the same name", name))
+		}
+	}
+	return fitted, notes
+}
+
 // restoreShareGroups creates the saved share groups with their states.
-func (l *loader) restoreShareGroups(ctx context.Context) error {
-	for _, g := range l.in.Manifest.Shares {
+func (l *loader) restoreShareGroups(ctx context.Context, groups []archive.GroupOffsets) error {
+	for _, g := range groups {
 		req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: string(g.Group)}
 		for _, o := range g.Offsets {
 			partitions := []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: o.Index, StartOffset: o.Offset}}
