@@ -182,6 +182,9 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 	r.topics[t.name], t.meta, t.gone, t.priority = t, meta, false, r.selection.priority(t.name)
 	if r.mirrors(t.name) {
 		t.priority = -1 // a schema must arrive before its records
+		if !r.Mirrored {
+			r.Mirrored, r.dirty, r.urgent = true, true, true
+		}
 	}
 	return nil
 }

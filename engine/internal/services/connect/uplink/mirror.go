@@ -70,9 +70,12 @@ func remoteNamer(c task.Config, d direction) func(local string) (string, bool) {
 	}
 }
 
-// mirrors reports whether a source topic becomes this cluster's registry.
+// mirrors reports whether a source topic becomes this cluster's registry. Until the registry is
+// enabled, its topic is copied like any other. A mirror remains one when the registry is disabled
+// again, or a refused mirror would then overwrite this cluster's schemas.
 func (r *runner) mirrors(topic string) bool {
-	return r.direction == down && topic == lookup.Topic && targetName(r.env.Config, topic) == topic
+	return r.direction == down && topic == lookup.Topic && targetName(r.env.Config, topic) == topic &&
+		(r.Mirrored || r.env.Schemas != nil && r.env.Schemas.Enabled())
 }
 
 // admitMirror refuses to begin a mirror in a registry that has schemas.

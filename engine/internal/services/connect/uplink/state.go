@@ -45,6 +45,9 @@ type totals struct {
 	RemoteCluster string `json:"remote_cluster,omitempty"`
 	// Former has the IDs that this cluster had before restores.
 	Former []string `json:"former,omitempty"`
+	// Mirrored means that the link has selected the registry's topic while the registry was enabled.
+	// Older releases drop it.
+	Mirrored bool `json:"mirrored,omitempty"`
 	// Started means that start.from has been applied.
 	Started   bool  `json:"started,omitempty"`
 	Sent      int64 `json:"sent,omitempty"`

@@ -69,6 +69,8 @@ type Registry interface {
 	// Register adds a version unless the subject has the schema. It checks no rights, and fails if
 	// the registry is disabled on this node.
 	Register(ctx context.Context, subject string, schema api.NewSchema) (Schema, Version, error)
+	// Enabled reports whether this node serves the registry.
+	Enabled() bool
 	// SetMirror makes the registry read-only whenever find returns a Mirror. Each request calls
 	// find. Call SetMirror only while the services open.
 	SetMirror(find func() *Mirror)

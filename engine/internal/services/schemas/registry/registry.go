@@ -51,6 +51,9 @@ func (r *Registry) Owner() *Session {
 	return &Session{registry: r, permits: func(acl.Operation, acl.ResourceType, string) bool { return true }, Mirror: r.mirror()}
 }
 
+// Enabled implements lookup.Registry.
+func (r *Registry) Enabled() bool { return r.Store.Enabled() }
+
 // SetMirror implements lookup.Registry.
 func (r *Registry) SetMirror(find func() *lookup.Mirror) { r.mirror = find }
 

@@ -99,6 +99,9 @@ func New(cfg Config, deps Deps) *Store {
 // Close closes the store's connections.
 func (s *Store) Close() { s.log.disconnect() }
 
+// Enabled returns Config.Enabled.
+func (s *Store) Enabled() bool { return s.cfg.Enabled }
+
 // Exists reports whether this node knows the topic.
 func (s *Store) Exists() bool { return s.log.topic() != nil }
 

@@ -1,0 +1,55 @@
+package uplink
+
+import (
+	"context"
+	"testing"
+
+	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
+	"cairn/engine/internal/services/schemas/lookup"
+)
+
+type fakeRegistry struct {
+	lookup.Registry
+	enabled  bool
+	subjects []string
+}
+
+func (f *fakeRegistry) Enabled() bool { return f.enabled }
+
+func (f *fakeRegistry) Subjects(context.Context) ([]string, error) { return f.subjects, nil }
+
+// schemaRunner returns a runner that has discovered one topic, and has no connections.
+func schemaRunner(t *testing.T, d direction, name string, registry *fakeRegistry) (*runner, *topic) {
+	t.Helper()
+	typ := Uplink()
+	if d == down {
+		typ = Downlink()
+	}
+	env := tasktest.NewEnv(t, typ, map[string]string{"bootstrap.servers": "127.0.0.1:9092", "topics": name, "site": "s"})
+	env.Schemas, env.Stored = registry, func(string) []task.Peer { return nil }
+	r := &runner{state: &state{topics: map[string]*topic{}}, env: env, direction: d}
+	if err := r.adopt(&kafkaclient.Topic{Name: name}, new(int)); err != nil {
+		t.Fatal(err)
+	}
+	return r, r.topics[name]
+}
+
+func TestSchemasAreMirroredOnlyOnceTheRegistryWasEnabled(t *testing.T) {
+	for enabled, want := range map[bool]error{false: nil, true: errOwnSchemas} {
+		registry := &fakeRegistry{enabled: enabled, subjects: []string{"t-value"}}
+		r, source := schemaRunner(t, down, lookup.Topic, registry)
+		_, err := r.state.commit(t.Context(), r.env.State, r.totals)
+		if err == nil {
+			r.state, err = loadState(r.env.State)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		registry.enabled = false
+		if err := r.admitMirror(t.Context(), source); err != want || r.mirrors(source.name) != enabled {
+			t.Errorf("enabled %t: mirrors %t, error %v", enabled, r.mirrors(source.name), err)
+		}
+	}
+}
