@@ -99,10 +99,12 @@ func (r *runner) newTranslation(ctx context.Context, t *topic) (translation, err
 	return translation{r.schemas.translator, ctx, t}, nil
 }
 
-// apply translates a record, or else notes its schema ID for the survey.
+// apply translates a record, and notes its schema ID for the survey.
 func (t translation) apply(r *delivery.Record) error {
 	if t.Translator != nil {
-		return t.Record(t.ctx, t.topic.name, r)
+		if err := t.Record(t.ctx, t.topic.name, r); err != nil {
+			return err
+		}
 	}
 	if id := translate.ValueID(r); id != 0 && t.topic != nil {
 		t.topic.schemaID = id
@@ -120,7 +122,8 @@ func (r *runner) subjects(ctx context.Context) ([]string, error) {
 }
 
 // surveySchemas finds the topics whose schema IDs cross the link unchanged: those with a subject in
-// this cluster, and those whose records have an ID that this cluster's registry knows.
+// this cluster, and those whose records have an ID that this cluster's registry knows. If an
+// uplink has no schemas to translate from, any ID counts.
 func (r *runner) surveySchemas(ctx context.Context) {
 	c := r.env.Config
 	if time.Now().Before(r.schemas.surveyAt) || !c.Bool(schemaCheckSetting) {
@@ -131,17 +134,21 @@ func (r *runner) surveySchemas(ctx context.Context) {
 	if err != nil {
 		return // the last findings stay
 	}
-	if r.schemas.findings = nil; len(subjects) == 0 || c.Bool(translate.KeysSetting) || r.sharesRegistry() {
+	translates := r.schemas.translator != nil
+	lacksSchemas := translates && r.direction == up && len(subjects) == 0
+	if r.schemas.findings = nil; !lacksSchemas && (len(subjects) == 0 || c.Bool(translate.KeysSetting)) || r.sharesRegistry() {
 		return
 	}
-	translates, affected := r.schemas.translator != nil, map[string]bool{}
+	affected := map[string]bool{}
 	for _, subject := range subjects {
 		if topic, suffix := translate.SplitSubject(subject); !translates || suffix == "-key" {
 			affected[topic] = true
 		}
 	}
 	part, advice := "records", "set "+translate.URLSetting+", or mirror the registry"
-	if translates {
+	if lacksSchemas {
+		advice = "this cluster has no schemas to translate them from, so import the producers' schemas with their IDs"
+	} else if translates {
 		part, advice = "keys", "set "+translate.KeysSetting+"=true"
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
@@ -151,7 +158,8 @@ func (r *runner) surveySchemas(ctx context.Context) {
 		if r.direction == down {
 			local = targetName(c, t.name)
 		}
-		if t.meta != nil && len(r.schemas.findings) < findingsMax/2 && (affected[local] || r.knowsSchema(ctx, t.schemaID)) {
+		if t.meta != nil && len(r.schemas.findings) < findingsMax/2 &&
+			(affected[local] || lacksSchemas && t.schemaID != 0 || !translates && r.knowsSchema(ctx, t.schemaID)) {
 			r.schemas.findings = append(r.schemas.findings, task.Finding{Code: codeSchemaIDs, Subject: "topic/" + t.name,
 				Text: fmt.Sprintf("the %s of topic %s keep their schema IDs, which can mean other schemas in the target cluster; %s", part, t.name, advice)})
 		}

@@ -2,11 +2,15 @@ package uplink
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
+	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
+	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/services/schemas/lookup"
 )
 
@@ -19,6 +23,14 @@ type fakeRegistry struct {
 func (f *fakeRegistry) Enabled() bool { return f.enabled }
 
 func (f *fakeRegistry) Subjects(context.Context) ([]string, error) { return f.subjects, nil }
+
+func (*fakeRegistry) ByID(context.Context, int32) (lookup.Schema, error) {
+	return lookup.Schema{}, lookup.ErrNotFound
+}
+
+func (*fakeRegistry) ByVersion(context.Context, string, int32) (lookup.Schema, lookup.Version, error) {
+	return lookup.Schema{}, lookup.Version{}, lookup.ErrNotFound
+}
 
 // schemaRunner returns a runner that has discovered one topic, and has no connections.
 func schemaRunner(t *testing.T, d direction, name string, registry *fakeRegistry) (*runner, *topic) {
@@ -50,6 +62,26 @@ func TestSchemasAreMirroredOnlyOnceTheRegistryWasEnabled(t *testing.T) {
 		registry.enabled = false
 		if err := r.admitMirror(t.Context(), source); err != want || r.mirrors(source.name) != enabled {
 			t.Errorf("enabled %t: mirrors %t, error %v", enabled, r.mirrors(source.name), err)
+		}
+	}
+}
+
+func TestSchemasMissingFromATranslatingSiteAreReported(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	for value, want := range map[string]int{"text": 0, "\x00\x00\x00\x00\x01x": 1} {
+		r, source := schemaRunner(t, up, "sensors", &fakeRegistry{})
+		var err error
+		if r.env.Config, err = parse(map[string]string{translate.URLSetting: server.URL}); err == nil {
+			r.schemas.translator, err = newTranslator(r.env, up)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.schemas.translator.Fetched()
+		err = translation{r.schemas.translator, t.Context(), source}.apply(&delivery.Record{Value: []byte(value)})
+		if r.surveySchemas(t.Context()); err != nil || len(r.schemas.findings) != want {
+			t.Errorf("value %q: findings %v, error %v", value, r.schemas.findings, err)
 		}
 	}
 }
