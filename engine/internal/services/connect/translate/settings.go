@@ -58,7 +58,7 @@ func New(env *task.Env, up bool, rename func(topic string) string) (*Translator,
 	if r.client, err = peer.NewHTTPClient(env, u, peer.New(env, u).Dial); err != nil {
 		return nil, err
 	}
-	t := &Translator{source: r, target: env.Schemas, remote: r, rename: rename, keys: c.Bool(KeysSetting)}
+	t := &Translator{source: r, target: env.Schemas, remote: r, local: env.Schemas, rename: rename, keys: c.Bool(KeysSetting)}
 	if up {
 		t.source, t.target = t.target, t.source
 	}

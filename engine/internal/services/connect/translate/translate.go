@@ -47,12 +47,14 @@ func (refusal) Is(target error) bool { return target == ErrRefused }
 type Translator struct {
 	source, target registry
 	remote         *remote
+	local          lookup.Registry // may be nil in tests
 	// rename applies topic.template.
 	rename func(topic string) string
 	keys   bool
 
 	translated map[use]schemafmt.Ref
 	expires    time.Time
+	topicID    [16]byte // of the local registry; a recreated topic gives the IDs to other schemas
 	// untranslated and registered are valid only for records that were fetched before the lookup.
 	untranslated map[use]verdict
 	registered   map[string]bool // by subject
@@ -86,6 +88,9 @@ func (t *Translator) Close() { t.remote.client.CloseIdleConnections() }
 // exist at the last lookup.
 func (t *Translator) Fetched() {
 	t.untranslated, t.registered, t.foreign, t.parsed = map[use]verdict{}, map[string]bool{}, use{}, nil
+	if t.local != nil && t.local.TopicID() != t.topicID {
+		t.translated, t.topicID = nil, t.local.TopicID()
+	}
 	if t.translated == nil || len(t.translated) >= cachedMax || time.Now().After(t.expires) {
 		t.translated, t.expires = map[use]schemafmt.Ref{}, time.Now().Add(cacheTime)
 	}

@@ -69,3 +69,44 @@ func TestRemoteSource(t *testing.T) {
 		t.Errorf("registered %q, want %q", target.log, want)
 	}
 }
+
+// site is a local registry in which every ID belongs to the subject t-value.
+type site struct {
+	lookup.Registry
+	topicID [16]byte
+}
+
+func (s *site) TopicID() [16]byte { return s.topicID }
+
+func (*site) ByID(_ context.Context, id int32) (lookup.Schema, error) {
+	return lookup.Schema{ID: id}, nil
+}
+
+func (*site) ByVersion(context.Context, string, int32) (lookup.Schema, lookup.Version, error) {
+	return lookup.Schema{}, lookup.Version{}, nil
+}
+
+func (*site) Uses(context.Context, int32) ([]lookup.Version, error) {
+	return []lookup.Version{{Subject: "t-value", Version: 1}}, nil
+}
+
+// wantRenewal checks that a translation is cached until the event, and again after it.
+func wantRenewal(t *testing.T, event func(*site)) {
+	t.Helper()
+	local := &site{}
+	translator := &Translator{source: local, local: local, target: &recorder{}, rename: strings.ToUpper}
+	for i, want := range []byte{101, 101, 102, 102} {
+		if i == 2 {
+			event(local)
+		}
+		translator.Fetched()
+		r := delivery.Record{Value: []byte{0, 0, 0, 0, 1, 7}}
+		if err := translator.Record(t.Context(), "t", &r); err != nil || r.Value[4] != want {
+			t.Errorf("fetch %d: got %v, %v, want ID %d", i, r.Value, err, want)
+		}
+	}
+}
+
+func TestARecreatedRegistryEndsTranslations(t *testing.T) {
+	wantRenewal(t, func(s *site) { s.topicID[0]++ })
+}

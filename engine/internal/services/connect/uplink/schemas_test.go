@@ -22,6 +22,8 @@ type fakeRegistry struct {
 
 func (f *fakeRegistry) Enabled() bool { return f.enabled }
 
+func (*fakeRegistry) TopicID() [16]byte { return [16]byte{} }
+
 func (f *fakeRegistry) Subjects(context.Context) ([]string, error) { return f.subjects, nil }
 
 func (*fakeRegistry) ByID(context.Context, int32) (lookup.Schema, error) {

@@ -71,6 +71,8 @@ type Registry interface {
 	Register(ctx context.Context, subject string, schema api.NewSchema) (Schema, Version, error)
 	// Enabled reports whether this node serves the registry.
 	Enabled() bool
+	// TopicID returns the ID of Topic, or zero if this node knows no such topic.
+	TopicID() [16]byte
 	// SetMirror makes the registry read-only whenever find returns a Mirror. Each request calls
 	// find. Call SetMirror only while the services open.
 	SetMirror(find func() *Mirror)

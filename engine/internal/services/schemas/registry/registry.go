@@ -54,6 +54,9 @@ func (r *Registry) Owner() *Session {
 // Enabled implements lookup.Registry.
 func (r *Registry) Enabled() bool { return r.Store.Enabled() }
 
+// TopicID implements lookup.Registry.
+func (r *Registry) TopicID() [16]byte { return r.Store.TopicID() }
+
 // SetMirror implements lookup.Registry.
 func (r *Registry) SetMirror(find func() *lookup.Mirror) { r.mirror = find }
 

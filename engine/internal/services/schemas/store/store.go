@@ -105,6 +105,14 @@ func (s *Store) Enabled() bool { return s.cfg.Enabled }
 // Exists reports whether this node knows the topic.
 func (s *Store) Exists() bool { return s.log.topic() != nil }
 
+// TopicID returns zero unless the topic exists.
+func (s *Store) TopicID() catalog.UUID {
+	if t := s.log.topic(); t != nil {
+		return t.ID
+	}
+	return catalog.UUID{}
+}
+
 // Cached returns the state without any request, or nil if it may belong to a deleted topic. The
 // state is fresh if it was current a few seconds ago.
 func (s *Store) Cached() (state *subjects.State, fresh bool) {
