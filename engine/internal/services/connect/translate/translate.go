@@ -23,8 +23,10 @@ import (
 )
 
 const (
-	// cacheTime is how long a translation is used before the registries are asked again.
-	cacheTime = time.Hour
+	// cacheTime is how long a translation is used before the registries are asked again. For that
+	// long, records can get an ID that the target has deleted. Asking for each fetch would cost a
+	// metered link too much.
+	cacheTime = time.Minute
 	// cachedMax bounds each cache.
 	cachedMax = 8192
 	// resolveTimeout covers all requests for one schema and its references.

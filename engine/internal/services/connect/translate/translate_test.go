@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cairn/engine/api"
 	"cairn/engine/internal/services/connect/delivery"
@@ -109,4 +111,10 @@ func wantRenewal(t *testing.T, event func(*site)) {
 
 func TestARecreatedRegistryEndsTranslations(t *testing.T) {
 	wantRenewal(t, func(s *site) { s.topicID[0]++ })
+}
+
+func TestTranslationsAreConfirmedAfterAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wantRenewal(t, func(*site) { time.Sleep(time.Minute + time.Second) })
+	})
 }
