@@ -83,6 +83,7 @@ func (r *runner) discover(ctx context.Context) error {
 			return err
 		}
 	}
+	r.endMirror()
 	listed, err := r.selection.list(ctx, r.source.Client)
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)

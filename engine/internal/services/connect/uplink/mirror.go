@@ -13,7 +13,10 @@ import (
 	"cairn/engine/internal/services/schemas/lookup"
 )
 
-var errOwnSchemas = errors.New("this cluster already has schemas, whose IDs could collide with the remote cluster's; " +
+// ownSchemas identifies the finding of a refused mirror, which has no code of its own.
+const ownSchemas = "this cluster already has schemas"
+
+var errOwnSchemas = errors.New(ownSchemas + ", whose IDs could collide with the remote cluster's; " +
 	"translate with " + translate.URLSetting + " instead, or delete topic " + lookup.Topic + " if it is an earlier mirror's")
 
 // copiesRegistry reports whether a link copies the registry's topic under its own name.
@@ -91,6 +94,33 @@ func (r *runner) admitMirror(ctx context.Context, t *topic) error {
 		return errOwnSchemas
 	}
 	return nil
+}
+
+// endMirror forgets a mirror that is no longer selected. The registry is writable from then on, so
+// admitMirror must decide again if the topic is selected later.
+func (r *runner) endMirror() {
+	if t := r.topics[lookup.Topic]; t != nil && r.mirrors(t.name) && !copiesRegistry(r.env.Config) {
+		r.remove(t)
+		r.urgent = true
+	}
+}
+
+// mirrorRefused reports whether a downlink is known to wait because of admitMirror.
+func (r *runner) mirrorRefused(ctx context.Context, name string) bool {
+	if r.env.Running == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	downlinks, _ := r.env.Running(ctx, "downlink") // the next survey asks again
+	for _, link := range downlinks {
+		for _, f := range link.Report.Findings {
+			if link.Name == name && strings.Contains(f.Text, ownSchemas) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // restartMirror copies the registry again after its local topic was deleted. Other topics continue

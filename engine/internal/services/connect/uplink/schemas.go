@@ -136,7 +136,7 @@ func (r *runner) surveySchemas(ctx context.Context) {
 	}
 	translates := r.schemas.translator != nil
 	lacksSchemas := translates && r.direction == up && len(subjects) == 0
-	if r.schemas.findings = nil; !lacksSchemas && (len(subjects) == 0 || c.Bool(translate.KeysSetting)) || r.sharesRegistry() {
+	if r.schemas.findings = nil; !lacksSchemas && (len(subjects) == 0 || c.Bool(translate.KeysSetting)) || r.sharesRegistry(ctx) {
 		return
 	}
 	affected := map[string]bool{}
@@ -175,7 +175,9 @@ func (r *runner) knowsSchema(ctx context.Context, id int32) bool {
 }
 
 // sharesRegistry reports whether IDs mean the same in both clusters.
-func (r *runner) sharesRegistry() bool {
+func (r *runner) sharesRegistry(ctx context.Context) bool {
 	return r.RemoteCluster == r.env.ClusterID || slices.ContainsFunc(slices.Concat(r.env.Stored("downlink"), r.env.Stored("uplink")),
-		func(p task.Peer) bool { return sameRemote(p.Config, r.env.Config) && copiesRegistry(p.Config) })
+		func(p task.Peer) bool {
+			return sameRemote(p.Config, r.env.Config) && copiesRegistry(p.Config) && !r.mirrorRefused(ctx, p.Name)
+		})
 }

@@ -87,3 +87,34 @@ func TestSchemasMissingFromATranslatingSiteAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestSchemasAreCheckedAgainAfterReselection(t *testing.T) {
+	registry := &fakeRegistry{enabled: true, subjects: []string{"t-value"}}
+	for selected, want := range map[string]error{lookup.Topic: nil, "other": errOwnSchemas} {
+		r, source := schemaRunner(t, down, lookup.Topic, registry)
+		edited, _ := schemaRunner(t, down, selected, registry)
+		source.targetID, edited.state = [16]byte{1}, r.state
+		edited.endMirror()
+		if err := r.adopt(source.meta, new(int)); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.admitMirror(t.Context(), r.topics[lookup.Topic]); err != want {
+			t.Errorf("after selecting %s: got %v, want %v", selected, err, want)
+		}
+	}
+}
+
+func TestSchemasAreReportedDespiteARefusedMirror(t *testing.T) {
+	registry := &fakeRegistry{enabled: true, subjects: []string{"t-value"}}
+	mirror, _ := schemaRunner(t, down, lookup.Topic, registry)
+	for text, want := range map[string]int{"another problem": 0, errOwnSchemas.Error(): 1} {
+		r, _ := schemaRunner(t, up, "t", registry)
+		r.env.Stored = func(string) []task.Peer { return []task.Peer{{Name: "m", Config: mirror.env.Config}} }
+		r.env.Running = func(context.Context, string) ([]task.Running, error) {
+			return []task.Running{{Name: "m", Report: task.Report{Findings: []task.Finding{{Text: text}}}}}, nil
+		}
+		if r.surveySchemas(t.Context()); len(r.schemas.findings) != want {
+			t.Errorf("with %q: findings %v", text, r.schemas.findings)
+		}
+	}
+}
