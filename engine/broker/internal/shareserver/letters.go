@@ -79,7 +79,7 @@ func (l *letters) record(offset int64) (r *batch.Record, exists bool, err error)
 			return r, true, nil
 		}
 	}
-	return nil, true, nil
+	return nil, true, nil //nolint:nilerr // a malformed record gets a dead letter without its contents
 }
 
 func (l *letters) read(offset int64) error {
