@@ -79,7 +79,7 @@ func TestEncodeAndDecode(t *testing.T) {
 		{avroOf(readingAvro), "", `{"celsius":21.1,"id":9007199254740993}`, `{"id":9007199254740993,"name":"none","celsius":21.1,"next":null}`},
 		{avroOf(readingAvro), "", `{"id":1e2,"celsius":{"float":"NaN"}}`, `{"id":100,"name":"none","celsius":"NaN","next":null}`},
 		{avroOf(readingAvro), "", `{"id":1,"next":{"id":1.5}}`, `!field "next.id": expected an integer of 64 bits, but found 1.5`},
-		{avroOf(readingAvro), "", `{"id":1,"celcius":2}`, `!"celcius": the schema has no such field`},
+		{avroOf(readingAvro), "", `{"id":1,"kelvin":2}`, `!"kelvin": the schema has no such field`},
 		{avroOf(readingAvro), "", `{}`, `!"id": the field is missing`},
 		{avroOf(readingAvro), "", `{"id":1e999999}`, `!exponent`},
 		{avroOf(`["float","long"]`), "", `16777217`, `16777217`},
