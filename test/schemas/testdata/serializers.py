@@ -3,12 +3,20 @@ import json
 import sys
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
+from confluent_kafka.schema_registry import (
+    SchemaRegistryClient,
+    header_schema_id_serializer,
+)
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
-from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+from confluent_kafka.schema_registry.protobuf import (
+    ProtobufDeserializer,
+    ProtobufSerializer,
+)
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.api.monitored_resource_pb2 import MonitoredResourceMetadata  # has a map, and imports other files
+from google.api.monitored_resource_pb2 import (
+    MonitoredResourceMetadata,  # has a map, and imports other files
+)
 
 url, broker = sys.argv[1:]
 producer = Producer({"bootstrap.servers": broker})
