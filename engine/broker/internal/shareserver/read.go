@@ -26,7 +26,7 @@ type acquired struct {
 	refusal string
 }
 
-// readLimit is the room that a response has left. If first is set, it takes one batch of any size.
+// readLimit is the space that a response has left. If first is set, it takes one batch of any size.
 type readLimit struct {
 	bytes int
 	first bool

@@ -59,8 +59,8 @@ func Compare(a, b v1.MQTTACL) int {
 // ruleSet has a user's own ACLs, and those for everyone.
 type ruleSet [2][]v1.MQTTACL
 
-// allows judges an operation on a topic or a filter. A filter is allowed if an allow ACL matches some
-// of its topics and no deny ACL matches all of them, because each delivery is judged again.
+// allows authorizes an operation on a topic or a filter. A filter is allowed if an allow ACL matches some
+// of its topics and no deny ACL matches all of them, because each delivery is checked again.
 func (s *ruleSet) allows(user, operation, filter string) (allowed bool) {
 	for _, rules := range s {
 		for i := range rules {

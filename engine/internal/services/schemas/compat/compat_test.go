@@ -102,7 +102,7 @@ func randomSchema(r *rand.Rand, depth int) object {
 	return s
 }
 
-// The validator judges the rules: a compatible reader accepts each value that the writer accepts.
+// The validator checks the rules: a compatible reader accepts each value that the writer accepts.
 func TestCompatibleJSONReadersAcceptTheWritersValues(t *testing.T) {
 	count := 300
 	if testing.Short() {
