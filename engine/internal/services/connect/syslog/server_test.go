@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,21 +28,43 @@ type produced struct {
 }
 
 // handOver is a producer that passes each record to the test.
-type handOver chan produced
+type handOver struct {
+	records chan produced
+	ended   <-chan struct{} // the test has ended
 
-func (h handOver) Produce(ctx context.Context, r *kgo.Record, done func(error)) {
+	mu       sync.Mutex
+	finished []chan struct{} // each is closed after a record's callback
+}
+
+func (h *handOver) Produce(ctx context.Context, r *kgo.Record, done func(error)) {
+	finished := make(chan struct{})
 	select {
-	case h <- produced{r, done}:
+	case h.records <- produced{r, func(err error) { done(err); close(finished) }}:
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.finished = append(h.finished, finished)
 	case <-ctx.Done():
 	}
 }
 
-func (h handOver) Flush(context.Context) error { return nil }
+// Flush waits for the callbacks of all records that were passed on, as a real producer does.
+func (h *handOver) Flush(context.Context) error {
+	h.mu.Lock()
+	all := h.finished
+	h.mu.Unlock()
+	for _, finished := range all {
+		select {
+		case <-finished:
+		case <-h.ended:
+		}
+	}
+	return nil
+}
 
 type rig struct {
 	*server
 	t       *testing.T
-	records handOver
+	records chan produced
 	stop    func()
 	done    chan struct{}
 }
@@ -62,8 +85,8 @@ func start(t *testing.T, settings map[string]string, changes ...func(*task.Env))
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	r := &rig{s, t, make(handOver), stop, make(chan struct{})}
-	s.producer = r.records
+	r := &rig{s, t, make(chan produced), stop, make(chan struct{})}
+	s.producer = &handOver{records: r.records, ended: t.Context().Done()}
 	go func() { s.serve(ctx); close(r.done) }()
 	t.Cleanup(func() { <-r.done })
 	return r
