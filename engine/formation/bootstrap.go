@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -149,7 +150,7 @@ func (f *Founding) fresh(now time.Duration) []peerStatus {
 			all = append(all, h)
 		}
 	}
-	slices.SortFunc(all, func(a, b peerStatus) int { return cmp.Compare(a.Key, b.Key) })
+	sort.Slice(all, func(i, j int) bool { return all[i].Key < all[j].Key })
 	return all
 }
 

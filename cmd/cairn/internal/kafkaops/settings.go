@@ -1,11 +1,11 @@
 package kafkaops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -65,7 +65,7 @@ func DescribeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigR
 		}
 		list = append(list, r.Configs...)
 	}
-	slices.SortFunc(list, func(a, b DescribedSetting) int { return cmp.Compare(a.Name, b.Name) })
+	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
 	return list, nil
 }
 

@@ -1,9 +1,9 @@
 package diskguard
 
 import (
-	"cmp"
 	"io"
 	"slices"
+	"sort"
 	"time"
 
 	"cairn/engine/doctor"
@@ -66,7 +66,7 @@ func (g *Guard) Stalls(self int32) []doctor.Stall {
 			left = 0
 		}
 	}
-	slices.SortStableFunc(all, func(a, b doctor.Stall) int { return cmp.Compare(a.Node, b.Node) })
+	sort.SliceStable(all, func(i, j int) bool { return all[i].Node < all[j].Node })
 	return all
 }
 

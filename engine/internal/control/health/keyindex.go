@@ -1,8 +1,7 @@
 package health
 
 import (
-	"slices"
-	"strings"
+	"sort"
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/replica"
@@ -19,6 +18,6 @@ func keyIndexes(b *broker.Broker) (list []doctor.KeyIndex) {
 			}
 		}
 	})
-	slices.SortFunc(list, func(a, b doctor.KeyIndex) int { return strings.Compare(a.Partition, b.Partition) })
+	sort.Slice(list, func(i, j int) bool { return list[i].Partition < list[j].Partition })
 	return list
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"iter"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -34,7 +35,7 @@ func PaginateSeq[T any](q PageRequest, items iter.Seq[T], key func(T) string) (P
 	page := Page[T]{Items: []T{}}
 	more, last := false, "" // once more is set, no key above last can be on the page
 	trim := func() {
-		slices.SortFunc(page.Items, func(a, b T) int { return strings.Compare(key(a), key(b)) })
+		sort.Slice(page.Items, func(i, j int) bool { return key(page.Items[i]) < key(page.Items[j]) })
 		if len(page.Items) > limit {
 			page.Items, more, last = page.Items[:limit], true, key(page.Items[limit-1])
 		}

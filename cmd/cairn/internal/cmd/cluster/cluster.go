@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -172,7 +173,7 @@ func printNodes(out cli.Printer, nodes []node.Condition) error {
 	if len(nodes) == 0 {
 		return nil
 	}
-	slices.SortFunc(nodes, func(a, b node.Condition) int { return cmp.Compare(a.Server, b.Server) })
+	sort.Slice(nodes, func(i, j int) bool { return nodes[i].Server < nodes[j].Server })
 	var rows [][]any
 	for _, n := range nodes {
 		clock := fmt.Sprintf("%+.1f s", float64(n.AheadMs)/1000)
@@ -199,7 +200,7 @@ func printActs(out cli.Printer, got clusterState) error {
 	if len(acts) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(acts, func(a, b ensemble.Act) int { return a.At.Compare(b.At) })
+	sort.SliceStable(acts, func(i, j int) bool { return acts[i].At.Before(acts[j].At) })
 	var rows [][]any
 	for _, a := range acts {
 		rows = append(rows, []any{a.At.Local().Format(time.DateTime), a.What})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -40,7 +41,7 @@ func statusCommand() *cobra.Command {
 			cli.Note(c, "the centre has no site that this user may see; `cairn fleet add` adds one")
 		}
 		sites, order := fleet.Evaluate(histories, now, fleet.Outage{}), fleet.States()
-		slices.SortStableFunc(sites, func(a, b api.FleetSite) int { return slices.Index(order, a.State) - slices.Index(order, b.State) })
+		sort.SliceStable(sites, func(i, j int) bool { return slices.Index(order, sites[i].State) < slices.Index(order, sites[j].State) })
 		out := cli.NewPrinter(c)
 		if err := printSites(out, sites); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -211,7 +212,7 @@ func (r *reassignment) inProgress(ctx context.Context) (list []kadm.ListPartitio
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b kadm.ListPartitionReassignmentsResponse) int { return int(a.Partition - b.Partition) })
+	sort.Slice(list, func(i, j int) bool { return list[i].Partition < list[j].Partition })
 	return list, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,7 +57,7 @@ func loadGroups(ctx context.Context, client *kgo.Client, names []string) map[str
 		} else if g.err != nil {
 			g.err = fmt.Errorf("describe group %q: %w", name, g.err)
 		}
-		slices.SortFunc(g.Members, func(a, b GroupMember) int { return cmp.Compare(a.ID, b.ID) })
+		sort.Slice(g.Members, func(i, j int) bool { return g.Members[i].ID < g.Members[j].ID })
 		g.MemberCount = int32(len(g.Members))
 	}
 	return groups

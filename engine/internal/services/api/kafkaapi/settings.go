@@ -1,12 +1,12 @@
 package kafkaapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"sort"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -134,7 +134,7 @@ func describeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigR
 		}
 		list = append(list, s)
 	}
-	slices.SortFunc(list, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
+	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
 	return list, failure(r.ErrorCode, r.ErrorMessage, "read the settings of %s", resourceName(kind, name))
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -106,7 +107,7 @@ func describeTransactions(ctx context.Context, client *kgo.Client, ids []string)
 			list = append(list, t)
 		}
 	}
-	slices.SortFunc(list, func(a, b Transaction) int { return cmp.Compare(a.ID, b.ID) })
+	sort.Slice(list, func(i, j int) bool { return list[i].ID < list[j].ID })
 	return list, nil
 }
 

@@ -1,8 +1,7 @@
 package centre
 
 import (
-	"cmp"
-	"slices"
+	"sort"
 	"time"
 
 	"cairn/engine/api"
@@ -32,7 +31,7 @@ func (old silenceGroups) regroup(sites []api.FleetSite) silenceGroups {
 			overdue = append(overdue, site)
 		}
 	}
-	slices.SortFunc(overdue, func(a, b api.FleetSite) int { return cmp.Compare(*a.ReceivedMs, *b.ReceivedMs) })
+	sort.Slice(overdue, func(i, j int) bool { return *overdue[i].ReceivedMs < *overdue[j].ReceivedMs })
 	for len(overdue) > 0 {
 		first, size := overdue[0], 1
 		spread := api.Int64(fleet.IntervalOf(first.Report).Milliseconds() * 5 / 4)

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sort"
 	"time"
 
 	"cairn/engine/doctor"
@@ -77,7 +78,7 @@ func (b Book) Merged(other Book) Book {
 	}
 	if excess := len(merged) - EntriesMax; excess > 0 {
 		settled := merged.selected(Entry.settled)
-		slices.SortStableFunc(settled, func(a, b Entry) int { return cmp.Compare(a.Time, b.Time) })
+		sort.SliceStable(settled, func(i, j int) bool { return settled[i].Time < settled[j].Time })
 		for _, e := range settled[:min(excess, len(settled))] {
 			delete(merged, e.Key())
 		}
