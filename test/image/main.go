@@ -50,6 +50,7 @@ var parts = []part{
 	{"tutorial", (*suite).logTutorial, false, false},
 	{"transform", (*suite).transform, false, false},
 	{"sitefile", (*suite).siteFile, false, false},
+	{"services", (*suite).services, false, false},
 	{"cuts", (*suite).cuts, false, false},
 	{"blackouts", (*suite).blackouts, false, false},
 	{"moments", (*suite).moments, false, false},

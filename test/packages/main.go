@@ -52,6 +52,7 @@ var cases = []struct {
 	{"tutorial", "the tutorial on logs works word for word", (*suite).logTutorial},
 	{"rights", "the doctor prints the drop-in with which connectors get port 514, the journal and files", (*suite).logRights},
 	{"transform", "a transform's child runs in the unit's sandbox, and its limits hold there", (*suite).transform},
+	{"services", "MQTT, a share group, the schema registry and a floating address work in the unit's sandbox", (*suite).services},
 	{"kubernetes", "three pods of the manifests run from the image, and one comes back with another address", (*suite).kubernetes},
 }
 

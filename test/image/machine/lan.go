@@ -21,6 +21,9 @@ type Place struct{ Tap, MAC, Address string }
 // network of the LAN: one for documentation, which nobody has (RFC 5737).
 const network = "192.0.2"
 
+// UnusedAddress is on the LAN, and no machine gets it by DHCP.
+const UnusedAddress = network + ".5"
+
 // machinesMax is how many a LAN has room for.
 const machinesMax = 120
 
