@@ -59,6 +59,9 @@ type Config struct {
 	// Logins, if not nil, is the CPU budget for the listener's logins. The context of Handshake then
 	// carries the connection's admission.Login.
 	Logins *admission.Budget
+	// Patient leaves a burst of connections in the kernel's backlog, instead of evicting clients that
+	// have only just connected. It has no effect during a flood of silent peers.
+	Patient bool
 	// Refused is called with the reason when a limit refuses a connection. It may be nil. The
 	// refusal is logged in any case.
 	Refused func(Reason)
@@ -214,10 +217,10 @@ const (
 )
 
 // awaitSpace delays the next accept while too many logins wait, or while it would evict a client that
-// has only just connected. The latter applies only while other logins wait, so silent peers never make
-// the listener idle.
+// has only just connected. The latter applies only while other logins wait, or as Config.Patient says,
+// so silent peers cannot keep the listener idle.
 func (d *Door) awaitSpace() {
-	for d.ctx.Err() == nil && d.logins.Busy() && d.cfg.Places.wouldEvictWithin(firstMessageTime) {
+	for d.ctx.Err() == nil && (d.logins.Busy() || d.cfg.Patient && !d.cfg.Places.flooded()) && d.cfg.Places.wouldEvictWithin(firstMessageTime) {
 		time.Sleep(spacePoll)
 	}
 	d.logins.AwaitSpace()

@@ -28,6 +28,7 @@ type Places struct {
 	authenticated   int
 	unauthenticated list.List // unauthenticated *Guest, oldest first
 	protected       int       // unauthenticated connections that are not in that list
+	evicted         int       // since that list was last at most half full
 	accepted        uint64
 	byAddress       map[netip.Addr]int
 }
@@ -75,6 +76,9 @@ func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 		p.authenticated++
 		return "", 0
 	}
+	if p.unauthenticated.Len() <= p.unauthenticatedMax()/2 {
+		p.evicted = 0
+	}
 	for range 2 { // the second eviction makes up for connections whose protection has ended
 		if p.unauthenticated.Len() >= p.unauthenticatedMax() {
 			p.evictOldest()
@@ -92,11 +96,19 @@ func (p *Places) wouldEvictWithin(age time.Duration) bool {
 	return oldest != nil && p.unauthenticated.Len() >= p.unauthenticatedMax() && time.Since(oldest.Value.(*Guest).acceptedAt) < age
 }
 
+// flooded reports whether so many connections have been evicted that waiting for others is futile.
+func (p *Places) flooded() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.evicted > p.unauthenticatedMax()/2
+}
+
 // evictOldest closes the oldest unauthenticated connection. Its slot is freed immediately, and its
 // goroutine exits on the resulting I/O error. mu must be held.
 func (p *Places) evictOldest() {
 	oldest := p.unauthenticated.Front().Value.(*Guest)
 	p.forget(oldest)
+	p.evicted = min(p.evicted+1, p.StrangersMax)
 	_ = oldest.raw.Close()
 }
 

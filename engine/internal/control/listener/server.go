@@ -42,7 +42,7 @@ func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
 	s.tls, s.passwords = s.certificates.LenientConfig(), access.NewPasswords(a.Users, s.now)
 	s.door = door.New(door.Config{
 		What: spec.Name + " connection", Address: spec.Address, Listen: deps.Listen, Log: deps.Log,
-		Places:    places,
+		Places: places, Patient: true,
 		Handshake: s.detectTLS, HandshakeTimeout: loginTimeout, Logins: a.Logins,
 	}, s.serve)
 	if err := s.door.Open(); err != nil {
