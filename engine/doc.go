@@ -510,7 +510,7 @@
 // # Publishing an MQTT message
 //
 //  1. The client's node splits the stream into packets (services/mqtt/server/reader.go:forward), and
-//     passes them to the hub, over the link if another node leads __mqtt.
+//     passes them to the hub, over the link if another node leads __cairn_mqtt.
 //  2. The hub adds a record to its next append, and queues the offset for each subscriber
 //     (services/mqtt/hub/publish.go:publish).
 //  3. When the high watermark has passed the append, the hub acknowledges and delivers the message
@@ -566,7 +566,7 @@
 //	epoch           a generation number: of a partition leader, the controller, a producer or a broker
 //	feed            a source's durable MQTT subscription, which it reads by offset
 //	hold            keeps records from retention, for a connector or an audit trail
-//	hub             the state machine that serves all MQTT clients, on the leader of __mqtt
+//	hub             the state machine that serves all MQTT clients, on the leader of __cairn_mqtt
 //	HW              high watermark: every record before this offset is acknowledged
 //	index           the position of an entry in the raft log
 //	ISR             in-sync replicas

@@ -65,7 +65,7 @@ func (c *cluster) awaitInSync() {
 	c.t.Helper()
 	for _, n := range c.Nodes {
 		harness.Until(c.t, "a replica on each node", func() bool {
-			found, _ := filepath.Glob(filepath.Join(n.Data(), "*", "__mqtt*"))
+			found, _ := filepath.Glob(filepath.Join(n.Data(), "*", "__cairn_mqtt*"))
 			return len(found) > 0
 		})
 	}

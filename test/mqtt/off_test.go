@@ -26,7 +26,7 @@ func footprint(t *testing.T, n *harness.Node) (counts [3]int) {
 		}
 	}
 	counts[1] = strings.Count(harness.Output(t, "", "ss", "-tlnp"), fmt.Sprintf("pid=%d,", n.PID()))
-	const search = `find "$0" -iname '*mqtt*'; grep -rlE '__mqtt|/mqtt|/floating' "$0" || [ $? = 1 ]`
+	const search = `find "$0" -iname '*mqtt*'; grep -rlE '__cairn_mqtt|/mqtt|/floating' "$0" || [ $? = 1 ]`
 	counts[2] = strings.Count(harness.Output(t, "", "sh", "-c", search, n.Data()), "\n")
 	return counts
 }

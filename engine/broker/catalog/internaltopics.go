@@ -20,7 +20,7 @@ const (
 const (
 	ModelsTopic          = limits.TransformPrefix + "_models"
 	AuditCheckpointTopic = "cairn-audit"
-	MQTTTopic            = "__mqtt"
+	MQTTTopic            = "__cairn_mqtt"
 )
 
 // ReservedPrefix begins the name of every hidden topic. Connectors and transforms do not accept

@@ -16,7 +16,8 @@ func TestRulesOfInternalTopics(t *testing.T) {
 		"__consumer_offsets2":      {},
 		"__consumer_offsets":       {internal: true, hidden: true},
 		"__transaction_state":      {internal: true, hidden: true},
-		"__mqtt":                   {internal: true, hidden: true, protected: true},
+		"__mqtt":                   {},
+		"__cairn_mqtt":             {internal: true, hidden: true, protected: true},
 		"__cairn_transform_models": {hidden: true, protected: true},
 		"__cairn_transform.a.1":    {hidden: true, protected: true},
 	} {
