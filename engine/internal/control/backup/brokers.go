@@ -16,6 +16,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/kafkaserver"
+	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -62,12 +63,12 @@ func codeError(code int16, message *string) error {
 	return err
 }
 
-// retry calls attempt until it returns something other than a temporaryError, for up to retryTime.
+// retry calls attempt until it returns something other than a temporary error, for up to retryTime.
 func retry(ctx context.Context, attempt func() error) error {
 	deadline := time.Now().Add(retryTime)
 	for backoff := backoffMin; ; backoff = min(2*backoff, backoffMax) {
 		err := attempt()
-		if !errors.As(err, new(temporaryError)) || time.Now().After(deadline) {
+		if !errors.As(err, new(temporaryError)) && !errors.As(err, new(ownstate.TemporaryError)) || time.Now().After(deadline) {
 			return err
 		}
 		select {

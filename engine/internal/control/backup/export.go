@@ -59,7 +59,7 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 	if e.manifest.State, err = ownstate.Read(s.deps.Store, s.parts...); err != nil {
 		return nil, err
 	}
-	if err := ownstate.ExportExternal(ctx, &e.manifest, s.parts); err != nil {
+	if err := retry(ctx, func() error { return ownstate.ExportExternal(ctx, &e.manifest, s.parts) }); err != nil {
 		return nil, err
 	}
 	if s.deps.Kafka == nil {

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"cairn/engine/broker/catalog"
@@ -44,38 +43,33 @@ func (r *restore) replaceable(ctx context.Context, names []string) (replaced []*
 	return replaced, nil
 }
 
-// replaceableAutomatic returns the automatic topics that give way to the backup's topics, and a note
-// for each that has records. Devices write to a replacement machine before an admin can restore it. A
-// topic that is older than the backup belongs to no such machine, so its records fail the restore.
-func (r *restore) replaceableAutomatic(ctx context.Context, names []string) (replaced []*catalog.Topic, notes []string, _ error) {
+// replaceableAutomatic returns the automatic topics that give way to the backup's topics, after
+// keepRecords. Devices write to a replacement machine before an admin can restore it. A topic that is
+// older than the backup belongs to no such machine, so its records fail the restore.
+func (r *restore) replaceableAutomatic(ctx context.Context, names []string) (replaced []*catalog.Topic, _ error) {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(r.state.Automatic, name) || !r.hasTopic(name) })
 	if len(names) == 0 {
-		return nil, nil, nil
+		return nil, nil
 	}
 	topics, err := r.measure(ctx, names)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, t := range topics {
-		var records, created int64
-		for _, partition := range t.ranges {
-			records += partition.end
-		}
+		var created int64
 		err := r.deps.Store.View(func(tree *znode.Tree) {
 			_, stat, _ := tree.Peek(catalog.TopicPath(t.Name))
 			created = stat.Ctime
 		})
 		switch replaced = append(replaced, t.Topic); {
 		case err != nil:
-			return nil, nil, err
-		case records == 0:
+			return nil, err
+		case t.appended() == 0:
 		case created < r.in.Manifest.Header.Time.UnixMilli():
-			return nil, nil, errHasTopics([]string{t.Name})
-		default:
-			notes = append(notes, fmt.Sprintf("topic %s: the backup's records have replaced those that this cluster had recorded (%d)", t.Name, records))
+			return nil, errHasTopics([]string{t.Name})
 		}
 	}
-	return replaced, notes, nil
+	return replaced, nil
 }
 
 // hasTopic reports whether the backup has a topic.

@@ -37,8 +37,7 @@ type loader struct {
 
 // appendRecords appends all records, and makes each partition end at its saved end offset.
 func (l *loader) appendRecords(ctx context.Context) error {
-	m := l.in.Manifest
-	k := &packer{bytesMax: chunkBytes, time: max(m.Header.Time.UnixMilli(), 0), flush: func(pieces []piece) error { return l.produce(ctx, pieces) }}
+	m, k := l.in.Manifest, l.newPacker(ctx)
 	at, batches, err := l.in.Next()
 	for t := range m.Topics {
 		for i, r := range m.Topics[t].Partitions {
@@ -61,6 +60,11 @@ func (l *loader) appendRecords(ctx context.Context) error {
 		return err
 	}
 	return k.drain()
+}
+
+func (l *loader) newPacker(ctx context.Context) *packer {
+	flush := func(pieces []piece) error { return l.produce(ctx, pieces) }
+	return &packer{bytesMax: chunkBytes, time: max(l.in.Manifest.Header.Time.UnixMilli(), 0), flush: flush}
 }
 
 func (l *loader) noteTimestamps(topic int32, batches []byte) {

@@ -18,7 +18,7 @@ var errSuperseded = errors.New("another `cairn restore` has taken over")
 
 // marker is one run's claim on the znode catalog.RestorePath. While that znode exists, brokers serve
 // no clients. So every topic that is younger than the znode was created by a restore, and holds
-// nothing that a repeated restore must keep.
+// nothing that a repeated restore must keep, except for the copies of keepRecords.
 //
 // The znode's data is a random token of the current run. A later run replaces the token, which stops
 // the earlier run if it is still alive.

@@ -97,7 +97,7 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if _, err := r.replaceable(ctx, others); err != nil {
 		return err
 	}
-	if _, _, err := r.replaceableAutomatic(ctx, others); err != nil {
+	if _, err := r.replaceableAutomatic(ctx, others); err != nil {
 		return err
 	}
 	if err := r.brokers.syncAll(ctx); err != nil {
@@ -139,7 +139,7 @@ func (r *restore) run(ctx context.Context) error {
 	} else if _, _, err := r.in.Next(); err != io.EOF { // a backup without topics has no records
 		return err
 	}
-	if err := ownstate.ImportExternal(ctx, r.in.Manifest, r.parts); err != nil {
+	if err := r.marker.retry(ctx, func() error { return ownstate.ImportExternal(ctx, r.in.Manifest, r.parts) }); err != nil {
 		return err
 	}
 	r.notes = append(r.notes, r.in.Notes...)
@@ -164,11 +164,16 @@ func (r *restore) clearTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	automatic, notes, err := r.replaceableAutomatic(ctx, others)
+	automatic, err := r.replaceableAutomatic(ctx, others)
 	if err != nil {
 		return err
 	}
-	r.changed, r.notes = len(empty)+len(automatic) > 0, append(r.notes, notes...)
+	for _, t := range automatic {
+		if err := r.keepRecords(ctx, t.Name); err != nil {
+			return fmt.Errorf("copy the records that topic %s has now: %w", t.Name, err)
+		}
+	}
+	r.changed = len(empty)+len(automatic) > 0
 	return deleteTopics(ctx, r.brokers, r.marker, slices.Concat(leftovers, empty, automatic))
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,7 +19,8 @@ import (
 )
 
 // sortTopics returns the topics that an unfinished restore has created, and the names of all other
-// topics. It ignores the internal topics, and those that transforms had before the restore.
+// topics. It ignores the internal topics, those that transforms had before the restore, and the
+// copies of keepRecords.
 func sortTopics(ctx context.Context, b *brokers, store *metastore.Store) (restored []*catalog.Topic, others []string, err error) {
 	s, err := b.sync(ctx)
 	if err != nil {
@@ -28,7 +30,7 @@ func sortTopics(ctx context.Context, b *brokers, store *metastore.Store) (restor
 		began := markerZxid(tree)
 		for t := range s.Topics() {
 			switch _, stat, exists := tree.Peek(catalog.TopicPath(t.Name)); {
-			case t.Internal() || !exists:
+			case t.Internal() || !exists, began != 0 && strings.HasSuffix(t.Name, keptSuffix(tree)):
 			case t.Deleting || began != 0 && stat.Czxid > began:
 				restored = append(restored, t)
 			case !catalog.IsProtected(t.Name):

@@ -19,12 +19,6 @@ import (
 // (state.AppendMessage), whose Expiry is the lifetime that remained at the backup.
 const retainedPath = "/cairn/mqtt-retained"
 
-// A backup or a restore tries each page this often, because the hub may move meanwhile.
-const (
-	backupAttempts = 5
-	backupBackoff  = 200 * time.Millisecond
-)
-
 // retainedBackup implements ownstate.External. Sessions are not backed up: their packet IDs would
 // contradict those that the clients have by the time of a restore.
 type retainedBackup struct {
@@ -37,12 +31,9 @@ func (retainedBackup) Read(*znode.Tree) []archive.Znode { return nil }
 func (b retainedBackup) Export(ctx context.Context) (pages []archive.Znode, err error) {
 	for after, more := "", b.server.Enabled(); more; {
 		var messages []server.Message
-		err := retryUnavailable(func() (err error) {
-			messages, more, err = b.server.Retained(ctx, server.Identity{Owner: true}, "", after, 0)
-			return err
-		})
+		messages, more, err = b.server.Retained(ctx, server.Identity{Owner: true}, "", after, 0)
 		if err != nil {
-			return nil, fmt.Errorf("read the retained MQTT messages: %w", err)
+			return nil, fmt.Errorf("read the retained MQTT messages: %w", temporary(err))
 		}
 		var data []byte
 		for i := range messages {
@@ -83,8 +74,8 @@ func (b retainedBackup) Import(ctx context.Context, m *archive.Manifest) error {
 			continue
 		}
 		b.server.Enable()
-		if err := retryUnavailable(func() error { return b.server.Publish(ctx, server.Identity{Owner: true}, messages...) }); err != nil {
-			return fmt.Errorf("restore the retained MQTT messages: %w", err)
+		if err := b.server.Publish(ctx, server.Identity{Owner: true}, messages...); err != nil {
+			return fmt.Errorf("restore the retained MQTT messages: %w", temporary(err))
 		}
 	}
 	return nil
@@ -116,11 +107,10 @@ func decodePage(z archive.Znode) ([]server.Message, error) {
 	return messages, err
 }
 
-func retryUnavailable(attempt func() error) error {
-	err := attempt()
-	for i := 1; i < backupAttempts && errors.Is(err, server.ErrUnavailable); i++ {
-		time.Sleep(backupBackoff)
-		err = attempt()
+// temporary lets a backup or a restore continue after the hub has moved.
+func temporary(err error) error {
+	if errors.Is(err, server.ErrUnavailable) {
+		return ownstate.TemporaryError{Err: err}
 	}
 	return err
 }

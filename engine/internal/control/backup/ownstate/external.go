@@ -6,6 +6,15 @@ import (
 	"cairn/engine/internal/storage/archive"
 )
 
+// TemporaryError is an error of an External part after which the backup or the restore calls it again.
+type TemporaryError struct{ Err error }
+
+// Error implements error.
+func (e TemporaryError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e TemporaryError) Unwrap() error { return e.Err }
+
 // External is a Part whose state is outside the tree. A backup stores that state in the form of
 // znodes, which the Part validates as usual. Both methods may block.
 type External interface {
@@ -16,17 +25,19 @@ type External interface {
 	Import(context.Context, *archive.Manifest) error
 }
 
-// ExportExternal adds the state of each External part to the manifest.
+// ExportExternal adds the state of each External part to the manifest, or nothing after an error.
 func ExportExternal(ctx context.Context, m *archive.Manifest, parts []Part) error {
+	state := m.State
 	for _, part := range parts {
 		if external, ok := part.(External); ok {
 			znodes, err := external.Export(ctx)
 			if err != nil {
 				return err
 			}
-			m.State = append(m.State, znodes...)
+			state = append(state, znodes...)
 		}
 	}
+	m.State = state
 	return nil
 }
 
