@@ -13,6 +13,7 @@ import (
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/zkconfig"
+	"cairn/engine/internal/services"
 )
 
 // openSpool sets up backup and restore. A backup holds the clients' znodes, and can also include
@@ -105,4 +106,6 @@ func (n *Node) applyServers(c quorum.Config, changed bool) {
 	}
 }
 
-func (n *Node) checkUnused() error { return cluster.CheckUnused(n.ensemble, n.spool) }
+func (n *Node) checkUnused() error {
+	return cluster.CheckUnused(n.ensemble, n.spool, func() string { return services.UnusedTopic(n.ensemble, n.deps.FS, n.cfg.Data) })
+}

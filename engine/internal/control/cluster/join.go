@@ -53,8 +53,9 @@ func (m *Manager) Join(ctx context.Context, q Joining, s identity.Secret) error 
 	return nil
 }
 
-// CheckUnused returns ErrInUse if clients have created znodes or topics.
-func CheckUnused(e *ensemble.Ensemble, s *spool.Spool) error {
+// CheckUnused returns ErrInUse if clients have created znodes or topics. Once the tree is readable, it
+// calls unusedTopic for a topic that does not count.
+func CheckUnused(e *ensemble.Ensemble, s *spool.Spool, unusedTopic func() string) error {
 	err := s.HoldsNothing()
 	if errors.Is(err, spool.ErrNotEmpty) {
 		return ErrInUse
@@ -62,11 +63,12 @@ func CheckUnused(e *ensemble.Ensemble, s *spool.Spool) error {
 	if err != nil {
 		return err
 	}
+	ignored := unusedTopic()
 	var topics []string // stays empty if the node has never run a broker
 	err = e.View(func(t *znode.Tree, _ *ensemble.Watches) {
 		topics, _, _ = t.Children(path.Dir(catalog.TopicPath("t")), znode.Box())
 	})
-	if err == nil && slices.ContainsFunc(topics, func(topic string) bool { return !catalog.IsInternal(topic) }) {
+	if err == nil && slices.ContainsFunc(topics, func(topic string) bool { return topic != ignored && !catalog.IsInternal(topic) }) {
 		err = ErrInUse
 	}
 	return err

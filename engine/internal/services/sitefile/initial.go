@@ -2,11 +2,14 @@ package sitefile
 
 import (
 	"context"
+	"maps"
 
 	v1 "cairn/engine/api"
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/services/mqtt/recording"
 	"cairn/engine/internal/services/sitefile/resource"
 )
 
@@ -26,6 +29,10 @@ func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Re
 	if err != nil {
 		return "", err
 	}
+	topics := maps.Clone(have["topic"])
+	if err := s.store.View(func(t *znode.Tree) { delete(topics, recording.DefaultTopic(t)) }); err != nil {
+		return "", err
+	}
 	restored, err := s.store.Read(restoredPath)
 	switch {
 	case err != nil:
@@ -38,7 +45,7 @@ func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Re
 		return "the cluster has already applied a site file", nil
 	case restored != nil:
 		return "the cluster was restored from a backup", nil
-	case mode != v1.InitialFirstBoot && len(have["topic"]) > 0:
+	case mode != v1.InitialFirstBoot && len(topics) > 0:
 		return "the cluster already has topics", nil
 	}
 	return "", nil
