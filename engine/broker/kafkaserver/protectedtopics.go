@@ -67,9 +67,10 @@ func (r *request) isReservedName(topic string) bool {
 }
 
 // isPrivate reports whether the operation would write a private log, or reveal its records to a
-// network client. No ACL and no client id overrides this rule.
+// network client. No ACL and no client id overrides this rule. DescribeProducers needs READ, but
+// reveals no record, and a search for hanging transactions asks about every topic.
 func (r *request) isPrivate(o acl.Operation, topic string) bool {
-	return catalog.IsPrivate(topic) && (o == acl.Write || o == acl.Read && !r.conn.hasFullAccess())
+	return catalog.IsPrivate(topic) && (o == acl.Write || o == acl.Read && !r.conn.hasFullAccess() && kmsg.Key(r.api.key) != kmsg.DescribeProducers)
 }
 
 // mayWriteInternal reports whether the client may produce to an internal topic. The writer of a
