@@ -11,6 +11,7 @@ const (
 	Kafka     = "kafka"
 	ZooKeeper = "zookeeper"
 	HTTP      = "http"
+	MQTT      = "mqtt"
 )
 
 // Listener describes one client listener and what it requires of clients.
@@ -79,6 +80,7 @@ const (
 	ZooKeeperAuthentication Protection = "require authentication on the ZooKeeper listener"
 	ZooKeeperTLS            Protection = "require TLS on the ZooKeeper listener"
 	HTTPAuthentication      Protection = "require authentication on the HTTP listener"
+	MQTTAuthentication      Protection = "require authentication on the MQTT listeners"
 )
 
 // Protections returns the protections in which the nodes of a cluster must not differ. It leaves
@@ -89,7 +91,7 @@ func (p Policy) Protections() (list []Protection) {
 			list = append(list, protections...)
 		}
 	}
-	add(p.Authentication, KafkaAuthentication, ZooKeeperAuthentication, HTTPAuthentication)
+	add(p.Authentication, KafkaAuthentication, ZooKeeperAuthentication, HTTPAuthentication, MQTTAuthentication)
 	add(p.TLS, KafkaTLS, ZooKeeperTLS)
 	add(p.ACLs, KafkaACLs, KafkaDenyByDefault)
 	return list
@@ -111,6 +113,8 @@ func (n Node) coverage(what Protection) coverage {
 		service = ZooKeeper
 	case HTTPAuthentication:
 		service = HTTP
+	case MQTTAuthentication:
+		service = MQTT
 	}
 	listeners := slices.DeleteFunc(slices.Clone(n.Listeners), func(l Listener) bool { return l.Service != service })
 	c := coverage{applies: len(listeners) > 0, protected: true, onNetwork: slices.ContainsFunc(listeners, Listener.onNetwork)}

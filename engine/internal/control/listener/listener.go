@@ -22,7 +22,7 @@ import (
 )
 
 // MQTT is the Spec.Protocol of MQTT listeners.
-const MQTT = "mqtt"
+const MQTT = policy.MQTT
 
 // Spec describes a listener that a service wants.
 type Spec struct {
@@ -44,6 +44,8 @@ type Spec struct {
 	Login bool
 	// AdminsNeedTLS refuses an admin's password on a plaintext connection.
 	AdminsNeedTLS bool
+	// HandshakeFailed, if set, is called for a client that fails its TLS handshake, or lacks required TLS.
+	HandshakeFailed func(from net.Addr, err error)
 }
 
 // Error reports a listener that cannot be opened.

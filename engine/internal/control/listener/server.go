@@ -39,7 +39,7 @@ type server struct {
 func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
 	a := deps.Accounts
 	s := &server{spec: spec, deps: deps, places: places, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
-	s.tls, s.passwords = s.certificates.LenientConfig(), access.NewPasswords(a.Users, s.now)
+	s.tls, s.passwords = forBrowsers(s.certificates.LenientConfig()), access.NewPasswords(a.Users, s.now)
 	s.door = door.New(door.Config{
 		What: spec.Name + " connection", Address: spec.Address, Listen: deps.Listen, Log: deps.Log,
 		Places: places, Patient: true,
@@ -88,11 +88,17 @@ func (s *server) detectTLS(ctx context.Context, c net.Conn) (net.Conn, *x509.Cer
 		return c, nil, nil
 	case err != nil:
 		return nil, nil, err
-	case first != door.TLSFirst:
-		return door.Unread(c, first), nil, s.deps.Policy.Get().Check(true, false)
 	}
-	secure, err := admission.Handshake(ctx, door.Unread(c, first), s.tls)
-	return secure, nil, err
+	stream := door.Unread(c, first)
+	if first == door.TLSFirst {
+		stream, err = admission.Handshake(ctx, stream, s.tls)
+	} else {
+		err = s.deps.Policy.Get().Check(true, false)
+	}
+	if err != nil && s.spec.HandshakeFailed != nil {
+		s.spec.HandshakeFailed(c.RemoteAddr(), err)
+	}
+	return stream, nil, err
 }
 
 func (s *server) serve(g *door.Guest) {
