@@ -55,11 +55,12 @@ func newLAN(t *testing.T, nodes int, prefix ...string) *lan {
 	}
 	for id := 1; id <= nodes; id++ {
 		l.enter = append(l.enter, l.addMachine(id))
-		flags := []string{"--kafka-listen", ":9092", "--http-listen", ":9600", "--mqtt-listen", ":1883", "--floating-ip", floatingIP}
+		flags := []string{"--kafka-listen", ":9092", "--http-listen", ":9600", "--floating-ip", floatingIP}
 		if nodes > 1 {
 			flags = append(flags, "--join", strings.Join(members, ","))
 		}
 		n := l.Add(harness.Config{Prefix: slices.Concat(l.enter[id-1], prefix), Flags: flags})
+		n.Configure(`mqtt-listen = ":1883"`)
 		n.Kafka, n.HTTP = fmt.Sprint(subnet, id, ":9092"), fmt.Sprint(subnet, id, ":9600")
 	}
 	return l
@@ -96,14 +97,19 @@ func (l *lan) holders() (all []*harness.Node) {
 }
 
 // settle waits until only the hub's node has the address.
-func (l *lan) settle() (hub *harness.Node) {
+func (l *lan) settle() *harness.Node {
 	l.t.Helper()
 	l.awaitInSync()
+	return l.settleOn(l.hub)
+}
+
+func (l *lan) settleOn(want func() *harness.Node) (holder *harness.Node) {
+	l.t.Helper()
 	harness.Until(l.t, "one holder", func() bool {
-		hub = l.hub()
-		return slices.Equal(l.holders(), []*harness.Node{hub})
+		holder = want()
+		return slices.Equal(l.holders(), []*harness.Node{holder})
 	})
-	return hub
+	return holder
 }
 
 // The device has no timeout for acknowledgements, so it depends on a reset from the new holder.
@@ -141,6 +147,20 @@ func TestFloatingAddress(t *testing.T) {
 	l.settle()
 	keepConnected(t, only, reader.id, reader.serve)
 	reader.awaitAll(t, device)
+}
+
+func TestFloatingAddressStaysWithTheNodeThatListens(t *testing.T) {
+	l := newLAN(t, 3)
+	listening := l.Nodes[2]
+	l.Nodes[0].Configure("")
+	l.Nodes[1].Configure("")
+	l.Start()
+	l.awaitInSync()
+	l.Stop(listening)
+	l.settleOn(l.hub)
+	l.Start(listening)
+	l.settleOn(func() *harness.Node { return listening })
+	harness.Must(t, connect(t, floatingIP+":1883", login{}).publish("a"))
 }
 
 func TestFloatingAddressServesOtherProtocols(t *testing.T) {

@@ -2,6 +2,7 @@ package floatingip
 
 import (
 	"encoding/json"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -24,6 +25,19 @@ type candidate struct {
 	Epoch int64 `json:"epoch"`
 	// MACs tell this node from a machine that uses the address by mistake.
 	MACs []string `json:"macs"`
+	// MQTT means that the node accepts MQTT clients at the address.
+	MQTT bool `json:"mqtt"`
+}
+
+func (c candidate) live(metadata *catalog.Snapshot) bool {
+	b := metadata.Broker(c.Node)
+	return b != nil && b.Epoch == c.Epoch
+}
+
+// onAllInterfaces reports whether a listener at host:port also serves the floating address.
+func onAllInterfaces(listen string) bool {
+	host, _, _ := net.SplitHostPort(listen) // the configuration has validated it
+	return host == "" || net.ParseIP(host).IsUnspecified()
 }
 
 func readCandidates(table *metastore.Table, address netip.Addr) (all []candidate) {
@@ -38,11 +52,16 @@ func readCandidates(table *metastore.Table, address netip.Addr) (all []candidate
 
 // holderOf returns the node that should hold the address, or 0 if there is none.
 func holderOf(all []candidate, metadata *catalog.Snapshot) int32 {
-	var live, preferred []int32
+	var live, listening, preferred []int32
 	for _, c := range all {
-		if b := metadata.Broker(c.Node); b != nil && b.Epoch == c.Epoch {
-			live = append(live, c.Node)
+		if c.live(metadata) {
+			if live = append(live, c.Node); c.MQTT {
+				listening = append(listening, c.Node)
+			}
 		}
+	}
+	if listening != nil {
+		live = listening
 	}
 	if t := metadata.Topic(catalog.MQTTTopic); t != nil && t.Partition(0) != nil {
 		// During an election, the first live replica is the likely hub, which saves a second move.

@@ -77,6 +77,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		return service.Service{}, nil
 	}
 	k := &keeper{env: env, store: metastore.New(env.Ensemble), own: candidate{Node: cfg.NodeID, Address: cfg.FloatingIP}}
+	k.own.MQTT = slices.ContainsFunc(cfg.MQTT.Listen, onAllInterfaces)
 	k.status.Store(&status{})
 	k.offers = k.store.Table(candidatesPath, nil)
 	if err := k.offers.Subscribe(nil); err != nil {
@@ -158,9 +159,17 @@ func (k *keeper) check(now time.Duration) {
 }
 
 func (k *keeper) probe(address floating.Address) error {
-	other, err := address.Probe(func(mac string) bool {
+	known := func(mac string) bool {
 		return slices.ContainsFunc(readCandidates(k.offers, address.IP), func(c candidate) bool { return slices.Contains(c.MACs, mac) })
-	})
+	}
+	other, err := address.Probe(known)
+	if other != "" { // a new holder's ARP can arrive before its offer
+		ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+		defer cancel()
+		if k.store.Sync(ctx) == nil && known(other) {
+			other, err = address.Probe(known)
+		}
+	}
 	if other != "" {
 		return fmt.Errorf("the machine %s uses it; choose an unused address outside the DHCP range", other)
 	}
