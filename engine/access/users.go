@@ -55,6 +55,9 @@ type Client struct {
 	issuer  string // the cluster CA that signed the client's certificate, if any; see CertifiedBy
 }
 
+// Created returns the Entry.Created of the client's user, or 0 for an external client.
+func (c Client) Created() int64 { return c.created }
+
 // Vouched returns an external client, meaning a client that was authenticated by the operator's own
 // CA, token issuer or password list. Its name need not be a user of the cluster.
 func Vouched(name string) Client { return Client{Name: name, foreign: true} }

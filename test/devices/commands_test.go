@@ -39,7 +39,7 @@ func TestCommands(t *testing.T) {
 		{line: "status", out: "Sessions 1, 1 connected Subscriptions 1 Retained 1"},
 		{line: "clients --json", out: `"subscriptions":[{"filter":"valves/#","qos":1}]`},
 		{line: "disconnect .."},
-		{line: "clients", out: ".. - absent"},
+		{line: "clients", out: ".. - offline"},
 		{line: "disconnect .. --delete-session"},
 		{line: "disconnect ..", errs: "there is no MQTT client"},
 		{line: "publish large --file -", in: strings.Repeat("x", 1_000_000)},

@@ -93,3 +93,35 @@ func (c *cluster) awaitRecorded(publishers []*publisher) {
 		return err
 	})
 }
+
+// Each round kills the hub while the sink has a backlog, and the last kills the sink's node too.
+func TestTheSinkContinuesThroughFailovers(t *testing.T) {
+	const rounds, records, topic = 4, 1000, "load/1/sink"
+	c := startCluster(t, harness.Config{Nodes: 3})
+	s := newSubscriber(t, c.addresses[0], "reader", 1)
+	keepConnected(t, c.addresses, s.id, s.serve)
+	c.CLI("topic", "create", "commands", "--partitions", "1")
+	c.CLI("connect", "create", "out", "--type", "mqtt-sink", "topics=commands", "mqtt.topic="+topic, "max.in.flight=10")
+	await := func(count int64) {
+		harness.Promptly(t, time.Millisecond, "the sink", func() error { return s.has(t, topic, count) })
+	}
+	for round := range int64(rounds) {
+		c.awaitInSync()
+		victims := []*harness.Node{c.hub()}
+		if round == rounds-1 {
+			victims = c.Nodes
+		}
+		var lines []byte
+		for i := range int64(records) {
+			lines = fmt.Appendln(lines, round*records+i)
+		}
+		_, err := c.Any().TryCLI(string(lines), "produce", "commands")
+		harness.Must(t, err)
+		await(round*records + 1)
+		if c.Kill(victims...); len(victims) == 1 {
+			await((round + 1) * records)
+		}
+		c.Start(victims...)
+	}
+	await(rounds * records)
+}

@@ -24,6 +24,7 @@ var python, classpath, nodeModules string
 func TestMain(m *testing.M) {
 	paths := strings.Split(harness.NeedDownload("TEST_MQTT_CLIENTS", prepare, "$venv/bin/python\n$cache/$jars/libs/*\n$cache/$modules/node_modules"), "\n")
 	python, classpath, nodeModules = paths[0], paths[1], paths[2]
+	harness.NeedRelease(release)
 	harness.MainIsolated(m, harness.Tool{Command: "mosquitto", Package: "mosquitto"}, harness.Tool{Command: "mosquitto_pub", Package: "mosquitto-clients"})
 }
 

@@ -76,10 +76,16 @@ func TestLoginsAndRevocation(t *testing.T) {
 	c.CLI("user", "certificate", "ann", "--renew")
 	wantClosed(t, byCertificate)
 	wantRefused(t, at, certified, nil)
-	harness.Must(t, byPassword.publish("a"))
+	harness.Must(t, byPassword.publish("a"), byPassword.subscribe("b", 1))
 	harness.Must(t, c.Any().API("DELETE", "/users/ann", nil, nil))
 	wantClosed(t, byPassword)
 	harness.Must(t, admin.publish("a"))
+	harness.Until(t, "the end of the session", func() bool { return !strings.Contains(c.CLI("mqtt", "clients"), "boiler") })
+
+	wantRefused(t, at, login{tls: &tls.Config{}}, nil)
+	awaitOutput(t, c.Any(), "TLS handshake failed", "doctor", "--json")
+	wantRefused(t, at, login{will: "#"}, nil)
+	awaitOutput(t, c.Any(), "no valid CONNECT", "doctor", "--json")
 }
 
 // The clients use a node other than the hub's, where their rights are checked.
@@ -103,12 +109,13 @@ func TestPolicyAndACLs(t *testing.T) {
 	hub.CLI("security", "enable", "--yes")
 	wantClosed(t, guest)
 	wantRefused(t, at, login{user: "boiler", password: harness.Password}, nil)
+	awaitOutput(t, c.Nodes[hub.ID%3], "required login or TLS", "doctor", "--json")
 	if panel.subscribe("#", 0) == nil {
 		t.Fatal("a user without an ACL may subscribe")
 	}
 
 	const allow, deny = "[[mqtt_acl]]\nuser = 'panel'\noperations = ['read']\nfilter = 'plant/#'\n",
-		"[[mqtt_acl]]\nuser = 'panel'\noperations = 'all'\nfilter = '+/+/key'\npermission = 'deny'\n"
+		"[[mqtt_acl]]\nuser = 'User:panel'\noperations = 'all'\nfilter = '+/+/key'\npermission = 'deny'\n"
 	hub.CLI("apply", c.File("site.toml", allow+deny))
 	hub.CLI("diff", c.File("export.toml", hub.CLI("export")))
 	harness.Must(t, panel.subscribe("#", 0), admin.publish("office"), boiler.publish("plant/boiler/key"), boiler.publish("plant/boiler/t"))

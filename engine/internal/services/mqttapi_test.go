@@ -2,6 +2,7 @@ package services_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -68,6 +69,7 @@ func TestMQTTRoutesFollowTheACLs(t *testing.T) {
 	for _, operation := range []string{"read", "write"} {
 		admin.do("POST", "/mqtt/acls", fields{"acls": []fields{{"user": "bob", "permission": "allow", "operation": operation, "filter": "users/{user}/#"}}}).want(200)
 	}
+	admin.do("POST", "/mqtt/acls", fields{"acls": []fields{{"user": "User:bob", "permission": "deny", "operation": "read", "filter": "#"}}}).want(400)
 	admin.do("POST", "/mqtt/messages", retainedMessage("users/alice/a", "secret")).want(204)
 	bob.do("POST", "/mqtt/messages", retainedMessage("users/bob/a", "20 °C")).want(204)
 	for _, h := range []client{bob, c.as("viewer")} {
@@ -109,8 +111,14 @@ func TestDefaultMQTTSourceGivesWayToARestore(t *testing.T) {
 	}
 	replacement := recordingCluster(t, clusterOptions{}).owner()
 	recordMessage(replacement, "early")
-	if notes := string(replacement.do("POST", "/restore", backup).want(200).Body); !strings.Contains(notes, "had recorded (1)") {
-		t.Errorf("the notes are %s", notes)
+	// The first run fails after it has replaced the topic, and the second must keep the first's copy.
+	if r := replacement.do("POST", "/restore", backup[:len(backup)-1]); !strings.Contains(string(r.Body), "restore is incomplete") {
+		t.Fatalf("a truncated backup gives %s", r.Body)
+	}
+	replacement.do("POST", "/restore", backup).want(200)
+	kept := regexp.MustCompile(`mqtt-until-[0-9-]+`).Find(replacement.do("GET", "/topics", nil).want(200).Body)
+	if body := string(replacement.do("GET", "/topics/"+string(kept)+"/records", nil).want(200).Body); strings.Count(body, `"early"`) != 1 {
+		t.Errorf("the topic %q has %s", kept, body)
 	}
 	recordMessage(replacement, "later", "saved")
 

@@ -43,6 +43,10 @@ func (r reporter) findings() []doctor.Finding {
 
 // tallyFindings returns at most one finding for each code.
 func tallyFindings(s *server.Status) (all []doctor.Finding) {
+	if s.DiskFull {
+		all = append(all, doctor.Finding{Grade: doctor.Bad, Code: codeLimit, Subject: "cluster", Text: fmt.Sprintf(
+			"the MQTT server refuses QoS 1 and 2 because the disk of node %d is full, so free some space there", s.Node)})
+	}
 	for _, rule := range []struct {
 		cause      state.Cause
 		code       doctor.Code
@@ -59,14 +63,14 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		{state.DroppedTooLarge, codeDropped, doctor.Note, "message", "dropped %s above a subscriber's maximum packet size (latest: %q)"},
 		{state.DroppedSession, codeDropped, doctor.Note, "message", "dropped %s of expired or deleted sessions (latest: %q)"},
 		{state.DroppedExpired, codeDropped, doctor.Note, "message", "dropped %s that expired before delivery (latest: %q)"},
-		{state.RefusedDiskFull, codeLimit, doctor.Bad, "message", "refused %[1]s because its disk was full, so free some space"},
 		{state.RefusedSessions, codeLimit, doctor.Bad, "request", "refused %s to connect or subscribe (latest: %q), so raise --memory"},
 		{state.RefusedRetained, codeLimit, doctor.Bad, "message", "refused to retain %s (latest: %q), so delete retained messages or raise --memory"},
+		{state.RefusedDiskFull, codeLimit, doctor.Note, "message", "refused %[1]s because its disk was full"},
 		{state.EvictedSessions, codeLimit, doctor.Note, "session", "evicted %s (latest: %q), so give clients stable IDs or clean sessions"},
-		{state.ClosedStalled, codeLimit, doctor.Note, "connection", "closed %s that stalled and blocked other subscribers (latest: %q), so check those clients or raise --memory"},
+		{state.ClosedStalled, codeLimit, doctor.Note, "connection", "closed %s that stalled and blocked other clients (latest: %q), so check those clients or raise --memory"},
 		{state.RefusedDenied, codeRefused, doctor.Note, "request", "refused %s without permission (latest: %q)"},
 		{state.RefusedOwner, codeRefused, doctor.Note, "connection", "refused %s to another user's session (latest: %q), so change the client ID or delete that session"},
-		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB (latest: %q)"},
+		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB, 1,024 properties or 16 KiB of aliases (latest: %q)"},
 		{state.RefusedMalformed, codeRefused, doctor.Note, "connection", "closed %s that violated the protocol (latest: %q)"},
 	} {
 		t := s.Tallies[rule.cause]

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/doctor"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/engine/internal/services/mqtt/state"
 )
@@ -20,6 +21,16 @@ func TestEachCauseIsAFindingForADay(t *testing.T) {
 		}
 		if s.Now++; tallyFindings(&s) != nil {
 			t.Errorf("cause %d is reported for longer than a day", cause)
+		}
+	}
+}
+
+func TestAFullDiskIsBadOnlyWhileItIsFull(t *testing.T) {
+	for full, want := range map[bool]doctor.Grade{true: doctor.Bad, false: doctor.Note} {
+		s := server.Status{DiskFull: full}
+		s.Tallies[state.RefusedDiskFull].Count = 1
+		if got := tallyFindings(&s); len(got) != 1 || got[0].Grade != want {
+			t.Errorf("full is %v: %+v", full, got)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/mqtt/state"
 	"cairn/platform/observe"
 )
 
@@ -64,6 +65,7 @@ func (r reporter) writeMetrics(out io.Writer) {
 	write("cairn_mqtt_received_messages_total", s.Received)
 	write("cairn_mqtt_sent_messages_total", s.Sent)
 	byReason("cairn_mqtt_dropped_messages_total", s.Dropped)
+	write("cairn_mqtt_withheld_messages_total", s.Tallies[state.DroppedDenied].Count)
 	byReason("cairn_mqtt_refused_total", s.Refused)
 	write("cairn_mqtt_evicted_sessions_total", s.Evicted)
 }

@@ -59,7 +59,7 @@ func statusCommand() *cobra.Command {
 
 func clientsCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "clients", Short: "List the connected clients, and the sessions of absent ones", Args: cobra.NoArgs, Example: "  cairn mqtt clients",
+		Use: "clients", Short: "List the connected clients, and the sessions of offline ones", Args: cobra.NoArgs, Example: "  cairn mqtt clients",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var rows [][]any
 			out := cli.NewPrinter(c)
@@ -81,7 +81,7 @@ func clientsCommand() *cobra.Command {
 }
 
 func clientRow(c *api.MQTTClient) []any {
-	state := "absent"
+	state := "offline"
 	if c.Connected {
 		state = "connected"
 	}

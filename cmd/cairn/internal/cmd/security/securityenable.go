@@ -18,8 +18,8 @@ import (
 func securityEnable() *cobra.Command {
 	c := &cobra.Command{
 		Use: "enable", Short: "Require authentication, TLS and ACLs on all nodes, without a restart", Args: cobra.NoArgs,
-		Long: "Set the cluster's security policy: every Kafka, ZooKeeper and HTTP client must authenticate and\n" +
-			"use TLS, and Kafka ACLs are enforced. The ports stay the same, and nodes that join later adopt\n" +
+		Long: "Set the cluster's security policy: every Kafka, ZooKeeper, MQTT and HTTP client must authenticate\n" +
+			"and use TLS, and ACLs are enforced. The ports stay the same, and nodes that join later adopt\n" +
 			"the policy. The cluster must have an admin user.\n\n" +
 			"The command first lists the clients that the policy would refuse. If there are any, it asks for\n" +
 			"confirmation. To reconfigure them without downtime, use --transition: each port then accepts\n" +

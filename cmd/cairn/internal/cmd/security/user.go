@@ -188,7 +188,7 @@ func userCertificate() *cobra.Command {
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",
 	}
 	to := c.Flags().String("to", "", "new file to write the key and certificate to, or - for standard output; the file must not exist yet (default: NAME.pem)")
-	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; open connections are not closed")
+	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; only MQTT connections are closed")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		q := node.UserChange{Name: args[0], Others: *renew}
 		if cli.IsStdout(*to) {

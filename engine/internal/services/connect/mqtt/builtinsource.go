@@ -24,6 +24,8 @@ const (
 	// The built-in MQTT server's log was full, and lost messages that a paused or blocked source had
 	// not recorded.
 	codeBacklogDropped task.Code = "mqtt-backlog-dropped"
+	// The built-in MQTT server's log was damaged where a source had not read it yet.
+	codeBacklogDamaged task.Code = "mqtt-backlog-damaged"
 	// The built-in MQTT server no longer had a source's subscription, for example after damage to its
 	// log. The source subscribed again.
 	codeSubscriptionReset task.Code = "mqtt-subscription-reset"
@@ -223,6 +225,10 @@ func (r *recorder) record(ctx context.Context, b *server.Batch) (size int64, _ e
 	}
 	if b.Next <= r.at.Offset {
 		return 0, nil
+	}
+	if b.Damaged {
+		r.env.Incident(task.Incident{Code: codeBacklogDamaged, Effect: task.Gap,
+			Text: "the log of " + builtinName + " has lost damaged records, so topic " + r.topic + " lacks any messages among them"})
 	}
 	meters, count, before := r.env.Meters, int64(len(b.Messages)), r.writer.Delivered()
 	meters.BacklogRecords.Store(max(b.Feed.Behind, count))

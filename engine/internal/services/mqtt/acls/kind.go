@@ -61,7 +61,7 @@ func expand(given resource.Values) (map[string]resource.Values, error) {
 }
 
 func aclOf(v resource.Values) v1.MQTTACL {
-	return v1.MQTTACL{User: v["user"], Permission: cmp.Or(v["permission"], rights.Allow), Operation: v["operations"], Filter: v["filter"]}
+	return v1.MQTTACL{User: strings.TrimPrefix(v["user"], "User:"), Permission: cmp.Or(v["permission"], rights.Allow), Operation: v["operations"], Filter: v["filter"]}
 }
 
 func describe(acls []v1.MQTTACL) map[string]resource.Values {

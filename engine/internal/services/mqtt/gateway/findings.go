@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// This node has refused MQTT clients in the last 15 minutes, for their login or their web page.
+	// This node has refused MQTT clients in the last 15 minutes, for their TLS handshake, CONNECT
+	// packet, login or web page.
 	codeRefused doctor.Code = "mqtt-logins-refused"
 	// This node has refused MQTT clients in the last 15 minutes, because it has too many.
 	codeFull doctor.Code = "mqtt-connections-full"
@@ -34,6 +35,8 @@ const (
 	refusedPolicy
 	refusedOrigin
 	refusedLimit
+	refusedHandshake
+	refusedProtocol
 )
 
 var reasons = [...]struct{ label, text string }{
@@ -41,6 +44,8 @@ var reasons = [...]struct{ label, text string }{
 	refusedPolicy:      {"policy", "it lacked the required login or TLS"},
 	refusedOrigin:      {"origin", "its web page is not listed in mqtt-origins"},
 	refusedLimit:       {"limit", "raise --memory"},
+	refusedHandshake:   {"handshake", "its TLS handshake failed, so check its clock and that it trusts `cairn cluster ca`"},
+	refusedProtocol:    {"protocol", "it sent no valid CONNECT packet; the log has the reason"},
 }
 
 // refusal counts the refusals for one reason, and describes the latest.

@@ -54,6 +54,7 @@ func Open(s *server.Server) service.Open {
 		env.Listeners.ReportUnauthorized(g.authorizer.Unauthorized)
 		s.Configure(server.Options{
 			Listening: len(g.cfg.Listen) > 0, KeepAliveMax: cmp.Or(g.cfg.KeepAliveMax, math.MaxUint16*time.Second), Authorize: g.authorize,
+			Deleted: g.authorizer.Deleted, UsersVersion: g.authorizer.Version,
 		})
 		return service.Service{Listeners: g.listeners(), Metrics: g.writeMetrics, Findings: g.findings}, nil
 	}
@@ -69,7 +70,7 @@ func (g *gateway) listeners() (specs []listener.Spec) {
 		}
 		specs = append(specs, listener.Spec{
 			Name: name, Flag: "mqtt-listen", Address: address, Protocol: listener.MQTT, Serve: g.serve,
-			ConnectionsMax: g.connectionsMax, Login: g.cfg.Login, AdminsNeedTLS: true,
+			ConnectionsMax: g.connectionsMax, Login: g.cfg.Login, AdminsNeedTLS: true, HandshakeFailed: g.refuseHandshake,
 		})
 	}
 	return specs
@@ -84,30 +85,45 @@ func (g *gateway) serve(c *listener.Conn) {
 	if first[0] == 'G' { // GET; MQTT begins with 0x10
 		socket, err := upgrade(stream, origins{g.cfg.Origins, c.LocalIP()})
 		if err != nil {
-			g.refuseUpgrade(c, err)
+			g.refuse(c, "MQTT over WebSocket refused", err)
 			return
 		}
 		stream, plain, secure = socket, overWS, overWSS
 		defer socket.finish()
 	}
-	conn := server.Conn{Conn: stream, Transport: plain, Login: func(given server.Credentials) (string, error) { return g.login(c, given) }}
+	conn := server.Conn{
+		Conn: stream, Transport: plain, Invalid: func(err error) { g.refuse(c, "invalid MQTT CONNECT", err) },
+		Login: func(given server.Credentials) (string, int64, error) { return g.login(c, given) },
+	}
 	if c.Encrypted() {
 		conn.Transport = secure
 	}
 	g.server.Serve(conn)
 }
 
-func (g *gateway) refuseUpgrade(c *listener.Conn, err error) {
+// refuse counts and logs a connection that has failed before its login.
+func (g *gateway) refuse(c *listener.Conn, message string, err error) {
+	why := refusedProtocol
 	if errors.Is(err, errOrigin) {
-		g.refusals.add(refusedOrigin, c.RemoteAddr(), g.now())
+		why = refusedOrigin
 	}
-	if times, due := g.logLimit.Due("upgrade", g.now()); due {
-		g.env.Observer.Log.Warn("MQTT over WebSocket refused", "remote", c.RemoteAddr().String(), "reason", err, "times", times)
+	g.refusals.add(why, c.RemoteAddr(), g.now())
+	if times, due := g.logLimit.Due(message, g.now()); due {
+		g.env.Observer.Log.Warn(message, "remote", c.RemoteAddr().String(), "reason", err, "times", times)
 	}
 }
 
+// refuseHandshake implements listener.Spec.HandshakeFailed.
+func (g *gateway) refuseHandshake(from net.Addr, err error) {
+	why := refusedHandshake
+	if errors.Is(err, policy.ErrPlaintext) {
+		why = refusedPolicy
+	}
+	g.refusals.add(why, from, g.now())
+}
+
 // login implements server.Conn.Login.
-func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, error) {
+func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, int64, error) {
 	// Many devices cannot omit the user name: neither beside a certificate, nor for an open server.
 	if given.Password == "" && c.Certified() || !g.env.Accounts.Users.Any() {
 		given.User = ""
@@ -116,18 +132,18 @@ func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, err
 	why := refusedPolicy
 	switch {
 	case err == nil && user == nil:
-		return "", nil
+		return "", 0, nil
 	case err == nil:
-		return user.Name, nil
+		return user.Name, user.Created(), nil
 	case errors.Is(err, listener.ErrCredentials):
 		why, err = refusedCredentials, server.ErrCredentials
 	case errors.Is(err, listener.ErrFull):
 		why, err = refusedLimit, server.ErrQuota
 	case !errors.Is(err, listener.ErrAnonymous) && !errors.Is(err, policy.ErrAnonymous) && !errors.Is(err, policy.ErrPlaintext):
-		return "", server.ErrUnavailable // admission control has closed the connection, and counts that
+		return "", 0, server.ErrUnavailable // admission control has closed the connection, and counts that
 	}
 	g.refusals.add(why, c.RemoteAddr(), g.now())
-	return "", err
+	return "", 0, err
 }
 
 // authorize implements server.Options.Authorize.

@@ -31,7 +31,7 @@ const (
 	closeTimeout = time.Second
 )
 
-var errOrigin = errors.New("add the host of the web page to the setting mqtt-origins")
+var errOrigin = errors.New("serve the web page over HTTP or HTTPS, and add its host to the setting mqtt-origins")
 
 // origins says which web pages may connect. Without this check, any page that is opened on the site's
 // network could use a server that requires no login.

@@ -33,6 +33,9 @@ func (h *Hub) depart(x *state.Session, how departure) {
 		h.publishWill(x)
 		a.WillAt = 0
 	}
+	if x.Expiry == 0 {
+		h.leaveGroups(x.Subscriptions...)
+	}
 	if x.Expiry != neverExpires {
 		a.EndAt = max(h.now+state.Seconds(x.Expiry), a.WillAt)
 	}
@@ -66,12 +69,12 @@ func (h *Hub) adoptOrphans() {
 
 // publishWill publishes a session's will, if it has one. The caller must clear a will that is denied.
 func (h *Hub) publishWill(x *state.Session) {
-	if len(x.Will) == 0 {
+	if len(x.Will) == 0 || h.deleted(x.User, x.UserID) {
 		return
 	}
 	m := new(state.Message)
 	if !m.Decode(x.Will) || !mayPublish(h.rightsOf(Identity{User: x.User, ClientID: x.ID}), m.Topic) {
-		h.count(state.RefusedDenied, 1, x.ID)
+		h.deny(x.ID, "will on", m.Topic)
 		return
 	}
 	m.Will, m.Keep = true, m.Retain && h.mayRetain(m)
@@ -80,13 +83,8 @@ func (h *Hub) publishWill(x *state.Session) {
 
 // deleteSession ends a session without a connection, although its client has not asked for that.
 func (h *Hub) deleteSession(x *state.Session) {
-	lost := x.Undelivered(x.Tail())
-	for _, sub := range x.Subscriptions {
-		if g := sub.Group; g != nil && len(g.Members) == 1 {
-			lost += g.Undelivered(g.Tail())
-		}
-	}
-	h.drop(x, state.DroppedSession, lost)
+	h.drop(x, state.DroppedSession, x.Undelivered(x.Tail()))
+	h.leaveGroups(x.Subscriptions...)
 	h.publishWill(x)
 	h.change(x.Stored, &state.Ended{ClientID: x.ID})
 }

@@ -8,10 +8,10 @@ const aliasCost = 48
 // aliases are a connection's topic aliases (section 3.3.2.3.4). The server gives its own to the first
 // topics that it sends, and never reassigns them.
 type aliases struct {
-	incoming    map[uint16]string
-	outgoing    map[string]uint16
-	outgoingMax int
-	bytes       int64
+	incoming             map[uint16]string
+	outgoing             map[string]uint16
+	outgoingMax          int
+	bytes, incomingBytes int64
 }
 
 // resolveAlias stores a packet's alias, or sets its topic.
@@ -30,12 +30,15 @@ func (c *Conn) resolveAlias(p *packet.Publish) error {
 	case p.Topic == "":
 		p.Topic = old
 		return nil
-	case !c.hub.reserve(growth, c.session.ID):
+	case a.incomingBytes+growth > aliasBytesMax:
+		return packet.TooLarge
+	case !c.hub.reserve(growth, c.session.ID, c.session.User):
 		return packet.QuotaExceeded
 	case a.incoming == nil:
 		a.incoming = map[uint16]string{}
 	}
 	a.incoming[p.Alias] = p.Topic
+	a.incomingBytes += growth
 	c.chargeAlias(growth)
 	return nil
 }
@@ -60,5 +63,5 @@ func (c *Conn) abbreviate(p *packet.Publish) {
 
 func (c *Conn) chargeAlias(bytes int64) {
 	c.aliases.bytes += bytes
-	c.hub.output.aliasBytes += bytes
+	c.hub.state.Charge(c.session, bytes)
 }

@@ -9,14 +9,30 @@ import (
 )
 
 func (h *Hub) freeSessionMemory() int64 {
-	return h.cfg.Limits.SessionMemory - h.state.Usage.SessionMemory - h.output.aliasBytes
+	return h.cfg.Limits.SessionMemory - h.state.Usage.SessionMemory
 }
 
 // reserve evicts the sessions of other clients until the given number of bytes is free: first those
 // with empty queues, and then the longest absent. It counts a refusal if that fails.
-func (h *Hub) reserve(bytes int64, clientID string) bool {
+//
+// A user who has half of the memory displaces no other user's sessions.
+func (h *Hub) reserve(bytes int64, clientID, user string) bool {
 	enough := func() bool { return bytes <= max(h.freeSessionMemory(), 0) }
-	for !enough() {
+	confined := len(h.state.UserMemory) > 1 && h.state.UserMemory[user]+bytes > h.cfg.Limits.SessionMemory/2
+	evictAbsent := func(idleOnly bool) {
+		for x := range h.state.Absent() {
+			if enough() {
+				break
+			}
+			if x.ID != clientID && (!confined || x.User == user) && (!idleOnly || x.Idle()) {
+				h.evict(x)
+			}
+		}
+	}
+	if confined {
+		evictAbsent(true)
+	}
+	for !confined && !enough() { // the same without a scan
 		x := h.state.NextIdle()
 		if x == nil {
 			break
@@ -25,14 +41,7 @@ func (h *Hub) reserve(bytes int64, clientID string) bool {
 			h.evict(x)
 		}
 	}
-	for x := range h.state.Absent() {
-		if enough() {
-			break
-		}
-		if x.ID != clientID {
-			h.evict(x)
-		}
-	}
+	evictAbsent(false)
 	if !enough() {
 		h.count(state.RefusedSessions, 1, clientID)
 	}

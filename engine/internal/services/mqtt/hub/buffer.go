@@ -67,6 +67,8 @@ func (h *Hub) broadcast(b *buffered, targets []state.Target) {
 		}
 		switch c := connOf(t.Session); {
 		case c == nil:
+		case !c.rights.MayReceive(b.Topic):
+			h.drop(t.Session, state.DroppedDenied, 1)
 		case c.canBuffer():
 			c.push(d)
 		default:

@@ -153,6 +153,8 @@ func (h *Hub) Close(c *Conn, reason packet.Reason) {
 	switch reason {
 	case packet.Malformed, packet.ProtocolError, packet.InvalidAlias, packet.ReceiveMaximumExceeded:
 		h.count(state.RefusedMalformed, 1, c.who.ClientID)
+	case packet.Busy:
+		h.count(state.ClosedStalled, 1, c.who.ClientID)
 	case packet.TooLarge:
 		h.count(state.RefusedTooLarge, 1, c.who.ClientID)
 	}
@@ -172,7 +174,7 @@ func (c *Conn) end(reason packet.Reason) *state.Session {
 	c.discardBuffer()
 	c.session, x.Connection = nil, nil
 	c.returnAssignments()
-	h.output.aliasBytes -= c.aliases.bytes
+	h.state.Charge(x, -c.aliases.bytes)
 	if !c.tap {
 		h.connections--
 	}

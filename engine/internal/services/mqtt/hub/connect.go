@@ -29,10 +29,11 @@ func (h *Hub) Open(tag any, hello *Hello) *Conn {
 	c := &Conn{
 		tag: tag, who: hello.Who, rights: h.rightsOf(hello.Who), node: hello.Node, since: h.now,
 		version: p.Version, bridge: p.Bridge, tap: len(hello.Tap) > 0, packetBytesMax: cmp.Or(p.PacketBytesMax, math.MaxUint32),
-		aliases: aliases{outgoingMax: int(min(p.AliasMax, aliasMax))},
+		aliases: aliases{outgoingMax: int(min(p.AliasMax, outgoingAliasMax))},
 	}
 	c.waiter = waiter{hub: h, run: c.flush}
 	record, ack := c.connected(p), hello.connack()
+	h.vacate(p.ClientID, c.who)
 	if reason := c.admit(p, record, ack); reason.Failed() {
 		c.refuse(reason)
 		return c
@@ -69,7 +70,7 @@ func (hello *Hello) connack() packet.Connack {
 
 // connected returns the record for a new session.
 func (c *Conn) connected(p *packet.Connect) *state.Connected {
-	s := state.Settings{User: c.who.User, KeepAlive: p.KeepAlive, Expiry: p.SessionExpiry, WillDelay: p.WillDelay}
+	s := state.Settings{User: c.who.User, UserID: c.who.UserID, KeepAlive: p.KeepAlive, Expiry: p.SessionExpiry, WillDelay: p.WillDelay}
 	if p.Version != packet.V5 && !p.Clean {
 		s.Expiry = neverExpires
 	}
@@ -88,16 +89,18 @@ func (c *Conn) admit(p *packet.Connect, record *state.Connected, ack packet.Conn
 	}
 	switch {
 	case len(p.ClientID) > clientIDBytesMax:
+		h.count(state.RefusedMalformed, 1, p.ClientID)
 		return packet.InvalidClientID
 	case !c.fits(len(packet.AppendConnack(nil, c.version, ack))):
+		h.count(state.RefusedMalformed, 1, p.ClientID)
 		return packet.TooLarge
-	case old != nil && old.User != "" && old.User != c.who.User: // a device may get its first login
+	case old != nil && !ownedBy(old, c.who):
 		h.count(state.RefusedOwner, 1, p.ClientID)
 		return packet.NotAuthorized
 	case p.Will != nil && !mayPublish(c.rights, p.Will.Topic):
-		h.count(state.RefusedDenied, 1, p.ClientID)
+		h.deny(p.ClientID, "will on", p.Will.Topic)
 		return packet.NotAuthorized
-	case !h.reserve(cost, p.ClientID):
+	case !h.reserve(cost, p.ClientID, c.who.User):
 		return packet.QuotaExceeded
 	}
 	return packet.Success
@@ -135,6 +138,7 @@ func (h *Hub) takeOver(clientID string, clean bool) (resumed bool) {
 		}
 	}
 	if !resumed {
+		h.leaveGroups(x.Subscriptions...)
 		h.change(x.Stored, &state.Ended{ClientID: x.ID})
 	}
 	return resumed

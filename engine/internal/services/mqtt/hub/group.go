@@ -16,7 +16,7 @@ const assignedMax = 128
 type dispatch struct {
 	waiter
 	*state.Group
-	next int64 // no entry below this sequence number is pending
+	next int64 // no entry below this sequence number is pending, except for an absent member
 	turn int   // the index of the next member
 }
 
@@ -38,6 +38,25 @@ func (h *Hub) dispatchOf(g *state.Group) *dispatch {
 		d.waiter, g.Dispatch = waiter{hub: h, run: d.assignAll}, d
 	}
 	return d
+}
+
+// rewind returns to the skipped entries, because the members have changed.
+func (d *dispatch) rewind() {
+	d.next = d.Head
+	d.wake()
+}
+
+// leaveGroups precedes the end of subscriptions. A group loses its messages with its last member.
+func (h *Hub) leaveGroups(subscriptions ...*state.Subscription) {
+	for _, sub := range subscriptions {
+		switch g := sub.Group; {
+		case g == nil:
+		case len(g.Members) == 1:
+			h.count(state.DroppedSession, g.Undelivered(g.Tail()), g.Filter)
+		default:
+			h.dispatchOf(g).rewind()
+		}
+	}
 }
 
 // pick returns the next member that the function accepts, or nil.
@@ -72,7 +91,7 @@ func (d *dispatch) assignAll() {
 	}
 }
 
-// assign sends or drops the next entry, and returns false if it must wait.
+// assign sends, drops or skips the next entry, and returns false if it must wait.
 func (d *dispatch) assign(e *state.Entry) bool {
 	m, ready := d.hub.fetch(e.ID, &d.waiter)
 	if !ready {
@@ -93,7 +112,7 @@ func (d *dispatch) assign(e *state.Entry) bool {
 	})
 	if member == nil {
 		if eligible || d.awaitsAbsentMember(m) {
-			return false
+			return !eligible
 		}
 		d.hub.count(cause, 1, d.Filter)
 		d.complete(e)
@@ -115,7 +134,7 @@ func (d *dispatch) assign(e *state.Entry) bool {
 func (d *dispatch) awaitsAbsentMember(m *state.Message) bool {
 	return m != nil && !m.Expires.Passed(d.hub.now) && slices.ContainsFunc(d.Members, func(member *state.Subscription) bool {
 		x := member.Session
-		return !x.Present && d.hub.rightsOf(Identity{User: x.User, ClientID: x.ID}).MayReceive(m.Topic)
+		return !x.Present && d.hub.mayQueue(x, m.Topic)
 	})
 }
 

@@ -41,11 +41,14 @@ type Effects interface {
 type Identity struct {
 	// User is empty for an anonymous client. Transport is set only for connections.
 	User, ClientID, Address, Transport string
+	// UserID is state.Settings.UserID. It is set only for connections.
+	UserID int64
 	// Owner has all rights.
 	Owner bool
 }
 
 // Rights authorizes one Identity. Its methods are called for each message, and must not block.
+// What a connection may receive depends only on its user.
 type Rights interface {
 	MayPublish(topic string) bool
 	// MaySubscribe gets a shared subscription's filter without $share and the group.
@@ -64,6 +67,8 @@ type Config struct {
 	Limits Limits
 	// Authorize may be nil, which allows everything.
 	Authorize func(Identity) Rights
+	// Deleted reports whether the user with a nonzero Identity.UserID is certainly gone.
+	Deleted func(user string, id int64) bool
 	// InitialFeeds are created in a new log. Only their names and filters count.
 	InitialFeeds []state.Feed
 	// Seed is a random number, from which feeds get their IDs.
@@ -90,6 +95,7 @@ type Hub struct {
 	cache     cache
 	output    output
 	reclaimer reclaimer
+	users     users
 	// sessionsDue and retainedDue are at or before the next deadline of any session or retained message.
 	sessionsDue, retainedDue state.Time
 	diskFull                 bool
@@ -97,13 +103,14 @@ type Hub struct {
 
 	connections    int
 	received, sent int64
-	// incoming and outgoing are the messages in progress. They are fields to save allocations.
+	// These are the messages in progress. They are fields to save allocations.
 	incoming, outgoing state.Message
+	publication        state.Publication
 }
 
 // New returns a hub that continues a loaded log.
 func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
-	h := &Hub{cfg: cfg, effects: effects, state: loaded.State}
+	h := &Hub{cfg: cfg, effects: effects, state: loaded.State, users: users{rights: map[string]Rights{}}}
 	last := loaded.Header
 	h.origin = last.Time + 1 - state.Time(now.Mono.Milliseconds())
 	if now.Trusted && last.Wall != 0 {
@@ -178,6 +185,11 @@ func (h *Hub) count(cause state.Cause, n int64, name string) {
 		*t = state.Tally{Cause: cause, Count: t.Count + n, At: h.now, Name: name[:min(len(name), nameBytesMax)]}
 		h.log.tallied[cause] = true
 	}
+}
+
+// deny counts a request without permission.
+func (h *Hub) deny(clientID, request, name string) {
+	h.count(state.RefusedDenied, 1, clientID+": "+request+" "+name)
 }
 
 // drop counts messages that a session does not get.

@@ -18,8 +18,9 @@ const (
 	// exactlyOnceMax is that limit for QoS 2 in MQTT 3, where a client cannot announce how many packet
 	// IDs it can store. Clients are used to this default of Mosquitto's.
 	exactlyOnceMax = 20
-	// aliasMax limits a connection's topic aliases in each direction.
-	aliasMax = 64
+	// aliasMax limits a client's topic aliases, as Mosquitto does, and aliasBytesMax their memory. The
+	// server's own aliases take only spare memory.
+	aliasMax, aliasBytesMax, outgoingAliasMax = 10, 16 << 10, 64
 	// A connection's unwritten output may always reach creditMin, and never much exceeds creditMax.
 	creditMin, creditMax = 2 * ReportBytes, 256 << 10
 	// examinedMax limits the retained topics that one input's subscriptions may search. A single packet

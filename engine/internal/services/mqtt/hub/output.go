@@ -54,8 +54,7 @@ type output struct {
 	// borrowed is the sum of the connections' unwritten bytes beyond creditMin.
 	borrowed int
 	// buffered is the memory of all waiting deliveries with QoS 0.
-	buffered   int
-	aliasBytes int64
+	buffered int
 	// stallsDue is the earliest time of the next scan for stalled connections.
 	stallsDue state.Time
 

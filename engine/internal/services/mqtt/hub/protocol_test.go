@@ -131,8 +131,7 @@ func (e except) MaySubscribe(name string) bool { return name != string(e) }
 func (e except) MayReceive(name string) bool   { return name != string(e) }
 
 func TestRights(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.Authorize = func(who Identity) Rights { return except("not-" + who.User) } })
-	as := func(user, id string) packet.Connect { p := persistent(id); p.User = user; return p }
+	r := newRig(t, withACLs)
 	r.join(as("ann", "a"), 1, "$share/g/#").hangUp()
 	r.open(as("bob", "a")).expect("CONNACK 0087")
 	bob := r.join(as("bob", "b"), 1, "#", "$share/g/#")

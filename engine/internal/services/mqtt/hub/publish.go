@@ -90,7 +90,7 @@ func mayPublish(rights Rights, name string) bool {
 func (h *Hub) check(m *state.Message, rights Rights) packet.Reason {
 	switch {
 	case !mayPublish(rights, m.Topic):
-		h.count(state.RefusedDenied, 1, m.ClientID)
+		h.deny(m.ClientID, "publish to", m.Topic)
 		return packet.NotAuthorized
 	case h.diskFull && (m.QoS > 0 || m.Restored):
 		h.count(state.RefusedDiskFull, 1, m.ClientID)
@@ -112,11 +112,14 @@ func (h *Hub) publish(m *state.Message, from *Conn) bool {
 		m.Expires = h.now + state.Seconds(m.Expiry)
 	}
 	durable := m.QoS > 0 || m.Will || m.Restored
-	targets := h.store(m, durable)
-	matched := h.state.Matched()
+	targets := h.state.Route(m)
+	matched, audience := h.state.Matched(), h.audienceOf(m.Topic, targets)
+	h.store(m, durable, targets, audience)
 	var direct []state.Target
 	for _, t := range targets {
 		switch {
+		case t.QoS > 0 && !audience.Includes(t):
+			h.count(state.DroppedDenied, 1, "")
 		case t.Group != nil && t.QoS > 0:
 			h.output.uncommitted.add(&h.dispatchOf(t.Group).waiter, listedUncommitted)
 		case t.Group == nil && t.Session.Connection == nil:
@@ -137,23 +140,24 @@ func (h *Hub) publish(m *state.Message, from *Conn) bool {
 	return matched
 }
 
-// store adds a message to the log if anything needs it there, and returns its targets.
-func (h *Hub) store(m *state.Message, durable bool) []state.Target {
+// store adds a message to the log if anything needs it there.
+func (h *Hub) store(m *state.Message, durable bool, targets []state.Target, audience state.Audience) {
 	delay := atOnce
 	switch {
 	case durable:
 	case !m.Keep && !h.state.Recorded(m):
-		return h.state.Route(m)
+		return
 	case h.diskFull:
 		h.count(state.DroppedDiskFull, 1, m.ClientID)
-		return h.state.Route(m)
+		return
 	default:
 		delay = soon
 	}
-	m.Offset = h.log.Add(m)
+	h.publication = state.Publication{Message: *m, Audience: audience}
+	m.Offset = h.log.Add(&h.publication)
 	h.log.commitWithin(delay)
 	if m.Keep {
 		h.retainedDue = earliest(h.retainedDue, m.Expires)
 	}
-	return h.state.Publish(m.Offset, m)
+	h.state.Publish(m.Offset, &h.publication, targets)
 }

@@ -65,6 +65,7 @@ type rig struct {
 	appending []byte
 	reading   func()
 	wires     []*wire
+	users     map[string]int64
 }
 
 // wire is a client's end of a connection.
@@ -79,6 +80,7 @@ type wire struct {
 
 func newRig(t testing.TB, adjust ...func(*Config)) *rig {
 	r := &rig{t: t, cfg: Config{Limits: LimitsFor(64 << 20)}, now: Now{Mono: time.Second, Wall: 1_700_000_000_000}}
+	r.cfg.Deleted = func(user string, id int64) bool { return r.users[user] != id }
 	for _, f := range adjust {
 		f(&r.cfg)
 	}
@@ -168,7 +170,7 @@ func (r *rig) expectCount(cause state.Cause, want int) {
 func (r *rig) open(p packet.Connect) *wire {
 	w := &wire{rig: r, version: p.Version}
 	r.wires = append(r.wires, w)
-	w.conn = r.hub.Open(w, &Hello{Who: Identity{User: p.User, ClientID: p.ClientID}, Connect: p})
+	w.conn = r.hub.Open(w, &Hello{Who: Identity{User: p.User, UserID: r.users[p.User], ClientID: p.ClientID}, Connect: p})
 	r.hub.Flush()
 	return w
 }

@@ -33,14 +33,14 @@ func (h *Hub) Status() Status {
 	s := Status{
 		Connections: h.connections, Sessions: h.state.Sessions.Len(), Subscriptions: usage.Subscriptions,
 		Retained: h.state.Retained.Len(), Queued: usage.Entries,
-		MemoryBytes:    usage.SessionMemory + h.output.aliasBytes + usage.RetainedMemory + int64(usage.Entries)*state.EntryCost,
+		MemoryBytes:    usage.SessionMemory + usage.RetainedMemory + int64(usage.Entries)*state.EntryCost,
 		MemoryBytesMax: limits.SessionMemory + limits.RetainedMemory + limits.QueueMemory,
 		RetainedBytes:  usage.RetainedBytes, LogBytes: h.reclaimer.logBytes(), LogBytesMax: limits.LogBytes,
 		Received: h.received, Sent: h.sent, Evicted: n(state.EvictedSessions), DiskFull: h.diskFull, Tallies: h.state.Tallies, Now: h.now,
 		Dropped: map[string]int64{
 			"slow-subscriber": n(state.DroppedSlow), "queue-limit": n(state.DroppedMemory), "log-limit": n(state.DroppedLog),
 			"source-behind": n(state.DroppedFeed), "session-ended": n(state.DroppedSession), "expired": n(state.DroppedExpired),
-			"not-authorized": n(state.DroppedDenied), "too-large": n(state.DroppedTooLarge), "damaged": n(state.DroppedDamage),
+			"too-large": n(state.DroppedTooLarge), "damaged": n(state.DroppedDamage),
 			"disk-full": n(state.DroppedDiskFull),
 		},
 		Refused: map[string]int64{
@@ -124,6 +124,11 @@ func (h *Hub) describe(x *state.Session) Client {
 		ID: x.ID, User: x.User, Connected: x.Present, Persistent: x.Expiry > 0, HasWill: len(x.Will) > 0, KeepAlive: x.KeepAlive,
 		SessionExpiry: x.Expiry, SubscriptionCount: len(x.Subscriptions), Queued: len(x.Entries), Dropped: x.Dropped,
 	}, x.Since
+	for _, sub := range x.Subscriptions {
+		if sub.Group != nil {
+			d.Queued += len(sub.Group.Entries)
+		}
+	}
 	if c := connOf(x); c != nil {
 		d.Address, d.Transport, d.Node, d.Version = c.who.Address, c.who.Transport, c.node, c.version
 		d.InFlight, d.Received, d.Sent, since = c.window.inFlight, c.received, c.sent, c.since

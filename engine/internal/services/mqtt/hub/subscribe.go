@@ -38,13 +38,13 @@ func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
 	i, exists := x.Find(f.Filter)
 	switch cost := state.SubscriptionCost(f.Filter); {
 	case !c.rights.MaySubscribe(rest):
-		h.count(state.RefusedDenied, 1, x.ID)
+		h.deny(x.ID, "subscribe to", f.Filter)
 		return packet.NotAuthorized
 	case !exists && x.SubscriptionMemory+cost > h.cfg.Limits.SessionMemory/2, c.buffer.bytes > h.cfg.Limits.BufferBytes+PacketBytesMax,
 		h.state.Retained.Examined > examinedMax:
 		h.count(state.RefusedSessions, 1, x.ID) // one client must not displace all others
 		return packet.QuotaExceeded
-	case !exists && !h.reserve(cost, x.ID):
+	case !exists && !h.reserve(cost, x.ID, x.User):
 		return packet.QuotaExceeded
 	case shared && o.QoS() == 2: // QoS 2 would bind a message to one member [MQTT-4.8.2-4]
 		o--
@@ -52,7 +52,11 @@ func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
 		o |= packet.NoLocal | packet.RetainAsPublished
 	}
 	retained := !shared && !o.Has(packet.RetainedNever) && (!exists || !o.Has(packet.RetainedIfNew))
-	h.change(x.Persistent, &state.Subscribed{ClientID: x.ID, Filter: f.Filter, Options: o, ID: id, Retained: retained})
+	record := &state.Subscribed{ClientID: x.ID, Filter: f.Filter, Options: o, ID: id, Retained: retained}
+	if retained && o.QoS() > 0 {
+		record.Withheld = c.withheldRetained(f.Filter)
+	}
+	h.change(x.Persistent, record)
 	c.noteSubscription(x.Subscriptions[i])
 	if retained {
 		c.bufferRetained(x.Subscriptions[i])
@@ -62,13 +66,18 @@ func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
 
 func (c *Conn) noteSubscription(sub *state.Subscription) {
 	c.identified, c.grouped = c.identified || sub.ID != 0, c.grouped || sub.Group != nil
+	if sub.Group != nil {
+		c.hub.dispatchOf(sub.Group).rewind()
+	}
 }
 
 func (c *Conn) unsubscribe(filter string) packet.Reason {
 	x := c.session
-	if _, exists := x.Find(filter); !exists {
+	i, exists := x.Find(filter)
+	if !exists {
 		return packet.NoSubscription
 	}
+	c.hub.leaveGroups(x.Subscriptions[i])
 	c.hub.change(x.Persistent, &state.Unsubscribed{ClientID: x.ID, Filter: filter})
 	return packet.Success
 }

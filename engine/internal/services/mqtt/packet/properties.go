@@ -32,6 +32,9 @@ const (
 	propPacketMax       = 0x27
 )
 
+// propertiesMax limits a packet's properties, which take many times their size once decoded.
+const propertiesMax = 1024
+
 // propertySet has one bit for each identifier.
 type propertySet uint64
 
@@ -95,9 +98,10 @@ func (r *reader) properties(v Version, allowed propertySet) (l propertyList) {
 		return l
 	}
 	list := reader{b: r.take(r.varint())}
-	for len(list.b) > 0 {
+	for n := 1; len(list.b) > 0; n++ {
 		raw := list.b
 		p := list.property()
+		list.require(n <= propertiesMax, TooLarge)
 		list.require(allowed.has(p.id), Malformed)
 		list.require(p.id == propUser || !l.seen.has(p.id), ProtocolError)
 		if list.err != nil {
@@ -155,7 +159,9 @@ func (p Properties) Check() error {
 		return nil
 	}
 	r := reader{b: appendProperties(nil, V5, p)}
-	if r.properties(V5, forwardedProperties); r.err != nil {
+	if r.properties(V5, forwardedProperties); r.err == TooLarge {
+		return errors.New("there are more than 1,024 properties")
+	} else if r.err != nil {
 		return errors.New("a property has a control character or is not valid UTF-8, or the response topic has a wildcard")
 	}
 	return nil

@@ -59,6 +59,23 @@ func Open(deps Deps) (*Authorizer, error) {
 // Count returns the numbers of ACLs that this node can and cannot read.
 func (a *Authorizer) Count() (valid, unreadable int) { return a.table.count() }
 
+// Version returns a number that grows with each change of the ACLs or of the users.
+func (a *Authorizer) Version() uint64 {
+	select {
+	case <-a.usersChanged:
+		return a.table.version.Add(1)
+	default:
+		return a.table.version.Load()
+	}
+}
+
+// Deleted reports whether the user that was created at a zxid is gone. It returns false while this
+// node has not applied that creation, which another node may have.
+func (a *Authorizer) Deleted(user string, created int64) bool {
+	_, applied := a.deps.Ensemble.Applied()
+	return applied > created && a.deps.Users.Called(user).Created() != created
+}
+
 // For returns the rights of a client. Unauthorized lists the client only if it has a Service.
 func (a *Authorizer) For(id policy.Identity) *Client { return &Client{authorizer: a, id: id} }
 
@@ -133,12 +150,7 @@ func (c *Client) may(o acl.Operation, name string) bool {
 // refresh reads the user and its ACLs again if any has changed.
 func (c *Client) refresh() {
 	a := c.authorizer
-	select {
-	case <-a.usersChanged:
-		a.table.version.Add(1)
-	default:
-	}
-	version := a.table.version.Load()
+	version := a.Version()
 	if version == c.version {
 		return
 	}

@@ -31,6 +31,8 @@ func Validate(a v1.MQTTACL) error {
 		return fmt.Errorf("the operation is %.100q, want read or write", a.Operation)
 	case len(a.Filter) > filterBytesMax:
 		return fmt.Errorf("the filter has %d bytes, and at most %d are allowed", len(a.Filter), filterBytesMax)
+	case strings.HasPrefix(a.User, "User:"): // a deny ACL would have no effect
+		return fmt.Errorf("the user is %.100q, want the name without User:, which only Kafka's ACLs have", a.User)
 	case shared:
 		return fmt.Errorf("the filter %q is a shared subscription: leave out $share and the group", a.Filter)
 	}

@@ -80,13 +80,15 @@ type Batch struct {
 	Next int64
 	More bool
 	Feed Feed
+	// Damaged means that the log has lost records here, which may have been messages of the feed.
+	Damaged bool
 }
 
 // ReadFeed returns about bytesMax of a feed's committed messages from an offset on, and waits for the
 // first. A read can be repeated until CommitFeed, or until the log exceeds its budget.
 func (s *Server) ReadFeed(ctx context.Context, name string, from int64, bytesMax int, wait time.Duration) (Batch, error) {
 	p := s.call(ctx, &request{Op: opReadFeed, Name: name, Offset: from, Limit: min(max(bytesMax, 1), readBytesMax), Wait: min(wait, feedWaitMax)})
-	return Batch{p.messages, p.Next, p.More, p.Feed}, p.err
+	return Batch{p.messages, p.Next, p.More, p.Feed, p.Damaged}, p.err
 }
 
 // CommitFeed releases a feed's messages below next. A failover may undo that, so a reader that must not

@@ -51,12 +51,12 @@ type request struct {
 }
 
 type response struct {
-	Feed    Feed
-	Next    int64
-	More    bool
-	Clients []Client
-	Status  *Status
-	Failure *failure
+	Feed          Feed
+	Next          int64
+	More, Damaged bool
+	Clients       []Client
+	Status        *Status
+	Failure       *failure
 
 	messages []Message
 	err      error
@@ -205,6 +205,7 @@ func (r *runner) readFeed(feed Feed, from, end int64, bytesMax int) response {
 			return response{err: fmt.Errorf("%w: %w", ErrUnavailable, err)}
 		}
 		records, before := chunk.Between(p.Next, end), size
+		p.Damaged = p.Damaged || int64(len(records)) < min(chunk.Next, end)-p.Next && p.Next >= r.log.Start()
 		p.Next = min(chunk.Next, end)
 		for _, stored := range records {
 			if size >= bytesMax || len(p.messages) == feedMessagesMax {

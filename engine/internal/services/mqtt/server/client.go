@@ -5,10 +5,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +27,13 @@ const (
 	// lingerTime is how long the rest of an oversized packet is discarded. Closing a socket with unread
 	// data resets the connection, and the client would not get the reason.
 	lingerTime = 500 * time.Millisecond
+	// takeoverWait is how long a client's previous connection has to end by itself.
+	takeoverWait = 100 * time.Millisecond
 )
+
+// errControlWill closes the connection without CONNACK, as in Mosquitto. A bridge would pass such a
+// will on as a command to the other server.
+var errControlWill = errors.New("the will's topic begins with $CONTROL/")
 
 // Conn is a client's stream of MQTT bytes. Close must unblock Read and Write.
 type Conn struct {
@@ -34,7 +42,9 @@ type Conn struct {
 	Transport string
 	// Login is called once, after a valid CONNECT. The client is told ErrCredentials, ErrQuota or
 	// ErrUnavailable, and otherwise that it is not authorized.
-	Login func(Credentials) (user string, err error)
+	Login func(Credentials) (user string, userID int64, err error)
+	// Invalid is called instead of Login if the client does not begin with a valid CONNECT.
+	Invalid func(error)
 }
 
 // Credentials are those of a CONNECT.
@@ -49,6 +59,7 @@ type client struct {
 	outbox     outbox
 	route      *route
 	id         uint64
+	clientID   string
 	version    packet.Version
 	silenceMax time.Duration
 	unreported int // written bytes; the outbox's goroutine owns it
@@ -63,31 +74,26 @@ func (s *Server) Serve(conn Conn) {
 	defer conn.Conn.Close()
 	if c := s.accept(&conn); c != nil {
 		c.leave(c.reader.forward(c.route.ctx, c.silenceMax, c.input))
+		s.clients.CompareAndDelete(c.clientID, c)
 	}
 }
 
 // accept opens the connection on the hub, or refuses it and returns nil.
 func (s *Server) accept(conn *Conn) *client {
 	c := &client{reader: reader{conn: conn.Conn, buffers: s.buffers}, flushed: make(chan struct{})}
-	conn.Conn.SetReadDeadline(time.Now().Add(connectTimeout))
-	f, err := c.reader.first(connectBytesMax)
-	if err != nil {
-		return nil
-	}
 	hello := &hub.Hello{Node: s.deps.NodeID}
-	if hello.Connect, err = packet.ParseConnect(f); err == nil {
-		err = s.login(conn, hello)
-	}
-	if c.version = hello.Connect.Version; err == nil {
+	var err error
+	if hello.Connect, err = c.readConnect(); err != nil {
+		conn.Invalid(err)
+	} else if err = s.login(conn, hello); err == nil {
 		c.route, err = s.awaitRoute(context.Background())
 	}
 	if err != nil {
-		conn.Conn.SetWriteDeadline(time.Now().Add(closeTimeout))
-		if refusal := packet.AppendConnack(nil, c.version, packet.Connack{Reason: reasonOf(err)}); refusal != nil {
-			_, _ = conn.Write(refusal) // the connection ends either way
-		}
+		c.refuse(reasonOf(err))
 		return nil
 	}
+	c.clientID = hello.Connect.ClientID
+	s.awaitPrevious(c)
 	c.silenceMax = time.Duration(hello.Connect.KeepAlive) * time.Second * 3 / 2
 	c.outbox.conn, c.outbox.written, c.outbox.ended = conn.Conn, c.written, c.ended
 	c.id = c.route.add(c)
@@ -95,20 +101,69 @@ func (s *Server) accept(conn *Conn) *client {
 	return c
 }
 
+// readConnect also sets the version in which to respond, unless the client gets no response.
+func (c *client) readConnect() (p packet.Connect, _ error) {
+	c.reader.conn.SetReadDeadline(time.Now().Add(connectTimeout))
+	f, err := c.reader.first(connectBytesMax)
+	if err != nil && err != packet.TooLarge {
+		return p, err
+	}
+	p, invalid := packet.ParseConnect(f)
+	if err = cmp.Or(err, invalid); err == nil && p.Will != nil && strings.HasPrefix(p.Will.Topic, "$CONTROL/") {
+		return p, errControlWill
+	}
+	c.version = p.Version
+	return p, err
+}
+
+func (c *client) refuse(reason packet.Reason) {
+	refusal := packet.AppendConnack(nil, c.version, packet.Connack{Reason: reason})
+	if c.version == 0 || refusal == nil {
+		return
+	}
+	c.reader.conn.SetWriteDeadline(time.Now().Add(closeTimeout))
+	if _, err := c.reader.conn.Write(refusal); err == nil && reason == packet.TooLarge {
+		c.linger()
+	}
+}
+
+func (c *client) linger() {
+	c.reader.conn.SetReadDeadline(time.Now().Add(lingerTime))
+	_, _ = io.Copy(io.Discard, c.reader.conn) // until the deadline, or the client closes
+}
+
+// awaitPrevious keeps a quick reconnection from overtaking the client's last messages and DISCONNECT,
+// which another goroutine may still have to read.
+func (s *Server) awaitPrevious(c *client) {
+	if previous, found := s.clients.Swap(c.clientID, c); found {
+		select {
+		case <-previous.(*client).flushed:
+		case <-time.After(takeoverWait):
+		}
+	}
+}
+
 // login completes hello, and removes its credentials.
 func (s *Server) login(conn *Conn, hello *hub.Hello) error {
 	p := &hello.Connect
 	if hello.AssignedID = p.ClientID == ""; hello.AssignedID {
-		p.ClientID = "auto-" + rand.Text()[:18] // 23 bytes, which every client can store
+		p.ClientID = newClientID()
 	}
 	most := max(cmp.Or(s.options.KeepAliveMax, time.Minute)/time.Second, 1)
 	if p.Version == packet.V5 && most < math.MaxUint16 && (p.KeepAlive == 0 || p.KeepAlive > uint16(most)) {
 		p.KeepAlive, hello.AssignedKeepAlive = uint16(most), true
 	}
-	user, err := conn.Login(Credentials{p.ClientID, p.User, p.Password, p.HasUser, p.HasPassword})
+	user, userID, err := conn.Login(Credentials{p.ClientID, p.User, p.Password, p.HasUser, p.HasPassword})
 	p.User, p.Password = "", ""
-	hello.Who = Identity{User: user, ClientID: p.ClientID, Address: conn.RemoteAddr().String(), Transport: conn.Transport}
+	hello.Who = Identity{User: user, UserID: userID, ClientID: p.ClientID, Address: conn.RemoteAddr().String(), Transport: conn.Transport}
 	return err
+}
+
+// newClientID returns a random ID of the form that Mosquitto assigns.
+func newClientID() string {
+	var b [16]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return fmt.Sprintf("auto-%X-%X-%X-%X-%X", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 func reasonOf(err error) packet.Reason {
@@ -136,8 +191,7 @@ func (c *client) leave(err error) {
 	c.lingering.Store(reason == packet.TooLarge)
 	c.route.send(frame{kind: frameClose, id: c.id, n: int(reason)})
 	if reason == packet.TooLarge {
-		c.reader.conn.SetReadDeadline(time.Now().Add(lingerTime))
-		_, _ = io.Copy(io.Discard, c.reader.conn) // until the deadline, or the client closes
+		c.linger()
 	}
 	c.closeSoon()
 	<-c.flushed

@@ -2,7 +2,7 @@ package server
 
 import (
 	"context"
-	"io"
+	"encoding/binary"
 	"net"
 	"slices"
 	"sync"
@@ -16,23 +16,20 @@ import (
 const (
 	// Each connection has a buffer of idleBytes, and borrows one of burstBytes while it is busy.
 	idleBytes, burstBytes = 256, 8 << 10
-	// A packet that exceeds the buffer gets its own memory. Above freeBytes, that comes from one of two
-	// budgets, so that a few slow packets of the largest size do not delay the usual ones.
-	freeBytes, mediumBytes = 4 << 10, 64 << 10
-	// stallTimeout is how long the next burstBytes of such a packet may take.
-	stallTimeout = 30 * time.Second
 )
 
 // buffers is the memory that a node's connections share for reading.
 type buffers struct {
-	bursts, medium, large *semaphore.Weighted
-	pool                  sync.Pool
+	bursts, growing *semaphore.Weighted
+	medium, large   reserve
+	pool            sync.Pool
 }
 
 func newBuffers(memory uint64) *buffers {
 	share := int64(min(max(memory/64, PacketBytesMax), 16<<20))
 	return &buffers{
-		bursts: semaphore.NewWeighted(share / burstBytes), medium: semaphore.NewWeighted(share), large: semaphore.NewWeighted(2 * share),
+		bursts: semaphore.NewWeighted(share / burstBytes), growing: semaphore.NewWeighted(share),
+		medium: reserve{Weighted: semaphore.NewWeighted(share)}, large: reserve{Weighted: semaphore.NewWeighted(2 * share)},
 		pool: sync.Pool{New: func() any { return new([burstBytes]byte) }},
 	}
 }
@@ -48,13 +45,18 @@ type reader struct {
 }
 
 // first reads the first packet, which must be a CONNECT. Its memory grows only as its bytes arrive.
+// With packet.TooLarge, it returns the start of the packet.
 func (r *reader) first(bytesMax int) (packet.Frame, error) {
+	const versionEnd = 14 // at most
 	var data []byte
 	for {
 		f, size, err := packet.Split(data)
 		switch {
-		case err != nil || len(data) > 0 && packet.Type(data[0]>>4) != packet.CONNECT || size > bytesMax:
+		case err != nil || len(data) > 0 && packet.Type(data[0]>>4) != packet.CONNECT:
 			return f, packet.Malformed
+		case size > bytesMax && len(data) >= versionEnd:
+			_, n := binary.Uvarint(data[1:])
+			return packet.Frame{Type: packet.CONNECT, Body: data[1+n:]}, packet.TooLarge
 		case size <= len(data):
 			r.unread = append(r.idle[:0], data[size:]...)
 			return f, nil
@@ -136,27 +138,5 @@ func (r *reader) fill(silenceMax time.Duration) error {
 	}
 	r.unread = r.unread[:len(r.unread)+n]
 	r.busy = len(r.unread) >= idleBytes
-	return nil
-}
-
-func (r *reader) forwardLarge(ctx context.Context, size int, send func([]byte)) error {
-	if budget := r.buffers.medium; size > freeBytes {
-		if size > mediumBytes {
-			budget = r.buffers.large
-		}
-		if err := budget.Acquire(ctx, int64(size)); err != nil {
-			return err
-		}
-		defer budget.Release(int64(size))
-	}
-	data := make([]byte, size)
-	for part := range slices.Chunk(data[copy(data, r.unread):], burstBytes) {
-		r.conn.SetReadDeadline(time.Now().Add(stallTimeout))
-		if _, err := io.ReadFull(r.conn, part); err != nil {
-			return err
-		}
-	}
-	r.unread, r.busy = nil, false
-	send(data)
 	return nil
 }

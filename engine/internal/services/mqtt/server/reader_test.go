@@ -5,7 +5,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/internal/services/mqtt/packet"
@@ -49,8 +51,41 @@ func TestTheReaderForwardsWholePackets(t *testing.T) {
 		if err != packet.TooLarge || !bytes.Equal(got, want) {
 			t.Fatalf("seed %d: got %d of %d bytes, and then %v", seed, len(got), len(want), err)
 		}
-		if !shared.bursts.TryAcquire(bursts) || !shared.medium.TryAcquire(PacketBytesMax) || !shared.large.TryAcquire(2*PacketBytesMax) {
+		if !shared.bursts.TryAcquire(bursts) || !shared.growing.TryAcquire(PacketBytesMax) || !shared.medium.TryAcquire(PacketBytesMax) || !shared.large.TryAcquire(2*PacketBytesMax) {
 			t.Fatalf("seed %d: the reader has kept shared memory", seed)
 		}
+	}
+}
+
+func TestStalledUploadsDoNotBlockOthers(t *testing.T) {
+	whole := packet.AppendPublish(nil, packet.V5, &packet.Publish{Topic: "t", Payload: make([]byte, 1_000_000)})
+	for _, c := range []struct {
+		stalled, sent int
+		wait          time.Duration
+	}{{50, 100, 0}, {2, 900_000, 0}, {3, 900_000, contendedSeconds * time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			shared, arrived := newBuffers(64<<20), make(chan []byte, 1)
+			var evicted atomic.Bool
+			send := func(data []byte) {
+				near, far := net.Pipe()
+				t.Cleanup(func() { near.Close() })
+				go near.Write(data)
+				go func() {
+					if (&reader{conn: far, buffers: shared}).forward(t.Context(), 0, func(b []byte) { arrived <- b }) == packet.Busy {
+						evicted.Store(true)
+					}
+				}()
+				synctest.Wait()
+			}
+			for range c.stalled {
+				send(whole[:c.sent])
+			}
+			began := time.Now()
+			send(whole)
+			got := <-arrived
+			if synctest.Wait(); !bytes.Equal(got, whole) || time.Since(began) != c.wait || evicted.Load() != (c.wait > 0) {
+				t.Errorf("%+v: %d bytes after %v; evicted is %v", c, len(got), time.Since(began), evicted.Load())
+			}
+		})
 	}
 }

@@ -101,7 +101,8 @@ func (r *runner) begin(loaded *state.Loaded, found machine) {
 	_, _ = rand.Read(seed[:]) // never fails
 	r.now.Trusted = found.trustedClock
 	r.hub = hub.New(hub.Config{
-		Limits: hub.LimitsFor(s.deps.Memory), Authorize: s.options.Authorize, InitialFeeds: s.initialFeeds, Seed: binary.BigEndian.Uint32(seed[:]),
+		Limits: hub.LimitsFor(s.deps.Memory), Authorize: s.options.Authorize, Deleted: s.options.Deleted,
+		InitialFeeds: s.initialFeeds, Seed: binary.BigEndian.Uint32(seed[:]),
 	}, r, loaded, r.now)
 	r.adapt(found)
 	s.deps.Log.Info("MQTT hub started", "sessions", loaded.Sessions.Len(), "retained", loaded.Retained.Len())
@@ -133,13 +134,19 @@ func (r *runner) adapt(m machine) {
 	}
 }
 
-// inspect measures the machine again, in the background.
+// inspect measures the machine again in the background, and then looks for deleted users.
 func (r *runner) inspect() {
 	if r.inspecting.CompareAndSwap(false, true) {
 		var found machine
 		r.server.deps.Runtime.Spawn("mqtt inspect", func() { found = r.measure() }, func() {
-			r.post(func() { r.inspecting.Store(false); r.adapt(found) })
+			r.post(func() { r.inspecting.Store(false); r.adapt(found); r.reviewUsers() })
 		})
+	}
+}
+
+func (r *runner) reviewUsers() {
+	if version := r.server.options.UsersVersion; version != nil && r.hub != nil {
+		r.hub.ReviewUsers(version())
 	}
 }
 

@@ -64,6 +64,10 @@ type Options struct {
 	KeepAliveMax time.Duration
 	// Authorize is called on the hub's goroutine. nil allows everything.
 	Authorize func(Identity) Rights
+	// Deleted is hub.Config.Deleted, and UsersVersion returns the argument of Hub.ReviewUsers. Both
+	// may be nil if no login has a user ID.
+	Deleted      func(user string, id int64) bool
+	UsersVersion func() uint64
 }
 
 // Deps connect a Server to its node.
@@ -91,6 +95,7 @@ type Server struct {
 	ctx          context.Context // nil on a node without a broker
 	cancel       context.CancelFunc
 	buffers      *buffers
+	clients      sync.Map // this node's latest *client, by client ID
 	changed      chan struct{}
 	wanted       atomic.Bool // the log is to be created
 	running      sync.WaitGroup

@@ -20,7 +20,7 @@ const (
 )
 
 var (
-	errMoved    = errors.New("its hub is moving to another node")
+	errMoved    = errors.New("its hub is restarting, or moving to another node")
 	errIsolated = errors.New("this node cannot reach a quorum")
 	errNoLeader = errors.New("its log has no leader")
 )

@@ -44,7 +44,7 @@ func (m *Message) fields(c *codec) {
 	text(c, &m.Payload)
 }
 
-func (m *Message) apply(s *State, offset int64) { s.Publish(offset, m) }
+func (m *Message) apply(s *State, offset int64) { (&Publication{Message: *m}).apply(s, offset) }
 
 // Size returns about how many bytes the message takes in the log.
 func (m *Message) Size() int {
@@ -137,9 +137,10 @@ func (s *State) Route(m *Message) []Target {
 // Matched reports whether the latest Route has found a subscription, even if No Local excluded it.
 func (s *State) Matched() bool { return len(s.matches) > 0 }
 
-// Publish applies a Message record, and returns the result of Route. It queues the message for the
+// Publish applies a Publication, given the result of Route. It queues the message for the audience's
 // targets with QoS 1 or 2.
-func (s *State) Publish(offset int64, m *Message) []Target {
+func (s *State) Publish(offset int64, p *Publication, targets []Target) {
+	m := &p.Message
 	size := uint32(m.Size())
 	if m.PacketID != 0 {
 		(&Incoming{ClientID: m.ClientID, PacketID: m.PacketID}).apply(s, offset)
@@ -157,17 +158,15 @@ func (s *State) Publish(offset int64, m *Message) []Target {
 			f.add(offset)
 		}
 	}
-	targets := s.Route(m)
 	for _, t := range targets {
 		switch e := (Entry{ID: offset, Size: size, QoS: t.QoS, Retain: t.Retain}); {
-		case t.QoS == 0:
+		case t.QoS == 0, !p.Audience.Includes(t):
 		case t.Group != nil:
 			s.push(&t.Group.Queue, e)
 		default:
 			s.push(&t.Session.Queue, e)
 		}
 	}
-	return targets
 }
 
 // Retained locates a topic's retained message.

@@ -64,7 +64,7 @@ func decode(value []byte) (Record, error) {
 		return nil, fmt.Errorf("%w: its kind is unknown", ErrFormat)
 	}
 	r := [kinds]func() Record{
-		kindFence: blank[fence], kindHeader: blank[Header], kindMessage: blank[Message], kindCopy: blank[Copy],
+		kindFence: blank[fence], kindHeader: blank[Header], kindMessage: blank[Publication], kindCopy: blank[Copy],
 		kindConnected: blank[Connected], kindDisconnected: blank[Disconnected], kindEnded: blank[Ended],
 		kindSubscribed: blank[Subscribed], kindUnsubscribed: blank[Unsubscribed], kindIncoming: blank[Incoming],
 		kindReceived: blank[Received], kindCompleted: blank[Completed], kindCut: blank[Cut],
@@ -90,6 +90,9 @@ func (c *codec) require(ok bool) bool {
 	}
 	return ok
 }
+
+// optional reports whether a record's last fields follow. They are written only if they are set.
+func (c *codec) optional(set bool) bool { return set || c.reading && len(c.b) > 0 }
 
 func (c *codec) kind(k kind) {
 	if !c.reading {

@@ -10,9 +10,9 @@ import (
 func samples() []Record {
 	return []Record{
 		&fence{}, &Header{1, 2, 3, 4, 5},
-		&Message{Topic: "t", Payload: []byte("p"), QoS: 2, Retain: true, Will: true, Properties: []byte{1, 1}, Expiry: 3, ClientID: "c", User: "u", Time: 4, Expires: 5, PacketID: 6},
-		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, 1, 2, 3, []byte("w")}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6},
-		&Ended{"c"}, &Subscribed{"c", "#", 1, 2, true}, &Unsubscribed{"c", "#"}, &Incoming{"c", 1, true}, &Received{"c", 1}, &Completed{"c", 1},
+		&Publication{Message{Topic: "t", Payload: []byte("p"), QoS: 2, Retain: true, Will: true, Properties: []byte{1, 1}, Expiry: 3, ClientID: "c", User: "u", Time: 4, Expires: 5, PacketID: 6}, Audience{[]string{"u"}, true}},
+		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, 1, 2, 3, []byte("w"), 4}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6},
+		&Ended{"c"}, &Subscribed{"c", "#", 1, 2, true, Bits{5}}, &Unsubscribed{"c", "#"}, &Incoming{"c", 1, true}, &Received{"c", 1}, &Completed{"c", 1},
 		&Cut{"c", 1, 2}, &GroupCompleted{"g", 1}, &Retention{"t", true, Retained{3, 4, 5, 1}}, &Feed{"f", []string{"#"}, 1, 2, 3, 4},
 		&Tally{DamagedRecords, 1, 2, "c"}, &part{Mark{1, 2}, true, [][]byte{{0}}},
 		&entries{"c", false, Queue{1, []Entry{{7, 3, 2, true, Releasing}, {Gone, 4, 1, false, Done}}}}, &moved{1, 2}, &Mark{1, 2},
@@ -22,8 +22,8 @@ func samples() []Record {
 // Released logs and backups have these bytes.
 func TestTheFormatIsStable(t *testing.T) {
 	want := [kinds]string{
-		"00", "01020406080a", "020a040c08060a0274026302750401010270", "0302026d", "0402630275040204060277", "05026302020406080a0c",
-		"060263", "0702630223020402", "0802630223", "0902630202", "0a026302", "0b026302", "0c02630204", "0d026702", "0e02740206080a02",
+		"00", "01020406080a", "020a040c08060a027402630275040101027002020275", "0302026d", "040263027504020406027708", "05026302020406080a0c",
+		"060263", "07026302230204020205", "0802630223", "0902630202", "0a026302", "0b026302", "0c02630204", "0d026702", "0e02740206080a02",
 		"0f026602022302040608", "102402040263", "11020402020200", "1202630002040e060e0f0810", "130204", "140204",
 	}
 	for i, r := range samples() {

@@ -41,6 +41,8 @@ type Settings struct {
 	KeepAlive         uint16 // seconds
 	Expiry, WillDelay uint32 // seconds
 	Will              []byte // a Message record, or empty
+	// UserID tells User from earlier and later users of that name. It is 0 if there is no such user.
+	UserID int64
 }
 
 // Absence describes a session without a connection.
@@ -74,12 +76,15 @@ func (s *State) Absent() iter.Seq[*Session] {
 func (s *State) NextIdle() *Session {
 	for s.unexamined != nil {
 		x := s.unexamined
-		if s.unexamined = x.newer; len(x.Entries) == 0 && !x.holdsGroupQueue() {
+		if s.unexamined = x.newer; x.Idle() {
 			return x
 		}
 	}
 	return nil
 }
+
+// Idle reports whether no message would be deleted with the session.
+func (x *Session) Idle() bool { return len(x.Entries) == 0 && !x.holdsGroupQueue() }
 
 // holdsGroupQueue reports whether a group's messages would be deleted with the session.
 func (x *Session) holdsGroupQueue() bool {
@@ -100,13 +105,21 @@ func (x *Session) Cost() int64 {
 	return int64(n)
 }
 
+// Charge accounts for memory that a session takes or, if negative, frees.
+func (s *State) Charge(x *Session, bytes int64) {
+	s.Usage.SessionMemory += bytes
+	if s.UserMemory[x.User] += bytes; s.UserMemory[x.User] == 0 {
+		delete(s.UserMemory, x.User)
+	}
+}
+
 func (s *State) setPresent(x *Session, present bool) {
 	if x.Present == present {
 		return
 	}
-	s.Usage.SessionMemory -= x.Cost()
+	s.Charge(x, -x.Cost())
 	x.Present = present
-	s.Usage.SessionMemory += x.Cost()
+	s.Charge(x, x.Cost())
 	if !present {
 		x.older = s.newest
 	}
@@ -130,7 +143,7 @@ func (s *State) setPresent(x *Session, present bool) {
 }
 
 func (s *State) setWill(x *Session, will []byte) {
-	s.Usage.SessionMemory += int64(len(will) - len(x.Will))
+	s.Charge(x, int64(len(will)-len(x.Will)))
 	x.Will, x.WillAt = will, 0
 }
 
@@ -148,7 +161,9 @@ func (r *Connected) fields(c *codec) {
 	number(c, &r.KeepAlive)
 	number(c, &r.Expiry)
 	number(c, &r.WillDelay)
-	text(c, &r.Will)
+	if text(c, &r.Will); c.optional(r.UserID != 0) {
+		number(c, &r.UserID)
+	}
 }
 
 func (r *Connected) apply(s *State, _ int64) {
@@ -158,11 +173,11 @@ func (r *Connected) apply(s *State, _ int64) {
 		s.Sessions.Set(x.ID, x)
 	} else {
 		s.setPresent(x, true)
-		s.Usage.SessionMemory -= x.Cost()
+		s.Charge(x, -x.Cost()-x.SubscriptionMemory) // the user may change
 	}
 	x.Settings, x.Absence = r.Settings, Absence{}
 	x.Will = bytes.Clone(r.Will)
-	s.Usage.SessionMemory += x.Cost()
+	s.Charge(x, x.Cost()+x.SubscriptionMemory)
 }
 
 // Disconnected makes a session absent. It clears the will unless WillAt is set.
@@ -213,7 +228,7 @@ func (r *Ended) apply(s *State, _ int64) {
 	if x, found := s.Sessions.Delete(r.ClientID); found {
 		s.empty(x)
 		s.setPresent(x, true)
-		s.Usage.SessionMemory -= x.Cost()
+		s.Charge(x, -x.Cost())
 	}
 }
 
@@ -246,10 +261,10 @@ func (r *Incoming) apply(s *State, _ int64) {
 	switch i, found := slices.BinarySearch(x.Incoming, r.PacketID); {
 	case found && r.Released:
 		x.Incoming = slices.Delete(x.Incoming, i, i+1)
-		s.Usage.SessionMemory -= incomingCost
+		s.Charge(x, -incomingCost)
 	case !found && !r.Released:
 		x.Incoming = slices.Insert(x.Incoming, i, r.PacketID)
-		s.Usage.SessionMemory += incomingCost
+		s.Charge(x, incomingCost)
 	}
 }
 

@@ -45,6 +45,8 @@ type State struct {
 	Marks   []Mark
 	Tallies [Causes]Tally
 	Usage   Usage
+	// UserMemory has each user's part of Usage.SessionMemory.
+	UserMemory map[string]int64
 
 	filters topic.Filters[*Subscription]
 	// moved has the current offset of each message that was copied forward, by ID.
@@ -60,7 +62,7 @@ type State struct {
 
 // Usage is the size of a State.
 type Usage struct {
-	// SessionMemory includes subscriptions and wills.
+	// SessionMemory includes subscriptions, wills and aliases.
 	SessionMemory, RetainedMemory int64
 	// RetainedBytes is the size of the retained messages in the log.
 	RetainedBytes          int64
@@ -68,7 +70,9 @@ type Usage struct {
 }
 
 // New returns the state of an empty log.
-func New() *State { return &State{Marks: []Mark{{}}, moved: map[int64]int64{}} }
+func New() *State {
+	return &State{Marks: []Mark{{}}, UserMemory: map[string]int64{}, moved: map[int64]int64{}}
+}
 
 // Apply applies a record that has the given offset. It ignores a record for an unknown session.
 func (s *State) Apply(offset int64, r Record) { r.apply(s, offset) }

@@ -72,6 +72,8 @@ type Subscribed struct {
 	ID               uint32
 	// Retained queues the matching retained messages that are delivered with QoS 1 or 2.
 	Retained bool
+	// Withheld has the positions, among all matching ones, of those that the client may not receive.
+	Withheld Bits
 }
 
 func (r *Subscribed) fields(c *codec) {
@@ -80,7 +82,9 @@ func (r *Subscribed) fields(c *codec) {
 	text(c, &r.Filter)
 	number(c, &r.Options)
 	number(c, &r.ID)
-	c.flags(&r.Retained)
+	if c.flags(&r.Retained); c.optional(len(r.Withheld) > 0) {
+		text(c, &r.Withheld)
+	}
 }
 
 func (r *Subscribed) apply(s *State, _ int64) {
@@ -96,10 +100,12 @@ func (r *Subscribed) apply(s *State, _ int64) {
 	if !r.Retained || r.Options.QoS() == 0 {
 		return
 	}
+	position := 0
 	for _, v := range s.Retained.Matching(r.Filter, "") {
-		if v.QoS > 0 {
+		if v.QoS > 0 && !r.Withheld.has(position) {
 			s.push(&x.Queue, Entry{ID: v.ID, Size: v.Size, QoS: min(v.QoS, r.Options.QoS()), Retain: true})
 		}
+		position++
 	}
 }
 
@@ -107,7 +113,7 @@ func (s *State) subscribe(x *Session, filter string) *Subscription {
 	sub := &Subscription{Filter: filter, Session: x}
 	s.Usage.Subscriptions++
 	x.SubscriptionMemory += SubscriptionCost(filter)
-	s.Usage.SessionMemory += SubscriptionCost(filter)
+	s.Charge(x, SubscriptionCost(filter))
 	_, rest, shared := topic.SplitShared(filter)
 	if !shared {
 		s.filters.Add(filter, sub)
@@ -147,7 +153,7 @@ func (s *State) unsubscribe(x *Session, i int) {
 	x.Subscriptions = slices.Delete(x.Subscriptions, i, i+1)
 	s.Usage.Subscriptions--
 	x.SubscriptionMemory -= SubscriptionCost(sub.Filter)
-	s.Usage.SessionMemory -= SubscriptionCost(sub.Filter)
+	s.Charge(x, -SubscriptionCost(sub.Filter))
 	g := sub.Group
 	if g == nil {
 		s.filters.Remove(sub.Filter, sub)

@@ -25,7 +25,7 @@ const (
 	RefusedTooLarge               // above the server's maximum packet size
 	EvictedSessions               // at the limit of memory
 	DamagedRecords                // missing when a hub loaded the log
-	ClosedStalled                 // connections whose unread output blocked other subscribers
+	ClosedStalled                 // connections whose unread output or unfinished packet blocked others
 	Causes
 )
 
