@@ -42,7 +42,7 @@ func List(hook *connectors.Hook) []Entry {
 		{"node API", nodeapi.Open},
 		{"admin API", adminapi.Open},
 		{"site name", site.Open},
-		{"site file", sitefile.Open},
+		{"site file", sitefile.Open(recording.DefaultTopic)},
 		{"schema registry", schemas.Open},
 		{"Kafka API", kafkaapi.Open},
 		{"queues", queues.Open},

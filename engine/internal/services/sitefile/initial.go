@@ -9,7 +9,6 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/mqtt/recording"
 	"cairn/engine/internal/services/sitefile/resource"
 )
 
@@ -30,7 +29,7 @@ func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Re
 		return "", err
 	}
 	topics := maps.Clone(have["topic"])
-	if err := s.store.View(func(t *znode.Tree) { delete(topics, recording.DefaultTopic(t)) }); err != nil {
+	if err := s.store.View(func(t *znode.Tree) { delete(topics, s.automaticTopic(t)) }); err != nil {
 		return "", err
 	}
 	restored, err := s.store.Read(restoredPath)
