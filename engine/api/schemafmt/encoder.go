@@ -82,6 +82,15 @@ func (e *Encoder) encode(text []byte, convert scalars) (_ []byte, err error) {
 	return appendCompact(out, text)
 }
 
+// Preview returns the JSON that a consumer gets from a result of the encoder.
+func (e *Encoder) Preview(data []byte) ([]byte, error) {
+	envelope, err := Open(data, nil)
+	if err != nil {
+		return nil, err
+	}
+	return e.schema.Decode(envelope)
+}
+
 func appendCompact(out, text []byte) ([]byte, error) {
 	buffer := bytes.NewBuffer(out)
 	if err := json.Compact(buffer, text); err != nil {

@@ -24,6 +24,8 @@ const (
 type jsonSchema struct {
 	compiled *jsonschema.Schema
 	source   Source
+	// columnTypes caches propertyTypes.
+	columnTypes func() map[string][]string
 
 	// mu protects validator, which is built by the first Encode, and is held while it runs.
 	mu        sync.Mutex
@@ -43,7 +45,8 @@ type jsonCompiler struct {
 
 func parseJSONSchema(source Source) (*jsonSchema, error) {
 	compiled, err := new(jsonCompiler).compile(source)
-	return &jsonSchema{compiled: compiled, source: source}, err
+	types := sync.OnceValue(func() map[string][]string { return propertyTypes(compiled) })
+	return &jsonSchema{compiled: compiled, source: source, columnTypes: types}, err
 }
 
 func (c *jsonCompiler) compile(source Source) (*jsonschema.Schema, error) {
@@ -73,7 +76,7 @@ func (c *jsonCompiler) Load(location string) (any, error) {
 	for _, base := range c.bases {
 		for _, imported := range c.imports {
 			name, _, _ := strings.Cut(imported.Name, "#")
-			if resolved, err := base.Parse(name); err == nil && resolved.String() == location {
+			if resolved, err := base.Parse(name); err == nil && resolved.String() == location || jsonBase+url.PathEscape(name) == location {
 				return c.read(location, imported.Text)
 			}
 		}
@@ -103,10 +106,33 @@ func (c *jsonCompiler) read(location, text string) (any, error) {
 		}
 	}
 	c.bases = append(c.bases, base)
+	rebase(document, base.Opaque != "")
 	if draft, ok := object["$schema"].(string); ok && !strings.Contains(draft, "://json-schema.org/draft") {
 		delete(object, "$schema") // a private or unversioned metaschema: use the default draft
 	}
 	return document, c.survey(document, location+"#")
+}
+
+// rebase puts each relative $ref below an opaque base, such as a URN, under jsonBase. The library would
+// resolve it to that base itself.
+func rebase(value any, opaque bool) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			rebase(item, opaque)
+		}
+	case map[string]any:
+		if id, ok := value["$id"].(string); ok && strings.Contains(id, ":") {
+			opaque = !strings.Contains(id, ":/")
+		}
+		ref, _ := value["$ref"].(string)
+		if name, fragment, _ := strings.Cut(ref, "#"); opaque && name != "" && !strings.Contains(name, ":") {
+			value["$ref"] = jsonBase + url.PathEscape(name) + "#" + fragment
+		}
+		for _, member := range value {
+			rebase(member, opaque)
+		}
+	}
 }
 
 // survey checks the limits on a document, and finds its dynamic anchors.

@@ -104,9 +104,8 @@ func (j *jsonSchema) validate(document any, size int) (err error) {
 // convertCells gives the cells of a row the types that the schema's properties require. It omits an
 // empty cell that its property cannot hold.
 func (j *jsonSchema) convertCells(row map[string]any) {
-	properties := dereference(j.compiled).Properties
 	for name, cell := range row {
-		types := jsonTypes(properties[name])
+		types := j.columnTypes()[name]
 		text, _ := cellText(cell)
 		number, isNumber := cellNumber(cell)
 		truth, isBool := cellBool(cell)
@@ -127,13 +126,29 @@ func (j *jsonSchema) convertCells(row map[string]any) {
 	}
 }
 
+// propertyTypes returns the types of an object's properties, including those from $ref and allOf.
+func propertyTypes(root *jsonschema.Schema) map[string][]string {
+	types, seen := map[string][]string{}, map[*jsonschema.Schema]bool{nil: true}
+	for queue := []*jsonschema.Schema{root}; len(queue) > 0; queue = queue[1:] {
+		if s := queue[0]; !seen[s] {
+			seen[s], queue = true, append(append(queue, s.Ref), s.AllOf...)
+			for name, property := range s.Properties {
+				if types[name] == nil {
+					types[name] = jsonTypes(property)
+				}
+			}
+		}
+	}
+	return types
+}
+
 // jsonTypes returns the types that s or its direct alternatives name.
 func jsonTypes(s *jsonschema.Schema) (types []string) {
 	if s == nil {
 		return nil
 	}
 	s = dereference(s)
-	for _, alternative := range slices.Concat([]*jsonschema.Schema{s}, s.AnyOf, s.OneOf) {
+	for _, alternative := range slices.Concat([]*jsonschema.Schema{s}, s.AnyOf, s.OneOf, s.AllOf) {
 		if named := dereference(alternative).Types; named != nil {
 			types = append(types, named.ToStrings()...)
 		}

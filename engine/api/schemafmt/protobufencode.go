@@ -57,6 +57,9 @@ func (e protobufEncoder) message(m protoreflect.Message, value any) error {
 	if hasOwnJSON(m.Descriptor()) {
 		text, err := json.Marshal(value)
 		if err != nil || protojson.Unmarshal(text, m.Interface()) != nil {
+			if m.Descriptor().Name() == "Timestamp" {
+				return mismatch(value, "an RFC 3339 time such as 2026-03-14T10:00:00Z")
+			}
 			return mismatch(value, "the JSON form of "+string(m.Descriptor().FullName()))
 		}
 		return nil
@@ -65,12 +68,8 @@ func (e protobufEncoder) message(m protoreflect.Message, value any) error {
 	if !ok {
 		return mismatch(value, "an object")
 	}
-	fields := m.Descriptor().Fields()
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		field := fields.ByName(protoreflect.Name(name))
-		if field == nil {
-			field = fields.ByJSONName(name)
-		}
+		field := findField(m.Descriptor(), name)
 		if field == nil {
 			return inField(name, errUnknownField)
 		}

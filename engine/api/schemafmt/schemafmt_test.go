@@ -103,6 +103,8 @@ func TestEncodeAndDecode(t *testing.T) {
 		{jsonOf(`{"$ref":"#"}`), "", `1`, `!cycle`},
 		{jsonOf(exponential), "", `1`, `!too many steps`},
 		{Source{JSON, `{"$id":"urn:x","items":{"type":"string"}}`, nil}, "", `["a"]`, `["a"]`},
+		{Source{JSON, `{"$id":"urn:x:y","items":{"$ref":"./d/c.json"}}`, []Import{{"./d/c.json", `{"type":"string"}`}}}, "", `[1]`, `!want string`},
+		{protoOf(readingProto), "All", `{"at":"2026-03-14 10:00:00Z"}`, `!RFC 3339`},
 		{Source{JSON, `{"$id":"s://x/a/b.json","items":{"$ref":"c.json"}}`, []Import{{"c.json", `{"type":"string"}`}}}, "", `[1]`, `!want string`},
 	} {
 		encoder, err := NewEncoder(c.source, 7, c.message)
@@ -120,8 +122,13 @@ func TestEncodeAndDecode(t *testing.T) {
 }
 
 func TestCellsTakeTheTypesOfTheirFields(t *testing.T) {
-	for _, source := range []Source{avroOf(readingAvro), protoOf(readingProto), jsonOf(readingJSON)} {
+	for _, source := range []Source{avroOf(readingAvro), protoOf(readingProto), jsonOf(readingJSON), jsonOf(`{"allOf":[` + readingJSON + `]}`)} {
 		encoder, _ := NewEncoder(source, 1, "")
+		for _, name := range []string{"id", "name", "celsius", "unknown"} {
+			if text, float := encoder.Column(name); text != (name == "name") || float != (name == "celsius" && source.Format != JSON) {
+				t.Errorf("%s of %s: text %t, float %t", name, source.Text, text, float)
+			}
+		}
 		want, _ := encoder.Encode([]byte(`{"celsius":null,"id":7,"name":"12"}`))
 		got, err := encoder.EncodeRow([]byte(`{"id":"007","name":12,"celsius":""}`))
 		expect(t, source.Text, got, err, string(want))

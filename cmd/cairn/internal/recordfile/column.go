@@ -19,6 +19,7 @@ const (
 type column struct {
 	name      string
 	forceText bool
+	float     bool // see CSVOptions.Schema
 
 	numbers, booleans, others int // cells of each type; missing values do not count
 	placeholders              int // missing values that are not empty, such as n/a
@@ -56,7 +57,7 @@ func isPlaceholder(cell string) bool {
 // observe records a cell. The decimal separator is 0 if it is not known yet.
 func (c *column) observe(line int, cell string, decimal rune) {
 	cell = strings.TrimSpace(cell)
-	if cell == "" || c.forceText {
+	if cell == "" || c.forceText || c.nonFinite(cell) != "" {
 		return
 	}
 	withPoint, isPoint := parseNumber(cell, '.')
@@ -158,8 +159,26 @@ func (c *column) ambiguous(e example) error {
 		excerpt(c.name), e.text)
 }
 
+// nonFinite returns the JSON string for NaN or an infinity in a column that can hold them, or else "".
+func (c *column) nonFinite(cell string) string {
+	if c.float {
+		switch strings.ToLower(strings.TrimSpace(cell)) {
+		case "nan":
+			return `"NaN"`
+		case "inf", "+inf", "infinity":
+			return `"Infinity"`
+		case "-inf", "-infinity":
+			return `"-Infinity"`
+		}
+	}
+	return ""
+}
+
 // literal returns the JSON text of a cell. It returns false if the cell is a string.
 func (c *column) literal(cell string) (string, bool) {
+	if name := c.nonFinite(cell); name != "" {
+		return name, true
+	}
 	if c.kind == textKind {
 		return "null", cell == ""
 	}

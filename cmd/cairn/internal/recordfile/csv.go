@@ -29,6 +29,8 @@ type CSVOptions struct {
 	Text []string
 	// KeepTotals accepts a last row that seems to hold totals.
 	KeepTotals bool
+	// Schema, if not nil, reports whether a column is text, or can hold NaN and the infinities.
+	Schema func(column string) (text, float bool)
 }
 
 func (o CSVOptions) isSet() bool {
@@ -147,7 +149,12 @@ func (t *table) readHeader(text text, o CSVOptions) error {
 			return errorAt(line, "two columns have the name %s; rename one, or use --csv-columns with --csv-header-line %d", excerpt(name), line)
 		}
 		seen[name] = true
-		t.columns = append(t.columns, column{name: name, forceText: slices.Contains(o.Text, name) || slices.Contains(o.Text, "*")})
+		c := column{name: name}
+		if o.Schema != nil {
+			c.forceText, c.float = o.Schema(name)
+		}
+		c.forceText = c.forceText || slices.Contains(o.Text, name) || slices.Contains(o.Text, "*")
+		t.columns = append(t.columns, c)
 	}
 	for _, name := range o.Text {
 		if !seen[name] && name != "*" {

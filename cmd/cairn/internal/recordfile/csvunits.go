@@ -26,7 +26,7 @@ func isCampbell(head []byte, o CSVOptions) bool {
 // clearFailedReadings empties the cells in which a Campbell logger reports that it has no number.
 func (t *table) clearFailedReadings(r row) (cleared int) {
 	for i := range t.columns {
-		if cell := r.cells[i]; (cell == "NAN" || cell == "INF" || cell == "-INF") && !t.columns[i].forceText {
+		if cell := r.cells[i]; (cell == "NAN" || cell == "INF" || cell == "-INF") && !t.columns[i].forceText && !t.columns[i].float {
 			r.cells[i] = ""
 			cleared++
 		}

@@ -82,3 +82,15 @@ func (e *recordEncoder) encode(r *kgo.Record) (err error) {
 	}
 	return nil
 }
+
+// preview is like encode, and then decodes the record as a consumer would.
+func (e *recordEncoder) preview(r *kgo.Record) error {
+	err := e.encode(r)
+	if err == nil && e.key != nil && r.Key != nil {
+		r.Key, err = e.key.Preview(r.Key)
+	}
+	if err == nil && e.value != nil && r.Value != nil {
+		r.Value, err = e.value.Preview(r.Value)
+	}
+	return err
+}

@@ -55,7 +55,12 @@ func ProduceCommand() *cobra.Command {
 		if err := encoder.open(c); err != nil {
 			return err
 		}
-		flags.Encode = encoder.encode
+		if flags.Encode = encoder.encode; *dryRun && !cli.NewPrinter(c).JSON {
+			flags.Encode = encoder.preview
+		}
+		if encoder.value != nil {
+			flags.Options.CSV.Schema = encoder.value.Column
+		}
 		in := &input{c: c, flags: flags, values: args[1:]}
 		if flags.File != "" {
 			if in.file, err = recordinput.OpenInput(c, flags); err != nil {

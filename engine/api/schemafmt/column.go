@@ -1,0 +1,66 @@
+package schemafmt
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// Column describes the field that a table's column fills. text means that its cells must keep their
+// spelling, and float that it can hold NaN and the infinities.
+func (e *Encoder) Column(name string) (text, float bool) {
+	var kinds []string
+	switch e.schema.format {
+	case Avro:
+		kinds = avroKinds(e.schema.avro, name)
+	case Protobuf:
+		if field := findField(e.message, name); field != nil {
+			if field.Message() != nil && wrappedField(field.Message()) != nil {
+				field = wrappedField(field.Message())
+			}
+			kinds = []string{field.Kind().String()}
+		}
+	default:
+		kinds = e.schema.json.columnTypes()[name]
+	}
+	others := false
+	for _, kind := range kinds {
+		switch kind {
+		case "null":
+		case "string", "bytes", "fixed", "enum":
+			text = true
+		default:
+			others, float = true, float || kind == "float" || kind == "double"
+		}
+	}
+	return text && !others, float
+}
+
+// avroKinds returns the kinds that a field can have. The record and the field may be unions.
+func avroKinds(root *AvroType, name string) (kinds []string) {
+	for _, record := range avroBranches(root) {
+		if i := slices.IndexFunc(record.Fields, func(f AvroField) bool { return f.Name == name }); i >= 0 {
+			for _, t := range avroBranches(record.Fields[i].Type) {
+				if kinds = append(kinds, t.Kind); t.Logical == "decimal" {
+					kinds = append(kinds, t.Logical)
+				}
+			}
+		}
+	}
+	return kinds
+}
+
+func avroBranches(t *AvroType) []*AvroType {
+	if t.Kind == "union" {
+		return t.Branches
+	}
+	return []*AvroType{t}
+}
+
+// findField also accepts a field's JSON name. It returns nil if there is no such field.
+func findField(message protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
+	if field := message.Fields().ByName(protoreflect.Name(name)); field != nil {
+		return field
+	}
+	return message.Fields().ByJSONName(name)
+}
