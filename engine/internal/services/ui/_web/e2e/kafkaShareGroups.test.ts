@@ -14,7 +14,10 @@ test('share groups: members share a partition, and an empty group is reset and d
   await rowsStartWith(t, 'Consumer groups', / Share group jobs Stable 2 40$/)
   await staysText(t.row('Share group'))
   await t.check('share-groups')
+  const finding = { code: 'share-test', grade: 'note', subject: `node/1/group/${group}/jobs`, text: 'Two jobs were rejected' }
+  await t.page.route('**/doctor', (route) => route.fulfill({ json: { healthy: true, findings: [finding] } }))
   await t.link(/^printers/).click()
+  await t.see(finding.text)
   await rowsStartWith(t, 'Offsets', /^jobs 0 2 members 60 100 40$/)
   await t.button('Start offset').waitFor()
   await staysText(t.row('jobs (0)'))

@@ -94,6 +94,11 @@ test('schemas: a new version keeps its references, and ACLs hide subjects', asyn
   await t.check('schemas')
   await t.open('/schemas', { user: 'alice' })
   await t.see('No schemas to show')
+  await t.api('POST', '/acls', { acls: [{ principal: 'alice', operation: 'read', resource_type: 'topic', resource_name: 'flows' }] })
+  t.allow(403)
+  await t.open('/schemas/flows-value', { user: 'alice' })
+  await t.link('unit, version 1').click()
+  await t.see('message Unit')
 })
 
 test('schemas: records are decoded to browse, search, follow and plot', async (t) => {

@@ -4,7 +4,7 @@ import { useQuery } from '../../api/hooks'
 import type { GroupDetail, GroupPartition } from '../../api/schema'
 import { count, plural } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
-import { Button, Card, confirm, Empty, Load, Menu, Page, Stat, Stats, Table, Text, toast } from '../../ui'
+import { Button, Card, confirm, Empty, Load, Menu, Notice, Page, Stat, Stats, Table, Text, toast } from '../../ui'
 import { big, ranges } from './input'
 import { LagChart } from './LagChart'
 import { amount, none, refreshMs, State, TopicLink } from './parts'
@@ -42,12 +42,13 @@ export function GroupPage({ params }: PageProps) {
       title={name}
       crumbs={[['Consumer groups', href(['groups'])]]}
       badge={group && <State name={group.state} />}
-      description={share && 'A share group: its members share partitions, and acknowledge each record. Lag counts the unfinished records.'}
+      description={share && 'A share group: its members share partitions, and acknowledge each record. Lag counts the unfinished offsets.'}
       actions={actions}
     >
       <Load query={query}>
         {(g) => (
           <>
+            {share && <ShareFindings name={name} />}
             <Stats>
               <Stat label="Lag" value={amount(g.lag)} hint={g.lag === undefined ? 'A partition has no leader' : undefined} />
               <Stat label="Members" value={count(g.member_count)} />
@@ -63,6 +64,18 @@ export function GroupPage({ params }: PageProps) {
       {resetting && group && <ResetOffsets group={group} onClose={() => setResetting(false)} onDone={query.reload} />}
     </Page>
   )
+}
+
+/** Shows the doctor's findings about a share group, if the user may see them. */
+function ShareFindings({ name }: { name: string }) {
+  const findings = useQuery('GET /doctor', {}, 15_000).data?.findings ?? []
+  return findings
+    .filter((f) => f.code.startsWith('share-') && /\/group\/(.*)\//.exec(f.subject)?.[1] === name)
+    .map((f) => (
+      <Notice key={`${f.code} ${f.subject}`} tone="warn">
+        <Text value={f.text} />
+      </Notice>
+    ))
 }
 
 function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void }) {

@@ -31,6 +31,7 @@ export function Produce({ name, partitions, onClose, onDone }: Props) {
   const brokenJSON = !tombstone && /^\s*[{[]/.test(value.text ?? '') && prettyJSON(value.text ?? '') === undefined
   return (
     <FormDialog title="Produce record" submit="Produce" wide onClose={onClose} onSubmit={submit}>
+      {name === '_schemas' && <Notice tone="warn">This topic holds the schema registry. A record here can replace a schema.</Notice>}
       <BytesField label="Key" rows={1} value={key} onChange={setKey} />
       {!tombstone && <BytesField label="Value" value={value} onChange={setValue} />}
       {brokenJSON && <Notice tone="info">The value is not valid JSON. It is stored as you typed it.</Notice>}

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { api } from '../../api/client'
+import { api, hasStatus } from '../../api/client'
 import { useLoad, useQuery } from '../../api/hooks'
 import type { Schema, SchemaSubject, SchemaVersion } from '../../api/schema'
 import { href, navigate, type PageProps, setParams, useParam } from '../../lib/router'
@@ -45,6 +45,14 @@ export function Subject({ params: { subject: name = '' } }: PageProps) {
     if (!v || subject?.versions.length === 1) return navigate(href(['schemas']))
     setParams({ version: '', compare: '' })
     query.reload()
+  }
+  // A reference makes one version readable, but not its subject.
+  if (chosen && hasStatus(query.error, 403)) {
+    return (
+      <Page title={name} crumbs={[['Schemas', href(['schemas'])]]}>
+        <Version subject={{ name, versions: [] }} version={chosen} />
+      </Page>
+    )
   }
   const actions = subject && (
     <>
@@ -119,7 +127,7 @@ function Versions({ subject, current, onDelete }: { subject: SchemaSubject; curr
   )
 }
 
-function Version({ subject: { name, versions }, version }: { subject: SchemaSubject; version: string }) {
+function Version({ subject: { name, versions }, version }: { subject: Pick<SchemaSubject, 'name' | 'versions'>; version: string }) {
   const [compared] = useParam('compare')
   const query = useLoad(
     (signal) => Promise.all([getVersion(name, version, signal), compared ? getVersion(name, compared, signal) : undefined]),
