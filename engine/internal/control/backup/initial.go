@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
@@ -30,8 +31,8 @@ func (r *restore) replaceable(ctx context.Context, names []string) (replaced []*
 	}
 	var used []string
 	for _, t := range topics {
-		// The checkpoints of empty audited topics are worth nothing.
-		if t.Name != catalog.AuditCheckpointTopic && slices.ContainsFunc(t.ranges, func(r sourceRange) bool { return r.end > 0 }) {
+		// The checkpoints of empty audited topics are worth nothing, and no record needs the file's schemas.
+		if t.Name != catalog.AuditCheckpointTopic && t.Name != api.SchemasTopic && slices.ContainsFunc(t.ranges, func(r sourceRange) bool { return r.end > 0 }) {
 			used = append(used, t.Name)
 		} else if r.hasTopic(t.Name) {
 			replaced = append(replaced, t.Topic)

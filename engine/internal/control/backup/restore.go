@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/storage/archive"
@@ -114,8 +115,12 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 }
 
 func errHasTopics(names []string) error {
+	advice := ""
+	if slices.Contains(names, api.SchemasTopic) {
+		advice = "; to delete " + api.SchemasTopic + ", first run `cairn schema delete` on each subject, and again with --permanent"
+	}
 	return fmt.Errorf("a full backup can only be restored into a cluster without topics, and this cluster has the %s: "+
-		"use a new cluster, or pause the connectors and delete the topics with `cairn topic delete`", nameTopics(names))
+		"use a new cluster, or pause the connectors and delete the topics with `cairn topic delete`%s", nameTopics(names), advice)
 }
 
 // run changes the cluster. The restore holds the marker.
