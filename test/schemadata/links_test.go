@@ -138,6 +138,10 @@ func TestMirror(t *testing.T) {
 	s.says("keep their schema IDs", "doctor")
 	s.link("schemas", "downlink", centre, "topics=_schemas", "start.from=latest")
 	s.says("this cluster already has schemas", "doctor")
+	s.says("link-mirror-refused", "doctor", "--json")
+	s.register("writable", record("before"))
+	s.Cluster.Restart()
+	s.register("writable", record("after"))
 	s.deleteRegistry()
 	s.Cluster.Restart()
 	s.says("with ID 2", "schema", "create", "readings-value", s.Cluster.File("known.avsc", record("celsius")))
@@ -152,4 +156,48 @@ func TestMirror(t *testing.T) {
 	s.deleteRegistry()
 	centre.register("later", record("later"))
 	s.says("3 subjects", "schema", "describe")
+}
+
+// Only the first site may fill the centre's registry, and only until that has a schema of its own.
+func TestUplinksKeepTheCentresIDs(t *testing.T) {
+	centre, first, second := start(t, "centre", "_schemas"), start(t, "first"), start(t, "second", "readings")
+	noop := func() { centre.produce("_schemas", "{}", "--key", `{"keytype":"NOOP","magic":0}`) }
+	noop()
+	first.register("a", record("celsius"))
+	first.link("up", "uplink", centre, "topics=_schemas", "topic.template={topic}")
+	centre.says("celsius", "schema", "get", "--id", "1")
+	noop()
+	first.register("a", record("kelvin"))
+	centre.says("kelvin", "schema", "get", "--id", "2")
+
+	second.register("readings-value", record("litres"))
+	second.link("up", "uplink", centre, "topics=_schemas,readings", "topic.template={topic}")
+	second.says("link-mirror-refused", "doctor", "--json")
+	centre.register("prices", record("euros"))
+	first.register("a", record("rankine"))
+	first.says("link-mirror-refused", "doctor", "--json")
+	second.says("keep their schema IDs", "doctor")
+	centre.says("celsius", "schema", "get", "--id", "1")
+	centre.says("euros", "schema", "get", "--id", "3")
+}
+
+func TestSubjectDeletedAtTheCentre(t *testing.T) {
+	const line = "{\"celsius\":21.5}\n"
+	centre, s := start(t, "centre"), start(t, "site", "readings")
+	s.register("readings-value", record("celsius"))
+	s.produce("readings", line, "--schema", "readings-value")
+	s.link("up", "uplink", centre, "topics=readings", "site=s", "schema.registry.url=http://"+centre.registry)
+	centre.decodes("s.readings", line)
+	for _, query := range []string{"", "?permanent=true"} {
+		harness.Must(t, centre.API("DELETE", "/schemas/subjects/s.readings-value"+query, nil, nil))
+	}
+	harness.Eventually(t, "the incident", func() error {
+		s.produce("readings", line, "--schema", "readings-value")
+		out, _ := s.TryCLI("", "doctor")
+		return harness.Expect(strings.Contains(out, "has lost schema 1"), "%s", out)
+	})
+	centre.says(line, "consume", "s.readings", "--decode", "--to-end")
+	centre.CLI("schema", "alter", "recovered", "--mode", "import")
+	centre.register("recovered", record("celsius"), "--id", "1")
+	centre.decodes("s.readings", line, "--max", "1")
 }

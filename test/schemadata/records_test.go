@@ -3,7 +3,11 @@
 package schemadata
 
 import (
+	"bytes"
+	"encoding/json"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -61,6 +65,7 @@ func TestSchemaCommands(t *testing.T) {
 	s.says("AVRO", "schema", "list")
 	s.says("1 subject.", "schema", "describe")
 	s.says("`cairn schema list`", "schema", "get", "other")
+	s.says("is not valid JSON: line 2", "schema", "create", "c", s.Cluster.File("c.avsc", "{\r\n,}"))
 	s.says("use --type", "schema", "create", "c", s.Cluster.File("c.json", `{"type":"string"}`))
 }
 
@@ -79,4 +84,93 @@ func TestSteps(t *testing.T) {
 	s.decodes("out", "{\"degrees\":90}\n")
 	s.register("late", `{"type":"object"}`)
 	s.decodes("out", "{\"degrees\":90}\n{\"degrees\":99}\n")
+
+	s.CLI("schema", "delete", "out-value")
+	s.CLI("schema", "delete", "out-value", "--permanent")
+	harness.Until(t, "the wait for the deleted schema", func() bool {
+		s.produce("in", `{"celsius":95}`, "--schema", "in-value")
+		out, _ := s.TryCLI("", "doctor")
+		return strings.Contains(out, `waiting for version 1 of subject "out-value"`)
+	})
+	s.register("out-value", `syntax = "proto3"; message Hot { int64 degrees = 1; }`)
+	s.says(`{"degrees":95}`, "consume", "out", "--decode", "--to-end", "--committed")
+}
+
+// browse returns a topic's records as the console gets them.
+func (s *site) browse(topic string) string {
+	s.t.Helper()
+	var body json.RawMessage
+	harness.Must(s.t, s.API("GET", "/topics/"+topic+"/records?decode=true", nil, &body))
+	return string(body)
+}
+
+func TestBinaryValuesAreErrorsOnlyWithASubject(t *testing.T) {
+	s := start(t, "node", "counters")
+	s.produce("counters", "\x00\x00\x00\x00\x63x\n\x01seventeen more bytes\n")
+	for _, subject := range []string{"other-value", "counters-value"} {
+		if got := s.browse("counters"); strings.Contains(got, "value_schema") {
+			t.Errorf("before %s: %s", subject, got)
+		}
+		s.register(subject, record("x"))
+	}
+	if got := s.browse("counters"); strings.Count(got, "not found in the schema registry") != 2 {
+		t.Errorf("with a subject: %s", got)
+	}
+}
+
+func TestDecodingNeedsTheRightToReadTheSchema(t *testing.T) {
+	s := start(t, "node", "my.in", "my.out")
+	s.register("staff-value", record("salary"))
+	s.register("my.in-value", record("celsius"))
+	s.produce("my.in", `{"salary":1}`, "--schema", "staff-value")
+	s.produce("my.in", `{"celsius":2}`, "--schema", "my.in-value")
+	s.Cluster.Secure()
+	s.Cluster.CreateUser("alice")
+	s.CLI("acl", "allow", "alice", "all", "--topic", "my.*")
+	alice := &site{Node: s.As("alice"), t: t}
+	if got := alice.browse("my.in"); strings.Contains(got, "salary") || !strings.Contains(got, "Not authorized") || !strings.Contains(got, "celsius") {
+		t.Errorf("without the ACL: %s", got)
+	}
+	create := func(steps string) []string {
+		return []string{"transform", "create", "t", "--from", "my.in", "--to", "my.out", "--dead-letters", "my.dead", "--steps", s.Cluster.File("steps.json", steps)}
+	}
+	alice.says("Not authorized", create(`[{"type":"encode","subject":"staff-value","version":1}]`)...)
+	alice.CLI(create(`[{"type":"decode"}]`)...)
+	s.decodes("my.out", "{\"celsius\":2}\n")
+	s.says("Not authorized", "consume", "my.dead", "--to-end", "--json")
+
+	s.CLI("acl", "allow", "alice", "describe", "--topic", "staff")
+	harness.Until(t, "the ACL", func() bool { return strings.Contains(alice.browse("my.in"), "salary") })
+	s.produce("my.in", `{"salary":3}`, "--schema", "staff-value")
+	s.decodes("my.out", "{\"celsius\":2}\n{\"salary\":3}\n")
+}
+
+func TestCellsKeepTheirMeaning(t *testing.T) {
+	s := start(t, "node", "t")
+	s.register("t-value", `syntax = "proto3"; message M { string a = 1; string b = 2; string c = 3; string d = 4; double e = 5; }`)
+	produce := []string{"produce", "t", "--schema", "t-value", "--file", s.Cluster.File("t.csv", "a;b;c;d;e\n+4930123;1,10;TRUE;NA;NaN\n5;about 2;false;12;1,5\n")}
+	const want = `{"a":"+4930123","b":"1,10","c":"TRUE","d":"NA","e":"NaN"}` + "\n" + `{"a":"5","b":"about 2","c":"false","d":"12","e":1.5}` + "\n"
+	s.CLI(produce...)
+	s.decodes("t", want)
+	s.says(want, append(produce, "--dry-run")...)
+}
+
+func TestLostIDsAreNotAssignedAgain(t *testing.T) {
+	s := start(t, "node")
+	s.register("a", record("x"))
+	s.register("b", record("celsius"))
+	s.CLI("schema", "alter", "a", "--compatibility", "full")
+	s.Cluster.Stop()
+	segments, _ := filepath.Glob(filepath.Join(s.Data(), "topics", "_schemas-0", "*.log"))
+	data, err := os.ReadFile(segments[0])
+	harness.Must(t, err, os.WriteFile(segments[0], bytes.Replace(data, []byte("celsius"), []byte("Celsius"), 1), 0o600))
+	s.Cluster.Start()
+	s.says("with ID 3", "schema", "create", "c", s.Cluster.File("c.avsc", record("euros")))
+
+	s.deleteRegistry()
+	s.Cluster.Restart()
+	s.says("records may have IDs up to 3", "doctor")
+	s.says("with ID 4", "schema", "create", "d", s.Cluster.File("d.avsc", record("litres")))
+	s.produce("_schemas", `{"id":4,"schema":"\"int\""}`, "--key", `{"keytype":"SCHEMA","subject":"d","version":1,"magic":1}`)
+	s.says("has replaced the schema with the ID 4", "doctor")
 }

@@ -4,6 +4,7 @@ package schemas
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -88,8 +89,15 @@ func TestTenThousandSchemas(t *testing.T) {
 			return harness.Expect(added <= addedBytesMax, "the schemas add %d bytes", added)
 		})
 	}
+	busy := int64(math.MaxInt64) // the lowest of the last samples, because a compaction may run
 	for i := 1; i <= count; i++ {
 		r.register(fmt.Sprintf("topic%d-value", i), schema(i))
+		if i >= count-500 && i%50 == 0 {
+			busy = min(busy, n.AnonymousBytes()-empty)
+		}
+	}
+	if t.Log("during the last registrations:", busy); busy > addedBytesMax {
+		t.Errorf("during the last registrations, the schemas add %d bytes", busy)
 	}
 	measure("after the registrations")
 	c.Restart()
@@ -103,6 +111,7 @@ func TestTenThousandSchemas(t *testing.T) {
 		}
 	}
 	c.awaitFinding("schemas-full")
+	c.awaitFinding(`the largest subject is "large"`)
 	r.register("topic1-value", schema(1))
 	r.want(200, "DELETE", "/subjects/large", nil)
 	r.want(200, "DELETE", "/subjects/large?permanent=true", nil)

@@ -30,6 +30,11 @@ func TestSubjectsHaveTheRightsOfTopics(t *testing.T) {
 		r.wantBody("/subjects", `["orders-value"]`)
 		r.want(200, "POST", versionsOf("orders-value"), order)
 		r.want(200, "GET", pathOfID(shared.ID), nil)
+		for _, path := range []string{"/subjects/shared", versionsOf("shared")} { // as serializers do for an import
+			r.want(200, "POST", path, object{"schema": avroWith("a")})
+			r.want(40301, "POST", path, object{"schema": avroWith("b")})
+		}
+		r.want(200, "GET", versionsOf("shared")+"/latest", nil)
 		r.want(200, "GET", versionsOf("shared")+"/1", nil)
 		for _, path := range []string{
 			pathOfID(secret.ID), pathOfID(secret.ID) + "/versions", "/schemas/guids/" + secret.GUID, versionsOf("wages-value") + "/1", versionsOf("missing"), "/config/wages-value",
@@ -42,6 +47,12 @@ func TestSubjectsHaveTheRightsOfTopics(t *testing.T) {
 		r.want(40301, "PUT", "/config", object{"compatibility": "NONE"})
 		r.want(40301, "PUT", "/mode/orders-key", object{"mode": "IMPORT"})
 	}
+	if _, err := c.Any().TryCLI("", "schema", "delete", "shared"); !strings.Contains(harness.Stderr(err), `Version 1 of subject "orders-value"`) {
+		t.Errorf("a blocked deletion gave %v", err)
+	}
+	admin.register("shared", avroWith("b"))
+	reader.want(40301, "POST", "/subjects/shared", object{"schema": avroWith("b")})
+	reader.want(40301, "GET", versionsOf("shared")+"/latest", nil)
 	for r, code := range map[registry]int{reader: 40301, writer: 200} {
 		r.want(code, "POST", versionsOf("orders-key"), object{"schema": avroWith(r.user)})
 		r.want(code, "PUT", "/config/orders-key", object{"compatibility": "FULL"})
@@ -83,6 +94,17 @@ func TestBackupKeepsIDs(t *testing.T) {
 	}
 }
 
+func TestRestoreReplacesTheSchemasOfAnInitialFile(t *testing.T) {
+	from, to := start(t, harness.Config{Name: "from"}), start(t, harness.Config{Name: "to"})
+	kept := from.at(0).register("kept", avroWith("a"))
+	key, file := from.Dir+"/backup.key", from.Dir+"/site.cairn"
+	from.CLI("backup", "--all", "--to", file, "--recipients-file", from.File("backup.pub", from.CLI("backup", "keygen", key)))
+	to.CLI("apply", "--initial", to.File("site.toml", "[schema.a]\nschema = '\"int\"'\n"))
+	to.at(0).wantBody("/subjects", `["a"]`)
+	to.CLI("restore", file, "--identity", key)
+	to.at(0).wantBody(pathOfID(kept.ID)+"/schema", avroWith("a"))
+}
+
 func TestSchemasInTheSiteFile(t *testing.T) {
 	c, other := start(t, harness.Config{Name: "first"}), start(t, harness.Config{Name: "other"})
 	c.File("unit.proto", "\uFEFFsyntax = \"proto3\";\r\n// ${unit} in °C\r\nmessage Unit { string name = 1; }\r\n")
@@ -113,6 +135,20 @@ schema = { file = "unit.proto" }
 	c.CLI("apply", file)
 	c.CLI("diff", file)
 	c.at(0).wantBody(versionsOf("unit"), "[1,2]")
+	c.at(0).wantBody(versionsOf("readings-value"), "[1,2]") // it follows the file's unit
+
+	// An application's later version is no difference, and an export must not bind to it.
+	c.at(0).want(200, "POST", versionsOf("unit"), object{"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; message Unit { string name = 1; int32 scale = 3; }`})
+	c.CLI("diff", file)
+	c.CLI("export", "--to", c.Dir+"/later.toml")
+	c.CLI("diff", c.Dir+"/later.toml")
+	if _, err := other.Any().TryCLI("", "apply", c.Dir+"/later.toml"); !strings.Contains(harness.Stderr(err), "has no version with the GUID") {
+		t.Errorf("a reference to a missing version gave %v", err)
+	}
+	c.Restart()
+	if out, _ := c.Any().TryCLI("", "doctor"); strings.Contains(out, "changed since") {
+		t.Errorf("false drift: %s", out)
+	}
 	c.CLI("apply", c.File("site.toml", "[schema.readings-value]\nabsent = true\n"), "--allow-loss", "schema/readings-value")
 	c.at(0).wantBody("/subjects", `["unit"]`)
 }

@@ -90,7 +90,7 @@ func (h *Hook) openRuntime(cfg *service.Config, env *service.Env, mqtt builtin.M
 	}
 	r := h.open(c, d)
 	mirror := connect.Derive(r, builtin.Mirror)
-	mirrored = func() bool { return mirror() != nil }
+	mirrored = func() bool { return mirror() != nil && !env.Schemas.HasOwnSchemas() }
 	env.Schemas.SetMirror(mirror)
 	if d.DialPeer != nil {
 		env.Pipes.ServeConnect(r.ServePeer)

@@ -26,6 +26,10 @@ const (
 	codeSkipped doctor.Code = "schemas-skipped"
 	// Another registry has given one ID to several schemas.
 	codeConflict doctor.Code = "schemas-id-conflict"
+	// A client has replaced the schema of an ID by writing to the registry's topic.
+	codeRedefined doctor.Code = "schemas-id-redefined"
+	// The registry's topic lacks the newest schemas, because it was damaged, deleted or restored.
+	codeLost doctor.Code = "schemas-lost"
 	// The registry's topic has a cleanup policy that deletes old schemas.
 	codeExpiring doctor.Code = "schemas-expiring"
 )
@@ -60,15 +64,23 @@ func (m *monitor) run(ctx context.Context, ready <-chan struct{}) {
 }
 
 func (m *monitor) poll(ctx context.Context) *doctor.Finding {
-	if _, err := m.registry.Store.Latest(ctx); err != nil {
+	issued, _ := m.registry.Store.Issued() // without a quorum, Latest fails too
+	state, err := m.registry.Store.Latest(ctx)
+	if err != nil {
 		return &doctor.Finding{Grade: doctor.Bad, Code: codeUnavailable, Text: err.Error()}
 	}
-	if m.registry.Owner().Mirror != nil {
+	if m.registry.IsMirror(state) {
 		return nil
 	}
 	if err := m.registry.Store.CheckWritable(ctx); subjects.CodeOf(err) != 0 {
 		return &doctor.Finding{Grade: doctor.Note, Code: codeReadOnly, Subject: "cluster", Text: err.Error()}
 	}
+	if issued > state.HighestID() {
+		return &doctor.Finding{Grade: doctor.Note, Code: codeLost, Subject: "cluster", Text: fmt.Sprintf(
+			"topic %s has no ID above %d, but records may have IDs up to %d, which are not assigned again: restore the topic, or import those schemas with their IDs",
+			api.SchemasTopic, state.HighestID(), issued)}
+	}
+	_ = m.registry.Store.RecordIssued(ctx, state.HighestID()) // the next poll tries again
 	return nil
 }
 
@@ -87,8 +99,10 @@ func (m *monitor) findings() (all []doctor.Finding) {
 	}
 	state := m.state()
 	if state.Bytes > m.bytesMax/10*9 {
-		add(doctor.Bad, codeFull, "", "the schemas take %d%% of their limit of %d MiB, at which new ones are refused: delete subjects permanently, or raise --memory",
-			100*state.Bytes/m.bytesMax, m.bytesMax>>20)
+		subject, bytes := state.Largest()
+		add(doctor.Bad, codeFull, "", "the schemas take %d%% of their limit of %d MiB, at which new ones are refused: delete subjects permanently, or raise --memory; "+
+			"the largest subject is %.300q, with %d KiB",
+			100*state.Bytes/m.bytesMax, m.bytesMax>>20, subject, bytes>>10)
 	}
 	if state.Skipped > 0 {
 		add(doctor.Note, codeSkipped, topic, "the schema registry does not understand %d of the records in %s: the node's log has the first offsets", state.Skipped, api.SchemasTopic)
@@ -96,6 +110,10 @@ func (m *monitor) findings() (all []doctor.Finding) {
 	if ids := state.Conflicts(); ids != nil {
 		add(doctor.Bad, codeConflict, topic, "several schemas have the ID %d, so records may be decoded wrongly: list them at /schemas/ids/%[1]d/versions, "+
 			"and delete all but one permanently", ids[0])
+	}
+	if id := state.Redefined(); id != 0 {
+		add(doctor.Bad, codeRedefined, topic, "a client has replaced the schema with the ID %d, so older records may be decoded wrongly: "+
+			"deny Write on topic %s, and produce the original record again before compaction removes it", id, api.SchemasTopic)
 	}
 	if t := m.registry.Catalog().Topic(api.SchemasTopic); t != nil && t.Settings.Delete {
 		add(doctor.Bad, codeExpiring, topic, "retention can delete schemas: set cleanup.policy=compact on topic %s", t.Name)

@@ -1,5 +1,5 @@
 // Package schemas is the schema registry's service. It wires the packages below it, and reports their
-// findings and metrics. Backups need no part of it, because all state is in a topic.
+// findings and metrics. Backups need no part of it, because the schemas are in a topic.
 //
 // With the registry enabled, one goroutine keeps the node's copy current. Without it, the service
 // only reads the topic on request, because another registry may own it.
@@ -36,7 +36,8 @@ func stateBytesMax(cfg *service.Config) int64 {
 
 // NewRegistry returns the value for service.Env.Schemas. It needs env.Host.
 func NewRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
-	deps := store.Deps{Host: env.Host, Sync: metastore.New(env.Ensemble).Sync, Clock: env.Clock, Log: env.Observer.Log}
+	tree := metastore.New(env.Ensemble)
+	deps := store.Deps{Host: env.Host, Tree: tree, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
 	var permits func(*policy.Principal) (registry.Permits, error)
 	if env.Broker == nil {
 		err := subjects.Unavailable.Errorf("Schemas are unavailable, because Kafka is disabled on this node")

@@ -76,7 +76,7 @@ func checkCount(c *Caller, others []Spec) error {
 
 // prepare gives a child the steps and their models. A fault of either is a *task.SettingError.
 func (n *Node) prepare(ctx context.Context, p *child.Process, s *Spec, c *Caller, open opener) error {
-	p.Schemas = n.schemaFinder(ctx)
+	p.Schemas = n.schemaFinder(ctx, c)
 	err := p.Define(s.Text, s.From)
 	if err == nil {
 		err = p.CheckSchemas()

@@ -133,16 +133,24 @@ type identity struct {
 	kafka *kafkaclient.Client
 }
 
+// principalOf returns the principal as which a creator acts.
+func (n *Node) principalOf(c Creator) (policy.Principal, error) {
+	if c.User == "" {
+		return policy.Principal{Owner: true}, nil
+	}
+	client := n.deps.Users.Called(c.User)
+	if user, exists := n.deps.Users.Find(c.User); !exists || !client.IsUser() || c.ID != "" && c.ID != user.ID() {
+		return policy.Principal{}, denied(userSetting, "the creator, user %q, no longer exists; an admin can run `cairn transform update NAME --take-over`", c.User)
+	}
+	// The node that got the request has admitted the user, and the task may run on another one.
+	return policy.Principal{User: &client, Address: c.Address, Certified: c.Certified, Proxied: c.Proxied, Encrypted: true, Forwarded: true}, nil
+}
+
 // assume opens clients that act as a creator. They end when that user is deleted or gets a new password.
 func (n *Node) assume(ctx context.Context, c Creator, clientID string) (*identity, error) {
-	p := policy.Principal{Owner: true}
-	if c.User != "" {
-		client := n.deps.Users.Called(c.User)
-		if user, exists := n.deps.Users.Find(c.User); !exists || !client.IsUser() || c.ID != "" && c.ID != user.ID() {
-			return nil, denied(userSetting, "the creator, user %q, no longer exists; an admin can run `cairn transform update NAME --take-over`", c.User)
-		}
-		// The node that got the request has admitted the user, and the task may run on another one.
-		p = policy.Principal{User: &client, Address: c.Address, Certified: c.Certified, Proxied: c.Proxied, Encrypted: true, Forwarded: true}
+	p, err := n.principalOf(c)
+	if err != nil {
+		return nil, err
 	}
 	lease, err := n.deps.Host.Begin(ctx, host.Request{Principal: p, Protocol: host.Kafka, Unlimited: true})
 	if err != nil {

@@ -33,7 +33,7 @@ type Deps struct {
 	Children child.Launcher
 	// Catalog returns the cluster's metadata. It is nil if this node does not serve Kafka.
 	Catalog func() *catalog.Snapshot
-	Schemas records.Schemas
+	Schemas records.SchemaRegistry
 	// Mirrored reports whether a link copies the schemas from another cluster.
 	Mirrored func() bool
 }

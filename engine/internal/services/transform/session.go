@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,6 +39,7 @@ type session struct {
 	input       *input
 	child       *child.Process
 	models      modelSet
+	schemas     schemaSet
 	transaction *transaction
 	owner       *kafkaclient.Client // has full access
 	rules       map[string]*rules
@@ -144,7 +146,7 @@ func (s *session) accept(w *reader.Watch[*partition]) (err error) {
 			continue
 		}
 		if p.failures = 0; !checked && (len(res.Response.RecordBatches) > 0 || p.waiting) {
-			checked, err = true, s.refreshModels()
+			checked, err = true, cmp.Or(s.refreshModels(), s.confirmSchemas())
 		}
 		if err == nil {
 			err = s.consume(&res)

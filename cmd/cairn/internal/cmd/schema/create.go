@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -106,8 +107,13 @@ func (f *file) read(c *cobra.Command, name string) error {
 	if f.Type = constant(f.Type); f.Type == "" {
 		f.Type = string(detectFormat(name, f.Schema))
 	}
-	if err := json.Unmarshal(data, new(json.RawMessage)); f.Type == "" && err != nil {
-		return fmt.Errorf("%s has no Protobuf message, and is not valid JSON: %w", name, err)
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(f.Schema), new(json.RawMessage))); ok {
+		switch line := 1 + strings.Count(f.Schema[:max(syntax.Offset-1, 0)], "\n"); schemafmt.Format(f.Type) {
+		case "":
+			return fmt.Errorf("%s has no Protobuf message, and is not valid JSON: line %d: %w", name, line, syntax)
+		case schemafmt.Avro, schemafmt.JSON:
+			return fmt.Errorf("%s is not valid JSON: line %d: %w", name, line, syntax)
+		}
 	}
 	if f.Type == "" {
 		return cli.Usage("cannot tell the format of %s: use --type avro, protobuf or json", name)

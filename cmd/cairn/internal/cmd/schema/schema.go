@@ -190,7 +190,11 @@ func deleteCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		cli.Changed(c, "Deleted %s of subject %s", cli.Count(len(deleted.Versions), "version"), args[0])
+		how := "Soft-deleted"
+		if *permanent {
+			how = "Permanently deleted"
+		}
+		cli.Changed(c, "%s %s of subject %s", how, cli.Count(len(deleted.Versions), "version"), args[0])
 		return cli.PrintJSON(cli.NewPrinter(c), deleted)
 	}
 	return c

@@ -26,7 +26,7 @@ const recordsTimeout = 25 * time.Second
 type shared struct {
 	lag     *lag.Recorder
 	readers *records.Readers
-	schemas records.Schemas
+	schemas records.SchemaRegistry
 	// requestBytesMax is the size of the largest request that a broker accepts.
 	requestBytesMax int
 	table           *api.Table // nil until the routes are added

@@ -76,12 +76,12 @@ func (f *RecordFilter) open(ctx context.Context, client *kgo.Client) (*records.T
 	return topic, topic.CheckRead()
 }
 
-// open is like RecordFilter.open, and applies the parameter decode. The right to read a record
-// includes the right to decode it.
+// open is like RecordFilter.open, and applies the parameter decode. Decoding needs the right to
+// read the schema, because a client that can produce could otherwise name any ID.
 func (s *shared) open(ctx context.Context, client *kgo.Client, f *RecordFilter) (*records.Topic, error) {
 	topic, err := f.open(ctx, client)
 	if err == nil && f.Decode {
-		topic.Schemas = s.schemas
+		topic.Schemas = s.schemas.ReaderFor(api.CallerOf(ctx).Principal)
 	}
 	return topic, err
 }

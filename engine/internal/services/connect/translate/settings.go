@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
@@ -14,6 +15,7 @@ import (
 const (
 	URLSetting      = "schema.registry.url"
 	KeysSetting     = "schema.translate.keys"
+	trustSetting    = "schema.cache.ms"
 	userSetting     = "schema.registry.username"
 	passwordSetting = "schema.registry.password"
 )
@@ -24,6 +26,7 @@ func Settings() []task.Setting {
 		{Name: URLSetting, Destination: true, Check: checkURL, Doc: "The remote cluster's schema registry. If set, the link registers each record's schema in the target, and replaces its ID."},
 		{Name: userSetting, Doc: "The user for that registry."},
 		{Name: passwordSetting, Secret: true, Doc: "That user's password."},
+		{Name: trustSetting, Kind: task.Duration, Default: "0", Max: int64(time.Hour), Doc: "How long to use a translated ID before confirming that the target still has it. A longer time saves requests."},
 		{Name: KeysSetting, Kind: task.Bool, Default: "false", Doc: "Also replace the schema IDs in keys. A record keeps its partition, although its new key hashes differently."},
 	}
 }
@@ -59,6 +62,7 @@ func New(env *task.Env, up bool, rename func(topic string) string) (*Translator,
 		return nil, err
 	}
 	t := &Translator{source: r, target: env.Schemas, remote: r, local: env.Schemas, rename: rename, keys: c.Bool(KeysSetting)}
+	t.trustTime, t.incident = c.Duration(trustSetting), env.Incident
 	if up {
 		t.source, t.target = t.target, t.source
 	}

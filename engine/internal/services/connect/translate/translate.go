@@ -19,14 +19,11 @@ import (
 
 	"cairn/engine/api/schemafmt"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/schemas/lookup"
 )
 
 const (
-	// cacheTime is how long a translation is used before the registries are asked again. For that
-	// long, records can get an ID that the target has deleted. Asking for each fetch would cost a
-	// metered link too much.
-	cacheTime = time.Minute
 	// cachedMax bounds each cache.
 	cachedMax = 8192
 	// resolveTimeout covers all requests for one schema and its references.
@@ -53,9 +50,12 @@ type Translator struct {
 	// rename applies topic.template.
 	rename func(topic string) string
 	keys   bool
+	// trustTime is the least time between two confirmations of a translation.
+	trustTime time.Duration
+	incident  func(task.Incident)
 
-	translated map[use]schemafmt.Ref
-	expires    time.Time
+	translated map[use]*translation
+	fetchedAt  time.Time
 	topicID    [16]byte // of the local registry; a recreated topic gives the IDs to other schemas
 	// untranslated and registered are valid only for records that were fetched before the lookup.
 	untranslated map[use]verdict
@@ -80,9 +80,6 @@ const (
 	foreign                    // the schema belongs to other subjects
 )
 
-// Forget discards all translations.
-func (t *Translator) Forget() { t.translated = nil }
-
 // Close closes the connections to the remote registry.
 func (t *Translator) Close() { t.remote.client.CloseIdleConnections() }
 
@@ -93,8 +90,8 @@ func (t *Translator) Fetched() {
 	if t.local != nil && t.local.TopicID() != t.topicID {
 		t.translated, t.topicID = nil, t.local.TopicID()
 	}
-	if t.translated == nil || len(t.translated) >= cachedMax || time.Now().After(t.expires) {
-		t.translated, t.expires = map[use]schemafmt.Ref{}, time.Now().Add(cacheTime)
+	if t.fetchedAt = time.Now(); t.translated == nil || len(t.translated) >= cachedMax {
+		t.translated = map[use]*translation{}
 	}
 }
 
@@ -115,13 +112,13 @@ func (t *Translator) part(ctx context.Context, u use, r *delivery.Record, data *
 		return fmt.Errorf("%w: %w", ErrBadRecord, err)
 	}
 	u.Ref, u.inHeader = e.Ref, e.InHeader
-	to, ok := t.translated[u]
-	if !ok {
-		if to, ok, err = t.miss(ctx, u, e); !ok {
+	to := t.translated[u]
+	if to == nil || t.fetchedAt.After(to.confirmAt) {
+		if to, err = t.miss(ctx, u, e); to == nil {
 			return err
 		}
 	}
-	renamed, err := e.Rename(to)
+	renamed, err := e.Rename(to.Ref)
 	if !e.InHeader {
 		*data = renamed
 		return err
@@ -134,21 +131,20 @@ func (t *Translator) part(ctx context.Context, u use, r *delivery.Record, data *
 	return err
 }
 
-// miss handles data without a cached translation. If it returns neither ok nor an error, the data
-// stays as it is.
-func (t *Translator) miss(ctx context.Context, u use, e schemafmt.Envelope) (to schemafmt.Ref, ok bool, err error) {
+// miss handles data without a confirmed translation. If it returns neither a translation nor an
+// error, the data stays as it is.
+func (t *Translator) miss(ctx context.Context, u use, e schemafmt.Envelope) (to *translation, err error) {
 	v := t.untranslated[u]
 	if v == plain {
-		return to, false, nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if v == 0 {
-		if to, v, err = t.resolve(ctx, u); err != nil {
-			return to, false, fmt.Errorf("translate schema %s: %w", u.Ref, err)
+		if to, v, err = t.renew(ctx, u); err != nil {
+			return nil, fmt.Errorf("translate schema %s: %w", u.Ref, err)
 		} else if v == 0 {
-			t.translated[u] = to
-			return to, true, nil
+			return to, nil
 		} else if len(t.untranslated) < cachedMax {
 			t.untranslated[u] = v
 		}
@@ -159,19 +155,19 @@ func (t *Translator) miss(ctx context.Context, u use, e schemafmt.Envelope) (to 
 	case foreign:
 		err = t.checkForeign(ctx, u, e)
 	}
-	return to, false, err
+	return nil, err
 }
 
 // resolve returns the translation of a use, or a verdict.
-func (t *Translator) resolve(ctx context.Context, u use) (to schemafmt.Ref, _ verdict, err error) {
-	expected := u.inHeader
+func (t *Translator) resolve(ctx context.Context, u use) (to *translation, _ verdict, err error) {
+	expected := u.inHeader || t.translated[u] != nil // also after the source has deleted the subject
 	if !expected {
 		if expected, err = t.hasSubject(ctx, u.topic+"-"+u.part); err != nil {
-			return to, 0, err
+			return nil, 0, err
 		}
 	}
 	if !expected && u.GUID != "" { // random data starts with 1 too often for a lookup each time
-		return to, plain, nil
+		return nil, plain, nil
 	}
 	schema, err := byRef(ctx, t.source, u.Ref)
 	var uses []lookup.Version
@@ -180,22 +176,23 @@ func (t *Translator) resolve(ctx context.Context, u use) (to schemafmt.Ref, _ ve
 	}
 	switch missing := errors.Is(err, lookup.ErrNotFound); {
 	case missing && expected:
-		return to, unknown, nil
+		return nil, unknown, nil
 	case missing:
-		return to, plain, nil
+		return nil, plain, nil
 	case err != nil:
-		return to, 0, err
+		return nil, 0, err
 	}
 	version, ok := u.choose(uses)
 	if !ok && !u.inHeader && u.GUID == "" {
-		return to, foreign, nil
+		return nil, foreign, nil
 	}
 	subject := t.rename(u.topic) + cmp.Or(strings.TrimPrefix(version.Subject, u.topic), "-"+u.part)
-	copied, _, err := t.newCopier().copyInOrder(ctx, subject, schema, version)
+	copied, stored, err := t.newCopier().copyInOrder(ctx, subject, schema, version)
+	to = &translation{Ref: schemafmt.Ref{ID: copied.ID}, id: copied.ID, subject: subject, version: stored.Version}
 	if u.GUID != "" && copied.GUID != "" {
-		return schemafmt.Ref{GUID: copied.GUID}, 0, err
+		to.Ref = schemafmt.Ref{GUID: copied.GUID}
 	}
-	return schemafmt.Ref{ID: copied.ID}, 0, err
+	return to, 0, err
 }
 
 // choose returns the version whose subject is TOPIC-PART, or else TOPIC-RECORDNAME.

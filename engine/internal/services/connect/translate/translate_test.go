@@ -15,13 +15,25 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/schemas/lookup"
 )
 
 // recorder is a target that numbers its registrations from 101.
 type recorder struct {
 	registry
-	log []string
+	log           []string
+	deleted       int32
+	confirmations int
+	latency       time.Duration
+}
+
+func (r *recorder) Uses(_ context.Context, id int32) ([]lookup.Version, error) {
+	time.Sleep(r.latency)
+	if r.confirmations++; id == r.deleted {
+		return nil, lookup.ErrNotFound
+	}
+	return []lookup.Version{{Subject: strings.Fields(r.log[id-101])[0], Version: 1}}, nil
 }
 
 func (r *recorder) Register(_ context.Context, subject string, s api.NewSchema) (lookup.Schema, lookup.Version, error) {
@@ -113,8 +125,50 @@ func TestARecreatedRegistryEndsTranslations(t *testing.T) {
 	wantRenewal(t, func(s *site) { s.topicID[0]++ })
 }
 
-func TestTranslationsAreConfirmedAfterAMinute(t *testing.T) {
+func TestTranslationsAreResolvedAgainAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wantRenewal(t, func(*site) { time.Sleep(time.Minute + time.Second) })
+	})
+}
+
+// fetchOne translates a record that arrives after a second of virtual time, and returns its new ID.
+func fetchOne(t *testing.T, translator *Translator) int32 {
+	t.Helper()
+	time.Sleep(time.Second)
+	translator.Fetched()
+	r := delivery.Record{Value: []byte{0, 0, 0, 0, 1, 7}}
+	if err := translator.Record(t.Context(), "t", &r); err != nil {
+		t.Fatal(err)
+	}
+	return ValueID(&r)
+}
+
+func TestADeletedSchemaIsRegisteredAgainAndReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var codes []task.Code
+		target := &recorder{}
+		translator := &Translator{source: &site{}, target: target, rename: strings.ToUpper, incident: func(i task.Incident) { codes = append(codes, i.Code) }}
+		target.deleted = fetchOne(t, translator)
+		if next, last := fetchOne(t, translator), fetchOne(t, translator); next != 102 || last != 102 || !slices.Equal(codes, []task.Code{codeSchemaLost}) {
+			t.Errorf("IDs %d and %d, incidents %v", next, last, codes)
+		}
+	})
+}
+
+func TestConfirmationsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			latency, trust time.Duration
+			want           int
+		}{{0, 0, 20}, {time.Second, 0, 2}, {0, 15 * time.Second, 1}} {
+			target := &recorder{latency: c.latency}
+			translator := &Translator{source: &site{}, target: target, rename: strings.ToUpper, trustTime: c.trust}
+			for range 21 {
+				fetchOne(t, translator)
+			}
+			if target.confirmations != c.want {
+				t.Errorf("%+v: %d confirmations", c, target.confirmations)
+			}
+		}
 	})
 }

@@ -62,6 +62,8 @@ type copies struct {
 	// merged means that several source partitions write here. Only a record with a key and its own
 	// timestamp is then told from an equal one of another partition.
 	merged bool
+	// only, if not nil, selects the records that matter.
+	only func(*delivery.Record) bool
 
 	list []copied
 	// next is the end of the range. foreign counts the records of other producers since the last
@@ -94,7 +96,9 @@ func (c *copies) read(streamer *batch.Streamer, data []byte, recordBytesMax int)
 }
 
 func (c *copies) add(offset int64, r *delivery.Record, stamped bool) {
-	c.next = offset + 1
+	if c.next = offset + 1; c.only != nil && !c.only(r) {
+		return
+	}
 	origin := ""
 	for _, h := range r.Headers {
 		if h.Key == pathHeader {

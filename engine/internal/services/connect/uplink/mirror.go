@@ -1,6 +1,8 @@
 package uplink
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,16 +10,31 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/limits"
 )
 
-// ownSchemas identifies the finding of a refused mirror, which has no code of its own.
-const ownSchemas = "this cluster already has schemas"
+// A link does not copy into the topic `_schemas`, because the target's registry has other schemas,
+// whose IDs could collide. Translate the IDs instead.
+const codeMirrorRefused task.Code = "link-mirror-refused"
 
-var errOwnSchemas = errors.New(ownSchemas + ", whose IDs could collide with the remote cluster's; " +
-	"translate with " + translate.URLSetting + " instead, or delete topic " + lookup.Topic + " if it is an earlier mirror's")
+var (
+	errOwnSchemas = errors.New("this cluster already has schemas, whose IDs could collide with the remote cluster's; " +
+		"translate with " + translate.URLSetting + " instead, or delete topic " + lookup.Topic + " if it is an earlier mirror's")
+	errTargetSchemas = errors.New("the target's registry has other schemas, whose IDs the copy could overwrite; " +
+		"translate with " + translate.URLSetting + " instead, or set " + schemaCheckSetting + "=false if the IDs and subjects cannot collide")
+)
+
+// inspection is what guardRegistry has learned about a target topic.
+type inspection struct {
+	topicID [16]byte
+	next    int64 // the offset up to which it was read
+	foreign bool
+}
 
 // copiesRegistry reports whether a link copies the registry's topic under its own name.
 func copiesRegistry(c task.Config) bool {
@@ -78,12 +95,18 @@ func remoteNamer(c task.Config, d direction) func(local string) (string, bool) {
 // again, or a refused mirror would then overwrite this cluster's schemas.
 func (r *runner) mirrors(topic string) bool {
 	return r.direction == down && topic == lookup.Topic && targetName(r.env.Config, topic) == topic &&
-		(r.Mirrored || r.env.Schemas != nil && r.env.Schemas.Enabled())
+		(r.Mirrored || hasRegistry(r.env))
 }
 
-// admitMirror refuses to begin a mirror in a registry that has schemas.
+func hasRegistry(env *task.Env) bool { return env.Schemas != nil && env.Schemas.Enabled() }
+
+// admitMirror refuses to begin a mirror in a registry that has schemas, and to continue it in one
+// that has its own.
 func (r *runner) admitMirror(ctx context.Context, t *topic) error {
-	if !r.mirrors(t.name) || t.targetID != [16]byte{} {
+	switch {
+	case !r.mirrors(t.name):
+		return nil
+	case t.targetID != [16]byte{} && !r.env.Schemas.HasOwnSchemas():
 		return nil
 	}
 	subjects, err := r.subjects(ctx)
@@ -92,6 +115,67 @@ func (r *runner) admitMirror(ctx context.Context, t *topic) error {
 	}
 	if len(subjects) > 0 {
 		return errOwnSchemas
+	}
+	return nil
+}
+
+// guardRegistry is admitMirror for every other link that writes to a registry's topic. It reads what
+// others have written there. Without cairn's registry, a link that has begun keeps copying.
+func (r *runner) guardRegistry(ctx context.Context, s *stream, meta *kafkaclient.Topic) error {
+	t := s.topic
+	begins := meta.ID != t.targetID || s.partition < 0
+	if t.target != lookup.Topic || r.mirrors(t.name) || !r.env.Config.Bool(schemaCheckSetting) || !begins && !hasRegistry(r.env) {
+		return nil
+	}
+	if t.inspected.topicID != meta.ID {
+		t.inspected = inspection{topicID: meta.ID}
+	}
+	c := copies{seed: r.seed, next: t.inspected.next, clusters: []string{r.RemoteCluster}, only: isSchemaRecord}
+	switch {
+	case t.inspected.foreign:
+		return errTargetSchemas
+	case begins && hasRegistry(r.env) && s.overlap.end == 0:
+		c.clusters = nil // earlier copies may be from a deleted topic, whose IDs were assigned again
+	case r.direction == up:
+		c.clusters = append([]string{r.env.ClusterID}, r.Former...)
+	}
+	if !begins && s.partition == 0 {
+		c.next = max(c.next, s.written)
+	}
+	err := r.inspect(ctx, t, &c)
+	if t.inspected.next, t.inspected.foreign = c.next, c.foreign > 0; t.inspected.foreign {
+		return errTargetSchemas
+	}
+	if delivery.Withheld(err) {
+		return fmt.Errorf("the topic has records that cannot be read (%w), so the link assumes that %w", err, errTargetSchemas)
+	}
+	return err
+}
+
+// isSchemaRecord ignores settings, and the NOOP records that even a read-only registry writes.
+func isSchemaRecord(r *delivery.Record) bool {
+	return r.Value != nil && bytes.Contains(r.Key, []byte(`"SCHEMA"`))
+}
+
+// inspect reads a target's first partition up to its end, or to a foreign record.
+func (r *runner) inspect(ctx context.Context, t *topic, c *copies) error {
+	start, end := r.targetLookup(t, 0, kafkaclient.Earliest), r.targetLookup(t, 0, kafkaclient.Latest)
+	r.target.Client.ListOffsets(ctx, []*kafkaclient.Lookup{start}, false)
+	r.target.Client.ListOffsets(ctx, []*kafkaclient.Lookup{end}, false)
+	if err := cmp.Or(start.Err, end.Err); err != nil {
+		return err
+	}
+	c.next = max(c.next, start.Offset)
+	for read := 0; c.next < end.Offset && c.foreign == 0; c.list = nil {
+		from := c.next
+		data, err := r.target.Read(ctx, end.Partition, from, r.requestBytes, nil)
+		if err != nil {
+			return err
+		}
+		c.read(&r.builder.streamer, data, r.builder.recordBytesMax+1<<10)
+		if read += len(data); c.next == from || read > limits.UplinkScanBytesMax {
+			return fmt.Errorf("the search for other schemas has stopped at offset %d", c.next)
+		}
 	}
 	return nil
 }
@@ -105,17 +189,17 @@ func (r *runner) endMirror() {
 	}
 }
 
-// mirrorRefused reports whether a downlink is known to wait because of admitMirror.
-func (r *runner) mirrorRefused(ctx context.Context, name string) bool {
-	if r.env.Running == nil {
+// mirrorRefused reports whether a link is known to wait because of admitMirror or guardRegistry.
+func mirrorRefused(ctx context.Context, env *task.Env, p task.Peer) bool {
+	if env.Running == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	downlinks, _ := r.env.Running(ctx, "downlink") // the next survey asks again
-	for _, link := range downlinks {
+	links, _ := env.Running(ctx, p.Config.String(task.TypeSetting)) // the next survey asks again
+	for _, link := range links {
 		for _, f := range link.Report.Findings {
-			if link.Name == name && strings.Contains(f.Text, ownSchemas) {
+			if link.Name == p.Name && f.Code == codeMirrorRefused {
 				return true
 			}
 		}

@@ -10,13 +10,14 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/schemas/lookup"
 )
 
 // Headers that a link adds to records.
 const (
 	// pathHeader holds the topic that the record was written to, and the IDs of the clusters that it
 	// has left, separated by spaces.
-	pathHeader = "cairn.path"
+	pathHeader = lookup.CopyHeader
 	// timestampHeader holds a timestamp that was replaced, in decimal Unix milliseconds.
 	timestampHeader = "cairn.timestamp"
 )

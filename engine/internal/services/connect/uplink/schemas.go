@@ -42,7 +42,7 @@ type schemas struct {
 
 func schemaSettings() []task.Setting {
 	return append(translate.Settings(), task.Setting{
-		Name: schemaCheckSetting, Kind: task.Bool, Default: "true", Doc: "Report topics whose schema IDs are neither mirrored nor translated.",
+		Name: schemaCheckSetting, Kind: task.Bool, Default: "true", Doc: "Report topics whose schema IDs are neither mirrored nor translated, and do not copy into a _schemas that has other schemas.",
 	})
 }
 
@@ -178,6 +178,6 @@ func (r *runner) knowsSchema(ctx context.Context, id int32) bool {
 func (r *runner) sharesRegistry(ctx context.Context) bool {
 	return r.RemoteCluster == r.env.ClusterID || slices.ContainsFunc(slices.Concat(r.env.Stored("downlink"), r.env.Stored("uplink")),
 		func(p task.Peer) bool {
-			return sameRemote(p.Config, r.env.Config) && copiesRegistry(p.Config) && !r.mirrorRefused(ctx, p.Name)
+			return sameRemote(p.Config, r.env.Config) && copiesRegistry(p.Config) && !mirrorRefused(ctx, r.env, p)
 		})
 }

@@ -16,11 +16,13 @@ import (
 
 type fakeRegistry struct {
 	lookup.Registry
-	enabled  bool
-	subjects []string
+	enabled, own bool
+	subjects     []string
 }
 
 func (f *fakeRegistry) Enabled() bool { return f.enabled }
+
+func (f *fakeRegistry) HasOwnSchemas() bool { return f.own }
 
 func (*fakeRegistry) TopicID() [16]byte { return [16]byte{} }
 
@@ -107,14 +109,24 @@ func TestSchemasAreCheckedAgainAfterReselection(t *testing.T) {
 func TestSchemasAreReportedDespiteARefusedMirror(t *testing.T) {
 	registry := &fakeRegistry{enabled: true, subjects: []string{"t-value"}}
 	mirror, _ := schemaRunner(t, down, lookup.Topic, registry)
-	for text, want := range map[string]int{"another problem": 0, errOwnSchemas.Error(): 1} {
+	for code, want := range map[task.Code]int{codeTopicWaiting: 0, codeMirrorRefused: 1} {
 		r, _ := schemaRunner(t, up, "t", registry)
 		r.env.Stored = func(string) []task.Peer { return []task.Peer{{Name: "m", Config: mirror.env.Config}} }
 		r.env.Running = func(context.Context, string) ([]task.Running, error) {
-			return []task.Running{{Name: "m", Report: task.Report{Findings: []task.Finding{{Text: text}}}}}, nil
+			return []task.Running{{Name: "m", Report: task.Report{Findings: []task.Finding{{Code: code, Text: errOwnSchemas.Error()}}}}}, nil
 		}
 		if r.surveySchemas(t.Context()); len(r.schemas.findings) != want {
-			t.Errorf("with %q: findings %v", text, r.schemas.findings)
+			t.Errorf("with %q: findings %v", code, r.schemas.findings)
+		}
+	}
+}
+
+func TestSchemasOfItsOwnStopARunningMirror(t *testing.T) {
+	for own, want := range map[bool]error{false: nil, true: errOwnSchemas} {
+		r, source := schemaRunner(t, down, lookup.Topic, &fakeRegistry{enabled: true, own: own, subjects: []string{"t-value"}})
+		source.targetID = [16]byte{1}
+		if err := r.admitMirror(t.Context(), source); err != want {
+			t.Errorf("own %t: got %v, want %v", own, err, want)
 		}
 	}
 }

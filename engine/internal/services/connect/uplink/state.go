@@ -112,6 +112,7 @@ type topic struct {
 	// that the topic is not audited.
 	schemaID  int32
 	unaudited *kafkaclient.Topic
+	inspected inspection
 	// What the target's refusals have taught, and when.
 	bytesMax int
 	window   *window

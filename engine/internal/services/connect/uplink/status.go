@@ -250,7 +250,11 @@ func (r *runner) findings() []task.Finding {
 	var shown *topic
 	for _, s := range r.streams {
 		if s.err != nil && (s.waiting() || s.hasWork()) && s.keepsFailing() && s.topic != shown && r.link.err == nil && len(list) < findingsMax {
-			add(codeTopicWaiting, "topic/"+s.topic.name, needsOperator(s.err) || s.failures > 10, "topic %s waits: %v", s.topic.name, s.err)
+			code := codeTopicWaiting
+			if kafkaclient.Is(s.err, errOwnSchemas, errTargetSchemas) {
+				code = codeMirrorRefused
+			}
+			add(code, "topic/"+s.topic.name, needsOperator(s.err) || s.failures > 10, "topic %s waits: %v", s.topic.name, s.err)
 			shown = s.topic
 		}
 	}
@@ -292,7 +296,7 @@ func sourceFinding(topic string, err error) task.Finding {
 func needsOperator(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	code, refused := errors.AsType[*kerr.Error](err)
-	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errAudited, translate.ErrRefused, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
+	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errAudited, translate.ErrRefused, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 // roughly formats a number of seconds for people.

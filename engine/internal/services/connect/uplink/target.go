@@ -104,6 +104,11 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 		r.failed(s, errOwnTopic, false)
 		return false
 	}
+	if err := r.guardRegistry(ctx, s, meta); err != nil {
+		r.target.Forget(t.target) // the next attempt notices a new topic or leader
+		r.failed(s, err, false)
+		return false
+	}
 	if meta.ID != t.targetID {
 		if t.inFlight() {
 			return false

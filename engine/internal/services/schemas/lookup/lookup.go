@@ -7,10 +7,14 @@ import (
 	"errors"
 
 	"cairn/engine/api"
+	"cairn/engine/internal/auth/policy"
 )
 
 // Topic stores the registry.
 const Topic = api.SchemasTopic
+
+// CopyHeader is the header that a link adds to each record that it copies.
+const CopyHeader = "cairn.path"
 
 // Latest stands for a subject's highest version that is not deleted.
 const Latest = -1
@@ -50,9 +54,11 @@ type Mirror struct {
 	Subject func(local string) string
 }
 
-// Reader finds schemas, also those of another registry that uses this cluster. It checks no rights.
-// An error that does not wrap ErrNotFound may be temporary.
+// Reader finds schemas, also those of another registry that uses this cluster. An error that
+// matches neither ErrNotFound nor ErrRefused may be temporary.
 type Reader interface {
+	// TopicID returns the ID of Topic, or zero if this node knows no such topic.
+	TopicID() [16]byte
 	ByID(ctx context.Context, id int32) (Schema, error)
 	ByGUID(ctx context.Context, guid string) (Schema, error)
 	// ByVersion also finds a soft-deleted version, if it is given by its number.
@@ -63,17 +69,19 @@ type Reader interface {
 	Subjects(ctx context.Context) ([]string, error)
 }
 
-// Registry adds what links need to a Reader.
+// Registry adds what links need to a Reader. It has all rights.
 type Registry interface {
 	Reader
+	// ReaderFor returns a Reader with a principal's rights, by the ACLs at the time of each call.
+	ReaderFor(p policy.Principal) Reader
 	// Register adds a version unless the subject has the schema. It checks no rights, and fails if
 	// the registry is disabled on this node.
 	Register(ctx context.Context, subject string, schema api.NewSchema) (Schema, Version, error)
 	// Enabled reports whether this node serves the registry.
 	Enabled() bool
-	// TopicID returns the ID of Topic, or zero if this node knows no such topic.
-	TopicID() [16]byte
-	// SetMirror makes the registry read-only whenever find returns a Mirror. Each request calls
-	// find. Call SetMirror only while the services open.
+	// HasOwnSchemas reports whether this node has read a version that no link has copied.
+	HasOwnSchemas() bool
+	// SetMirror makes a registry without its own schemas read-only whenever find returns a Mirror.
+	// Each request calls find. Call SetMirror only while the services open.
 	SetMirror(find func() *Mirror)
 }

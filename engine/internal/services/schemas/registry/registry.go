@@ -30,6 +30,7 @@ type Deps struct {
 // Registry implements lookup.Registry. It is safe for concurrent use.
 type Registry struct {
 	Deps
+	lookup.Reader
 	mirror func() *lookup.Mirror
 	// parsing is held while schemas are parsed, because a large one takes several megabytes.
 	parsing chan struct{}
@@ -37,74 +38,44 @@ type Registry struct {
 
 // New returns a registry that parses at most parsersMax requests at a time.
 func New(parsersMax int, deps Deps) *Registry {
-	return &Registry{Deps: deps, mirror: func() *lookup.Mirror { return nil }, parsing: make(chan struct{}, parsersMax)}
+	r := &Registry{Deps: deps, mirror: func() *lookup.Mirror { return nil }, parsing: make(chan struct{}, parsersMax)}
+	r.Reader = r.ReaderFor(policy.Principal{Owner: true})
+	return r
 }
 
 // As returns a session for one request of a client. The error is that of Deps.Permits.
 func (r *Registry) As(p *policy.Principal) (*Session, error) {
 	permits, err := r.Permits(p)
-	return &Session{registry: r, permits: permits, Mirror: r.mirror()}, err
+	return &Session{registry: r, permits: permits, link: r.mirror()}, err
 }
 
 // Owner returns a session with all rights.
 func (r *Registry) Owner() *Session {
-	return &Session{registry: r, permits: func(acl.Operation, acl.ResourceType, string) bool { return true }, Mirror: r.mirror()}
+	return &Session{registry: r, permits: func(acl.Operation, acl.ResourceType, string) bool { return true }, link: r.mirror()}
 }
 
 // Enabled implements lookup.Registry.
 func (r *Registry) Enabled() bool { return r.Store.Enabled() }
 
-// TopicID implements lookup.Registry.
-func (r *Registry) TopicID() [16]byte { return r.Store.TopicID() }
-
 // SetMirror implements lookup.Registry.
 func (r *Registry) SetMirror(find func() *lookup.Mirror) { r.mirror = find }
 
-// ByID implements lookup.Reader.
-func (r *Registry) ByID(ctx context.Context, id int32) (lookup.Schema, error) {
-	s := r.Owner()
-	return s.Resolved(s.ByID(ctx, id))
+// HasOwnSchemas implements lookup.Registry.
+func (r *Registry) HasOwnSchemas() bool {
+	state, _ := r.Store.Cached()
+	return state.HasOwn()
 }
 
-// ByGUID implements lookup.Reader.
-func (r *Registry) ByGUID(ctx context.Context, guid string) (lookup.Schema, error) {
-	s := r.Owner()
-	return s.Resolved(s.ByGUID(ctx, guid))
-}
+// IsMirror reports whether a state of this registry is a read-only copy.
+func (r *Registry) IsMirror(state *subjects.State) bool { return r.mirror() != nil && !state.HasOwn() }
 
-// ByVersion implements lookup.Reader.
-func (r *Registry) ByVersion(ctx context.Context, subject string, number int32) (lookup.Schema, lookup.Version, error) {
-	s := r.Owner()
-	return s.ResolvedVersion(s.Version(ctx, subject, number, number != lookup.Latest))
-}
+// ReaderFor implements lookup.Registry.
+func (r *Registry) ReaderFor(p policy.Principal) lookup.Reader { return reader{r, p} }
 
 // Register implements lookup.Registry.
 func (r *Registry) Register(ctx context.Context, subject string, q api.NewSchema) (lookup.Schema, lookup.Version, error) {
 	s := r.Owner()
 	return s.ResolvedVersion(s.Register(ctx, subject, &q))
-}
-
-// Uses implements lookup.Reader. Links decide by the result whether to translate an ID, so it is
-// never stale.
-func (r *Registry) Uses(ctx context.Context, id int32) (all []lookup.Version, _ error) {
-	state, err := r.Store.Latest(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for v := range state.Uses(id) {
-		all = append(all, describe(v))
-	}
-	_, err = state.ByID(id)
-	return all, err
-}
-
-// Subjects implements lookup.Reader.
-func (r *Registry) Subjects(ctx context.Context) (names []string, _ error) {
-	if !r.Store.Exists() {
-		return nil, nil
-	}
-	err := r.Owner().List(ctx, "", true, func(versions []*subjects.Version) { names = append(names, versions[0].Subject) })
-	return names, err
 }
 
 // Resolved adds the referenced schemas to the result of the session's last call.

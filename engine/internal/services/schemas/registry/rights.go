@@ -29,11 +29,11 @@ func (s *Session) mayRead(subject string) bool {
 	if s.permits(acl.Describe, acl.Topic, topicOf(subject)) {
 		return true
 	}
-	if s.mirrored == nil && s.Mirror != nil && s.Mirror.Subject != nil {
+	if s.mirrored == nil && s.Mirror() != nil && s.Mirror().Subject != nil {
 		s.mirrored = map[string]bool{}
 		for t := range s.registry.Catalog().Topics() {
 			if s.permits(acl.Describe, acl.Topic, t.Name) {
-				s.mirrored[s.Mirror.Subject(t.Name+keySuffix)], s.mirrored[s.Mirror.Subject(t.Name+valueSuffix)] = true, true
+				s.mirrored[s.Mirror().Subject(t.Name+keySuffix)], s.mirrored[s.Mirror().Subject(t.Name+valueSuffix)] = true, true
 			}
 		}
 	}
@@ -71,10 +71,10 @@ func (s *Session) checkSchema(id int32) error {
 }
 
 // checkVersion does not reveal whether an unreadable version exists.
-func (s *Session) checkVersion(subject string, number int32) error {
+func (s *Session) checkVersion(subject string, number int32, deleted bool) error {
 	err := s.checkRead(subject)
-	if err != nil && number > 0 {
-		if v, _ := s.State.Version(s.stored(subject), number, true); v != nil && s.mayReadAny(v) {
+	if err != nil {
+		if v, _ := s.State.Version(s.stored(subject), number, deleted); v != nil && s.mayReadAny(v) {
 			return nil
 		}
 	}
@@ -84,7 +84,7 @@ func (s *Session) checkVersion(subject string, number int32) error {
 // checkReferences keeps a client from making a schema readable by referencing it.
 func (s *Session) checkReferences(q *api.NewSchema) error {
 	for _, r := range q.References[:min(len(q.References), schemafmt.ImportsMax)] { // more are refused later
-		if err := s.checkVersion(r.Subject, r.Version); err != nil {
+		if err := s.checkVersion(r.Subject, r.Version, r.Version > 0); err != nil {
 			return err
 		}
 	}

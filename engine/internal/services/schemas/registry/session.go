@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"cairn/engine/access/acl"
@@ -16,11 +17,10 @@ import (
 type Session struct {
 	// State is the state from which the last successful call took its result.
 	State *subjects.State
-	// Mirror is nil unless the registry is a read-only copy.
-	Mirror *lookup.Mirror
 
 	registry *Registry
 	permits  Permits
+	link     *lookup.Mirror  // see Mirror
 	mirrored map[string]bool // see mayRead
 }
 
@@ -28,6 +28,25 @@ type Session struct {
 type Settings struct {
 	Config, OwnConfig subjects.Config
 	Mode, OwnMode     string
+}
+
+// Mirror returns nil unless State is a read-only copy. A link does not fill a registry that has its
+// own schemas, so that registry stays writable.
+func (s *Session) Mirror() *lookup.Mirror {
+	if s.State.HasOwn() {
+		return nil
+	}
+	return s.link
+}
+
+// loadMirror loads State if Mirror, and so the caller's rights, depend on it.
+func (s *Session) loadMirror(ctx context.Context) (err error) {
+	if s.link != nil && s.State == nil {
+		if s.State, _ = s.registry.Store.Cached(); s.State == nil {
+			s.State, err = s.registry.Store.Recent(ctx)
+		}
+	}
+	return err
 }
 
 // ByID finds a schema.
@@ -90,7 +109,7 @@ func (s *Session) List(ctx context.Context, prefix string, deleted bool, visit f
 
 // Versions returns a subject's versions.
 func (s *Session) Versions(ctx context.Context, subject string, deleted bool) ([]*subjects.Version, error) {
-	if err := s.checkRead(subject); err != nil {
+	if err := cmp.Or(s.loadMirror(ctx), s.checkRead(subject)); err != nil {
 		return nil, err
 	}
 	return read(ctx, s, func() ([]*subjects.Version, error) { return s.State.Versions(s.stored(subject), deleted) })
@@ -99,30 +118,43 @@ func (s *Session) Versions(ctx context.Context, subject string, deleted bool) ([
 // Version returns one version.
 func (s *Session) Version(ctx context.Context, subject string, number int32, deleted bool) (*subjects.Version, error) {
 	return read(ctx, s, func() (*subjects.Version, error) {
-		if err := s.checkVersion(subject, number); err != nil {
+		if err := s.checkVersion(subject, number, deleted); err != nil {
 			return nil, err
 		}
 		return s.State.Version(s.stored(subject), number, deleted)
 	})
 }
 
-// Find returns the version of a subject that has the schema.
+// Find returns the version of a subject that has the schema. Serializers also look up their imports,
+// which they may read only through a reference.
 func (s *Session) Find(ctx context.Context, subject string, q *api.NewSchema, deleted bool) (*subjects.Version, error) {
-	return inspect(ctx, s, subject, q, func() (*subjects.Version, error) { return s.State.Find(s.stored(subject), q, deleted) })
+	return read(ctx, s, func() (*subjects.Version, error) {
+		denied := s.checkRead(subject)
+		if denied != nil {
+			if versions, _ := s.State.Versions(s.stored(subject), deleted); !s.mayReadAny(versions...) {
+				return nil, denied
+			}
+		}
+		if err := s.checkReferences(q); err != nil {
+			return nil, err
+		}
+		return parse(ctx, s.registry, func() (*subjects.Version, error) {
+			v, err := s.State.Find(s.stored(subject), q, deleted)
+			if denied != nil && (err != nil || !s.mayReadAny(v)) {
+				return nil, denied
+			}
+			return v, err
+		})
+	})
 }
 
 // Check is subjects.State.Check.
 func (s *Session) Check(ctx context.Context, subject string, number int32, q *api.NewSchema) ([]string, error) {
-	return inspect(ctx, s, subject, q, func() ([]string, error) { return s.State.Check(ctx, s.stored(subject), number, q) })
-}
-
-// inspect runs a function that compares a request's schema with a subject.
-func inspect[T any](ctx context.Context, s *Session, subject string, q *api.NewSchema, f func() (T, error)) (T, error) {
-	return read(ctx, s, func() (none T, _ error) {
+	return read(ctx, s, func() ([]string, error) {
 		if err := cmp.Or(s.checkRead(subject), s.checkReferences(q)); err != nil {
-			return none, err
+			return nil, err
 		}
-		return parse(ctx, s.registry, f)
+		return parse(ctx, s.registry, func() ([]string, error) { return s.State.Check(ctx, s.stored(subject), number, q) })
 	})
 }
 
@@ -134,6 +166,9 @@ func (s *Session) Serialized(ctx context.Context, c *subjects.Schema) (string, e
 // Register adds a version unless the subject has the schema. Serializers register their schemas at
 // each start, so a known one needs only the right to read it.
 func (s *Session) Register(ctx context.Context, subject string, q *api.NewSchema) (v *subjects.Version, _ error) {
+	if err := s.loadMirror(ctx); err != nil {
+		return nil, err
+	}
 	if refusal := cmp.Or(s.checkTopic(acl.Write, subject), s.checkMirror()); refusal != nil {
 		v, err := s.Find(ctx, subject, q, false)
 		if code := subjects.CodeOf(err); code == subjects.Unavailable || code == subjects.InvalidSchema || err == nil && q.ID <= 0 {
@@ -183,9 +218,22 @@ func (s *Session) Delete(ctx context.Context, subject string, number int32, perm
 	return deleted, err
 }
 
+// Explain names the referrer that has blocked a deletion, if the caller may read it. Any other error
+// stays as it is. The REST API keeps the usual message instead.
+func (s *Session) Explain(err error) error {
+	e, ok := errors.AsType[*subjects.Error](err)
+	switch {
+	case !ok || e.Referrer == nil:
+		return err
+	case !s.mayRead(e.Referrer.Subject):
+		return e.Code.Errorf("Schema %d references this schema: an admin must delete it permanently first", e.Referrer.ID)
+	}
+	return e.Code.Errorf("Version %d of subject %.300q references this schema: delete that version permanently first", e.Referrer.Number, e.Referrer.Subject)
+}
+
 // Settings returns the settings of a subject, which need not exist, or of subjects.Global.
 func (s *Session) Settings(ctx context.Context, subject string) (Settings, error) {
-	if err := s.checkRead(subject); err != nil && subject != subjects.Global {
+	if err := cmp.Or(s.loadMirror(ctx), s.checkRead(subject)); err != nil && subject != subjects.Global {
 		return Settings{}, err
 	}
 	return read(ctx, s, func() (Settings, error) { return s.SettingsOf(subject), nil })
@@ -195,7 +243,7 @@ func (s *Session) Settings(ctx context.Context, subject string) (Settings, error
 func (s *Session) SettingsOf(subject string) Settings {
 	subject = s.stored(subject)
 	out := Settings{Config: s.State.Config(subject), Mode: s.State.Mode(subject)}
-	if out.OwnConfig, out.OwnMode = s.State.Own(subject); s.Mirror != nil {
+	if out.OwnConfig, out.OwnMode = s.State.Own(subject); s.Mirror() != nil {
 		out.Mode = subjects.ReadOnly
 	}
 	return out
@@ -203,10 +251,10 @@ func (s *Session) SettingsOf(subject string) Settings {
 
 // Configure changes settings, and returns the new ones.
 func (s *Session) Configure(ctx context.Context, subject string, change subjects.Change) (Settings, error) {
-	if err := s.checkConfigure(subject, change); err != nil {
+	if err := cmp.Or(s.checkConfigure(subject, change), s.loadMirror(ctx)); err != nil {
 		return Settings{}, err
 	}
-	if s.Mirror != nil && change.Mode == "" && change.Normalize == nil {
+	if s.Mirror() != nil && change.Mode == "" && change.Normalize == nil {
 		// Some clients set a subject's level after they have registered a known schema.
 		if now, err := s.Settings(ctx, subject); err != nil || strings.EqualFold(change.Compatibility, now.Config.Level) {
 			return now, err
@@ -223,9 +271,12 @@ func (s *Session) Configure(ctx context.Context, subject string, change subjects
 
 // Change is store.Store.Change unless the registry is a mirror. It checks no rights.
 func (s *Session) Change(ctx context.Context, plan store.Plan) (err error) {
-	if err = s.checkMirror(); err == nil {
+	if err = cmp.Or(s.loadMirror(ctx), s.checkMirror()); err == nil {
 		s.State, err = s.registry.Store.Change(ctx, func(state *subjects.State) ([]subjects.Record, error) {
 			s.State = state
+			if err := s.checkMirror(); err != nil { // the last own schema is gone, so the link may start
+				return nil, err
+			}
 			return parse(ctx, s.registry, func() ([]subjects.Record, error) { return plan(state) })
 		})
 	}
@@ -233,18 +284,18 @@ func (s *Session) Change(ctx context.Context, plan store.Plan) (err error) {
 }
 
 func (s *Session) checkMirror() error {
-	if s.Mirror == nil {
+	if s.Mirror() == nil {
 		return nil
 	}
-	return subjects.NotPermitted.Errorf("This registry is a read-only mirror, which link %s fills: make the change in the central registry", s.Mirror.Link)
+	return subjects.NotPermitted.Errorf("This registry is a read-only mirror, which link %s fills: make the change in the central registry", s.Mirror().Link)
 }
 
 // stored returns the name under which the registry has a subject.
 func (s *Session) stored(subject string) string {
-	if s.Mirror == nil || s.Mirror.Subject == nil || subject == subjects.Global {
+	if s.Mirror() == nil || s.Mirror().Subject == nil || subject == subjects.Global {
 		return subject
 	}
-	central := s.Mirror.Subject(subject)
+	central := s.Mirror().Subject(subject)
 	if versions, _ := s.State.Versions(central, true); versions != nil {
 		return central
 	}

@@ -108,6 +108,9 @@ func (s *Server) serve(gate console.Gate, handlers methods, w http.ResponseWrite
 		return nil, errStatus(http.StatusMethodNotAllowed)
 	}
 	ctx, err := s.API.Authorize(gate, api.Users, w, r)
+	if err != nil && r.Header.Get("Authorization") == "" && api.ProblemOf(err).Status == http.StatusUnauthorized {
+		err = api.Errorf(http.StatusUnauthorized, "", "The schema registry needs a login: set basic.auth.user.info=USER:PASSWORD in the client")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -83,7 +83,7 @@ func handle[In, Out any](r routes, id, method, path, summary string, f func(cont
 		if err == nil {
 			out, err = f(ctx, s, in)
 		}
-		return out, problemOf(err)
+		return out, problemOf(s.Explain(err))
 	})
 }
 
@@ -125,8 +125,8 @@ func (r routes) describe(ctx context.Context, s *registry.Session, in *listInput
 		return out, err
 	}
 	settings := s.SettingsOf(subjects.Global)
-	if out.Mode, out.Compatibility = settings.Mode, settings.Config.Level; s.Mirror != nil {
-		out.Mirror = s.Mirror.Link
+	if out.Mode, out.Compatibility = settings.Mode, settings.Config.Level; s.Mirror() != nil {
+		out.Mirror = s.Mirror().Link
 	}
 	return out, nil
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"cairn/engine/api"
@@ -35,18 +36,24 @@ func Kinds(r *registry.Registry, enabled bool) []*resource.Kind {
 	return []*resource.Kind{
 		{Name: registryKind, Stage: resource.Content, Single: true, Read: k.readRegistry, Resolve: resolveRegistry, Check: k.check, Put: k.write, Delete: k.write},
 		{
-			Name: schemaKind, Stage: resource.Content, Read: k.readSchemas, Resolve: k.resolveSchema, Check: k.check, Put: k.write, Delete: k.write,
-			Leave: resource.Keep, Loss: resource.OnDeletion("soft-deletes all versions of the subject"),
+			Name: schemaKind, Stage: resource.Content, Read: k.readSchemas, Resolve: resolveSchema, Relate: k.relateSchema, Check: k.check, Put: k.write, Delete: k.write,
+			Evolving: []string{typeKey, schemaKey, referencesKey},
+			Leave:    resource.Keep, Loss: resource.OnDeletion("soft-deletes all versions of the subject"),
 		},
 	}
 }
 
 // state is empty if the schemas are not this registry's to change.
 func (k kinds) state(ctx context.Context) (*subjects.State, error) {
-	if !k.enabled || k.registry.Owner().Mirror != nil || !k.registry.Store.Exists() {
+	issued, _ := k.registry.Store.Issued() // not 0 if another node has the registry
+	if !k.enabled && issued == 0 || !k.registry.Store.Exists() {
 		return &subjects.State{}, nil
 	}
-	return k.registry.Store.Latest(ctx)
+	state, err := k.registry.Store.Latest(ctx)
+	if err == nil && k.registry.IsMirror(state) {
+		state = &subjects.State{}
+	}
+	return state, err
 }
 
 func (k kinds) readRegistry(ctx context.Context) (map[string]resource.Values, error) {
@@ -89,16 +96,19 @@ func resolveLevel(want resource.Values) (err error) {
 	return nil
 }
 
-func (k kinds) resolveSchema(subject string, have, want resource.Values) error {
+func resolveSchema(_ string, _, want resource.Values) error {
 	err := cmp.Or(resource.OnlyKeys(want, typeKey, schemaKey, referencesKey, levelKey), resource.Choose(want, typeKey, "avro", "protobuf", "json"))
 	if err == nil && want[levelKey] != "" {
 		err = resolveLevel(want)
 	}
-	if err != nil {
-		return err
-	}
-	q, err := requestOf(want)
-	if state, _ := k.registry.Store.Cached(); err == nil && have != nil && state != nil && isRegistered(state, subject, q) {
+	return err
+}
+
+func (k kinds) relateSchema(subject string, have, want resource.Values, file []api.SiteTable) error {
+	state, _ := k.registry.Store.Cached()
+	b := binder{state: cmp.Or(state, &subjects.State{}), file: file, versions: map[string]*subjects.Version{}}
+	found, references, err := b.bind(subject, want)
+	if want[referencesKey] = references; found != nil && have != nil {
 		want[typeKey], want[schemaKey], want[referencesKey] = have[typeKey], have[schemaKey], have[referencesKey]
 	}
 	return err
@@ -122,12 +132,16 @@ func (k kinds) write(ctx context.Context, run *resource.Run, c *resource.Change)
 	return k.registry.Owner().Change(ctx, func(state *subjects.State) ([]subjects.Record, error) { return plan(ctx, state, run, c) })
 }
 
-// formatReferences omits a version that is the latest, because other clusters may number it differently.
+// formatReferences omits a version that is the latest, and names an older one by its GUID, because other
+// clusters may number them differently.
 func formatReferences(state *subjects.State, references []api.SchemaReference) string {
 	var items []string
 	for _, r := range references {
 		item := r.Name + "=" + r.Subject
-		if latest, _ := state.Version(r.Subject, lookup.Latest, false); latest == nil || latest.Number != r.Version || strings.Contains(r.Subject, ":") {
+		v, _ := state.Version(r.Subject, r.Version, true)
+		if latest, _ := state.Version(r.Subject, lookup.Latest, false); v != nil && v != latest {
+			item += ":" + v.GUID.String()
+		} else if v == nil || strings.Contains(r.Subject, ":") {
 			item += fmt.Sprintf(":%d", r.Version)
 		}
 		items = append(items, item)
@@ -135,7 +149,7 @@ func formatReferences(state *subjects.State, references []api.SchemaReference) s
 	return strings.Join(items, ",")
 }
 
-func requestOf(values resource.Values) (*api.NewSchema, error) {
+func requestOf(state *subjects.State, values resource.Values) (*api.NewSchema, error) {
 	q := &api.NewSchema{Type: values[typeKey], Schema: values[schemaKey]}
 	if q.Schema == "" {
 		return nil, resource.Invalid(schemaKey, `the schema is missing; give its text, or { file = "PATH" }`)
@@ -146,6 +160,14 @@ func requestOf(values resource.Values) (*api.NewSchema, error) {
 		if i := strings.LastIndexByte(r.Subject, ':'); i >= 0 {
 			if number, err := subjects.ParseVersion(r.Subject[i+1:]); err == nil {
 				r.Subject, r.Version = r.Subject[:i], number
+			} else if guid, err := subjects.ParseGUID(r.Subject[i+1:]); err == nil {
+				versions, _ := state.Versions(r.Subject[:i], true)
+				at := slices.IndexFunc(versions, func(v *subjects.Version) bool { return v.GUID == guid })
+				if at < 0 {
+					return nil, resource.Invalid(referencesKey, "subject %.100q has no version with the GUID %s; an export has only the latest versions, "+
+						"so register that version first, or remove the GUID to use the latest", r.Subject[:i], guid)
+				}
+				r.Subject, r.Version = r.Subject[:i], versions[at].Number
 			}
 		}
 		if r.Name == "" || r.Subject == "" {

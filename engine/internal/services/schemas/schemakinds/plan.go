@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"cairn/engine/api"
 	"cairn/engine/internal/services/schemas/lookup"
@@ -41,11 +42,12 @@ func (p *planner) put(ctx context.Context, subject string) error {
 		return nil
 	}
 	p.visited[subject] = true
-	q, err := requestOf(values)
+	q, err := requestOf(&p.state, values)
 	if err != nil {
 		return subjects.InvalidSchema.Errorf("%v", err)
 	}
-	if err := p.setLevel(subject, values[levelKey]); err != nil || isRegistered(&p.state, subject, q) {
+	follows := strings.Contains(values[referencesKey]+",", newVersion+",")
+	if err := p.setLevel(subject, values[levelKey]); err != nil || !follows && findVersion(&p.state, subject, q) != nil {
 		return err
 	}
 	for _, r := range q.References {
@@ -71,8 +73,8 @@ func (p *planner) add(records []subjects.Record, err error) error {
 	return err
 }
 
-// isRegistered reports whether a version has the schema. A reference without a version matches any.
-func isRegistered(state *subjects.State, subject string, q *api.NewSchema) bool {
+// findVersion returns a version that has the schema, or nil. A reference without a version matches any.
+func findVersion(state *subjects.State, subject string, q *api.NewSchema) *subjects.Version {
 	versions, _ := state.Versions(subject, false)
 	var tried []api.SchemaReference
 	for i, v := range versions {
@@ -88,9 +90,9 @@ func isRegistered(state *subjects.State, subject string, q *api.NewSchema) bool 
 			continue
 		}
 		if found, _ := state.Find(subject, &pinned, false); found != nil {
-			return true
+			return found
 		}
 		tried = pinned.References
 	}
-	return false
+	return nil
 }

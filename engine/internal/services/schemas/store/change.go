@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/schemas/subjects"
+	"cairn/platform/heap"
 )
 
 // The leader's own node sees each append first, and so would win every race while it has requests. A
@@ -19,6 +20,10 @@ const (
 	yieldPause = 100 * time.Millisecond
 	lossesMax  = 8
 )
+
+// collectEvery is the number of changes between two looks at the heap. Parsing leaves 100 KB of
+// garbage for a small schema, so a bulk import would otherwise double the memory of its schemas.
+const collectEvery = 8
 
 // Plan returns the records of a change, or none if there is nothing to do. It may be called again
 // with a later state. Its errors must wrap a *subjects.Error.
@@ -71,6 +76,9 @@ func (s *Store) Change(ctx context.Context, plan Plan) (*subjects.State, error) 
 	if err != nil && c.unknown {
 		err = subjects.Unavailable.Errorf("The change may or may not have taken effect. %v", err)
 	}
+	if s.changes++; s.changes%collectEvery == 0 {
+		new(heap.Early).Collect() // the count limits the rate, in place of the interval of one Early
+	}
 	return c.state, err
 }
 
@@ -83,8 +91,12 @@ func (s *Store) attempt(ctx context.Context, c *change) error {
 	if err := s.confirm(ctx); err != nil {
 		return err
 	}
+	issued, err := s.Issued()
+	if err != nil {
+		return err
+	}
 	v := s.current.Load()
-	if !c.replan(&v.State) {
+	if !c.replan(v.Reserving(issued)) {
 		return c.err
 	}
 	after := v.State
@@ -94,7 +106,7 @@ func (s *Store) attempt(ctx context.Context, c *change) error {
 		}
 	}
 	if after.Bytes > max(v.Bytes, s.cfg.BytesMax) {
-		return subjects.NotPermitted.Errorf("The schemas have reached this node's limit of %d MiB: delete subjects permanently, or give the nodes more --memory", s.cfg.BytesMax>>20)
+		return subjects.NotPermitted.Errorf("The schemas have reached this node's limit of %d MiB: delete subjects permanently (`cairn doctor` names the largest), or give the nodes more --memory", s.cfg.BytesMax>>20)
 	}
 	t, err := s.prepare(ctx, v)
 	if err != nil {
@@ -114,6 +126,9 @@ func (s *Store) attempt(ctx context.Context, c *change) error {
 	}
 	c.state = &after
 	s.created.Store(false)
+	if after.HighestID() > issued && s.unpolled.Add(1) <= promptRecordsMax {
+		_ = s.raiseIssued(ctx, after.HighestID()) // otherwise the next poll records it
+	}
 	_ = s.refresh(ctx) // for Cached; the change is complete in any case
 	return nil
 }

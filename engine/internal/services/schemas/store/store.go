@@ -22,12 +22,16 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/api/schemafmt"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/services/schemas/lookup"
 	"cairn/engine/internal/services/schemas/subjects"
 	"cairn/platform/clock"
+	"cairn/platform/heap"
 )
 
 const (
@@ -37,6 +41,10 @@ const (
 	staleWait = 2 * time.Second
 	// cacheAge is how long Cached trusts the state.
 	cacheAge = 10 * time.Second
+	// largeLoadBytes is the growth of the state from which the garbage of one read is released at once.
+	largeLoadBytes = 2 << 20
+	// collectRecords is collectEvery for reading. Garbage between the schemas would fragment the heap.
+	collectRecords = 128
 )
 
 // Config configures a Store.
@@ -51,6 +59,7 @@ type Config struct {
 // Deps are the dependencies of a Store.
 type Deps struct {
 	Host    *host.Host
+	Tree    *metastore.Store
 	Catalog func() *catalog.Snapshot
 	// Sync waits until Catalog is current.
 	Sync func(context.Context) error
@@ -77,10 +86,12 @@ type Store struct {
 	current   atomic.Pointer[view] // nil until the topic has been read to its end
 	checkedAt atomic.Int64         // when that last happened, on the monotonic clock
 	rounds    atomic.Int64         // the number of reads that have begun
+	unpolled  atomic.Int32         // the new IDs since the last RecordIssued
 	yielding  atomic.Bool          // another node keeps losing the race to append
 	created   atomic.Bool          // this node has created the topic, and not written yet
 
 	writing   chan struct{} // held during a change; reading may be taken inside it
+	changes   int           // protected by writing
 	reading   chan struct{} // protects the fields below
 	loading   view
 	loadedAt  time.Duration // when loading began, or last reached the end
@@ -114,13 +125,14 @@ func (s *Store) TopicID() catalog.UUID {
 }
 
 // Cached returns the state without any request, or nil if it may belong to a deleted topic. The
-// state is fresh if it was current a few seconds ago.
+// state is fresh if it was current a few seconds ago. An enabled store is polled, so its state is as
+// fresh as a request could make it.
 func (s *Store) Cached() (state *subjects.State, fresh bool) {
 	v, t := s.current.Load(), s.log.topic()
 	if v == nil || t == nil || t.ID != v.topic {
 		return nil, false
 	}
-	return &v.State, s.deps.Clock.Now().Mono-time.Duration(s.checkedAt.Load()) < cacheAge
+	return &v.State, s.cfg.Enabled || s.deps.Clock.Now().Mono-time.Duration(s.checkedAt.Load()) < cacheAge
 }
 
 // Recent returns the state that the topic's leader has, or the last known state if there is no
@@ -169,9 +181,12 @@ func (s *Store) refresh(ctx context.Context) error {
 	if !s.cfg.Enabled {
 		defer s.log.disconnect()
 	}
-	round := s.rounds.Add(1)
+	round, before := s.rounds.Add(1), s.loading.Bytes
 	if err := s.load(ctx); err != nil {
 		return err
+	}
+	if s.loading.Bytes-before > largeLoadBytes {
+		heap.Settle()
 	}
 	if v := s.current.Load(); v == nil || *v != s.loading {
 		s.current.Store(new(s.loading))
@@ -215,9 +230,17 @@ func (s *Store) apply(r *records.Record) error {
 	case s.loading.Bytes > 2*s.cfg.BytesMax:
 		return subjects.Unavailable.Errorf("The schemas need more than %d MiB: give this node more --memory", 2*s.cfg.BytesMax>>20)
 	}
+	if r.Offset%collectRecords == collectRecords-1 {
+		new(heap.Early).Collect()
+	}
 	const loggedMax = 10
-	if err := s.loading.Apply(subjects.Record{Key: r.Key, Value: r.Value}); err != nil && s.loading.Skipped <= loggedMax {
+	redefined := s.loading.Redefined()
+	copied := schemafmt.FindHeader(r.Headers, lookup.CopyHeader) != nil
+	if err := s.loading.Apply(subjects.Record{Key: r.Key, Value: r.Value, Copied: copied}); err != nil && s.loading.Skipped <= loggedMax {
 		s.deps.Log.Warn("the schema registry skips a record", "topic", api.SchemasTopic, "offset", r.Offset, "error", err)
+	}
+	if id := s.loading.Redefined(); id != 0 && id != redefined {
+		s.deps.Log.Warn("a record has replaced the schema of an ID", "topic", api.SchemasTopic, "offset", r.Offset, "id", id)
 	}
 	s.loading.offset, s.loading.writer = r.Offset+1, writerOf(r)
 	return nil

@@ -56,6 +56,24 @@ func (s *State) Source(c *Schema) (schemafmt.Source, error) {
 	return source, err
 }
 
+// checkReferenceNames refuses a JSON Schema whose references use one name for different schemas of two
+// subjects, as files in two directories can. Source, like the serializers, resolves each name once.
+func (s *State) checkReferenceNames(c *Schema) error {
+	named := map[string]*Version{}
+	for queue := slices.Clone(c.References); c.Format == schemafmt.JSON && len(queue) > 0; queue = queue[1:] {
+		v, err := s.resolve(queue[0], true)
+		switch name, first := queue[0].Name, named[queue[0].Name]; {
+		case err != nil:
+			return err
+		case first == nil:
+			named[name], queue = v, append(queue, v.References...)
+		case first.Subject != v.Subject && first.ID != v.ID:
+			return InvalidSchema.Errorf("Invalid reference %.300q: it names both subject '%.300s' and subject '%.300s'; rename one of them", name, first.Subject, v.Subject)
+		}
+	}
+	return nil
+}
+
 // importStatement matches an import in a .proto file.
 var importStatement = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bimport\s+(?:public\s+)?"([^"]+)"`) })
 

@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"cairn/engine/internal/services/schemas/lookup"
@@ -19,7 +20,7 @@ func (s *State) DeleteVersion(subject string, number int32, permanent bool) ([]i
 	case !permanent && v.Deleted:
 		return nil, nil, VersionDeleted.Errorf("Subject '%s' Version %d was soft deleted. Set permanent=true to delete permanently", subject, v.Number)
 	}
-	return s.planDeletion([]*Version{v}, permanent, (&Version{v.Schema, subject, v.Number, true}).record())
+	return s.planDeletion([]*Version{v}, permanent, (&Version{Schema: v.Schema, Subject: subject, Number: v.Number, Deleted: true}).record())
 }
 
 // DeleteSubject is like DeleteVersion for all versions.
@@ -67,7 +68,8 @@ func (s *State) planDeletion(versions []*Version, permanent bool, soft Record) (
 func (s *State) checkUnreferenced(v *Version, except []*Version) error {
 	for referrer := range s.Referrers(v) {
 		if !slices.Contains(except, referrer) {
-			return Referenced.Errorf("One or more references exist to the schema {magic=1,keytype=SCHEMA,subject=%s,version=%d}.", v.Subject, v.Number)
+			return &Error{Code: Referenced, Referrer: referrer,
+				Message: fmt.Sprintf("One or more references exist to the schema {magic=1,keytype=SCHEMA,subject=%s,version=%d}.", v.Subject, v.Number)}
 		}
 	}
 	return nil

@@ -38,13 +38,15 @@ func (c Code) Status() int { return int(c / 100) }
 
 // Errorf returns an *Error.
 func (c Code) Errorf(format string, args ...any) error {
-	return &Error{c, fmt.Sprintf(format, args...)}
+	return &Error{Code: c, Message: fmt.Sprintf(format, args...)}
 }
 
 // Error is a refusal. Some clients match the usual messages, so those keep their usual form.
 type Error struct {
 	Code    Code
 	Message string
+	// Referrer is set with the code Referenced.
+	Referrer *Version
 }
 
 func (e *Error) Error() string { return e.Message }

@@ -38,7 +38,11 @@ const (
 )
 
 // Record is a record of the topic.
-type Record struct{ Key, Value []byte }
+type Record struct {
+	Key, Value []byte
+	// Copied means that a link has brought the record from another cluster.
+	Copied bool
+}
 
 // recordKey must keep the order of its fields, because compaction compares bytes.
 type recordKey struct {
@@ -95,7 +99,7 @@ func (s *State) apply(r Record) error {
 	switch key.Type {
 	case schemaRecord:
 		if present {
-			return s.applySchema(subject, key.Version, &value)
+			return s.applySchema(subject, key.Version, &value, r.Copied)
 		}
 		s.remove(subject, key.Version)
 	case configRecord:
@@ -110,7 +114,7 @@ func (s *State) apply(r Record) error {
 	return nil
 }
 
-func (s *State) applySchema(subject string, number int32, value *recordValue) error {
+func (s *State) applySchema(subject string, number int32, value *recordValue, copied bool) error {
 	s.highestID = max(s.highestID, value.ID)
 	if subject == Global || number <= 0 || value.ID < 0 || value.Text == "" {
 		return errors.New("the subject, version, ID or schema is missing")
@@ -123,7 +127,7 @@ func (s *State) applySchema(subject string, number int32, value *recordValue) er
 	if schema.GUID, err = ParseGUID(value.GUID); err != nil {
 		schema.GUID, schema.derived = schema.digest(schema.Text), true
 	}
-	s.put(Version{schema, subject, number, value.Deleted != nil && *value.Deleted})
+	s.put(Version{schema, subject, number, value.Deleted != nil && *value.Deleted, copied})
 	return nil
 }
 
@@ -133,7 +137,7 @@ func (s *State) applyDeletion(subject string, upTo int32, permanent bool) {
 		if permanent && v.Deleted {
 			s.remove(subject, v.Number)
 		} else if v.Number <= upTo && !v.Deleted {
-			s.put(Version{v.Schema, subject, v.Number, true})
+			s.put(Version{v.Schema, subject, v.Number, true, v.copied})
 		}
 	}
 }
@@ -182,11 +186,11 @@ func (v *Version) record() Record {
 	if v.Format != schemafmt.Avro {
 		value.Format = v.Format
 	}
-	return Record{encodeKey(schemaRecord, v.Subject, v.Number), encode(value)}
+	return Record{Key: encodeKey(schemaRecord, v.Subject, v.Number), Value: encode(value)}
 }
 
 func newRecord(typ, subject string, value recordValue) Record {
-	return Record{encodeKey(typ, subject, 0), encode(value)}
+	return Record{Key: encodeKey(typ, subject, 0), Value: encode(value)}
 }
 
 func encodeKey(typ, subject string, version int32) []byte {

@@ -81,6 +81,9 @@ func (s *State) Register(ctx context.Context, subject string, q *api.NewSchema) 
 	}
 	config := s.Config(subject)
 	if !importing {
+		if err := s.checkReferenceNames(c.Schema); err != nil {
+			return nil, nil, err
+		}
 		if reasons, err := s.compare(ctx, c, live, config.Level); err != nil || reasons != nil {
 			return nil, nil, cmp.Or(err, Incompatible.Errorf("The schema is incompatible with subject '%s', whose compatibility level is %s: %s",
 				subject, config.Level, strings.Join(reasons, "; ")))

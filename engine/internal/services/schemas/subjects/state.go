@@ -35,7 +35,10 @@ type State struct {
 	modes     ordered.Map[string]  // the same
 	// spellings has the other forms in which a key has occurred. A deletion must cover all of them.
 	spellings ordered.Map[[]string]
+	// originals has, by ID, the digest of a schema that a later record of its version has replaced.
+	originals ordered.Map[string]
 	highestID int32
+	own       int // the number of versions that are not copied
 
 	// Bytes estimates the memory of the state.
 	Bytes int64
@@ -86,6 +89,7 @@ type Version struct {
 	Subject string
 	Number  int32
 	Deleted bool
+	copied  bool // see Record.Copied
 }
 
 // ParseVersion parses a version's number, or "latest".
@@ -101,8 +105,35 @@ func ParseVersion(text string) (int32, error) {
 // Len returns the number of schemas.
 func (s *State) Len() int { return s.ids.Len() }
 
+// HasOwn reports whether a version was registered in this cluster. The state may be nil.
+func (s *State) HasOwn() bool { return s != nil && s.own > 0 }
+
 // HighestID returns the highest ID that was ever used.
 func (s *State) HighestID() int32 { return s.highestID }
+
+// Reserving returns a state that gives no new schema an ID up to the given one.
+func (s *State) Reserving(id int32) *State {
+	if id <= s.highestID {
+		return s
+	}
+	reserved := *s
+	reserved.highestID = id
+	return &reserved
+}
+
+// Largest returns the subject whose versions have the most text, and its bytes.
+func (s *State) Largest() (largest string, most int64) {
+	for subject, versions := range s.Subjects("", true) {
+		var bytes int64
+		for _, v := range versions {
+			bytes += v.bytes() + int64(len(v.Text))
+		}
+		if bytes > most {
+			largest, most = subject, bytes
+		}
+	}
+	return largest, most
+}
 
 // ByID finds a schema, even if its versions are soft-deleted.
 func (s *State) ByID(id int32) (*Schema, error) {
@@ -184,8 +215,29 @@ func (s *State) Conflicts() (ids []int32) {
 	return slices.Compact(ids)
 }
 
+// Redefined returns the lowest ID whose schema another writer has replaced, or 0.
+func (s *State) Redefined() int32 {
+	for id := range s.originals.All("") {
+		return int32(binary.BigEndian.Uint32([]byte(id)))
+	}
+	return 0
+}
+
+// originalOf returns the entry of State.originals that applies once v is put, or "".
+func (s *State) originalOf(v *Version) string {
+	original, _ := s.originals.Get(numberKey(v.ID))
+	if old, ok := s.versions.Get(versionKey(v.Subject, v.Number)); original == "" && ok && old.ID == v.ID && old.Text != v.Text {
+		original = old.digest(old.Text).String()
+	}
+	if original != "" && original == v.digest(v.Text).String() {
+		return ""
+	}
+	return original
+}
+
 // put adds or replaces a version. If its ID has another schema, the newer one is served.
 func (s *State) put(v Version) {
+	original := s.originalOf(&v)
 	s.remove(v.Subject, v.Number)
 	use := numberKey(v.ID) + versionKey(v.Subject, v.Number)
 	id, key := use[:4], use[4:]
@@ -196,11 +248,15 @@ func (s *State) put(v Version) {
 	case !ok || !v.Deleted:
 		s.serve(id, v.Schema)
 	}
+	s.Bytes += assign(&s.originals, id, original)
 	s.versions, s.uses = s.versions.Put(key, &v), s.uses.Put(use, &v)
 	for _, r := range v.References {
 		s.referrers = s.referrers.Put(versionKey(r.Subject, r.Version)+key, &v)
 	}
 	s.highestID, s.Bytes = max(s.highestID, v.ID), s.Bytes+v.bytes()
+	if !v.copied {
+		s.own++
+	}
 }
 
 func (s *State) remove(subject string, number int32) {
@@ -211,6 +267,9 @@ func (s *State) remove(subject string, number int32) {
 	}
 	id := numberKey(v.ID)
 	s.versions, s.uses, s.Bytes = s.versions.Without(key), s.uses.Without(id+key), s.Bytes-v.bytes()
+	if !v.copied {
+		s.own--
+	}
 	for _, r := range v.References {
 		s.referrers = s.referrers.Without(versionKey(r.Subject, r.Version) + key)
 	}
@@ -229,6 +288,7 @@ func (s *State) serve(id string, schema *Schema) {
 	if old, ok := s.ids.Get(id); ok {
 		s.ids, s.guids = s.ids.Without(id), s.guids.Without(string(old.GUID[:])+id)
 		s.Bytes -= int64(entryBytes + len(old.Text))
+		s.Bytes += assign(&s.originals, id, "")
 	}
 	if schema != nil {
 		s.ids, s.guids = s.ids.Put(id, schema), s.guids.Put(string(schema.GUID[:])+id, schema)

@@ -126,10 +126,10 @@ func TestLevelsAndModes(t *testing.T) {
 func TestRecordsOfOtherRegistries(t *testing.T) {
 	var l topic
 	l.add([]Record{
-		{[]byte(`{"subject":"a","version":1,"magic":1,"keytype":"SCHEMA"}`), []byte(`{"id":4,"schema":"\"int\""}`)},
-		{[]byte(`{"subject":"b","version":1,"magic":1,"keytype":"SCHEMA"}`), []byte(`{"id":4,"schema":"\"long\""}`)},
-		{[]byte(`{"keytype":"FUTURE"}`), []byte("?")},
-		{[]byte("?"), nil},
+		{[]byte(`{"subject":"a","version":1,"magic":1,"keytype":"SCHEMA"}`), []byte(`{"id":4,"schema":"\"int\""}`), false},
+		{[]byte(`{"subject":"b","version":1,"magic":1,"keytype":"SCHEMA"}`), []byte(`{"id":4,"schema":"\"long\""}`), false},
+		{[]byte(`{"keytype":"FUTURE"}`), []byte("?"), false},
+		{[]byte("?"), nil, false},
 	}, nil)
 	if !slices.Equal(l.Conflicts(), []int32{4}) || l.Skipped != 1 {
 		t.Fatalf("conflicts %v in\n%s", l.Conflicts(), &l)
@@ -146,7 +146,7 @@ func TestRecordsOfOtherRegistries(t *testing.T) {
 func TestOrderOfProtobufFields(t *testing.T) {
 	const first, second = `syntax = 'proto3'; message M { int32 a = 1; oneof o { int32 b = 2; } }`, `syntax = 'proto3'; message M { oneof o { int32 b = 2; } int32 a = 1; }`
 	var own, foreign topic
-	foreign.Apply(Record{encodeKey(schemaRecord, "s", 1), []byte(`{"id":1,"schemaType":"PROTOBUF","schema":"` + first + `"}`)})
+	foreign.Apply(Record{Key: encodeKey(schemaRecord, "s", 1), Value: []byte(`{"id":1,"schemaType":"PROTOBUF","schema":"` + first + `"}`)})
 	for l, want := range map[*topic][]int32{&own: {1, 2, 2, 1, 1}, &foreign: {1, 1, 1, 1, 1}} {
 		for i, text := range []string{first, second, second, first + " // a comment", first} {
 			if v, code := l.register(t, "s", api.NewSchema{Type: "PROTOBUF", Schema: text}); code != 0 || v.ID != want[i] {
@@ -172,7 +172,7 @@ func FuzzApply(f *testing.F) {
 	f.Add(`{"keytype":"CONFIG","subject":null}`, `{"compatibilityLevel":"FULL"}`)
 	f.Fuzz(func(t *testing.T, key, value string) {
 		var s State
-		s.Apply(Record{[]byte(key), []byte(value)})
+		s.Apply(Record{Key: []byte(key), Value: []byte(value)})
 		for _, v := range s.versions.All("") {
 			s.Parse(v.Schema)
 		}
@@ -180,4 +180,54 @@ func FuzzApply(f *testing.F) {
 			t.Errorf("a tombstone leaves %d schemas and %d bytes", s.Len(), s.Bytes)
 		}
 	})
+}
+
+func TestOnlyVersionsThatNoLinkHasCopiedAreOwn(t *testing.T) {
+	var s State
+	schema := []byte(`{"id":1,"schema":"\"int\""}`)
+	for i, step := range []struct {
+		Record
+		want bool
+	}{
+		{Record{encodeKey(schemaRecord, "central", 1), schema, true}, false},
+		{newRecord(deleteRecord, "central", recordValue{Version: 1}), false},
+		{Record{encodeKey(schemaRecord, "local", 1), schema, false}, true},
+		{newRecord(deleteRecord, "local", recordValue{Version: 1}), true},
+		{Record{Key: encodeKey(schemaRecord, "local", 1)}, false},
+	} {
+		if err := s.Apply(step.Record); err != nil || s.HasOwn() != step.want {
+			t.Errorf("step %d: HasOwn is %t, error %v", i, s.HasOwn(), err)
+		}
+	}
+}
+
+func TestARedefinedIDIsReportedUntilItIsRestoredOrDeleted(t *testing.T) {
+	var s State
+	for i, step := range []struct {
+		text string
+		want int32
+	}{{`"int"`, 0}, {` "int"`, 0}, {`"long"`, 7}, {`"long"`, 7}, {`"int"`, 0}, {`"float"`, 7}} {
+		s.Apply(Record{Key: encodeKey(schemaRecord, "s", 1), Value: encode(recordValue{ID: 7, Text: step.text})})
+		if s.Redefined() != step.want {
+			t.Errorf("step %d: Redefined is %d", i, s.Redefined())
+		}
+	}
+	if s.Apply(Record{Key: encodeKey(schemaRecord, "s", 1)}); s.Redefined() != 0 || s.Bytes != 0 {
+		t.Errorf("after the deletion: Redefined is %d, with %d bytes", s.Redefined(), s.Bytes)
+	}
+}
+
+func TestOneReferenceNameForTwoJSONSchemasIsRefused(t *testing.T) {
+	for second, want := range map[string]Code{"integer": 0, "string": InvalidSchema} {
+		var l topic
+		var both []api.SchemaReference
+		for subject, typ := range map[string]string{"a": "integer", "b": second} {
+			l.register(t, subject+"-id", api.NewSchema{Type: "JSON", Schema: `{"type":"` + typ + `"}`})
+			l.register(t, subject, api.NewSchema{Type: "JSON", Schema: `{"$ref":"id.json"}`, References: []api.SchemaReference{{Name: "id.json", Subject: subject + "-id", Version: 1}}})
+			both = append(both, api.SchemaReference{Name: subject, Subject: subject, Version: 1})
+		}
+		if _, code := l.register(t, "both", api.NewSchema{Type: "JSON", Schema: `{"anyOf":[{"$ref":"a"},{"$ref":"b"}]}`, References: both}); code != want {
+			t.Errorf("with %s: code %d, want %d", second, code, want)
+		}
+	}
 }

@@ -81,6 +81,10 @@ type Kind struct {
 	// Resolve validates want, and modifies it: a value that means the same as in have becomes have's. So
 	// an unchanged secret becomes Hidden. A mistake should be the result of Invalid.
 	Resolve func(name string, have, want Values) error
+	// Relate continues Resolve for a resource whose meaning depends on other tables of the file.
+	Relate func(name string, have, want Values, file []v1.SiteTable) error
+	// Evolving lists the keys that clients may change without departing from the file.
+	Evolving []string
 	// Secret reports whether a key's value must not be shown.
 	Secret func(values Values, key string) bool
 	// Loss says what an update or a deletion destroys, or returns "".

@@ -48,12 +48,13 @@ type Plan struct {
 	Listed    map[string]bool
 	Unmanaged []string
 
+	file    []v1.SiteTable
 	idBytes int
 }
 
 // NewPlan compares a file with a cluster. The kinds must be ordered by stage.
 func NewPlan(kinds []*Kind, tables []v1.SiteTable, have State, owned Record) *Plan {
-	p := &Plan{After: have.Clone(kinds), Listed: map[string]bool{}}
+	p := &Plan{After: have.Clone(kinds), Listed: map[string]bool{}, file: tables}
 	for i, t := range tables {
 		if err := p.addTable(kinds, i, t, have[t.Kind]); err != nil {
 			p.Refuse(i, strings.TrimSuffix(t.Kind+"/"+t.Name, "/"), err)
@@ -129,7 +130,7 @@ func (p *Plan) addTable(kinds []*Kind, index int, t v1.SiteTable, have map[strin
 		}
 		p.Listed[id], p.idBytes = present, p.idBytes+len(id)
 		if present {
-			if err := c.resolve(resources[name]); err != nil {
+			if err := c.resolve(resources[name], p.file); err != nil {
 				return err
 			}
 		}
@@ -179,7 +180,7 @@ func (p *Plan) add(c *Change) {
 }
 
 // resolve sets Want and Fields from the file's values.
-func (c *Change) resolve(given Values) error {
+func (c *Change) resolve(given Values, file []v1.SiteTable) error {
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		if given[key] == Hidden && c.Have[key] != Hidden {
 			return Invalid(key, "the cluster does not have this secret yet")
@@ -188,6 +189,11 @@ func (c *Change) resolve(given Values) error {
 	c.Want = maps.Clone(given)
 	if err := c.Kind.Resolve(c.Name, c.Have, c.Want); err != nil {
 		return err
+	}
+	if c.Kind.Relate != nil {
+		if err := c.Kind.Relate(c.Name, c.Have, c.Want, file); err != nil {
+			return err
+		}
 	}
 	Compact(c.Want)
 	c.compare()

@@ -68,6 +68,10 @@ func digests(kinds []*Kind, have State) Record {
 	all := Record{}
 	for _, k := range kinds {
 		for name, values := range have[k.Name] {
+			values = maps.Clone(values)
+			for _, key := range k.Evolving {
+				delete(values, key)
+			}
 			sum := sha256.Sum256(fmt.Appendf(nil, "%+q", values)) // fmt sorts the keys
 			all[k.ID(name)] = hex.EncodeToString(sum[:8])
 		}

@@ -19,15 +19,17 @@ func (p *Process) sendSchema(m *message) error {
 	if json.Unmarshal(m.bytes(), &query) != nil || p.Schemas == nil {
 		return errMalformed
 	}
-	var found []byte
+	var found, reason []byte
 	schema, err := p.Schemas(query)
 	if err == nil {
 		found, err = json.Marshal(schema)
 	}
-	if err != nil && !errors.Is(err, steps.ErrUnknownSchema) {
+	if errors.Is(err, steps.ErrUnknownSchema) {
+		reason = []byte(err.Error())
+	} else if err != nil {
 		return err
 	}
-	p.send(kindSchema, p.fields().bytes(found))
+	p.send(kindSchema, p.fields().bytes(found).bytes(reason))
 	return nil
 }
 
@@ -38,9 +40,9 @@ func (s *server) findSchema(query steps.SchemaQuery) (schema steps.Schema, _ err
 	if err != nil {
 		return schema, err
 	}
-	found := m.bytes()
+	found, reason := m.bytes(), m.bytes()
 	if found == nil {
-		return schema, steps.ErrUnknownSchema
+		return schema, steps.SchemaRefusal(reason)
 	}
 	err = json.Unmarshal(found, &schema)
 	return schema, err

@@ -39,7 +39,7 @@ const (
 	kindSummary                      // number of records from which a field is missing
 	kindInferred                     // response body, reason for a rejection (null if there is none)
 	kindCheckSchemas                 // no fields
-	kindSchema                       // steps.Schema as JSON (null if it is unknown)
+	kindSchema                       // steps.Schema as JSON (null if it is unknown), why it is unknown
 )
 
 // The child's messages.

@@ -12,6 +12,12 @@ import (
 // ErrUnknownSchema means that the registry does not have a schema.
 var ErrUnknownSchema = schemafmt.ErrUnknownSchema
 
+// SchemaRefusal says why the registry withholds a schema. It matches ErrUnknownSchema.
+type SchemaRefusal string
+
+func (r SchemaRefusal) Error() string { return string(r) }
+func (SchemaRefusal) Unwrap() error   { return ErrUnknownSchema }
+
 // What a decode step does with a record whose schema is not in the registry.
 const (
 	UnknownAuto = "auto" // wait if the registry is a mirror, which may lag

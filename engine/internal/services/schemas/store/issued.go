@@ -1,0 +1,56 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/control/metastore"
+)
+
+// issuedPath has the highest ID that the topic has ever had, in decimal. Records keep their IDs if the
+// topic is damaged or deleted, so the topic alone cannot say which IDs are free.
+const issuedPath = znode.PathCairn + "/highest-schema-id"
+
+// promptRecordsMax is how many IDs between two polls are recorded before their response. The poll
+// records the rest, so that a bulk import does not double its disk writes.
+const promptRecordsMax = 16
+
+// Issued returns the highest ID that this cluster has recorded, or 0. A state that is read afterwards
+// has reached that ID, unless the topic has lost records.
+func (s *Store) Issued() (int32, error) {
+	data, err := s.deps.Tree.Read(issuedPath)
+	return parseID(data), err
+}
+
+// RecordIssued raises the result of Issued to an ID that is in the topic. Each poll calls it.
+func (s *Store) RecordIssued(ctx context.Context, id int32) error {
+	s.unpolled.Store(0)
+	return s.raiseIssued(ctx, id)
+}
+
+func (s *Store) raiseIssued(ctx context.Context, id int32) error {
+	for {
+		op, recorded := jute.Op{Type: jute.OpCreate2, Path: issuedPath, ACL: metastore.OpenACL}, int32(0)
+		err := s.deps.Tree.View(func(t *znode.Tree) {
+			if data, stat, exists := t.Peek(issuedPath); exists {
+				op, recorded = jute.Op{Type: jute.OpSetData, Path: issuedPath, Version: stat.Version}, parseID(data)
+			}
+		})
+		if err != nil || recorded >= id {
+			return err
+		}
+		op.Data = strconv.AppendInt(nil, int64(id), 10)
+		if err := s.deps.Tree.Write(ctx, op); !errors.Is(err, catalog.ErrNodeExists) && !errors.Is(err, catalog.ErrBadVersion) {
+			return err
+		}
+	}
+}
+
+func parseID(data []byte) int32 {
+	id, _ := strconv.ParseInt(string(data), 10, 32) // 0 without the znode
+	return int32(id)
+}
