@@ -15,6 +15,10 @@ import (
 // Magic is the start of an unencrypted full backup. Its last character is the format's version.
 const Magic = "cairnfb1"
 
+// magicShares replaces Magic in a backup with share groups. A release that does not know their
+// frames then blames the version instead of the file.
+const magicShares = "cairnfb2"
+
 // The limits of the format.
 const (
 	// FrameBytesMax is the largest payload of a frame. It exceeds the largest record batch that a
@@ -129,6 +133,13 @@ func (m *Manifest) Range(p Partition) *Range {
 		return nil
 	}
 	return &partitions[p.Index]
+}
+
+func (m *Manifest) magic() string {
+	if len(m.Shares) > 0 {
+		return magicShares
+	}
+	return Magic
 }
 
 // PartitionCount returns the number of partitions of all topics.

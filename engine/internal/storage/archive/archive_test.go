@@ -203,3 +203,17 @@ func FuzzReader(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyShareGroupsRaiseTheVersion(t *testing.T) {
+	m := sampleManifest()
+	for _, magic := range []string{"cairnfb1", "cairnfb2"} {
+		b := build(m, "tree", sampleRecords(t))
+		if err := verify(b); err != nil || !bytes.HasPrefix(b, []byte(magic)) {
+			t.Errorf("%.8s: %v", b, err)
+		}
+		if b[len(magic)-1] ^= '1' ^ '2'; !errors.Is(verify(b), ErrDamaged) {
+			t.Errorf("%s is accepted as %.8s", magic, b)
+		}
+		m.Shares = m.Offsets
+	}
+}

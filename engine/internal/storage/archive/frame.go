@@ -36,9 +36,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // frameWriter writes frames. Each checksum covers all earlier frames too, so that a reader detects
 // frames that are missing, repeated or reordered.
 type frameWriter struct {
-	w   io.Writer
-	sum uint32
-	err error // the first error; later writes do nothing
+	w     io.Writer
+	magic string // precedes the first frame; empty once it is written
+	sum   uint32
+	err   error // the first error; later writes do nothing
 }
 
 // write writes a frame whose payload is the concatenation of the parts.
@@ -49,6 +50,10 @@ func (f *frameWriter) write(k kind, parts ...[]byte) error {
 	}
 	if length > FrameBytesMax {
 		return fmt.Errorf("%w: a frame has %d bytes, the limit is %d", ErrTooLarge, length, FrameBytesMax)
+	}
+	if f.magic != "" {
+		f.put([]byte(f.magic))
+		f.magic = ""
 	}
 	head := binary.BigEndian.AppendUint32([]byte{byte(k)}, uint32(length))
 	f.sum = crc32.Update(f.sum, castagnoli, head)

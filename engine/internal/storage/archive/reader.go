@@ -44,12 +44,15 @@ func Open(r io.Reader, bytesMax int64) (*Reader, error) {
 		return nil, ErrEncrypted
 	case !HasMagic(magic):
 		return nil, fmt.Errorf("%w, or is not a full backup: it starts with %q", ErrDamaged, magic)
-	case string(magic) != Magic:
+	case string(magic) != Magic && string(magic) != magicShares:
 		return nil, ErrVersion
 	}
 	var err error
 	if in.Manifest, err = readManifest(&in.frames); err != nil {
 		return nil, err
+	}
+	if string(magic) != in.Manifest.magic() {
+		return nil, fmt.Errorf("%w: its format version does not match its content", ErrDamaged)
 	}
 	in.tree = in.frames.payload
 	for _, t := range in.Manifest.Topics {

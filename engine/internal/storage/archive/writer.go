@@ -16,15 +16,12 @@ const treeFrameBytes = 256 << 10
 type Writer struct{ frames frameWriter }
 
 // NewWriter returns a Writer that writes to w. It makes several small writes for each frame.
-func NewWriter(w io.Writer) *Writer {
-	out := &Writer{frameWriter{w: w}}
-	out.frames.put([]byte(Magic))
-	return out
-}
+func NewWriter(w io.Writer) *Writer { return &Writer{frameWriter{w: w, magic: Magic}} }
 
 // Begin writes the manifest and the clients' znodes. The tree argument supplies the znodes in the
 // format of package carry.
 func (w *Writer) Begin(m *Manifest, tree io.Reader) error {
+	w.frames.magic = m.magic()
 	err := errors.Join(w.object(kindHeader, m.Header), objects(w, kindTopic, m.Topics), objects(w, kindOffsets, m.Offsets),
 		objects(w, kindShares, m.Shares), objects(w, kindState, m.State))
 	for buf := make([]byte, treeFrameBytes); err == nil; {
