@@ -205,7 +205,7 @@ func Open(cfg Config, deps Deps) (*Broker, error) {
 	b := &Broker{cfg: cfg, deps: deps}
 	b.running, b.stop = context.WithCancel(context.Background())
 	_, _ = rand.Read(b.incarnation[:]) // never fails
-	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openShares, b.openServer} {
+	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openShares, b.openServer, b.startShareChecks} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}

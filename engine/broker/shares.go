@@ -4,6 +4,7 @@ import (
 	"net"
 
 	"cairn/engine/broker/internal/shareserver"
+	"cairn/engine/broker/kafkaserver"
 )
 
 // ShareReport lists the records that a share group has not processed in one partition, and what
@@ -13,13 +14,24 @@ type ShareReport = shareserver.Report
 // ShareReports returns the reports of this node, sorted. Partitions without incidents have none.
 func (b *Broker) ShareReports() []ShareReport { return b.shares.Reports() }
 
+// SuspendedShareGroups returns how many of the share groups that this node coordinates get no
+// records, because another node runs a release without share groups.
+func (b *Broker) SuspendedShareGroups() int { return b.shares.Suspended() }
+
 func (b *Broker) openShares() error {
 	b.shares = shareserver.New(shareserver.Config{ID: b.cfg.ID, Limits: b.cfg.Limits.Group}, shareserver.Deps{
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex,
 		Coordinator: b.coordinators.Groups.Ask, Refused: b.coordinators.Budget.Groups.Refused,
+		ListGroups: b.coordinators.Groups.List, Replicas: kafkaserver.LocalReplicas(b.topics),
 		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker,
 	})
 	b.onClose("share groups", func() error { b.shares.Close(); return nil })
+	return nil
+}
+
+// startShareChecks follows openServer, through which the checks write dead letters.
+func (b *Broker) startShareChecks() error {
+	b.coordinators.Groups.OnShareGroups(b.shares.ScheduleCheck)
 	return nil
 }
 

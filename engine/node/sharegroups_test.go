@@ -61,13 +61,17 @@ func (m *shareMember) request(req kmsg.Request) kmsg.Response {
 
 func (m *shareMember) configure(settings ...string) {
 	m.Helper()
+	m.want(m.tryConfigure(settings...), "<nil>")
+}
+
+func (m *shareMember) tryConfigure(settings ...string) error {
 	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g"}
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	resp := m.request(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}})
-	m.want(kerr.ErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode), "<nil>")
+	return kerr.ErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 }
 
 // beat returns the heartbeat interval and the error.
@@ -239,15 +243,19 @@ func TestDeadLettersOfShareGroups(t *testing.T) {
 		m := newShareMember(t, n, "a")
 		created(t, c, "dead-closed")
 		produce(t, m.client, "t", 0, 50)
-		m.configure("share.auto.offset.reset=earliest", "share.delivery.count.limit=2", setting+"topic.name=dlq.t")
+		created(t, c, "dead.a")
+		for _, name := range []string{"dlq.t", "__dead", "dead letters", "dead_a", strings.Repeat("dead", 70)} {
+			m.want(m.tryConfigure(setting+"topic.name="+name), "INVALID_CONFIG")
+		}
+		m.configure("share.auto.offset.reset=earliest", "share.delivery.count.limit=2", setting+"topic.name=dead-closed")
 		m.want(m.beat(0), "<nil>")
 		m.want(m.fetch(0, 1), "[0-49:1]")
 		m.want(m.acknowledge(0, 0, shareReject), "<nil>")
-		for _, step := range [][2]string{{`must start with "dead"`, "dead-closed"}, {"does not accept dead letters", "dead"}} {
-			eventually(t, step[0], func() bool { return strings.Contains(n.broker.ShareReports()[0].DeadLetterError, step[0]) })
-			m.want(m.progress(), "[0 50]")
-			m.configure(setting + "topic.name=" + step[1])
-		}
+		eventually(t, "the report", func() bool {
+			return strings.Contains(n.broker.ShareReports()[0].DeadLetterError, "does not accept dead letters")
+		})
+		m.want(m.progress(), "[0 50]")
+		m.configure(setting + "topic.name=dead")
 		eventually(t, "the first dead letter", func() bool { return m.progress() == "[1 49]" })
 		reader := kafkaClient(t, n, kgo.ConsumeTopics("dead"))
 		next := func() string {
@@ -269,6 +277,11 @@ func TestDeadLettersOfShareGroups(t *testing.T) {
 		m.want(m.fetch(0, 1), "[50-50:1]")
 		m.want(m.acknowledge(50, 50, shareReject), "<nil>")
 		m.want(next(), "= [{topic t} {partition 0} {offset 50}")
+		headers := []kgo.RecordHeader{{Key: "__dlq.errors.topic", Value: []byte("old")}, {Key: "trace", Value: []byte("7")}}
+		m.want(c.ProduceSync(inTime(t), &kgo.Record{Topic: "t", Headers: headers}).FirstErr(), "<nil>")
+		m.want(m.fetch(0, 1), "[51-51:1]")
+		m.want(m.acknowledge(51, 51, shareReject), "<nil>")
+		m.want(next(), "by client.} {trace 7}]")
 		m.want(n.broker.ShareReports()[0].DeadLetterError == "", "true")
 	})
 }
@@ -288,8 +301,19 @@ func TestACLsAndQuotasOfShareGroups(t *testing.T) {
 			{Entity: kadm.ClientQuotaEntity{{Type: "client-id"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 150}}},
 		})
 		m.want(err, "<nil>")
-		m.want(m.request(m.fetchRequest()).(*kmsg.ShareFetchResponse).ThrottleMillis > 0, "true")
+		m.want(m.request(m.fetchRequest()).(*kmsg.ShareFetchResponse).ThrottleMillis, "1000")
+		produce(t, c, "t", 200, 1)
+		m.want(m.acknowledge(0, 199, shareRenew), "<nil>")
+		m.want(m.fetch(0, 1), "[]")
+		eventually(t, "the quota", func() bool { return fmt.Sprint(m.fetch(time.Second, 1)) != "[]" })
+		_, err = admin.AlterClientQuotas(inTime(t), []kadm.AlterClientQuotaEntry{
+			{Entity: kadm.ClientQuotaEntity{{Type: "client-id"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Remove: true}}},
+		})
+		m.want(err, "<nil>")
 
+		allowOnly(kadm.NewACLs().Topics("dlq.other"), kadm.OpRead)
+		m.want(m.tryConfigure("errors.deadletterqueue.topic.name= dlq.other"), "TOPIC_AUTHORIZATION_FAILED")
+		m.configure("errors.deadletterqueue.topic.name=dlq.own")
 		allowOnly(kadm.NewACLs().Topics("t"), kadm.OpWrite)
 		m.want(m.fetch(0, 1), "TOPIC_AUTHORIZATION_FAILED")
 		m.want(m.acknowledge(0, 0, shareAccept), "TOPIC_AUTHORIZATION_FAILED")
@@ -300,7 +324,7 @@ func TestACLsAndQuotasOfShareGroups(t *testing.T) {
 		for _, got := range []any{m.beat(0), m.fetch(0, 1), m.reset(5), kerr.ErrorForCode(deleted.ErrorCode)} {
 			m.want(got, "GROUP_AUTHORIZATION_FAILED")
 		}
-		m.want(m.progress(), "[0 200]")
+		m.want(m.progress(), "[0 201]")
 	})
 }
 
@@ -325,6 +349,7 @@ func TestShareSessionsAreBoundedAndFreed(t *testing.T) {
 		m.client.Close()
 		greedy.client.Close()
 		eventually(t, "the memory to be freed", func() bool {
+			time.Sleep(time.Second) // of virtual time; writing the metrics is slow
 			var metrics strings.Builder
 			n.deps.Observer.Metrics.Write(&metrics)
 			return strings.Contains(metrics.String(), "cairn_share_memory_bytes 0\n")

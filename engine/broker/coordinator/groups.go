@@ -31,7 +31,8 @@ type groupKind struct {
 	reserveFrom int64
 	// deletions holds, for each partition, the deleted topics whose offsets must still be removed.
 	// The entries survive a reload of the partition.
-	deletions map[int32]*deletions
+	deletions     map[int32]*deletions
+	onShareGroups func() // may be nil
 
 	expired, rebalances    *observe.Counter
 	groups, offsets, bytes atomic.Int64
@@ -169,6 +170,7 @@ func (g *groups) loaded(now clock.Now) []any {
 	g.Configure(g.kind.settings, g.kind.spare())
 	g.Loaded(groupTime(now))
 	g.shares.Loaded(g.kind.shareEnv())
+	g.logHiddenShares()
 	g.gone.in = 0
 	g.delete(g.gone.topics)
 	return []any{"groups", g.Len(), "offsets", g.Offsets()}
@@ -199,6 +201,9 @@ func (g *groups) tick(now clock.Now) time.Duration {
 	wake := g.Tick(groupTime(now))
 	if g.shares.Len() > 0 {
 		wake = sooner(wake, g.shares.Tick(g.kind.shareEnv()))
+		if notify := g.kind.onShareGroups; notify != nil {
+			notify()
+		}
 	}
 	if g.sweep.due(now.Mono, g.kind.cfg.ExpireInterval, g.Len()) && g.kind.deps.GoodClock(now) {
 		g.Expire(groupTime(now))
@@ -261,7 +266,7 @@ func (c *Coordinator) list(states []string) (all []group.Listed, err *kerr.Error
 			return nil, kerr.CoordinatorLoadInProgress
 		}
 		all = group.MemoryOf(p.shard.(*groups).Groups).List(groupTime(c.kind.now), all, states)
-		all = p.shard.(*groups).shares.List(groupTime(c.kind.now), all, states)
+		all = append(all, p.shard.(*groups).listShares(states)...)
 	}
 	return all, nil
 }

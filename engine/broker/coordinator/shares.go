@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/internal/sharegroup"
@@ -10,7 +12,14 @@ import (
 
 // A partition of __consumer_offsets has two state machines: one for consumer groups and one for
 // share groups. Their records go into the same appends, and a group id belongs to at most one of
-// them.
+// them. An older release does not see share groups, so after a rollback it can create a consumer
+// group with the same id. That group then hides the share group for as long as it exists.
+
+// OnShareGroups sets a function that is called repeatedly while the coordinator has share groups. It
+// runs on the coordinator's goroutine, and must not block.
+func (c *Coordinator) OnShareGroups(notify func()) {
+	c.owner.box.Post(groupMessage{what: msgDo, do: func() { c.kind.onShareGroups = notify }})
+}
 
 // appends numbers a partition's appends, of which at most one is in flight.
 type appends struct {
@@ -42,13 +51,25 @@ func (g *groups) Bytes() int64 { return g.Groups.Bytes() + g.shares.Bytes() }
 // Len returns the number of groups of both kinds.
 func (g *groups) Len() int { return g.Groups.Len() + g.shares.Len() }
 
+func (g *groups) listShares(states []string) []group.Listed {
+	return slices.DeleteFunc(g.shares.List(groupTime(g.kind.now), nil, states), func(l group.Listed) bool { return g.Has(l.Group) })
+}
+
+func (g *groups) logHiddenShares() {
+	for _, l := range g.shares.List(groupTime(g.kind.now), nil, nil) {
+		if g.Has(l.Group) {
+			g.kind.deps.Observer.Log.Warn("a share group is unavailable until the consumer group with its id is deleted", "group", l.Group)
+		}
+	}
+}
+
 // askShares handles a request if it concerns share groups, and reports whether it does. As in
 // Kafka, OffsetFetch treats a share group like a group that does not exist.
 func (g *groups) askShares(to ticket, q group.Request) bool {
 	out := outgoing[group.Answer]{to: to}
 	if own, ok := q.(sharegroup.Request); ok {
 		out.answer = g.stepShares(own)
-	} else if _, fetches := q.(*group.FetchOffsets); !fetches && g.shares.Has(q.GroupID()) {
+	} else if _, fetches := q.(*group.FetchOffsets); !fetches && g.shares.Has(q.GroupID()) && !g.Has(q.GroupID()) {
 		out.answer = group.Refuse(q, g.onShareGroup(q))
 	} else {
 		return false
@@ -64,7 +85,7 @@ func (g *groups) askShares(to ticket, q group.Request) bool {
 }
 
 func (g *groups) stepShares(q sharegroup.Request) *sharegroup.Answer {
-	if _, reads := q.(*sharegroup.ReadOffsets); !reads && g.Has(q.GroupID()) && !g.shares.Has(q.GroupID()) {
+	if _, reads := q.(*sharegroup.ReadOffsets); !reads && g.Has(q.GroupID()) {
 		return sharegroup.Refuse(kerr.GroupIDNotFound, "The group is a consumer group, not a share group. Use another group id.")
 	}
 	a := g.shares.Step(g.kind.shareEnv(), q)

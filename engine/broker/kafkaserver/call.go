@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"context"
+	"time"
 
 	"cairn/engine/access/acl"
 	"cairn/engine/access/quota"
@@ -15,6 +16,9 @@ import (
 // ShareStateTag is the tagged field in which backups read and restore the states of the records
 // after a share group's start offset. If a DescribeShareGroupOffsets request has the tag, so has
 // each partition of the response. AlterShareGroupOffsets accepts that value for a partition.
+//
+// On a ShareAcknowledge request, the tag says that the member has not attempted the records that
+// it releases, so that their deliveries do not count.
 const ShareStateTag = 0xca55
 
 // ShareState returns the value of ShareStateTag.
@@ -39,13 +43,31 @@ type Call struct {
 	// FromPeer is set if the client is another node.
 	FromPeer bool
 
-	r *request
+	r    *request
+	work cpuTimer
 }
 
 func handleShare(s *Server, r *request) {
 	r.moments.kept = r.now()
 	s.deps.Shares(&Call{Body: r.body, Context: r.context(), ClientID: r.clientID, FromPeer: r.conn.isPeer(), r: r})
 }
+
+// StartWork starts to measure the goroutine's CPU time for the client's request quota.
+func (c *Call) StartWork() { c.work = c.r.conn.begin(c.ClientID) }
+
+// StopWork charges the CPU time since StartWork. Call it before a wait, during which the thread
+// works for other clients. Responding calls it too.
+func (c *Call) StopWork() {
+	const unknown = time.Millisecond // the most that is charged if the goroutine has changed threads
+	if conn := c.r.conn; c.work.limit.Rate != 0 {
+		worked, now := c.work.took(conn.server.deps.Clock, unknown)
+		conn.charge(c.work.limit, worked, now)
+		c.work = cpuTimer{}
+	}
+}
+
+// Withdrawn reports whether the node must not act as a coordinator (see Server.Withdraw).
+func (c *Call) Withdrawn() bool { return c.r.conn.server.withdrawn.Load() != nil }
 
 // ClientHost is the client's address as Kafka shows it for members of groups.
 func (c *Call) ClientHost() string { return c.r.clientHost() }
@@ -96,13 +118,24 @@ func (c *Call) FetchBytesMax(requested int32) int {
 	return c.r.conn.fetchBytesMax(c.ClientID, requested)
 }
 
+// FetchThrottle returns how long the client's fetch quota allows no more records.
+func (c *Call) FetchThrottle() time.Duration { return c.r.conn.throttleTime(quota.Fetch, c.ClientID) }
+
 // Respond sends the response.
-func (c *Call) Respond(resp kmsg.Response) { c.r.respond(resp) }
+func (c *Call) Respond(resp kmsg.Response) {
+	c.StopWork()
+	c.r.respond(resp)
+}
 
 // RespondShareFetch sends a response with records (see wire.EncodeShareFetch), and charges them to
 // the client's fetch quota. The sent callback is called once their files are no longer needed.
+//
+// The response has a short throttle time at most, because a client that waits can neither renew nor
+// acknowledge its records. The caller enforces the quota instead, with FetchThrottle.
 func (c *Call) RespondShareFetch(resp *kmsg.ShareFetchResponse, records []sockio.Part, sent func()) {
 	c.r.recordUsage(quota.Fetch, float64(total(len(records), func(i int) int { return int(records[i].Length) })))
+	c.StopWork()
+	c.r.throttle = min(c.r.throttle, requestWaitMax)
 	c.r.tellThrottle(resp)
 	parts, err := wire.EncodeShareFetch(c.r.correlation, resp, records)
 	if err != nil {

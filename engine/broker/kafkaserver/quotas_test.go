@@ -100,3 +100,23 @@ func TestWaitingIsNoWork(t *testing.T) {
 		t.Errorf("after another thread it has worked for %v", worked)
 	}
 }
+
+func TestWorkOnACallIsCharged(t *testing.T) {
+	handled := make(chan *Call, 1)
+	r := newRig(t, func(c *rigConfig) { c.deps.Shares = func(call *Call) { handled <- call } })
+	c := r.dial()
+	c.send(1, kmsg.NewPtrShareGroupHeartbeatRequest())
+	call := <-handled // the handler has started without a quota
+	r.apply(catalog.Batch{Changes: []catalog.Change{{
+		Path: catalog.QuotaPath(quota.Entity{User: quota.Default}), Data: catalog.EncodeQuotas(quota.Rates{quota.Request: 1e-4}),
+	}}})
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	call.StartWork()
+	for began := clock.Thread(); clock.Thread() < began+time.Millisecond; {
+	}
+	call.Respond(kmsg.NewPtrShareGroupHeartbeatResponse())
+	if receive(c, 1, kmsg.NewPtrShareGroupHeartbeatResponse()).ThrottleMillis == 0 {
+		t.Error("the client is not throttled")
+	}
+}

@@ -126,7 +126,7 @@ func newRig(t testing.TB, options ...rigOption) *rig {
 		deps.GoodClock = func(clock.Now) bool { return false }
 	}
 	deps.Recent, deps.AwaitLeader, deps.Users, deps.Policy = cfg.deps.Recent, cfg.deps.AwaitLeader, cfg.deps.Users, cfg.deps.Policy
-	deps.Transactions, deps.CheckHanging = newLedger(r), cfg.deps.CheckHanging
+	deps.Transactions, deps.CheckHanging, deps.Shares = newLedger(r), cfg.deps.CheckHanging, cfg.deps.Shares
 	if cfg.deps.ProducerIDs != nil {
 		deps.ProducerIDs = cfg.deps.ProducerIDs
 	}

@@ -12,6 +12,7 @@ import (
 	"cairn/engine/access/acl"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
+	"cairn/engine/broker/settings"
 )
 
 // The rules that keep one user from gaining another user's rights. Kafka has none of them.
@@ -187,11 +188,26 @@ func (r *request) mayAlterSettings(change *controller.ResourceChange) error {
 	if change.Type == controller.TopicResource && r.isProtected(change.Name) && !r.isHarmless(change) {
 		return errStateSettings(change.Name)
 	}
+	if change.Type == controller.GroupResource {
+		return r.mayNameDeadLetterTopic(change.Changes)
+	}
 	trust := slices.ContainsFunc(change.Changes, func(c controller.ConfigChange) bool {
 		return strings.Contains(strings.ToLower(c.Name), "ssl.truststore.")
 	})
 	if trust && r.conn.server.managesACLs() && !r.mayManage(acl.AlterConfigs, acl.Cluster, acl.ClusterName, "") {
 		return errManageUsers
+	}
+	return nil
+}
+
+// mayNameDeadLetterTopic returns an error if a group would get a dead-letter topic that the client
+// may not write to. The client could otherwise put any record there, by rejecting it.
+func (r *request) mayNameDeadLetterTopic(changes []controller.ConfigChange) error {
+	for _, c := range changes {
+		topic := strings.TrimSpace(orEmpty(c.Value))
+		if c.Name == settings.DeadLetterTopic && c.Op == controller.SetConfig && topic != "" && !r.may(acl.Write, acl.Topic, topic) {
+			return &controller.Error{Kind: kerr.TopicAuthorizationFailed, Message: "Setting " + c.Name + " requires the right to write to that topic."}
+		}
 	}
 	return nil
 }

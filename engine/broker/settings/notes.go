@@ -229,7 +229,7 @@ var brokerNotes = map[string]note{
 var groupNotes = map[string]note{
 	"consumer.heartbeat.interval.ms":            {Effective, "The heartbeat interval given to the group's members, in milliseconds."},
 	"consumer.session.timeout.ms":               {Effective, "How long a member may go without a heartbeat before it is removed from the group, in milliseconds."},
-	"errors.deadletterqueue.copy.record.enable": {Effective, "Whether a dead letter has the key and value of the original record, and not only headers that locate it."},
+	"errors.deadletterqueue.copy.record.enable": {Effective, "Whether a dead letter has the key, value and headers of the original record, and not only headers that locate it."},
 	"errors.deadletterqueue.topic.name":         {Effective, "The topic that gets a dead letter for each record that a share group rejects or that reaches the delivery limit."},
 	"share.auto.offset.reset":                   {Effective, "Where a share group starts in a partition that is new to it: earliest, latest, or by_duration:PT1H for records of the last hour."},
 	"share.delivery.count.limit":                {Effective, "How many times a share group delivers a record before it archives the record."},

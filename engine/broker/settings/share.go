@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// The settings for dead letters (KIP-1191): one of a topic, and two of a group.
+// The settings for dead letters (KIP-1191): one of the broker, one of a topic, and two of a group.
 const (
+	DeadLetterPrefix  = "errors.deadletterqueue.topic.name.prefix"
 	DeadLettersEnable = "errors.deadletterqueue.group.enable"
 	DeadLetterTopic   = "errors.deadletterqueue.topic.name"
 	DeadLetterCopy    = "errors.deadletterqueue.copy.record.enable"

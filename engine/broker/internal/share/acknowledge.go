@@ -14,6 +14,8 @@ const (
 	Release
 	Reject
 	Renew // extends the acquisition lock (KIP-1222)
+
+	unattempted // a Release whose delivery does not count; not in the protocol
 )
 
 // Acknowledgement covers a range of offsets, including Last. It has one type for all offsets, or
@@ -36,6 +38,18 @@ func WellFormed(all []Acknowledgement, renews bool) bool {
 		previous = a.Last
 	}
 	return true
+}
+
+// MarkUnattempted changes the releases among well-formed acknowledgements, so that their deliveries
+// do not count toward the delivery limit.
+func MarkUnattempted(all []Acknowledgement) {
+	for _, a := range all {
+		for i, t := range a.Types {
+			if t == Release {
+				a.Types[i] = unattempted
+			}
+		}
+	}
 }
 
 // Acknowledge applies all of a member's well-formed acknowledgements, or none. It ignores offsets
@@ -99,6 +113,10 @@ func (w *Window) apply(now time.Duration, first, end int64, t int8) {
 		case Release:
 			w.Counts.Released += r.size()
 			w.release(r)
+		case unattempted:
+			w.Counts.Released += r.size()
+			r.count--
+			w.set(r, available)
 		case Reject:
 			if w.Counts.Rejected += r.size(); w.Rules.DeadLetters {
 				w.set(r, rejected)

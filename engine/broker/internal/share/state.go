@@ -81,6 +81,22 @@ func (s State) Lag(logStart, logEnd int64) int64 {
 	return max(logEnd-max(start, logStart)-done, 0)
 }
 
+// Truncated returns the state after Window.Truncate.
+func (s State) Truncated(logEnd int64) State {
+	w, err := Restore(s)
+	if err != nil {
+		return s
+	}
+	w.Truncate(logEnd)
+	return w.State()
+}
+
+// NeedsLeader reports whether dead letters are due, or Window.Trim would change the state.
+func (s State) NeedsLeader(logStart int64) bool {
+	w, err := Restore(s)
+	return err == nil && (logStart > w.firstAvailable() || len(w.Dead()) > 0)
+}
+
 func (s State) walk(visit func(run)) (int64, error) {
 	start, n := binary.Uvarint(s)
 	if n <= 0 || start > OffsetMax || len(s) > stateBytesMax {

@@ -40,6 +40,8 @@ type Counts struct {
 	Exhausted int64
 	// Expired offsets were removed from the log while they waited for delivery.
 	Expired int64
+	// Skipped offsets precede the offset at which the group began. The caller counts them.
+	Skipped int64
 }
 
 // unit is a range of offsets that was first acquired together, which Kafka calls an in-flight
@@ -83,6 +85,9 @@ type Window struct {
 // Version returns a number that increases whenever the State changes.
 func (w *Window) Version() uint64 { return w.version }
 
+// End returns the offset after all records that were delivered or finished.
+func (w *Window) End() int64 { return w.end }
+
 // Bytes estimates the window's memory use.
 func (w *Window) Bytes() int64 { return int64(cap(w.runs)) * runBytes }
 
@@ -94,6 +99,15 @@ func (w *Window) Deadline() (at time.Duration) {
 		}
 	}
 	return at
+}
+
+// Blocker returns the oldest unfinished record and the member that holds it, if the limit on
+// records in flight allows no delivery until that record is finished. Otherwise member is empty.
+func (w *Window) Blocker() (offset int64, member string) {
+	if len(w.runs) == 0 || w.end-w.start < int64(w.Rules.LocksMax) || w.firstAvailable() < w.end {
+		return 0, ""
+	}
+	return w.start, w.runs[0].member
 }
 
 // Expire releases the records whose acquisition locks have expired.
@@ -117,9 +131,9 @@ func (w *Window) Trim(logStart int64) {
 }
 
 // Truncate forgets the offsets from logEnd on, which the log has lost and will use for other
-// records.
+// records. A negative logEnd means that no loss is known.
 func (w *Window) Truncate(logEnd int64) {
-	if logEnd < w.end {
+	if 0 <= logEnd && logEnd < w.end {
 		i := w.split(logEnd)
 		w.runs, w.start, w.end = w.runs[:i], min(w.start, logEnd), logEnd
 		w.version++

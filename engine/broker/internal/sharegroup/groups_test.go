@@ -39,7 +39,7 @@ func beat(id string, epoch int32) *Heartbeat {
 }
 
 func store(owner, sequence uint64, start int64) *Store {
-	return &Store{group.To("g"), Offset{State: share.StartAt(start)}, owner, sequence}
+	return &Store{group.To("g"), Offset{State: share.StartAt(start)}, owner, sequence, false}
 }
 
 func reset(start int64) *AlterOffsets {
@@ -82,6 +82,29 @@ func TestWritesAreFenced(t *testing.T) {
 		err := s.Step(env, c.q).Err
 		if start, _ := s.Step(env, &ReadOffsets{group.To("g")}).Offsets[0].State.Start(); err != c.err || start != c.start {
 			t.Fatalf("step %d: %v, start offset %d", i, err, start)
+		}
+	}
+}
+
+func TestLoads(t *testing.T) {
+	s, env := setUp(1)
+	s.Step(env, beat("a", 0))
+	for i, c := range []struct {
+		owner                       uint64
+		epoch                       int32
+		background, fenced, created bool
+	}{
+		{owner: 1, epoch: 3, background: true, fenced: true},
+		{owner: 1, epoch: 3, created: true},
+		{owner: 1, epoch: 3, created: true}, // the first answer was lost
+		{owner: 2, epoch: 2, background: true, fenced: true},
+		{owner: 2, epoch: 3, background: true},
+		{owner: 2, epoch: 3},
+	} {
+		q := store(c.owner, 0, 7)
+		q.LeaderEpoch, q.Background = c.epoch, c.background
+		if a := s.Step(env, q); a.Created != c.created || (a.Err == kerr.FencedStateEpoch) != c.fenced {
+			t.Fatalf("step %d: %+v", i, a)
 		}
 	}
 }

@@ -29,7 +29,10 @@ func (q *Store) run(s *Groups, g *shareGroup) *Answer {
 	if g == nil {
 		return notFound()
 	}
-	if _, err := q.State.Start(); err != nil || q.Owner == 0 {
+	if q.Owner == 0 {
+		return &Answer{}
+	}
+	if _, err := q.State.Start(); err != nil {
 		return Refuse(kerr.InvalidRequest, "")
 	}
 	old := g.states[q.Partition]
@@ -50,15 +53,18 @@ func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Answer {
 	if q.Number >= s.env.Topics.Partitions(q.Topic) {
 		return Refuse(kerr.UnknownTopicOrPartition, "")
 	}
-	if old != nil {
-		e.state, e.leaderEpoch = old.state, old.leaderEpoch
+	if q.Background && (old == nil || q.LeaderEpoch < old.leaderEpoch) {
+		return Refuse(kerr.FencedStateEpoch, "")
+	}
+	if old != nil { // only a new state has the sequence 0, so a repeated load reports Created too
+		e.state, e.leaderEpoch, e.sequence = old.state, old.leaderEpoch, 1
 	} else if refusal := s.admit(g, e.size()); refusal != nil {
 		return refusal
 	}
 	if old == nil || old.owner != q.Owner { // a repeated load must not reset the sequence
 		s.put(g, q.Partition, e)
 	}
-	return &Answer{Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}}
+	return &Answer{Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}, Created: g.states[q.Partition].sequence == 0}
 }
 
 func (*ReadOffsets) run(s *Groups, g *shareGroup) *Answer {
@@ -104,7 +110,7 @@ func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Answer {
 	for _, o := range q.Offsets {
 		var e *stored
 		if o.State != nil {
-			e = &stored{state: o.State, leaderEpoch: -1, version: s.env.Topics.Version()}
+			e = &stored{state: o.State, leaderEpoch: o.LeaderEpoch, version: s.env.Topics.Version()}
 		}
 		s.put(g, o.Partition, e)
 	}

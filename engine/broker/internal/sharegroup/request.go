@@ -48,12 +48,16 @@ type Store struct {
 	group.Target `json:"-"`
 	Offset
 	// Owner is a random number other than 0, which the leader chooses for each load. A write fails
-	// with FENCED_STATE_EPOCH after a load by another owner, a reset or a deletion.
+	// with FENCED_STATE_EPOCH after a load by another owner, a reset or a deletion. With 0, the
+	// request only asks whether the group exists.
 	Owner uint64
 	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one.
 	// With 0, the request is a load: the answer has the stored state, or the request's if there was
 	// none.
 	Sequence uint64
+	// Background is set for a load that no member has caused. It fails with FENCED_STATE_EPOCH if
+	// there is no state, or the state is from a later leader epoch.
+	Background bool `json:",omitempty"`
 }
 
 // Offset is the state of a share-partition.
@@ -61,7 +65,7 @@ type Offset struct {
 	group.Partition
 	// State is nil if the group has not started on the partition.
 	State share.State
-	// LeaderEpoch is the epoch of the leader that wrote the state, or -1 after a reset.
+	// LeaderEpoch is the partition's leader epoch when the state was written or reset.
 	LeaderEpoch int32
 }
 
@@ -87,12 +91,14 @@ type Assignment struct {
 	Partitions []int32
 }
 
-// Answer is the response to any Request. Its slices must not be modified.
+// Answer is the response to any Request. Its states and its members' topics must not be modified.
 type Answer struct {
 	group.Outcome
 	Message string
 	// Full is set if the request was refused for lack of memory.
 	Full bool
+	// Created is set if a load has stored the first state of a share-partition.
+	Created bool
 
 	State    string
 	Epoch    int32

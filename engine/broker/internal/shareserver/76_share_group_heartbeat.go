@@ -18,12 +18,15 @@ func (s *Server) handle76Heartbeat(c *kafkaserver.Call, req *kmsg.ShareGroupHear
 		return
 	}
 	f := s.admitMember(c, &req.GroupID, &req.MemberID)
+	if req.MemberEpoch >= 0 && !s.supported() {
+		f = errUnsupported()
+	}
 	for _, topic := range req.SubscribedTopicNames {
 		if !f.failed() && !c.May(acl.Describe, acl.Topic, topic) {
 			f = fail(kerr.TopicAuthorizationFailed, "")
 		}
 	}
-	a, f := s.ask(f, &sharegroup.Heartbeat{Target: group.To(req.GroupID), Member: sharegroup.Member{
+	a, f := s.ask(c, f, &sharegroup.Heartbeat{Target: group.To(req.GroupID), Member: sharegroup.Member{
 		ID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID, ClientID: c.ClientID, ClientHost: c.ClientHost(), Topics: req.SubscribedTopicNames,
 	}})
 	resp := &kmsg.ShareGroupHeartbeatResponse{ErrorCode: f.code, ErrorMessage: f.message, MemberEpoch: a.Epoch, HeartbeatIntervalMillis: int32(a.Interval.Milliseconds())}

@@ -40,7 +40,7 @@ func (s *Server) handle78Fetch(c *kafkaserver.Call, req *kmsg.ShareFetchRequest)
 	}
 	if f.failed() {
 		if f.code == kerr.ShareSessionLimitReached.Code { // clients retry at once
-			receive(c.Context, time.After(time.Until(deadline)))
+			await(c.Context, c, time.After(time.Until(deadline)))
 		}
 		c.Respond(&kmsg.ShareFetchResponse{ErrorCode: f.code, ErrorMessage: f.message})
 		return
@@ -50,7 +50,7 @@ func (s *Server) handle78Fetch(c *kafkaserver.Call, req *kmsg.ShareFetchRequest)
 	}
 	current := s.checkMetadata(entries)
 	if acknowledges {
-		s.acknowledge(c, n, targets, req.IsRenewAck)
+		s.acknowledge(c, n, targets, req.IsRenewAck, false)
 	}
 	if req.ShareSessionEpoch == finalEpoch {
 		s.sessions.close(n)
@@ -95,6 +95,8 @@ func (s *Server) fetchSession(c *kafkaserver.Call, req *kmsg.ShareFetchRequest, 
 	switch f := s.admitMember(c, req.GroupID, req.MemberID); {
 	case f.failed():
 		return nil, f
+	case !s.supported():
+		return nil, errUnsupported()
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
 		return nil, fail(kerr.InvalidRequest, "A request that renews locks must have MaxBytes, MinBytes, MaxRecords and MaxWaitMs of 0.")
 	case req.ShareAcquireMode < 0 || req.ShareAcquireMode > recordLimitMode:

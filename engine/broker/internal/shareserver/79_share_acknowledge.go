@@ -16,7 +16,7 @@ import (
 // ShareAcknowledge (79), versions 1 and 2: accepts, releases, rejects or (version 2) renews
 // acquired records. The acknowledgements of a partition apply together or not at all, and are
 // confirmed once they are durable. The session epoch -1 then closes the session, which releases the
-// member's other records.
+// member's other records. With kafkaserver.ShareStateTag, a release undoes the delivery count.
 
 // target is a partition that a request concerns, with its results.
 type target struct {
@@ -68,7 +68,8 @@ func (s *Server) handle79Acknowledge(c *kafkaserver.Call, req *kmsg.ShareAcknowl
 		}
 	}
 	targets = merge(targets)
-	s.acknowledge(c, n, targets, req.IsRenewAck)
+	_, unattempted := kafkaserver.ShareState(&req.UnknownTags)
+	s.acknowledge(c, n, targets, req.IsRenewAck, unattempted)
 	if req.ShareSessionEpoch == finalEpoch {
 		s.sessions.close(n)
 	}
@@ -93,7 +94,7 @@ func (s *Server) handle79Acknowledge(c *kafkaserver.Call, req *kmsg.ShareAcknowl
 }
 
 // acknowledge applies the targets' acknowledgements, and waits for their outcomes.
-func (s *Server) acknowledge(c *kafkaserver.Call, n *session, targets []*target, renews bool) {
+func (s *Server) acknowledge(c *kafkaserver.Call, n *session, targets []*target, renews, unattempted bool) {
 	snap, outcomes := s.deps.Catalog(), make([]<-chan failure, len(targets))
 	for i, t := range targets {
 		r, code := c.Leader(snap, t.Topic, t.Number)
@@ -103,7 +104,10 @@ func (s *Server) acknowledge(c *kafkaserver.Call, n *session, targets []*target,
 		case code != 0:
 			t.ackFailure = failCode(code)
 		case len(t.acks) > 0:
-			if p := s.sessions.partition(n, t.Partition, r); p != nil {
+			if unattempted {
+				share.MarkUnattempted(t.acks)
+			}
+			if p := s.sessions.partition(n.queue.id, t.Partition, r); p != nil {
 				outcomes[i] = p.acknowledge(n.member, t.acks)
 			} else {
 				t.ackFailure = fail(kerr.InvalidRecordState, "")
@@ -117,7 +121,7 @@ func (s *Server) acknowledge(c *kafkaserver.Call, n *session, targets []*target,
 			continue
 		}
 		var ok bool
-		if targets[i].ackFailure, ok = receive(ctx, outcome); !ok {
+		if targets[i].ackFailure, ok = await(ctx, c, outcome); !ok {
 			targets[i].ackFailure = errNotStored()
 		}
 	}

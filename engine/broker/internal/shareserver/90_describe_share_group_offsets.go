@@ -19,6 +19,9 @@ import (
 // in version 1 their lag (KIP-1226). Both are -1 where a group has not started. The lag is also -1
 // while a partition's leader is unavailable.
 
+// partitionsPerRequest limits a request to a leader.
+const partitionsPerRequest = 500
+
 type (
 	describedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 	describedPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
@@ -27,10 +30,11 @@ type (
 
 // offsetsQuery is the state of a DescribeShareGroupOffsets request.
 type offsetsQuery struct {
-	call       *kafkaserver.Call
-	snap       *catalog.Snapshot
-	withStates bool
-	lagging    map[group.Partition][]lagging
+	call        *kafkaserver.Call
+	snap        *catalog.Snapshot
+	withStates  bool
+	unreachable map[int32]bool
+	lagging     map[group.Partition][]lagging
 }
 
 // lagging is a part of the response that needs the bounds of its log.
@@ -45,7 +49,7 @@ func (s *Server) handle90DescribeOffsets(c *kafkaserver.Call, req *kmsg.Describe
 	}), itemsMax) {
 		return
 	}
-	q := offsetsQuery{call: c, snap: s.deps.Catalog(), lagging: map[group.Partition][]lagging{}}
+	q := offsetsQuery{call: c, snap: s.deps.Catalog(), lagging: map[group.Partition][]lagging{}, unreachable: map[int32]bool{}}
 	_, tagged := kafkaserver.ShareState(&req.UnknownTags)
 	resp, seen := new(kmsg.DescribeShareGroupOffsetsResponse), map[string]bool{}
 	for _, g := range req.Groups {
@@ -54,7 +58,11 @@ func (s *Server) handle90DescribeOffsets(c *kafkaserver.Call, req *kmsg.Describe
 		}
 		// A list of topics could repeat a partition with a large state.
 		seen[g.GroupID], q.withStates = true, tagged && g.Topics == nil
-		a, f := s.ask(s.admit(c, acl.Describe, g.GroupID), &sharegroup.ReadOffsets{Target: group.To(g.GroupID)})
+		a, f := s.ask(c, s.admit(c, acl.Describe, g.GroupID), &sharegroup.ReadOffsets{Target: group.To(g.GroupID)})
+		// A backup must not have a state that could skip records.
+		if !q.truncateLost(&s.brokers, a.Offsets) && q.withStates {
+			a.Offsets, f = nil, fail(kerr.LeaderNotAvailable, "")
+		}
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID, ErrorCode: f.code, ErrorMessage: f.message}
 		if g.Topics == nil || f.failed() {
 			g.Topics = q.visibleTopics(a.Offsets)
@@ -111,7 +119,7 @@ func (q *offsetsQuery) describe(asked askedTopic, offsets []sharegroup.Offset) d
 
 // addLag asks the partitions' leaders for the bounds of their logs.
 func (q *offsetsQuery) addLag(b *brokers) {
-	const earliest, latest, perRequest = -2, -1, 500
+	const earliest, latest = -2, -1
 	led := map[int32][]group.Partition{}
 	for _, p := range slices.SortedFunc(maps.Keys(q.lagging), group.Partition.Compare) {
 		if at := q.snap.TopicByID(p.Topic).Partition(p.Number); at != nil {
@@ -120,7 +128,7 @@ func (q *offsetsQuery) addLag(b *brokers) {
 	}
 	delete(led, catalog.NoLeader)
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
-		for some := range slices.Chunk(led[leader], perRequest) {
+		for some := range slices.Chunk(led[leader], partitionsPerRequest) {
 			starts := q.listOffsets(b, leader, some, earliest)
 			if starts == nil {
 				break
@@ -144,7 +152,7 @@ func (q *offsetsQuery) listOffsets(b *brokers, leader int32, some []group.Partit
 			{Partition: p.Number, CurrentLeaderEpoch: -1, Timestamp: timestamp},
 		}})
 	}
-	if b.call(q.call.Context, leader, req, resp) != nil || len(resp.Topics) != len(some) {
+	if !q.askLeader(b, leader, req, resp) || len(resp.Topics) != len(some) {
 		return nil
 	}
 	for _, t := range resp.Topics {
@@ -154,4 +162,54 @@ func (q *offsetsQuery) listOffsets(b *brokers, leader int32, some []group.Partit
 		offsets = append(offsets, t.Partitions[0].Offset)
 	}
 	return offsets
+}
+
+// truncateLost removes from states of earlier leader epochs the offsets that their logs have lost
+// since, as the next load will. It returns false if a leader has not answered.
+func (q *offsetsQuery) truncateLost(b *brokers, offsets []sharegroup.Offset) (complete bool) {
+	led := map[int32][]*sharegroup.Offset{}
+	for i, o := range offsets {
+		if t := live(q.snap.TopicByID(o.Topic)); t != nil && o.State != nil {
+			if at := t.Partition(o.Number); at != nil && o.LeaderEpoch < at.LeaderEpoch {
+				led[q.snap.LeaderOf(at)] = append(led[q.snap.LeaderOf(at)], &offsets[i])
+			}
+		}
+	}
+	delete(led, catalog.NoLeader)
+	complete = true
+	for _, leader := range slices.Sorted(maps.Keys(led)) {
+		for some := range slices.Chunk(led[leader], partitionsPerRequest) {
+			complete = q.truncateAt(b, leader, some) && complete
+		}
+	}
+	return complete
+}
+
+func (q *offsetsQuery) truncateAt(b *brokers, leader int32, some []*sharegroup.Offset) bool {
+	req, resp := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1}, new(kmsg.OffsetForLeaderEpochResponse)
+	for _, o := range some {
+		req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: q.snap.TopicByID(o.Topic).Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			{Partition: o.Number, CurrentLeaderEpoch: -1, LeaderEpoch: o.LeaderEpoch},
+		}})
+	}
+	if !q.askLeader(b, leader, req, resp) || len(resp.Topics) != len(some) {
+		return false
+	}
+	complete := true
+	for i, t := range resp.Topics {
+		if len(t.Partitions) == 1 && t.Partitions[0].ErrorCode == 0 {
+			some[i].State = some[i].State.Truncated(t.Partitions[0].EndOffset)
+		} else {
+			complete = false
+		}
+	}
+	return complete
+}
+
+// askLeader reports whether the leader has responded. It waits only once for an unreachable node.
+func (q *offsetsQuery) askLeader(b *brokers, leader int32, req kmsg.Request, resp kmsg.Response) bool {
+	q.call.StopWork()
+	defer q.call.StartWork()
+	q.unreachable[leader] = q.unreachable[leader] || b.call(q.call.Context, leader, req, resp) != nil
+	return !q.unreachable[leader]
 }

@@ -26,6 +26,9 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 		return
 	}
 	admitted := s.admit(c, acl.Read, req.GroupID)
+	if !s.supported() {
+		admitted = errUnsupported()
+	}
 	q, resp := &sharegroup.AlterOffsets{Target: group.To(req.GroupID)}, new(kmsg.AlterShareGroupOffsetsResponse)
 	for _, asked := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic}
@@ -34,6 +37,7 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 			if t != nil {
 				o := sharegroup.Offset{Partition: group.Partition{Topic: t.ID, Number: p.Partition}}
 				if o.State, f = alteredState(t, &p); !f.failed() {
+					o.LeaderEpoch = t.Partition(p.Partition).LeaderEpoch
 					q.Offsets = append(q.Offsets, o)
 				}
 				out.TopicID = t.ID
@@ -42,7 +46,7 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if _, f := s.ask(admitted, q); f.failed() {
+	if _, f := s.ask(c, admitted, q); f.failed() {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = f.code, f.message, nil
 	}
 	c.Respond(resp)

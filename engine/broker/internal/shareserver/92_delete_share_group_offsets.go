@@ -26,7 +26,7 @@ func (s *Server) handle92DeleteOffsets(c *kafkaserver.Call, req *kmsg.DeleteShar
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	a, f := s.ask(admitted, q)
+	a, f := s.ask(c, admitted, q)
 	if f.failed() {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = f.code, f.message, nil
 	}

@@ -110,7 +110,7 @@ func (p *partition) writeLetters(g *settings.ShareGroup, dead []share.Dead) ([]s
 // deadLetterTopic returns the named topic if it may get dead letters. The broker writes them with
 // its own rights, so the topic's owner must have agreed.
 func (s *Server) deadLetterTopic(snap *catalog.Snapshot, name string) (*catalog.Topic, error) {
-	t, prefix := live(snap.Topic(name)), snap.Settings.Text("errors.deadletterqueue.topic.name.prefix")
+	t, prefix := live(snap.Topic(name)), snap.Settings.Text(settings.DeadLetterPrefix)
 	switch {
 	case !strings.HasPrefix(name, prefix):
 		return nil, fmt.Errorf("the name of the dead-letter topic %.300q must start with %q (errors.deadletterqueue.topic.name.prefix)", name, prefix)

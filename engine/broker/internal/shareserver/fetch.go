@@ -57,12 +57,17 @@ func (s *Server) checkMetadata(entries []*entry) <-chan error {
 func (f *fetch) run(current <-chan error, deadline time.Time) {
 	late, cancel := context.WithTimeout(f.call.Context, max(time.Until(deadline), 0)+grace)
 	defer cancel()
-	if err, ok := receive(late, current); !ok || err != nil {
-		receive(late, time.After(time.Until(deadline)))
+	if err, ok := await(late, f.call, current); !ok || err != nil {
+		await(late, f.call, time.After(time.Until(deadline)))
 		for _, t := range f.targets {
 			t.failure = fail(kerr.NotLeaderForPartition, "The node cannot reach a majority of the cluster.")
 		}
 		return
+	}
+	if throttle, left := f.call.FetchThrottle(), time.Until(deadline); throttle > 0 {
+		if await(late, f.call, time.After(min(throttle, left))); throttle > left {
+			return
+		}
 	}
 	defer f.leave()
 	due, stop := context.WithDeadline(late, deadline)
@@ -73,9 +78,9 @@ func (f *fetch) run(current <-chan error, deadline time.Time) {
 			break
 		}
 		if !last {
-			receive(due, f.woken)
+			await(due, f.call, f.woken)
 		} else if slices.ContainsFunc(f.targets, func(t *target) bool { return t.loading }) {
-			receive(late, f.woken)
+			await(late, f.call, f.woken)
 		} else {
 			break
 		}
@@ -142,15 +147,13 @@ func (f *fetch) locate(t *target) failure {
 		f.move(t, nil)
 		return failCode(code)
 	}
-	v, p := r.View(), f.s.sessions.partition(f.session, t.Partition, r)
+	v, p := r.View(), f.s.sessions.partition(f.session.queue.id, t.Partition, r)
 	if p != nil && !p.leads(v) {
 		f.move(t, nil)
 		return fail(kerr.NotLeaderForPartition, "")
 	}
 	if f.move(t, p); p == nil {
-		if !f.session.closed.Load() {
-			t.refusal = *errMemory().message
-		}
+		t.refusal = *errMemory().message
 		return failure{}
 	}
 	if !t.entry.used.Swap(true) {

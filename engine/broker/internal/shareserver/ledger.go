@@ -13,25 +13,31 @@ import (
 )
 
 const (
-	reportLife = 24 * time.Hour
-	reportsMax = 256 // a further report replaces the oldest
+	reportLife   = 24 * time.Hour
+	blockedAfter = time.Minute // the longest acquisition lock by default
+	reportsMax   = 256         // a further report replaces the oldest
 )
 
 // Report holds the incidents of a share-partition on this node. It ends a day after the last of
-// them.
+// them, or with its group or topic.
 type Report struct {
 	Group, Topic string
 	Partition    int32
 	// Exhausted records were archived at the delivery limit without a dead letter. Expired records
-	// were removed from the log before their delivery.
-	Exhausted, Rejected, Expired int64
+	// were removed from the log before their delivery. Skipped records were in the log when the
+	// group began at its end. The numbers include offsets without a record.
+	Exhausted, Rejected, Expired, Skipped int64
 	// DeadLetterError says why DeadLettersWaiting records cannot be archived, and StateError why
 	// the coordinator does not load or store the state. Each is empty while there is no such
 	// problem.
 	DeadLettersWaiting          int64
 	DeadLetterError, StateError string
+	// BlockedBy is the member that has stopped all deliveries for a minute, by holding the record at
+	// the offset BlockedAt. It is empty if there is none.
+	BlockedBy string
+	BlockedAt int64
 
-	changed, lost time.Duration // the times of the last incident and the last exhausted or expired record
+	changed, lost time.Duration // the times of the last incident and the last loss
 }
 
 type reportKey struct {
@@ -41,8 +47,8 @@ type reportKey struct {
 
 // ledger holds the metrics and reports.
 type ledger struct {
-	delivered, accepted, released, rejected, timedOut, exhausted, expired *observe.Counter
-	letters, uncopied, letterFailures, storeFailures                      *observe.Counter
+	delivered, accepted, released, rejected, timedOut, exhausted, expired, skipped *observe.Counter
+	letters, uncopied, letterFailures, storeFailures                               *observe.Counter
 
 	mu      sync.Mutex // protects reports; nothing else is locked while it is held
 	reports map[reportKey]*Report
@@ -55,7 +61,7 @@ func (s *Server) openMetrics() {
 	}
 	l.reports = map[reportKey]*Report{}
 	l.delivered, l.accepted, l.released, l.rejected = records("delivered"), records("accepted"), records("released"), records("rejected")
-	l.timedOut, l.exhausted, l.expired = records("timed_out"), records("exhausted"), records("expired")
+	l.timedOut, l.exhausted, l.expired, l.skipped = records("timed_out"), records("exhausted"), records("expired"), records("skipped")
 	l.letters, l.uncopied = m.Counter("cairn_share_dead_letters_total"), m.Counter("cairn_share_dead_letters_uncopied_total")
 	l.letterFailures, l.storeFailures = m.Counter("cairn_share_dead_letter_failures_total"), m.Counter("cairn_share_state_failures_total")
 	m.Gauge("cairn_share_memory_bytes", func() float64 { return float64(s.bytes.Load()) })
@@ -74,7 +80,7 @@ func (s *Server) Reports() (all []Report) {
 	defer l.mu.Unlock()
 	for key, r := range l.reports {
 		t := live(snap.TopicByID(key.Topic))
-		if t == nil || now-r.changed > reportLife || r.Exhausted+r.Rejected+r.Expired == 0 && r.DeadLetterError+r.StateError == "" {
+		if t == nil || now-r.changed > reportLife || r.Exhausted+r.Rejected+r.Expired+r.Skipped == 0 && r.DeadLetterError+r.StateError+r.BlockedBy == "" {
 			delete(l.reports, key)
 			continue
 		}
@@ -95,22 +101,26 @@ func (l *ledger) count(p *partition, c share.Counts) {
 	l.timedOut.AddInt64(c.TimedOut)
 	l.exhausted.AddInt64(c.Exhausted)
 	l.expired.AddInt64(c.Expired)
-	if c.Exhausted+c.Rejected+c.Expired == 0 {
+	l.skipped.AddInt64(c.Skipped)
+	if c.Exhausted+c.Rejected+c.Expired+c.Skipped == 0 {
 		return
 	}
 	now := p.s.now()
 	l.update(p, true, func(r *Report) {
 		r.Exhausted, r.Rejected, r.Expired = r.Exhausted+c.Exhausted, r.Rejected+c.Rejected, r.Expired+c.Expired
-		if c.Exhausted+c.Expired > 0 {
+		if r.Skipped += c.Skipped; c.Exhausted+c.Expired+c.Skipped > 0 {
 			r.lost = now
 		} else if now-r.lost > reportLife { // daily rejections must not keep an old loss in the report
-			r.Exhausted, r.Expired = 0, 0
+			r.Exhausted, r.Expired, r.Skipped = 0, 0, 0
 		}
 	})
 }
 
 // update changes a partition's report. Only an incident creates a report or extends its life.
 func (l *ledger) update(p *partition, incident bool, change func(*Report)) {
+	if incident {
+		p.s.ScheduleCheck()
+	}
 	key, now := reportKey{p.queue.id, p.id}, p.s.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,5 +138,35 @@ func (l *ledger) update(p *partition, incident bool, change func(*Report)) {
 	}
 	if change(r); incident {
 		r.changed = now
+	}
+}
+
+// forget drops a group's reports, except those with an incident after the given time.
+func (l *ledger) forget(id string, until time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.reports, func(key reportKey, r *Report) bool { return key.id == id && r.changed <= until })
+}
+
+// blockage is a result of share.Window.Blocker, with the time at which it was first seen.
+type blockage struct {
+	offset   int64
+	member   string
+	since    time.Duration
+	reported bool
+}
+
+// noteBlockage reports a lock that a member keeps renewing while records wait. p.mu is held.
+func (p *partition) noteBlockage() {
+	b := &p.blockage
+	switch offset, member := p.window.Blocker(); {
+	case offset != b.offset || member != b.member:
+		if b.reported {
+			p.s.ledger.update(p, false, func(r *Report) { r.BlockedBy = "" })
+		}
+		*b = blockage{offset: offset, member: member, since: p.s.now()}
+	case member != "" && p.s.now()-b.since > blockedAfter && p.replica.View().HighWatermark > p.window.End():
+		b.reported = true
+		p.s.ledger.update(p, true, func(r *Report) { r.BlockedBy, r.BlockedAt = member, offset })
 	}
 }

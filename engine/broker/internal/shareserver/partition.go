@@ -2,6 +2,7 @@ package shareserver
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/engine/broker/group"
@@ -17,13 +18,13 @@ import (
 // that all groups continue with fewer records in flight.
 const crowdedLocksMax = 16
 
-// partition is a share-partition on its leader, for one leader epoch and one load of its state.
+// partition is a share-partition on its leader, for one load of its state.
 type partition struct {
 	s           *Server
 	queue       *queue
 	id          group.Partition
 	replica     kafkaserver.Replica
-	leaderEpoch int32
+	leaderEpoch atomic.Int32 // changes only with mu held
 	waiters     waiters
 
 	// mu protects the fields below. It is held during reads of the log, but never while waiting for
@@ -34,23 +35,52 @@ type partition struct {
 	bytes     int64       // of the window, as counted in Server.bytes
 	timer     *time.Timer // expires locks at timerAt, unless that is 0
 	timerAt   time.Duration
+	usedUntil time.Duration // sweepInterval after the last fetch
 	store     storeState
 	lettering bool // a goroutine writes dead letters
+	blockage  blockage
 }
 
 // leads reports whether both the replica and the metadata still show this leader epoch.
 func (p *partition) leads(v *replica.View) bool {
 	t := live(p.s.deps.Catalog().TopicByID(p.id.Topic))
-	if t == nil || v.Err != nil || !v.Leader || v.LeaderEpoch != p.leaderEpoch {
+	if t == nil || v.Err != nil || !v.Leader || v.LeaderEpoch != p.leaderEpoch.Load() {
 		return false
 	}
 	at := t.Partition(p.id.Number)
-	return at != nil && at.LeaderEpoch == p.leaderEpoch
+	return at != nil && at.LeaderEpoch == p.leaderEpoch.Load()
+}
+
+// followEpoch moves the partition to its replica's leader epoch, so that acquisition locks survive a
+// change of the followers. It returns false if the partition must be dropped. If another leader has
+// loaded the state in between, the coordinator fences the check. p.mu is held.
+func (p *partition) followEpoch() bool {
+	v, epoch := p.replica.View(), p.leaderEpoch.Load()
+	if v.Err != nil || !v.Leader {
+		return false
+	}
+	if v.LeaderEpoch == epoch {
+		return true
+	}
+	if p.window == nil {
+		return false
+	}
+	if _, end := v.Log.EpochEnd(epoch); end < p.window.End() {
+		return false
+	}
+	p.leaderEpoch.Store(v.LeaderEpoch)
+	p.store.checks++
+	return true
+}
+
+// inUse reports whether a member holds records or has fetched recently. p.mu is held.
+func (p *partition) inUse() bool {
+	return p.window != nil && (p.window.Deadline() != 0 || p.s.now() < p.usedUntil)
 }
 
 // idle reports whether dropping the partition would lose nothing. p.mu is held.
 func (p *partition) idle() bool {
-	return p.window == nil || !p.store.running && !p.lettering && p.window.Deadline() == 0
+	return p.window == nil || !p.store.running && !p.lettering && !p.inUse()
 }
 
 // dropIf discards the partition if a condition holds, which it evaluates with p.mu held.
@@ -67,7 +97,7 @@ func (p *partition) drop() {
 	p.dropped, p.window = true, nil
 	p.s.sessions.forget(p, false)
 	p.s.bytes.Add(-p.bytes)
-	p.s.ledger.update(p, false, func(r *Report) { r.StateError, r.DeadLetterError, r.DeadLettersWaiting = "", "", 0 })
+	p.s.ledger.update(p, false, func(r *Report) { r.StateError, r.DeadLetterError, r.BlockedBy, r.DeadLettersWaiting = "", "", "", 0 })
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -109,6 +139,7 @@ func (p *partition) settle() {
 		}
 		p.timerAt, p.timer = at, time.AfterFunc(max(at-p.s.now(), time.Millisecond), p.expire)
 	}
+	p.noteBlockage()
 	p.startStore()
 }
 

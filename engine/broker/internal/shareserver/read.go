@@ -39,11 +39,17 @@ func (p *partition) join() {
 	p.store.checks++
 }
 
+// delivers reports whether records may be acquired. While the state cannot be stored, they would
+// all be delivered again after a restart. p.mu is held.
+func (p *partition) delivers() bool {
+	return p.window != nil && p.store.checked >= p.store.checks && p.store.refusal == nil
+}
+
 // acquire locks records for the member of a session, and finds their batches.
 func (p *partition) acquire(n *session, d share.Demand, limit readLimit) (out acquired, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.window == nil || p.store.checked < p.store.checks {
+	if !p.delivers() {
 		p.startStore()
 		if a := p.store.refusal; a != nil && !a.Err.Retriable {
 			out.refusal = a.Message
@@ -52,6 +58,7 @@ func (p *partition) acquire(n *session, d share.Demand, limit readLimit) (out ac
 		return out, nil
 	}
 	defer p.settle()
+	p.usedUntil = p.s.now() + sweepInterval
 	committed := p.configure().ReadCommitted
 	for range skipsMax {
 		v := p.replica.View()
@@ -82,7 +89,7 @@ func (p *partition) backlog(d share.Demand, most int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.replica.View()
-	if p.window == nil || p.store.checked < p.store.checks || !p.leads(v) {
+	if !p.delivers() || !p.leads(v) {
 		return most
 	}
 	visible := visibleEnd(v, p.configure().ReadCommitted)

@@ -41,23 +41,33 @@ type lane struct {
 type relayed struct {
 	GroupID []byte // need not be valid UTF-8
 	Store   sharegroup.Store
-	done    chan *sharegroup.Answer
+	// Check is set if a coordinator sends Store.Offset to its leader, for Server.checkState.
+	Check bool `json:",omitempty"`
+	done  chan *sharegroup.Answer
 }
 
 type relayedAnswer struct {
 	Code    int16               `json:",omitempty"`
 	Message string              `json:",omitempty"`
 	Offsets []sharegroup.Offset `json:",omitempty"`
+	Created bool                `json:",omitempty"`
+}
+
+// coordinator returns the node that coordinates a group, or catalog.NoLeader.
+func (r *relay) coordinator(id string) int32 {
+	snap := r.s.deps.Catalog()
+	if t := live(snap.Topic(catalog.GroupOffsetsTopic)); t != nil {
+		return snap.LeaderOf(t.Partition(t.PartitionFor(id)))
+	}
+	return catalog.NoLeader
 }
 
 // store makes one attempt, and waits for the answer.
 func (r *relay) store(q *sharegroup.Store) *sharegroup.Answer {
-	snap := r.s.deps.Catalog()
-	t := live(snap.Topic(catalog.GroupOffsetsTopic))
-	if t == nil {
+	if live(r.s.deps.Catalog().Topic(catalog.GroupOffsetsTopic)) == nil {
 		return sharegroup.Refuse(kerr.GroupIDNotFound, "")
 	}
-	switch node := snap.LeaderOf(t.Partition(t.PartitionFor(q.Group))); {
+	switch node := r.coordinator(q.Group); {
 	case node == r.s.cfg.ID:
 		return r.s.submit(q)()
 	case node >= 0:
@@ -78,7 +88,7 @@ func (r *relay) enqueue(node int32, q *sharegroup.Store) <-chan *sharegroup.Answ
 		r.lanes[node] = new(lane)
 	}
 	l, done := r.lanes[node], make(chan *sharegroup.Answer, 1)
-	l.waiting = append(l.waiting, relayed{[]byte(q.Group), *q, done})
+	l.waiting = append(l.waiting, relayed{GroupID: []byte(q.Group), Store: *q, done: done})
 	if l.senders < connectionsMax && r.s.spawn(func() { r.run(node, l) }) {
 		l.senders++
 	}
@@ -89,15 +99,31 @@ func (r *relay) enqueue(node int32, q *sharegroup.Store) <-chan *sharegroup.Answ
 func (r *relay) take(l *lane) []relayed {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n := 0
-	for size := 0; n < min(len(l.waiting), relayStoresMax) && size < relayBytesMax; n++ {
-		size += len(l.waiting[n].GroupID) + len(l.waiting[n].Store.State)
-	}
+	n := batchLength(l.waiting)
 	some := slices.Clone(l.waiting[:n])
 	if l.waiting = slices.Delete(l.waiting, 0, n); n == 0 {
 		l.senders--
 	}
 	return some
+}
+
+// batchLength returns how many of the stores fit into one request.
+func batchLength(all []relayed) (n int) {
+	for size := 0; n < min(len(all), relayStoresMax) && size < relayBytesMax; n++ {
+		size += len(all[n].GroupID) + len(all[n].Store.State)
+	}
+	return n
+}
+
+// sendAll sends batches until one fails, and ignores the answers.
+func (r *relay) sendAll(node int32, all []relayed) {
+	for len(all) > 0 {
+		n := batchLength(all)
+		if _, err := r.send(node, all[:n]); err != nil {
+			return
+		}
+		all = all[n:]
+	}
 }
 
 func (r *relay) run(node int32, l *lane) {
@@ -109,10 +135,10 @@ func (r *relay) run(node int32, l *lane) {
 				q.done <- sharegroup.Refuse(kerr.CoordinatorNotAvailable, err.Error())
 			case answers[i].Code != 0:
 				q.done <- sharegroup.Refuse(kerr.TypedErrorForCode(answers[i].Code), answers[i].Message)
-			case q.Store.Sequence == 0 && len(answers[i].Offsets) != 1:
+			case q.Store.Owner != 0 && q.Store.Sequence == 0 && len(answers[i].Offsets) != 1:
 				q.done <- sharegroup.Refuse(kerr.CorruptMessage, "")
 			default:
-				q.done <- &sharegroup.Answer{Offsets: answers[i].Offsets}
+				q.done <- &sharegroup.Answer{Offsets: answers[i].Offsets, Created: answers[i].Created}
 			}
 		}
 	}
@@ -141,13 +167,18 @@ func (r *relay) serve(c *kafkaserver.Call, body []byte) {
 	}
 	var pending []func() *sharegroup.Answer
 	for _, q := range some {
+		if q.Check {
+			r.s.checkState(string(q.GroupID), q.Store.Offset)
+			pending = append(pending, func() *sharegroup.Answer { return new(sharegroup.Answer) })
+			continue
+		}
 		q.Store.Target = group.To(string(q.GroupID))
 		pending = append(pending, r.s.submit(&q.Store))
 	}
 	var answers []relayedAnswer
 	for _, wait := range pending {
 		a := wait()
-		answers = append(answers, relayedAnswer{fail(a.Err, "").code, a.Message, a.Offsets})
+		answers = append(answers, relayedAnswer{fail(a.Err, "").code, a.Message, a.Offsets, a.Created})
 	}
 	body, _ = json.Marshal(answers) // cannot fail: numbers, strings and bytes
 	resp.UnknownTags.Set(kafkaserver.ShareStateTag, body)

@@ -13,8 +13,9 @@
 //     retried and never undone, so an acknowledgement that got an error may still take effect.
 //
 // A request has a goroutine until its response, and a connection has one such request at a time. A
-// share-partition has goroutines only while it stores its state or writes dead letters. An unused
-// Server has no goroutine and no timer.
+// share-partition has goroutines only while it stores its state or writes dead letters. One more
+// goroutine checks the groups that no member fetches for (checker.go). An unused Server has no
+// goroutine and no timer.
 package shareserver
 
 import (
@@ -65,6 +66,9 @@ type Deps struct {
 	Recent func(func(error))
 	// Coordinator submits a request to this node's group coordinator.
 	Coordinator func(context.Context, group.Request, func(group.Answer))
+	// ListGroups lists the groups of that coordinator.
+	ListGroups func(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
+	Replicas   kafkaserver.Replicas
 	// Refused counts requests that were refused for lack of memory.
 	Refused      func(now time.Duration, n int)
 	CreateTopics func(controller.CreateTopics, func([]controller.CreatedTopic))
@@ -83,19 +87,22 @@ type Server struct {
 	brokers  brokers
 	relay    relay
 	ledger   ledger
+	checker  checker
 	bytes    atomic.Int64 // memory of sessions and share-partitions
 	// letters admits the share-partitions that write dead letters, which may decompress batches.
 	letters chan struct{}
 
 	spawning sync.Mutex // orders new goroutines and Close
 	running  sync.WaitGroup
+	tasks    chan func()  // to the spare goroutines
+	spares   atomic.Int32 // their number
 }
 
 // New returns a server without sessions.
 func New(cfg Config, deps Deps) *Server {
-	s := &Server{cfg: cfg, deps: deps, letters: make(chan struct{}, 1)}
+	s := &Server{cfg: cfg, deps: deps, letters: make(chan struct{}, 1), tasks: make(chan func())}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.sessions.s, s.relay.s = s, s
+	s.sessions.s, s.relay.s, s.checker.s = s, s, s
 	s.brokers.dial = deps.Dial
 	s.openMetrics()
 	return s
@@ -119,6 +126,7 @@ func (s *Server) Serve(c *kafkaserver.Call) {
 }
 
 func (s *Server) serve(c *kafkaserver.Call) {
+	c.StartWork()
 	switch req := c.Body.(type) {
 	case *kmsg.ShareGroupHeartbeatRequest:
 		s.handle76Heartbeat(c, req)
@@ -135,17 +143,6 @@ func (s *Server) serve(c *kafkaserver.Call) {
 	case *kmsg.DeleteShareGroupOffsetsRequest:
 		s.handle92DeleteOffsets(c, req)
 	}
-}
-
-// spawn runs f on a new goroutine, or returns false after Close.
-func (s *Server) spawn(f func()) bool {
-	s.spawning.Lock()
-	defer s.spawning.Unlock()
-	if s.ctx.Err() != nil {
-		return false
-	}
-	s.running.Go(f)
-	return true
 }
 
 func (s *Server) now() time.Duration { return s.deps.Clock.Now().Mono }
@@ -182,13 +179,20 @@ func failCode(code int16) failure { return fail(kerr.TypedErrorForCode(code), ""
 
 func (f failure) failed() bool { return f.code != 0 }
 
-// admit checks that all nodes support share groups, and that the client may use the group. Unlike
-// with catalog.Snapshot.CheckFeature, a node may be on trial, because older releases skip the new
-// records.
+// supported reports whether all registered nodes support share groups. Unlike with
+// catalog.Snapshot.CheckFeature, a node may be on trial, because older releases skip the new
+// records. An older node can return when groups exist, so they can always be read, left and deleted.
+func (s *Server) supported() bool {
+	snap := s.deps.Catalog()
+	return snap.Level(catalog.ShareGroups) > 0 || snap.BrokerCount() == 0
+}
+
+func errUnsupported() failure {
+	return fail(kerr.UnsupportedVersion, "Share groups are unavailable until all nodes run a release that supports them.")
+}
+
+// admit checks that the client may use the group.
 func (s *Server) admit(c *kafkaserver.Call, o acl.Operation, id string) failure {
-	if snap := s.deps.Catalog(); snap.Level(catalog.ShareGroups) == 0 && snap.BrokerCount() > 0 {
-		return fail(kerr.UnsupportedVersion, "Share groups are unavailable until all nodes run a release that supports them.")
-	}
 	if !c.May(o, acl.Group, id) {
 		return fail(kerr.GroupAuthorizationFailed, "")
 	}
@@ -221,10 +225,15 @@ func (s *Server) submit(q sharegroup.Request) func() *sharegroup.Answer {
 }
 
 // ask sends a request to this node's coordinator, unless an earlier check has failed.
-func (s *Server) ask(earlier failure, q sharegroup.Request) (*sharegroup.Answer, failure) {
+func (s *Server) ask(c *kafkaserver.Call, earlier failure, q sharegroup.Request) (*sharegroup.Answer, failure) {
 	if earlier.failed() {
 		return &sharegroup.Answer{}, earlier
 	}
+	if c.Withdrawn() {
+		return &sharegroup.Answer{}, fail(kerr.NotCoordinator, "")
+	}
+	c.StopWork()
+	defer c.StartWork()
 	a := s.submit(q)()
 	return a, fail(a.Err, a.Message)
 }
@@ -240,6 +249,13 @@ func receive[T any](ctx context.Context, from <-chan T) (v T, ok bool) {
 		return <-from, true
 	}
 	return v, false
+}
+
+// await is receive for the goroutine of a request, whose client is not charged for the wait.
+func await[T any](ctx context.Context, c *kafkaserver.Call, from <-chan T) (T, bool) {
+	c.StopWork()
+	defer c.StartWork()
+	return receive(ctx, from)
 }
 
 // backOff waits before a retry, and returns false after Close.

@@ -93,12 +93,8 @@ type entry struct {
 func (t *sessions) open(connection context.Context, id, member string) (*session, failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := t.queues[id]
-	if q == nil {
-		q = &queue{id: id, sessions: map[string]*session{}, partitions: map[group.Partition]*partition{}}
-	}
-	if old := q.sessions[member]; old != nil {
-		t.remove(old)
+	if q := t.queues[id]; q != nil && q.sessions[member] != nil {
+		t.remove(q.sessions[member])
 	}
 	if int64(t.count) >= t.s.deps.Catalog().Settings.Int("group.share.max.share.sessions") {
 		t.s.deps.Refused(t.s.now(), 1)
@@ -107,14 +103,22 @@ func (t *sessions) open(connection context.Context, id, member string) (*session
 	if !t.s.reserve(sessionBytes + int64(len(id))) {
 		return nil, errMemory()
 	}
-	if t.timer == nil {
-		t.queues, t.timer = map[string]*queue{}, time.AfterFunc(sweepInterval, t.sweep)
-	}
-	n := &session{queue: q, member: member, epoch: 1}
-	t.queues[id], q.sessions[member] = q, n
+	n := &session{queue: t.ensure(id), member: member, epoch: 1}
+	n.queue.sessions[member] = n
 	t.count++
 	n.unwatch = context.AfterFunc(connection, func() { t.close(n) })
 	return n, failure{}
+}
+
+// ensure returns a group's queue, to which the caller must add a session or a partition.
+func (t *sessions) ensure(id string) *queue {
+	if t.timer == nil {
+		t.queues, t.timer = map[string]*queue{}, time.AfterFunc(sweepInterval, t.sweep)
+	}
+	if t.queues[id] == nil {
+		t.queues[id] = &queue{id: id, sessions: map[string]*session{}, partitions: map[group.Partition]*partition{}}
+	}
+	return t.queues[id]
 }
 
 func errMemory() failure {
@@ -201,19 +205,22 @@ func (t *sessions) dropIfEmpty(q *queue) {
 }
 
 // partition returns the share-partition on a leader replica, and creates it if necessary. The
-// result is nil if the session has ended or there is no memory.
-func (t *sessions) partition(n *session, id group.Partition, r kafkaserver.Replica) *partition {
+// result is nil if there is no memory.
+func (t *sessions) partition(groupID string, id group.Partition, r kafkaserver.Replica) (p *partition) {
 	t.mu.Lock()
-	q, epoch := n.queue, r.View().LeaderEpoch
-	p := q.partitions[id]
-	if p == nil && !n.closed.Load() && t.s.reserve(partitionBytes+int64(len(q.id))) {
-		p = &partition{s: t.s, queue: q, id: id, replica: r, leaderEpoch: epoch}
-		q.partitions[id] = p
+	epoch := r.View().LeaderEpoch
+	if q := t.queues[groupID]; q != nil {
+		p = q.partitions[id]
+	}
+	if p == nil && t.s.reserve(partitionBytes+int64(len(groupID))) {
+		p = &partition{s: t.s, queue: t.ensure(groupID), id: id, replica: r}
+		p.leaderEpoch.Store(epoch)
+		p.queue.partitions[id] = p
 	}
 	t.mu.Unlock()
-	if p != nil && (p.replica != r || p.leaderEpoch != epoch) {
-		p.dropIf(func() bool { return true })
-		return t.partition(n, id, r)
+	if p != nil && (p.replica != r || p.leaderEpoch.Load() != epoch) {
+		p.dropIf(func() bool { return p.replica != r || !p.followEpoch() })
+		return t.partition(groupID, id, r)
 	}
 	return p
 }
@@ -250,7 +257,7 @@ func (t *sessions) partitions() (all []*partition) {
 func (t *sessions) sweep() {
 	stopped := t.s.ctx.Err() != nil
 	for _, p := range t.partitions() {
-		p.dropIf(func() bool { return stopped || !p.leads(p.replica.View()) || p.idle() && t.forget(p, true) })
+		p.dropIf(func() bool { return stopped || !p.followEpoch() || p.idle() && t.forget(p, true) })
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

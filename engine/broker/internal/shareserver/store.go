@@ -24,6 +24,7 @@ type storeState struct {
 	// No records are delivered while checked < checks. Each new session asks for a check, because
 	// an operator may have reset or deleted the group while it had no members.
 	checks, checked uint64
+	background      bool // the current load or check is for partition.catchUp
 	waiting         []confirmation
 	refusal         *sharegroup.Answer // of the last attempt, if it failed
 }
@@ -71,10 +72,12 @@ func (p *partition) runStore() {
 		case a.Err == nil:
 			if p.store.refusal != nil {
 				p.s.ledger.update(p, false, func(r *Report) { r.StateError = "" })
+				p.waiters.wake()
 			}
 			succeeded, failures, p.store.refusal = p.s.now(), 0, nil
+			p.finishCatchUp()
 			p.startLetters()
-		case a.Err == kerr.FencedStateEpoch, a.Err == kerr.GroupIDNotFound && loaded, !p.leads(p.replica.View()):
+		case a.Err == kerr.FencedStateEpoch, a.Err == kerr.GroupIDNotFound && (loaded || p.store.background), !p.followEpoch():
 			p.drop()
 		default:
 			p.storeFailed(a, succeeded)
@@ -105,8 +108,8 @@ func errNotStored() failure {
 // send sends a state to the coordinator. p.mu is held, but released during the wait.
 func (p *partition) send(state share.State) *sharegroup.Answer {
 	q := &sharegroup.Store{
-		Target: group.To(p.queue.id), Owner: p.store.owner, Sequence: p.store.sequence,
-		Offset: sharegroup.Offset{Partition: p.id, State: state, LeaderEpoch: p.leaderEpoch},
+		Target: group.To(p.queue.id), Owner: p.store.owner, Sequence: p.store.sequence, Background: p.store.background,
+		Offset: sharegroup.Offset{Partition: p.id, State: state, LeaderEpoch: p.leaderEpoch.Load()},
 	}
 	p.mu.Unlock()
 	defer p.mu.Lock()
@@ -138,9 +141,12 @@ func (p *partition) load() *sharegroup.Answer {
 		return sharegroup.Refuse(kerr.FencedStateEpoch, "")
 	}
 	p.window.Truncate(v.End)
-	if _, end := v.Log.EpochEnd(a.Offsets[0].LeaderEpoch); end >= 0 {
-		p.window.Truncate(end)
+	_, end := v.Log.EpochEnd(a.Offsets[0].LeaderEpoch)
+	p.window.Truncate(end)
+	if g := p.configure(); a.Created && !g.Earliest && g.Lookback == 0 {
+		p.window.Counts.Skipped = max(p.window.End()-v.Start, 0)
 	}
+	p.settle()
 	p.store.checked = checks
 	p.waiters.wake()
 	return a

@@ -21,10 +21,16 @@ const (
 	codeRejected doctor.Code = "share-records-rejected"
 	// In the last day, records were deleted before a share group had finished them.
 	codeExpired doctor.Code = "share-records-expired"
+	// In the last day, a share group has begun at the end of a partition that already had records.
+	codeSkipped doctor.Code = "share-records-skipped"
 	// A share group cannot write to its dead-letter topic. Its deliveries will stop.
 	codeDeadLetters doctor.Code = "share-dead-letters-waiting"
-	// A share group cannot load or store its state, so acknowledgements fail.
+	// A share group cannot load or store its state, so acknowledgements fail and deliveries pause.
 	codeState doctor.Code = "share-state-unavailable"
+	// For over a minute, one unfinished record has stopped a share group's deliveries from a partition.
+	codeBlocked doctor.Code = "share-partition-blocked"
+	// Share groups get no records, because a node runs a release without them.
+	codeSuspended doctor.Code = "share-groups-suspended"
 	// More share groups have findings than a node lists.
 	codeUnlisted doctor.Code = "share-findings-unlisted"
 )
@@ -37,7 +43,15 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	if env.Broker == nil {
 		return service.Service{}, nil
 	}
-	return service.Service{Findings: func() []doctor.Finding { return findings(cfg.NodeID, env.Broker.ShareReports()) }}, nil
+	return service.Service{Findings: func() []doctor.Finding {
+		found := findings(cfg.NodeID, env.Broker.ShareReports())
+		if n := env.Broker.SuspendedShareGroups(); n > 0 {
+			found = append(found, doctor.Finding{Grade: doctor.Bad, Code: codeSuspended, Subject: fmt.Sprint("node/", cfg.NodeID),
+				Text: fmt.Sprintf("node %d has suspended %s, because another node runs an older release; find it with `cairn cluster members`, and upgrade it",
+					cfg.NodeID, plural.Count(n, "share group"))})
+		}
+		return found
+	}}, nil
 }
 
 // findings returns the findings of each group and topic, the bad ones first.
@@ -64,8 +78,12 @@ func sumByTopic(reports []broker.ShareReport) (sums []broker.ShareReport) {
 			continue
 		}
 		sum := &sums[len(sums)-1]
+		if sum.BlockedBy == "" {
+			sum.Partition, sum.BlockedBy, sum.BlockedAt = r.Partition, r.BlockedBy, r.BlockedAt
+		}
 		sum.Exhausted += r.Exhausted
 		sum.Rejected += r.Rejected
+		sum.Skipped += r.Skipped
 		sum.Expired += r.Expired
 		sum.DeadLettersWaiting += r.DeadLettersWaiting
 		sum.DeadLetterError, sum.StateError = cmp.Or(sum.DeadLetterError, r.DeadLetterError), cmp.Or(sum.StateError, r.StateError)
@@ -81,20 +99,30 @@ func findingsOf(node int32, r broker.ShareReport) (found []doctor.Finding) {
 	}
 	if r.StateError != "" {
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeState},
-			"the group's state is unavailable (%s); check the replicas of __consumer_offsets, and the memory for groups", r.StateError)
+			"the group's state is unavailable (%s); check the free disk space, the replicas of __consumer_offsets, and the memory for groups", r.StateError)
 	}
 	if r.DeadLetterError != "" {
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeDeadLetters},
 			"%s cannot be written (%s); repair the dead-letter topic, or unset errors.deadletterqueue.topic.name with `cairn group alter`",
 			plural.Count(r.DeadLettersWaiting, "dead letter"), r.DeadLetterError)
 	}
+	if r.BlockedBy != "" {
+		add(doctor.Finding{Grade: doctor.Bad, Code: codeBlocked},
+			"partition %d delivers nothing until member %q finishes offset %d; stop that worker if it hangs, or raise share.partition.max.record.locks",
+			r.Partition, r.BlockedBy, r.BlockedAt)
+	}
 	if r.Expired > 0 {
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeExpired, Effect: "dropped", Records: r.Expired},
-			"retention or a trim has deleted %s; add workers, or raise the topic's retention", plural.Count(r.Expired, "unfinished record"))
+			"retention or a trim has deleted up to %s; add workers, raise the topic's retention, or delete the group if it is unused", plural.Count(r.Expired, "unfinished record"))
 	}
 	if r.Exhausted > 0 {
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeExhausted, Effect: "dropped", Records: r.Exhausted},
-			"%s reached the delivery limit; check the workers' logs, and set errors.deadletterqueue.topic.name to keep such records", plural.Count(r.Exhausted, "record"))
+			"up to %s reached the delivery limit; check the workers' logs, and set errors.deadletterqueue.topic.name to keep such records", plural.Count(r.Exhausted, "record"))
+	}
+	if r.Skipped > 0 {
+		add(doctor.Finding{Grade: doctor.Note, Code: codeSkipped},
+			"the group has skipped up to %s that arrived before its first fetch from a partition; use `cairn group reset` to deliver them, "+
+				"and set share.auto.offset.reset=earliest for future partitions", plural.Count(r.Skipped, "record"))
 	}
 	if r.Rejected > 0 {
 		add(doctor.Finding{Grade: doctor.Note, Code: codeRejected}, "workers have rejected %s", plural.Count(r.Rejected, "record"))

@@ -1,0 +1,161 @@
+package shareserver
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cairn/engine/broker/group"
+	"cairn/engine/broker/internal/sharegroup"
+	"cairn/engine/broker/seglog"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// The pause between checks doubles within these bounds, so that the first ones soon follow a start.
+const checkPauseMin, checkPauseMax = time.Second, 30 * time.Second
+
+// checker does the work that must not wait for a member's next fetch:
+//
+//   - A coordinator sends its stored states to the partitions' leaders. A leader loads a state only
+//     if it has dead letters to write or deleted records to count, so a check normally writes nothing.
+//   - A leader drops the reports of deleted groups.
+//
+// Its goroutine runs only while the node coordinates share groups or has reports.
+type checker struct {
+	s               *Server
+	groups          atomic.Int32 // how many this node coordinated at the last check
+	mu              sync.Mutex   // protects the fields below
+	wanted, running bool
+}
+
+// ScheduleCheck tells the server that this node coordinates share groups. It does not block.
+func (s *Server) ScheduleCheck() {
+	c := &s.checker
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.wanted = true; !c.running {
+		c.running = s.spawn(c.run)
+	}
+}
+
+// Suspended returns the number of this coordinator's groups while a node does not support them.
+func (s *Server) Suspended() int {
+	if s.supported() {
+		return 0
+	}
+	return int(s.checker.groups.Load())
+}
+
+func (c *checker) run() {
+	for pause := checkPauseMin; ; pause = min(2*pause, checkPauseMax) {
+		if _, ok := receive(c.s.ctx, time.After(pause)); !ok || !c.proceed() {
+			return
+		}
+		groups := c.listGroups()
+		if c.groups.Store(int32(len(groups))); c.s.supported() {
+			c.sendStates(groups)
+			c.pruneReports()
+		}
+		if len(groups)+len(c.s.Reports()) > 0 {
+			c.s.ScheduleCheck()
+		}
+	}
+}
+
+// proceed reports whether a check is scheduled. If not, the goroutine must end.
+func (c *checker) proceed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running, c.wanted = c.wanted, false
+	return c.running
+}
+
+func (c *checker) listGroups() []group.Listed {
+	listed := make(chan []group.Listed, 1)
+	c.s.deps.ListGroups(c.s.ctx, nil, func(all []group.Listed, _ *kerr.Error) { listed <- all })
+	groups, _ := receive(c.s.ctx, listed)
+	return slices.DeleteFunc(groups, func(g group.Listed) bool { return !g.Share })
+}
+
+// sendStates has the leaders check the states of the groups.
+func (c *checker) sendStates(groups []group.Listed) {
+	s, snap, remote := c.s, c.s.deps.Catalog(), map[int32][]relayed{}
+	for _, g := range groups {
+		id := []byte(g.Group)
+		for _, o := range s.submit(&sharegroup.ReadOffsets{Target: group.To(g.Group)})().Offsets {
+			t := live(snap.TopicByID(o.Topic))
+			if o.State == nil || t == nil || t.Partition(o.Number) == nil {
+				continue
+			}
+			if node := snap.LeaderOf(t.Partition(o.Number)); node == s.cfg.ID {
+				s.checkState(g.Group, o)
+			} else if node >= 0 {
+				remote[node] = append(remote[node], relayed{GroupID: id, Store: sharegroup.Store{Offset: o}, Check: true})
+			}
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(remote)) {
+		s.relay.sendAll(node, remote[node]) // the next check repeats what has failed
+	}
+}
+
+// pruneReports drops the reports of deleted groups.
+func (c *checker) pruneReports() {
+	s, unreachable := c.s, map[int32]bool{}
+	reports := slices.CompactFunc(s.Reports(), func(x, y Report) bool { return x.Group == y.Group })
+	for _, r := range reports {
+		if node, asked := s.relay.coordinator(r.Group), s.now(); !unreachable[node] {
+			switch s.relay.store(&sharegroup.Store{Target: group.To(r.Group)}).Err {
+			case kerr.GroupIDNotFound:
+				s.ledger.forget(r.Group, asked)
+			case kerr.CoordinatorNotAvailable:
+				unreachable[node] = true
+			}
+		}
+	}
+}
+
+// checkState starts the work that a stored state needs, if this node leads its partition. It leaves
+// half of the memory to the members.
+func (s *Server) checkState(id string, o sharegroup.Offset) {
+	t := live(s.deps.Catalog().TopicByID(o.Topic))
+	if t == nil || s.bytes.Load() > s.bytesMax()/2 {
+		return
+	}
+	r, err := s.deps.Replicas.Lookup(t.Name, o.Number)
+	if err != nil || r.TopicID() != seglog.ID(t.ID) {
+		return
+	}
+	v := r.View()
+	if v.Err != nil || !v.Leader {
+		return
+	}
+	if _, end := v.Log.EpochEnd(o.LeaderEpoch); o.State.Truncated(end).NeedsLeader(v.Start) {
+		if p := s.sessions.partition(id, o.Partition, r); p != nil {
+			p.catchUp()
+		}
+	}
+}
+
+// catchUp loads or verifies the state, and then trims it, unless members are at work.
+func (p *partition) catchUp() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.inUse() && !p.store.running {
+		p.store.background = true
+		p.store.checks++
+		p.startStore()
+	}
+}
+
+// finishCatchUp follows each successful load or write. p.mu is held.
+func (p *partition) finishCatchUp() {
+	if v := p.replica.View(); p.store.background && p.leads(v) {
+		p.window.Trim(v.Start)
+		p.settle()
+	}
+	p.store.background = false
+}
