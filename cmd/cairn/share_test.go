@@ -52,10 +52,15 @@ func TestExitStatusDecidesAboutARecord(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	s.tell([]step{{line: "group describe w", out: []string{"lag 0"}}, {line: "produce jobs $(exit);\xff"}})
-	if r := s.work("", "./missing"); r.code != cli.ExitFailed || !strings.Contains(r.errs, "cannot run the command") {
+	for range 6 { // more often than the delivery limit
+		if r := s.work("--idle 30s", "cat | ./missing"); r.code != cli.ExitFailed || !strings.Contains(r.errs, "cannot run the command") {
+			t.Fatalf("%+v", r)
+		}
+	}
+	if r := s.work("--max 1", "echo 'a"); r.code != cli.ExitUsage || !strings.Contains(r.errs, "not a valid shell command") {
 		t.Errorf("%+v", r)
 	}
-	if r := s.work("--max 1 --exec-timeout 50ms", "sleep 600 | cat"); !strings.Contains(r.errs, "killed after 50ms") {
+	if r := s.work("--max 1 --exec-timeout 50ms", "sleep 600 | cat"); !strings.Contains(r.errs, "delivery 1 failed: the command was killed after 50ms") {
 		t.Errorf("%+v", r)
 	}
 	if r := s.work("--max 1", "cat"); r.out != "$(exit);\xff" || r.errs != "" {

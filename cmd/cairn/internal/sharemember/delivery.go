@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,9 +39,11 @@ type Record struct {
 }
 
 // Delivery is what one fetch has acquired. Acknowledge it before the next fetch, even if it has no
-// records: it then consists of gaps.
+// records: it then consists of gaps, or a quota has delayed the records.
 type Delivery struct {
 	Records []*Record
+	// Unattempted makes Acknowledge ask cairn not to count the deliveries of the released records.
+	Unattempted bool
 
 	session *session
 	lock    time.Duration
@@ -54,7 +57,7 @@ type part struct {
 	records  []*Record
 }
 
-// newDelivery returns nil if the response has acquired nothing, and the error of a failed partition.
+// newDelivery returns nil if the response shows no available records, and the error of a failed partition.
 func newDelivery(s *session, resp *kmsg.ShareFetchResponse) (d *Delivery, failure error) {
 	d = &Delivery{session: s, lock: time.Duration(resp.AcquisitionLockTimeoutMillis) * time.Millisecond}
 	for _, t := range resp.Topics {
@@ -77,24 +80,34 @@ func newDelivery(s *session, resp *kmsg.ShareFetchResponse) (d *Delivery, failur
 			d.parts, d.Records = append(d.parts, part{id, p.AcquiredRecords, records}), append(d.Records, records...)
 		}
 	}
-	if len(d.parts) == 0 {
+	if len(d.parts) == 0 && (failure != nil || resp.ThrottleMillis == 0) {
 		return nil, failure
 	}
 	return d, failure
 }
 
-// Hold renews the locks of the records while work runs. It returns the error that ended the renewals.
-func (d *Delivery) Hold(ctx context.Context, work func()) error {
-	done, result := make(chan struct{}), make(chan error)
-	go func() { result <- d.renew(ctx, done) }()
+// Hold renews the locks of the records while work runs. If a renewal fails, it calls lost from
+// another goroutine.
+func (d *Delivery) Hold(ctx context.Context, work func(), lost func(error)) {
+	done := make(chan struct{})
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		if err := d.renew(ctx, done); err != nil && len(d.Records) > 0 {
+			lost(err)
+		}
+	})
 	work()
 	close(done)
-	return <-result
+	renewing.Wait()
 }
 
 // Acknowledge sends each record's outcome. After an error, the records may be delivered again.
 func (d *Delivery) Acknowledge(ctx context.Context) error {
-	return d.session.acknowledge(ctx, d.topics(part.outcomes), false)
+	req := &kmsg.ShareAcknowledgeRequest{Topics: d.topics(part.outcomes)}
+	if d.Unattempted {
+		req.UnknownTags.Set(unattemptedTag, nil)
+	}
+	return d.session.acknowledge(ctx, req)
 }
 
 func (d *Delivery) renew(ctx context.Context, done <-chan struct{}) error {
@@ -103,7 +116,9 @@ func (d *Delivery) renew(ctx context.Context, done <-chan struct{}) error {
 		case <-done:
 			return nil
 		case <-time.After(min(max(d.lock/3, renewIntervalMin), renewIntervalMax)):
-			if err := d.session.acknowledge(ctx, d.topics(part.renewals), true); err != nil {
+			// A leader that cannot reach the coordinator reports that, but has renewed the locks.
+			err := d.session.acknowledge(ctx, &kmsg.ShareAcknowledgeRequest{IsRenewAck: true, Topics: d.topics(part.renewals)})
+			if err != nil && (d.session.epoch == 0 || !kerr.IsRetriable(err)) {
 				return err
 			}
 		}

@@ -1,11 +1,15 @@
 package sharemember
 
 import (
+	"context"
 	"maps"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // The acknowledgements ascend, and cover exactly the acquired offsets.
@@ -47,4 +51,25 @@ func TestOutcomesCoverTheAcquiredOffsets(t *testing.T) {
 			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
 		}
 	}
+}
+
+// failures is a broker that fails each acknowledgement with the next error.
+type failures []*kerr.Error
+
+func (f *failures) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	partitions := []kmsg.ShareAcknowledgeResponseTopicPartition{{ErrorCode: (*f)[0].Code}}
+	*f = (*f)[1:]
+	return &kmsg.ShareAcknowledgeResponse{Topics: []kmsg.ShareAcknowledgeResponseTopic{{Partitions: partitions}}}, nil
+}
+
+func TestRenewalsContinueUntilTheLockIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker, lost := failures{kerr.CoordinatorNotAvailable, kerr.InvalidRecordState}, make(chan error)
+		d := &Delivery{Records: make([]*Record, 1), session: &session{broker: &broker, epoch: 1}}
+		d.Hold(t.Context(), func() {
+			if err := <-lost; len(broker) > 0 {
+				t.Errorf("the renewals end at %v", err)
+			}
+		}, func(err error) { lost <- err })
+	})
 }

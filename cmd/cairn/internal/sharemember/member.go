@@ -58,7 +58,7 @@ type membership struct {
 
 // Join starts to join a group. The caller must call Leave before it closes the client.
 func Join(ctx context.Context, client *kgo.Client, group string, topics []string) (*Member, error) {
-	if err := checkSupport(ctx, client); err != nil {
+	if err := CheckSupport(ctx, client); err != nil {
 		return nil, err
 	}
 	var id [16]byte
@@ -100,7 +100,8 @@ func isFenced(err error) bool {
 	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.FencedMemberEpoch)
 }
 
-func checkSupport(ctx context.Context, client *kgo.Client) error {
+// CheckSupport returns an error unless all nodes support share groups.
+func CheckSupport(ctx context.Context, client *kgo.Client) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "cairn", "1"
 	resp, err := req.RequestWith(ctx, client)
@@ -110,8 +111,11 @@ func checkSupport(ctx context.Context, client *kgo.Client) error {
 	if err != nil {
 		return fmt.Errorf("read the broker's API versions: %w", err)
 	}
+	// A cluster that is starting lists no features.
+	enabled := len(resp.FinalizedFeatures) == 0 ||
+		slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "share.version" })
 	for _, api := range resp.ApiKeys {
-		if api.ApiKey == kmsg.ShareFetch.Int16() && api.MaxVersion >= versionMin {
+		if enabled && api.ApiKey == kmsg.ShareFetch.Int16() && api.MaxVersion >= versionMin {
 			return nil
 		}
 	}

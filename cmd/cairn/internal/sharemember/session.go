@@ -19,6 +19,8 @@ const (
 	fetchBytesMax = 1 << 20
 	// recordLimitMode makes the broker split a batch rather than exceed the limit (KIP-1206).
 	recordLimitMode = 1
+	// unattemptedTag is kafkaserver.ShareStateTag. Apache Kafka ignores it.
+	unattemptedTag = 0xca55
 )
 
 type partitionID struct {
@@ -71,11 +73,11 @@ func (s *session) fetch(ctx context.Context, limit int, wait time.Duration) (*De
 }
 
 // acknowledge returns nil if the broker has confirmed all acknowledgements.
-func (s *session) acknowledge(ctx context.Context, topics []kmsg.ShareAcknowledgeRequestTopic, renew bool) error {
+func (s *session) acknowledge(ctx context.Context, req *kmsg.ShareAcknowledgeRequest) error {
 	if s.epoch == 0 {
 		return kerr.ShareSessionNotFound
 	}
-	req := &kmsg.ShareAcknowledgeRequest{GroupID: &s.group, MemberID: &s.member, ShareSessionEpoch: s.epoch, IsRenewAck: renew, Topics: topics}
+	req.GroupID, req.MemberID, req.ShareSessionEpoch = &s.group, &s.member, s.epoch
 	resp, err := req.RequestWith(ctx, s.broker)
 	if err == nil {
 		err = kafkaops.ResponseError(resp.ErrorCode, resp.ErrorMessage)
@@ -94,7 +96,7 @@ func (s *session) acknowledge(ctx context.Context, topics []kmsg.ShareAcknowledg
 func (s *session) close(ctx context.Context) {
 	if s.epoch != 0 {
 		s.epoch = finalEpoch
-		_ = s.acknowledge(ctx, nil, false) // closing the connection has the same effect
+		_ = s.acknowledge(ctx, new(kmsg.ShareAcknowledgeRequest)) // closing the connection has the same effect
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/cmd/cairn/internal/sharemember"
 	"cairn/platform/plaintext"
 )
 
@@ -67,6 +68,9 @@ func groupDescribe() *cobra.Command {
 			defer adm.Close()
 			kafkaops.AwaitCoordinators(c.Context(), adm.FindGroupCoordinators, names...)
 			lags, err := adm.Lag(c.Context(), names...)
+			if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+				err = shards.Errs[0].Err
+			}
 			if err != nil {
 				return fmt.Errorf("describe groups: %w", err)
 			}
@@ -148,6 +152,11 @@ func groupReset() *cobra.Command {
 		for _, s := range spans {
 			offsets.AddOffset(s.Topic, s.Partition, s.From, -1)
 		}
+		if *share {
+			if err := sharemember.CheckSupport(c.Context(), client); err != nil {
+				return err
+			}
+		}
 		if *dryRun {
 			cli.Note(c, "these offsets were not committed (--dry-run)")
 		} else {
@@ -160,7 +169,7 @@ func groupReset() *cobra.Command {
 			return fmt.Errorf("group %s has active members: stop them before you reset its offsets; `cairn group describe %[1]s` lists them", args[0])
 		}
 		if err != nil {
-			return fmt.Errorf("commit for group %s: %w", args[0], err)
+			return fmt.Errorf("reset the offsets of group %s: %w", args[0], err)
 		}
 		var rows [][]any
 		for _, o := range offsets.Sorted() {

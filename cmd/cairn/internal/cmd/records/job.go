@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/sharemember"
 )
 
@@ -21,6 +22,8 @@ const (
 	statusNotExecutable = 126
 	statusNotFound      = 127
 )
+
+const shell = "/bin/sh"
 
 // retryDoublingsMax limits the growth of --retry-delay.
 const retryDoublingsMax = 4
@@ -40,6 +43,22 @@ type job struct {
 
 func (j *job) isEmpty() bool { return strings.TrimSpace(j.command) == "" }
 
+// checkSyntax has the shell parse the command without running it. The exit status of a syntax error
+// would later look like a failed job.
+func (j *job) checkSyntax(ctx context.Context) error {
+	if j.isEmpty() {
+		return nil
+	}
+	out, err := exec.CommandContext(ctx, shell, "-n", "-c", j.command).CombinedOutput()
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		return cli.Usage("--exec is not a valid shell command: %s", bytes.TrimSpace(out))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNotRunnable, err)
+	}
+	return nil
+}
+
 // delayAfter returns the time to wait after a record's nth delivery has failed.
 func (j *job) delayAfter(n int) time.Duration {
 	return j.retryDelay << min(max(n-1, 0), retryDoublingsMax)
@@ -52,7 +71,7 @@ func (j *job) run(ctx context.Context, r *sharemember.Record, input []byte) erro
 		ctx, cancel = context.WithTimeoutCause(ctx, j.timeout, fmt.Errorf("the command was killed after %v (--exec-timeout)", j.timeout))
 		defer cancel()
 	}
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", j.command)
+	cmd := exec.CommandContext(ctx, shell, "-c", j.command)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), j.stdout, j.stderr
 	cmd.Env = append(os.Environ(), "RECORD_TOPIC="+r.Topic, fmt.Sprint("RECORD_PARTITION=", r.Partition),
 		fmt.Sprint("RECORD_OFFSET=", r.Offset), fmt.Sprint("RECORD_DELIVERY_COUNT=", r.Deliveries))

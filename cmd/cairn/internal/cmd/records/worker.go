@@ -1,7 +1,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +63,9 @@ func (w *worker) checkFlags(c *cobra.Command) error {
 }
 
 func (w *worker) run(c *cobra.Command) (err error) {
+	if err := w.job.checkSyntax(c.Context()); err != nil {
+		return err
+	}
 	if w.client, err = cli.Kafka(c, kgo.WithLogger(&w.retryLog)); err != nil {
 		return err
 	}
@@ -141,7 +143,7 @@ func (w *worker) work(ctx, running context.Context, member *sharemember.Member) 
 // process handles the records of a delivery, and acknowledges them.
 func (w *worker) process(ctx, running context.Context, d *sharemember.Delivery) (err error) {
 	w.count += len(d.Records)
-	renewErr := d.Hold(ctx, func() {
+	d.Hold(ctx, func() {
 		if w.job.isEmpty() {
 			err = w.printAll(d.Records)
 			return
@@ -149,11 +151,15 @@ func (w *worker) process(ctx, running context.Context, d *sharemember.Delivery) 
 		for i := 0; i < len(d.Records) && err == nil; i++ {
 			err = w.runJob(ctx, running, d.Records[i])
 		}
+	}, func(err error) {
+		w.warn(d.Records[0], "the lock cannot be renewed, so another worker may get the record: %v", err)
 	})
+	// The fault is the worker's, and restarting it must not use up the records' deliveries.
+	d.Unattempted = err != nil && ctx.Err() == nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*cli.DialTime)
 	defer cancel()
 	if ackErr := d.Acknowledge(ctx); ackErr != nil && len(d.Records) > 0 {
-		w.warn(d.Records[0], "the acknowledgement failed, so %s may be delivered again: %v", cli.Count(len(d.Records), "record"), cmp.Or(renewErr, ackErr))
+		w.warn(d.Records[0], "the acknowledgement failed, so %s may be delivered again: %v", cli.Count(len(d.Records), "record"), ackErr)
 	}
 	return err
 }
