@@ -1,5 +1,6 @@
 // Package share tests share groups (KIP-932) on real nodes: with unchanged clients, against Apache
-// Kafka's responses, through kills, over logs with gaps, and with many workers in little memory.
+// Kafka's responses, through kills, over logs with gaps, across releases, and with many workers in
+// little memory.
 //
 //	go test -tags share ./test/share -v -share.seeds 100 -share.kills 30
 //
