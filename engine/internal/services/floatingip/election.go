@@ -65,7 +65,10 @@ func holderOf(all []candidate, metadata *catalog.Snapshot) int32 {
 	}
 	if t := metadata.Topic(catalog.MQTTTopic); t != nil && t.Partition(0) != nil {
 		// During an election, the first live replica is the likely hub, which saves a second move.
-		preferred = append([]int32{t.Partition(0).Leader}, t.Partition(0).Replicas...)
+		// A node with a stalled disk may stay registered, but leaves the ISR.
+		p := t.Partition(0)
+		inSync := slices.DeleteFunc(slices.Clone(p.Replicas), func(node int32) bool { return !slices.Contains(p.ISR, node) })
+		preferred = slices.Concat([]int32{p.Leader}, inSync, p.Replicas)
 	}
 	slices.Sort(live)
 	for _, node := range append(preferred, live...) {

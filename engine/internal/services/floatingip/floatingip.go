@@ -110,7 +110,8 @@ func (k *keeper) run(ctx context.Context) {
 }
 
 func (k *keeper) step(now time.Duration) {
-	quorum := k.env.Ensemble.Status().Leader != 0
+	// A node with a stalled disk still knows the leader, but would not learn of a new holder.
+	quorum := k.env.Ensemble.Status().Leader != 0 && k.env.Ensemble.Serving()
 	if quorum {
 		k.quorumUntil = now + quorumGrace
 	}

@@ -21,7 +21,7 @@ const (
 
 var (
 	errMoved    = errors.New("its hub is restarting, or moving to another node")
-	errIsolated = errors.New("this node cannot reach a quorum")
+	errIsolated = errors.New("this node cannot reach a quorum, or cannot write to its disk")
 	errNoLeader = errors.New("its log has no leader")
 )
 
