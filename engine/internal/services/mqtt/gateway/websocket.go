@@ -31,7 +31,7 @@ const (
 	closeTimeout = time.Second
 )
 
-var errOrigin = errors.New("serve the web page over HTTP or HTTPS, and add its host to the setting mqtt-origins")
+var errOrigin = errors.New("add the web page's host to the setting mqtt-origins; for file://, add file; for null, which any web site can send, require logins and add null")
 
 // origins says which web pages may connect. Without this check, any page that is opened on the site's
 // network could use a server that requires no login.
@@ -50,6 +50,12 @@ func (o origins) allow(h http.Header) bool {
 	page, err := url.Parse(h.Get("Origin"))
 	if err != nil {
 		return false
+	}
+	switch { // pages without a host
+	case page.Scheme == "file":
+		return slices.Contains(o.listed, "file")
+	case h.Get("Origin") == "null": // also a sandboxed frame of any site
+		return slices.Contains(o.listed, "null")
 	}
 	host := strings.ToLower(page.Hostname())
 	return host == o.local.String() || host == "localhost" && o.local.IsLoopback() || slices.ContainsFunc(o.listed, func(pattern string) bool {

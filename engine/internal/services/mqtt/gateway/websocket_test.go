@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"strings"
 	"testing"
@@ -42,6 +43,17 @@ func TestOnlyKnownPagesMayConnect(t *testing.T) {
 	} {
 		if got, _ := exchange(handshake + headers + "\r\n\r\n"); !strings.HasPrefix(got, "HTTP/1.1 "+status) {
 			t.Errorf("%.80q: got %q, want status %s", headers, got, status)
+		}
+	}
+}
+
+func TestPagesWithoutAHostNeedTheirOwnEntry(t *testing.T) {
+	for entry, allowed := range map[string]string{"file": "file://", "null": "null", "*.example": "http://a.example"} {
+		for _, origin := range []string{"file://", "null", "http://a.example"} {
+			header := http.Header{"User-Agent": {"Mozilla/5.0"}, "Origin": {origin}}
+			if got := (origins{listed: []string{entry}}).allow(header); got != (origin == allowed) {
+				t.Errorf("the entry %s allows %s: %v", entry, origin, got)
+			}
 		}
 	}
 }

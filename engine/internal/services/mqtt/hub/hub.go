@@ -189,7 +189,8 @@ func (h *Hub) count(cause state.Cause, n int64, name string) {
 
 // deny counts a request without permission.
 func (h *Hub) deny(clientID, request, name string) {
-	h.count(state.RefusedDenied, 1, clientID+": "+request+" "+name)
+	const shownBytesMax = 48 // leaves space for the topic
+	h.count(state.RefusedDenied, 1, clientID[:min(len(clientID), shownBytesMax)]+": "+request+" "+name)
 }
 
 // drop counts messages that a session does not get.

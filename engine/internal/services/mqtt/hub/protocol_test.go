@@ -78,6 +78,21 @@ func TestWills(t *testing.T) {
 	r.compareWithReplay()
 }
 
+// MQTT-3.1.2-8 exempts any new connection with the client ID, even one that ends the session.
+func TestACleanStartCancelsADelayedWill(t *testing.T) {
+	r := newRig(t)
+	sub := r.join(clean("sub"), 0, "#")
+	for _, id := range []string{"restarts", "lost"} {
+		p := persistent(id)
+		p.Will, p.WillDelay = &packet.Publish{Topic: id}, 5
+		r.join(p, 0).hangUp()
+	}
+	r.join(clean("restarts"), 0)
+	r.pass(time.Minute)
+	sub.expect("lost qos0 #0")
+	r.compareWithReplay()
+}
+
 func TestDowntimeCountsOnlyWithATrustedClock(t *testing.T) {
 	for trusted, want := range map[bool][]string{false: {"CONNACK 0100", "t qos1 #1"}, true: {"CONNACK 0100"}} {
 		r := newRig(t)
@@ -148,6 +163,9 @@ func TestRights(t *testing.T) {
 	old.publish(packet.Publish{Topic: "not-bob", QoS: 1})
 	if old.expect(); !old.closed {
 		t.Error("a refused MQTT 3 publisher stays connected")
+	}
+	if got := r.hub.Status().Tallies[state.ClosedDenied]; got.Count != 1 || got.Name != "old: publish to not-bob" {
+		t.Errorf("the blocked publisher is counted as %+v", got)
 	}
 	p.Will = &packet.Publish{Topic: "not-bob"}
 	r.open(p).expect("CONNACK 0005")

@@ -35,6 +35,9 @@ func (c *Conn) onPublish(f packet.Frame) error {
 	*m = c.messageOf(&p)
 	switch ack.Reason = h.check(m, c.rights); {
 	case ack.Reason.Failed() && (c.version != packet.V5 || p.QoS == 0):
+		if ack.Reason == packet.NotAuthorized && p.QoS > 0 {
+			h.count(state.ClosedDenied, 1, h.state.Tallies[state.RefusedDenied].Name)
+		}
 		return ack.Reason
 	case ack.Reason.Failed():
 	case !h.publish(m, c) && p.QoS == 1:

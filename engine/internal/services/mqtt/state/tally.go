@@ -26,6 +26,7 @@ const (
 	EvictedSessions               // at the limit of memory
 	DamagedRecords                // missing when a hub loaded the log
 	ClosedStalled                 // connections whose unread output or unfinished packet blocked others
+	ClosedDenied                  // MQTT 3 connections, for a denied message that the client may send again
 	Causes
 )
 
