@@ -42,6 +42,7 @@ type Config struct {
 	Cgroup      bool  // gives each node a cgroup, to limit and measure CPU and memory; needs root
 	MemoryBytes int64 // each node's memory limit; implies Cgroup
 	Descriptors int   // each node's hard limit of open files
+	DiskInFile  bool  // keeps the Disk's image in a sparse file, so that it does not use up MemoryBytes
 }
 
 // Cluster is a set of nodes on loopback ports. A method that takes nodes applies to all of them if
@@ -98,7 +99,7 @@ func (c *Cluster) add(cfg Config, members []string) *Node {
 	}
 	n.Log = newLog(t, fmt.Sprintf("%s-%d", cmp.Or(cfg.Name, "node"), id))
 	if cfg.DiskBytes > 0 {
-		n.Disk = NewDisk(t, n.Dir, cfg.DiskBytes)
+		n.Disk = newDisk(t, n.Dir, cfg.DiskBytes, !cfg.DiskInFile)
 	}
 	flags := []string{"--config", n.config}
 	if !cfg.DefaultClock {

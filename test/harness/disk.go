@@ -20,7 +20,7 @@ const (
 )
 
 // Disk is an ext4 file system on a loop device. Its image is in memory, so neither the speed nor the
-// free space of the machine's own disk matters.
+// free space of the machine's own disk matters, unless it is created in a file.
 type Disk struct {
 	t          testing.TB
 	dir, image string
@@ -30,13 +30,27 @@ type Disk struct {
 // NewDisk mounts an empty disk on dir until the test ends. It needs MainIsolated.
 func NewDisk(t testing.TB, dir string, bytes int64) *Disk {
 	t.Helper()
+	return newDisk(t, dir, bytes, true)
+}
+
+// NewDiskInFile is like NewDisk with the image in a sparse file, which does not count as the memory
+// of its writers.
+func NewDiskInFile(t testing.TB, dir string, bytes int64) *Disk {
+	t.Helper()
+	return newDisk(t, dir, bytes, false)
+}
+
+func newDisk(t testing.TB, dir string, bytes int64, inMemory bool) *Disk {
+	t.Helper()
 	if !isolated() {
 		t.Fatal("a disk would outlive a test that times out: call harness.MainIsolated in TestMain")
 	}
-	memory := t.TempDir()
-	Must(t, unix.Mount("tmpfs", memory, "tmpfs", 0, ""))
-	t.Cleanup(func() { Must(t, unix.Unmount(memory, unix.MNT_DETACH)) })
-	d := &Disk{t: t, dir: dir, image: filepath.Join(memory, "disk")}
+	store := t.TempDir()
+	if inMemory {
+		Must(t, unix.Mount("tmpfs", store, "tmpfs", 0, ""))
+		t.Cleanup(func() { Must(t, unix.Unmount(store, unix.MNT_DETACH)) })
+	}
+	d := &Disk{t: t, dir: dir, image: filepath.Join(store, "disk")}
 	Must(t, runInRoot("mkfs.ext4", "-q", "-m", "0", "-b", strconv.Itoa(blockBytes), d.image, strconv.FormatInt(bytes/blockBytes, 10)))
 	d.mount()
 	t.Cleanup(func() { Must(t, unix.Unmount(dir, unix.MNT_DETACH)) })

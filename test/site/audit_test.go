@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +16,9 @@ import (
 	"cairn/test/harness"
 	"cairn/test/site/ledger"
 )
+
+// slowWait is the time after which the log says what a step waits for.
+const slowWait = 12 * time.Second
 
 // harmless are the codes of findings that describe the site's setup, or the machine that runs the test.
 var harmless = []string{
@@ -62,6 +66,9 @@ func (s *site) read(client *kgo.Client, prefix string, names ...string) (snapsho
 	all, ctx := snapshot{}, harness.Context(s.t)
 	for _, topic := range names {
 		records, err := harness.Records(ctx, client, prefix+topic)
+		if err == nil && topic == "avro" {
+			err = decodeAvro(ctx, s.registryOf(client), records)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -104,8 +111,8 @@ func (s *site) erase(topic string, lost []ledger.Entry) {
 // books reads both ends of each hop, and also returns the site's topics. It leaves out the findings.
 func (s *site) books() (ledger.Books, snapshot, error) {
 	hook := s.webhook.received()
-	center, centerErr := s.read(s.remote, siteName+".", outbound["cloud"]...)
-	local, localErr := s.read(s.local, "", slices.Sorted(maps.Keys(topics))...)
+	center, centerErr := s.read(s.remote, siteName+".", slices.Concat(s.outbound["cloud"], s.outbound["typed"])...)
+	local, localErr := s.read(s.local, "", slices.Sorted(maps.Keys(s.topics))...)
 	b := ledger.Books{Risks: slices.Clone(s.risks)}
 	add := func(subject, topic string, in []ledger.Entry, out snapshot) {
 		b.Hops = append(b.Hops, ledger.Hop{Subject: subject, Name: topic, In: in, Out: ledger.IDs(out[topic])})
@@ -128,10 +135,17 @@ func (s *site) books() (ledger.Books, snapshot, error) {
 	if len(late) > 0 { // only a reading that an earlier hop has repeated can be late
 		b.Risks = append(b.Risks, ledger.Risk{Subject: "connector/windows", Effect: ledger.Dropped, IDs: ledger.IDs(late), Records: len(late)})
 	}
-	for name, out := range map[string]snapshot{"cloud": center, "hook": hook} {
-		for _, topic := range outbound[name] {
+	for name, out := range map[string]snapshot{"cloud": center, "typed": center, "hook": hook} {
+		for _, topic := range s.outbound[name] {
 			add("connector/"+name, topic, history(topic), out)
 		}
+	}
+	if v := s.services; v != nil {
+		for topic, subject := range map[string]string{"mqtt": "connector/mqtt", "jobs": "topic/jobs", "avro": "topic/avro"} {
+			add(subject, topic, s.feeds[topic].inputs(), local)
+		}
+		add("client/panel", "mqtt", history("mqtt"), v.panel.received())
+		add("group/"+shareGroup, "jobs", history("jobs"), v.workers.finished())
 	}
 	return b, local, errors.Join(centerErr, localErr)
 }
@@ -139,12 +153,10 @@ func (s *site) books() (ledger.Books, snapshot, error) {
 // audit stops the feeds, and waits until the site is healthy and the ledger has no violation.
 func (s *site) audit() {
 	s.t.Helper()
-	for _, f := range s.feeds {
-		f.stop()
-	}
+	s.stopFeeds()
 	before := s.ledger.Tallies
-	harness.Eventually(s.t, "all replicas and the lock", func() error { return errors.Join(s.inSync(), s.lock.held()) })
-	harness.Eventually(s.t, "the audit", func() error {
+	s.await("all replicas, the lock and the queue", func() error { return errors.Join(s.inSync(), s.lock.held(), s.queueDrained()) })
+	s.await("the audit", func() error {
 		b, local, err := s.books()
 		if err != nil {
 			return err
@@ -166,6 +178,24 @@ func (s *site) audit() {
 			s.t.Logf("       %s: %+v", subject, tally)
 		}
 	}
+}
+
+// await is like harness.Eventually, but logs the cause of a long wait.
+func (s *site) await(what string, check func() error) {
+	s.t.Helper()
+	slow := time.After(slowWait)
+	harness.Eventually(s.t, what, func() error {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-slow:
+			s.t.Logf("       %s after %v: %.600v", what, slowWait, err)
+		default:
+		}
+		return err
+	})
 }
 
 // rebase starts the ledger's counts anew, for a site that is idle and has no findings.

@@ -2,22 +2,30 @@
 // checks that no record was lost, repeated or stuck without a finding.
 //
 // Three secured nodes, each on a loop device, collect MQTT readings, a rotating file and RELP, run
-// transforms, store audited conditional events, and feed an uplink and a webhook. A seed chooses
-// the order of these steps, the nodes, and a link that is down. Each record must arrive once,
-// unchanged and in order for its key, except as a step allows:
+// transforms, store audited conditional events, and feed an uplink and a webhook. They also run
+// these services, except in TestWear and with -site.notify:
+//
+//   - Meters publish to the site's own MQTT server at QoS 2, for a panel and the uplink.
+//   - A share group runs jobs. None may return after a confirmed accept.
+//   - A second uplink translates Avro, whose schema IDs mean other schemas at the center.
+//   - A scheduled backup runs every 5 s. At the end, a spare node restores the last run.
+//
+// A seed chooses the order of these steps, the nodes, and a link that is down. Each record must
+// arrive once, unchanged and in order for its key, except as a step allows:
 //
 //   - kill-one, kill-all: kill -9. Allowed: the MQTT source repeats readings of this step.
 //   - cut-one, cut-all: The page cache is lost. cut-all must take records of the replicated topic
 //     and lines of the log file. Allowed: the same. What the cut has destroyed arrives at most
 //     once. A file that keeps one line, or less than a quarter of its lines, is read again.
-//   - flip: Bits flip in six topics of one node, and in all replicas of each transform's latest
+//   - flip: Bits flip in ten topics of one node, and in all replicas of each transform's latest
 //     state. Allowed: none.
 //   - outage: All links are down until the site reports its backlogs. The other cluster loses its
 //     power. Allowed: as for a kill.
 //   - full: All disks fill up while the uplink is down. Allowed: as for a kill. The uplink drops
 //     this step's records of a bulk topic.
-//   - restore: The site is destroyed some time after a backup, and restored. Allowed: records after
-//     the backup are gone. The uplink and the sink repeat records from just before it.
+//   - restore: The site is destroyed some time after a full or a scheduled backup, and restored.
+//     Allowed: records after the backup are gone. The uplinks, the sink and the share group repeat
+//     records from just before it. MQTT sessions end.
 //   - hang: One disk stops completing writes, until the other nodes have taken over. Allowed: as
 //     for a kill.
 //   - storm: 300 clients log in at once, while each node has 20 % of a core. Allowed: none.
@@ -34,12 +42,19 @@
 // may take two minutes from the finding. The site recovers from kill-all, flip, storm and memory by
 // itself.
 //
+// TestLong has no faults. Nodes with 128 MiB each start as a basic site of the latest release, are
+// upgraded under load, and then get the services. Their settings are the defaults, apart from a
+// trusted clock and a backup every 30 s. Package trend judges their memory, descriptors, goroutines
+// and internal topics. A log that fills no segment in time is reported as skipped, with its rate;
+// the keys that compaction would keep must level off nevertheless.
+//
 // The suite is behind the build tag site, and needs root:
 //
 //	go test -tags site ./test/site                 # the run without faults, and seed 1
 //	go test -tags site ./test/site -site.seeds 20
 //	go test -tags site ./test/site -v -run TestWear -site.wear 120   # bytes written, without faults
+//	go test -tags site ./test/site -v -run TestLong -site.long 1h -timeout 80m
 //
-// Each run's goroutine injects the faults and audits. Feeds, links, the webhook and the console have
+// Each run's goroutine injects the faults and audits. Feeds, links, clients and the webhook have
 // their own goroutines, which end with the run.
 package site

@@ -39,7 +39,7 @@ func (s *site) interrupted(names ...string) {
 
 // mayRestart allows the note that stays for a minute after a task has failed and recovered.
 func (s *site) mayRestart() {
-	for _, name := range connectors {
+	for _, name := range s.connectors {
 		s.mayReport(name, "", "connector-restarted", 0)
 	}
 }
@@ -62,7 +62,7 @@ func (s *site) disturb(st step, do func()) {
 	s.t.Helper()
 	s.underLoad(func() {
 		s.whileDown(st.outage, do)
-		s.interrupted(connectors...)
+		s.interrupted(s.connectors...)
 		s.mayRestart()
 	})
 }
@@ -87,7 +87,7 @@ func (s *site) killAll(st step) {
 // arrived. Unlike a lost acknowledgement, this exposes a position that is saved before delivery.
 func (s *site) killWithUndelivered() {
 	attempts := map[string]int32{}
-	for name := range outbound {
+	for _, name := range []string{"cloud", "hook"} {
 		attempts[name] = s.links[name].unanswered.Load()
 		_, drop := s.links[name].state()
 		drop()
@@ -97,7 +97,7 @@ func (s *site) killWithUndelivered() {
 			harness.Until(s.t, "a failed delivery of "+name, func() bool { return s.links[name].unanswered.Load() > before })
 		}
 		s.Kill()
-		for name := range outbound {
+		for name := range attempts {
 			s.links[name].repair(s.t)
 		}
 		s.Start()
@@ -191,7 +191,7 @@ func (s *site) withdrawLostLines() int {
 // isolate takes all links down until the site reports its backlogs. The center loses its power too.
 func (s *site) isolate(step) {
 	setStallTimeout := func(timeout, linger string) { // the runtime adds a multiple of the second
-		for name := range outbound {
+		for name := range s.outbound {
 			s.retry("connect", "update", name, "stall.timeout.ms="+timeout, "linger.ms="+linger)
 		}
 	}
@@ -202,7 +202,7 @@ func (s *site) isolate(step) {
 		}
 		s.center.CutPower()
 		s.center.Start()
-		for name := range outbound {
+		for name := range s.outbound {
 			s.awaitFinding("connector/"+name, "connector-stalled")
 		}
 		s.awaitNotification("connector/", "connector-stalled")
@@ -240,9 +240,10 @@ func (s *site) fillDisks(st step) {
 				n.Disk.Free()
 			}
 			s.mayHarm("cloud", ledger.Dropped, "input-deleted", bulk.recent())
+			s.risks = append(s.risks, ledger.Risk{Subject: "cluster", Code: "mqtt-limit"}) // the meters retry refused messages
 		})
 		s.advance()
-		s.interrupted(connectors...) // the quorum can fail too while the disks are full
+		s.interrupted(s.connectors...) // the quorum can fail too while the disks are full
 		s.mayRestart()
 	})
 	s.awaitNotification("connector/cloud", "input-deleted")

@@ -46,8 +46,12 @@ func (s *site) createFeeds(broker string) {
 		"fast":   {perRound: 5, send: s.newProducer("fast").numbers(0)},
 		"bulk":   {perRound: 1, send: s.newProducer("bulk").numbers(0)},
 	}
+	s.t.Cleanup(s.stopFeeds)
+}
+
+func (s *site) stopFeeds() {
 	for _, f := range s.feeds {
-		s.t.Cleanup(f.stop)
+		f.stop()
 	}
 }
 
@@ -71,11 +75,11 @@ func (s *site) advanceExcept(stuck []string) {
 	s.t.Helper()
 	goals := map[string]int{}
 	for topic, f := range s.feeds {
-		f.start()
+		f.start(s.round)
 		done, _ := f.progress()
 		goals[topic] = done + f.perRound
 	}
-	harness.Eventually(s.t, "a round of inputs", func() error {
+	s.await("a round of inputs", func() error {
 		for topic, f := range s.feeds {
 			if done, failure := f.progress(); done < goals[topic] && !slices.Contains(stuck, topic) {
 				return fmt.Errorf("the feed of %s is stuck: %v", topic, failure)
@@ -85,9 +89,9 @@ func (s *site) advanceExcept(stuck []string) {
 	})
 }
 
-func (f *feed) start() {
+func (f *feed) start(round time.Duration) {
 	if f.halt == nil {
-		f.halt = every(roundTime/time.Duration(f.perRound), func() { _ = f.sendWith(f.send) })
+		f.halt = every(round/time.Duration(f.perRound), func() { _ = f.sendWith(f.send) })
 	}
 }
 

@@ -23,7 +23,11 @@ const controlAttribute = 0x20 // of a batch with a transaction marker
 func (s *site) flipBits(st step) {
 	s.Stop()
 	victim := s.Nodes[st.node]
-	for _, topic := range []string{"raw", "clean", "windows", "logs", "events", "__transaction_state"} {
+	topics := []string{"raw", "clean", "windows", "logs", "events", "__transaction_state"}
+	if s.services != nil {
+		topics = append(topics, mqttLog, "__consumer_offsets", "_schemas", "jobs")
+	}
+	for _, topic := range topics {
 		all := s.batches(victim, topic+"-*")
 		s.flip(all[st.random.IntN(len(all))], st.random)
 	}

@@ -33,21 +33,26 @@ type link struct {
 }
 
 func startLink(t *testing.T, address, server string, acknowledgements direction) *link {
+	l := &link{address: address, server: server, acknowledgements: acknowledgements}
+	l.repair(t)
+	l.forward(t, address, server)
+	return l
+}
+
+// forward adds a server behind the link. Only the first server's acknowledgements take it down.
+func (l *link) forward(t *testing.T, address, server string) {
 	listener, err := net.Listen("tcp", address)
 	harness.Must(t, err)
 	t.Cleanup(func() { listener.Close() })
-	l := &link{address: address, server: server, acknowledgements: acknowledgements}
-	l.repair(t)
 	go func() {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			go l.serve(client)
+			go l.serve(client, server)
 		}
 	}()
-	return l
 }
 
 // fail returns once an acknowledgement is lost, so the link must have traffic.
@@ -75,10 +80,13 @@ func (l *link) state() (context.Context, context.CancelFunc) {
 	return l.up, l.drop
 }
 
-func (l *link) serve(client net.Conn) {
+func (l *link) serve(client net.Conn, address string) {
 	defer client.Close()
 	up, drop := l.state()
-	server, err := new(net.Dialer).DialContext(up, "tcp", l.server)
+	if address != l.server {
+		drop = func() {}
+	}
+	server, err := new(net.Dialer).DialContext(up, "tcp", address)
 	if err != nil {
 		l.unanswered.Add(1)
 		return

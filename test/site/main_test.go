@@ -23,13 +23,16 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if flag.Parse(); *longTime > 0 {
+		harness.NeedRelease(latestRelease)
+	}
 	harness.MainIsolated(m, harness.Tool{Command: "mosquitto", Package: "mosquitto"})
 }
 
 // Each record arrives once, and no finding appears at any time. Routine operations are no faults.
 func TestNoFaults(t *testing.T) {
 	t.Parallel()
-	s := startSite(t)
+	s := startSite(t, !*notify)
 	console := s.openConsole(roundTime)
 	for range 5 {
 		s.underLoad(s.advance)
@@ -39,11 +42,11 @@ func TestNoFaults(t *testing.T) {
 	}
 	// These cause conditions while they last, but must leave no finding.
 	s.underLoad(func() {
-		s.manage("pause", singleTasks...)
+		s.manage("pause", s.singleTasks...)
 		s.advance()
-		s.manage("resume", singleTasks...)
+		s.manage("resume", s.singleTasks...)
 	})
-	s.underLoad(func() { s.manage("restart", connectors...) })
+	s.underLoad(func() { s.manage("restart", s.connectors...) })
 	for _, n := range s.Nodes {
 		s.underLoad(func() { s.Stop(n); s.Start(n) })
 	}
@@ -86,7 +89,7 @@ func runSeed(t *testing.T, seed uint64, steps []step) {
 			t.Logf("seed %d has failed. Replay it with:\ngo test -tags site ./test/site -v -artifacts -run TestFaults -site.seed %d", seed, seed)
 		}
 	})
-	s, began := startSite(t), time.Now()
+	s, began := startSite(t, !*notify), time.Now()
 	s.openConsole(5 * time.Second)
 	for _, st := range steps {
 		t.Logf("%3.0f s: %v", time.Since(began).Seconds(), st)

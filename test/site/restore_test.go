@@ -20,20 +20,20 @@ func (s *site) restore(st step) {
 	delivered := s.audited
 	s.underLoad(func() {})
 	s.acknowledge()
-	beforeBackup, file := s.audited, filepath.Join(s.t.TempDir(), "site.cairn")
-	passphrase := harness.File(s.t, "passphrase", harness.Password)
+	beforeBackup := s.audited
+	var command []string
 	s.underLoad(func() {
-		s.whileDown(st.outage, func() { s.Nodes[st.node].CLI("backup", "--all", "--to", file, "--passphrase-file", passphrase) })
+		s.whileDown(st.outage, func() { command = s.backUp(st) })
 	})
 	s.verifyTrail()
 
 	s.destroy()
 	s.burst("raw", 50, s.feeds["raw"].send)
-	s.Start()
-	s.retry("restore", file, "--passphrase-file", passphrase)
+	s.startEmpty()
+	s.retry(command...)
 	s.local = s.Kafka()
 	restored := s.awaitRecords(beforeBackup)
-	for topic := range topics {
+	for topic := range s.topics {
 		if topic != "bulk" { // its hop starts at the feed, and the center has all of that
 			s.erase(topic, without(s.audited[topic], restored[topic]))
 		}
@@ -42,8 +42,11 @@ func (s *site) restore(st step) {
 	s.mayResend(restored, delivered)
 
 	s.restartClients(restored)
+	if s.services != nil {
+		s.resumeServices(beforeBackup)
+	}
 	s.addCollectors()
-	s.manage("resume", connectors...)
+	s.manage("resume", s.connectors...)
 	s.awaitFinding("connector/plant", "mqtt-restore-gap")
 	s.awaitNotification("connector/plant", "mqtt-restore-gap")
 	s.underLoad(func() {})
@@ -58,6 +61,17 @@ func (s *site) restore(st step) {
 	}
 }
 
+// backUp makes a full backup or waits for a scheduled one, and returns the command that restores it.
+func (s *site) backUp(st step) []string {
+	if s.services != nil && st.random.IntN(2) == 0 {
+		s.t.Log("       the backup is a scheduled one")
+		return s.awaitScheduledBackup()
+	}
+	file, passphrase := filepath.Join(s.t.TempDir(), "site.cairn"), harness.File(s.t, "passphrase", harness.Password)
+	s.Nodes[st.node].CLI("backup", "--all", "--to", file, "--passphrase-file", passphrase)
+	return []string{"restore", file, "--passphrase-file", passphrase}
+}
+
 // mayResend records the risks of a restore, for the records that were not delivered well before it.
 func (s *site) mayResend(restored, delivered snapshot) {
 	unsure := func(topics ...string) (all []ledger.Entry) {
@@ -66,20 +80,20 @@ func (s *site) mayResend(restored, delivered snapshot) {
 		}
 		return all
 	}
-	for name, sent := range outbound {
+	for name, sent := range s.outbound {
 		s.mayHarm(name, ledger.Repeated, "restore-repeated", unsure(sent...))
 	}
 	for name, topic := range map[string]string{"clean": "raw", "windows": "clean", "copy": "fast", "app": "logs"} {
 		s.mayReport(name, ledger.Repeated, "restore-repeated", len(unsure(topic)))
 	}
-	s.mayReport("hook", ledger.Repeated, "delivery-repeated", len(unsure(outbound["hook"]...)))
+	s.mayReport("hook", ledger.Repeated, "delivery-repeated", len(unsure(s.outbound["hook"]...)))
 	s.mayReport("app", ledger.Gap, "file-lost", 0)
 	s.mayReport("plant", ledger.Gap, "mqtt-restore-gap", 0)
 }
 
 // acknowledge clears all incidents, so that those of the restored site can be told from the backup's.
 func (s *site) acknowledge() {
-	s.manage("acknowledge", connectors...)
+	s.manage("acknowledge", s.connectors...)
 	harness.Eventually(s.t, "the acknowledgement", func() error {
 		all, err := s.findings()
 		if slices.ContainsFunc(all, func(f ledger.Finding) bool { return f.Effect != "" }) {
@@ -93,12 +107,14 @@ func (s *site) acknowledge() {
 // destroy replaces all machines with empty ones.
 func (s *site) destroy() {
 	s.Kill()
+	if s.services != nil {
+		s.services.stopClients()
+	}
 	s.clearInboxes()
 	s.lock.conn.Close()
 	s.local.Close()
 	for _, n := range s.Nodes {
 		harness.Must(s.t, os.RemoveAll(n.Data()))
-		n.Configure("")
 	}
 	harness.Must(s.t, os.RemoveAll(filepath.Dir(string(s.log))))
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -27,27 +28,37 @@ const (
 	fileNode, syslogNode = 0, 1
 )
 
-var (
-	singleTasks = []string{"plant", "clean", "windows", "copy", "cloud", "hook"}
-	connectors  = slices.Concat(singleTasks, []string{"app", "syslog"})
+// layout is what a site runs. addServices extends it.
+type layout struct {
+	singleTasks, connectors []string
+	topics                  map[string]string   // the flags with which each is created
+	outbound                map[string][]string // the topics that the uplinks and the HTTP sink send
+}
 
-	// topics are the flags with which each topic is created.
-	topics = map[string]string{
-		"raw": "--partitions 2", "clean": "--partitions 2", "windows": "", "copy": "", "logs": "", "syslog": "",
-		"fast":   "--config cairn.durability=replicated",
-		"bulk":   "--config segment.bytes=1048576",
-		"events": "--config cairn.append=conditional --config cairn.audit=true",
+func basicLayout() layout {
+	singleTasks := []string{"plant", "clean", "windows", "copy", "cloud", "hook"}
+	return layout{
+		singleTasks: singleTasks,
+		connectors:  slices.Concat(singleTasks, []string{"app", "syslog"}),
+		topics: map[string]string{
+			"raw": "--partitions 2", "clean": "--partitions 2", "windows": "", "copy": "", "logs": "", "syslog": "",
+			"fast":   "--config cairn.durability=replicated",
+			"bulk":   "--config segment.bytes=1048576",
+			"events": "--config cairn.append=conditional --config cairn.audit=true",
+		},
+		outbound: map[string][]string{
+			"cloud": {"clean", "windows", "logs", "syslog", "events", "fast", "bulk"},
+			"hook":  {"windows", "fast"},
+		},
 	}
-	// outbound are the topics that the uplink and the HTTP sink send.
-	outbound = map[string][]string{
-		"cloud": {"clean", "windows", "logs", "syslog", "events", "fast", "bulk"},
-		"hook":  {"windows", "fast"},
-	}
-)
+}
 
 // site is the cluster under test, with the systems around it.
 type site struct {
 	*harness.Cluster
+	layout
+	services      *services     // nil at a basic site
+	round         time.Duration // the time for a round of inputs
 	t             *testing.T
 	center        *harness.Cluster
 	local, remote *kgo.Client // read the site and the center
@@ -68,30 +79,63 @@ type site struct {
 }
 
 // startSite returns a site that has passed its first audit.
-func startSite(t *testing.T) *site {
-	s := &site{t: t, webhook: startWebhook(t), syslogAddress: harness.Address(t), erased: snapshot{}}
+func startSite(t *testing.T, withServices bool) *site {
+	s := newSite(t, harness.Config{DiskBytes: diskBytes, Flags: []string{"--memory", "256MiB"}})
+	if withServices {
+		s.planServices()
+	}
+	s.open()
+	if withServices {
+		s.addServices()
+	}
+	s.underLoad(func() {})
+	s.keepCheckpoint()
+	return s
+}
+
+// newSite returns a site whose nodes have not started.
+func newSite(t *testing.T, cfg harness.Config) *site {
+	s := &site{t: t, layout: basicLayout(), round: roundTime, webhook: startWebhook(t), syslogAddress: harness.Address(t), erased: snapshot{}}
 	broker := startMosquitto(t)
 	s.links = map[string]*link{
 		"cloud": s.startCenter(),
 		"hook":  startLink(t, harness.Address(t), s.webhook.address, fromServer),
 		"plant": startLink(t, harness.Address(t), broker, fromClient),
 	}
-	s.Cluster = harness.StartCluster(t, harness.Config{Nodes: nodeCount, Secure: true, Cgroup: true, DiskBytes: diskBytes, Flags: []string{"--memory", "256MiB"}})
+	cfg.Nodes, cfg.Cgroup = nodeCount, true
+	s.Cluster = harness.NewCluster(t, cfg)
+	return s
+}
+
+// open starts the nodes, and all that a basic site runs.
+func (s *site) open() {
+	s.startEmpty()
+	s.Secure()
 	s.local, s.log = s.Kafka(), logFile(filepath.Join(s.Nodes[fileNode].Dir, "log", "app.log"))
-	for topic, flags := range topics {
-		if topic != "bulk" { // the ledger needs all records of the others
-			flags += " --config cairn.full=refuse"
-		}
-		s.CLI(append([]string{"topic", "create", topic, "--replicas", "3"}, strings.Fields(flags)...)...)
+	for topic := range s.topics {
+		s.createTopic(topic)
 	}
 	s.addCollectors()
 	s.createConnectors()
 	s.addOwner()
-	s.createFeeds(broker)
+	s.createFeeds(s.links["plant"].server)
 	s.lock = s.acquireLock()
-	s.underLoad(func() {})
-	s.keepCheckpoint()
-	return s
+}
+
+// startEmpty starts the nodes without the connectors of their cairn.toml.
+func (s *site) startEmpty() {
+	for i, n := range s.Nodes {
+		n.Configure(s.listeners(i))
+	}
+	s.Start()
+}
+
+func (s *site) createTopic(topic string) {
+	flags := s.topics[topic]
+	if topic != "bulk" { // the ledger needs all records of the others
+		flags += " --config cairn.full=refuse"
+	}
+	s.CLI(append([]string{"topic", "create", topic, "--replicas", "3"}, strings.Fields(flags)...)...)
 }
 
 func (s *site) startCenter() *link {
@@ -113,13 +157,23 @@ func (s *site) startCenter() *link {
 func (s *site) addCollectors() {
 	harness.Must(s.t, os.Mkdir(filepath.Dir(string(s.log)), 0o755))
 	harness.Must(s.t, os.WriteFile(string(s.log), nil, 0o644))
-	s.Nodes[fileNode].Configure(fmt.Sprintf("[connector.app]\ntype = 'file'\ntopic = 'logs'\npaths = [%q]\n", s.log))
-	s.Nodes[syslogNode].Configure(fmt.Sprintf("[connector.syslog]\ntype = 'syslog'\ntopic = 'syslog'\nlisten = %q\n", s.syslogAddress))
-	for _, n := range []*harness.Node{s.Nodes[fileNode], s.Nodes[syslogNode]} {
-		s.Stop(n)
-		s.Start(n)
-		harness.Eventually(s.t, "all replicas", s.inSync)
+	s.reconfigure(fileNode)
+	s.reconfigure(syslogNode)
+}
+
+// reconfigure restarts a node with its complete cairn.toml.
+func (s *site) reconfigure(node int) {
+	n, tables := s.Nodes[node], map[int]string{
+		fileNode:   fmt.Sprintf("[connector.app]\ntype = 'file'\ntopic = 'logs'\npaths = [%q]\n", s.log),
+		syslogNode: fmt.Sprintf("[connector.syslog]\ntype = 'syslog'\ntopic = 'syslog'\nlisten = %q\n", s.syslogAddress),
+	}[node]
+	if s.services != nil && tables != "" { // the same two nodes mount the backup disk
+		tables += s.services.backups.table
 	}
+	n.Configure(s.listeners(node) + tables)
+	s.Stop(n)
+	s.Start(n)
+	harness.Eventually(s.t, "all replicas", s.inSync)
 }
 
 func (s *site) createConnectors() {
@@ -127,10 +181,15 @@ func (s *site) createConnectors() {
 	s.CLI("transform", "create", "clean", "--from", "raw", "--to", "clean", "--jq", cleanExpression)
 	s.CLI("transform", "create", "windows", "--from", "clean", "--to", "windows", "--steps", harness.File(s.t, "steps.toml", windowSteps))
 	s.CLI("transform", "create", "copy", "--from", "fast", "--to", "copy", "--jq", ".")
-	s.CLI("connect", "create", "hook", "--type", "http-sink", "url=http://"+s.links["hook"].address, "topics="+strings.Join(outbound["hook"], ","))
-	s.CLI("connect", "create", "cloud", "--type", "uplink", "bootstrap.servers="+s.links["cloud"].address, "site="+siteName,
-		"topics="+strings.Join(outbound["cloud"], ","), "security.protocol=SASL_SSL", "ssl.truststore.certificates="+s.center.CA,
-		"sasl.mechanism=SCRAM-SHA-256", "sasl.username="+siteName, "sasl.password="+harness.Password)
+	s.CLI("connect", "create", "hook", "--type", "http-sink", "url=http://"+s.links["hook"].address, "topics="+strings.Join(s.outbound["hook"], ","))
+	s.createUplink("cloud")
+}
+
+// createUplink creates an uplink. All of them share the link "cloud".
+func (s *site) createUplink(name string, more ...string) {
+	s.CLI(append([]string{"connect", "create", name, "--type", "uplink", "bootstrap.servers=" + s.links["cloud"].address, "site=" + siteName,
+		"topics=" + strings.Join(s.outbound[name], ","), "security.protocol=SASL_SSL", "ssl.truststore.certificates=" + s.center.CA,
+		"sasl.mechanism=SCRAM-SHA-256", "sasl.username=" + siteName, "sasl.password=" + harness.Password}, more...)...)
 }
 
 // manage runs a subcommand of `cairn connect` for each connector. It retries, because a cluster that
@@ -166,12 +225,18 @@ func (s *site) finish() {
 	s.underLoad(func() {})
 	s.verifyTrail()
 	s.clearInboxes()
+	if s.services != nil {
+		s.awaitRetained(s.audited["mqtt"], nil)
+		s.rehearseRestore()
+	}
 	if !strings.Contains(strings.Join(ledger.IDs(s.audited["windows"]), " "), "Anomaly:true") {
 		s.t.Error("the readings have caused no anomaly, so that step is untested")
 	}
 	inputs := 0
-	for _, f := range s.feeds {
-		inputs += len(f.inputs())
+	for topic := range s.topics {
+		if f := s.feeds[topic]; f != nil {
+			inputs += len(f.inputs())
+		}
 	}
 	s.t.Logf("%d inputs are accounted for", inputs)
 }

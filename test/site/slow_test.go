@@ -4,6 +4,7 @@ package site
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -35,21 +36,28 @@ func (s *site) keepsServing(except ...string) {
 		return s.lock.held()
 	})
 	s.advanceExcept(except)
+	if s.services != nil {
+		s.servicesKeepServing()
+	}
 	fast, raw := s.feeds["fast"].recent(), s.feeds["raw"].recent()
 	clean := expectClean(s.awaitRecords(snapshot{"raw": raw, "copy": fast})["raw"])
 	harness.Eventually(s.t, "records at the center and the webhook", func() error {
 		center, err := s.read(s.remote, siteName+".", "clean", "fast")
-		for _, hop := range []ledger.Hop{
-			{Name: "clean at the center", In: clean, Out: ledger.IDs(center["clean"])},
-			{Name: "fast at the center", In: fast, Out: ledger.IDs(center["fast"])},
-			{Name: "fast at the webhook", In: fast, Out: ledger.IDs(s.webhook.received()["fast"])},
-		} {
-			if missing := hop.Compare().Missing; err == nil && len(missing) > 0 {
-				err = fmt.Errorf("%s lacks %d records", hop.Name, len(missing))
-			}
-		}
-		return err
+		return errors.Join(err, allArrived(
+			ledger.Hop{Name: "clean at the center", In: clean, Out: ledger.IDs(center["clean"])},
+			ledger.Hop{Name: "fast at the center", In: fast, Out: ledger.IDs(center["fast"])},
+			ledger.Hop{Name: "fast at the webhook", In: fast, Out: ledger.IDs(s.webhook.received()["fast"])},
+		))
 	})
+}
+
+func allArrived(hops ...ledger.Hop) error {
+	for _, hop := range hops {
+		if missing := hop.Compare().Missing; len(missing) > 0 {
+			return fmt.Errorf("%s lacks %d records", hop.Name, len(missing))
+		}
+	}
+	return nil
 }
 
 // shows returns an error unless a node has a finding. Unlike findings, it lets the nodes disagree.
@@ -69,6 +77,9 @@ func feedsOf(node int) []string {
 
 // hangDisk blocks the writes of one node until the others have taken over. The writes then complete.
 func (s *site) hangDisk(st step) {
+	if s.services != nil { // a subscriber has no timeout, so the node must serve or disconnect it
+		s.movePanel(st.node)
+	}
 	s.disturb(step{}, func() {
 		s.Nodes[st.node].Disk.Freeze()
 		for _, n := range s.Nodes {

@@ -44,7 +44,7 @@ func TestWear(t *testing.T) {
 	if *wearReadings <= 0 {
 		t.Skip("this benchmark runs with -site.wear 120")
 	}
-	s := startSite(t)
+	s := startSite(t, false)
 	s.manage("pause", "hook")
 	if *wearInterval > 0 {
 		s.retry("transform", "alter", "clean", "--commit-interval", wearInterval.String())
@@ -98,18 +98,28 @@ func (s *site) writes() map[string]float64 {
 		harness.Must(s.t, err)
 		bytes, bytesErr := device.Written()
 		flushes, flushesErr := device.Flushes()
-		response, err := n.Request(http.MethodGet, "/metrics", "", nil)
-		harness.Must(s.t, bytesErr, flushesErr, err)
-		metrics, err := io.ReadAll(response.Body)
-		harness.Must(s.t, err, response.Body.Close())
+		harness.Must(s.t, bytesErr, flushesErr)
 		sums[deviceBytes] += float64(bytes)
 		sums[deviceFlushes] += float64(flushes)
-		for line := range strings.Lines(string(metrics)) {
-			if fields := strings.Fields(line); len(fields) >= 2 {
-				name, _, _ := strings.Cut(fields[0], "{")
-				value, _ := strconv.ParseFloat(fields[len(fields)-1], 64) // comments have no value
-				sums[name] += value
-			}
+		for name, value := range s.metrics(n) {
+			sums[name] += value
+		}
+	}
+	return sums
+}
+
+// metrics returns a node's metrics, summed over their labels.
+func (s *site) metrics(n *harness.Node) map[string]float64 {
+	response, err := n.Request(http.MethodGet, "/metrics", "", nil)
+	harness.Must(s.t, err)
+	metrics, err := io.ReadAll(response.Body)
+	harness.Must(s.t, err, response.Body.Close())
+	sums := map[string]float64{}
+	for line := range strings.Lines(string(metrics)) {
+		if fields := strings.Fields(line); len(fields) >= 2 {
+			name, _, _ := strings.Cut(fields[0], "{")
+			value, _ := strconv.ParseFloat(fields[len(fields)-1], 64) // comments have no value
+			sums[name] += value
 		}
 	}
 	return sums
