@@ -136,7 +136,7 @@ type redirects struct {
 
 func (r *redirects) leader(p group.Partition, code int16) (id, epoch int32) {
 	node, epoch, ok := r.call.Redirect(r.snap, p.Topic, p.Number, code)
-	if !ok {
+	if !ok || r.call.Withdrawn() { // stale metadata would send the client back to this node
 		return -1, -1
 	}
 	if !slices.ContainsFunc(r.nodes, func(n kmsg.ShareFetchResponseNodeEndpoint) bool { return n.NodeID == node.NodeID }) {
