@@ -44,6 +44,11 @@ func (l *lan) ip(format string, args ...any) {
 }
 
 func newLAN(t *testing.T, nodes int, prefix ...string) *lan {
+	return newLANOf(t, harness.Config{Nodes: nodes, Prefix: prefix})
+}
+
+func newLANOf(t *testing.T, cfg harness.Config) *lan {
+	nodes := cfg.Nodes
 	l := &lan{cluster: &cluster{Cluster: harness.NewCluster(t, harness.Config{Name: "unused"}), t: t}}
 	l.Nodes = nil
 	// Without its own MAC address, a bridge takes that of a port.
@@ -59,7 +64,7 @@ func newLAN(t *testing.T, nodes int, prefix ...string) *lan {
 		if nodes > 1 {
 			flags = append(flags, "--join", strings.Join(members, ","))
 		}
-		n := l.Add(harness.Config{Prefix: slices.Concat(l.enter[id-1], prefix), Flags: flags})
+		n := l.Add(harness.Config{Prefix: slices.Concat(l.enter[id-1], cfg.Prefix), Flags: append(flags, cfg.Flags...), DiskBytes: cfg.DiskBytes})
 		n.Configure(`mqtt-listen = ":1883"`)
 		n.Kafka, n.HTTP = fmt.Sprint(subnet, id, ":9092"), fmt.Sprint(subnet, id, ":9600")
 	}
@@ -161,6 +166,20 @@ func TestFloatingAddressStaysWithTheNodeThatListens(t *testing.T) {
 	l.Start(listening)
 	l.settleOn(func() *harness.Node { return listening })
 	harness.Must(t, connect(t, floatingIP+":1883", login{}).publish("a"))
+}
+
+func TestNewNodesDoNotTakeTheHolderForAnotherMachine(t *testing.T) {
+	l := newLAN(t, 3)
+	l.Start()
+	l.settle()
+	for _, n := range l.Nodes {
+		awaitOutput(t, n, "holds the floating address", "doctor", "--json")
+		logged, err := os.ReadFile(n.Log)
+		harness.Must(t, err)
+		if strings.Contains(string(logged), "choose an unused address") {
+			t.Errorf("node %d has reported a foreign machine", n.ID)
+		}
+	}
 }
 
 func TestFloatingAddressServesOtherProtocols(t *testing.T) {

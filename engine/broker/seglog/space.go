@@ -171,9 +171,13 @@ func (d *Dir) short() bool {
 }
 
 // Space returns the size of the log's device, or 0 if that is unknown, and whether only the reserved
-// space is left.
+// space is left. The caller then refuses writes itself, so the directory becomes Full.
 func (v View) Space() (total uint64, short bool) {
 	d := v.log.dir
 	u, _ := d.fs.Usage(d.cfg.Path) // zero after an error
-	return u.Total, d.short()
+	if short = d.short(); short && !d.refuses.Load() {
+		d.allowance.Store(0)
+		_ = d.take(1, false) // fails like the append that the caller will not attempt
+	}
+	return u.Total, short
 }

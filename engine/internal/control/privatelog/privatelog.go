@@ -131,7 +131,8 @@ func (l Log) Trim(ctx context.Context, offset int64) {
 	l.replica.DeleteRecords(ctx, offset, func(int64, error) {})
 }
 
-// Space returns the size of the log's device, and whether the device is full. It may block.
+// Space returns the size of the log's device, and whether the device is full. If it is, the
+// controller soon moves the leadership to an in-sync replica that has space. Space may block.
 func (l Log) Space() (total uint64, full bool) {
 	if v := l.replica.View(); v.Err == nil {
 		return v.Log.Space()
