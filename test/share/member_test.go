@@ -114,7 +114,8 @@ func (m *member) fetch(req *kmsg.ShareFetchRequest) string {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
-				words = append(words, "fetch:"+codeName(p.ErrorCode), "ack:"+codeName(p.AcknowledgeErrorCode))
+				// Errors come first, because the order of partitions is unspecified.
+				words = slices.Insert(words, 1, "fetch:"+codeName(p.ErrorCode), "ack:"+codeName(p.AcknowledgeErrorCode))
 			}
 			decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, nil, nil)
 			harness.Must(m.t, decoded.Err)
