@@ -52,6 +52,11 @@ await() {
 	until out=$(eval "$1"); do sleep 0.1; done
 	echo "$out"
 }
+change() {
+	local left=$ATTEMPTS
+	while [ $((left -= 1)) -gt 0 ]; do "$@" && return; sleep 0.1; done
+	"$@"
+}
 on() { env -u CAIRN_BOOTSTRAP -u CAIRN_SERVERS -u CAIRN_HTTP CAIRN_DATA="$1" "${@:2}"; }
 try() { on "$@" >&2; echo $?; }
 api() { curl -fsS "http://$HTTP/api/v1/$1"; }

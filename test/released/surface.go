@@ -43,7 +43,7 @@ func (s *suite) checkSurface(ctx context.Context) error {
 			return s.look(ctx, dir, server, tool, lines)
 		}},
 		{"three servers of a zoo.cfg", func(ctx context.Context, dir, server, tool string) (Facts, error) {
-			return lookAtThree(ctx, dir, server, tool, three)
+			return s.lookAtThree(ctx, dir, server, tool, three)
 		}},
 	} {
 		var was Facts
@@ -119,7 +119,7 @@ func (s *suite) look(ctx context.Context, dir, server, tool string, lines []stri
 
 // lookAtThree starts three servers that a zoo.cfg sets up, runs the lines, and notes the pages and
 // words of a follower.
-func lookAtThree(ctx context.Context, dir, server, tool string, lines []string) (Facts, error) {
+func (s *suite) lookAtThree(ctx context.Context, dir, server, tool string, lines []string) (Facts, error) {
 	made, err := newEnsemble(dir, 3)
 	if err != nil {
 		return nil, err
@@ -138,8 +138,14 @@ func lookAtThree(ctx context.Context, dir, server, tool string, lines []string) 
 	if err != nil {
 		return nil, err
 	}
+	// Once per election timeout, a released leader briefly takes its followers for unreachable, and
+	// refuses membership changes. The new build must not.
+	attempts := "1"
+	if server == s.old {
+		attempts = "20"
+	}
 	env := []string{
-		"CAIRN_SERVERS=" + others[0].Client, "CAIRN_HTTP=" + others[0].HTTP, "LINE=" + line,
+		"CAIRN_SERVERS=" + others[0].Client, "CAIRN_HTTP=" + others[0].HTTP, "LINE=" + line, "ATTEMPTS=" + attempts,
 		fmt.Sprintf("LEADER=%d", leader.ID), fmt.Sprintf("FOLLOWER=%d", others[0].ID), fmt.Sprintf("OTHER=%d", others[1].ID),
 	}
 	f := Facts{}
