@@ -44,7 +44,7 @@
 //
 // TestLong has no faults. Nodes with 128 MiB each start as a basic site of the latest release, are
 // upgraded under load, and then get the services. Their settings are the defaults, apart from a
-// trusted clock and a backup every 30 s. Package trend judges their memory, descriptors, goroutines
+// trusted clock and a backup every 30 s. Package trend checks their memory, descriptors, goroutines
 // and internal topics. A log that fills no segment in time is reported as skipped, with its rate;
 // the keys that compaction would keep must level off nevertheless.
 //

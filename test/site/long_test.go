@@ -58,7 +58,7 @@ func TestLong(t *testing.T) {
 		for _, complaint := range console.close() {
 			t.Error(complaint)
 		}
-		usage.judge(t)
+		usage.check(t)
 	})
 	s.finish()
 	for _, n := range s.Nodes {

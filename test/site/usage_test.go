@@ -182,8 +182,8 @@ func (s *site) sampleKeys(u usage, topics map[string]map[string]string) {
 	}
 }
 
-// judge prints the series. One that the run was too short for is reported as a skipped test.
-func (u usage) judge(t *testing.T) {
+// check prints the series. One that the run was too short for is reported as a skipped test.
+func (u usage) check(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(u.series)) {
 		v := u.series[name]
 		peak := slices.Max(v.samples)

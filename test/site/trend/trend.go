@@ -21,7 +21,7 @@ const (
 	Undecided Verdict = "undecided"
 )
 
-// OfGauge judges a quantity that varies quickly, such as memory, by the medians of a run's quarters.
+// OfGauge evaluates a quantity that varies quickly, such as memory, by the medians of a run's quarters.
 // The first quarter is the warm-up. The quantity grows if the last quarter exceeds the second by more
 // than noise, unless that was a step which the third already had. So a steady leak is found if it
 // adds more than twice the noise during the run.
@@ -35,7 +35,7 @@ func OfGauge(samples []float64, noise float64) Verdict {
 	return Level
 }
 
-// OfLog judges the size of a log, which shrinks only by whole segments, and must do so before it
+// OfLog evaluates the size of a log, which shrinks only by whole segments, and must do so before it
 // reaches ceiling. It is level if it has shrunk or stood still in the second half of the run.
 func OfLog(samples []float64, ceiling float64) Verdict {
 	switch late := samples[len(samples)/2:]; {
