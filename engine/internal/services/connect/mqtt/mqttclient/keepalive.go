@@ -57,7 +57,11 @@ type pinger struct {
 
 // Run implements paho.Pinger.
 func (p pinger) Run(ctx context.Context, _ net.Conn, seconds uint16) error {
-	return p.conn.keepAlive(ctx, time.Duration(seconds)*time.Second, true)
+	err := p.conn.keepAlive(ctx, time.Duration(seconds)*time.Second, true)
+	if err != nil {
+		p.conn.fail(err) // Paho would close the connection first, and the read error could hide the cause
+	}
+	return err
 }
 
 // countedReads counts the bytes that arrive, also those of an incomplete packet.
