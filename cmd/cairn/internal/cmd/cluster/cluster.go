@@ -205,7 +205,7 @@ func printActs(out cli.Printer, got clusterState) error {
 	for _, a := range acts {
 		rows = append(rows, []any{a.At.Local().Format(time.DateTime), a.What})
 	}
-	return out.Table([]string{"WHEN", "DONE BY ITSELF"}, rows)
+	return out.Table([]string{"WHEN", "AUTOMATIC CHANGE"}, rows)
 }
 
 func clusterMembers() *cobra.Command {
