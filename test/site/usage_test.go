@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/test/bench/measure"
 	"cairn/test/harness"
@@ -26,6 +27,8 @@ const (
 	sampleInterval = 4700 * time.Millisecond
 	// reports is how often a run prints its samples, and counts the keys of compacted topics.
 	reports = 16
+	// shortAge replaces the segment age and the retention of internal topics.
+	shortAge = 5 * time.Minute
 
 	// The growth in half of a run that counts as noise.
 	memoryNoiseKiB, heapNoiseKiB    = 4096, 2048
@@ -62,6 +65,7 @@ func (s *site) watchUsage(duration time.Duration) usage {
 	u, began, cpu, tick := usage{duration, map[string]*series{}}, time.Now(), s.cpuTime(), time.Tick(sampleInterval)
 	for report := range reports {
 		internal := s.internalTopics()
+		s.shortenAges(internal)
 		var latest []string
 		for ; latest == nil || time.Since(began) < duration/reports*time.Duration(report+1); <-tick {
 			latest = nil
@@ -129,6 +133,33 @@ func (s *site) internalTopics() map[string]map[string]string {
 		return err
 	})
 	return all
+}
+
+// shortenAges makes the internal topics do in minutes what they otherwise do after a day or a week:
+// roll their segments, and drop tombstones, markers and old checkpoints.
+func (s *site) shortenAges(topics map[string]map[string]string) {
+	age := strconv.FormatInt(shortAge.Milliseconds(), 10)
+	for topic, settings := range topics {
+		retention := "delete.retention.ms"
+		if topic == "cairn-audit" {
+			retention = "retention.ms"
+		} else if settings["cleanup.policy"] != "compact" {
+			continue
+		}
+		if settings["segment.ms"] == age {
+			continue
+		}
+		admin := kadm.NewClient(s.Kafka(kgo.ClientID("__admin_client"))) // only this client ID may alter protected topics
+		harness.Eventually(s.t, "the new settings of "+topic, func() error {
+			changes := []kadm.AlterConfig{{Name: "segment.ms", Value: &age}, {Name: retention, Value: &age}}
+			altered, err := admin.AlterTopicConfigs(harness.Context(s.t), changes, topic)
+			if err != nil {
+				return err
+			}
+			return altered[0].Err
+		})
+		admin.Close()
+	}
 }
 
 // sampleLogs takes the size of each partition's largest replica.
