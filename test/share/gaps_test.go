@@ -90,6 +90,12 @@ func TestGapsDoNotStallAGroup(t *testing.T) {
 				q.produce("last")
 				sameValues(t, consume(q, len(want)), want)
 				q.awaitFinished()
+				harness.Eventually(t, "the finding", func() error {
+					out, _ := q.Nodes[0].TryCLI("", "doctor") // other cases have bad findings
+					_, rest, found := strings.Cut(strings.Join(strings.Fields(out), " "), "topic "+q.name+": compaction has removed up to ")
+					// Two copies of 300 records were replaced, of which the group had accepted 10.
+					return harness.Expect(name == "compaction" && strings.HasPrefix(rest, "590 ") || name != "compaction" && !found, "doctor prints %s", out)
+				})
 			})
 		}
 	}

@@ -106,6 +106,7 @@ func (w *Window) apply(now time.Duration, first, end int64, t int8) {
 	for i := range runs {
 		switch r := &runs[i]; t {
 		case Gap:
+			w.Counts.Missing += max(min(r.end, w.sparseEnd)-r.first, 0)
 			w.set(r, finished)
 		case Accept:
 			w.Counts.Accepted += r.size()

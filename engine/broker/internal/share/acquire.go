@@ -21,6 +21,8 @@ type Batch struct {
 	First, End int64
 	// Hidden is set if the batch is empty, or aborted under read_committed.
 	Hidden bool
+	// Sparse is set if some of its offsets have no record.
+	Sparse bool
 }
 
 // Range is a range of offsets, including Last, with their delivery count.
@@ -57,12 +59,21 @@ func (w *Window) Acquire(now time.Duration, d Demand, batches []Batch) []Range {
 	defer w.tidy()
 	first := w.firstAvailable()
 	if !slices.ContainsFunc(batches, func(b Batch) bool { return !b.Hidden }) {
-		w.skip(first, batches[len(batches)-1].End, available)
+		for _, b := range batches {
+			w.Counts.Missing += w.skip(first, b.First, available)
+			w.skipHidden(b, first, b.End)
+			first = b.End
+		}
 		return nil
 	}
 	if b := batches[0]; b.First > first {
-		w.skip(first, b.First, available)
+		w.Counts.Missing += w.skip(first, b.First, available)
 		return nil
+	}
+	for i, b := range batches {
+		if b.Sparse || i > 0 && b.First > batches[i-1].End {
+			w.sparseEnd = max(w.sparseEnd, b.End)
+		}
 	}
 	a := acquisition{Demand: d, w: w, deadline: now + w.Rules.Lock, batches: batches, end: batches[len(batches)-1].End}
 	var grows bool
@@ -74,6 +85,13 @@ func (w *Window) Acquire(now time.Duration, d Demand, batches []Batch) []Range {
 		a.fresh()
 	}
 	return a.ranges
+}
+
+// skipHidden finishes the available offsets of a hidden batch that lie in a range.
+func (w *Window) skipHidden(b Batch, first, end int64) {
+	if n := w.skip(max(first, b.First), min(end, b.End), available); b.Sparse {
+		w.Counts.Missing += n
+	}
 }
 
 func (w *Window) firstAvailable() int64 {
@@ -189,7 +207,7 @@ func (a *acquisition) lock(first, end int64) {
 			break
 		}
 		if b.Hidden {
-			a.w.skip(max(first, b.First), min(end, b.End), available)
+			a.w.skipHidden(b, first, end)
 		}
 	}
 	runs := a.w.cut(first, end)

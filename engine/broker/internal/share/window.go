@@ -42,6 +42,8 @@ type Counts struct {
 	Expired int64
 	// Skipped offsets precede the offset at which the group began. The caller counts them.
 	Skipped int64
+	// Missing offsets were in the log's range, but had no record when their turn came.
+	Missing int64
 }
 
 // unit is a range of offsets that was first acquired together, which Kafka calls an in-flight
@@ -80,6 +82,8 @@ type Window struct {
 	// not finished.
 	runs    []run
 	version uint64
+	// sparseEnd follows all offsets that Acquire has found without a record. A later Gap is a marker.
+	sparseEnd int64
 }
 
 // Version returns a number that increases whenever the State changes.

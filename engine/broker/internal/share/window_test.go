@@ -29,6 +29,46 @@ func fetch(w *Window, now time.Duration, d Demand, log ...Batch) []Range {
 	}
 }
 
+func TestEachMissingOffsetIsCountedOnce(t *testing.T) {
+	for seed := range uint64(200) {
+		r, w := rand.New(rand.NewPCG(seed, 0)), &Window{Rules: defaults}
+		w.Rules.DeliveriesMax = 1000
+		var log []Batch
+		present, end := map[int64]bool{}, int64(0)
+		for range 10 {
+			b := Batch{First: end + r.Int64N(3), Hidden: true}
+			b.End = b.First + 1 + r.Int64N(4)
+			for end = b.First; end < b.End; end++ {
+				if r.IntN(2) == 0 {
+					present[end], b.Hidden = true, false
+				} else {
+					b.Sparse = true
+				}
+			}
+			log = append(log, b)
+		}
+		log = append(log, Batch{First: end, End: end + 1}) // a transaction marker
+		for w.start <= end {
+			for _, got := range fetch(w, 1, Demand{Member: "a", RecordsMax: 1 + r.Int64N(8), Exact: seed%2 == 0}, log...) {
+				for at := got.First; at <= got.Last; at++ {
+					kind := Gap
+					if r.IntN(4) == 0 {
+						kind = Release
+					} else if present[at] {
+						kind = Accept
+					}
+					if err, why := w.Acknowledge(1, "a", []Acknowledgement{{at, at, []int8{kind}}}); err != nil {
+						t.Fatalf("seed %d: %s", seed, why)
+					}
+				}
+			}
+		}
+		if want := end - int64(len(present)); w.Counts.Missing != want {
+			t.Fatalf("seed %d: %d offsets are counted as missing, want %d", seed, w.Counts.Missing, want)
+		}
+	}
+}
+
 func TestRedeliveryIsolatesAPoisonRecord(t *testing.T) {
 	w, seen := &Window{Rules: defaults}, ""
 	for range 6 {

@@ -27,6 +27,8 @@ type Report struct {
 	// were removed from the log before their delivery. Skipped records were in the log when the
 	// group began at its end. The numbers include offsets without a record.
 	Exhausted, Rejected, Expired, Skipped int64
+	// Compacted records were removed by compaction before the group had finished them.
+	Compacted int64
 	// DeadLetterError says why DeadLettersWaiting records cannot be archived, and StateError why
 	// the coordinator does not load or store the state. Each is empty while there is no such
 	// problem.
@@ -48,7 +50,7 @@ type reportKey struct {
 // ledger holds the metrics and reports.
 type ledger struct {
 	delivered, accepted, released, rejected, timedOut, exhausted, expired, skipped *observe.Counter
-	letters, uncopied, letterFailures, storeFailures                               *observe.Counter
+	compacted, letters, uncopied, letterFailures, storeFailures                    *observe.Counter
 
 	mu      sync.Mutex // protects reports; nothing else is locked while it is held
 	reports map[reportKey]*Report
@@ -62,6 +64,7 @@ func (s *Server) openMetrics() {
 	l.reports = map[reportKey]*Report{}
 	l.delivered, l.accepted, l.released, l.rejected = records("delivered"), records("accepted"), records("released"), records("rejected")
 	l.timedOut, l.exhausted, l.expired, l.skipped = records("timed_out"), records("exhausted"), records("expired"), records("skipped")
+	l.compacted = records("compacted")
 	l.letters, l.uncopied = m.Counter("cairn_share_dead_letters_total"), m.Counter("cairn_share_dead_letters_uncopied_total")
 	l.letterFailures, l.storeFailures = m.Counter("cairn_share_dead_letter_failures_total"), m.Counter("cairn_share_state_failures_total")
 	m.Gauge("cairn_share_memory_bytes", func() float64 { return float64(s.bytes.Load()) })
@@ -80,7 +83,7 @@ func (s *Server) Reports() (all []Report) {
 	defer l.mu.Unlock()
 	for key, r := range l.reports {
 		t := live(snap.TopicByID(key.Topic))
-		if t == nil || now-r.changed > reportLife || r.Exhausted+r.Rejected+r.Expired+r.Skipped == 0 && r.DeadLetterError+r.StateError+r.BlockedBy == "" {
+		if t == nil || now-r.changed > reportLife || r.Exhausted+r.Rejected+r.Expired+r.Skipped+r.Compacted == 0 && r.DeadLetterError+r.StateError+r.BlockedBy == "" {
 			delete(l.reports, key)
 			continue
 		}
@@ -102,18 +105,28 @@ func (l *ledger) count(p *partition, c share.Counts) {
 	l.exhausted.AddInt64(c.Exhausted)
 	l.expired.AddInt64(c.Expired)
 	l.skipped.AddInt64(c.Skipped)
-	if c.Exhausted+c.Rejected+c.Expired+c.Skipped == 0 {
+	if c.Missing > 0 && !p.compacted() {
+		c.Missing = 0 // a restore leaves gaps for markers, and corruption has its own findings
+	}
+	l.compacted.AddInt64(c.Missing)
+	if c.Exhausted+c.Rejected+c.Expired+c.Skipped+c.Missing == 0 {
 		return
 	}
 	now := p.s.now()
 	l.update(p, true, func(r *Report) {
 		r.Exhausted, r.Rejected, r.Expired = r.Exhausted+c.Exhausted, r.Rejected+c.Rejected, r.Expired+c.Expired
+		r.Compacted += c.Missing
 		if r.Skipped += c.Skipped; c.Exhausted+c.Expired+c.Skipped > 0 {
 			r.lost = now
 		} else if now-r.lost > reportLife { // daily rejections must not keep an old loss in the report
 			r.Exhausted, r.Expired, r.Skipped = 0, 0, 0
 		}
 	})
+}
+
+func (p *partition) compacted() bool {
+	t := p.s.deps.Catalog().TopicByID(p.id.Topic)
+	return t != nil && t.Settings.Compact
 }
 
 // update changes a partition's report. Only an incident creates a report or extends its life.

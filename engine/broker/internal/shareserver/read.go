@@ -143,7 +143,9 @@ func readBatches(v *replica.View, first, end int64, committed bool, limit readLi
 			break
 		}
 		at += h.Size()
-		r.batches = append(r.batches, share.Batch{First: h.BaseOffset, End: h.NextOffset(), Hidden: h.Count == 0 || isAborted(&h, aborted)})
+		r.batches = append(r.batches, share.Batch{
+			First: h.BaseOffset, End: h.NextOffset(), Hidden: h.Count == 0 || isAborted(&h, aborted), Sparse: int64(h.Count) < h.NextOffset()-h.BaseOffset,
+		})
 		r.sizes = append(r.sizes, h.Size())
 	}
 	if err != nil || len(r.batches) == 0 {

@@ -21,6 +21,8 @@ const (
 	codeRejected doctor.Code = "share-records-rejected"
 	// In the last day, records were deleted before a share group had finished them.
 	codeExpired doctor.Code = "share-records-expired"
+	// In the last day, a share group has missed records that compaction had removed.
+	codeCompacted doctor.Code = "share-records-compacted"
 	// In the last day, a share group has begun at the end of a partition that already had records.
 	codeSkipped doctor.Code = "share-records-skipped"
 	// A share group cannot write to its dead-letter topic. Its deliveries will stop.
@@ -84,6 +86,7 @@ func sumByTopic(reports []broker.ShareReport) (sums []broker.ShareReport) {
 		sum.Exhausted += r.Exhausted
 		sum.Rejected += r.Rejected
 		sum.Skipped += r.Skipped
+		sum.Compacted += r.Compacted
 		sum.Expired += r.Expired
 		sum.DeadLettersWaiting += r.DeadLettersWaiting
 		sum.DeadLetterError, sum.StateError = cmp.Or(sum.DeadLetterError, r.DeadLetterError), cmp.Or(sum.StateError, r.StateError)
@@ -118,6 +121,10 @@ func findingsOf(node int32, r broker.ShareReport) (found []doctor.Finding) {
 	if r.Exhausted > 0 {
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeExhausted, Effect: "dropped", Records: r.Exhausted},
 			"up to %s reached the delivery limit; check the workers' logs, and set errors.deadletterqueue.topic.name to keep such records", plural.Count(r.Exhausted, "record"))
+	}
+	if r.Compacted > 0 {
+		add(doctor.Finding{Grade: doctor.Note, Code: codeCompacted, Effect: "dropped", Records: r.Compacted},
+			"compaction has removed up to %s; if each record is a job, set the topic's cleanup.policy=delete", plural.Count(r.Compacted, "unfinished record"))
 	}
 	if r.Skipped > 0 {
 		add(doctor.Finding{Grade: doctor.Note, Code: codeSkipped},
