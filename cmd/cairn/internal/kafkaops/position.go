@@ -102,11 +102,13 @@ func ListSpans(ctx context.Context, client *kgo.Client, topics []string, partiti
 	var startErr error
 	switch from.Kind {
 	case atTime:
-		starts, startErr = adm.ListOffsetsAfterMilli(ctx, from.millis, topics...)
+		starts, startErr = AwaitOffsets(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+			return adm.ListOffsetsAfterMilli(ctx, from.millis, topics...)
+		}, topics...)
 	default:
 		starts, startErr = adm.ListStartOffsets(ctx, topics...)
 	}
-	ends, endErr := listEnds(ctx, topics...)
+	ends, endErr := AwaitOffsets(ctx, listEnds, topics...)
 	for _, topic := range topics {
 		numbers, err := SelectPartitions(details[topic], partitions)
 		if err != nil {

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"cairn/cmd/cairn/internal/kafkaops"
 )
 
 // consumerGroupLag returns the lag of a group that uses the consumer protocol (KIP-848). kadm's Lag
@@ -38,7 +40,7 @@ func consumerGroupLag(ctx context.Context, adm *kadm.Client, name string) (kadm.
 		return g, err
 	}
 	starts, startErr := adm.ListStartOffsets(ctx, topics.Topics()...)
-	ends, endErr := adm.ListEndOffsets(ctx, topics.Topics()...)
+	ends, endErr := kafkaops.AwaitOffsets(ctx, adm.ListEndOffsets, topics.Topics()...)
 	if err := errors.Join(startErr, endErr); err != nil {
 		return g, err
 	}
@@ -50,7 +52,9 @@ func consumerGroupLag(ctx context.Context, adm *kadm.Client, name string) (kadm.
 			l.Commit, from.Offset = c.Offset, c.At
 		}
 		l.End, _ = ends.Lookup(topic, partition)
-		l.Lag = max(l.End.Offset-from.Offset, 0)
+		if l.Lag = max(l.End.Offset-from.Offset, 0); l.End.Err != nil {
+			l.Lag = -1 // unknown, as kadm reports it for a classic group
+		}
 		if g.Lag[topic] == nil {
 			g.Lag[topic] = map[int32]kadm.GroupMemberLag{}
 		}

@@ -3,11 +3,13 @@ package group
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
@@ -31,7 +33,7 @@ func describeShareGroup(ctx context.Context, out cli.Printer, adm *kadm.Client, 
 	offsets := described[g.GroupID].Offsets
 	var ends kadm.ListedOffsets
 	if len(offsets) > 0 {
-		ends, _ = adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(offsets))...) // a partition may be offline
+		ends, _ = kafkaops.AwaitOffsets(ctx, adm.ListEndOffsets, slices.Collect(maps.Keys(offsets))...) // a partition may be offline
 	}
 	members := map[kafkaops.TopicPartition]int{}
 	for _, m := range g.Members {
@@ -69,5 +71,8 @@ func setOffsets(ctx context.Context, adm *kadm.Client, name string, offsets kadm
 		return adm.CommitAllOffsets(ctx, name, offsets)
 	}
 	results, err := adm.AlterShareGroupOffsets(ctx, name, offsets)
+	if errors.Is(err, kerr.UnsupportedVersion) { // kadm drops the broker's message
+		return errors.New("share groups need all nodes to support them, also if a node is offline: find it with `cairn cluster members`, and upgrade or remove it")
+	}
 	return cmp.Or(err, results.Error())
 }

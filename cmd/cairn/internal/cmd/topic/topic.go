@@ -148,7 +148,7 @@ func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, confi
 	if err != nil {
 		return fmt.Errorf("read start offsets: %w", err)
 	}
-	ends, err := adm.ListEndOffsets(c.Context(), t.Topic)
+	ends, err := kafkaops.AwaitOffsets(c.Context(), adm.ListEndOffsets, t.Topic)
 	if err != nil {
 		return fmt.Errorf("read end offsets: %w", err)
 	}
