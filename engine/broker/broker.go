@@ -143,6 +143,8 @@ type Deps struct {
 	Certificates Certificates
 	// Removed, if set, reports whether an offline broker was permanently removed from the cluster.
 	Removed func(broker int32) bool
+	// NotUpgraded, if set, returns the members that last recorded an older release.
+	NotUpgraded func() []int32
 	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back. The
 	// commit journal is not used before, because the previous version may be unable to replay it.
 	UpdateKept <-chan struct{}
@@ -249,7 +251,7 @@ func (b *Broker) openCatalog() error {
 		},
 		controller.Deps{
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,
-			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed,
+			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, NotUpgraded: b.deps.NotUpgraded,
 		})
 	b.router.Local = b.controller
 	b.onClose("controller", func() error { b.controller.Close(); return nil })

@@ -15,6 +15,8 @@ type Private struct {
 	Runtime mailbox.Runtime
 	// KeptClock is Deps.KeptClock.
 	KeptClock func(clock.Now) bool
+	// CheckFeature is catalog.Snapshot.CheckFeature for the current metadata.
+	CheckFeature func(feature string) error
 	// Ensure asks the controller to create the topic, unless it exists.
 	Ensure func(topic string, done func(error))
 	// Watch sets the one function that is called after each change of the metadata, and when this
@@ -26,7 +28,8 @@ type Private struct {
 func PrivateOf(b *Broker) Private {
 	return Private{
 		Runtime: b.deps.Runtime, KeptClock: b.deps.KeptClock, Ensure: b.router.EnsureTopic,
-		Watch: func(changed func()) { b.private.changed.Store(&changed) },
+		CheckFeature: func(feature string) error { return b.Catalog().CheckFeature(feature, b.deps.notUpgraded()) },
+		Watch:        func(changed func()) { b.private.changed.Store(&changed) },
 	}
 }
 

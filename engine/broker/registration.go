@@ -66,6 +66,13 @@ func (d *Deps) features() map[string][2]int16 {
 	return features
 }
 
+func (d *Deps) notUpgraded() []int32 {
+	if d.NotUpgraded == nil {
+		return nil
+	}
+	return d.NotUpgraded()
+}
+
 // updateKept reports whether the running version can no longer be rolled back automatically.
 func (d *Deps) updateKept() bool {
 	select {

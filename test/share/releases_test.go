@@ -48,7 +48,13 @@ func TestShareGroupsNeedAllNodesUpgraded(t *testing.T) {
 	q.restartWith(first, current)
 	q.restartWith(q.Nodes[1], current)
 	refused()
-	q.restartWith(last, current)
+	q.Stop(last)
+	harness.Eventually(t, "the refusal", prints(first, "group reset jobs --share --topic jobs --to start", "a node is offline"))
+	harness.Must(t, prints(first, "consume jobs --share jobs --max 1", "node 3 is offline")(),
+		prints(first, "group alter jobs --config errors.deadletterqueue.topic.name=dlq.jobs", "node 3 is offline")())
+	last.Use(current)
+	q.Start(last)
+	q.AwaitBrokers()
 	harness.Eventually(t, "the reset", prints(first, "group reset jobs --share --topic jobs --to start", "PARTITION"))
 	harness.Eventually(t, "the first record", prints(first, "consume jobs --share jobs --max 1 --json", `"offset":0`))
 	for p := range 3 { // keeps the coordinator on an upgraded node

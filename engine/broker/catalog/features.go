@@ -50,8 +50,9 @@ func (s *Snapshot) Level(feature string) int16 {
 }
 
 // CheckFeature returns nil if a feature may create its first state: every registered broker supports
-// the feature, and none may still roll its update back. Otherwise the error says what to do.
-func (s *Snapshot) CheckFeature(feature string) error {
+// the feature, none may still roll its update back, and CheckOffline passes. Otherwise the error says
+// what to do.
+func (s *Snapshot) CheckFeature(feature string, notUpgraded []int32) error {
 	if s.BrokerCount() == 0 {
 		return errors.New("the cluster is starting: retry in a few seconds")
 	}
@@ -61,6 +62,17 @@ func (s *Snapshot) CheckFeature(feature string) error {
 		}
 		if _, trial := b.Features[Trial]; trial {
 			return fmt.Errorf("node %d may still roll its update back: retry in a few minutes", b.ID)
+		}
+	}
+	return s.CheckOffline(notUpgraded)
+}
+
+// CheckOffline returns an error if a node that last recorded an older release is offline. For an
+// online node, its registration is more recent than that record.
+func (s *Snapshot) CheckOffline(notUpgraded []int32) error {
+	for _, id := range notUpgraded {
+		if s.Broker(id) == nil {
+			return fmt.Errorf("node %d is offline and last ran an older release: upgrade and start it, or remove it with `cairn cluster remove %d`", id, id)
 		}
 	}
 	return nil

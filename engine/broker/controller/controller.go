@@ -64,6 +64,8 @@ type Deps struct {
 	// Removed reports whether an offline broker has been permanently removed from the cluster. It
 	// must not block, and may be nil.
 	Removed func(broker int32) bool
+	// NotUpgraded, if set, returns the members that last recorded an older release.
+	NotUpgraded func() []int32
 	// Ensure, if set, replaces EnsureTopic in AutoCreate. It forwards the request to the active
 	// controller, which may be on another node.
 	Ensure func(name string, done func(error))

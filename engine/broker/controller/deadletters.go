@@ -11,7 +11,7 @@ import (
 
 // checkDeadLetterSettings validates the dead-letter settings among the next overrides of a group.
 // A controller with an older release could not alter a group that has such a setting.
-func checkDeadLetterSettings(s *catalog.Snapshot, current, next map[string]string) *Error {
+func checkDeadLetterSettings(s *catalog.Snapshot, f *facts, current, next map[string]string) *Error {
 	if name := next[settings.DeadLetterTopic]; name != current[settings.DeadLetterTopic] {
 		if refused := checkDeadLetterName(s, strings.TrimSpace(name)); refused != nil {
 			return refused
@@ -20,7 +20,7 @@ func checkDeadLetterSettings(s *catalog.Snapshot, current, next map[string]strin
 	for _, name := range []string{settings.DeadLetterTopic, settings.DeadLetterCopy} {
 		_, had := current[name]
 		if _, has := next[name]; has && !had {
-			if err := s.CheckFeature(catalog.ShareGroups); err != nil {
+			if err := s.CheckFeature(catalog.ShareGroups, f.notUpgraded()); err != nil {
 				return refuse(kerr.InvalidConfig, "%s cannot be set, because %v.", name, err)
 			}
 		}

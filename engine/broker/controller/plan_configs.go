@@ -83,7 +83,7 @@ func (a *alteration) resource(w *work, f *facts, r ResourceChange) *Error {
 	case BrokerLoggerResource:
 		return refuse(kerr.InvalidRequest, "cairn has no named loggers; set the log level with --log-level.")
 	case GroupResource:
-		return a.group(w, r)
+		return a.group(w, f, r)
 	case ClientMetricsResource:
 		return refuse(kerr.InvalidRequest, "cairn does not support settings for resource type %d.", r.Type)
 	}
@@ -249,7 +249,7 @@ func (a *alteration) broker(w *work, r ResourceChange) *Error {
 // name becomes a znode name.
 const groupNameMax = 1000
 
-func (a *alteration) group(w *work, r ResourceChange) *Error {
+func (a *alteration) group(w *work, f *facts, r ResourceChange) *Error {
 	if r.Name == "" {
 		return refuse(kerr.InvalidRequest, "Default group resources are not allowed.")
 	}
@@ -264,7 +264,7 @@ func (a *alteration) group(w *work, r ResourceChange) *Error {
 	if err := w.now.Settings.ValidateGroup(next); err != nil {
 		return refuse(kerr.InvalidConfig, "%v", err)
 	}
-	if refused := checkDeadLetterSettings(w.now, current, next); refused != nil {
+	if refused := checkDeadLetterSettings(w.now, f, current, next); refused != nil {
 		return refused
 	}
 	path := catalog.GroupConfigPath(r.Name)

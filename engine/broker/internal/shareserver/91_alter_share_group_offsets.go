@@ -26,8 +26,8 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 		return
 	}
 	admitted := s.admit(c, acl.Read, req.GroupID)
-	if !s.supported() {
-		admitted = errUnsupported()
+	if !admitted.failed() {
+		admitted = s.checkReleases()
 	}
 	q, resp := &sharegroup.AlterOffsets{Target: group.To(req.GroupID)}, new(kmsg.AlterShareGroupOffsetsResponse)
 	for _, asked := range req.Topics {

@@ -62,6 +62,8 @@ type Deps struct {
 	Clock    clock.Clock
 	Observer *observe.Observer
 	Catalog  func() *catalog.Snapshot
+	// NotUpgraded returns the members that last recorded an older release.
+	NotUpgraded func() []int32
 	// Recent calls back once Catalog is up to date, which may be never.
 	Recent func(func(error))
 	// Coordinator submits a request to this node's group coordinator.
@@ -189,6 +191,17 @@ func (s *Server) supported() bool {
 
 func errUnsupported() failure {
 	return fail(kerr.UnsupportedVersion, "Share groups are unavailable until all nodes run a release that supports them.")
+}
+
+// checkReleases guards the requests that can create a group. Unlike supported, it covers offline nodes.
+func (s *Server) checkReleases() failure {
+	if !s.supported() {
+		return errUnsupported()
+	}
+	if err := s.deps.Catalog().CheckOffline(s.deps.NotUpgraded()); err != nil {
+		return fail(kerr.UnsupportedVersion, "Share groups need all nodes to support them, but "+err.Error()+".")
+	}
+	return failure{}
 }
 
 // admit checks that the client may use the group.

@@ -32,7 +32,7 @@ type Topic struct {
 
 // Create creates the topic unless it exists. It does not block, and calls done once.
 func (t Topic) Create(done func(error)) {
-	if err := t.Broker.Catalog().CheckFeature(t.Feature); err != nil {
+	if err := broker.PrivateOf(t.Broker).CheckFeature(t.Feature); err != nil {
 		done(err)
 		return
 	}

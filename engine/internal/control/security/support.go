@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/auth/policy"
@@ -13,16 +12,7 @@ import (
 	"cairn/engine/internal/control/metastore"
 )
 
-// featuresPath has a child znode, named by node ID, for each member that has run a release with
-// support for the policy. Online members are asked directly; this record is for offline members.
-const featuresPath = "/cairn/features"
-
-// features is the data of a znode under featuresPath.
-const features = "security-policy"
-
-func featurePath(node uint64) string { return featuresPath + "/" + strconv.FormatUint(node, 10) }
-
-// publishSupport records that this node supports the policy, unless the tree says so already. It
+// publishSupport records what this node's release supports, unless the tree says so already. It
 // does not block, and it retries until the ensemble has a leader. A version on trial records
 // nothing, because its node may go offline in order to roll back.
 func (s *Service) publishSupport() {
@@ -30,15 +20,15 @@ func (s *Service) publishSupport() {
 		return
 	}
 	s.deps.Ensemble.ReadIndex(func(_ uint64, err error) {
-		if err != nil || s.hasPublishedSupport(uint64(s.cfg.NodeID)) {
+		if err != nil || s.publishedSupport(uint64(s.cfg.NodeID)) == metastore.Support {
 			return
 		}
-		s.store.Propose(metastore.Upsert(featurePath(uint64(s.cfg.NodeID)), []byte(features)), func(err error) {
+		s.store.Propose(metastore.Upsert(metastore.SupportPath(uint64(s.cfg.NodeID)), []byte(metastore.Support)), func(err error) {
 			switch {
 			case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader), errors.Is(err, ensemble.ErrNoQuorum):
 				s.publishSupport()
 			case err != nil && !errors.Is(err, ensemble.ErrClosed):
-				s.deps.Log.Warn("cannot record that this node supports a security policy; the next start will retry", "error", err)
+				s.deps.Log.Warn("cannot record which features this node supports; the next start will retry", "error", err)
 			}
 		})
 	})
@@ -62,9 +52,9 @@ func (s *Service) publishSupportAfterTrial() {
 	}
 }
 
-func (s *Service) hasPublishedSupport(node uint64) bool {
-	data, _ := s.store.Read(featurePath(node)) // after an error, support counts as unknown
-	return len(data) > 0
+func (s *Service) publishedSupport(node uint64) string {
+	data, _ := s.store.Read(metastore.SupportPath(node)) // after an error, support counts as unknown
+	return string(data)
 }
 
 // CheckSupported returns an error if some member, online or offline, may run a release that would
@@ -119,7 +109,7 @@ func (s *Service) checkSupported(nodes []Node) error {
 		case n.report.MayRollBack:
 			errs = append(errs, fmt.Errorf("node %d has just been updated and may still roll back to an older release, which does not support this change: "+
 				"try again when the update is permanent, which takes about two minutes; `cairn machine status` shows the update's state", n.ID))
-		case n.State == Offline && !s.hasPublishedSupport(n.ID):
+		case n.State == Offline && s.publishedSupport(n.ID) == "":
 			errs = append(errs, fmt.Errorf("node %d is offline and may run an older release, which does not support this change: start this release on that node, or remove the node with `cairn cluster remove %d`", n.ID, n.ID))
 		}
 	}

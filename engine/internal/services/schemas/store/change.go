@@ -154,7 +154,7 @@ func (s *Store) prepare(ctx context.Context, v *view) (*catalog.Topic, error) {
 // CheckWritable returns a *subjects.Error if an older node or another registry rules out changes.
 // Any other error means that this is not known.
 func (s *Store) CheckWritable(ctx context.Context) error {
-	if err := s.deps.Catalog().CheckFeature(catalog.Schemas); err != nil {
+	if err := s.deps.Catalog().CheckFeature(catalog.Schemas, s.deps.Tree.NotUpgraded()); err != nil {
 		return subjects.Unavailable.Errorf("The schema registry is read-only for now, because %v", err)
 	}
 	// A group does not name its topic. So it counts only if cairn was not the last to write.
