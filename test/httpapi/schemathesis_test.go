@@ -21,6 +21,7 @@ var excluded = map[string]string{
 	"enableSecurity": "locks out the clients of the test",
 	"inviteNodes":    "restarts the node",
 	"tailLogs":       "never returns",
+	"tailMQTT":       "never returns",
 	"tailRecords":    "never returns",
 	"watchZnode":     "never returns",
 }
@@ -49,7 +50,7 @@ func TestSchemathesis(t *testing.T) {
 }
 
 func schemathesis(t *testing.T, configuration string, flags ...string) {
-	n := newNode(t, withAuthorizer(t)...).start()
+	n := newNode(t, append(withAuthorizer(t), "--mqtt-listen", harness.Address(t), "--schema-registry-listen", harness.Address(t))...).start()
 	n.fill()
 	n.becomeAdmin()
 	n.want(201, "POST", "/users", `{"name":"other","password":"another one"}`)
