@@ -71,7 +71,8 @@ func confine() error {
 	debug.SetMemoryLimit(int64(memory / 4 * 3))
 	debug.SetMaxStack(int(memory / 4))
 	if os.Getenv(leanVariable) != "" {
-		heap.Keep(leanGarbageBytes).Built()
+		// Without Built, both bounds stay halved, so a large state gets a tenth of its size as garbage.
+		heap.Keep(2 * leanGarbageBytes)
 	}
 	if raceEnabled { // the detector's shadow memory would count
 		return nil

@@ -279,7 +279,7 @@ func (p *Pipeline) Restore(key, value []byte) error {
 }
 
 // EmitChanges passes on the entries that have changed since the last call, in a fixed order. A list of
-// them would take half as much memory as the state itself.
+// them would take half as much memory as the state itself. Each entry is borrowed until emit returns.
 func (p *Pipeline) EmitChanges(emit func(Entry)) {
 	for _, key := range slices.Sorted(maps.Keys(p.obsolete)) {
 		emit(Entry{Key: []byte(key)})

@@ -15,7 +15,7 @@ import (
 
 // Changes collects the entries of EmitChanges.
 func (p *Pipeline) Changes() (list []Entry) {
-	p.EmitChanges(func(e Entry) { list = append(list, e) })
+	p.EmitChanges(func(e Entry) { list = append(list, Entry{Key: slices.Clone(e.Key), Value: slices.Clone(e.Value)}) })
 	return list
 }
 

@@ -206,23 +206,25 @@ func (s *store[S, P]) changes(prefix string, emit func(Entry)) {
 	_, hasExtension := any(P(nil)).(extended)
 	ids := slices.AppendSeq(make([]string, 0, len(s.changed)), maps.Keys(s.changed))
 	slices.Sort(ids)
+	key := []byte(extensionPrefix + prefix)
 	for _, id := range ids {
+		key = append(key[:len(extensionPrefix)+len(prefix)], id...)
 		e := s.changed[id]
-		change := Entry{Key: []byte(prefix + id)}
+		change := Entry{Key: key[len(extensionPrefix):]}
 		if e != nil {
 			c.bytes = append(c.bytes[:0], stateVersion)
 			c.bits(&e.sequence)
 			P(&e.state).fields(c)
-			change.Value, e.dirty, e.stored = slices.Clone(c.bytes), false, true
+			change.Value, e.dirty, e.stored = c.bytes, false, true
 			s.setSum(&e.sums[0], change)
 		}
 		if emit(change); !hasExtension {
 			continue
 		}
-		if change.Key = []byte(extensionPrefix + prefix + id); e != nil {
+		if change.Key = key; e != nil {
 			c.bytes = append(c.bytes[:0], extensionVersion)
 			any(&e.state).(extended).extension(c)
-			change.Value = slices.Clone(c.bytes)
+			change.Value = c.bytes
 			s.setSum(&e.sums[1], change)
 		}
 		emit(change)
