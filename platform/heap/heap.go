@@ -1,6 +1,7 @@
 package heap
 
 import (
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -58,11 +59,20 @@ type Keeper struct {
 	// settled is true if the idle timer has forced the next collection. That collection must not
 	// restart the timer, or an idle process would keep collecting.
 	settled atomic.Bool
+	// released is true from the start of an idle period until the next collection, and mapped is
+	// mappedBytes just after the executable was last released.
+	released    atomic.Bool
+	mapped      atomic.Int64
+	remappedMax int64
 }
 
 // restAfter is the time without a collection after which the process counts as idle. An idle
 // process allocates less than garbageMin in that time.
 const restAfter = 30 * time.Second
+
+// remappedMax is how many bytes of the executable may be mapped again before an idle process releases
+// them. A periodic task that runs for a millisecond can map 15 MB, because each page fault maps 64 KiB.
+const remappedMax = 8 << 20
 
 // Keep starts adjusting GOGC so that garbage stays below about garbageMax bytes or a fifth of the
 // live heap, whichever is greater. Both bounds are halved until Keeper.Built signals the end of
@@ -70,27 +80,35 @@ const restAfter = 30 * time.Second
 // only one Keeper may run at a time.
 //
 // After 30 seconds without a collection, the Keeper returns unused heap and the mapped pages of the
-// executable to the operating system. It does so once per idle period.
-func Keep(garbageMax uint64) *Keeper { return keep(garbageMax, restAfter) }
+// executable to the operating system. While the process stays idle, it releases the executable again
+// if much of it has been mapped, but at most every 30 seconds.
+func Keep(garbageMax uint64) *Keeper { return keep(garbageMax, restAfter, remappedMax) }
 
-func keep(garbageMax uint64, restAfter time.Duration) *Keeper {
-	k := &Keeper{garbageMax: garbageMax, restAfter: restAfter}
-	k.rest = time.AfterFunc(restAfter, k.atRest)
+func keep(garbageMax uint64, restAfter time.Duration, remappedMax int64) *Keeper {
+	k := &Keeper{garbageMax: garbageMax, restAfter: restAfter, remappedMax: remappedMax}
+	k.rest = time.AfterFunc(math.MaxInt64, k.atRest) // collected starts it, once k.rest is set
 	k.collected()
 	return k
 }
 
 // atRest returns memory to the operating system. The idle timer calls it when no collection has run
-// for restAfter.
+// for restAfter, and then periodically.
 func (k *Keeper) atRest() {
 	if k.stopped.Load() {
 		return
 	}
-	k.settled.Store(true)
-	if !settle(restMin) {
-		k.settled.Store(false)
+	if !k.released.Swap(true) {
+		k.settled.Store(true)
+		if !settle(restMin) {
+			k.settled.Store(false)
+		}
+	} else if mappedBytes()-k.mapped.Load() < k.remappedMax {
+		k.rest.Reset(k.restAfter / 3)
+		return
 	}
 	_ = releaseProgram() // on failure the pages just stay mapped
+	k.mapped.Store(mappedBytes())
+	k.rest.Reset(k.restAfter)
 }
 
 // Built is called when startup has finished loading data, so the live heap will grow only slowly
@@ -146,6 +164,7 @@ func (k *Keeper) collected() {
 		debug.SetGCPercent(percent)
 	}
 	if !k.settled.CompareAndSwap(true, false) {
+		k.released.Store(false)
 		k.rest.Reset(k.restAfter)
 	}
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })

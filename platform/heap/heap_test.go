@@ -113,7 +113,7 @@ func TestSettleGivesBack(t *testing.T) {
 // What a burst leaves behind is given back some time after it, and nothing more is collected then.
 func TestRestGivesBack(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	k := keep(256<<20, 50*time.Millisecond)
+	k := keep(256<<20, 50*time.Millisecond, remappedMax)
 	defer k.Stop()
 	pieces := make([][]byte, 64)
 	for i := range pieces {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"testing"
+	"time"
 )
 
 // mapped is how much memory of this process is from files, in KB.
@@ -55,5 +56,17 @@ func TestTheProgramIsGivenBackAndGoesOn(t *testing.T) {
 	}
 	if after := mapped(t); after > before-256 {
 		t.Errorf("%d KB of files are mapped, and were %d", after, before)
+	}
+}
+
+func TestAnIdleProcessReleasesOnlyAMuchRemappedExecutable(t *testing.T) {
+	for limit, want := range map[int64]bool{4 << 10: true, 1 << 30: false} {
+		k := &Keeper{rest: time.NewTimer(time.Hour), restAfter: time.Hour, remappedMax: limit}
+		k.atRest()
+		k.mapped.Store(0) // as if all pages had been mapped since that release
+		k.atRest()
+		if released := k.mapped.Load() > 0; released != want {
+			t.Errorf("with a limit of %d bytes, released is %v", limit, released)
+		}
 	}
 }
