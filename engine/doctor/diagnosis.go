@@ -539,6 +539,10 @@ func (d *diagnosis) exposure(listeners map[string]net.Addr) {
 			open = append(open, fmt.Sprintf("%s (%s)", name, a))
 		}
 	}
+	// The schema registry admits an anonymous client only if a Kafka listener would.
+	if len(open) == 1 && strings.HasPrefix(open[0], "schema-registry ") {
+		open, login = nil, true
+	}
 	slices.Sort(open)
 	switch {
 	case len(open) > 0:

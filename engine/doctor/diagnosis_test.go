@@ -126,6 +126,7 @@ func TestDiagnosis(t *testing.T) {
 		"tokens need the clock":      {func(f *Facts) { f.GoodClock, f.NeedsClock = false, []string{"access tokens"} }, Bad, "with access tokens are refused while the clock"},
 		"certificate ends":           {func(f *Facts) { f.Certificate = f.Clock.Add(20 * 24 * time.Hour) }, Note, "TLS certificate expires on"},
 		"certificate has ended":      {func(f *Facts) { f.Certificate = f.Clock.Add(-time.Hour) }, Bad, "expired on"},
+		"only the registry is open":  {func(f *Facts) { f.Doors["schema-registry"] = &net.TCPAddr{Port: 8081} }, Fine, "require authentication"},
 		"open to a LAN with a login": {func(f *Facts) { f.Doors[KafkaLogin] = &net.TCPAddr{IP: net.IPv6zero, Port: 9093} }, Fine, "open to the network require authentication"},
 		"open to a LAN":              {func(f *Facts) { f.Doors["http"] = &net.TCPAddr{IP: net.IPv6zero, Port: 9600} }, Note, "without authentication, so any client can read and write: http ([::]:9600)"},
 	} {

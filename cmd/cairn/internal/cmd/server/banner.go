@@ -59,6 +59,8 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 				fmt.Fprintf(&b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
 			}
 		case cfg.AsksLogin(key+"-listen") || n.Secured():
+		case key == "schema-registry":
+			b.WriteString("Note: the schema registry admits the same clients as the Kafka listeners.\n")
 		case key == "http":
 			b.WriteString("Note: http is open to the network, and requires a login once a user exists.\n")
 		default:
