@@ -169,3 +169,29 @@ func TestRecordsThatReplaceLostOnesAreDelivered(t *testing.T) {
 		sameValues(t, strings.Fields(s.CLI("consume", "jobs", "--share", group, "--max", "1")), []string{"new"})
 	}
 }
+
+func TestDescribeWithAnOfflinePartition(t *testing.T) {
+	s := startCairn(t, harness.Config{Nodes: 3})
+	first := s.Nodes[0]
+	first.CLI("topic", "create", "t", "--partitions", "2", "--replication-factor", "1")
+	first.CLI("topic", "reassign", "t", "-p", "0", "--to", "1", "--wait")
+	first.CLI("topic", "reassign", "t", "-p", "1", "--to", "3", "--wait")
+	first.CLI("produce", "t", "-p", "0", "a", "b")
+	first.CLI("produce", "t", "-p", "1", "c")
+	first.CLI("group", "reset", "consumers", "--topic", "t", "--to", "start")
+	first.CLI("group", "reset", "workers", "--topic", "t", "--to", "start", "--share")
+	for _, p := range []string{"0", "1", "2"} {
+		first.CLI("topic", "reassign", "__consumer_offsets", "-p", p, "--to", "1", "--wait")
+	}
+	s.Stop(s.Nodes[2])
+	for _, c := range [][2]string{
+		{"group describe consumers", "lag at least 2"},
+		{"group describe workers", "lag at least 2"},
+		{"group describe consumers --json", `"end":-1`},
+		{"topic describe t --json", `"end":2`},
+		{"topic describe t --json", `"end":-1`},
+		{"topic describe t", "LEADER_NOT_AVAILABLE"},
+	} {
+		harness.Eventually(t, c[0], prints(first, c[0], c[1]))
+	}
+}

@@ -150,12 +150,20 @@ func SelectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
 	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil
 }
 
+// KnownOffset returns one partition's offset, or -1 if the listing lacks it.
+func KnownOffset(listed kadm.ListedOffsets, topic string, partition int32) int64 {
+	if offset, err := listedOffset(listed, nil, TopicPartition{topic, partition}); err == nil {
+		return offset
+	}
+	return -1
+}
+
 // listedOffset returns one partition's offset. An error of the listing counts only if that partition
 // is missing, so that an offline partition does not prevent reading the others.
 func listedOffset(listed kadm.ListedOffsets, listErr error, p TopicPartition) (int64, error) {
 	o, ok := listed.Lookup(p.Topic, p.Partition)
 	if !ok || o.Err == nil && o.Offset < 0 {
-		return 0, cmp.Or(listErr, error(kerr.LeaderNotAvailable))
+		return 0, cmp.Or(FirstCause(listErr), error(kerr.LeaderNotAvailable))
 	}
 	return o.Offset, o.Err
 }

@@ -54,9 +54,14 @@ func ResponseError(code int16, message *string) error {
 	return Explained(err, *message)
 }
 
-// This file reads spans of offsets, for --to-end and --last. It sends its own Fetch requests. The
-// client's consumer does not reveal its position, so it cannot tell that a partition has ended if
-// the last offsets are transaction markers, aborted records, or gaps that compaction has left.
+// FirstCause returns the first broker's error if a request to several brokers has failed, and
+// otherwise err itself.
+func FirstCause(err error) error {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		return shards.Errs[0].Err
+	}
+	return err
+}
 
 // RetryPause is the time between two attempts to read an unavailable partition.
 const RetryPause = 250 * time.Millisecond

@@ -68,11 +68,8 @@ func groupDescribe() *cobra.Command {
 			defer adm.Close()
 			kafkaops.AwaitCoordinators(c.Context(), adm.FindGroupCoordinators, names...)
 			lags, err := adm.Lag(c.Context(), names...)
-			if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-				err = shards.Errs[0].Err
-			}
 			if err != nil {
-				return fmt.Errorf("describe groups: %w", err)
+				return fmt.Errorf("describe groups: %w", kafkaops.FirstCause(err))
 			}
 			for _, g := range lags.Sorted() {
 				if g.State == "Dead" || errors.Is(g.Error(), kerr.GroupIDNotFound) {
@@ -102,15 +99,19 @@ func describeGroup(out cli.Printer, g kadm.DescribedGroupLag) error {
 	if g.State == "Dead" {
 		return fmt.Errorf("group %s does not exist", g.Group)
 	}
-	out.Line(fmt.Sprintf("Group %s: %s, %s, lag %d", plaintext.EscapeName(g.Group), g.State, cli.Count(len(g.Members), "member"), g.Lag.Total()))
+	bound := ""
 	var rows [][]any
 	for _, l := range g.Lag.Sorted() {
 		member, host := "-", "-"
 		if l.Member != nil {
 			member, host = l.Member.MemberID, l.Member.ClientHost
 		}
+		if l.Lag < 0 { // for example, the partition is offline
+			bound, l.End.Offset = "at least ", -1
+		}
 		rows = append(rows, []any{g.Group, l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, member, host})
 	}
+	out.Line(fmt.Sprintf("Group %s: %s, %s, lag %s%d", plaintext.EscapeName(g.Group), g.State, cli.Count(len(g.Members), "member"), bound, g.Lag.Total()))
 	return out.Table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "HOST"}, rows)
 }
 

@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -39,20 +38,17 @@ func consumerGroupLag(ctx context.Context, adm *kadm.Client, name string) (kadm.
 	if err != nil || len(topics) == 0 {
 		return g, err
 	}
-	starts, startErr := adm.ListStartOffsets(ctx, topics.Topics()...)
-	ends, endErr := kafkaops.AwaitOffsets(ctx, adm.ListEndOffsets, topics.Topics()...)
-	if err := errors.Join(startErr, endErr); err != nil {
-		return g, err
-	}
+	starts, _ := adm.ListStartOffsets(ctx, topics.Topics()...) // a partition may be offline
+	ends, _ := kafkaops.AwaitOffsets(ctx, adm.ListEndOffsets, topics.Topics()...)
 	topics.Each(func(topic string, partition int32) {
 		l := kadm.GroupMemberLag{Topic: topic, Partition: partition, Member: owners[topic][partition]}
 		l.Commit.At = -1
-		from, _ := starts.Lookup(topic, partition)
+		from := kafkaops.KnownOffset(starts, topic, partition)
 		if c, ok := commits.Lookup(topic, partition); ok {
-			l.Commit, from.Offset = c.Offset, c.At
+			l.Commit, from = c.Offset, c.At
 		}
-		l.End, _ = ends.Lookup(topic, partition)
-		if l.Lag = max(l.End.Offset-from.Offset, 0); l.End.Err != nil {
+		l.End.Offset = kafkaops.KnownOffset(ends, topic, partition)
+		if l.Lag = max(l.End.Offset-from, 0); min(from, l.End.Offset) < 0 {
 			l.Lag = -1 // unknown, as kadm reports it for a classic group
 		}
 		if g.Lag[topic] == nil {

@@ -45,10 +45,7 @@ func describeShareGroup(ctx context.Context, out cli.Printer, adm *kadm.Client, 
 	var total int64
 	bound := ""
 	for _, o := range offsets.Sorted() {
-		end, ok := ends.Lookup(o.Topic, o.Partition)
-		if !ok || end.Err != nil {
-			end.Offset = -1
-		}
+		end := kafkaops.KnownOffset(ends, o.Topic, o.Partition)
 		if o.Err != nil {
 			o.StartOffset, o.Lag = -1, -1
 		}
@@ -56,7 +53,7 @@ func describeShareGroup(ctx context.Context, out cli.Printer, adm *kadm.Client, 
 			bound = "at least "
 		}
 		assigned := members[kafkaops.TopicPartition{Topic: o.Topic, Partition: o.Partition}]
-		rows = append(rows, []any{g.GroupID, o.Topic, o.Partition, o.StartOffset, end.Offset, o.Lag, assigned})
+		rows = append(rows, []any{g.GroupID, o.Topic, o.Partition, o.StartOffset, end, o.Lag, assigned})
 	}
 	out.Line(fmt.Sprintf("Share group %s: %s, %s, lag %s%d", plaintext.EscapeName(g.GroupID), g.GroupState, cli.Count(len(g.Members), "member"), bound, total))
 	return out.Table([]string{"GROUP", "TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS"}, rows)
@@ -72,7 +69,7 @@ func setOffsets(ctx context.Context, adm *kadm.Client, name string, offsets kadm
 	}
 	results, err := adm.AlterShareGroupOffsets(ctx, name, offsets)
 	if errors.Is(err, kerr.UnsupportedVersion) { // kadm drops the broker's message
-		return errors.New("share groups need all nodes to support them, also if a node is offline: find it with `cairn cluster members`, and upgrade or remove it")
+		return errors.New("share groups need all nodes to support them, even if a node is offline: find it with `cairn cluster members`, and upgrade or remove it")
 	}
 	return cmp.Or(err, results.Error())
 }

@@ -15,6 +15,10 @@ import (
 	"cairn/cmd/cairn/internal/kafkaops"
 )
 
+// This file reads spans of offsets, for --to-end and --last. It sends its own Fetch requests. The
+// client's consumer does not reveal its position, so it cannot tell that a partition has ended if
+// the last offsets are transaction markers, aborted records, or gaps that compaction has left.
+
 const (
 	// spanFetchBytes is the size limit of a Fetch response.
 	spanFetchBytes = 1 << 20

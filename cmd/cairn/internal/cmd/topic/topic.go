@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -133,31 +134,26 @@ func topicDescribe() *cobra.Command {
 			return fmt.Errorf("describe settings: %w", err)
 		}
 		for _, t := range topics.Sorted() {
-			if err := describeTopic(c, adm, t, configs, *all); err != nil {
-				return err
-			}
+			failed = append(failed, describeTopic(c, adm, t, configs, *all))
 		}
-		return nil
+		return errors.Join(failed...)
 	}
 	return c
 }
 
 func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, configs kadm.ResourceConfigs, all bool) error {
 	out := cli.NewPrinter(c).About("topic", t.Topic)
-	starts, err := adm.ListStartOffsets(c.Context(), t.Topic)
-	if err != nil {
-		return fmt.Errorf("read start offsets: %w", err)
-	}
-	ends, err := kafkaops.AwaitOffsets(c.Context(), adm.ListEndOffsets, t.Topic)
-	if err != nil {
-		return fmt.Errorf("read end offsets: %w", err)
+	starts, startErr := adm.ListStartOffsets(c.Context(), t.Topic)
+	ends, endErr := kafkaops.AwaitOffsets(c.Context(), adm.ListEndOffsets, t.Topic)
+	unknown := kafkaops.FirstCause(cmp.Or(startErr, endErr))
+	if unknown != nil { // the table is still printed, because it shows which partitions are offline
+		unknown = fmt.Errorf("read the offsets of topic %s that are shown as -1: %w", t.Topic, unknown)
 	}
 	out.Line(fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID)))
 	var rows [][]any
 	for _, p := range t.Partitions.Sorted() {
-		start, _ := starts.Lookup(t.Topic, p.Partition)
-		end, _ := ends.Lookup(t.Topic, p.Partition)
-		rows = append(rows, []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, start.Offset, end.Offset})
+		start, end := kafkaops.KnownOffset(starts, t.Topic, p.Partition), kafkaops.KnownOffset(ends, t.Topic, p.Partition)
+		rows = append(rows, []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, start, end})
 	}
 	if err := out.Table([]string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}, rows); err != nil {
 		return err
@@ -174,10 +170,10 @@ func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, confi
 		}
 	}
 	if len(rows) == 0 {
-		return nil
+		return unknown
 	}
 	out.Line("")
-	return out.Table([]string{"SETTING", "VALUE", "SOURCE", "EFFECT"}, rows)
+	return cmp.Or(out.Table([]string{"SETTING", "VALUE", "SOURCE", "EFFECT"}, rows), unknown)
 }
 
 func topicAlter() *cobra.Command {
@@ -326,7 +322,7 @@ func topicTrim() *cobra.Command {
 		offsets.AddOffset(args[0], *partition, *before, -1)
 		responses, err := kadm.NewClient(client).DeleteRecords(c.Context(), offsets)
 		if err != nil {
-			return fmt.Errorf("trim %s: %w", args[0], err)
+			return fmt.Errorf("trim %s: %w", args[0], kafkaops.FirstCause(err))
 		}
 		out := cli.NewPrinter(c)
 		for _, r := range responses.Sorted() {
