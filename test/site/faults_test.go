@@ -156,6 +156,7 @@ func (s *site) cutAfterReading(overtake bool) (records, lines int) {
 	s.burst("fast", 1, fast.send) // whatever has survived is visible before this record
 	lost := without(unflushed, s.awaitRecords(snapshot{"fast": fast.recent()[len(unflushed):]})["fast"])
 	s.erase("fast", lost)
+	s.mayHarm("hook", ledger.Repeated, "delivery-repeated", s.webhook.survivors("fast", lost))
 	for _, name := range readers {
 		s.mayReport(name, ledger.Gap, "input-truncated", len(lost))
 	}

@@ -72,10 +72,12 @@ type site struct {
 	lock          *lock
 	verifyTrail   func() // checks the audit trail against an earlier checkpoint
 
-	ledger  ledger.Ledger
-	risks   []ledger.Risk
-	audited snapshot // the topics at the last audit
-	erased  snapshot // the records that faults have taken from the topics
+	ledger ledger.Ledger
+	risks  []ledger.Risk
+	// fewDescriptors is set once a node was started with a low limit on open files.
+	fewDescriptors bool
+	audited        snapshot // the topics at the last audit
+	erased         snapshot // the records that faults have taken from the topics
 }
 
 // startSite returns a site that has passed its first audit.

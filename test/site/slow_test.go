@@ -124,6 +124,9 @@ func (s *site) storm(step) {
 		for _, n := range s.Nodes { // the note stays for a minute
 			s.risks = append(s.risks, ledger.Risk{Subject: fmt.Sprint("node/", n.ID), Code: "logins-delayed"})
 		}
+		if s.fewDescriptors { // the devices may exhaust that node's descriptors
+			s.mayReport("syslog", "", "syslog-connections-refused", 0)
+		}
 	})
 }
 
@@ -156,6 +159,7 @@ func (s *site) limitDescriptors(st step) {
 		n.LimitDescriptors(descriptorsMax)
 		s.Restart(n)
 		n.LimitDescriptors(0)
+		s.fewDescriptors = true
 		harness.Eventually(s.t, "all replicas", s.inSync)
 		for range descriptorsMax {
 			silent, err := net.Dial("tcp", n.Kafka)

@@ -10,6 +10,8 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
+
+	"cairn/test/site/ledger"
 )
 
 // webhook is the HTTP sink's server. It ignores a request whose Idempotency-Key it has seen, so
@@ -21,6 +23,7 @@ type webhook struct {
 	mu      sync.Mutex        // protects the fields below
 	bodies  map[string]string // by key
 	records snapshot
+	batches []snapshot // the records of each request
 }
 
 func startWebhook(t *testing.T) *webhook {
@@ -54,9 +57,25 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := json.Unmarshal(body, &records); err != nil {
 		h.t.Errorf("the HTTP sink has sent %.500q: %v", body, err)
 	}
+	batch := snapshot{}
 	for _, r := range records {
-		h.records[r.Topic] = append(h.records[r.Topic], entryOf(r.Topic, r.Key, r.Value))
+		e := entryOf(r.Topic, r.Key, r.Value)
+		h.records[r.Topic], batch[r.Topic] = append(h.records[r.Topic], e), append(batch[r.Topic], e)
 	}
+	h.batches = append(h.batches, batch)
+}
+
+// survivors returns the other records of the requests that had a lost record. The sink cannot repeat
+// such a request, so it may send them under a new key.
+func (h *webhook) survivors(topic string, lost []ledger.Entry) (rest []ledger.Entry) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, batch := range h.batches {
+		if kept := without(batch[topic], lost); len(kept) < len(batch[topic]) {
+			rest = append(rest, kept...)
+		}
+	}
+	return rest
 }
 
 func (h *webhook) received() snapshot {
