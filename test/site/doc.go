@@ -44,9 +44,10 @@
 //
 // TestLong has no faults. Nodes with 128 MiB each start as a basic site of the latest release, are
 // upgraded under load, and then get the services. Their settings are the defaults, apart from a
-// trusted clock and a backup every 30 s. Package trend checks their memory, descriptors, goroutines
-// and internal topics. A log that fills no segment in time is reported as skipped, with its rate;
-// the keys that compaction would keep must level off nevertheless.
+// trusted clock, a backup every 30 s, and five-minute ages for internal topics. Package trend
+// checks their memory, descriptors, goroutines and internal topics. A log that does not shrink in
+// time is reported as skipped, with its rate; the keys that compaction would keep must level off
+// nevertheless.
 //
 // The suite is behind the build tag site, and needs root:
 //
