@@ -92,7 +92,7 @@ func keyRecords(h *batch.Header, whole []byte) (records []keyRecord, err error) 
 func (k *keyHistory) learn(v *replica.View) error {
 	return readCommitted(v, k.end, v.HighWatermark, func(h *batch.Header, whole []byte, records []keyRecord, _ bool) error {
 		if h.BaseOffset != k.end || int64(h.Count) != h.NextOffset()-h.BaseOffset {
-			return fmt.Errorf("offset %d was compacted before it was read", k.end)
+			return fmt.Errorf("want a whole batch at offset %d, found %+v", k.end, *h)
 		}
 		if h.Attributes.Control() {
 			m, err := batch.ReadMarker(h, whole)
