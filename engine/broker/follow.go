@@ -29,6 +29,11 @@ func (b *Broker) openFetcher() error {
 	}
 	r := remote.New(remote.Config{FrameBytesMax: b.cfg.Limits.Kafka.FrameBytesMax}, remote.Deps{Open: b.deps.Peers.Open, TimeoutFactor: b.deps.TimeoutFactor})
 	b.onClose("connections to other brokers", func() error { r.Close(); return nil })
+	b.catalog.OnChange(func(_, after *catalog.Snapshot) {
+		for other := range after.Brokers() {
+			r.Registered(other.ID, other.Incarnation)
+		}
+	})
 	b.fetcher = fetcher.New(
 		fetcher.Config{BrokerID: b.cfg.ID},
 		fetcher.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Leaders: leaders{r, b.deps.Peers}, Throttled: b.throttled})

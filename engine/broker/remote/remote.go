@@ -44,8 +44,16 @@ type Brokers struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu      sync.Mutex // protects the fields below; nothing is called while it is held
-	callers map[to]*caller
+	mu        sync.Mutex // protects the fields below; nothing is called while it is held
+	callers   map[to]*caller
+	processes map[int32]process
+}
+
+// process is one run of a broker, from its start until its next start.
+type process struct {
+	incarnation [16]byte        // zero until it is known
+	ctx         context.Context // canceling it closes the connections to the broker
+	cancel      context.CancelFunc
 }
 
 // New creates a Brokers. Connections are opened on first use.
@@ -56,7 +64,7 @@ func New(cfg Config, deps Deps) *Brokers {
 	if cfg.Idle <= 0 {
 		cfg.Idle = 30 * time.Second
 	}
-	b := &Brokers{cfg: cfg, deps: deps, callers: map[to]*caller{}}
+	b := &Brokers{cfg: cfg, deps: deps, callers: map[to]*caller{}, processes: map[int32]process{}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
@@ -67,6 +75,31 @@ func (b *Brokers) Close() {
 	b.cancel()
 	b.mu.Unlock()
 	b.running.Wait()
+}
+
+// Registered records the id that a broker generated when it started. If the id has changed, the
+// connections to the broker are closed. A broker that lost power has not closed them, and a fetch
+// would wait for its timeout, which is half a minute while nodes are slow.
+func (b *Brokers) Registered(broker int32, incarnation [16]byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if p := b.processes[broker]; p.incarnation != incarnation && p.incarnation != [16]byte{} {
+		p.cancel()
+		delete(b.processes, broker)
+	}
+	p := b.process(broker)
+	p.incarnation = incarnation
+	b.processes[broker] = p
+}
+
+// process returns the current run of a broker. The caller holds mu.
+func (b *Brokers) process(broker int32) process {
+	p, ok := b.processes[broker]
+	if !ok {
+		p.ctx, p.cancel = context.WithCancel(b.ctx)
+		b.processes[broker] = p
+	}
+	return p
 }
 
 // call is a fetch request in flight.
@@ -179,13 +212,19 @@ func (c *caller) leave() bool {
 
 // dial opens a connection.
 func (c *caller) dial() (*fetchConn, error) {
+	c.b.mu.Lock()
+	ctx := c.b.process(c.broker).ctx
+	c.b.mu.Unlock()
 	conn, err := c.b.deps.Open(c.broker)
 	if err != nil {
 		return nil, err
 	}
 	conn = sockio.Direct(conn)
 	l := &fetchConn{cfg: c.b.cfg, timeout: c.b.timeout, conn: conn, reader: bufio.NewReaderSize(conn, readerBytes), sent: make(chan call, 2), over: make(chan struct{}), session: newSession()}
-	l.stop = context.AfterFunc(c.b.ctx, func() { _ = conn.Close() })
+	l.stop = context.AfterFunc(ctx, func() {
+		l.failed.Store(true)
+		_ = conn.Close()
+	})
 	c.b.running.Go(l.read)
 	return l, nil
 }
