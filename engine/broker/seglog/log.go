@@ -37,6 +37,7 @@ type Log struct {
 	jitter   int64       // milliseconds subtracted from segment.ms for the active segment
 	recovery Recovery
 	markers  markerSpace
+	gapless  gapless
 	snapshotFiles
 	closed bool
 
@@ -179,10 +180,14 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 	if err := l.usable(); err != nil {
 		return info, err
 	}
-	if err := l.checkAppend(b); err != nil {
+	gap, err := l.checkAppend(b)
+	if err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
 	leeway, err := l.markers.admit(b, inSync)
+	if err == nil {
+		err = l.gapless.beforeAppend(l, gap)
+	}
 	if err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
@@ -208,24 +213,24 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 	return info, nil
 }
 
-// checkAppend rejects incomplete or out-of-order batches.
-func (l *Log) checkAppend(b []byte) error {
+// checkAppend rejects incomplete or out-of-order batches, and reports whether they skip an offset.
+func (l *Log) checkAppend(b []byte) (gap bool, err error) {
 	next := l.tail.next
 	s := batch.Scan(b)
 	for s.Next() {
 		h := s.Header()
 		if h.BaseOffset < next {
-			return fmt.Errorf("%w: the batch at offset %d starts below the log end offset %d", ErrInvalid, h.BaseOffset, next)
+			return false, fmt.Errorf("%w: the batch at offset %d starts below the log end offset %d", ErrInvalid, h.BaseOffset, next)
 		}
-		next = h.NextOffset()
+		gap, next = gap || h.BaseOffset > next, h.NextOffset()
 	}
 	if s.Err() != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, s.Err())
+		return false, fmt.Errorf("%w: %w", ErrInvalid, s.Err())
 	}
 	if s.Tail() != 0 || len(b) == 0 {
-		return fmt.Errorf("%w: the last %d of %d bytes are not a complete batch", ErrInvalid, s.Tail(), len(b))
+		return false, fmt.Errorf("%w: the last %d of %d bytes are not a complete batch", ErrInvalid, s.Tail(), len(b))
 	}
-	return nil
+	return gap, nil
 }
 
 // fitting returns how many bytes of b, in whole batches, fit in the active segment before it must

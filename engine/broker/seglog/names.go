@@ -21,6 +21,7 @@ const (
 	// cairn's own files, which Kafka and older releases ignore.
 	suffixTxnSum     = ".txnsum"
 	suffixOffsetSum  = ".offsetsum"
+	suffixGapless    = ".gapless"
 	suffixDamaged    = ".damaged"
 	suffixLost       = ".lost"
 	suffixQuarantine = ".quarantine"

@@ -203,6 +203,7 @@ func (o *opening) run() error {
 	}
 	o.start, o.point = d.pointsOf(l.tp)
 	l.cleaned.Store(d.cleanedOf(l.tp))
+	l.gapless = files.gapless
 	if durable := d.durableOf(l.tp); durable > o.start {
 		o.must = durable
 	}
@@ -347,7 +348,7 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	d, l := o.d, o.l
 	p := loadPlan{base: base, size: size, verify: o.point, durable: min(o.must, next), before: next, epochs: o.collect, previous: &o.collected}
 	p.epochsBelow = l.cfg.EpochsBelow
-	p.opens, p.gaps = true, l.cfg.Compact || l.Cleaned() > 0
+	p.opens, p.gapsBelow = true, l.gapless.gapsBelow(l, o.point)
 	if o.point > o.start {
 		p.point = o.point
 	}

@@ -31,11 +31,11 @@ type loadPlan struct {
 	// opens is true if the scan is part of opening the log. The scan's offset limit is then the
 	// base offset of the next segment, if any.
 	//
-	// point is the recovery point, and gaps is true if the log is compacted. Both help to detect a
+	// point is the recovery point, and gaps can begin only below gapsBelow. Both help to detect a
 	// wrong base offset in the log's last batch, which cannot be compared with a later batch.
 	opens       bool
 	point       int64
-	gaps        bool
+	gapsBelow   int64
 	epochsBelow int32 // Config.EpochsBelow
 }
 
@@ -97,7 +97,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 			return loaded{t, nil, verified}, nil
 		}
 		moved = -1
-		if p.opens && (p.before == math.MaxInt64 && movedUp(&r.h, t.next, p.point, p.gaps) ||
+		if p.opens && (p.before == math.MaxInt64 && movedUp(&r.h, t.next, p.point, t.next < p.gapsBelow) ||
 			r.h.LastOffset() >= p.verify && epochRaised(r.h.LeaderEpoch, max(epoch, p.lastEpoch()), p.epochsBelow)) {
 			moved = r.pos
 		}
@@ -316,6 +316,7 @@ type foundFiles struct {
 	// Sizes of the .txnindex, .txnsum and .snapshot files, by offset.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
 	staleAborts                       bool // a txnindex-stale file exists
+	gapless                           gapless
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.
@@ -353,6 +354,8 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			others[info.Name] = offset
 		case suffixSnapshot:
 			f.snapshots, f.snapshotBytes[offset] = append(f.snapshots, offset), info.Size
+		case suffixGapless:
+			f.gapless = gapless{exists: true, from: offset}
 		case suffixLost:
 			f.losses = append(f.losses, offset)
 		default:

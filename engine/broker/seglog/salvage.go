@@ -231,6 +231,12 @@ func (w *segmentWriter) Write(p []byte) (int, error) {
 // RewriteAborted on a new Salvage.
 func (s *Salvage) Commit(same bool) error {
 	l := s.view.log
+	// Another replica's batches may have gaps. The file stays for the repair of other segments.
+	if n := len(s.pending); n > 0 && s.pending[n-1].files == s.view.segs[len(s.view.segs)-1].files {
+		if err := l.gapless.revoke(l); err != nil {
+			return err
+		}
+	}
 	err := l.dir.retryWithBallast(func() error {
 		if same && len(s.pending) == 1 {
 			return nil

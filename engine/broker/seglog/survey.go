@@ -49,6 +49,7 @@ type survey struct {
 	point       int64 // the offset below which the log was durable
 	emptied     bool  // the segment has lost all its batches and is being repaired
 	endsEarly   bool  // the segment may validly end before the next begins, as after compaction
+	gapsBelow   int64 // in the last segment of a closed log, gaps can begin only below this offset
 	epochs      epochs
 	epochsEnd   int64 // offset up to which the epochs field is complete
 	epochsBelow int32 // Config.EpochsBelow
@@ -67,7 +68,7 @@ func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	size, end := v.extent(s)
 	return &survey{
 		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: max(v.durable, v.settled), endsEarly: v.mayEndEarly(s), emptied: v.emptied(s),
-		epochs: v.epochs, epochsEnd: v.settled, epochsBelow: v.epochsBelow, position: position, next: s.base, epoch: -1,
+		epochs: v.epochs, epochsEnd: v.settled, epochsBelow: v.epochsBelow, gapsBelow: v.gapsBelow, position: position, next: s.base, epoch: -1,
 	}
 }
 
@@ -144,7 +145,7 @@ func (s *survey) checkHeader(h *batch.Header, after int64) error {
 	switch {
 	case h.BaseOffset < s.next || h.NextOffset() > s.end || h.LastOffset()-s.base > math.MaxInt32,
 		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset(),
-		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.endsEarly || afterHole):
+		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.next < s.gapsBelow || afterHole):
 		return fmt.Errorf("%w: a batch at offset %d cannot follow offset %d", errDamaged, h.BaseOffset, s.next)
 	case want >= 0 && h.LeaderEpoch != want && follows && following.LeaderEpoch == h.LeaderEpoch && s.epochs.at(following.LastOffset()) != h.LeaderEpoch:
 		s.epochsWrong = true
@@ -191,7 +192,7 @@ func epochRaised(epoch, before, below int32) bool {
 //
 //   - The recovery point lies after the expected offset but before the batch's end. It should lie
 //     between batches.
-//   - The log has no offset gaps, and the base offset differs from the expected offset by one bit.
+//   - No gap can begin at the expected offset, and the base offset differs from it by one bit.
 func movedUp(h *batch.Header, next, point int64, gaps bool) bool {
 	return h.BaseOffset > next && (next < point && point < h.NextOffset() || !gaps && bits.OnesCount64(uint64(h.BaseOffset^next)) == 1)
 }

@@ -109,6 +109,9 @@ func (l *Log) removeNow(segs []*segment) error {
 	if len(segs) == 0 {
 		return nil
 	}
+	if err := l.gapless.revoke(l); err != nil { // a compacted segment may become the last
+		return l.unfinished("remove segments of "+l.path, err)
+	}
 	for i := len(segs) - 1; i >= 0; i-- {
 		if err := l.dir.retryWithBallast(segs[i].files.unlink); err != nil {
 			return l.dir.fail("unlink "+segs[i].files.logName, err)

@@ -28,6 +28,7 @@ type View struct {
 	vital       bool  // Config.Vital
 	compact     bool  // Config.Compact
 	epochsBelow int32 // Config.EpochsBelow; set only for closed logs
+	gapsBelow   int64 // result of gapless.gapsBelow; set only for closed logs
 	settled     int64 // set only for repairs: the offset below which the leader epochs are reliable
 	durable     int64 // set only for repairs of a closed log: a crash cannot have left a torn write below it
 }

@@ -1,0 +1,71 @@
+package seglog
+
+import (
+	"errors"
+	"math"
+
+	"cairn/platform/vfs"
+)
+
+// gapless manages the empty file <offset>.gapless of a compacted log. The file states that every
+// batch from that offset on was appended without a gap before it.
+//
+// No checksum covers a base offset, and the last batch has no successor to be compared with. Only
+// this file lets recovery distinguish a flipped bit there from a gap that a follower has copied. A
+// missing file merely disables the check, whereas a stale file would report intact data as corrupt.
+type gapless struct {
+	exists bool
+	from   int64
+}
+
+func (g *gapless) name(l *Log) string { return l.path + "/" + offsetName(g.from) + suffixGapless }
+
+// beforeAppend updates the file for an append, which leaves a gap if gap is true.
+func (g *gapless) beforeAppend(l *Log, gap bool) error {
+	if gap || g.from > l.tail.next { // a crash may have shortened the log
+		if err := g.revoke(l); err != nil {
+			return err
+		}
+	}
+	if gap || g.exists || !l.cfg.Compact && l.Cleaned() == 0 {
+		return nil
+	}
+	// The append does not depend on the file. After an error, the file may exist or not.
+	*g = gapless{exists: true, from: l.tail.next}
+	if f, err := l.dir.fs.Open(g.name(l), vfs.Create); err == nil {
+		_ = f.Close()
+		l.mu.Lock()
+		l.dirtyDir = true
+		l.mu.Unlock()
+	}
+	return nil
+}
+
+// revoke durably removes the file. It precedes every change that can put a gap before the last batch.
+func (g *gapless) revoke(l *Log) error {
+	if !g.exists {
+		return nil
+	}
+	err := l.dir.retryWithBallast(func() error { return l.dir.fs.Remove(g.name(l)) })
+	if err == nil || errors.Is(err, vfs.ErrNotExist) {
+		err = syncDir(l.dir.fs, l.path)
+	}
+	if err != nil {
+		return l.dir.check("remove "+g.name(l), err)
+	}
+	*g = gapless{}
+	return nil
+}
+
+// gapsBelow returns the offset at and beyond which no gap can begin in the last segment of a closed
+// log with the given recovery point. Older releases do not maintain the file, so it does not apply
+// to what they have checkpointed.
+func (g *gapless) gapsBelow(l *Log, point int64) int64 {
+	switch {
+	case !l.cfg.Compact && l.Cleaned() == 0:
+		return 0
+	case g.exists:
+		return max(g.from, point, l.Cleaned())
+	}
+	return math.MaxInt64
+}
