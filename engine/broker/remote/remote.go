@@ -44,7 +44,7 @@ type Brokers struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu        sync.Mutex // protects the fields below; nothing is called while it is held
+	mu        sync.Mutex // protects the fields below; nothing that blocks is called while it is held
 	callers   map[to]*caller
 	processes map[int32]process
 }

@@ -131,7 +131,8 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	l.deleted = true // suppresses corruption reports: the closed log is already known to be corrupt
 	v.start, v.settled = d.pointsOf(tp)
 	l.cleaned.Store(d.cleanedOf(tp))
-	l.recovery.AbortedUnchecked, l.gapless = found.staleAborts, found.gapless
+	l.recovery.AbortedUnchecked = found.staleAborts
+	l.gapless.load(l, found)
 	v.gapsBelow = l.gapless.gapsBelow(l, v.settled)
 	bases := slices.Sorted(maps.Keys(found.logs))
 	for len(bases) > 1 && bases[1] <= v.start {

@@ -21,7 +21,6 @@ const (
 	// cairn's own files, which Kafka and older releases ignore.
 	suffixTxnSum     = ".txnsum"
 	suffixOffsetSum  = ".offsetsum"
-	suffixGapless    = ".gapless"
 	suffixDamaged    = ".damaged"
 	suffixLost       = ".lost"
 	suffixQuarantine = ".quarantine"
@@ -45,6 +44,8 @@ const (
 	nameBallast        = ".ballast." // followed by the number of the piece
 
 	suffixTemporary = ".tmp"
+	// Older releases would leave this file stale. Its ending makes them remove it.
+	suffixGapless = ".gapless" + suffixTemporary
 )
 
 // topicNameMax is Kafka's longest topic name, in bytes.

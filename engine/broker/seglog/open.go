@@ -203,7 +203,7 @@ func (o *opening) run() error {
 	}
 	o.start, o.point = d.pointsOf(l.tp)
 	l.cleaned.Store(d.cleanedOf(l.tp))
-	l.gapless = files.gapless
+	l.gapless.load(l, files)
 	if durable := d.durableOf(l.tp); durable > o.start {
 		o.must = durable
 	}
@@ -426,6 +426,9 @@ func (o *opening) drop(bases []int64, found foundFiles, next int64) error {
 	last := o.segs[len(o.segs)-1]
 	if next <= o.point {
 		return &CorruptionError{last.files.logName, last.size, fmt.Errorf("the log ends at offset %d, but was durable up to offset %d", last.end, o.point)}
+	}
+	if err := o.l.gapless.revoke(o.l); err != nil {
+		return err
 	}
 	for i := len(bases) - 1; i >= 0; i-- {
 		files := newSegmentFiles(o.d, o.l.path, bases[i])

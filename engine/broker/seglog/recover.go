@@ -315,8 +315,8 @@ type foundFiles struct {
 	losses    []int64        // offsets of .lost files
 	// Sizes of the .txnindex, .txnsum and .snapshot files, by offset.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
-	staleAborts                       bool // a txnindex-stale file exists
-	gapless                           gapless
+	staleAborts                       bool     // a txnindex-stale file exists
+	gapless                           []string // names of .gapless.tmp files
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.
@@ -355,7 +355,7 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 		case suffixSnapshot:
 			f.snapshots, f.snapshotBytes[offset] = append(f.snapshots, offset), info.Size
 		case suffixGapless:
-			f.gapless = gapless{exists: true, from: offset}
+			f.gapless = append(f.gapless, info.Name)
 		case suffixLost:
 			f.losses = append(f.losses, offset)
 		default:
@@ -369,6 +369,9 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 				f.swapped = append(f.swapped, info.Name)
 			}
 		}
+	}
+	if len(f.gapless) > 1 { // one directory was copied over another
+		f.deletable = append(f.deletable, f.gapless...)
 	}
 	f.sortSwapped(cleaned)
 	for name, offset := range others {

@@ -144,7 +144,7 @@ func (s *survey) checkHeader(h *batch.Header, after int64) error {
 	}
 	switch {
 	case h.BaseOffset < s.next || h.NextOffset() > s.end || h.LastOffset()-s.base > math.MaxInt32,
-		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset(),
+		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset() && !s.movedDown(&following, h.NextOffset(), after),
 		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.next < s.gapsBelow || afterHole):
 		return fmt.Errorf("%w: a batch at offset %d cannot follow offset %d", errDamaged, h.BaseOffset, s.next)
 	case want >= 0 && h.LeaderEpoch != want && follows && following.LeaderEpoch == h.LeaderEpoch && s.epochs.at(following.LastOffset()) != h.LeaderEpoch:
@@ -156,6 +156,19 @@ func (s *survey) checkHeader(h *batch.Header, after int64) error {
 		return fmt.Errorf("%w: the batch at offset %d has %w %d", errDamaged, h.BaseOffset, errWrongEpoch, h.LeaderEpoch)
 	}
 	return nil
+}
+
+// movedDown reports whether batch h, at a file position, is the first after the log's last gap and
+// belongs at offset next. The batch before it is then intact, although the two overlap.
+func (s *survey) movedDown(h *batch.Header, next, position int64) bool {
+	if next != s.gapsBelow || bits.OnesCount64(uint64(h.BaseOffset^next)) != 1 {
+		return false
+	}
+	end := s.end
+	if following, ok := s.headerAt(position + int64(h.Size())); ok {
+		end = following.BaseOffset
+	}
+	return end == next+int64(h.LastOffsetDelta)+1 || end == math.MaxInt64 && h.NextOffset() != s.point
 }
 
 // standsOut handles a leader epoch that decreases from batch h to the following batch, which means

@@ -66,6 +66,9 @@ func (l *Log) truncate(offset int64) error {
 	if err := l.probeInodes(); err != nil {
 		return err
 	}
+	if err := l.gapless.revoke(l); err != nil { // a compacted segment may become the last
+		return err
+	}
 	if err := l.dir.lowerPoint(l, end, start); err != nil {
 		return err
 	}
@@ -108,9 +111,6 @@ func (l *Log) hide(cut *segmentFiles, size int64, gone []*segment) {
 func (l *Log) removeNow(segs []*segment) error {
 	if len(segs) == 0 {
 		return nil
-	}
-	if err := l.gapless.revoke(l); err != nil { // a compacted segment may become the last
-		return l.unfinished("remove segments of "+l.path, err)
 	}
 	for i := len(segs) - 1; i >= 0; i-- {
 		if err := l.dir.retryWithBallast(segs[i].files.unlink); err != nil {
@@ -269,6 +269,9 @@ func (l *Log) resetLog(base, start int64) error {
 		return err
 	}
 	if err := l.journal.barrier(); err != nil {
+		return err
+	}
+	if err := l.gapless.revoke(l); err != nil {
 		return err
 	}
 	if err := l.dir.lowerPoint(l, base, start); err != nil {

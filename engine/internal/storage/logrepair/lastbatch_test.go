@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cairn/engine/broker/batch"
+	"cairn/platform/vfs"
 )
 
 // appendCompacted makes the log a compacted one, and appends a batch after a gap of some offsets.
@@ -67,5 +68,55 @@ func TestGapBeforeTheLastBatchIsKept(t *testing.T) {
 			}
 			written = n.content()
 		}
+	}
+}
+
+func TestGapAfterAKillThatLeftARemovalUnsynced(t *testing.T) {
+	n := newNode(t, 1, nil)
+	n.appendCompacted(0)
+	n.appendCompacted(0)
+	n.flush()
+	n.checkpoint()
+	n.boot(n.mem.CrashAll())
+	n.must(n.mem.Remove(fmt.Sprintf("/data/%v/%020d.gapless.tmp", testTP, 0)))
+	n.must(n.open())
+	n.appendCompacted(1)
+	n.flush()
+	n.boot(n.mem.CrashStrict())
+	n.must(n.open())
+}
+
+func TestInterruptedTruncationMakesACompactedSegmentTheLast(t *testing.T) {
+	n := newNode(t, 1, nil)
+	for range 5 {
+		n.appendCompacted(0)
+	}
+	n.must(n.log.Roll(now))
+	n.flush()
+	v := n.log.View()
+	w, err := v.Rewrite(0, len(v.Parts()), 200)
+	n.must(err)
+	for s := batch.Scan(n.content()); s.Next(); {
+		if offset := s.Header().BaseOffset; offset != 2 && offset != 4 {
+			n.must(w.Append(s.Bytes()))
+		}
+	}
+	n.must(w.Seal())
+	n.must(n.log.Replace(w))
+	n.must(n.log.SetCleaned(v, 5))
+	n.appendCompacted(0)
+	n.flush()
+	n.checkpoint()
+
+	mem, plan := n.mem.CrashAll(), vfs.NewPlan()
+	n.bootOn(mem, vfs.WithErrors(mem, plan))
+	n.must(n.open())
+	plan.Arm(vfs.Fault{Ops: vfs.OpRemove, Name: ".log", Sticky: true})
+	if n.log.Truncate(1) == nil {
+		t.Fatal("the truncation was not interrupted")
+	}
+	for range 2 {
+		n.boot(n.mem.CrashStrict())
+		n.must(n.open())
 	}
 }
