@@ -3,6 +3,7 @@ package compact
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"cairn/engine/broker/batch"
@@ -73,6 +74,9 @@ func (r *rig) found(t *testing.T, image *vfs.Mem, flushed, touched int64, contex
 		t.Fatalf("%s: %v", context, err)
 	}
 	for _, info := range infos {
+		if strings.HasSuffix(info.Name, ".gapless.tmp") {
+			continue // in use; it is a leftover only to older releases
+		}
 		for _, ending := range []string{".cleaned", ".swap", ".deleted", ".tmp"} {
 			if info.Name[0] <= '9' && len(info.Name) > len(ending) && info.Name[len(info.Name)-len(ending):] == ending {
 				t.Fatalf("%s: %s is left", context, info.Name)
