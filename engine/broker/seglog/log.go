@@ -33,8 +33,7 @@ type Log struct {
 	active   *segmentFiles
 	writer   *vfs.Handle // handle of the active .log file; nil while the log is idle
 	reserved int64       // position in the active .log file up to which space is preallocated
-	created  int64       // creation time of the active segment in Unix milliseconds; 0 if unknown
-	jitter   int64       // milliseconds subtracted from segment.ms for the active segment
+	age      segmentAge
 	recovery Recovery
 	markers  markerSpace
 	gapless  gapless
@@ -85,6 +84,12 @@ type Log struct {
 	unflushed        int64 // bytes appended and not synced in their segments
 	recoveryPoint    int64 // the recovery point as stored on disk
 	deleted          bool
+}
+
+// segmentAge holds what segment.ms needs to know about the active segment.
+type segmentAge struct {
+	created int64 // creation time in Unix milliseconds; 0 if unknown
+	jitter  int64 // milliseconds subtracted from segment.ms
 }
 
 type dirtySegment struct {
@@ -277,11 +282,11 @@ func (l *Log) old(timestamp int64, now clock.Now) bool {
 	if l.cfg.SegmentAge <= 0 {
 		return false
 	}
-	age := max(l.cfg.SegmentAge.Milliseconds()-l.jitter, 1)
+	age := max(l.cfg.SegmentAge.Milliseconds()-l.age.jitter, 1)
 	if l.tail.first >= 0 {
 		return timestamp-l.tail.first > age
 	}
-	return l.created > 0 && now.UnixMilli()-l.created > age
+	return l.age.created > 0 && now.UnixMilli()-l.age.created > age
 }
 
 // write appends batches that fit the active segment and publishes them.

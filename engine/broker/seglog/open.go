@@ -491,7 +491,7 @@ func (o *opening) finish(files foundFiles) error {
 		// point.
 		l.unsaved = true
 	}
-	l.jitter = d.random(l.cfg.SegmentJitter.Milliseconds())
+	l.age.jitter = d.random(l.cfg.SegmentJitter.Milliseconds())
 	if o.changed || o.report.Cut {
 		if err := o.makeDurable(); err != nil {
 			return err

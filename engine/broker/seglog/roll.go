@@ -161,8 +161,8 @@ func (l *Log) createRequiredFiles(base int64) (files *segmentFiles, err error) {
 // of the segment list; begin appends the new segment to the result and publishes it.
 func (l *Log) begin(files *segmentFiles, base, created int64, change func([]*segment) []*segment) {
 	l.active, l.tail = files, newTail(base)
-	l.created = created
-	l.jitter = l.dir.random(l.cfg.SegmentJitter.Milliseconds())
+	l.age.created = created
+	l.age.jitter = l.dir.random(l.cfg.SegmentJitter.Milliseconds())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	segs := make([]*segment, len(l.view.segs), len(l.view.segs)+1)
