@@ -72,12 +72,23 @@ type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-func connect(servers string) (*zk.Conn, error) {
+// connect opens a session. A ZooKeeper that is starting may accept a connection and never respond,
+// and the client library would wait for a minute before it reconnects.
+func connect(servers string) (conn *zk.Conn, err error) {
+	for range 4 {
+		if conn, err = connectOnce(servers); conn != nil {
+			break
+		}
+	}
+	return conn, err
+}
+
+func connectOnce(servers string) (*zk.Conn, error) {
 	conn, events, err := zk.Connect(strings.Split(servers, ","), 10*time.Second, zk.WithLogger(silent{}))
 	if err != nil {
 		return nil, err
 	}
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(5 * time.Second)
 	for {
 		select {
 		case e := <-events:
