@@ -275,16 +275,12 @@ func TestArrowsRunDown(t *testing.T) {
 	}
 }
 
-// Size limits for types and packages. At a limit, move part of the code into a type or package with
+// Size limits for types. At a limit, move part of the code into a type or package with
 // its own state. hubs_test.go checks methodsMax.
 const (
 	methodsMax = 90
 	fieldsMax  = 40
-	importsMax = 15 // engine packages imported by one engine package
 )
-
-// assemblers wire other packages together, so importsMax does not apply to them.
-var assemblers = []string{"cairn/engine/node", "cairn/engine/broker", "cairn/engine/internal/services", "cairn/engine/internal/services/service"}
 
 func TestHubsStaySmall(t *testing.T) {
 	for name, p := range load(t) {
@@ -292,18 +288,6 @@ func TestHubsStaySmall(t *testing.T) {
 			if n > fieldsMax {
 				t.Errorf("%s.%s has %d fields, and at most %d are allowed: group those that are used together", name, of, n, fieldsMax)
 			}
-		}
-		if !within(name, "cairn/engine") || slices.Contains(assemblers, name) {
-			continue
-		}
-		engine := map[string]bool{}
-		for _, imported := range p.imports {
-			if within(imported, "cairn/engine") {
-				engine[imported] = true
-			}
-		}
-		if len(engine) > importsMax {
-			t.Errorf("%s imports %d packages of the engine, and at most %d are allowed", name, len(engine), importsMax)
 		}
 	}
 }

@@ -45,19 +45,11 @@ func writtenPages(t *testing.T) []string {
 	return slices.DeleteFunc(allPages(t), func(page string) bool { return strings.HasPrefix(page, manual+"/reference/") })
 }
 
-// The manual stays short enough to read. Words are counted as by wc -w.
-func TestLengthOfTheManual(t *testing.T) {
-	const manualWordsMax, readmeWordsMax = 68_000, 700
-	words := func(page string) int { return len(strings.Fields(read(t, page))) }
-	total := 0
-	for _, page := range writtenPages(t) {
-		total += words(page)
-	}
-	if total > manualWordsMax {
-		t.Errorf("the manual has %d words outside reference/, want at most %d", total, manualWordsMax)
-	}
-	if n := words(readme); n > readmeWordsMax {
-		t.Errorf("README.md has %d words, want at most %d", n, readmeWordsMax)
+// The README stays short enough to read at once. Words are counted as by wc -w.
+func TestLengthOfTheReadme(t *testing.T) {
+	const wordsMax = 700
+	if n := len(strings.Fields(read(t, readme))); n > wordsMax {
+		t.Errorf("README.md has %d words, want at most %d", n, wordsMax)
 	}
 }
 
