@@ -4,6 +4,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/internal/services"
@@ -43,6 +44,8 @@ type Rooms struct {
 	// VerifyOwnFiles checks the files outside the Kafka log directories for corruption.
 	VerifyOwnFiles func(done func(damage.Result))
 	Scrubber       *scrub.Scrubber
+	// Diagnose returns the findings of `cairn doctor`. It waits for the other nodes.
+	Diagnose func() []doctor.Finding
 	// BeginIO registers an operation in a directory, which is unfinished until end is called.
 	BeginIO func(dir string) (end func())
 	// Catalog returns the broker's current metadata, and Replicas calls its argument with each open
@@ -56,6 +59,7 @@ func (n *Node) Rooms(t helper) Rooms {
 	t.Helper()
 	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}
 	r.BeginIO = func(dir string) func() { return vfs.Begin(n.deps.FS, dir).End }
+	r.Diagnose = func() []doctor.Finding { return doctor.Diagnose(n.health.Facts()) }
 	if n.broker != nil {
 		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Rooms(t).Topics.All
 	}
