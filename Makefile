@@ -3,8 +3,8 @@
 GO       ?= go
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
-LDFLAGS  := -s -w -funcalign=16 -X main.version=$(VERSION)
-BUILD    := CGO_ENABLED=0 GO='$(GO)' '$(CURDIR)/packaging/go-build' -tags nethttpomithttp2 -ldflags '$(LDFLAGS)'
+LDFLAGS  := -s -w -X main.version=$(VERSION)
+BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '$(LDFLAGS)'
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi

@@ -132,8 +132,8 @@ func describe(out, only string) (*release, error) {
 
 // build compiles the binary without symbols and without HTTP/2, as the Makefile does.
 func (r *release) build(name string, a arch) error {
-	c := exec.Command("sh", "packaging/go-build", "-buildvcs=false", "-tags", "nethttpomithttp2",
-		"-ldflags", "-s -w -funcalign=16 -buildid= -X main.version="+r.version, "-o", name, "./cmd/cairn")
+	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags", "nethttpomithttp2",
+		"-ldflags", "-s -w -buildid= -X main.version="+r.version, "-o", name, "./cmd/cairn")
 	c.Dir = r.root
 	c.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+a.name, "GOARM="+a.goarm, "GOFLAGS=")
 	if out, err := c.CombinedOutput(); err != nil {
