@@ -109,6 +109,8 @@ func (p *projection) apply(c Change) error {
 		p.deletion(c, name)
 	case "admin/drain":
 		return p.drain(c, name)
+	case "admin/trims":
+		return p.brokerTrims(c, name)
 	}
 	return nil
 }

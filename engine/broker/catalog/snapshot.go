@@ -70,7 +70,8 @@ type Snapshot struct {
 	groupConfigs  ordered.Map[map[string]string]
 	deletions     ordered.Map[struct{}] // topics marked for deletion
 	drains        ordered.Map[struct{}] // brokers whose replicas must move away
-	unified       ordered.Map[string]   // topic names that contain '.' or '_', indexed for Colliding (see unifiedKey)
+	trims         ordered.Map[*Trims]
+	unified       ordered.Map[string] // topic names that contain '.' or '_', indexed for Colliding (see unifiedKey)
 	partitions    int
 }
 
@@ -315,9 +316,9 @@ func Diff(before, after *Snapshot, f func(before, after *Topic)) {
 	})
 }
 
-// SameBrokers reports whether no broker's registration znode was created, changed or deleted
-// between two snapshots.
-func SameBrokers(a, b *Snapshot) bool { return a.brokers.Same(b.brokers) }
+// SameBrokers reports whether no broker's registration znode or Trims was created, changed or
+// deleted between two snapshots.
+func SameBrokers(a, b *Snapshot) bool { return a.brokers.Same(b.brokers) && a.trims.Same(b.trims) }
 
 // brokerKey returns a map key that sorts by broker id.
 func brokerKey(id int32) string {

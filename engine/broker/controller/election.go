@@ -209,9 +209,9 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 		return b != nil && f.epochs.known(b) && s.ReplicaOnline(p, r) && mayLead(b, t)
 	}
 	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) })
-	inSync := func(r int32) bool {
+	inSync := fullest(s, p, func(r int32) bool {
 		return alive(r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
-	}
+	})
 	if kind == preferredElection && inSync(p.Replicas[0]) {
 		return p.Replicas[0], false
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 // staying returns the given ISR without the replicas whose broker is shutting down or whose log
-// directory is full. It returns the ISR unchanged if no replica would remain.
+// directory is full, or that are about to be refilled. It returns the ISR unchanged if no replica
+// would remain.
 //
 // Replicas with a full directory are kept as far as they are needed to reach min.insync.replicas.
 // Such replicas still accept transaction markers and the coordinators' records, so open
@@ -25,11 +26,13 @@ func staying(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partiti
 			full = append(full, r)
 		}
 	}
-	return without(isr, func(r int32) bool { return !slices.Contains(stay, r) && !slices.Contains(full, r) })
+	isr = without(isr, func(r int32) bool { return !slices.Contains(stay, r) && !slices.Contains(full, r) })
+	return withoutRefilling(s, t, p, isr)
 }
 
 // tooFullToJoin reports whether a replica must stay out of the ISR because its log directory is
-// full. Such a replica may join only while the ISR is below min.insync.replicas.
+// full. Such a replica may join only while the ISR is below min.insync.replicas. A replica that is
+// being refilled after it was full may not join at all.
 func tooFullToJoin(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition, broker int32) bool {
-	return s.ReplicaFull(p, broker) && len(p.ISR) >= t.Settings.EffectiveMinISR(p.Factor())
+	return refilling(s, p, broker) || (s.ReplicaFull(p, broker) && len(p.ISR) >= t.Settings.EffectiveMinISR(p.Factor()))
 }

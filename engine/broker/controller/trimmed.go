@@ -1,0 +1,35 @@
+package controller
+
+import (
+	"slices"
+
+	"cairn/engine/broker/catalog"
+)
+
+// fullest narrows the candidates for a partition's leadership to those that keep the most old
+// records. A replica that has deleted records for local space therefore leads only while no fuller
+// candidate is available. At least one candidate remains, because catalog.Snapshot.Fuller has no
+// cycles.
+func fullest(s *catalog.Snapshot, p *catalog.Partition, candidate func(int32) bool) func(int32) bool {
+	return func(r int32) bool {
+		return candidate(r) && !slices.ContainsFunc(p.Replicas, func(other int32) bool { return s.Fuller(p, other, r) && candidate(other) })
+	}
+}
+
+// withoutRefilling returns the ISR without the trimmed replicas that have asked to be copied again,
+// as far as the partition can spare them.
+func withoutRefilling(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition, isr []int32) []int32 {
+	for _, r := range p.Replicas {
+		if refilling(s, p, r) && s.CanSpare(t, p, isr, r) {
+			isr = without(isr, func(other int32) bool { return other == r })
+		}
+	}
+	return isr
+}
+
+// refilling reports whether a replica may discard its log at any moment. It must not join the ISR,
+// although its leader may still consider it caught up.
+func refilling(s *catalog.Snapshot, p *catalog.Partition, broker int32) bool {
+	trimmed, _ := s.Trimmed(p, broker)
+	return trimmed.Refill
+}
