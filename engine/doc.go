@@ -29,6 +29,7 @@
 //	access/bearer           OAuth bearer tokens (JWT)
 //	access/quota            Kafka's client quotas
 //	limits                  every resource limit, by name; pure
+//	internal/feature        the features of releases, and the check that all nodes support one; pure
 //	ordered                 an immutable sorted map, from which snapshots are built; pure
 //	invariant               assertions; pure
 //	sim                     deterministic simulation of a cluster, with faults; for tests only
@@ -48,6 +49,7 @@
 // from node:
 //
 //	control/metastore       cairn's own state in the tree; the broker's adapter to the ensemble
+//	control/features        tracks and records the members' features, for that check
 //	control/cluster         bootstrap, join, drain, eviction, node keys, addresses, cloned disks
 //	control/accounts        storage and HTTP routes for users, delegation tokens and the CA
 //	control/security        stores and changes the security policy; checks joining nodes

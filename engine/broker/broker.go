@@ -36,6 +36,7 @@ import (
 	"cairn/engine/broker/trim"
 	"cairn/engine/internal/auth/oauth"
 	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/storage/budget"
 	"cairn/engine/limits"
 	"cairn/platform/admission"
@@ -143,7 +144,9 @@ type Deps struct {
 	Certificates Certificates
 	// Removed, if set, reports whether an offline broker was permanently removed from the cluster.
 	Removed func(broker int32) bool
-	// NotUpgraded, if set, returns the members that last recorded an older release.
+	// Features returns the latest snapshot of the members' features. It must not block. If it is nil,
+	// only the registered brokers count, and the offline nodes that NotUpgraded, if set, returns.
+	Features    func() feature.Nodes
 	NotUpgraded func() []int32
 	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back. The
 	// commit journal is not used before, because the previous version may be unable to replay it.
@@ -251,7 +254,7 @@ func (b *Broker) openCatalog() error {
 		},
 		controller.Deps{
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,
-			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, NotUpgraded: b.deps.NotUpgraded,
+			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, Features: b.Features,
 		})
 	b.router.Local = b.controller
 	b.onClose("controller", func() error { b.controller.Close(); return nil })

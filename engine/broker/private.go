@@ -5,6 +5,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/internal/feature"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 )
@@ -15,7 +16,7 @@ type Private struct {
 	Runtime mailbox.Runtime
 	// KeptClock is Deps.KeptClock.
 	KeptClock func(clock.Now) bool
-	// CheckFeature is catalog.Snapshot.CheckFeature for the current metadata.
+	// CheckFeature checks that all nodes support a feature, given its name in a broker's registration.
 	CheckFeature func(feature string) error
 	// Ensure asks the controller to create the topic, unless it exists.
 	Ensure func(topic string, done func(error))
@@ -28,8 +29,13 @@ type Private struct {
 func PrivateOf(b *Broker) Private {
 	return Private{
 		Runtime: b.deps.Runtime, KeptClock: b.deps.KeptClock, Ensure: b.router.EnsureTopic,
-		CheckFeature: func(feature string) error { return b.Catalog().CheckFeature(feature, b.deps.notUpgraded()) },
-		Watch:        func(changed func()) { b.private.changed.Store(&changed) },
+		CheckFeature: func(name string) error {
+			if f, ok := feature.Named(name); ok && b.Catalog().BrokerCount() > 0 {
+				return b.Features().Require(f, feature.KnownNodes)
+			}
+			return b.Catalog().CheckFeature(name, nil)
+		},
+		Watch: func(changed func()) { b.private.changed.Store(&changed) },
 	}
 }
 

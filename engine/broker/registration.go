@@ -6,6 +6,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/internal/registration"
+	"cairn/engine/internal/feature"
 )
 
 func (b *Broker) newRegistration() *registration.Registration {
@@ -66,11 +67,15 @@ func (d *Deps) features() map[string][2]int16 {
 	return features
 }
 
-func (d *Deps) notUpgraded() []int32 {
-	if d.NotUpgraded == nil {
-		return nil
+// Features returns the latest snapshot of the members' features. Any goroutine may call it.
+func (b *Broker) Features() feature.Nodes {
+	switch {
+	case b.deps.Features != nil:
+		return b.deps.Features()
+	case b.deps.NotUpgraded != nil:
+		return b.Catalog().Support(b.deps.NotUpgraded())
 	}
-	return d.NotUpgraded()
+	return b.Catalog().Support(nil)
 }
 
 // updateKept reports whether the running version can no longer be rolled back automatically.

@@ -252,9 +252,7 @@ func (c Config) withDefaults() Config {
 	if c.Rules == 0 {
 		c.Rules = znode.RulesVersion
 	}
-	if c.Build = c.Build[:min(len(c.Build), buildBytesMax)]; c.Build == "" {
-		c.Build = "unnamed"
-	}
+	c.Build = BuildName(c.Build)
 	if c.apply == nil {
 		c.apply = (*znode.Tree).Apply
 	}

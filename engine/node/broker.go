@@ -38,7 +38,7 @@ func (n *Node) openBroker() error {
 		GoodClock: n.clockSafeForRetention, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
 		Peers: n.brokers, Removed: n.store.Removed, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
 		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request}, Logins: n.logins, TimeoutFactor: n.ensemble.TimeoutFactor,
-		NotUpgraded: n.store.NotUpgraded,
+		Features: n.features.Nodes,
 	})
 	if listenErr := (*broker.ListenError)(nil); errors.As(err, &listenErr) {
 		return &ListenError{"kafka-listen", listenErr.Address, listenErr.Err}

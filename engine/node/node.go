@@ -23,6 +23,7 @@ import (
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/diskguard"
 	"cairn/engine/internal/control/endpoints"
+	"cairn/engine/internal/control/features"
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/hostmon"
 	"cairn/engine/internal/control/listener"
@@ -64,6 +65,7 @@ type Node struct {
 	cluster      *cluster.Manager
 	ensemble     *ensemble.Ensemble
 	store        *metastore.Store
+	features     *features.Tracker
 	accounts     *accounts.Accounts
 	logins       *admission.Budget
 	policy       policy.Live // the security policy in effect; set by security
@@ -130,7 +132,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	err := inOrder(
 		n.checkDataDir, n.openData, n.checkZooCfg,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
-		n.openSpool, n.openEnsemble, n.openAccounts, n.openSecurity, n.startLink,
+		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink,
 		n.startZooKeeper, n.openBroker,
 		n.openScrub, n.openHostMonitor, n.openReports, n.openBackups,
 		n.openServices, n.openConsole, n.openPrometheus, n.closeServicesFirst,

@@ -30,7 +30,7 @@ func (n *Node) openSecurity() (err error) {
 	own := n.securitySettings()
 	n.security, err = security.Open(security.Config{NodeID: n.id.Number, Settings: security.Describe(own.Settings), ZooCfg: n.cfg.zooCfg() != nil}, security.Deps{
 		Live: &n.policy, Disk: own.Disk, Ensemble: n.ensemble, Cluster: n.cluster, Accounts: n.accounts, Log: n.deps.Observer.Log, Request: n.raft.Request,
-		Listeners: n.listeners, UpdateKept: n.deps.UpdateKept,
+		Listeners: n.listeners, Features: n.features.Nodes, UpdateKept: n.deps.UpdateKept,
 	})
 	if err == nil {
 		n.onClose("security policy", n.security.Close)

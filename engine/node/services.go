@@ -21,7 +21,7 @@ func (n *Node) openServices() error {
 	env := service.Env{
 		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
 		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
-		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints,
+		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints, Features: n.features,
 		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Listeners: n.listeners,
 	}
 	list := append(services.List(n.cfg.adjust.Connect), n.cfg.adjust.Services...)

@@ -1,8 +1,9 @@
 package catalog
 
 import (
-	"errors"
-	"fmt"
+	"slices"
+
+	"cairn/engine/internal/feature"
 )
 
 // Transactions is Kafka's name for the transactions feature. cairn uses level 0 (disabled) and
@@ -33,7 +34,11 @@ const Trial = "cairn.trial"
 
 // Features returns the minimum and maximum level of each feature that this release supports.
 func Features() map[string][2]int16 {
-	return map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}, ShareGroups: {0, 2}, Events: {0, 1}, MQTT: {0, 1}, Schemas: {0, 1}}
+	levels := map[string][2]int16{Transactions: {0, 2}, ServedGroups: {0, 1}, ShareGroups: {0, 2}}
+	for name := range feature.Advertised() {
+		levels[name] = [2]int16{0, max(levels[name][1], 1)}
+	}
+	return levels
 }
 
 // Level returns the highest level of a feature that every registered broker supports. A new level
@@ -49,19 +54,40 @@ func (s *Snapshot) Level(feature string) int16 {
 	return level
 }
 
+// Support returns what a broker's registration says about its release.
+func (b *Broker) Support() feature.Node {
+	_, trial := b.Features[Trial]
+	return feature.Node{ID: b.ID, Online: true, Running: feature.OfBroker(b.Features), Trial: trial}
+}
+
+// Support returns the input of a feature check as far as this snapshot has it: the registered
+// brokers, followed by the given nodes, which last ran a release without any feature. A running node
+// has a complete input in broker.Deps.Features, with offline nodes and nodes without Kafka.
+func (s *Snapshot) Support(notUpgraded []int32) (nodes feature.Nodes) {
+	for b := range s.Brokers() {
+		nodes = append(nodes, b.Support())
+	}
+	for _, id := range notUpgraded {
+		if s.Broker(id) == nil {
+			nodes = append(nodes, feature.Node{ID: id, Record: feature.Record{Exists: true}})
+		}
+	}
+	return nodes
+}
+
 // CheckFeature returns nil if a feature may create its first state: every registered broker supports
 // the feature, none may still roll its update back, and CheckOffline passes. Otherwise the error says
-// what to do.
-func (s *Snapshot) CheckFeature(feature string, notUpgraded []int32) error {
+// what to do. cairn itself uses feature.Nodes.Require.
+func (s *Snapshot) CheckFeature(name string, notUpgraded []int32) error {
 	if s.BrokerCount() == 0 {
-		return errors.New("the cluster is starting: retry in a few seconds")
+		return feature.ErrStarting
 	}
 	for b := range s.Brokers() {
-		if b.Features[feature][1] < 1 {
-			return fmt.Errorf("node %d runs an older release: upgrade it", b.ID)
+		if b.Features[name][1] < 1 {
+			return &feature.Error{Node: b.ID, Reason: feature.Older}
 		}
-		if _, trial := b.Features[Trial]; trial {
-			return fmt.Errorf("node %d may still roll its update back: retry in a few minutes", b.ID)
+		if b.Support().Trial {
+			return &feature.Error{Node: b.ID, Reason: feature.OnTrial}
 		}
 	}
 	return s.CheckOffline(notUpgraded)
@@ -70,10 +96,8 @@ func (s *Snapshot) CheckFeature(feature string, notUpgraded []int32) error {
 // CheckOffline returns an error if a node that last recorded an older release is offline. For an
 // online node, its registration is more recent than that record.
 func (s *Snapshot) CheckOffline(notUpgraded []int32) error {
-	for _, id := range notUpgraded {
-		if s.Broker(id) == nil {
-			return fmt.Errorf("node %d is offline and last ran an older release: upgrade and start it, or remove it with `cairn cluster remove %d`", id, id)
-		}
+	if i := slices.IndexFunc(notUpgraded, func(id int32) bool { return s.Broker(id) == nil }); i >= 0 {
+		return &feature.Error{Node: notUpgraded[i], Reason: feature.OfflineOlder}
 	}
 	return nil
 }

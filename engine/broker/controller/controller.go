@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/feature"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 
@@ -64,7 +65,9 @@ type Deps struct {
 	// Removed reports whether an offline broker has been permanently removed from the cluster. It
 	// must not block, and may be nil.
 	Removed func(broker int32) bool
-	// NotUpgraded, if set, returns the members that last recorded an older release.
+	// Features returns the latest snapshot of the members' features. It must not block. If it is nil,
+	// only the registered brokers count, and the offline nodes that NotUpgraded, if set, returns.
+	Features    func() feature.Nodes
 	NotUpgraded func() []int32
 	// Ensure, if set, replaces EnsureTopic in AutoCreate. It forwards the request to the active
 	// controller, which may be on another node.

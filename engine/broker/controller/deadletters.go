@@ -5,6 +5,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
+	"cairn/engine/internal/feature"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -20,7 +21,7 @@ func checkDeadLetterSettings(s *catalog.Snapshot, f *facts, current, next map[st
 	for _, name := range []string{settings.DeadLetterTopic, settings.DeadLetterCopy} {
 		_, had := current[name]
 		if _, has := next[name]; has && !had {
-			if err := s.CheckFeature(catalog.ShareGroups, f.notUpgraded()); err != nil {
+			if err := f.nodes(s).Require(feature.DeadLetters, feature.KnownNodes); err != nil {
 				return refuse(kerr.InvalidConfig, "%s cannot be set, because %v.", name, err)
 			}
 		}

@@ -138,9 +138,7 @@ func newOwner(cfg Config, deps Deps) *owner {
 		moved:    deps.Observer.Metrics.Counter("cairn_controller_moves_total"),
 	}
 	o.facts = facts{epochs: epochs{}, leaving: leaving{}, flushing: flushing{}, partitionsMax: cfg.PartitionsMax, thisBroker: cfg.BrokerID, removed: deps.Removed}
-	if o.facts.notUpgraded = deps.NotUpgraded; deps.NotUpgraded == nil {
-		o.facts.notUpgraded = func() []int32 { return nil }
-	}
+	o.facts.features = deps.features()
 	if o.facts.removed == nil {
 		o.facts.removed = func(int32) bool { return false }
 	}

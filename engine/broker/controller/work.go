@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/feature"
 )
 
 // Limits on the size of one metadata transaction (a ZooKeeper multi). The replicated tree accepts
@@ -98,8 +99,8 @@ type facts struct {
 	presence map[int32]presence
 	removed  func(broker int32) bool
 	acts     acts
-	// notUpgraded is Deps.NotUpgraded.
-	notUpgraded func() []int32
+	// features is read through the method nodes.
+	features func() feature.Nodes
 	// bytes holds the size of each replica's log, by broker, for balancing disk usage. It is nil
 	// except between collecting the sizes from the brokers and the next planning of replica moves.
 	bytes map[int32]map[replicaKey]int64

@@ -31,6 +31,7 @@ import (
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/internal/sharegroup"
 	"cairn/engine/broker/kafkaserver"
+	"cairn/engine/internal/feature"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
@@ -62,8 +63,8 @@ type Deps struct {
 	Clock    clock.Clock
 	Observer *observe.Observer
 	Catalog  func() *catalog.Snapshot
-	// NotUpgraded returns the members that last recorded an older release.
-	NotUpgraded func() []int32
+	// Features returns the members' features.
+	Features func() feature.Nodes
 	// Recent calls back once Catalog is up to date, which may be never.
 	Recent func(func(error))
 	// Coordinator submits a request to this node's group coordinator.
@@ -181,9 +182,8 @@ func failCode(code int16) failure { return fail(kerr.TypedErrorForCode(code), ""
 
 func (f failure) failed() bool { return f.code != 0 }
 
-// supported reports whether all registered nodes support share groups. Unlike with
-// catalog.Snapshot.CheckFeature, a node may be on trial, because older releases skip the new
-// records. An older node can return when groups exist, so they can always be read, left and deleted.
+// supported reports whether all registered nodes support share groups. An older node can return when
+// groups exist, so they can always be read, left and deleted.
 func (s *Server) supported() bool {
 	snap := s.deps.Catalog()
 	return snap.Level(catalog.ShareGroups) > 0 || snap.BrokerCount() == 0
@@ -198,7 +198,7 @@ func (s *Server) checkReleases() failure {
 	if !s.supported() {
 		return errUnsupported()
 	}
-	if err := s.deps.Catalog().CheckOffline(s.deps.NotUpgraded()); err != nil {
+	if err := s.deps.Features().Require(feature.ShareGroups, feature.KnownNodes); err != nil {
 		return fail(kerr.UnsupportedVersion, "Share groups need all nodes to support them, but "+err.Error()+".")
 	}
 	return failure{}

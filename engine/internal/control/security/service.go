@@ -15,9 +15,8 @@
 //   - Any host that reaches an unauthenticated port for traffic between nodes can act as a node, so
 //     that port requires the nodes' keys while a policy is active.
 //
-// The service runs a goroutine only while it applies a changed policy or waits for
-// Deps.UpdateKept; Close waits for it. The service must not enforce the policy itself: the servers
-// do that.
+// The service runs a goroutine only while it applies a changed policy; Close waits for it. The
+// service must not enforce the policy itself: the servers do that.
 package security
 
 import (
@@ -37,6 +36,7 @@ import (
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/zkservice"
+	"cairn/engine/internal/feature"
 )
 
 // Config configures a Service.
@@ -61,6 +61,8 @@ type Deps struct {
 	// Request sends a request to HandlePeerRequest on another node. It is not called on a standalone
 	// node.
 	Request func(node uint64, request []byte) ([]byte, error)
+	// Features returns the members' features.
+	Features func() feature.Nodes
 	// UpdateKept is closed once the running version can no longer be rolled back automatically. It
 	// is nil unless the version is on trial.
 	UpdateKept <-chan struct{}
@@ -118,9 +120,6 @@ func Open(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("security policy: %w", err)
 	}
 	s.awaitCatchUp()
-	if s.onTrial() {
-		s.running.Go(s.publishSupportAfterTrial)
-	}
 	return s, nil
 }
 
@@ -180,7 +179,6 @@ func (s *Service) awaitCatchUp() {
 		}
 		s.enforce(s.initial.Exists() || s.inTree.Exists() || s.joined)
 		s.mu.Unlock()
-		s.publishSupport()
 	})
 }
 

@@ -6,33 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/engine/ensemble"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/feature"
 )
-
-// publishSupport records what this node's release supports, unless the tree says so already. It
-// does not block, and it retries until the ensemble has a leader. A version on trial records
-// nothing, because its node may go offline in order to roll back.
-func (s *Service) publishSupport() {
-	if s.deps.Cluster.Standalone() || s.onTrial() {
-		return
-	}
-	s.deps.Ensemble.ReadIndex(func(_ uint64, err error) {
-		if err != nil || s.publishedSupport(uint64(s.cfg.NodeID)) == metastore.Support {
-			return
-		}
-		s.store.Propose(metastore.Upsert(metastore.SupportPath(uint64(s.cfg.NodeID)), []byte(metastore.Support)), func(err error) {
-			switch {
-			case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader), errors.Is(err, ensemble.ErrNoQuorum):
-				s.publishSupport()
-			case err != nil && !errors.Is(err, ensemble.ErrClosed):
-				s.deps.Log.Warn("cannot record which features this node supports; the next start will retry", "error", err)
-			}
-		})
-	})
-}
 
 // onTrial reports whether this node's machine may still roll back to its previous version.
 func (s *Service) onTrial() bool {
@@ -42,19 +19,6 @@ func (s *Service) onTrial() bool {
 	default:
 		return s.deps.UpdateKept != nil
 	}
-}
-
-func (s *Service) publishSupportAfterTrial() {
-	select {
-	case <-s.deps.UpdateKept:
-		s.publishSupport()
-	case <-s.ctx.Done():
-	}
-}
-
-func (s *Service) publishedSupport(node uint64) string {
-	data, _ := s.store.Read(metastore.SupportPath(node)) // after an error, support counts as unknown
-	return string(data)
 }
 
 // CheckSupported returns an error if some member, online or offline, may run a release that would
@@ -109,7 +73,7 @@ func (s *Service) checkSupported(nodes []Node) error {
 		case n.report.MayRollBack:
 			errs = append(errs, fmt.Errorf("node %d has just been updated and may still roll back to an older release, which does not support this change: "+
 				"try again when the update is permanent, which takes about two minutes; `cairn machine status` shows the update's state", n.ID))
-		case n.State == Offline && s.publishedSupport(n.ID) == "":
+		case n.State == Offline && s.deps.Features().Node(int32(n.ID)).Objection(feature.SecurityPolicy, feature.AllNodes) != 0:
 			errs = append(errs, fmt.Errorf("node %d is offline and may run an older release, which does not support this change: start this release on that node, or remove the node with `cairn cluster remove %d`", n.ID, n.ID))
 		}
 	}

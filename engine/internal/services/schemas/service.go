@@ -37,7 +37,7 @@ func stateBytesMax(cfg *service.Config) int64 {
 // NewRegistry returns the value for service.Env.Schemas. It needs env.Host.
 func NewRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
 	tree := metastore.New(env.Ensemble)
-	deps := store.Deps{Host: env.Host, Tree: tree, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
+	deps := store.Deps{Host: env.Host, Tree: tree, Require: env.Require, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
 	var permits func(*policy.Principal) (registry.Permits, error)
 	if env.Broker == nil {
 		err := subjects.Unavailable.Errorf("Schemas are unavailable, because Kafka is disabled on this node")

@@ -10,12 +10,14 @@ import (
 	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/endpoints"
+	"cairn/engine/internal/control/features"
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/hostmon"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/control/transport"
 	"cairn/engine/internal/control/zkservice"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/schemas/lookup"
@@ -95,11 +97,18 @@ type Env struct {
 	Backups   *backup.Service
 	Cluster   *cluster.Manager
 	Endpoints *endpoints.Directory
+	Features  *features.Tracker
 	Health    *health.Reporter
 	Listeners *listener.Set
 	Monitor   *hostmon.Monitor
 	Scrubber  *scrub.Scrubber
 	Security  *security.Service
+}
+
+// Require returns nil if all nodes support a feature. Otherwise the error names a node and says what
+// to do. It does not block. Call it before a service stores state that older releases cannot handle.
+func (e *Env) Require(f feature.Feature, offline feature.OfflinePolicy) error {
+	return e.Features.Require(f, offline)
 }
 
 // KafkaClusterID returns the cluster ID that Kafka's clients see, or "" if that is not known.

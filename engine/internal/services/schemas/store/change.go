@@ -8,6 +8,7 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/schemas/subjects"
 	"cairn/platform/heap"
@@ -154,7 +155,7 @@ func (s *Store) prepare(ctx context.Context, v *view) (*catalog.Topic, error) {
 // CheckWritable returns a *subjects.Error if an older node or another registry rules out changes.
 // Any other error means that this is not known.
 func (s *Store) CheckWritable(ctx context.Context) error {
-	if err := s.deps.Catalog().CheckFeature(catalog.Schemas, s.deps.Tree.NotUpgraded()); err != nil {
+	if err := s.deps.Require(feature.Schemas, feature.KnownNodes); err != nil {
 		return subjects.Unavailable.Errorf("The schema registry is read-only for now, because %v", err)
 	}
 	// A group does not name its topic. So it counts only if cairn was not the last to write.

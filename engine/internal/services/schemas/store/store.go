@@ -25,6 +25,7 @@ import (
 	"cairn/engine/api/schemafmt"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/records"
@@ -61,6 +62,8 @@ type Deps struct {
 	Host    *host.Host
 	Tree    *metastore.Store
 	Catalog func() *catalog.Snapshot
+	// Require is service.Env.Require.
+	Require func(feature.Feature, feature.OfflinePolicy) error
 	// Sync waits until Catalog is current.
 	Sync func(context.Context) error
 	// HighWatermark returns the end of the topic if this node is its leader.
