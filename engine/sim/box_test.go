@@ -45,6 +45,8 @@ type box struct {
 	proc *process // nil while it is down
 	// forming is its process while it belongs to no cluster.
 	forming *process
+	// off means that it is not restarted until singleFault.switchOn.
+	off bool
 	// paused: its process stands still, as if stopped by a signal.
 	paused bool
 	// power is armed when the power is to go at the next flush.
@@ -59,6 +61,8 @@ type box struct {
 type wallClock struct {
 	*clock.Virtual
 	off time.Duration
+	// synchronised is what the kernel says about the clock, rightly or not.
+	synchronised bool
 }
 
 // Now implements clock.Clock.
@@ -126,6 +130,7 @@ func (w *world) newProcess(b *box) *process {
 	p := &process{box: b, disk: vfs.NewPlan(), doors: map[int]*door{}}
 	p.group = w.sched.Group(&b.wall)
 	p.jobs = &stallable{Group: p.group, p: p}
+	w.single.prepare(p)
 	return p
 }
 
@@ -135,8 +140,8 @@ func (p *process) deps() node.Deps {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], w.rand().Uint64())
 	return node.Deps{
-		Runtime: p.jobs, Clock: &b.wall, FS: vfs.WithErrors(disks{w.dir, vfs.OS(), b.mem}, p.disk), Observer: w.observer(b), Random: rand.NewChaCha8(seed),
-		Listen: p.listen, Dial: p.dial, Synchronised: func() bool { return false },
+		Runtime: p.jobs, Clock: &b.wall, FS: vfs.WithErrors(w.single.disk(b), p.disk), Observer: w.observer(b), Random: rand.NewChaCha8(seed),
+		Listen: p.listen, Dial: p.dial, Synchronised: func() bool { return b.wall.synchronised },
 		Link: func(cfg boxlink.Config) (node.Link, error) { p.link = newLink(w.net, p, cfg); return p.link, nil },
 	}
 }
@@ -146,6 +151,9 @@ func (b *box) start() {
 	w := b.w
 	p := w.newProcess(b)
 	n, err := node.Open(w.nodeConfig(b), p.deps())
+	if err != nil && w.single.retriesOpen(p, err) {
+		return
+	}
 	if err != nil {
 		w.failf("box %d does not open: %v", b.id, err)
 		return
@@ -217,6 +225,7 @@ func (w *world) nodeConfig(b *box) node.Config {
 		configureMQTT(&cfg, &adjust, b.id)
 	}
 	w.churn.configure(&cfg, &adjust)
+	w.single.configure(&cfg, &adjust, b)
 	if w.cfg.bug != nil {
 		w.cfg.bug(&adjust)
 	}
@@ -330,14 +339,14 @@ func (b *box) crash(tail powercut.Tail, d powercut.Damage, told bool) {
 	if err := powercut.Copy(b.dir, next, tail, d); err != nil {
 		b.w.failf("box %d: %v", b.id, err)
 	}
-	if k := b.w.kafka; k != nil {
+	if k := b.w.kafka; k != nil && !b.w.cfg.single {
 		k.journals.checkEntries(b, p)
 	}
 	if told {
 		b.mem = b.mem.CrashAll()
 	} else {
 		b.mem = b.mem.Crash(b.w.rand())
-		if k := b.w.kafka; k != nil {
+		if k := b.w.kafka; k != nil && !b.w.cfg.single { // it may corrupt the journal, a second fault
 			k.journals.afterPowerCut(b, p)
 		}
 	}

@@ -55,6 +55,10 @@ func (c *cable) arrive(to int) {
 	if e.p.dead || len(e.coming) == 0 {
 		return
 	}
+	if c.stuck(to) {
+		c.n.w.sched.After(retransmitEvery, "cable", func() { c.arrive(to) })
+		return
+	}
 	if c.n.state(from.p.box.id, e.p.box.id) != open || e.p.box.paused {
 		c.n.w.sched.After(5*time.Millisecond, "cable", func() { c.arrive(to) })
 		return

@@ -99,7 +99,7 @@ func (c *client) turn() {
 		c.act()
 		c.flush()
 	}
-	c.w.sched.After(3*time.Millisecond+time.Duration(c.w.rand().Int64N(int64(50*time.Millisecond))), "client", c.turn)
+	c.w.sched.After(c.w.pace(3*time.Millisecond+time.Duration(c.w.rand().Int64N(int64(50*time.Millisecond)))), "client", c.turn)
 }
 
 // connect dials some box, mostly another one than the last.

@@ -56,7 +56,7 @@ const (
 
 // newChurn returns nil for three seeds out of four, and for runs that are about something else.
 func newChurn(w *world) *churn {
-	if w.kafka == nil || w.cfg.seed%4 != 3 || w.cfg.bug != nil || w.cfg.amid != nil {
+	if w.kafka == nil || w.cfg.seed%4 != 3 || w.cfg.bug != nil || w.cfg.amid != nil || w.cfg.single {
 		return nil
 	}
 	w.kafka.topics = append(w.kafka.topics, churnTopic)

@@ -28,13 +28,14 @@ func (a *admin) create() {
 	req.TimeoutMillis = 3000
 	for _, name := range a.w.kafka.topics {
 		t := kmsg.NewCreateTopicsRequestTopic()
-		t.Topic, t.NumPartitions, t.ReplicationFactor = name, 2, -1
+		t.Topic, t.NumPartitions, t.ReplicationFactor = name, a.w.kafka.partitionCount(name), -1
 		for key, value := range map[string]string{"segment.ms": "2000", "index.interval.bytes": "200"} {
 			c := kmsg.NewCreateTopicsRequestTopicConfig()
 			c.Name, c.Value = key, kmsg.StringPtr(value)
 			t.Configs = append(t.Configs, c)
 		}
 		slices.SortFunc(t.Configs, func(x, y kmsg.CreateTopicsRequestTopicConfig) int { return len(x.Name) - len(y.Name) })
+		t.Configs = append(t.Configs, a.w.single.topicConfigs(name)...)
 		req.Topics = append(req.Topics, t)
 	}
 	a.ask(a.pick(), req, 7, func(resp kmsg.Response, err error) {
@@ -62,7 +63,7 @@ func (a *admin) create() {
 
 // later does something now and then, until it shall be calm.
 func (a *admin) later(what func()) {
-	a.w.sched.After(200*time.Millisecond+time.Duration(a.w.rand().Int64N(int64(2*time.Second))), a.name, func() {
+	a.w.sched.After(a.w.pace(200*time.Millisecond+time.Duration(a.w.rand().Int64N(int64(2*time.Second)))), a.name, func() {
 		if !a.w.over && !a.calm {
 			what()
 			a.later(what)

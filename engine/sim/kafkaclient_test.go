@@ -110,7 +110,7 @@ func (k *kafkaClient) pick() uint64 { return k.w.ids[k.w.rand().IntN(len(k.w.ids
 
 // again is the pause before something is tried once more.
 func (k *kafkaClient) again(f func()) {
-	k.w.sched.After(20*time.Millisecond+time.Duration(k.w.rand().Int64N(int64(80*time.Millisecond))), k.name, func() {
+	k.w.sched.After(k.w.pace(20*time.Millisecond+time.Duration(k.w.rand().Int64N(int64(80*time.Millisecond)))), k.name, func() {
 		if !k.w.over {
 			f()
 		}

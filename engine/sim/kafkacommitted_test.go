@@ -38,7 +38,7 @@ func (r *reader) turn() {
 			r.fetch(box, p)
 		}
 	}
-	r.w.sched.After(50*time.Millisecond+time.Duration(r.w.rand().Int64N(int64(200*time.Millisecond))), r.name, func() {
+	r.w.sched.After(r.w.pace(50*time.Millisecond+time.Duration(r.w.rand().Int64N(int64(200*time.Millisecond)))), r.name, func() {
 		if !r.w.over {
 			r.turn()
 		}

@@ -59,7 +59,7 @@ func (c *consumer) turn() {
 			c.restart()
 		}
 	}
-	c.w.sched.After(20*time.Millisecond+time.Duration(r.Int64N(int64(150*time.Millisecond))), c.name, func() {
+	c.w.sched.After(c.w.pace(20*time.Millisecond+time.Duration(r.Int64N(int64(150*time.Millisecond)))), c.name, func() {
 		if !c.w.over {
 			c.turn()
 		}

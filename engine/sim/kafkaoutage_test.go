@@ -34,14 +34,14 @@ const (
 func withOutages(cfg config) config {
 	if cfg.journal { // compaction needs barriers in the journal, and these runs must stay short
 		cfg.outages = cfg.seed%outageEvery == 0
-	} else if cfg.brokers && !cfg.progress && !cfg.shares && cfg.seed%outageEvery == 0 {
+	} else if cfg.brokers && !cfg.single && !cfg.progress && !cfg.shares && cfg.seed%outageEvery == 0 {
 		cfg.outages, cfg.seconds = true, max(cfg.seconds, outageSeconds)
 	}
 	return cfg
 }
 
 func newOutages(w *world) *outages {
-	if !w.cfg.outages {
+	if !w.cfg.outages && !w.cfg.single {
 		return nil
 	}
 	return &outages{w: w, logs: map[partitionName]*keyHistory{}, judged: map[*replica.Replica]int32{}}
@@ -50,7 +50,7 @@ func newOutages(w *world) *outages {
 // configure compresses a day into a fraction of a second. The clock is trusted, or nothing would be
 // purged.
 func (o *outages) configure(cfg *node.Config, adjust *node.Adjust) {
-	if o == nil {
+	if o == nil || o.w.cfg.single {
 		return
 	}
 	cfg.ClockTrusted = true
@@ -68,7 +68,7 @@ func (o *outages) start() {
 		return
 	}
 	o.writer = newKeyWriter(o.w)
-	if !o.w.cfg.journal {
+	if !o.w.cfg.journal && !o.w.cfg.single {
 		o.next(time.Second)
 	}
 }

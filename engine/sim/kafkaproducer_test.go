@@ -82,14 +82,14 @@ func (p *producer) turn() {
 		if !p.draining && len(l.batches) < batchesMax && r.IntN(3) == 0 {
 			b := &produced{first: l.next}
 			for range 1 + r.IntN(3) {
-				b.values = append(b.values, fmt.Sprintf("%s %v %d", p.name, name, l.next))
+				b.values = append(b.values, fmt.Sprintf("%s %v %d", p.name, name, l.next)+p.w.single.padding())
 				l.next++
 			}
 			l.batches = append(l.batches, b)
 		}
 		p.push(name, l)
 	}
-	p.w.sched.After(10*time.Millisecond+time.Duration(r.Int64N(int64(200*time.Millisecond))), p.name, func() {
+	p.w.sched.After(p.w.pace(10*time.Millisecond+time.Duration(r.Int64N(int64(200*time.Millisecond)))), p.name, func() {
 		if !p.w.over {
 			p.turn()
 		}

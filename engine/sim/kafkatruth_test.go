@@ -87,9 +87,13 @@ type stamp struct {
 
 func newKafka(w *world) *kafka {
 	k := &kafka{w: w, truth: map[partitionName]*truth{}, ids: map[int64]string{}, looked: map[*replica.Replica]*replica.View{}, starts: map[partitionName]int64{}}
-	for _, name := range []string{"a", "b", "c"} {
+	names := []string{"a", "b", "c"}
+	if w.cfg.single {
+		names = []string{"a", "c", agedTopic, sizedTopic}
+	}
+	for _, name := range names {
 		k.topics = append(k.topics, name)
-		for n := range int32(2) {
+		for n := range k.partitionCount(name) {
 			k.partitions = append(k.partitions, partitionName{name, n})
 			if name == "c" {
 				k.deletes = append(k.deletes, partitionName{name, n})
@@ -112,15 +116,22 @@ func newKafka(w *world) *kafka {
 	return k
 }
 
+func (k *kafka) partitionCount(topic string) int32 {
+	if k.w.cfg.single && topic != "a" && topic != "t" {
+		return 1
+	}
+	return 2
+}
+
 // start brings in who produces and consumes.
 func (k *kafka) start() {
-	for n := range 3 {
+	for n := range k.w.clientCount(3) {
 		k.producers = append(k.producers, newProducer(k.w, n))
 	}
-	for n := range 2 {
+	for n := range k.w.clientCount(2) {
 		k.consumers = append(k.consumers, newConsumer(k.w, n))
 	}
-	for n := range 2 {
+	for n := range k.w.clientCount(2) {
 		k.transactors = append(k.transactors, newTransactor(k.w, n))
 	}
 	k.reader = newReader(k.w, 0)
@@ -280,7 +291,7 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 	if old != nil && old.Err == nil && v.HighWatermark < old.HighWatermark && !k.w.faults.logs.epochFlipped(p, v.HighWatermark) {
 		k.w.failf("%v: the high watermark of box %d goes back from %d to %d", p, b.id, old.HighWatermark, v.HighWatermark)
 	}
-	if v.Start > t.deleting {
+	if v.Start > t.deleting && !k.w.single.justifiesStart(b, p, v) {
 		k.w.failf("%v: the log of box %d begins at %d, and nothing beyond %d was to be deleted", p, b.id, v.Start, t.deleting)
 	}
 	if v.HighWatermark > v.End {
@@ -345,6 +356,7 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 			return fmt.Errorf("boxes %d and %d have batches that differ in epoch %d at %d", was.box, b.id, at.epoch, at.offset)
 		} else if !ok {
 			t.written[at] = is
+			k.w.single.appended(b, p, h)
 			t.numbered[numbers{h.ProducerID, h.BaseSequence}] = h.BaseOffset
 		}
 		return nil

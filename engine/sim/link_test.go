@@ -144,6 +144,10 @@ func (l *link) Stream(p boxlink.Protocol, to uint64, head []byte, size int64, r 
 			reply(errRefused)
 			return
 		}
+		if l.n.drops(l.p.box.id, to, len(head)+int(size)) {
+			l.n.w.sched.After(blockedMax, "stream stalls", func() { reply(errRefused) })
+			return
+		}
 		err := h.Stream(l.p.box.id, head, size, r)
 		l.n.w.trace("stream of %d bytes from %d to %d: %v", size, l.p.box.id, to, err)
 		if l.n.w.snapshots++; err != nil && !harmless(err) && !other.p.faulty() && !l.n.w.faults.own.corruptedStream(l.p.box, err) {
@@ -169,12 +173,18 @@ func (l *link) Ask(p boxlink.Protocol, to uint64, question []byte) ([]byte, erro
 		}
 		other, h := l.handler(p, to, p == boxlink.Raft)
 		switch {
+		case h != nil && l.n.drops(l.p.box.id, to, len(question)):
+			refuse(blockedMax)
 		case h != nil:
 			other.running.Go(func() {
 				b := h.Ask(l.p.box.id, question)
 				l.n.call(func() {
 					if b == nil || l.n.state(to, l.p.box.id) != open || !other.alive() {
 						refuse(silence)
+						return
+					}
+					if l.n.drops(to, l.p.box.id, len(b)) {
+						refuse(blockedMax)
 						return
 					}
 					w.sched.After(l.n.latency(), "answer", func() { reply(answer{b, nil}) })

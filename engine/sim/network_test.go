@@ -31,6 +31,10 @@ type network struct {
 	w     *world
 	lanes map[lane][][]byte
 	cuts  map[[2]uint64]cut
+	// defects are the lasting faults of links, by sender and receiver. See linkdefects_test.go.
+	defects map[[2]uint64]defect
+	// blocked says until when a lane is stuck behind a message that is too large.
+	blocked map[lane]time.Duration
 	// loss is how many of a thousand messages are lost on an open link.
 	loss   int
 	cables []*cable
@@ -65,6 +69,9 @@ func (n *network) latency() time.Duration {
 
 // send puts a message on its way, or loses it.
 func (n *network) send(from *process, l lane, message []byte) {
+	if n.blocks(from, l, len(message)) {
+		return
+	}
 	other := n.w.boxes[l.to].proc
 	lost := n.state(l.from, l.to) == lossy || other != nil && !from.link.meets(other) || n.w.rand().IntN(1000) < n.loss
 	n.w.trace("link %d to %d protocol %d %d bytes urgent %v lost %v", l.from, l.to, l.protocol, len(message), l.urgent, lost)
@@ -105,7 +112,7 @@ func (n *network) forget(from uint64) {
 
 // reached is the process at the other end, if there is one and a message gets through now.
 func (n *network) reached(from, to uint64) *process {
-	if n.state(from, to) != open || n.w.boxes[to].paused {
+	if n.state(from, to) != open || n.w.boxes[to].paused || n.defect(from, to) == noDial {
 		return nil
 	}
 	return n.w.boxes[to].proc

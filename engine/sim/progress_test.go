@@ -76,17 +76,22 @@ func (w *world) checkProgress() {
 	w.beginLastingFault()
 	services := w.services()
 	w.runUntil(lastingFault, func() bool {
-		for _, s := range services {
-			outage := w.now() - s.since
-			if w.longestOutage = max(w.longestOutage, outage); outage > outageMax {
-				w.failf("no progress of %s for %v: %s", s.name, outage, w.describe())
-			}
-			if n := s.count(); n != s.seen || s.unused != nil && s.unused() {
-				s.seen, s.since = n, w.now()
-			}
-		}
+		w.checkOutages(services, outageMax)
 		return false
 	})
+}
+
+// checkOutages notes which services have made progress, and fails the run if one has stopped for too long.
+func (w *world) checkOutages(services []*service, limit time.Duration) {
+	for _, s := range services {
+		outage := w.now() - s.since
+		if w.longestOutage = max(w.longestOutage, outage); outage > limit {
+			w.failf("no progress of %s for %v: %s", s.name, outage, w.describe())
+		}
+		if n := s.count(); n != s.seen || s.unused != nil && s.unused() {
+			s.seen, s.since = n, w.now()
+		}
+	}
 }
 
 func (w *world) beginLastingFault() {

@@ -64,8 +64,8 @@ func (w *world) report(t *testing.T) {
 		return
 	}
 	last := func(lines []string) string { return strings.Join(lines[max(0, len(lines)-recentMax):], "\n") }
-	t.Errorf("seed %d, %s\n\nthe last faults:\n%s\n\nthe last steps:\n%s\n\nreplay: go test ./engine/sim -run '%s$' -sim.seeds=1 -sim.from=%d -sim.seconds=%d",
-		w.cfg.seed, w.failure, last(w.faults.history), last(w.recent), w.testName(), w.cfg.seed, w.cfg.seconds)
+	t.Errorf("seed %d, %s\n\nthe last faults:\n%s\n\nthe last steps:\n%s\n\nreplay: go test ./engine/sim -run '%s$' -sim.seeds=1 -sim.from=%d -sim.seconds=%d%s",
+		w.cfg.seed, w.failure, last(w.faults.history), last(w.recent), w.testName(), w.cfg.seed, w.cfg.seconds, w.single.replayFlag())
 	if w.heldUp {
 		t.Log("a step took longer than the Go scheduler's time slice, so a replay may differ from this run")
 	}
@@ -84,7 +84,9 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	if cfg.progress && n == seedsDefault {
 		n = progressSeeds
 	}
-	if testing.Short() && (cfg.journal || cfg.events || cfg.shares) {
+	if cfg.single && n == seedsDefault {
+		n = singleFaultSeeds
+	} else if testing.Short() && (cfg.journal || cfg.events || cfg.shares) {
 		n = min(n, 2)
 	} else if testing.Short() {
 		n = min(n, shortSeeds)
@@ -115,6 +117,8 @@ func (w *world) testName() string {
 	switch {
 	case w.cfg.progress:
 		return "TestProgress"
+	case w.cfg.single:
+		return "TestSingleFault"
 	case w.cfg.journal:
 		return "TestJournal"
 	case w.cfg.shares:

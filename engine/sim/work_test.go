@@ -132,11 +132,12 @@ func (c *client) one() {
 // value is one that nobody else writes.
 func (c *client) value() string {
 	c.work.count++
-	return fmt.Sprintf("c%d-%d", c.id, c.work.count)
+	return fmt.Sprintf("c%d-%d", c.id, c.work.count) + c.w.single.padding()
 }
 
 func (c *client) set(path string, version int32) {
 	o := history.Op{Kind: history.Set, Path: path, Value: c.value(), Version: version}
+	sent := c.w.clock.Now().Wall
 	q := jute.SetDataRequest{Path: path, Data: []byte(o.Value), Version: version}
 	c.request(o, jute.OpSetData, q.Append(nil), func(h jute.ReplyHeader, r *jute.Reader) history.Result {
 		if r == nil {
@@ -146,6 +147,7 @@ func (c *client) set(path string, version int32) {
 		var s jute.Stat
 		s.Read(r)
 		c.work.seen[path] = s.Version
+		c.w.single.checkTimestamp("the mtime of "+path, s.Mtime, sent)
 		return history.Result{Version: s.Version, Mzxid: s.Mzxid, Czxid: s.Czxid}
 	}, nil)
 }

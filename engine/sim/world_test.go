@@ -52,7 +52,8 @@ type world struct {
 	founding              *founding     // nil: the boxes know each other from the start
 	founded               time.Duration // since when all serve that found a cluster
 
-	churn  *churn // nil: client state stays far below its limits
+	churn  *churn       // nil: client state stays far below its limits
+	single *singleFault // nil unless config.single is set
 	faults faults
 	dir    string
 
@@ -103,6 +104,10 @@ type config struct {
 	shares bool
 	// progress: one fault lasts, and both protocols must be served meanwhile. See progress_test.go.
 	progress bool
+	// single: one of three nodes is faulty, and the site loses power. See singlefault_test.go.
+	single bool
+	// fault, if not empty, is that node's fault. Otherwise the seed chooses it.
+	fault faultKind
 	// diskTimeout replaces the constant of that name.
 	diskTimeout time.Duration
 	// mqtt: the only clients are MQTT devices. See mqtt_test.go.
@@ -153,6 +158,7 @@ func newWorld(t *testing.T, cfg config) *world {
 	}
 	w.dir = tempDir(t)
 	w.shape()
+	w.single = newSingleFault(w)
 	if cfg.brokers {
 		w.kafka = newKafka(w)
 	}
@@ -183,6 +189,9 @@ func (w *world) shape() {
 	if w.cfg.mqtt && w.cfg.seed%8 != 0 { // only a few runs need nodes without a replica
 		voters, learners = 3, 0
 	}
+	if w.cfg.single {
+		voters, learners, w.admits = 3, 0, r.IntN(2) == 0
+	}
 	for id := uint64(1); id <= uint64(voters+learners); id++ {
 		w.ids = append(w.ids, id)
 		if id <= uint64(voters) {
@@ -203,6 +212,22 @@ func (w *world) shape() {
 func (w *world) rand() *rand.Rand { return w.sched.Rand() }
 
 func (w *world) now() time.Duration { return w.clock.Now().Mono }
+
+// pace stretches a client's pause in runs that last long, so that they stay cheap.
+func (w *world) pace(pause time.Duration) time.Duration {
+	if w.cfg.single {
+		return singleFaultPace * pause
+	}
+	return pause
+}
+
+// clientCount halves the number of clients of one kind in such runs.
+func (w *world) clientCount(usual int) int {
+	if w.cfg.single {
+		return usual / 2
+	}
+	return usual
+}
 
 // trace notes one thing that happens.
 func (w *world) trace(format string, args ...any) {
@@ -347,7 +372,7 @@ func (w *world) restart(b *box) {
 		after += 2*time.Second + 2*voterAwayMax // its vote goes to another one
 	}
 	w.sched.After(after, "restart", func() {
-		if b.proc == nil && !w.over {
+		if b.proc == nil && !b.off && !w.over {
 			b.open()
 		}
 	})
@@ -402,13 +427,17 @@ func (w *world) run() {
 	if w.cfg.amid != nil {
 		w.sched.After(time.Duration(w.cfg.seconds)*time.Second/2, "amid", func() { w.cfg.amid(w) })
 	}
-	if w.cfg.progress {
+	switch {
+	case w.cfg.progress:
 		w.checkProgress()
-	} else {
+	case w.cfg.single:
+		w.single.run()
+	default:
 		w.runUntil(time.Duration(w.cfg.seconds)*time.Second, func() bool { return false })
 	}
 	w.calmDown()
 	w.settle()
+	w.single.verify()
 	w.faults.own.judge()
 	w.faults.logs.judge()
 	if w.kafka != nil && !w.kafka.whole() {
@@ -428,10 +457,10 @@ func (w *world) populate() (ready func() bool) {
 	if k != nil {
 		k.admin = newAdmin(w)
 	}
-	if k != nil && !w.cfg.progress {
+	if k != nil && !w.cfg.progress && !w.cfg.single {
 		return func() bool { return k.admin.ready }
 	}
-	for id := range 5 {
+	for id := range w.clientCount(5) {
 		w.clients = append(w.clients, newClient(w, id+1))
 	}
 	return func() bool { return w.prepared == len(directories)+len(pair) && (k == nil || k.admin.ready) }

@@ -1,0 +1,256 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/engine/ensemble/raftlog/powercut"
+	"cairn/platform/vfs"
+)
+
+const (
+	// memDevice is the device of all files in a vfs.Mem.
+	memDevice = 1
+	// filledDiskBytes is the size of a disk that another program fills.
+	filledDiskBytes = 64 << 20
+	fillerFile      = "/other-program.log"
+	fileBytesMax    = 1 << 30
+)
+
+// diskFault is the state of a full disk.
+type diskFault struct {
+	// ensembleToo means that the raft log is on the full disk, and not only the log directory.
+	ensembleToo bool
+}
+
+// sharedDisk reports the space of the node's simulated disk for the raft log too, while shared
+// returns true. Otherwise the raft log's disk is empty, whatever the real machine's is.
+type sharedDisk struct {
+	disks
+	shared func() bool
+}
+
+// Usage implements vfs.FS.
+func (d sharedDisk) Usage(dir string) (vfs.Usage, error) {
+	switch {
+	case !strings.HasPrefix(dir, d.real):
+		return d.mem.Usage(dir)
+	case d.shared():
+		return d.mem.Usage("/")
+	}
+	return vfs.Usage{Total: 1 << 40, Free: 1 << 40, Device: memDevice + 1}, nil
+}
+
+// disk returns the file system of a node's next process.
+func (s *singleFault) disk(b *box) vfs.FS {
+	d := disks{b.w.dir, vfs.OS(), b.mem}
+	if s == nil {
+		return d
+	}
+	return sharedDisk{d, func() bool { return b == s.faulty && s.disks.ensembleToo }}
+}
+
+// prepare allows a process on a faulty disk to fail. It is then restarted, as by a service manager.
+func (s *singleFault) prepare(p *process) {
+	if s != nil && p.box == s.faulty && (s.kind == olderFiles || s.kind == noSpace) {
+		p.doomed = true
+	}
+}
+
+// retriesOpen reports whether a node may fail to start with this error, and if so restarts it later.
+func (s *singleFault) retriesOpen(p *process, err error) bool {
+	if s == nil || !p.doomed || !errors.Is(err, vfs.ErrNoSpace) {
+		return false
+	}
+	p.dead = true
+	s.w.faults.count("no space to start", p.box.id)
+	s.w.sched.After(2*time.Second, "service manager", func() { s.w.restart(p.box) })
+	return true
+}
+
+// takeSpace either makes the faulty node's disk so small that its own records soon fill it, or lets
+// another program fill it. In half of the runs that program also takes all space that cairn frees.
+func (s *singleFault) takeSpace() {
+	w, r, b := s.w, s.w.rand(), s.faulty
+	s.active, s.noticeable, s.disks.ensembleToo = true, true, r.IntN(2) == 0
+	if b.proc != nil {
+		s.prepare(b.proc)
+	}
+	if r.IntN(3) == 0 {
+		usage, _ := b.mem.Usage("/") // the root exists
+		size := (usage.Total - usage.Free) * uint64(100+r.IntN(10)) / 100
+		w.faults.count("small disk", b.id, size, "with the raft log", s.disks.ensembleToo)
+		b.mem.SetCapacity(memDevice, size)
+		return
+	}
+	greedy := r.IntN(2) == 0
+	w.faults.count("full disk", b.id, "refilled", greedy, "with the raft log", s.disks.ensembleToo)
+	b.mem.SetCapacity(memDevice, filledDiskBytes)
+	var filled int64
+	var fill func()
+	fill = func() {
+		if !s.active {
+			return
+		}
+		n, err := allocateRest(b.mem, filled)
+		if filled += n; err != nil {
+			w.failf("fill the disk of node %d: %v", b.id, err)
+		}
+		if greedy {
+			w.sched.After(500*time.Millisecond, "fill", fill)
+		}
+	}
+	fill()
+}
+
+// allocateRest extends the filler file by all free space.
+func allocateRest(disk *vfs.Mem, from int64) (int64, error) {
+	usage, err := disk.Usage("/")
+	if err != nil || usage.Free == 0 {
+		return 0, err
+	}
+	f, err := disk.Open(fillerFile, vfs.Create)
+	if err != nil {
+		return 0, err
+	}
+	return int64(usage.Free), errors.Join(f.Preallocate(from, int64(usage.Free)), f.Close(), disk.SyncDir("/"))
+}
+
+func (s *singleFault) returnSpace() {
+	s.disks.ensembleToo = false
+	s.faulty.mem.SetCapacity(memDevice, 0)
+}
+
+// tree is a directory or a file in a file system.
+type tree struct {
+	fs   vfs.FS
+	root string
+}
+
+func (t tree) below(name string) tree { return tree{t.fs, path.Join(t.root, name)} }
+
+// files lists the files in the tree, relative to its root. A tree that does not exist has none.
+func (t tree) files() (names []string) {
+	infos, _ := t.fs.List(t.root)
+	for _, info := range infos {
+		if !info.IsDir {
+			names = append(names, info.Name)
+			continue
+		}
+		for _, name := range t.below(info.Name).files() {
+			names = append(names, path.Join(info.Name, name))
+		}
+	}
+	return names
+}
+
+// replaceWith replaces the tree with a copy of another one, or removes it if that does not exist.
+func (t tree) replaceWith(old tree) error {
+	if err := vfs.RemoveAll(t.fs, t.root); err != nil {
+		return err
+	}
+	info, err := old.fs.Stat(old.root)
+	switch {
+	case errors.Is(err, vfs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.IsDir:
+		content, err := vfs.ReadFile(old.fs, old.root, fileBytesMax)
+		return errors.Join(err, t.fs.MkdirAll(path.Dir(t.root)), vfs.WriteFile(t.fs, t.root, content))
+	}
+	infos, err := old.fs.List(old.root)
+	err = errors.Join(err, t.fs.MkdirAll(t.root))
+	for _, info := range infos {
+		err = errors.Join(err, t.below(info.Name).replaceWith(old.below(info.Name)))
+	}
+	return err
+}
+
+// rollback is a tree and its older copy.
+type rollback struct{ now, old tree }
+
+func (r rollback) below(name string) rollback { return rollback{r.now.below(name), r.old.below(name)} }
+
+// changedFiles lists the files that differ from their copies, or that only one side has.
+func (r rollback) changedFiles() (changed []rollback) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.now.files(), r.old.files()...)))) {
+		f := r.below(name)
+		now, nowErr := vfs.ReadFile(f.now.fs, f.now.root, fileBytesMax)
+		old, oldErr := vfs.ReadFile(f.old.fs, f.old.root, fileBytesMax)
+		if nowErr != nil || oldErr != nil || !bytes.Equal(now, old) {
+			changed = append(changed, f)
+		}
+	}
+	return changed
+}
+
+// copyFiles copies the faulty node's files, while it runs or after a clean stop, and lets the node
+// acknowledge more writes. The returned function puts back some or all of the copy.
+func (s *singleFault) copyFiles() (restore func()) {
+	w, b := s.w, s.faulty
+	stopped := w.rand().IntN(3) == 0
+	if stopped {
+		s.switchOff(b, true)
+	}
+	w.faults.count("copy of files", b.id)
+	mem, dir := b.mem.CrashAll(), fmt.Sprintf("%s/copy%d", w.dir, w.steps)
+	if err := powercut.Copy(b.dir, dir, powercut.Tail{}, powercut.Damage{}); err != nil {
+		w.failf("%v", err)
+	}
+	if stopped {
+		s.switchOn(b)
+		s.awaitHealthy()
+	}
+	services, copied := w.services(), w.now()
+	s.wait(w.faults.duration(4 * time.Second))
+	s.poll(2*resumeMax, func() bool {
+		w.checkOutages(services, resumeMax)
+		return !slices.ContainsFunc(services, func(s *service) bool { return s.since <= copied })
+	})
+	return func() {
+		s.restoreFiles(rollback{tree{b.mem, dataDir}, tree{mem, dataDir}}, rollback{tree{vfs.OS(), b.dir}, tree{vfs.OS(), dir}})
+	}
+}
+
+// restoreFiles chooses what becomes older. Single files need not cause a finding, because the node
+// may rebuild them, as it does an index.
+func (s *singleFault) restoreFiles(data, ensemble rollback) {
+	w, r := s.w, s.w.rand()
+	if w.failure != "" {
+		return
+	}
+	logs := data.below(path.Base(topicsDir))
+	var parts []rollback
+	var name string
+	s.noticeable = true
+	switch r.IntN(6) {
+	case 0, 1:
+		name, parts = "older disk", []rollback{data, ensemble}
+	case 2:
+		name, parts = "older log directory", []rollback{logs}
+	case 3:
+		name, parts = "older ensemble directory", []rollback{ensemble}
+	case 4:
+		name, parts = "older partition", []rollback{logs.below(w.kafka.partitions[r.IntN(len(w.kafka.partitions))].String())}
+		s.noticeable = false // the commit journal may still have the records
+	default:
+		name, parts, s.noticeable = "older files", []rollback{data, data, ensemble}[r.IntN(3)].changedFiles(), false
+		r.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
+		parts = parts[:min(len(parts), 1+r.IntN(8))]
+	}
+	var names []string
+	for _, p := range parts {
+		names = append(names, strings.TrimPrefix(p.now.root, w.dir))
+		if err := p.now.replaceWith(p.old); err != nil {
+			w.failf("restore %s: %v", p.now.root, err)
+		}
+	}
+	s.faulty.mem = s.faulty.mem.CrashAll() // makes the changes durable
+	w.faults.count(name, s.faulty.id, names)
+}
