@@ -104,6 +104,9 @@ type Config struct {
 	// Roles lists the protocols that the node serves: kafka, zookeeper, or both separated by a
 	// comma.
 	Roles string `toml:"roles"`
+	// Witness makes the node a third voter for two data nodes. It stores the znodes and the cluster's
+	// secrets, but no partitions. It runs no connectors, and ignores the Kafka settings.
+	Witness bool `toml:"witness"`
 	// LogLevel is debug, info, warn or error.
 	LogLevel string `toml:"log-level"`
 	// Memory is the memory limit of the process, such as 512MiB. Empty means a quarter of the
@@ -174,7 +177,7 @@ func (c *Config) strings() map[string]*string {
 func (c *Config) switches() map[string]*bool {
 	return map[string]*bool{
 		"lan": &c.Lan, "linearizable-reads": &c.LinearizableReads, "require-data": &c.RequireData, "skip-busy-ports": &c.SkipBusyPorts,
-		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings,
+		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings, "witness": &c.Witness,
 	}
 }
 
@@ -272,6 +275,9 @@ func (c *Config) Finish() error {
 		return err
 	}
 	if err := c.checkJoin(); err != nil {
+		return err
+	}
+	if err := c.finishWitness(); err != nil {
 		return err
 	}
 	if err := c.finishMQTT(); err != nil {

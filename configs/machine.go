@@ -127,7 +127,7 @@ func (c *Config) checkStart() error {
 	if c.SecretFile != "" || c.given["link-listen"] {
 		listeners["link-listen"] = c.LinkListen
 	}
-	if c.HasRole(RoleKafka) && c.KafkaListen != "" {
+	if c.ServesKafka() {
 		startup, err := c.KafkaStartup()
 		if err != nil {
 			return err

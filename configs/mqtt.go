@@ -19,7 +19,7 @@ func (c *Config) ServesKafka() bool {
 	if c.ZooCfg != "" {
 		return c.given["kafka-listen"]
 	}
-	return c.HasRole(RoleKafka) && c.KafkaListen != ""
+	return c.HasRole(RoleKafka) && c.KafkaListen != "" && !c.Witness
 }
 
 // MQTTAsksLogin reports whether MQTT clients must authenticate even without a security policy.

@@ -20,6 +20,7 @@ type ClusterNode struct {
 	ID      int32        `json:"id"`
 	Role    string       `json:"role" doc:"participant or observer."`
 	State   string       `json:"state" doc:"leader, follower, observer, joining, leaving or waiting."`
+	Witness bool         `json:"witness,omitempty" doc:"The node stores no partitions."`
 	Alive   bool         `json:"alive"`
 	Behind  *Int64       `json:"behind,omitempty" doc:"How many raft entries the node lags behind the leader, if that is known."`
 	Address string       `json:"address,omitempty" doc:"Where other nodes connect to it."`

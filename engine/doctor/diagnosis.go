@@ -61,7 +61,8 @@ type Facts struct {
 	Unready  error // why the node is not serving clients; nil if it is
 	Cluster  ensemble.Cluster
 	Ensemble ensemble.Status
-	Catalog  *catalog.Snapshot // cluster metadata; nil if the node does not serve Kafka
+	Catalog  *catalog.Snapshot // cluster metadata; nil if the cluster does not serve Kafka
+	Witness  bool              // this node is a witness
 	Unkept   []settings.Unkept
 	Security Security
 	// The Late field lists the partitions that have a hanging transaction. The Long field lists the
@@ -134,6 +135,7 @@ func Diagnose(f *Facts) []Finding {
 		d.topics(f.Catalog)
 		d.olderReleases(f.Catalog)
 	}
+	d.witnesses(f)
 	if f.Late.Count > 0 {
 		d.addf(Bad, codeTransactionsHanging, about(d.node),
 			"hanging transactions block read_committed consumers in %s: %s; find and abort them with `cairn transaction hanging` and `cairn transaction abort`",

@@ -68,6 +68,8 @@ type ClusterMember struct {
 	Rules uint32 `json:"rules,omitempty"`
 	// Line is the server's configuration line without the "server.N=" prefix.
 	Line string `json:"line"`
+	// Witness means that the server stores no partitions, and leads only while no data node can.
+	Witness bool `json:"witness,omitempty"`
 }
 
 // ErrAlone means that this server is standalone.
@@ -149,6 +151,7 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 	default:
 		m.State = "joining"
 	}
+	m.Witness = o.members.Duty(m.Server).Witness
 	said := o.members.Build(m.Server)
 	m.Build, m.Rules = said.Name, said.Rules
 	pr, known := progress[place.Raft]
@@ -212,6 +215,8 @@ func (o *owner) transfer(server uint64, done func(error)) {
 	switch {
 	case o.raft.Lead == raft.None:
 		done(ErrNoQuorum)
+	case o.members.Duty(server).Witness:
+		done(fmt.Errorf("server %d is a witness, which cannot run the Kafka controller: choose a data node", server))
 	case !o.raft.Leads():
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameTransfer, server), false)
 		done(nil)

@@ -129,6 +129,9 @@ type Config struct {
 	Rules uint32
 	// HTTPData becomes quorum.Identity.HTTPData if this node bootstraps the ensemble.
 	HTTPData bool
+	// NoBroker means that this node cannot run the Kafka controller. As the leader, it transfers the
+	// leadership to a voter with a registered broker (Deps.Duty) once that voter has caught up.
+	NoBroker bool
 
 	// unnamed makes a new ensemble start without an ensemble id, as older builds did. Only tests
 	// set it.
@@ -175,6 +178,8 @@ type Deps struct {
 	// Config.Admit is set.
 	Rack   func(t *znode.Tree, server int64) (name string, known bool)
 	Paused func(t *znode.Tree) bool
+	// Duty reads a server's part in Kafka from the tree. It may be nil.
+	Duty func(t *znode.Tree, server int64) quorum.Duty
 	// UpdateKept, if not nil, is closed once this node can no longer roll back to its previous
 	// version. Until then, the tree's rules version is not raised.
 	UpdateKept <-chan struct{}

@@ -65,10 +65,13 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	if deps.Paused != nil {
 		d.Paused = func() bool { return deps.Paused(o.e.tree) }
 	}
+	if deps.Duty != nil {
+		d.Duty = func(server int64) quorum.Duty { return deps.Duty(o.e.tree, server) }
+	}
 	return membership.New(membership.Config{
 		Server: cfg.Box, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
 		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateInterval(), Unnamed: cfg.unnamed,
-		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData,
+		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData, NoBroker: cfg.NoBroker,
 	}, d, &o.raft, disk)
 }
 
@@ -87,6 +90,8 @@ func (o *owner) do(a membership.Action) {
 		})
 	case a.Resign:
 		o.elections.resign(func() {})
+	case a.Yield != 0:
+		o.elections.startTransfer(a.Yield, func() {})
 	case a.Claim:
 		o.e.deps.Transport.Send(o.raft.Leader(), append(words(frameClaim, o.raft.ID), o.members.Disk()...), false)
 	case !a.Change.Empty():

@@ -50,18 +50,21 @@ func (v *elections) startTransfer(to uint64, done func()) {
 }
 
 // successor returns the reachable voter with the longest log, excluding voters that are about to be
-// demoted or removed.
+// demoted or removed. It prefers voters that can run the Kafka controller.
 func (v *elections) successor() (best uint64) {
 	if !v.raft.Leads() {
 		return raft.None
 	}
 	var match uint64
+	controls := false
 	v.node.WithProgress(func(id uint64, kind raft.ProgressType, pr tracker.Progress) {
 		if kind != raft.ProgressTypePeer || id == v.raft.ID || !v.active(id, &pr) || pr.IsLearner || v.members.Goes(id) {
 			return
 		}
-		if best == raft.None || pr.Match > match || pr.Match == match && id < best {
-			best, match = id, pr.Match
+		can := v.members.CanControl(id, pr.Match)
+		longer := pr.Match > match || (pr.Match == match && id < best)
+		if best == raft.None || (can && !controls) || (can == controls && longer) {
+			best, match, controls = id, pr.Match, can
 		}
 	})
 	return best

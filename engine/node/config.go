@@ -32,6 +32,8 @@ type Config struct {
 	Data string
 	// Kafka configures the broker; nil disables it.
 	Kafka *broker.Asked
+	// Witness, if not nil, makes the node a witness. Kafka must then be nil.
+	Witness *Witness
 	// ZooKeeper configures the server for ZooKeeper clients; nil disables it. The replicated tree
 	// exists in either case.
 	ZooKeeper *ZooKeeper

@@ -102,7 +102,7 @@ func (n *Node) openReports() error {
 		n.disks.Attach(diskguard.Member{Ensemble: n.ensemble, Broker: n.broker, Request: n.raft.RequestAsync, Registrations: n.serviceRegistrations})
 	}
 	n.health = health.New(health.Config{
-		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics,
+		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics, Witness: n.cfg.Witness != nil,
 		Ignored: slices.Concat(n.cfg.Unkept, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
 	}, deps)
 

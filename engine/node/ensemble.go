@@ -41,7 +41,7 @@ func (n *Node) openEnsemble() error {
 		cluster.Config{NodeID: n.id.Number, Ensemble: n.cfg.Ensemble, State: n.membership, ZooCfg: n.cfg.zooCfg() != nil, Key: n.key, Secret: n.cfg.Secret, Advertise: n.cfg.LinkAdvertise},
 		cluster.Deps{Machine: n.machine(), Clock: n.deps.Clock, Link: n.link, Networks: n.deps.Networks, Find: n.deps.Find, CheckUnused: n.checkUnused})
 	deps := n.ensembleDeps()
-	deps.Rack, deps.Paused = metastore.RackIn, metastore.PausedIn
+	deps.Rack, deps.Paused, deps.Duty = metastore.RackIn, metastore.PausedIn, metastore.DutyIn
 	if n.link != nil {
 		deps.Transport, deps.Ask = n.raft, n.raft.RequestAsync
 		deps.Peers, deps.Named = n.applyServers, n.cluster.SetEnsembleID
@@ -68,6 +68,7 @@ func (n *Node) ensembleConfig() ensemble.Config {
 	if e := n.cfg.Ensemble; e != nil {
 		cfg.Voters, cfg.Learners, cfg.Servers, cfg.Admit, cfg.HTTPData = e.Voters, e.Learners, e.Servers, e.Admit, n.id.HTTPData
 	}
+	cfg.NoBroker = n.cfg.Kafka == nil
 	if n.cfg.ZooKeeper != nil {
 		cfg.ClientAddress = n.cfg.ZooKeeper.Listen
 	}

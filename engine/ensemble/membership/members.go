@@ -41,6 +41,8 @@ type Config struct {
 	// Salvaging means that the log is corrupt. The node takes no part in raft, and the caller polls
 	// the other servers for a repair.
 	Salvaging bool
+	// NoBroker means that this node cannot run the Kafka controller (see yield.go).
+	NoBroker bool
 }
 
 // Deps holds the dependencies of Members. None of the functions may block.
@@ -62,6 +64,8 @@ type Deps struct {
 	// if Paused is nil, nothing is paused.
 	Rack   func(server int64) (name string, known bool)
 	Paused func() bool
+	// Duty returns a server's part in Kafka. It may be nil.
+	Duty func(server int64) quorum.Duty
 }
 
 // Action tells the ensemble's raft loop what to do. The zero value means do nothing. At most one
@@ -72,6 +76,7 @@ type Action struct {
 	Propose *znode.Entry // propose this entry, and call Proposed when it completes or fails
 	Change  quorum.Step  // change raft's membership; call Unchanged if raft rejects that
 	Resign  bool         // transfer leadership, because this node is being demoted or removed
+	Yield   uint64       // transfer leadership to this raft id, because this node has no broker
 	Claim   bool         // tell the leader which data directory uses this node's raft id
 
 	Act string // describes an automatic change and its reason, for operators
@@ -106,6 +111,7 @@ type Members struct {
 
 	nextLearn time.Duration // when the Learners method next refreshes its result
 	liveness  liveness
+	yielding  yielding
 }
 
 // changes tracks the leader's membership changes in progress.
@@ -252,6 +258,9 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	if c.changing && m.raft.Now-c.since < changeMax {
 		return Action{}
 	}
+	if to := m.yield(); to != 0 {
+		return Action{Yield: to}
+	}
 	if m.cfg.Admit && !reconfiguring && m.Settled() {
 		if a := m.admitApplicant(stamp); a.Propose != nil {
 			return a
@@ -338,7 +347,10 @@ func (m *Members) Unchanged() { m.changes.changing = false }
 func (m *Members) Deposed() { m.changes.changing, m.changes.proposing = false, false }
 
 // ChangeRole is called when this node's role or the leader has changed.
-func (m *Members) ChangeRole() { m.builds, m.nextLearn = nil, 0 }
+func (m *Members) ChangeRole() {
+	m.builds, m.nextLearn = nil, 0
+	m.yielding.changeRole(m.raft)
+}
 
 // Goes reports whether a voter is about to be demoted or removed.
 func (m *Members) Goes(id uint64) bool {

@@ -45,6 +45,9 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 		return next, jute.BadArguments, fmt.Errorf("the number of voters would be %d, but must be at least %d", voters, m.cfg.VotersMin)
 	}
 	configured := m.roster.Voters(m.servers)
+	if m.raft.keepsQuorum(configured, m.roster.Voters(next)) && len(m.roster.Voters(next)) == next.Participants() {
+		return next, jute.OK, nil
+	}
 	live, behind, peers, unpromoted := 0, 0, m.raft.peers(), m.raft.nonVoters(configured)
 	for _, s := range next.Servers {
 		own, ok := m.roster.Member(uint64(s.ID))
@@ -62,4 +65,12 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 		return next, jute.ReconfigInProgress, errors.New("the new configuration's quorum needs a voter that has not caught up yet")
 	}
 	return next, jute.OK, nil
+}
+
+// keepsQuorum reports whether a change of the configured voters adds none, and drops only servers
+// that do not vote yet. Raft's quorum then stays as it is, however many configured voters are offline.
+// After a recovery from one server's disk, that is true of all other servers.
+func (r *Raft) keepsQuorum(before, after []uint64) bool {
+	adds := slices.ContainsFunc(after, func(id uint64) bool { return !slices.Contains(before, id) })
+	return !adds && len(after) < len(before) && !r.losesVoter(before, after) && len(r.Conf.VotersOutgoing) == 0
 }

@@ -15,6 +15,7 @@ import (
 //   - A voter that stays unreachable is replaced by an observer that has caught up. When the former
 //     voter returns, it is an observer.
 //   - Voters are spread across racks, so that losing a rack costs as few votes as possible.
+//   - Servers without a Kafka broker are a minority of the voters, if that is possible (duty.go).
 //   - A server that an operator made an observer is never promoted.
 //
 // Each rule looks only at the current state, and returns a new set of voters or nothing. No rule
@@ -31,6 +32,9 @@ type Seat struct {
 	// Away is how long the server has been unreachable, or 0 if it is reachable. The There field is
 	// how long it has been continuously reachable, or 0 if it is unreachable.
 	Away, There time.Duration
+	// Broker means that the server's Kafka broker is registered. NoBroker means that the server is
+	// known to have none, like a witness.
+	Broker, NoBroker bool
 }
 
 // Roles holds the inputs for choosing the voters.
@@ -57,6 +61,9 @@ func (r Roles) Next(spread bool) (votes []int64, why string) {
 	votes, why = r.replaced()
 	if votes == nil && !r.Pending {
 		votes, why = r.grown()
+	}
+	if votes == nil && !r.Pending {
+		votes, why = r.withBrokers()
 	}
 	if votes == nil && !r.Pending && spread {
 		votes, why = r.spread()

@@ -18,6 +18,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/broker"
+	"cairn/engine/broker/settings"
 	"cairn/engine/datadir"
 	"cairn/engine/ensemble/zkserver/zoocfg"
 	"cairn/engine/limits"
@@ -136,12 +137,26 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 			Listen: cfg.ZooKeeperListen, Login: cfg.AsksLogin("zookeeper-listen"), LinearizableReads: cfg.LinearizableReads,
 		}
 	}
+	if cfg.Witness {
+		nc.Witness, err = witness(cfg)
+		return nc, err
+	}
 	if cfg.ServesKafka() {
 		if nc.Kafka, err = Kafka(cfg); err != nil {
 			return nc, err
 		}
 	}
 	return nc, nil
+}
+
+// witness returns the configuration of a witness.
+func witness(cfg *configs.Config) (*node.Witness, error) {
+	values, err := cfg.KafkaSettings()
+	if err != nil {
+		return nil, err
+	}
+	dirs, err := settings.LogDirsOf(values)
+	return &node.Witness{LogDirs: dirs}, err
 }
 
 // Kafka returns the broker's configuration.

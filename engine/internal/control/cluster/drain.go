@@ -59,12 +59,13 @@ type drainState struct {
 
 // drainFacts is what a draining node knows about the cluster.
 type drainFacts struct {
-	self    quorum.Server // zero if the node is not in the configuration
-	marked  bool          // the node's znode under catalog.DrainsPath exists
-	staying int           // the other members that are not draining
-	promote quorum.Server // a staying observer that must become a voter, because no staying member votes
-	votes   bool          // raft still counts the node as a voter
-	left    bool          // formation.Place.Left
+	self      quorum.Server // zero if the node is not in the configuration
+	marked    bool          // the node's znode under catalog.DrainsPath exists
+	staying   int           // the other members that are not draining
+	witnesses int           // those of them that cannot take replicas
+	promote   quorum.Server // a staying observer that must become a voter, because no staying member votes
+	votes     bool          // raft still counts the node as a voter
+	left      bool          // formation.Place.Left
 	holding
 }
 
@@ -90,9 +91,9 @@ func (f drainFacts) next() (drainStep, string, error) {
 		return drainWait, "", errors.New("this node is not a member of the cluster")
 	case f.staying == 0:
 		return drainWait, "", errLastNode
-	case f.factor > f.staying:
-		return drainWait, "", fmt.Errorf("partition %s has replication factor %d, but only %s would remain: add a node, or reassign the partition to fewer replicas",
-			f.widest, f.factor, plural.Count(f.staying, "node"))
+	case f.factor > f.staying-f.witnesses:
+		return drainWait, "", fmt.Errorf("partition %s has replication factor %d, but only %s would remain%s: add a node, or reassign the partition to fewer replicas",
+			f.widest, f.factor, plural.Count(f.staying-f.witnesses, "node"), f.apartFromWitnesses())
 	case !f.marked:
 		return drainMark, "the replica moves to start", nil
 	case f.replicas > 0:
@@ -103,6 +104,13 @@ func (f drainFacts) next() (drainStep, string, error) {
 		return drainWait, "the node to stop voting", nil
 	}
 	return drainRecord, "the node's removal from the ensemble", nil
+}
+
+func (f drainFacts) apartFromWitnesses() string {
+	if f.witnesses == 0 {
+		return ""
+	}
+	return " apart from " + plural.Choose(f.witnesses, "the witness", "the witnesses")
 }
 
 // Drain takes the next step of this node's departure from the cluster. The caller repeats the call
@@ -203,7 +211,12 @@ func (m *Manager) drainFacts(ctx context.Context) (f drainFacts, err error) {
 		_, draining := drains[s.ID]
 		return draining || s.ID == self
 	})
-	if f.staying = len(staying); f.staying > 0 && !slices.ContainsFunc(staying, func(s quorum.Server) bool { return !s.Observer }) {
+	dataNodes := slices.DeleteFunc(slices.Clone(staying), func(s quorum.Server) bool { return m.store.IsWitness(int32(s.ID)) })
+	f.staying, f.witnesses = len(staying), len(staying)-len(dataNodes)
+	if len(dataNodes) > 0 {
+		staying = dataNodes // the controller needs a voter that is no witness
+	}
+	if len(staying) > 0 && !slices.ContainsFunc(staying, func(s quorum.Server) bool { return !s.Observer }) {
 		f.promote = staying[0]
 	}
 	f.holding, err = m.holdingOf(self)

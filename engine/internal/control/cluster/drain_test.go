@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"cairn/engine/ensemble/quorum"
@@ -36,6 +37,18 @@ func TestDrainStepsAreSafe(t *testing.T) {
 	}
 	if len(taken) != int(drainDone)+1 {
 		t.Errorf("only these steps were taken: %v", taken)
+	}
+}
+
+// A witness takes no replicas, so it does not count as a remaining node.
+func TestDrainDoesNotCountWitnesses(t *testing.T) {
+	f := drainFacts{self: quorum.Server{ID: 1}, staying: 2, holding: holding{replicas: 1, factor: 2, widest: "t-0"}}
+	if step, _, err := f.next(); step != drainMark || err != nil {
+		t.Errorf("two data nodes remain: step %d, error %v", step, err)
+	}
+	f.witnesses = 1
+	if _, _, err := f.next(); err == nil || !strings.Contains(err.Error(), "only 1 node would remain apart from the witness") {
+		t.Errorf("a data node and a witness remain: %v", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/broker/controller"
 	"cairn/engine/doctor"
+	"cairn/engine/internal/control/metastore"
 	"cairn/platform/descriptors"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
@@ -73,6 +74,10 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 		f.Late, f.Long = held.Late, held.Long
 		f.Certificate, f.NeedsClock = b.CertificateEnds(), b.NeedsClock()
 		f.ListenerFailures, f.ListenerWarnings = b.ListenerProblems()
+	}
+	f.Witness = r.cfg.Witness
+	if d.Broker == nil {
+		f.Catalog = metastore.New(d.Ensemble).ReadCatalog(r.cfg.NodeID)
 	}
 	if d.ZooKeeper != nil {
 		failures, warnings := d.ZooKeeper.KeyStoreProblems()

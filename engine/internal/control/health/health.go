@@ -42,6 +42,8 @@ type Config struct {
 	HTTPLogin bool
 	// PublicMetrics serves /metrics without a login.
 	PublicMetrics bool
+	// Witness means that the node only votes.
+	Witness bool
 	// Ignored lists the settings that are configured but have no effect. The broker reports its
 	// ignored settings separately.
 	Ignored []settings.Unkept

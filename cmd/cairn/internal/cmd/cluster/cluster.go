@@ -240,7 +240,11 @@ func printMembers(out cli.Printer, got ensemble.Cluster) error {
 		if m.Alive {
 			alive = "yes"
 		}
-		rows = append(rows, []any{m.Server, m.Role, m.State, alive, behind, cmp.Or(m.Build, "-"), cmp.Or(m.Peer, "-"), cmp.Or(m.Client, "-")})
+		role := m.Role
+		if m.Witness {
+			role = "witness"
+		}
+		rows = append(rows, []any{m.Server, role, m.State, alive, behind, cmp.Or(m.Build, "-"), cmp.Or(m.Peer, "-"), cmp.Or(m.Client, "-")})
 	}
 	return out.Table([]string{"SERVER", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "CLIENTS AT"}, rows)
 }

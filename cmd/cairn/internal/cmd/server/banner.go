@@ -19,6 +19,9 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	at := n.Addresses()
 	var b strings.Builder
 	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
+	if cfg.Witness {
+		b.WriteString("This node is a witness: it votes, but does not serve Kafka or store partitions.\n")
+	}
 	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
 	for _, listener := range []struct{ key, name, remark string }{
 		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"mqtt", "MQTT", ""},
@@ -37,7 +40,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
 	}
 	var try []string
-	if a := at["kafka"]; a != nil || cfg.AsksLogin("kafka-listen") || n.Secured() && at[node.KafkaLogin] != nil {
+	if a := at["kafka"]; a != nil || (cfg.AsksLogin("kafka-listen") && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
 		flag := ""
 		if a != nil {
 			flag = clientFlag("bootstrap", a, "9092")

@@ -82,7 +82,7 @@ func MachineFiles(cfg *configs.Config) error {
 		return err
 	}
 	nc := node.Config{Connectors: connectors}
-	if cfg.HasRole(configs.RoleKafka) && cfg.KafkaListen != "" {
+	if cfg.ServesKafka() {
 		if nc.Kafka, err = nodeconfig.Kafka(cfg); err != nil {
 			return err
 		}

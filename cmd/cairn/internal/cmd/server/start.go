@@ -66,6 +66,7 @@ func StartCommand() *cobra.Command {
 	f.Bool("public-metrics", false, "serve /metrics without authentication even if the cluster has users")
 	f.Bool("skip-busy-ports", false, "if a client port is in use, start without the listener for that port, and open the listener once the port is free")
 	f.String("roles", d.Roles, "protocols to serve: kafka, zookeeper, or both separated by a comma")
+	f.Bool("witness", false, "make this node a witness: it votes, so that either of two data nodes may fail, but stores no partitions, runs no connectors and ignores the Kafka settings")
 	f.String("log-level", d.LogLevel, "log level: debug, info, warn or error")
 	f.String("memory", "", "memory limit, such as 512MiB (default: a quarter of the machine's or cgroup's memory)")
 	f.String("clock", "", "set to \"trusted\" to treat the system clock as correct even without NTP, so that time-based retention can rely on it")

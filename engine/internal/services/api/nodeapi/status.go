@@ -49,7 +49,7 @@ func (n *routes) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterSt
 }
 
 func describeMember(m ensemble.ClusterMember, conditions []health.Condition) v1.ClusterNode {
-	node := v1.ClusterNode{ID: int32(m.Server), Role: m.Role, State: m.State, Alive: m.Alive, Address: m.Peer, Version: m.Build}
+	node := v1.ClusterNode{ID: int32(m.Server), Role: m.Role, State: m.State, Witness: m.Witness, Alive: m.Alive, Address: m.Peer, Version: m.Build}
 	if m.Behind >= 0 {
 		node.Behind = new(api.Int64(m.Behind))
 	}

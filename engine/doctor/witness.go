@@ -1,0 +1,141 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble"
+	"cairn/engine/internal/plural"
+)
+
+const (
+	// No voter runs a Kafka broker, so the cluster has no controller.
+	codeControllerMissing Code = "controller-missing"
+	// Passed: this node is a witness, which votes but stores no partitions.
+	codeNodeWitness Code = "node-witness"
+	// Partitions accept records with a single in-sync replica, so the new records have one copy.
+	codePartitionsSingleCopy Code = "partitions-single-copy"
+	// Partitions have replicas on a node that was removed or has become a witness, and no other node
+	// can take them.
+	codeReplicasWithoutNode Code = "replicas-without-node"
+	// The cluster has a witness, but fewer than two nodes that store partitions.
+	codeWitnessLacksDataNodes Code = "witness-lacks-data-nodes"
+)
+
+// witnesses reports how the nodes without a broker affect the cluster.
+func (d *diagnosis) witnesses(f *Facts) {
+	if f.Witness {
+		d.addf(Fine, codeNodeWitness, about(d.node), "this node is a witness: it votes, but opens no Kafka listener, stores no partitions and runs no connectors")
+	}
+	c := f.Cluster
+	data := dataNodes(c)
+	if f.Witness && len(c.Members) < 2 {
+		data = nil // a standalone node records no role
+	}
+	if len(data) < 2 && (f.Witness || slices.ContainsFunc(c.Members, func(m ensemble.ClusterMember) bool { return m.Witness })) {
+		d.addf(Note, codeWitnessLacksDataNodes, wholeCluster,
+			"the cluster has a witness, but %s that can store partitions: records survive a failure only with two such nodes", plural.Count(len(data), "node"))
+	}
+	if f.Catalog == nil || c.Leader == 0 || f.stalled() {
+		return
+	}
+	d.controller(c, f.Catalog)
+	d.singleCopies(data, f.Catalog)
+	d.replicasWithoutNode(c, f.Catalog)
+}
+
+// dataNodes returns the members that are neither witnesses nor removed.
+func dataNodes(c ensemble.Cluster) (nodes []int32) {
+	for _, m := range c.Members {
+		if !m.Witness && m.State != "leaving" {
+			nodes = append(nodes, int32(m.Server))
+		}
+	}
+	return nodes
+}
+
+// controller reports brokers that only run on observers. The controller runs on the raft leader.
+func (d *diagnosis) controller(c ensemble.Cluster, s *catalog.Snapshot) {
+	observer := uint64(0)
+	for _, m := range c.Members {
+		switch {
+		case s.Broker(int32(m.Server)) == nil:
+		case m.Role != "observer":
+			return
+		case observer == 0:
+			observer = m.Server
+		}
+	}
+	if observer != 0 {
+		d.addf(Bad, codeControllerMissing, wholeCluster,
+			"no online voter runs a Kafka broker, so no controller creates topics or elects partition leaders: start such a voter, or run `cairn cluster promote %d`", observer)
+	}
+}
+
+// singleCopies reports the partitions that acknowledge records with one replica, although they should
+// have more. That includes a partition that was created while the other data nodes were offline.
+func (d *diagnosis) singleCopies(data []int32, s *catalog.Snapshot) {
+	var names []string
+	var holders, lacking []uint64
+	offline := slices.DeleteFunc(slices.Clone(data), func(id int32) bool { return s.Broker(id) != nil })
+	for t := range s.Topics() {
+		for i, p := range t.Partitions {
+			leader := s.LeaderOf(p)
+			alone := !slices.ContainsFunc(p.ISR, func(id int32) bool { return id != leader && s.ReplicaOnline(p, id) })
+			if t.Deleting || leader == catalog.NoLeader || !alone || t.Settings.MinInSyncReplicas(p.Factor()) > 1 {
+				continue
+			}
+			others := slices.DeleteFunc(slices.Clone(p.Original()), func(id int32) bool { return id == leader || !slices.Contains(data, id) })
+			if len(others) == 0 && t.AutoReplication && len(data) == 2 && len(offline) == 1 {
+				others = offline
+			}
+			if len(others) > 0 {
+				names = append(names, fmt.Sprintf("%s-%d", t.Name, i))
+				holders, lacking = addNodes(holders, leader), addNodes(lacking, others...)
+			}
+		}
+	}
+	if len(names) > 0 {
+		d.addf(Bad, codePartitionsSingleCopy, wholeCluster,
+			"new records of %s have only one copy, on %s, until the replicas on %s have caught up; if that copy's node fails first, the partitions wait for it: %s",
+			plural.Count(len(names), "partition"), nodeList(holders), nodeList(lacking), abbreviate(names))
+	}
+}
+
+// replicasWithoutNode reports the replicas that the controller can neither replace nor drop, because
+// their topic has an explicit replication factor and too few nodes remain.
+func (d *diagnosis) replicasWithoutNode(c ensemble.Cluster, s *catalog.Snapshot) {
+	data := dataNodes(c)
+	if len(c.Members) == 0 || len(data) == 0 {
+		return
+	}
+	var names []string
+	var gone []uint64
+	for t := range s.Topics() {
+		if t.Deleting || t.AutoReplication {
+			continue
+		}
+		for _, p := range t.Partitions {
+			without := slices.DeleteFunc(slices.Clone(p.Target()), func(id int32) bool { return slices.Contains(data, id) || s.Broker(id) != nil })
+			if len(without) > 0 && len(p.Target()) > len(data) {
+				names, gone = append(names, t.Name), addNodes(gone, without...)
+			}
+		}
+	}
+	if names = slices.Compact(names); len(names) > 0 {
+		d.addf(Note, codeReplicasWithoutNode, wholeCluster,
+			"replicas of %s are assigned to %s, now removed or without Kafka: add nodes, or run `cairn topic alter %s --replicas %d`, and likewise for each of: %s",
+			plural.Count(len(names), "topic"), nodeList(gone), names[0], len(data), abbreviate(names))
+	}
+}
+
+// addNodes adds IDs to a sorted set.
+func addNodes(set []uint64, ids ...int32) []uint64 {
+	for _, id := range ids {
+		if i, found := slices.BinarySearch(set, uint64(id)); !found {
+			set = slices.Insert(set, i, uint64(id))
+		}
+	}
+	return set
+}
