@@ -74,7 +74,7 @@ func (r *rig) found(t *testing.T, image *vfs.Mem, flushed, touched int64, contex
 		t.Fatalf("%s: %v", context, err)
 	}
 	for _, info := range infos {
-		if strings.HasSuffix(info.Name, ".gapless.tmp") {
+		if strings.HasSuffix(info.Name, ".gapless.tmp") || strings.HasSuffix(info.Name, ".offsets.tmp") {
 			continue // in use; it is a leftover only to older releases
 		}
 		for _, ending := range []string{".cleaned", ".swap", ".deleted", ".tmp"} {

@@ -10,14 +10,16 @@ import (
 // gapless manages the empty file <offset>.gapless.tmp of a compacted log. It states that every
 // batch from that offset on was appended without a gap before it.
 //
-// No checksum covers a base offset, and the last batch has no successor to be compared with. Only
-// this file lets recovery distinguish a flipped bit there from a gap that a follower has copied. A
+// No checksum covers a base offset, and the last batch has no successor to be compared with. Unless
+// it has an offsetRow, only this file lets recovery distinguish a flipped bit there from a gap. A
 // missing file merely disables the check, whereas a stale file would report intact data as corrupt.
 type gapless struct {
 	exists bool
 	from   int64
 	// mayReturn is set if a killed process may have removed the file without syncing the directory.
 	mayReturn bool
+	// appendsGap is true while the current append leaves a gap.
+	appendsGap bool
 }
 
 func (g *gapless) name(l *Log) string { return l.path + "/" + offsetName(g.from) + suffixGapless }
@@ -37,6 +39,7 @@ func (g *gapless) beforeAppend(l *Log, gap bool) error {
 			return err
 		}
 	}
+	g.appendsGap = gap
 	if gap || g.exists || !l.cfg.Compact && l.Cleaned() == 0 {
 		return nil
 	}

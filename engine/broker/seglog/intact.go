@@ -140,6 +140,7 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	}
 	for i, base := range bases {
 		s := &segment{base: base, end: math.MaxInt64, size: found.logs[base], files: newSegmentFiles(d, l.path, base)}
+		s.files.findOffsets(found, base)
 		if i+1 < len(bases) {
 			s.end = bases[i+1]
 		}

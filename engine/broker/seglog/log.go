@@ -308,6 +308,11 @@ func (l *Log) write(b []byte, info *AppendInfo) error {
 	if _, err := f.WriteAt(b, l.tail.size); err != nil {
 		return l.undoAppend(f, err)
 	}
+	if l.gapless.appendsGap {
+		if err := l.active.recordOffsets(l, b); err != nil {
+			return l.undoAppend(f, err)
+		}
+	}
 	newEpochs := l.view.epochs
 	s := batch.Scan(b)
 	for s.Next() {

@@ -44,8 +44,9 @@ const (
 	nameBallast        = ".ballast." // followed by the number of the piece
 
 	suffixTemporary = ".tmp"
-	// Older releases would leave this file stale. Its ending makes them remove it.
+	// Older releases would leave these files stale. Their ending makes them remove them.
 	suffixGapless = ".gapless" + suffixTemporary
+	suffixOffsets = ".offsets" + suffixTemporary
 )
 
 // topicNameMax is Kafka's longest topic name, in bytes.

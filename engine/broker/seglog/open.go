@@ -312,6 +312,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 	d, l := o.d, o.l
 	for i, base := range bases {
 		files := newSegmentFiles(d, l.path, base)
+		files.findOffsets(found, base)
 		next := int64(math.MaxInt64)
 		if i+1 < len(bases) {
 			next = bases[i+1]
@@ -401,6 +402,11 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 			err = fmt.Errorf("%w: repair indexes of %s: %w", ErrFull, files.logName, err)
 		}
 		return 0, err
+	}
+	if !whole {
+		if err := files.recoverOffsets(l, got.tail.size, got.unrecorded); err != nil {
+			return 0, err
+		}
 	}
 	s := &segment{base: base, end: got.tail.next, size: got.tail.size, files: files}
 	if whole {

@@ -46,6 +46,8 @@ type loaded struct {
 	cut error
 	// verified is the total size of the batches whose CRC was checked.
 	verified int64
+	// unrecorded is true if a scanned batch follows a gap, and has no offsetRow.
+	unrecorded bool
 }
 
 // load finds the end of a segment, and rebuilds the untrusted part of its indexes in memory. It
@@ -66,8 +68,13 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 	// The variable epoch holds the previous batch's leader epoch. The variable moved holds that
 	// batch's file position if its base offset or leader epoch looks too high, and -1 otherwise.
 	epoch, moved := int32(-1), int64(-1)
+	offsets, unrecorded := files.offsetCursor(), false
 	for {
 		ok, err := r.next()
+		confirmed := false
+		if err == nil && ok {
+			confirmed, err = offsets.check(&r.h, r.pos)
+		}
 		if err == nil && ok {
 			err = checkNext(&t, &r.h)
 		}
@@ -75,7 +82,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 			if repairs && p.opens && t.next < p.before && isFlipped(h.File(), r.pos, p.size) {
 				return loaded{}, &CorruptionError{files.logName, r.pos, errors.New("the batch's offsets overlap the next segment")}
 			}
-			return loaded{t, fmt.Errorf("offset %d is beyond the truncation point", r.h.LastOffset()), verified}, nil
+			return loaded{t, fmt.Errorf("offset %d is beyond the truncation point", r.h.LastOffset()), verified, unrecorded}, nil
 		}
 		if err == nil && ok && r.h.LastOffset() >= p.verify {
 			err = r.verify()
@@ -92,12 +99,12 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		case (err != nil || !ok) && repairs && moved >= 0:
 			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset or leader epoch")}
 		case err != nil:
-			return loaded{t, err, verified}, nil
+			return loaded{t, err, verified, unrecorded}, nil
 		case !ok:
-			return loaded{t, nil, verified}, nil
+			return loaded{t, nil, verified, unrecorded}, nil
 		}
-		moved = -1
-		if p.opens && (p.before == math.MaxInt64 && movedUp(&r.h, t.next, p.point, t.next < p.gapsBelow) ||
+		moved, unrecorded = -1, unrecorded || (r.h.BaseOffset > t.next && !confirmed)
+		if p.opens && (p.before == math.MaxInt64 && !confirmed && movedUp(&r.h, t.next, p.point, t.next < p.gapsBelow) ||
 			r.h.LastOffset() >= p.verify && epochRaised(r.h.LeaderEpoch, max(epoch, p.lastEpoch()), p.epochsBelow)) {
 			moved = r.pos
 		}
@@ -196,6 +203,7 @@ func (d *Dir) trustedIndex(files *segmentFiles, log vfs.File, p loadPlan, buf []
 	// Reconstruct the state that tail.add had after the entry's batch.
 	at := newTail(p.base)
 	at.next, at.size, at.indexOnDisk, at.sinceIndex = r.h.NextOffset(), r.pos+r.size, i+1, int(r.size)
+	at.last = rowOf(&r.h, r.pos)
 	return at, nil
 }
 
@@ -315,8 +323,9 @@ type foundFiles struct {
 	losses    []int64        // offsets of .lost files
 	// Sizes of the .txnindex, .txnsum and .snapshot files, by offset.
 	rowBytes, sumBytes, snapshotBytes map[int64]int64
-	staleAborts                       bool     // a txnindex-stale file exists
-	gapless                           []string // names of .gapless.tmp files
+	offsetBytes                       map[int64]int64 // sizes of the .offsets.tmp files
+	staleAborts                       bool            // a txnindex-stale file exists
+	gapless                           []string        // names of .gapless.tmp files
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.
@@ -327,6 +336,7 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 	}
 	f := foundFiles{logs: map[int64]int64{}, index: map[int64]bool{}, timed: map[int64]bool{}}
 	f.rowBytes, f.sumBytes, f.snapshotBytes = map[int64]int64{}, map[int64]int64{}, map[int64]int64{}
+	f.offsetBytes = map[int64]int64{}
 	cleaned := int64(math.MaxInt64) // the lowest offset of a .cleaned file
 	indexes, times, others := map[int64]bool{}, map[int64]bool{}, map[string]int64{}
 	for _, info := range infos {
@@ -352,6 +362,8 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			others[info.Name], f.damaged = offset, append(f.damaged, offset)
 		case suffixOffsetSum:
 			others[info.Name] = offset
+		case suffixOffsets:
+			others[info.Name], f.offsetBytes[offset] = offset, info.Size
 		case suffixSnapshot:
 			f.snapshots, f.snapshotBytes[offset] = append(f.snapshots, offset), info.Size
 		case suffixGapless:

@@ -67,6 +67,9 @@ func (l *Log) swapIn(w *Rewrite, i int) error {
 	l.dirtyDir = true
 	l.mu.Unlock()
 	for _, old := range w.old {
+		if err := old.files.removeOffsets(); err != nil {
+			return err
+		}
 		if err := l.renameAll(old.files, "", suffixDeleted); err != nil {
 			return err
 		}

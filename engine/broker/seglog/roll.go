@@ -188,7 +188,7 @@ func (f *segmentFiles) unlinkAs(ending string) error {
 	f.gone.Store(true)
 	// Unlink the .log file last. At the next start, an index without a log is removed, and a log
 	// without an index gets its index rebuilt.
-	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixDamaged, suffixLog} {
+	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixOffsets, suffixDamaged, suffixLog} {
 		name := f.name(suffix) + ending
 		err := f.dir.fs.Remove(name)
 		f.dir.files.Forget(f.dir.fs, name)

@@ -114,7 +114,8 @@ type Blame struct {
 
 // Begin takes the first repair step for a corrupt file. A corrupt producer snapshot is removed, and
 // is recreated once the log is open again. In a segment, a wrong base offset is corrected if the
-// .offsetsum file identifies it. ok is false if this kind of file cannot be repaired.
+// .offsets.tmp or .offsetsum file identifies it. ok is false if this kind of file cannot be
+// repaired.
 func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 	l := s.view.log
 	offset, suffix, ok := parseOffsetName(path.Base(file))
@@ -135,7 +136,10 @@ func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 		}
 		// an empty segment may have lost its transaction index too
 		blame.Aborted = blame.Aborted || s.view.segs[i].size == 0
-		err = s.view.segs[i].files.restoreBaseOffset(s.view.segs[i].size)
+		seg := s.view.segs[i]
+		if err = seg.files.restoreOffsets(l, seg.size); err == nil {
+			err = seg.files.restoreBaseOffset(seg.size)
+		}
 	}
 	return blame, true, l.dir.check("repair "+file, err)
 }
@@ -253,6 +257,9 @@ func (s *Salvage) swap() error {
 	l := s.view.log
 	pending := s.pending
 	for _, p := range pending {
+		if err := p.files.removeOffsets(); err != nil {
+			return err
+		}
 		if err := s.removeIndexes(p.files); err != nil {
 			return err
 		}
@@ -278,6 +285,9 @@ func (s *Salvage) swap() error {
 	for _, p := range pending {
 		if err == nil {
 			err = p.files.refreshSums()
+		}
+		if err == nil {
+			err = p.files.rebuildOffsets(l) // the other replica's batches may have other gaps
 		}
 	}
 	return err

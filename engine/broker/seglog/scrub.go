@@ -165,6 +165,9 @@ func (c *SegmentCheck) finish() (int64, error) {
 			return 0, err
 		}
 	}
+	if err := c.v.verifyOffsetRows(c.s); err != nil {
+		return 0, err
+	}
 	switch {
 	case c.index.left > 0:
 		return 0, c.v.indexError(c.s, c.index.wrong())

@@ -3,6 +3,7 @@ package seglog
 import (
 	"errors"
 	"math"
+	"path"
 	"sort"
 	"sync/atomic"
 
@@ -33,6 +34,8 @@ type segmentFiles struct {
 	// rows is a lower bound on the number of rows in the transaction index. It is used to detect a
 	// truncated file.
 	rows atomic.Int64
+	// offsetRows is the number of rows in the .offsets.tmp file, which most segments do not have.
+	offsetRows atomic.Int64
 	// aborts summarizes the transaction index; nil until a look-up has needed it.
 	aborts atomic.Pointer[abortSummary]
 }
@@ -46,6 +49,12 @@ func newSegmentFiles(d *Dir, partitionPath string, base int64) *segmentFiles {
 // name is the path of one of the segment's files.
 func (f *segmentFiles) name(suffix string) string {
 	return f.logName[:len(f.logName)-len(suffixLog)] + suffix
+}
+
+// base returns the segment's base offset.
+func (f *segmentFiles) base() int64 {
+	base, _, _ := parseOffsetName(path.Base(f.logName))
+	return base
 }
 
 // open returns a handle on one of the segment's files for reading, or ErrOutOfRange if the segment
@@ -109,6 +118,8 @@ type tail struct {
 	lastTime timeEntry // last entry of the time index, on disk or not; timestamp -1 if there is none
 	newest   timeEntry // greatest timestamp so far and the last offset of its batch; timestamp -1 if there is none
 	first    int64     // max timestamp of the first batch; -1 if unknown or none
+
+	last offsetRow // the last batch, if there is one
 }
 
 func newTail(base int64) tail {
@@ -131,6 +142,7 @@ func (t *tail) add(h *batch.Header, interval int) {
 		t.addTime()
 		t.sinceIndex = 0
 	}
+	t.last = rowOf(h, t.size)
 	t.sinceIndex += h.Size()
 	t.size += int64(h.Size())
 	t.next = last + 1

@@ -50,6 +50,7 @@ type survey struct {
 	emptied     bool  // the segment has lost all its batches and is being repaired
 	endsEarly   bool  // the segment may validly end before the next begins, as after compaction
 	gapsBelow   int64 // in the last segment of a closed log, gaps can begin only below this offset
+	offsets     offsetCursor
 	epochs      epochs
 	epochsEnd   int64 // offset up to which the epochs field is complete
 	epochsBelow int32 // Config.EpochsBelow
@@ -69,6 +70,7 @@ func (v View) survey(s *segment, f vfs.File, position int64) *survey {
 	return &survey{
 		file: tolerant{File: f}, size: size, buf: make([]byte, scanSize), base: s.base, end: end, point: max(v.durable, v.settled), endsEarly: v.mayEndEarly(s), emptied: v.emptied(s),
 		epochs: v.epochs, epochsEnd: v.settled, epochsBelow: v.epochsBelow, gapsBelow: v.gapsBelow, position: position, next: s.base, epoch: -1,
+		offsets: s.files.offsetCursor(),
 	}
 }
 
@@ -132,7 +134,11 @@ var errWrongEpoch = errors.New("unexpected leader epoch")
 // batches. If two batches overlap, the first counts as corrupt only if there is an offset gap
 // before it.
 func (s *survey) checkHeader(h *batch.Header, after int64) error {
-	gap, afterHole := h.BaseOffset > s.next, after-int64(h.Size()) > s.position
+	confirmed, err := s.offsets.check(h, after-int64(h.Size()))
+	if errors.Is(err, errDamaged) { // if the rows cannot be read, the neighbours decide
+		return err
+	}
+	gap, afterHole := h.BaseOffset > s.next && !confirmed, after-int64(h.Size()) > s.position
 	var following batch.Header
 	follows := false
 	want := s.epochs.at(h.LastOffset())
@@ -145,7 +151,7 @@ func (s *survey) checkHeader(h *batch.Header, after int64) error {
 	switch {
 	case h.BaseOffset < s.next || h.NextOffset() > s.end || h.LastOffset()-s.base > math.MaxInt32,
 		gap && follows && following.BaseOffset >= s.next && following.BaseOffset < h.NextOffset() && !s.movedDown(&following, h.NextOffset(), after),
-		s.end == math.MaxInt64 && !follows && movedUp(h, s.next, s.point, s.next < s.gapsBelow || afterHole):
+		s.end == math.MaxInt64 && !follows && !confirmed && movedUp(h, s.next, s.point, s.next < s.gapsBelow || afterHole):
 		return fmt.Errorf("%w: a batch at offset %d cannot follow offset %d", errDamaged, h.BaseOffset, s.next)
 	case want >= 0 && h.LeaderEpoch != want && follows && following.LeaderEpoch == h.LeaderEpoch && s.epochs.at(following.LastOffset()) != h.LeaderEpoch:
 		s.epochsWrong = true

@@ -167,6 +167,9 @@ func (l *Log) replace(at *segment, i int) error {
 			_, err = files.cutAborted(at.base, !l.recovery.AbortedUnchecked)
 		}
 		if err == nil {
+			err = at.files.removeOffsets()
+		}
+		if err == nil {
 			err = l.dir.fs.Rename(temporary, files.logName)
 			l.dir.files.Forget(l.dir.fs, files.logName)
 		}

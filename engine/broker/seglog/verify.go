@@ -19,19 +19,24 @@ type sequence struct {
 	next, end int64 // end offsets of the last batch checked and of the segment
 	epochs    epochs
 	sums      offsetSums
+	offsets   offsetCursor
 }
 
 func (v View) sequence(s *segment) sequence {
 	_, end := v.extent(s)
-	return sequence{next: s.base, end: end, epochs: v.epochs}
+	return sequence{next: s.base, end: end, epochs: v.epochs, offsets: s.files.offsetCursor()}
 }
 
 // check checks the current batch of r.
 func (q *sequence) check(r *batchReader) error {
 	h := &r.h
+	confirmed, err := q.offsets.check(h, r.pos)
+	if err != nil {
+		return err
+	}
 	// There is an offset gap before this batch. Compaction leaves such gaps, but if the batch also
 	// overlaps the next batch, its base offset is corrupt.
-	if h.BaseOffset > q.next {
+	if h.BaseOffset > q.next && !confirmed {
 		if base, ok := r.nextBaseOffset(); ok && base >= q.next && base < h.NextOffset() {
 			return fmt.Errorf("%w: the batch at offset %d overlaps the next batch, at offset %d", errDamaged, h.BaseOffset, base)
 		}
