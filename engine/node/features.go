@@ -1,6 +1,9 @@
 package node
 
-import "cairn/engine/internal/control/features"
+import (
+	"cairn/engine/internal/control/features"
+	"cairn/engine/internal/feature"
+)
 
 // openFeatures starts tracking the members' features. It must precede every step that checks one.
 func (n *Node) openFeatures() (err error) {
@@ -12,3 +15,6 @@ func (n *Node) openFeatures() (err error) {
 	}
 	return err
 }
+
+// memberFeatures is for components that are created before openFeatures, and call it only afterwards.
+func (n *Node) memberFeatures() feature.Nodes { return n.features.Nodes() }

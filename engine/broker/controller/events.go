@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"errors"
 	"slices"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
+	"cairn/engine/internal/feature"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -42,19 +44,18 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 
 // checkReleases rejects a setting unless all nodes are known to support it.
 func checkReleases(s *catalog.Snapshot, f *facts, setting string, next *settings.Topic) *Error {
-	for b := range s.Brokers() {
-		if !supportsEvents(b) {
-			return refuse(kerr.InvalidConfig, "%s cannot be set until all nodes support it: upgrade node %d.", setting, b.ID)
+	nodes := f.nodes(s)
+	if e, ok := errors.AsType[*feature.Error](nodes.Require(feature.Events, feature.OnlineNodes)); ok {
+		if e.Reason == feature.OnTrial {
+			return refuse(kerr.InvalidConfig, "%s cannot be set while node %d may still roll its update back: retry in a few minutes.", setting, e.Node)
 		}
-		if _, trial := b.Features[catalog.Trial]; trial {
-			return refuse(kerr.InvalidConfig, "%s cannot be set while node %d may still roll its update back: retry in a few minutes.", setting, b.ID)
-		}
+		return refuse(kerr.InvalidConfig, "%s cannot be set until all nodes support it: upgrade node %d.", setting, e.Node)
 	}
 	if !dependsOnLeader(next) {
 		return nil
 	}
-	// An offline node with an older release could return, become the controller and elect itself. The
-	// release of an offline node is unknown, unless an existing topic shows that this check has passed.
+	// An offline node with an older release could return, become the controller and elect itself. Only
+	// nodes with replicas count, and none if an existing topic shows that this check has passed.
 	var offline []int32
 	for t := range s.Topics() {
 		if dependsOnLeader(t.Settings) {
@@ -62,7 +63,7 @@ func checkReleases(s *catalog.Snapshot, f *facts, setting string, next *settings
 		}
 		for _, p := range t.Partitions {
 			for _, r := range p.Replicas {
-				if s.Broker(r) == nil && !slices.Contains(offline, r) {
+				if s.Broker(r) == nil && !slices.Contains(offline, r) && nodes.Node(r).Objection(feature.Events, feature.AllNodes) != 0 {
 					offline = append(offline, r)
 				}
 			}
@@ -89,7 +90,7 @@ func eventSettings(t *settings.Topic) (on []string) {
 	return on
 }
 
-func supportsEvents(b *catalog.Broker) bool { return b.Features[catalog.Events][1] >= 1 }
+func supportsEvents(b *catalog.Broker) bool { return b.Support().Running.Has(feature.Events) }
 
 // dependsOnLeader reports whether a topic silently loses a guarantee if its leader has an older release.
 func dependsOnLeader(t *settings.Topic) bool { return t.Conditional || t.Audit }

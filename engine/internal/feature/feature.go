@@ -20,6 +20,7 @@ var (
 	SecurityPolicy = add(entry{record: "security-policy", broker: "cairn.events"})
 	Secrets        = add(entry{record: "security-policy", broker: "cairn.events", rollbackSafe: true})
 	FullBackup     = add(entry{record: "security-policy", broker: "cairn.events", rollbackSafe: true})
+	Transforms     = add(entry{record: "security-policy", broker: "cairn.events", rollbackSafe: true})
 	Events         = add(entry{record: "security-policy", broker: "cairn.events"})
 	ShareGroups    = add(entry{record: "share-groups", broker: "share.version", rollbackSafe: true})
 	DeadLetters    = add(entry{record: "share-groups", broker: "share.version"})

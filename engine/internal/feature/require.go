@@ -107,6 +107,16 @@ func (nodes Nodes) Node(id int32) Node {
 	return Node{ID: id}
 }
 
+// Probed returns the node with the result of a probe for one feature, which replaces its record and
+// its registration. Probes are for features of releases that do not record all that they support.
+func (n Node) Probed(f Feature, supported bool) Node {
+	n.Running, n.Record.Features = n.Running&^Of(f), n.Record.Features&^Of(f)
+	if supported {
+		n.Running, n.Record.Features = n.Running|Of(f), n.Record.Features|Of(f)
+	}
+	return n
+}
+
 // Objection returns why this node prevents the use of a feature, or 0.
 func (n Node) Objection(f Feature, offline OfflinePolicy) Reason {
 	recorded := n.Record.Features.Has(f)

@@ -17,6 +17,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/internal/control/backup/ownstate"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -173,7 +174,7 @@ func (b *brokers) instruct(ctx context.Context, broker int32, instruction string
 		return 0, err
 	}
 	if len(resp.UnknownStateFilters) > 0 {
-		return 0, fmt.Errorf("node %d runs an older release of cairn, which supports neither full backups nor full restores: upgrade that node", broker)
+		return 0, errOlderRelease(broker)
 	}
 	if err := codeError(resp.ErrorCode, nil); err != nil {
 		return 0, fmt.Errorf("node %d is not ready: %w", broker, err)
@@ -181,8 +182,17 @@ func (b *brokers) instruct(ctx context.Context, broker int32, instruction string
 	return len(resp.TransactionStates), nil
 }
 
-// instructAll sends an instruction to every broker in a snapshot of the metadata.
+func errOlderRelease(node int32) error {
+	return fmt.Errorf("node %d runs an older release of cairn, which supports neither full backups nor full restores: upgrade that node", node)
+}
+
+// instructAll sends an instruction to every broker in a snapshot of the metadata. It sends none that
+// starts a backup or a restore if some broker is known not to support them.
 func (b *brokers) instructAll(ctx context.Context, s *catalog.Snapshot, instruction string) error {
+	older, isOlder := errors.AsType[*feature.Error](s.Support(nil).Require(feature.FullBackup, feature.OnlineNodes))
+	if isOlder && instruction != kafkaserver.BackupResumeCommits {
+		return errOlderRelease(older.Node)
+	}
 	for broker := range s.Brokers() {
 		if _, err := b.instruct(ctx, broker.ID, instruction); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"cairn/engine/formation"
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/feature"
 	"cairn/engine/link"
 	"cairn/platform/clock"
 	"cairn/platform/identity"
@@ -67,6 +68,8 @@ type Deps struct {
 	Find func(found func(cluster string, node uint64, address string))
 	// CheckUnused returns ErrInUse if the node holds user data.
 	CheckUnused func() error
+	// Features returns the members' features. It is not called before Attach has returned.
+	Features func() feature.Nodes
 }
 
 // Manager admits nodes to the cluster and evicts them. It also keeps the link (the transport

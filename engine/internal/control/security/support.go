@@ -64,16 +64,28 @@ func offline(nodes []Node) (ids []uint64) {
 // If a policy is active already, the node's previous version has enforced it too.
 func (s *Service) mayRollBack() bool { return s.onTrial() && !s.deps.Live.Get().Active() }
 
+// support returns a node's input to the feature check. For an online node, the survey is the probe.
+func (s *Service) support(n Node) feature.Node {
+	known := feature.Node{ID: int32(n.ID), Online: n.State != Offline, Trial: n.report.MayRollBack}
+	switch n.State {
+	case Online:
+		known.Running = feature.Of(feature.SecurityPolicy)
+	case Offline:
+		known.Record = s.deps.Features().Node(known.ID).Record
+	}
+	return known
+}
+
 func (s *Service) checkSupported(nodes []Node) error {
 	var errs []error
 	for _, n := range nodes {
-		switch {
-		case n.State == Silent:
+		switch s.support(n).Objection(feature.SecurityPolicy, feature.AllNodes) {
+		case feature.Older:
 			errs = append(errs, fmt.Errorf("node %d does not report its security settings, so it probably runs an older release (%s), which does not support this change: upgrade that node first", n.ID, n.Build))
-		case n.report.MayRollBack:
+		case feature.OnTrial:
 			errs = append(errs, fmt.Errorf("node %d has just been updated and may still roll back to an older release, which does not support this change: "+
 				"try again when the update is permanent, which takes about two minutes; `cairn machine status` shows the update's state", n.ID))
-		case n.State == Offline && s.deps.Features().Node(int32(n.ID)).Objection(feature.SecurityPolicy, feature.AllNodes) != 0:
+		case feature.OfflineOlder, feature.OfflineUnknown:
 			errs = append(errs, fmt.Errorf("node %d is offline and may run an older release, which does not support this change: start this release on that node, or remove the node with `cairn cluster remove %d`", n.ID, n.ID))
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/transform/child"
@@ -60,15 +61,13 @@ func NewNode(l limits.Transform, deps Deps) *Node {
 var ErrOutdated = errors.New("transforms and models need all nodes to run this release")
 
 // checkUpgraded fails while a node would serve the state or the models to any user with a wildcard ACL.
-// The release that protects them is also the first with the feature catalog.Events.
 func (n *Node) checkUpgraded() error {
 	if n.deps.Catalog == nil {
 		return nil // the request fails for lack of Kafka
 	}
-	for b := range n.deps.Catalog().Brokers() {
-		if b.Features[catalog.Events][1] < 1 {
-			return fmt.Errorf("%w: upgrade node %d", ErrOutdated, b.ID)
-		}
+	err := n.deps.Catalog().Support(nil).Require(feature.Transforms, feature.OnlineNodes)
+	if older, ok := errors.AsType[*feature.Error](err); ok {
+		return fmt.Errorf("%w: upgrade node %d", ErrOutdated, older.Node)
 	}
 	return nil
 }

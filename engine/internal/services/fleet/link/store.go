@@ -11,6 +11,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/internal/storage/archive"
 )
@@ -106,20 +107,24 @@ func (s Store) checkReleases(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
-	errs := make([]error, len(status.Members))
+	nodes := make(feature.Nodes, len(status.Members))
 	var pending sync.WaitGroup
 	for i, m := range status.Members {
+		nodes[i] = s.env.Features.Nodes().Node(int32(m.Server))
+		nodes[i].Online = m.Alive
 		if m.Server == s.env.Ensemble.Status().Box || !m.Alive {
 			continue
 		}
 		pending.Go(func() {
-			if errors.Is(s.env.Host.Ask(ctx, int32(m.Server), StatusQuery, 0, new(any)), errors.ErrUnsupported) {
-				errs[i] = fmt.Errorf("%w: node %d runs an older release; upgrade it first", ErrOlderRelease, m.Server)
-			}
+			err := s.env.Host.Ask(ctx, int32(m.Server), StatusQuery, 0, new(any))
+			nodes[i] = nodes[i].Probed(feature.Fleet, !errors.Is(err, errors.ErrUnsupported))
 		})
 	}
 	pending.Wait()
-	return errors.Join(errs...)
+	if err := nodes.Require(feature.Fleet, feature.OnlineNodes); err != nil {
+		return fmt.Errorf("%w: %w", ErrOlderRelease, err)
+	}
+	return nil
 }
 
 // Backup returns the link's part of a backup. A restored cluster reports as the same site.
