@@ -106,6 +106,7 @@ type Facts struct {
 	// collection of all facts but Node, Failed, Unready and Stalls.
 	Stalls  []Stall
 	Partial bool
+	Network Network
 }
 
 // LongTransaction is how long a transaction may be open before it is reported.
@@ -125,6 +126,7 @@ func Diagnose(f *Facts) []Finding {
 	if f.Partial {
 		return d.found
 	}
+	d.network(f.Network)
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
 	if f.Catalog != nil && f.Cluster.Leader != 0 && !f.stalled() { // otherwise the metadata may be stale
@@ -166,6 +168,7 @@ func Diagnose(f *Facts) []Finding {
 	d.logins(f.Logins)
 	d.exposure(f.Doors)
 	d.dropExplained(f.Stalls)
+	d.dropWithdrawn(f.Network)
 	rank := []Grade{Bad, Note, Fine}
 	slices.SortStableFunc(d.found, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(rank, a.Grade), slices.Index(rank, b.Grade))
@@ -317,7 +320,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		{lost, Bad, codePartitionsLost, "no leader: the nodes that had a complete copy are online, but without that data. If those disks are permanently lost, " + repair.advice() +
 			". To do this automatically for a topic in the future, run `cairn topic alter TOPIC --config unclean.leader.election.enable=true`"},
 		{refused, Bad, codePartitionsUnderMinISR, "fewer in-sync replicas than min.insync.replicas, so writes with acks=all are rejected"},
-		{lacking, Note, codePartitionsUnderReplicated, "fewer in-sync replicas than the replication factor; the other replicas catch up once their nodes are online"},
+		{lacking, Note, codePartitionsUnderReplicated, "fewer in-sync replicas than the replication factor; the other replicas catch up once their nodes are online and can reach the leader"},
 	} {
 		if len(x.names) > 0 {
 			d.addf(x.grade, x.code, wholeCluster,

@@ -29,6 +29,8 @@ type Status struct {
 	// LeadsSince is the monotonic time at which this node became the leader, or 0 if it is not the
 	// leader.
 	LeadsSince time.Duration
+	// Uncommitted is true if this node is the leader, and its log has entries that it has not applied.
+	Uncommitted bool
 	// ReadOnly reports whether the node is in read-only mode.
 	ReadOnly bool
 	// Differs is true if this node's tree has diverged from the other nodes' trees. The node serves
@@ -83,8 +85,9 @@ func (o *owner) publish() {
 	t := o.e.tree
 	o.e.readsWaiting.Store(int64(o.reads.waiting()))
 	old := o.e.status.Load()
+	uncommitted := o.raft.Leads() && o.flushes.last > o.applied
 	if old != nil && !o.over && old.Applied == o.applied && old.InFlight == len(o.writes.pending) && old.Leader == o.raft.Leader() &&
-		old.Differs == o.diverged() &&
+		old.Differs == o.diverged() && old.Uncommitted == uncommitted &&
 		old.Role == roleName(o.elections.role) && old.Serving == o.e.serving.Load() && old.ReadOnly == o.e.readOnly.Load() && old.Snapshot.Index == o.snap.last.Index &&
 		(old.Snapshot.Err == nil) == (o.snap.last.Err == nil) {
 		return
@@ -95,7 +98,7 @@ func (o *owner) publish() {
 		Nodes: t.NodeCount(), Ephemerals: t.EphemeralsCount(), Containers: t.ContainersCount(), TTLs: t.TTLCount(),
 		Sessions: t.SessionCount(), DataSize: t.DataSize(), TreeBytes: t.Bytes(), TreeBytesMax: o.e.cfg.Limits.TreeBytesMax,
 		InFlight: len(o.writes.pending), Snapshot: o.snap.last, LogBytesSinceSnapshot: o.snap.logBytes,
-		EntriesSinceStart: int64(o.e.metrics.commits.Get()),
+		EntriesSinceStart: int64(o.e.metrics.commits.Get()), Uncommitted: uncommitted,
 	}
 	s.ProposalLast, s.ProposalMin, s.ProposalMax = o.e.metrics.last, o.e.metrics.min, o.e.metrics.max
 	o.e.status.Store(s)

@@ -31,7 +31,7 @@ const (
 // repeats are dropped. While a flush hangs, every heartbeat would otherwise add one.
 const unflushedMax = 4096
 
-var errStalled = fmt.Errorf("this node's disk has stalled: %w", ErrNoQuorum)
+var errStalled = fmt.Errorf("this node's disk has stalled, or its network is faulty: %w", ErrNoQuorum)
 
 // withdrawal is the state of Ensemble.Participate. It filters the messages to other nodes.
 type withdrawal struct {

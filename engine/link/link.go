@@ -29,6 +29,8 @@ const (
 	Service
 	// Connect carries the requests between the nodes' connector runtimes.
 	Connect
+	// Probe carries the full-size probes of package linkguard. It has only pipes, and no lanes.
+	Probe
 	protocols
 )
 

@@ -84,7 +84,7 @@ func (l *Link) ensembleNow() string {
 func (l *Link) lanesToAll() {
 	for to := range l.peers {
 		for p, h := range l.handlers {
-			if h != nil {
+			if h != nil && Protocol(p) != Probe {
 				l.lane(laneID{to, Protocol(p), kindBulk})
 			}
 		}

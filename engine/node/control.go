@@ -100,6 +100,8 @@ func (n *Node) openReports() error {
 	if n.link != nil {
 		deps.Request, unique = n.raft.Request, n.key.Public().String()
 		n.disks.Attach(diskguard.Member{Ensemble: n.ensemble, Broker: n.broker, Request: n.raft.RequestAsync, Registrations: n.serviceRegistrations})
+		links := n.openLinkGuard()
+		deps.CheckLinks, deps.Metrics, deps.Facts = links.CheckReady, append(deps.Metrics, links.WriteMetrics), append(deps.Facts, links.Facts)
 	}
 	n.health = health.New(health.Config{
 		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics, Witness: n.cfg.Witness != nil,

@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/control/bind"
+	"cairn/engine/internal/control/linkguard"
 	"cairn/engine/internal/control/transport"
 	"cairn/engine/link"
 	"cairn/platform/door"
@@ -115,6 +116,17 @@ func (n *Node) startLink() error {
 		return nil
 	}
 	return n.binder().OpenLate(n.linkListener)
+}
+
+// openLinkGuard starts watching the links to the other nodes, and the progress of writes.
+func (n *Node) openLinkGuard() *linkguard.Guard {
+	deps := linkguard.Deps{Runtime: n.deps.Runtime, Log: n.deps.Observer.Log, Ensemble: n.ensemble, Probes: n.raft.Probes(), Roles: n.disks}
+	if n.broker != nil {
+		deps.Starved = n.broker.Starved
+	}
+	g := linkguard.Open(deps)
+	n.onClose("link guard", g.Close)
+	return g
 }
 
 // binder returns the helper that opens the listeners whose address an ensemble reconfiguration can

@@ -46,3 +46,12 @@ func acknowledged(info *unix.TCPInfo, within time.Duration) bool {
 	}
 	return info.Unacked == 0 && info.Notsent_bytes == 0 || time.Duration(info.Last_ack_recv)*time.Millisecond < within
 }
+
+// SegmentBytes returns the payload of the largest TCP segment that c sends, or 0 if c is not a TCP
+// connection.
+func SegmentBytes(c net.Conn) int {
+	if info := tcpInfo(c); info != nil {
+		return int(info.Snd_mss)
+	}
+	return 0
+}

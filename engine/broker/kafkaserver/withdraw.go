@@ -15,15 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A node that has withdrawn because of a stalled disk receives no more metadata, so it still appears
-// to itself as a leader and coordinator. It sends clients elsewhere in two ways:
+// A node that has withdrawn (package diskguard) receives no more metadata, so it still appears to
+// itself as a leader and coordinator. It sends clients elsewhere in two ways:
 //
 //   - Requests to a leader or coordinator get the errors of a former one. Closing the connection would
 //     not do, because clients then retry with the same coordinator.
 //   - Other requests, such as Metadata, reset the connection, and the client asks another broker. After
 //     a normal close, franz-go would report a missing login instead.
 
-var errWithdrawn = errors.New("this node has given up its roles because its disk stalled")
+var errWithdrawn = errors.New("this node has given up its roles because of a stalled disk or a faulty network")
 
 // withdrawal holds the argument of Withdraw.
 type withdrawal struct{ keepSole bool }

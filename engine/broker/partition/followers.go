@@ -50,6 +50,8 @@ type followers struct {
 	full     int // Membership.Full
 	min      int
 	proposed bool // an ISR change based on epoch is in flight
+	// progressAt is when a follower last reported a higher durable offset, or 0.
+	progressAt time.Duration
 }
 
 // follower is the leader's state for one follower.
@@ -72,6 +74,8 @@ type follower struct {
 	caughtUp  time.Duration
 	reportEnd int64
 	reportAt  time.Duration
+	// advancedAt is when a report last raised the durable offset of an earlier one, or 0.
+	advancedAt time.Duration
 }
 
 // begin resets the state for a new leader epoch.
@@ -93,7 +97,7 @@ func (f *followers) set(m Membership, now time.Duration) {
 		next := follower{Member: r, durable: -1, caughtUp: now, reportAt: now, inSync: slices.Contains(m.InSync, r.Broker)}
 		if i := slices.IndexFunc(old, func(w follower) bool { return w.Member == r }); i >= 0 {
 			w := old[i]
-			next.durable, next.reportEnd, next.reportAt = w.durable, w.reportEnd, w.reportAt
+			next.durable, next.reportEnd, next.reportAt, next.advancedAt = w.durable, w.reportEnd, w.reportAt, w.advancedAt
 			next.joining = f.proposed && w.joining && !next.inSync
 			if w.inSync || !next.inSync {
 				next.caughtUp = w.caughtUp
@@ -123,7 +127,12 @@ func (f *followers) recordDurable(m Member, offset, end int64, now time.Duration
 		return false
 	}
 	w := &f.list[i]
-	w.durable = max(w.durable, offset)
+	if offset > w.durable {
+		if w.durable >= 0 {
+			w.advancedAt = now
+		}
+		w.durable, f.progressAt = offset, now
+	}
 	switch {
 	case w.durable >= end:
 		w.caughtUp = now
@@ -161,7 +170,7 @@ func (f *followers) enough() bool { return f.inSync >= f.min || len(f.list) == 0
 
 // propose computes an ISR change (Partition.maybeExpandIsr, maybeShrinkIsr). A follower leaves if
 // it has lagged for longer than lagMax. A follower joins if its durable offset has reached both the
-// high watermark and the start of this leader's epoch.
+// high watermark and the start of this leader's epoch, and it is still replicating.
 //
 // It returns the new ISR without the leader. ok is false if nothing needs to change, or if a change
 // is in flight. A change stays in flight until the controller rejects it or the cluster metadata
@@ -176,7 +185,7 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 		case w.inSync && w.durable < end && now-w.caughtUp > lagMax:
 			ok = true
 			continue
-		case !w.inSync && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart):
+		case !w.inSync && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart) && w.replicates(highWatermark, end, now):
 			ok, w.joining = true, true
 		case !w.inSync:
 			continue
@@ -185,6 +194,42 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 	}
 	f.proposed = ok
 	return isr, ok
+}
+
+// advancedWithin is how recently a follower must have made progress to join at the high watermark.
+const advancedWithin = 3 * time.Second
+
+// replicates reports whether a follower that has reached the high watermark can take it further. A
+// follower that receives nothing stays at the high watermark that it has stalled. Readmitting it would
+// make the ISR look complete, and block the next writes again.
+func (w *follower) replicates(highWatermark, end int64, now time.Duration) bool {
+	return w.durable >= end || w.durable > highWatermark || (w.advancedAt != 0 && now-w.advancedAt <= advancedWithin)
+}
+
+// starvedSince returns since when no in-sync follower has replicated any of the records that they
+// all lack, or 0. It takes two followers to show that the cause is the leader.
+func (f *followers) starvedSince(end int64) (since time.Duration) {
+	starved := 0
+	for i := range f.list {
+		if w := &f.list[i]; w.inSync && w.durable >= end {
+			return 0
+		} else if w.inSync {
+			starved, since = starved+1, max(since, w.caughtUp, f.progressAt)
+		}
+	}
+	if starved < 2 || f.full > 0 {
+		return 0
+	}
+	return since
+}
+
+// Replication returns two times of a leader, each of which may be 0: since when writes have waited
+// for followers that replicate nothing, and when a follower last made progress.
+func (s *State) Replication() (starvedSince, progressAt time.Duration) {
+	if s.leader && s.highWatermark < s.end {
+		starvedSince = s.followers.starvedSince(s.end)
+	}
+	return starvedSince, s.followers.progressAt
 }
 
 // waits reports whether an in-sync follower's durable offset is below the log end offset while no

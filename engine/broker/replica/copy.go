@@ -456,6 +456,7 @@ func (s *shard) propose(r *Replica) {
 	if s.deps.Propose == nil || o.err != nil {
 		return
 	}
+	r.flow.store(&o.state)
 	isr, ok := o.state.ProposeInSync(s.now.Mono, s.deps.LagMax)
 	if !ok {
 		return

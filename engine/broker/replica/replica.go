@@ -113,6 +113,7 @@ type Replica struct {
 	shard   *shard
 	view    atomic.Pointer[View]
 	counts  counts
+	flow    flow
 	purges  purges
 
 	own owned // accessed only by the event loop (shard) that owns this replica

@@ -248,6 +248,7 @@ func (r *Replica) publish() {
 	o := &r.own
 	o.changed = false
 	r.counts.lag.Store(o.state.Lag())
+	r.flow.store(&o.state)
 	leader, epoch := o.state.Leader()
 	old := r.view.Load()
 	v := &View{

@@ -46,21 +46,24 @@ type Guard struct {
 	inbox    *mailbox.Mailbox[func()]
 	view     atomic.Pointer[view]
 	roles    atomic.Pointer[roles] // nil on a standalone node, before Attach and after Detach
-	acting   sync.Mutex            // held during a step, so that Detach can wait for its end
+	network  atomic.Pointer[network]
+	acting   sync.Mutex // held during a step, so that Detach can wait for its end
 	// abandoned counts the calls of Collect that are still blocked.
 	abandoned atomic.Int32
 
 	// Only the event loop uses the fields below.
-	policy   policy
-	sampleAt time.Duration // 0 while the node does no I/O
-	culprits []bool        // by directory: it has stalled, and the node has not yet recovered
+	policy        policy
+	networkPolicy policy
+	sampleAt      time.Duration // 0 while the node does no I/O
+	culprits      []bool        // by directory: it has stalled, and the node has not yet recovered
 }
 
 // view is the immutable result of a sample.
 type view struct {
-	ages      []time.Duration // by directory
-	stalls    []doctor.Stall
-	withdrawn bool
+	ages   []time.Duration // by directory
+	stalls []doctor.Stall
+	// away means that a policy keeps the node from its roles. withdrawn is also true while it rejoins.
+	away, withdrawn bool
 }
 
 // Open returns a Guard, and the file system through which the node must do its I/O.
@@ -71,6 +74,8 @@ func Open(cfg Config, rt mailbox.Runtime, fs vfs.FS, log *slog.Logger) (*Guard, 
 		g.dirs = append(g.dirs, logDirs...)
 	}
 	g.policy, g.culprits = policy{timeout: g.timeout}, make([]bool, len(g.dirs))
+	g.networkPolicy = policy{timeout: networkTimeout}
+	g.network.Store(&network{})
 	g.view.Store(&view{ages: make([]time.Duration, len(g.dirs))})
 	g.inbox = mailbox.New(rt, "disk guard", 1, g)
 	g.watch = vfs.NewWatch(g.dirs, func() { g.inbox.Post(func() {}) })
@@ -131,7 +136,7 @@ func (g *Guard) Step(now clock.Now, batch []func()) time.Duration {
 	ages, idle := g.watch.Advance(min(now.Mono-g.sampleAt+sampleInterval, elapsedMax))
 	withdrawn := g.act(now.Mono, slices.Max(ages))
 	g.publish(ages, withdrawn)
-	if g.sampleAt = now.Mono + sampleInterval; idle && !withdrawn {
+	if g.sampleAt = now.Mono + sampleInterval; idle && !withdrawn && !g.network.Load().faulty {
 		g.sampleAt = 0
 	}
 	return g.sampleAt
@@ -148,7 +153,8 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 	// Ask one sample early, so that the responses are there when the timeout expires.
 	needed := age+sampleInterval >= g.timeout || p.withdrawn
 	p.step(now, age, r.voters.healthyMajority(now, needed, p.withdrawn))
-	if p.withdrawn {
+	g.stepNetwork(now)
+	if p.withdrawn || g.networkPolicy.withdrawn {
 		r.withdraw(now)
 	} else {
 		r.rejoin()
@@ -159,7 +165,7 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 // publish replaces the view, and logs what has changed.
 func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
 	before, log := g.view.Load(), g.observer.Log
-	v := &view{ages: ages, withdrawn: withdrawn}
+	v := &view{ages: ages, away: g.policy.withdrawn || g.networkPolicy.withdrawn, withdrawn: withdrawn}
 	for i, dir := range g.dirs {
 		stalled := ages[i] >= g.timeout
 		switch was := before.ages[i] >= g.timeout; {
@@ -179,8 +185,12 @@ func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
 	}
 	g.view.Store(v)
 	switch {
+	case withdrawn && !before.withdrawn && !g.policy.withdrawn:
+		log.Error("giving up this node's roles because of a faulty link or stalled writes", "backoff", g.networkPolicy.backoff())
 	case withdrawn && !before.withdrawn:
 		log.Error("giving up this node's roles until its disk works again", "backoff", g.policy.backoff())
+	case before.withdrawn && !withdrawn && g.roles.Load() != nil && len(before.stalls) == 0:
+		log.Info("this node has rejoined the cluster after a network fault")
 	case before.withdrawn && !withdrawn && g.roles.Load() != nil:
 		log.Info("this node has rejoined the cluster after a disk stall")
 	}

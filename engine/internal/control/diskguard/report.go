@@ -31,7 +31,10 @@ func (g *Guard) registerMetrics() {
 		return 0
 	}
 	m.Gauge("cairn_disk_timeout_seconds", g.timeout.Seconds)
-	m.Gauge("cairn_disk_roles_withdrawn", func() float64 { return flag(g.view.Load().withdrawn) })
+	m.Gauge("cairn_disk_roles_withdrawn", func() float64 {
+		v := g.view.Load()
+		return flag(v.withdrawn && len(v.stalls) > 0)
+	})
 	for i, dir := range g.dirs {
 		m.Gauge("cairn_disk_oldest_operation_seconds", func() float64 { return g.view.Load().ages[i].Seconds() }, "path", dir)
 		m.Gauge("cairn_disk_stalled", func() float64 { return flag(g.view.Load().ages[i] >= g.timeout) }, "path", dir)

@@ -80,6 +80,9 @@ type Deps struct {
 	Started func() bool
 	// Failed returns the error that has stopped the node from serving for good, or nil.
 	Failed func() error
+	// CheckLinks returns an error if faulty links or stalled writes keep the node from serving. It is
+	// nil on a standalone node.
+	CheckLinks func() error
 	// Addresses returns the addresses of the open listeners, by name. The caller may modify the map.
 	Addresses func() map[string]net.Addr
 	// Authenticated returns the names of the services' listeners that require a login.
@@ -139,6 +142,9 @@ func (r *Reporter) Sections() []console.Section {
 func (r *Reporter) CheckReady() error {
 	d := &r.deps
 	s, stalled := d.Ensemble.Status(), d.Disks.CheckReady()
+	if stalled == nil && d.CheckLinks != nil {
+		stalled = d.CheckLinks()
+	}
 	switch {
 	case d.Failed() != nil:
 		return d.Failed()

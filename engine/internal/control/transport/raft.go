@@ -1,9 +1,8 @@
 // Package transport connects the ensemble and the broker to the link between nodes, so that neither
 // has to import package link.
 //
-// It runs one goroutine for each snapshot that it sends and one for each request of the ensemble
-// that is in flight; [Raft.Wait] waits for them. It must not interpret the messages that it passes
-// on.
+// It runs one goroutine for each snapshot that it sends and one for each request or probe that is
+// in flight; [Raft.Wait] waits for them. It must not interpret the messages that it passes on.
 package transport
 
 import (
@@ -38,6 +37,7 @@ type Raft struct {
 	// raft resends them.
 	ensemble   atomic.Pointer[ensemble.Ensemble]
 	serveKafka atomic.Pointer[func(net.Conn)] // nil if forwarded connections are not served
+	probes     Probes
 
 	mu      sync.Mutex      // protects sending
 	sending map[uint64]bool // nodes to which a snapshot is being sent
@@ -48,7 +48,9 @@ type Raft struct {
 // to the intercept function. If that returns nil, the request goes to the ensemble.
 func NewRaft(l Link, intercept func(request []byte) (response []byte)) *Raft {
 	r := &Raft{link: l, intercept: intercept, sending: map[uint64]bool{}}
+	r.probes.raft = r
 	l.Handle(link.Raft, r)
+	l.Handle(link.Probe, pipeHandler{&r.probes.serve})
 	return r
 }
 
@@ -117,6 +119,9 @@ func (r *Raft) streamSnapshot(to, index uint64, message []byte) bool {
 
 // Message implements link.Handler.
 func (r *Raft) Message(from uint64, b []byte) {
+	if r.probes.intercept(from, b) {
+		return
+	}
 	if e := r.ensemble.Load(); e != nil {
 		_ = e.Receive(from, b) // a rejected message is treated like a lost one
 	}
