@@ -42,6 +42,7 @@
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
 //	api/recordfmt           the lossless JSON format of exported records; pure
+//	api/retry               which requests are repeated during an election, and for how long
 //	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure
 //	api/timefield           parses the times that records state in their fields; pure
 //

@@ -8,6 +8,7 @@ import (
 	"cairn/engine/console"
 	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/local"
+	"cairn/engine/internal/control/metastore"
 	"cairn/platform/discovery"
 	"cairn/platform/door"
 )
@@ -22,7 +23,7 @@ func (n *Node) sections() []console.Section {
 	}
 	all = append(all, admin.Scrub(n.scrub)...)
 	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), n.backups.Sections())
-	all = append(all, console.Profiles())
+	all = append(admin.AfterElections(metastore.NewGate(n.ensemble.Status), all), console.Profiles())
 	all = append(all, n.deps.Sections...)
 	if n.zookeeper != nil {
 		all = append(all, admin.ZooKeeper(n.zookeeper.Server().Admin(), n.spool.UploadBytesMax())...)

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/console"
 	"cairn/engine/internal/control/listener"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/host"
 	"cairn/engine/internal/services/schemas"
@@ -39,6 +40,7 @@ func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener
 		NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: env.Appliance != nil, DataForAll: dataForAll(&cfg, &env), Routes: s.addRoutes,
 	}, api.Deps{
 		Host: s.host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
+		AwaitElection: metastore.NewGate(env.Ensemble.Status).Admit,
 	})
 	env.Kinds = s.kinds
 	env.Schemas = schemas.NewRegistry(&cfg, &env)

@@ -31,7 +31,7 @@ type Printer struct {
 // NewPrinter returns the printer for a command's standard output.
 func NewPrinter(c *cobra.Command) Printer {
 	asJSON, _ := c.Flags().GetBool("json")
-	file, ok := c.OutOrStdout().(*os.File)
+	file, ok := destination(c).(*os.File)
 	return Printer{W: c.OutOrStdout(), JSON: asJSON, Terminal: ok && terminal.Is(file)}
 }
 

@@ -22,7 +22,8 @@ import (
 // host:port/chroot. Its methods take and return paths relative to the chroot.
 type Znodes struct {
 	*zk.Conn
-	chroot string // empty, or a path with a leading slash and no trailing slash
+	chroot string          // empty, or a path with a leading slash and no trailing slash
+	ctx    context.Context // the command's; it ends the retries
 }
 
 // ZooKeeper connects and waits for a session, so that an unreachable server is reported promptly.
@@ -81,7 +82,7 @@ func ZooKeeper(c *cobra.Command) (*Znodes, error) {
 					return nil, fmt.Errorf("authenticate: %w", err)
 				}
 			}
-			return &Znodes{conn, chroot}, nil
+			return &Znodes{conn, chroot, c.Context()}, nil
 		case err := <-refused:
 			conn.Close()
 			return nil, fmt.Errorf("ZooKeeper at %s rejected the login of %s: %w", text, who.User, err)
@@ -170,42 +171,14 @@ func (z *Znodes) Full(path string) string {
 // Shown converts the server's path into a path relative to the chroot.
 func (z *Znodes) Shown(path string) string { return OrRoot(strings.TrimPrefix(path, z.chroot)) }
 
-// Get returns a znode's data. Like the methods below, it overrides zk.Conn's method to apply the
-// chroot.
-func (z *Znodes) Get(path string) ([]byte, *zk.Stat, error) { return z.Conn.Get(z.Full(path)) }
-
-// Children returns the names of a znode's children.
-func (z *Znodes) Children(path string) ([]string, *zk.Stat, error) {
-	return z.Conn.Children(z.Full(path))
-}
-
-// ChildrenW is like Children, and also sets a watch.
+// ChildrenW is like Children, but also sets a watch, and does not retry.
 func (z *Znodes) ChildrenW(path string) ([]string, *zk.Stat, <-chan zk.Event, error) {
 	return z.Conn.ChildrenW(z.Full(path))
 }
 
-// Exists reports whether a znode exists.
-func (z *Znodes) Exists(path string) (bool, *zk.Stat, error) { return z.Conn.Exists(z.Full(path)) }
-
-// ExistsW is like Exists, and also sets a watch.
+// ExistsW is like Exists, but also sets a watch, and does not retry.
 func (z *Znodes) ExistsW(path string) (bool, *zk.Stat, <-chan zk.Event, error) {
 	return z.Conn.ExistsW(z.Full(path))
-}
-
-// Set replaces a znode's data.
-func (z *Znodes) Set(path string, data []byte, version int32) (*zk.Stat, error) {
-	return z.Conn.Set(z.Full(path), data, version)
-}
-
-// Delete deletes a znode.
-func (z *Znodes) Delete(path string, version int32) error {
-	return z.Conn.Delete(z.Full(path), version)
-}
-
-// Create creates a znode.
-func (z *Znodes) Create(path string, data []byte, flags int32, acl []zk.ACL) (string, error) {
-	made, err := z.Conn.Create(z.Full(path), data, flags, acl)
-	return z.Shown(made), err
 }
 
 // CreateParents creates the missing ancestors of a znode, including the chroot.
@@ -215,7 +188,11 @@ func (z *Znodes) CreateParents(path string) error {
 		if r != '/' || i == 0 {
 			continue
 		}
-		if _, err := z.Conn.Create(full[:i], nil, 0, zk.WorldACL(zk.PermAll)); err != nil && !errors.Is(err, zk.ErrNodeExists) {
+		err := repeatZK(z.ctx, func() error {
+			_, err := z.Conn.Create(full[:i], nil, 0, zk.WorldACL(zk.PermAll))
+			return err
+		})
+		if err != nil && !errors.Is(err, zk.ErrNodeExists) {
 			return err
 		}
 	}

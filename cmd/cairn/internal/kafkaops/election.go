@@ -3,22 +3,20 @@ package kafkaops
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-)
 
-// electionWaitMax is how long a command waits for a new coordinator or leader to be ready.
-const electionWaitMax = 8 * time.Second
+	"cairn/engine/api/retry"
+)
 
 // AwaitCoordinators waits briefly while a group or transactional ID has no coordinator. A cluster
 // creates the coordinators' topics on first use, and the admin client does not retry meanwhile. Any
 // error is left to the request that follows.
 func AwaitCoordinators(ctx context.Context, find func(context.Context, ...string) kadm.FindCoordinatorResponses, names ...string) {
-	ctx, cancel := context.WithTimeout(ctx, electionWaitMax)
+	ctx, cancel := context.WithTimeout(ctx, retry.Window)
 	defer cancel()
-	retryWhile(ctx, func() bool {
+	retry.While(ctx, func() bool {
 		return len(names) > 0 && errors.Is(find(ctx, names...).Error(), kerr.CoordinatorNotAvailable)
 	})
 }
@@ -26,22 +24,10 @@ func AwaitCoordinators(ctx context.Context, find func(context.Context, ...string
 // AwaitOffsets returns the result of list. It retries briefly while a new leader's high watermark has
 // not caught up (KIP-207), which the admin client does not do.
 func AwaitOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (listed kadm.ListedOffsets, err error) {
-	waiting, cancel := context.WithTimeout(ctx, electionWaitMax)
-	defer cancel()
-	retryWhile(waiting, func() (behind bool) {
+	retry.While(ctx, func() (behind bool) {
 		listed, err = list(ctx, topics...)
 		listed.Each(func(o kadm.ListedOffset) { behind = behind || errors.Is(o.Err, kerr.OffsetNotAvailable) })
 		return behind
 	})
 	return listed, err
-}
-
-func retryWhile(ctx context.Context, pending func() bool) {
-	for pending() {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(RetryPause):
-		}
-	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/api/retry"
 )
 
 func TestAwaitOffsets(t *testing.T) {
@@ -17,7 +19,7 @@ func TestAwaitOffsets(t *testing.T) {
 		lasts, waits  time.Duration
 	}{
 		"a leader catches up":    {kerr.OffsetNotAvailable, nil, time.Second, time.Second},
-		"a leader stays behind":  {kerr.OffsetNotAvailable, kerr.OffsetNotAvailable, time.Hour, electionWaitMax},
+		"a leader stays behind":  {kerr.OffsetNotAvailable, kerr.OffsetNotAvailable, time.Hour, retry.Window},
 		"a partition is offline": {kerr.LeaderNotAvailable, kerr.LeaderNotAvailable, time.Hour, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

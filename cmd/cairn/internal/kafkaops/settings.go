@@ -15,6 +15,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api/retry"
 )
 
 // settingFlags are the flags --config and --unset.
@@ -92,14 +93,16 @@ func AlterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigReso
 	}
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.Resources = append(request.Resources, resource)
-	response, err := request.RequestWith(ctx, client)
-	if err != nil {
+	return retry.Do(ctx, func() error {
+		response, err := request.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		for _, r := range response.Resources {
+			err = errors.Join(err, ResponseError(r.ErrorCode, r.ErrorMessage))
+		}
 		return err
-	}
-	for _, r := range response.Resources {
-		err = errors.Join(err, ResponseError(r.ErrorCode, r.ErrorMessage))
-	}
-	return err
+	})
 }
 
 // WithoutUnit converts a setting's value with a unit, such as retention.ms=7d or

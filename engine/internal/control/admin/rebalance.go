@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"net/http"
 
 	"cairn/engine/broker"
@@ -14,13 +15,27 @@ import (
 // leaders.
 func Rebalance(b *broker.Broker) []console.Section {
 	setPaused := func(pause bool) http.Handler {
-		return httpjson.Action(func(*http.Request) error {
-			return metastore.Await(func(done func(error)) { b.ControlRebalance(controller.RebalanceControl{Pause: pause}, done) })
-		})
+		return httpjson.Action(func(r *http.Request) error { return PauseRebalancing(r.Context(), b, pause) })
 	}
+	status := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s, err := metastore.AwaitController(r.Context(), b.RebalanceStatus)
+		if err != nil {
+			httpjson.WriteStatus(w, err, http.StatusServiceUnavailable)
+			return
+		}
+		httpjson.Write(w, s)
+	})
 	return []console.Section{
-		{Path: "/rebalance", For: console.Viewers, Title: "replica moves in progress, and why other moves are blocked", Handler: getAsync(b.RebalanceStatus)},
+		{Path: "/rebalance", For: console.Viewers, Title: "replica moves in progress, and why other moves are blocked", Handler: status},
 		{Path: "/rebalance/pause", Handler: setPaused(true)},
 		{Path: "/rebalance/resume", Handler: setPaused(false)},
 	}
+}
+
+// PauseRebalancing pauses or resumes automatic rebalancing. It outlasts an election of the controller.
+func PauseRebalancing(ctx context.Context, b *broker.Broker, pause bool) error {
+	_, err := metastore.AwaitController(ctx, func(done func(struct{}, error)) {
+		b.ControlRebalance(controller.RebalanceControl{Pause: pause}, func(err error) { done(struct{}{}, err) })
+	})
+	return err
 }

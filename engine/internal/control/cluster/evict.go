@@ -53,7 +53,7 @@ func (m *Manager) Secrets() accounts.Secrets { return m.accounts.Secrets() }
 // Reconfigure changes the ensemble's membership, and then revokes the keys of the nodes that left.
 // If the second step fails, repeating the request completes it.
 func (m *Manager) Reconfigure(ctx context.Context, request jute.ReconfigRequest) error {
-	if err := m.store.Reconfigure(request); err != nil {
+	if err := m.store.ReconfigureOnce(ctx, request); err != nil {
 		return err
 	}
 	var ops []jute.Op

@@ -78,14 +78,16 @@ func (s *Store) Propose(ops []jute.Op, done func(error)) {
 
 // Write is like Propose, but waits for the result.
 func (s *Store) Write(ctx context.Context, ops ...jute.Op) error {
-	done := make(chan error, 1)
-	s.Propose(ops, func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return outlastElection(ctx, func() error {
+		done := make(chan error, 1)
+		s.Propose(ops, func(err error) { done <- err })
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	})
 }
 
 // WriteIdempotent retries Write until the outcome is known, so the operations must be safe to apply

@@ -38,6 +38,8 @@ type Deps struct {
 	Log   *slog.Logger
 	// Now reads a monotonic clock.
 	Now func() time.Duration
+	// AwaitElection, if set, is metastore.Gate.Admit.
+	AwaitElection func(context.Context) context.Context
 }
 
 // API serves /api/v1.
@@ -139,6 +141,10 @@ func (a *API) run(op *operation, c *call) error {
 		return &http.MaxBytesError{Limit: op.BodyBytesMax}
 	}
 	r.Body = http.MaxBytesReader(c.out.w, r.Body, op.BodyBytesMax)
+	if a.deps.AwaitElection != nil && op.needsLeader() {
+		r = r.WithContext(a.deps.AwaitElection(r.Context()))
+		c.request = r
+	}
 	ctx := r.Context()
 	if op.Access == Kafka || op.Access == ZooKeeper {
 		var err error
@@ -181,6 +187,13 @@ func (a *API) run(op *operation, c *call) error {
 		return host.ErrRevoked // the server has closed the connection of a deleted user
 	}
 	return err
+}
+
+// needsLeader reports whether the route waits for the end of an election. The others report a state or
+// manage this machine, and must work without a quorum.
+func (op *operation) needsLeader() bool {
+	local := op.Method == http.MethodGet || strings.HasPrefix(op.Path, "/appliance/") || op.Path == "/scrub" || strings.HasSuffix(op.Path, "/test")
+	return op.Access == ZooKeeper || (op.Access == Admins && !local)
 }
 
 // slowBody is a request body that may take until the route's timeout, as long as data keeps arriving.

@@ -11,6 +11,7 @@ import (
 	"net"
 	"time"
 
+	"cairn/engine/api/retry"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 )
@@ -29,7 +30,7 @@ const (
 )
 
 // ErrUnreachable means that a connection to a server could not be opened, or has been lost.
-var ErrUnreachable = errors.New("server unavailable")
+var ErrUnreachable = retry.Mark(errors.New("server unavailable"))
 
 type greeting struct {
 	Principal policy.Principal `json:"principal"`

@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "broker", Short: "List the Kafka brokers, and show and change their settings"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(brokerList(), brokerDescribe(), brokerAlter())
+	c.AddCommand(cli.Repeatable(brokerList()), cli.Repeatable(brokerDescribe()), brokerAlter())
 	return c
 }
 

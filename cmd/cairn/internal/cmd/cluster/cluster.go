@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"slices"
@@ -318,11 +319,15 @@ func clusterTransfer() *cobra.Command {
 			if err != nil {
 				return cli.Usage("%q is not a node number", args[0])
 			}
-			if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}); err != nil {
-				return err
-			}
+			asked := uint64(math.MaxUint64) // the term of the last request; a leader that fails drops it
 			for deadline := time.Now().Add(5 * time.Second); ; {
 				got, err := clusterGet(c)
+				if asked == math.MaxUint64 || (err == nil && got.Term != asked && got.Leader != 0 && got.Leader != server) {
+					if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}); err != nil {
+						return err
+					}
+					asked = got.Term
+				}
 				if err == nil && got.Leader == server {
 					return cli.NewPrinter(c).Result(fmt.Sprintf("server %d leads", server), map[string]any{"leader": server})
 				}

@@ -18,7 +18,7 @@ func Command() *cobra.Command {
 			"link and unlink against a site.",
 	}
 	cli.Group(c)
-	c.AddCommand(addCommand(), removeCommand(), statusCommand(), linkCommand(), unlinkCommand())
+	c.AddCommand(addCommand(), removeCommand(), cli.Repeatable(statusCommand()), linkCommand(), unlinkCommand())
 	return c
 }
 

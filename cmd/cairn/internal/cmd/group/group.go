@@ -19,7 +19,7 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups and share groups"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(groupList(), groupDescribe(), groupReset(), groupDelete(), groupSettings(), groupAlter())
+	c.AddCommand(cli.Repeatable(groupList()), cli.Repeatable(groupDescribe()), cli.Repeatable(groupReset()), groupDelete(), cli.Repeatable(groupSettings()), groupAlter())
 	return c
 }
 

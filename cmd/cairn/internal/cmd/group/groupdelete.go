@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/retry"
 	groups "cairn/engine/broker/group"
 )
 
@@ -57,7 +57,11 @@ func groupDelete() *cobra.Command {
 // deleteIdleGroups deletes the groups that have been idle for the given time, and prints them. With
 // dryRun, it only prints them.
 func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dryRun bool) error {
-	listed, err := adm.ListGroups(c.Context(), groups.IdleFilter(idle))
+	var listed kadm.ListedGroups
+	err := retry.Do(c.Context(), func() (err error) {
+		listed, err = adm.ListGroups(c.Context(), groups.IdleFilter(idle))
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("list idle groups: %w", err)
 	}
@@ -102,7 +106,11 @@ const groupsPerDeletion = 100
 func deleteGroups(ctx context.Context, adm *kadm.Client, names []string, ignore func(error) bool) (deleted []string, _ error) {
 	var failed []error
 	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names))), groupsPerDeletion) {
-		kafkaops.AwaitCoordinators(ctx, adm.FindGroupCoordinators, chunk...)
+		// A repeated deletion would report a missing group, so wait for the coordinators with a read.
+		retry.While(ctx, func() bool {
+			described, err := adm.DescribeGroups(ctx, chunk...)
+			return retry.Transient(err) || slices.ContainsFunc(described.Sorted(), func(g kadm.DescribedGroup) bool { return retry.Transient(g.Err) })
+		})
 		results, err := adm.DeleteGroups(ctx, chunk...)
 		if err != nil {
 			return deleted, errors.Join(append(failed, fmt.Errorf("delete groups: %w", err))...)

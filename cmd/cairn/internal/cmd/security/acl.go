@@ -27,7 +27,11 @@ func ACLCommand() *cobra.Command {
 	cli.AddBootstrap(c)
 	cli.AddHTTP(c)
 	cli.Group(c)
-	c.AddCommand(aclAdd("allow", "Allow a user to perform operations on resources"), aclAdd("deny", "Deny a user operations on resources, even if another ACL allows them"), aclRemove(), aclList())
+	c.AddCommand(
+		cli.Repeatable(aclAdd("allow", "Allow a user to perform operations on resources")),
+		cli.Repeatable(aclAdd("deny", "Deny a user operations on resources, even if another ACL allows them")),
+		cli.Repeatable(aclRemove()), cli.Repeatable(aclList()),
+	)
 	return c
 }
 

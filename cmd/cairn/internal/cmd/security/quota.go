@@ -25,7 +25,7 @@ func QuotaCommand() *cobra.Command {
 	}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(quotaSet(), quotaRemove(), quotaList())
+	c.AddCommand(cli.Repeatable(quotaSet()), cli.Repeatable(quotaRemove()), cli.Repeatable(quotaList()))
 	return c
 }
 

@@ -20,7 +20,7 @@ func TokenCommand() *cobra.Command {
 	c := &cobra.Command{Use: "token", Short: "Create, list, renew and revoke Kafka delegation tokens"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(tokenCreate(), tokenList(), tokenRenew(), tokenRevoke())
+	c.AddCommand(tokenCreate(), cli.Repeatable(tokenList()), tokenRenew(), tokenRevoke())
 	return c
 }
 

@@ -6,15 +6,18 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"sort"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
 	"cairn/platform/plaintext"
@@ -26,7 +29,7 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicTrim(), topicReassign(), topicRecover())
+	c.AddCommand(topicCreate(), cli.Repeatable(topicList()), cli.Repeatable(topicDescribe()), topicAlter(), topicDelete(), topicTrim(), topicReassign(), topicRecover())
 	return c
 }
 
@@ -44,29 +47,33 @@ func topicCreate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		adm, err := cli.Admin(c)
+		client, err := cli.Kafka(c)
 		if err != nil {
 			return err
 		}
-		defer adm.Close()
-		created, err := adm.CreateTopics(c.Context(), *partitions, *replicas, configs, names...)
+		defer client.Close()
+		topic := kmsg.CreateTopicsRequestTopic{NumPartitions: *partitions, ReplicationFactor: *replicas}
+		for name, value := range configs {
+			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: value})
+		}
+		created, err := retry.CreateTopics(c.Context(), client, topic, names...)
 		if err != nil {
 			return fmt.Errorf("create topics: %w", err)
 		}
 		out := cli.NewPrinter(c)
 		var failed []error
-		for _, t := range created.Sorted() {
+		for _, t := range created {
 			if *ifNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists) {
 				failed = append(failed, cli.AlreadyExists(c, "topic", "topic", t.Topic))
 				continue
 			}
 			if t.Err != nil {
-				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.ErrMessage)))
+				failed = append(failed, fmt.Errorf("create topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.Message)))
 				continue
 			}
-			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.NumPartitions, "partition"), t.ReplicationFactor))
+			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.Partitions, "partition"), t.ReplicationFactor))
 			if out.JSON {
-				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.NumPartitions, "replicas": t.ReplicationFactor, "created": true})
+				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.Partitions, "replicas": t.ReplicationFactor, "created": true})
 			}
 		}
 		return errors.Join(failed...)
@@ -187,16 +194,15 @@ func topicAlter() *cobra.Command {
 	factor := c.Flags().Int("replicas", 0, "change the replication factor to this value, by adding or removing replicas")
 	move := addReassignFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		var changes []kadm.AlterConfig
-		configs, err := kafkaops.Assignments(*set)
+		changes, err := kafkaops.Assignments(*set)
 		if err != nil {
 			return err
 		}
-		for name, value := range configs {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value})
-		}
 		for _, name := range *unset {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
+			if changes[name] != nil {
+				return fmt.Errorf("setting %s is in both --config and --unset", name)
+			}
+			changes[name] = nil
 		}
 		switch other := cli.FirstSet(c, "throttle", "wait"); {
 		case c.Flags().Changed("replicas") && *factor < 1:
@@ -214,7 +220,7 @@ func topicAlter() *cobra.Command {
 			return err
 		}
 		defer client.Close()
-		if err := alterTopic(c.Context(), kadm.NewClient(client), args[0], changes, *partitions); err != nil {
+		if err := alterTopic(c.Context(), client, args[0], changes, *partitions); err != nil {
 			return err
 		}
 		if len(changes) > 0 {
@@ -233,16 +239,10 @@ func topicAlter() *cobra.Command {
 	return c
 }
 
-func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []kadm.AlterConfig, partitions int) error {
+func alterTopic(ctx context.Context, client *kgo.Client, topic string, changes map[string]*string, partitions int) error {
 	if len(changes) > 0 {
-		responses, err := adm.AlterTopicConfigs(ctx, changes, topic)
-		if err != nil {
+		if err := kafkaops.AlterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, changes); err != nil {
 			return fmt.Errorf("change settings of %s: %w", topic, err)
-		}
-		for _, r := range responses {
-			if r.Err != nil {
-				return fmt.Errorf("change settings of %s: %w", topic, kafkaops.Explained(r.Err, r.ErrMessage))
-			}
 		}
 	}
 	if partitions == 0 {
@@ -252,13 +252,13 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 	if len(changes) > 0 {
 		failed = "changed the settings of " + topic + ", but cannot add partitions"
 	}
-	responses, err := adm.UpdatePartitions(ctx, partitions, topic)
+	responses, err := retry.CreatePartitions(ctx, client, topic, int32(min(partitions, math.MaxInt32)))
 	if err != nil {
 		return fmt.Errorf("%s: %w", failed, err)
 	}
-	for _, r := range responses.Sorted() {
+	for _, r := range responses {
 		if r.Err != nil {
-			return fmt.Errorf("%s: %w", failed, kafkaops.Explained(r.Err, r.ErrMessage))
+			return fmt.Errorf("%s: %w", failed, kafkaops.Explained(r.Err, r.Message))
 		}
 	}
 	return nil
@@ -279,14 +279,14 @@ func topicDelete() *cobra.Command {
 				return err
 			}
 			defer client.Close()
-			deleted, err := kadm.NewClient(client).DeleteTopics(c.Context(), names...)
+			deleted, err := retry.DeleteTopics(c.Context(), client, names...)
 			if err != nil {
 				return fmt.Errorf("delete topics: %w", err)
 			}
 			var failed []error
-			for _, t := range deleted.Sorted() {
+			for _, t := range deleted {
 				if t.Err != nil {
-					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.ErrMessage)))
+					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.Message)))
 				} else {
 					cli.Changed(c, "Deleted topic %s", t.Topic)
 					failed = append(failed, cli.NewPrinter(c).Result("", map[string]any{"topic": t.Topic, "deleted": true}))
@@ -320,7 +320,11 @@ func topicTrim() *cobra.Command {
 		}
 		var offsets kadm.Offsets
 		offsets.AddOffset(args[0], *partition, *before, -1)
-		responses, err := kadm.NewClient(client).DeleteRecords(c.Context(), offsets)
+		var responses kadm.DeleteRecordsResponses
+		_ = retry.Do(c.Context(), func() error { // err and the responses have the result
+			responses, err = kadm.NewClient(client).DeleteRecords(c.Context(), offsets)
+			return cmp.Or(err, responses.Error())
+		})
 		if err != nil {
 			return fmt.Errorf("trim %s: %w", args[0], kafkaops.FirstCause(err))
 		}

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api/kafkaadmin"
+	"cairn/engine/api/retry"
 )
 
 // reassignPollInterval is the time between two checks of a reassignment's progress.
@@ -188,7 +190,12 @@ func (r *reassignment) cancel(partitions []int32) error {
 
 // alter starts reassignments. A nil target cancels one.
 func (r *reassignment) alter(ctx context.Context, targets map[int32][]int32) error {
-	responses, err := kadm.NewClient(r.client).AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{r.topic: targets})
+	var responses kadm.AlterPartitionAssignmentsResponses
+	var err error
+	_ = retry.Do(ctx, func() error { // err and the responses have the result
+		responses, err = kadm.NewClient(r.client).AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{r.topic: targets})
+		return cmp.Or(err, responses.Error())
+	})
 	if err != nil {
 		return fmt.Errorf("reassign %s: %w", r.topic, err)
 	}
@@ -218,10 +225,13 @@ func (r *reassignment) inProgress(ctx context.Context) (list []kadm.ListPartitio
 
 // listReassignments lists the reassignments of all topics, which kadm cannot request.
 func listReassignments(ctx context.Context, client *kgo.Client) ([]kmsg.ListPartitionReassignmentsResponseTopic, error) {
-	response, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, client)
-	if err == nil {
-		err = kafkaops.ResponseError(response.ErrorCode, response.ErrorMessage)
-	}
+	var response *kmsg.ListPartitionReassignmentsResponse
+	err := retry.Do(ctx, func() (err error) {
+		if response, err = kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, client); err != nil {
+			return err
+		}
+		return kafkaops.ResponseError(response.ErrorCode, response.ErrorMessage)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("list reassignments: %w", err)
 	}

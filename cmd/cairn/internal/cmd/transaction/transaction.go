@@ -25,7 +25,7 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "transaction", Short: "List, describe and abort Kafka transactions"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(transactionList(), transactionDescribe(), transactionHanging(), transactionAbort())
+	c.AddCommand(cli.Repeatable(transactionList()), cli.Repeatable(transactionDescribe()), cli.Repeatable(transactionHanging()), transactionAbort())
 	return c
 }
 

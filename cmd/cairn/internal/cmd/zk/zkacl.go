@@ -49,7 +49,7 @@ func zkGetACL() *cobra.Command {
 		Use: "get-acl PATH", Short: "Show a znode's ACL", Args: cobra.ExactArgs(1), Aliases: []string{"getAcl"},
 		Example: "  cairn zk get-acl /app",
 		RunE: zkRun(func(c *cobra.Command, conn *cli.Znodes, args []string) error {
-			acl, stat, err := conn.GetACL(conn.Full(args[0]))
+			acl, stat, err := conn.GetACL(args[0])
 			if err != nil {
 				return err
 			}
@@ -88,7 +88,7 @@ func zkSetACL() *cobra.Command {
 		if *recursive {
 			changed, err = setACLBelow(conn, args[0], acl)
 		} else {
-			_, err = conn.SetACL(conn.Full(args[0]), acl, *version)
+			err = conn.SetACL(args[0], acl, *version)
 		}
 		if err != nil {
 			return err
@@ -116,7 +116,7 @@ func setACLBelow(conn *cli.Znodes, path string, acl []zk.ACL) (changed int, _ er
 			return changed, err
 		}
 	}
-	if _, err := conn.SetACL(conn.Full(path), acl, -1); err != nil {
+	if err := conn.SetACL(path, acl, -1); err != nil {
 		return changed, fmt.Errorf("at %s: %w", path, err)
 	}
 	return changed + 1, nil

@@ -2,15 +2,13 @@ package kafkaapi
 
 import (
 	"context"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// coordinatorWaitMax is how long a request waits for a coordinator to be elected.
-const coordinatorWaitMax = 8 * time.Second
+	"cairn/engine/api/retry"
+)
 
 // coordinated is the input of a route about one group or transactional ID.
 type coordinated interface {
@@ -29,17 +27,18 @@ func (p *TransactionPath) coordinatorRequest() *kmsg.FindCoordinatorRequest {
 // topics on first use, and the client does not retry meanwhile. Any error is left to the request that
 // follows.
 func awaitCoordinator(ctx context.Context, client *kgo.Client, in coordinated) {
-	ctx, cancel := context.WithTimeout(ctx, coordinatorWaitMax)
+	ctx, cancel := context.WithTimeout(ctx, retry.Window)
 	defer cancel()
-	for {
+	retry.While(ctx, func() bool {
 		resp, err := in.coordinatorRequest().RequestWith(ctx, client)
-		if err != nil || len(resp.Coordinators) != 1 || resp.Coordinators[0].ErrorCode != kerr.CoordinatorNotAvailable.Code {
-			return
+		if err != nil || len(resp.Coordinators) != 1 {
+			return retry.Transient(err)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(50 * time.Millisecond):
+		if found := resp.Coordinators[0]; found.ErrorCode == 0 {
+			// The metadata names a failed coordinator until its registration expires.
+			_, err = client.Broker(int(found.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
+			return retry.Transient(err)
 		}
-	}
+		return resp.Coordinators[0].ErrorCode == kerr.CoordinatorNotAvailable.Code
+	})
 }

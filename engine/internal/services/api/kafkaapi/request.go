@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/retry"
 	"cairn/engine/internal/services/api"
 )
 
@@ -42,8 +44,28 @@ func handle[In, Out any](t *api.Table, r api.Route, handler func(context.Context
 		if c, ok := any(in).(coordinated); ok {
 			awaitCoordinator(ctx, client, c)
 		}
-		return handler(ctx, client, in)
+		if !idempotent(r) {
+			return handler(ctx, client, in)
+		}
+		err = retry.Do(ctx, func() error {
+			out, err = handler(ctx, client, in)
+			return err
+		})
+		return out, err
 	})
+}
+
+// idempotent reports whether a route's handler may run again after an election has made it fail. The
+// handlers that create, grow and delete topics retry by themselves. Reads of records have their own
+// deadlines.
+func idempotent(r api.Route) bool {
+	switch r.Method {
+	case http.MethodGet:
+		return r.Timeout == 0
+	case http.MethodPut, http.MethodPatch:
+		return true
+	}
+	return slices.Contains([]string{"createACLs", "deleteACL", "deleteQuota", "trimTopic"}, r.ID)
 }
 
 // failure converts an error code and its optional message to an error, or nil. The format says what
@@ -57,6 +79,18 @@ func failure(code int16, message *string, format string, args ...any) error {
 		return &brokerError{fmt.Sprintf(format, args...) + ": " + *message, err}
 	}
 	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
+}
+
+// outcomeOf returns the outcome of a change of one topic. The format says what was attempted.
+func outcomeOf(outcomes []retry.Outcome, err error, format string, args ...any) (retry.Outcome, error) {
+	if err != nil {
+		return retry.Outcome{}, fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
+	}
+	o := outcomes[0]
+	if code, ok := errors.AsType[*kerr.Error](o.Err); ok {
+		return o, failure(code.Code, &o.Message, format, args...)
+	}
+	return o, nil
 }
 
 // brokerError is a Kafka error with the broker's message in place of the code's generic description.

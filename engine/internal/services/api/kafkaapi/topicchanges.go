@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/services/api"
 	"cairn/engine/internal/services/records"
@@ -42,21 +43,13 @@ func createTopic(ctx context.Context, client *kgo.Client, in *struct{ Body Topic
 	for _, name := range slices.Sorted(maps.Keys(in.Body.Settings)) {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(in.Body.Settings[name])})
 	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.CreateTopicsRequestTopic{topic}, adminTimeoutMillis
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return TopicCreated{}, fmt.Errorf("create topic %s: %w", topic.Topic, err)
-	}
-	t, err := only(resp.Topics)
-	if err == nil {
-		err = failure(t.ErrorCode, t.ErrorMessage, "create topic %s", topic.Topic)
-	}
+	outcomes, err := retry.CreateTopics(ctx, client, topic, topic.Topic)
+	t, err := outcomeOf(outcomes, err, "create topic %s", topic.Topic)
 	if err != nil {
 		return TopicCreated{}, err
 	}
 	awaitTopic(ctx, client, t.Topic, func(found *kmsg.MetadataResponseTopic) bool { return found != nil })
-	return TopicCreated{Name: t.Topic, ID: topicID(t.TopicID), PartitionCount: max(t.NumPartitions, 0), ReplicationFactor: int32(max(t.ReplicationFactor, 0))}, nil
+	return TopicCreated{Name: t.Topic, ID: topicID(t.ID), PartitionCount: max(t.Partitions, 0), ReplicationFactor: int32(max(t.ReplicationFactor, 0))}, nil
 }
 
 // awaitTopic waits briefly until every live node's metadata shows a change of a topic, so that the
@@ -90,16 +83,8 @@ func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (api.No
 		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "topic %s holds the state of all consumer groups or transactions, "+
 			"so this API does not delete it; if you mean to discard that state, use `cairn topic delete`", in.Topic)
 	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TopicNames, req.Topics, req.TimeoutMillis = []string{in.Topic}, []kmsg.DeleteTopicsRequestTopic{{Topic: &in.Topic}}, adminTimeoutMillis
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return api.None{}, fmt.Errorf("delete topic %s: %w", in.Topic, err)
-	}
-	t, err := only(resp.Topics)
-	if err == nil {
-		err = failure(t.ErrorCode, t.ErrorMessage, "delete topic %s", in.Topic)
-	}
+	outcomes, err := retry.DeleteTopics(ctx, client, in.Topic)
+	_, err = outcomeOf(outcomes, err, "delete topic %s", in.Topic)
 	if errors.Is(err, kerr.InvalidTopicException) && catalog.IsProtected(in.Topic) {
 		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "%v", err)
 	}
@@ -122,16 +107,8 @@ type addPartitionsInput struct {
 const keysMove = "Existing records stay where they are, but new records with the same key may go to another partition."
 
 func addPartitions(ctx context.Context, client *kgo.Client, in *addPartitionsInput) (api.None, error) {
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.CreatePartitionsRequestTopic{{Topic: in.Topic, Count: in.Body.PartitionCount}}, adminTimeoutMillis
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return api.None{}, fmt.Errorf("add partitions to %s: %w", in.Topic, err)
-	}
-	t, err := only(resp.Topics)
-	if err == nil {
-		err = failure(t.ErrorCode, t.ErrorMessage, "add partitions to %s", in.Topic)
-	}
+	outcomes, err := retry.CreatePartitions(ctx, client, in.Topic, in.Body.PartitionCount)
+	_, err = outcomeOf(outcomes, err, "add partitions to %s", in.Topic)
 	if err == nil {
 		api.Warn(ctx, keysMove)
 		awaitTopic(ctx, client, in.Topic, func(found *kmsg.MetadataResponseTopic) bool {

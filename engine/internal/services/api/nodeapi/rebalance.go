@@ -8,6 +8,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/broker/controller"
+	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/services/api"
 )
@@ -69,21 +70,11 @@ func (n *routes) describeRebalance(ctx context.Context, _ *struct{}) (RebalanceS
 	if n.Broker == nil {
 		return RebalanceStatus{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
-	type result struct {
-		status controller.RebalanceStatus
-		err    error
+	status, err := metastore.AwaitController(ctx, n.Broker.RebalanceStatus)
+	if err != nil {
+		return RebalanceStatus{}, api.WithStatus(http.StatusServiceUnavailable, err)
 	}
-	done := make(chan result, 1)
-	n.Broker.RebalanceStatus(func(s controller.RebalanceStatus, err error) { done <- result{s, err} })
-	select {
-	case r := <-done:
-		if r.err != nil {
-			return RebalanceStatus{}, api.WithStatus(http.StatusServiceUnavailable, r.err)
-		}
-		return rebalanceStatusOf(&r.status), nil
-	case <-ctx.Done():
-		return RebalanceStatus{}, ctx.Err()
-	}
+	return rebalanceStatusOf(&status), nil
 }
 
 func rebalanceStatusOf(s *controller.RebalanceStatus) RebalanceStatus {
@@ -110,14 +101,11 @@ type RebalanceControl struct {
 	Paused bool `json:"paused"`
 }
 
-func (n *routes) controlRebalance(_ context.Context, in *struct{ Body RebalanceControl }) (api.None, error) {
+func (n *routes) controlRebalance(ctx context.Context, in *struct{ Body RebalanceControl }) (api.None, error) {
 	if n.Broker == nil {
 		return api.None{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
-	err := metastore.Await(func(done func(error)) {
-		n.Broker.ControlRebalance(controller.RebalanceControl{Pause: in.Body.Paused}, done)
-	})
-	if err != nil {
+	if err := admin.PauseRebalancing(ctx, n.Broker, in.Body.Paused); err != nil {
 		return api.None{}, api.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return api.None{}, nil
