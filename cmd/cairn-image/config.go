@@ -61,6 +61,7 @@ secret = %q
 
 # Add node settings, such as memory or log-level, here: a line below [admin] belongs to that table.
 # For MQTT devices, add mqtt-listen = ":1883", and floating-ip if they should have one address.
+# With only two machines for data, add witness = true on the small third machine.
 # Add Kafka settings at the end of the file, below a line that says [kafka].
 
 [admin]
