@@ -59,6 +59,7 @@
 //	control/health          /healthz, /readyz, /doctor, /metrics and the summary of each node
 //	control/hostmon         samples the machine; reduces the load, and paces commits to spare flash
 //	control/diskguard       detects a stalled disk, and moves the node's roles to other nodes
+//	control/linkguard       detects faulty links and stalled writes; decides which node withdraws
 //	control/endpoints       /listeners and the mDNS announcements
 //	control/listener        the listeners of services: TLS, logins and the security policy
 //	control/privatelog      a replicated log that one service on its leader appends to and trims
@@ -268,6 +269,7 @@
 //	flushes of one device            syncer.Syncer             -
 //	commits of one log directory     seglog's committer        -
 //	disk stalls, withdrawn roles     diskguard.Guard           Stalls
+//	faulty links, stalled writes     linkguard.Guard           Facts
 //	connections between nodes        link.Link                 -
 //	promises made during bootstrap   lobby.Lobby               -
 //
