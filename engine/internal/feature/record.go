@@ -55,3 +55,12 @@ func (r Record) Encode() []byte {
 	}
 	return []byte(strings.Join(elements, ","))
 }
+
+// OfBuild returns the features of a release that may leave a later release's record in place, given
+// its version, which contains its commit. ok is false for any other version.
+func OfBuild(build string) (s Set, ok bool) {
+	if strings.Contains(build, "3a362fa") {
+		return ParseRecord([]byte("security-policy")).Features, true
+	}
+	return 0, strings.Contains(build, "1fd5b15") || strings.Contains(build, "cd9cfdc")
+}

@@ -135,8 +135,11 @@ func (s *state) corrected(id int32, m member) feature.Record {
 	if m.broker == nil {
 		// One poll is not enough: a node reports its build before it can write its record.
 		build := s.builds[0][id]
-		if m.record.Build != "" && build != "" && build != m.record.Build && build == s.builds[1][id] {
-			return feature.Record{Exists: true}
+		if build == "" || build != s.builds[1][id] {
+			return m.record
+		}
+		if supported, ok := feature.OfBuild(build); ok || (m.record.Build != "" && build != m.record.Build) {
+			return limited(m.record, supported)
 		}
 		return m.record
 	}

@@ -121,7 +121,7 @@ func (t *Tracker) follow(b ensemble.Batch) {
 	members := readMembers(b.Tree)
 	t.update(func(s *state) {
 		for id, m := range s.members {
-			if m.broker != nil { // the polls predate the end of this registration
+			if m.broker != nil || m.recordZxid != members[id].recordZxid { // the polls may be of an earlier run
 				delete(s.builds[0], id)
 				delete(s.builds[1], id)
 			}
