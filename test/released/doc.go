@@ -5,6 +5,8 @@
 //   - journal.go: the released build replays or refuses a live commit journal, and loses no record
 //   - upgrade.go: nodes are upgraded one by one under load, and no client notices more than a lost connection
 //   - connectors.go: connectors and transforms continue after an upgrade, and after a restore
+//   - services.go: MQTT, share groups, schemas, the site file, notifications and backups continue too
+//   - features.go: a new feature waits for a node that was downgraded, also while it is offline
 //   - surface.go: every command, flag, setting, HTTP path and metric of the released build is there and does the same
 //
 // releases.txt lists the released commits, and differences.txt what is meant to differ, with the

@@ -22,6 +22,9 @@ var secondReleaseLines string
 //go:embed commands-3a362fa.txt
 var thirdReleaseLines string
 
+//go:embed commands-4e93a59a.txt
+var fourthReleaseLines string
+
 //go:embed ensemble.txt
 var ensembleLines string
 

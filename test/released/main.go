@@ -29,6 +29,8 @@ var parts = []struct {
 	{"journal", (*suite).checkJournal},
 	{"upgrade", (*suite).checkUpgrades},
 	{"connectors", (*suite).checkConnectors},
+	{"services", (*suite).checkServices},
+	{"features", (*suite).checkFeatures},
 	{"settings", (*suite).checkSettings},
 	{"surface", (*suite).checkSurface},
 }

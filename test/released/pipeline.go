@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -138,14 +137,8 @@ func (p *pipeline) resume(ctx context.Context, binary string) error {
 
 // cli runs a command through the first node's Unix socket.
 func (p *pipeline) cli(ctx context.Context, binary string, args ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, harness.Timeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Env = []string{"HOME=" + p.home, "CAIRN_DATA=" + p.nodes[0].Data()}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cairn %s: %w\n%s", strings.Join(args, " "), err, out)
-	}
-	return nil
+	_, err := runOn(ctx, binary, p.home, p.nodes[0], args...)
+	return err
 }
 
 // round sends further numbers, also at the center, and waits until all have arrived everywhere.

@@ -15,6 +15,9 @@ const secondRelease = "1fd5b15"
 // thirdRelease is the first one with connectors, transforms, the commit journal and /api/v1.
 const thirdRelease = "3a362fa"
 
+// fourthRelease is the first one with MQTT, share groups, schemas, the site file and backup series.
+const fourthRelease = "4e93a59a"
+
 // atLeast reports whether the released build is the given release or a later one.
 func (s *suite) atLeast(release string) bool {
 	var commits []string

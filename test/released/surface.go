@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,6 +31,9 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	}
 	if s.atLeast(thirdRelease) {
 		lines = append(lines, linesOf(thirdReleaseLines)...)
+	}
+	if s.atLeast(fourthRelease) {
+		lines = append(lines, linesOf(fourthReleaseLines)...)
 	}
 	help, err := readHelp(ctx, s.old)
 	if err != nil {
@@ -88,17 +93,26 @@ func (s *suite) look(ctx context.Context, dir, server, tool string, lines []stri
 	if err != nil {
 		return nil, err
 	}
+	node := made.(nodes)[0]
+	var mqtt, registry string
+	if s.atLeast(fourthRelease) {
+		if mqtt, registry, err = addServices(node); err != nil {
+			return nil, err
+		}
+	}
+	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer webhook.Close()
 	if err := made.Start(ctx, server); err != nil {
 		return nil, err
 	}
 	defer made.Kill()
-	node := made.(nodes)[0]
 	if err := os.Symlink(filepath.Dir(node.Data()), filepath.Join(dir, "node")); err != nil {
 		return nil, err
 	}
 	env := []string{
 		"CAIRN_BOOTSTRAP=" + node.Kafka, "CAIRN_SERVERS=" + node.ZooKeeper, "CAIRN_HTTP=" + node.HTTP,
 		"KAFKA=" + node.Kafka, "ZOOKEEPER=" + node.ZooKeeper, "HTTP=" + node.HTTP,
+		"MQTT=" + mqtt, "SCHEMAS=" + registry, "WEBHOOK=" + webhook.URL,
 	}
 	own := map[string]string{}
 	for _, name := range []string{"KAFKA", "ZOOKEEPER", "HTTP", "LINK", "SYSLOG"} {

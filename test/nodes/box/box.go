@@ -52,6 +52,9 @@ func New(cfg Config) (*Box, error) {
 // Use has the next Spawn start another build of cairn.
 func (b *Box) Use(binary string) { b.cfg.Binary = binary }
 
+// AddFlags gives the next Spawn further flags.
+func (b *Box) AddFlags(flags ...string) { b.cfg.Flags = append(b.cfg.Flags, flags...) }
+
 // Data is the box's data directory.
 func (b *Box) Data() string { return b.cfg.Data }
 
