@@ -36,10 +36,11 @@ type Deps struct {
 
 // Guard watches the links of one node. Its methods may be called from any goroutine.
 type Guard struct {
-	deps     Deps
-	observer *observe.Observer
-	inbox    *mailbox.Mailbox[input]
-	status   atomic.Pointer[status]
+	deps      Deps
+	observer  *observe.Observer
+	inbox     *mailbox.Mailbox[input]
+	status    atomic.Pointer[status]
+	concerned atomic.Bool
 
 	// Only the event loop uses the fields below.
 	monitor   monitor
@@ -69,7 +70,7 @@ func Open(deps Deps) *Guard {
 		return 0
 	})
 	g.inbox = mailbox.New(deps.Runtime, "link guard", reportsQueuedMax, g)
-	deps.Probes.Serve(serveProbes, g.receive)
+	deps.Probes.Serve(func(c net.Conn) { serveProbes(c, g.concerned.Load) }, g.receive)
 	g.inbox.Wake()
 	return g
 }
@@ -122,6 +123,7 @@ func (g *Guard) Step(at clock.Now, batch []input) time.Duration {
 	s := g.sample(now)
 	d := g.monitor.step(now, s)
 	g.deps.Roles.SetNetwork(d.faulty, d.replaceable)
+	g.concerned.Store(d.concerned)
 	g.deps.Probes.Ignore(d.ignored)
 	for _, out := range d.reports {
 		g.deps.Probes.SendReport(out.to, out.report.encode())

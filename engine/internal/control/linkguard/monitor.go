@@ -46,6 +46,7 @@ type sample struct {
 type decision struct {
 	// faulty means that this node should give up its roles, and replaceable that others can take them.
 	faulty, replaceable bool
+	concerned           bool
 	// ignored are the nodes whose raft messages must be dropped.
 	ignored []uint64
 
@@ -72,6 +73,7 @@ type monitor struct {
 
 	steadySince, wakeAt     time.Duration
 	concernedUntil          time.Duration
+	askedUntil              time.Duration // a concerned peer may be unable to send its report
 	reportedAt              time.Duration
 	unservedSince, trialEnd time.Duration
 
@@ -80,6 +82,7 @@ type monitor struct {
 	faults      []fault
 	faultySince time.Duration // when the links in faults last changed
 	excluded    []uint64
+	unresolved  bool // the last verdict has left faulty links in use
 }
 
 func (m *monitor) peer(id uint64) *peer {
@@ -108,6 +111,9 @@ func (m *monitor) probed(now time.Duration, to uint64, result outcome) {
 	if p := m.peer(to); p != nil && p.probing {
 		p.endProbe(now, result, m.factor)
 	}
+	if result == passedConcerned {
+		m.askedUntil = now + probeInterval + concernedFor
+	}
 }
 
 // step must be called after receive and probed, and at the time that the last decision names.
@@ -119,14 +125,18 @@ func (m *monitor) step(now time.Duration, in *sample) (d decision) {
 	m.setMembers(now, in)
 	own := m.observe(now, in)
 	m.decide(now)
-	if m.progress.step(now, in, m.cluster, m.faults) || m.progress.stall != noStall {
+	var unresolved []fault
+	if m.unresolved {
+		unresolved = m.faults
+	}
+	if m.progress.step(now, in, m.cluster, unresolved) || m.progress.stall != noStall {
 		m.concernedUntil = now + concernedFor
 	}
 	own.Stall, own.Concerned = m.progress.stall, now < m.concernedUntil
 
 	d.faulty = slices.Contains(m.excluded, in.node) || own.Stall != noStall
 	d.replaceable = m.replaceable(now, own)
-	d.ignored = m.deaf(in.node)
+	d.concerned, d.ignored = own.Concerned, m.deaf(in.node)
 	d.reports, d.wake = m.sendReports(now, own)
 	for _, p := range m.peers {
 		if p.report.Node == 0 {
@@ -190,7 +200,8 @@ func (m *monitor) observe(now time.Duration, in *sample) *report {
 
 // alert reports whether any node is concerned.
 func (m *monitor) alert(now time.Duration) bool {
-	return now < m.concernedUntil || slices.ContainsFunc(m.peers, func(p *peer) bool { return p.fresh(now, m.factor) && p.report.Concerned })
+	return now < max(m.concernedUntil, m.askedUntil) ||
+		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.fresh(now, m.factor) && p.report.Concerned })
 }
 
 // decide updates the faults and, once they have settled, the excluded nodes.
@@ -203,7 +214,7 @@ func (m *monitor) decide(now time.Duration) {
 	}
 	excluded, age := m.cluster.exclude(faulty), now-m.faultySince
 	if age >= settleMax || (age >= settleMin && !m.cluster.undecided(faulty)) {
-		m.excluded = excluded
+		m.excluded, m.unresolved = excluded, len(excluded) == 0 && len(faulty) > 0
 		return
 	}
 	m.excluded = slices.DeleteFunc(m.excluded, func(node uint64) bool {

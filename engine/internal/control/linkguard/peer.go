@@ -83,7 +83,7 @@ func (p *peer) endProbe(now time.Duration, result outcome, factor int) {
 	// the faulty links of one node together.
 	p.probing, p.probeAt = false, now-now%probeInterval+probeInterval
 	switch result {
-	case passed:
+	case passed, passedConcerned:
 		p.failures, p.lost, p.losesLarge = 0, passed, false
 		return
 	case unsupported:

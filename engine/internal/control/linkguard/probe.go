@@ -15,7 +15,7 @@ import (
 // then a full-size request, and then a full-size response. Integers are big-endian.
 //
 //	request   2 bytes: length of the padding; 2 bytes: length of the response; padding
-//	response  padding
+//	response  1 byte: 1 if the node is concerned (see report), else 0; padding
 
 const (
 	probeHeadBytes = 4
@@ -33,11 +33,12 @@ const (
 type outcome uint8
 
 const (
-	passed      outcome = iota
-	unreachable         // the dial or the small exchange has failed
-	lostTo              // the full-size request has timed out
-	lostFrom            // the full-size response has timed out
-	unsupported         // the peer runs an older release
+	passed          outcome = iota
+	passedConcerned         // the probe has passed, and the peer asks for reports
+	unreachable             // the dial or the small exchange has failed
+	lostTo                  // the full-size request has timed out
+	lostFrom                // the full-size response has timed out
+	unsupported             // the peer runs an older release
 )
 
 // prober probes one peer. Only one goroutine at a time may use it.
@@ -63,7 +64,7 @@ func (p *prober) probe(timeout time.Duration) outcome {
 		p.conn, p.stop = c, context.AfterFunc(p.ctx, func() { _ = c.Close() })
 	}
 	result := exchangeAll(p.conn, timeout)
-	if result != passed { // the stream may be blocked behind a lost segment
+	if result != passed && result != passedConcerned { // the stream may be blocked behind a lost segment
 		p.stop()
 		_ = p.conn.Close()
 		p.conn = nil
@@ -73,7 +74,8 @@ func (p *prober) probe(timeout time.Duration) outcome {
 
 func exchangeAll(c net.Conn, timeout time.Duration) outcome {
 	began := time.Now()
-	if exchange(c, 0, 1, timeout) != nil {
+	concerned, err := exchange(c, 0, 1, timeout)
+	if err != nil {
 		return unreachable
 	}
 	timeout += roundTripsMax * time.Since(began)
@@ -81,11 +83,14 @@ func exchangeAll(c net.Conn, timeout time.Duration) outcome {
 	if segment := sockio.SegmentBytes(c); segment > 0 {
 		size = min(max(segment, paddingMin), paddingMax)
 	}
-	if err := exchange(c, size, 1, timeout); err != nil {
+	if _, err := exchange(c, size, 1, timeout); err != nil {
 		return failure(err, lostTo)
 	}
-	if err := exchange(c, 0, size, timeout); err != nil {
+	if _, err := exchange(c, 0, size, timeout); err != nil {
 		return failure(err, lostFrom)
+	}
+	if concerned {
+		return passedConcerned
 	}
 	return passed
 }
@@ -99,20 +104,20 @@ func failure(err error, timedOut outcome) outcome {
 	return unreachable
 }
 
-func exchange(c net.Conn, padding, response int, timeout time.Duration) error {
+func exchange(c net.Conn, padding, response int, timeout time.Duration) (concerned bool, err error) {
 	_ = c.SetDeadline(time.Now().Add(timeout))
-	request := make([]byte, probeHeadBytes+padding)
-	binary.BigEndian.PutUint16(request, uint16(padding))
-	binary.BigEndian.PutUint16(request[2:], uint16(response))
-	if _, err := c.Write(request); err != nil {
-		return err
+	b := make([]byte, max(probeHeadBytes+padding, response))
+	binary.BigEndian.PutUint16(b, uint16(padding))
+	binary.BigEndian.PutUint16(b[2:], uint16(response))
+	if _, err := c.Write(b[:probeHeadBytes+padding]); err != nil {
+		return false, err
 	}
-	_, err := io.CopyN(io.Discard, c, int64(response))
-	return err
+	_, err = io.ReadFull(c, b[:response])
+	return b[0] == 1, err
 }
 
 // serveProbes responds to a peer's probes until the connection fails or a request is invalid.
-func serveProbes(c net.Conn) {
+func serveProbes(c net.Conn, concerned func() bool) {
 	var head [probeHeadBytes]byte
 	for {
 		_ = c.SetDeadline(time.Now().Add(probeIdleMax))
@@ -120,17 +125,19 @@ func serveProbes(c net.Conn) {
 			return
 		}
 		padding, response := binary.BigEndian.Uint16(head[:]), binary.BigEndian.Uint16(head[2:])
-		if padding > paddingMax || response > paddingMax {
+		if padding > paddingMax || response == 0 || response > paddingMax {
 			return
 		}
-		if _, err := io.CopyN(io.Discard, c, int64(padding)); err != nil {
+		b := make([]byte, max(padding, response))
+		if _, err := io.ReadFull(c, b[:padding]); err != nil {
 			return
 		}
-		if _, err := c.Write(zeros[:response]); err != nil {
+		b[0] = 0
+		if concerned() {
+			b[0] = 1
+		}
+		if _, err := c.Write(b[:response]); err != nil {
 			return
 		}
 	}
 }
-
-// zeros is the padding of all responses. It is never modified.
-var zeros [paddingMax]byte

@@ -36,6 +36,8 @@ type progress struct {
 	waitingSince time.Duration
 	// excusedAt is the last time at which a slow disk, a pause or a snapshot explained a wait.
 	excusedAt time.Duration
+	// currentSince is since when the node has served without a break.
+	currentSince time.Duration
 
 	stall stall
 	// A leader that gives up its roles no longer sees its stall, so the stall lasts until heldUntil.
@@ -45,6 +47,7 @@ type progress struct {
 }
 
 // step updates the stall, and reports whether writes have waited long enough to exchange reports.
+// faults are those that no verdict can resolve.
 func (p *progress) step(now time.Duration, in *sample, c cluster, faults []fault) (waiting bool) {
 	own, leader, factor := c.reports[in.node], c.leader(), 1
 	behind := leader != nil && leader.Applied > in.applied
@@ -62,6 +65,10 @@ func (p *progress) step(now time.Duration, in *sample, c cluster, faults []fault
 			p.excusedAt = now
 		}
 	}
+	if own.Withdrawn || !own.Serving { // with outdated metadata, the broker only appears to lead
+		p.currentSince = now
+	}
+	starved := min(in.starved, now-p.currentSince)
 	var waited time.Duration
 	if p.waitingSince != 0 {
 		waited = now - p.waitingSince
@@ -76,14 +83,14 @@ func (p *progress) step(now time.Duration, in *sample, c cluster, faults []fault
 		p.stall, p.heldUntil, p.explained = commitStall, now+successorMax, true
 	case own.Leads && unexplained(waited):
 		p.stall, p.heldUntil, p.explained = commitStall, now+unexplainedFor, false
-	case unexplained(in.starved):
+	case unexplained(starved):
 		p.stall, p.heldUntil, p.explained = partitionStall, now+unexplainedFor, false
 	case behind && explained(func(f fault) bool { return f.From == leader.Node && f.To == in.node }):
 		p.stall, p.heldUntil = followerStall, 0
 	case now >= p.heldUntil || (p.explained && leader != nil && leader != own):
 		p.stall = noStall
-	case !own.Withdrawn && waited == 0 && in.starved == 0 && in.serving:
+	case !own.Withdrawn && waited == 0 && starved == 0 && own.Serving:
 		p.stall = noStall // writes have resumed without a handover
 	}
-	return (own.Leads && waited >= waitingMin) || in.starved >= waitingMin
+	return (own.Leads && waited >= waitingMin) || starved >= waitingMin
 }
