@@ -24,6 +24,7 @@ func (o *owner) apply(entries []*pb.Entry) {
 	}
 	o.applyLocked(entries)
 	o.logOverQuota()
+	o.history.noteApplied(entries)
 	if o.ends() {
 		return
 	}

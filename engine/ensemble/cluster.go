@@ -173,7 +173,7 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 
 // trouble explains why writes are impossible, or returns "" if they are possible.
 func (o *owner) trouble() string {
-	if waits := o.members.Waits(); waits != "" || o.raft.Lead != raft.None {
+	if waits := cmp.Or(o.conflicts.trouble(), o.members.Waits()); waits != "" || o.raft.Lead != raft.None {
 		return waits
 	}
 	var away []string

@@ -174,11 +174,14 @@ func (v *elections) campaign() {
 	}
 }
 
-// mayStep reports whether m is safe to pass to raft on a node that must not vote or campaign.
-func mayStep(m *pb.Message) bool {
+// mayStep reports whether m is safe to pass to raft while this node compares its log with the other
+// voters' logs after a start.
+func (v *elections) mayStep(m *pb.Message) bool {
 	switch m.GetType() {
-	case pb.MsgVote, pb.MsgPreVote, pb.MsgTimeoutNow:
-		return false
+	case pb.MsgVote, pb.MsgPreVote:
+		return !v.members.Mute() || v.members.MayVoteFor(m.GetLogTerm(), m.GetIndex())
+	case pb.MsgTimeoutNow:
+		return !v.members.Mute()
 	}
 	return true
 }

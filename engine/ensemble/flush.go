@@ -129,6 +129,9 @@ func (f *flushes) transmit(m *pb.Message) {
 		// Nodes never relay messages, so drop the request; the requester retries.
 		return
 	}
+	if m.GetType() == pb.MsgPreVote && f.members.Mute() {
+		return // raft's own timeout has started this campaign
+	}
 	if m.GetType() == pb.MsgAppResp && f.acked.again(f, m) {
 		return
 	}

@@ -60,6 +60,9 @@ func (o *owner) snapshotReceived(m *message) {
 		o.trees.Came(m.incoming)
 		return
 	}
+	if !o.admits(m.raft, m.incoming) {
+		return
+	}
 	o.incoming = m.incoming
 	_ = o.node.Step(m.raft)
 }
@@ -91,6 +94,7 @@ func (o *owner) install(m *pb.Message) error {
 	if err := o.e.cfg.checkRules(in.Tree); err != nil {
 		return err
 	}
+	o.history.beforeInstall(in.Tree, in.Meta.Term)
 	if m.Term != nil {
 		hard := raftlog.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
 		if err := o.log.Append(raftlog.Batch{HardState: &hard}); err != nil {
@@ -103,7 +107,7 @@ func (o *owner) install(m *pb.Message) error {
 	if err := o.disk.replace(in.Meta, m.GetSnapshot()); err != nil {
 		return err
 	}
-	o.flushes.unsynced = true
+	o.flushes.unsynced, o.raft.LastTerm, o.conflicts.committed = true, in.Meta.Term, in.Meta.Index
 	o.stopServing(errors.Join(ErrNoQuorum, errReplaced))
 	// The snapshot may or may not contain the writes that this node has forwarded, so fail them
 	// with ErrUncertain.

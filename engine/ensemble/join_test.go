@@ -316,20 +316,11 @@ func TestAVoterThatWasSetBackDoesNotVote(t *testing.T) {
 			answer()
 		}
 		a.answers = nil
-		// It is told, or a leader that has the write has brought it meanwhile.
-		a.until("the one that was set back is told", func() bool { return a.boxes[back].Failed() != nil || a.boxes[back].Serving() })
-		a.serving(knows, lack1, lack2)
+		a.serveWithin(30 * time.Second)
 		a.has(lack1, "/acknowledged")
-		if err := a.boxes[back].Failed(); err != nil {
-			if !errors.Is(err, ErrForgot) || !errors.Is(err, ErrRejoin) {
-				t.Fatal(err)
-			}
-			told++
-			a.stop(back)
-			a.start(back)
-		}
-		a.serving(back)
 		a.has(back, "/acknowledged")
+		a.s.RunFor(time.Second)
+		told += len(a.incidents(knows, quorum.IncidentRolledBack))
 	}
 	if told == 0 {
 		t.Error("no box was told: the test shows less")

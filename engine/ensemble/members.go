@@ -71,7 +71,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	return membership.New(membership.Config{
 		Server: cfg.Box, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
 		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateInterval(), Unnamed: cfg.unnamed,
-		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData, NoBroker: cfg.NoBroker,
+		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData, NoBroker: cfg.NoBroker, VoterWait: cfg.VoterWait,
 	}, d, &o.raft, disk)
 }
 
@@ -147,6 +147,7 @@ func (o *owner) startRaft(id uint64, r *raftlog.Recovered) error {
 	}
 	o.disk, o.node = disk, node
 	o.raft.ID, o.raft.Conf, o.raft.Log = id, r.ConfState, logs{node, disk, o.elections.active}
+	o.raft.LastTerm, o.conflicts.committed, o.history.appliedTerm = o.termAt(o.raft.Log.Last()), r.HardState.Commit, r.Snapshot.Term
 	o.e.raftID.Store(id)
 	return nil
 }

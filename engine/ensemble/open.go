@@ -52,6 +52,12 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	if err != nil {
 		return nil, err
 	}
+	if first, diverged := divergedAtStart(recovered, e.tree); diverged {
+		if err := abandonDiverged(cfg, log, recovered, first, &disk); err != nil {
+			return nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
+		}
+		return Open(cfg, deps) // quarantines the log, and continues with an empty one
+	}
 	e.metrics.opened.Add((deps.Runtime.Clock().Now().Mono - began).Milliseconds())
 	e.metrics.loaded.Add(int64(len(recovered.Entries)))
 	o, err := e.start(log, recovered, disk)
@@ -119,6 +125,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 	o := newOwner(e, log, r, keep)
 	o.writes.incarnation = binary.BigEndian.Uint64(nonce[:])
 	o.members = o.newMembers(disk)
+	o.members.RecallPromises(r.Promises)
 	o.snap.last = startedFrom(r.Snapshot.Index, e.tree)
 	e.appliedIndex = o.applied
 	if err := o.startRaft(id, r); err != nil {

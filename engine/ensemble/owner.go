@@ -25,6 +25,8 @@ type owner struct {
 	reads     reads
 	snap      *snapshots
 	trees     *repair.Trees
+	conflicts *conflicts
+	history   *history
 	salvager  *salvager  // nil unless the log is corrupt
 	restore   *restoring // the restore in progress, or nil
 	dropped   []uint64   // failed restores whose partly built tree must be dropped
@@ -54,6 +56,7 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	o.writes = &writes{loop: l, pending: make(map[origin]*proposal), gathering: gathering, up: uplink{gathering: gathering}}
 	o.elections = &elections{loop: l, writes: o.writes, ended: make(map[uint64]bool), pace: pace{heartbeat: e.cfg.HeartbeatInterval}}
 	o.sessions = &sessions{loop: l, writes: o.writes, reads: &o.reads, keep: keep}
+	o.conflicts, o.history = &conflicts{loop: l}, &history{loop: l, writes: o.writes}
 	o.trees = repair.NewTrees(e.cfg.Box, &l.raft)
 	o.snap = &snapshots{loop: l, reads: &o.reads, flushes: o.flushes, repair: memoryRepair{loop: l, flushes: o.flushes}}
 	return o
@@ -153,6 +156,7 @@ func (o *owner) tick() {
 		o.elections.beginLeaderless()
 	}
 	mute := o.members.Mute()
+	o.history.skipTerms()
 	o.elections.forgetSilentLeader()
 	o.do(o.members.Ask())
 	if o.salvager != nil {
@@ -178,7 +182,7 @@ func (o *owner) runTicks(until time.Duration) {
 	for n := 0; o.nextTick != 0 && until >= o.nextTick; n++ {
 		// After a long pause of the process, give raft at most one election timeout's worth of the
 		// missed ticks.
-		if n < electionTicks && !o.members.Mute() {
+		if n < electionTicks && (o.raft.Lead != raft.None || !o.members.Mute()) {
 			o.elections.beat()
 			o.reads.tick()
 		}
@@ -243,6 +247,8 @@ func (o *owner) maintain() {
 	o.reportState()
 	o.compareDigests()
 	o.repairTree()
+	o.conflicts.resolve()
+	o.history.record()
 	o.snap.writeIfDue()
 	o.writeDisk()
 	o.do(o.members.StandForDisk())

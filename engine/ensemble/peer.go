@@ -60,11 +60,7 @@ func (o *owner) takeRaft(m *message) {
 	}
 	o.heard(m.nodeID)
 	o.elections.noteContact(m.nodeID, m.raft.GetFrom())
-	if err := o.elections.checkHeartbeat(m.raft); err != nil {
-		o.do(o.members.Rejoin(err))
-		return
-	}
-	if !mayStep(m.raft) && o.members.Mute() {
+	if !o.elections.mayStep(m.raft) || !o.admits(m.raft, nil) {
 		return
 	}
 	o.elections.deposed(m.raft)

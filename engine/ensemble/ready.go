@@ -48,6 +48,7 @@ func (o *owner) append(m *pb.Message) {
 		}
 	}
 	o.appendedAt = o.now.Mono
+	o.history.beforeAppend(m.GetEntries())
 	batch := raftlog.Batch{Entries: logEntries(m.GetEntries())}
 	for _, e := range m.GetEntries() {
 		o.snap.logBytes += int64(len(e.GetData()))
@@ -55,7 +56,9 @@ func (o *owner) append(m *pb.Message) {
 	promised := len(m.GetEntries()) > 0
 	o.flushes.appended += len(m.GetEntries())
 	if promised {
-		o.flushes.last = m.GetEntries()[len(m.GetEntries())-1].GetIndex()
+		last := m.GetEntries()[len(m.GetEntries())-1]
+		o.flushes.last, o.raft.LastTerm = last.GetIndex(), last.GetTerm()
+		batch.Promises = o.members.UnsavedPromises()
 	}
 	if o.raft.Follows() {
 		o.e.metrics.received.Add(len(m.GetEntries()))
@@ -74,7 +77,7 @@ func (o *owner) append(m *pb.Message) {
 				o.elections.campaignAt = 0
 			}
 		}
-		o.term, o.flushes.vote = m.GetTerm(), m.GetVote()
+		o.term, o.flushes.vote, o.conflicts.committed = m.GetTerm(), m.GetVote(), m.GetCommit()
 	}
 	if err := o.log.Append(batch); err != nil {
 		o.fail(err)

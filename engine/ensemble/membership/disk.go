@@ -8,9 +8,11 @@ import (
 	"io"
 	"log/slog"
 	"path"
+	"slices"
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
+	"cairn/engine/internal/storage/quarantine"
 	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/vfs"
 )
@@ -48,10 +50,12 @@ type Disk struct {
 	Servers string          `json:"servers,omitempty"`
 	Changed bool            `json:"changed,omitempty"`
 	Keys    json.RawMessage `json:"keys,omitempty"`
-	// Corrupt means that the log was, or will be, moved to AsideDir because it was corrupt. The
-	// node then looks empty, but an ensemble already exists, so the node must not take part in
-	// bootstrapping a new one.
+	// Corrupt means that the log was, or will be, set aside because it was corrupt, rolled back or
+	// diverged. The node then looks empty, but an ensemble already exists, so the node must not take
+	// part in bootstrapping a new one.
 	Corrupt bool `json:"corrupt,omitempty"`
+	// Incidents are those that this node has detected, and not yet written to the tree.
+	Incidents quorum.Incidents `json:"incidents,omitempty"`
 
 	in        Directory
 	unwritten bool // some fields have changed since the file was written
@@ -107,12 +111,16 @@ func ReadDisk(in Directory) (Disk, error) {
 	if d.Rejoin == "" {
 		return d, nil
 	}
-	in.Log.Warn("setting the raft log aside and rejoining the ensemble", "reason", d.Rejoin, "aside", path.Join(in.Path, AsideDir))
-	if err := in.setAside(); err != nil {
+	aside, err := d.asideDir()
+	if err == nil {
+		in.Log.Warn("setting the raft log aside and rejoining the ensemble", "reason", d.Rejoin, "aside", aside)
+		err = in.setAside(aside)
+	}
+	if err != nil {
 		return d, fmt.Errorf("move the raft log aside in order to rejoin: %w", err)
 	}
 	if d.Corrupt {
-		return newDisk(in, Disk{Corrupt: true, Servers: d.Servers, Changed: d.Changed, Keys: d.Keys})
+		return newDisk(in, Disk{Corrupt: true, Servers: d.Servers, Changed: d.Changed, Keys: d.Keys, Incidents: d.Incidents})
 	}
 	return newDisk(in, Disk{Left: d.Left})
 }
@@ -186,10 +194,20 @@ func (d *Disk) hear(server uint64, disk string) bool {
 // Only the last such log is kept, for inspection by operators.
 const AsideDir = "aside"
 
-// setAside moves the log and the snapshots to AsideDir, replacing its previous contents. It is
+// asideDir returns the directory for the log that the node abandons. A diverged log has the only copy
+// of acknowledged writes, so it goes to the quarantine, where the next rejoin does not replace it.
+func (d *Disk) asideDir() (dir string, err error) {
+	i := slices.IndexFunc(d.Incidents, func(i quorum.Incident) bool { return i.Kind == quorum.IncidentDiverged && i.Kept == "" })
+	if i < 0 {
+		return path.Join(d.in.Path, AsideDir), nil
+	}
+	d.Incidents[i].Kept, err = quarantine.Directory(d.in.FS, d.in.Path, fmt.Sprintf("diverged-%.8s", d.Name))
+	return d.Incidents[i].Kept, err
+}
+
+// setAside moves the log and the snapshots to a directory, replacing its previous contents. It is
 // idempotent.
-func (in Directory) setAside() error {
-	aside := path.Join(in.Path, AsideDir)
+func (in Directory) setAside(aside string) error {
 	if err := in.FS.MkdirAll(aside); err != nil {
 		return err
 	}

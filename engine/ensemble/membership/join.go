@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -58,6 +59,7 @@ type joining struct {
 	// leader. This node then concludes that its own data directory is the one that does not belong
 	// here.
 	misplaced bool
+	listed    bool // this node's raft id came from the roster
 }
 
 // Beginning holds the parameters with which a node starts taking part in raft.
@@ -142,7 +144,8 @@ func (m *Members) others() []uint64 {
 // Answered handles a server's response. A malformed response is treated as no response.
 func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) Action {
 	if purpose == ForPromises {
-		return m.promised(server, b, err)
+		m.logAnswered(server, b, err)
+		return Action{}
 	}
 	j := &m.joining
 	if j.answers == nil {
@@ -229,7 +232,7 @@ func (m *Members) Waits() string {
 	if m.Limbo() {
 		return "this server does not belong to an ensemble yet: " + m.why()
 	}
-	return m.joining.foreign
+	return cmp.Or(m.joining.foreign, m.comparing())
 }
 
 // why explains what a node that has not joined is waiting for.
@@ -267,6 +270,7 @@ func (m *Members) decide() (a Action, decided bool) {
 			return m.begin(Beginning{founder, m.cfg.Voters, m.cfg.Learners}, a.Ensemble), true
 		case StandingMember:
 			if a.Raft != 0 && quorum.ServerOf(a.Raft) == m.cfg.Server && len(a.Founders) > 0 {
+				m.joining.listed = true
 				return m.begin(Beginning{a.Raft, a.Founders, a.Learners}, a.Ensemble), true
 			}
 		}
@@ -345,7 +349,10 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 
 // Began is called once this node has started taking part in raft.
 func (m *Members) Began(b *Beginning) {
-	m.joining, m.promises.sure = joining{}, true
+	// A node that the roster already listed compares logs like any starting node. Its directory may
+	// be a copy from just before it first used the raft id.
+	m.comparison = comparison{over: !m.joining.listed}
+	m.joining = joining{}
 	m.deps.Log.Info("joined the ensemble", "server", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)
 }
 

@@ -34,6 +34,9 @@ type Config struct {
 	// Heartbeat is the length of a raft tick. Beat is the interval at which members report their
 	// cairn version to the leader.
 	Heartbeat, Beat time.Duration
+	// VoterWait is how long a starting node waits for absent voters before it votes without having
+	// compared its log with theirs. 0 selects DefaultVoterWait.
+	VoterWait time.Duration
 	// HTTPData becomes quorum.Identity.HTTPData if this node bootstraps the ensemble.
 	HTTPData bool
 	// Unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
@@ -104,6 +107,7 @@ type Members struct {
 
 	joining    joining
 	promises   promises
+	comparison comparison
 	changes    changes
 	applicants applicants               // non-members that have asked to join
 	heard      map[uint64]time.Duration // time of the last message from each server

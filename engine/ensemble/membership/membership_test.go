@@ -210,26 +210,52 @@ func TestTheLeaderLetsRaftFollow(t *testing.T) {
 	}
 }
 
-func TestForgottenPromisesEndTheNode(t *testing.T) {
+func TestForgottenPromisesRestrictTheVote(t *testing.T) {
 	n := start(t)
 	n.disk.Begun, n.disk.Raft, n.last = true, 1, 5
 	n.facts.Conf.Voters = []uint64{1, 2, 3}
 	if !n.Mute() || len(n.asked) != 2 {
 		t.Fatalf("it votes before it has asked: %v", n.asked)
 	}
-	if a := n.Answered(2, ForPromises, encode(Answer{Raft: 1, Promised: 5}), nil); a.End != nil {
-		t.Fatal(a.End)
+	n.Answered(2, ForPromises, encode(Answer{Raft: 1, Promised: 5}), nil)
+	if n.MayVoteFor(1, 9) || len(n.Unreported()) > 0 {
+		t.Fatalf("one response of two: %+v", n.Unreported())
 	}
-	a := n.Answered(3, ForPromises, encode(Answer{Raft: 1, Promised: 6}), nil)
-	if !errors.Is(a.End, ErrForgot) || !errors.Is(a.End, ErrRejoin) {
-		t.Fatal(a.End)
+	n.Answered(3, ForPromises, encode(Answer{Raft: 1, Promised: 6}), nil)
+	n.facts.Now += time.Hour
+	if !n.Mute() || n.MayVoteFor(1, 5) || !n.MayVoteFor(1, 6) {
+		t.Fatal("it must vote only for a log that has entry 6")
 	}
-	if n.Mute() {
-		t.Fatal("all have answered, and it still waits")
-	}
+	n.WriteDisk()
 	again, err := ReadDisk(n.disk.in)
-	if err != nil || again.Begun || again.Name == n.disk.Name {
+	if err != nil || !again.Begun || len(again.Incidents) != 1 || again.Incidents[0].Kind != quorum.IncidentRolledBack {
 		t.Fatalf("opened once more it is %+v, %v", again, err)
+	}
+	if n.last = 6; n.Mute() {
+		t.Fatal("it has the entry again, and still waits")
+	}
+}
+
+// Every majority that includes this node must overlap with the voters that have responded.
+func TestHowManyVotersMustRespond(t *testing.T) {
+	for voters, needed := range map[int]int{2: 1, 3: 2, 4: 2, 5: 3, 7: 4} {
+		n := start(t)
+		n.disk.Begun, n.disk.Raft, n.last = true, 1, 5
+		for id := range voters {
+			n.facts.Conf.Voters = append(n.facts.Conf.Voters, uint64(id+1))
+		}
+		n.Mute()
+		n.facts.Now += PromiseWait
+		for responses := range needed {
+			if n.MayVoteFor(9, 9) {
+				t.Fatalf("%d voters: it votes after %d responses", voters, responses)
+			}
+			id := uint64(responses + 2)
+			n.Answered(id, ForPromises, encode(Answer{Log: &LogState{Raft: id, Votes: true, Term: 2, Index: 7}}), nil)
+		}
+		if !n.Mute() || n.MayVoteFor(2, 6) || n.MayVoteFor(1, 8) || !n.MayVoteFor(2, 7) {
+			t.Fatalf("%d voters: it must vote only for a log that reaches entry 7 of term 2", voters)
+		}
 	}
 }
 

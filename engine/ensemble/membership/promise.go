@@ -1,94 +1,46 @@
 package membership
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
+	"maps"
 	"time"
 
 	"cairn/engine/ensemble/quorum"
 )
 
 // This file detects a data directory that was rolled back, for example by a restored image, a copy,
-// or an SD card that ignored a flush. Such a node has acknowledged entries that its log lacks, and
-// its vote could elect a leader that lacks them too. The highest committed index that a member has
-// acknowledged is called its promise.
+// or an SD card that ignored a flush. The highest committed index that a member has acknowledged is
+// called its promise.
 //
-//   - The leader periodically sends all members' promises to every member, and the members keep
-//     them in memory.
-//   - Before a starting node votes or campaigns, it asks the other members what its own promise is.
-//     If its log ends before that index, it rejoins as a new member.
+//   - The leader periodically sends all members' promises to every member.
+//   - Each member saves them with the next entries that it appends, which costs no flush.
+//   - A starting node learns its own promise from the other members (compare.go). If its log ends
+//     before that index, it reports the incident, and votes only for a log that has the index.
 //
-// If all nodes lose power at once, the promises are lost. A rollback is then detected only if the
-// log's own integrity checks find it.
+// Promises trail the log, so the comparison of logs does not rely on them.
 
 // ErrForgot means that this node's log lacks entries that the node has acknowledged, because its
 // directory was lost, replaced or rolled back. The node must not vote with this log.
 var ErrForgot = errors.New("the raft log is missing entries that this node has acknowledged")
 
-// promises holds the highest index that each member has acknowledged, and the state of this node's
-// startup check for a rolled-back log.
+// promises holds the highest index that each member has acknowledged.
 type promises struct {
-	known map[uint64]uint64 // the highest acknowledged index of each raft id
-	next  time.Duration     // when the leader next sends these indexes to the members
+	known   map[uint64]uint64 // the highest acknowledged index of each raft id
+	next    time.Duration     // when the leader next sends these indexes to the members
+	unsaved bool              // the known field has changed since it was appended to the log
 
-	sure    bool // the startup check is complete, or a leader is known
-	began   bool
-	until   time.Duration
-	waiting int    // number of servers that have not responded
-	last    uint64 // last index of the log at startup
+	commits [2]uint64 // the highest index in the last two tables, the older first
+	// indispensable means that so many voters had stopped acknowledging entries, as of the last
+	// table, that nothing could be committed without this node.
+	indispensable bool
 }
 
-// PromiseWait is how long a starting node delays voting while it waits for the other servers to
-// confirm that its log was not rolled back.
+// PromiseWait is how long a starting node waits for the response of a server whose log it does not
+// need, because that server may know that this node's log was rolled back.
 const PromiseWait = time.Second
 
 // promisesMax limits the number of raft ids that are tracked, including former members.
 const promisesMax = 4 * quorum.ServersMax
-
-// Mute reports whether this node must not vote or campaign yet, because it is still checking with
-// the other servers that its log was not rolled back. The first call starts the check.
-func (m *Members) Mute() bool {
-	p := &m.promises
-	if p.sure || m.Limbo() {
-		return false
-	}
-	if m.deps.Ask == nil || m.raft.Alone() || m.raft.Lead != 0 || p.began && (p.waiting == 0 || m.raft.Now >= p.until) {
-		p.sure = true
-		return false
-	}
-	if !p.began {
-		m.askPromises()
-	}
-	return !p.sure
-}
-
-// askPromises asks the other servers for the highest index that this node has acknowledged.
-func (m *Members) askPromises() {
-	p := &m.promises
-	p.began, p.until, p.last = true, m.raft.Now+PromiseWait, m.raft.Log.Last()
-	question := m.Question(false)
-	for _, server := range m.others() {
-		p.waiting++
-		m.deps.Ask(server, ForPromises, question)
-	}
-}
-
-// promised handles a server's report of the highest index that this node has acknowledged. If the
-// log ends before that index, it was rolled back, and the node must rejoin.
-func (m *Members) promised(server uint64, b []byte, err error) Action {
-	p := &m.promises
-	p.waiting--
-	var a Answer
-	// Compare with the current end of the log, not only with its end at startup, because the
-	// response may cover entries that this node acknowledged after it sent the request.
-	last := max(p.last, m.raft.Log.Last())
-	if err != nil || json.Unmarshal(b, &a) != nil || a.Promised <= last || a.Raft != m.raft.ID || !m.trusts(&a) {
-		return Action{}
-	}
-	return m.Rejoin(fmt.Errorf("%w: the log ended at entry %d, but server %d has an acknowledgement for entry %d; directory %s was lost, replaced or "+
-		"rolled back", ErrForgot, p.last, server, a.Promised, m.cfg.Dir))
-}
 
 // Promises returns the highest committed index that each raft id has acknowledged. The leader sends
 // this table to all members, so that they can later detect a member whose log was rolled back.
@@ -117,10 +69,44 @@ func (m *Members) Promises() map[uint64]uint64 {
 // restarting member later asks for its index, to check that its log was not rolled back.
 func (m *Members) Promise(told map[uint64]uint64) {
 	p := &m.promises
+	var commit uint64
 	for id, index := range told {
 		if p.known == nil || len(p.known) > promisesMax {
 			p.known = map[uint64]uint64{}
 		}
-		p.known[id] = max(p.known[id], index)
+		p.unsaved = p.unsaved || index > p.known[id]
+		p.known[id], commit = max(p.known[id], index), max(commit, index)
 	}
+	voters, active := m.raft.Conf.Voters, 0
+	for _, id := range voters {
+		if id != m.raft.ID && p.known[id] >= p.commits[0] {
+			active++
+		}
+	}
+	joint := len(m.raft.Conf.VotersOutgoing) > 0
+	p.indispensable = m.comparison.over && !joint && m.raft.Votes() && active < quorum.Majority(len(voters))
+	p.commits = [2]uint64{p.commits[1], commit}
+}
+
+// RecallPromises restores the table that UnsavedPromises returned before the restart.
+func (m *Members) RecallPromises(saved map[uint64]uint64) { m.promises.known = saved }
+
+// UnsavedPromises returns the promises of the current members if they have changed since the last
+// call, and nil otherwise. The caller appends them to the log.
+func (m *Members) UnsavedPromises() map[uint64]uint64 {
+	p := &m.promises
+	if !p.unsaved {
+		return nil
+	}
+	p.unsaved = false
+	current := maps.Clone(p.known)
+	maps.DeleteFunc(current, func(id, _ uint64) bool { return id == m.raft.ID || !m.roster.Has(id) })
+	return current
+}
+
+// of returns the promises of a server's raft ids.
+func (p *promises) of(server uint64) map[uint64]uint64 {
+	own := maps.Clone(p.known)
+	maps.DeleteFunc(own, func(id, _ uint64) bool { return quorum.ServerOf(id) != server })
+	return own
 }

@@ -25,6 +25,8 @@ type Question struct {
 	// Entries, if set, asks for log entries with which to repair the requester's corrupt log. Older
 	// builds ignore it.
 	Entries *EntriesRequest `json:"entries,omitempty"`
+	// Log describes the requester's log, and asks for the responder's. Older builds ignore it.
+	Log *LogState `json:"log,omitempty"`
 }
 
 // Purpose is the reason for a request.
@@ -33,7 +35,7 @@ type Purpose uint8
 const (
 	// ForStanding requests the node's membership status.
 	ForStanding Purpose = iota
-	// ForPromises requests, at startup, the highest index that the node has acknowledged.
+	// ForPromises requests, at startup, the responder's LogState.
 	ForPromises
 )
 
@@ -80,6 +82,8 @@ type Answer struct {
 	// is the total size of all chunks.
 	Entries      []byte `json:"entries,omitempty"`
 	EntriesBytes int    `json:"entries_bytes,omitempty"`
+	// Log describes the responder's log, if Question.Log asked for it and the responder has one.
+	Log *LogState `json:"log,omitempty"`
 }
 
 func encode(v any) []byte {

@@ -27,6 +27,7 @@ type Raft struct {
 	ReadySince time.Duration
 	Conf       raftlog.ConfState // raft's membership, as of the last applied entry
 	Log        Log
+	LastTerm   uint64 // the term of the log's last entry
 }
 
 // Log is raft's view of the local log and of the members' replication progress.

@@ -157,7 +157,9 @@ func (l *Log) follow(frames []byte, ends []int) (added []uint64) {
 		case kindHardState:
 			l.durableHardState = HardState{Term: f.term, Vote: binary.BigEndian.Uint64(b[headerBytes:]), Commit: f.index}
 		case kindMarker:
-			l.markSeq = f.seq
+			if f.index > 0 { // otherwise it holds Promises, and no hard state follows
+				l.markSeq = f.seq
+			}
 		}
 		if tail.bytes >= int64(l.cfg.SegmentBytes) {
 			tail = start(tail.next())

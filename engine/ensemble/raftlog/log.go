@@ -65,6 +65,12 @@ type Recovered struct {
 	HardState HardState
 	// ConfState is the snapshot's membership or, without a snapshot, the log's initial membership.
 	ConfState ConfState
+	// Promises is the table that was appended last, if the log still has it.
+	Promises Promises
+	// Superseded is set if the snapshot came from the leader, and replaces a log that had not
+	// recorded that yet. It is the last committed entry of that log. If the snapshot's index is not
+	// beyond it, the two contradict each other. Closing the log before a Flush leaves it unchanged.
+	Superseded EntryID
 	// Cut describes the torn tail that was truncated, if any.
 	Cut Cut
 	// LastSeq is the sequence number of the last record.
@@ -87,6 +93,7 @@ type Batch struct {
 	// ConfState is the initial membership of a new log. Later changes are stored as entries.
 	ConfState *ConfState
 	HardState *HardState
+	Promises  Promises
 }
 
 // Position is the end of the durable part of the log.
@@ -204,7 +211,7 @@ func (l *Log) recover(restore func(SnapshotMeta, io.Reader) error) (*Recovered, 
 	if err != nil {
 		return nil, err
 	}
-	r := &Recovered{Cut: cut, HardState: log.hardState, ConfState: log.confState}
+	r := &Recovered{Cut: cut, HardState: log.hardState, ConfState: log.confState, Promises: log.promises}
 	err = l.restoreNewest(&log, r, restore)
 	if errors.Is(err, ErrCorrupt) && l.cfg.Correct {
 		// No snapshot was usable as it is, so try to correct flipped bits in one. This is the last
@@ -325,6 +332,9 @@ func (l *Log) Append(b Batch) error {
 	if b.HardState != nil {
 		l.hardState = *b.HardState
 		l.push(hardStateFrame(*b.HardState))
+	}
+	if len(b.Promises) > 0 {
+		l.push(promisesFrame(b.Promises))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ type replay struct {
 	hardState HardState
 	confState ConfState // the log's initial membership
 	marker    SnapshotID
+	promises  Promises
 	records   uint64
 	// floating is true while the base field is only a guess. That happens if the log's first
 	// segments were deleted, and the replay meets a snapshot marker record before any entry. The
@@ -49,6 +50,10 @@ func (r *replay) add(f frame) error {
 		}
 		r.confState = c
 	case kindMarker:
+		if f.index == 0 {
+			r.promises = decodePromises(f.payload)
+			break
+		}
 		r.addMarker(SnapshotID{Index: f.index, Term: f.term})
 	}
 	return nil
@@ -98,6 +103,20 @@ func (r *replay) addMarker(m SnapshotID) {
 func (r *replay) replacedBy(s SnapshotID) bool {
 	at := s.Index - r.base - 1
 	return s.Index > r.base && (at >= uint64(len(r.entries)) || r.entries[at].Term != s.Term)
+}
+
+// committed returns the last committed entry. It is zero if the records do not have that entry.
+func (r *replay) committed() EntryID {
+	id := EntryID{Index: r.hardState.Commit}
+	switch at := id.Index - r.base - 1; {
+	case id.Index > r.base && at < uint64(len(r.entries)):
+		id.Term = r.entries[at].Term
+	case id.Index == r.marker.Index:
+		id.Term = r.marker.Term
+	default:
+		return EntryID{}
+	}
+	return id
 }
 
 // after returns the entries that follow index, and reports whether they are complete: they must

@@ -44,7 +44,7 @@ func (l *Log) restoreNewest(log *replay, r *Recovered, restore func(SnapshotMeta
 		if log.unmarked = log.replacedBy(meta.SnapshotID); log.unmarked {
 			// The snapshot came from the leader and replaces the log, but the node crashed before
 			// writing the snapshot's marker record. Discard the old entries.
-			entries = nil
+			entries, r.Superseded, r.HardState.Commit = nil, log.committed(), meta.Index
 		}
 		r.Snapshot, r.Entries = meta.SnapshotID, entries
 		r.ConfState = meta.ConfState

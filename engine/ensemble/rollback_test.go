@@ -1,0 +1,274 @@
+package ensemble
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cairn/engine/ensemble/membership"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
+)
+
+// site is an ensemble of three in which only two nodes have the writes below /acknowledged, and one
+// of those two has an older copy of its files.
+type site struct {
+	*asking
+	older, intact, lagging uint64
+	copied                 string // the older copy
+	writes                 int
+}
+
+// newSite copies the directory of the leader or of a follower, stops a third node, and then writes.
+func newSite(t *testing.T, seed uint64, olderLeads bool, writes int) *site {
+	t.Helper()
+	s := &site{asking: newAsking(t, seed, 1, 2, 3), writes: writes}
+	s.limits = smallLimits()
+	s.limits.BallastBytes = 0
+	s.begin(1, 2, 3)
+	s.put("/before")
+	s.s.RunFor(3 * time.Second)
+	s.older = s.leader(t).cfg.Box
+	s.intact, s.lagging = s.older%3+1, (s.older+1)%3+1
+	if !olderLeads {
+		s.older, s.intact = s.intact, s.older
+	}
+	s.copied = s.copyOf(s.older)
+	s.stop(s.lagging)
+	for n := range writes {
+		s.put(fmt.Sprint("/acknowledged", n))
+	}
+	return s
+}
+
+func (a *asking) copyOf(id uint64) string {
+	a.t.Helper()
+	to := filepath.Join(tempDir(a.t), "copy")
+	if err := os.CopyFS(to, os.DirFS(a.dirs[id])); err != nil {
+		a.t.Fatal(err)
+	}
+	return to
+}
+
+// rollBack replaces the files or directories with the given names by their older copies.
+func (s *site) rollBack(names ...string) {
+	s.t.Helper()
+	for _, name := range names {
+		to := filepath.Join(s.dirs[s.older], name)
+		if err := errors.Join(os.RemoveAll(to), os.Rename(filepath.Join(s.copied, name), to)); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// powerCut stops the two running nodes, and rolls back all files of one.
+func (s *site) powerCut() {
+	s.stop(s.older, s.intact)
+	s.s.RunFor(time.Second)
+	s.dirs[s.older] = s.copied
+}
+
+// run advances the time until f holds, and reopens the nodes that ask for it.
+func (a *asking) run(limit time.Duration, f func() bool) bool {
+	a.t.Helper()
+	for end := a.s.Clock().Now().Mono + limit; a.s.Clock().Now().Mono < end; a.s.RunFor(50 * time.Millisecond) {
+		for _, id := range slices.Sorted(maps.Keys(a.boxes)) {
+			if err := a.boxes[id].Failed(); errors.Is(err, ErrRejoin) {
+				a.stop(id)
+				a.start(id)
+			} else if err != nil {
+				a.t.Fatalf("node %d: %v", id, err)
+			}
+		}
+		if f() {
+			return true
+		}
+	}
+	return false
+}
+
+// serveWithin requires all running nodes to serve within the limit.
+func (a *asking) serveWithin(limit time.Duration) {
+	a.t.Helper()
+	all := func() bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(a.boxes)), func(b *box) bool { return !b.Serving() })
+	}
+	if a.run(limit, all) {
+		return
+	}
+	for id, b := range a.boxes {
+		a.t.Logf("node %d: %+v", id, b.Status())
+	}
+	a.t.Fatalf("not all nodes serve within %v", limit)
+}
+
+func (s *site) nothingIsLost() {
+	s.t.Helper()
+	for id := range s.boxes {
+		for n := range s.writes {
+			if _, _, ok := s.boxes[id].get(fmt.Sprint("/acknowledged", n)); !ok {
+				s.t.Fatalf("node %d has lost write %d of %d", id, n, s.writes)
+			}
+		}
+	}
+}
+
+// incidents returns the incidents of a kind that a node's tree has.
+func (a *asking) incidents(id uint64, kind quorum.IncidentKind) (all quorum.Incidents) {
+	_ = a.boxes[id].View(func(t *znode.Tree, _ *Watches) {
+		data, _, _ := t.Peek(quorum.PathIncidents)
+		all = quorum.ParseIncidents(data)
+	})
+	return slices.DeleteFunc(all, func(i quorum.Incident) bool { return i.Kind != kind })
+}
+
+func TestOlderFilesLoseNoWriteAfterAPowerCut(t *testing.T) {
+	subsets := [][]string{{"wal", "snap", "member.json", "member.json.copy"}, {"wal", "snap"}, {"wal"}, {"snap"}, {"member.json"}}
+	for seed := range 5 * seedCount(8) {
+		s := newSite(t, 100+seed, seed%2 == 0, []int{1, 20, 130}[seed%3])
+		s.stop(s.older, s.intact)
+		s.rollBack(subsets[seed%5]...)
+		s.start(s.older, s.lagging)
+		s.run(time.Duration(s.s.Rand().IntN(21))*time.Second, func() bool { return false })
+		s.start(s.intact)
+		s.serveWithin(10 * time.Second)
+		s.nothingIsLost()
+		if lost := s.incidents(s.intact, quorum.IncidentDiverged); len(lost) > 0 {
+			t.Fatalf("seed %d: %+v", 100+seed, lost)
+		}
+		s.stop(1, 2, 3)
+	}
+}
+
+// The switch needs longer to boot than the nodes wait for each other.
+func TestTheWaitForVotersBeginsWithTheNetwork(t *testing.T) {
+	s := newSite(t, 1, true, 5)
+	s.powerCut()
+	s.cut[1], s.cut[2], s.cut[3] = true, true, true
+	s.start(1, 2, 3)
+	s.s.RunFor(2 * membership.DefaultVoterWait)
+	s.cut[s.older], s.cut[s.lagging] = false, false
+	s.s.RunFor(5 * time.Second)
+	clear(s.cut)
+	s.serveWithin(3 * time.Second)
+	s.nothingIsLost()
+}
+
+// The lagging node was only unreachable, and has not restarted.
+func TestARunningNodeThatLagsDoesNotEndTheWait(t *testing.T) {
+	s := newSite(t, 2, true, 0)
+	s.begin(s.lagging)
+	s.s.RunFor(5 * time.Second)
+	s.cut[s.lagging], s.writes = true, 1
+	s.put("/acknowledged0")
+	s.powerCut()
+	clear(s.cut)
+	s.start(s.older)
+	s.s.RunFor(15 * time.Second)
+	s.start(s.intact)
+	s.serveWithin(3 * time.Second)
+	s.nothingIsLost()
+}
+
+func TestHealthyRestartsDoNotWait(t *testing.T) {
+	s := newSite(t, 3, true, 5)
+	s.s.RunFor(4 * time.Second)
+	for _, id := range []uint64{s.older, s.intact} { // the third node is down
+		s.stop(id)
+		s.s.RunFor(3 * time.Second)
+		s.start(id)
+		s.serveWithin(2 * time.Second)
+		s.s.RunFor(4 * time.Second)
+	}
+	s.stop(s.older, s.intact)
+	s.start(1, 2, 3)
+	s.serveWithin(2 * time.Second)
+	s.stop(s.leader(t).cfg.Box) // directly after the restart
+	s.s.RunFor(1500 * time.Millisecond)
+	s.serveWithin(time.Second)
+	s.nothingIsLost()
+	for id, b := range s.boxes {
+		if _, _, ok := b.get(quorum.PathIncidents); ok || b.Status().Term >= forkTerms {
+			t.Fatalf("node %d reports an incident or a fork: %+v", id, b.Status())
+		}
+	}
+}
+
+func TestTwoHealthyNodesServeWithoutTheThird(t *testing.T) {
+	s := newSite(t, 4, true, 5)
+	s.stop(s.older, s.intact)
+	s.start(s.older, s.lagging)
+	s.s.RunFor(5 * time.Second)
+	var trouble string
+	s.boxes[s.older].Cluster(func(c Cluster, _ error) { trouble = c.Trouble })
+	s.s.RunFor(time.Second)
+	if want := fmt.Sprintf("compare its log with servers [%d]", s.intact); !strings.Contains(trouble, want) {
+		t.Fatalf("the wait is explained as %q", trouble)
+	}
+	s.serveWithin(19 * time.Second)
+	s.start(s.intact)
+	s.serveWithin(2 * time.Second)
+	s.nothingIsLost()
+	s.s.RunFor(2 * time.Second)
+	if data, _, ok := s.boxes[s.intact].get(quorum.PathIncidents); ok {
+		t.Fatalf("a late node causes the incidents %s", data)
+	}
+}
+
+// The other nodes' logs hold the promises, so a power cut does not erase the evidence. The node with
+// the older files is still needed for the quorum, so it must not give up its log.
+func TestARolledBackNodeIsNamedAfterAPowerCut(t *testing.T) {
+	for _, olderLeads := range []bool{true, false} {
+		s := newSite(t, 5, olderLeads, 5)
+		s.s.RunFor(2 * time.Second)
+		s.put("/later")
+		s.powerCut()
+		s.start(s.older, s.intact)
+		s.serveWithin(25 * time.Second)
+		s.nothingIsLost()
+		s.s.RunFor(time.Second)
+		if got := s.incidents(s.intact, quorum.IncidentRolledBack); len(got) != 1 || got[0].Server != s.older {
+			t.Fatalf("node %d was rolled back, and the incidents are %+v", s.older, got)
+		}
+	}
+}
+
+// A node that has learned what it has lost elects no leader without that, however long it takes.
+func TestAKnownLossDoesNotTimeOut(t *testing.T) {
+	s := newSite(t, 6, true, 5)
+	s.s.RunFor(2 * time.Second)
+	s.put("/later")
+	s.powerCut()
+	s.start(s.older, s.intact)
+	s.s.RunFor(time.Second)
+	s.stop(s.intact)
+	s.start(s.lagging)
+	if s.run(3*membership.DefaultVoterWait, s.boxes[s.lagging].Serving) {
+		t.Fatal("a leader was elected without the acknowledged writes")
+	}
+	s.start(s.intact)
+	s.serveWithin(5 * time.Second)
+	s.nothingIsLost()
+}
+
+// The node restarts so quickly that the leader still counts on its acknowledgements. The leader has no
+// quorum without it, and could never readmit it if it gave up its log.
+func TestARolledBackNodeThatTheQuorumNeedsKeepsItsLog(t *testing.T) {
+	s := newSite(t, 7, false, 5)
+	id := s.boxes[s.older].RaftID()
+	s.stop(s.older)
+	s.dirs[s.older] = s.copied
+	s.start(s.older)
+	s.serveWithin(30 * time.Second)
+	s.s.RunFor(5 * time.Second)
+	s.nothingIsLost()
+	if got := s.incidents(s.intact, quorum.IncidentRolledBack); len(got) != 1 || s.boxes[s.older].RaftID() != id {
+		t.Fatalf("raft id %x has become %x, and the incidents are %+v", id, s.boxes[s.older].RaftID(), got)
+	}
+}
