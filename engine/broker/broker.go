@@ -315,6 +315,7 @@ func (b *Broker) openLogs() error {
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.dirs.Opened(), Shards: b.shards,
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.registration.SetOffline, Opened: b.registration.Register,
 		Care: &b.care, ReadIntact: b.readIntact, LossSettled: b.registration.UpdateAsync,
+		Tree: b.deps.Tree, LogSizes: brokers{b}.logSizes, Features: b.Features,
 	})
 	b.onClose("topics", b.topics.Close)
 	return nil

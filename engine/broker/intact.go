@@ -56,7 +56,12 @@ func (b *Broker) localIntact(q intactRequest) (seglog.Intact, error) {
 	if t == nil || t.Partition(q.Partition) == nil {
 		return seglog.Intact{}, errors.New("this broker does not know the partition yet")
 	}
-	return b.dirs.ReadIntact(t, q.Partition, q.Offset, intactBytesMax)
+	got, err := b.dirs.ReadIntact(t, q.Partition, q.Offset, intactBytesMax)
+	if trimmed, ok := b.catalog.Current().Trimmed(t.Partition(q.Partition), b.cfg.ID); ok {
+		// The requesting replica gives up its corrupt records below Start without reporting a loss.
+		got.Start = min(got.Start, trimmed.From)
+	}
+	return got, err
 }
 
 // readIntact implements topics.Deps.ReadIntact.

@@ -4,6 +4,8 @@ import (
 	"path"
 	"time"
 
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/controller"
 	"cairn/engine/broker/internal/logdirs"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
@@ -40,6 +42,17 @@ func (b *Broker) sweepDue() {
 	if t := b.topics; t != nil {
 		t.SweepDue()
 	}
+}
+
+// logSizes implements topics.Deps.LogSizes.
+func (k brokers) logSizes(broker int32, done func(map[catalog.PartitionID]int64, error)) {
+	k.HighestEpochs(broker, func(logs []controller.PartitionEpoch, err error) {
+		sizes := make(map[catalog.PartitionID]int64, len(logs))
+		for _, l := range logs {
+			sizes[catalog.PartitionID{Topic: l.Topic, Index: l.Partition}] = l.Bytes
+		}
+		done(sizes, err)
+	})
 }
 
 // FlushTime returns the recent flush latency of a device that holds logs, or 0 if it is unknown.

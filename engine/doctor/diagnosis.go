@@ -132,6 +132,7 @@ func Diagnose(f *Facts) []Finding {
 	if f.Catalog != nil && f.Cluster.Leader != 0 && !f.stalled() { // otherwise the metadata may be stale
 		d.restore(f.Catalog)
 		d.brokers(f.Catalog) // a failed disk is the cause of the partitions' findings, so it comes first
+		d.trims(f.Catalog, f.Clock)
 		d.partitions(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
 		d.topics(f.Catalog)

@@ -41,6 +41,10 @@ type Broker struct {
 	LogDirs  []LogDir
 	// UsedTenths is how full the broker's space for logs is, from 0 (empty) to 10 (full).
 	UsedTenths int
+	// Capacity is the space that the broker's logs can use, in bytes. It changes rarely. Retention
+	// holds the broker's own defaults. Older releases leave both empty.
+	Capacity  int64
+	Retention *Retention
 	// Offline lists, by topic, the partitions that the broker cannot serve although their log
 	// directory is online. Causes are a corrupt or missing log, or the broker's partition limit. At
 	// most OfflineMax are listed.

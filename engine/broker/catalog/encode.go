@@ -207,6 +207,8 @@ type brokerJSON struct {
 	Incarnation string             `json:"incarnation"`
 	LogDirs     []logDirJSON       `json:"log_dirs"`
 	UsedTenths  int                `json:"used_tenths,omitempty"`
+	Capacity    int64              `json:"capacity,omitempty"`
+	Retention   *Retention         `json:"retention,omitempty"`
 	Offline     map[string][]int32 `json:"offline,omitempty"`
 	Shortage    string             `json:"shortage,omitempty"`
 	Memory      uint64             `json:"memory,omitempty"`
@@ -229,6 +231,7 @@ func EncodeBroker(b *Broker) []byte {
 		Endpoints: []string{}, Security: map[string]string{}, Features: map[string]any{},
 		Incarnation: b.Incarnation.String(), LogDirs: []logDirJSON{}, UsedTenths: b.UsedTenths, Memory: b.Memory, CleanStop: b.CleanStop, Shortage: b.Shortage,
 	}
+	j.Capacity, j.Retention = b.Capacity, b.Retention
 	for i, e := range b.Endpoints {
 		j.Endpoints = append(j.Endpoints, e.Listener+"://"+net.JoinHostPort(e.Host, itoa(e.Port)))
 		j.Security[e.Listener] = e.Security
@@ -262,6 +265,7 @@ func DecodeBroker(data []byte) (*Broker, error) {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
 	b := &Broker{UsedTenths: min(max(j.UsedTenths, 0), 10), Memory: j.Memory, CleanStop: j.CleanStop, Shortage: j.Shortage}
+	b.Capacity, b.Retention = max(j.Capacity, 0), j.Retention
 	if j.Rack != nil {
 		b.Rack = *j.Rack
 	}

@@ -73,6 +73,7 @@ type fetchPart struct {
 	aborted                             []wire.FetchAborted
 	// how far the leader's compaction has purged tombstones and markers; sent to followers
 	purges    partition.Purges
+	gap       replica.Gap // what the leader has deleted for local space; sent to followers
 	diverging *wire.FetchEpochEnd
 	preferred int32 // the replica to read from instead, or -1
 	// led is true if this node was the partition's leader when this request last read it. If the
@@ -300,6 +301,7 @@ func (f *fetch) readAll() (bytes int, ready bool) {
 // returned even if it does not fit.
 func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	p.highWatermark, p.lastStable, p.logStart, p.preferred = -1, -1, -1, -1
+	p.gap = replica.Gap{}
 	p.span, p.aborted, p.diverging, p.replica, p.view = seglog.Span{}, nil, nil, nil, nil
 	if p.code != codeNone {
 		return
@@ -349,6 +351,9 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 		if cp := p.topic.Partition(p.partition); cp != nil && (cp.Leader == f.s.cfg.BrokerID || cp.LeaderEpoch != v.LeaderEpoch) {
 			return partition.ErrNotLeader
 		}
+	}
+	if !v.Leader && v.SharedStart() <= p.offset && p.offset < v.Start {
+		return partition.ErrNotLeader // only this replica has deleted the records
 	}
 	if p.lastFetchedEpoch >= 0 && f.version >= 12 {
 		parted, err := v.Diverging(p.lastFetchedEpoch, p.offset)
@@ -406,6 +411,7 @@ func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 		left = min(left, bytes)
 	}
 	a, err := p.view.Answer(at, left, atLeastOne)
+	p.logStart, p.gap = a.LogStart, a.Gap
 	switch {
 	case err != nil:
 		return err

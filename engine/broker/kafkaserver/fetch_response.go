@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"cairn/engine/broker/replica"
 	"cairn/engine/broker/wire"
 	"cairn/platform/sockio"
 )
@@ -30,6 +31,9 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 				if p.purges.Known {
 					out.Purges = &wire.FetchPurges{End: p.purges.End, Generation: p.purges.Generation}
 				}
+			}
+			if p.gap != (replica.Gap{}) {
+				out.Gap = &wire.FetchGap{From: p.gap.From, To: p.gap.To}
 			}
 			if f.version >= 16 {
 				if leader, epoch, ok := currentLeader(f.snap, p.topic, p.partition, p.code); ok {

@@ -79,11 +79,18 @@ func (s *Server) preferredReplica(snap *catalog.Snapshot, t *catalog.Topic, part
 		return -1, false
 	}
 	for _, id := range p.ISR {
-		if b := snap.Broker(id); b != nil && b.Rack == rack && snap.ReplicaOnline(p, id) {
+		if b := snap.Broker(id); b != nil && b.Rack == rack && snap.ReplicaOnline(p, id) && !lacksRecords(snap, p, id) {
 			return id, true
 		}
 	}
 	return -1, false
+}
+
+// lacksRecords reports whether a replica may have deleted records that the leader still has. It would
+// send their consumers back to the leader.
+func lacksRecords(snap *catalog.Snapshot, p *catalog.Partition, broker int32) bool {
+	_, trimmed := snap.Trimmed(p, broker)
+	return trimmed
 }
 
 // node is a broker's address as advertised to clients.

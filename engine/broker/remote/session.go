@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
+	"cairn/engine/broker/replica"
 	"cairn/engine/broker/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -166,6 +167,9 @@ func answerOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Answe
 	r.UnknownTags.Each(func(tag uint32, value []byte) {
 		if x, ok := wire.ParseFetchPurges(value); ok && tag == wire.FetchPurgesTag {
 			a.Purges = partition.Purges{Known: true, End: x.End, Generation: x.Generation}
+		}
+		if x, ok := wire.ParseFetchGap(value); ok && tag == wire.FetchGapTag {
+			a.Gap = replica.Gap(x)
 		}
 	})
 	switch {

@@ -31,7 +31,10 @@ func (v *View) Position() Position {
 
 // Answer is a leader's response to a follower's fetch of one partition.
 type Answer struct {
+	// LogStart is the leader's View.SharedStart, or its View.Start if Beyond is true.
 	HighWatermark, LogStart int64
+	// Gap is what the leader has deleted for local space.
+	Gap Gap
 	// Diverging is set if the logs diverge. The follower then truncates its log and fetches again.
 	Diverging *partition.EpochEnd
 	// Beyond is true if the fetch offset is outside the leader's log. The follower then empties its
@@ -62,9 +65,9 @@ func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err 
 	if !v.Leader {
 		return a, partition.ErrNotLeader
 	}
-	a.HighWatermark, a.LogStart = v.HighWatermark, v.Start
+	a.HighWatermark, a.LogStart, a.Gap = v.HighWatermark, v.SharedStart(), v.Gap()
 	if p.Offset < v.Start || p.LastEpoch < 0 && p.Offset > v.End {
-		a.Beyond = true
+		a.Beyond, a.LogStart = true, v.Start
 		return a, nil
 	}
 	if p.LastEpoch >= 0 {
@@ -131,6 +134,8 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 	case c.Asked != s.position(r):
 		c.Stale = true
 		return nil
+	case o.cutOff(c):
+		return s.reportCutOff(r, c)
 	case c.Beyond:
 		o.leadStart = c.LogStart
 		return s.resetLog(r, c.LogStart)
@@ -309,6 +314,7 @@ func (s *shard) resetLog(r *Replica, offset int64) error {
 		return err
 	}
 	o.state.StartedAnew(offset)
+	o.sharedStart = offset
 	return s.reload(r)
 }
 
@@ -349,6 +355,7 @@ func (s *shard) reload(r *Replica) error {
 	} else {
 		o.state.Truncated(end, view.LatestEpoch())
 	}
+	o.sharedStart = min(o.sharedStart, o.state.Start())
 	o.log.SetHighWatermark(o.state.HighWatermark())
 	defer o.rewindKeys() // with the last stable offset that the producer state gives
 	if err := loadProducers(&o.state.Producers, o.log, was); err != nil {
@@ -364,6 +371,7 @@ func (s *shard) reload(r *Replica) error {
 func (s *shard) followStart(r *Replica) error {
 	o := &r.own
 	start := max(min(o.leadStart, o.state.HighWatermark()), o.state.Start())
+	o.shareStart(o.leadStart)
 	if start == o.state.Start() && !o.startDue {
 		return nil
 	}
@@ -375,6 +383,7 @@ func (s *shard) followStart(r *Replica) error {
 	}
 	o.following, o.startDue = o.following+1, false
 	o.state.StartMoved(start)
+	o.shareStart(o.leadStart)
 	return nil
 }
 

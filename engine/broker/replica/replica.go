@@ -141,6 +141,7 @@ type owned struct {
 	reportedOffset int64 // follower only: the last reported durable offset
 	reportedEpoch  int32 // leader epoch of that report; noEpoch if there was none
 	leadStart      int64 // the leader's log start offset, as last received in this epoch; -1 if unknown
+	sharedStart    int64 // see View.SharedStart
 	following      int   // number of checkpoints in flight that persist a new log start offset
 	// startDue is true if the log start offset needs a checkpoint, because the last checkpoint
 	// failed or retention moved the offset.

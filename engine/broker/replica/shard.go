@@ -35,6 +35,8 @@ const (
 	msgConfig
 	msgRetain
 	msgTrim
+	msgShareStart
+	msgSkipGap
 	msgReplace
 	msgCompacted
 	msgKeys
@@ -187,6 +189,10 @@ func (s *shard) handle(m *message) {
 		s.onConfig(r, m.config)
 	case msgRetain, msgTrim:
 		s.onRemove(r, m)
+	case msgShareStart:
+		r.own.shareStart(m.offset)
+	case msgSkipGap:
+		m.closed(s.onSkipGap(r, m.copy))
 	case msgReplace, msgCompacted:
 		s.onCompaction(r, m)
 	case msgKeys:
@@ -254,7 +260,7 @@ func (r *Replica) publish() {
 	v := &View{
 		Err: o.err, Leader: leader && o.err == nil, LeaderEpoch: epoch, InSync: o.state.InSync(), PartitionEpoch: o.state.PartitionEpoch(),
 		Start: o.state.Start(), LastStable: o.state.LastStable(), HighWatermark: o.state.HighWatermark(), End: o.state.End(),
-		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges,
+		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges, lacks: o.lacks(),
 	}
 	if offset, ok := r.shard.durableOffset(o); ok {
 		v.Vouches = offset
@@ -464,7 +470,11 @@ func (s *shard) onRemove(r *Replica, m *message) {
 		}
 	}
 	if removed.Segments > 0 {
+		expired := m.kind == msgRetain && removed.StartOffset > o.state.Start()
 		o.state.StartMoved(removed.StartOffset)
+		if expired {
+			o.shareStart(removed.StartOffset)
+		}
 		o.changed, o.startDue = true, true
 		s.activate(r)
 	}

@@ -45,6 +45,9 @@ type Deps struct {
 	// Outdated is called when a follower's log must be copied again from the leader
 	// (partition.ErrOutdated). It may be nil.
 	Outdated func(r *Replica)
+	// CutOff is called when a follower at a position cannot continue its log, because the leader has
+	// deleted the next records for local space. It may be nil.
+	CutOff func(r *Replica, at Position, gap Gap)
 	// Vouched is called when a follower's durable offset (View.Vouches) has changed. It may be nil.
 	Vouched func(r *Replica)
 	// Propose, which may be nil, asks the controller for a new ISR. The isr argument excludes the
@@ -100,11 +103,17 @@ func (s *Shards) Close() {
 // Open creates a replica from an open log, and loads its producer state up to the log end offset.
 // It may block on the disk, so event loops must not call it. The new replica is not a leader.
 func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Replica, error) {
+	return s.OpenTrimmed(log, highWatermark, log.View().StartOffset(), cfg)
+}
+
+// OpenTrimmed is like Open, for a replica that may have deleted the records from sharedStart on for
+// local space.
+func (s *Shards) OpenTrimmed(log *seglog.Log, highWatermark, sharedStart int64, cfg *Config) (*Replica, error) {
 	r := &Replica{tp: log.TopicPartition(), topicID: log.TopicID()}
 	r.shard = s.shards[s.pick(r.tp)]
 	r.own.log, r.own.config, r.own.reportedEpoch = log, cfg, noEpoch
 	view := log.View()
-	r.own.leadStart = -1
+	r.own.leadStart, r.own.sharedStart = -1, min(sharedStart, view.StartOffset())
 	r.own.state.Open(view.StartOffset(), view.EndOffset(), view.LatestEpoch(), highWatermark)
 	r.own.state.SetDurability(cfg.Durability)
 	r.purges.open(log, cfg)

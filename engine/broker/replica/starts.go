@@ -28,7 +28,7 @@ func (s *shard) onDeleteRecords(r *Replica, offset int64, done func(int64, error
 		done(-1, fmt.Errorf("%w: cannot delete records before offset %d, the high watermark is %d", seglog.ErrOutOfRange, offset, hw))
 		return
 	}
-	offset = max(offset, o.state.Start())
+	offset = max(offset, o.sharedStart) // not the local start: the other replicas must reach the result
 	err := o.log.AdvanceStart(offset, func(err error) {
 		s.inbox.Post(message{kind: msgStartDurable, replica: r, offset: offset, err: err, deleted: done})
 	})
@@ -39,6 +39,7 @@ func (s *shard) onDeleteRecords(r *Replica, offset int64, done func(int64, error
 	// The log has already stopped serving the deleted records and dropped their leader epochs, so
 	// publish the new log start offset without waiting for its checkpoint.
 	o.state.StartMoved(offset)
+	o.shareStart(offset)
 	o.changed = true
 	s.check(r)
 }

@@ -21,6 +21,7 @@ type deletingTrio struct {
 	*trio
 	producers [4]idempotent
 	promised  int64 // everything before is deleted, as a client was told
+	justified int64 // retention or a client has deleted up to here
 	waiting   []*trioDeletion
 	deleted   int // DeleteRecords that were answered
 	removed   int // segments
@@ -122,6 +123,7 @@ func (c *deletingTrio) deleteRecords() {
 		return
 	}
 	to := v.Start + 1 + c.rng.Int64N(v.HighWatermark-v.Start)
+	c.justified = max(c.justified, to)
 	d := &trioDeletion{at: leader, to: to, told: map[int32]bool{}}
 	c.waiting = append(c.waiting, d)
 	hears := func(h *holder) func(error) {
@@ -148,7 +150,12 @@ func (c *deletingTrio) remove(h *holder) {
 		}
 	}
 	if c.rng.IntN(4) > 0 {
-		h.r.Retain(true, done)
+		h.r.Retain(true, func(removed seglog.Removed, err error) {
+			if removed.Segments > 0 {
+				c.justified = max(c.justified, removed.StartOffset)
+			}
+			done(removed, err)
+		})
 		return
 	}
 	v := h.r.View()
@@ -171,6 +178,11 @@ func (c *deletingTrio) step() {
 		c.trio.step()
 	}
 	c.answerDeletions()
+	for _, h := range c.boxes {
+		if shared := h.r.View().SharedStart(); shared > c.justified {
+			c.t.Fatalf("node %d would make its followers delete up to offset %d, and only %d is justified", h.id, shared, c.justified)
+		}
+	}
 }
 
 // start is from where on all three boxes have records.
@@ -224,16 +236,18 @@ func TestReplicasAgreeWhereRecordsAreDeleted(t *testing.T) {
 func (c *deletingTrio) check(seed uint64) {
 	c.t.Helper()
 	start := c.start()
-	leaderStart := c.boxes[c.leader].r.View().Start
+	leaderStart := c.boxes[c.leader].r.View().SharedStart()
 	for id, h := range c.boxes {
 		if s := h.r.View().Start; s < c.promised || s < leaderStart {
 			c.t.Fatalf("seed %d: node %d begins at %d, the leader at %d, and everything before %d is deleted", seed, id, s, leaderStart, c.promised)
 		}
 	}
 	first := c.from(c.boxes[1], start)
-	for id := int32(2); id <= 3; id++ {
-		if !bytes.Equal(first, c.from(c.boxes[id], start)) {
-			c.t.Fatalf("seed %d: node %d has other bytes than node 1 from %d on:\n%s\n%s", seed, id, start, listed(first), listed(c.from(c.boxes[id], start)))
+	for id := int32(1); id <= 3; id++ {
+		one, other := c.boxes[id], c.boxes[id%3+1]
+		common := max(one.r.View().Start, other.r.View().Start)
+		if a, b := c.from(one, common), c.from(other, common); !bytes.Equal(a, b) {
+			c.t.Fatalf("seed %d: node %d has other bytes than node %d from %d on:\n%s\n%s", seed, id, other.id, common, listed(a), listed(b))
 		}
 	}
 	at, seen := map[int64]string{}, map[string]int64{}

@@ -40,6 +40,7 @@ type trio struct {
 	registered                          map[int32]int64
 	brokerEpochs                        int64
 	vouched                             map[int32]int64 // by box: the most that it ever said
+	shared                              map[int32]int64 // by box: its shared start when it lost power, as package topics stores it
 
 	adjust func(*Config)        // the settings; nil leaves them
 	send   func(leader *holder) // replaces the plain producer, if set
@@ -64,7 +65,7 @@ func newTrio(t *testing.T, seed uint64) *trio { return newTrioWith(t, seed, nil)
 func newTrioWith(t *testing.T, seed uint64, adjust func(*Config)) *trio {
 	c := &trio{
 		t: t, rng: rand.New(rand.NewPCG(seed, 5)), sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0))),
-		boxes: map[int32]*holder{}, fs: map[int32]*vfs.Mem{}, registered: map[int32]int64{}, vouched: map[int32]int64{}, isr: []int32{1, 2, 3}, adjust: adjust,
+		boxes: map[int32]*holder{}, fs: map[int32]*vfs.Mem{}, registered: map[int32]int64{}, vouched: map[int32]int64{}, shared: map[int32]int64{}, isr: []int32{1, 2, 3}, adjust: adjust,
 	}
 	for id := int32(1); id <= 3; id++ {
 		c.fs[id] = vfs.NewMem()
@@ -105,6 +106,7 @@ func (c *trio) open(id int32) {
 	}
 	h.shards = NewShards(ShardsConfig{Count: 1, QueueMax: 1000, StageBytesMax: 2048, WaitersMax: 100, KeyIndex: tinyKeyIndex}, Deps{
 		Runtime: c.sched, LagMax: 200 * time.Millisecond,
+		CutOff: func(r *Replica, at Position, gap Gap) { r.SkipGap(at, gap, func(error) {}) },
 		Propose: func(_ *Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(bool)) {
 			if !h.failed {
 				done(c.alter(h, epoch, partitionEpoch, isr))
@@ -112,7 +114,7 @@ func (c *trio) open(id int32) {
 		},
 	})
 	hw, _ := dir.HighWatermark(tp)
-	if h.r, err = h.shards.Open(log, hw, cfg); err != nil {
+	if h.r, err = h.shards.OpenTrimmed(log, hw, c.shared[id], cfg); err != nil {
 		c.t.Fatal(err)
 	}
 	c.boxes[id] = h
@@ -168,7 +170,7 @@ func (c *trio) tell(h *holder) {
 // crash cuts a box's power.
 func (c *trio) crash(id int32) {
 	h := c.boxes[id]
-	h.failed = true
+	h.failed, c.shared[id] = true, h.r.own.sharedStart
 	c.fs[id].PowerOff()
 	c.fs[id] = c.fs[id].Crash(c.rng)
 	delete(c.boxes, id)
@@ -238,7 +240,7 @@ func (c *trio) fetch(h *holder) {
 	h.copying = true
 	req.Done = func(r *CopyRequest) {
 		h.copying = false
-		if r.Err != nil && !errors.Is(r.Err, partition.ErrFenced) && !h.failed {
+		if r.Err != nil && !errors.Is(r.Err, partition.ErrFenced) && !h.failed && (answer.Gap == Gap{} || !errors.Is(r.Err, partition.ErrOutdated)) {
 			c.t.Errorf("node %d copies: %v", h.id, r.Err)
 		}
 	}
@@ -343,7 +345,7 @@ func (c *trio) settle() {
 		}
 		leader := c.boxes[c.leader].r.View()
 		for _, h := range c.boxes {
-			if v := h.r.View(); v.End != leader.End || v.HighWatermark != leader.End || v.Start < leader.Start {
+			if v := h.r.View(); v.End != leader.End || v.HighWatermark != leader.End || v.Start < leader.SharedStart() {
 				return false
 			}
 		}

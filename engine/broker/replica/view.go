@@ -69,6 +69,7 @@ type View struct {
 	Keys *keyindex.Index
 
 	purges *purges
+	lacks  int64 // see SharedStart
 }
 
 // moved reports whether v differs from old in a way that is visible to consumers.
@@ -110,7 +111,7 @@ func (w *Waiter) shouldWake(v, old *View) bool {
 	if !w.follower {
 		return v.moved(old)
 	}
-	if v.End != old.End || v.Start != old.Start || v.LeaderEpoch != old.LeaderEpoch || v.Leader != old.Leader || v.Err != old.Err {
+	if v.End != old.End || v.SharedStart() != old.SharedStart() || v.LeaderEpoch != old.LeaderEpoch || v.Leader != old.Leader || v.Err != old.Err {
 		return true
 	}
 	if w.heard != nil && !w.over.Load() && v.moved(old) {

@@ -13,6 +13,8 @@ type Usage struct {
 	Total, Free uint64 // size and free space of the device
 	Logs        int64  // total size of the segments of open logs
 	Budget      int64  // the most that logs may use
+	// Capacity is the most that logs can use now: Budget, or less if other files take the space.
+	Capacity int64
 }
 
 // Trim is a request to delete a log's oldest segments, to keep the log directory within its disk
@@ -64,6 +66,8 @@ func (d *Dir) Usage() (Usage, error) {
 	for _, v := range d.views() {
 		out.Logs += v.Size()
 	}
+	_, going := d.pendingTrims()
+	out.Capacity = max(out.Logs-d.excess(out, going), 0)
 	return out, nil
 }
 

@@ -24,6 +24,7 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	log.DeleteOld, log.Compact = s.Delete, s.Compact
 	log.Retention = s.Retention
 	log.RetentionBytes = s.RetentionBytes
+	o.defaults.apply(t, &log)
 	log.RefuseWhenFull = s.RefuseWhenFull
 	log.Vital = t.Internal() // so that a full disk still accepts offset commits
 	log.TransactionState = t.Name == catalog.TransactionStateTopic

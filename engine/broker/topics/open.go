@@ -37,6 +37,7 @@ func (o *owner) openNext() {
 		o.held++
 		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, recreate: p.recreate}
 		work.outdated = o.takeOutdated(p)
+		o.trimming.prepareOpen(p, &work)
 		work.reports, work.stop = o.reports, o.repairs.stop
 		work.log = p.logConfig()
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
@@ -86,6 +87,8 @@ type opening struct {
 	// is set only if the replica is in the ISR or ELR.
 	others []*seglog.Dir
 
+	sharedStart int64 // see replica.View.SharedStart
+
 	log       seglog.Config
 	countedOn bool   // the replica is in the ISR or ELR, and Config.Repair is set
 	damaged   string // result: the path of a segment whose repair did not finish, if any
@@ -109,7 +112,7 @@ func (w *opening) run() (*replica.Replica, error) {
 		w.reports.setLosses(w.tp, losses)
 	}
 	hw, _ := w.dir.HighWatermark(w.tp)
-	r, err := w.shards.Open(log, hw, w.config)
+	r, err := w.shards.OpenTrimmed(log, hw, w.sharedStart, w.config)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

@@ -153,6 +153,8 @@ type owner struct {
 	compacted      compactMetrics
 	repairs        repairs
 	holding        holding
+	trimming       trimming
+	defaults       retentionDefaults
 	reports        *reports
 	journalLosses  []*journalLoss
 
@@ -173,6 +175,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
 	o.reports.dirs, o.journalLosses = deps.Dirs, findJournalLosses(deps.Dirs, o.reports)
 	o.holding.owner, t.holds.node = o, cfg.BrokerID
+	o.trimming.owner = o
 	m := deps.Observer.Metrics
 	o.removedBytes = m.Counter("cairn_log_removed_bytes_total")
 	for _, dir := range deps.Dirs {
@@ -246,6 +249,9 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	o.notifyDropped()
 	o.notifyLeaderWaiters()
 	wake := o.timers()
+	if at := o.trimming.step(catalogMoved); at > 0 && at < wake {
+		wake = at
+	}
 	o.holding.startDue()
 	if retryAt > 0 && retryAt < wake {
 		return retryAt
@@ -329,6 +335,9 @@ func (o *owner) follow() {
 	after := o.deps.Catalog.Current()
 	before := o.applied
 	o.applied = after
+	if o.defaults.observe(after, o.now.Mono) {
+		o.reconfigure()
+	}
 	catalog.Diff(before, after, func(was, is *catalog.Topic) {
 		if was != nil && (is == nil || is.Deleting || is.ID != was.ID) {
 			o.dropTopic(was)

@@ -16,7 +16,7 @@ const sweepFilesMax = 256
 func (o *owner) retain() {
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	for _, p := range o.sorted() {
-		if p.phase == phaseOpen {
+		if p.phase == phaseOpen && !o.defaults.postpones(p, o.now.Mono) {
 			o.holding.retain(p, good)
 		}
 	}
@@ -28,7 +28,7 @@ func (o *owner) retain() {
 
 // budget deletes the oldest segments in log directories that exceed their disk budget, the space
 // that their logs may use. Segments with unsent records go last. Every deletion is counted in a
-// metric; the warning is rate-limited.
+// metric, and reported to the cluster (trimming.go); the warning is rate-limited.
 func (o *owner) budget() {
 	for _, dir := range o.deps.Dirs {
 		if dir.Failed() != nil {
@@ -45,6 +45,11 @@ func (o *owner) budget() {
 				trim.Over()
 				continue
 			}
+			finished, ok := o.trimming.admit(p)
+			if !ok {
+				trim.Over()
+				continue
+			}
 			// Another warning uses the same rate limiter, with the plain topic name as its key.
 			// Topic names contain no slash, so the two keys cannot collide.
 			if count, due := o.backdated.Due("budget/"+p.tp.Topic, o.now.Mono); due {
@@ -56,6 +61,7 @@ func (o *owner) budget() {
 			o.holding.trim(p, trim.Before, func(r seglog.Removed, err error) {
 				trim.Over()
 				removed(r, err)
+				finished()
 			})
 		}
 	}

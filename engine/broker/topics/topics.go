@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/feature"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
@@ -78,6 +79,14 @@ type Deps struct {
 	// is called outside the Topics goroutine. It returns the errors of logrepair.Peer. It may be
 	// nil if there are no other brokers.
 	ReadIntact func(broker int32, topic catalog.UUID, partition int32, offset int64) (seglog.Intact, error)
+	// Tree stores which replicas delete records for local space. If it is nil, only partitions with a
+	// single replica do that.
+	Tree catalog.Tree
+	// LogSizes requests the sizes of another broker's logs, in bytes. It calls done once, on any
+	// goroutine. Features returns what the nodes support. Both may be nil if there are no other
+	// brokers.
+	LogSizes func(broker int32, done func(map[catalog.PartitionID]int64, error))
+	Features func() feature.Nodes
 	// Care throttles background work under resource pressure. It may be nil.
 	Care *Care
 	// Opened is called once, when every partition assigned to this node at Start is open or
@@ -113,6 +122,8 @@ type Topics struct {
 	reports *reports
 	holding *holding // only to post to it
 	log     *slog.Logger
+	// trimming is only for posting to it.
+	trimming *trimming
 
 	closing sync.Once
 	result  error // the result of Close
@@ -187,6 +198,7 @@ func New(cfg Config, deps Deps) *Topics {
 	o := newOwner(cfg, deps, &t.table)
 	t.inbox = mailbox.New[message](deps.Runtime, "topics", 1<<16, o)
 	o.inbox, t.reports, t.holding, t.log = t.inbox, o.reports, &o.holding, deps.Observer.Log
+	t.trimming = &o.trimming
 	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) { t.inbox.Post(message{kind: msgCatalog}) })
 	return t
 }

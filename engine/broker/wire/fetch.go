@@ -29,6 +29,8 @@ type FetchPartition struct {
 	// Purges tells a follower which tombstones and markers compaction has removed. It is a tagged
 	// field specific to cairn (FetchPurgesTag).
 	Purges *FetchPurges
+	// Gap tells a follower which offsets the leader has deleted for local space (FetchGapTag).
+	Gap *FetchGap
 }
 
 // FetchPurgesTag is the tag of the per-partition field in which a leader sends FetchPurges to a
@@ -164,7 +166,7 @@ func (e *FetchEncoder) aborted(list []FetchAborted) {
 
 func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 	n := byte(0)
-	for _, is := range [...]bool{p.Diverging != nil, p.CurrentLeader != nil, p.SnapshotID != nil, p.Purges != nil} {
+	for _, is := range [...]bool{p.Diverging != nil, p.CurrentLeader != nil, p.SnapshotID != nil, p.Purges != nil, p.Gap != nil} {
 		if is {
 			n++
 		}
@@ -192,6 +194,11 @@ func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 		e.buf = append(binary.AppendUvarint(e.buf, FetchPurgesTag), 8+8)
 		e.int64(x.End)
 		e.int64(x.Generation)
+	}
+	if x := p.Gap; x != nil {
+		e.buf = append(binary.AppendUvarint(e.buf, FetchGapTag), 8+8)
+		e.int64(x.From)
+		e.int64(x.To)
 	}
 }
 

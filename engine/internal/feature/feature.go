@@ -27,6 +27,9 @@ var (
 	MQTT           = add(entry{record: "mqtt", broker: "cairn.mqtt"})
 	Schemas        = add(entry{record: "schemas", broker: "cairn.schemas"})
 	Fleet          = add(entry{record: "mqtt", broker: "cairn.mqtt", rollbackSafe: true})
+
+	// LocalTrims means that the controller acts on catalog.Trims.
+	LocalTrims = define("local-trims")
 )
 
 // Feature is a format or a protocol that older releases do not support.

@@ -45,6 +45,7 @@ var nodeRows = []row{
 	{ID: "moveAppliance", Path: "/appliance/disks/move", Body: fields{"purpose": "data", "disk": "sda"}, Want: forAdmins(404)},
 	{ID: "setApplianceTime", Path: "/appliance/time", Body: fields{"time_ms": 1}, Want: forAdmins(404)},
 	{ID: "getRebalance", Path: "/rebalance", Want: forViewers},
+	{ID: "acknowledgeTrims", Path: "/trims/acknowledge", Want: forAdmins(204)},
 	{ID: "setRebalance", Path: "/rebalance", Body: fields{"paused": false}, Want: forAdmins(204)},
 	{ID: "inviteNodes", Path: "/cluster/invitation", Body: fields{"address": 1}, Want: forAdmins(400)},
 	{ID: "joinCluster", Path: "/cluster/join", Body: fields{"address": "127.0.0.1:1", "secret": "invalid"}, Want: forAdmins(400)},

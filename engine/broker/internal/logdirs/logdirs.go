@@ -57,6 +57,7 @@ type Deps struct {
 type Set struct {
 	// UsedTenths is the disk usage of the logs, from 0 to 10, as reported to the cluster.
 	UsedTenths atomic.Int32
+	capacity   steadyCapacity
 
 	cfg         Config
 	deps        Deps

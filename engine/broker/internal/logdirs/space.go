@@ -18,15 +18,19 @@ const (
 	spaceHysteresis = 0.8
 )
 
-// MeasureSpace measures the disk usage of the log directories, and stores it in UsedTenths.
+// MeasureSpace measures the disk usage of the log directories, and updates UsedTenths and
+// Capacity.
 func (set *Set) MeasureSpace() {
 	var logs, available float64
+	var capacity int64
 	for _, dir := range set.Opened() {
 		if u, err := dir.Usage(); err == nil {
 			logs += float64(u.Logs)
+			capacity += u.Capacity
 			available += min(float64(u.Free), max(float64(u.Budget-u.Logs), 0))
 		}
 	}
+	set.capacity.observe(capacity)
 	used := 10.0
 	if available > 0 {
 		used = 10 * logs / (logs + available)

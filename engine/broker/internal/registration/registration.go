@@ -77,6 +77,7 @@ func (reg *Registration) Register() {
 		Endpoints: reg.deps.Endpoints(), Features: reg.deps.Features(),
 		LogDirs: reg.deps.Dirs.Report(), UsedTenths: int(reg.deps.Dirs.UsedTenths.Load()), Offline: reg.offlineNow(), Shortage: reg.deps.Shortage(),
 	}
+	broker.Capacity, broker.Retention = reg.deps.Dirs.Capacity(), new(reg.deps.Catalog.Current().OwnRetention())
 	reg.Write(broker.Registration(), func(err error) {
 		if errors.Is(err, catalog.ErrClosed) {
 			return

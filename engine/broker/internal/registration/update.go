@@ -30,6 +30,9 @@ func (reg *Registration) outdated(r *catalog.Broker) bool {
 	if r == nil || r.Incarnation != reg.cfg.Incarnation {
 		return false
 	}
+	if r.Capacity != reg.deps.Dirs.Capacity() || r.Retention == nil || *r.Retention != reg.deps.Catalog.Current().OwnRetention() {
+		return true
+	}
 	return !maps.Equal(r.Features, reg.deps.Features()) || r.Shortage != reg.deps.Shortage() || r.UsedTenths != int(reg.deps.Dirs.UsedTenths.Load()) ||
 		!maps.EqualFunc(r.Offline, reg.offlineNow(), slices.Equal[[]int32]) || reg.deps.Dirs.Differs(r)
 }
@@ -49,6 +52,7 @@ func (reg *Registration) Update() {
 	changed := *r
 	changed.LogDirs, changed.UsedTenths, changed.Offline = reg.deps.Dirs.Report(), int(reg.deps.Dirs.UsedTenths.Load()), reg.offlineNow()
 	changed.Features, changed.Shortage = reg.deps.Features(), reg.deps.Shortage()
+	changed.Capacity, changed.Retention = reg.deps.Dirs.Capacity(), new(reg.deps.Catalog.Current().OwnRetention())
 	znode := changed.Registration()
 	_, version, ok := reg.deps.Tree.Read(znode.Path)
 	if !ok {

@@ -40,6 +40,7 @@ func (n *routes) add(t *api.Table) {
 	n.addClientRoutes(t)
 	n.addMemberRoutes(t)
 	n.addRebalanceRoutes(t)
+	n.addTrimRoutes(t)
 	n.addUserRoutes(t)
 }
 

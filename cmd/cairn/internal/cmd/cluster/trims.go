@@ -1,0 +1,28 @@
+package cluster
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+)
+
+func clusterAcknowledgeTrims() *cobra.Command {
+	area := cli.APIArea{Feature: "reports of early deletions", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax}
+	return &cobra.Command{
+		Use: "acknowledge-trims", Short: "Clear the findings about records that nodes have deleted early for lack of disk space",
+		Args: cobra.NoArgs, Example: "  cairn cluster acknowledge-trims",
+		RunE: func(c *cobra.Command, _ []string) error {
+			at, err := cli.ConsoleOf(c)
+			if err != nil {
+				return err
+			}
+			if err := area.Call(c.Context(), at, http.MethodPost, "/trims/acknowledge", nil, nil); err != nil {
+				return err
+			}
+			return cli.NewPrinter(c).Result("the early deletions of all nodes are acknowledged", map[string]any{"ok": true})
+		},
+	}
+}

@@ -1,0 +1,55 @@
+package catalog
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+// Retention holds a broker's defaults for the topic settings that delete records by age or size. They
+// come from the broker's own configuration, so brokers may disagree.
+type Retention struct {
+	// Ms and Bytes are retention.ms and retention.bytes. -1 means no limit.
+	Ms    int64 `json:"ms"`
+	Bytes int64 `json:"bytes"`
+	// Keep is true if cleanup.policy lacks delete.
+	Keep bool `json:"keep,omitempty"`
+}
+
+// OwnRetention returns this broker's defaults.
+func (s *Snapshot) OwnRetention() Retention {
+	t := s.Settings.Topic(nil)
+	r := Retention{Ms: -1, Bytes: max(t.RetentionBytes, -1), Keep: !t.Delete}
+	if t.Retention >= 0 {
+		r.Ms = t.Retention.Milliseconds()
+	}
+	return r
+}
+
+// Age returns Ms as a duration. It is negative if there is no limit.
+func (r Retention) Age() time.Duration {
+	return time.Duration(min(r.Ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
+
+// Agreed returns the defaults that a broker with the defaults r applies, given those of the other
+// brokers. It deletes only what both it and a majority of all brokers would delete, so that one node's
+// configuration cannot empty the replicas on the others.
+func (r Retention) Agreed(others []Retention) Retention {
+	all := append(slices.Clip(others), r)
+	agreed := func(limit func(Retention) int64) int64 {
+		// As an unsigned number, -1 is the highest limit.
+		slices.SortFunc(all, func(a, b Retention) int { return cmp.Compare(uint64(limit(a)), uint64(limit(b))) })
+		return int64(max(uint64(limit(r)), uint64(limit(all[len(all)/2]))))
+	}
+	keeping := 0
+	for _, one := range all {
+		if one.Keep {
+			keeping++
+		}
+	}
+	return Retention{
+		Ms: agreed(func(one Retention) int64 { return one.Ms }), Bytes: agreed(func(one Retention) int64 { return one.Bytes }),
+		Keep: r.Keep || 2*keeping >= len(all),
+	}
+}

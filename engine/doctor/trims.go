@@ -1,0 +1,104 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/plural"
+)
+
+const (
+	// For lack of disk space, records were deleted from all replicas before their retention expired.
+	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
+	codeRecordsDeletedEarly Code = "records-deleted-early"
+	// For lack of disk space, a node has deleted its copy of records that other replicas keep.
+	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
+	codeReplicaTrimmed Code = "replica-trimmed"
+	// Replicas lack old records that they deleted for disk space. They are copied again once there is
+	// enough space.
+	codeReplicasIncomplete Code = "replicas-incomplete"
+	// A node has set a log aside, because its leader had deleted the records that follow for disk space.
+	codeTrimmedLogKept Code = "trimmed-log-kept"
+	// A node's log directory is full, so its replicas accept no records.
+	codeLogDirectoryFull Code = "log-directory-full"
+	// A node's default retention is shorter than that of most nodes, and is not applied.
+	codeRetentionDiffers Code = "retention-differs"
+)
+
+const acknowledgeTrims = "run `cairn cluster acknowledge-trims`"
+
+// trims reports the nodes that are short of space for logs, and what that has cost. The facts are in
+// the cluster metadata, so every node reports them, also about offline nodes.
+func (d *diagnosis) trims(s *catalog.Snapshot, now time.Time) {
+	for t := range s.AllTrims() {
+		d.earlyDeletions(t.Broker, t.Deleted.At(now))
+		var lacking []string
+		for topic := range s.Topics() {
+			for _, p := range topic.Partitions {
+				if entry := t.Replicas[p.ID()]; p.Holds(t.Broker) && lacksWhatOthersKeep(s, p, t.Broker, entry) {
+					lacking = append(lacking, fmt.Sprintf("%s-%d", topic.Name, p.Index))
+				}
+			}
+		}
+		if len(lacking) > 0 {
+			d.addf(Note, codeReplicasIncomplete, about(t.Broker),
+				"node %d lacks old records of %s, and copies them again once its disk has space for them: %s",
+				t.Broker, plural.Count(len(lacking), "partition"), abbreviate(lacking))
+		}
+	}
+	for b := range s.Brokers() {
+		for _, dir := range b.LogDirs {
+			if dir.Full && !dir.Failed {
+				d.addf(Bad, codeLogDirectoryFull, about(b.ID, "directory", dir.Path),
+					"node %d has no space in its log directory %s, so its replicas accept no records: free some space on that disk", b.ID, dir.Path)
+			}
+		}
+	}
+	d.retentionDefaults(s)
+}
+
+func lacksWhatOthersKeep(s *catalog.Snapshot, p *catalog.Partition, broker int32, entry catalog.Trimmed) bool {
+	for _, other := range p.Replicas {
+		if entry.From < entry.To && s.Fuller(p, other, broker) {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *diagnosis) earlyDeletions(node int32, deleted catalog.EarlyDeletions) {
+	topics, when := strings.Join(deleted.Topics, ", "), time.UnixMilli(deleted.LastMs).UTC().Format("2006-01-02 15:04 UTC")
+	switch {
+	case deleted.Lost > 0:
+		d.found = append(d.found, Finding{Grade: Bad, Code: codeRecordsDeletedEarly, Subject: about(node), Effect: "dropped", Records: deleted.Lost, Text: fmt.Sprintf(
+			"node %d was short of disk space and has deleted up to %s early that no other replica has (last at %s; topics %s): add space or shorten the retention, then %s",
+			node, plural.Count(deleted.Lost, "record"), when, topics, acknowledgeTrims)})
+	case deleted.Offsets > 0:
+		d.addf(Bad, codeReplicaTrimmed, about(node),
+			"node %d was short of disk space and has deleted its copy of up to %s early, which other replicas keep (last at %s; topics %s): free some space on its disk, then %s",
+			node, plural.Count(deleted.Offsets, "record"), when, topics, acknowledgeTrims)
+	}
+	if len(deleted.Kept) > 0 {
+		d.addf(Bad, codeTrimmedLogKept, about(node),
+			"node %d has set aside records that clients can no longer read, because the leader had deleted the records after them for disk space: read them with `cairn dump`, delete %s, then %s",
+			node, strings.Join(deleted.Kept, ", "), acknowledgeTrims)
+	}
+}
+
+// retentionDefaults reports the nodes whose own retention settings are overruled by the others'.
+func (d *diagnosis) retentionDefaults(s *catalog.Snapshot) {
+	for b := range s.Brokers() {
+		var others []catalog.Retention
+		for other := range s.Brokers() {
+			if other != b && other.Retention != nil {
+				others = append(others, *other.Retention)
+			}
+		}
+		if b.Retention != nil && b.Retention.Agreed(others) != *b.Retention {
+			d.addf(Note, codeRetentionDiffers, about(b.ID),
+				"node %d would delete records sooner than the other nodes, so it applies their defaults instead: give log.retention.* and log.cleanup.policy the same values on all nodes", b.ID)
+		}
+	}
+}
