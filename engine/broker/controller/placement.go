@@ -66,8 +66,10 @@ func (l *load) add(replicas []int32, by int) {
 type site struct {
 	id        int32
 	rack      string
-	rotation  int // the broker's position in this topic's round-robin order, which breaks ties
-	freeSpace int // free space for logs, on a scale from 1 to 11
+	rotation  int   // the broker's position in this topic's round-robin order, which breaks ties
+	freeSpace int   // free space for logs, on a scale from 1 to 11
+	capacity  int64 // catalog.Broker.Capacity
+	weight    int64 // see assignWeights
 
 	load                          brokerLoad
 	topicReplicas, topicPreferred int // replicas and preferred leaderships of the topic being placed
@@ -80,7 +82,7 @@ func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*sit
 	f.load.follow(s)
 	var good, all []*site
 	for b := range s.Brokers() {
-		at := &site{id: b.ID, rack: b.Rack, freeSpace: 11 - b.UsedTenths, load: f.load.brokers[b.ID]}
+		at := &site{id: b.ID, rack: b.Rack, freeSpace: 11 - b.UsedTenths, capacity: b.Capacity, weight: weightMax, load: f.load.brokers[b.ID]}
 		all = append(all, at)
 		if !f.leaving.has(s, b.ID) && !s.Draining(b.ID) && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d catalog.LogDir) bool { return !d.Failed })) {
 			good = append(good, at)
@@ -88,6 +90,9 @@ func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*sit
 	}
 	if len(good) >= factor {
 		all = good
+	}
+	if len(all) > factor { // otherwise every broker gets every partition, and only leaders are chosen
+		assignWeights(all)
 	}
 	if n := len(all); n > 0 {
 		start := int(binary.BigEndian.Uint32(topic[:4]) % uint32(n))
@@ -104,8 +109,9 @@ func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*sit
 //     the fewest overall.
 //   - Followers go to racks that have no replica of the partition yet. Within those racks, they go
 //     to the broker with the fewest replicas of this topic, and then the fewest overall.
-//   - The overall counts are weighted by free space, so a broker with a half-full disk gets half as
-//     many replicas as one with an empty disk.
+//   - All counts are weighted by the disks' capacities (capacity.go). The overall counts are also
+//     weighted by free space, so a broker with a half-full disk gets half as many replicas as one
+//     with an empty disk of the same size.
 //   - Ties are broken round-robin, starting at a broker that the topic id determines. After each
 //     pass through the brokers, the followers are shifted by one more position, so that a failed
 //     broker's leaderships spread over many others.
@@ -137,7 +143,7 @@ func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions,
 	for i := range replicas {
 		rotation := first + i
 		leader := slices.MinFunc(all, func(a, b *site) int {
-			return cmp.Or(cmp.Compare(a.topicPreferred, b.topicPreferred), compareShares(a, b, a.load.leaders, b.load.leaders),
+			return cmp.Or(compareCounts(a, b, a.topicPreferred, b.topicPreferred), compareShares(a, b, a.load.leaders, b.load.leaders),
 				compareShares(a, b, a.load.replicas, b.load.replicas), cmp.Compare(a.after(rotation, n), b.after(rotation, n)))
 		})
 		chosen := []*site{leader}
@@ -154,10 +160,10 @@ func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions,
 	return replicas, nil
 }
 
-// compareShares compares the loads of brokers a and b, relative to their free space, if each took
-// one more replica or leadership. hasA and hasB are their current counts.
+// compareShares compares the loads of brokers a and b, relative to their weights and free space, if
+// each took one more replica or leadership. hasA and hasB are their current counts.
 func compareShares(a, b *site, hasA, hasB int) int {
-	return cmp.Compare((hasA+1)*b.freeSpace, (hasB+1)*a.freeSpace)
+	return compareCounts(a, b, (hasA+1)*b.freeSpace, (hasB+1)*a.freeSpace)
 }
 
 // after returns how many steps this broker comes after the given position in the round-robin order
@@ -197,7 +203,7 @@ func nextSite(all, has []*site, rotation int) (best *site) {
 			continue
 		}
 		rack := inRack(at.rack)
-		if best == nil || cmp.Or(cmp.Compare(rack, bestRack), cmp.Compare(at.topicReplicas, best.topicReplicas),
+		if best == nil || cmp.Or(cmp.Compare(rack, bestRack), compareCounts(at, best, at.topicReplicas, best.topicReplicas),
 			compareShares(at, best, at.load.replicas, best.load.replicas), cmp.Compare(at.after(rotation, len(all)), best.after(rotation, len(all)))) < 0 {
 			best, bestRack = at, rack
 		}

@@ -13,8 +13,8 @@ import (
 //
 //  1. Move a replica out of a rack that has at least two more replicas of its partition than
 //     another rack.
-//  2. Move a replica from a broker with more replicas to one with fewer, unless that worsens the
-//     partition's rack balance or the target has too little free space.
+//  2. Move a replica from a broker with more replicas for its disk's capacity to one with fewer,
+//     unless that worsens the partition's rack balance or the target has too little free space.
 //  3. Move a partition's preferred leadership from a broker with more leaderships to one with
 //     fewer.
 //
@@ -22,9 +22,10 @@ import (
 // partitions.
 //
 // No replica moves back and forth, even if disk usage changes meanwhile. To see why, take three
-// sums of squares: of each partition's replicas per rack, of the replicas per broker, and of the
-// leaderships per broker. A move of kind 1, 2 or 3 reduces the sum with that number and never
-// increases an earlier sum, so the process terminates.
+// sums of squares: of each partition's replicas per rack, of the replicas per broker (each square
+// divided by the broker's weight, see capacity.go), and of the leaderships per broker. A move of kind
+// 1, 2 or 3 reduces the sum with that number and never increases an earlier sum, so the process
+// terminates.
 type spread struct {
 	at         []*spreadBroker
 	partitions []*spreadPartition
@@ -34,9 +35,10 @@ type spread struct {
 
 // spreadBroker is a broker with its load, including the planned moves.
 type spreadBroker struct {
-	id        int32
-	rack      int // index of the rack, in order of first appearance
-	freeSpace int // free space for logs, on a scale from 1 to 11
+	id               int32
+	rack             int   // index of the rack, in order of first appearance
+	freeSpace        int   // free space for logs, on a scale from 1 to 11
+	capacity, weight int64 // as in site
 	brokerLoad
 }
 
@@ -61,7 +63,7 @@ func newSpread(s *catalog.Snapshot, f *facts) *spread {
 		if rack < 0 {
 			rack, racks = len(racks), append(racks, at.rack)
 		}
-		v.at = append(v.at, &spreadBroker{id: at.id, rack: rack, freeSpace: at.freeSpace, brokerLoad: at.load})
+		v.at = append(v.at, &spreadBroker{id: at.id, rack: rack, freeSpace: at.freeSpace, capacity: at.capacity, weight: at.weight, brokerLoad: at.load})
 	}
 	v.in = make([]int, len(racks))
 	if f.bytes == nil && !v.uneven(s) {
@@ -89,7 +91,7 @@ func newSpread(s *catalog.Snapshot, f *facts) *spread {
 func (v *spread) uneven(s *catalog.Snapshot) bool {
 	for _, a := range v.at {
 		for _, b := range v.at {
-			if outweighs(a.replicas, b.replicas) || outweighs(a.leaders, b.leaders) {
+			if outweighs(a.replicas, b.replicas) || outweighs(a.leaders, b.leaders) || b.relieves(a) {
 				return true
 			}
 		}
@@ -167,17 +169,17 @@ func (v *spread) apart(p *spreadPartition, offer func(int, []int32)) {
 // level proposes, through the offer callback, moves of one of the partition's replicas to a broker
 // with fewer replicas overall. The moves are scored by, in this order:
 //
-//  1. the difference between the two brokers' replica counts;
+//  1. the difference between the two brokers' replica counts, relative to their weights;
 //  2. the same difference for this topic alone;
 //  3. moving the preferred leader if the source broker has more leaderships than the target, and a
 //     follower otherwise.
 func (v *spread) level(p *spreadPartition, offer func(int, []int32)) {
 	v.crowded(p.replicas)
 	v.moves(p, func(i int, a, b *spreadBroker) {
-		if !b.fits(a, b.replicas, a.replicas) || v.crowds(a, b) {
+		if !b.relieves(a) || v.crowds(a, b) {
 			return
 		}
-		gain := (a.replicas-b.replicas)<<20 + (p.skew[a.id]-p.skew[b.id]+1<<10)<<2
+		gain := surplus(a, b)<<20 + (p.skew[a.id]-p.skew[b.id]+1<<10)<<2
 		if (i == 0) == (a.leaders > b.leaders) {
 			gain++
 		}

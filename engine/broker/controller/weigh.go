@@ -9,15 +9,17 @@ import (
 
 // Brokers with the same number of replicas can hold very different amounts of data. So when the
 // controller has no other reassignments to make, it periodically asks the brokers for their
-// partition sizes. A broker with much more data than another then swaps a large partition for a
-// small one, which keeps the replica counts balanced.
+// partition sizes. A broker with much more data for its capacity than another then swaps a large
+// partition for a small one, which keeps the replica counts balanced.
 
 const (
 	// weighInterval is the interval between requests for the partition sizes.
-	weighInterval = 30 * time.Minute
+	// weighIntervalUneven replaces it while one disk is much fuller than another.
+	weighInterval       = 30 * time.Minute
+	weighIntervalUneven = time.Minute
 	// exchangeBytesMin is the minimum difference in stored bytes between two brokers that justifies
 	// swapping partitions between them. The difference must also be at least a fifth of the fuller
-	// broker's data.
+	// broker's data. On a small disk, a fifth of its capacity is enough (spreadBroker.gapMin).
 	exchangeBytesMin = 1 << 30
 )
 
@@ -29,12 +31,16 @@ type weighing struct {
 
 // weigh requests the partition sizes from all brokers, if weighInterval has passed.
 func (o *owner) weigh(s *catalog.Snapshot) {
-	if o.now < o.weighAt {
-		o.healLater(o.weighAt - o.now)
+	early := time.Duration(0)
+	if unevenlyFull(s) {
+		early = weighInterval - weighIntervalUneven
+	}
+	if due := o.weighAt - early; o.now < due {
+		o.healLater(due - o.now)
 		return
 	}
 	o.weighAt = o.now + weighInterval
-	o.healLater(weighInterval)
+	o.healLater(weighInterval - early)
 	o.weighing = weighing{s.BrokerCount(), map[int32]map[replicaKey]int64{}}
 	for b := range s.Brokers() {
 		id, generation, post := b.ID, o.generation, o.post
@@ -42,6 +48,15 @@ func (o *owner) weigh(s *catalog.Snapshot) {
 			post(message{kind: weighed, generation: generation, broker: id, logs: logs, err: err})
 		})
 	}
+}
+
+// unevenlyFull reports whether one broker is running out of space while another has plenty.
+func unevenlyFull(s *catalog.Snapshot) bool {
+	least, most := 10, 0
+	for b := range s.Brokers() {
+		least, most = min(least, b.UsedTenths), max(most, b.UsedTenths)
+	}
+	return most >= 7 && most-least >= 3
 }
 
 // weighed stores one broker's partition sizes. The sizes are used only if every broker responds;
@@ -82,8 +97,8 @@ func (v *spread) exchange() *exchange {
 	}
 	for _, a := range v.at {
 		for _, b := range v.at {
-			gap := total[a.id] - total[b.id]
-			if gap < max(exchangeBytesMin, total[a.id]/5) || b.freeSpace < a.freeSpace {
+			gap := bytesGap(a, b, total[a.id], total[b.id])
+			if gap < a.gapMin(total[a.id]) || b.freeSpace < a.freeSpace {
 				continue
 			}
 			if x := v.between(a, b, gap); x != nil {
