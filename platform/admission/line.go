@@ -20,6 +20,10 @@ const (
 	stallTimeoutMax     = 30 * time.Second
 	// reserveMax is the highest number of logins in progress beyond line.startedMax.
 	reserveMax = 32
+	// A listener has slow clients if slowLoginsMin logins of at least slowLogin have succeeded within
+	// its stall timeout.
+	slowLogin     = 500 * time.Millisecond
+	slowLoginsMin = 8
 )
 
 // line holds the logins of one listener.
@@ -31,6 +35,7 @@ type line struct {
 	// stallTimeout is the time after which a login in the newer half of started counts as stalled. Slow
 	// logins that succeed raise it, and evictions lower it.
 	stallTimeout time.Duration
+	slowAt       []time.Duration // when the last slow logins succeeded; at most slowLoginsMin
 	throttle     throttle
 }
 
@@ -109,27 +114,46 @@ func (l *line) spaceAt(now time.Duration) time.Duration {
 //
 // A slow client cannot be told from one that will never continue. So the older half of the logins in
 // progress keeps its space for stallTimeoutMax, which lets slow clients finish. The newer half keeps it
-// for l.stallTimeout, so that stalled peers cannot lock the others out.
+// for l.stallTimeout, so that stalled peers cannot lock the others out, but no longer than
+// until floodedAt.
 func (l *line) nextEviction(now time.Duration) (stalled *entry, at time.Duration) {
 	if len(l.started) < l.startedMax {
 		return nil, never
 	}
 	at = never
-	consider := func(list []*entry, stallTimeout time.Duration) {
+	consider := func(list []*entry, stallTimeout, latest time.Duration) {
 		for _, e := range list {
 			if e.queued { // the delay is the node's own
 				continue
 			}
-			if e.startedAt+stallTimeout < at {
-				stalled, at = e, e.startedAt+stallTimeout
+			if due := min(e.startedAt+stallTimeout, latest); due < at {
+				stalled, at = e, due
 			}
 			return
 		}
 	}
-	if consider(l.started, stallTimeoutMax); at > now {
-		consider(l.started[l.startedMax/2:], l.stallTimeout)
+	consider(l.started, stallTimeoutMax, never)
+	if at > now {
+		consider(l.started[l.startedMax/2:], l.stallTimeout, l.floodedAt())
 	}
 	return stalled, at
+}
+
+// floodedAt returns the time from which a full line counts as flooded with stalled peers: a quarter of
+// its logins are then close to the stall timeout, and hardly any slow login has succeeded lately.
+//
+// Waiting for each newer login to reach the timeout as well would admit almost no client for that
+// long, when a flood begins and again after each slow client that raises the timeout.
+func (l *line) floodedAt() time.Duration {
+	e := l.started[l.startedMax/4]
+	if e.queued {
+		return never
+	}
+	at := e.startedAt + l.stallTimeout*3/4
+	if len(l.slowAt) == slowLoginsMin {
+		at = max(at, l.slowAt[0]+l.stallTimeout)
+	}
+	return at
 }
 
 func (l *line) start(e *entry, now time.Duration) {
@@ -151,6 +175,9 @@ func (l *line) succeed(e *entry, now time.Duration) {
 	if e.stage == inProgress {
 		step := max(l.stallTimeout*5/4, stallTimeoutInitial) // one slow client says little about the others
 		l.stallTimeout = max(l.stallTimeout, min(2*(now-e.startedAt), step, stallTimeoutMax))
+		if now-e.startedAt >= slowLogin {
+			l.slowAt = append(l.slowAt[max(len(l.slowAt)+1-slowLoginsMin, 0):], now)
+		}
 		l.reset(e)
 		e.stage = authenticated
 	}
