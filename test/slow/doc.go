@@ -1,5 +1,5 @@
 // Package slow checks that real nodes keep serving on slow or hung hardware: with a frozen disk, a
-// small share of a core, a memory limit or few file descriptors.
+// small share of a core, a memory limit, few file descriptors or a link that drops packets.
 //
 // The suite is behind the build tag slow, and needs root, loop devices and cgroups:
 //

@@ -13,5 +13,5 @@ const baseline = "3a362fa"
 
 func TestMain(m *testing.M) {
 	harness.NeedRelease(baseline)
-	harness.MainIsolated(m)
+	harness.MainIsolated(m, harness.Tool{Command: "nft", Package: "nftables"}, harness.Tool{Command: "setpriv", Package: "util-linux"})
 }
