@@ -416,6 +416,16 @@
 // offset until the leader's log start offset is durable on its own disk. A node that was offline
 // reports no durable offset until its leader has responded to it under its new registration.
 //
+// # Deleting records for local space
+//
+//  1. The disk budget selects the oldest segments (topics/retain.go:budget).
+//  2. The node lists their replicas in the tree (topics/trimming.go:admit), and the controller elects
+//     fuller replicas (controller/trimmed.go:fullest).
+//  3. The replicas delete the segments. As leaders, they keep telling their followers the earlier
+//     start offset (replica/trimmed.go:SharedStart).
+//  4. The node counts the deletions in the list (topics/trimreport.go:report), which doctor reads.
+//  5. When there is space, the replicas are copied again (topics/refill.go:stepRefills).
+//
 // # Compacting a log
 //
 //  1. Shortly after a write, package topics scans the compacted logs of a directory, and picks the
@@ -590,6 +600,7 @@
 //	span            a byte range of a segment file, which stays readable until it is released
 //	term            raft's epoch
 //	tombstone       a record with a null value, which deletes its key
+//	trimmed         of a replica: it has deleted records early, for local space
 //	view            the immutable state that an owner has published
 //	zxid            the ID of a transaction on the tree; each applied entry has one
 //

@@ -133,7 +133,7 @@ func (s *Snapshot) Fuller(p *Partition, a, b int32) bool {
 // partition has more than two replicas, so that every record still survives the loss of a node.
 func (s *Snapshot) CanSpare(t *Topic, p *Partition, isr []int32, broker int32) bool {
 	leader := s.LeaderOf(p)
-	if _, trimmed := s.Trimmed(p, leader); trimmed || leader == broker || !slices.Contains(isr, leader) || p.Reassigning() {
+	if _, trimmed := s.Trimmed(p, leader); trimmed || leader == broker || !slices.Contains(isr, leader) {
 		return false
 	}
 	others := 0

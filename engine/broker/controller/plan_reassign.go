@@ -178,7 +178,7 @@ func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	if len(to.ISR) == len(p.ISR) && len(to.ELR) == len(p.ELR) {
 		needed = without(needed, func(id int32) bool { return !slices.Contains(p.Adding, id) })
 	}
-	if len(to.ISR) == 0 || !within(needed, to.ISR) {
+	if len(to.ISR) == 0 || !within(needed, to.ISR) || dropsFullest(s, p) {
 		return nil, state, false
 	}
 	state = settled(s, f, t, index, p, to)

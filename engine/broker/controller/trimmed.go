@@ -16,6 +16,15 @@ func fullest(s *catalog.Snapshot, p *catalog.Partition, candidate func(int32) bo
 	}
 }
 
+// dropsFullest reports whether completing a reassignment would delete records that only an in-sync
+// replica on its way out has, or is going to keep.
+func dropsFullest(s *catalog.Snapshot, p *catalog.Partition) bool {
+	return slices.ContainsFunc(p.Removing, func(r int32) bool {
+		asFull := func(other int32) bool { return !s.Fuller(p, r, other) }
+		return slices.Contains(p.ISR, r) && s.ReplicaOnline(p, r) && !slices.ContainsFunc(p.Target(), asFull)
+	})
+}
+
 // withoutRefilling returns the ISR without the trimmed replicas that have asked to be copied again,
 // as far as the partition can spare them.
 func withoutRefilling(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition, isr []int32) []int32 {

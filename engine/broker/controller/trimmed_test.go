@@ -70,6 +70,18 @@ func TestOneReplicaAtATimeLeavesTheISRForARefill(t *testing.T) {
 	r.want(1, 1, 2)
 }
 
+func TestAReassignmentKeepsTheFullestReplica(t *testing.T) {
+	r := trimsRig{started(4, strings.Fields("create t assign=1")), t}
+	r.list(2, catalog.Trimmed{To: 9})
+	r.run(strings.Fields("reassign t:0 2"))
+	r.run([]string{"catchup"})
+	r.want(1, 2, 1)
+	r.list(2, catalog.Trimmed{To: 9, Refill: true})
+	r.want(1, 1)
+	r.list(2)
+	r.want(2, 2)
+}
+
 // Wherever the replicas begin, they end up in proportion to the disks, and no move is taken back.
 func TestReplicasAreBalancedByCapacity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

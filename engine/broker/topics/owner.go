@@ -175,7 +175,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
 	o.reports.dirs, o.journalLosses = deps.Dirs, findJournalLosses(deps.Dirs, o.reports)
 	o.holding.owner, t.holds.node = o, cfg.BrokerID
-	o.trimming.owner = o
+	o.trimming.init(o)
 	m := deps.Observer.Metrics
 	o.removedBytes = m.Counter("cairn_log_removed_bytes_total")
 	for _, dir := range deps.Dirs {

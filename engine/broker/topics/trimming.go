@@ -10,6 +10,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/feature"
+	"cairn/platform/observe"
 )
 
 // A replica deletes records for local space in these steps:
@@ -48,6 +49,16 @@ type trimming struct {
 	// unlisting holds the replicas that such a write removes from the list.
 	unlisting map[catalog.PartitionID]bool
 	kept      []string // logs that were set aside, and are not in the tree yet
+
+	removedOffsets, lostOffsets *observe.Counter
+}
+
+func (t *trimming) init(o *owner) {
+	m := o.deps.Observer.Metrics
+	t.owner = o
+	t.removedOffsets = m.Counter("cairn_log_budget_removed_offsets_total")
+	t.lostOffsets = m.Counter("cairn_log_budget_lost_offsets_total")
+	m.Gauge("cairn_log_budget_trimmed_replicas", func() float64 { return float64(len(t.stored().Replicas)) })
 }
 
 // trimmedReplica is the state of a replica that is listed, or is about to be.
@@ -65,7 +76,7 @@ func (p *part) id() catalog.PartitionID {
 	return catalog.PartitionID{Topic: p.topicID, Index: p.tp.Partition}
 }
 
-// stored returns this node's list as the tree has it. It is never nil.
+// stored returns this node's list as the tree has it. It is never nil. Any goroutine may call it.
 func (t *trimming) stored() *catalog.Trims {
 	if stored := t.owner.deps.Catalog.Current().TrimsOf(t.owner.cfg.BrokerID); stored != nil {
 		return stored

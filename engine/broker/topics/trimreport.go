@@ -43,7 +43,7 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 		}
 	}
 	if t.unsure || added.Any() || !maps.Equal(next.Replicas, stored.Replicas) {
-		t.write(stored, next)
+		t.write(stored, next, added)
 	}
 }
 
@@ -127,7 +127,7 @@ func firstNames(names, more []string) []string {
 }
 
 // write replaces this node's list in the tree, unless it has changed since it was read.
-func (t *trimming) write(stored, next *catalog.Trims) {
+func (t *trimming) write(stored, next *catalog.Trims, added catalog.EarlyDeletions) {
 	o := t.owner
 	if o.deps.Tree == nil {
 		return
@@ -141,9 +141,8 @@ func (t *trimming) write(stored, next *catalog.Trims) {
 		}
 	}
 	t.writing, t.unsure = true, true
-	kept := len(t.kept)
 	o.deps.Tree.Multi(trimsOps(o.deps.Tree, o.cfg.BrokerID, stored.Version, next), func(_ []catalog.OpResult, err error) {
-		t.post(func() { t.onWritten(next, kept, err) })
+		t.post(func() { t.onWritten(next, added, err) })
 	})
 }
 
@@ -162,7 +161,7 @@ func trimsOps(tree catalog.Tree, broker, version int32, next *catalog.Trims) (op
 // writeRetryDelay is the backoff after a write of the list that conflicted with another write.
 const writeRetryDelay = trimsInterval / 20
 
-func (t *trimming) onWritten(written *catalog.Trims, kept int, err error) {
+func (t *trimming) onWritten(written *catalog.Trims, added catalog.EarlyDeletions, err error) {
 	o := t.owner
 	t.writing = false
 	switch {
@@ -176,7 +175,9 @@ func (t *trimming) onWritten(written *catalog.Trims, kept int, err error) {
 		}
 		return
 	}
-	t.unsure, t.unlisting, t.kept = false, nil, t.kept[kept:]
+	t.unsure, t.unlisting, t.kept = false, nil, t.kept[len(added.Kept):]
+	t.removedOffsets.Add(int(added.Offsets))
+	t.lostOffsets.Add(int(added.Lost))
 	if !t.waiting || o.stopping != nil {
 		return
 	}
