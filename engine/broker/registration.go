@@ -25,7 +25,7 @@ func (b *Broker) Registered() bool { return b.registration.Epoch.Load() != 0 }
 
 // HandOver asks the controller on another node to move the leaderships of a broker that keeps
 // running. The broker stays out of the ISRs until it has a new epoch. The done callback receives the
-// number of partitions that the broker still leads.
+// result of controller.Controller.Leave.
 func (b *Broker) HandOver(controllerID int32, epoch int64, done func(led int, err error)) {
 	b.registration.HandOver(controllerID, epoch, done)
 }

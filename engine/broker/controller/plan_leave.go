@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"cairn/engine/broker/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +19,11 @@ type Leave struct {
 }
 
 // Leave moves leaderships off a broker. The done callback receives the number of partitions that
-// the broker still leads because no other replica is in sync.
+// the broker still leads because no other replica is in sync, and for which it should stay
+// registered as long as it can.
+//
+// That number is 0 if the broker blocks a partition: its ISR is below the minimum, and an eligible
+// replica is online that can be elected once the broker's registration has ended.
 func (c *Controller) Leave(req Leave, done func(led int, err error)) {
 	c.submit(&leave{req: req, done: func(led int, err *Error) {
 		if err != nil {
@@ -51,9 +57,14 @@ func (l *leave) step(w *work, f *facts) outcome {
 	}
 	for t := range w.now.Topics() {
 		for _, p := range t.Partitions {
-			if p.HasState && w.now.LeaderOf(p) == l.req.Broker {
-				l.led++
+			if !p.HasState || w.now.LeaderOf(p) != l.req.Broker {
+				continue
 			}
+			if slices.ContainsFunc(p.ELR, func(r int32) bool { return w.now.ReplicaOnline(p, r) && !f.leaving.has(w.now, r) }) {
+				l.led = 0
+				return ready
+			}
+			l.led++
 		}
 	}
 	return ready

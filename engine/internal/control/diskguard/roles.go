@@ -63,7 +63,7 @@ type handover struct {
 	began, next time.Duration
 	asking      bool
 	confirmed   bool // the controller has moved all that it can
-	complete    bool // the node leads no partition
+	complete    bool // the node has no reason to keep its session
 }
 
 func newRoles(m Member, post func(func())) *roles {
