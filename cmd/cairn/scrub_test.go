@@ -29,6 +29,8 @@ func TestScrub(t *testing.T) {
 		"repaired":    {[]string{"t"}, started, ended(`"damage":[` + fresh + `,` + old + `]`), cli.ExitOK, "node 1: repaired corruption in partition t-0"},
 		"lost":        {nil, started, ended(`"damage":[` + lost + `]`), cli.ExitFailed, "`cairn scrub --accept-loss t` clears this report"},
 		"accepted":    {[]string{"--accept-loss", "t"}, started, ended(`"accepted":[` + lost + `]`), cli.ExitOK, "loss accepted in partition t-0: lost offset 7"},
+		"znodes":      {[]string{"--accept-loss", "--znodes"}, ended(`"accepted":[` + lost + `]`), "", cli.ExitOK, "loss accepted in /d/7.quarantine"},
+		"only znodes": {[]string{"--znodes"}, "", "", cli.ExitUsage, "requires --accept-loss"},
 		"other topic": {[]string{"u"}, started, ended(`"damage":[` + lost + `]`), cli.ExitOK, "no corruption found"},
 		"skipped":     {nil, started, ended(`"skipped_partitions":2`), cli.ExitFailed, "offline or still corrupt: 2"},
 		"restarted":   {nil, started, `{"nodes":[{"node":1}]}`, cli.ExitFailed, "restarted during the scrub"},

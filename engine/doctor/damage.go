@@ -15,6 +15,7 @@ const damagedMax = 10
 // that summarizes the repaired files.
 func (d *diagnosis) corruption(nodes []ScrubStatus) {
 	for _, n := range nodes {
+		d.orphans(n)
 		var repaired []string
 		open := 0
 		for _, r := range n.Damage {

@@ -73,6 +73,8 @@ type Facts struct {
 	Scrubs  []ScrubStatus
 	Doors   map[string]net.Addr
 	Machine strain.Machine
+	// Incidents lists the losses of raft entries that no admin has acknowledged.
+	Incidents quorum.Incidents
 	// Devices describes each device for which a disk image lacks a driver or firmware.
 	Devices []string
 	// Certificate is the earliest expiry time of the server certificates that the operator
@@ -129,6 +131,7 @@ func Diagnose(f *Facts) []Finding {
 	d.network(f.Network)
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
+	d.incidents(f.Incidents)
 	if f.Catalog != nil && f.Cluster.Leader != 0 && !f.stalled() { // otherwise the metadata may be stale
 		d.restore(f.Catalog)
 		d.brokers(f.Catalog) // a failed disk is the cause of the partitions' findings, so it comes first

@@ -38,7 +38,7 @@ func (n *Node) openAccounts() (err error) {
 func (n *Node) openScrub() error {
 	deps := scrub.Deps{
 		Node: n.id.Number, Data: n.cfg.Data, FS: n.deps.FS, Clock: n.deps.Clock, Observer: n.deps.Observer, Ready: n.ready,
-		VerifyOwn: n.verifyOwnFiles, OwnDamage: n.ownDamage,
+		VerifyOwn: n.verifyOwnFiles, OwnDamage: n.ownDamage, AcceptIncidents: n.store.AcceptIncidents,
 	}
 	if n.broker != nil {
 		n.scrub = n.broker.OpenScrub(deps)

@@ -45,9 +45,13 @@ func Project(prev *Snapshot, b Batch) *Snapshot {
 
 // forget resets the snapshot to that of an empty tree.
 func (s *Snapshot) forget() {
-	*s = Snapshot{Zxid: s.Zxid, base: s.base, ControllerID: -1, ControllerEpochVersion: -1}
+	*s = Snapshot{Zxid: s.Zxid, base: s.base, resets: s.resets + 1, ControllerID: -1, ControllerEpochVersion: -1}
 	s.Settings = settings.NewBroker(s.base.Static, nil, nil)
 }
+
+// Replaced reports whether the whole tree was replaced between two snapshots (Batch.Reset). The later
+// snapshot then need not continue the earlier one's history.
+func Replaced(before, after *Snapshot) bool { return before.resets != after.resets }
 
 // projection is a metadata snapshot under construction from one batch of znode changes. Topics are
 // copied on write. The set named fresh holds the copies made so far, so that each topic is copied

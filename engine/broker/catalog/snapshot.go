@@ -62,6 +62,7 @@ type Snapshot struct {
 	Problems []Problem
 
 	base          Base
+	resets        int // see Replaced
 	topics        ordered.Map[*Topic]
 	names         ordered.Map[string] // topic id (16 bytes) → name
 	brokers       ordered.Map[*Broker]

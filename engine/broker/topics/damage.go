@@ -79,6 +79,7 @@ type reports struct {
 	detected, fixed *observe.Counter
 	lost            *observe.Counter
 	dirs            []*seglog.Dir
+	orphans         orphans
 
 	mu      sync.Mutex // protects the fields below; nothing is called while it is held
 	current map[seglog.TopicPartition][]damage.Report

@@ -19,6 +19,7 @@
 //     its log is missing although the directory's checkpoint lists it. Only a replica that never
 //     had a log starts empty.
 //   - A partition directory with another topic's id is set aside (renamed), and its data is kept.
+//     So is one whose partition has vanished from the metadata (orphans.go).
 //
 // The node reports its offline replicas to the cluster, so that other nodes lead those partitions.
 // A corrupt log is repaired in place (repair.go). A log that is lost, or cannot be repaired in

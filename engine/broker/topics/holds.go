@@ -154,7 +154,7 @@ func (h *holding) trim(p *part, before int64, done func(seglog.Removed, error)) 
 
 // close closes a replica, and deletes it if the part is marked for removal.
 func (h *holding) close(p *part, done func(error)) {
-	r, v, remove := p.replica, p.replica.View(), p.remove
+	r, v, remove := p.replica, p.replica.View(), p.remove && !p.orphan
 	h.owner.table.holds.expired.Delete(p.key())
 	if !p.deleted || v.Err != nil || h.table().Unsent(p.tp.Topic, p.key()) == hold.Free {
 		r.Close(remove, done)

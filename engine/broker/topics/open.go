@@ -38,6 +38,7 @@ func (o *owner) openNext() {
 		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, recreate: p.recreate}
 		work.outdated = o.takeOutdated(p)
 		o.trimming.prepareOpen(p, &work)
+		work.orphan = p.orphan
 		work.reports, work.stop = o.reports, o.repairs.stop
 		work.log = p.logConfig()
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
@@ -81,6 +82,7 @@ type opening struct {
 	topicID  seglog.ID
 	config   *replica.Config
 	remove   bool // delete the partition instead of opening it
+	orphan   bool // set with remove to keep the directory; see orphans.go
 	recreate bool // start with an empty log: the old log is corrupt or lost, and other replicas are complete
 	outdated bool // set the existing log aside and copy it again; see outdated.go
 	// others lists the node's other log directories, which are searched if the log is missing. It
@@ -183,7 +185,10 @@ func (w *opening) openLog() (*seglog.Log, error) {
 // open.
 func (w *opening) delete() error {
 	retire := w.dir.Delete
-	if w.hasOtherTopicID() {
+	switch {
+	case w.orphan:
+		retire = func(tp seglog.TopicPartition) error { return w.reports.keepOrphan(w.dir, tp) }
+	case w.hasOtherTopicID():
 		retire = w.dir.SetAside
 	}
 	if err := retire(w.tp); err != nil {
@@ -332,6 +337,9 @@ func (o *owner) onClosed(p *part, err error) {
 	if p.damage.closing && o.stopping == nil {
 		o.repairs.closed(p)
 		return
+	}
+	if p.orphan {
+		_ = o.reports.keepOrphan(p.replica.View().Log.Dir(), p.tp) // logged; the next start retries
 	}
 	if p.remove && o.stopping == nil {
 		o.sweep()

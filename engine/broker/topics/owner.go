@@ -89,6 +89,7 @@ type part struct {
 	topicID  catalog.UUID
 	phase    phase
 	remove   bool // no longer assigned here: close it and delete its files as soon as possible
+	orphan   bool // set with remove if the files must be kept; see orphans.go
 	deleted  bool // set with remove if the whole topic is deleted
 	replica  *replica.Replica
 	err      error
@@ -311,6 +312,10 @@ func (o *owner) start() {
 				o.find(snapshot, f, dir)
 				continue
 			}
+			if orphaned(snapshot, f) {
+				_ = o.reports.keepOrphan(dir, f.TopicPartition) // logged; the next start retries
+				continue
+			}
 			o.deps.Observer.Log.Warn("stray partition set aside: it is not assigned to this node or to this log directory",
 				"topic", f.Topic, "partition", f.Partition, "topic_id", f.TopicID.String(), "directory", dir.Path())
 			if err := dir.SetAside(f.TopicPartition); err != nil {
@@ -339,6 +344,9 @@ func (o *owner) follow() {
 		o.reconfigure()
 	}
 	catalog.Diff(before, after, func(was, is *catalog.Topic) {
+		if catalog.Replaced(before, after) {
+			o.markOrphans(was, is)
+		}
 		if was != nil && (is == nil || is.Deleting || is.ID != was.ID) {
 			o.dropTopic(was)
 		}

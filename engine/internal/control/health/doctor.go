@@ -86,6 +86,7 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 			f.Certificate = expiry
 		}
 	}
+	f.Incidents = metastore.New(d.Ensemble).Incidents()
 	f.Machine, f.Devices = d.Host.Sample(), d.Host.DeviceProblems()
 	for _, result := range results {
 		(<-result)(f)

@@ -8,8 +8,10 @@ type ScrubRequest struct {
 	Topic string `json:"topic,omitempty"`
 	// AcceptLoss makes the request accept data loss instead of verifying files. Repairs that are
 	// waiting for a good copy then discard the damaged records, and the topic's data losses are
-	// marked as acknowledged. AcceptLoss requires Topic.
+	// marked as acknowledged. AcceptLoss requires Topic or Znodes.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// Znodes makes AcceptLoss acknowledge the reports of lost raft entries instead of a topic's.
+	Znodes bool `json:"znodes,omitempty"`
 }
 
 // ScrubStatus is the state of one node's scrub.
@@ -38,4 +40,8 @@ type ScrubStatus struct {
 	Omitted int      `json:"omitted,omitempty"`
 	// Accepted are the losses that the last request with AcceptLoss has acknowledged.
 	Accepted []Report `json:"accepted,omitempty"`
+	// Orphans counts the logs that the node keeps although the cluster no longer has their partitions.
+	// OrphanPath is the directory of one of them.
+	Orphans    int    `json:"orphans,omitempty"`
+	OrphanPath string `json:"orphan_path,omitempty"`
 }

@@ -38,3 +38,26 @@ func TestNoCopyFillsTheDevice(t *testing.T) {
 		t.Errorf("Copy: %v", err)
 	}
 }
+
+func TestOnlyTheNewestDirectoriesAreKept(t *testing.T) {
+	fs, parent := vfs.OS(), t.TempDir()
+	var paths []string
+	for _, name := range []string{"a", "b", "c", "d", "d"} {
+		to, err := Directory(fs, parent, name)
+		if err == nil {
+			err = vfs.WriteFile(fs, to+"/file", []byte(name))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		paths = append(paths, to)
+	}
+	if paths[3] != paths[4] {
+		t.Errorf("a repeated call creates %s beside %s", paths[4], paths[3])
+	}
+	for i, to := range paths {
+		if _, err := fs.Stat(to + "/file"); (err == nil) != (i > 0) {
+			t.Errorf("%s: %v", to, err)
+		}
+	}
+}

@@ -106,6 +106,9 @@ func (s *Scrubber) StartCluster(r *http.Request) (Cluster, error) {
 
 // StartAll starts a scrub pass on all nodes. It returns ErrInvalid for a bad request.
 func (s *Scrubber) StartAll(request Request) (Cluster, error) {
+	if request == (Request{AcceptLoss: true, Znodes: true}) {
+		return s.acceptZnodeLoss()
+	}
 	if err := s.validate(request); err != nil {
 		return Cluster{}, err
 	}

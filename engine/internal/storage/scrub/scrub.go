@@ -53,6 +53,8 @@ type Deps struct {
 	// corrupt. OwnDamage lists the current and past corruption of those files.
 	VerifyOwn func(done func(damage.Result))
 	OwnDamage func() []damage.Report
+	// AcceptIncidents acknowledges the reports of lost raft entries, and returns them.
+	AcceptIncidents func(context.Context) ([]damage.Report, error)
 	// Kafka is nil on a node without a broker.
 	Kafka *Kafka
 }
@@ -120,6 +122,8 @@ var ErrInvalid = errors.New("invalid scrub request")
 
 func (s *Scrubber) validate(r Request) error {
 	switch {
+	case r.Znodes:
+		return fmt.Errorf("%w: znodes requires accept_loss, and excludes a topic name", ErrInvalid)
 	case r.AcceptLoss && r.Topic == "":
 		return fmt.Errorf("%w: accepting data loss requires a topic name", ErrInvalid)
 	case r.Topic != "" && (s.deps.Kafka == nil || !s.deps.Kafka.HasTopic(r.Topic)):
@@ -162,6 +166,9 @@ func (s *Scrubber) Status() Status {
 	all := s.deps.OwnDamage()
 	if k := s.deps.Kafka; k != nil {
 		all = append(all, k.Topics.Damage()...)
+		if paths := k.Topics.Orphans(); len(paths) > 0 {
+			status.Orphans, status.OrphanPath = len(paths), paths[0]
+		}
 	}
 	status.Damage, status.Omitted = mostUrgent(all)
 	return status

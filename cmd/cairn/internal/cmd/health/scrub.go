@@ -28,14 +28,19 @@ func ScrubCommand() *cobra.Command {
 	cli.AddHTTP(c)
 	status := c.Flags().Bool("status", false, "show each node's scrub progress and the corruption it has found, without starting a scrub")
 	accept := c.Flags().Bool("accept-loss", false, "discard the corrupt records of TOPIC for which no reachable replica has an intact copy, and clear the reports of records that the topic has lost")
+	znodes := c.Flags().Bool("znodes", false, "with --accept-loss and without TOPIC, clear the reports of lost znode writes and rolled-back raft logs")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		request := doctor.ScrubRequest{AcceptLoss: *accept}
+		request := doctor.ScrubRequest{AcceptLoss: *accept, Znodes: *znodes}
 		if len(args) > 0 {
 			request.Topic = args[0]
 		}
 		switch {
 		case *status && (*accept || len(args) > 0):
 			return cli.Usage("--status cannot be combined with a topic or --accept-loss")
+		case *znodes && (!*accept || len(args) > 0):
+			return cli.Usage("--znodes requires --accept-loss, and cannot be combined with a topic")
+		case *znodes:
+			return acceptZnodeLoss(c, request)
 		case (*accept || len(args) > 0) && request.Topic == "":
 			return cli.Usage("specify a topic: cairn scrub [--accept-loss] TOPIC")
 		case *status:
@@ -63,6 +68,31 @@ func scrubStatus(c *cobra.Command) error {
 		return err
 	}
 	return printScrub(cli.NewPrinter(c), nodes, false)
+}
+
+// acceptZnodeLoss clears the reports of lost raft entries. The response is final.
+func acceptZnodeLoss(c *cobra.Command, request doctor.ScrubRequest) error {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	nodes, err := scrubCall(c, http.MethodPost, "/scrub/start", body)
+	if err != nil {
+		return err
+	}
+	out := cli.NewPrinter(c)
+	for _, s := range nodes {
+		if out.JSON {
+			return out.Object(s)
+		}
+		for _, r := range s.Accepted {
+			out.Line(fmt.Sprintf("loss accepted in %s: %s", r.Path, r.Detail))
+		}
+		if len(s.Accepted) == 0 {
+			out.Line("no lost znode writes are reported")
+		}
+	}
+	return nil
 }
 
 const (

@@ -24,6 +24,7 @@ func (n routes) addScrubRoutes(t *api.Table) {
 type ScrubRequest struct {
 	Topic      string `json:"topic,omitempty" doc:"Verify only this topic. The default is all files."`
 	AcceptLoss bool   `json:"accept_loss,omitempty" doc:"Instead, discard the topic's corrupt records for which no reachable replica has an intact copy."`
+	Znodes     bool   `json:"znodes,omitempty" doc:"With accept_loss and without a topic, clear the reports of lost znode writes and rolled-back raft logs."`
 }
 
 // ScrubStatus is the state of the scrub on all nodes.

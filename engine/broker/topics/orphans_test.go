@@ -1,0 +1,60 @@
+package topics
+
+import (
+	"slices"
+	"testing"
+
+	"cairn/engine/broker/catalog"
+	"cairn/platform/vfs"
+)
+
+// The tree is replaced by one from before a topic's creation, while its log is open or being opened.
+func TestATreeThatGoesBackDeletesNoLog(t *testing.T) {
+	for seed := range uint64(12) {
+		fs := vfs.NewMem()
+		g := started(t, fs, seed)
+		all := slices.Concat(g.topic("lost", id(1), 0), g.topic("anew", id(2), 0), g.topic("deleted", id(3), 0))
+		g.feed(all...)
+		for i, name := range []string{"lost", "anew", "deleted"} {
+			g.write(g.leads(name, id(byte(i+1))), 5)
+		}
+		if seed > 0 {
+			g.close()
+			g = openBox(t, fs, seed, func(c *Config) { c.OpensMax = 1 })
+			g.feed(append(all, g.registration(incarnation))...)
+			g.topics.Start()
+			for range seed {
+				g.sched.Step()
+			}
+		}
+		if found := g.topics.Orphans(); len(found) > 0 {
+			t.Fatal(found)
+		}
+		g.zxid++
+		g.catalog.Apply(catalog.Batch{Zxid: g.zxid, Reset: true, Changes: slices.Concat(
+			[]catalog.Change{g.registration(incarnation)}, g.topic("anew", id(4), 0), g.topic("deleted", id(3), 0), []catalog.Change{mark("deleted", id(3))})})
+		if v := g.leads("anew", id(4)).View(); v.End != 0 {
+			t.Fatalf("seed %d: the other topic with that name has %d records", seed, v.End)
+		}
+		g.until("only the orphans are left", func() bool { return len(g.names()) == 3 && len(g.topics.Orphans()) == 2 })
+		g.close()
+
+		g = started(t, fs, seed)
+		found := g.topics.Orphans()
+		if len(found) != 3 { // now also the new topic, which this tree lacks
+			t.Fatalf("seed %d: after a restart, the orphans are %v", seed, found)
+		}
+		if info, err := fs.Stat(found[2] + "/00000000000000000000.log"); err != nil || info.Size == 0 {
+			t.Fatalf("seed %d: the records of %s are not kept: %v", seed, found[2], err)
+		}
+		for _, path := range found {
+			if err := vfs.RemoveAll(fs, path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if found := g.topics.Orphans(); len(found) > 0 {
+			t.Fatalf("seed %d: removed, and still reported: %v", seed, found)
+		}
+		g.close()
+	}
+}
