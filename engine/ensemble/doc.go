@@ -28,6 +28,8 @@
 //	flushes     raft responses that wait for a log flush
 //	snapshots   snapshots and backups, written one at a time
 //	reads       waiting read index requests
+//	conflicts   a leader that contradicts this node's log (conflict.go)
+//	history     elections that may have lost entries, and the reports of losses (history.go)
 //
 // Other packages make some of the decisions, and the raft loop carries them out:
 //
@@ -46,6 +48,12 @@
 // are applied. Each node reports the highest version that it supports, and the leader raises the
 // tree's version once every member supports it (rules.go). A node stops if it does not support the
 // tree's version.
+//
+// # Rolled-back files
+//
+// A node may start with an older copy of its files. It therefore compares its log with the other
+// voters' logs before it takes part in an election (membership/compare.go). If entries are lost all
+// the same, the member that still has them quarantines its log and rejoins (conflict.go).
 //
 // # Corrupt files
 //
