@@ -316,6 +316,7 @@ func (b *Broker) openLogs() error {
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.registration.SetOffline, Opened: b.registration.Register,
 		Care: &b.care, ReadIntact: b.readIntact, LossSettled: b.registration.UpdateAsync,
 		Tree: b.deps.Tree, LogSizes: brokers{b}.logSizes, Features: b.Features,
+		Contest: brokers{b}.contest, SendFlushed: brokers{b}.sendFlushed,
 	})
 	b.onClose("topics", b.topics.Close)
 	return nil

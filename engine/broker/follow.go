@@ -46,6 +46,7 @@ func (b *Broker) replicaDeps() replica.Deps {
 	deps := replica.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Budget: b.coordinators.Budget, Moved: func() { b.topics.Moved() },
 		Failed: func(r *replica.Replica) { b.topics.Failed(r) }, Outdated: func(r *replica.Replica) { b.topics.Outdated(r) }}
 	deps.CutOff = func(r *replica.Replica, at replica.Position, gap replica.Gap) { b.topics.CutOff(r, at, gap) }
+	deps.Diverged = func(r *replica.Replica, d replica.Divergence) { b.topics.Diverged(r, d) }
 	if b.fetcher != nil {
 		deps.Vouched, deps.Propose = b.fetcher.Vouched, b.proposeInSync
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/fetcher"
@@ -26,6 +28,8 @@ type (
 	epochsRequest struct {
 		// pagination: return only the partitions after this one
 		After *controller.PartitionEpoch `json:",omitempty"`
+		// Incarnation is the registered run of the receiver. Older releases do not send it.
+		Incarnation catalog.UUID `json:",omitzero"`
 	}
 	epochs struct {
 		Epochs []controller.PartitionEpoch `json:",omitempty"`
@@ -45,6 +49,7 @@ func (b *Broker) handlers() *peer.Handlers {
 			}),
 			trim.Name:      peer.Answer(b.trim.Followed),
 			hold.QueryName: peer.Answer(b.topics.Unsent),
+			rpcFlushed:     peer.Answer(b.handleFlushed),
 			rpcIntact:      peer.Answer(b.handleIntact),
 		},
 		Vouch: b.onDurableOffset,
@@ -65,9 +70,13 @@ func (b *Broker) onDurableOffset(v fetcher.Voucher) {
 }
 
 // epochsMax limits the leader epochs in one response, so that it fits in an inter-broker message.
-const epochsMax = 400
+const epochsMax = 300
 
 func (b *Broker) handleEpochs(_ int32, q epochsRequest, done func(epochs, error)) {
+	if !q.Incarnation.IsZero() && q.Incarnation != b.incarnation {
+		done(epochs{}, &controller.Error{Kind: kerr.StaleBrokerEpoch})
+		return
+	}
 	list := b.epochs()
 	if q.After != nil {
 		at, there := slices.BinarySearchFunc(list, *q.After, compareEpochs)
@@ -119,6 +128,9 @@ func (k brokers) HighestEpochs(id int32, done func([]controller.PartitionEpoch, 
 // moreEpochs fetches the remaining pages of a broker's leader epochs and appends them to list.
 func (k brokers) moreEpochs(id int32, list []controller.PartitionEpoch, done func([]controller.PartitionEpoch, error)) {
 	var q epochsRequest
+	if b := k.b.catalog.Current().Broker(id); b != nil {
+		q.Incarnation = b.Incarnation
+	}
 	if len(list) > 0 {
 		q.After = &list[len(list)-1]
 	}

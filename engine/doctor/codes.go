@@ -40,8 +40,8 @@ const (
 	codeCorruptionUnlisted Code = "corruption-unlisted"
 	// A file is corrupt, and is not repaired yet.
 	codeDataCorrupt Code = "data-corrupt"
-	// Corrupt records had no intact copy, and were discarded. `cairn scrub --accept-loss` clears
-	// this.
+	// Corrupt records had no intact copy, or a node became leader without records that may have been
+	// acknowledged. `cairn scrub --accept-loss` clears this.
 	codeDataLost Code = "data-lost"
 	// The disk image has no driver or firmware for a device.
 	codeDeviceUnsupported Code = "device-unsupported"

@@ -19,12 +19,15 @@ func (d *diagnosis) corruption(nodes []ScrubStatus) {
 		var repaired []string
 		open := 0
 		for _, r := range n.Damage {
+			if d.rollback(n.Node, r) {
+				continue
+			}
 			if r.State == damage.Repaired {
 				repaired = append(repaired, r.Subject())
 				continue
 			}
 			code := codeDataLost
-			if r.State != damage.Lost {
+			if r.State != damage.Lost && r.Kind != damage.Diverged {
 				code, d.corrupt = codeDataCorrupt, append(d.corrupt, r.Partition)
 			}
 			if open++; open <= damagedMax {
@@ -47,6 +50,9 @@ func DescribeDamage(r damage.Report) string {
 	accept := ""
 	if r.Topic() != "" {
 		accept = fmt.Sprintf("`cairn scrub --accept-loss %s`", shellWord(r.Topic()))
+	}
+	if text := describeReplica(r, accept); text != "" {
+		return text
 	}
 	where := fmt.Sprintf("%s at byte %d (%s)", r.Path, r.Position, r.Cause)
 	if r.Partition != "" {

@@ -136,6 +136,7 @@ func Diagnose(f *Facts) []Finding {
 		d.restore(f.Catalog)
 		d.brokers(f.Catalog) // a failed disk is the cause of the partitions' findings, so it comes first
 		d.trims(f.Catalog, f.Clock)
+		d.elections(f.Catalog)
 		d.partitions(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
 		d.topics(f.Catalog)

@@ -55,6 +55,9 @@ type Broker struct {
 	Memory    uint64    // the node's memory budget in bytes
 	Started   time.Time // wall-clock time at which the broker registered; informational only
 	CleanStop bool      // the broker's previous run ended with a clean shutdown
+	// Resumed is true if this run of the broker was registered before, and none of its replicas was
+	// Snapshot.Unverified when that registration ended.
+	Resumed bool
 }
 
 // OfflineMax limits how many offline partitions a broker lists in its registration znode, so that

@@ -132,11 +132,16 @@ type PartitionState struct {
 	Directories       map[int32]UUID // by broker
 	ControllerEpoch   int32
 	// CheckedZxid is the zxid of the metadata in which the controller last checked the ISR and ELR
-	// for unclean restarts (Snapshot.Forgetful). Zero means the zxid at which the state is written.
+	// for restarts (Snapshot.Forgetful, Snapshot.Unverified). Zero means the zxid at which the state
+	// is written.
 	CheckedZxid int64
 	// Unflushed is true if the topic has changed to cairn.durability=flushed, and a member of the ISR
 	// or ELR may have lost unflushed records before that.
 	Unflushed bool
+	// Unverified lists the members of the ISR and ELR that restarted before CheckedZxid, and whose
+	// logs may be incomplete.
+	Unverified []int32
+	Unproven   Unproven
 }
 
 type stateJSON struct {
@@ -150,6 +155,8 @@ type stateJSON struct {
 	Directories       map[string]string `json:"directories,omitempty"`
 	CheckedZxid       int64             `json:"checked_zxid,omitempty"`
 	Unflushed         bool              `json:"unflushed,omitempty"`
+	Unverified        []int32           `json:"unverified,omitempty"`
+	Unproven          Unproven          `json:"unproven,omitzero"`
 }
 
 // EncodeState encodes a partition's state znode.
@@ -157,6 +164,7 @@ func EncodeState(s PartitionState) []byte {
 	j := stateJSON{
 		ControllerEpoch: s.ControllerEpoch, Leader: &s.Leader, Version: 1, LeaderEpoch: &s.LeaderEpoch,
 		ISR: orEmpty(s.ISR), ELR: s.ELR, LeaderBrokerEpoch: s.LeaderBrokerEpoch, CheckedZxid: s.CheckedZxid, Unflushed: s.Unflushed,
+		Unverified: s.Unverified, Unproven: s.Unproven,
 	}
 	if len(s.Directories) > 0 {
 		j.Directories = make(map[string]string, len(s.Directories))
@@ -176,11 +184,12 @@ func decodeState(data []byte) (PartitionState, error) {
 	if j.Leader == nil || *j.Leader < NoLeader || j.LeaderEpoch == nil || *j.LeaderEpoch < 0 {
 		return PartitionState{}, errors.New("partition state: missing or invalid leader or leader epoch")
 	}
-	if err := errors.Join(checkBrokers(j.ISR), checkBrokers(j.ELR)); err != nil {
+	if err := errors.Join(checkBrokers(j.ISR), checkBrokers(j.ELR), checkBrokers(j.Unverified)); err != nil {
 		return PartitionState{}, fmt.Errorf("partition state: %w", err)
 	}
 	s := PartitionState{
 		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, LeaderBrokerEpoch: j.LeaderBrokerEpoch, CheckedZxid: j.CheckedZxid, Unflushed: j.Unflushed,
+		Unverified: j.Unverified, Unproven: j.Unproven,
 		ISR: j.ISR, ELR: j.ELR, ControllerEpoch: j.ControllerEpoch, Directories: make(map[int32]UUID, len(j.Directories)),
 	}
 	for name, text := range j.Directories {
@@ -213,6 +222,7 @@ type brokerJSON struct {
 	Shortage    string             `json:"shortage,omitempty"`
 	Memory      uint64             `json:"memory,omitempty"`
 	CleanStop   bool               `json:"clean_stop"`
+	Resumed     bool               `json:"resumed,omitempty"`
 }
 
 type logDirJSON struct {
@@ -230,6 +240,7 @@ func EncodeBroker(b *Broker) []byte {
 		Version: 5, Port: -1, JMXPort: -1, Timestamp: strconv.FormatInt(b.Started.UnixMilli(), 10),
 		Endpoints: []string{}, Security: map[string]string{}, Features: map[string]any{},
 		Incarnation: b.Incarnation.String(), LogDirs: []logDirJSON{}, UsedTenths: b.UsedTenths, Memory: b.Memory, CleanStop: b.CleanStop, Shortage: b.Shortage,
+		Resumed: b.Resumed,
 	}
 	j.Capacity, j.Retention = b.Capacity, b.Retention
 	for i, e := range b.Endpoints {
@@ -264,7 +275,7 @@ func DecodeBroker(data []byte) (*Broker, error) {
 	if err := json.Unmarshal(data, &j); err != nil {
 		return nil, fmt.Errorf("broker: %w", err)
 	}
-	b := &Broker{UsedTenths: min(max(j.UsedTenths, 0), 10), Memory: j.Memory, CleanStop: j.CleanStop, Shortage: j.Shortage}
+	b := &Broker{UsedTenths: min(max(j.UsedTenths, 0), 10), Memory: j.Memory, CleanStop: j.CleanStop, Resumed: j.Resumed, Shortage: j.Shortage}
 	b.Capacity, b.Retention = max(j.Capacity, 0), j.Retention
 	if j.Rack != nil {
 		b.Rack = *j.Rack

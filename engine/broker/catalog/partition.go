@@ -48,6 +48,9 @@ type Partition struct {
 	checkedZxid int64
 	// Unflushed is PartitionState.Unflushed.
 	Unflushed bool
+	// Unverified and Unproven are as in PartitionState. Snapshot.Unverified has the complete list.
+	Unverified []int32
+	Unproven   Unproven
 	// ControllerEpoch is the epoch of the controller that wrote the state.
 	ControllerEpoch int32
 
@@ -117,6 +120,7 @@ func (p *Partition) State() PartitionState {
 	s := PartitionState{
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch, CheckedZxid: p.checked(), Unflushed: p.Unflushed,
 		ISR: p.ISR, ELR: p.ELR, ControllerEpoch: p.ControllerEpoch, Directories: map[int32]UUID{},
+		Unverified: p.Unverified, Unproven: p.Unproven,
 	}
 	for i, broker := range p.Replicas {
 		if i < len(p.Directories) && !p.Directories[i].IsZero() {

@@ -215,12 +215,9 @@ func (s *Snapshot) ReplicaFull(p *Partition, broker int32) bool {
 //   - The replica's log directory is LogDir.Incomplete. This holds until the broker withdraws the
 //     flag, because a state that was written after the registration may have been planned before it.
 func (s *Snapshot) Forgetful(t *Topic, p *Partition, broker int32) bool {
-	b, dir := s.Broker(broker), p.Directory(broker)
-	if b == nil {
-		return false
-	}
-	return p.checked() < b.Epoch && !b.CleanStop && (!t.Settings.Flushed || p.Unflushed) ||
-		slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.Incomplete && (d.ID == dir || dir.Reserved()) })
+	b := s.Broker(broker)
+	unclean := b != nil && p.checked() < b.Epoch && !b.CleanStop
+	return (unclean && (!t.Settings.Flushed || p.Unflushed)) || s.Incomplete(p, broker)
 }
 
 // Offline returns the partition's offline replicas in the order of Replicas, or nil if there are

@@ -19,7 +19,7 @@ import (
 type Brokers interface {
 	// HighestEpochs asks a registered broker for the highest leader epoch in each of its logs. If
 	// the cluster metadata does not record a replica's log directory, the broker reports that
-	// directory too. An empty log whose directory is already recorded may be omitted. The done
+	// directory too. It fails if the registered run of the broker has ended. The done
 	// callback is called once, from any goroutine, and only posts a message to the controller's
 	// event loop.
 	HighestEpochs(broker int32, done func([]PartitionEpoch, error))

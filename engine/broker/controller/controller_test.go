@@ -32,7 +32,8 @@ type freeSpace struct {
 	asked     []string
 	holdDrop  bool
 	drops     []func(error)
-	mute      bool // brokers do not answer for their epochs
+	mute      bool    // brokers do not answer for their epochs
+	down      []int32 // brokers whose requests fail
 	removed   []int32
 	seed      uint64
 }
@@ -58,7 +59,9 @@ func newRoom(seed uint64, cfg Config) *freeSpace {
 
 func (r *freeSpace) HighestEpochs(broker int32, done func([]PartitionEpoch, error)) {
 	r.asked = append(r.asked, fmt.Sprintf("epochs of broker %d", broker))
-	if !r.mute {
+	if slices.Contains(r.down, broker) {
+		done(nil, errTimeout)
+	} else if !r.mute {
 		done(r.epochs[broker], nil)
 	}
 }

@@ -25,8 +25,8 @@
 // (directories.go). A replica cannot join the ISR until the metadata records its log directory.
 //
 // A restarted node initially leads nothing. The controller asks it for the highest leader epoch in
-// each of its logs, and elects it only with a higher epoch. A request completes when this node's
-// metadata cache reflects its result.
+// each of its logs, and elects it only with a higher epoch, and after comparing its log with another
+// replica's (compare.go). A request completes when this node's metadata cache reflects its result.
 //
 // The package must not access logs or sockets, and must never block.
 package controller

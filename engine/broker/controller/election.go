@@ -135,6 +135,8 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 //   - While the ISR is smaller than min.insync.replicas, the replicas that leave it join the ELR.
 //   - A replica that may have lost acknowledged records leaves both sets, unless no other replica
 //     would remain.
+//   - A replica that has restarted is not elected until its log has been compared with another, and
+//     leaves the ISR if its log is shorter (compare.go).
 //   - The leader comes from the ISR, else from the ELR, else from any live replica if the topic
 //     allows unclean election.
 //   - A leader whose broker has registered again since the election, for example after a restart,
@@ -143,20 +145,27 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 //     log, the leader epoch is bumped, so that the leader discards what it knows about that
 //     replica's progress.
 func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition, kind electionKind) (next catalog.PartitionState, changed bool) {
-	was := p
+	was, compared := p, compare(s, f, t, p, kind)
+	if compared.waiting {
+		next = p.State()
+		next.Leader = catalog.NoLeader
+		return next, false
+	}
 	p, recreated := placed(s, f, t, index, p)
 	next = p.State()
-	next.CheckedZxid = s.Zxid
-	next.ISR = without(p.ISR, func(r int32) bool { return !s.ReplicaOnline(p, r) })
-	forgets := func(r int32) bool { return s.Forgetful(t, p, r) }
+	next.CheckedZxid, next.Unverified = s.Zxid, compared.unverified
+	next.ISR = without(p.ISR, func(r int32) bool { return !s.ReplicaOnline(p, r) || slices.Contains(compared.short, r) })
+	forgets := func(r int32) bool { return s.Forgetful(t, p, r) && (!compared.forgetful || s.Incomplete(p, r)) }
 	know := without(next.ISR, forgets)
 	if (slices.ContainsFunc(p.ISR, forgets) || slices.ContainsFunc(p.ELR, forgets)) && len(know)+len(without(eligibleLeaders(t, p, know), forgets)) == 0 {
 		// Every replica left in the ISR and ELR may have lost records in an unclean shutdown. Keep
 		// them anyway, because no other replica is known to have more data.
 		know, forgets = next.ISR, func(int32) bool { return false }
 	}
-	next.ISR = know
-	next.ISR = staying(s, f, t, p, next.ISR)
+	// An unverified replica must not take the place of a complete one that is leaving or full.
+	unverified := func(r int32) bool { return slices.Contains(compared.unverified, r) }
+	stay := staying(s, f, t, p, without(know, unverified))
+	next.ISR = without(know, func(r int32) bool { return !slices.Contains(stay, r) && (!unverified(r) || f.leaving.has(s, r)) })
 	next.ELR = without(eligibleLeaders(t, p, next.ISR), forgets)
 	var waiting bool
 	if next.Leader, waiting = choose(s, f, t, p, &next, kind); waiting {
@@ -175,7 +184,8 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 		next.LeaderBrokerEpoch = brokerEpoch
 		changed = true
 	}
-	changed = changed || p != was || !slices.Equal(next.ISR, p.ISR) || !slices.Equal(next.ELR, p.ELR)
+	compared.record(p, &next)
+	changed = changed || len(compared.verified) > 0 || p != was || !slices.Equal(next.ISR, p.ISR) || !slices.Equal(next.ELR, p.ELR)
 	next.ControllerEpoch = s.ControllerEpoch
 	return next, changed
 }
@@ -208,9 +218,10 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 		b := s.Broker(r)
 		return b != nil && f.epochs.known(b) && s.ReplicaOnline(p, r) && mayLead(b, t)
 	}
-	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) })
+	verified := func(r int32) bool { return alive(r) && !slices.Contains(next.Unverified, r) }
+	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) && !slices.Contains(next.Unverified, r) })
 	inSync := fullest(s, p, func(r int32) bool {
-		return alive(r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
+		return verified(r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
 	})
 	if kind == preferredElection && inSync(p.Replicas[0]) {
 		return p.Replicas[0], false
@@ -225,7 +236,7 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 	if len(next.ISR) > 0 && kind != uncleanElection {
 		return catalog.NoLeader, true
 	}
-	i := slices.IndexFunc(p.Replicas, func(r int32) bool { return alive(r) && slices.Contains(next.ELR, r) })
+	i := slices.IndexFunc(p.Replicas, func(r int32) bool { return verified(r) && slices.Contains(next.ELR, r) })
 	if i < 0 && (kind == uncleanElection || t.Settings.UncleanElection) {
 		i = slices.IndexFunc(p.Replicas, alive)
 	}

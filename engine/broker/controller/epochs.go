@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"time"
+
 	"cairn/engine/broker/catalog"
 )
 
@@ -14,6 +16,11 @@ type PartitionEpoch struct {
 	// does not record a directory for the replica.
 	Directory catalog.UUID `json:",omitzero"`
 	Bytes     int64        `json:",omitempty"` // size of the log; older releases do not report it
+	// End is the log end offset, and LastEpoch the leader epoch of the last record, or -1. Leading is
+	// true if the replica accepts appends. Only brokers that compare logs report these.
+	End       int64 `json:",omitempty"`
+	LastEpoch int32 `json:",omitempty"`
+	Leading   bool  `json:",omitempty"`
 }
 
 // epochs holds, by broker id, each broker's response to Brokers.HighestEpochs, which the controller
@@ -31,6 +38,7 @@ type brokerEpochs struct {
 	asked       bool // a Brokers.HighestEpochs request is in flight
 	above       map[replicaKey]int32
 	directories map[replicaKey]catalog.UUID
+	logEnds
 }
 
 type replicaKey struct {
@@ -65,28 +73,23 @@ func (e epochs) directory(broker int32, topic catalog.UUID, partition int32) cat
 	return catalog.ZeroUUID
 }
 
-// asking notes that the controller has asked broker b for the highest leader epochs in its logs
-// (Brokers.HighestEpochs), and is waiting for the response.
-func (e epochs) asking(b *catalog.Broker) {
-	e[b.ID] = &brokerEpochs{brokerEpoch: b.Epoch, asked: true}
-}
-
-// needs reports whether the controller must still ask broker b for the highest leader epochs in its
-// logs. It must ask again each time the broker registers.
-func (e epochs) needs(b *catalog.Broker) bool {
+// ask reports whether the controller must now send Brokers.HighestEpochs to broker b, and notes that
+// it does. It must ask each time the broker registers, and when a comparison of logs wants it.
+func (e epochs) ask(b *catalog.Broker, now time.Duration) bool {
 	r := e[b.ID]
-	return r == nil || r.brokerEpoch != b.Epoch || (!r.known && !r.asked)
+	if r == nil || r.brokerEpoch != b.Epoch {
+		r = &brokerEpochs{brokerEpoch: b.Epoch, logEnds: logEnds{since: now}}
+		e[b.ID] = r
+	}
+	due := !r.asked && (!r.known || (r.wanted && now >= r.askAt))
+	r.asked = r.asked || due
+	return due
 }
 
 // report stores a broker's response to Brokers.HighestEpochs, which lists the highest leader epoch
-// in each of its logs. If the response is for an outdated broker epoch, report ignores it and
-// returns false.
-func (e epochs) report(broker int32, brokerEpoch int64, logs []PartitionEpoch, s *catalog.Snapshot) bool {
-	r := e[broker]
-	if r == nil || r.brokerEpoch != brokerEpoch {
-		return false
-	}
-	r.asked, r.known = false, true
+// in each of its logs.
+func (r *brokerEpochs) report(logs []PartitionEpoch, s *catalog.Snapshot) {
+	r.known = true
 	r.above, r.directories = nil, nil
 	for _, l := range logs {
 		if !l.Directory.IsZero() {
@@ -107,15 +110,5 @@ func (e epochs) report(broker int32, brokerEpoch int64, logs []PartitionEpoch, s
 			r.above = map[replicaKey]int32{}
 		}
 		r.above[replicaKey{l.Topic, l.Partition}] = l.Epoch
-	}
-	return true
-}
-
-// failed is called when the controller's request for the highest leader epochs in a broker's logs
-// (Brokers.HighestEpochs) has failed. It clears the asked flag, so that the controller sends the
-// request again.
-func (e epochs) failed(broker int32, brokerEpoch int64) {
-	if r := e[broker]; r != nil && r.brokerEpoch == brokerEpoch {
-		r.asked = false
 	}
 }

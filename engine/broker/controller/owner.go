@@ -54,6 +54,7 @@ type message struct {
 	generation int // owner.generation when the operation began; a mismatch means leadership changed
 	broker     int32
 	epoch      int64 // broker epoch
+	zxid       int64 // of the metadata when the logs were requested
 	logs       []PartitionEpoch
 	topic      catalog.UUID
 }
@@ -474,6 +475,7 @@ func (o *owner) wake() time.Duration {
 	timers := []time.Duration{o.retryAt, o.electAt}
 	if o.phase == active && !o.inFlight {
 		timers = slices.AppendSeq(append(timers, o.healAt, o.balanceAt), maps.Values(o.facts.flushing))
+		timers = append(timers, o.comparisonTimers()...)
 	}
 	for _, t := range timers {
 		if t > o.now { // skip timers that have expired: their work is waiting for a message, not for time

@@ -143,6 +143,13 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 	if !slices.ContainsFunc(p.Replicas, func(r int32) bool { return p.CountsOn(r) && w.now.Forgetful(t, p, r) }) {
 		next.CheckedZxid = w.now.Zxid
 	}
+	next.Unverified = without(w.now.Unverified(t, p), func(r int32) bool {
+		joins := slices.Contains(isr, r) && !slices.Contains(p.ISR, r)
+		return joins || !(slices.Contains(isr, r) || slices.Contains(next.ELR, r))
+	})
+	if len(isr) == len(p.Replicas) {
+		next.Unproven = catalog.Unproven{}
+	}
 	a.planned[at] = next
 	w.do(setState(t, change.Partition, next))
 	return nil

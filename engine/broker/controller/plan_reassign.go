@@ -169,7 +169,7 @@ func moved(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 // If the leader is among the removed replicas, a new leader is elected. A leader that stays gets a
 // new leader epoch, which fences the removed replicas.
 func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (to *catalog.Partition, state catalog.PartitionState, ok bool) {
-	if !p.Reassigning() {
+	if !p.Reassigning() || comparisonDue(s, t, p) {
 		return nil, state, false
 	}
 	p = withoutForgetful(s, t, p)
@@ -194,6 +194,9 @@ func within(some, all []int32) bool {
 func cancelled(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (*catalog.Partition, *catalog.PartitionState, *Error) {
 	if !p.Reassigning() {
 		return nil, nil, &Error{Kind: kerr.NoReassignmentInProgress}
+	}
+	if comparisonDue(s, t, p) && slices.ContainsFunc(p.Adding, p.CountsOn) {
+		return nil, nil, refuse(kerr.LeaderNotAvailable, "The logs of %s-%d are being compared after a restart. Retry when it has a leader.", t.Name, index)
 	}
 	to := withoutForgetful(s, t, p).With(p.Original(), nil, nil)
 	if len(to.Replicas) == 0 {

@@ -36,6 +36,7 @@ func (o *owner) plan() bool {
 		o.planHealing(w)
 		o.planBalance(w)
 	}
+	o.askBrokers(s)
 	if len(w.ops) > checks {
 		o.multi(w.ops)
 		return false
@@ -89,34 +90,8 @@ func (o *owner) notice(s *catalog.Snapshot) {
 		o.healLater(healInterval)
 	}
 	o.planned = s
-	o.askBrokers(s)
-}
-
-// askBrokers asks every newly registered broker for the highest leader epochs in its logs, which
-// the controller needs before electing that broker. It skips a registration left over from this
-// node's previous run, which is about to be replaced.
-func (o *owner) askBrokers(s *catalog.Snapshot) {
-	for b := range s.Brokers() {
-		if !o.facts.epochs.needs(b) || (b.ID == o.cfg.BrokerID && b.Incarnation != o.cfg.Incarnation) {
-			continue
-		}
-		o.facts.epochs.asking(b)
-		id, epoch, post := b.ID, b.Epoch, o.post
-		o.brokers.HighestEpochs(id, func(logs []PartitionEpoch, err error) {
-			post(message{kind: epochsReported, broker: id, epoch: epoch, logs: logs, err: err})
-		})
-	}
-}
-
-func (o *owner) epochsReported(m *message) {
-	if m.err != nil {
-		o.log.Warn("cannot get a broker's leader epochs; retrying", "broker", m.broker, "error", m.err)
-		o.facts.epochs.failed(m.broker, m.epoch)
-		o.retryAt = o.now + retryDelay
-		return
-	}
-	if o.facts.epochs.report(m.broker, m.epoch, m.logs, o.catalog.Current()) {
-		o.all, o.sweep = true, ""
+	if at := o.facts.comparing.at; at != 0 && at <= o.now {
+		o.facts.comparing.at, o.all, o.sweep = 0, true, ""
 	}
 }
 
@@ -135,6 +110,7 @@ func (o *owner) planElections(w *work) {
 		return // while this node's broker is unregistered, elections would needlessly replace it
 	}
 	if o.all {
+		o.facts.comparing.unfinished = o.facts.comparing.unfinished && o.sweep != ""
 		for t := range w.now.TopicsFrom(o.sweep) {
 			if w.full() || !reconcile(w, &o.facts, t.Name) {
 				o.sweep = t.Name
@@ -144,6 +120,7 @@ func (o *owner) planElections(w *work) {
 		}
 		// topics that changed after the loop above passed them are still in o.dirty
 		o.all, o.sweep = false, ""
+		o.forgetLogEnds()
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.dirty)) {
 		if w.full() || !reconcile(w, &o.facts, name) {

@@ -14,6 +14,7 @@ func (r *freeSpace) register(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	b := &catalog.Broker{ID: int32(id), Incarnation: catalog.UUID{0xaa, byte(id), 1}, Started: time.UnixMilli(0), CleanStop: !slices.Contains(f, "unclean"),
 		LogDirs: []catalog.LogDir{{ID: catalog.UUID{0xdd, byte(id), 9}, Path: "/d", Failed: slices.Contains(f, "failed")}}}
+	b.Resumed = slices.Contains(f, "resumed")
 	b.LogDirs[0].Incomplete = slices.Contains(f, "incomplete")
 	if slices.Contains(f, "events") {
 		b.Features = catalog.Features()

@@ -64,8 +64,8 @@ func set(path string, data []byte) catalog.Op {
 // partition epoch. The operation carries the current version, from which work.do computes the new
 // partition epoch for later operations in the same transaction.
 func setState(t *catalog.Topic, index int32, state catalog.PartitionState) catalog.Op {
-	if t.Settings.Flushed && !state.Unflushed {
-		state.CheckedZxid = 0 // an unclean restart loses nothing, so keep the znode small
+	if t.Settings.Flushed && !state.Unflushed && len(state.ISR)+len(state.ELR) < 2 {
+		state.CheckedZxid = 0 // a restart changes nothing for a sole candidate, so keep the znode small
 	}
 	return catalog.Op{Kind: catalog.OpSet, Path: catalog.StatePath(t.Name, index), Data: catalog.EncodeState(state), Version: t.Partition(index).PartitionEpoch}
 }
@@ -85,9 +85,10 @@ func put(exists bool, path string, data []byte) catalog.Op {
 // facts holds the controller's in-memory state that planning needs in addition to the metadata
 // snapshot.
 type facts struct {
-	epochs   epochs
-	leaving  leaving
-	flushing flushing
+	epochs    epochs
+	leaving   leaving
+	flushing  flushing
+	comparing comparing
 	// load counts each broker's replicas, for placement.
 	load load
 	// now is the current monotonic time. The absent map holds the time at which each offline

@@ -362,6 +362,9 @@ func (o *owner) copied(p *part, c *replica.CopyRequest) {
 	// state.
 	case errors.Is(c.Err, partition.ErrFenced), errors.Is(c.Err, replica.ErrClosed):
 		p.retryAt = o.now + o.cfg.Backoff
+	// Package topics causes an election, or sets the records aside.
+	case errors.Is(c.Err, partition.ErrDiverged):
+		p.retryAt = o.now + 2*o.cfg.Backoff
 	// The replica missed tombstones. Package topics will empty it, and it is then copied again.
 	case errors.Is(c.Err, partition.ErrOutdated):
 		p.retryAt = o.now + 5*o.cfg.Backoff

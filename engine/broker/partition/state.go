@@ -328,6 +328,10 @@ type EpochEnd struct {
 // not truncate.
 var ErrNoCommonEpoch = errors.New("the leader cannot determine where the logs diverge")
 
+// ErrDiverged means that a follower keeps records that its leader lacks, because they may be
+// committed.
+var ErrDiverged = errors.New("the leader lacks records that may be committed")
+
 // TruncationPoint returns the offset to which a follower truncates its log, given the leader's
 // diverging epoch and the follower's log end offset (KIP-279;
 // AbstractFetcherThread.getOffsetTruncationState). The endOf callback searches the follower's log

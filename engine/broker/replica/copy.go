@@ -137,14 +137,19 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 	case o.cutOff(c):
 		return s.reportCutOff(r, c)
 	case c.Beyond:
+		if c.Asked.Offset > c.LogStart { // this log is empty, and ends beyond the leader's
+			if err := s.checkTruncation(r, c, c.HighWatermark); err != nil {
+				return err
+			}
+		}
 		o.leadStart = c.LogStart
 		return s.resetLog(r, c.LogStart)
 	case c.Diverging != nil:
-		return s.truncate(r, *c.Diverging)
+		return s.truncate(r, *c.Diverging, c)
 	case c.Behind && lastEpochRaised(o.log.View(), c):
 		s.deps.Observer.Log.Warn("fetching the last batch again because its leader epoch is corrupt",
 			"topic", r.tp.Topic, "partition", r.tp.Partition, "end", c.Asked.Offset, "epoch", c.Asked.LastEpoch)
-		return s.truncate(r, partition.EpochEnd{Epoch: c.Asked.LastEpoch - 1, End: c.Asked.Offset})
+		return s.truncate(r, partition.EpochEnd{Epoch: c.Asked.LastEpoch - 1, End: c.Asked.Offset}, nil)
 	}
 	if err := s.copyBatches(r, c); err != nil {
 		return err
@@ -270,14 +275,18 @@ func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 	return nil
 }
 
-// truncate truncates the log to the point at which it diverges from the leader's log.
-func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
+// truncate truncates the log to the point at which it diverges from the leader's log. c is
+// the leader's response, or nil if the records are only fetched again.
+func (s *shard) truncate(r *Replica, leader partition.EpochEnd, c *CopyRequest) error {
 	o := &r.own
 	view := o.log.View()
 	to, err := partition.TruncationPoint(leader, func(epoch int32) partition.EpochEnd {
 		e, end := view.EpochEnd(epoch)
 		return partition.EpochEnd{Epoch: e, End: end}
 	}, o.state.End())
+	if err == nil && c != nil {
+		err = s.checkTruncation(r, c, to)
+	}
 	if err != nil {
 		return err
 	}
@@ -287,10 +296,6 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd) error {
 		// truncation would remove the newer values of the same keys. The keys would be lost, so the
 		// log must be copied again from the leader.
 		return s.outdated(r, fmt.Errorf("%w: the log is compacted beyond offset %d, where it diverges from the leader's log", partition.ErrOutdated, to))
-	}
-	if to < o.state.HighWatermark() {
-		s.deps.Observer.Log.Error("truncating acknowledged records because they do not match the leader's log",
-			"topic", r.tp.Topic, "partition", r.tp.Partition, "from", to, "high_watermark", o.state.HighWatermark())
 	}
 	if err := o.log.Truncate(to); err != nil {
 		return err

@@ -27,6 +27,9 @@
 // A follower rejects records if the leader has since purged tombstones or markers that the follower
 // never received (purge.go). Package topics then has the replica copied again from scratch.
 //
+// A follower does not truncate records that may be committed (diverged.go). Package topics first
+// causes an election, or sets them aside.
+//
 // The leader's high watermark depends only on the durable offsets that followers report, never on
 // their fetch offsets. Other packages transport the requests and responses.
 //

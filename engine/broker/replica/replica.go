@@ -115,6 +115,7 @@ type Replica struct {
 	counts  counts
 	flow    flow
 	purges  purges
+	guard   guard
 
 	own owned // accessed only by the event loop (shard) that owns this replica
 }

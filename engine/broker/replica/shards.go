@@ -48,6 +48,9 @@ type Deps struct {
 	// CutOff is called when a follower at a position cannot continue its log, because the leader has
 	// deleted the next records for local space. It may be nil.
 	CutOff func(r *Replica, at Position, gap Gap)
+	// Diverged is called each time a follower refuses to truncate records that may be committed
+	// (partition.ErrDiverged). If it is nil, followers truncate them.
+	Diverged func(r *Replica, d Divergence)
 	// Vouched is called when a follower's durable offset (View.Vouches) has changed. It may be nil.
 	Vouched func(r *Replica)
 	// Propose, which may be nil, asks the controller for a new ISR. The isr argument excludes the

@@ -20,6 +20,7 @@ cairn.validate.compressed	BOOLEAN	false
 // although Kafka 4 no longer lists them.
 const cairnBrokerTable = `cairn.commit.interval.max.ms	LONG	100	[0,...,1000]	cluster-wide
 cairn.commit.interval.ms	LONG	0	[0,...,1000]	cluster-wide
+cairn.election.wait.ms	LONG	300000	[0,...]	cluster-wide
 cairn.flash.life.years	INT	0	[0,...,100]	cluster-wide
 cairn.oauthbearer.truststore.certificates	PASSWORD	<null>		read-only
 cairn.oauthbearer.truststore.location	STRING	<null>		read-only
@@ -84,6 +85,7 @@ var brokerNotes = map[string]note{
 	"replica.selector.class":                                      {Effective, "Selects the replica that consumers fetch from. " + RackAwareSelector + " directs a consumer that sets client.rack to an in-sync replica in that rack. If unset, consumers fetch from the leader."},
 	"cairn.commit.interval.ms":                                    {Effective, "The minimum time between two commits of a log directory's commit journal, which makes small appends durable. A longer interval reduces flash wear and delays acknowledgements by up to the interval. Acknowledged records stay durable. A commit starts early once 32 KiB are waiting. With 0, commits adapt to the disk and the load. The maximum of 1000 keeps offset commits and transactions within their timeouts. Any explicit value, including 0, overrides the interval that cairn.flash.life.years would choose."},
 	"cairn.commit.interval.max.ms":                                {Effective, "The longest commit interval that a node may choose to reach cairn.flash.life.years, and so the most that the target delays a commit. It does not limit cairn.commit.interval.ms."},
+	"cairn.election.wait.ms":                                      {Effective, "How long a restarted replica waits for another of the last in-sync replicas to compare logs with, in milliseconds. After that it leads with the records that it has. The timer restarts when another node becomes the controller. Topics with unclean.leader.election.enable do not wait."},
 	"cairn.flash.life.years":                                      {Effective, "How many years a new flash device with a log directory should last, or 0 for no target. While the device is written too fast, the node chooses a commit interval of up to cairn.commit.interval.max.ms, unless cairn.commit.interval.ms is set. Acknowledged records stay durable. `cairn doctor` reports a target that cannot be met. A new cluster that runs the cairn image on SD cards or eMMC starts with a cluster-wide value of 5."},
 	"cairn.scrub.bytes.per.second":                                {Effective, "The maximum read rate of the scheduled scrub (the background check of stored data for corruption), in bytes per second. A scrub started with `cairn scrub` may read at twice this rate. Either kind of scrub keeps the disk busy for at most a quarter of the time."},
 	"cairn.scrub.interval.ms":                                     {Effective, "The time between two scheduled scrubs (background checks of stored data for corruption), in milliseconds. 0 disables scheduled scrubs."},

@@ -80,6 +80,8 @@ type reports struct {
 	lost            *observe.Counter
 	dirs            []*seglog.Dir
 	orphans         orphans
+	tails           tails
+	rollbacks       rollbacks
 
 	mu      sync.Mutex // protects the fields below; nothing is called while it is held
 	current map[seglog.TopicPartition][]damage.Report
@@ -169,7 +171,7 @@ func (r *repairs) publish(p *part) {
 }
 
 func (r *reports) list() []damage.Report {
-	all := journalReports(r.dirs)
+	all := slices.Concat(journalReports(r.dirs), r.tails.reports(), r.rollbacks.reports())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, tp := range slices.SortedFunc(maps.Keys(r.current), seglog.TopicPartition.Compare) {

@@ -127,7 +127,7 @@ func TestAReplicaThatNobodyHasPlacedIsFoundAgain(t *testing.T) {
 	if v := r.View(); v.End != 3 || len(g.partitionsOn(1)) > 0 {
 		t.Fatalf("it leads with %d records of 3, in %s", v.End, v.Log.Dir().Path())
 	}
-	if e := g.topics.Epochs(); len(e) != 1 || e[0] != (Epoch{Topic: id(1), Epoch: 1, Directory: g.diskID(0), Bytes: r.View().Log.Size()}) {
+	if e := g.topics.Epochs(); len(e) != 1 || e[0] != (Epoch{Topic: id(1), Epoch: 1, Directory: g.diskID(0), Bytes: r.View().Log.Size(), End: 3, Leading: true}) {
 		t.Fatalf("the node says %v", e)
 	}
 	g.feed(g.state("t", 1, g.diskID(0)))

@@ -19,6 +19,7 @@ func (o *owner) applyLeadership(p *part) {
 		return
 	}
 	o.settleOutdated(p, cp)
+	p.replica.Distrust(cp.Unproven.Epoch, cp.Unproven.Offset, cp.Unproven.Compared)
 	lead := o.registered() && o.applied.LeaderOf(cp) == o.cfg.BrokerID
 	if p.epoch == cp.LeaderEpoch && p.leading == lead {
 		if !lead {
@@ -32,6 +33,9 @@ func (o *owner) applyLeadership(p *part) {
 		return
 	}
 	was := p.leading
+	if lead {
+		o.reports.tails.forget(p.tp)
+	}
 	p.epoch, p.leading, p.led, p.broken = cp.LeaderEpoch, lead, false, false
 	if !lead {
 		p.replica.Resign(cp.LeaderEpoch)

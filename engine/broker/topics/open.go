@@ -261,6 +261,9 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 		o.moveTo(p)
 		return
 	}
+	if !o.opened && p.openedEnd == nil {
+		o.peerOffsets.opened(o, p)
+	}
 	o.table.set(p.tp.Topic, p.tp.Partition, entry{replica: r})
 	p.settings = p.topic.Settings
 	if r.View().Config != p.config {
@@ -371,6 +374,7 @@ func (o *owner) forget(p *part) {
 	}
 	o.markUncleanable(p, false)
 	o.repairs.forget(p)
+	o.reports.tails.forget(p.tp)
 	o.table.remove(p.tp.Topic, p.tp.Partition)
 	if o.stopping != nil {
 		return
@@ -409,7 +413,7 @@ func (o *owner) stop(stopped func(error)) {
 }
 
 func (o *owner) finishStop() {
-	if o.opening == 0 && o.closing == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && !o.holding.counting &&
+	if o.opening == 0 && o.closing == 0 && o.resolving == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && !o.holding.counting &&
 		o.stopping != nil && o.compactStop() {
 		stopped := o.stopping
 		o.stopping = func(error) {}

@@ -111,6 +111,8 @@ type part struct {
 	uncleanable bool
 	recopy      // see outdated.go
 	damage      partDamage
+	diverged    divergence
+	openedEnd   *int64 // the log end offset at startup, if the log was opened then
 	beyondHold  compactedBeyondHold
 }
 
@@ -158,6 +160,8 @@ type owner struct {
 	defaults       retentionDefaults
 	reports        *reports
 	journalLosses  []*journalLoss
+	peerOffsets    peerOffsets
+	resolving      int // divergences that another goroutine is resolving
 
 	retainAt       time.Duration
 	checkpoints    checkpointTimers
@@ -175,6 +179,9 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 	}
 	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
 	o.reports.dirs, o.journalLosses = deps.Dirs, findJournalLosses(deps.Dirs, o.reports)
+	o.peerOffsets = peerOffsets{}
+	o.reports.tails.load(deps.Observer, deps.Runtime.Clock(), deps.Dirs)
+	o.reports.rollbacks.init(deps.Observer, deps.Runtime.Clock())
 	o.holding.owner, t.holds.node = o, cfg.BrokerID
 	o.trimming.init(o)
 	m := deps.Observer.Metrics
@@ -340,6 +347,7 @@ func (o *owner) follow() {
 	after := o.deps.Catalog.Current()
 	before := o.applied
 	o.applied = after
+	o.peerOffsets.follow(o, before, after)
 	if o.defaults.observe(after, o.now.Mono) {
 		o.reconfigure()
 	}

@@ -14,23 +14,26 @@ type Epoch struct {
 	// metadata does not name a directory for this replica yet.
 	Directory catalog.UUID
 	Bytes     int64 // size of the log
+	// End is the log end offset, and LastEpoch the leader epoch of the last record, or -1. Leading is
+	// true if the replica accepts appends.
+	End       int64
+	LastEpoch int32
+	Leading   bool
 }
 
-// Epochs returns an entry for each open partition whose log has a leader epoch, or whose log
-// directory is not yet in the cluster metadata. The controller uses the entries to choose higher
-// leader epochs, and stores the directories in the metadata.
+// Epochs returns an entry for each open partition. The controller uses the entries to compare logs
+// and to choose higher leader epochs, and stores the directories in the metadata.
 func (t *Topics) Epochs() []Epoch {
 	var list []Epoch
 	s := t.catalog.Current()
 	t.All(func(r *replica.Replica) {
-		log, topic, index := r.View().Log, catalog.UUID(r.TopicID()), r.TopicPartition().Partition
-		e := Epoch{Topic: topic, Partition: index, Epoch: log.LatestEpoch(), Bytes: log.Size()}
+		v := r.View()
+		log, topic, index := v.Log, catalog.UUID(r.TopicID()), r.TopicPartition().Partition
+		e := Epoch{Topic: topic, Partition: index, Epoch: log.LatestEpoch(), Bytes: log.Size(), End: v.End, LastEpoch: v.Position().LastEpoch, Leading: v.Leader}
 		if named := s.TopicByID(topic); named != nil && named.Partition(index) != nil && named.Partition(index).Directory(t.broker).Reserved() {
 			e.Directory = catalog.UUID(log.Dir().ID())
 		}
-		if e.Epoch >= 0 || !e.Directory.IsZero() {
-			list = append(list, e)
-		}
+		list = append(list, e)
 	})
 	return list
 }

@@ -81,7 +81,8 @@ func openDirs(t *testing.T, fs *vfs.Mem, files vfs.FS, seed uint64, paths []stri
 		replica.ShardsConfig{Count: 2, QueueMax: 1000, StageBytesMax: 1 << 16, WaitersMax: 10},
 		replica.Deps{Runtime: g.sched, Moved: func() { g.topics.Moved() }, Failed: func(r *replica.Replica) { g.topics.Failed(r) },
 			CutOff:   func(r *replica.Replica, at replica.Position, gap replica.Gap) { g.topics.CutOff(r, at, gap) },
-			Outdated: func(r *replica.Replica) { g.topics.Outdated(r) }})
+			Outdated: func(r *replica.Replica) { g.topics.Outdated(r) },
+			Diverged: func(r *replica.Replica, d replica.Divergence) { g.topics.Diverged(r, d) }})
 	g.catalog = catalog.New(catalog.Base{BrokerID: box, Static: settings.NewStatic(nil, nil)}, func(p catalog.Problem) { t.Error(p.Path, p.Err) })
 	g.cfg = Config{BrokerID: box, Incarnation: incarnation, Log: seglog.DefaultConfig(), ProducersMax: 10, OpensMax: 2}
 	for _, f := range change {

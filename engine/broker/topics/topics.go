@@ -87,6 +87,11 @@ type Deps struct {
 	// brokers.
 	LogSizes func(broker int32, done func(map[catalog.PartitionID]int64, error))
 	Features func() feature.Nodes
+	// Contest asks the controller for an election, because the leader in the given epoch lacks records
+	// of this node (controller.Contest). It blocks, is called outside the Topics goroutine, and may be nil.
+	Contest func(topic catalog.UUID, partition, leaderEpoch int32) error
+	// SendFlushed has another broker call CheckFlushed. It must not block, and may be nil.
+	SendFlushed func(to *catalog.Broker, list []Flushed)
 	// Care throttles background work under resource pressure. It may be nil.
 	Care *Care
 	// Opened is called once, when every partition assigned to this node at Start is open or

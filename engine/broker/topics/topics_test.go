@@ -59,7 +59,7 @@ func TestCreatedLedAndKeptAcrossARestart(t *testing.T) {
 	if r, err := g.topics.Lookup("t", 0); err != nil || r.View().Leader || len(g.led) != 0 {
 		t.Fatalf("a node that the catalog shows under its last start leads: %v %v", err, g.led)
 	}
-	if e := g.topics.Epochs(); len(e) != 1 || e[0].Bytes == 0 || e[0] != (Epoch{Topic: id(1), Bytes: e[0].Bytes}) {
+	if e := g.topics.Epochs(); len(e) != 1 || e[0].Bytes == 0 || e[0] != (Epoch{Topic: id(1), Bytes: e[0].Bytes, End: 10}) {
 		t.Fatalf("epochs %v", e)
 	}
 	g.feed(g.registration(incarnation))

@@ -30,6 +30,8 @@ var (
 
 	// LocalTrims means that the controller acts on catalog.Trims.
 	LocalTrims = define("local-trims")
+	// LogComparison means that a broker reports its log ends for elections.
+	LogComparison = define("log-comparison")
 )
 
 // Feature is a format or a protocol that older releases do not support.

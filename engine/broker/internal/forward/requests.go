@@ -88,6 +88,16 @@ var requestLeave = request[leaveRequest, stillLed]{"leave",
 		c.Leave(q.Leave, func(led int, err error) { done(stillLed{int32(led)}, err) })
 	}}
 
+// requestContest asks for an election, because the leader lacks records of a follower.
+var requestContest = request[controller.Contest, nothing]{"contest",
+	func(c *controller.Controller, from int32, q controller.Contest, done func(nothing, error)) {
+		if q.Broker != from {
+			done(nothing{}, errWrongBroker)
+			return
+		}
+		c.Contest(q, func(err error) { done(nothing{}, err) })
+	}}
+
 // requestRebalance pauses or resumes automatic rebalancing, or returns its status.
 var requestRebalance = request[rebalanceRequest, rebalance]{"rebalance",
 	func(c *controller.Controller, _ int32, q rebalanceRequest, done func(rebalance, error)) {
@@ -136,6 +146,11 @@ func (f *Router) AlterInSync(brokerEpoch int64, change controller.InSyncChange, 
 		}
 		done(err)
 	})
+}
+
+// Contest asks for an election in a partition whose leader lacks records of this broker.
+func (f *Router) Contest(q controller.Contest, done func(error)) {
+	callController(f, requestContest, q, func(_ nothing, err error) { done(err) })
 }
 
 // Leave moves this broker's leaderships to other brokers. The done callback receives the number of

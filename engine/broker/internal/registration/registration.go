@@ -56,6 +56,8 @@ type Registration struct {
 	stopping atomic.Bool                              // shutting down: do not register again
 	updating atomic.Bool                              // Update has a write in flight
 	offline  atomic.Pointer[map[catalog.UUID][]int32] // as last reported by package topics
+	resumed  atomic.Bool                              // catalog.Broker.Resumed
+	last     *catalog.Snapshot                        // the last metadata with this run's registration; only Follow uses it
 }
 
 // New returns a Registration. It writes nothing before Register.
@@ -73,7 +75,7 @@ func (reg *Registration) Register() {
 	reg.deps.Dirs.MeasureSpace()
 	broker := &catalog.Broker{
 		ID: reg.cfg.ID, Incarnation: reg.cfg.Incarnation, Memory: reg.cfg.Memory, Started: reg.deps.Clock.Now().Wall,
-		CleanStop: reg.deps.Dirs.CleanStop(), Rack: reg.deps.Catalog.Current().Settings.Text("broker.rack"),
+		CleanStop: reg.deps.Dirs.CleanStop(), Resumed: reg.resumed.Load(), Rack: reg.deps.Catalog.Current().Settings.Text("broker.rack"),
 		Endpoints: reg.deps.Endpoints(), Features: reg.deps.Features(),
 		LogDirs: reg.deps.Dirs.Report(), UsedTenths: int(reg.deps.Dirs.UsedTenths.Load()), Offline: reg.offlineNow(), Shortage: reg.deps.Shortage(),
 	}
@@ -107,7 +109,10 @@ func (reg *Registration) Follow(s *catalog.Snapshot) {
 func (reg *Registration) watchRegistration(s *catalog.Snapshot) {
 	epoch := int64(0)
 	if r := s.Broker(reg.cfg.ID); r != nil && r.Incarnation == reg.cfg.Incarnation {
-		epoch = r.Epoch
+		epoch, reg.last = r.Epoch, s
+	} else if reg.last != nil {
+		reg.resumed.Store(reg.last.Verified(reg.cfg.ID))
+		reg.last = nil
 	}
 	before := reg.Epoch.Swap(epoch)
 	if before == epoch {

@@ -23,8 +23,24 @@ const (
 	Unrepairable State = "unrepairable"
 )
 
-// Report describes one corrupt file.
+// Kind says what a Report describes. It is empty for a corrupt file.
+type Kind string
+
+// The kinds of reports about missing records.
+const (
+	// Diverged: a leader lacked records of this node that may have been committed.
+	Diverged Kind = "diverged"
+	// Truncated: two other replicas lacked records of this node, which were probably not committed.
+	Truncated Kind = "truncated"
+	// RolledBack: at startup, a log directory lacked records that the node had flushed.
+	RolledBack Kind = "rolled-back"
+	// Behind: at startup, a log directory lacked records that the node may have flushed.
+	Behind Kind = "behind"
+)
+
+// Report describes one corrupt file, or missing records.
 type Report struct {
+	Kind Kind `json:"kind,omitempty"`
 	// Partition is "topic-number" if the file belongs to a Kafka partition.
 	Partition string `json:"partition,omitempty"`
 	// Path is the file's path on the node that found the corruption.

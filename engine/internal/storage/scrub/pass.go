@@ -342,7 +342,7 @@ func (p *pass) acceptLoss(ctx context.Context) error {
 	if err := wait(ctx, func(done func()) { t.RetryRepairs(selection, true, done) }); err != nil {
 		return err
 	}
-	accepted := t.AcceptJournalLoss(p.request.Topic)
+	accepted := append(t.AcceptJournalLoss(p.request.Topic), t.AcceptDiverged(p.request.Topic)...)
 	list, _ := p.partitions(position{})
 	for _, tp := range list {
 		r, err := t.Lookup(tp.Topic, tp.Partition)
