@@ -71,6 +71,8 @@
 //	control/transport       connects the ensemble and the broker to the link
 //	control/bind            opens listeners that a reconfiguration can move
 //	control/httpjson        helpers for JSON routes
+//	control/clustertime     the cluster's time, which all timestamps and all expiry use
+//	  clustertime/agreement decides that time from the nodes' clocks; pure
 //	control/builddate       checks wall-clock times against the binary's date
 //
 // The services. A new feature belongs here:

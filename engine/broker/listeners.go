@@ -82,7 +82,7 @@ func (b *Broker) policy(l settings.Listener) (*authority.Policy, error) {
 	p := &authority.Policy{
 		Own: own, Trusted: keys.Trusted, TrustedNames: keys.TrustedNames,
 		Authority: b.deps.Certificates.Authority, Users: b.deps.Users, Mapping: mapping, Clients: asked.Clients,
-		GoodClock: func() bool { return b.deps.KeptClock(b.deps.Clock.Now()) }, Now: func() time.Time { return b.deps.Clock.Now().Wall },
+		GoodClock: func() bool { return b.deps.KeptClock(b.deps.Clock.Now()) }, Now: func() time.Time { return b.deps.Clock.Now().ForCredentials() },
 		VersionMin: asked.Versions[0], VersionMax: asked.Versions[1], Suites: asked.Suites,
 	}
 	if !keys.HasKey() || p.Clients != tls.NoClientCert {

@@ -29,7 +29,7 @@ func (b *Broker) openDelegations(set *settings.Broker) {
 			case <-b.running.Done():
 				return
 			case <-again.C:
-				if now := b.deps.Clock.Now(); b.deps.KeptClock(now) {
+				if now := b.deps.Clock.Now(); now.Undisputed() && b.deps.KeptClock(now) {
 					d.Sweep(b.running, now.Wall)
 				}
 			}
@@ -45,7 +45,7 @@ func startIssuer(ctx context.Context, l settings.Listener, values map[string]str
 	}
 	issuer, err := oauth.New(l.Name, asked, oauth.Deps{Log: deps.Observer.Log, Now: func() (time.Time, bool) {
 		now := deps.Clock.Now()
-		return now.Wall, deps.KeptClock(now)
+		return now.ForCredentials(), deps.KeptClock(now)
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)

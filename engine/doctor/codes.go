@@ -32,7 +32,8 @@ const (
 	codeClockSynchronised Code = "clock-synchronised"
 	// The kernel does not report the clock as synchronised.
 	codeClockUnsynchronised Code = "clock-unsynchronised"
-	// The clock shows an implausible date, so retention by time is suspended.
+	// The clock shows an implausible date. Retention by time is suspended unless the node knows the
+	// cluster's time.
 	codeClockWrong Code = "clock-wrong"
 	// A node has repaired corrupt files, and nothing was lost.
 	codeCorruptionRepaired Code = "corruption-repaired"

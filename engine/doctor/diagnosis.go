@@ -84,6 +84,7 @@ type Facts struct {
 	Logins      Logins
 	CAOverlap   *CAOverlap     // nil unless a CA rotation is in progress
 	Space       ensemble.Space // disk space on the device that holds the raft log
+	ClusterTime ClusterTime
 	Clock       time.Time
 	Credible    bool // the clock shows a date that is plausible, given this binary's build date
 	// GoodClock is true if the operator declared the clock trusted, or the kernel reports it as
@@ -168,6 +169,7 @@ func Diagnose(f *Facts) []Finding {
 		d.addf(Note, codeDeviceUnsupported, about(d.node), "%s", problem)
 	}
 	d.time(f)
+	d.clocks(&f.ClusterTime)
 	d.certificate(f)
 	d.overlap(f.CAOverlap)
 	d.logins(f.Logins)
@@ -493,6 +495,8 @@ func (d *diagnosis) time(f *Facts) {
 	switch {
 	case f.GoodClock:
 		d.addf(Fine, codeClockSynchronised, about(d.node), "the clock is synchronised or trusted")
+	case !f.Credible && f.ClusterTime.Source != "":
+		d.addf(Note, codeClockWrong, about(d.node), "the clock shows %s, and is ignored in favour of the cluster's time; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
 	case !f.Credible:
 		d.addf(Bad, codeClockWrong, about(d.node),
 			"the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))

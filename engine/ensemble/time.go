@@ -19,7 +19,11 @@ type leaderTime struct {
 // now returns the next timestamp, which is never before treeMs.
 func (l *leaderTime) now(now clock.Now, treeMs int64) int64 {
 	is := l.ms + (now.Mono-l.at).Milliseconds()/2
-	if given := max(treeMs, now.UnixMilli()); given > is {
+	given := treeMs
+	if !now.Provisional() { // a wrong time in an entry could never be taken back
+		given = max(treeMs, now.UnixMilli())
+	}
+	if given > is {
 		l.ms, l.at, is = given, now.Mono, given
 	}
 	return is

@@ -1,13 +1,45 @@
 package node
 
 import (
+	"path"
+	"slices"
+
 	"cairn/engine/internal/control/builddate"
+	"cairn/engine/internal/control/clustertime"
 	"cairn/platform/clock"
+	"cairn/platform/mailbox"
 )
 
-// clockSynchronised reports whether the wall clock is synchronised or trusted by the operator. Only
-// then is it used to validate timestamps and certificates. A plausible date is not enough: some
-// boards resume from the time at which they were switched off, so their clock can be far behind.
+// openClusterTime replaces the node's clock with the cluster's time, for all components that open
+// later.
+func (n *Node) openClusterTime() error {
+	n.time = clustertime.Open(
+		clustertime.Config{NodeID: uint64(n.id.Number), Data: n.cfg.Data, LogDir: path.Join(n.cfg.Data, ensembleDir), Standalone: n.cfg.Ensemble == nil},
+		clustertime.Deps{
+			Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Log: n.deps.Observer.Log, Synchronised: n.clockSynchronised, Plausible: builddate.Plausible,
+		})
+	n.onClose("cluster time", n.time.Close)
+	n.deps.Clock, n.deps.Runtime = n.time, mailbox.WithTime(n.deps.Runtime, n.time.Adjust)
+	return nil
+}
+
+// compareClocks starts comparing this node's clock with those of the other nodes.
+func (n *Node) compareClocks() error {
+	if n.link == nil {
+		return nil
+	}
+	members := func() ([]uint64, bool) {
+		s := n.ensemble.Status()
+		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Voters, s.Learners)))), s.Serving
+	}
+	n.time.Attach(clustertime.Cluster{Members: members, Request: n.raft.RequestAsync})
+	n.onClose("clock comparison", n.time.Detach)
+	return nil
+}
+
+// clockSynchronised reports whether the machine's clock is synchronised or trusted by the operator.
+// Only then are timestamps and certificates validated. A plausible date is not enough: some boards
+// resume from the time at which they were switched off, so their clock can be far behind.
 func (n *Node) clockSynchronised() bool {
 	switch {
 	case n.cfg.ClockTrusted:
@@ -16,10 +48,4 @@ func (n *Node) clockSynchronised() bool {
 		return n.deps.Synchronised()
 	}
 	return clock.Synchronised()
-}
-
-// clockSafeForRetention reports whether records may be deleted by their age. A plausible date is
-// enough for that, because a clock that is behind only delays deletion.
-func (n *Node) clockSafeForRetention(now clock.Now) bool {
-	return n.clockSynchronised() || builddate.Plausible(now.Wall)
 }

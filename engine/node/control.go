@@ -92,9 +92,9 @@ func (n *Node) openReports() error {
 	deps := health.Deps{
 		Clock: n.deps.Clock, Observer: n.deps.Observer, Ensemble: n.ensemble, Cluster: n.cluster, Users: n.accounts.Users,
 		FS: n.deps.FS, Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper, Authenticated: n.listeners.Authenticated,
-		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: builddate.Plausible,
-		Metrics: []func(io.Writer){n.scrub.WriteMetrics},
-		Facts:   []health.FactSource{scrubFacts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts},
+		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: builddate.Plausible, SystemTime: n.time.System,
+		Metrics: []func(io.Writer){n.time.WriteMetrics, n.scrub.WriteMetrics},
+		Facts:   []health.FactSource{scrubFacts, n.time.Facts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts},
 	}
 	unique := n.id.Cluster
 	if n.link != nil {

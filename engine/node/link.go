@@ -60,6 +60,9 @@ func (n *Node) openLink() error {
 	}
 	n.link, n.pipes = l, transport.NewPipes(l)
 	n.raft = transport.NewRaft(l, func(request []byte) []byte {
+		if response := n.time.HandlePeerRequest(request); response != nil {
+			return response
+		}
 		if response := n.disks.HandlePeerRequest(request); response != nil {
 			return response
 		}

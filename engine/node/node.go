@@ -21,6 +21,7 @@ import (
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/clustertime"
 	"cairn/engine/internal/control/diskguard"
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/features"
@@ -55,12 +56,13 @@ type Node struct {
 	disks        *diskguard.Guard
 	files        *smallfile.Dir // the checksummed files of the data directory
 	syncer       *syncer.Syncer
-	zookeeper    *zkservice.Service // nil if ZooKeeper is disabled
-	link         Link               // nil on a standalone node
-	linkListener *door.Door         // nil on a standalone node and in the simulation
-	raft         *transport.Raft    // nil on a standalone node
-	pipes        *transport.Pipes   // nil on a standalone node
-	brokers      *peer.Peers        // nil on a standalone node, or if Kafka is disabled
+	time         *clustertime.Keeper // also deps.Clock, once it is open
+	zookeeper    *zkservice.Service  // nil if ZooKeeper is disabled
+	link         Link                // nil on a standalone node
+	linkListener *door.Door          // nil on a standalone node and in the simulation
+	raft         *transport.Raft     // nil on a standalone node
+	pipes        *transport.Pipes    // nil on a standalone node
+	brokers      *peer.Peers         // nil on a standalone node, or if Kafka is disabled
 	spool        *spool.Spool
 	cluster      *cluster.Manager
 	ensemble     *ensemble.Ensemble
@@ -130,9 +132,9 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	n.disks, n.deps.FS = diskguard.Open(diskguard.Config{Data: cfg.Data, Kafka: cfg.Kafka, Timeout: cfg.DiskTimeout}, deps.Runtime, deps.FS, deps.Observer.Log)
 	n.onClose("disk guard", n.disks.Close)
 	err := inOrder(
-		n.checkDataDir, n.openData, n.checkWitness, n.checkZooCfg,
+		n.checkDataDir, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
-		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink,
+		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink, n.compareClocks,
 		n.publishWitness, n.startZooKeeper, n.openBroker,
 		n.openScrub, n.openHostMonitor, n.openReports, n.openBackups,
 		n.openServices, n.openConsole, n.openPrometheus, n.closeServicesFirst,
@@ -237,6 +239,7 @@ func (n *Node) awaitReady() {
 		}
 		return
 	}
+	n.time.Settle()
 	if n.broker != nil {
 		n.broker.Begin(n.markReady)
 		return

@@ -22,7 +22,7 @@ func (n *Node) openServices() error {
 		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
 		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
 		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints, Features: n.features,
-		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Listeners: n.listeners,
+		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Time: n.time, Listeners: n.listeners,
 	}
 	list := append(services.List(n.cfg.adjust.Connect), n.cfg.adjust.Services...)
 	list = slices.DeleteFunc(list, func(e services.Entry) bool { return slices.Contains(n.cfg.adjust.Without, e.Name) })

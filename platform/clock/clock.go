@@ -1,8 +1,8 @@
 // Package clock gives time as a value. A reading has two parts:
 //
 //   - a monotonic duration, which all deadlines use;
-//   - the wall clock, which may jump or be wrong, and therefore never decides anything about
-//     safety.
+//   - the wall clock, which may jump or be wrong. Inside a node it shows the cluster's time, and
+//     code that deletes by age must respect Now.Known and Now.Grace.
 //
 // Pure rules take a Now as an argument and never read a clock. Tests use a Virtual clock. The
 // package starts no goroutine.
@@ -18,8 +18,10 @@ type Now struct {
 	// Mono is the time since the clock was created. It never decreases. Even the first reading is
 	// above zero, so zero can mean "unset".
 	Mono time.Duration
-	// Wall is this machine's wall-clock time.
+	// Wall is this machine's wall-clock time, or the cluster's time if Basis is set.
 	Wall time.Time
+	// Basis says how far the cluster's time can be trusted. It is nil for a machine's own clock.
+	Basis *Basis
 }
 
 // UnixMilli returns the wall time in milliseconds since 1970, the unit of Kafka's timestamps and

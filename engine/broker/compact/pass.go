@@ -39,6 +39,9 @@ type Work struct {
 	// Spare lists offset ranges [from, to) whose committed records are all kept. The caller must not
 	// store such a pass's CleanedTo, because a kept record may be superseded.
 	Spare [][2]int64
+	// GraceMs delays every delete horizon by the steps of the clock that do not count as age
+	// (clock.Now.Grace).
+	GraceMs int64
 }
 
 // Done counts the work that a pass has done.
@@ -72,7 +75,7 @@ type Pass struct {
 // NewPass begins a pass over a log that is due. It reads nothing yet.
 func NewPass(w Work) *Pass {
 	p := &Pass{w: w}
-	p.rules = rules{producers: w.Producers, now: w.Now, horizon: w.Now.Ms + w.Settings.DeleteRetention.Milliseconds(), end: w.Look.Dirty}
+	p.rules = rules{producers: w.Producers, now: w.Now, graceMs: w.GraceMs, horizon: w.Now.Ms + w.Settings.DeleteRetention.Milliseconds(), end: w.Look.Dirty}
 	p.rules.keep, p.rules.spare = w.KeepPurgeable, w.Spare
 	p.rules.latest = NewOffsetMap(w.Look.Limit-w.Look.Dirty, w.Bounds.MapBytesMax, w.Bounds.MapLoad)
 	return p

@@ -18,6 +18,7 @@ type rules struct {
 	producers map[int64]Last
 	txns      *transactions
 	now       Time
+	graceMs   int64 // see Work.GraceMs
 	horizon   int64 // delete horizon for tombstones first retained in this pass, in Unix milliseconds
 	// unseen is set once a batch was kept unchanged because it is too large to decompress. All
 	// later tombstones are then kept too: that batch may hold a record of a deleted key, which
@@ -54,7 +55,7 @@ func (r *rules) batch(h *batch.Header, whole []byte) fate {
 // purge reports whether the tombstone or marker at offset should be removed because the batch's
 // delete horizon has passed. If so, it updates r.purged.
 func (r *rules) purge(h *batch.Header, offset int64) bool {
-	if r.keep || !h.Attributes.DeleteHorizon() || !r.now.Good || r.now.Ms < h.BaseTimestamp {
+	if r.keep || !h.Attributes.DeleteHorizon() || !r.now.Good || r.now.Ms-r.graceMs < h.BaseTimestamp {
 		return false
 	}
 	r.purged = offset + 1

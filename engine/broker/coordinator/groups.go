@@ -206,7 +206,9 @@ func (g *groups) tick(now clock.Now) time.Duration {
 		}
 	}
 	if g.sweep.due(now.Mono, g.kind.cfg.ExpireInterval, g.Len()) && g.kind.deps.GoodClock(now) {
-		g.Expire(groupTime(now))
+		at := groupTime(now)
+		at.GraceMs = now.Grace(g.Retention()).Milliseconds()
+		g.Expire(at)
 		g.shares.RemoveUnused()
 	}
 	g.holder.Set(g.Bytes())

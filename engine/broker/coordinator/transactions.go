@@ -301,7 +301,9 @@ func (t *transactions) tick(now clock.Now) time.Duration {
 		count++
 	}
 	if t.sweep.due(now.Mono, min(expirePause, max(t.kind.settings.Expiration, time.Second)), count) && t.kind.t.deps.GoodClock(now) {
-		t.Expire(txnTime(now))
+		at := txnTime(now)
+		at.GraceMs = now.Grace(t.kind.settings.Expiration).Milliseconds()
+		t.Expire(at)
 	}
 	t.retries = slices.DeleteFunc(t.retries, func(a markerRetry) bool {
 		due := now.Mono >= a.at

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -202,9 +203,9 @@ func (s *Groups) expireOffsets(g *group) (expired int) {
 			if base < WallMin {
 				base = s.unknownSince
 			}
-			old := s.now.Wall-base >= s.settings.Retention.Milliseconds()
+			old := s.now.Wall-s.now.GraceMs-base >= s.settings.Retention.Milliseconds()
 			if o.expire >= 0 {
-				old = s.now.Wall >= o.expire
+				old = s.now.Wall-s.now.GraceMs >= o.expire
 			}
 			if old && !s.hasPendingTxn(g, topic, p) {
 				s.tombstone(g, topic, p)
@@ -283,3 +284,6 @@ func (s *Groups) remove(g *group, why string) {
 	}
 	s.forget(g)
 }
+
+// Retention returns how long offsets are kept (offsets.retention.minutes).
+func (s *Groups) Retention() time.Duration { return s.settings.Retention }

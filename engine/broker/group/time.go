@@ -9,6 +9,8 @@ type Time struct {
 	// Wall is the wall clock in Unix milliseconds, used for commit timestamps and offset expiry. It
 	// may jump.
 	Wall int64
+	// GraceMs extends the offsets' retention by the steps of the wall clock that do not count as age.
+	GraceMs int64
 }
 
 // Settings holds a broker's group settings. They may change between calls of Groups.Step.

@@ -40,7 +40,7 @@ func (s *Server) handle17SASLHandshake(r *request) {
 		} else {
 			l.attempt, l.failed = s.deps.Users.Begin(req.Mechanism, r.conn.clientAddr, now)
 			if l.attempt != nil {
-				l.attempt.Now = s.deps.Clock.Now().Wall
+				l.attempt.Now = s.deps.Clock.Now().ForCredentials()
 			}
 		}
 		l.began, l.raw = now, r.version == 0

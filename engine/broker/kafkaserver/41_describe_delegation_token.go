@@ -23,7 +23,7 @@ func handle41DescribeDelegationToken(s *Server, r *request) {
 	}
 	// The response contains each token's secret, so every token is authorized individually.
 	seesToken, seesOwner := r.permitsManaging(acl.Describe, acl.DelegationToken), r.permitsManaging(acl.DescribeTokens, acl.UserResource)
-	for _, t := range tokens.All(s.deps.Clock.Now().Wall) {
+	for _, t := range tokens.All(s.deps.Clock.Now().ForCredentials()) {
 		wanted := req.Owners == nil || slices.ContainsFunc(req.Owners, func(o kmsg.DescribeDelegationTokenRequestOwner) bool {
 			return t.Concerns(o.PrincipalType + ":" + o.PrincipalName)
 		})

@@ -40,7 +40,7 @@ func (s *Server) tokensOf(r *request) (*access.Delegations, access.Client, int16
 func (r *request) changeToken(change func(ctx context.Context, now time.Time) error) int16 {
 	ctx, cancel := context.WithTimeout(r.context(), tokenTime)
 	defer cancel()
-	err := change(ctx, r.conn.server.deps.Clock.Now().Wall)
+	err := change(ctx, r.conn.server.deps.Clock.Now().ForCredentials())
 	for is, kind := range map[error]*kerr.Error{
 		access.ErrNoToken: kerr.DelegationTokenNotFound, access.ErrNotRenewer: kerr.DelegationTokenOwnerMismatch,
 		access.ErrTokenOver: kerr.DelegationTokenExpired, access.ErrManyTokens: kerr.PolicyViolation,

@@ -129,8 +129,8 @@ func (c *conn) step(message []byte) (answer []byte, err error) {
 		s.loggedIn.Inc()
 		now := s.deps.Clock.Now()
 		l.lasts = s.cfg.LoginAgain
-		if ends := l.attempt.Ends; !ends.IsZero() && (l.lasts <= 0 || ends.Sub(now.Wall) < l.lasts) {
-			l.lasts = max(ends.Sub(now.Wall), time.Millisecond) // 0 would mean unlimited
+		if ends := l.attempt.Ends; !ends.IsZero() && (l.lasts <= 0 || ends.Sub(now.ForCredentials()) < l.lasts) {
+			l.lasts = max(ends.Sub(now.ForCredentials()), time.Millisecond) // 0 would mean unlimited
 		}
 		l.byToken = l.attempt.ByToken
 		l.attempt, l.raw, l.until = nil, false, 0

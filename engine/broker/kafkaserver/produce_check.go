@@ -157,7 +157,7 @@ func correct(h *batch.Header, b []byte, set *settings.Topic, timestamp int64) {
 
 // goodClock reports whether the wall clock is trusted enough to reject timestamps.
 func (s *Server) goodClock(now clock.Now) bool {
-	return s.deps.GoodClock == nil || s.deps.GoodClock(now)
+	return s.deps.GoodClock == nil || (now.Undisputed() && s.deps.GoodClock(now))
 }
 
 // produceCode extends codeOf with the errors that are specific to Produce.

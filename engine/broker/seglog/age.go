@@ -88,7 +88,7 @@ type aged struct {
 
 func (l *Log) aged(now clock.Now) (aged, error) {
 	out := aged{doubtful: -1}
-	nowMs := now.UnixMilli()
+	nowMs, retention := now.UnixMilli(), l.cfg.Retention+now.Grace(l.cfg.Retention)
 	for i, s := range l.view.segs {
 		if i == len(l.view.segs)-1 && l.tail.size == 0 {
 			break
@@ -98,13 +98,19 @@ func (l *Log) aged(now clock.Now) (aged, error) {
 			return out, l.dir.check("read time index", err)
 		}
 		written := int64(0)
-		if newest.timestamp == batch.NoTimestamp || nowMs-newest.timestamp > l.cfg.Retention.Milliseconds() || newest.timestamp > nowMs {
+		if newest.timestamp == batch.NoTimestamp || nowMs-newest.timestamp > retention.Milliseconds() || newest.timestamp > nowMs {
 			if written, err = s.written(); err != nil {
 				return out, l.dir.check("read the modification time of a segment", err)
 			}
 		}
 		known := s.dated.Load()
-		switch classifyAge(newest.timestamp, written, nowMs, known, l.cfg.Retention) {
+		if written > 0 {
+			written = now.FileTime(written)
+		}
+		if newest.timestamp != batch.NoTimestamp && now.StampedBySlowClock(newest.timestamp, written) {
+			newest.timestamp, known = min(written, nowMs), true
+		}
+		switch classifyAge(newest.timestamp, written, nowMs, known, retention) {
 		case young:
 			return out, nil
 		case doubtful:

@@ -167,9 +167,12 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	if s.LagMax == math.MaxInt64 {
 		s.LagMax = -1
 	}
+	if s.LagMin > 0 {
+		s.LagMin += o.now.Grace(s.LagMin)
+	}
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	return &compaction{part: p, replica: p.replica, begun: o.now, cleaned: v.Log.Cleaned(), work: compact.Work{
-		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good},
+		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good}, GraceMs: o.now.Grace(s.DeleteRetention).Milliseconds(),
 		KeepPurgeable: p.copiers.hold(o.now.Mono, settings.Milliseconds("log.cleaner.backoff.ms"), p.replica.BeingCopied()),
 		Look:          compact.Look{Limit: v.LastStable}, // scanResult.run fills in the other fields
 		Bounds: compact.Bounds{

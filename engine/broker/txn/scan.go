@@ -61,8 +61,9 @@ func (s *Transactions) awaitsScan(q Request) bool {
 // time, so that the log is read at most eight times per expiration period.
 func (s *Transactions) expireEvicted() {
 	c, expiration := &s.cold, s.settings.Expiration.Milliseconds()
-	if c.any && c.expireBefore == 0 && c.oldest <= s.now.Wall-expiration-expiration/8 {
-		c.expireBefore, c.expireFrom, c.oldest = s.now.Wall-expiration, 0, math.MaxInt64
+	before := s.now.Wall - s.now.GraceMs - expiration
+	if c.any && c.expireBefore == 0 && c.oldest <= before-expiration/8 {
+		c.expireBefore, c.expireFrom, c.oldest = before, 0, math.MaxInt64
 	}
 }
 

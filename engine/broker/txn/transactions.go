@@ -14,6 +14,8 @@ type Time struct {
 	Mono time.Duration
 	// Wall is the wall clock in Unix milliseconds, which is stored in records. It may jump.
 	Wall int64
+	// GraceMs extends Settings.Expiration by the steps of the wall clock that do not count as age.
+	GraceMs int64
 }
 
 // Settings holds a broker's transaction settings. They may change between calls of

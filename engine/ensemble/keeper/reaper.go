@@ -3,6 +3,7 @@ package keeper
 import (
 	"time"
 
+	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/clock"
 )
@@ -29,10 +30,9 @@ func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
 	if r.round == 0 {
 		r.round = now.Mono
 	}
-	nowMs := max(now.UnixMilli(), tree.TimeMs())
 	most := min(reapBatch, max(1, cfg.ContainersPerMinute/60))
 	neverUsedMs := cfg.ContainerNeverUsed.Milliseconds()
-	ops, cursor := tree.Reapable(r.cursor, reapScan, most, nowMs, neverUsedMs)
+	ops, cursor := r.scan(now, tree, most, neverUsedMs)
 	r.cursor = cursor
 	pause := time.Duration(len(ops)) * time.Minute / time.Duration(cfg.ContainersPerMinute)
 	if cursor == 0 {
@@ -46,4 +46,29 @@ func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
 		return nil
 	}
 	return &znode.Entry{Kind: znode.KindReap, Flags: znode.FlagInternal, Ops: ops, NeverUsedMs: neverUsedMs}
+}
+
+// agingTree is a Tree that can measure each znode's age separately, as znode.Tree does.
+type agingTree interface {
+	ReapableAt(cursor uint32, scan, most int, neverUsedMs int64, nowMs func(mtime, keepMs int64) int64) ([]jute.Op, uint32)
+}
+
+// scan examines the next znodes. Their age is measured by the cluster's time, because one wrong
+// timestamp moves the tree's time ahead for good. Only a znode that was modified after such a
+// timestamp ages by the tree's time.
+func (r *reaper) scan(now clock.Now, tree Tree, most int, neverUsedMs int64) ([]jute.Op, uint32) {
+	latest := max(now.UnixMilli(), tree.TimeMs())
+	aging, ok := tree.(agingTree)
+	if !ok || now.Basis == nil {
+		return tree.Reapable(r.cursor, reapScan, most, latest, neverUsedMs)
+	}
+	return aging.ReapableAt(r.cursor, reapScan, most, neverUsedMs, func(mtime, keepMs int64) int64 {
+		switch {
+		case now.Provisional():
+			return mtime
+		case mtime > now.UnixMilli():
+			return latest
+		}
+		return now.UnixMilli() - now.Grace(clock.Millis(keepMs)).Milliseconds()
+	})
 }

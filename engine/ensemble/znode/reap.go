@@ -49,16 +49,25 @@ func (t *Tree) reapable(id nodeID, nowMs, neverUsedMs int64) jute.Code {
 // the cursor for the next call, or 0 if the scan is complete. The caller holds the read lock; the
 // cursor stays valid after the lock is released.
 func (t *Tree) Reapable(cursor uint32, scan, most int, nowMs, neverUsedMs int64) (ops []jute.Op, next uint32) {
+	return t.ReapableAt(cursor, scan, most, neverUsedMs, func(_, _ int64) int64 { return nowMs })
+}
+
+// ReapableAt is like Reapable, but asks nowMs for the present. That function gets a znode's mtime, and
+// how long the znode may stay unmodified.
+func (t *Tree) ReapableAt(cursor uint32, scan, most int, neverUsedMs int64, nowMs func(mtime, keepMs int64) int64) (ops []jute.Op, next uint32) {
 	if t.containers == 0 && t.ttls == 0 {
 		return nil, 0
 	}
 	id := max(nodeID(cursor), rootID)
 	for ; id < t.high && scan > 0 && len(ops) < most; id++ {
 		scan--
-		if k := t.node(id).kind; k != kindContainer && k != kindTTL {
+		n, keepMs := t.node(id), neverUsedMs
+		if n.kind == kindTTL {
+			keepMs = n.owner
+		} else if n.kind != kindContainer {
 			continue
 		}
-		if t.reapable(id, nowMs, neverUsedMs) == jute.OK {
+		if t.reapable(id, nowMs(n.mtime, keepMs), neverUsedMs) == jute.OK {
 			ops = append(ops, jute.Op{Type: jute.OpDeleteContainer, Path: t.path(id)})
 		}
 	}

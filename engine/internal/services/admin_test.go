@@ -20,6 +20,8 @@ var adminRows = []row{
 	{ID: "rotateCA", Path: "/ca/rotation", Body: fields{"step": "cancel"}, Want: forAdmins(200)},
 	{ID: "getScrub", Path: "/scrub", Want: forViewers},
 	{ID: "startScrub", Path: "/scrub", Want: forAdmins(200)},
+	{ID: "getClusterTime", Path: "/cluster/time", Want: forViewers},
+	{ID: "confirmClusterTime", Path: "/cluster/time/confirm", Body: fields{"time_ms": "1"}, Want: forAdmins(409)},
 	{ID: "downloadBackup", Path: "/backup", Want: forAdmins(200)},
 	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "restoreTopic", Path: "/restore/topic?topic=a&as=b", Body: "not a backup", Want: forAdmins(400)},

@@ -33,7 +33,7 @@ func (r *Reporter) Facts() *doctor.Facts {
 
 func (r *Reporter) collectFacts() *doctor.Facts {
 	d := &r.deps
-	now := d.Clock.Now().Wall
+	now := d.SystemTime()
 	f := &doctor.Facts{
 		Node: r.cfg.NodeID, Failed: d.Failed(), Unready: r.CheckReady(), Ensemble: d.Ensemble.Status(), Doors: d.Addresses(),
 		Clock: now, Credible: d.ClockPlausible(now), GoodClock: d.ClockSynchronised(),

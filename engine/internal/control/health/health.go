@@ -89,6 +89,8 @@ type Deps struct {
 	Authenticated func() []string
 	// ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.
 	ClockSynchronised func() bool
+	// SystemTime reads this machine's clock, whereas Clock shows the cluster's time.
+	SystemTime func() time.Time
 	// ClockPlausible reports whether a wall-clock time is plausible, given when this binary was
 	// built.
 	ClockPlausible func(time.Time) bool

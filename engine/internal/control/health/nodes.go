@@ -54,7 +54,7 @@ type conditionRequest struct {
 // Condition returns this node's summary.
 func (r *Reporter) Condition() Condition {
 	d, id := &r.deps, r.cfg.NodeID
-	c := Condition{Server: uint64(id), Clock: d.Clock.Now().Wall, KeptClock: d.ClockSynchronised()}
+	c := Condition{Server: uint64(id), Clock: d.SystemTime(), KeptClock: d.ClockSynchronised()}
 	for _, disk := range d.Host.Sample().Disks {
 		if disk.Total > 0 {
 			c.DiskUsed = max(c.DiskUsed, int(100*(disk.Total-min(disk.Free, disk.Total))/disk.Total))
@@ -98,14 +98,14 @@ func (r *Reporter) Conditions(ctx context.Context) []Condition {
 			continue
 		}
 		pending.Go(func() {
-			began := d.Clock.Now()
+			began, sent := d.Clock.Now(), d.SystemTime()
 			b, err := d.Request(m.Server, request)
 			var c Condition
 			if err != nil || json.Unmarshal(b, &c) != nil || c.Server != m.Server {
 				return
 			}
 			roundTrip := d.Clock.Now().Mono - began.Mono
-			c.AheadMs = c.Clock.Sub(began.Wall.Add(roundTrip / 2)).Milliseconds()
+			c.AheadMs = c.Clock.Sub(sent.Add(roundTrip / 2)).Milliseconds()
 			responses <- c
 		})
 	}

@@ -90,7 +90,7 @@ func (s *Service) openTLS(deps Deps) (*authority.Policy, error) {
 	ca := deps.Accounts.CA
 	p := &authority.Policy{
 		Own: ca.NodeCertificate, Authority: ca.Authority, Users: deps.Accounts.Users, Mapping: subjects, Clients: t.Clients,
-		GoodClock: deps.ClockSynchronised, Now: func() time.Time { return deps.Clock.Now().Wall },
+		GoodClock: deps.ClockSynchronised, Now: func() time.Time { return deps.Clock.Now().ForCredentials() },
 		VersionMin: t.VersionMin, VersionMax: t.VersionMax, Suites: t.Suites,
 	}
 	if t.Key.Path != "" {

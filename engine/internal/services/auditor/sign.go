@@ -230,7 +230,7 @@ func (a *Auditor) publish(ctx context.Context, client *kgo.Client, jobs []*job) 
 			hashes = append(hashes, s.Hash.String())
 		}
 		all = append(all, &kgo.Record{
-			Topic: CheckpointTopic, Key: []byte(j.name()), Value: []byte(j.after.Checkpoint),
+			Topic: CheckpointTopic, Key: []byte(j.name()), Value: []byte(j.after.Checkpoint), Timestamp: a.deps.Clock.Now().Wall,
 			Headers: []kgo.RecordHeader{{Key: frontierHeader, Value: []byte(strings.Join(hashes, " "))}},
 		})
 	}

@@ -45,7 +45,8 @@ func parseIncidents(raw map[string]rawZnode, slot string) incidents {
 }
 
 func (r *Runtime) stamp() ledger.Stamp {
-	return ledger.Stamp{Time: r.deps.Clock.Now().Wall.UTC().Truncate(time.Second), Trusted: r.deps.ClockSynchronised()}
+	now := r.deps.Clock.Now()
+	return ledger.Stamp{Time: now.Wall.UTC().Truncate(time.Second), Trusted: now.Undisputed() && r.deps.ClockSynchronised()}
 }
 
 // saveIncidents stores the incidents that no commit of the task carries, until stop is called.

@@ -9,6 +9,7 @@ import (
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/clustertime"
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/features"
 	"cairn/engine/internal/control/health"
@@ -69,6 +70,7 @@ type MQTT struct {
 
 // Env holds the components of a node. A service must not change it.
 type Env struct {
+	// Clock shows the cluster's time.
 	Clock    clock.Clock
 	FS       vfs.FS
 	Observer *observe.Observer
@@ -103,6 +105,7 @@ type Env struct {
 	Monitor   *hostmon.Monitor
 	Scrubber  *scrub.Scrubber
 	Security  *security.Service
+	Time      *clustertime.Keeper
 }
 
 // Require returns nil if all nodes support a feature. Otherwise the error names a node and says what

@@ -236,7 +236,7 @@ func (s *session) commit() error {
 		}
 	}
 	value, _ := json.Marshal(c) // it has only numbers and strings
-	err = s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: []byte(checkpointKey), Value: value})
+	err = s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: []byte(checkpointKey), Value: value, Timestamp: s.env.Clock.Now().Wall})
 	if err == nil {
 		err = s.transaction.commit(s.ctx)
 	}
@@ -250,7 +250,7 @@ func (s *session) commit() error {
 }
 
 func (s *session) saveEntry(partition int32, key, value []byte) error {
-	return s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: entryKey(partition, key), Value: value})
+	return s.transaction.produce(s.ctx, &kgo.Record{Topic: s.stateTopic(), Key: entryKey(partition, key), Value: value, Timestamp: s.env.Clock.Now().Wall})
 }
 
 // committed publishes what a commit has made durable.

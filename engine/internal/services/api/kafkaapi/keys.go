@@ -7,7 +7,6 @@ import (
 	"math"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -41,7 +40,7 @@ type KeySelection struct {
 // withKey looks the key up, and calls f with a reader.
 func (s *shared) withKey(ctx context.Context, client *kgo.Client, in *KeySelection, f func(*records.KeyLookup, *records.Reader) error) error {
 	key := []byte(valueOf(in.Key))
-	at, err := parseTime("at", in.At, time.Now())
+	at, err := parseTime("at", in.At, s.clock.Now().Wall)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -75,7 +76,7 @@ type logSearch struct {
 	filter    records.Filter
 }
 
-func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string) (s logSearch, err error) {
+func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string, now time.Time) (s logSearch, err error) {
 	blank := func(name string) bool { return strings.TrimSpace(name) == "" }
 	byHeaders := logline.Filter{Hosts: slices.DeleteFunc(f.Hosts, blank), Apps: slices.DeleteFunc(f.Apps, blank)}
 	if f.Severity != "" {
@@ -85,7 +86,7 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string)
 		}
 		byHeaders.Level = &level
 	}
-	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime}).selection(f.Partitions); err != nil {
+	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime}).selection(f.Partitions, now); err != nil {
 		return s, err
 	}
 	// Timestamps need not grow within a partition: the journal's entries keep their own times. So
@@ -121,7 +122,7 @@ type readLogsInput struct {
 }
 
 func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out v1.LogPage, _ error) {
-	search, err := in.open(ctx, client, in.ToTime)
+	search, err := in.open(ctx, client, in.ToTime, s.clock.Now().Wall)
 	if err != nil {
 		return out, err
 	}
@@ -171,7 +172,7 @@ func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Strea
 	if err != nil {
 		return err
 	}
-	search, err := in.open(ctx, client, "")
+	search, err := in.open(ctx, client, "", s.clock.Now().Wall)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,7 +28,7 @@ type RecordBatch struct {
 // NewRecord is a record to produce.
 type NewRecord struct {
 	Partition   *int32            `json:"partition,omitempty" minimum:"0" doc:"Default: chosen by the key, as Kafka's Java client does. Records without a key share a random partition."`
-	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"Default: the node's current time."`
+	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"Default: the cluster's time."`
 	Key         *api.Bytes        `json:"key,omitempty"`
 	Value       *api.Bytes        `json:"value,omitempty" doc:"Required, unless tombstone is true."`
 	Tombstone   bool              `json:"tombstone,omitempty" doc:"Produce a null value, which deletes the key from a compacted topic."`
@@ -54,7 +53,7 @@ type produceInput struct {
 }
 
 func (s *shared) produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (Produced, error) {
-	list, now := make([]records.Record, len(in.Body.Records)), time.Now().UnixMilli()
+	list, now := make([]records.Record, len(in.Body.Records)), s.clock.Now().UnixMilli()
 	for i := range in.Body.Records {
 		var err error
 		if list[i], err = in.Body.Records[i].decode(now); err != nil {
@@ -94,13 +93,13 @@ type produceValueInput struct {
 	TopicPath
 	Key         string `query:"key" doc:"The record's key. Default: none."`
 	Partition   *int32 `query:"partition" minimum:"0" doc:"Default: chosen by the key, or at random."`
-	Time        string `query:"time" doc:"The record's timestamp: milliseconds since the epoch, or RFC 3339. Default: the node's current time."`
+	Time        string `query:"time" doc:"The record's timestamp: milliseconds since the epoch, or RFC 3339. Default: the cluster's time."`
 	ContentType string `header:"Content-Type"`
 	RawBody     []byte
 }
 
 func (s *shared) produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput) (ProducedRecord, error) {
-	now := time.Now()
+	now := s.clock.Now().Wall
 	r := records.Record{Partition: records.AnyPartition, Timestamp: now.UnixMilli(), Value: in.RawBody}
 	if in.Partition != nil {
 		r.Partition = *in.Partition

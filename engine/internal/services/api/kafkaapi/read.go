@@ -65,7 +65,7 @@ type readInput struct {
 }
 
 func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readInput) (RecordPage, error) {
-	selection, err := in.selection(in.Partitions)
+	selection, err := in.selection(in.Partitions, s.clock.Now().Wall)
 	if err != nil {
 		return RecordPage{}, err
 	}

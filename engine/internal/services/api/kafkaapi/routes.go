@@ -17,6 +17,7 @@ import (
 	"cairn/engine/internal/services/records"
 	"cairn/engine/internal/services/service"
 	"cairn/engine/limits"
+	"cairn/platform/clock"
 )
 
 // recordsTimeout leaves a read or a write the time to wait for a leader election.
@@ -24,6 +25,7 @@ const recordsTimeout = 25 * time.Second
 
 // shared holds what the routes share.
 type shared struct {
+	clock   clock.Clock
 	lag     *lag.Recorder
 	readers *records.Readers
 	schemas records.SchemaRegistry
@@ -34,7 +36,7 @@ type shared struct {
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	s := &shared{lag: newLagRecorder(env), schemas: env.Schemas, readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
+	s := &shared{clock: env.Clock, lag: newLagRecorder(env), schemas: env.Schemas, readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}

@@ -94,9 +94,8 @@ type RecordBounds struct {
 	ToTime     string `query:"to_time" doc:"The time before which to stop, in the same forms."`
 }
 
-func (b *RecordBounds) selection(partitions []int32) (s records.Selection, err error) {
+func (b *RecordBounds) selection(partitions []int32, now time.Time) (s records.Selection, err error) {
 	s = records.Selection{Partitions: partitions, FromOffset: b.FromOffset, ToOffset: b.ToOffset}
-	now := time.Now()
 	if s.FromTime, err = parseTime("from_time", b.FromTime, now); err == nil {
 		s.ToTime, err = parseTime("to_time", b.ToTime, now)
 	}

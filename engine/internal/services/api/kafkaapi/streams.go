@@ -93,7 +93,7 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 			return api.Invalid("fields has %q; %v", name, err)
 		}
 	}
-	selection, err := in.selection(in.Partitions)
+	selection, err := in.selection(in.Partitions, s.clock.Now().Wall)
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func run(ctx context.Context, env *task.Env) error {
 				level = logline.Info
 			}
 			unstored.Add(1)
-			p.Produce(writing, &kgo.Record{Timestamp: line.Time, Key: host, Value: line.Text, Headers: []kgo.RecordHeader{
+			p.Produce(writing, &kgo.Record{Timestamp: line.Time.Add(-systemAhead(env)), Key: host, Value: line.Text, Headers: []kgo.RecordHeader{
 				{Key: logline.Host, Value: host}, {Key: logline.Severity, Value: []byte(level.String())},
 				{Key: logline.App, Value: []byte("cairn")}, {Key: "node", Value: node},
 			}}, stored)
@@ -90,4 +90,10 @@ func run(ctx context.Context, env *task.Env) error {
 			Text: "the task stopped before its topic had accepted the last lines; they are in the node's ordinary log"})
 	}
 	return nil
+}
+
+// systemAhead returns how far the machine's clock, which dates the lines, is ahead of the cluster's time.
+func systemAhead(env *task.Env) time.Duration {
+	now := env.Clock.Now()
+	return now.System().Sub(now.Wall)
 }

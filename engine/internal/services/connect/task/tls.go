@@ -171,7 +171,7 @@ func (e *Env) refresh(keys *keystore.Keys) {
 	}
 }
 
-func (e *Env) wallTime() time.Time { return e.Clock.Now().Wall }
+func (e *Env) wallTime() time.Time { return e.Clock.Now().ForCredentials() }
 
 // ExplainTLS adds the likely cause and its remedy to the error of a TLS handshake. It returns other
 // errors unchanged.

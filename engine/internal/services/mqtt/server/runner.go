@@ -124,7 +124,8 @@ type machine struct {
 func (r *runner) measure() (m machine) {
 	deps := &r.server.deps
 	m.diskBytes, m.diskFull = r.log.Space()
-	m.trustedClock = deps.TrustedClock != nil && deps.TrustedClock(deps.Runtime.Clock().Now())
+	now := deps.Runtime.Clock().Now()
+	m.trustedClock = deps.TrustedClock != nil && now.Undisputed() && deps.TrustedClock(now)
 	return m
 }
 

@@ -192,7 +192,7 @@ func write(ctx context.Context, client *kgo.Client, name string, file File, old 
 		return 0, err
 	}
 	produce := func(partition int32, key string, value []byte) {
-		if r := (&kgo.Record{Partition: partition, Key: []byte(key), Value: value}); err == nil {
+		if r := (&kgo.Record{Partition: partition, Key: []byte(key), Value: value, Timestamp: time.UnixMilli(m.Uploaded)}); err == nil {
 			err = client.ProduceSync(ctx, r).FirstErr()
 			offset = r.Offset
 		}

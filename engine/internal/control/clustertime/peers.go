@@ -1,0 +1,79 @@
+package clustertime
+
+import (
+	"encoding/json"
+	"time"
+
+	"cairn/engine/internal/control/clustertime/agreement"
+	"cairn/platform/clock"
+)
+
+// peerRequest asks another node for its clock. An older release sees only Condition, and responds
+// with its health.Condition, whose fields peerResponse shares.
+type peerRequest struct {
+	Condition   bool `json:"condition"`
+	ClusterTime bool `json:"cluster_time"`
+	// Changed means that the sender has started, or that its clock or its time has changed.
+	Changed bool `json:"clock_changed,omitempty"`
+	// Confirmed is the time that an admin has just confirmed.
+	Confirmed time.Time `json:"time_confirmed,omitzero"`
+}
+
+func (q peerRequest) encode() []byte {
+	q.Condition, q.ClusterTime = true, true
+	b, _ := json.Marshal(q) // fails only after the year 9999, and the peer then does not respond
+	return b
+}
+
+type peerResponse struct {
+	Server       uint64    `json:"server"`
+	Clock        time.Time `json:"clock"`
+	Synchronised bool      `json:"clock_kept"`
+	// Time is the cluster's time. Older releases send neither of these fields.
+	Time   time.Time        `json:"cluster_time,omitzero"`
+	Source agreement.Source `json:"time_source,omitempty"`
+}
+
+// HandlePeerRequest responds to another node's Keeper. It returns nil for any other request.
+func (k *Keeper) HandlePeerRequest(request []byte) []byte {
+	var q peerRequest
+	if json.Unmarshal(request, &q) != nil || !q.ClusterTime {
+		return nil
+	}
+	now, v := k.deps.Clock.Now(), k.view.Load()
+	// If the inbox is full, a change is noticed in the next round, and a finding asks to confirm again.
+	if !q.Confirmed.IsZero() {
+		_ = k.inbox.Send(func(clock.Now) { k.owner.confirmForwarded(originOf(q.Confirmed, now.Mono)) })
+	} else if q.Changed {
+		_ = k.inbox.Send(func(clock.Now) { k.owner.wanted = true })
+	}
+	b, _ := json.Marshal(peerResponse{ // fails only after the year 9999
+		Server: k.cfg.NodeID, Clock: now.Wall.UTC(), Synchronised: k.deps.Synchronised(), Time: v.origin.Add(now.Mono).UTC(), Source: v.Source,
+	})
+	return b
+}
+
+func (o *owner) confirmForwarded(origin int64) {
+	if len(o.waiting) >= inboxMax {
+		return
+	}
+	o.afterRound(func(now clock.Now) {
+		if err := o.confirm(now, origin, false); err != nil {
+			o.k.deps.Log.Warn("ignoring a time that an admin confirmed on another node", "error", err)
+		}
+	})
+}
+
+// decodeResponse converts a node's response, which was made at the monotonic time mono.
+func decodeResponse(node uint64, b []byte, mono time.Duration, plausible func(time.Time) bool) (r agreement.Reading, older, ok bool) {
+	var p peerResponse
+	if json.Unmarshal(b, &p) != nil || p.Server != node || p.Clock.IsZero() {
+		return r, false, false
+	}
+	r = agreement.Reading{Node: node, Clock: originOf(p.Clock, mono), Synchronised: p.Synchronised, Plausible: p.Synchronised || plausible(p.Clock)}
+	if p.Time.IsZero() {
+		return r, true, true
+	}
+	r.Time, r.Source = originOf(p.Time, mono), p.Source
+	return r, false, true
+}
