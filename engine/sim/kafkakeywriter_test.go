@@ -53,17 +53,26 @@ func (x *keyWriter) create() {
 
 // soon goes on after a pause, unless the run is ending.
 func (x *keyWriter) soon(f func()) {
-	x.again(func() {
+	next := func() {
 		if !x.draining {
 			f()
 		}
-	})
+	}
+	if x.w.cfg.single { // each turn costs many steps
+		x.w.sched.After(time.Second, x.name, func() { x.again(next) })
+		return
+	}
+	x.again(next)
 }
 
 func (x *keyWriter) turn() {
 	r := x.w.rand()
 	x.turns++
-	old := x.turns - 1 - r.IntN(keysAlive)
+	alive := keysAlive
+	if x.w.cfg.single {
+		alive /= singleFaultPace
+	}
+	old := x.turns - 1 - r.IntN(alive)
 	b := batch.NewBuilder(batch.NewOptions())
 	b.Append(x.w.clock.Now().UnixMilli(), fmt.Append(nil, "key ", x.turns), []byte("v"))
 	b.Append(x.w.clock.Now().UnixMilli(), fmt.Append(nil, "key ", old), nil)

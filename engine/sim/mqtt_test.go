@@ -53,7 +53,7 @@ func configureMQTT(cfg *node.Config, adjust *node.Adjust, id uint64) {
 }
 
 func startDevices(w *world) *devices {
-	all := &devices{Fleet: devicetest.NewFleet(4, w.failf), w: w}
+	all := &devices{Fleet: devicetest.NewFleet(w.clientCount(4), w.failf), w: w}
 	for i, d := range all.Devices {
 		(&device{Device: d, all: all, address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 3, 0, byte(i + 1)}), 50000)}).act()
 	}
@@ -124,7 +124,7 @@ func (d *device) act() {
 	case !w.faults.ended:
 		d.send(append(d.Publish(), d.Publish()...))
 	}
-	w.sched.After(time.Duration(w.rand().Int64N(int64(200*time.Millisecond))), d.label(), d.act)
+	w.sched.After(min(w.pace(time.Duration(w.rand().Int64N(int64(200*time.Millisecond)))), deviceSilenceMax/2), d.label(), d.act)
 }
 
 func (d *device) send(data []byte) {

@@ -161,6 +161,9 @@ func (s *singleFault) verify() {
 	for _, b := range s.healthy() {
 		s.verifyReplicas(b)
 	}
+	if s.unreported != "" {
+		s.w.failf("%s", s.unreported)
+	}
 }
 
 func (s *singleFault) verifyIdleState() {

@@ -17,13 +17,15 @@ const (
 	// memDevice is the device of all files in a vfs.Mem.
 	memDevice = 1
 	// filledDiskBytes is the size of a disk that another program fills.
-	filledDiskBytes = 64 << 20
+	filledDiskBytes = 256 << 20
 	fillerFile      = "/other-program.log"
 	fileBytesMax    = 1 << 30
 )
 
 // diskFault is the state of a full disk.
 type diskFault struct {
+	// small means that the disk is too small. Otherwise another program fills it.
+	small bool
 	// ensembleToo means that the raft log is on the full disk, and not only the log directory.
 	ensembleToo bool
 }
@@ -73,21 +75,38 @@ func (s *singleFault) retriesOpen(p *process, err error) bool {
 	return true
 }
 
-// takeSpace either makes the faulty node's disk so small that its own records soon fill it, or lets
-// another program fill it. In half of the runs that program also takes all space that cairn frees.
-func (s *singleFault) takeSpace() {
+func (s *singleFault) beginShortage() {
+	s.active, s.noticeable, s.disks.ensembleToo = true, true, s.w.rand().IntN(2) == 0
+	if p := s.faulty.proc; p != nil {
+		s.prepare(p)
+	}
+}
+
+// shrinkDisk moves the files of the faulty node, which is off, to a disk that they almost fill.
+func (s *singleFault) shrinkDisk() {
+	w, b, small := s.w, s.faulty, tree{vfs.NewMem(), dataDir}
+	s.beginShortage()
+	err := small.replaceWith(tree{b.mem, dataDir})
+	for _, name := range small.files() {
+		if strings.Contains(name, "ballast") { // sized for the old disk
+			err = errors.Join(err, small.fs.Remove(path.Join(dataDir, name)))
+		}
+	}
+	usage, usageErr := small.fs.Usage("/")
+	if err != nil || usageErr != nil {
+		w.failf("copy the disk of node %d: %v", b.id, errors.Join(err, usageErr))
+	}
+	size := (usage.Total - usage.Free) * uint64(100+w.rand().IntN(20)) / 100
+	w.faults.count("small disk", b.id, size, "with the raft log", s.disks.ensembleToo)
+	b.mem = small.fs.(*vfs.Mem).CrashAll()
+	b.mem.SetCapacity(memDevice, size)
+}
+
+// fillDisk lets another program fill the faulty node's disk. In half of the runs that program also
+// takes all space that cairn frees.
+func (s *singleFault) fillDisk() {
 	w, r, b := s.w, s.w.rand(), s.faulty
-	s.active, s.noticeable, s.disks.ensembleToo = true, true, r.IntN(2) == 0
-	if b.proc != nil {
-		s.prepare(b.proc)
-	}
-	if r.IntN(3) == 0 {
-		usage, _ := b.mem.Usage("/") // the root exists
-		size := (usage.Total - usage.Free) * uint64(100+r.IntN(10)) / 100
-		w.faults.count("small disk", b.id, size, "with the raft log", s.disks.ensembleToo)
-		b.mem.SetCapacity(memDevice, size)
-		return
-	}
+	s.beginShortage()
 	greedy := r.IntN(2) == 0
 	w.faults.count("full disk", b.id, "refilled", greedy, "with the raft log", s.disks.ensembleToo)
 	b.mem.SetCapacity(memDevice, filledDiskBytes)

@@ -21,7 +21,7 @@ const (
 )
 
 // setupNotes are the notes that the simulated nodes' configuration causes.
-var setupNotes = []doctor.Code{}
+var setupNotes = []doctor.Code{"clock-unsynchronised", "listeners-unauthenticated"}
 
 // diagnose runs doctor on a node while the simulation continues, and returns its problems and notes.
 func (w *world) diagnose(b *box) []doctor.Finding {
@@ -52,7 +52,7 @@ func (s *singleFault) expectNoFinding() {
 func (s *singleFault) expectFinding(since time.Duration) {
 	w, b := s.w, s.healthy()[s.w.rand().IntN(2)]
 	name := regexp.MustCompile(fmt.Sprintf(`\b(node|broker)[ /]%[1]d\b|\bnodes (%[1]d and \d|\d and %[1]d)\b`, s.faulty.id))
-	for w.failure == "" {
+	for w.failure == "" && s.unreported == "" {
 		found := w.diagnose(b)
 		for _, f := range found {
 			if (f.Grade == doctor.Bad || f.Code == returnedBehind) && name.MatchString(f.Subject+" "+f.Text) {
@@ -61,7 +61,7 @@ func (s *singleFault) expectFinding(since time.Duration) {
 			}
 		}
 		if w.now()-since > findingMax {
-			w.failf("doctor on node %d does not name the faulty node %d after %v; it reports %+v", b.id, s.faulty.id, findingMax, found)
+			s.unreported = fmt.Sprintf("doctor on node %d does not name the faulty node %d after %v; it reports %+v", b.id, s.faulty.id, findingMax, found)
 		}
 		s.wait(3 * time.Second)
 	}

@@ -80,6 +80,9 @@ type singleFault struct {
 	active bool
 	// noticeable means that the fault has an effect that doctor must report.
 	noticeable bool
+	// unreported says what doctor has missed. That fails the run only at its end, so that it does not
+	// hide a loss.
+	unreported string
 	// synchronised is what the healthy nodes' kernels say about their clocks.
 	synchronised bool
 	// purges means that tombstones expire within the run. Otherwise none may disappear.
@@ -120,7 +123,6 @@ func (s *singleFault) configure(cfg *node.Config, adjust *node.Adjust, b *box) {
 	}
 	maps.Copy(cfg.Kafka.Settings, map[string]string{
 		"log.roll.ms": "4000", "log.cleaner.backoff.ms": "2000", "log.cleaner.min.cleanable.ratio": "0.01",
-		"offsets.retention.check.interval.ms": "2000", "transaction.remove.expired.transaction.cleanup.interval.ms": "2000",
 	})
 	if s.purges {
 		cfg.Kafka.Settings["log.cleaner.delete.retention.ms"] = "2000"
@@ -232,7 +234,10 @@ func (s *singleFault) prepareFault() (begin func()) {
 	case wrongClock:
 		return s.stepClock
 	case noSpace:
-		return s.takeSpace
+		if s.disks.small = s.w.rand().IntN(3) == 0; s.disks.small {
+			return s.shrinkDisk
+		}
+		return s.fillDisk
 	case smallMTU, oneWayLinks:
 		return s.impairLinks
 	}
@@ -251,7 +256,7 @@ func (s *singleFault) prepareAgain() (begin func()) {
 }
 
 func (s *singleFault) beginWhileRunning(begin func()) {
-	if s.kind != olderFiles {
+	if s.kind != olderFiles && !s.disks.small {
 		begin()
 		return
 	}
