@@ -105,6 +105,8 @@ type Adjust struct {
 	Topics  func(*topics.Config)
 	Budget  func(*budget.Budget)
 	Dirs    func(*seglog.DirConfig)
+	// ExpireInterval, if not 0, is the interval between checks for expired offsets and transactional IDs.
+	ExpireInterval time.Duration
 	// StaleCatalog injects a bug: the broker acts on metadata that may still be outdated.
 	StaleCatalog bool
 }

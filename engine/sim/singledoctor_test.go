@@ -15,9 +15,6 @@ const (
 	findingMax = time.Minute
 	// diagnoseMax exceeds the timeouts of doctor's requests to other nodes.
 	diagnoseMax = 20 * time.Second
-	// returnedBehind is only a note, because after a power cut of all nodes a log that has lost its
-	// latest records cannot be told from that of a slow follower.
-	returnedBehind = "replicas-returned-behind"
 )
 
 // setupNotes are the notes that the simulated nodes' configuration causes.
@@ -51,11 +48,11 @@ func (s *singleFault) expectNoFinding() {
 // expectFinding checks that doctor on a healthy node names the faulty node in a finding of grade bad.
 func (s *singleFault) expectFinding(since time.Duration) {
 	w, b := s.w, s.healthy()[s.w.rand().IntN(2)]
-	name := regexp.MustCompile(fmt.Sprintf(`\b(node|broker)[ /]%[1]d\b|\bnodes (%[1]d and \d|\d and %[1]d)\b`, s.faulty.id))
+	name := regexp.MustCompile(fmt.Sprintf(`\b(node|broker|link)[ /]%[1]d\b|\bnodes (%[1]d and \d|\d and %[1]d)\b`, s.faulty.id))
 	for w.failure == "" && s.unreported == "" {
 		found := w.diagnose(b)
 		for _, f := range found {
-			if (f.Grade == doctor.Bad || f.Code == returnedBehind) && name.MatchString(f.Subject+" "+f.Text) {
+			if s.severeEnough(f) && name.MatchString(f.Subject+" "+f.Text) {
 				w.faults.count("finding "+string(f.Code), "on node", b.id, f.Text)
 				return
 			}
@@ -65,4 +62,15 @@ func (s *singleFault) expectFinding(since time.Duration) {
 		}
 		s.wait(3 * time.Second)
 	}
+}
+
+// severeEnough reports whether a finding has the grade that the fault calls for.
+func (s *singleFault) severeEnough(f doctor.Finding) bool {
+	switch f.Code {
+	case "replicas-returned-behind": // after a power cut of all nodes, this may be just a slow follower
+		return true
+	case "clock-differs":
+		return f.Grade == doctor.Bad || s.faulty.wall.off.Abs() <= 15*time.Minute
+	}
+	return f.Grade == doctor.Bad
 }

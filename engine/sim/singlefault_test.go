@@ -128,6 +128,7 @@ func (s *singleFault) configure(cfg *node.Config, adjust *node.Adjust, b *box) {
 		cfg.Kafka.Settings["log.cleaner.delete.retention.ms"] = "2000"
 	}
 	adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = 2 * time.Second }
+	adjust.Broker.ExpireInterval = 2 * time.Second
 	if s.mqtt {
 		kafka := cfg.Kafka
 		configureMQTT(cfg, adjust, b.id)

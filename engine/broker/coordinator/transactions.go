@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -42,6 +43,8 @@ type TransactionsDeps struct {
 	Mark func(m txn.Markers, coordinatorEpoch int32, done func([]txn.Partition))
 	// Budget limits the memory for transactional ids. By default there is no limit.
 	Budget *budget.Budget
+	// ExpireInterval is the longest interval between checks for expired ids. The default is an hour.
+	ExpireInterval time.Duration
 }
 
 // Transactions is the transaction coordinator of a node. It serves the partitions of
@@ -300,7 +303,8 @@ func (t *transactions) tick(now clock.Now) time.Duration {
 	if t.HasEvicted() {
 		count++
 	}
-	if t.sweep.due(now.Mono, min(expirePause, max(t.kind.settings.Expiration, time.Second)), count) && t.kind.t.deps.GoodClock(now) {
+	interval := min(cmp.Or(t.kind.t.deps.ExpireInterval, expirePause), max(t.kind.settings.Expiration, time.Second))
+	if t.sweep.due(now.Mono, interval, count) && t.kind.t.deps.GoodClock(now) {
 		at := txnTime(now)
 		at.GraceMs = now.Grace(t.kind.settings.Expiration).Milliseconds()
 		t.Expire(at)

@@ -29,6 +29,8 @@ type Config struct {
 	ReportTimeout time.Duration
 	// AdjustBudget, if set, lets a simulation modify the budget.
 	AdjustBudget func(*budget.Budget)
+	// ExpireInterval, if not 0, lets a simulation check more often for expired offsets and IDs.
+	ExpireInterval time.Duration
 }
 
 // Deps holds the dependencies of Coordinators.

@@ -15,7 +15,7 @@ import (
 // __consumer_offsets (see Led) and of topic deletions.
 func (c *Coordinators) openGroups() {
 	c.Groups = coordinator.New(
-		coordinator.Config{Limits: c.cfg.Limits.Group},
+		coordinator.Config{Limits: c.cfg.Limits.Group, ExpireInterval: c.cfg.ExpireInterval},
 		coordinator.Deps{
 			Runtime: c.deps.Runtime, Observer: c.deps.Observer, Settings: c.GroupSettings, Budget: c.Budget, Leads: c.leadsOffsets,
 			PartitionFor: func(id string) int32 { return c.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: c.deps.GoodClock, Unique: uuid,
