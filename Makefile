@@ -6,6 +6,7 @@ PREFIX   ?= /usr/local
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '$(LDFLAGS)'
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
+GOVULNCHECK := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi
 # `make image` first downloads Debian's newest kernel, from stable or backports, unless FETCH is no.
@@ -106,6 +107,12 @@ check: ## Run lint, test-long, race and 100 seeds of the simulation
 	test/check/lint
 	$(MAKE) test-long race
 	test/check/sim 100 60
+
+.PHONY: vulnerabilities
+vulnerabilities: ## Check the shipped programs against the Go vulnerability database (needs the network)
+	CGO_ENABLED=0 $(GOVULNCHECK) ./cmd/cairn
+	CGO_ENABLED=0 $(GOVULNCHECK) -tags appliance ./cmd/cairn
+	cd cmd/cairn-image && CGO_ENABLED=0 $(GOVULNCHECK) .
 
 .PHONY: sim-long
 sim-long: ## Run 1,000 seeds of the simulation, 60 virtual seconds each

@@ -1,0 +1,44 @@
+# Runs .ci/run for the other workflows. The suites need Debian and root, and create network
+# namespaces and loop devices.
+name: Suites
+
+on:
+  workflow_call:
+    inputs:
+      shard:
+        description: A shard of .ci/suites. The default is the gate.
+        type: string
+        default: ''
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: buildpack-deps:bookworm
+      options: --privileged --init --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # released builds are made from the history
+          persist-credentials: false
+      - name: Let root use the checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26.x'
+          cache-dependency-path: '**/go.sum'
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        if: inputs.shard != ''
+        with:
+          init-shell: none
+      - name: Run the suites
+        env:
+          SHARD: ${{ inputs.shard }}
+        run: .ci/run ${SHARD:+--full "$SHARD"}
