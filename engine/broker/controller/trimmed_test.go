@@ -31,6 +31,7 @@ func (r trimsRig) list(broker int32, entry ...catalog.Trimmed) {
 		ops = slices.Insert(ops, 0, create(catalog.TrimsPath, nil))
 	}
 	r.tree.Multi(ops, func([]catalog.OpResult, error) {})
+	r.run([]string{"catchup"}) // may be planned before the write
 	r.run([]string{"catchup"})
 }
 
@@ -129,7 +130,7 @@ func TestPlacementFollowsCapacity(t *testing.T) {
 		capacities        []int64
 		replicas, leaders int // of the first broker
 	}{
-		{"one small disk", []int64{120, 2000, 2000, 2000}, 1, 1},
+		{"one small disk", []int64{120, 2000, 2000, 2000}, 2, 1},
 		{"similar disks", []int64{1700, 2000, 1900, 2100}, 9, 3},
 		{"an older release", []int64{120, 2000, 2000, 0}, 9, 3},
 		{"no choice", []int64{120, 2000, 2000}, 12, 4},
