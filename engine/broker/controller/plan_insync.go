@@ -101,8 +101,9 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 	case change.PartitionEpoch < p.PartitionEpoch:
 		return &Error{Kind: kerr.InvalidUpdateVersion}
 	}
+	proposed := withoutRefillingJoiners(w.now, p, change.InSync)
 	var isr []int32
-	for _, r := range change.InSync {
+	for _, r := range proposed {
 		if slices.Contains(isr, r.Broker) || !p.Holds(r.Broker) {
 			return refuse(kerr.InvalidRequest, "Broker %d is not a replica of %s-%d, or is listed twice.", r.Broker, t.Name, change.Partition)
 		}
@@ -111,7 +112,7 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 	if !slices.Contains(isr, a.req.Broker) {
 		return refuse(kerr.InvalidRequest, "The proposed ISR of %s-%d does not include the leader.", t.Name, change.Partition)
 	}
-	for _, r := range change.InSync {
+	for _, r := range proposed {
 		// Check only the replicas that join the ISR; offline members are removed by elections
 		// instead. A joining replica must still have the broker epoch in which it caught up. An ISR
 		// member that may have lost data in an unclean shutdown is checked like a joining replica.

@@ -36,6 +36,18 @@ func withoutRefilling(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partitio
 	return isr
 }
 
+// withoutRefillingJoiners returns a leader's proposal without the refilling replicas that it would add
+// to the ISR, if another change remains. The leader repeats such a proposal during the whole refill,
+// so refusing it would keep the other followers out of the ISR too.
+func withoutRefillingJoiners(s *catalog.Snapshot, p *catalog.Partition, proposed []InSyncReplica) []InSyncReplica {
+	joins := func(r InSyncReplica) bool { return !slices.Contains(p.ISR, r.Broker) }
+	rest := slices.DeleteFunc(slices.Clone(proposed), func(r InSyncReplica) bool { return joins(r) && refilling(s, p, r.Broker) })
+	if len(rest) == len(p.ISR) && !slices.ContainsFunc(rest, joins) {
+		return proposed
+	}
+	return rest
+}
+
 // refilling reports whether a replica may discard its log at any moment. It must not join the ISR,
 // although its leader may still consider it caught up.
 func refilling(s *catalog.Snapshot, p *catalog.Partition, broker int32) bool {

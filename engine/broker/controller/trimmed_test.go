@@ -69,6 +69,9 @@ func TestOneReplicaAtATimeLeavesTheISRForARefill(t *testing.T) {
 	r.want(1, 1, 3)
 	r.list(2)
 	r.want(1, 1, 2)
+	r.run(strings.Fields("insync 1 t:0 1"))
+	r.run(strings.Fields("insync 1 t:0 1,2,3"))
+	r.want(1, 1, 2)
 }
 
 func TestAReassignmentKeepsTheFullestReplica(t *testing.T) {
