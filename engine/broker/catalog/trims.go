@@ -41,6 +41,8 @@ type Trimmed struct {
 	// The replica lacks the offsets in [From, To), which other replicas keep. Both are stored with a
 	// delay of seconds, so the current values may be higher.
 	From, To int64
+	// LastEpoch is the leader epoch of the record before To, or -1 if that is unknown.
+	LastEpoch int32
 	// Capacity is the space that logs could use in the replica's directory, in bytes.
 	Capacity int64
 	// Refill asks the controller to take the replica out of the ISR, and keep it out, so that it can
@@ -155,6 +157,7 @@ type trimmedJSON struct {
 	Partition int32 `json:"p"`
 	From      int64 `json:"from,omitempty"`
 	To        int64 `json:"to,omitempty"`
+	LastEpoch int32 `json:"epoch,omitempty"`
 	Capacity  int64 `json:"capacity,omitempty"`
 	Refill    bool  `json:"refill,omitempty"`
 }
@@ -164,7 +167,7 @@ func EncodeTrims(t *Trims) []byte {
 	j := trimsJSON{Version: 1, Topics: map[string][]trimmedJSON{}, Deleted: t.Deleted}
 	for _, id := range slices.SortedFunc(maps.Keys(t.Replicas), PartitionID.Compare) {
 		r, topic := t.Replicas[id], id.Topic.String()
-		j.Topics[topic] = append(j.Topics[topic], trimmedJSON{id.Index, r.From, r.To, r.Capacity, r.Refill})
+		j.Topics[topic] = append(j.Topics[topic], trimmedJSON{id.Index, r.From, r.To, r.LastEpoch, r.Capacity, r.Refill})
 	}
 	return mustJSON(j)
 }
@@ -184,7 +187,7 @@ func decodeTrims(data []byte) (*Trims, error) {
 			if r.Partition < 0 || r.From < 0 || r.To < r.From || r.Capacity < 0 {
 				return nil, fmt.Errorf("trims: invalid entry %+v of topic %s", r, text)
 			}
-			t.Replicas[PartitionID{topic, r.Partition}] = Trimmed{r.From, r.To, r.Capacity, r.Refill}
+			t.Replicas[PartitionID{topic, r.Partition}] = Trimmed{r.From, r.To, r.LastEpoch, r.Capacity, r.Refill}
 		}
 	}
 	return t, nil

@@ -33,7 +33,7 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 				}
 			}
 			if p.gap != (replica.Gap{}) {
-				out.Gap = &wire.FetchGap{From: p.gap.From, To: p.gap.To}
+				out.Gap = new(wire.FetchGap(p.gap))
 			}
 			if f.version >= 16 {
 				if leader, epoch, ok := currentLeader(f.snap, p.topic, p.partition, p.code); ok {

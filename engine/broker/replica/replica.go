@@ -123,15 +123,16 @@ type Replica struct {
 // owned is the mutable state of a Replica. Only the event loop (shard) that owns the replica
 // accesses it.
 type owned struct {
-	log            *seglog.Log
-	state          partition.State
-	lineage        partition.Lineage
-	account        producerAccount
-	config         *Config
-	keys           *keyed           // nil without a key index
-	err            error            // why the partition is unusable
-	incoming       []*AppendRequest // appends received and not yet written
-	gathering      gathering
+	log       *seglog.Log
+	state     partition.State
+	lineage   partition.Lineage
+	account   producerAccount
+	config    *Config
+	keys      *keyed           // nil without a key index
+	err       error            // why the partition is unusable
+	incoming  []*AppendRequest // appends received and not yet written
+	gathering gathering
+	trims
 	writing        bool   // a write is in progress, so the producer state is ahead of the log
 	before         []byte // producer snapshot from before an append that rolls a segment; see producersAt
 	unnoted        []byte // markers not yet applied; used only by the injected bug NoteMarkersLate
@@ -142,7 +143,6 @@ type owned struct {
 	reportedOffset int64 // follower only: the last reported durable offset
 	reportedEpoch  int32 // leader epoch of that report; noEpoch if there was none
 	leadStart      int64 // the leader's log start offset, as last received in this epoch; -1 if unknown
-	sharedStart    int64 // see View.SharedStart
 	following      int   // number of checkpoints in flight that persist a new log start offset
 	// startDue is true if the log start offset needs a checkpoint, because the last checkpoint
 	// failed or retention moved the offset.

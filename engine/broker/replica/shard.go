@@ -37,6 +37,7 @@ const (
 	msgTrim
 	msgShareStart
 	msgSkipGap
+	msgContinueAt
 	msgReplace
 	msgCompacted
 	msgKeys
@@ -191,6 +192,8 @@ func (s *shard) handle(m *message) {
 		s.onRemove(r, m)
 	case msgShareStart:
 		r.own.shareStart(m.offset)
+	case msgContinueAt:
+		r.own.continuesAt = m.copy.Asked
 	case msgSkipGap:
 		m.closed(s.onSkipGap(r, m.copy))
 	case msgReplace, msgCompacted:
@@ -260,7 +263,8 @@ func (r *Replica) publish() {
 	v := &View{
 		Err: o.err, Leader: leader && o.err == nil, LeaderEpoch: epoch, InSync: o.state.InSync(), PartitionEpoch: o.state.PartitionEpoch(),
 		Start: o.state.Start(), LastStable: o.state.LastStable(), HighWatermark: o.state.HighWatermark(), End: o.state.End(),
-		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges, lacks: o.lacks(),
+		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges,
+		lacks: o.lacks(), lastTrimmedEpoch: o.lastTrimmedEpoch(),
 	}
 	if offset, ok := r.shard.durableOffset(o); ok {
 		v.Vouches = offset
@@ -460,7 +464,7 @@ func (s *shard) onRemove(r *Replica, m *message) {
 	}
 	var removed seglog.Removed
 	var err error
-	bound := o.state.LastStable()
+	before, bound := o.log.View(), o.state.LastStable()
 	if m.kind == msgTrim {
 		removed, err = o.log.TrimTo(s.now, m.offset, bound)
 	} else {
@@ -470,11 +474,8 @@ func (s *shard) onRemove(r *Replica, m *message) {
 		}
 	}
 	if removed.Segments > 0 {
-		expired := m.kind == msgRetain && removed.StartOffset > o.state.Start()
 		o.state.StartMoved(removed.StartOffset)
-		if expired {
-			o.shareStart(removed.StartOffset)
-		}
+		o.onRemoved(before, m.kind == msgRetain)
 		o.changed, o.startDue = true, true
 		s.activate(r)
 	}

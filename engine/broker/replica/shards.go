@@ -106,17 +106,18 @@ func (s *Shards) Close() {
 // Open creates a replica from an open log, and loads its producer state up to the log end offset.
 // It may block on the disk, so event loops must not call it. The new replica is not a leader.
 func (s *Shards) Open(log *seglog.Log, highWatermark int64, cfg *Config) (*Replica, error) {
-	return s.OpenTrimmed(log, highWatermark, log.View().StartOffset(), cfg)
+	return s.OpenTrimmed(log, highWatermark, Gap{From: log.View().StartOffset(), LastEpoch: noEpoch}, cfg)
 }
 
-// OpenTrimmed is like Open, for a replica that may have deleted the records from sharedStart on for
-// local space.
-func (s *Shards) OpenTrimmed(log *seglog.Log, highWatermark, sharedStart int64, cfg *Config) (*Replica, error) {
+// OpenTrimmed is like Open, for a replica that may have deleted records for local space. gap is
+// the last known result of View.Gap; the replica may have deleted more since.
+func (s *Shards) OpenTrimmed(log *seglog.Log, highWatermark int64, gap Gap, cfg *Config) (*Replica, error) {
 	r := &Replica{tp: log.TopicPartition(), topicID: log.TopicID()}
 	r.shard = s.shards[s.pick(r.tp)]
 	r.own.log, r.own.config, r.own.reportedEpoch = log, cfg, noEpoch
 	view := log.View()
-	r.own.leadStart, r.own.sharedStart = -1, min(sharedStart, view.StartOffset())
+	r.own.leadStart, r.own.sharedStart = -1, min(gap.From, view.StartOffset())
+	r.own.lastTrimmed = partition.EpochEnd{Epoch: gap.LastEpoch, End: gap.To}
 	r.own.state.Open(view.StartOffset(), view.EndOffset(), view.LatestEpoch(), highWatermark)
 	r.own.state.SetDurability(cfg.Durability)
 	r.purges.open(log, cfg)

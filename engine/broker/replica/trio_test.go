@@ -40,7 +40,7 @@ type trio struct {
 	registered                          map[int32]int64
 	brokerEpochs                        int64
 	vouched                             map[int32]int64 // by box: the most that it ever said
-	shared                              map[int32]int64 // by box: its shared start when it lost power, as package topics stores it
+	shared                              map[int32]Gap   // by box: its gap when it lost power, as package topics stores it
 
 	adjust func(*Config)        // the settings; nil leaves them
 	send   func(leader *holder) // replaces the plain producer, if set
@@ -65,7 +65,7 @@ func newTrio(t *testing.T, seed uint64) *trio { return newTrioWith(t, seed, nil)
 func newTrioWith(t *testing.T, seed uint64, adjust func(*Config)) *trio {
 	c := &trio{
 		t: t, rng: rand.New(rand.NewPCG(seed, 5)), sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0))),
-		boxes: map[int32]*holder{}, fs: map[int32]*vfs.Mem{}, registered: map[int32]int64{}, vouched: map[int32]int64{}, shared: map[int32]int64{}, isr: []int32{1, 2, 3}, adjust: adjust,
+		boxes: map[int32]*holder{}, fs: map[int32]*vfs.Mem{}, registered: map[int32]int64{}, vouched: map[int32]int64{}, shared: map[int32]Gap{}, isr: []int32{1, 2, 3}, adjust: adjust,
 	}
 	for id := int32(1); id <= 3; id++ {
 		c.fs[id] = vfs.NewMem()
@@ -170,7 +170,7 @@ func (c *trio) tell(h *holder) {
 // crash cuts a box's power.
 func (c *trio) crash(id int32) {
 	h := c.boxes[id]
-	h.failed, c.shared[id] = true, h.r.own.sharedStart
+	h.failed, c.shared[id] = true, Gap{h.r.own.sharedStart, h.r.own.state.Start(), h.r.own.lastTrimmedEpoch()}
 	c.fs[id].PowerOff()
 	c.fs[id] = c.fs[id].Crash(c.rng)
 	delete(c.boxes, id)

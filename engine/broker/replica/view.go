@@ -69,7 +69,9 @@ type View struct {
 	Keys *keyindex.Index
 
 	purges *purges
-	lacks  int64 // see SharedStart
+	// See Gap.
+	lacks            int64
+	lastTrimmedEpoch int32
 }
 
 // moved reports whether v differs from old in a way that is visible to consumers.

@@ -89,7 +89,7 @@ type opening struct {
 	// is set only if the replica is in the ISR or ELR.
 	others []*seglog.Dir
 
-	sharedStart int64 // see replica.View.SharedStart
+	gap replica.Gap // what the replica has deleted for local space
 
 	log       seglog.Config
 	countedOn bool   // the replica is in the ISR or ELR, and Config.Repair is set
@@ -114,7 +114,7 @@ func (w *opening) run() (*replica.Replica, error) {
 		w.reports.setLosses(w.tp, losses)
 	}
 	hw, _ := w.dir.HighWatermark(w.tp)
-	r, err := w.shards.OpenTrimmed(log, hw, w.sharedStart, w.config)
+	r, err := w.shards.OpenTrimmed(log, hw, w.gap, w.config)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

@@ -86,9 +86,9 @@ func (t *trimming) stored() *catalog.Trims {
 
 // prepareOpen tells the opening of a replica what the replica lacks, and what to do with its old log.
 func (t *trimming) prepareOpen(p *part, w *opening) {
-	w.sharedStart = math.MaxInt64
+	w.gap = replica.Gap{From: math.MaxInt64}
 	if entry, ok := t.stored().Replicas[p.id()]; ok {
-		w.sharedStart = entry.From
+		w.gap = replica.Gap{From: entry.From, To: entry.To, LastEpoch: entry.LastEpoch}
 		t.track(p, entry.From)
 	}
 	if r := t.replicas[p.id()]; r != nil && r.setAside {
@@ -185,13 +185,17 @@ func (t *trimming) onCutOff(follower *replica.Replica, at replica.Position, gap 
 		return
 	}
 	s, cp, v := o.applied, p.topic.Partition(p.tp.Partition), follower.View()
+	if at.Offset == gap.To && cp.CountsOn(o.cfg.BrokerID) {
+		follower.ContinueAt(at) // the leader has deleted only committed records, and this replica has those
+		return
+	}
 	if fullerInSync(s, cp, p.follows.leader) && t.supported() {
 		return // the next leader can continue the log
 	}
 	_, trimmed := s.Trimmed(cp, o.cfg.BrokerID)
 	hasRecords := v.End > max(v.Start, gap.From)
 	if hasRecords && (!trimmed || s.Fuller(cp, o.cfg.BrokerID, p.follows.leader)) {
-		if !cp.CountsOn(o.cfg.BrokerID) {
+		if !p.follows.inSync {
 			t.setAside(p, v)
 		}
 		return

@@ -208,6 +208,9 @@ func TestATrimmedLeaderKeepsItsStartToItself(t *testing.T) {
 	if got, deleted := g.told(), g.deleted(); got != 0 || g.view().Start != start || deleted.Offsets != start || deleted.Lost != 0 {
 		t.Fatalf("after a power cut, followers are told to start at %d, and %+v is reported for %d offsets", got, deleted, start)
 	}
+	if gap := g.view().Gap(); gap != (replica.Gap{To: start, LastEpoch: 1}) {
+		t.Errorf("the gap is %+v after a power cut", gap)
+	}
 	reached := int64(-1)
 	g.replica().DeleteRecords(t.Context(), 1, func(offset int64, _ error) { reached = offset })
 	g.until("the deletion is stored", func() bool { entry, _ := g.entry(); return entry.From == 1 })
@@ -306,17 +309,35 @@ func TestAFollowerKeepsWhatItsTrimmedLeaderLacks(t *testing.T) {
 }
 
 // Records above the follower's high watermark may differ from those that the leader has deleted.
-func TestAFollowerDoesNotJoinUnverifiedRecordsToATrimmedLog(t *testing.T) {
-	g := filledFollower(t)
-	raw := g.records(1)
-	batch.Stamp(raw, trimRecords, 1)
-	if err := g.respond(replica.Answer{HighWatermark: trimRecords}, raw); err != nil {
-		t.Fatal(err)
+func TestAFollowerWhoseLogEndsAtTheStartOfATrimmedLeader(t *testing.T) {
+	for name, c := range map[string]struct {
+		lastEpoch int32
+		elr       []int32
+		strays    int
+	}{
+		"same epoch":          {lastEpoch: 1},
+		"another epoch":       {lastEpoch: 2, strays: 1},
+		"unknown epoch":       {lastEpoch: -1, strays: 1},
+		"an eligible replica": {lastEpoch: -1, elr: []int32{box}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := filledFollower(t)
+			raw := g.records(1)
+			batch.Stamp(raw, trimRecords, 1)
+			if err := g.respond(replica.Answer{HighWatermark: trimRecords}, raw); err != nil {
+				t.Fatal(err)
+			}
+			g.feed(g.ledElsewhere("t", 2, []int32{2}, c.elr))
+			var err error
+			for range 2 {
+				g.sched.RunFor(time.Second)
+				err = g.respond(replica.Answer{HighWatermark: 120, Gap: replica.Gap{To: trimRecords + 1, LastEpoch: c.lastEpoch}}, nil)
+			}
+			if g.count("t", "-stray") != c.strays || err != nil {
+				t.Errorf("directories %v: %v", g.names(), err)
+			}
+		})
 	}
-	g.follows(2, 2)
-	g.sched.RunFor(time.Second)
-	_ = g.respond(replica.Answer{HighWatermark: 120, Gap: replica.Gap{To: trimRecords + 1}}, nil)
-	g.until("the log is set aside", func() bool { return g.count("t", "-stray") == 1 })
 }
 
 // However the reports are spaced or repeated, each offset is counted once.

@@ -63,6 +63,10 @@ func (t *trimming) reportReplica(p *part, usage seglog.Usage, next *catalog.Trim
 	if !listed || entry.To != was.To {
 		entry.Capacity = usage.Capacity
 	}
+	entry.LastEpoch = -1
+	if gap := v.Gap(); gap.To == entry.To && entry.From < entry.To {
+		entry.LastEpoch = gap.LastEpoch
+	}
 	entry.Refill = r.refill.phase != refillNone
 	if deleted > 0 || lost > 0 {
 		added.Offsets, added.Lost = added.Offsets+deleted, added.Lost+lost

@@ -196,9 +196,10 @@ func (e *FetchEncoder) partitionTags(p *FetchPartition) {
 		e.int64(x.Generation)
 	}
 	if x := p.Gap; x != nil {
-		e.buf = append(binary.AppendUvarint(e.buf, FetchGapTag), 8+8)
+		e.buf = append(binary.AppendUvarint(e.buf, FetchGapTag), 8+8+4)
 		e.int64(x.From)
 		e.int64(x.To)
+		e.int32(x.LastEpoch)
 	}
 }
 
