@@ -39,7 +39,7 @@ func TestATreeThatGoesBackDeletesNoLog(t *testing.T) {
 		g.until("only the orphans are left", func() bool { return len(g.names()) == 3 && len(g.topics.Orphans()) == 2 })
 		g.close()
 
-		g = started(t, fs, seed)
+		g = started(t, fs, seed+100)
 		found := g.topics.Orphans()
 		if len(found) != 3 { // now also the new topic, which this tree lacks
 			t.Fatalf("seed %d: after a restart, the orphans are %v", seed, found)
