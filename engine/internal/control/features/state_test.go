@@ -128,7 +128,8 @@ func (c *cluster) settle() {
 }
 
 // Nodes are stopped, upgraded, downgraded and put on trial at random, while node 0 keeps running. A
-// feature must be usable exactly if every node would still support it after a restart or a rollback.
+// feature must be usable only if every node would still support it after a restart or a rollback, and
+// must be usable once all nodes have kept this release.
 func TestChecksFollowTheReleases(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -144,7 +145,8 @@ func TestChecksFollowTheReleases(t *testing.T) {
 			default:
 				c.start(id, releases[r.IntN(len(releases))], false)
 			}
-			lasting, exact := feature.All(), true
+			// A node that is upgraded cannot tell that a node without Kafka has kept watch.
+			lasting, exact := feature.All(), c.nodes[0].kafka
 			for _, n := range c.nodes {
 				lasting &= feature.OfBroker(n.kept.levels)
 				exact = exact && n.kept.build == current.build
