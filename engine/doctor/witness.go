@@ -33,7 +33,8 @@ func (d *diagnosis) witnesses(f *Facts) {
 	if f.Witness && len(c.Members) < 2 {
 		data = nil // a standalone node records no role
 	}
-	if len(data) < 2 && (f.Witness || slices.ContainsFunc(c.Members, func(m ensemble.ClusterMember) bool { return m.Witness })) {
+	witnessed := f.Witness || slices.ContainsFunc(c.Members, func(m ensemble.ClusterMember) bool { return m.Witness })
+	if witnessed && len(data) < 2 {
 		d.addf(Note, codeWitnessLacksDataNodes, wholeCluster,
 			"the cluster has a witness, but %s that can store partitions: records survive a failure only with two such nodes", plural.Count(len(data), "node"))
 	}
@@ -41,7 +42,7 @@ func (d *diagnosis) witnesses(f *Facts) {
 		return
 	}
 	d.controller(c, f.Catalog)
-	d.singleCopies(data, f.Catalog)
+	d.singleCopies(data, witnessed, f.Catalog)
 	d.replicasWithoutNode(c, f.Catalog)
 }
 
@@ -74,11 +75,11 @@ func (d *diagnosis) controller(c ensemble.Cluster, s *catalog.Snapshot) {
 }
 
 // singleCopies reports the partitions that acknowledge records with one replica, although they should
-// have more. That includes a partition that was created while the other data nodes were offline.
-func (d *diagnosis) singleCopies(data []int32, s *catalog.Snapshot) {
+// have more. With a witness, a topic can be created while only one data node is online. Its
+// partitions count until their second replica has been added and is in sync.
+func (d *diagnosis) singleCopies(data []int32, witnessed bool, s *catalog.Snapshot) {
 	var names []string
 	var holders, lacking []uint64
-	offline := slices.DeleteFunc(slices.Clone(data), func(id int32) bool { return s.Broker(id) != nil })
 	for t := range s.Topics() {
 		for i, p := range t.Partitions {
 			leader := s.LeaderOf(p)
@@ -86,10 +87,11 @@ func (d *diagnosis) singleCopies(data []int32, s *catalog.Snapshot) {
 			if t.Deleting || leader == catalog.NoLeader || !alone || t.Settings.MinInSyncReplicas(p.Factor()) > 1 {
 				continue
 			}
-			others := slices.DeleteFunc(slices.Clone(p.Original()), func(id int32) bool { return id == leader || !slices.Contains(data, id) })
-			if len(others) == 0 && t.AutoReplication && len(data) == 2 && len(offline) == 1 {
-				others = offline
+			wanted := p.Original()
+			if witnessed && t.AutoReplication && len(wanted) == 1 {
+				wanted = data
 			}
+			others := slices.DeleteFunc(slices.Clone(wanted), func(id int32) bool { return id == leader || !slices.Contains(data, id) })
 			if len(others) > 0 {
 				names = append(names, fmt.Sprintf("%s-%d", t.Name, i))
 				holders, lacking = addNodes(holders, leader), addNodes(lacking, others...)

@@ -40,6 +40,7 @@ func TestWitnessFindings(t *testing.T) {
 		"a data node is offline":           {twoAndAWitness(true, both, first, 1), codePartitionsSingleCopy, "only one copy, on node 1, until the replicas on node 2"},
 		"it is catching up":                {twoAndAWitness(true, both, first, 1, 2), codePartitionsSingleCopy, "t-0"},
 		"the topic was created without it": {twoAndAWitness(true, first, first, 1), codePartitionsSingleCopy, "on node 2"},
+		"and has not grown yet":            {twoAndAWitness(true, first, first, 1, 2), codePartitionsSingleCopy, "on node 2"},
 		"the witness had a replica":        {twoAndAWitness(false, []int32{1, 2, 3}, both, 1, 2), codeReplicasWithoutNode, "`cairn topic alter t --replicas 2`"},
 		"only observers have brokers":      {observers, codeControllerMissing, "`cairn cluster promote 1`"},
 		"one data node":                    {alone, codeWitnessLacksDataNodes, "but 1 node that"},

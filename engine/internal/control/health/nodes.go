@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/control/restart"
 )
 
 // peerTimeout is how long Conditions waits for the other nodes.
@@ -62,7 +63,7 @@ func (r *Reporter) Condition() Condition {
 	}
 	if d.Broker != nil {
 		c.Partitions, c.Leads = countReplicas(d.Broker.Catalog(), id)
-		c.Needed = d.Broker.Catalog().Needed(id)
+		c.Needed = restart.Needed(d.Broker.Catalog(), id)
 		c.LogDirFailed = d.Broker.LogDirFailed()
 	}
 	listeners := d.Addresses()

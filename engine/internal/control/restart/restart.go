@@ -73,7 +73,7 @@ func (l *Lock) Acquire(ctx context.Context, report func(reason string)) error {
 		}
 		v.holder = l.holder()
 		if l.Catalog != nil {
-			v.needed = l.Catalog().Needed(v.self)
+			v.needed = Needed(l.Catalog(), v.self)
 		}
 		if v.holder == l.self() {
 			if heldSince.IsZero() {
