@@ -211,7 +211,7 @@ func TestTwoHealthyNodesServeWithoutTheThird(t *testing.T) {
 	if want := fmt.Sprintf("compare its log with servers [%d]", s.intact); !strings.Contains(trouble, want) {
 		t.Fatalf("the wait is explained as %q", trouble)
 	}
-	s.serveWithin(19 * time.Second)
+	s.serveWithin(17 * time.Second)
 	s.start(s.intact)
 	s.serveWithin(2 * time.Second)
 	s.nothingIsLost()

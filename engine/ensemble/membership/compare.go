@@ -28,7 +28,7 @@ import (
 
 // DefaultVoterWait is the default of Config.VoterWait. It leaves two voters of three enough time to
 // serve clients within 30 s.
-const DefaultVoterWait = 23 * time.Second
+const DefaultVoterWait = 21 * time.Second
 
 // electionWait is the time that is left for an election after the last response.
 const electionWait = 2 * time.Second
