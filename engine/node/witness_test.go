@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,6 +25,7 @@ func withWitness(t *testing.T) *servers {
 	s := newServers(t, 3)
 	for id, cfg := range s.configs {
 		cfg.ClockTrusted, cfg.Ensemble.Admit = true, true
+		cfg.adjust.Ensemble = func(c *ensemble.Config) { c.VoterWait = time.Second }
 		if id == 1 {
 			cfg.Witness = &Witness{}
 		} else {

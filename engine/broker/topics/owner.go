@@ -488,14 +488,26 @@ func (o *owner) notifySettled() {
 }
 
 // mayLead reports whether this node leads the partition, or is in the ISR of a partition that has
-// no leader.
+// no leader and can get one soon.
 func (o *owner) mayLead(p *part) bool {
 	cp := p.topic.Partition(p.tp.Partition)
 	if cp == nil {
 		return false
 	}
 	leader := o.applied.LeaderOf(cp)
-	return leader == o.cfg.BrokerID || leader == catalog.NoLeader && slices.Contains(cp.ISR, o.cfg.BrokerID)
+	if leader != catalog.NoLeader {
+		return leader == o.cfg.BrokerID
+	}
+	return slices.Contains(cp.ISR, o.cfg.BrokerID) && !awaitsOfflineReplica(o.applied, p.topic, cp, o.cfg.BrokerID)
+}
+
+// awaitsOfflineReplica reports whether a broker's log must be compared with another before it can
+// lead, and all other candidates are offline. That can take minutes, which must not delay the node's
+// other partitions and services.
+func awaitsOfflineReplica(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition, broker int32) bool {
+	candidates := t.Candidates(p)
+	online := func(id int32) bool { return id != broker && s.Broker(id) != nil }
+	return len(candidates) > 1 && !slices.ContainsFunc(candidates, online) && slices.Contains(s.Unverified(t, p), broker)
 }
 
 // notifyDropped runs the callbacks passed to Topics.Dropped, for the deleted topics that have no
