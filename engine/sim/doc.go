@@ -23,6 +23,9 @@
 //   - TestMQTT has MQTT devices on all nodes, and cuts the power right after acknowledgements.
 //   - TestProgress has clients of both protocols, and one lasting fault: a stalled disk, a starved
 //     node, or slowness of all nodes. No service may stop for longer than outageMax meanwhile.
+//   - TestSingleFault gives one of three nodes older files, a wrong clock, too little space, a wrong
+//     MTU or one-way links, and cuts the power of the whole site (singlefault_test.go). Every deletion
+//     must be justified (singledeletion_test.go), and doctor must name that node.
 //
 // # Why a seed replays exactly
 //
@@ -56,6 +59,7 @@
 //	go test ./engine/sim -run TestSeeds -sim.seeds=500 -sim.from=1 -sim.seconds=20
 //	go test ./engine/sim -run TestFounding -sim.seeds=200 -sim.seconds=2
 //	go test ./engine/sim -run TestProgress -sim.seeds=200 -timeout 1h
+//	go test ./engine/sim -run TestSingleFault -sim.seeds=20 -sim.fault=older
 //	test/check/sim 1000 60                        TestBrokers on all CPUs: make sim-long
 //	test/check/sim 1000 4 1 TestJournal           TestJournal on all CPUs: make sim-journal
 package sim

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type kafkaClient struct {
 	leaders map[partitionName]leaderInfo
 	asking  bool          // for metadata
 	asked   time.Duration // when it was asked for last
+	// timedOut is when a request to each node last got no response.
+	timedOut map[uint64]time.Duration
 }
 
 // leaderInfo is what metadata said of a partition.
@@ -65,7 +68,7 @@ var errLost = errors.New("the connection was lost, or nobody answered in time")
 func newKafkaClient(w *world, name string, number int) *kafkaClient {
 	return &kafkaClient{
 		w: w, name: name, address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 2, 0, byte(number)}), 50000), conns: map[uint64]*kafkaConn{},
-		leaders: map[partitionName]leaderInfo{},
+		leaders: map[partitionName]leaderInfo{}, timedOut: map[uint64]time.Duration{},
 	}
 }
 
@@ -99,14 +102,23 @@ func (c *kafkaConn) watch() {
 	c.k.w.sched.After(c.waiting[0].deadline-c.k.w.now(), "call", func() {
 		c.watched = false
 		if len(c.waiting) > 0 && c.waiting[0].deadline <= c.k.w.now() {
+			c.k.timedOut[c.box] = c.k.w.now()
 			c.drop("no answer in time")
 		}
 		c.watch()
 	})
 }
 
-// pick is any box.
-func (k *kafkaClient) pick() uint64 { return k.w.ids[k.w.rand().IntN(len(k.w.ids))] }
+// pick is any box. Where outages are measured, it avoids the node that timed out last, as Kafka's
+// clients back off from such a node. Otherwise bad luck would count as an outage.
+func (k *kafkaClient) pick() uint64 {
+	ids := k.w.ids
+	if k.w.cfg.single && len(k.timedOut) > 0 {
+		last := slices.MaxFunc(ids, func(a, b uint64) int { return cmp.Compare(k.timedOut[a], k.timedOut[b]) })
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == last })
+	}
+	return ids[k.w.rand().IntN(len(ids))]
+}
 
 // again is the pause before something is tried once more.
 func (k *kafkaClient) again(f func()) {
