@@ -112,8 +112,8 @@ type Config struct {
 	// Memory is the memory limit of the process, such as 512MiB. Empty means a quarter of the
 	// memory of the cgroup or the machine.
 	Memory string `toml:"memory"`
-	// Clock is "trusted" if the operator declares the wall clock correct. Time-based retention then
-	// relies on the clock even if it is not synchronized.
+	// Clock is "trusted" if the operator declares the wall clock correct. The clock then counts as
+	// synchronized, but most other nodes can still outvote it.
 	Clock string `toml:"clock"`
 	// SlowRequests is the threshold, such as 500ms, above which a request is logged as slow. Empty
 	// disables this logging.

@@ -114,12 +114,12 @@ func (n Now) FileTime(modified int64) int64 {
 	return latest
 }
 
-// StampedBySlowClock reports whether a clock that is known to have been behind can explain why a
-// record has a timestamp before the time at which it was written. Both are Unix milliseconds.
-func (n Now) StampedBySlowClock(timestamp, written int64) bool {
-	if n.Basis == nil {
-		return false
+// LatestStamp returns the latest time at which a producer may have stamped a record, given that some
+// clocks are known to have been behind. The record was written at written. All are Unix milliseconds.
+func (n Now) LatestStamp(timestamp, written int64) int64 {
+	if n.Basis == nil || n.Basis.ProducerLag.By == 0 || timestamp >= written {
+		return timestamp
 	}
 	lag := n.Basis.ProducerLag
-	return lag.By > 0 && written <= lag.Until+lagSlack && timestamp < written && timestamp >= written-lag.By-lagSlack
+	return max(timestamp, min(written, timestamp+lag.By+lagSlack, lag.Until+lagSlack))
 }

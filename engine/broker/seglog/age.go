@@ -107,8 +107,8 @@ func (l *Log) aged(now clock.Now) (aged, error) {
 		if written > 0 {
 			written = now.FileTime(written)
 		}
-		if newest.timestamp != batch.NoTimestamp && now.StampedBySlowClock(newest.timestamp, written) {
-			newest.timestamp, known = min(written, nowMs), true
+		if newest.timestamp != batch.NoTimestamp { // clients on a node with a slow clock stamp records too early
+			newest.timestamp = now.LatestStamp(newest.timestamp, min(written, nowMs))
 		}
 		switch classifyAge(newest.timestamp, written, nowMs, known, retention) {
 		case young:

@@ -57,13 +57,19 @@ func (f *file) load(now clock.Now) agreement.Saved {
 	if err == nil {
 		saved, err = decodeSaved(b)
 	}
+	written := f.lastWrite(f.logDir, 1)
 	if err == nil {
+		// The node has run long after the file was saved, so the file is an older copy, or an older
+		// release has run. The time since then may be long, and is still no reason to doubt the clock.
+		if saved.DoubtSince == 0 && written.UnixMilli()-saved.Time > agreement.DowntimeMax {
+			saved.Dated = false
+		}
 		return saved
 	}
 	if !errors.Is(err, vfs.ErrNotExist) {
 		f.log.Warn("cannot read the saved cluster time; the file will be rewritten", "file", f.name, "error", err)
 	}
-	if written := f.lastWrite(f.logDir, 1); written.Unix() > 0 {
+	if written.Unix() > 0 {
 		return agreement.Saved{Time: written.UnixMilli()}
 	}
 	return agreement.Saved{Time: now.UnixMilli()}

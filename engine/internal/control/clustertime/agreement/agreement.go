@@ -19,6 +19,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"cairn/platform/clock"
 )
 
 const (
@@ -85,7 +87,7 @@ func (r *Round) readings() []Reading { return append([]Reading{r.Own}, r.Peers..
 
 // State is one node's knowledge of the cluster's time.
 type State struct {
-	saved  Saved // Time is only set in the copies that Saved returns
+	saved  Saved // its Time stays as it was loaded
 	origin int64
 	source Source
 	// settled is set by the first decision of this process, and settledAt is the time that it chose.
@@ -123,9 +125,7 @@ func (s *State) Observe(r Round) {
 			s.follow(&r)
 		}
 	}
-	if !s.settled {
-		s.settled, s.settledAt = true, s.origin+r.Mono
-	}
+	s.settle(r.Mono)
 	s.recordLags(&r)
 }
 
@@ -150,10 +150,21 @@ func (s *State) Confirm(r Round, origin int64) error {
 		return ErrNoClock
 	}
 	s.confirm(&r, slices.MinFunc(clocks, func(a, b int64) int { return cmp.Compare(abs(a-origin), abs(b-origin)) }), Admin)
-	if !s.settled {
-		s.settled, s.settledAt = true, s.origin+r.Mono
-	}
+	s.settle(r.Mono)
 	return nil
+}
+
+// settle records the first decision of this process.
+func (s *State) settle(mono int64) {
+	if s.settled {
+		return
+	}
+	s.settled, s.settledAt = true, s.origin+mono
+	for _, lag := range []*clock.Lag{&s.saved.ProducerLag, &s.saved.SystemLag} {
+		if lag.By > 0 && s.saved.Time-lag.Until <= Tolerance { // it may have lasted beyond the last save
+			lag.Until = max(lag.Until, s.settledAt)
+		}
+	}
 }
 
 func (s *State) remember(r *Round) {

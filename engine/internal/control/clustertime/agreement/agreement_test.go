@@ -304,6 +304,7 @@ func TestAClaimOfNTPDoesNotOutvoteTheMajority(t *testing.T) {
 func TestBoardsWithoutAHardwareClock(t *testing.T) {
 	s := newSite(3)
 	written := s.now(0).UnixMilli()
+	s.run(minute)
 	for i, m := range s.machines {
 		s.stop(i)
 		s.mono += 3 * day

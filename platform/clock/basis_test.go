@@ -1,0 +1,71 @@
+package clock
+
+import (
+	"math"
+	"testing"
+	"time"
+)
+
+const (
+	hourMs = int64(time.Hour / time.Millisecond)
+	dayMs  = 24 * hourMs
+	nowMs  = 20_000 * dayMs
+)
+
+func at(b Basis) Now { return Now{Wall: time.UnixMilli(nowMs), Basis: &b} }
+
+func TestGraceSkipsSteps(t *testing.T) {
+	weekend := Step{From: Always, End: nowMs - dayMs, By: 2 * dayMs}
+	heldBack := Step{From: nowMs - 31*dayMs - hourMs, End: nowMs - dayMs, By: 30 * dayMs}
+	for _, c := range []struct {
+		step       Step
+		keep, want int64
+	}{
+		{weekend, hourMs, 0},
+		{weekend, 7 * dayMs, 2 * dayMs},
+		{heldBack, hourMs, 0},
+		{heldBack, 7 * dayMs, 24*dayMs + hourMs}, // only what was stamped before the doubt expires
+		{heldBack, 40 * dayMs, 0},
+	} {
+		if got := at(Basis{Steps: []Step{c.step}}).Grace(Millis(c.keep)); got != Millis(c.want) {
+			t.Errorf("%+v with a retention of %v: %v, want %v", c.step, Millis(c.keep), got, Millis(c.want))
+		}
+	}
+	if got := at(Basis{Steps: []Step{weekend}}).Grace(math.MaxInt64); got != 0 {
+		t.Errorf("the longest retention overflows by %v", got)
+	}
+}
+
+func TestFileTimeNeverMakesAFileOlder(t *testing.T) {
+	const written, month = nowMs - hourMs, 30 * dayMs
+	fast, slow := Basis{SystemAhead: Millis(month)}, Basis{SystemAhead: Millis(-month), SystemLag: Lag{month, nowMs}}
+	for name, c := range map[string]struct {
+		basis    Basis
+		modified int64
+	}{
+		"before a step forward": {fast, written},
+		"after a step forward":  {fast, written + month},
+		"before a step back":    {slow, written},
+		"after a step back":     {slow, written - month},
+		"corrected since":       {Basis{SystemLag: Lag{month, written}}, written - month},
+	} {
+		if got := at(c.basis).FileTime(c.modified); got != written {
+			t.Errorf("%s: off by %v", name, Millis(got-written))
+		}
+	}
+}
+
+func TestLatestStampAllowsForASlowClock(t *testing.T) {
+	const until = nowMs - dayMs
+	now := at(Basis{ProducerLag: Lag{By: 30 * dayMs, Until: until}})
+	for name, c := range map[string]struct{ timestamp, written, want int64 }{
+		"by the slow clock":         {until - 31*dayMs, until - dayMs, until - dayMs},
+		"copied to a replica later": {until - 31*dayMs, nowMs, until - dayMs + lagSlack},
+		"after the correction":      {nowMs - hourMs, nowMs, nowMs - hourMs},
+		"much older":                {until - 100*dayMs, until, until - 70*dayMs + lagSlack},
+	} {
+		if got := now.LatestStamp(c.timestamp, c.written); got != c.want {
+			t.Errorf("%s: off by %v", name, Millis(got-c.want))
+		}
+	}
+}
