@@ -13,7 +13,7 @@ func (b *Broker) openCoordinators() error {
 	b.coordinators = coordination.Open(
 		coordination.Config{ID: b.cfg.ID, Limits: b.cfg.Limits, ReportTimeout: metricsTime, AdjustBudget: b.cfg.Adjust.Budget, ExpireInterval: b.cfg.Adjust.ExpireInterval},
 		coordination.Deps{
-			Runtime: b.deps.Runtime, Clock: b.deps.Clock, Observer: b.deps.Observer, GoodClock: b.deps.GoodClock, Running: b.running,
+			Runtime: b.deps.Runtime, Clock: b.deps.Clock, Observer: b.deps.Observer, GoodClock: b.deps.GoodClock, Running: b.running, Serving: b.deps.Serving,
 			Catalog: b.catalog, ReadIndex: b.deps.Tree.ReadIndex, Peers: b.deps.Peers, AllocateProducerIDs: b.router.AllocateProducerIDs,
 			Lookup: func(topic string, partition int32) (*replica.Replica, error) {
 				return b.topics.Lookup(topic, partition)

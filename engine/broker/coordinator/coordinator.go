@@ -43,6 +43,8 @@ type Deps struct {
 	Leads func(partition, epoch int32) bool
 	// GoodClock reports whether the wall clock is trusted. While it is not, no offsets expire.
 	GoodClock func(clock.Now) bool
+	// Serving reports whether the node reaches a majority of the ensemble. If it is nil, it always does.
+	Serving func() bool
 	// Unique generates a random UUID for a new member's id.
 	Unique func() string
 	// Budget is the node's memory budget, to which the groups' memory is charged. If it is nil, the

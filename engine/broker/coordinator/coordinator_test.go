@@ -248,6 +248,21 @@ func TestLoadWaitsForTheHighWatermark(t *testing.T) {
 	}
 }
 
+// A load on a node that is cut off never finishes, so its clients must look for another coordinator.
+func TestCutOffCoordinatorRedirects(t *testing.T) {
+	b := newBench(t, 7)
+	b.log.records(t, batch.NewOptions(), offsetRecord("g", 1)...)
+	b.log.committed = 0
+	b.kind.deps.Serving = func() bool { return false }
+	b.Lead(0, b.log, 1)
+	b.run(time.Second)
+	for _, q := range []group.Request{commit("g", 0, 2), &group.Heartbeat{Target: group.To("g")}} {
+		if err := b.ask(q).now().Failure(); err != kerr.NotCoordinator {
+			t.Errorf("%T: got %v, want NOT_COORDINATOR", q, err)
+		}
+	}
+}
+
 func TestDamagedLogIsNotGuessed(t *testing.T) {
 	b := newBench(t, 8)
 	b.log.records(t, batch.NewOptions(), offsetRecord("g", 1)...)

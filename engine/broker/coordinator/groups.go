@@ -101,6 +101,7 @@ func (k *groupKind) end(all iter.Seq[shard[group.Request, group.Answer]]) {
 //   - OffsetFetch gets NOT_COORDINATOR instead of COORDINATOR_NOT_AVAILABLE, because clients before
 //     Kafka 3.9 do not handle the latter.
 func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
+	err = redirectIfCutOff(err, k.deps.Serving)
 	switch q.(type) {
 	case sharegroup.Request:
 		return sharegroup.Refuse(err, "")

@@ -175,6 +175,16 @@ func (o *owner[Q, A]) suspend(p *part[Q, A], cause error, what string) {
 	p.retryAt = o.now.Mono + min(retryMin<<min(p.failures-1, 10), retryMax)
 }
 
+// redirectIfCutOff replaces COORDINATOR_LOAD_IN_PROGRESS on a node that is cut off from the majority.
+// Such a node has probably been replaced, and its load cannot finish. Clients retry that error on
+// the same node forever, whereas NOT_COORDINATOR makes them look for the new coordinator.
+func redirectIfCutOff(err *kerr.Error, serving func() bool) *kerr.Error {
+	if err == kerr.CoordinatorLoadInProgress && serving != nil && !serving() {
+		return kerr.NotCoordinator
+	}
+	return err
+}
+
 // Bounds of the backoff before a failed partition is reloaded.
 const (
 	retryMin = 50 * time.Millisecond

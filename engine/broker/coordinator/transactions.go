@@ -31,6 +31,8 @@ type TransactionsDeps struct {
 	// GoodClock reports whether the wall clock is trusted. While it is not, no transactional ids
 	// expire.
 	GoodClock func(clock.Now) bool
+	// Serving reports whether the node reaches a majority of the ensemble. If it is nil, it always does.
+	Serving func() bool
 	// ProducerID allocates a producer id that is unique in the cluster. It calls the done callback
 	// once, from any goroutine.
 	ProducerID func(done func(int64, error))
@@ -203,7 +205,9 @@ func (k *txnKind) end(all iter.Seq[shard[txn.Request, txn.Answer]]) {
 	k.inProgress.Store(int64(open))
 }
 
-func (k *txnKind) refuse(_ txn.Request, err *kerr.Error) txn.Answer { return txn.Refuse(err) }
+func (k *txnKind) refuse(_ txn.Request, err *kerr.Error) txn.Answer {
+	return txn.Refuse(redirectIfCutOff(err, k.t.deps.Serving))
+}
 
 // stale always returns false: the transaction coordinator need not check before a request that it
 // still leads the partition. Every change to a transaction is an append, and an append with an

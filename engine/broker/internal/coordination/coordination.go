@@ -39,6 +39,8 @@ type Deps struct {
 	Clock     clock.Clock
 	Observer  *observe.Observer
 	GoodClock func(clock.Now) bool
+	// Serving reports whether the node reaches a majority of the ensemble. It may be nil.
+	Serving func() bool
 	// Running is canceled when the broker stops.
 	Running context.Context
 	Catalog *catalog.Catalog

@@ -18,7 +18,7 @@ func (c *Coordinators) openGroups() {
 		coordinator.Config{Limits: c.cfg.Limits.Group, ExpireInterval: c.cfg.ExpireInterval},
 		coordinator.Deps{
 			Runtime: c.deps.Runtime, Observer: c.deps.Observer, Settings: c.GroupSettings, Budget: c.Budget, Leads: c.leadsOffsets,
-			PartitionFor: func(id string) int32 { return c.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: c.deps.GoodClock, Unique: uuid,
+			PartitionFor: func(id string) int32 { return c.internal(catalog.GroupOffsetsTopic).PartitionFor(id) }, GoodClock: c.deps.GoodClock, Unique: uuid, Serving: c.deps.Serving,
 			ShareSettings: func(id string) *settings.ShareGroup {
 				s := c.deps.Catalog.Current()
 				overrides, _ := s.GroupOverrides(id)

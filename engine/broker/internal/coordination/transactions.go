@@ -24,7 +24,7 @@ func (c *Coordinators) openTransactions() {
 	c.ProducerIDs = controller.NewProducerIDs(c.deps.AllocateProducerIDs)
 	c.ProducerIDs.Floor = func() int64 { return c.deps.Catalog.Current().ProducerIDFloor() }
 	c.Transactions = coordinator.NewTransactions(c.cfg.Limits.Group, coordinator.TransactionsDeps{
-		Runtime: c.deps.Runtime, Observer: c.deps.Observer, Settings: c.TransactionSettings, ExpireInterval: c.cfg.ExpireInterval,
+		Runtime: c.deps.Runtime, Observer: c.deps.Observer, Settings: c.TransactionSettings, ExpireInterval: c.cfg.ExpireInterval, Serving: c.deps.Serving,
 		PartitionFor: func(id string) int32 { return c.internal(catalog.TransactionStateTopic).PartitionFor(id) },
 		GoodClock:    c.deps.GoodClock, ProducerID: c.ProducerIDs.Next, ProducerIDFloor: c.ProducerIDs.Floor, Mark: c.mark, Budget: c.Budget,
 	})
