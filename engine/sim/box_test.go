@@ -150,8 +150,8 @@ func (p *process) deps() node.Deps {
 func (b *box) start() {
 	w := b.w
 	p := w.newProcess(b)
-	n, err := node.Open(w.nodeConfig(b), p.deps())
-	if err != nil && w.single.retriesOpen(p, err) {
+	n, err := w.single.open(p, w.nodeConfig(b))
+	if p.dead {
 		return
 	}
 	if err != nil {

@@ -91,6 +91,11 @@ func (x *transactor) begin() {
 // under way.
 func passes(e *kerr.Error) bool { return e.Retriable || e == kerr.ConcurrentTransactions }
 
+// coordinatorGone reports whether an error makes Kafka's clients look for the coordinator again.
+func coordinatorGone(code int16) bool {
+	return code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code
+}
+
 // find finds a coordinator, and then goes on.
 func (x *transactor) find(kind int8, key string, at *uint64, then func()) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
@@ -193,7 +198,7 @@ func (x *transactor) add(t *transaction, parts []partitionName, next func()) {
 			return
 		}
 		code := resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
-		if code == kerr.NotCoordinator.Code {
+		if coordinatorGone(code) {
 			x.at = 0
 		}
 		x.answered(t, "partitions", code, again, next)
@@ -256,7 +261,7 @@ func (x *transactor) addOffsets(t *transaction, next func()) {
 			return
 		}
 		code := resp.(*kmsg.AddOffsetsToTxnResponse).ErrorCode
-		if code == kerr.NotCoordinator.Code {
+		if coordinatorGone(code) {
 			x.at = 0
 		}
 		x.answered(t, "the group", code, again, next)
@@ -286,7 +291,7 @@ func (x *transactor) commitOffsets(t *transaction, next func()) {
 			return
 		}
 		code := resp.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
-		if code == kerr.NotCoordinator.Code {
+		if coordinatorGone(code) {
 			x.groupAt = 0
 		}
 		x.answered(t, "offsets", code, again, next)
@@ -315,7 +320,7 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 			return
 		}
 		r := resp.(*kmsg.EndTxnResponse)
-		if r.ErrorCode == kerr.NotCoordinator.Code {
+		if coordinatorGone(r.ErrorCode) {
 			x.at = 0
 		}
 		x.answered(t, "its end", r.ErrorCode, again, func() {

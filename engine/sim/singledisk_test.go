@@ -7,9 +7,11 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/ensemble/raftlog/powercut"
+	"cairn/engine/node"
 	"cairn/platform/vfs"
 )
 
@@ -64,15 +66,39 @@ func (s *singleFault) prepare(p *process) {
 	}
 }
 
-// retriesOpen reports whether a node may fail to start with this error, and if so restarts it later.
-func (s *singleFault) retriesOpen(p *process, err error) bool {
-	if s == nil || !p.doomed || !errors.Is(err, vfs.ErrNoSpace) {
-		return false
+// open is node.Open, except that a node may fail to start for lack of space. Its process is then
+// dead, and is restarted later. Such an Open waits for its components to close, which needs further
+// steps, so it runs in its own goroutine.
+func (s *singleFault) open(p *process, cfg node.Config) (*node.Node, error) {
+	deps := p.deps()
+	if s == nil || !p.doomed {
+		return node.Open(cfg, deps)
+	}
+	w, opened := s.w, make(chan *node.Node, 1)
+	w.sched.Pass()
+	go func() {
+		n, err := node.Open(cfg, deps)
+		w.sched.Pass()
+		defer w.sched.Pass()
+		if err == nil {
+			opened <- n
+			return
+		}
+		if !errors.Is(err, vfs.ErrNoSpace) {
+			w.failf("node %d does not open: %v", p.box.id, err)
+		}
+		w.faults.count("no space to start", p.box.id, err)
+		p.closed = true
+		w.sched.After(2*time.Second, "service manager", func() { w.restart(p.box) })
+	}()
+	synctest.Wait()
+	w.sched.Pass()
+	if len(opened) > 0 {
+		return <-opened, nil
 	}
 	p.dead = true
-	s.w.faults.count("no space to start", p.box.id)
-	s.w.sched.After(2*time.Second, "service manager", func() { s.w.restart(p.box) })
-	return true
+	w.ending = append(w.ending, p)
+	return nil, nil
 }
 
 func (s *singleFault) beginShortage() {

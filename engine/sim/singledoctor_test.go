@@ -15,6 +15,9 @@ const (
 	findingMax = time.Minute
 	// diagnoseMax exceeds the timeouts of doctor's requests to other nodes.
 	diagnoseMax = 20 * time.Second
+	// returnedBehind is a note. After a power cut of all nodes, a log that has lost its latest records
+	// cannot be told from that of a slow follower, so healthy nodes can cause it too.
+	returnedBehind = "replicas-returned-behind"
 )
 
 // setupNotes are the notes that the simulated nodes' configuration causes.
@@ -40,7 +43,11 @@ func (w *world) diagnose(b *box) []doctor.Finding {
 func (s *singleFault) expectNoFinding() {
 	w := s.w
 	b := w.boxes[w.ids[w.rand().IntN(len(w.ids))]]
-	if found := w.diagnose(b); len(found) > 0 {
+	found := w.diagnose(b)
+	if w.faults.counts["power cut"] > 0 {
+		found = slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.Code == returnedBehind && f.Grade == doctor.Note })
+	}
+	if len(found) > 0 {
 		w.failf("no node is faulty, and doctor on node %d reports %+v", b.id, found)
 	}
 }
@@ -67,7 +74,7 @@ func (s *singleFault) expectFinding(since time.Duration) {
 // severeEnough reports whether a finding has the grade that the fault calls for.
 func (s *singleFault) severeEnough(f doctor.Finding) bool {
 	switch f.Code {
-	case "replicas-returned-behind": // after a power cut of all nodes, this may be just a slow follower
+	case returnedBehind:
 		return true
 	case "clock-differs":
 		return f.Grade == doctor.Bad || s.faulty.wall.off.Abs() <= 15*time.Minute

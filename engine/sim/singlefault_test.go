@@ -366,7 +366,9 @@ func (s *singleFault) switchOff(b *box, clean bool) {
 }
 
 func (s *singleFault) switchOn(b *box) {
-	if b.off = false; b.proc == nil && s.w.failure == "" {
+	b.off = false
+	closing := slices.ContainsFunc(s.w.ending, func(p *process) bool { return p.box == b && p.node == nil })
+	if b.proc == nil && !closing && s.w.failure == "" {
 		s.w.faults.count("start", b.id)
 		b.open()
 	}
