@@ -18,9 +18,7 @@ func (n *Node) sections() []console.Section {
 	all := []console.Section{n.health.MetricsSection(), n.endpoints.Section()}
 	all = append(all, n.health.Sections()...)
 	all = append(all, admin.Cluster(n.cluster, n.ensemble, n.health.Conditions)...)
-	if n.broker != nil {
-		all = append(all, admin.Rebalance(n.broker)...)
-	}
+	all = append(all, admin.Rebalance(n.broker)...)
 	all = append(all, admin.Scrub(n.scrub)...)
 	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), n.backups.Sections())
 	all = append(admin.AfterElections(metastore.NewGate(n.ensemble.Status), all), console.Profiles())

@@ -55,6 +55,8 @@ func Transient(err error) bool {
 		return false
 	case errors.As(err, new(marked)):
 		return true
+	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
+		return true // the client suspects a missing login, but a broker that fails looks the same
 	case network:
 		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // not a TLS alert
 	case errors.Is(err, context.DeadlineExceeded):

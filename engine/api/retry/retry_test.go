@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 )
@@ -30,6 +31,7 @@ func TestDo(t *testing.T) {
 		"none is elected":          {kerr.NotController, 0, never, Window},
 		"one broker is down":       {&kadm.ShardErrors{Errs: []kadm.ShardError{{Err: errRefused}}}, 0, time.Second, time.Second},
 		"a connection breaks":      {io.EOF, 0, pause, pause},
+		"a new connection breaks":  {&kgo.ErrFirstReadEOF{}, 0, pause, pause},
 		"the caller marks it":      {Mark(errors.New("unavailable")), 0, pause, pause},
 		"a partition is offline":   {kerr.LeaderNotAvailable, 0, never, leaderlessWindow},
 		"a broker loses power":     {&net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, 2 * Window, Window, 2*Window + pause},

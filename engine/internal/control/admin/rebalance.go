@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"cairn/engine/broker"
@@ -12,8 +13,14 @@ import (
 )
 
 // Rebalance returns the routes that show, pause and resume the automatic rebalancing of replicas and
-// leaders.
+// leaders. On a node without a broker, b is nil, and the routes only say so.
 func Rebalance(b *broker.Broker) []console.Section {
+	if b == nil {
+		refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			httpjson.WriteStatus(w, errors.New("this node does not serve Kafka: run the command against a node that does"), http.StatusNotFound)
+		})
+		return []console.Section{{Path: "/rebalance", For: console.Viewers, Handler: refuse}, {Path: "/rebalance/", For: console.Viewers, Handler: refuse}}
+	}
 	setPaused := func(pause bool) http.Handler {
 		return httpjson.Action(func(r *http.Request) error { return PauseRebalancing(r.Context(), b, pause) })
 	}
