@@ -42,6 +42,10 @@ const confirmTicks = 4
 // conflicts detects a leader whose log contradicts this node's committed entries.
 type conflicts struct {
 	*loop
+	elections   *elections
+	reads       *reads
+	stopServing func(reason error)
+
 	committed uint64    // the commit index in the last appended hard state
 	open      *conflict // nil unless a leader contradicts this node
 }
@@ -58,42 +62,41 @@ type conflict struct {
 
 // admits reports whether raft may see a message. The second argument is the snapshot that came with
 // the message, if any.
-func (o *owner) admits(m *pb.Message, in *repair.Snapshot) bool {
-	c := o.conflicts
+func (c *conflicts) admits(m *pb.Message, in *repair.Snapshot) bool {
 	if c.ignores(m) {
 		return false
 	}
-	if m.GetTerm() < o.term {
+	if m.GetTerm() < c.term {
 		return true // a deposed leader may have any entries, and raft rejects it
 	}
-	open := o.conflictWith(m, in)
+	open := c.conflictWith(m, in)
 	if open == nil {
 		return true
 	}
-	o.e.deps.Observer.Log.Error("this node's log contradicts the leader; not serving until a majority has decided", "reason", open.cause)
+	c.e.deps.Observer.Log.Error("this node's log contradicts the leader; not serving until a majority has decided", "reason", open.cause)
 	open.leader, open.term, c.open = m.GetFrom(), m.GetTerm(), open
 	if open.kind == quorum.IncidentRolledBack {
-		o.members.Report(open.kind, open.first, open.last, "") // true whether or not this node rejoins
+		c.members.Incidents.Report(open.kind, open.first, open.last, "") // true whether or not this node rejoins
 	}
-	o.stopServing(errors.Join(ErrNoQuorum, open.cause))
-	o.reads.requeue()
-	o.elections.forget(quorum.ServerOf(m.GetFrom()))
+	c.stopServing(errors.Join(ErrNoQuorum, open.cause))
+	c.reads.requeue()
+	c.elections.forget(quorum.ServerOf(m.GetFrom()))
 	return false
 }
 
 // conflictWith returns the conflict that a message from the leader reveals, or nil.
-func (o *owner) conflictWith(m *pb.Message, in *repair.Snapshot) *conflict {
-	if err := o.elections.checkHeartbeat(m); err != nil {
+func (c *conflicts) conflictWith(m *pb.Message, in *repair.Snapshot) *conflict {
+	if err := c.elections.checkHeartbeat(m); err != nil {
 		// This leader has committed entries with this node's help, so only time shows that it has a
 		// quorum without this node.
-		askAt := o.now.Mono + ledTicks*o.e.cfg.HeartbeatInterval
-		return &conflict{kind: quorum.IncidentRolledBack, cause: err, first: o.raft.Log.Last() + 1, last: m.GetCommit(), askAt: askAt}
+		askAt := c.now.Mono + ledTicks*c.e.cfg.HeartbeatInterval
+		return &conflict{kind: quorum.IncidentRolledBack, cause: err, first: c.raft.Log.Last() + 1, last: m.GetCommit(), askAt: askAt}
 	}
-	first, found := o.conflicts.find(m, in)
+	first, found := c.find(m, in)
 	if !found {
 		return nil
 	}
-	last := o.conflicts.committed
+	last := c.committed
 	cause := fmt.Errorf("%w: server %d, the leader in term %d, does not have the entries %d to %d", ErrDiverged, quorum.ServerOf(m.GetFrom()), m.GetTerm(), first, last)
 	return &conflict{kind: quorum.IncidentDiverged, cause: cause, first: first, last: last}
 }
@@ -180,7 +183,7 @@ func (c *conflicts) resolve() {
 	case !open.asking && c.now.Mono >= open.askAt:
 		open.asking = true
 		e, server := c.e, quorum.ServerOf(open.leader)
-		e.deps.Ask(server, c.members.LogQuestion(server), func(b []byte, err error) {
+		e.deps.Ask(server, c.members.Comparison.LogQuestion(server), func(b []byte, err error) {
 			e.onLoop(func(o *owner) { o.do(c.answered(open, b, err)) })
 		})
 	}
@@ -188,10 +191,11 @@ func (c *conflicts) resolve() {
 
 func (c *conflicts) answered(open *conflict, response []byte, err error) membership.Action {
 	open.asking, open.askAt = false, c.now.Mono+confirmTicks*c.e.cfg.HeartbeatInterval
-	if err != nil || c.open != open || c.committed > open.last || !c.members.LeadsInTerm(response, open.term) {
+	if err != nil || c.open != open || c.committed > open.last || !c.members.Comparison.LeadsInTerm(response, open.term) {
 		return membership.Action{}
 	}
-	return c.members.RejoinAfter(open.kind, open.first, open.last, open.cause)
+	c.members.Incidents.Report(open.kind, open.first, open.last, "")
+	return c.members.RejoinCorrupt(open.cause)
 }
 
 // trouble explains an open conflict to operators, or returns "".

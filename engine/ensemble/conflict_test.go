@@ -122,6 +122,10 @@ func TestOneNodeCannotMakeTheMajorityRejoin(t *testing.T) {
 		s.fork(3)
 		s.s.RunFor(time.Second)
 		ids := [2]uint64{s.boxes[s.older].RaftID(), s.boxes[s.lagging].RaftID()}
+		if seed%2 == 0 { // after a restart, the comparison of logs makes it the leader
+			s.stop(s.older, s.lagging)
+			s.start(s.older, s.lagging)
+		}
 		s.start(s.intact)
 		s.rejoins()
 		if now := [2]uint64{s.boxes[s.older].RaftID(), s.boxes[s.lagging].RaftID()}; now != ids {

@@ -179,7 +179,7 @@ func (v *elections) campaign() {
 func (v *elections) mayStep(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgVote, pb.MsgPreVote:
-		return !v.members.Mute() || v.members.MayVoteFor(m.GetLogTerm(), m.GetIndex())
+		return !v.members.Mute() || v.members.Comparison.MayVoteFor(m.GetLogTerm(), m.GetIndex())
 	case pb.MsgTimeoutNow:
 		return !v.members.Mute()
 	}

@@ -49,7 +49,7 @@ func forksIn(t *znode.Tree) quorum.Forks {
 
 // skipTerms raises this node's term if the next election may lose entries.
 func (h *history) skipTerms() {
-	if !h.members.Forks() {
+	if !h.members.Comparison.Forks() {
 		return
 	}
 	var random [2]byte
@@ -82,7 +82,7 @@ func (h *history) keepReplaced(from uint64) {
 	kept, err := quarantine.Copy(h.e.deps.FS, dir, path.Join(dir, raftlog.Directories[0], h.log.Synced().File))
 	h.e.deps.Observer.Log.Warn("replacing raft entries that may have been acknowledged; the leader was elected without comparing its log with this node's",
 		"first", from, "last", last, "kept", kept, "error", err)
-	h.members.Report(quorum.IncidentUnconfirmed, from, last, kept)
+	h.members.Incidents.Report(quorum.IncidentUnconfirmed, from, last, kept)
 }
 
 // beforeAppend is called with the entries that raft is about to append.
@@ -118,9 +118,9 @@ func (h *history) record() {
 		h.write(quorum.PathForks, all.Marshal(), func() {})
 		return
 	}
-	if own := h.members.Unreported(); len(own) > 0 && h.e.serving.Load() {
+	if own := h.members.Incidents.Unreported(); len(own) > 0 && h.e.serving.Load() {
 		data, _, _ := h.e.tree.Peek(quorum.PathIncidents)
-		h.write(quorum.PathIncidents, quorum.ParseIncidents(data).With(own...).Marshal(), func() { h.members.Reported(len(own)) })
+		h.write(quorum.PathIncidents, quorum.ParseIncidents(data).With(own...).Marshal(), func() { h.members.Incidents.Reported(len(own)) })
 	}
 }
 

@@ -60,7 +60,7 @@ func (o *owner) snapshotReceived(m *message) {
 		o.trees.Came(m.incoming)
 		return
 	}
-	if !o.admits(m.raft, m.incoming) {
+	if !o.conflicts.admits(m.raft, m.incoming) {
 		return
 	}
 	o.incoming = m.incoming

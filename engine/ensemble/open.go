@@ -125,7 +125,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 	o := newOwner(e, log, r, keep)
 	o.writes.incarnation = binary.BigEndian.Uint64(nonce[:])
 	o.members = o.newMembers(disk)
-	o.members.RecallPromises(r.Promises)
+	o.members.Comparison.RecallPromises(r.Promises)
 	o.snap.last = startedFrom(r.Snapshot.Index, e.tree)
 	e.appliedIndex = o.applied
 	if err := o.startRaft(id, r); err != nil {

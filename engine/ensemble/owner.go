@@ -56,7 +56,8 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	o.writes = &writes{loop: l, pending: make(map[origin]*proposal), gathering: gathering, up: uplink{gathering: gathering}}
 	o.elections = &elections{loop: l, writes: o.writes, ended: make(map[uint64]bool), pace: pace{heartbeat: e.cfg.HeartbeatInterval}}
 	o.sessions = &sessions{loop: l, writes: o.writes, reads: &o.reads, keep: keep}
-	o.conflicts, o.history = &conflicts{loop: l}, &history{loop: l, writes: o.writes}
+	o.conflicts = &conflicts{loop: l, elections: o.elections, reads: &o.reads, stopServing: o.stopServing}
+	o.history = &history{loop: l, writes: o.writes}
 	o.trees = repair.NewTrees(e.cfg.Box, &l.raft)
 	o.snap = &snapshots{loop: l, reads: &o.reads, flushes: o.flushes, repair: memoryRepair{loop: l, flushes: o.flushes}}
 	return o

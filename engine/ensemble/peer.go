@@ -60,7 +60,7 @@ func (o *owner) takeRaft(m *message) {
 	}
 	o.heard(m.nodeID)
 	o.elections.noteContact(m.nodeID, m.raft.GetFrom())
-	if !o.elections.mayStep(m.raft) || !o.admits(m.raft, nil) {
+	if !o.elections.mayStep(m.raft) || !o.conflicts.admits(m.raft, nil) {
 		return
 	}
 	o.elections.deposed(m.raft)

@@ -112,7 +112,7 @@ func (r *reads) due() (asked []func(uint64, error), ok bool) {
 	asked = r.asked
 	r.asked, r.context = nil, 0
 	r.fresh, r.promotion.over = true, true
-	r.members.CaughtUp()
+	r.members.Comparison.CaughtUp()
 	return asked, true
 }
 

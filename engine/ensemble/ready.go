@@ -58,7 +58,7 @@ func (o *owner) append(m *pb.Message) {
 	if promised {
 		last := m.GetEntries()[len(m.GetEntries())-1]
 		o.flushes.last, o.raft.LastTerm = last.GetIndex(), last.GetTerm()
-		batch.Promises = o.members.UnsavedPromises()
+		batch.Promises = o.members.Comparison.UnsavedPromises()
 	}
 	if o.raft.Follows() {
 		o.e.metrics.received.Add(len(m.GetEntries()))

@@ -87,6 +87,8 @@ type Found struct {
 type Dir struct {
 	// Integrity verifies and repairs the files of the directory.
 	Integrity Integrity
+	// Orphans holds the logs of partitions that the cluster metadata has lost.
+	Orphans Orphans
 	// Journal is the commit journal of the directory.
 	Journal Journal
 
@@ -196,7 +198,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		relieved:    metrics.Counter("cairn_log_descriptor_syncs_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
-	d.Integrity.dir = d
+	d.Integrity.dir, d.Orphans.dir = d, d
 	d.retireJob.d = d
 	d.Journal.d, d.Journal.journalCounters = d, newJournalCounters(metrics, cfg.Path)
 	for scope := range scopesCount {

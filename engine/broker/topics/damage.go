@@ -79,7 +79,6 @@ type reports struct {
 	detected, fixed *observe.Counter
 	lost            *observe.Counter
 	dirs            []*seglog.Dir
-	orphans         orphans
 	tails           tails
 	rollbacks       rollbacks
 

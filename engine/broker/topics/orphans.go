@@ -2,7 +2,6 @@ package topics
 
 import (
 	"errors"
-	"sync/atomic"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
@@ -12,38 +11,23 @@ import (
 // request to delete or move it. Either that happened while the node was away, or the ensemble has lost
 // the partition's creation. The node cannot tell which, so it keeps the log and reports it.
 
-// orphans tracks the orphaned logs of all log directories. It is safe for concurrent use.
-type orphans struct {
-	added   atomic.Int64 // the number of logs set aside since the start
-	emptyAt atomic.Int64 // 1 more than added was before the last listing that found no orphan
-}
-
-// Orphans returns the paths of the orphaned logs. It may be called from any goroutine, and blocks on
-// disk I/O only the first time, and while there are any.
+// Orphans returns the paths of the orphaned logs. It may be called from any goroutine, and may block
+// on disk I/O.
 func (t *Topics) Orphans() (paths []string) {
-	o := &t.reports.orphans
-	state := o.added.Load() + 1
-	if o.emptyAt.Load() == state {
-		return nil
-	}
 	for _, dir := range t.reports.dirs {
-		found, _ := seglog.Orphans(dir) // a failed directory has a finding of its own
+		found, _ := dir.Orphans.List() // a failed directory has a finding of its own
 		paths = append(paths, found...)
-	}
-	if len(paths) == 0 {
-		o.emptyAt.Store(state)
 	}
 	return paths
 }
 
 // keepOrphan renames the directory of a closed log. It blocks on disk I/O.
 func (r *reports) keepOrphan(dir *seglog.Dir, tp seglog.TopicPartition) error {
-	err := seglog.SetAsideOrphan(dir, tp)
+	err := dir.Orphans.Add(tp)
 	if errors.Is(err, seglog.ErrNotExist) {
 		return err
 	}
 	logFor(r.observer.Log, tp).Warn("the cluster metadata no longer has this partition; setting its log aside", "directory", dir.Path(), "error", err)
-	r.orphans.added.Add(1)
 	return err
 }
 

@@ -24,7 +24,7 @@ func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
 	a.Leads = new(m.raft.Ready && !t.Isolated)
 	if q.Log != nil {
-		a.Log = m.exchangeLogs(q)
+		a.Log = m.Comparison.exchangeLogs(q)
 	}
 	if len(m.servers.Servers) > 0 && !t.Wrong {
 		a.Servers, a.Given, a.Changed = m.servers.Text(), m.roster.Given, m.roster.Changed

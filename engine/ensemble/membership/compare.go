@@ -56,8 +56,10 @@ func (e logEnd) before(other logEnd) bool {
 	return cmp.Or(cmp.Compare(e.term, other.term), cmp.Compare(e.index, other.index)) < 0
 }
 
-// comparison is the state of a starting node's comparison of logs.
-type comparison struct {
+// Comparison is a starting node's comparison of logs. It also responds to those of other nodes.
+type Comparison struct {
+	m *Members
+
 	began, over bool
 	since       time.Duration // when the first requests were sent
 	next, pause time.Duration // when to repeat the requests, and the backoff
@@ -76,12 +78,12 @@ type comparison struct {
 // Mute reports whether this node must not campaign yet, because its log may lack entries that it
 // has acknowledged. The first call starts the comparison with the other servers' logs.
 func (m *Members) Mute() bool {
-	c := &m.comparison
+	c := &m.Comparison
 	if c.over || m.deps.Ask == nil || m.Limbo() || m.raft.Alone() {
 		return false
 	}
-	m.askForLogs()
-	c.over = m.MayVoteFor(m.raft.LastTerm, m.raft.Log.Last())
+	c.askForLogs()
+	c.over = c.MayVoteFor(m.raft.LastTerm, m.raft.Log.Last())
 	if c.over && m.raft.Log.Last() < c.promised {
 		c.forks = true // the only voter continues without entries that it has lost
 	}
@@ -89,49 +91,47 @@ func (m *Members) Mute() bool {
 }
 
 // MayVoteFor reports whether this node may vote for a candidate with the given last entry.
-func (m *Members) MayVoteFor(term, index uint64) bool {
-	c := &m.comparison
+func (c *Comparison) MayVoteFor(term, index uint64) bool {
 	switch {
-	case c.over || m.deps.Ask == nil || m.raft.Alone():
+	case c.over || c.m.deps.Ask == nil || c.m.raft.Alone():
 		return true
-	case index < c.promised && !m.raft.VotesAlone():
+	case index < c.promised && !c.m.raft.VotesAlone():
 		return false // no timeout applies, because the entries would certainly be lost
 	case c.expired:
 		return true
 	}
-	return m.compared() && !(logEnd{term, index}).before(c.best)
+	return c.compared() && !(logEnd{term, index}).before(c.best)
 }
 
 // CaughtUp is called once this node has applied everything that a leader has committed.
-func (m *Members) CaughtUp() { m.comparison.over, m.comparison.forks = true, false }
+func (c *Comparison) CaughtUp() { c.over, c.forks = true, false }
 
 // Forks reports, once, that this node has stopped waiting for a log that may be more complete than
 // the next leader's.
-func (m *Members) Forks() bool {
-	forks := m.comparison.forks
-	m.comparison.forks = false
-	return forks && m.raft.Lead == 0 && m.raft.Votes()
+func (c *Comparison) Forks() bool {
+	forks := c.forks
+	c.forks = false
+	return forks && c.m.raft.Lead == 0 && c.m.raft.Votes()
 }
 
 // compared reports whether one of the known logs has every committed entry, provided that all other
 // nodes are intact. Such an entry is on a majority of the voters, which may include this node.
-func (m *Members) compared() bool {
-	c := &m.comparison
-	if !c.began || (m.raft.Now-c.since < PromiseWait && len(c.tried) < len(m.others())) {
+func (c *Comparison) compared() bool {
+	if !c.began || (c.m.raft.Now-c.since < PromiseWait && len(c.tried) < len(c.m.others())) {
 		return false // any server may know of a promise
 	}
 	enough := func(voters []uint64) bool {
-		return len(m.unanswered(voters)) < max(quorum.Majority(len(voters))-1, 1)
+		return len(c.unanswered(voters)) < max(quorum.Majority(len(voters))-1, 1)
 	}
-	return c.complete || (enough(m.raft.Conf.Voters) && enough(m.raft.Conf.VotersOutgoing))
+	return c.complete || (enough(c.m.raft.Conf.Voters) && enough(c.m.raft.Conf.VotersOutgoing))
 }
 
 // unanswered returns the servers of the other voters whose logs are not known.
-func (m *Members) unanswered(voters []uint64) []uint64 {
-	return slices.DeleteFunc(each(voters), func(server uint64) bool { return server == m.cfg.Server || m.comparison.answered[server] })
+func (c *Comparison) unanswered(voters []uint64) []uint64 {
+	return slices.DeleteFunc(each(voters), func(server uint64) bool { return server == c.m.cfg.Server || c.answered[server] })
 }
 
-func (c *comparison) begin(now time.Duration) {
+func (c *Comparison) begin(now time.Duration) {
 	if !c.began {
 		c.began, c.since, c.pause = true, now, askInterval
 		c.pending, c.tried, c.answered = map[uint64]bool{}, map[uint64]bool{}, map[uint64]bool{}
@@ -139,102 +139,100 @@ func (c *comparison) begin(now time.Duration) {
 }
 
 // askForLogs repeats the requests that are due, and ends the wait when its time has come.
-func (m *Members) askForLogs() {
-	c, now := &m.comparison, m.raft.Now
+func (c *Comparison) askForLogs() {
+	now := c.m.raft.Now
 	c.begin(now)
-	if c.until == 0 && m.majorityReachable() {
+	if c.until == 0 && c.majorityReachable() {
 		// Counting from the start would not do: if the network comes up late, all nodes would have
 		// stopped waiting, and the first two to connect would elect a leader.
-		c.until = now + cmp.Or(m.cfg.VoterWait, DefaultVoterWait)
+		c.until = now + cmp.Or(c.m.cfg.VoterWait, DefaultVoterWait)
 	}
 	if c.until != 0 && now >= c.until && !c.expired {
 		c.expired, c.forks = true, true
-		m.deps.Log.Warn("stopped waiting for the other voters; if a node has lost its latest writes, they may be lost for good",
-			"not_responding", m.unanswered(m.raft.Conf.Voters))
+		c.m.deps.Log.Warn("stopped waiting for the other voters; if a node has lost its latest writes, they may be lost for good",
+			"not_responding", c.unanswered(c.m.raft.Conf.Voters))
 	}
 	if now < c.next {
 		return
 	}
 	c.next, c.pause = now+c.pause, min(2*c.pause, askIntervalMax)
-	for _, server := range m.others() {
+	for _, server := range c.m.others() {
 		if !c.pending[server] && !c.answered[server] {
 			c.pending[server] = true
-			m.deps.Ask(server, ForPromises, m.LogQuestion(server))
+			c.m.deps.Ask(server, ForPromises, c.LogQuestion(server))
 		}
 	}
 }
 
 // majorityReachable reports whether a majority of the voters has been in contact since the start.
-func (m *Members) majorityReachable() bool {
-	voters := m.raft.Conf.Voters
-	silent := slices.DeleteFunc(m.unanswered(voters), func(server uint64) bool { _, heard := m.heard[server]; return heard })
+func (c *Comparison) majorityReachable() bool {
+	voters := c.m.raft.Conf.Voters
+	silent := slices.DeleteFunc(c.unanswered(voters), func(server uint64) bool { _, heard := c.m.heard[server]; return heard })
 	return len(voters)-len(silent) >= quorum.Majority(len(voters))
 }
 
 // LogQuestion returns an encoded request that describes this node's log, and asks for the server's.
-func (m *Members) LogQuestion(server uint64) []byte {
-	q := m.question(false)
-	q.Log = m.logState(server)
+func (c *Comparison) LogQuestion(server uint64) []byte {
+	q := c.m.question(false)
+	q.Log = c.logState(server)
 	return encode(q)
 }
 
-func (m *Members) logState(recipient uint64) *LogState {
-	if m.Limbo() {
+func (c *Comparison) logState(recipient uint64) *LogState {
+	if c.m.Limbo() {
 		return nil
 	}
 	return &LogState{
-		Raft: m.raft.ID, Votes: m.raft.Votes(), Term: m.raft.LastTerm, Index: m.raft.Log.Last(),
-		Complete: m.promises.indispensable, Promised: m.promises.of(recipient),
+		Raft: c.m.raft.ID, Votes: c.m.raft.Votes(), Term: c.m.raft.LastTerm, Index: c.m.raft.Log.Last(),
+		Complete: c.m.promises.indispensable, Promised: c.m.promises.of(recipient),
 	}
 }
 
 // exchangeLogs handles the LogState in a request, and returns the one for the response.
-func (m *Members) exchangeLogs(q *Question) *LogState {
-	own := m.logState(q.Server)
-	if own == nil || m.relation(q) == relationForeign {
+func (c *Comparison) exchangeLogs(q *Question) *LogState {
+	own := c.logState(q.Server)
+	if own == nil || c.m.relation(q) == relationForeign {
 		return nil
 	}
-	if m.raft.Lead != 0 {
-		m.promises.indispensable = false // the requester may soon form a quorum without this node
+	if c.m.raft.Lead != 0 {
+		c.m.promises.indispensable = false // the requester may soon form a quorum without this node
 	}
-	if q.Ensemble == m.disk.Ensemble && slices.Contains(m.others(), q.Server) {
-		m.compare(q.Server, q.Log)
+	if q.Ensemble == c.m.disk.Ensemble && slices.Contains(c.m.others(), q.Server) {
+		c.compare(q.Server, q.Log)
 	}
 	return own
 }
 
 // logAnswered handles the response to a LogQuestion.
-func (m *Members) logAnswered(server uint64, b []byte, err error) {
-	c := &m.comparison
-	c.begin(m.raft.Now)
+func (c *Comparison) logAnswered(server uint64, b []byte, err error) {
+	c.begin(c.m.raft.Now)
 	delete(c.pending, server)
 	c.tried[server] = true
 	var a Answer
 	if err != nil || json.Unmarshal(b, &a) != nil {
 		return
 	}
-	if !m.trusts(&a) && a.Ensemble != m.disk.Ensemble {
+	if !c.m.trusts(&a) && a.Ensemble != c.m.disk.Ensemble {
 		a = Answer{}
 	}
-	if a.Log == nil && a.Raft == m.raft.ID {
-		m.checkPromise(server, a.Promised, true) // an older release
+	if a.Log == nil && a.Raft == c.m.raft.ID {
+		c.checkPromise(server, a.Promised, true) // an older release
 	}
-	m.compare(server, a.Log)
+	c.compare(server, a.Log)
 }
 
 // compare takes another server's log into account. The log is nil if the server has none that
 // belongs to this ensemble, or runs a release that does not describe it.
-func (m *Members) compare(server uint64, log *LogState) {
-	c := &m.comparison
-	c.begin(m.raft.Now)
+func (c *Comparison) compare(server uint64, log *LogState) {
+	c.begin(c.m.raft.Now)
 	first := !c.answered[server]
 	c.tried[server], c.answered[server] = true, true
 	if log == nil {
 		return
 	}
 	// A server whose log ends in an earlier term may be left over from a history that was lost.
-	m.checkPromise(server, log.Promised[m.raft.ID], log.Term >= m.raft.LastTerm)
-	if !first || (!log.Votes && !slices.Contains(m.raft.Conf.Voters, log.Raft)) {
+	c.checkPromise(server, log.Promised[c.m.raft.ID], log.Term >= c.m.raft.LastTerm)
+	if !first || (!log.Votes && !slices.Contains(c.m.raft.Conf.Voters, log.Raft)) {
 		return
 	}
 	c.complete = c.complete || log.Complete
@@ -242,7 +240,7 @@ func (m *Members) compare(server uint64, log *LogState) {
 		c.best = end
 	}
 	if c.until != 0 {
-		c.until = max(c.until, m.raft.Now+electionWait)
+		c.until = max(c.until, c.m.raft.Now+electionWait)
 	}
 }
 
@@ -251,31 +249,37 @@ func (m *Members) compare(server uint64, log *LogState) {
 //
 // The current end of the log counts, because the promise may cover entries that this node has
 // acknowledged since it started.
-func (m *Members) checkPromise(server, promised uint64, binding bool) {
-	last := m.raft.Log.Last()
+func (c *Comparison) checkPromise(server, promised uint64, binding bool) {
+	last := c.m.raft.Log.Last()
 	if promised <= last {
 		return
 	}
 	if binding {
-		m.comparison.promised = max(m.comparison.promised, promised)
+		c.promised = max(c.promised, promised)
 	}
-	m.deps.Log.Error("this node's raft log has lost entries that it had acknowledged; its disk has returned to an older state",
-		"last", last, "acknowledged", promised, "says", server, "dir", m.cfg.Dir)
-	m.Report(quorum.IncidentRolledBack, last+1, promised, "")
+	c.m.deps.Log.Error("this node's raft log has lost entries that it had acknowledged; its disk has returned to an older state",
+		"last", last, "acknowledged", promised, "says", server, "dir", c.m.cfg.Dir)
+	c.m.Incidents.Report(quorum.IncidentRolledBack, last+1, promised, "")
 }
 
 // comparing explains why this node keeps out of elections, or returns "" if it does not.
-func (m *Members) comparing() string {
-	c := &m.comparison
+func (c *Comparison) comparing() string {
 	switch {
-	case !c.began || c.over || m.raft.Lead != 0 || c.until == 0:
+	case !c.began || c.over || c.m.raft.Lead != 0 || c.until == 0:
 		return ""
 	case c.expired:
 		return fmt.Sprintf("this server's log has lost entries up to %d that it had acknowledged, and no reachable voter has them; "+
 			"bring the other servers back online, or see `cairn cluster recover --help`", c.promised)
-	case m.compared():
+	case c.compared():
 		return ""
 	}
 	return fmt.Sprintf("this server has restarted, and waits up to %v more to compare its log with servers %v before it votes",
-		(c.until - m.raft.Now).Round(time.Second), m.unanswered(m.raft.Conf.Voters))
+		(c.until - c.m.raft.Now).Round(time.Second), c.unanswered(c.m.raft.Conf.Voters))
+}
+
+// LeadsInTerm reports whether the response to a LogQuestion comes from this ensemble's leader in the
+// given term. Such a leader has committed an entry in that term, so a majority has its log.
+func (c *Comparison) LeadsInTerm(response []byte, term uint64) bool {
+	var a Answer
+	return json.Unmarshal(response, &a) == nil && c.m.LeadsOwnEnsemble(&a) && (a.Log == nil || a.Log.Term == term)
 }

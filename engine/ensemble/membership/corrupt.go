@@ -91,7 +91,8 @@ func (m *Members) LeadsOwnEnsemble(a *Answer) bool {
 	return a.Led && (a.Leads == nil || *a.Leads) && m.trusts(a)
 }
 
-// RejoinCorrupt is like Rejoin, and also records that the log is corrupt.
+// RejoinCorrupt is like Rejoin, for a log that is corrupt, rolled back or diverged. The ensemble
+// exists, so the node will not take part in bootstrapping another.
 func (m *Members) RejoinCorrupt(cause error) Action {
 	m.disk.Corrupt = true
 	return m.Rejoin(cause)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -144,7 +145,7 @@ func (m *Members) others() []uint64 {
 // Answered handles a server's response. A malformed response is treated as no response.
 func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) Action {
 	if purpose == ForPromises {
-		m.logAnswered(server, b, err)
+		m.Comparison.logAnswered(server, b, err)
 		return Action{}
 	}
 	j := &m.joining
@@ -164,7 +165,7 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 	m.learnServers(&a)
 	switch {
 	case m.Limbo():
-		m.logStatus(server, a)
+		j.logStatus(&m.cfg, m.deps.Log, server, a)
 		act, _ := m.decide()
 		return act
 	case m.disk.Ensemble == "" && a.Kin:
@@ -199,28 +200,27 @@ func (m *Members) learnServers(a *Answer) {
 func (m *Members) trusts(a *Answer) bool { return a.Kin || m.disk.Ensemble == "" && a.Ensemble == "" }
 
 // logStatus logs why this node cannot join yet, once for each reason.
-func (m *Members) logStatus(server uint64, a Answer) {
-	if m.joining.said == a.Standing {
+func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Answer) {
+	if j.said == a.Standing {
 		return
 	}
-	log := m.deps.Log
 	switch a.Standing {
 	case StandingStranger:
-		if m.cfg.Admit {
-			log.Info("waiting to be admitted to the ensemble", "server", m.cfg.Server, "asks", server)
+		if cfg.Admit {
+			log.Info("waiting to be admitted to the ensemble", "server", cfg.Server, "asks", server)
 			break
 		}
-		log.Warn("this server is not a member of the ensemble yet: add it with reconfig", "server", m.cfg.Server, "says", server)
+		log.Warn("this server is not a member of the ensemble yet: add it with reconfig", "server", cfg.Server, "says", server)
 	case StandingOccupied:
-		log.Error("cannot join: another running node has the same server id", "server", m.cfg.Server, "says", server)
+		log.Error("cannot join: another running node has the same server id", "server", cfg.Server, "says", server)
 	case StandingOlder:
-		m.joining.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that server %d runs (%s)",
-			a.Rules, m.cfg.Build, m.cfg.Rules, server, a.Build)
-		log.Error("this server cannot join: "+m.joining.older, "server", m.cfg.Server)
+		j.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that server %d runs (%s)",
+			a.Rules, cfg.Build, cfg.Rules, server, a.Build)
+		log.Error("this server cannot join: "+j.older, "server", cfg.Server)
 	default:
 		return
 	}
-	m.joining.said = a.Standing
+	j.said = a.Standing
 }
 
 // Waits returns a message for operators that explains what keeps this node out of its ensemble, or
@@ -230,26 +230,26 @@ func (m *Members) Waits() string {
 		return "this server's log is corrupt: it is waiting for the other servers to supply the lost entries or to elect a leader"
 	}
 	if m.Limbo() {
-		return "this server does not belong to an ensemble yet: " + m.why()
+		return "this server does not belong to an ensemble yet: " + m.joining.why(m.cfg.Admit, m.others())
 	}
-	return cmp.Or(m.joining.foreign, m.comparing())
+	return cmp.Or(m.joining.foreign, m.Comparison.comparing())
 }
 
 // why explains what a node that has not joined is waiting for.
-func (m *Members) why() string {
-	switch said := m.joining.said; {
-	case said == StandingStranger && m.cfg.Admit:
+func (j *joining) why(admit bool, others []uint64) string {
+	switch said := j.said; {
+	case said == StandingStranger && admit:
 		return "this server has asked to join; the leader's log output says why it was not admitted"
 	case said == StandingStranger:
 		return "add it with reconfig, or with `cairn cluster add`"
 	case said == StandingOccupied:
 		return "another running node has the same server id"
 	case said == StandingOlder:
-		return m.joining.older
+		return j.older
 	}
-	silent, others := 0, m.others()
+	silent := 0
 	for _, server := range others {
-		if _, ok := m.joining.answers[server]; !ok {
+		if _, ok := j.answers[server]; !ok {
 			silent++
 		}
 	}
@@ -262,7 +262,7 @@ func (m *Members) decide() (a Action, decided bool) {
 	founder := quorum.RaftID(m.cfg.Server, 0)
 	for _, server := range m.others() {
 		a := m.joining.answers[server]
-		if m.left(&a) {
+		if m.joining.left(&m.disk, &a, m.raft.Now) {
 			continue
 		}
 		switch a.Standing {
@@ -284,16 +284,16 @@ func (m *Members) decide() (a Action, decided bool) {
 // left reports whether to ignore a response because it comes from the ensemble that this node has
 // left: the operator discarded this node's copy of that ensemble's data. Such responses are ignored
 // as long as there may be a different ensemble to join, such as a recovered ensemble.
-func (m *Members) left(a *Answer) bool {
-	if m.disk.Left == "" || a.Ensemble != m.disk.Left {
+func (j *joining) left(disk *Disk, a *Answer, now time.Duration) bool {
+	if disk.Left == "" || a.Ensemble != disk.Left {
 		return false
 	}
-	for _, other := range m.joining.answers {
-		if other.Ensemble != "" && other.Ensemble != m.disk.Left {
+	for _, other := range j.answers {
+		if other.Ensemble != "" && other.Ensemble != disk.Left {
 			return true
 		}
 	}
-	return m.raft.Now-m.joining.since < bootstrapWait
+	return now-j.since < bootstrapWait
 }
 
 // mayBootstrap reports whether this node may bootstrap a new ensemble. That requires either of the
@@ -351,7 +351,7 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 func (m *Members) Began(b *Beginning) {
 	// A node that the roster already listed compares logs like any starting node. Its directory may
 	// be a copy from just before it first used the raft id.
-	m.comparison = comparison{over: !m.joining.listed}
+	m.Comparison = Comparison{m: m, over: !m.joining.listed}
 	m.joining = joining{}
 	m.deps.Log.Info("joined the ensemble", "server", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)
 }

@@ -92,6 +92,9 @@ type Action struct {
 // reconciles raft's membership with the desired membership, one safe step at a time (quorum.Next).
 // If the leader fails midway, the next leader continues.
 type Members struct {
+	Comparison Comparison
+	Incidents  Incidents
+
 	cfg  Config
 	deps Deps
 	raft *Raft
@@ -107,7 +110,6 @@ type Members struct {
 
 	joining    joining
 	promises   promises
-	comparison comparison
 	changes    changes
 	applicants applicants               // non-members that have asked to join
 	heard      map[uint64]time.Duration // time of the last message from each server
@@ -148,6 +150,7 @@ const (
 // tree.
 func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
 	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, heard: map[uint64]time.Duration{}}
+	m.Comparison.m, m.Incidents = m, Incidents{server: cfg.Server, raft: raft, disk: &m.disk}
 	m.named(disk.Ensemble)
 	if cfg.Salvaging || disk.Corrupt {
 		m.recallPeers()

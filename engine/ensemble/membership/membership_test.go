@@ -218,12 +218,12 @@ func TestForgottenPromisesRestrictTheVote(t *testing.T) {
 		t.Fatalf("it votes before it has asked: %v", n.asked)
 	}
 	n.Answered(2, ForPromises, encode(Answer{Raft: 1, Promised: 5}), nil)
-	if n.MayVoteFor(1, 9) || len(n.Unreported()) > 0 {
-		t.Fatalf("one response of two: %+v", n.Unreported())
+	if n.Comparison.MayVoteFor(1, 9) || len(n.Incidents.Unreported()) > 0 {
+		t.Fatalf("one response of two: %+v", n.Incidents.Unreported())
 	}
 	n.Answered(3, ForPromises, encode(Answer{Raft: 1, Promised: 6}), nil)
 	n.facts.Now += time.Hour
-	if !n.Mute() || n.MayVoteFor(1, 5) || !n.MayVoteFor(1, 6) {
+	if !n.Mute() || n.Comparison.MayVoteFor(1, 5) || !n.Comparison.MayVoteFor(1, 6) {
 		t.Fatal("it must vote only for a log that has entry 6")
 	}
 	n.WriteDisk()
@@ -247,13 +247,13 @@ func TestHowManyVotersMustRespond(t *testing.T) {
 		n.Mute()
 		n.facts.Now += PromiseWait
 		for responses := range needed {
-			if n.MayVoteFor(9, 9) {
+			if n.Comparison.MayVoteFor(9, 9) {
 				t.Fatalf("%d voters: it votes after %d responses", voters, responses)
 			}
 			id := uint64(responses + 2)
 			n.Answered(id, ForPromises, encode(Answer{Log: &LogState{Raft: id, Votes: true, Term: 2, Index: 7}}), nil)
 		}
-		if !n.Mute() || n.MayVoteFor(2, 6) || n.MayVoteFor(1, 8) || !n.MayVoteFor(2, 7) {
+		if !n.Mute() || n.Comparison.MayVoteFor(2, 6) || n.Comparison.MayVoteFor(1, 8) || !n.Comparison.MayVoteFor(2, 7) {
 			t.Fatalf("%d voters: it must vote only for a log that reaches entry 7 of term 2", voters)
 		}
 	}

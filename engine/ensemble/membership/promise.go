@@ -84,23 +84,23 @@ func (m *Members) Promise(told map[uint64]uint64) {
 		}
 	}
 	joint := len(m.raft.Conf.VotersOutgoing) > 0
-	p.indispensable = m.comparison.over && !joint && m.raft.Votes() && active < quorum.Majority(len(voters))
+	p.indispensable = m.Comparison.over && !joint && m.raft.Votes() && active < quorum.Majority(len(voters))
 	p.commits = [2]uint64{p.commits[1], commit}
 }
 
 // RecallPromises restores the table that UnsavedPromises returned before the restart.
-func (m *Members) RecallPromises(saved map[uint64]uint64) { m.promises.known = saved }
+func (c *Comparison) RecallPromises(saved map[uint64]uint64) { c.m.promises.known = saved }
 
 // UnsavedPromises returns the promises of the current members if they have changed since the last
 // call, and nil otherwise. The caller appends them to the log.
-func (m *Members) UnsavedPromises() map[uint64]uint64 {
-	p := &m.promises
+func (c *Comparison) UnsavedPromises() map[uint64]uint64 {
+	p := &c.m.promises
 	if !p.unsaved {
 		return nil
 	}
 	p.unsaved = false
 	current := maps.Clone(p.known)
-	maps.DeleteFunc(current, func(id, _ uint64) bool { return id == m.raft.ID || !m.roster.Has(id) })
+	maps.DeleteFunc(current, func(id, _ uint64) bool { return id == c.m.raft.ID || !c.m.roster.Has(id) })
 	return current
 }
 
