@@ -20,7 +20,7 @@ const (
 	// wrong end. So a verdict waits until the faulty links have been the same for settleMin, or for
 	// up to settleMax while further links are suspect.
 	settleMin = time.Second
-	settleMax = 5 * time.Second
+	settleMax = probeInterval + 2*reportInterval
 	// trialTime is how long the other nodes may fail to serve without this node. It then takes part
 	// for the same time, because they may need its log or its vote after all.
 	trialTime = 15 * time.Second
