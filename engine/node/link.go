@@ -10,6 +10,7 @@ import (
 	"cairn/engine/internal/control/linkguard"
 	"cairn/engine/internal/control/transport"
 	"cairn/engine/link"
+	"cairn/platform/descriptors"
 	"cairn/platform/door"
 )
 
@@ -126,6 +127,9 @@ func (n *Node) openLinkGuard() *linkguard.Guard {
 	deps := linkguard.Deps{Runtime: n.deps.Runtime, Log: n.deps.Observer.Log, Ensemble: n.ensemble, Probes: n.raft.Probes(), Roles: n.disks}
 	if n.broker != nil {
 		deps.Starved = n.broker.Starved
+	}
+	if n.linkListener != nil {
+		deps.Exhausted = descriptors.Exhausted
 	}
 	g := linkguard.Open(deps)
 	n.onClose("link guard", g.Close)

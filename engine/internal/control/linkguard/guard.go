@@ -14,7 +14,6 @@ import (
 	"cairn/engine/internal/control/diskguard"
 	"cairn/engine/internal/control/transport"
 	"cairn/platform/clock"
-	"cairn/platform/descriptors"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )
@@ -30,6 +29,8 @@ type Deps struct {
 	Probes   *transport.Probes
 	// Roles carries out the handover.
 	Roles *diskguard.Guard
+	// Exhausted is descriptors.Exhausted, or nil if the link needs no descriptors.
+	Exhausted func() bool
 	// Starved is broker.Broker.Starved, or nil if Kafka is disabled.
 	Starved func(now time.Duration) time.Duration
 }
@@ -149,7 +150,7 @@ func (g *Guard) sample(now time.Duration) *sample {
 	return &sample{
 		node: e.Box, voters: e.Voters, members: slices.Concat(e.Voters, e.Learners), factor: e.TimeoutFactor, applied: e.Applied,
 		serving: e.Serving, leads: e.Leader == e.Box && !roles.Withdrawn, broker: g.deps.Starved != nil,
-		impaired: roles.Impaired, withdrawn: roles.Withdrawn, exhausted: g.monitor.alert(now) && descriptors.Exhausted(),
+		impaired: roles.Impaired, withdrawn: roles.Withdrawn, exhausted: g.deps.Exhausted != nil && g.monitor.alert(now) && g.deps.Exhausted(),
 		uncommitted: e.Uncommitted, sendsSnapshot: g.deps.Probes.SendsSnapshot(), starved: g.starved,
 	}
 }
