@@ -151,7 +151,7 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 	default:
 		m.State = "joining"
 	}
-	m.Witness = o.members.Duty(m.Server).Witness
+	m.Witness = o.members.Succession.Duty(m.Server).Witness
 	said := o.members.Build(m.Server)
 	m.Build, m.Rules = said.Name, said.Rules
 	pr, known := progress[place.Raft]
@@ -215,7 +215,7 @@ func (o *owner) transfer(server uint64, done func(error)) {
 	switch {
 	case o.raft.Lead == raft.None:
 		done(ErrNoQuorum)
-	case o.members.Duty(server).Witness:
+	case o.members.Succession.Duty(server).Witness:
 		done(fmt.Errorf("server %d is a witness, which cannot run the Kafka controller: choose a data node", server))
 	case !o.raft.Leads():
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameTransfer, server), false)

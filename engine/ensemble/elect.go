@@ -116,7 +116,7 @@ func (v *elections) deposed(m *pb.Message) {
 func (v *elections) campaignDelay(nodeID uint64) time.Duration {
 	rank := 0
 	for _, voter := range v.raft.Conf.Voters {
-		if quorum.ServerOf(voter) != nodeID && v.members.CampaignsBefore(voter, v.raft.ID) {
+		if quorum.ServerOf(voter) != nodeID && v.members.Succession.CampaignsBefore(voter, v.raft.ID) {
 			rank++
 		}
 	}

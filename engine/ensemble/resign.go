@@ -61,7 +61,7 @@ func (v *elections) successor() (best uint64) {
 		if kind != raft.ProgressTypePeer || id == v.raft.ID || !v.active(id, &pr) || pr.IsLearner || v.members.Goes(id) {
 			return
 		}
-		can := v.members.CanControl(id, pr.Match)
+		can := v.members.Succession.CanControl(id, pr.Match)
 		longer := pr.Match > match || (pr.Match == match && id < best)
 		if best == raft.None || (can && !controls) || (can == controls && longer) {
 			best, match, controls = id, pr.Match, can

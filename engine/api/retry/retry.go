@@ -8,14 +8,13 @@ package retry
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -46,23 +45,18 @@ func Mark(err error) error { return marked{err} }
 // Transient reports whether the failure of a node, or the election that follows, can cause err. The
 // request may or may not have taken effect.
 func Transient(err error) bool {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		return slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return Transient(e.Err) })
-	}
 	op, network := errors.AsType[*net.OpError](err)
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 		return false
 	case errors.As(err, new(marked)):
 		return true
-	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
-		return true // the client suspects a missing login, but a broker that fails looks the same
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):
+		return true
 	case network:
 		return op.Op == "dial" || op.Op == "read" || op.Op == "write" // not a TLS alert
-	case errors.Is(err, context.DeadlineExceeded):
-		return false
 	}
-	return kgo.IsRetryableBrokerErr(err) || slices.ContainsFunc(electionCodes, func(code error) bool { return errors.Is(err, code) }) ||
+	return slices.ContainsFunc(electionCodes, func(code error) bool { return errors.Is(err, code) }) ||
 		strings.HasSuffix(err.Error(), "unknown broker") // the client has no error value for a broker that has just left
 }
 
@@ -96,9 +90,6 @@ func While(ctx context.Context, pending func() bool) {
 }
 
 func timedOut(err error) bool {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		return slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return timedOut(e.Err) })
-	}
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Timeout()
 }

@@ -12,9 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 )
@@ -29,9 +27,8 @@ func TestDo(t *testing.T) {
 	}{
 		"a controller is elected":  {fmt.Errorf("alter: %w", kerr.NotController), 0, time.Second, time.Second},
 		"none is elected":          {kerr.NotController, 0, never, Window},
-		"one broker is down":       {&kadm.ShardErrors{Errs: []kadm.ShardError{{Err: errRefused}}}, 0, time.Second, time.Second},
+		"one broker is down":       {errors.Join(kerr.UnknownMemberID, errRefused), 0, time.Second, time.Second},
 		"a connection breaks":      {io.EOF, 0, pause, pause},
-		"a new connection breaks":  {&kgo.ErrFirstReadEOF{}, 0, pause, pause},
 		"the caller marks it":      {Mark(errors.New("unavailable")), 0, pause, pause},
 		"a partition is offline":   {kerr.LeaderNotAvailable, 0, never, leaderlessWindow},
 		"a broker loses power":     {&net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, 2 * Window, Window, 2*Window + pause},

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -19,6 +18,12 @@ import (
 //  2. If an attempt's outcome was unknown, and the metadata now shows a change that it did not show
 //     at first, that topic has succeeded.
 //  3. Send the request for the remaining topics.
+
+// Client is the part of kgo.Client that a change needs. A request to Broker(id) is not retried.
+type Client[B kmsg.Requestor] interface {
+	kmsg.Requestor
+	Broker(id int) B
+}
 
 // Outcome is the result of a change for one topic.
 type Outcome struct {
@@ -47,7 +52,7 @@ const timeoutMillis = 12_000
 
 // CreateTopics creates topics that differ only in their names. Like the functions below, it returns one
 // outcome for each distinct name, sorted by name, or the error of a request as a whole.
-func CreateTopics(ctx context.Context, client *kgo.Client, template kmsg.CreateTopicsRequestTopic, names ...string) ([]Outcome, error) {
+func CreateTopics[B kmsg.Requestor](ctx context.Context, client Client[B], template kmsg.CreateTopicsRequestTopic, names ...string) ([]Outcome, error) {
 	send := func(to kmsg.Requestor, names []string) (results []Outcome, _ error) {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.TimeoutMillis = timeoutMillis
@@ -66,11 +71,11 @@ func CreateTopics(ctx context.Context, client *kgo.Client, template kmsg.CreateT
 		}
 		return results, nil
 	}
-	return creation.with(client, send).run(ctx, names)
+	return through(creation, client, send).run(ctx, names)
 }
 
 // DeleteTopics deletes topics.
-func DeleteTopics(ctx context.Context, client *kgo.Client, names ...string) ([]Outcome, error) {
+func DeleteTopics[B kmsg.Requestor](ctx context.Context, client Client[B], names ...string) ([]Outcome, error) {
 	send := func(to kmsg.Requestor, names []string) (results []Outcome, _ error) {
 		req := kmsg.NewPtrDeleteTopicsRequest()
 		req.TopicNames, req.TimeoutMillis = names, timeoutMillis
@@ -88,11 +93,11 @@ func DeleteTopics(ctx context.Context, client *kgo.Client, names ...string) ([]O
 		}
 		return results, nil
 	}
-	return deletion.with(client, send).run(ctx, names)
+	return through(deletion, client, send).run(ctx, names)
 }
 
 // CreatePartitions grows a topic to the given number of partitions.
-func CreatePartitions(ctx context.Context, client *kgo.Client, name string, count int32) ([]Outcome, error) {
+func CreatePartitions[B kmsg.Requestor](ctx context.Context, client Client[B], name string, count int32) ([]Outcome, error) {
 	send := func(to kmsg.Requestor, _ []string) (results []Outcome, _ error) {
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.Topics, req.TimeoutMillis = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: count}}, timeoutMillis
@@ -105,7 +110,7 @@ func CreatePartitions(ctx context.Context, client *kgo.Client, name string, coun
 		}
 		return results, nil
 	}
-	return growth(count).with(client, send).run(ctx, []string{name})
+	return through(growth(count), client, send).run(ctx, []string{name})
 }
 
 var creation = change{
@@ -163,7 +168,8 @@ var (
 	errPending      = Mark(errors.New("the controller has not confirmed the change"))
 )
 
-func (c change) with(client *kgo.Client, send func(to kmsg.Requestor, names []string) ([]Outcome, error)) change {
+// through completes a kind of change with the means to send it.
+func through[B kmsg.Requestor](c change, client Client[B], send func(to kmsg.Requestor, names []string) ([]Outcome, error)) change {
 	c.metadata, c.broker, c.send = client, func(id int32) kmsg.Requestor { return client.Broker(int(id)) }, send
 	return c
 }
@@ -210,6 +216,9 @@ func (c change) attempt(ctx context.Context, names []string, topics map[string]*
 		return errNoController
 	}
 	results, err := c.send(c.broker(controller), pending)
+	if err != nil && ctx.Err() == nil && !errors.As(err, new(*kerr.Error)) {
+		err = Mark(err) // no response has arrived
+	}
 	op, failed := errors.AsType[*net.OpError](err)
 	sent := !failed || op.Op != "dial"
 	for _, r := range results {

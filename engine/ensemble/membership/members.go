@@ -117,7 +117,8 @@ type Members struct {
 
 	nextLearn time.Duration // when the Learners method next refreshes its result
 	liveness  liveness
-	yielding  yielding
+
+	Succession Succession
 }
 
 // changes tracks the leader's membership changes in progress.
@@ -151,6 +152,7 @@ const (
 func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
 	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, heard: map[uint64]time.Duration{}}
 	m.Comparison.m, m.Incidents = m, Incidents{server: cfg.Server, raft: raft, disk: &m.disk}
+	m.Succession = Succession{raft: raft, duty: deps.Duty, noBroker: cfg.NoBroker}
 	m.named(disk.Ensemble)
 	if cfg.Salvaging || disk.Corrupt {
 		m.recallPeers()
@@ -265,7 +267,8 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	if c.changing && m.raft.Now-c.since < changeMax {
 		return Action{}
 	}
-	if to := m.yield(); to != 0 {
+	if to := m.Succession.yield(m.Goes); to != 0 {
+		m.deps.Log.Info("transferring the leadership, because this node runs no Kafka broker", "to", quorum.ServerOf(to))
 		return Action{Yield: to}
 	}
 	if m.cfg.Admit && !reconfiguring && m.Settled() {
@@ -356,7 +359,7 @@ func (m *Members) Deposed() { m.changes.changing, m.changes.proposing = false, f
 // ChangeRole is called when this node's role or the leader has changed.
 func (m *Members) ChangeRole() {
 	m.builds, m.nextLearn = nil, 0
-	m.yielding.changeRole(m.raft)
+	m.Succession.changeRole()
 }
 
 // Goes reports whether a voter is about to be demoted or removed.

@@ -62,24 +62,13 @@ func (m *Members) assign(stamp int64) Action {
 	if spread {
 		w.nextSpread = m.raft.Now + spreadInterval
 	}
-	roles := quorum.Roles{Seats: m.seats(), AwayMax: m.cfg.AwayMax, ThereMin: reachableMin, Rack: m.rack}
+	roles := quorum.Roles{Seats: m.seats(), AwayMax: m.cfg.AwayMax, ThereMin: reachableMin, Rack: m.Succession.racks(m.deps.Rack)}
 	roles.Pending = m.servers.Participants() != len(m.raft.Conf.Voters)
 	votes, why := roles.Next(spread)
 	if votes == nil || m.paused() {
 		return Action{}
 	}
 	return m.proposeServers(m.servers.Voting(votes), stamp, why)
-}
-
-// rack implements quorum.Roles.Rack.
-func (m *Members) rack(server int64) (name string, known bool) {
-	switch {
-	case m.Duty(uint64(server)).Witness:
-		return quorum.WitnessRack, true
-	case m.deps.Rack == nil:
-		return "", true
-	}
-	return m.deps.Rack(server)
 }
 
 // PromotionPending reports whether the leader is expected to make this node a voter, and has not
@@ -126,7 +115,7 @@ func (m *Members) seats() (all []quorum.Seat) {
 			at.away = max(at.away, m.cfg.AwayMax)
 		}
 		listens := ok && member.LeftMs == 0 && slices.Contains(m.raft.Conf.Learners, member.Raft)
-		duty := m.Duty(uint64(s.ID))
+		duty := m.Succession.Duty(uint64(s.ID))
 		all = append(all, quorum.Seat{
 			Broker: duty.Broker, NoBroker: duty.Witness || (m.cfg.NoBroker && uint64(s.ID) == m.cfg.Server),
 			Server: s.ID, Votes: !s.Observer, Leads: member.Raft == m.raft.ID, Told: member.Observes,

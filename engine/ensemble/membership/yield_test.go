@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"log/slog"
 	"testing"
 	"time"
 
@@ -29,8 +28,8 @@ func leadingWitness() (*Members, *progressLog) {
 	for id := uint64(1); id <= 3; id++ {
 		log.members = append(log.members, Progress{ID: id, Match: log.last, Heard: true, Streams: true})
 	}
-	m.cfg.NoBroker, m.deps.Log = true, slog.New(slog.DiscardHandler)
-	m.deps.Duty = func(server int64) quorum.Duty { return quorum.Duty{Broker: server < 3, Witness: server == 3} }
+	m.Succession.noBroker, m.Succession.raft = true, m.raft
+	m.Succession.duty = func(server int64) quorum.Duty { return quorum.Duty{Broker: server < 3, Witness: server == 3} }
 	m.raft.Log, m.raft.Lead, m.raft.Ready, m.raft.Now, m.raft.ReadySince = log, 3, true, time.Hour, time.Hour
 	return m, log
 }
@@ -44,18 +43,18 @@ func TestLeaderWithoutBrokerYields(t *testing.T) {
 		"the first is offline":   {func(_ *Members, a, _ *Progress) { a.Heard = false }, 2},
 		"the other lags":         {func(_ *Members, a, b *Progress) { a.Heard, b.Match = false, b.Match-1 }, 0},
 		"the other is restoring": {func(_ *Members, a, b *Progress) { a.Heard, b.Streams = false, false }, 0},
-		"the leader has Kafka":   {func(m *Members, _, _ *Progress) { m.cfg.NoBroker = false }, 0},
-		"no server has Kafka":    {func(m *Members, _, _ *Progress) { m.deps.Duty = nil }, 0},
+		"the leader has Kafka":   {func(m *Members, _, _ *Progress) { m.Succession.noBroker = false }, 0},
+		"no server has Kafka":    {func(m *Members, _, _ *Progress) { m.Succession.duty = nil }, 0},
 		"the first is demoted":   {func(m *Members, _, _ *Progress) { m.servers = m.servers.Voting([]int64{2, 3}) }, 2},
-		"the first has resigned": {func(m *Members, _, b *Progress) { m.yielding.previous, b.Heard = 1, false }, 0},
+		"the first has resigned": {func(m *Members, _, b *Progress) { m.Succession.previous, b.Heard = 1, false }, 0},
 		"only it remains, later": {func(m *Members, _, b *Progress) {
-			m.yielding.previous, b.Heard, m.raft.Now = 1, false, m.raft.Now+returnPause
+			m.Succession.previous, b.Heard, m.raft.Now = 1, false, m.raft.Now+returnPause
 		}, 1},
-		"another remains, later": {func(m *Members, _, _ *Progress) { m.yielding.previous, m.raft.Now = 1, m.raft.Now+returnPause }, 2},
+		"another remains, later": {func(m *Members, _, _ *Progress) { m.Succession.previous, m.raft.Now = 1, m.raft.Now+returnPause }, 2},
 	} {
 		m, log := leadingWitness()
 		c.change(m, &log.members[0], &log.members[1])
-		if got := m.yield(); got != c.want {
+		if got := m.Succession.yield(m.Goes); got != c.want {
 			t.Errorf("%s: transfer to %d, want %d", name, got, c.want)
 		}
 	}
@@ -65,24 +64,25 @@ func TestLeaderWithoutBrokerYields(t *testing.T) {
 func TestFailedYieldIsRetriedAfterProgress(t *testing.T) {
 	m, log := leadingWitness()
 	log.members[1].Heard = false
-	m.yielding.index, log.last = log.last, log.last+1
-	if first, second := m.yield(), m.yield(); first != 1 || second != 0 {
+	m.Succession.index, log.last = log.last, log.last+1
+	if first, second := m.Succession.yield(m.Goes), m.Succession.yield(m.Goes); first != 1 || second != 0 {
 		t.Fatalf("two attempts at once transfer to %d and %d", first, second)
 	}
 	m.raft.Now += yieldPause
-	if to := m.yield(); to != 0 {
+	if to := m.Succession.yield(m.Goes); to != 0 {
 		t.Errorf("transfer to %d, which has appended nothing", to)
 	}
 	log.members[0].Match = log.last
-	if to := m.yield(); to != 1 {
+	if to := m.Succession.yield(m.Goes); to != 1 {
 		t.Errorf("transfer to %d after server 1 has caught up", to)
 	}
 }
 
 func TestWitnessCampaignsLast(t *testing.T) {
 	m, _ := leadingWitness()
-	m.deps.Duty = func(server int64) quorum.Duty { return quorum.Duty{Witness: server == 1} }
-	if m.CampaignsBefore(1, 2) || !m.CampaignsBefore(3, 1) || !m.CampaignsBefore(2, 3) || m.CampaignsBefore(1, 1) {
+	m.Succession.duty = func(server int64) quorum.Duty { return quorum.Duty{Witness: server == 1} }
+	s := &m.Succession
+	if s.CampaignsBefore(1, 2) || !s.CampaignsBefore(3, 1) || !s.CampaignsBefore(2, 3) || s.CampaignsBefore(1, 1) {
 		t.Error("the order is not 2, 3, 1")
 	}
 }
