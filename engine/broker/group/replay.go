@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -284,6 +283,3 @@ func (s *Groups) remove(g *group, why string) {
 	}
 	s.forget(g)
 }
-
-// Retention returns how long offsets are kept (offsets.retention.minutes).
-func (s *Groups) Retention() time.Duration { return s.settings.Retention }

@@ -49,9 +49,9 @@ func (k *Keeper) logChanges(old, v *view, now clock.Now) {
 	}
 	at := v.origin.Add(now.Mono).UTC().Format(time.RFC3339)
 	if step := clock.Millis(v.Origin - old.Origin); step.Abs() > reportedSkew {
-		k.deps.Log.Info("the cluster's time has stepped", "by", step.Round(time.Second), "time", at, "source", v.Source)
+		k.deps.Log.Info("the cluster's time has stepped", "by", step.Round(time.Second), "cluster_time", at, "source", v.Source)
 	}
 	if ahead := v.Basis.SystemAhead; ahead.Abs() > reportedSkew && (old.Basis.Provisional || old.Basis.SystemAhead.Abs() <= reportedSkew) {
-		k.deps.Log.Warn("this machine's clock differs from the cluster's time, and is ignored", "ahead", ahead.Round(time.Second), "time", at)
+		k.deps.Log.Warn("this machine's clock differs from the cluster's time, and is ignored", "ahead", ahead.Round(time.Second), "cluster_time", at)
 	}
 }
