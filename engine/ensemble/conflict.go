@@ -77,6 +77,8 @@ func (c *conflicts) admits(m *pb.Message, in *repair.Snapshot) bool {
 	open.leader, open.term, c.open = m.GetFrom(), m.GetTerm(), open
 	if open.kind == quorum.IncidentRolledBack {
 		c.members.Incidents.Report(open.kind, open.first, open.last, "") // true whether or not this node rejoins
+	} else {
+		c.members.Comparison.Disregard(quorum.ServerOf(m.GetFrom()))
 	}
 	c.stopServing(errors.Join(ErrNoQuorum, open.cause))
 	c.reads.requeue()

@@ -117,6 +117,7 @@ func TestOneNodeCannotMakeTheMajorityRejoin(t *testing.T) {
 			last, term := r.Entries[len(r.Entries)-1].Index, uint64(10*forkTerms)
 			return log.Append(raftlog.Batch{
 				Entries: []raftlog.Entry{{Index: last + 1, Term: term}}, HardState: &raftlog.HardState{Term: term, Commit: last + 1},
+				Promises: raftlog.Promises{s.older: last + 100}, // more than the other history has
 			})
 		})
 		s.fork(3)

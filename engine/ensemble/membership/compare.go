@@ -67,12 +67,39 @@ type Comparison struct {
 	expired     bool
 	forks       bool // an election may now lose entries, and the caller has not been told yet
 
-	pending  map[uint64]bool // servers with an outstanding request
-	tried    map[uint64]bool // servers to which a request has ended, even with an error
-	answered map[uint64]bool // servers whose log is known, or that have none to compare
-	complete bool            // see LogState.Complete
-	best     logEnd          // the most up-to-date log of a voter
-	promised uint64          // the highest committed index that this node has acknowledged
+	pending  map[uint64]bool  // servers with an outstanding request
+	tried    map[uint64]bool  // servers to which a request has ended, even with an error
+	answered map[uint64]bool  // servers whose log is known, or that have none to compare
+	complete bool             // see LogState.Complete
+	bounds   map[uint64]bound // by server
+}
+
+// bound is what one server's response requires of a candidate's log.
+type bound struct {
+	end      logEnd // the end of the server's log, if it votes
+	promised uint64 // the highest committed index that this node has acknowledged
+	diverged bool   // the server's log contradicts this node's, so it requires nothing
+}
+
+// required returns the highest of the bounds.
+func (c *Comparison) required() (all bound) {
+	for _, b := range c.bounds {
+		if b.diverged {
+			continue
+		}
+		if all.end.before(b.end) {
+			all.end = b.end
+		}
+		all.promised = max(all.promised, b.promised)
+	}
+	return all
+}
+
+// Disregard is called when a server's log contradicts this node's committed entries. This node cannot
+// follow that server, so it must be free to elect another.
+func (c *Comparison) Disregard(server uint64) {
+	c.begin(c.m.raft.Now)
+	c.bounds[server] = bound{diverged: true}
 }
 
 // Mute reports whether this node must not campaign yet, because its log may lack entries that it
@@ -84,7 +111,7 @@ func (m *Members) Mute() bool {
 	}
 	c.askForLogs()
 	c.over = c.MayVoteFor(m.raft.LastTerm, m.raft.Log.Last())
-	if c.over && m.raft.Log.Last() < c.promised {
+	if c.over && m.raft.Log.Last() < c.required().promised {
 		c.forks = true // the only voter continues without entries that it has lost
 	}
 	return !c.over
@@ -92,15 +119,16 @@ func (m *Members) Mute() bool {
 
 // MayVoteFor reports whether this node may vote for a candidate with the given last entry.
 func (c *Comparison) MayVoteFor(term, index uint64) bool {
+	required := c.required()
 	switch {
 	case c.over || c.m.deps.Ask == nil || c.m.raft.Alone():
 		return true
-	case index < c.promised && !c.m.raft.VotesAlone():
+	case index < required.promised && !c.m.raft.VotesAlone():
 		return false // no timeout applies, because the entries would certainly be lost
 	case c.expired:
 		return true
 	}
-	return c.compared() && !(logEnd{term, index}).before(c.best)
+	return c.compared() && !(logEnd{term, index}).before(required.end)
 }
 
 // CaughtUp is called once this node has applied everything that a leader has committed.
@@ -135,6 +163,7 @@ func (c *Comparison) begin(now time.Duration) {
 	if !c.began {
 		c.began, c.since, c.pause = true, now, askInterval
 		c.pending, c.tried, c.answered = map[uint64]bool{}, map[uint64]bool{}, map[uint64]bool{}
+		c.bounds = map[uint64]bound{}
 	}
 }
 
@@ -236,9 +265,9 @@ func (c *Comparison) compare(server uint64, log *LogState) {
 		return
 	}
 	c.complete = c.complete || log.Complete
-	if end := (logEnd{log.Term, log.Index}); c.best.before(end) {
-		c.best = end
-	}
+	b := c.bounds[server]
+	b.end = logEnd{log.Term, log.Index}
+	c.bounds[server] = b
 	if c.until != 0 {
 		c.until = max(c.until, c.m.raft.Now+electionWait)
 	}
@@ -254,8 +283,9 @@ func (c *Comparison) checkPromise(server, promised uint64, binding bool) {
 	if promised <= last {
 		return
 	}
-	if binding {
-		c.promised = max(c.promised, promised)
+	if b := c.bounds[server]; binding {
+		b.promised = max(b.promised, promised)
+		c.bounds[server] = b
 	}
 	c.m.deps.Log.Error("this node's raft log has lost entries that it had acknowledged; its disk has returned to an older state",
 		"last", last, "acknowledged", promised, "says", server, "dir", c.m.cfg.Dir)
@@ -269,7 +299,7 @@ func (c *Comparison) comparing() string {
 		return ""
 	case c.expired:
 		return fmt.Sprintf("this server's log has lost entries up to %d that it had acknowledged, and no reachable voter has them; "+
-			"bring the other servers back online, or see `cairn cluster recover --help`", c.promised)
+			"bring the other servers back online, or see `cairn cluster recover --help`", c.required().promised)
 	case c.compared():
 		return ""
 	}
