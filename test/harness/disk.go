@@ -108,3 +108,16 @@ func (d *Disk) control(do func(fd int) error) {
 	Must(d.t, err)
 	Must(d.t, errors.Join(do(int(f.Fd())), f.Close()))
 }
+
+// CopyData copies the data directory of a running node at one moment. The result puts that copy
+// back while the node is down, like a card that has acknowledged flushes without storing them.
+func (n *Node) CopyData() (restore func()) {
+	n.t.Helper()
+	copied := filepath.Join(n.t.TempDir(), "data")
+	n.WhilePaused(func() { Must(n.t, runInRoot("cp", "-a", n.Data(), copied)) })
+	return func() {
+		n.t.Helper()
+		Must(n.t, os.RemoveAll(n.Data()))
+		Must(n.t, runInRoot("cp", "-a", copied, n.Data()))
+	}
+}

@@ -33,10 +33,17 @@
 //     must kill nothing. Allowed: as for a kill.
 //   - descriptors: A node restarts with 256 open files, and silent connections take what they can.
 //     Allowed: as for a kill.
+//   - clock: The clock of a partition's leader is wrong by 30 days or 10 years. Retention must
+//     still delete a record that is due. It needs amd64. Allowed: none.
+//   - older: After a power cut of the site, one node returns first, with an older copy of its data
+//     directory. Allowed: as for a kill.
+//   - full-one: Another program fills the disk of the bulk topic's leader. Allowed: as for a kill.
 //
-// The last four steps run on a second site, which must keep serving during the fault. Findings must
-// count exactly the dropped records and at least the repeated ones, and a fault must explain each
-// finding. Power cuts keep what has reached the device; only engine/sim tears writes.
+// The steps from hang to descriptors run on a second site, which must keep serving during the fault.
+// The last three run on a third site, which must serve within 30 s, while doctor on a healthy node
+// names the faulty one. Findings must count exactly the dropped records and at least the repeated
+// ones, and a fault must explain each finding. Power cuts keep what has reached the device; only
+// engine/sim tears writes.
 //
 // With -site.notify, each fault that needs a person lasts until its notification has arrived, which
 // may take two minutes from the finding. The site recovers from kill-all, flip, storm and memory by

@@ -37,8 +37,12 @@ func (s *site) interrupted(names ...string) {
 	}
 }
 
-// mayRestart allows the note that stays for a minute after a task has failed and recovered.
+// mayRestart allows the note that stays for a minute after a task has failed and recovered, and the
+// note about a follower that was behind when all nodes went down.
 func (s *site) mayRestart() {
+	for node := range s.Nodes {
+		s.mayBlame(node, "replicas-returned-behind")
+	}
 	for _, name := range s.connectors {
 		s.mayReport(name, "", "connector-restarted", 0)
 	}
@@ -244,6 +248,11 @@ func (s *site) fillDisks(st step) {
 			s.risks = append(s.risks, ledger.Risk{Subject: "cluster", Code: "mqtt-limit"}) // the meters retry refused messages
 		})
 		s.advance()
+		s.awaitFinding("node/", "records-deleted-early")
+		for node := range s.Nodes {
+			s.mayBlame(node, "replica-trimmed")
+			s.risks = append(s.risks, ledger.Risk{Subject: step{node: node}.subject(), Effect: ledger.Dropped, Code: "records-deleted-early", Records: len(bulk.inputs())})
+		}
 		s.interrupted(s.connectors...) // the quorum can fail too while the disks are full
 		s.mayRestart()
 	})

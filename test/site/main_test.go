@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 // Each record arrives once, and no finding appears at any time. Routine operations are no faults.
 func TestNoFaults(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, !*notify)
+	s := startSite(t, !*notify, "")
 	console := s.openConsole(roundTime)
 	for range 5 {
 		s.underLoad(s.advance)
@@ -63,7 +63,7 @@ func TestFaults(t *testing.T) {
 	slots := make(chan struct{}, max(*parallel, 1))
 	runs := 0
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
-		for _, kind := range []string{"failed", "slow"} { // each on its own site, so that their waits overlap
+		for _, kind := range []string{"failed", "slow", "single"} { // each on its own site, so that their waits overlap
 			steps := slices.DeleteFunc(schedule(seed, faults[kind]), func(st step) bool {
 				return *only != "" && !slices.Contains(strings.Split(*only, ","), st.name)
 			})
@@ -74,7 +74,7 @@ func TestFaults(t *testing.T) {
 			slots <- struct{}{}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				t.Run(fmt.Sprint(seed, "-", kind), func(t *testing.T) { runSeed(t, seed, steps) })
+				t.Run(fmt.Sprint(seed, "-", kind), func(t *testing.T) { runSeed(t, seed, kind, steps) })
 			})
 		}
 	}
@@ -83,13 +83,14 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func runSeed(t *testing.T, seed uint64, steps []step) {
+func runSeed(t *testing.T, seed uint64, kind string, steps []step) {
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("seed %d has failed. Replay it with:\ngo test -tags site ./test/site -v -artifacts -run TestFaults -site.seed %d", seed, seed)
 		}
 	})
-	s, began := startSite(t, !*notify), time.Now()
+	settings := map[string]string{"single": frequentRetention}[kind]
+	s, began := startSite(t, !*notify, settings), time.Now()
 	s.openConsole(5 * time.Second)
 	for _, st := range steps {
 		t.Logf("%3.0f s: %v", time.Since(began).Seconds(), st)
@@ -112,7 +113,8 @@ func (st step) String() string {
 	return fmt.Sprintf("%s (node %d, outage %q)", st.name, st.node+1, st.outage)
 }
 
-// faults are those of hardware that has failed, and of hardware that is slow or too small.
+// faults are those of hardware that has failed, of hardware that is slow or too small, and of a
+// single node that keeps running with a wrong clock, an older disk or no space.
 var faults = map[string][]step{
 	"failed": {
 		{name: "kill-one", inject: (*site).killOne},
@@ -129,6 +131,11 @@ var faults = map[string][]step{
 		{name: "storm", inject: (*site).storm},
 		{name: "memory", inject: (*site).limitMemory},
 		{name: "descriptors", inject: (*site).limitDescriptors},
+	},
+	"single": {
+		{name: "clock", inject: (*site).shiftClock},
+		{name: "older", inject: (*site).restoreOlderDisk},
+		{name: "full-one", inject: (*site).fillOneDisk},
 	},
 }
 

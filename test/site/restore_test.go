@@ -94,6 +94,7 @@ func (s *site) mayResend(restored, delivered snapshot) {
 // acknowledge clears all incidents, so that those of the restored site can be told from the backup's.
 func (s *site) acknowledge() {
 	s.manage("acknowledge", s.connectors...)
+	s.retry("cluster", "acknowledge-trims")
 	harness.Eventually(s.t, "the acknowledgement", func() error {
 		all, err := s.findings()
 		if slices.ContainsFunc(all, func(f ledger.Finding) bool { return f.Effect != "" }) {

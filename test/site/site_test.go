@@ -58,6 +58,7 @@ type site struct {
 	*harness.Cluster
 	layout
 	services      *services     // nil at a basic site
+	settings      string        // tables of each node's cairn.toml
 	round         time.Duration // the time for a round of inputs
 	t             *testing.T
 	center        *harness.Cluster
@@ -81,8 +82,9 @@ type site struct {
 }
 
 // startSite returns a site that has passed its first audit.
-func startSite(t *testing.T, withServices bool) *site {
+func startSite(t *testing.T, withServices bool, settings string) *site {
 	s := newSite(t, harness.Config{DiskBytes: diskBytes, Flags: []string{"--memory", "256MiB"}})
+	s.settings = settings
 	if withServices {
 		s.planServices()
 	}
@@ -127,7 +129,7 @@ func (s *site) open() {
 // startEmpty starts the nodes without the connectors of their cairn.toml.
 func (s *site) startEmpty() {
 	for i, n := range s.Nodes {
-		n.Configure(s.listeners(i))
+		n.Configure(s.listeners(i) + s.settings)
 	}
 	s.Start()
 }
@@ -172,7 +174,7 @@ func (s *site) reconfigure(node int) {
 	if s.services != nil && tables != "" { // the same two nodes mount the backup disk
 		tables += s.services.backups.table
 	}
-	n.Configure(s.listeners(node) + tables)
+	n.Configure(s.listeners(node) + s.settings + tables)
 	s.Stop(n)
 	s.Start(n)
 	harness.Eventually(s.t, "all replicas", s.inSync)

@@ -29,12 +29,7 @@ const (
 // ones gets a new round acknowledged, and those inputs pass the transforms, the uplink and the sink.
 func (s *site) keepsServing(except ...string) {
 	s.t.Helper()
-	harness.Eventually(s.t, "a ZooKeeper write", func() error {
-		if _, err := s.lock.conn.Set(lockPath, nil, -1); err != nil {
-			return err
-		}
-		return s.lock.held()
-	})
+	s.awaitZooKeeperWrite()
 	s.advanceExcept(except)
 	if s.services != nil {
 		s.servicesKeepServing()
@@ -48,6 +43,16 @@ func (s *site) keepsServing(except ...string) {
 			ledger.Hop{Name: "fast at the center", In: fast, Out: ledger.IDs(center["fast"])},
 			ledger.Hop{Name: "fast at the webhook", In: fast, Out: ledger.IDs(s.webhook.received()["fast"])},
 		))
+	})
+}
+
+func (s *site) awaitZooKeeperWrite() {
+	s.t.Helper()
+	harness.Eventually(s.t, "a ZooKeeper write", func() error {
+		if _, err := s.lock.conn.Set(lockPath, nil, -1); err != nil {
+			return err
+		}
+		return s.lock.held()
 	})
 }
 

@@ -44,7 +44,7 @@ func TestWear(t *testing.T) {
 	if *wearReadings <= 0 {
 		t.Skip("this benchmark runs with -site.wear 120")
 	}
-	s := startSite(t, false)
+	s := startSite(t, false, "")
 	s.manage("pause", "hook")
 	if *wearInterval > 0 {
 		s.retry("transform", "alter", "clean", "--commit-interval", wearInterval.String())
