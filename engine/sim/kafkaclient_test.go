@@ -154,6 +154,8 @@ func (k *kafkaClient) refresh() {
 				name := partitionName{*t.Topic, p.Partition}
 				if known, ok := k.leaders[name]; p.ErrorCode == 0 && p.Leader >= 0 && (!ok || p.LeaderEpoch >= known.epoch) {
 					k.leaders[name] = leaderInfo{uint64(p.Leader), p.LeaderEpoch}
+				} else if k.w.cfg.single && p.Leader < 0 && p.LeaderEpoch >= known.epoch {
+					delete(k.leaders, name) // as Kafka's clients do, rather than time out on the old leader
 				}
 			}
 		}

@@ -85,7 +85,7 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 		n = progressSeeds
 	}
 	if cfg.single && n == seedsDefault {
-		n = singleFaultSeeds
+		n = min(n, singleFaultSeeds)
 	} else if testing.Short() && (cfg.journal || cfg.events || cfg.shares) {
 		n = min(n, 2)
 	} else if testing.Short() {

@@ -128,8 +128,8 @@ func (s *singleFault) shrinkDisk() {
 	b.mem.SetCapacity(memDevice, size)
 }
 
-// fillDisk lets another program fill the faulty node's disk. In half of the runs that program also
-// takes all space that cairn frees.
+// fillDisk lets another program fill the faulty node's disk. The program also takes the space that
+// cairn frees: in half of the runs for good, and otherwise while the node runs for a few seconds.
 func (s *singleFault) fillDisk() {
 	w, r, b := s.w, s.w.rand(), s.faulty
 	s.beginShortage()
@@ -138,6 +138,7 @@ func (s *singleFault) fillDisk() {
 	b.mem.SetCapacity(memDevice, filledDiskBytes)
 	var filled int64
 	var fill func()
+	rounds := 16 // enough to take what the active segments have preallocated
 	fill = func() {
 		if !s.active {
 			return
@@ -146,7 +147,10 @@ func (s *singleFault) fillDisk() {
 		if filled += n; err != nil {
 			w.failf("fill the disk of node %d: %v", b.id, err)
 		}
-		if greedy {
+		if b.proc != nil {
+			rounds--
+		}
+		if greedy || rounds > 0 {
 			w.sched.After(500*time.Millisecond, "fill", fill)
 		}
 	}

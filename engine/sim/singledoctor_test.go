@@ -81,3 +81,21 @@ func (s *singleFault) severeEnough(f doctor.Finding) bool {
 	}
 	return f.Grade == doctor.Bad
 }
+
+// electionMayWait reports whether an outage is the one that cairn.election.wait.ms allows. A healthy
+// node had left the ISR before the site went down, so the other one can compare its logs only with
+// the faulty node, which is unreachable or cannot start. Doctor must say so.
+func (s *singleFault) electionMayWait() bool {
+	if !s.healthyLeftFirst || (s.kind != oneWayLinks && s.kind != smallMTU && s.faulty.proc != nil) {
+		return false
+	}
+	for _, b := range s.healthy() {
+		for _, f := range s.w.diagnose(b) {
+			if f.Code == "election-waiting" && f.Grade == doctor.Bad && f.Subject == fmt.Sprint("node/", s.faulty.id) {
+				s.w.faults.count("election waits for the faulty node", f.Text)
+				return true
+			}
+		}
+	}
+	return false
+}

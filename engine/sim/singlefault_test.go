@@ -53,9 +53,6 @@ func TestSingleFault(t *testing.T) {
 	if kind != "" && !slices.Contains(faultCycle, kind) {
 		t.Fatalf("-sim.fault=%s: use older, clock, disk, mtu, oneway or none", kind)
 	}
-	if kind == "" && *seeds == seedsDefault {
-		t.Skip("runs with -sim.seeds or -sim.fault")
-	}
 	eachSeed(t, singleFaultConfig(kind), func(w *world, total map[string]int) {
 		total["acknowledged"] += w.kafka.acks
 		total["znodes written"] += w.znodeWrites
@@ -88,6 +85,8 @@ type singleFault struct {
 	// purges means that tombstones expire within the run. Otherwise none may disappear.
 	purges bool
 	mqtt   bool
+	// healthyLeftFirst means that a healthy node went down so early that it may have left the ISR.
+	healthyLeftFirst bool
 
 	disks    diskFault
 	deletion deletionRules
@@ -321,8 +320,12 @@ func (s *singleFault) cutSite(whileOff func()) {
 	clean := r.IntN(5) == 0
 	s.deletion.beginOutage(w.now())
 	for i, n := range r.Perm(len(w.ids)) {
-		if i == 1 && r.IntN(3) == 0 {
+		early := i == 1 && r.IntN(3) == 0
+		if early {
 			s.wait(w.faults.duration(earlyCutMax))
+		}
+		if i == 1 {
+			s.healthyLeftFirst = (early || clean) && !s.faulty.off
 		}
 		if acks := w.kafka.acks; i == 0 {
 			w.runUntil(2*time.Second, func() bool { return w.kafka.acks > acks })
@@ -386,6 +389,10 @@ func (s *singleFault) watch() {
 		services = append(services, &service{name: "MQTT", count: func() int { return w.mqtt.Acknowledged }, seen: w.mqtt.Acknowledged, since: began})
 	}
 	resumed := func() bool {
+		overdue := slices.ContainsFunc(services, func(s *service) bool { return w.now()-s.since > resumeMax })
+		if overdue && s.electionMayWait() {
+			return true
+		}
 		w.checkOutages(services, resumeMax)
 		return !slices.ContainsFunc(services, func(s *service) bool { return s.since < until })
 	}
