@@ -11,8 +11,10 @@ import (
 type Unproven struct {
 	// Epoch is the leader epoch of the latest such election.
 	Epoch int32 `json:"epoch"`
-	// Offset is the lowest log end offset that a winner had, or 0 if that is unknown.
-	Offset int64 `json:"offset"`
+	// Offset is the lowest log end offset that a winner had, or 0 if that is unknown. LastEpoch is
+	// the lowest leader epoch of a winner's last record.
+	Offset    int64 `json:"offset"`
+	LastEpoch int32 `json:"last_epoch"`
 	// Compared is true if each winner was compared with another replica, but not with all. It then
 	// lacks committed records only if two nodes are faulty.
 	Compared bool `json:"compared,omitempty"`
@@ -21,7 +23,8 @@ type Unproven struct {
 // With adds the mark of a later election.
 func (u Unproven) With(later Unproven) Unproven {
 	if u.Epoch > 0 {
-		later.Offset, later.Compared = min(later.Offset, u.Offset), later.Compared && u.Compared
+		later.Offset, later.LastEpoch = min(later.Offset, u.Offset), min(later.LastEpoch, u.LastEpoch)
+		later.Compared = later.Compared && u.Compared
 	}
 	return later
 }

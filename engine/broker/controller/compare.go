@@ -64,8 +64,7 @@ type responses struct {
 	serving bool             // a replica that has not restarted is registered
 	pending bool             // a response is expected at any moment
 	absent  bool             // a candidate has not responded, and may return
-	// When the first and the last of the brokers in ends registered.
-	first, last time.Duration
+	last    time.Duration    // when the last of the brokers in ends registered
 }
 
 // comparison is the result of comparing the logs of a partition's candidates.
@@ -76,7 +75,7 @@ type comparison struct {
 	waiting bool
 	// verified lists the restarted replicas that have reached the standard, which ends at end.
 	verified []int32
-	end      int64
+	end      logEnd
 	// proven is true if the standard has every committed record, unless two nodes are faulty.
 	// partial is true if it comes from restarted replicas, and another has not responded.
 	proven, partial bool
@@ -96,13 +95,14 @@ func compare(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partiti
 	}
 	v := responsesOf(s, f, t, p, c.unverified)
 	c.proven, c.partial = v.running.count > 0 || v.restarted.count > 1, v.running.count == 0 && v.absent
-	deadline := v.first + electionWait(s)
+	began := f.comparing.began(p, f.now)
+	deadline := began + electionWait(s)
 	if c.proven || t.Settings.UncleanElection {
-		deadline = min(deadline, v.last+electionGrace)
+		deadline = min(deadline, max(began, v.last)+electionGrace)
 	}
 	settled := !v.pending && (!v.absent || f.now >= deadline)
 	if len(v.ends) == 0 || !(settled || v.running.count > 0 || kind == uncleanElection) {
-		f.comparing.resumeAt(f.now, deadline)
+		f.comparing.resumeAt(f.now, min(deadline, f.now+goneInterval)) // the absent node may be removed
 		c.waiting = !v.serving && kind != uncleanElection
 		return c
 	}
@@ -113,13 +113,13 @@ func compare(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partiti
 	if best.count == 0 {
 		best, c.forgetful = v.forgetful, true
 	}
-	c.end = best.offset
+	c.end = best.logEnd
 	for _, r := range c.unverified {
 		switch e, known := v.ends[r]; {
 		case !known && s.ReplicaOnline(p, r):
 			f.comparing.resumeAt(f.now, 0)
 		case !known:
-		case e.behind(best.logEnd):
+		case e.behind(best.logEnd) || v.outvoted(e):
 			c.short = append(c.short, r)
 		default:
 			c.verified = append(c.verified, r)
@@ -131,7 +131,7 @@ func compare(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partiti
 
 // responsesOf collects the current responses of a partition's candidates, and requests the missing ones.
 func responsesOf(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, unverified []int32) responses {
-	v := responses{ends: map[int32]logEnd{}, first: f.now}
+	v := responses{ends: map[int32]logEnd{}}
 	candidates, changed := t.Candidates(p), p.StateZxid
 	if changed == 0 {
 		changed = s.Zxid + 1 // the state is planned, and not yet written
@@ -157,14 +157,33 @@ func responsesOf(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Par
 		case !restarted:
 			v.running.add(e)
 			continue
+		}
+		v.ends[r], v.last = e, max(v.last, f.epochs[r].since)
+	}
+	for _, r := range candidates {
+		switch e, known := v.ends[r]; {
+		case !known || v.outvoted(e):
 		case s.Forgetful(t, p, r):
 			v.forgetful.add(e)
 		default:
 			v.restarted.add(e)
 		}
-		v.ends[r], v.first, v.last = e, min(v.first, f.epochs[r].since), max(v.last, f.epochs[r].since)
 	}
 	return v
+}
+
+// outvoted reports whether two other logs end alike, later than e but in a lower epoch. One of these
+// is complete. The log e may be an old state with records that were truncated since, and would
+// otherwise win by its epoch.
+func (v *responses) outvoted(e logEnd) bool {
+	seen := map[logEnd]bool{}
+	for _, other := range v.ends {
+		if seen[other] {
+			return true
+		}
+		seen[other] = other.epoch < e.epoch && other.offset > e.offset
+	}
+	return false
 }
 
 // comparisonDue reports whether a registered replica is unverified. No candidate may be removed
@@ -188,6 +207,6 @@ func (c *comparison) record(p *catalog.Partition, next *catalog.PartitionState) 
 	case !p.CountsOn(next.Leader) || slices.Contains(c.unverified, next.Leader):
 		next.Unproven = next.Unproven.With(catalog.Unproven{Epoch: next.LeaderEpoch})
 	case slices.Contains(c.verified, next.Leader) && (!c.proven || c.partial):
-		next.Unproven = next.Unproven.With(catalog.Unproven{Epoch: next.LeaderEpoch, Offset: c.end, Compared: c.proven})
+		next.Unproven = next.Unproven.With(catalog.Unproven{Epoch: next.LeaderEpoch, Offset: c.end.offset, LastEpoch: c.end.epoch, Compared: c.proven})
 	}
 }

@@ -170,6 +170,34 @@ func TestWhoNeedNotWait(t *testing.T) {
 	}
 }
 
+func TestTheWaitBeginsWhenTheLeaderIsLost(t *testing.T) {
+	r := newComparingSite("assign=1,2,3")
+	r.do("unregister 3")
+	r.holds(1, 0, 40)
+	r.start(1, "")
+	r.want(t, "leader 2, ISR [2]")
+	r.do("advance 6m", "unregister 2", "advance 4m")
+	r.want(t, "leader -1, ISR [2]")
+}
+
+func TestRemovingTheAbsentNodeEndsTheWait(t *testing.T) {
+	r := newComparingSite("assign=1,2")
+	r.cutPower(1, 2)
+	r.start(1, "")
+	r.do("unregister 2", "advance 10s", "remove 2", fmt.Sprint("advance ", goneInterval))
+	r.want(t, "leader 1, ISR [1], unproven from 100")
+}
+
+func TestTwoEqualLogsOutvoteAnOldTail(t *testing.T) {
+	r := newComparingSite("assign=1,2,3")
+	r.cutPower(1, 2, 3)
+	r.holds(1, 1, 90)
+	for id := range int32(3) {
+		r.start(id+1, "")
+	}
+	r.want(t, "leader 2, ISR [2 3]")
+}
+
 func TestAnExpiredLeaseIsNoRestart(t *testing.T) {
 	r := newComparingSite("assign=1,2,3")
 	r.do("unregister 3", "unregister 2", "unregister 1")

@@ -236,7 +236,7 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 	if len(next.ISR) > 0 && kind != uncleanElection {
 		return catalog.NoLeader, true
 	}
-	i := slices.IndexFunc(p.Replicas, func(r int32) bool { return verified(r) && slices.Contains(next.ELR, r) })
+	i := slices.IndexFunc(p.Replicas, fullest(s, p, func(r int32) bool { return verified(r) && slices.Contains(next.ELR, r) }))
 	if i < 0 && (kind == uncleanElection || t.Settings.UncleanElection) {
 		i = slices.IndexFunc(p.Replicas, alive)
 	}

@@ -76,6 +76,26 @@ func (l *logEnds) store(logs []PartitionEpoch, zxid int64, s *catalog.Snapshot) 
 type comparing struct {
 	unfinished bool          // found since the current check of all topics began
 	at         time.Duration // when the earliest wait for an absent replica ends, or 0
+	since      map[partitionState]time.Duration
+}
+
+// partitionState identifies one version of a partition's state.
+type partitionState struct {
+	replicaKey
+	epoch int32
+}
+
+// began returns when the comparison in the current state of a partition began.
+func (c *comparing) began(p *catalog.Partition, now time.Duration) time.Duration {
+	key := partitionState{replicaKey{p.Topic, p.Index}, p.PartitionEpoch}
+	if at, ok := c.since[key]; ok {
+		return at
+	}
+	if c.since == nil {
+		c.since = map[partitionState]time.Duration{}
+	}
+	c.since[key] = now
+	return now
 }
 
 // resumeAt notes an unfinished comparison. If the deadline is in the future, all topics are checked
@@ -133,6 +153,7 @@ func (o *owner) epochsReported(m *message) {
 // forgetLogEnds frees the log ends after a check of all topics, unless a comparison still needs them.
 func (o *owner) forgetLogEnds() {
 	if !o.facts.comparing.unfinished {
+		o.facts.comparing = comparing{}
 		for _, r := range o.facts.epochs {
 			r.ends, r.zxid = nil, 0
 		}

@@ -214,6 +214,7 @@ func (o *owner) lead(l catalog.Leadership) {
 		p.inFlight, p.part = false, false
 	}
 	o.facts.epochs, o.facts.leaving, o.facts.load, o.facts.absent, o.facts.presence, o.facts.bytes = epochs{}, leaving{}, load{}, nil, nil, nil
+	o.facts.comparing = comparing{}
 	o.removals, o.facts.flushing = map[catalog.UUID]*removal{}, flushing{}
 	if !l.Leader {
 		if o.phase > follower {

@@ -63,7 +63,7 @@ func (c *contest) plan(w *work) *Error {
 	next := p.State()
 	next.Leader, next.LeaderEpoch, next.LeaderBrokerEpoch = catalog.NoLeader, p.LeaderEpoch+1, 0
 	next.ISR, next.ELR = nil, inOrderOf(p.Replicas, slices.Concat(t.Candidates(p), []int32{follower.Broker}))
-	next.Unverified, next.ControllerEpoch = next.ELR, w.now.ControllerEpoch
+	next.Unverified, next.CheckedZxid, next.ControllerEpoch = next.ELR, w.now.Zxid, w.now.ControllerEpoch
 	c.planned = true
 	w.do(setState(t, c.req.Partition, next))
 	return nil

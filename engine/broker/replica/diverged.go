@@ -21,25 +21,28 @@ type Divergence struct {
 
 // guard decides which truncations need permission. Package topics writes it, and the shard reads it.
 type guard struct {
-	unproven atomic.Pointer[unproven]
+	distrust atomic.Pointer[Distrust]
 	allowed  atomic.Pointer[Divergence]
 }
 
-type unproven struct {
-	epoch    int32
-	offset   int64
-	unlikely bool
+// Distrust describes leaders that may have lacked committed records. The zero value describes none.
+type Distrust struct {
+	// Epoch is the latest leader epoch of such a leader.
+	Epoch int32
+	// Offset and LastEpoch are the end of such a leader's log at its election.
+	Offset    int64
+	LastEpoch int32
+	// Unlikely is as in Divergence.
+	Unlikely bool
 }
 
-// Distrust tells the replica that a leader up to the given epoch may have lacked committed records
-// from the given offset on. The last argument is for Divergence.Unlikely. An epoch of 0 withdraws
-// all that. Call Distrust before Resign.
-func (r *Replica) Distrust(epoch int32, offset int64, unlikely bool) {
-	switch now := r.guard.unproven.Load(); {
-	case epoch == 0:
-		r.guard.unproven.Store(nil)
-	case now == nil || *now != unproven{epoch, offset, unlikely}:
-		r.guard.unproven.Store(&unproven{epoch, offset, unlikely})
+// Distrust tells the replica which leaders may have lacked committed records. Call it before Resign.
+func (r *Replica) Distrust(d Distrust) {
+	switch now := r.guard.distrust.Load(); {
+	case d.Epoch == 0:
+		r.guard.distrust.Store(nil)
+	case now == nil || *now != d:
+		r.guard.distrust.Store(new(d))
 	}
 }
 
@@ -50,15 +53,15 @@ func (r *Replica) Discard(d Divergence) { r.guard.allowed.Store(&d) }
 // discarded yet. A follower knows the high watermark late, and after a restart only from a
 // checkpoint. So after an election without proof, records above it may be committed too.
 func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
-	o, u := &r.own, r.guard.unproven.Load()
+	o, u := &r.own, r.guard.distrust.Load()
 	committed := from < o.state.HighWatermark()
-	distrusted := u != nil && from >= u.offset && c.Asked.LastEpoch < u.epoch
+	distrusted := u != nil && c.Asked.LastEpoch < u.Epoch && (from >= u.Offset || c.Asked.LastEpoch > u.LastEpoch)
 	if !(committed || distrusted) || from >= o.state.End() || s.deps.Diverged == nil {
 		return nil
 	}
 	if a := r.guard.allowed.Swap(nil); a != nil && a.Position == c.Asked && a.From <= from {
 		return nil
 	}
-	s.deps.Diverged(r, Divergence{c.Asked, from, c.HighWatermark, !committed && u.unlikely})
+	s.deps.Diverged(r, Divergence{c.Asked, from, c.HighWatermark, !committed && u.Unlikely})
 	return fmt.Errorf("replicate %v at offset %d: %w", r.tp, from, partition.ErrDiverged)
 }

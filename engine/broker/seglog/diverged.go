@@ -52,9 +52,19 @@ func (g *Integrity) SetAsideTail(v View, d Diverged) (Diverged, error) {
 		return d, err
 	}
 	d.Path = path
-	err = dir.retryWithBallast(func() error { return dir.fs.MkdirAll(path) })
+	if d.Kept {
+		err = v.checkSpaceForTail(d.From)
+	}
+	if err == nil {
+		err = dir.retryWithBallast(func() error { return dir.fs.MkdirAll(path) })
+	}
 	if err == nil && d.Kept {
-		err = vfs.ReplaceFile(dir.fs, path+"/"+offsetName(d.From)+suffixLog, func(w io.Writer) error { return v.copyTail(w, d.From) })
+		err = vfs.ReplaceFile(dir.fs, path+"/"+offsetName(d.From)+suffixLog, func(w io.Writer) error {
+			return v.tailSpans(d.From, func(s Span) error {
+				_, err := io.Copy(w, io.NewSectionReader(s.File, s.Position, int64(s.Length)))
+				return err
+			})
+		})
 	}
 	if err == nil {
 		description, _ := json.Marshal(d) // cannot fail: numbers and a string
@@ -73,19 +83,27 @@ func (g *Integrity) SetAsideTail(v View, d Diverged) (Diverged, error) {
 	return d, nil
 }
 
-// copyTail writes the batches from an offset to the end of the log.
-func (v View) copyTail(w io.Writer, from int64) error {
-	dir := v.log.dir
+// checkSpaceForTail returns vfs.ErrNoSpace if a copy of the log from an offset on would fill the disk.
+func (v View) checkSpaceForTail(from int64) error {
+	needed, dir := uint64(divergedReserve), v.log.dir
+	err := v.tailSpans(from, func(s Span) error {
+		needed += uint64(s.Length)
+		return nil
+	})
+	if u, unknown := dir.fs.Usage(dir.cfg.Path); unknown == nil && u.Free < needed {
+		return vfs.ErrNoSpace
+	}
+	return err
+}
+
+// tailSpans calls f for the bytes of each segment, from an offset to the end of the log.
+func (v View) tailSpans(from int64, f func(Span) error) error {
 	for from = max(from, v.start); from < v.end; {
 		span, err := v.Read(from, math.MaxInt32, v.end, true)
 		if err != nil || span.Length == 0 {
 			return err
 		}
-		if u, unknown := dir.fs.Usage(dir.cfg.Path); unknown == nil && u.Free < uint64(span.Length)+divergedReserve {
-			err = vfs.ErrNoSpace
-		} else {
-			_, err = io.Copy(w, io.NewSectionReader(span.File, span.Position, int64(span.Length)))
-		}
+		err = f(span)
 		span.Release()
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ import (
 //     waits for space or for the administrator.
 //
 // Records that are unlikely to be committed are usually the last writes before a power cut. They are
-// only noted, never block the follower, and replace the previous such records of the partition.
+// only noted, need no disk space, and replace the previous such records of the partition.
 
 // divergence is a partition's progress through these steps.
 type divergence struct {
@@ -69,6 +69,9 @@ func (o *owner) onDiverged(r *replica.Replica, d replica.Divergence) {
 func (o *owner) onResolved(p *part, r *replica.Replica, d replica.Divergence, result outcome) {
 	p.diverged.busy = false
 	o.resolving--
+	if o.parts[p.tp] != p || p.epoch != d.Epoch {
+		o.reports.tails.forget(p.tp)
+	}
 	switch result {
 	case truncate:
 		r.Discard(d)
@@ -121,11 +124,11 @@ func (w *resolution) run() outcome {
 			return retry
 		}
 	}
+	setAside := w.to.setAside
 	if w.Unlikely {
-		w.to.setAsideUnlikely(w.view, seglog.Diverged{From: w.From, Leader: w.leader, Kept: true, Unlikely: true})
-		return truncate
+		setAside = w.to.setAsideUnlikely
 	}
-	if err := w.to.setAside(w.view, seglog.Diverged{From: w.From, Leader: w.leader}); err != nil {
+	if err := setAside(w.view, seglog.Diverged{From: w.From, Leader: w.leader, Kept: true, Unlikely: w.Unlikely}); err != nil {
 		log.Debug("cannot set aside records that the leader lacks", "error", err)
 		return retry
 	}

@@ -50,11 +50,12 @@ func (g *rig) divergeAt(offset, highWatermark int64) {
 
 func (g *rig) wantEnd(end int64, reports ...damage.State) {
 	g.t.Helper()
+	got := g.replicaOf("t").View().End
 	var states []damage.State
 	for _, r := range g.topics.Damage() {
 		states = append(states, r.State)
 	}
-	if got := g.replicaOf("t").View().End; got != end || fmt.Sprint(states) != fmt.Sprint(reports) {
+	if got != end || fmt.Sprint(states) != fmt.Sprint(reports) {
 		g.t.Fatalf("the log ends at %d, want %d; reports %+v, want %v", got, end, g.topics.Damage(), reports)
 	}
 }
@@ -115,6 +116,7 @@ func TestRecordsAboveTheHighWatermark(t *testing.T) {
 		unproven catalog.Unproven
 		reports  []damage.State
 	}{{catalog.Unproven{}, nil}, {catalog.Unproven{Epoch: 2, Offset: 5}, []damage.State{damage.Lost}}, {catalog.Unproven{Epoch: 2, Offset: 6}, nil},
+		{catalog.Unproven{Epoch: 2, Offset: 6, LastEpoch: -1}, []damage.State{damage.Lost}},
 		{catalog.Unproven{Epoch: 2, Offset: 5, Compared: true}, []damage.State{damage.Repaired}}} {
 		g, _ := aheadOfLeader(t)
 		g = openBox(t, g.fs.CrashStrict(), 84)
@@ -135,6 +137,9 @@ func TestAFullDiskKeepsTheRecordsUntilTheLossIsAccepted(t *testing.T) {
 	g.fs.SetCapacity(u.Device, u.Total-u.Free+1<<20)
 	g.divergeAt(5, 6)
 	g.wantEnd(8, damage.Waiting)
+	g.feed(g.ledElsewhere("t", 3, []int32{2}, nil))
+	g.wantEnd(8) // the next leader may have the records
+	g.divergeAt(5, 6)
 	g.topics.AcceptDiverged("t")
 	g.divergeAt(5, 6)
 	g.wantEnd(5, damage.Lost)

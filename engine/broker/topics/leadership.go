@@ -6,6 +6,7 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
+	"cairn/engine/broker/replica"
 )
 
 // applyLeadership makes the replica a leader or a follower, according to the current cluster
@@ -19,7 +20,8 @@ func (o *owner) applyLeadership(p *part) {
 		return
 	}
 	o.settleOutdated(p, cp)
-	p.replica.Distrust(cp.Unproven.Epoch, cp.Unproven.Offset, cp.Unproven.Compared)
+	u := cp.Unproven
+	p.replica.Distrust(replica.Distrust{Epoch: u.Epoch, Offset: u.Offset, LastEpoch: u.LastEpoch, Unlikely: u.Compared})
 	lead := o.registered() && o.applied.LeaderOf(cp) == o.cfg.BrokerID
 	if p.epoch == cp.LeaderEpoch && p.leading == lead {
 		if !lead {
@@ -33,9 +35,7 @@ func (o *owner) applyLeadership(p *part) {
 		return
 	}
 	was := p.leading
-	if lead {
-		o.reports.tails.forget(p.tp)
-	}
+	o.reports.tails.forget(p.tp)
 	p.epoch, p.leading, p.led, p.broken = cp.LeaderEpoch, lead, false, false
 	if !lead {
 		p.replica.Resign(cp.LeaderEpoch)

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,22 +74,30 @@ func (t *tails) setAside(v seglog.View, d seglog.Diverged) error {
 	return err
 }
 
-// setAsideUnlikely copies the end of a log if it can, and deletes the previous such copy.
-func (t *tails) setAsideUnlikely(v seglog.View, d seglog.Diverged) {
+// setAsideUnlikely copies the end of a log if there is space, and then deletes the previous such copy.
+func (t *tails) setAsideUnlikely(v seglog.View, d seglog.Diverged) error {
 	d, err := v.Dir().Integrity.SetAsideTail(v, d)
-	logFor(t.observer.Log, d.TopicPartition).Warn("truncating records that two other replicas lack",
-		"from", d.From, "end_offset", d.To, "directory", d.Path, "error", err)
-	d.Kept = err == nil
-	var previous tail
-	t.mu.Lock()
-	if i := slices.IndexFunc(t.stored, func(x tail) bool { return x.Unlikely && x.TopicPartition == d.TopicPartition }); i >= 0 {
-		previous, t.stored = t.stored[i], slices.Concat(t.stored[:i], t.stored[i+1:])
+	if err != nil && !errors.Is(err, seglog.ErrFull) {
+		return err
 	}
+	d.Kept = err == nil
+	logFor(t.observer.Log, d.TopicPartition).Warn("truncating records that two other replicas lack",
+		"from", d.From, "end_offset", d.To, "directory", d.Path, "kept", d.Kept)
+	var previous []tail
+	t.mu.Lock()
+	t.stored = slices.DeleteFunc(t.stored, func(x tail) bool {
+		replaced := x.Unlikely && x.TopicPartition == d.TopicPartition && (d.Kept || !x.Kept)
+		if replaced {
+			previous = append(previous, x)
+		}
+		return replaced
+	})
 	t.stored = append(t.stored, tail{d, v.Dir(), t.clock.Now().Mono + rollbackReported})
 	t.mu.Unlock()
-	if previous.Kept {
-		previous.dir.Integrity.RemoveTail(previous.Path)
+	for _, x := range previous {
+		x.dir.Integrity.RemoveTail(x.Path)
 	}
+	return nil
 }
 
 // forget withdraws the report of a partition that waits for disk space.
