@@ -61,7 +61,7 @@ func (s *sessions) runKeeper() {
 		}
 	}
 	s.e.mu.RUnlock()
-	entries, wake := s.keep.Step(clock.Now{Mono: s.now.Mono, Wall: time.UnixMilli(s.writes.stampNow())}, s.e.tree)
+	entries, wake := s.keep.Step(s.now, stampedTree{s.e.tree, s.writes.stampNow()})
 	for _, e := range entries {
 		if e.Kind == znode.KindExpireSession {
 			s.e.metrics.expired.Inc()

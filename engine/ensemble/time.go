@@ -3,6 +3,7 @@ package ensemble
 import (
 	"time"
 
+	"cairn/engine/ensemble/znode"
 	"cairn/platform/clock"
 )
 
@@ -28,3 +29,12 @@ func (l *leaderTime) now(now clock.Now, treeMs int64) int64 {
 	}
 	return is
 }
+
+// stampedTree is a tree whose time is the leader's next timestamp, which advances without writes too.
+type stampedTree struct {
+	*znode.Tree
+	ms int64
+}
+
+// TimeMs implements keeper.Tree.
+func (t stampedTree) TimeMs() int64 { return t.ms }
