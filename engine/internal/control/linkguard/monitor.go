@@ -265,7 +265,9 @@ func (m *monitor) sendReports(now time.Duration, own *report) (list []outgoing, 
 		list = append(list, outgoing{to.id, *own})
 		for _, p := range m.peers {
 			direct := to.fresh(now, m.factor) && slices.Contains(to.report.Hears, p.id)
-			if p != to && p.heard(now, m.factor) && !direct {
+			// A report that has waited for the end of this node's pause is older than it seems.
+			current := p.heard(now, m.factor) && p.heardAt-m.steadySince >= pauseMin
+			if p != to && current && !direct {
 				relayed := p.report
 				relayed.Age = now - p.writtenAt
 				list = append(list, outgoing{to.id, relayed})
