@@ -33,6 +33,12 @@ type divergence struct {
 	contested *replica.Position
 }
 
+// resolutions runs the attempts at these steps outside the Topics goroutine.
+type resolutions struct {
+	start   func(work func()) // starts a goroutine; tests replace it
+	running int
+}
+
 // Diverged implements replica.Deps.Diverged.
 func (t *Topics) Diverged(r *replica.Replica, d replica.Divergence) {
 	t.post(func(o *owner) { o.onDiverged(r, d) })
@@ -59,16 +65,17 @@ func (o *owner) onDiverged(r *replica.Replica, d replica.Divergence) {
 		work.lostElection = true
 	}
 	p.diverged.busy = true
-	o.resolving++
-	var result outcome
-	o.deps.Runtime.Spawn("divergence of "+p.describe(), func() { result = work.run() }, func() {
+	o.resolutions.running++
+	// Work passed to Runtime.Spawn must not wait for other nodes. Shutdown waits for this goroutine.
+	o.resolutions.start(func() {
+		result := work.run()
 		o.inbox.Post(message{kind: msgHolds, settled: func() { o.onResolved(p, r, d, result) }})
 	})
 }
 
 func (o *owner) onResolved(p *part, r *replica.Replica, d replica.Divergence, result outcome) {
 	p.diverged.busy = false
-	o.resolving--
+	o.resolutions.running--
 	if o.parts[p.tp] != p || p.epoch != d.Epoch {
 		o.reports.tails.forget(p.tp)
 	}

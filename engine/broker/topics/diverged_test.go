@@ -35,6 +35,7 @@ func aheadOfLeader(t *testing.T) (*rig, *[]int32) {
 // divergeAt gives the follower two responses, in which the leader's epoch 0 ends at an offset.
 func (g *rig) divergeAt(offset, highWatermark int64) {
 	g.t.Helper()
+	g.topics.holding.owner.resolutions.start = func(work func()) { work() }
 	for range 2 {
 		r, done := g.replicaOf("t"), false
 		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, Done: func(*replica.CopyRequest) { done = true }}

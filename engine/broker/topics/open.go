@@ -413,7 +413,7 @@ func (o *owner) stop(stopped func(error)) {
 }
 
 func (o *owner) finishStop() {
-	if o.opening == 0 && o.closing == 0 && o.resolving == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && !o.holding.counting &&
+	if o.opening == 0 && o.closing == 0 && o.resolutions.running == 0 && o.repairs.running == nil && !o.sweeping && len(o.timestampScans) == 0 && !o.holding.counting &&
 		o.stopping != nil && o.compactStop() {
 		stopped := o.stopping
 		o.stopping = func(error) {}

@@ -161,7 +161,7 @@ type owner struct {
 	reports        *reports
 	journalLosses  []*journalLoss
 	peerOffsets    peerOffsets
-	resolving      int // divergences that another goroutine is resolving
+	resolutions    resolutions
 
 	retainAt       time.Duration
 	checkpoints    checkpointTimers
@@ -179,7 +179,7 @@ func newOwner(cfg Config, deps Deps, t *table) *owner {
 	}
 	o.repairs, o.reports = repairs{owner: o, stop: make(chan struct{})}, newReports(deps.Observer)
 	o.reports.dirs, o.journalLosses = deps.Dirs, findJournalLosses(deps.Dirs, o.reports)
-	o.peerOffsets = peerOffsets{}
+	o.peerOffsets, o.resolutions.start = peerOffsets{}, func(work func()) { go work() }
 	o.reports.tails.load(deps.Observer, deps.Runtime.Clock(), deps.Dirs)
 	o.reports.rollbacks.init(deps.Observer, deps.Runtime.Clock())
 	o.holding.owner, t.holds.node = o, cfg.BrokerID
