@@ -31,6 +31,7 @@ export type ClusterJoining = { address: string; listen?: string; port?: number; 
 export type ClusterLeader = { node: number }
 export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string; witness?: boolean }
 export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
+export type ClusterTime = { clocks: Array<NodeClock>; source: "majority" | "ntp" | "admin" | "running-time" | "unknown"; time_ms: string; unconfirmed_ms: string }
 export type Connector = { direction: string; files: Array<number>; findings: Array<ConnectorFinding>; name: string; placement: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; target: "RUNNING" | "PAUSED" | "STOPPED"; tasks: Array<ConnectorTask>; type: string }
 export type ConnectorCheck = { error?: string; name: string; note?: string; ok: boolean }
 export type ConnectorConfig = { config: { [key: string]: string }; name: string; type: string }
@@ -91,6 +92,7 @@ export type Model = { bytes: string; features: number; name: string; operators: 
 export type NewMQTTACLs = { acls: Array<MQTTACL> }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
 export type NewSchema = { id?: number; normalize?: boolean; references?: Array<SchemaReference>; schema: string; type?: string; version?: number }
+export type NodeClock = { ahead_ms: string; node: number; synchronised: boolean }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
 export type NodeDrain = { left: boolean; node: number; waiting?: string }
 export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
@@ -176,6 +178,7 @@ export type SitePlan = { applied: boolean; changes: Array<SiteChange>; faults?: 
 export type SiteTable = { kind: string; list?: boolean; name?: string; values: { [key: string]: string } }
 export type StreamError = { error: Problem }
 export type TailEvent = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
+export type TimeConfirmation = { time_ms: string | number }
 export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
 export type TopicCreated = { id: string; name: string; partition_count?: number; replication_factor?: number }
 export type TopicCreation = { name: string; partition_count?: number; replication_factor?: number; settings?: { [key: string]: string } }
@@ -248,6 +251,8 @@ export interface Routes {
   "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
+  "GET /cluster/time": { args: {  }; result: ClusterTime }
+  "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }
   "POST /connector-tests": { args: { body: ConnectorDraft }; result: ConnectorTest }
   "GET /connector-types": { args: {  }; result: ConnectorTypes }
   "GET /connectors": { args: { query?: { limit?: number | string; after?: string } }; result: PageConnector }
@@ -370,6 +375,7 @@ export interface Routes {
   "POST /transforms/{name}/acknowledge": { args: { path: { name: string } }; result: undefined }
   "POST /transforms/{name}/pause": { args: { path: { name: string } }; result: undefined }
   "POST /transforms/{name}/resume": { args: { path: { name: string } }; result: undefined }
+  "POST /trims/acknowledge": { args: {  }; result: undefined }
   "GET /users": { args: { query?: { limit?: number | string; after?: string } }; result: PageUser }
   "POST /users": { args: { body: UserCreation }; result: User }
   "DELETE /users/{name}": { args: { path: { name: string } }; result: undefined }
