@@ -320,7 +320,8 @@
 //  4. The follower validates and appends the batches (replica/copy.go:copyBatches), or truncates
 //     its log (replica/copy.go:truncate). If the leader has purged tombstones or markers that the
 //     follower never received, the follower rejects the batches (replica/purge.go), and the replica
-//     is copied again from the start (topics/outdated.go).
+//     is copied again from the start (topics/outdated.go). Before it truncates records that may be
+//     committed, it causes an election or sets them aside (topics/diverged.go).
 //  5. After the flush, the follower publishes its durable offset (replica/copy.go:reportDurable),
 //     and the fetcher sends that offset to the leader. Out-of-sync replicas are flushed separately
 //     from the others (syncer.Behind).
