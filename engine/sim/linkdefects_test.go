@@ -6,7 +6,7 @@ import "time"
 type defect uint8
 
 const (
-	noDefect defect = iota
+	_ defect = iota
 	// noLargePackets drops packets above packetBytesMax, as a wrong MTU does. TCP delivers nothing
 	// that follows such a packet on the same connection.
 	noLargePackets

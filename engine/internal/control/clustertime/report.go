@@ -38,9 +38,9 @@ func (k *Keeper) WriteMetrics(w io.Writer) {
 	if v.Basis.Known {
 		known = 1
 	}
-	fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_known", known)
-	fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_unconfirmed_seconds", v.Unconfirmed/1000)
-	fmt.Fprintf(w, "%s %d\n", "cairn_clock_ahead_seconds", v.Basis.SystemAhead/time.Second)
+	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_known", known)
+	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_unconfirmed_seconds", v.Unconfirmed/1000)
+	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_clock_ahead_seconds", v.Basis.SystemAhead/time.Second)
 }
 
 func (k *Keeper) logChanges(old, v *view, now clock.Now) {
