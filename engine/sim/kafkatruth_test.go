@@ -277,6 +277,7 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 			k.w.failf("%v: boxes %d and %d lead in epoch %d", p, other, b.id, v.LeaderEpoch)
 		}
 		t.leaders[v.LeaderEpoch] = b.id
+		k.w.faults.logs.elected(b, p)
 		if v.LeaderEpoch == slices.Max(slices.Collect(maps.Keys(t.leaders))) && v.Start < t.deleted {
 			k.w.failf("%v: box %d leads in epoch %d from %d on, and everything before %d was deleted", p, b.id, v.LeaderEpoch, v.Start, t.deleted)
 		}

@@ -23,6 +23,9 @@ type logFlips struct {
 	hit map[string]bool // batches by partition and offset, other files by node and name
 	// epochs holds the keys of the batches whose leader epoch was hit.
 	epochs map[string]bool
+	// uncompared holds the partitions whose leader was elected without a comparison of logs. Their
+	// followers must report records that they truncate, even if those were never acknowledged.
+	uncompared map[string]bool
 }
 
 // flipsLogs says whether a run has this fault: half of the seeds do.
@@ -32,7 +35,7 @@ func (c *config) flipsLogs() bool {
 
 func (l *logFlips) start(f *faults) {
 	if f.w.cfg.flipsLogs() {
-		l.f, l.hit, l.epochs = f, map[string]bool{}, map[string]bool{}
+		l.f, l.hit, l.epochs, l.uncompared = f, map[string]bool{}, map[string]bool{}, map[string]bool{}
 		l.schedule()
 	}
 }
@@ -158,6 +161,21 @@ func (l *logFlips) excuses(err error) bool {
 	return l.f != nil && (errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, seglog.ErrOutOfRange))
 }
 
+// elected notes whether the new leader of a partition was compared with another replica.
+func (l *logFlips) elected(b *box, p partitionName) {
+	if t := b.proc.Catalog().Topic(p.topic); l.f != nil && t != nil {
+		if u := t.Partition(p.partition).Unproven; u.Epoch != 0 && !u.Compared {
+			l.uncompared[p.String()] = true
+		}
+	}
+}
+
+// unexplained reports whether a scrub's report about a partition is a failure.
+func (l *logFlips) unexplained(r damage.Report) bool {
+	setAside := r.Kind == damage.Diverged && r.State == damage.Lost && l.uncompared[r.Partition]
+	return r.Partition != "" && !r.Repaired() && !setAside
+}
+
 // judge has all nodes scrub, and checks that nothing stays corrupt and nothing is reported lost. The
 // records of all replicas are compared afterwards.
 func (l *logFlips) judge() {
@@ -184,7 +202,7 @@ func (l *logFlips) judge() {
 			}
 			w.runUntil(2*time.Second, func() bool { return false })
 		}
-		if status.Skipped > 0 || slices.ContainsFunc(status.Damage, func(r damage.Report) bool { return r.Partition != "" && !r.Repaired() }) {
+		if status.Skipped > 0 || slices.ContainsFunc(status.Damage, l.unexplained) {
 			w.failf("node %d has corruption after a scrub: %+v", id, status)
 		}
 	}
