@@ -41,8 +41,7 @@ func (s *servers) voters(want ...uint64) {
 		agree := true
 		for _, id := range want {
 			st := s.nodes[id].ensemble.Status()
-			slices.Sort(st.Voters)
-			agree = agree && slices.Equal(st.Voters, want)
+			agree = agree && slices.Equal(slices.Sorted(slices.Values(st.Voters)), want)
 		}
 		if agree {
 			return
