@@ -24,6 +24,8 @@ type member struct {
 	recordZxid    int64
 	// broker is the node's registration, or nil. Its Epoch is the zxid that created it.
 	broker *catalog.Broker
+	// pending is a correction of the record that was not yet written when the registration ended.
+	pending *feature.Record
 }
 
 // state is the input of the tracker's decisions. Its methods are pure.
@@ -62,6 +64,25 @@ func readMembers(t *znode.Tree) map[int32]member {
 	return members
 }
 
+// setMembers replaces the members. It keeps the pending corrections of those that are offline.
+func (s *state) setMembers(members map[int32]member) {
+	for id, old := range s.members {
+		m, exists := members[id]
+		if exists && id != s.self && m.broker == nil && m.recordZxid == old.recordZxid {
+			m.pending = old.pending
+			if old.broker != nil && s.corrected(id, old) != old.record {
+				m.pending = new(s.corrected(id, old))
+			}
+			members[id] = m
+		}
+		if old.broker != nil || m.recordZxid != old.recordZxid { // the polls may be of an earlier run
+			delete(s.builds[0], id)
+			delete(s.builds[1], id)
+		}
+	}
+	s.members = members
+}
+
 func (s *state) ids() []int32 { return slices.Sorted(maps.Keys(s.members)) }
 
 // nodes returns the snapshot for feature checks.
@@ -80,6 +101,9 @@ func (s *state) nodes() (nodes feature.Nodes) {
 			n.Online, n.Running = true, m.record.Features
 		}
 		n.Record = m.record
+		if m.pending != nil {
+			n.Record = *m.pending
+		}
 		nodes = append(nodes, n)
 	}
 	return nodes
@@ -132,6 +156,9 @@ func (s *state) ownRecord(stored feature.Record) feature.Record {
 // Releases up to 3a362fa do not replace the record after a downgrade. A correction never adds a
 // feature to an existing record, and a node of this release undoes a wrong one.
 func (s *state) corrected(id int32, m member) feature.Record {
+	if m.pending != nil {
+		return *m.pending
+	}
 	if m.broker == nil {
 		// One poll is not enough: a node reports its build before it can write its record.
 		build := s.builds[0][id]

@@ -194,3 +194,17 @@ func TestRegistrationOfThePreviousRunCorrectsNothing(t *testing.T) {
 		t.Errorf("%+v", writes)
 	}
 }
+
+// The tracker pauses after each write, and a downgraded node may stop again within that pause.
+func TestACorrectionOutlastsTheRegistration(t *testing.T) {
+	c := newCluster(t, -1)
+	s, m := c.state(0), c.members[2]
+	for _, b := range []*catalog.Broker{{ID: 2, Epoch: c.zxid + 1, Features: releases[1].levels}, nil, nil} {
+		m.broker = b
+		s.setMembers(map[int32]member{0: c.members[0], 1: c.members[1], 2: m})
+	}
+	writes := s.writes()
+	if len(writes) != 1 || writes[0].record.Features.Has(feature.MQTT) || s.nodes().Supports(feature.MQTT, feature.KnownNodes) {
+		t.Errorf("writes %+v, nodes %+v", writes, s.nodes())
+	}
+}

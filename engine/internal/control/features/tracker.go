@@ -119,15 +119,7 @@ func (t *Tracker) awaitTrial() {
 
 func (t *Tracker) follow(b ensemble.Batch) {
 	members := readMembers(b.Tree)
-	t.update(func(s *state) {
-		for id, m := range s.members {
-			if m.broker != nil || m.recordZxid != members[id].recordZxid { // the polls may be of an earlier run
-				delete(s.builds[0], id)
-				delete(s.builds[1], id)
-			}
-		}
-		s.members = members
-	})
+	t.update(func(s *state) { s.setMembers(members) })
 }
 
 // update changes the state, publishes it, and starts the work that it calls for.
