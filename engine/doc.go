@@ -75,33 +75,48 @@
 //	  clustertime/agreement decides that time from the nodes' clocks; pure
 //	control/builddate       checks wall-clock times against the binary's date
 //
-// The services. A new feature belongs here:
+// The kit for services, in internal/servicekit. It imports no feature:
+//
+//	servicekit/service      the contract: what a service gets, and what it returns
+//	servicekit/offer        how a service uses another one without importing it; pure
+//	servicekit/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
+//	servicekit/host         clients inside the node that act as a principal
+//	servicekit/settings     describes and validates a resource's settings, and masks secrets; pure
+//	servicekit/outbound     TLS, proxies and the HTTP client for remote systems
+//	servicekit/kafkaclient  single requests to an untrusted cluster over a slow, metered link
+//	servicekit/remotekafka  the settings and the login for another Kafka cluster
+//	servicekit/backoff      the delays between retries
+//	servicekit/localtopic   creates and describes the topics that services write to
+//	servicekit/records      reads, searches, exports and produces records in bounded memory
+//	servicekit/holder       maintains connectors' retention holds; reports backlogs and losses
+//	servicekit/lookup       how services find schemas
+//	servicekit/resource     the contract of a site file's kind of resource, and the planner; pure
+//	servicekit/settingskind a kind for any store of settings with secrets
+//	servicekit/logline      the headers of a log entry, and the filter on them; pure
+//	servicekit/logtap       the latest lines of the node's own log, for the connector node-log
+//	servicekit/shutdowns    the nodes that have shut down gracefully, in memory
+//
+// The services. A new feature is one folder here, with its routes, site-file kinds and findings:
 //
 //	internal/services       the list of services; opens them and connects them to the node
-//	  services/service      the contract: what a service gets, and what it returns
-//	  services/host         clients inside the node that act as a principal
-//	  services/records      reads, searches, exports and produces records in bounded memory
-//	  services/logline      the headers of a log entry, and the filter on them; pure
-//	  services/logtap       the latest lines of the node's own log, for the connector node-log
-//	  services/holder       maintains connectors' retention holds; reports backlogs and losses
+//	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
+//	  services/nodeapi      the routes for the cluster, its nodes and its users
+//	    nodeapi/history     the main metrics of the last 24 hours, in memory
+//	  services/adminapi     the routes for the security policy, the CA, the scrub and backups
+//	  services/kafkaapi     the routes for topics, records, groups, ACLs and quotas
+//	    kafkaapi/lag        the lag of consumer groups over the last 24 hours, in memory
+//	  services/znodeapi     the routes for znodes
 //	  services/audit        audit trails: Merkle trees, checkpoints and their znodes; pure
-//	  services/auditor      hashes audited topics, and stores and publishes their checkpoints
-//	  services/history      the main metrics of the last 24 hours, in memory
+//	    audit/auditor       hashes audited topics, and stores and publishes their checkpoints
+//	    audit/auditapi      the service: its routes, its findings and its backup
 //	  services/site         the cluster's site name
 //	  services/floatingip   keeps one IP address on a working node
-//	  services/shutdowns    the nodes that have shut down gracefully, in memory
 //	  services/notify       sends findings to webhooks, without a quorum or a disk
 //	    notify/alert        when a finding opens and resolves, and which node sends it; pure
 //	    notify/target       a target's settings, znode, messages and requests
 //	  services/sitefile     exports, compares and applies the site file; reports drift
-//	    sitefile/resource   the contract of a kind of resource, and the planner; pure
 //	    sitefile/kinds      the kinds topic, acl, quota and user
-//	    sitefile/connectkinds  the kinds for connectors, transforms and models
-//	    sitefile/settingskind  a kind for any other store of settings with secrets
-//	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
-//	  services/lag          the lag of consumer groups over the last 24 hours, in memory
 //	  services/schemas      the schema registry: wiring, findings and metrics
-//	    schemas/lookup      how other services find schemas
 //	    schemas/subjects    the registry's state, records and rules; pure
 //	    schemas/compat      compatibility of Avro, Protobuf and JSON Schema; pure
 //	    schemas/canonical   the normal forms of schemas, and the printer of .proto files; pure
@@ -125,10 +140,15 @@
 //	    mqtt/rights         what a client may publish and receive
 //	    mqtt/acls           stores MQTT ACLs: routes, the site file and backups
 //	    mqtt/gateway        the listeners: WebSocket, logins and their findings
-//	    mqtt/recording      creates the default source, and removes deleted sources' feeds
 //	    mqtt/mqttapi        the routes for status, clients and messages
-//	  services/connectors   the service that runs connectors and transforms
+//	  services/mqttconnect  the connector types mqtt-source and mqtt-sink
+//	    mqttconnect/mqttclient one connection in MQTT 3.1.1 or 5, in bounded memory
+//	    mqttconnect/recording the service: offers the types, creates the default source, removes old feeds
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
+//	    connect/connectors  the service that runs connectors and transforms
+//	    connect/connectapi  the routes for connectors
+//	    connect/connectrest Kafka Connect's REST API at /connect
+//	    connect/connectkinds the site file's kinds for connectors, transforms and models
 //	    connect/task        the contract of a connector type, and the parts that types share
 //	    connect/ledger      a task's incidents, their expiry, and the rules for common findings
 //	    connect/governor    admits tasks and child processes by the memory that is free
@@ -137,36 +157,25 @@
 //	    connect/reader      reads topics for uplinks, sinks and transforms, and repairs positions
 //	    connect/sink        makes batches for a type that delivers at least once, and keeps positions
 //	    connect/dispatch    sends a sink's batches: retries, splits and dead letters
-//	    connect/peer        dials a remote server or its proxy; the rule for failed requests
+//	    connect/peer        the state of a remote server; the rule for failed requests
 //	    connect/backups     the type backup: its schedule and its findings
 //	    connect/httpsink    the type http-sink
-//	    connect/mqtt        the types mqtt-source and mqtt-sink
-//	      mqtt/mqttclient   one connection in MQTT 3.1.1 or 5, in bounded memory
 //	    connect/uplink      the types uplink and downlink
 //	    connect/translate   replaces the schema IDs in the records of a link
 //	    connect/delivery    writes to Kafka exactly once, as an idempotent producer that is stored
-//	    connect/kafkaclient single requests to an untrusted cluster over a slow, metered link
 //	    connect/syslog      the type syslog: UDP, TCP, TLS and RELP
 //	    connect/journal     the type journal, which runs journalctl
 //	    connect/files       the type file: follows log files through their rotation
 //	    connect/nodelog     the type node-log
 //	    connect/collect     what these four types share
 //	    connect/connecttest runs connectors on real nodes; for tests only
-//	  services/transform    transforms: exactly-once sessions, rights, previews
-//	    transform/child     runs the steps in a child process with limits
-//	    transform/models    stores models in a compacted topic
-//	    transform/steps     the steps file, and the pipeline that runs it on a partition; pure
-//	    transform/onnx      evaluates small ONNX models; pure
-//	    transform/inference posts requests of the Open Inference Protocol
-//	  services/api          /api/v1: the route table, sessions, validation, errors, OpenAPI
-//	    api/kafkaapi        its routes for topics, records, groups, ACLs and quotas
-//	    api/auditapi        the audit service: its routes, its findings and its backup
-//	    api/connectapi      its routes for connectors
-//	    api/transformapi    its routes for transforms and models
-//	    api/connectrest     Kafka Connect's REST API at /connect
-//	    api/znodeapi        its routes for znodes
-//	    api/nodeapi         its routes for the cluster, its nodes and its users
-//	    api/adminapi        its routes for the security policy, the CA, the scrub and backups
+//	    connect/transform   transforms: exactly-once sessions, rights, previews
+//	      transform/child   runs the steps in a child process with limits
+//	      transform/models  stores models in a compacted topic
+//	      transform/steps   the steps file, and the pipeline that runs it on a partition; pure
+//	      transform/onnx    evaluates small ONNX models; pure
+//	      transform/inference posts requests of the Open Inference Protocol
+//	      transform/transformapi the routes for transforms and models
 //
 // The ensemble:
 //
@@ -222,7 +231,8 @@
 //
 //	storage/archive         the file format of full backups
 //	storage/series          scheduled backups: their format, and how to verify, prune and read them
-//	storage/objects         stores their objects in a directory or an S3 bucket
+//	storage/objects         stores the objects of scheduled backups in a directory
+//	storage/bucket          stores them in an S3 bucket
 //	storage/budget          one memory limit per node for producer, transaction and group state
 //	storage/hold            retention holds: what they cover, and how losses are counted; pure
 //	storage/keyindex        a partition's index of keys, and the conditions of appends

@@ -49,14 +49,14 @@ func main() {
 
 // rootCommand returns the root command with all its subcommands.
 func rootCommand() *cobra.Command {
-	topics := topic.Command()
-	topics.AddCommand(cli.Shortcut(records.ProduceCommand(), "cairn produce"), cli.Shortcut(records.ConsumeCommand(), "cairn consume"))
+	topics, schemas := topic.Command(), schema.Codec{}
+	topics.AddCommand(cli.Shortcut(records.ProduceCommand(schemas), "cairn produce"), cli.Shortcut(records.ConsumeCommand(schemas), "cairn consume"))
 	section := func(title string, commands ...*cobra.Command) cli.Section {
 		return cli.Section{Title: title, Commands: commands}
 	}
 	root := cli.NewRoot(
 		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand(), notify.Command()),
-		section("Write and read data", records.ProduceCommand(), records.ConsumeCommand(), records.GetCommand(), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
+		section("Write and read data", records.ProduceCommand(schemas), records.ConsumeCommand(schemas), records.GetCommand(schemas), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
 		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand(), fleet.Command()),

@@ -72,7 +72,7 @@ func findingsPage(t *testing.T) string {
 				t.Errorf("%s: the code %s must be unique, match %s, and have a comment for users", at, name, findingCode)
 			}
 			meanings[name] = strings.Join(strings.Fields(doc.Text()), " ")
-			ofConnector[name] = strings.Contains(at.Filename, "services/connect") || strings.Contains(at.Filename, "services/transform/")
+			ofConnector[name] = strings.Contains(at.Filename, "services/connect") || strings.Contains(at.Filename, "services/mqttconnect") && !strings.Contains(at.Filename, "/recording/")
 		}
 	})
 	p := &page{}

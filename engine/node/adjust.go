@@ -7,8 +7,7 @@ import (
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
-	"cairn/engine/internal/services"
-	"cairn/engine/internal/services/connectors"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/storage/damage"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/platform/vfs"
@@ -20,9 +19,10 @@ type Adjust struct {
 	Ensemble  func(*ensemble.Config)
 	ZooKeeper func(*zkserver.Config)
 	Broker    broker.Adjust
-	Connect   *connectors.Hook
+	// Connect is the hook of the connectors' service. It is added to service.Env.Offers.
+	Connect any
 	// Services are opened after the built-in services.
-	Services []services.Entry
+	Services []service.Entry
 	// Without names built-in services that are not opened.
 	Without []string
 }

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"errors"
 	"time"
 
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/services"
 	"cairn/engine/internal/storage/objects"
 	"cairn/engine/internal/storage/series"
 	"cairn/platform/vfs"
@@ -28,7 +31,11 @@ func BackupsInDirectory(dir string, timeout time.Duration) *BackupRepository {
 
 // BackupsInBucket returns the backups in a bucket. It sends no request.
 func BackupsInBucket(cfg BackupBucket) (*BackupRepository, error) {
-	bucket, err := objects.NewBucket(cfg)
+	open := offer.Find[objects.OpenBucket](services.Offers(services.List()))
+	if open == nil {
+		return nil, errors.New("this build has no connectors, and so no client for buckets")
+	}
+	bucket, err := open(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"cairn/engine/datadir"
 	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/internal/control/zkservice"
-	"cairn/engine/internal/services/connectors"
+	"cairn/engine/internal/services"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
 )
@@ -28,15 +28,23 @@ type Checked struct {
 }
 
 // CheckConnectors is the part of Check that validates Config.Connectors.
-func CheckConnectors(cfg Config) error { return connectors.Check(cfg.Connectors, cfg.Kafka != nil) }
+func CheckConnectors(cfg Config) error {
+	_, err := checkServices(&cfg)
+	return err
+}
+
+func checkServices(cfg *Config) (warnings []string, _ error) {
+	return services.Check(cfg.services(), cfg.Kafka != nil)
+}
 
 // Check validates a configuration and the files that it names, in the same way as Open. It writes
 // nothing, takes no lock and opens no port, so it works while the node runs. A data directory whose
 // identity cannot be read is treated as new.
 func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	n := newNode(cfg, Deps{FS: fs, Observer: observe.Discard()})
-	c := Checked{Listeners: map[string]string{}, Warnings: connectors.Warnings(cfg.Connectors, cfg.ConnectorFile)}
-	if err := errors.Join(n.checkDataDir(), n.checkIdentity(), CheckConnectors(cfg)); err != nil {
+	warnings, servicesErr := checkServices(&cfg)
+	c := Checked{Listeners: map[string]string{}, Warnings: warnings}
+	if err := errors.Join(n.checkDataDir(), n.checkIdentity(), servicesErr); err != nil {
 		return c, err
 	}
 	if err := n.checkZooCfg(); err != nil {

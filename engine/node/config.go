@@ -13,7 +13,7 @@ import (
 	"cairn/engine/console"
 	"cairn/engine/ensemble/zkserver/zoocfg"
 	"cairn/engine/formation"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/limits"
 	"cairn/engine/link"
 	"cairn/platform/clock"

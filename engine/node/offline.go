@@ -12,7 +12,7 @@ import (
 	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/local"
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/platform/identity"
 )
 

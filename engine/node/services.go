@@ -5,27 +5,33 @@ import (
 	"slices"
 
 	"cairn/engine/internal/control/listener"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services"
-	"cairn/engine/internal/services/service"
 	"cairn/platform/appliance/status"
 )
 
+// services returns the services' configuration, without what the data directory adds.
+func (c *Config) services() service.Config {
+	return service.Config{
+		Version: c.Version, Limits: c.Limits, Data: c.Data, SchemaRegistry: c.SchemaRegistry, MQTT: c.MQTT, FloatingIP: c.FloatingIP,
+		History: c.HTTP != "", HTTPData: c.HTTPData, Connectors: c.Connectors, ConnectorFile: c.ConnectorFile,
+	}
+}
+
 // openServices opens the services and their listeners.
 func (n *Node) openServices() error {
-	cfg := service.Config{
-		NodeID: n.id.Number, ClusterID: n.id.Cluster, Version: n.cfg.Version, Limits: n.cfg.Limits, Data: n.cfg.Data, SchemaRegistry: n.cfg.SchemaRegistry,
-		MQTT: n.cfg.MQTT, FloatingIP: n.cfg.FloatingIP,
-		History: n.cfg.HTTP != "", HTTPData: n.cfg.HTTPData, NewDirectory: n.id.HTTPData,
-		Connectors: n.cfg.Connectors, ConnectorFile: n.cfg.ConnectorFile,
-	}
+	cfg := n.cfg.services()
+	cfg.NodeID, cfg.ClusterID, cfg.NewDirectory = n.id.Number, n.id.Cluster, n.id.HTTPData
 	env := service.Env{
 		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
 		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
 		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints, Features: n.features,
 		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Time: n.time, Listeners: n.listeners,
+		Offers: offer.Set{n.cfg.adjust.Connect},
 	}
-	list := append(services.List(n.cfg.adjust.Connect), n.cfg.adjust.Services...)
-	list = slices.DeleteFunc(list, func(e services.Entry) bool { return slices.Contains(n.cfg.adjust.Without, e.Name) })
+	list := append(services.List(), n.cfg.adjust.Services...)
+	list = slices.DeleteFunc(list, func(e service.Entry) bool { return slices.Contains(n.cfg.adjust.Without, e.Name) })
 	all, err := services.Open(list, cfg, env, n.listeners)
 	if e, ok := errors.AsType[*listener.Error](err); ok {
 		return &ListenError{e.Flag, e.Address, e.Err}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/services/api/adminapi"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/services/adminapi"
+	"cairn/engine/internal/services/nodeapi"
 )
 
 var adminRows = []row{

@@ -13,7 +13,7 @@ import (
 	"net/http"
 	"testing"
 
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/platform/unixsocket"
 )
 

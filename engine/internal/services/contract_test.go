@@ -19,20 +19,19 @@ import (
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services"
-	"cairn/engine/internal/services/api/adminapi"
-	"cairn/engine/internal/services/api/nodeapi"
-	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/services/adminapi"
+	"cairn/engine/internal/services/nodeapi"
 	"cairn/engine/node"
 )
 
-func withServices(t *testing.T, list ...services.Entry) clusterOptions {
+func withServices(t *testing.T, list ...service.Entry) clusterOptions {
 	return clusterOptions{Configure: func(_ int, cfg *node.Config, _ *node.Deps) { *cfg = cfg.With(t, node.Adjust{Services: list}) }}
 }
 
 func greeterCluster(t *testing.T) *cluster {
-	return newCluster(t, withServices(t, services.Entry{Name: "greeter", Open: openGreeter}))
+	return newCluster(t, withServices(t, service.Entry{Name: "greeter", Open: openGreeter}))
 }
 
 // greet logs in to the greeter, over TLS unless secure is nil, and checks the response.
@@ -162,8 +161,8 @@ func TestServiceListenersObeyTheSecurityPolicy(t *testing.T) {
 func TestServicesCloseInReverseOrder(t *testing.T) {
 	t.Parallel()
 	var events []string
-	recorded := func(name, address string, failure error) services.Entry {
-		return services.Entry{Name: name, Open: func(_ service.Config, env *service.Env) (service.Service, error) {
+	recorded := func(name, address string, failure error) service.Entry {
+		return service.Entry{Name: name, Open: func(_ service.Config, env *service.Env) (service.Service, error) {
 			events = append(events, "+"+name)
 			return service.Service{
 				Listeners: []listener.Spec{{Name: name, Flag: name + "-listen", Address: address, Protocol: policy.HTTP}},
@@ -186,7 +185,7 @@ func TestServicesCloseInReverseOrder(t *testing.T) {
 	defer func() { _ = busy.Close() }()
 	c := &cluster{t, &machines{dir: t.TempDir()}} // each case needs the lock that the one before has held
 	for _, test := range []struct {
-		second      services.Entry
+		second      service.Entry
 		events, err string
 	}{
 		{recorded("b", "", errors.New("broken")), "+a +b -a", "start b: broken"},
@@ -196,7 +195,7 @@ func TestServicesCloseInReverseOrder(t *testing.T) {
 	} {
 		events = nil
 		cfg, deps := c.configure(1, nil)
-		list := []services.Entry{recorded("a", "127.0.0.1:0", nil), test.second, recorded("c", "", nil)}
+		list := []service.Entry{recorded("a", "127.0.0.1:0", nil), test.second, recorded("c", "", nil)}
 		n, err := node.Open(cfg.With(t, node.Adjust{Services: list}), deps)
 		if err == nil {
 			err = n.Close()

@@ -17,8 +17,8 @@ import (
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/service"
 )
 
 const greeterPath = "/cairn/greeter"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/service"
 )
 
 // identityWaitMax is how long a request waits for the identity of an ensemble that has just started.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/kafkaapi"
 	"cairn/engine/node"
 )
 

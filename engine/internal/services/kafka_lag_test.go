@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/kafkaapi"
 )
 
 func TestLagHistoryShowsOnlyWhatTheCallerMayDescribe(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/api/recordfmt"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/kafkaapi"
 	"cairn/engine/limits"
 	"cairn/engine/node"
 )

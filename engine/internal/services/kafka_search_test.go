@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/kafkaapi"
 )
 
 func jqParameter(expr string) string { return "jq=" + url.QueryEscape(expr) }

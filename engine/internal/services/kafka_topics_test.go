@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/kafkaapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/kafkaapi"
 )
 
 // uniqueName returns a name that no other test uses on a shared node.

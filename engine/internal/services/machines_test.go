@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"cairn/engine/console"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/services/nodeapi"
 	"cairn/engine/link"
 	"cairn/engine/node"
 	"cairn/platform/appliance/status"

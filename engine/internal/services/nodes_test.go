@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/nodeapi"
 	"cairn/engine/internal/storage/archive"
 	"cairn/engine/node"
 )

@@ -13,9 +13,8 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/doctor"
-	"cairn/engine/internal/services"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/notify/target"
-	"cairn/engine/internal/services/service"
 )
 
 var notifyRows = []row{
@@ -70,7 +69,7 @@ func TestNotificationOfAnyServicesFinding(t *testing.T) {
 	t.Parallel()
 	var closed atomic.Bool
 	chat := newChatServer(t)
-	h := newCluster(t, withServices(t, services.Entry{Name: "door", Open: func(service.Config, *service.Env) (service.Service, error) {
+	h := newCluster(t, withServices(t, service.Entry{Name: "door", Open: func(service.Config, *service.Env) (service.Service, error) {
 		return service.Service{Findings: func() []doctor.Finding {
 			if closed.Load() {
 				return nil

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/limits"
 	"cairn/engine/node"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 )
 
 // statuses are the expected statuses of a request on securedCluster, by caller. User is bob, who has

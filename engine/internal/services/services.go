@@ -15,11 +15,10 @@ import (
 	"cairn/engine/console"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/schemas"
-	"cairn/engine/internal/services/service"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/limits"
 )
 
@@ -33,7 +32,7 @@ type Services struct {
 
 // Open adds the Host and the API to env, opens the services, and then opens their listeners in the
 // given set. If it fails, it closes what it has opened. The error may wrap a *listener.Error.
-func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener.Set) (*Services, error) {
+func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *listener.Set) (*Services, error) {
 	s := &Services{host: newHost(&cfg, &env), listeners: listeners}
 	env.Host = s.host
 	env.API = api.New(api.Config{
@@ -43,7 +42,7 @@ func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener
 		AwaitElection: metastore.NewGate(env.Ensemble.Status).Admit,
 	})
 	env.Kinds = s.kinds
-	env.Schemas = schemas.NewRegistry(&cfg, &env)
+	env.Offers = append(env.Offers, Offers(list)...)
 	var specs []listener.Spec
 	for _, entry := range list {
 		opened, err := entry.Open(cfg, &env)
@@ -51,6 +50,7 @@ func Open(list []Entry, cfg service.Config, env service.Env, listeners *listener
 			return nil, errors.Join(fmt.Errorf("start %s: %w", entry.Name, err), s.Close())
 		}
 		s.open, specs = append(s.open, opened), append(specs, opened.Listeners...)
+		env.Offers = append(env.Offers, opened.Offers...)
 		env.Health.Add(opened.Metrics, opened.Findings)
 		if opened.Backup != nil {
 			env.Backups.Include(opened.Backup)

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/nodeapi"
 )
 
 // loggedIn returns a client that has the session cookie and secret of a user.

@@ -14,8 +14,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/znodeapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services/znodeapi"
 )
 
 type fields = map[string]any

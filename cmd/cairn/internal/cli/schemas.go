@@ -2,46 +2,35 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 	"strings"
-	"time"
 
-	"cairn/engine/api/schemafmt"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/api"
 )
 
-// SchemaArea is the routes of the schema registry. The error for a subject, version or schema that
-// does not exist matches schemafmt.ErrUnknownSchema.
-var SchemaArea = APIArea{Feature: "schemas", Timeout: time.Minute, ResponseBytesMax: 64 << 20, Explain: explainSchema}
-
-type missingSchema string
-
-func (e missingSchema) Error() string { return string(e) }
-func (missingSchema) Unwrap() error   { return schemafmt.ErrUnknownSchema }
-
-func explainSchema(code, message string) error {
-	switch code {
-	case "subject_not_found":
-		return missingSchema(strings.TrimSuffix(message, ".") + "; `cairn schema list` lists the subjects")
-	case "version_not_found", "schema_not_found":
-		return missingSchema(message)
-	}
-	return nil
+// Schemas converts records with the schemas of a cluster's registry. The commands for schemas
+// implement it, so that no other group imports the parsers.
+type Schemas interface {
+	NewDecoder(ctx context.Context, node *ConsoleClient) SchemaDecoder
+	// NewEncoder gets a version of a subject. The message may be empty.
+	NewEncoder(ctx context.Context, node *ConsoleClient, subject, version, message string) (SchemaEncoder, error)
+	// DropHeader removes the header that names the schema of a record's key, or else of its value.
+	DropHeader(r *kgo.Record, ofKey bool)
 }
 
-// SubjectPath returns the path of a subject.
-func SubjectPath(subject string) string { return "/schemas/subjects/" + PathSegment(subject) }
+// SchemaDecoder replaces a record's key and value with JSON, and describes each part that names a schema.
+// It fails if the registry is unavailable.
+type SchemaDecoder func(*kgo.Record) (key, value *api.RecordSchema, _ error)
 
-// VersionPath returns the path of a subject's version, which is a number or "latest".
-func VersionPath(subject, version string) string {
-	return SubjectPath(subject) + "/versions/" + PathSegment(version)
-}
-
-// SchemaPath returns the path of the schema that a record names.
-func SchemaPath(ref schemafmt.Ref) string {
-	if ref.GUID != "" {
-		return "/schemas/guids/" + PathSegment(ref.GUID)
-	}
-	return "/schemas/ids/" + ref.String()
+// SchemaEncoder has the methods of schemafmt.Encoder.
+type SchemaEncoder interface {
+	Encode(text []byte) ([]byte, error)
+	EncodeRow(text []byte) ([]byte, error)
+	Preview(data []byte) ([]byte, error)
+	Column(name string) (text, float bool)
 }
 
 // PathSegment escapes a name. It also escapes dots, so that . and .. reach the node's validation.

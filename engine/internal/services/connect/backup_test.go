@@ -21,6 +21,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/localtopic"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/stored"
@@ -160,7 +161,7 @@ func TestTheTopicsOfTransformsDoNotPreventARestore(t *testing.T) {
 	r, ctx := newRig(t, 1, nil), t.Context()
 	write := func(topic string) {
 		client := r.Kafka(1, kgo.ClientID("__admin_client"))
-		_, err := task.EnsureTopic(ctx, client, topic, 1, nil)
+		_, err := localtopic.Ensure(ctx, client, topic, 1, nil)
 		r.ok(err)
 		r.ok(client.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
 	}

@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
 
 // Validate checks a configuration as Create would, and returns its type if that is known. The error
-// joins a *task.SettingError for each wrong setting. If the setting name refers to a connector, a mask
+// joins a *settings.SettingError for each wrong setting. If the setting name refers to a connector, a mask
 // stands for that connector's secret.
 func (r *Runtime) Validate(config map[string]string) (*task.Type, error) {
 	name := config[task.NameSetting]
@@ -36,11 +37,11 @@ func (r *Runtime) Masked(config map[string]string) map[string]string {
 	return masked
 }
 
-func splitSecrets(settings []task.Setting, values map[string]string) (masked, secrets map[string]string) {
+func splitSecrets(known []settings.Setting, values map[string]string) (masked, secrets map[string]string) {
 	masked, secrets = map[string]string{}, map[string]string{}
 	for key, value := range values {
-		if s := task.Find(settings, key); value != "" && (s == nil || s.Secret) {
-			secrets[key], value = value, task.Mask
+		if s := settings.Find(known, key); value != "" && (s == nil || s.Secret) {
+			secrets[key], value = value, settings.Mask
 		}
 		masked[key] = value
 	}
@@ -63,21 +64,21 @@ func resolve(types []*task.Type, name string, config map[string]string, old *con
 	var errs []error
 	if name != "" {
 		if err := stored.CheckName(name); err != nil {
-			errs = append(errs, task.Invalid(task.NameSetting, "%v", err))
+			errs = append(errs, settings.Invalid(task.NameSetting, "%v", err))
 		} else if given := values[task.NameSetting]; given != "" && given != name {
-			errs = append(errs, task.Invalid(task.NameSetting, "%q differs from the connector's name, %s", given, name))
+			errs = append(errs, settings.Invalid(task.NameSetting, "%q differs from the connector's name, %s", given, name))
 		}
 		values[task.NameSetting] = name
 	}
 	if old != nil && old.Type != typ.Name {
-		errs = append(errs, task.Invalid(task.TypeSetting, "the type of a connector cannot change: delete %s first", name))
+		errs = append(errs, settings.Invalid(task.TypeSetting, "the type of a connector cannot change: delete %s first", name))
 	}
 	if err := unmask(typ, values, old); err != nil {
 		return typ, nil, errors.Join(append(errs, err)...)
 	}
 	parsed, err := typ.Parse(values, fromFile)
-	for _, e := range task.SettingErrors(err) {
-		e.Message = shorten(parsed.Redact(task.Redact(typ.AllSettings(), values, e.Message)))
+	for _, e := range settings.SettingErrors(err) {
+		e.Message = shorten(parsed.Redact(settings.Redact(typ.AllSettings(), values, e.Message)))
 		errs = append(errs, e)
 	}
 	return typ, values, errors.Join(errs...)
@@ -94,39 +95,39 @@ func typeIn(types []*task.Type, config map[string]string) (*task.Type, error) {
 	}
 	switch known := strings.Join(names, ", "); {
 	case name == "":
-		return nil, task.Invalid(task.TypeSetting, "the connector's type is required; the types are %s", known)
+		return nil, settings.Invalid(task.TypeSetting, "the connector's type is required; the types are %s", known)
 	case strings.Contains(name, ".") || strings.HasSuffix(name, "Connector"):
-		return nil, task.Invalid(task.TypeSetting, "%.200q is a Java class, which cairn cannot run; the types are %s", name, known)
+		return nil, settings.Invalid(task.TypeSetting, "%.200q is a Java class, which cairn cannot run; the types are %s", name, known)
 	default:
-		return nil, task.Invalid(task.TypeSetting, "there is no type %.200q; the types are %s", name, known)
+		return nil, settings.Invalid(task.TypeSetting, "there is no type %.200q; the types are %s", name, known)
 	}
 }
 
 func checkSize(values map[string]string) error {
 	if len(values) > limits.ConnectorSettingsMax {
-		return task.Invalid(task.TypeSetting, "the connector has %d settings, and the limit is %d", len(values), limits.ConnectorSettingsMax)
+		return settings.Invalid(task.TypeSetting, "the connector has %d settings, and the limit is %d", len(values), limits.ConnectorSettingsMax)
 	}
 	size := len(stored.Marshal(values))
 	if size <= limits.ConnectorConfigBytesMax {
 		return nil
 	}
 	largest := slices.MaxFunc(slices.Sorted(maps.Keys(values)), func(a, b string) int { return len(a) + len(values[a]) - len(b) - len(values[b]) })
-	return task.Invalid(shorten(largest), "the connector's settings have %d bytes, and the limit is %d", size, limits.ConnectorConfigBytesMax)
+	return settings.Invalid(shorten(largest), "the connector's settings have %d bytes, and the limit is %d", size, limits.ConnectorConfigBytesMax)
 }
 
 // unmask replaces each mask in values by the old connector's secret. It refuses to do so if the
 // secret would go to another destination, because a caller could then read it there.
 func unmask(typ *task.Type, values map[string]string, old *connector) error {
-	settings := typ.AllSettings()
+	known := typ.AllSettings()
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if s := task.Find(settings, key); s == nil || !s.Secret || strings.TrimSpace(values[key]) != task.Mask {
+		if s := settings.Find(known, key); s == nil || !s.Secret || strings.TrimSpace(values[key]) != settings.Mask {
 			continue
 		}
 		if old == nil || old.secrets[key] == "" {
-			errs = append(errs, task.Invalid(key, "%s stands for a stored secret, but there is none: send the secret itself", task.Mask))
-		} else if changed := changedDestination(settings, old.values(), values); changed != "" {
-			errs = append(errs, task.Invalid(key, "send this secret again, because %s has changed", changed))
+			errs = append(errs, settings.Invalid(key, "%s stands for a stored secret, but there is none: send the secret itself", settings.Mask))
+		} else if changed := changedDestination(known, old.values(), values); changed != "" {
+			errs = append(errs, settings.Invalid(key, "send this secret again, because %s has changed", changed))
 		} else {
 			values[key] = old.secrets[key]
 		}
@@ -134,10 +135,10 @@ func unmask(typ *task.Type, values map[string]string, old *connector) error {
 	return errors.Join(errs...)
 }
 
-func changedDestination(settings []task.Setting, before, after map[string]string) string {
+func changedDestination(known []settings.Setting, before, after map[string]string) string {
 	for _, key := range slices.Concat(slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before))) {
-		s := task.Find(settings, key)
-		if s == nil || !s.Destination || s.Secret && strings.TrimSpace(after[key]) == task.Mask {
+		s := settings.Find(known, key)
+		if s == nil || !s.Destination || s.Secret && strings.TrimSpace(after[key]) == settings.Mask {
 			continue
 		}
 		if cmp.Or(before[key], s.Default) != cmp.Or(after[key], s.Default) {

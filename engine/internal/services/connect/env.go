@@ -16,9 +16,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/logtap"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/logtap"
 )
 
 // errorBytesMax limits the text of an error in a status.
@@ -26,7 +28,7 @@ const errorBytesMax = 2000
 
 // call calls a function of a connector type with a new Env, and releases the Env afterwards. A panic
 // becomes an error. If the function has called Env.Fail, that error is the result.
-func (r *Runtime) call(ctx context.Context, name string, config task.Config, state task.State, meters *task.Meters, f func(context.Context, *task.Env) error) error {
+func (r *Runtime) call(ctx context.Context, name string, config settings.Config, state task.State, meters *task.Meters, f func(context.Context, *task.Env) error) error {
 	clusterID := r.deps.Kafka.Catalog().ClusterID
 	if clusterID == "" {
 		return errors.New("the cluster is starting, and has no ID yet")
@@ -37,7 +39,7 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 	defer clients.close()
 	// Closing the clients releases a task that waits for a broker although its context has ended.
 	defer context.AfterFunc(ctx, func() {
-		if task.Sleep(clients.ctx, stopTimeout) {
+		if backoff.Sleep(clients.ctx, stopTimeout) {
 			clients.close()
 		}
 	})()
@@ -68,7 +70,7 @@ func (r *Runtime) call(ctx context.Context, name string, config task.Config, sta
 }
 
 // describe returns an error's text, without secrets and of limited length.
-func describe(err error, config task.Config) string { return shorten(config.Redact(err.Error())) }
+func describe(err error, config settings.Config) string { return shorten(config.Redact(err.Error())) }
 
 func shorten(text string) string {
 	if len(text) > errorBytesMax {
@@ -200,14 +202,14 @@ func asClosed(err error) error {
 	return fmt.Errorf("%w: %w", net.ErrClosed, err)
 }
 
-func (r *Runtime) logger(name string, config task.Config) *slog.Logger {
+func (r *Runtime) logger(name string, config settings.Config) *slog.Logger {
 	return slog.New(redactingHandler{r.deps.Log.With("connector", name).Handler(), config})
 }
 
 // redactingHandler masks a connector's secrets in its log lines.
 type redactingHandler struct {
 	slog.Handler
-	config task.Config
+	config settings.Config
 }
 
 func (h redactingHandler) Handle(ctx context.Context, record slog.Record) error {

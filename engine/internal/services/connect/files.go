@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -36,7 +37,7 @@ func CheckFiles(types []*task.Type, files map[string]map[string]string) error {
 			continue
 		}
 		_, _, err := resolve(types, name, files[name], nil, true)
-		for _, e := range task.SettingErrors(err) {
+		for _, e := range settings.SettingErrors(err) {
 			errs = append(errs, fmt.Errorf("[connector.%s] %w", name, e))
 		}
 	}

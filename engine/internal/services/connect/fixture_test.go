@@ -15,6 +15,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
@@ -56,7 +57,7 @@ func startRig(t *testing.T, nodes int, files map[int]map[string]map[string]strin
 	t.Helper()
 	r := &rig{t: t, runs: make(chan *run, 1000), files: files, socket: socketPath(t)}
 	once := r.probe("once", task.Once)
-	once.Holds = func(task.Config) hold.Selector { return hold.Selector{Topics: []string{"held"}} }
+	once.Holds = func(settings.Config) hold.Selector { return hold.Selector{Topics: []string{"held"}} }
 	r.Cluster = connecttest.Start(t, connecttest.Options{
 		Nodes: nodes, Types: []*task.Type{once, r.probe("every", task.EveryNode), r.probe("machine", task.Machine)},
 		Configure: func(id int, cfg *node.Config, deps *node.Deps) {
@@ -71,7 +72,7 @@ func startRig(t *testing.T, nodes int, files map[int]map[string]map[string]strin
 func (r *rig) probe(name string, placement task.Placement) *task.Type {
 	return &task.Type{
 		Name: name, Direction: task.Sink, Placement: placement,
-		Settings: []task.Setting{{Name: "url", Destination: true}, {Name: "password", Secret: true}, {Name: "note"}, {Name: "path", FileOnly: true}},
+		Settings: []settings.Setting{{Name: "url", Destination: true}, {Name: "password", Secret: true}, {Name: "note"}, {Name: "path", FileOnly: true}},
 		Test: func(_ context.Context, env *task.Env) []task.Check {
 			return []task.Check{{Name: "log in", Err: fmt.Errorf("%q was refused", env.Config.String("password")), Note: fmt.Sprint("node ", env.NodeID)}}
 		},
@@ -85,7 +86,7 @@ func (r *rig) probe(name string, placement task.Placement) *task.Type {
 				return nil
 			}
 		},
-		Offsets: func(_ task.Config, s task.State) (list []task.Offset, _ error) {
+		Offsets: func(_ settings.Config, s task.State) (list []task.Offset, _ error) {
 			for _, key := range s.Keys() {
 				list = append(list, task.Offset{Partition: fmt.Appendf(nil, `{"key":%q}`, key), Offset: s.Get(key)})
 			}
@@ -96,7 +97,7 @@ func (r *rig) probe(name string, placement task.Placement) *task.Type {
 			for _, o := range offsets {
 				var partition struct{ Key string }
 				if json.Unmarshal(o.Partition, &partition) != nil || partition.Key == "" {
-					return task.Invalid("partition", "no key")
+					return settings.Invalid("partition", "no key")
 				}
 				put[partition.Key] = o.Offset
 			}
@@ -180,7 +181,7 @@ func running(n int) func(connect.Status) bool {
 }
 
 func settingsOf(err error) (names []string) {
-	for _, e := range task.SettingErrors(err) {
+	for _, e := range settings.SettingErrors(err) {
 		names = append(names, e.Setting)
 	}
 	return names

@@ -7,9 +7,9 @@ import (
 
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/servicekit/holder"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/holder"
 )
 
 func (c *connector) holds() bool { return c.typ != nil && c.typ.Holds != nil }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -66,7 +67,7 @@ func saveIncidents(ctx context.Context, s *state, env *task.Env) (stop func()) {
 			case <-s.account.Changed():
 			case <-ctx.Done():
 			}
-			if !task.Sleep(ctx, saveDelay) {
+			if !backoff.Sleep(ctx, saveDelay) {
 				return
 			}
 			if !s.account.Dirty() {
@@ -75,7 +76,7 @@ func saveIncidents(ctx context.Context, s *state, env *task.Env) (stop func()) {
 			if err := save(); err != nil {
 				env.Fail(err) // the next attempt acquires the state again
 			}
-			task.Sleep(ctx, saveInterval)
+			backoff.Sleep(ctx, saveInterval)
 		}
 	})
 	return func() {

@@ -16,6 +16,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -100,7 +101,7 @@ func (r *Runtime) Patch(ctx context.Context, name string, patch map[string]*stri
 // save stores the configuration that configure derives from the old connector, which may be nil.
 func (r *Runtime) save(ctx context.Context, name string, initial State, configure func(old *connector) (map[string]string, error)) (info Info, created bool, err error) {
 	if err := stored.CheckName(name); err != nil {
-		return info, false, task.Invalid(task.NameSetting, "%v", err)
+		return info, false, settings.Invalid(task.NameSetting, "%v", err)
 	}
 	if initial == "" {
 		initial = Running
@@ -206,7 +207,7 @@ func (r *Runtime) SetTarget(ctx context.Context, name string, target State) erro
 
 func checkTarget(target State) error {
 	if target != Running && target != Paused && target != Stopped {
-		return task.Invalid("initial_state", "%.100q is not one of RUNNING, PAUSED, STOPPED", target)
+		return settings.Invalid("initial_state", "%.100q is not one of RUNNING, PAUSED, STOPPED", target)
 	}
 	return nil
 }

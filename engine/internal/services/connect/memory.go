@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -70,7 +71,7 @@ func (n *runner) seekNode(lease *governor.Lease, log *slog.Logger) (stop func())
 	ctx, cancel := context.WithCancel(n.ctx)
 	var seeking sync.WaitGroup
 	seeking.Go(func() {
-		for task.Sleep(ctx, moveInterval) {
+		for backoff.Sleep(ctx, moveInterval) {
 			if _, need := lease.Waiting(); need > 0 {
 				if node := n.runtime.move(ctx, n.connector, need); node != 0 {
 					log.Info("a connector moves to a node with more free memory", "to", node)

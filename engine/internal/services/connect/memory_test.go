@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
@@ -21,7 +22,7 @@ func startWaiting(t *testing.T, nodes int) (r *rig, machines map[int]host.Root, 
 	t.Parallel()
 	r, machines = &rig{t: t, runs: make(chan *run, 10)}, map[int]host.Root{}
 	once := r.probe("once", task.Once)
-	once.Holds = func(task.Config) hold.Selector { return hold.Selector{Topics: []string{"held"}} }
+	once.Holds = func(settings.Config) hold.Selector { return hold.Selector{Topics: []string{"held"}} }
 	r.Cluster = connecttest.Start(t, connecttest.Options{Nodes: nodes, Types: []*task.Type{once}, Configure: func(id int, _ *node.Config, deps *node.Deps) {
 		deps.Host = host.Root(t.TempDir())
 		machines[id] = deps.Host

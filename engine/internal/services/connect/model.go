@@ -8,7 +8,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
-// Errors of the Runtime's methods. An invalid configuration is reported with task.SettingErrors.
+// Errors of the Runtime's methods. An invalid configuration is reported with settings.SettingErrors.
 var (
 	ErrNotFound = errors.New("no such connector")
 	ErrExists   = errors.New("the connector already exists")
@@ -44,7 +44,7 @@ type Info struct {
 	Direction  task.Direction
 	Placement  task.Placement
 	// Config has the settings as they were given, including name and connector.class. Secrets are
-	// replaced by task.Mask.
+	// replaced by settings.Mask.
 	Config map[string]string
 	// Target is Running, Paused or Stopped.
 	Target State

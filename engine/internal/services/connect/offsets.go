@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -52,7 +53,7 @@ func (r *Runtime) Offsets(ctx context.Context, name string) ([]task.Offset, erro
 
 // looseConfig returns a connector's configuration on any node. The secrets of another node's
 // cairn.toml are masks, which may be invalid.
-func (r *Runtime) looseConfig(c *connector) task.Config {
+func (r *Runtime) looseConfig(c *connector) settings.Config {
 	values, ok := r.settingsOf(c)
 	if !ok {
 		values = c.values()
@@ -104,7 +105,7 @@ func (r *Runtime) AlterOffsets(ctx context.Context, name string, offsets []task.
 		err = r.call(ctx, name, config, s, &task.Meters{}, func(ctx context.Context, env *task.Env) error {
 			return c.typ.AlterOffsets(ctx, env, bySlot[slot])
 		})
-		if task.SettingErrors(err) != nil {
+		if settings.SettingErrors(err) != nil {
 			return err
 		} else if err != nil {
 			return fmt.Errorf("%w: %s", ErrUnavailable, describe(err, config))
@@ -124,12 +125,12 @@ func groupOffsets(c *connector, offsets []task.Offset, slots []int32) (map[int32
 		if !c.single() {
 			var fields map[string]json.RawMessage
 			if json.Unmarshal(o.Partition, &fields) != nil {
-				return nil, task.Invalid("partition", "it must be a JSON object")
+				return nil, settings.Invalid("partition", "it must be a JSON object")
 			}
 			if fields[nodeKey] == nil && len(slots) == 1 {
 				slot = slots[0]
 			} else if json.Unmarshal(fields[nodeKey], &slot) != nil || !slices.Contains(slots, slot) {
-				return nil, task.Invalid("partition", "its field %q must be the ID of a node on which the connector has run", nodeKey)
+				return nil, settings.Invalid("partition", "its field %q must be the ID of a node on which the connector has run", nodeKey)
 			}
 			delete(fields, nodeKey)
 			o.Partition = stored.Marshal(fields)

@@ -8,10 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/holder"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/holder"
 	"cairn/platform/observe"
 )
 
@@ -131,7 +133,7 @@ func (n *runner) run(previous *runner) {
 }
 
 // retry runs the task until the context ends, the task fails permanently, or memory is short.
-func (n *runner) retry(ctx context.Context, config task.Config, invalid error, log *slog.Logger) error {
+func (n *runner) retry(ctx context.Context, config settings.Config, invalid error, log *slog.Logger) error {
 	r := n.runtime
 	var seldom observe.Seldom
 	for failures := 0; ctx.Err() == nil; failures++ {
@@ -161,13 +163,13 @@ func (n *runner) retry(ctx context.Context, config task.Config, invalid error, l
 		if now-began >= stableAfter {
 			failures = 0
 		}
-		task.Sleep(ctx, task.Backoff(failures))
+		backoff.Sleep(ctx, backoff.Delay(failures))
 	}
 	return ctx.Err()
 }
 
 // attempt runs the task once, and returns the cause of its end.
-func (n *runner) attempt(ctx context.Context, config task.Config, first bool) error {
+func (n *runner) attempt(ctx context.Context, config settings.Config, first bool) error {
 	r, c := n.runtime, n.connector
 	if n.state == nil || !n.state.usable() { // otherwise a failing task would write at each restart
 		acquired, err := r.acquireForTask(ctx, c)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/localtopic"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/stored"
@@ -114,7 +116,7 @@ func TestFailuresAndSecrets(t *testing.T) {
 	third.end <- func() error { return task.Permanent(fmt.Errorf("bad password %s", password)) }
 	status := r.Await(1, "a", connecttest.In(connect.Failed))
 	r.contains(status.Tasks[0].Error, "bad password [hidden]", "cairn connect restart a")
-	if status.Tasks[0].Restarts != 3 || status.Config["password"] != task.Mask {
+	if status.Tasks[0].Restarts != 3 || status.Config["password"] != settings.Mask {
 		t.Fatalf("status: %+v", status)
 	}
 	r.is(rt.Restart(ctx, "a", connect.Restart{Task: 1}), connect.ErrNotFound)
@@ -319,7 +321,7 @@ func TestAnInactiveConnectorReportsWhatItHolds(t *testing.T) {
 	r.Create("a", "once", nil)
 	r.next()
 	client := r.Kafka(1)
-	_, err := task.EnsureTopic(ctx, client, "held", 1, nil)
+	_, err := localtopic.Ensure(ctx, client, "held", 1, nil)
 	r.ok(err)
 	r.ok(client.ProduceSync(ctx, &kgo.Record{Topic: "held"}, &kgo.Record{Topic: "held"}).FirstErr())
 	for _, target := range []connect.State{connect.Paused, connect.Stopped} {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -30,14 +32,14 @@ type waiting struct {
 
 // watchBacklog reports a backlog without progress until the context ends. It asks the brokers about a
 // connector that reads topics, so it also notices a task that hangs, or one stuck partition of many.
-func (n *runner) watchBacklog(ctx context.Context, config task.Config) {
+func (n *runner) watchBacklog(ctx context.Context, config settings.Config) {
 	timeout := config.Duration(task.StallSetting)
 	if linger := n.connector.typ.Linger; linger != nil {
 		timeout += linger(config)
 	}
 	var ages ledger.Ages[waiting]
 	interval := min(timeout/samplesPerTimeout, sampleIntervalMax)
-	for pause := interval; task.Sleep(ctx, pause); {
+	for pause := interval; backoff.Sleep(ctx, pause); {
 		all, now := n.sampleBacklog(ctx), n.runtime.deps.Clock.Now().Mono
 		ages = ages.Observe(all, now)
 		found := stallFindings(ages, now, timeout)

@@ -17,6 +17,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -207,7 +208,7 @@ func (s *state) write(ctx context.Context, ops []jute.Op) error {
 			s.version++
 			return nil
 		}
-		if !isTransient(err) || !task.Sleep(ctx, task.Backoff(min(tries, 3))) {
+		if !isTransient(err) || !backoff.Sleep(ctx, backoff.Delay(min(tries, 3))) {
 			return fmt.Errorf("write the task's state: %w", errors.Join(err, ctx.Err()))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -253,7 +254,7 @@ func (p *phase) restarts(now time.Duration) []task.Finding {
 	return nil
 }
 
-func addReport(status *TaskStatus, report task.Report, config task.Config) {
+func addReport(status *TaskStatus, report task.Report, config settings.Config) {
 	status.Summary = shorten(config.Redact(report.Summary))
 	for _, f := range report.Findings[:min(len(report.Findings), findingsMax)] {
 		f.Subject, f.Text = shorten(config.Redact(f.Subject)), shorten(config.Redact(f.Text))
@@ -265,7 +266,7 @@ func addReport(status *TaskStatus, report task.Report, config task.Config) {
 }
 
 // redactJSON masks secrets in the strings of a JSON value, and keeps the rest as it is.
-func redactJSON(data []byte, config task.Config) (clean []byte) {
+func redactJSON(data []byte, config settings.Config) (clean []byte) {
 	for i := 0; i < len(data); i++ {
 		if data[i] != '"' {
 			clean = append(clean, data[i])

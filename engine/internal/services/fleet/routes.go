@@ -6,8 +6,7 @@ import (
 	"net/http"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/services/fleet/centre"
 	"cairn/engine/internal/services/fleet/link"
 	"cairn/engine/internal/services/fleet/reporter"
@@ -46,9 +45,9 @@ func (r routes) setLink(ctx context.Context, in *struct{ Body v1.FleetLinkSettin
 	if _, err := settings.Parse(); err != nil {
 		return api.None{}, api.Invalid("%v", err)
 	}
-	return api.None{}, nodeapi.ProblemOf(r.store.Put(ctx, settings))
+	return api.None{}, api.ChangeProblem(r.store.Put(ctx, settings))
 }
 
 func (r routes) deleteLink(ctx context.Context, _ *struct{}) (api.None, error) {
-	return api.None{}, nodeapi.ProblemOf(r.store.Delete(ctx))
+	return api.None{}, api.ChangeProblem(r.store.Delete(ctx))
 }

@@ -8,33 +8,30 @@ import (
 	"io"
 
 	"cairn/engine/doctor"
-	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/fleet/centre"
 	"cairn/engine/internal/services/fleet/link"
 	"cairn/engine/internal/services/fleet/reporter"
-	"cairn/engine/internal/services/service"
 )
 
-// Open returns the function that opens the service.
-func Open(connectors func() *connect.Runtime) service.Open {
-	return func(cfg service.Config, env *service.Env) (service.Service, error) {
-		monitor, stopMonitor, err := centre.Open(env)
-		if err != nil {
-			return service.Service{}, err
-		}
-		site, err := reporter.Open(cfg.NodeID, env, reporter.NewCollector(cfg.Version, env, connectors().Statuses).Collect)
-		if err != nil {
-			stopMonitor()
-			return service.Service{}, err
-		}
-		return service.Service{
-			Routes:   routes{link.NewStore(env), site, monitor}.add,
-			Metrics:  func(w io.Writer) { site.WriteMetrics(w); monitor.WriteMetrics(w) },
-			Findings: func() []doctor.Finding { return append(site.Findings(), monitor.Findings()...) },
-			Backup:   link.Backup(),
-			Kinds:    link.NewStore(env).Kinds(),
-			Start:    site.Start,
-			Close:    func() { site.Close(); stopMonitor() },
-		}, nil
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	monitor, stopMonitor, err := centre.Open(env)
+	if err != nil {
+		return service.Service{}, err
 	}
+	site, err := reporter.Open(cfg.NodeID, env, reporter.NewCollector(cfg.Version, env).Collect)
+	if err != nil {
+		stopMonitor()
+		return service.Service{}, err
+	}
+	return service.Service{
+		Routes:   routes{link.NewStore(env), site, monitor}.add,
+		Metrics:  func(w io.Writer) { site.WriteMetrics(w); monitor.WriteMetrics(w) },
+		Findings: func() []doctor.Finding { return append(site.Findings(), monitor.Findings()...) },
+		Backup:   link.Backup(),
+		Kinds:    link.NewStore(env).Kinds(),
+		Start:    site.Start,
+		Close:    func() { site.Close(); stopMonitor() },
+	}, nil
 }

@@ -26,7 +26,7 @@ import (
 
 	"cairn/engine/doctor"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/platform/floating"
 )
 

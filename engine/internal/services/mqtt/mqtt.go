@@ -12,15 +12,29 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/control/privatelog"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/services/mqtt/acls"
+	"cairn/engine/internal/services/mqtt/gateway"
+	"cairn/engine/internal/services/mqtt/mqttapi"
 	"cairn/engine/internal/services/mqtt/server"
-	"cairn/engine/internal/services/service"
 )
 
 // streamName names the connections between nodes.
 const streamName = "mqtt"
 
-// Open returns the service that runs srv.
-func Open(srv *server.Server) service.Open {
+// Entries returns the parts of the MQTT service. They offer the *server.Server.
+func Entries() []service.Entry {
+	srv := server.New()
+	return []service.Entry{
+		{Name: "MQTT", Open: open(srv), Offers: offer.Set{srv}},
+		{Name: "MQTT listeners", Open: gateway.Open(srv)},
+		{Name: "MQTT ACLs", Open: acls.Open},
+		{Name: "MQTT API", Open: mqttapi.Open(srv)},
+	}
+}
+
+func open(srv *server.Server) service.Open {
 	return func(cfg service.Config, env *service.Env) (service.Service, error) {
 		backup := retainedBackup{srv, cfg.Limits.Memory}
 		if env.Broker == nil {

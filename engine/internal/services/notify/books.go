@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/notify/alert"
-	"cairn/engine/internal/services/service"
 	"cairn/platform/vfs"
 )
 

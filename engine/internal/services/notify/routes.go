@@ -8,9 +8,7 @@ import (
 	"slices"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/connectapi"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/services/notify/target"
 )
 
@@ -65,7 +63,7 @@ func (s routes) list(ctx context.Context, in *struct{ api.PageRequest }) (api.Pa
 func (s routes) put(ctx context.Context, in *putInput) (api.None, error) {
 	t, err := target.Parse(in.Name, in.Body.Config)
 	if err != nil {
-		return api.None{}, connectapi.ProblemOf(err)
+		return api.None{}, api.SettingsProblem(err)
 	}
 	return api.None{}, problemOf(in.Name, s.store.Put(ctx, t, in.Replace))
 }
@@ -121,5 +119,5 @@ func problemOf(name string, err error) error {
 	case errors.Is(err, target.ErrTooMany):
 		return api.Errorf(http.StatusConflict, "too_many_notification_targets", "%v", err)
 	}
-	return nodeapi.ProblemOf(err)
+	return api.ChangeProblem(err)
 }

@@ -27,11 +27,11 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/restart"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/servicekit/shutdowns"
 	"cairn/engine/internal/services/notify/alert"
 	"cairn/engine/internal/services/notify/target"
-	"cairn/engine/internal/services/service"
-	"cairn/engine/internal/services/shutdowns"
-	"cairn/engine/internal/services/site"
 )
 
 // node is what the workers of one node share.
@@ -79,7 +79,10 @@ type notifier struct {
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	store := metastore.New(env.Ensemble)
-	siteName, siteErr := site.Follow(store)
+	siteName := offer.Find[service.SiteName](env.Offers)
+	if siteName == nil {
+		siteName = func() string { return "" }
+	}
 	lockHeld, lockErr := restart.Follow(store)
 	saved, booksErr := openBooks(&cfg, env, store)
 	s := &notifier{targets: store.Table(target.Path, nil), node: &node{
@@ -87,7 +90,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		diagnoses: &diagnoses{node: cfg.NodeID, facts: env.Health.Facts, clock: env.Clock},
 		books:     saved, siteName: siteName, lockHeld: lockHeld, shutdowns: shutdowns.New(cfg.NodeID, env, shutdownQuery),
 	}}
-	if err := errors.Join(siteErr, lockErr, booksErr, s.targets.Subscribe(s.reconcile)); err != nil {
+	if err := errors.Join(lockErr, booksErr, s.targets.Subscribe(s.reconcile)); err != nil {
 		return service.Service{}, err
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

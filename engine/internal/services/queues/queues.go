@@ -11,7 +11,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/service"
 )
 
 const (

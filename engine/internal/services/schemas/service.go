@@ -16,13 +16,15 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/schemas/registry"
 	"cairn/engine/internal/services/schemas/rest"
 	"cairn/engine/internal/services/schemas/schemaapi"
 	"cairn/engine/internal/services/schemas/schemakinds"
 	"cairn/engine/internal/services/schemas/store"
 	"cairn/engine/internal/services/schemas/subjects"
-	"cairn/engine/internal/services/service"
 )
 
 func isEnabled(cfg *service.Config, env *service.Env) bool {
@@ -34,8 +36,7 @@ func stateBytesMax(cfg *service.Config) int64 {
 	return int64(min(max(cfg.Limits.Memory/8, 12<<20), 256<<20))
 }
 
-// NewRegistry returns the value for service.Env.Schemas. It needs env.Host.
-func NewRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
+func newRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
 	tree := metastore.New(env.Ensemble)
 	deps := store.Deps{Host: env.Host, Tree: tree, Require: env.Require, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
 	var permits func(*policy.Principal) (registry.Permits, error)
@@ -55,8 +56,8 @@ func NewRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	r, enabled := env.Schemas.(*registry.Registry), isEnabled(&cfg, env)
-	s := service.Service{Routes: schemaapi.Routes(r, enabled), Kinds: schemakinds.Kinds(r, enabled)}
+	r, enabled := newRegistry(&cfg, env), isEnabled(&cfg, env)
+	s := service.Service{Routes: schemaapi.Routes(r, enabled), Kinds: schemakinds.Kinds(r, enabled), Offers: offer.Set{lookup.Registry(r)}}
 	if !enabled {
 		return s, nil
 	}

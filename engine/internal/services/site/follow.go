@@ -1,9 +1,12 @@
 package site
 
-import "cairn/engine/internal/control/metastore"
+import (
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/service"
+)
 
-// Follow returns a function that is like Name, but also works without a quorum.
-func Follow(store *metastore.Store) (name func() string, _ error) {
+// follow returns a function that is like Name, but also works without a quorum.
+func follow(store *metastore.Store) (name service.SiteName, _ error) {
 	cached := store.Table(namePath, nil)
 	return func() string {
 		entry, _ := cached.Get("")

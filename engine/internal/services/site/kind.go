@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 // kind adapts the name to the site file's table [site].

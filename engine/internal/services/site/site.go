@@ -17,10 +17,10 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/nodeapi"
-	"cairn/engine/internal/services/service"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -41,7 +41,8 @@ type routes struct{ store *metastore.Store }
 // Open implements service.Open.
 func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	s := routes{metastore.New(env.Ensemble)}
-	return service.Service{Routes: s.add, Backup: backup{tablePath}, Kinds: []*resource.Kind{s.kind()}}, nil
+	name, err := follow(s.store)
+	return service.Service{Routes: s.add, Backup: backup{tablePath}, Kinds: []*resource.Kind{s.kind()}, Offers: offer.Set{name}}, err
 }
 
 // Name returns the name in this node's copy of the tree, or "" if none is set.
@@ -72,13 +73,13 @@ func (s routes) set(ctx context.Context, in *struct{ Body Site }) (Site, error) 
 		return Site{}, api.Invalid("%v", err)
 	}
 	if name != "" {
-		return Site{name}, nodeapi.ProblemOf(s.store.WriteIdempotent(ctx, metastore.Upsert(namePath, []byte(name))...))
+		return Site{name}, api.ChangeProblem(s.store.WriteIdempotent(ctx, metastore.Upsert(namePath, []byte(name))...))
 	}
 	err := s.store.WriteIdempotent(ctx, jute.Op{Type: jute.OpDelete, Path: namePath, Version: -1})
 	if errors.Is(err, catalog.ErrNoNode) {
 		return Site{}, nil
 	}
-	return Site{}, nodeapi.ProblemOf(err)
+	return Site{}, api.ChangeProblem(err)
 }
 
 func checkName(name string) error {

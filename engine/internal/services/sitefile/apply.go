@@ -10,9 +10,9 @@ import (
 	"time"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 // changeTimeout limits the check of one change, and the change itself.

@@ -9,7 +9,9 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 )
 
 // The data of ownstate.InitialPath.
@@ -29,7 +31,12 @@ func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Re
 		return "", err
 	}
 	topics := maps.Clone(have["topic"])
-	if err := s.store.View(func(t *znode.Tree) { delete(topics, s.automaticTopic(t)) }); err != nil {
+	forget := func(t *znode.Tree) {
+		for _, automatic := range offer.All[service.AutomaticTopic](s.env.Offers) {
+			delete(topics, automatic(t))
+		}
+	}
+	if err := s.store.View(forget); err != nil {
 		return "", err
 	}
 	restored, err := s.store.Read(restoredPath)

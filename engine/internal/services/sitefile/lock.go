@@ -11,7 +11,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/servicekit/host"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/storage/archive"
 )
 

@@ -12,9 +12,8 @@ import (
 	"time"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/sitefile/resource"
-	"cairn/engine/internal/services/transform/models"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/limits"
 )
 
@@ -125,7 +124,7 @@ func readFiles(body io.Reader, sizes []int64, bytesMax int64) (map[string][][]by
 	files := map[string][][]byte{}
 	for _, size := range sizes {
 		sum := sha256.New()
-		file, err := models.ReadFile(io.TeeReader(io.LimitReader(body, size), sum))
+		file, err := resource.ReadFile(io.TeeReader(io.LimitReader(body, size), sum))
 		if err != nil || file.Size() != size {
 			return nil, api.Invalid("an attached file ends after %d of %d bytes", file.Size(), size)
 		}

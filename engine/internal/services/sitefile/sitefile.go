@@ -21,12 +21,12 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/sitefile/kinds"
-	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/limits"
 )
 
@@ -39,24 +39,19 @@ type site struct {
 	access kinds.Access
 	drift  drift
 	// serving has a value during a request to compare or apply, which bounds their memory.
-	serving        chan struct{}
-	fileBytesMax   int64
-	automaticTopic func(*znode.Tree) string
+	serving      chan struct{}
+	fileBytesMax int64
 }
 
-// Open returns the service. automaticTopic names a topic that cairn has created by itself, and that
-// does not rule out an initial file.
-func Open(automaticTopic func(*znode.Tree) string) service.Open {
-	return func(cfg service.Config, env *service.Env) (service.Service, error) {
-		s := &site{env: env, store: metastore.New(env.Ensemble), serving: make(chan struct{}, 1), fileBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8))}
-		s.lock, s.access = newLock(cfg.NodeID, s.store, env.Host), kinds.Access{NodeID: cfg.NodeID, Env: env}
-		s.automaticTopic = automaticTopic
-		opened := service.Service{Routes: s.addRoutes, Backup: backup{recordPath}}
-		if env.Broker != nil {
-			opened.Kinds, opened.Findings = kinds.All(env.Broker.Catalog, env.Accounts.Users, cfg.Limits.Storage.PartitionsMax), s.findings
-		}
-		return opened, nil
+// Open implements service.Open.
+func Open(cfg service.Config, env *service.Env) (service.Service, error) {
+	s := &site{env: env, store: metastore.New(env.Ensemble), serving: make(chan struct{}, 1), fileBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8))}
+	s.lock, s.access = newLock(cfg.NodeID, s.store, env.Host), kinds.Access{NodeID: cfg.NodeID, Env: env}
+	opened := service.Service{Routes: s.addRoutes, Backup: backup{recordPath}}
+	if env.Broker != nil {
+		opened.Kinds, opened.Findings = kinds.All(env.Broker.Catalog, env.Accounts.Users, cfg.Limits.Storage.PartitionsMax, offer.Find[service.SetReplicationFactor](env.Offers)), s.findings
 	}
+	return opened, nil
 }
 
 // kinds returns the kinds of all services, in the order of their stages.

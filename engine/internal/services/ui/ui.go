@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cairn/engine/console"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/service"
 )
 
 const prefix = "/ui/"

@@ -70,7 +70,7 @@ func (d *Directory) Get(ctx context.Context, name string, bytesMax int64) ([]byt
 			return err
 		}
 		defer f.Close()
-		data, err = readAll(io.NewSectionReader(f, 0, size), size, bytesMax)
+		data, err = ReadAll(io.NewSectionReader(f, 0, size), size, bytesMax)
 		return err
 	})
 	if err != nil {

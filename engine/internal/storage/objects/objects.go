@@ -1,4 +1,5 @@
-// Package objects stores immutable objects in a directory or in an S3 bucket, for scheduled backups.
+// Package objects stores immutable objects for scheduled backups. It has the store in a directory,
+// and package bucket has the one in S3.
 //
 // A directory runs each operation on a goroutine of its own, so that a hung mount cannot block the
 // caller. The package must not interpret objects, or look for credentials that it was not given.
@@ -10,6 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"time"
 )
 
 // Errors of a Store.
@@ -43,8 +46,8 @@ type Entry struct {
 	Bytes int64
 }
 
-// readAll reads an object whose size is announced, or is -1.
-func readAll(r io.Reader, size, bytesMax int64) ([]byte, error) {
+// ReadAll reads an object whose size is announced, or is -1.
+func ReadAll(r io.Reader, size, bytesMax int64) ([]byte, error) {
 	if size <= bytesMax {
 		b := bytes.NewBuffer(make([]byte, 0, max(size, 0)+bytes.MinRead))
 		if n, err := b.ReadFrom(io.LimitReader(r, bytesMax+1)); err != nil || n <= bytesMax {
@@ -53,3 +56,19 @@ func readAll(r io.Reader, size, bytesMax int64) ([]byte, error) {
 	}
 	return nil, fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, bytesMax)
 }
+
+// BucketConfig describes a folder in an S3 bucket.
+type BucketConfig struct {
+	// URL has the form https://HOST/BUCKET/PREFIX, where the prefix is optional.
+	URL string
+	// Region defaults to the one in an AWS host name, or else us-east-1.
+	Region string
+	// AccessKey and SecretKey are required. No file, variable or metadata service is consulted.
+	AccessKey, SecretKey, SessionToken string
+	// Transport may be nil. Timeout applies to each operation on one object.
+	Transport http.RoundTripper
+	Timeout   time.Duration
+}
+
+// OpenBucket returns a store in a bucket, and sends no request. Package bucket implements it.
+type OpenBucket func(BucketConfig) (Store, error)

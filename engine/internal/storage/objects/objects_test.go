@@ -2,10 +2,6 @@ package objects
 
 import (
 	"errors"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"path"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -64,28 +60,4 @@ func TestHungDirectoryBlocksOneGoroutine(t *testing.T) {
 		}
 		<-fs.calls // synctest fails if another one stays blocked
 	})
-}
-
-func TestBucketExplainsErrors(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if path.Dir(r.URL.Path) != "/bucket/site" || !strings.Contains(r.Header.Get("Authorization"), "Credential=given/") || len(r.Header.Get("X-Amz-Content-Sha256")) != 64 {
-			t.Errorf("unexpected request for %s with %v", r.URL, r.Header)
-		}
-		w.Header().Set("Location", "/elsewhere")
-		if path.Base(r.URL.Path) == "PermanentRedirect" {
-			w.WriteHeader(301)
-		} else {
-			w.WriteHeader(403)
-		}
-		fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", path.Base(r.URL.Path))
-	}))
-	defer server.Close()
-	t.Setenv("AWS_ACCESS_KEY_ID", "ambient")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "ambient")
-	_, err := NewBucket(BucketConfig{URL: server.URL + "/bucket"})
-	wantError(t, err, "needs an access key")
-	b, _ := NewBucket(BucketConfig{URL: server.URL + "/bucket//site/", AccessKey: "given", SecretKey: "secret", Timeout: time.Hour})
-	for code, want := range map[string]string{"RequestTimeTooSkewed": "set the clock", "AccessDenied": "permissions", "NoSuchBucket": "create the bucket", "PermanentRedirect": "region"} {
-		wantError(t, b.Put(t.Context(), code, []byte("data")), want)
-	}
 }

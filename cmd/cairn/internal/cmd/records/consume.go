@@ -22,7 +22,7 @@ import (
 )
 
 // ConsumeCommand returns `cairn consume`.
-func ConsumeCommand() *cobra.Command {
+func ConsumeCommand(schemas cli.Schemas) *cobra.Command {
 	c := &cobra.Command{
 		Use: "consume TOPIC…", Short: "Consume records and print one per line, until interrupted or a limit is reached",
 		Args: cobra.MinimumNArgs(1),
@@ -72,7 +72,7 @@ func ConsumeCommand() *cobra.Command {
 		if r.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, *keys); err != nil {
 			return err
 		}
-		if r.printer.decoder, err = decoderOf(c); err != nil {
+		if r.printer.decoder, err = decoderOf(c, schemas); err != nil {
 			return err
 		}
 		r.errs, r.topics = c.ErrOrStderr(), slices.Compact(slices.Sorted(slices.Values(topics)))

@@ -3,27 +3,25 @@ package records
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/api"
-	"cairn/engine/api/schemafmt"
 )
 
 // recordEncoder implements --schema and --key-schema.
 type recordEncoder struct {
 	subject, version, message, keySubject string
 
-	key, value *schemafmt.Encoder // nil without the flag
-	rows       bool               // the values are rows of a CSV file
+	schemas    cli.Schemas
+	key, value cli.SchemaEncoder // nil without the flag
+	rows       bool              // the values are rows of a CSV file
 }
 
-func addSchemaFlags(c *cobra.Command) *recordEncoder {
-	e, f := &recordEncoder{}, c.Flags()
+func addSchemaFlags(c *cobra.Command, schemas cli.Schemas) *recordEncoder {
+	e, f := &recordEncoder{schemas: schemas}, c.Flags()
 	f.StringVar(&e.subject, "schema", "", "encode each JSON value or CSV row with the schema of this subject; even --dry-run then connects")
 	f.StringVar(&e.version, "schema-version", "latest", "version of that subject")
 	f.StringVar(&e.message, "schema-message", "", "Protobuf message of that schema (default: the first)")
@@ -43,20 +41,12 @@ func (e *recordEncoder) open(c *cobra.Command) error {
 	}
 	node, err := cli.ConsoleBesideKafka(c, schemasFromFlag)
 	if err == nil && hasValue {
-		e.value, err = fetchEncoder(c, node, cli.VersionPath(e.subject, e.version), e.message)
+		e.value, err = e.schemas.NewEncoder(c.Context(), node, e.subject, e.version, e.message)
 	}
 	if err == nil && hasKey {
-		e.key, err = fetchEncoder(c, node, cli.VersionPath(e.keySubject, "latest"), "")
+		e.key, err = e.schemas.NewEncoder(c.Context(), node, e.keySubject, "latest", "")
 	}
 	return err
-}
-
-func fetchEncoder(c *cobra.Command, node *cli.ConsoleClient, path, message string) (*schemafmt.Encoder, error) {
-	var s api.Schema
-	if err := cli.SchemaArea.Call(c.Context(), node, http.MethodGet, path, nil, &s); err != nil {
-		return nil, err
-	}
-	return schemafmt.NewEncoder(schemafmt.NewSource(s.Type, s.Schema, s.Imports), s.ID, message)
 }
 
 // encode replaces a record's key and value, unless they are null.
@@ -68,7 +58,7 @@ func (e *recordEncoder) encode(r *kgo.Record) (err error) {
 		if r.Key, err = e.key.EncodeRow(r.Key); err != nil {
 			return fmt.Errorf("the key does not fit the schema of %s: %w", e.keySubject, err)
 		}
-		dropHeader(r, schemafmt.KeyHeader)
+		e.schemas.DropHeader(r, true)
 	}
 	if e.value != nil && r.Value != nil {
 		encode := e.value.Encode
@@ -78,7 +68,7 @@ func (e *recordEncoder) encode(r *kgo.Record) (err error) {
 		if r.Value, err = encode(r.Value); err != nil {
 			return fmt.Errorf("the value does not fit the schema of %s: %w", e.subject, err)
 		}
-		dropHeader(r, schemafmt.ValueHeader)
+		e.schemas.DropHeader(r, false)
 	}
 	return nil
 }

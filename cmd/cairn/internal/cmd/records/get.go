@@ -23,7 +23,7 @@ import (
 const getTimeout = time.Minute
 
 // GetCommand returns `cairn get`.
-func GetCommand() *cobra.Command {
+func GetCommand(schemas cli.Schemas) *cobra.Command {
 	c := &cobra.Command{
 		Use: "get TOPIC KEY", Short: "Print the last record of a key, or its history",
 		Long: "Looks the key up in the index of a topic with cairn.key.index=true or cairn.append=conditional,\n" +
@@ -64,7 +64,7 @@ func GetCommand() *cobra.Command {
 			return err
 		}
 		if *decode {
-			g.printer.decoder = newRecordDecoder(c, g.node)
+			g.printer.decoder = newRecordDecoder(c, schemas, g.node)
 		}
 		if *history {
 			err = g.printHistory(c.Context())

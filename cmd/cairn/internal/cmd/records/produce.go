@@ -24,7 +24,7 @@ import (
 const bufferedBytesMax = recordfile.TextBytesMax + 4<<20
 
 // ProduceCommand returns `cairn produce`.
-func ProduceCommand() *cobra.Command {
+func ProduceCommand(schemas cli.Schemas) *cobra.Command {
 	c := &cobra.Command{
 		Use: "produce TOPIC [VALUE…]", Short: "Produce the given values, the records of a file, or each line of standard input",
 		Args: cobra.MinimumNArgs(1),
@@ -39,7 +39,7 @@ func ProduceCommand() *cobra.Command {
 	}
 	cli.AddBootstrap(c)
 	flags := recordinput.AddRecordFlags(c)
-	encoder := addSchemaFlags(c)
+	encoder := addSchemaFlags(c, schemas)
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	timeout := c.Flags().Duration("timeout", kafkaops.GiveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
 	dryRun := c.Flags().Bool("dry-run", false, "print the records instead of producing them, without connecting to a cluster")

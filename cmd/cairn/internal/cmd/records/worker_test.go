@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/cmd/schema"
 	"cairn/cmd/cairn/internal/sharemember"
+	"cairn/engine/api"
 	"cairn/engine/api/schemafmt"
 )
 
@@ -53,9 +55,14 @@ func TestWorkerReleasesUndecodableRecords(t *testing.T) {
 	} {
 		var out, errs strings.Builder
 		p, _ := newRecordPrinter(cli.Printer{W: io.Discard}, "", c.keys)
-		p.decoder = &recordDecoder{c: &cobra.Command{}, decoder: schemafmt.NewDecoder(func(schemafmt.Ref) (schemafmt.Source, error) {
+		decoder := schemafmt.NewDecoder(func(schemafmt.Ref) (schemafmt.Source, error) {
 			return schemafmt.NewSource("AVRO", `"string"`, nil), nil
-		})}
+		})
+		p.decoder = &recordDecoder{c: &cobra.Command{}, schemas: schema.Codec{}, decoder: func(r *kgo.Record) (key, value *api.RecordSchema, _ error) {
+			r.Key, key = decoder.ShowKey(r.Key, nil)
+			r.Value, value = decoder.ShowValue(r.Value, nil)
+			return key, value, nil
+		}}
 		p.decoder.c.SetErr(&errs)
 		w := &worker{consumer: &consumer{}, job: job{command: "cat", stdout: &out}}
 		w.printer, w.errs = p, &errs

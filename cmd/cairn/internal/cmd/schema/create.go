@@ -32,7 +32,7 @@ func createCommand() *cobra.Command {
 		if err := f.read(c, args[1]); err != nil {
 			return err
 		}
-		s, err := call[api.Schema](c, http.MethodPost, cli.SubjectPath(args[0])+"/versions", f.NewSchema)
+		s, err := call[api.Schema](c, http.MethodPost, subjectPath(args[0])+"/versions", f.NewSchema)
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func checkCommand() *cobra.Command {
 		if err := f.read(c, args[1]); err != nil {
 			return err
 		}
-		check, err := call[api.SchemaCheck](c, http.MethodPost, cli.SubjectPath(args[0])+"/check", f.NewSchema)
+		check, err := call[api.SchemaCheck](c, http.MethodPost, subjectPath(args[0])+"/check", f.NewSchema)
 		if err != nil {
 			return err
 		}

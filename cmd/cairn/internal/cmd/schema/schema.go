@@ -31,7 +31,7 @@ func Command() *cobra.Command {
 func call[T any](c *cobra.Command, method, path string, body any) (result T, _ error) {
 	node, err := cli.ConsoleOf(c)
 	if err == nil {
-		err = cli.SchemaArea.Call(c.Context(), node, method, path, body, &result)
+		err = schemaArea.Call(c.Context(), node, method, path, body, &result)
 	}
 	return result, err
 }
@@ -75,7 +75,7 @@ func describeCommand() *cobra.Command {
 			if len(args) == 0 {
 				return describeRegistry(c)
 			}
-			subject, err := call[api.SchemaSubject](c, http.MethodGet, cli.SubjectPath(args[0]), nil)
+			subject, err := call[api.SchemaSubject](c, http.MethodGet, subjectPath(args[0]), nil)
 			if err != nil {
 				return err
 			}
@@ -123,13 +123,13 @@ func getCommand() *cobra.Command {
 		var path string
 		switch number, err := strconv.ParseInt(*id, 10, 32); {
 		case len(args) == 1 && *id == "":
-			path = cli.VersionPath(args[0], *version)
+			path = versionPath(args[0], *version)
 		case len(args) == 1 || *id == "" || c.Flags().Changed("version"):
 			return cli.Usage("specify either a subject with its --version, or --id")
 		case err == nil:
-			path = cli.SchemaPath(schemafmt.Ref{ID: int32(number)})
+			path = schemaPath(schemafmt.Ref{ID: int32(number)})
 		default:
-			path = cli.SchemaPath(schemafmt.Ref{GUID: *id})
+			path = schemaPath(schemafmt.Ref{GUID: *id})
 		}
 		schema, err := call[api.Schema](c, http.MethodGet, path, nil)
 		if err != nil {
@@ -159,7 +159,7 @@ func alterCommand() *cobra.Command {
 		}
 		path := "/schemas"
 		if len(args) == 1 {
-			path = cli.SubjectPath(args[0])
+			path = subjectPath(args[0])
 		}
 		now, err := call[api.SchemaSettings](c, http.MethodPatch, path, api.SchemaSettings{Compatibility: constant(*compatibility), Mode: constant(*mode), Force: *force})
 		if err != nil {
@@ -182,9 +182,9 @@ func deleteCommand() *cobra.Command {
 	version := c.Flags().String("version", "", "delete only this version: a number, or latest")
 	permanent := c.Flags().Bool("permanent", false, "delete permanently; records with that schema may become unreadable")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		path := cli.SubjectPath(args[0])
+		path := subjectPath(args[0])
 		if c.Flags().Changed("version") {
-			path = cli.VersionPath(args[0], *version)
+			path = versionPath(args[0], *version)
 		}
 		deleted, err := call[api.DeletedSchemas](c, http.MethodDelete, fmt.Sprintf("%s?permanent=%t", path, *permanent), nil)
 		if err != nil {

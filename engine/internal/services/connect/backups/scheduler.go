@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/series"
 	"cairn/platform/vfs"
@@ -90,11 +91,11 @@ func (s *scheduler) beginSeries(ctx context.Context, diverged string) (*series.S
 // wait returns true when an attempt is due, and false when the context has ended.
 func (s *scheduler) wait(ctx context.Context) bool {
 	for s.status.failures == 0 && s.status.delay(s.now()) > clockCheckInterval {
-		if !task.Sleep(ctx, clockCheckInterval) {
+		if !backoff.Sleep(ctx, clockCheckInterval) {
 			return false
 		}
 	}
-	return task.Sleep(ctx, s.status.delay(s.now())) && ctx.Err() == nil
+	return backoff.Sleep(ctx, s.status.delay(s.now())) && ctx.Err() == nil
 }
 
 // attempt tries one run. It disturbs the cluster only after the target has responded.
@@ -175,7 +176,7 @@ func (s *scheduler) record(err error, progress int64) {
 	now, failures := s.env.Clock.Now().Mono, 0
 	if err != nil {
 		s.env.Meters.Retries.Add(1)
-		if err, failures = s.env.ExplainTLS(err), s.status.failures+1; failures == 1 {
+		if err, failures = s.env.Remote().ExplainTLS(err), s.status.failures+1; failures == 1 {
 			s.firstFailure = now
 			s.env.Log.Warn("a backup has failed; retrying", "error", err)
 		}

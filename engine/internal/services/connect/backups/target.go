@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/bucket"
 	"cairn/engine/internal/storage/objects"
 	"cairn/platform/vfs"
 )
@@ -24,20 +25,20 @@ func openTarget(env *task.Env) (target, error) {
 	if dir := c.String(directorySetting); dir != "" {
 		return target{objects.NewDirectory(vfs.OS(), dir, c.Duration(timeoutSetting)), path.Clean(dir), func() {}}, nil
 	}
-	u, name, prefix, err := objects.ParseBucketURL(c.String(urlSetting))
+	u, name, prefix, err := bucket.ParseURL(c.String(urlSetting))
 	if err != nil {
 		return target{}, err
 	}
 	server := peer.New(env, u)
-	client, err := peer.NewHTTPClient(env, u, server.Dial)
+	client, err := env.Remote().HTTPClient(u, server.Dial)
 	if err != nil {
 		return target{}, err
 	}
-	bucket, err := objects.NewBucket(objects.BucketConfig{
+	store, err := bucket.Open(objects.BucketConfig{
 		URL: c.String(urlSetting), Region: c.String(regionSetting), AccessKey: c.String(accessKeySetting), SecretKey: c.String(secretKeySetting),
 		Transport: client.Transport, Timeout: c.Duration(timeoutSetting),
 	})
-	return target{bucket, server.Name + "/" + path.Join(name, prefix), client.CloseIdleConnections}, err
+	return target{store, server.Name + "/" + path.Join(name, prefix), client.CloseIdleConnections}, err
 }
 
 func test(ctx context.Context, env *task.Env) []task.Check {
@@ -53,7 +54,7 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	case errors.Is(err, objects.ErrDenied):
 		check.Note = "the key may not read, so only `cairn backup verify` can notice deleted backups; only a run shows whether it may write"
 	default:
-		check.Err = env.ExplainTLS(err)
+		check.Err = env.Remote().ExplainTLS(err)
 	}
 	return []task.Check{check}
 }

@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"cairn/engine/internal/control/backup"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/storage/objects"
+	"cairn/engine/internal/storage/bucket"
 	"cairn/engine/internal/storage/series"
 )
 
@@ -49,36 +50,36 @@ type Cluster interface {
 func Type(cluster Cluster) *task.Type {
 	return &task.Type{
 		Name: "backup", Doc: "Writes incremental, encrypted backups of the whole cluster to S3-compatible storage or a directory.",
-		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(settings(), connectionSettings()), Validate: validate, Admit: admit, Test: test,
+		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(ownSettings(), connectionSettings()), Validate: validate, Admit: admit, Test: test,
 		Run: func(ctx context.Context, env *task.Env) error { return run(ctx, env, cluster) },
 	}
 }
 
-func settings() []task.Setting {
+func ownSettings() []settings.Setting {
 	const second, year = int64(time.Second), int64(365 * 24 * time.Hour)
-	return []task.Setting{
-		{Name: recipientsSetting, Kind: task.List, Required: true, Destination: true, Doc: "The age public keys that can decrypt the backups, from `cairn backup keygen`."},
-		{Name: intervalSetting, Kind: task.Duration, Default: "1h", Min: second, Max: year, Doc: "The time from one run to the next."},
+	return []settings.Setting{
+		{Name: recipientsSetting, Kind: settings.List, Required: true, Destination: true, Doc: "The age public keys that can decrypt the backups, from `cairn backup keygen`."},
+		{Name: intervalSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "The time from one run to the next."},
 		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX`."},
 		{Name: directorySetting, FileOnly: true, Check: checkDirectory, Doc: "A directory instead of a bucket, prepared with `cairn backup init`."},
-		{Name: keepSetting, Kind: task.Int, Default: "168", Max: 1_000_000, Doc: "The least number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
+		{Name: keepSetting, Kind: settings.Int, Default: "168", Max: 1_000_000, Doc: "The least number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
 		{Name: signingSetting, Secret: true, Check: checkSigningKey, Doc: "A random text that signs each run, so that a restore can detect a forged backup."},
-		{Name: pauseSetting, Kind: task.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
-		{Name: timeoutSetting, Kind: task.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB."},
+		{Name: pauseSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
+		{Name: timeoutSetting, Kind: settings.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB."},
 	}
 }
 
 // connectionSettings apply only to a bucket.
-func connectionSettings() []task.Setting {
-	return slices.Concat([]task.Setting{
-		{Name: regionSetting, Check: task.CheckHeaderValue, Doc: "The bucket's region. The default is the one in an AWS host name, or else us-east-1."},
-		{Name: accessKeySetting, Check: task.CheckHeaderValue, Doc: "The access key ID. The node uses no credentials from its environment or a metadata service."},
+func connectionSettings() []settings.Setting {
+	return slices.Concat([]settings.Setting{
+		{Name: regionSetting, Check: outbound.CheckHeaderValue, Doc: "The bucket's region. The default is the one in an AWS host name, or else us-east-1."},
+		{Name: accessKeySetting, Check: outbound.CheckHeaderValue, Doc: "The access key ID. The node uses no credentials from its environment or a metadata service."},
 		{Name: secretKeySetting, Secret: true, Doc: "The secret access key."},
-	}, task.ClientTLSSettings(), peer.ProxySettings())
+	}, outbound.ClientTLSSettings(), outbound.ProxySettings())
 }
 
 func checkURL(text string) error {
-	_, _, _, err := objects.ParseBucketURL(text)
+	_, _, _, err := bucket.ParseURL(text)
 	return err
 }
 
@@ -98,7 +99,7 @@ func checkSigningKey(text string) error {
 
 // admit applies the rule of full backups. In a cluster without users, any local program may manage
 // other connectors, but this one would give it the CA's private key.
-func admit(ctx context.Context, _ task.Config, _ []task.Peer) error {
+func admit(ctx context.Context, _ settings.Config, _ []task.Peer) error {
 	if api.LacksAdminRole(ctx) {
 		return api.Errorf(http.StatusForbidden, "forbidden", "a backup holds the CA's private key, so scheduling one requires an admin: "+
 			"log in as a user with the role admin, or use the Unix socket by setting CAIRN_DATA to the node's data directory")
@@ -106,11 +107,11 @@ func admit(ctx context.Context, _ task.Config, _ []task.Peer) error {
 	return nil
 }
 
-func validate(c task.Config) error {
-	errs := []error{task.ValidateTLS(c), peer.ValidateProxy(c)}
+func validate(c settings.Config) error {
+	errs := []error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}
 	refuse := func(wrong bool, setting, message string) {
 		if wrong {
-			errs = append(errs, task.Invalid(setting, "%s", message))
+			errs = append(errs, settings.Invalid(setting, "%s", message))
 		}
 	}
 	if _, err := series.ParseRecipients(c.List(recipientsSetting)); err != nil {
@@ -128,8 +129,8 @@ func validate(c task.Config) error {
 			refuse(strings.TrimSpace(c.String(name)) == "", name, "a bucket requires this setting")
 		}
 		refuse(c.Has(keepSetting), keepSetting, "the node never deletes from a bucket: run `cairn backup prune` on another machine")
-		u, _, _, _ := objects.ParseBucketURL(c.String(urlSetting)) // checkURL has passed
-		tls := task.UsesTLSSettings(c)
+		u, _, _, _ := bucket.ParseURL(c.String(urlSetting)) // checkURL has passed
+		tls := outbound.UsesTLSSettings(c)
 		refuse(tls != "" && u.Scheme != "https", tls, "this needs a URL that begins with https://")
 	}
 	return errors.Join(errs...)

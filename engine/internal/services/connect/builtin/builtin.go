@@ -2,34 +2,29 @@
 package builtin
 
 import (
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/services/connect/backups"
 	"cairn/engine/internal/services/connect/files"
 	"cairn/engine/internal/services/connect/httpsink"
 	"cairn/engine/internal/services/connect/journal"
-	"cairn/engine/internal/services/connect/mqtt"
 	"cairn/engine/internal/services/connect/nodelog"
 	"cairn/engine/internal/services/connect/syslog"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/transform"
 	"cairn/engine/internal/services/connect/uplink"
-	"cairn/engine/internal/services/schemas/lookup"
-	"cairn/engine/internal/services/transform"
 )
 
-// MQTT is the cluster's own MQTT server.
-type MQTT = mqtt.Builtin
-
-// Types returns the connector types, for describing and validating settings.
-func Types() []*task.Type { return typesOn(nil, nil, MQTT{}) }
-
-// On returns the function that the runtime of a node calls when it first needs a type.
-func On(transforms *transform.Node, cluster backups.Cluster, server MQTT) func() []*task.Type {
-	return func() []*task.Type { return typesOn(transforms, cluster, server) }
+// On returns the function that the runtime of a node calls when it first needs a type. The offers add
+// the types of other services. The other arguments may be nil, to describe and validate settings.
+func On(transforms *transform.Node, cluster backups.Cluster, offers offer.Set) func() []*task.Type {
+	return func() []*task.Type { return typesOn(transforms, cluster, offers) }
 }
 
 // Mirror describes the link that copies a remote schema registry, or returns nil.
 func Mirror(ofType func(string) []task.Peer) *lookup.Mirror { return uplink.Mirror(ofType) }
 
-func typesOn(transforms *transform.Node, cluster backups.Cluster, server MQTT) []*task.Type {
+func typesOn(transforms *transform.Node, cluster backups.Cluster, offers offer.Set) []*task.Type {
 	var types []*task.Type
 
 	// Replication between clusters.
@@ -38,8 +33,11 @@ func typesOn(transforms *transform.Node, cluster backups.Cluster, server MQTT) [
 	// Logs.
 	types = append(types, syslog.Type(), journal.Type(), files.Type(), nodelog.Type())
 
-	// MQTT and HTTP.
-	types = append(types, mqtt.Source(server), mqtt.Sink(server), httpsink.Type())
+	// Those of other services, and HTTP.
+	for _, offered := range offer.All[task.Types](offers) {
+		types = append(types, offered(offers)...)
+	}
+	types = append(types, httpsink.Type())
 
 	// Between this cluster's topics.
 	types = append(types, transform.Type(transforms))

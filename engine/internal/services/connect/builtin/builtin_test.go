@@ -9,8 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/mqttconnect/recording"
 )
 
 var update = flag.Bool("update", false, "rewrite the reference page")
@@ -19,7 +21,7 @@ const page = "../../../../../docs/reference/connectors.md"
 
 // The rules that keep secrets and files safe depend on each type marking its settings.
 func TestSettingsAreWellFormed(t *testing.T) {
-	for _, typ := range Types() {
+	for _, typ := range allTypes() {
 		all := typ.AllSettings()
 		if typ.Doc == "" || typ.Run == nil || typ.Direction == "" || typ.Placement == "" || typ.Holds != nil && typ.Placement != task.Once {
 			t.Errorf("type %s is incomplete", typ.Name)
@@ -32,7 +34,7 @@ func TestSettingsAreWellFormed(t *testing.T) {
 			switch {
 			case s.Doc == "":
 				problem("it has no description")
-			case task.Find(all, s.Name) != &all[i] && !hasSuffix("."):
+			case settings.Find(all, s.Name) != &all[i] && !hasSuffix("."):
 				problem("it is defined twice")
 			case hasSuffix("password", "secret", "token") && !s.Secret:
 				problem("it must be secret")
@@ -41,7 +43,7 @@ func TestSettingsAreWellFormed(t *testing.T) {
 			case hasSuffix("url", "servers") && !s.Destination:
 				problem("it must be a destination")
 			}
-			alone := task.Type{Settings: []task.Setting{s}}
+			alone := task.Type{Settings: []settings.Setting{s}}
 			if _, err := alone.Parse(map[string]string{s.Name: s.Default}, true); s.Default != "" && err != nil {
 				problem("its default is invalid: " + err.Error())
 			}
@@ -50,8 +52,8 @@ func TestSettingsAreWellFormed(t *testing.T) {
 }
 
 func TestFilesAreChecked(t *testing.T) {
-	for _, typ := range Types() {
-		err := connect.CheckFiles(Types(), map[string]map[string]string{"a": {task.TypeSetting: typ.Name, "wrong": "1"}})
+	for _, typ := range allTypes() {
+		err := connect.CheckFiles(allTypes(), map[string]map[string]string{"a": {task.TypeSetting: typ.Name, "wrong": "1"}})
 		if !strings.Contains(fmt.Sprint(err), "[connector.a] wrong: ") {
 			t.Errorf("type %s: got %v", typ.Name, err)
 		}
@@ -80,22 +82,22 @@ func reference() string {
 	placements := map[task.Placement]string{
 		task.Once: "It runs once in the cluster.", task.EveryNode: "It runs on every node.", task.Machine: "Only `cairn.toml` can define it, and it runs on that node.",
 	}
-	for _, typ := range Types() {
+	for _, typ := range allTypes() {
 		fmt.Fprintf(w, "\n## %s\n\n%s\n%s\n\n", typ.Name, typ.Doc, placements[typ.Placement])
 		writeSettings(w, typ.Settings)
 	}
 	return w.String()
 }
 
-func writeSettings(w *strings.Builder, settings []task.Setting) {
+func writeSettings(w *strings.Builder, all []settings.Setting) {
 	w.WriteString("| setting | value | default | description |\n|---|---|---|---|\n")
 	escape := strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;").Replace
-	for _, s := range settings {
+	for _, s := range all {
 		name, kind, initial, doc := s.Name, cmp.Or(string(s.Kind), "text"), "", escape(s.Doc)
 		if strings.HasSuffix(name, ".") {
 			name += "NAME"
 		}
-		if choices := "`" + strings.Join(s.OneOf, "`, `") + "`"; s.Kind == task.List && s.OneOf != nil {
+		if choices := "`" + strings.Join(s.OneOf, "`, `") + "`"; s.Kind == settings.List && s.OneOf != nil {
 			kind = "list of " + choices
 		} else if s.OneOf != nil {
 			kind = choices
@@ -114,3 +116,5 @@ func writeSettings(w *strings.Builder, settings []task.Setting) {
 		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", name, kind, initial, doc)
 	}
 }
+
+func allTypes() []*task.Type { return typesOn(nil, nil, recording.Entry().Offers) }

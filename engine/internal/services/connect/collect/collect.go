@@ -12,17 +12,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/engine/internal/servicekit/localtopic"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
 )
 
 // TopicSetting returns the setting that names the topic for the entries.
-func TopicSetting() task.Setting {
-	return task.Setting{Name: "topic", Kind: task.Topic, Required: true, Doc: "The topic for the log entries. It is created if it does not exist."}
+func TopicSetting() settings.Setting {
+	return settings.Setting{Name: "topic", Kind: settings.Topic, Required: true, Doc: "The topic for the log entries. It is created if it does not exist."}
 }
 
 // StartSetting returns the setting that says where a new connector begins to read.
-func StartSetting() task.Setting {
-	return task.Setting{
+func StartSetting() settings.Setting {
+	return settings.Setting{
 		Name: "start.from", Default: "earliest", OneOf: []string{"earliest", "latest"},
 		Doc: "Whether a new connector reads the existing entries, or only new ones.",
 	}
@@ -37,7 +39,7 @@ func CheckTopic(ctx context.Context, env *task.Env) task.Check {
 		check.Err = err
 		return check
 	}
-	switch info, err := task.DescribeTopic(ctx, client, topic); {
+	switch info, err := localtopic.Describe(ctx, client, topic); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		check.Note = "the topic will be created"
 	case err != nil:

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/logline"
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/logline"
-	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
 

@@ -10,12 +10,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/records"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
-	"cairn/engine/internal/services/records"
 )
 
 // rig is a task whose source has one entry for each letter, and cannot replay any.
@@ -27,7 +28,7 @@ type rig struct {
 }
 
 func newRig(t *testing.T, cluster *connecttest.Cluster) *rig {
-	env := tasktest.NewEnv(t, &task.Type{Settings: []task.Setting{collect.TopicSetting(), collect.StartSetting()}}, map[string]string{"topic": "logs"})
+	env := tasktest.NewEnv(t, &task.Type{Settings: []settings.Setting{collect.TopicSetting(), collect.StartSetting()}}, map[string]string{"topic": "logs"})
 	env.Kafka = func(options ...kgo.Opt) (*kgo.Client, error) {
 		return cluster.Kafka(1, append(options, kgo.Dialer(new(net.Dialer).DialContext))...), nil
 	}

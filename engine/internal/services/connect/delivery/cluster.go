@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/limits"
 )
 

@@ -2,7 +2,7 @@ package delivery
 
 import (
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 )
 
 // Producer identifies an idempotent producer. Its ID is negative if the target has no idempotence.

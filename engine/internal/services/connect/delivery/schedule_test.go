@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 )
 
 // scenario is what a seed chooses before its schedule starts.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 )
 
 // A batch of 10 records is withdrawn at the end offset 100, and its first half is acknowledged.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/limits"
 )
 
@@ -94,7 +94,7 @@ func PossiblyTwiceOf(state []byte) int64 {
 // Open returns a Writer, once it has settled the batch that was in flight.
 func Open(ctx context.Context, cfg Config) (*Writer, error) {
 	cluster := &Cluster{Client: cfg.Client, Idempotent: true, RequestBytes: limits.UplinkRequestBytesMax}
-	w := &Writer{cfg: cfg, codec: batch.Zstd, pause: func(ctx context.Context, n int) bool { return task.Sleep(ctx, task.Backoff(n)) }}
+	w := &Writer{cfg: cfg, codec: batch.Zstd, pause: func(ctx context.Context, n int) bool { return backoff.Sleep(ctx, backoff.Delay(n)) }}
 	if cfg.Uncompressed {
 		w.codec = batch.None
 	}

@@ -12,10 +12,11 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 )
 
 // confirmPause separates the attempts that confirm an unexplained failure.
@@ -211,9 +212,9 @@ func (d *Dispatcher) pause(ctx context.Context, t *trial, r Result) error {
 		}
 		d.peer.Failed(ctx, r.Err, r.Delay)
 	case r.Signal == peer.Unexplained:
-		task.Sleep(ctx, max(r.Delay, confirmPause))
+		backoff.Sleep(ctx, max(r.Delay, confirmPause))
 	default:
-		task.Sleep(ctx, r.Delay)
+		backoff.Sleep(ctx, r.Delay)
 	}
 	return ctx.Err()
 }

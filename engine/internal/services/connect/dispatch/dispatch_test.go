@@ -12,11 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
-	"cairn/engine/internal/services/records"
 )
 
 // model is a sink with a server in memory. Each record has 1,000 bytes, and is known by its offset.
@@ -36,7 +37,7 @@ func numbers(n int) (list []int) {
 }
 
 func newModel(t *testing.T, n, batch int, respond func(offsets []int) peer.Signal) *model {
-	m := &model{env: tasktest.NewEnv(t, &task.Type{Settings: task.ClientTLSSettings()}, nil)}
+	m := &model{env: tasktest.NewEnv(t, &task.Type{Settings: outbound.ClientTLSSettings()}, nil)}
 	m.env.Log = slog.New(slog.DiscardHandler)
 	for part := range slices.Chunk(numbers(n), batch) {
 		b := &sink.Batch{Topic: "t"}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/ianaindex"
 
-	"cairn/engine/internal/services/logline"
+	"cairn/engine/internal/servicekit/logline"
 )
 
 // units is the kind of a file's code units: bytes, or those of UTF-16.

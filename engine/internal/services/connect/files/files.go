@@ -21,11 +21,13 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/logline"
+	"cairn/engine/internal/servicekit/records"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/logline"
-	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
 
@@ -33,9 +35,9 @@ import (
 func Type() *task.Type {
 	return &task.Type{
 		Name: "file", Doc: "Follows log files on this machine.", Direction: task.Source, Placement: task.Machine,
-		Settings: []task.Setting{
-			{Name: "paths", Kind: task.List, Required: true, FileOnly: true, Doc: "The files to follow, as absolute paths with the wildcards *, ?, [a-z] and **."},
-			{Name: "paths.exclude", Kind: task.List, FileOnly: true, Doc: "Paths or file names to skip, with the same wildcards."},
+		Settings: []settings.Setting{
+			{Name: "paths", Kind: settings.List, Required: true, FileOnly: true, Doc: "The files to follow, as absolute paths with the wildcards *, ?, [a-z] and **."},
+			{Name: "paths.exclude", Kind: settings.List, FileOnly: true, Doc: "Paths or file names to skip, with the same wildcards."},
 			collect.TopicSetting(), collect.StartSetting(),
 			{
 				Name: "multiline.start", Check: func(pattern string) error { _, err := regexp.Compile(pattern); return err },
@@ -45,23 +47,25 @@ func Type() *task.Type {
 				Name: "encoding", Default: "auto", Check: func(name string) error { _, err := parseCharset(name); return err },
 				Doc: "The encoding of the files, such as windows-1252, iso-8859-2, shift_jis or utf-16le. Entries are converted to UTF-8. auto recognizes UTF-16, and stores other bytes as they are.",
 			},
-			{Name: "poll.ms", Kind: task.Duration, Default: "1000", Min: int64(10 * time.Millisecond), Max: int64(time.Minute), Doc: "How often the files are checked."},
-			{Name: "flush.ms", Kind: task.Duration, Default: "5000", Max: int64(time.Hour), Doc: "How long a file must be idle before its incomplete last entry is stored."},
+			{Name: "poll.ms", Kind: settings.Duration, Default: "1000", Min: int64(10 * time.Millisecond), Max: int64(time.Minute), Doc: "How often the files are checked."},
+			{Name: "flush.ms", Kind: settings.Duration, Default: "5000", Max: int64(time.Hour), Doc: "How long a file must be idle before its incomplete last entry is stored."},
 		},
 		Validate: validate, Test: test, Run: run, Offsets: offsets,
 	}
 }
 
-func patternsOf(c task.Config) patterns { return patterns{c.List("paths"), c.List("paths.exclude")} }
+func patternsOf(c settings.Config) patterns {
+	return patterns{c.List("paths"), c.List("paths.exclude")}
+}
 
-func validate(c task.Config) error {
+func validate(c settings.Config) error {
 	var errs []error
 	for _, setting := range []string{"paths", "paths.exclude"} {
 		for _, pattern := range c.List(setting) {
 			if !doublestar.ValidatePattern(pattern) {
-				errs = append(errs, task.Invalid(setting, "%q has an unclosed bracket or brace; note that a comma separates paths", pattern))
+				errs = append(errs, settings.Invalid(setting, "%q has an unclosed bracket or brace; note that a comma separates paths", pattern))
 			} else if setting == "paths" && !filepath.IsAbs(pattern) {
-				errs = append(errs, task.Invalid(setting, "%q is not an absolute path", pattern))
+				errs = append(errs, settings.Invalid(setting, "%q is not an absolute path", pattern))
 			}
 		}
 	}
@@ -176,7 +180,7 @@ func (r *follower) follow(ctx context.Context, env *task.Env, w *collect.Writer,
 		if err != nil {
 			return err
 		}
-		if ctx.Err() != nil || !r.behind() && !task.Sleep(ctx, nextScan-env.Clock.Now().Mono) {
+		if ctx.Err() != nil || !r.behind() && !backoff.Sleep(ctx, nextScan-env.Clock.Now().Mono) {
 			return nil //nolint:nilerr // the end of the context is the normal way to stop
 		}
 	}
@@ -211,7 +215,7 @@ func (r *follower) report(meters *task.Meters) *task.Report {
 	return &task.Report{Details: d, Findings: r.problems.findings(), Summary: fmt.Sprintf("files: %d, entries: %d, unread bytes: %d", d.Files, meters.Records.Load(), d.BacklogBytes)}
 }
 
-func offsets(c task.Config, state task.State) (list []task.Offset, _ error) {
+func offsets(c settings.Config, state task.State) (list []task.Offset, _ error) {
 	t, err := loadTable(state, patternsOf(c))
 	if err != nil {
 		return nil, err

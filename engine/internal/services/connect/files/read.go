@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/logline"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/logline"
 	"cairn/engine/limits"
 )
 

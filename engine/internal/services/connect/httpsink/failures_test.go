@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/internal/servicekit/outbound/peertest"
 	"cairn/engine/internal/services/connect"
-	"cairn/engine/internal/services/connect/peer/peertest"
 )
 
 // aBadRecordIsPassed has a record that always gets a status, or with 0 a reset.

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"unicode/utf8"
 
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/dispatch"
-	"cairn/engine/internal/services/records"
 )
 
 // format is the layout of a request's body.

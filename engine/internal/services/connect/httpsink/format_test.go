@@ -7,10 +7,10 @@ import (
 
 	"pgregory.net/rapid"
 
+	"cairn/engine/internal/servicekit/records"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/connect/peer"
-	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 )
 
 // Whatever the values are, a body has one element for each record that the format accepts.
@@ -73,7 +73,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 	} {
 		values := map[string]string{"url": "http://example.com/{topic}", "topics": "t"}
 		values[c[0]] = c[1]
-		if _, err := Type().Parse(values, false); len(task.SettingErrors(err)) != 1 || task.SettingErrors(err)[0].Setting != c[0] {
+		if _, err := Type().Parse(values, false); len(settings.SettingErrors(err)) != 1 || settings.SettingErrors(err)[0].Setting != c[0] {
 			t.Errorf("%s=%q: %v", c[0], c[1], err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/limits"
 )
@@ -55,7 +56,7 @@ func (s *sender) do(ctx context.Context, q *request) (reply, error) {
 	defer func() { _ = response.Body.Close() }() // read-only
 	// The status is valid even if the body breaks off.
 	text, _ := io.ReadAll(io.LimitReader(response.Body, limits.HTTPSinkBodyBytesMax))
-	return reply{response.StatusCode, peer.RetryAfter(response.Header, s.env.Clock.Now().Wall), string(text)}, nil
+	return reply{response.StatusCode, outbound.RetryAfter(response.Header, s.env.Clock.Now().Wall), string(text)}, nil
 }
 
 // watch returns when the context ends, or when the upload has not moved for the timeout.

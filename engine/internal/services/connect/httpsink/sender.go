@@ -16,11 +16,13 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/records"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 )
 
 const (
@@ -51,12 +53,12 @@ type sender struct {
 
 func newSender(env *task.Env) (*sender, error) {
 	c := env.Config
-	u, err := peer.ParseURL(c.String(urlSetting), "http", "https")
+	u, err := outbound.ParseURL(c.String(urlSetting), "http", "https")
 	if err != nil {
 		return nil, err
 	}
 	s := &sender{env: env, peer: peer.New(env, u), format: format(c.String(formatSetting)), header: http.Header{"User-Agent": {"cairn"}}}
-	if s.client, err = peer.NewHTTPClient(env, u, s.peer.Dial); err != nil {
+	if s.client, err = env.Remote().HTTPClient(u, s.peer.Dial); err != nil {
 		return nil, err
 	}
 	maps.Copy(s.header, auth().Header(c))
@@ -232,7 +234,7 @@ func (s *sender) redact(text string) string {
 	for _, value := range sent {
 		const tokenBytesMin = 4
 		if words := strings.Fields(value); len(words) > 0 && len(words[len(words)-1]) >= tokenBytesMin {
-			text = strings.ReplaceAll(text, words[len(words)-1], task.Mask)
+			text = strings.ReplaceAll(text, words[len(words)-1], settings.Mask)
 		}
 	}
 	return text

@@ -15,7 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -42,26 +43,26 @@ const (
 func Type() *task.Type {
 	return sink.Define(&task.Type{
 		Name: "http-sink", Doc: "Sends records to an HTTP server in batches, in order and at least once.",
-		Settings: slices.Concat([]task.Setting{
+		Settings: slices.Concat([]settings.Setting{
 			{Name: urlSetting, Required: true, Destination: true, Check: checkURL, Doc: "The http:// or https:// URL. Its path and query may contain {topic}, {partition} and {secret}."},
 			{Name: urlSecretSetting, Secret: true, Doc: "The text for {secret} in the URL, such as a webhook's token."},
 			{Name: methodSetting, Default: http.MethodPost, OneOf: []string{http.MethodPost, http.MethodPut, http.MethodPatch}, Doc: "The request method."},
 			{Name: formatSetting, Default: string(recordsFormat), OneOf: []string{string(recordsFormat), string(jsonFormat), string(linesFormat), string(rawFormat)}, Doc: "The body: " +
 				"a JSON array of whole records, a JSON array of the values, one value per line, or one value per request."},
-			{Name: contentTypeSetting, Check: task.CheckHeaderValue, Doc: "The Content-Type header. The default depends on the format."},
-			{Name: headerPrefix, Secret: true, Check: task.CheckHeaderValue, Doc: "A further request header, as in header.X-Api-Key."},
+			{Name: contentTypeSetting, Check: outbound.CheckHeaderValue, Doc: "The Content-Type header. The default depends on the format."},
+			{Name: headerPrefix, Secret: true, Check: outbound.CheckHeaderValue, Doc: "A further request header, as in header.X-Api-Key."},
 			{Name: usernameSetting, Doc: "The user for Basic authentication."},
 			{Name: passwordSetting, Secret: true, Doc: "The password for Basic authentication."},
-			{Name: tokenSetting, Secret: true, Check: task.CheckHeaderValue, Doc: "A bearer token."},
+			{Name: tokenSetting, Secret: true, Check: outbound.CheckHeaderValue, Doc: "A bearer token."},
 			{Name: compressionSetting, Default: "none", OneOf: []string{"none", "gzip"}, Doc: "The Content-Encoding of the body."},
-			{Name: recordsSetting, Kind: task.Int, Default: "500", Min: 1, Max: 100_000, Doc: "The maximum number of records in a request."},
-			{Name: bytesSetting, Kind: task.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
-			{Name: lingerSetting, Kind: task.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long records gather after a request, unless there is a backlog."},
-			{Name: timeoutSetting, Kind: task.Duration, Default: "60000", Min: int64(100 * time.Millisecond), Doc: "The time without progress or a response after which a request is retried."},
-			{Name: statusesSetting, Kind: task.List, Doc: "The statuses that always mean a bad record. They make dead letters even if the server accepts nothing else."},
-		}, task.ClientTLSSettings(), peer.ProxySettings()),
+			{Name: recordsSetting, Kind: settings.Int, Default: "500", Min: 1, Max: 100_000, Doc: "The maximum number of records in a request."},
+			{Name: bytesSetting, Kind: settings.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
+			{Name: lingerSetting, Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long records gather after a request, unless there is a backlog."},
+			{Name: timeoutSetting, Kind: settings.Duration, Default: "60000", Min: int64(100 * time.Millisecond), Doc: "The time without progress or a response after which a request is retried."},
+			{Name: statusesSetting, Kind: settings.List, Doc: "The statuses that always mean a bad record. They make dead letters even if the server accepts nothing else."},
+		}, outbound.ClientTLSSettings(), outbound.ProxySettings()),
 		Validate: validate, Test: test, Run: run,
-		Linger: func(c task.Config) time.Duration { return c.Duration(lingerSetting) },
+		Linger: func(c settings.Config) time.Duration { return c.Duration(lingerSetting) },
 	})
 }
 
@@ -73,7 +74,7 @@ func expandURL(template, topic, partition, secret string) string {
 
 func checkURL(template string) error {
 	// No host can contain a brace, so a placeholder cannot choose the server.
-	if _, err := peer.ParseURL(template, "http", "https"); err != nil {
+	if _, err := outbound.ParseURL(template, "http", "https"); err != nil {
 		return err
 	}
 	if strings.ContainsAny(expandURL(template, "", "", ""), "{} ") {
@@ -86,24 +87,24 @@ func checkHeaderName(name string) error {
 	if slices.Contains([]string{"Content-Encoding", "Content-Type", idempotencyHeader}, http.CanonicalHeaderKey(name)) {
 		return fmt.Errorf("the connector sets this header itself; see the settings %s and %s", contentTypeSetting, compressionSetting)
 	}
-	return task.CheckHeaderName(name)
+	return outbound.CheckHeaderName(name)
 }
 
-func auth() task.HTTPAuth {
-	return task.HTTPAuth{
+func auth() outbound.HTTPAuth {
+	return outbound.HTTPAuth{
 		Username: usernameSetting, Password: passwordSetting, Token: tokenSetting, HeaderPrefix: headerPrefix,
 	}
 }
 
-func validate(c task.Config) error {
-	errs := append([]error{task.ValidateTLS(c), peer.ValidateProxy(c)}, auth().Validate(c, checkHeaderName)...)
+func validate(c settings.Config) error {
+	errs := append([]error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}, auth().Validate(c, checkHeaderName)...)
 	refuse := func(wrong bool, setting, message string) {
 		if wrong {
-			errs = append(errs, task.Invalid(setting, "%s", message))
+			errs = append(errs, settings.Invalid(setting, "%s", message))
 		}
 	}
-	u, _ := peer.ParseURL(c.String(urlSetting), "http", "https") // checkURL has accepted it
-	secure := task.UsesTLSSettings(c)
+	u, _ := outbound.ParseURL(c.String(urlSetting), "http", "https") // checkURL has accepted it
+	secure := outbound.UsesTLSSettings(c)
 	refuse(secure != "" && u.Scheme != "https", secure, "this setting needs a URL that begins with https://")
 	refuse(strings.Contains(c.String(urlSetting), "{secret}") != c.Has(urlSecretSetting), urlSecretSetting, "this setting and {secret} in the URL need each other")
 	for _, text := range c.List(statusesSetting) {
@@ -135,11 +136,11 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	}
 	defer s.client.CloseIdleConnections()
 	topic := "test"
-	if names := env.Config.List("topics"); len(names) > 0 && task.CheckTopic(names[0]) == nil {
+	if names := env.Config.List("topics"); len(names) > 0 && settings.CheckTopic(names[0]) == nil {
 		topic = names[0]
 	}
 	reply, err := s.head(ctx, s.urlOf(topic, 0))
-	checks := []task.Check{topics, {Name: "connect to " + s.peer.Name, Err: env.ExplainTLS(err)}}
+	checks := []task.Check{topics, {Name: "connect to " + s.peer.Name, Err: env.Remote().ExplainTLS(err)}}
 	if err != nil {
 		return checks
 	}

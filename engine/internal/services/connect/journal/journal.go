@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
@@ -36,13 +37,13 @@ const (
 func Type() *task.Type {
 	return &task.Type{
 		Name: "journal", Doc: "Reads systemd's journal on this machine.", Direction: task.Source, Placement: task.Machine,
-		Settings: []task.Setting{
+		Settings: []settings.Setting{
 			collect.TopicSetting(), collect.StartSetting(),
-			{Name: "units", Kind: task.List, Doc: "Read only these systemd units."},
+			{Name: "units", Kind: settings.List, Doc: "Read only these systemd units."},
 			{Name: "severity", OneOf: []string{"emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"}, Doc: "Read only this severity and worse."},
-			{Name: "fields", Kind: task.List, Doc: "Further fields with a leading underscore to keep as headers, such as _BOOT_ID, or * for all."},
+			{Name: "fields", Kind: settings.List, Doc: "Further fields with a leading underscore to keep as headers, such as _BOOT_ID, or * for all."},
 			{Name: "directory", FileOnly: true, Check: checkAbsolute, Doc: "Read the journal files in this directory instead of the machine's own."},
-			{Name: "linger.ms", Kind: task.Duration, Default: "1000", Max: int64(time.Minute), Doc: "How long entries are gathered for one write to the disk."},
+			{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Minute), Doc: "How long entries are gathered for one write to the disk."},
 		},
 		Test: test, Run: run, Offsets: offsets, ChildBytes: journalctlBytes,
 	}
@@ -65,7 +66,7 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	return []task.Check{check, collect.CheckTopic(ctx, env)}
 }
 
-func offsets(_ task.Config, state task.State) ([]task.Offset, error) {
+func offsets(_ settings.Config, state task.State) ([]task.Offset, error) {
 	saved := collect.SavedPosition(state)
 	if saved == nil {
 		return nil, nil

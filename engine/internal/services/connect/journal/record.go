@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/logline"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/logline"
 	"cairn/engine/limits"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/backoff"
 )
 
 const (
@@ -61,7 +61,7 @@ func (w *watcher) list() map[string]os.FileInfo {
 // wait returns the files that are new or have changed, or nil if the context ends first. A writer
 // updates the time of its file after each entry, by ftruncate.
 func (w *watcher) wait(ctx context.Context) (changed []string) {
-	for len(changed) == 0 && task.Sleep(ctx, watchInterval) {
+	for len(changed) == 0 && backoff.Sleep(ctx, watchInterval) {
 		files := w.list()
 		for path, info := range files {
 			if old := w.files[path]; old == nil || !os.SameFile(old, info) || !w.followed[path] && !old.ModTime().Equal(info.ModTime()) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -124,7 +125,7 @@ func TestRestartLoop(t *testing.T) {
 		var now time.Duration
 		for i := range 20 {
 			f.Add(now)
-			now += task.Backoff(i) + lifetime
+			now += backoff.Delay(i) + lifetime
 			if _, looping := f.Looping(now); looping != (i+1 >= LoopFailures) {
 				t.Fatalf("lifetime %v: looping is %v after %d failures", lifetime, looping, i+1)
 			}

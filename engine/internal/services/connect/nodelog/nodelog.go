@@ -15,9 +15,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/logline"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/logline"
 )
 
 // The codes of incidents.
@@ -32,7 +33,7 @@ const (
 func Type() *task.Type {
 	return &task.Type{
 		Name: "node-log", Doc: "Stores the log of each cairn node in a topic.", Direction: task.Source, Live: true, Placement: task.EveryNode,
-		Settings: []task.Setting{collect.TopicSetting()},
+		Settings: []settings.Setting{collect.TopicSetting()},
 		Test: func(ctx context.Context, env *task.Env) []task.Check {
 			return []task.Check{collect.CheckTopic(ctx, env)}
 		},

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/logtap"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/nodelog"
 	"cairn/engine/internal/services/connect/task/tasktest"
-	"cairn/engine/internal/services/logtap"
 	"cairn/platform/observe"
 )
 

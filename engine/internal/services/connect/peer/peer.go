@@ -1,51 +1,29 @@
-// Package peer is a connector's view of a remote server. It dials with the task's meters and
-// through its proxy, classifies failed requests, and keeps track of an outage for the backoff and the
-// status. It starts no goroutine.
+// Package peer is a connector's view of a remote server. It dials with the task's meters, classifies
+// failed requests, and keeps track of an outage for the backoff and the status. It starts no goroutine.
 package peer
 
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/discovery"
 )
 
-const (
-	// DialTimeout limits the TCP handshake, and also the TLS handshake.
-	DialTimeout = 30 * time.Second
-	// outageGrace is how long an outage lasts before it counts as a problem.
-	outageGrace = time.Minute
-)
+// outageGrace is how long an outage lasts before it counts as a problem.
+const outageGrace = time.Minute
 
 // The remote server is unreachable, or fails every request. The connector retries, and its records
 // wait. This is a note for the first minute.
 const codeUnavailable task.Code = "remote-unavailable"
-
-// ParseURL parses the URL of a server. Its errors do not quote the text, which may contain a password.
-func ParseURL(text string, schemes ...string) (*url.URL, error) {
-	u, err := url.Parse(strings.TrimSpace(text))
-	switch {
-	case err != nil || u.Hostname() == "" || !slices.Contains(schemes, u.Scheme):
-		return nil, fmt.Errorf("expected a URL that begins with %s:// and a host name", strings.Join(schemes, "://, "))
-	case u.User != nil:
-		return nil, errors.New("the URL must not contain credentials; use the settings username and password, which are masked")
-	}
-	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {
-		return nil, errors.New("the port must be between 1 and 65535")
-	}
-	return u, nil
-}
 
 // Peer is a remote server. It is safe for concurrent use.
 type Peer struct {
@@ -66,11 +44,11 @@ func New(env *task.Env, u *url.URL) *Peer { return &Peer{Name: u.Scheme + "://" 
 // Dial opens a connection that counts in the task's meters. Without a proxy, it also resolves mDNS
 // names.
 func (p *Peer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return ProxyDialer(p.env.Config, p.dialDirectly)(ctx, network, address)
+	return outbound.ProxyDialer(p.env.Config, p.dialDirectly)(ctx, network, address)
 }
 
 func (p *Peer) dialDirectly(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, outbound.DialTimeout)
 	defer cancel()
 	c, err := new(discovery.Network).DialContext(ctx, network, address)
 	if err != nil {
@@ -94,7 +72,7 @@ func Sent(c net.Conn) int64 {
 	case *tls.Conn:
 		return Sent(c.NetConn())
 	case *meteredConn:
-		return c.written.Load() - Unacknowledged(c.Conn)
+		return c.written.Load() - outbound.Unacknowledged(c.Conn)
 	}
 	return 0
 }
@@ -141,16 +119,16 @@ func (p *Peer) Failed(ctx context.Context, err error, delayMin time.Duration) bo
 		return false
 	}
 	p.env.Meters.Retries.Add(1)
-	err = p.env.ExplainTLS(err)
+	err = p.env.Remote().ExplainTLS(err)
 	p.mu.Lock()
 	if p.err == nil {
 		p.since = p.env.Clock.Now().Mono
 		p.env.Log.Warn("cannot use the remote server; retrying", "server", p.Name, "error", err)
 	}
-	delay := max(task.Backoff(p.failures), delayMin)
+	delay := max(backoff.Delay(p.failures), delayMin)
 	p.err, p.failures = err, p.failures+1
 	p.mu.Unlock()
-	return task.Sleep(ctx, delay)
+	return backoff.Sleep(ctx, delay)
 }
 
 // Report describes the peer. Its details are a map[string]any, to which the caller may add.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/storage/hold"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/kafkaclient"
 )
 
 // Each timeout gives the next fetch more time, until that suffices for 1 MB at 500 bytes per second.
@@ -141,7 +141,7 @@ func (r *Reader[P]) start(ctx context.Context, w *Watch[P], q Request) {
 	}
 	r.Env.Go(&r.watching, func() {
 		defer w.cancel()
-		if !task.Sleep(ctx, q.Delay) {
+		if !backoff.Sleep(ctx, q.Delay) {
 			return
 		}
 		w.run(ctx, r.Client)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 )

@@ -18,7 +18,7 @@ import (
 	"context"
 	"sync"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 )
 

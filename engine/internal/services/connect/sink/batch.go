@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
 

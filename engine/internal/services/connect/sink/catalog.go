@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/hold"
 )

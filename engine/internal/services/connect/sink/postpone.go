@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 )
 
 // The server fails the last record of a partition, and no other record shows whether the record or

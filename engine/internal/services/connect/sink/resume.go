@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/records"
 	"cairn/engine/limits"
 )
 

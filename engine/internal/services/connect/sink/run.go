@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/hold"
@@ -94,7 +95,7 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 	env.Go(&group, func() {
 		defer finish()
 		if <-running.Done(); !errors.Is(context.Cause(running), task.ErrFenced) {
-			task.Sleep(finishing, finishTimeout)
+			backoff.Sleep(finishing, finishTimeout)
 		}
 	})
 	env.Go(&group, func() { r.measureBacklog(running) })

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	brokercatalog "cairn/engine/broker/catalog"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/hold"
 )
@@ -49,8 +50,8 @@ type Target struct {
 // retention hold, and the offsets.
 func Define(t *task.Type) *task.Type {
 	t.Direction, t.Placement, t.Holds, t.Offsets, t.AlterOffsets = task.Sink, task.Once, selector, offsets, alterOffsets
-	t.Settings = append([]task.Setting{
-		{Name: topicsSetting, Kind: task.List, Doc: "The topics to send, as names or as patterns with * and ?. A wildcard does not match a leading underscore."},
+	t.Settings = append([]settings.Setting{
+		{Name: topicsSetting, Kind: settings.List, Doc: "The topics to send, as names or as patterns with * and ?. A wildcard does not match a leading underscore."},
 		{Name: patternSetting, Doc: "A regular expression (RE2) for the whole names of further topics.", Check: func(pattern string) error {
 			_, err := regexp.Compile(pattern)
 			return err
@@ -58,27 +59,27 @@ func Define(t *task.Type) *task.Type {
 		{Name: startSetting, Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where a new connector starts in the topics that already exist."},
 	}, t.Settings...)
 	validate := t.Validate
-	t.Validate = func(c task.Config) error { return errors.Join(validateTopics(c), validate(c)) }
+	t.Validate = func(c settings.Config) error { return errors.Join(validateTopics(c), validate(c)) }
 	return t
 }
 
-func validateTopics(c task.Config) error {
+func validateTopics(c settings.Config) error {
 	names := c.List(topicsSetting)
 	if len(names) == 0 && !c.Has(patternSetting) {
-		return task.Invalid(topicsSetting, "this setting or %s is required", patternSetting)
+		return settings.Invalid(topicsSetting, "this setting or %s is required", patternSetting)
 	}
 	if slices.Contains(names, c.String(task.DeadLettersSetting)) {
-		return task.Invalid(topicsSetting, "a connector cannot read its own dead letter topic; choose another with %s", task.DeadLettersSetting)
+		return settings.Invalid(topicsSetting, "a connector cannot read its own dead letter topic; choose another with %s", task.DeadLettersSetting)
 	}
 	for _, name := range names {
-		if err := task.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(name)); err != nil {
-			return task.Invalid(topicsSetting, "%q is not the name or pattern of a user's topic; for a regular expression, use %s", name, patternSetting)
+		if err := settings.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(name)); err != nil {
+			return settings.Invalid(topicsSetting, "%q is not the name or pattern of a user's topic; for a regular expression, use %s", name, patternSetting)
 		}
 	}
 	return nil
 }
 
-func selector(c task.Config) hold.Selector {
+func selector(c settings.Config) hold.Selector {
 	s := hold.Selector{Exclude: []string{brokercatalog.ReservedPrefix + ".*", regexp.QuoteMeta(c.String(task.DeadLettersSetting))}}
 	for _, name := range c.List(topicsSetting) {
 		if strings.ContainsAny(name, "*?") {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
@@ -34,7 +35,7 @@ type rig struct {
 // start runs a task that calls handle, if not nil, and then passes each batch to r.batches.
 func (r *rig) start(target sink.Target, handle func(context.Context, *sink.Batch)) {
 	batches := make(chan *sink.Batch, 10)
-	typ := sink.Define(&task.Type{Validate: func(task.Config) error { return nil }, Run: func(ctx context.Context, env *task.Env) error {
+	typ := sink.Define(&task.Type{Validate: func(settings.Config) error { return nil }, Run: func(ctx context.Context, env *task.Env) error {
 		target.RecordsMax, target.BytesMax = 10, 1000
 		target.Deliver = func(ctx context.Context, all []*sink.Batch) (int, error) {
 			if b := all[0]; handle != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -141,7 +142,7 @@ func loadTopics(state task.State) (topics []*topic, err error) {
 	return topics, nil
 }
 
-func offsets(_ task.Config, state task.State) (list []task.Offset, err error) {
+func offsets(_ settings.Config, state task.State) (list []task.Offset, err error) {
 	topics, err := loadTopics(state)
 	for _, t := range topics {
 		for _, p := range t.partitions {
@@ -181,7 +182,7 @@ func alterOffsets(ctx context.Context, env *task.Env, changes []task.Offset) err
 		}
 		l := found[name]
 		if l == nil || index >= len(l.Leaders) {
-			return task.Invalid("offsets", "the connector does not read partition %d of topic %q", index, name)
+			return settings.Invalid("offsets", "the connector does not read partition %d of topic %q", index, name)
 		}
 		// After a restore, the other partitions keep their positions although the ID is new.
 		if t := topics[name]; t == nil || t.id != l.ID && env.State.Get(task.RestoredKey) == nil {
@@ -207,7 +208,7 @@ func parseOffset(o task.Offset) (topic string, index int, offset int64, err erro
 	err = json.Unmarshal(o.Partition, &where)
 	number, numberErr := where.Partition.Int64()
 	if err != nil || numberErr != nil || number < 0 || number != int64(int32(number)) || where.Topic == "" {
-		return "", 0, 0, task.Invalid("offsets", `a partition must have the form {"kafka_topic":"NAME","kafka_partition":0}`)
+		return "", 0, 0, settings.Invalid("offsets", `a partition must have the form {"kafka_topic":"NAME","kafka_partition":0}`)
 	}
 	if o.Offset == nil {
 		return where.Topic, int(number), reader.Earliest, nil
@@ -218,7 +219,7 @@ func parseOffset(o task.Offset) (topic string, index int, offset int64, err erro
 	err = json.Unmarshal(o.Offset, &at)
 	offset, numberErr = at.Offset.Int64()
 	if err != nil || numberErr != nil || offset < 0 {
-		return "", 0, 0, task.Invalid("offsets", `an offset must be null, or have the form {"kafka_offset":0}`)
+		return "", 0, 0, settings.Invalid("offsets", `an offset must be null, or have the form {"kafka_offset":0}`)
 	}
 	return where.Topic, int(number), offset, nil
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -55,7 +56,7 @@ func (r *runner) measureBacklog(ctx context.Context) {
 				meters.BacklogBytes.Store(backlog.Bytes)
 			}
 		}
-		if !task.Sleep(ctx, backlogInterval) {
+		if !backoff.Sleep(ctx, backlogInterval) {
 			return
 		}
 	}

@@ -127,7 +127,7 @@ func (c *connection) detect(ctx context.Context) (string, error) {
 	} else {
 		secure, err := c.handshake(ctx)
 		if err != nil {
-			return "", fmt.Errorf("TLS handshake: %w", c.server.env.ExplainTLS(err))
+			return "", fmt.Errorf("TLS handshake: %w", c.server.env.Remote().ExplainTLS(err))
 		}
 		c.conn, plain, acknowledged = secure, tlsTCP, tlsRELP
 	}

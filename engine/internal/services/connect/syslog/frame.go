@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/engine/internal/services/logline"
+	"cairn/engine/internal/servicekit/logline"
 )
 
 // supply tells a framer whether it can wait for more bytes.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/internal/services/logline"
+	"cairn/engine/internal/servicekit/logline"
 )
 
 // legacyBytes is how much of a message is searched for a header that does not follow RFC 5424.

@@ -12,7 +12,7 @@ import (
 	"github.com/leodido/go-syslog/v4/rfc3164"
 	"pgregory.net/rapid"
 
-	"cairn/engine/internal/services/logline"
+	"cairn/engine/internal/servicekit/logline"
 )
 
 // samples map messages to their headers, without the peer, and their text.

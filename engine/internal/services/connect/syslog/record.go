@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/services/logline"
+	"cairn/engine/internal/servicekit/logline"
 )
 
 // reusedBytesMax is the largest buffer that is kept for another record.

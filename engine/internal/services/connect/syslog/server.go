@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 	"cairn/platform/admission"
@@ -114,7 +115,7 @@ func newServer(ctx context.Context, env *task.Env) (s *server, err error) {
 		s.connectionsMax = int(env.Config.Int("max.connections"))
 	}
 	if usesTLS(s.protocols) {
-		if s.tls, err = env.ServerTLS(); err != nil {
+		if s.tls, err = env.Remote().ServerTLS(env.NodeCertificate); err != nil {
 			return nil, err
 		}
 	}
@@ -175,7 +176,7 @@ func (s *server) accept(reading, writing context.Context) {
 			return
 		} else if err != nil { // usually a lack of file descriptors
 			s.refuse("a sender", err)
-			task.Sleep(reading, task.Backoff(min(failures, 3)))
+			backoff.Sleep(reading, backoff.Delay(min(failures, 3)))
 			failures++
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/limits"
@@ -225,7 +226,7 @@ func TestSettingsWithoutEffectAreRefused(t *testing.T) {
 	for setting, value := range map[string]string{"ssl.client.auth": "required", "listen": ":0", "protocols": "udp,sctp"} {
 		values := map[string]string{"listen": ":5514", "topic": "logs"}
 		values[setting] = value
-		if _, err := Type().Parse(values, false); len(task.SettingErrors(err)) != 1 || task.SettingErrors(err)[0].Setting != setting {
+		if _, err := Type().Parse(values, false); len(settings.SettingErrors(err)) != 1 || settings.SettingErrors(err)[0].Setting != setting {
 			t.Errorf("%s=%s: %v", setting, value, err)
 		}
 	}

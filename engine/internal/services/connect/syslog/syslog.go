@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -34,16 +36,16 @@ const (
 func Type() *task.Type {
 	return &task.Type{
 		Name: "syslog", Doc: "Receives syslog messages over UDP, TCP, TLS and RELP.", Direction: task.Source, Live: true, Placement: task.EveryNode,
-		Settings: append([]task.Setting{
-			{Name: "listen", Kind: task.Address, Required: true, Check: checkPort, Doc: "The address on which every node listens, such as :5514."},
+		Settings: append([]settings.Setting{
+			{Name: "listen", Kind: settings.Address, Required: true, Check: checkPort, Doc: "The address on which every node listens, such as :5514."},
 			collect.TopicSetting(),
 			{
-				Name: "protocols", Kind: task.List, Default: "udp,tcp,relp", OneOf: []string{udp, tcp, relp, tlsTCP, tlsRELP},
+				Name: "protocols", Kind: settings.List, Default: "udp,tcp,relp", OneOf: []string{udp, tcp, relp, tlsTCP, tlsRELP},
 				Doc: "The protocols to accept. All but udp share one TCP port.",
 			},
-			{Name: "max.connections", Kind: task.Int, Min: 1, Max: 100_000, Doc: "The most TCP connections on each node. The default is 256 to 1,024, depending on the node's memory."},
-			{Name: "linger.ms", Kind: task.Duration, Default: "20", Max: int64(10 * time.Second), Doc: "How long messages are gathered for one write to the disk."},
-		}, task.ServerTLSSettings()...),
+			{Name: "max.connections", Kind: settings.Int, Min: 1, Max: 100_000, Doc: "The most TCP connections on each node. The default is 256 to 1,024, depending on the node's memory."},
+			{Name: "linger.ms", Kind: settings.Duration, Default: "20", Max: int64(10 * time.Second), Doc: "How long messages are gathered for one write to the disk."},
+		}, outbound.ServerTLSSettings()...),
 		Validate: validate, Test: test, Run: run,
 	}
 }
@@ -59,17 +61,17 @@ func usesTLS(protocols []string) bool {
 	return slices.Contains(protocols, tlsTCP) || slices.Contains(protocols, tlsRELP)
 }
 
-func validate(c task.Config) error {
+func validate(c settings.Config) error {
 	protocols := c.List("protocols")
 	if len(protocols) == 0 {
-		return task.Invalid("protocols", "the list is empty")
+		return settings.Invalid("protocols", "the list is empty")
 	}
-	for _, s := range task.ServerTLSSettings() {
+	for _, s := range outbound.ServerTLSSettings() {
 		if c.Has(s.Name) && !usesTLS(protocols) {
-			return task.Invalid(s.Name, "this setting has no effect unless protocols includes %s or %s", tlsTCP, tlsRELP)
+			return settings.Invalid(s.Name, "this setting has no effect unless protocols includes %s or %s", tlsTCP, tlsRELP)
 		}
 	}
-	return task.ValidateTLS(c)
+	return outbound.ValidateTLS(c)
 }
 
 // sockets are a task's sockets. One that no protocol needs is nil.
@@ -78,7 +80,7 @@ type sockets struct {
 	datagram *net.UDPConn
 }
 
-func listen(ctx context.Context, c task.Config) (s sockets, _ error) {
+func listen(ctx context.Context, c settings.Config) (s sockets, _ error) {
 	var config net.ListenConfig
 	address, protocols := c.String("listen"), c.List("protocols")
 	if slices.ContainsFunc(protocols, func(p string) bool { return p != udp }) {
@@ -126,7 +128,7 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	}
 	checks := []task.Check{port}
 	if usesTLS(env.Config.List("protocols")) {
-		_, err := env.ServerTLS()
+		_, err := env.Remote().ServerTLS(env.NodeCertificate)
 		checks = append(checks, task.Check{Name: "load the TLS certificate", Err: err})
 	}
 	return append(checks, collect.CheckTopic(ctx, env))

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unsafe"
 
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
@@ -72,7 +73,7 @@ func (s *server) discardQueued() (n int64) {
 }
 
 func (s *server) watchDrops(ctx context.Context) {
-	for task.Sleep(ctx, dropsInterval) {
+	for backoff.Sleep(ctx, dropsInterval) {
 		s.countDrops()
 	}
 }

@@ -8,13 +8,15 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/servicekit/settings"
 )
 
 func sample() *Type {
-	return &Type{Name: "sample", Settings: []Setting{
-		{Name: "topic", Kind: Topic}, {Name: "listen", Kind: Address}, {Name: "count", Kind: Int, Default: "4", Min: 1, Max: 8},
-		{Name: "size", Kind: Bytes}, {Name: "linger.ms", Kind: Duration}, {Name: "age", Kind: Duration}, {Name: "on", Kind: Bool},
-		{Name: "hosts", Kind: List}, {Name: "protocol", OneOf: []string{"SSL", "PLAINTEXT"}}, {Name: "pattern"},
+	return &Type{Name: "sample", Settings: []settings.Setting{
+		{Name: "topic", Kind: settings.Topic}, {Name: "listen", Kind: settings.Address}, {Name: "count", Kind: settings.Int, Default: "4", Min: 1, Max: 8},
+		{Name: "size", Kind: settings.Bytes}, {Name: "linger.ms", Kind: settings.Duration}, {Name: "age", Kind: settings.Duration}, {Name: "on", Kind: settings.Bool},
+		{Name: "hosts", Kind: settings.List}, {Name: "protocol", OneOf: []string{"SSL", "PLAINTEXT"}}, {Name: "pattern"},
 		{Name: "header.", Secret: true}, {Name: "header.Accept"}, {Name: "path", FileOnly: true},
 	}}
 }
@@ -55,13 +57,13 @@ func TestWrongValuesAreRefusedByName(t *testing.T) {
 		{"value.converter", "x", "Java"},
 	} {
 		_, err := sample().Parse(map[string]string{c[0]: c[1]}, false)
-		if list := SettingErrors(err); len(list) != 1 || list[0].Setting != c[0] || !strings.Contains(list[0].Message, c[2]) {
+		if list := settings.SettingErrors(err); len(list) != 1 || list[0].Setting != c[0] || !strings.Contains(list[0].Message, c[2]) {
 			t.Errorf("%s=%q: got %v, want %q", c[0], c[1], err, c[2])
 		}
 	}
 	typ := sample()
 	typ.Settings[0].Required = true
-	if _, err := typ.Parse(map[string]string{"count": "0", "on": "1"}, false); len(SettingErrors(err)) != 3 {
+	if _, err := typ.Parse(map[string]string{"count": "0", "on": "1"}, false); len(settings.SettingErrors(err)) != 3 {
 		t.Errorf("got %v, want all three errors", err)
 	}
 }
@@ -96,7 +98,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key, value string) {
 		c, err := sample().Parse(map[string]string{key: value}, false)
-		if e, ok := errors.AsType[*SettingError](err); err != nil && (!ok || e.Setting != key) {
+		if e, ok := errors.AsType[*settings.SettingError](err); err != nil && (!ok || e.Setting != key) {
 			t.Fatalf("the error %v does not name %q", err, key)
 		}
 		if c.Int("size") < 0 || c.Duration("age") < 0 || c.Int("count") < 1 {

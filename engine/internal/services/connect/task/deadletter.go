@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/servicekit/localtopic"
 )
 
 // Headers of a dead letter. Kafka Connect uses the same names, except for the last.
@@ -91,7 +93,7 @@ func (e *Env) openDeadLetters(ctx context.Context, topic, reason string) (*kgo.C
 	if err != nil {
 		return nil, 0, err
 	}
-	info, err := EnsureTopic(ctx, client, topic, 1, map[string]string{"max.message.bytes": strconv.Itoa(deadLetterBatchBytes)})
+	info, err := localtopic.Ensure(ctx, client, topic, 1, map[string]string{"max.message.bytes": strconv.Itoa(deadLetterBatchBytes)})
 	if err != nil {
 		client.Close()
 		return nil, 0, err

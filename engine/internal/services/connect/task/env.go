@@ -12,9 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/servicekit/logtap"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/governor"
-	"cairn/engine/internal/services/logtap"
-	"cairn/engine/internal/services/schemas/lookup"
 	"cairn/platform/admission"
 	"cairn/platform/clock"
 )
@@ -33,7 +35,7 @@ var (
 type Env struct {
 	// Name is the connector's name.
 	Name   string
-	Config Config
+	Config settings.Config
 	// Instance is random, and tells the connector from earlier ones of the same name. Backups keep it.
 	// It is set only for Run.
 	Instance string
@@ -83,6 +85,11 @@ type Env struct {
 	report      func() Report
 	producers   []*Producer
 	deadLetters deadLetters
+}
+
+// Remote returns the task's way to its remote system.
+func (e *Env) Remote() outbound.Remote {
+	return outbound.Remote{Config: e.Config, Clock: e.Clock, Log: e.Log}
 }
 
 // Schemas is a schema registry, with full access.

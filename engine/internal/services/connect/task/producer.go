@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/internal/servicekit/localtopic"
 )
 
 const (
@@ -33,7 +35,7 @@ type Producer struct {
 	env    *Env
 	client *kgo.Client
 	topic  string
-	info   TopicInfo
+	info   localtopic.Info
 	// pending counts the records in the client. progress is the monotonic time at which one last
 	// completed, or at which the first one arrived.
 	pending, progress atomic.Int64
@@ -50,7 +52,7 @@ func (e *Env) NewProducer(ctx context.Context, topic string, options ...kgo.Opt)
 		return nil, err
 	}
 	defer admin.Close()
-	info, err := EnsureTopic(ctx, admin, topic, -1, nil)
+	info, err := localtopic.Ensure(ctx, admin, topic, -1, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 // Package task is the contract between the connector runtime and the connector types. A type
 // describes itself with a [Type], and the runtime calls it with an [Env]. The package also has the
-// parts that several types share: settings, TLS, topic creation and a durable producer.
+// parts that several types share: common settings, dead letters and a durable producer.
 //
 // The runtime owns the goroutine on which a task runs. This package must not import the runtime or
 // any type.
@@ -12,6 +12,8 @@ import (
 	"errors"
 	"time"
 
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/storage/hold"
 )
 
@@ -23,7 +25,7 @@ type Type struct {
 	Direction Direction
 	Placement Placement
 	// Settings are the type's own settings. The runtime adds the common ones.
-	Settings []Setting
+	Settings []settings.Setting
 	// Live means that input may be lost while the task does not run, so it is the last to lose its memory.
 	Live bool
 	// ChildBytes is the memory with which the task's child process starts, if it has one.
@@ -33,7 +35,7 @@ type Type struct {
 
 	// Validate, if not nil, checks what a Setting cannot express. It is called only if every single
 	// value is valid. It must not do I/O. It returns an error of Invalid, or several of them joined.
-	Validate func(Config) error
+	Validate func(settings.Config) error
 	// Test, if not nil, checks connections and permissions, and changes nothing. The Env's state is
 	// empty and read-only. The connector may be running at the same time.
 	Test func(context.Context, *Env) []Check
@@ -45,34 +47,37 @@ type Type struct {
 	// Admit, if not nil, checks a request that creates or changes a connector, given the other
 	// connectors of the type. Unlike Validate it may do I/O. It is not called for cairn.toml, and two
 	// concurrent requests do not see each other, so Run must repeat the checks that it relies on.
-	Admit func(ctx context.Context, config Config, others []Peer) error
+	Admit func(ctx context.Context, config settings.Config, others []Peer) error
 	// Purge, if not nil, means that the type keeps its position in topics instead of State. The runtime
 	// calls it after a connector was deleted, to remove the topics that none of Env.Peers uses.
 	Purge func(context.Context, *Env) error
 
 	// Holds, if not nil, returns the local topics that the connector delivers. Retention keeps their
 	// unsent records from the connector's creation to its deletion. Only for Placement Once.
-	Holds func(Config) hold.Selector
+	Holds func(settings.Config) hold.Selector
 	// Linger, if not nil, returns how long records may wait on purpose. It extends StallSetting.
-	Linger func(Config) time.Duration
+	Linger func(settings.Config) time.Duration
 
 	// Offsets, if not nil, returns the positions that a task's state holds.
-	Offsets func(Config, State) ([]Offset, error)
+	Offsets func(settings.Config, State) ([]Offset, error)
 	// AlterOffsets, if not nil, stores the given positions while the connector is stopped. An Offset
 	// whose Offset field is nil resets that partition. An error of Invalid rejects the request.
 	AlterOffsets func(context.Context, *Env, []Offset) error
 }
 
+// Types is how another service adds connector types. It belongs in service.Entry.Offers.
+type Types func(offer.Set) []*Type
+
 // Peer is a stored connector. Its Config may lack the values that this release cannot parse.
 type Peer struct {
 	Name, Instance string
-	Config         Config
+	Config         settings.Config
 }
 
 // Running is a task that runs on some node. The Details of its Report are a json.RawMessage.
 type Running struct {
 	Name   string
-	Config Config
+	Config settings.Config
 	Report Report
 }
 

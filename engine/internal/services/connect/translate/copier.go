@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/schemafmt"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 )
 
 // earlierMax is how many earlier versions are registered before a version.

@@ -15,7 +15,7 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/schemafmt"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 )
 
 const (

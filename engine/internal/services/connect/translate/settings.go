@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 // The settings of a link that translates.
@@ -21,13 +23,13 @@ const (
 )
 
 // Settings returns the settings for translation.
-func Settings() []task.Setting {
-	return []task.Setting{
+func Settings() []settings.Setting {
+	return []settings.Setting{
 		{Name: URLSetting, Destination: true, Check: checkURL, Doc: "The remote cluster's schema registry. If set, the link registers each record's schema in the target, and replaces its ID."},
 		{Name: userSetting, Doc: "The user for that registry."},
 		{Name: passwordSetting, Secret: true, Doc: "That user's password."},
-		{Name: trustSetting, Kind: task.Duration, Default: "0", Max: int64(time.Hour), Doc: "How long to use a translated ID before confirming that the target still has it. A longer time saves requests."},
-		{Name: KeysSetting, Kind: task.Bool, Default: "false", Doc: "Also replace the schema IDs in keys. A record keeps its partition, although its new key hashes differently."},
+		{Name: trustSetting, Kind: settings.Duration, Default: "0", Max: int64(time.Hour), Doc: "How long to use a translated ID before confirming that the target still has it. A longer time saves requests."},
+		{Name: KeysSetting, Kind: settings.Bool, Default: "false", Doc: "Also replace the schema IDs in keys. A record keeps its partition, although its new key hashes differently."},
 	}
 }
 
@@ -35,17 +37,17 @@ func checkURL(text string) error {
 	if strings.ContainsAny(text, ",?#") {
 		return errors.New("expected one URL, without a query")
 	}
-	_, err := peer.ParseURL(text, "https", "http")
+	_, err := outbound.ParseURL(text, "https", "http")
 	return err
 }
 
 // Validate checks the Settings together.
-func Validate(c task.Config) error {
+func Validate(c settings.Config) error {
 	switch {
 	case !c.Has(URLSetting) && (c.Has(userSetting) || c.Bool(KeysSetting)):
-		return task.Invalid(URLSetting, "this setting is required with %s or %s", userSetting, KeysSetting)
+		return settings.Invalid(URLSetting, "this setting is required with %s or %s", userSetting, KeysSetting)
 	case c.Has(userSetting) != c.Has(passwordSetting):
-		return task.Invalid(passwordSetting, "set both this setting and %s, or neither", userSetting)
+		return settings.Invalid(passwordSetting, "set both this setting and %s, or neither", userSetting)
 	}
 	return nil
 }
@@ -53,12 +55,12 @@ func Validate(c task.Config) error {
 // New returns the translator of a link that has URLSetting. up means that this cluster is the source.
 func New(env *task.Env, up bool, rename func(topic string) string) (*Translator, error) {
 	c := env.Config
-	u, err := peer.ParseURL(c.String(URLSetting), "https", "http")
+	u, err := outbound.ParseURL(c.String(URLSetting), "https", "http")
 	if err != nil {
 		return nil, err
 	}
-	r := &remote{url: strings.TrimRight(u.String(), "/"), user: c.String(userSetting), password: c.String(passwordSetting), explain: env.ExplainTLS}
-	if r.client, err = peer.NewHTTPClient(env, u, peer.New(env, u).Dial); err != nil {
+	r := &remote{url: strings.TrimRight(u.String(), "/"), user: c.String(userSetting), password: c.String(passwordSetting), explain: env.Remote().ExplainTLS}
+	if r.client, err = env.Remote().HTTPClient(u, peer.New(env, u).Dial); err != nil {
 		return nil, err
 	}
 	t := &Translator{source: r, target: env.Schemas, remote: r, local: env.Schemas, rename: rename, keys: c.Bool(KeysSetting)}

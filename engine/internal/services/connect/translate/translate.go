@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"cairn/engine/api/schemafmt"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 const (

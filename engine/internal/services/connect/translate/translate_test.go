@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 // recorder is a target that numbers its registrations from 101.

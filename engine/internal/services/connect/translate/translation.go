@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"cairn/engine/api/schemafmt"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 // The target's registry has lost a schema that a link had translated to, through a permanent deletion

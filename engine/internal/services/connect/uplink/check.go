@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -101,7 +102,7 @@ func checkSource(ctx context.Context, source *kafkaclient.Client, name string) t
 	return check
 }
 
-func checkTarget(ctx context.Context, c task.Config, source *kafkaclient.Client, target *delivery.Cluster, from *kafkaclient.Topic) task.Check {
+func checkTarget(ctx context.Context, c settings.Config, source *kafkaclient.Client, target *delivery.Cluster, from *kafkaclient.Topic) task.Check {
 	name := targetName(c, from.Name)
 	check := task.Check{Name: "write to topic " + name}
 	err := target.Describe(ctx, []string{name})

@@ -31,7 +31,7 @@ func TestThreeSettingsCopyRecordsUnchanged(t *testing.T) {
 		{Key: []byte("tombstone"), Partition: 1, Timestamp: stamp},
 	}
 	from.write("sensors", records...)
-	edge.Create("cloud", "uplink", settings{"bootstrap.servers": to.address, "topics": "sensors", "site": "shop7"})
+	edge.Create("cloud", "uplink", keyValues{"bootstrap.servers": to.address, "topics": "sensors", "site": "shop7"})
 	await(t, statusOf(t, edge, "cloud"), func(s status) bool {
 		return s.Sent == 3 && s.BacklogRecords == 0 && s.Connected && s.Guarantee == "exactly-once" && len(s.findings) == 0
 	})
@@ -54,7 +54,7 @@ func TestLoops(t *testing.T) {
 		nodes = append(nodes, connecttest.Start(t, connecttest.Options{}))
 		kafkas = append(kafkas, kafkaOf(t, nodes[len(nodes)-1]))
 	}
-	join := func(name, typ string, at, remote int, extra settings) func() status {
+	join := func(name, typ string, at, remote int, extra keyValues) func() status {
 		extra["bootstrap.servers"], extra["linger.ms"] = kafkas[remote].address, "10"
 		nodes[at].Create(name, typ, extra)
 		return statusOf(t, nodes[at], name)
@@ -83,13 +83,13 @@ func TestLoops(t *testing.T) {
 
 	var ring []func() status
 	for i := range nodes {
-		ring = append(ring, join("ring", "uplink", i, (i+1)%3, settings{"topics": "ring", "topic.template": "{topic}", "relay": "true"}))
+		ring = append(ring, join("ring", "uplink", i, (i+1)%3, keyValues{"topics": "ring", "topic.template": "{topic}", "relay": "true"}))
 	}
 	settled(2, 1, ring...)
 	wantAll("ring", kafkas, "a", "b", "c")
 
-	up := join("up", "uplink", 0, 1, settings{"topics": "both", "topic.template": "{topic}"})
-	down := join("down", "downlink", 0, 1, settings{"topics": "both"})
+	up := join("up", "uplink", 0, 1, keyValues{"topics": "both", "topic.template": "{topic}"})
+	down := join("down", "downlink", 0, 1, keyValues{"topics": "both"})
 	settled(1, 1, up, down)
 	wantAll("both", kafkas[:2], "a", "b")
 
@@ -100,7 +100,7 @@ func TestLoops(t *testing.T) {
 	wantAll("both", kafkas[:2], "a", "b", "copy")
 
 	// Patterns in both directions do not create ever longer names.
-	settled(1, 1, join("x", "uplink", 1, 2, settings{"topics": "*named-in", "site": "x"}), join("y", "uplink", 2, 1, settings{"topics": "*named-in", "site": "y"}))
+	settled(1, 1, join("x", "uplink", 1, 2, keyValues{"topics": "*named-in", "site": "x"}), join("y", "uplink", 2, 1, keyValues{"topics": "*named-in", "site": "y"}))
 	names := slices.DeleteFunc(must(kafkas[1].admin.ListTopics(t.Context()))(t).Names(), func(name string) bool { return !strings.Contains(name, "named") })
 	if !slices.Equal(names, []string{"named-in", "y.named-in"}) {
 		t.Errorf("the topics are %q", names)
@@ -114,7 +114,7 @@ func TestRecreatedSourceTopic(t *testing.T) {
 	from, to := kafkaOf(t, edge), kafkaOf(t, center)
 	from.create("t", 1)
 	from.produce("t", numbered("old", 1000)...)
-	edge.Create("cloud", "uplink", settings{"bootstrap.servers": to.address, "topics": "t", "site": "s", "linger.ms": "10"})
+	edge.Create("cloud", "uplink", keyValues{"bootstrap.servers": to.address, "topics": "t", "site": "s", "linger.ms": "10"})
 	get := statusOf(t, edge, "cloud")
 	await(t, get, sent(1000))
 	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Paused))(t)
@@ -137,7 +137,7 @@ func TestFailoverOnBothSides(t *testing.T) {
 	from, to := kafkaOf(t, edge), kafkaOf(t, center)
 	must(from.admin.CreateTopic(t.Context(), partitions, 3, nil, "t"))(t)
 	must(to.admin.CreateTopic(t.Context(), partitions, 3, nil, "s.t"))(t)
-	edge.Create("cloud", "uplink", settings{"bootstrap.servers": to.address, "topics": "t", "site": "s", "linger.ms": "10"})
+	edge.Create("cloud", "uplink", keyValues{"bootstrap.servers": to.address, "topics": "t", "site": "s", "linger.ms": "10"})
 	want := make([][]string, partitions)
 	write := func() {
 		var records []*kgo.Record
@@ -195,7 +195,7 @@ func TestFullDisk(t *testing.T) {
 	from, to := kafkaOf(t, edge), kafkaOf(t, connecttest.Start(t, connecttest.Options{}))
 	link := newProxy(t, to.address)
 	from.create("t", 1, "segment.bytes", "4194304", "retention.bytes", "1")
-	edge.Create("cloud", "uplink", settings{"bootstrap.servers": link.address(), "topics": "t", "site": "s", "linger.ms": "10"})
+	edge.Create("cloud", "uplink", keyValues{"bootstrap.servers": link.address(), "topics": "t", "site": "s", "linger.ms": "10"})
 	get := statusOf(t, edge, "cloud")
 	from.produce("t", "first")
 	await(t, get, sent(1))

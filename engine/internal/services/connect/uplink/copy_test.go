@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/uplink"
@@ -84,7 +85,7 @@ func testFewerPartitions(t *testing.T, s *scene) {
 		s.edge.write(s.topic, records...)
 	}
 	write(0)
-	one := settings{"topic.template": "{topic}"}
+	one := keyValues{"topic.template": "{topic}"}
 	l := s.start(nil, one)
 	l.await(sent(partitions))
 	state := l.shutDown()
@@ -119,7 +120,7 @@ func testPriorities(t *testing.T, s *scene) {
 			return nil
 		}
 	})
-	l := s.start(nil, settings{"topics": s.topic + ".*", "topics.exclude": "*.private", "topics.priority": "*.urgent", "max.connections": "1"})
+	l := s.start(nil, keyValues{"topics": s.topic + ".*", "topics.exclude": "*.private", "topics.priority": "*.urgent", "max.connections": "1"})
 	l.await(sent(3000))
 	s.center.create(s.target+".later", 1)
 	s.edge.create(s.topic+".later", 1)
@@ -154,7 +155,7 @@ func testRefusedRecords(t *testing.T, s *scene) {
 		records = append(records, r)
 	}
 	s.edge.write(s.topic, records...)
-	st := s.start(nil, settings{"max.record.bytes": "100KB"}).await(sent(len(want)))
+	st := s.start(nil, keyValues{"max.record.bytes": "100KB"}).await(sent(len(want)))
 	s.center.want(s.target, want...)
 	var got []string
 	for _, r := range s.edge.read("dead." + s.topic) {
@@ -269,7 +270,7 @@ func testMonthLimit(t *testing.T, s *scene) {
 	s.edge.create(s.topic, 1)
 	values := noise(150, 1000)
 	s.edge.produce(s.topic, values...)
-	limited := settings{"max.bytes.per.month": "100KB"}
+	limited := keyValues{"max.bytes.per.month": "100KB"}
 	l := s.start(nil, limited)
 	st := l.await(says("raise max.bytes.per.month"))
 	if used := s.proxy.bytes.Load(); st.MonthBytes != used || used > limit+3000 || st.Sent < 80 {
@@ -307,7 +308,7 @@ func testIdle(t *testing.T, s *scene) {
 func testOffsets(t *testing.T, s *scene) {
 	s.edge.create(s.topic, 1)
 	s.edge.produce(s.topic, "a", "b")
-	latest := settings{"start.from": "latest"}
+	latest := keyValues{"start.from": "latest"}
 	l := s.start(nil, latest)
 	l.await(func(st status) bool { return st.Connected })
 	s.edge.produce(s.topic, "c")
@@ -320,7 +321,7 @@ func testOffsets(t *testing.T, s *scene) {
 		t.Fatalf("the offsets are %s", got)
 	}
 	for _, wrong := range []task.Offset{{Partition: []byte(`{"kafka_topic":"other","kafka_partition":0}`)}, {Partition: list[0].Partition, Offset: []byte(`{"kafka_offset":-3}`)}} {
-		if err := s.typ.AlterOffsets(t.Context(), env, []task.Offset{wrong}); task.SettingErrors(err) == nil {
+		if err := s.typ.AlterOffsets(t.Context(), env, []task.Offset{wrong}); settings.SettingErrors(err) == nil {
 			t.Errorf("%s: %v", wrong, err)
 		}
 	}
@@ -357,7 +358,7 @@ func testRenamed(t *testing.T, s *scene) {
 	state := l.kill()
 	s.edge.produce(s.topic, "b")
 	s.proxy.down.Store(false)
-	s.start(state, settings{"site": "shop8"}).await(sent(2))
+	s.start(state, keyValues{"site": "shop8"}).await(sent(2))
 	s.center.want(s.target, "a")
 	s.center.want("shop8."+s.topic, "b")
 }

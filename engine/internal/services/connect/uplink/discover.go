@@ -10,7 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/hold"
@@ -32,7 +33,7 @@ type selection struct {
 	patterns bool
 }
 
-func newSelection(c task.Config) (sel selection, err error) {
+func newSelection(c settings.Config) (sel selection, err error) {
 	s := selector(c)
 	if sel.matcher, err = s.Compile(); err != nil {
 		return sel, err
@@ -59,7 +60,7 @@ func (sel *selection) list(ctx context.Context, client *kafkaclient.Client) (map
 		return nil, err
 	}
 	maps.DeleteFunc(topics, func(name string, t *kafkaclient.Topic) bool {
-		return t.Internal || task.CheckTopic(name) != nil || !sel.matcher.Matches(name)
+		return t.Internal || settings.CheckTopic(name) != nil || !sel.matcher.Matches(name)
 	})
 	for _, name := range sel.named {
 		if topics[name] == nil {
@@ -148,7 +149,7 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 		return meta.Err
 	}
 	t, target := r.topics[meta.Name], targetName(r.env.Config, meta.Name)
-	if err := task.CheckTopic(target); err != nil {
+	if err := settings.CheckTopic(target); err != nil {
 		return err
 	}
 	if t == nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -124,7 +125,7 @@ func (r *runner) targetFailed(s *stream, err error) {
 }
 
 func (r *runner) failed(s *stream, err error, remote bool) {
-	pause := task.Backoff(s.failures)
+	pause := backoff.Delay(s.failures)
 	if _, responded := errors.AsType[*kerr.Error](err); remote && !responded {
 		r.link.up = false
 	} else if remote && s.flight != nil && s.failures > 10 { // a refused batch costs its size each time

@@ -23,8 +23,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"cairn/engine/internal/servicekit/outbound/peertest"
 	"cairn/engine/internal/services/connect/connecttest"
-	"cairn/engine/internal/services/connect/peer/peertest"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/node"
 	"cairn/platform/clock"
@@ -69,7 +69,7 @@ func startIssuer(t *testing.T, certificate, key string) (url, keys string) {
 	return server.URL, writeFile(t, string(must(json.Marshal(set))(t)))
 }
 
-func with(base settings, pairs ...string) settings {
+func with(base keyValues, pairs ...string) keyValues {
 	all := maps.Clone(base)
 	for i := 0; i < len(pairs); i += 2 {
 		all[pairs[i]] = pairs[i+1]
@@ -96,7 +96,7 @@ func TestLogins(t *testing.T) {
 	strangerURL, _ := startIssuer(t, serverCertificate, serverKey)
 	edge := connecttest.Start(t, connecttest.Options{})
 	center := connecttest.Start(t, connecttest.Options{Configure: func(_ int, cfg *node.Config, _ *node.Deps) {
-		maps.Copy(cfg.Kafka.Settings, settings{
+		maps.Copy(cfg.Kafka.Settings, keyValues{
 			"listeners":               "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0,SSL://127.0.0.1:0",
 			"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "listener.name.ssl.ssl.client.auth": "required",
 			"ssl.keystore.location": writeFile(t, serverKey+serverCertificate), "ssl.truststore.location": writeFile(t, clientCertificate),
@@ -112,14 +112,14 @@ func TestLogins(t *testing.T) {
 	must(admin.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:shop", "User:CN=shop").AllowHosts().Topics("shop7.").
 		ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpWrite)))(t)
 
-	trusting := settings{"ssl.truststore.certificates": serverCertificate}
+	trusting := keyValues{"ssl.truststore.certificates": serverCertificate}
 	sasl := with(trusting, "bootstrap.servers", center.Address(1, node.KafkaLogin), "security.protocol", "SASL_SSL")
 	user := with(sasl, "sasl.username", "shop", "sasl.password", secret, "sasl.mechanism", "SCRAM-SHA-512")
 	oauth := with(sasl, "sasl.mechanism", "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url", tokenURL, "sasl.oauthbearer.scope", "kafka",
 		"sasl.oauthbearer.client.credentials.client.id", "shop", "sasl.oauthbearer.client.credentials.client.secret", secret)
 	anonymous := with(trusting, "bootstrap.servers", center.Address(1, node.KafkaLogin+" ssl"), "security.protocol", "SSL")
 
-	for name, login := range map[string]settings{
+	for name, login := range map[string]keyValues{
 		"plain": with(user, "sasl.mechanism", "PLAIN"), "scram256": with(user, "sasl.mechanism", "SCRAM-SHA-256"), "scram512": user, "oauth": oauth,
 		"mtls": with(anonymous, "ssl.keystore.certificate.chain", clientCertificate, "ssl.keystore.key", clientKey),
 	} {
@@ -157,7 +157,7 @@ func TestLogins(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		login settings
+		login keyValues
 		clock clock.Clock
 		want  string
 	}{
@@ -167,7 +167,7 @@ func TestLogins(t *testing.T) {
 		"certificate": {login: anonymous, want: "client certificate"},
 		"authority":   {login: with(user, "ssl.truststore.certificates", clientCertificate), want: "put the server's CA certificate into"},
 		"clock":       {login: user, clock: clock.NewVirtual(time.UnixMilli(0)), want: "this node's clock shows 1970"},
-		"no-tls":      {login: settings{"bootstrap.servers": sasl["bootstrap.servers"]}, want: "security.protocol"},
+		"no-tls":      {login: keyValues{"bootstrap.servers": sasl["bootstrap.servers"]}, want: "security.protocol"},
 		"no-login":    {login: with(anonymous, "bootstrap.servers", sasl["bootstrap.servers"]), want: "sasl.mechanism"},
 		"permission":  {login: with(user, "site", "shop8"), want: "write to topic shop8.permission"},
 	} {

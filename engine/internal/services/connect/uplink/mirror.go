@@ -10,11 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/translate"
-	"cairn/engine/internal/services/schemas/lookup"
 	"cairn/engine/limits"
 )
 
@@ -37,18 +38,18 @@ type inspection struct {
 }
 
 // copiesRegistry reports whether a link copies the registry's topic under its own name.
-func copiesRegistry(c task.Config) bool {
+func copiesRegistry(c settings.Config) bool {
 	return targetName(c, lookup.Topic) == lookup.Topic && selects(c)(lookup.Topic)
 }
 
 // selects returns the test for a link's source topics. A stored link may have invalid patterns.
-func selects(c task.Config) func(topic string) bool {
+func selects(c settings.Config) func(topic string) bool {
 	matcher, err := selector(c).Compile()
 	return func(topic string) bool { return err == nil && matcher.Matches(topic) }
 }
 
 // sameRemote reports whether two links have a bootstrap server in common.
-func sameRemote(a, b task.Config) bool {
+func sameRemote(a, b settings.Config) bool {
 	return slices.ContainsFunc(a.List("bootstrap.servers"), func(server string) bool { return slices.Contains(b.List("bootstrap.servers"), server) })
 }
 
@@ -78,7 +79,7 @@ func Mirror(ofType func(string) []task.Peer) *lookup.Mirror {
 }
 
 // remoteNamer returns the function that gives the remote name of a local topic, if the link has it.
-func remoteNamer(c task.Config, d direction) func(local string) (string, bool) {
+func remoteNamer(c settings.Config, d direction) func(local string) (string, bool) {
 	selected := selects(c)
 	before, after, _ := strings.Cut(targetName(c, "/"), "/")
 	return func(local string) (string, bool) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -19,7 +20,7 @@ type connectOffset struct {
 	Offset *int64 `json:"kafka_offset"`
 }
 
-func offsets(_ task.Config, from task.State) (list []task.Offset, err error) {
+func offsets(_ settings.Config, from task.State) (list []task.Offset, err error) {
 	st, err := loadState(from)
 	if err != nil {
 		return nil, err
@@ -46,16 +47,16 @@ func alterOffsets(ctx context.Context, env *task.Env, list []task.Offset) error 
 	for _, o := range list {
 		var p connectPartition
 		if json.Unmarshal(o.Partition, &p) != nil || p.Partition == nil || *p.Partition < 0 || *p.Partition >= limits.UplinkPartitionsMax {
-			return task.Invalid("partition", `%.100q is not of the form {"kafka_topic":"sensors","kafka_partition":0}`, o.Partition)
+			return settings.Invalid("partition", `%.100q is not of the form {"kafka_topic":"sensors","kafka_partition":0}`, o.Partition)
 		}
-		if task.CheckTopic(p.Topic) != nil || !selected.Matches(p.Topic) {
-			return task.Invalid("partition", "the connector does not copy topic %.250q", p.Topic)
+		if settings.CheckTopic(p.Topic) != nil || !selected.Matches(p.Topic) {
+			return settings.Invalid("partition", "the connector does not copy topic %.250q", p.Topic)
 		}
 		offset := int64(reader.Earliest)
 		if o.Offset != nil && string(o.Offset) != "null" {
 			var to connectOffset
 			if json.Unmarshal(o.Offset, &to) != nil || to.Offset == nil || *to.Offset < 0 {
-				return task.Invalid("offset", `%.100q is not of the form {"kafka_offset":7}`, o.Offset)
+				return settings.Invalid("offset", `%.100q is not of the form {"kafka_offset":7}`, o.Offset)
 			}
 			offset = *to.Offset
 		}

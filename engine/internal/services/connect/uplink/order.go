@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )

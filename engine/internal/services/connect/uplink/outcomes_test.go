@@ -23,7 +23,7 @@ type lostResponse struct {
 	writeOnly, forgotten, shared, kill bool
 	// twice and counted tell whether the batch arrives again, and whether the status says that it may have.
 	twice, counted bool
-	settings       settings
+	settings       keyValues
 }
 
 func (c lostResponse) run(t *testing.T, s *scene) {
@@ -66,7 +66,7 @@ func TestLostResponse(t *testing.T) {
 		"forgotten":                   lostResponse{forgotten: true, shared: true, kill: true}.run,
 		"forgotten-write-only":        lostResponse{forgotten: true, writeOnly: true, kill: true}.run,
 		"forgotten-write-only-shared": lostResponse{forgotten: true, writeOnly: true, shared: true, kill: true, twice: true, counted: true}.run,
-		"no-idempotence":              lostResponse{shared: true, twice: true, counted: true, settings: settings{"enable.idempotence": "false"}}.run,
+		"no-idempotence":              lostResponse{shared: true, twice: true, counted: true, settings: keyValues{"enable.idempotence": "false"}}.run,
 	})
 }
 
@@ -125,7 +125,7 @@ func testOwnTopic(t *testing.T, s *scene) {
 	s.edge.create(s.topic, 1)
 	s.edge.produce(s.topic, "a")
 	for _, s.typ = range []*task.Type{uplink.Uplink(), uplink.Downlink()} {
-		l := &link{t: t, env: s.env(settings{"bootstrap.servers": s.edge.address, "topic.template": "{topic}"})}
+		l := &link{t: t, env: s.env(keyValues{"bootstrap.servers": s.edge.address, "topic.template": "{topic}"})}
 		l.env.ClusterID = must(s.edge.admin.Metadata(t.Context()))(t).Cluster
 		if checks := s.typ.Test(t.Context(), l.env); !slices.ContainsFunc(checks, func(c task.Check) bool { return c.Err != nil }) {
 			t.Errorf("the checks are %v", checks)
@@ -167,7 +167,7 @@ func testOtherCluster(t *testing.T, s *scene) {
 		t.Fatalf("the task ends with %v", err)
 	}
 	s.edge.want(s.target)
-	s.start(l.kill(), settings{"remote.cluster.id": id}).await(func(st status) bool { return st.Sent >= 2 && st.BacklogRecords == 0 })
+	s.start(l.kill(), keyValues{"remote.cluster.id": id}).await(func(st status) bool { return st.Sent >= 2 && st.BacklogRecords == 0 })
 	if got := valuesOf(s.edge.read(s.target)); !slices.Contains(got, "b") {
 		t.Errorf("the accepted cluster has %q", got)
 	}

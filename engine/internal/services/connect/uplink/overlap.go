@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )

@@ -49,7 +49,7 @@ type disaster struct {
 }
 
 func (d disaster) run(t *testing.T, s *scene) {
-	values, began, config := noise(1100, 1000), time.Now().Add(-time.Hour), settings{}
+	values, began, config := noise(1100, 1000), time.Now().Add(-time.Hour), keyValues{}
 	write := func(from, to int) {
 		var records []*kgo.Record
 		for i := from; i < to; i++ {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 // Headers that a link adds to records.

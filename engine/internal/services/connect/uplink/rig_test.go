@@ -15,16 +15,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/governor"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/connect/uplink"
 	"cairn/platform/clock"
 )
 
-type settings = map[string]string
+type keyValues = map[string]string
 
 func must[T any](value T, err error) func(*testing.T) T {
 	return func(t *testing.T) T {
@@ -244,8 +244,8 @@ func newScene(t *testing.T, edge, center *connecttest.Cluster) *scene {
 	return s
 }
 
-func (s *scene) env(extra settings) *task.Env {
-	all := settings{"bootstrap.servers": s.proxy.address(), "topics": s.topic, "site": "shop7", "linger.ms": "10", task.DeadLettersSetting: "dead." + s.topic}
+func (s *scene) env(extra keyValues) *task.Env {
+	all := keyValues{"bootstrap.servers": s.proxy.address(), "topics": s.topic, "site": "shop7", "linger.ms": "10", task.DeadLettersSetting: "dead." + s.topic}
 	maps.Copy(all, extra)
 	env := tasktest.NewEnv(s.t, s.typ, all, s.edge.address)
 	env.Clock, env.ClusterID = s.clock, cmp.Or(s.cluster, env.ClusterID)
@@ -254,7 +254,7 @@ func (s *scene) env(extra settings) *task.Env {
 }
 
 // start runs a task with the given state, which may be nil.
-func (s *scene) start(state *tasktest.State, extra settings) *link {
+func (s *scene) start(state *tasktest.State, extra keyValues) *link {
 	if state == nil {
 		state = &tasktest.State{}
 	}

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/reader"
-	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 )
 
-func parse(extra map[string]string) (task.Config, error) {
+func parse(extra map[string]string) (settings.Config, error) {
 	values := map[string]string{"bootstrap.servers": "center:9092", "topics": "sensors", "site": "shop7"}
 	maps.Copy(values, extra)
 	return Uplink().Parse(values, false)
@@ -29,14 +29,14 @@ func TestWrongSettingsAreRefusedByName(t *testing.T) {
 		"topic.template={host}.{topic}": "topic.template", "topics=" + strings.Repeat("x", 249): "topic.template", "max.bytes.per.second=0": "max.bytes.per.second",
 		"sasl.username=u": "security.protocol", "security.protocol=SASL_SSL": "sasl.mechanism", "sasl.password=p": "sasl.password",
 		"security.protocol=SASL_SSL;sasl.mechanism=PLAIN;sasl.username=u": "sasl.password", "ssl.endpoint.identification.algorithm=none": "security.protocol",
-		"ssl.truststore.location=/etc/ca.pem": "ssl.truststore.location", tokenURLSetting + "=https://u:p@login/token": tokenURLSetting,
+		"ssl.truststore.location=/etc/ca.pem": "ssl.truststore.location", "sasl.oauthbearer.token.endpoint.url" + "=https://u:p@login/token": "sasl.oauthbearer.token.endpoint.url",
 	} {
 		extra := map[string]string{}
 		for pair := range strings.SplitSeq(text, ";") {
 			key, value, _ := strings.Cut(pair, "=")
 			extra[key] = value
 		}
-		if _, err := parse(extra); len(task.SettingErrors(err)) != 1 || task.SettingErrors(err)[0].Setting != want {
+		if _, err := parse(extra); len(settings.SettingErrors(err)) != 1 || settings.SettingErrors(err)[0].Setting != want {
 			t.Errorf("%.50s: %v", text, err)
 		}
 	}
@@ -102,12 +102,6 @@ func TestRequestsSettleAtTenSecondsOfTheLink(t *testing.T) {
 		if small := resize(size, size/100, time.Minute); small != size {
 			t.Errorf("a delayed small request changes the size from %d to %d", size, small)
 		}
-	}
-}
-
-func TestSCRAMIterationsAreBounded(t *testing.T) {
-	if checkIterations([]byte("r=n,s=cw==,i=16384")) != nil || checkIterations([]byte("r=n,s=cw==,i=2000000000")) == nil {
-		t.Error("the limit is not applied")
 	}
 }
 

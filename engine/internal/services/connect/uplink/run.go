@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/governor"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -281,11 +282,11 @@ func (s *stream) hasWork() bool {
 func (r *runner) wait(ctx context.Context) {
 	if exhausted := r.allowance() == 0; exhausted || r.link.failures > 0 {
 		r.source.Stop()
-		pause := task.Backoff(r.link.failures - 1)
+		pause := backoff.Delay(r.link.failures - 1)
 		if exhausted {
 			pause = restTime
 		}
-		task.Sleep(ctx, pause)
+		backoff.Sleep(ctx, pause)
 		return
 	}
 	now := time.Now()
@@ -315,19 +316,19 @@ func (r *runner) wait(ctx context.Context) {
 		earlier(r.polled.Add(pollTime))
 		r.pollDue = r.pollDue || !until.Before(r.polled.Add(pollTime))
 	}
-	timer := time.NewTimer(max(until.Sub(now), task.Backoff(0)))
+	timer := time.NewTimer(max(until.Sub(now), backoff.Delay(0)))
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
 	case w := <-r.source.Woken:
-		pause := task.Backoff(0) // in case the broker does not wait
+		pause := backoff.Delay(0) // in case the broker does not wait
 		if r.source.finishWatch(w) {
 			r.pollDue = true
 			pause = r.env.Config.Duration("linger.ms") * time.Duration(min(1+r.tally.stateBytes/stateBytesPerLinger, lingersMax))
 			r.publish()
 		}
-		task.Sleep(ctx, pause)
+		backoff.Sleep(ctx, pause)
 	}
 }
 

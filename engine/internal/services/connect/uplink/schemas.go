@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/translate"
@@ -40,15 +41,15 @@ type schemas struct {
 	surveyAt   time.Time
 }
 
-func schemaSettings() []task.Setting {
-	return append(translate.Settings(), task.Setting{
-		Name: schemaCheckSetting, Kind: task.Bool, Default: "true", Doc: "Report topics whose schema IDs are neither mirrored nor translated, and do not copy into a _schemas that has other schemas.",
+func schemaSettings() []settings.Setting {
+	return append(translate.Settings(), settings.Setting{
+		Name: schemaCheckSetting, Kind: settings.Bool, Default: "true", Doc: "Report topics whose schema IDs are neither mirrored nor translated, and do not copy into a _schemas that has other schemas.",
 	})
 }
 
-func validateSchemas(c task.Config) error {
+func validateSchemas(c settings.Config) error {
 	if c.Has(translate.URLSetting) && copiesRegistry(c) {
-		return task.Invalid(translate.URLSetting, "a link that mirrors the registry's topic must not also translate schema IDs")
+		return settings.Invalid(translate.URLSetting, "a link that mirrors the registry's topic must not also translate schema IDs")
 	}
 	return translate.Validate(c)
 }

@@ -6,12 +6,12 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/connect/translate"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 type fakeRegistry struct {

@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/remotekafka"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/storage/hold"
+	"cairn/engine/limits"
 )
 
 // direction tells which cluster is the source.
@@ -42,32 +44,32 @@ func Downlink() *task.Type {
 
 func newType(d direction, template string) *task.Type {
 	return &task.Type{
-		Placement: task.Once, Settings: slices.Concat(copySettings(template), RemoteSettings(), schemaSettings()),
+		Placement: task.Once, Settings: slices.Concat(copySettings(template), remotekafka.Settings(), schemaSettings()),
 		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
-		Linger: func(c task.Config) time.Duration { return lingersMax * c.Duration("linger.ms") },
+		Linger: func(c settings.Config) time.Duration { return lingersMax * c.Duration("linger.ms") },
 		Test:   func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
 		Run:    func(ctx context.Context, env *task.Env) error { return run(ctx, env, d) },
 	}
 }
 
-func copySettings(template string) []task.Setting {
-	return []task.Setting{
-		{Name: "bootstrap.servers", Kind: task.List, Required: true, Destination: true, Doc: "Brokers of the remote cluster, as HOST:PORT."},
-		{Name: "topics", Kind: task.List, Required: true, Doc: "The topics to copy: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
-		{Name: "topics.exclude", Kind: task.List, Doc: "Names or patterns of topics that are not copied."},
-		{Name: "topics.priority", Kind: task.List, Doc: "Names or patterns, most urgent first. A topic waits while a more urgent one has a backlog."},
-		{Name: "site", Kind: task.Topic, Doc: "The name of this site, for topic.template."},
+func copySettings(template string) []settings.Setting {
+	return []settings.Setting{
+		{Name: "bootstrap.servers", Kind: settings.List, Required: true, Destination: true, Doc: "Brokers of the remote cluster, as HOST:PORT."},
+		{Name: "topics", Kind: settings.List, Required: true, Doc: "The topics to copy: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
+		{Name: "topics.exclude", Kind: settings.List, Doc: "Names or patterns of topics that are not copied."},
+		{Name: "topics.priority", Kind: settings.List, Doc: "Names or patterns, most urgent first. A topic waits while a more urgent one has a backlog."},
+		{Name: "site", Kind: settings.Topic, Doc: "The name of this site, for topic.template."},
 		{Name: "topic.template", Default: template, Doc: "The name of the target topic. {site} and {topic} are replaced."},
 		{Name: "start.from", Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where to start in the topics that exist when the connector first runs."},
-		{Name: "relay", Kind: task.Bool, Default: "false", Doc: "Also copy records that another link has delivered, unless they have passed the target cluster."},
-		{Name: "create.topics", Kind: task.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
-		{Name: "linger.ms", Kind: task.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk."},
-		{Name: "max.connections", Kind: task.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},
-		{Name: "max.bytes.per.second", Kind: task.Bytes, Min: 100, Doc: "Limits the bytes sent and received on the link."},
-		{Name: "max.bytes.per.month", Kind: task.Bytes, Min: 10_000, Doc: "Stops copying for the rest of the calendar month (UTC) once this many bytes are sent and received."},
-		{Name: "max.record.bytes", Kind: task.Bytes, Default: "8MiB", Min: 1024, Max: 128 << 20, Doc: "A record that is larger when uncompressed becomes a dead letter."},
+		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another link has delivered, unless they have passed the target cluster."},
+		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
+		{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk."},
+		{Name: "max.connections", Kind: settings.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},
+		{Name: "max.bytes.per.second", Kind: settings.Bytes, Min: 100, Doc: "Limits the bytes sent and received on the link."},
+		{Name: "max.bytes.per.month", Kind: settings.Bytes, Min: 10_000, Doc: "Stops copying for the rest of the calendar month (UTC) once this many bytes are sent and received."},
+		{Name: "max.record.bytes", Kind: settings.Bytes, Default: "8MiB", Min: 1024, Max: 128 << 20, Doc: "A record that is larger when uncompressed becomes a dead letter."},
 		{Name: "compression.type", Default: "auto", OneOf: []string{"auto", "zstd", "gzip", "none"}, Doc: "With auto, the first of zstd, gzip and none that the target accepts."},
-		{Name: "enable.idempotence", Kind: task.Bool, Default: "true", Doc: "With false, delivery is at least once. Use it only for a target that fails with idempotent producers."},
+		{Name: "enable.idempotence", Kind: settings.Bool, Default: "true", Doc: "With false, delivery is at least once. Use it only for a target that fails with idempotent producers."},
 		{Name: "target.exclusive", Default: "auto", OneOf: []string{"auto", "true", "false"}, Doc: "Whether only this connector writes to the target topics. With auto, that is assumed if topic.template has {site}."},
 		{Name: "remote.cluster.id", Doc: "The cluster ID that the remote cluster must have. The default is the first one seen. Set it to accept another cluster."},
 		{Name: "client.id", Default: "cairn-link", Check: checkClientID, Doc: "The client ID in the remote cluster, to which its quotas can refer."},
@@ -81,55 +83,36 @@ func checkClientID(id string) error {
 	return nil
 }
 
-// RemoteSettings returns the settings for the login, TLS and a proxy.
-func RemoteSettings() []task.Setting {
-	return slices.Concat(loginSettings(), task.ClientTLSSettings(), peer.ProxySettings())
-}
-
-// ValidateRemote checks bootstrap.servers and the RemoteSettings.
-func ValidateRemote(c task.Config) error { return validateRemote(c, false) }
-
-// validateRemote allows the TLS settings with any protocol if the link also uses HTTPS.
-func validateRemote(c task.Config, https bool) error {
-	errs := []error{validateLogin(c, https), peer.ValidateProxy(c)}
-	for _, address := range c.List("bootstrap.servers") {
-		if host, port, _ := net.SplitHostPort(address); task.CheckAddress(address) != nil || host == "" || port == "0" {
-			errs = append(errs, task.Invalid("bootstrap.servers", "%q is not an address of the form HOST:PORT, such as kafka.example.com:9092", address))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-func validate(c task.Config) error {
-	errs := []error{validateTemplate(c), validateRemote(c, strings.HasPrefix(c.String(translate.URLSetting), "https:")), validateSchemas(c)}
+func validate(c settings.Config) error {
+	errs := []error{validateTemplate(c), remotekafka.Validate(c, strings.HasPrefix(c.String(translate.URLSetting), "https:")), validateSchemas(c)}
 	for _, setting := range []string{"topics", "topics.exclude", "topics.priority"} {
 		for _, pattern := range c.List(setting) {
 			if err := checkPattern(pattern); err != nil {
-				errs = append(errs, task.Invalid(setting, "%v", err))
+				errs = append(errs, settings.Invalid(setting, "%v", err))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func validateTemplate(c task.Config) error {
+func validateTemplate(c settings.Config) error {
 	if strings.Contains(c.String("topic.template"), "{site}") && !c.Has("site") {
-		return task.Invalid("site", "this setting is required, because topic.template is %s", c.String("topic.template"))
+		return settings.Invalid("site", "this setting is required, because topic.template is %s", c.String("topic.template"))
 	}
-	names := append([]string{"topic"}, slices.DeleteFunc(c.List("topics"), func(name string) bool { return task.CheckTopic(name) != nil })...)
+	names := append([]string{"topic"}, slices.DeleteFunc(c.List("topics"), func(name string) bool { return settings.CheckTopic(name) != nil })...)
 	for _, name := range names {
-		if err := task.CheckTopic(targetName(c, name)); err != nil {
-			return task.Invalid("topic.template", "%v; the placeholders are {site} and {topic}", err)
+		if err := settings.CheckTopic(targetName(c, name)); err != nil {
+			return settings.Invalid("topic.template", "%v; the placeholders are {site} and {topic}", err)
 		}
 	}
 	return nil
 }
 
-func targetName(c task.Config, topic string) string {
+func targetName(c settings.Config, topic string) string {
 	return strings.NewReplacer("{site}", c.String("site"), "{topic}", topic).Replace(strings.TrimSpace(c.String("topic.template")))
 }
 
-func exclusive(c task.Config) bool {
+func exclusive(c settings.Config) bool {
 	if c.String("target.exclusive") != "auto" {
 		return c.String("target.exclusive") == "true"
 	}
@@ -140,9 +123,9 @@ func isPattern(s string) bool { return strings.ContainsAny(s, "*?") }
 
 func checkPattern(pattern string) error {
 	if !isPattern(pattern) {
-		return task.CheckTopic(pattern)
+		return settings.CheckTopic(pattern)
 	}
-	if strings.HasPrefix(pattern, ".*") || task.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(pattern)) != nil {
+	if strings.HasPrefix(pattern, ".*") || settings.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(pattern)) != nil {
 		return fmt.Errorf("%q is not a topic pattern: use a topic name with * for any characters and ? for one, not a regular expression", pattern)
 	}
 	return nil
@@ -161,7 +144,7 @@ func expression(pattern string) string {
 }
 
 // selector returns the topics to copy. The dead letters are among them only if they are named.
-func selector(c task.Config) (s hold.Selector) {
+func selector(c settings.Config) (s hold.Selector) {
 	for _, pattern := range c.List("topics") {
 		if isPattern(pattern) {
 			s.Patterns = append(s.Patterns, expression(pattern))
@@ -177,4 +160,13 @@ func selector(c task.Config) (s hold.Selector) {
 	}
 	s.Exclude = append(s.Exclude, catalog.ReservedPrefix+".*")
 	return s
+}
+
+// remoteClient returns a client of the other cluster. Its traffic counts in the task's meters.
+func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
+	c := env.Config
+	meter := &kafkaclient.Meter{BytesPerSecond: c.Int("max.bytes.per.second"), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
+	return remotekafka.Client(env.Remote(), meter, kafkaclient.Config{
+		ClientID: c.String("client.id"), PinCluster: true, ResponseBytesMax: limits.UplinkResponseBytesMax + int(c.Int("max.record.bytes")),
+	})
 }

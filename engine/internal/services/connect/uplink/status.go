@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/storage/hold"
@@ -155,7 +157,7 @@ func (st *status) sample(ctx context.Context) {
 		busy := !st.view.caughtUp
 		st.measure()
 		st.mu.Unlock()
-		if !task.Sleep(ctx, sampleBusy) {
+		if !backoff.Sleep(ctx, sampleBusy) {
 			return
 		}
 		if !busy {
@@ -296,7 +298,7 @@ func sourceFinding(topic string, err error) task.Finding {
 func needsOperator(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	code, refused := errors.AsType[*kerr.Error](err)
-	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errAudited, translate.ErrRefused, errTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
+	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errAudited, translate.ErrRefused, remotekafka.ErrTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 // roughly formats a number of seconds for people.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/services/connect/kafkaclient"
+	"cairn/engine/internal/servicekit/kafkaclient"
 )
 
 var errOwnTopic = errors.New("the target is the source topic itself, which would get each record twice; correct bootstrap.servers or topic.template")

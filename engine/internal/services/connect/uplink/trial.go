@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
-	"cairn/engine/internal/services/connect/kafkaclient"
 	"cairn/engine/internal/services/connect/peer"
 )
 

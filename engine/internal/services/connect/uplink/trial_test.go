@@ -70,7 +70,7 @@ func testFilteredContent(t *testing.T, s *scene) {
 		s.proxy.hangUp = func(_ kmsg.Request, frame []byte) bool { return bytes.Contains(frame, []byte("forbidden")) }
 	})
 	s.edge.produce(s.topic, "a", "b", "forbidden", "c")
-	s.wantDeadLetter(s.start(nil, settings{"compression.type": "none"}).await(sent(3)), "forbidden", "fail repeatedly")
+	s.wantDeadLetter(s.start(nil, keyValues{"compression.type": "none"}).await(sent(3)), "forbidden", "fail repeatedly")
 	s.center.want(s.target, "a", "b", "c")
 }
 
@@ -137,7 +137,7 @@ func refusedSetting(value, want string, code task.Code) func(*testing.T, *scene)
 		if must(s.center.admin.ListTopics(t.Context()))(t).Has(s.target) || len(env.State.Keys()) > 0 {
 			t.Error("the test has changed something")
 		}
-		st, got := s.start(nil, nil).await(sent(1)), settings{}
+		st, got := s.start(nil, nil).await(sent(1)), keyValues{}
 		for _, c := range must(s.center.admin.DescribeTopicConfigs(t.Context(), s.target))(t)[0].Configs {
 			got[c.Key] = c.MaybeValue()
 		}

@@ -12,8 +12,8 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/service"
 )
 
 // Open returns the monitor of a node's own cluster, and the function that stops it.

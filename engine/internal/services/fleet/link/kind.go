@@ -3,16 +3,16 @@ package link
 import (
 	"context"
 
-	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/sitefile/resource"
-	"cairn/engine/internal/services/sitefile/settingskind"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/servicekit/settingskind"
 )
 
 // Kinds adapts the link to the site file's table [fleet].
 func (s Store) Kinds() []*resource.Kind {
 	return settingskind.Store{
 		Table: "fleet", CountMax: 1, All: s.values, Loss: "ends the reports, and deletes the site's copy of its login",
-		Settings: func() []task.Setting { return Type().Settings },
+		Settings: func() []settings.Setting { return Type().Settings },
 		Changed: func(_ string, old, next resource.Values) ([]string, error) {
 			if _, err := Settings(next).Parse(); err != nil {
 				return nil, err

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"cairn/engine/api/fleet"
-	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/connect/uplink"
+	"cairn/engine/internal/servicekit/remotekafka"
+	"cairn/engine/internal/servicekit/settings"
 )
 
 // settingsBytesMax leaves room for certificate chains.
@@ -24,23 +24,23 @@ const settingsBytesMax = 64 << 10
 // Settings describe a link. They include its secrets. Empty settings mean that there is no link.
 type Settings map[string]string
 
-// Type describes the settings as those of a connector type, which cannot run.
-func Type() *task.Type {
-	return &task.Type{Name: "fleet", Validate: validate, Settings: append([]task.Setting{
+// Type describes the settings.
+func Type() settings.Schema {
+	return settings.Schema{Name: "fleet", Validate: validate, Settings: append([]settings.Setting{
 		{Name: "site", Required: true, Check: fleet.CheckName, Doc: "The name that `cairn fleet add` was given."},
-		{Name: "bootstrap.servers", Kind: task.List, Required: true, Destination: true, Doc: "Brokers of the centre, as HOST:PORT."},
+		{Name: "bootstrap.servers", Kind: settings.List, Required: true, Destination: true, Doc: "Brokers of the centre, as HOST:PORT."},
 		{
-			Name: "interval", Kind: task.Duration, Default: fleet.IntervalDefault.String(), Min: int64(fleet.IntervalMin), Max: int64(fleet.IntervalMax),
+			Name: "interval", Kind: settings.Duration, Default: fleet.IntervalDefault.String(), Min: int64(fleet.IntervalMin), Max: int64(fleet.IntervalMax),
 			Doc: "The time between two reports.",
 		},
-	}, uplink.RemoteSettings()...)}
+	}, remotekafka.Settings()...)}
 }
 
-func validate(c task.Config) error {
+func validate(c settings.Config) error {
 	if c.Duration("interval")%time.Second != 0 {
-		return task.Invalid("interval", "%s is not a whole number of seconds", c.String("interval"))
+		return settings.Invalid("interval", "%s is not a whole number of seconds", c.String("interval"))
 	}
-	return uplink.ValidateRemote(c)
+	return remotekafka.Validate(c, false)
 }
 
 // Decode parses the znode's data, which is nil if there is no link.
@@ -56,36 +56,34 @@ func (s Settings) encode() []byte {
 	return data
 }
 
-// Parse validates the settings. The error joins a *task.SettingError for each wrong setting.
-func (s Settings) Parse() (task.Config, error) {
+// Parse validates the settings. The error joins a *settings.SettingError for each wrong setting.
+func (s Settings) Parse() (settings.Config, error) {
 	t := Type()
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(s)) {
-		switch setting := task.Find(t.Settings, key); {
-		case task.Find(task.CommonSettings(), key) != nil:
-			errs = append(errs, task.Invalid(key, "only connectors have this setting"))
+		switch setting := settings.Find(t.Settings, key); {
 		case setting == nil:
 		case setting.FileOnly:
-			errs = append(errs, task.Invalid(key, "any node may report, so give the PEM text instead of a file"))
-		case setting.Secret && strings.TrimSpace(s[key]) == task.Mask:
-			errs = append(errs, task.Invalid(key, "send the secret itself instead of %s", task.Mask))
+			errs = append(errs, settings.Invalid(key, "any node may report, so give the PEM text instead of a file"))
+		case setting.Secret && strings.TrimSpace(s[key]) == settings.Mask:
+			errs = append(errs, settings.Invalid(key, "send the secret itself instead of %s", settings.Mask))
 		}
 	}
 	if size := len(s.encode()); size > settingsBytesMax {
-		errs = append(errs, task.Invalid("settings", "they have %d bytes, and the limit is %d", size, settingsBytesMax))
+		errs = append(errs, settings.Invalid("settings", "they have %d bytes, and the limit is %d", size, settingsBytesMax))
 	}
 	if errs != nil {
-		return task.Config{}, errors.Join(errs...)
+		return settings.Config{}, errors.Join(errs...)
 	}
 	return t.Parse(s, false)
 }
 
-// Masked returns a copy with task.Mask in place of each secret, and of each setting of a later release.
+// Masked returns a copy with settings.Mask in place of each secret, and of each setting of a later release.
 func (s Settings) Masked() Settings {
 	masked, known := Settings{}, Type().Settings
 	for key, value := range s {
-		if setting := task.Find(known, key); setting == nil || setting.Secret {
-			value = task.Mask
+		if setting := settings.Find(known, key); setting == nil || setting.Secret {
+			value = settings.Mask
 		}
 		masked[key] = value
 	}
@@ -109,12 +107,12 @@ func (s Settings) canonical() func(key string) string {
 	config, err := s.Parse()
 	known := Type().Settings
 	return func(key string) string {
-		switch setting := task.Find(known, key); {
+		switch setting := settings.Find(known, key); {
 		case err != nil || setting == nil:
 			return s[key]
-		case setting.Kind == task.Duration:
+		case setting.Kind == settings.Duration:
 			return config.Duration(key).String()
-		case setting.Kind == task.List:
+		case setting.Kind == settings.List:
 			return fmt.Sprint(config.List(key))
 		}
 		return config.String(key)

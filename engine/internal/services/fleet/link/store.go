@@ -12,7 +12,7 @@ import (
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/feature"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/storage/archive"
 )
 

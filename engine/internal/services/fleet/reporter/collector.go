@@ -12,12 +12,11 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/doctor"
-	"cairn/engine/internal/services/connect"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
 )
 
 const (
-	backupType     = "backup"
 	healthQuery    = "fleet-health"
 	collectTimeout = 10 * time.Second
 )
@@ -28,14 +27,10 @@ const (
 	codeNodeOmitted doctor.Code = "fleet-node-omitted"
 )
 
-// Connectors returns the status of all connectors and transforms.
-type Connectors func(context.Context) ([]connect.Status, error)
-
 // Collector describes the health of the cluster.
 type Collector struct {
-	version    string
-	env        *service.Env
-	connectors Connectors
+	version string
+	env     *service.Env
 }
 
 // nodeHealth is what one node contributes. Only that node knows about its disks, clock and limits.
@@ -46,8 +41,8 @@ type nodeHealth struct {
 }
 
 // NewCollector returns a node's collector, which also responds to those of the other nodes.
-func NewCollector(version string, env *service.Env, connectors Connectors) *Collector {
-	c := &Collector{version, env, connectors}
+func NewCollector(version string, env *service.Env) *Collector {
+	c := &Collector{version, env}
 	env.Host.Answer(healthQuery, func(json.RawMessage) (any, error) {
 		select {
 		case <-env.Ready:
@@ -79,8 +74,8 @@ func (c *Collector) Collect(ctx context.Context) api.FleetReport {
 		}
 	}
 	if facts.Unready == nil && !facts.Partial {
-		if statuses, err := c.connectors(ctx); err == nil {
-			addConnectors(&report, statuses)
+		for _, add := range offer.All[service.FleetFigures](c.env.Offers) {
+			add(ctx, &report)
 		}
 	}
 	pending.Wait()
@@ -132,28 +127,5 @@ func addNode(r *api.FleetReport, h nodeHealth) {
 		case f.Grade == doctor.Bad && !slices.ContainsFunc(earlier, func(p api.FleetProblem) bool { return p.Code == code && p.Subject == f.Subject }):
 			r.Problems = append(r.Problems, api.FleetProblem{Code: code, Subject: f.Subject, Text: f.Text})
 		}
-	}
-}
-
-// addConnectors adds the backlogs, and the age of the newest backup at any target.
-func addConnectors(r *api.FleetReport, statuses []connect.Status) {
-	for _, s := range statuses {
-		for _, t := range s.Tasks {
-			if s.Type == backupType {
-				addBackup(r, t.Details)
-				continue
-			}
-			r.BacklogRecords += api.Int64(t.Counters.BacklogRecords)
-			r.BacklogBytes += api.Int64(t.Counters.BacklogBytes)
-		}
-	}
-}
-
-func addBackup(r *api.FleetReport, details json.RawMessage) {
-	var last struct {
-		Age *api.Int64 `json:"age_seconds"`
-	}
-	if json.Unmarshal(details, &last) == nil && last.Age != nil && (r.BackupAgeSeconds == nil || *last.Age < *r.BackupAgeSeconds) {
-		r.BackupAgeSeconds = last.Age
 	}
 }

@@ -20,10 +20,12 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/api/fleet"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/servicekit/shutdowns"
 	"cairn/engine/internal/services/fleet/link"
-	"cairn/engine/internal/services/service"
-	"cairn/engine/internal/services/shutdowns"
 )
 
 const (
@@ -45,7 +47,7 @@ type Reporter struct {
 	running     sync.WaitGroup
 
 	session      atomic.Pointer[session] // nil without a link; only follow writes it
-	meters       task.Meters
+	networkBytes atomic.Int64
 	sent, failed atomic.Int64
 }
 
@@ -116,12 +118,12 @@ func (r *Reporter) follow(b ensemble.Batch) {
 	})
 }
 
-func (s *session) config() (task.Config, error) {
-	settings, err := link.Decode(s.data)
+func (s *session) config() (settings.Config, error) {
+	stored, err := link.Decode(s.data)
 	if err != nil {
-		return task.Config{}, err
+		return settings.Config{}, err
 	}
-	return settings.Parse()
+	return stored.Parse()
 }
 
 func (r *Reporter) run(ctx context.Context, s *session) {
@@ -135,7 +137,7 @@ func (r *Reporter) run(ctx context.Context, s *session) {
 	case <-time.After(min(startGrace, fleet.MissedMax*config.Duration("interval"))):
 	case <-ctx.Done():
 	}
-	out := sender{env: &task.Env{Config: config, Clock: r.env.Clock, Log: r.env.Observer.Log, Meters: &r.meters}}
+	out := sender{remote: outbound.Remote{Config: config, Clock: r.env.Clock, Log: r.env.Observer.Log}, bytes: &r.networkBytes}
 	defer out.close()
 	plan, nonce := schedule{interval: config.Duration("interval")}, rand.Uint64()
 	for ctx.Err() == nil {
@@ -151,9 +153,9 @@ func (r *Reporter) run(ctx context.Context, s *session) {
 		case plan.role == follower:
 			out.close()
 			s.outcome.Store(nil)
-			task.Sleep(ctx, min(roleCheckInterval, plan.interval))
+			backoff.Sleep(ctx, min(roleCheckInterval, plan.interval))
 		default:
-			task.Sleep(ctx, min(roleCheckInterval, plan.next-now))
+			backoff.Sleep(ctx, min(roleCheckInterval, plan.next-now))
 		}
 	}
 }
@@ -175,7 +177,7 @@ func (r *Reporter) send(ctx context.Context, s *session, out *sender, report api
 	if err == nil {
 		r.record(s, "")
 	} else if ctx.Err() == nil {
-		r.record(s, out.env.Config.Redact(err.Error()))
+		r.record(s, out.remote.Config.Redact(err.Error()))
 	}
 	return err == nil
 }

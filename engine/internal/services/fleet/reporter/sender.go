@@ -3,19 +3,21 @@ package reporter
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/api/fleet"
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/connect/uplink"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/remotekafka"
 )
 
 // sender writes reports to the centre. While that works, a report costs one request.
 type sender struct {
-	env    *task.Env
+	remote outbound.Remote
+	bytes  *atomic.Int64       // counts the traffic
 	client *kafkaclient.Client // nil unless the last attempt has succeeded
 	leader int32
 }
@@ -26,7 +28,7 @@ func (s *sender) send(ctx context.Context, report []byte) error {
 	if err != nil && reused { // a NAT has dropped the connection, or the leader has moved
 		err = s.attempt(ctx, report)
 	}
-	site := s.env.Config.String("site")
+	site := s.remote.Config.String("site")
 	switch {
 	case kafkaclient.Is(err, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed):
 		return fmt.Errorf("%w (check that `cairn fleet status` at the centre lists %s, and that the login is this site's)", err, site)
@@ -42,14 +44,14 @@ func (s *sender) attempt(ctx context.Context, report []byte) (err error) {
 			s.close()
 		}
 	}()
-	topic := fleet.TopicPrefix + s.env.Config.String("site")
+	topic := fleet.TopicPrefix + s.remote.Config.String("site")
 	if s.client == nil {
 		if err := s.connect(ctx, topic); err != nil {
 			return err
 		}
 	}
 	builder := batch.NewBuilder(batch.NewOptions())
-	builder.Append(max(s.env.Clock.Now().UnixMilli(), 0), nil, report)
+	builder.Append(max(s.remote.Clock.Now().UnixMilli(), 0), nil, report)
 	data, err := builder.Build(nil)
 	if err != nil {
 		return err
@@ -58,7 +60,8 @@ func (s *sender) attempt(ctx context.Context, report []byte) (err error) {
 }
 
 func (s *sender) connect(ctx context.Context, topic string) (err error) {
-	if s.client, err = uplink.RemoteClient(s.env, 0, kafkaclient.Config{ClientID: "cairn-fleet"}); err != nil {
+	meter := &kafkaclient.Meter{Bytes: s.bytes, Connections: new(atomic.Int64)}
+	if s.client, err = remotekafka.Client(s.remote, meter, kafkaclient.Config{ClientID: "cairn-fleet"}); err != nil {
 		return err
 	}
 	topics, err := s.client.Metadata(ctx, []string{topic})

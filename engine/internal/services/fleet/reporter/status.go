@@ -97,5 +97,5 @@ func (r *Reporter) WriteMetrics(w io.Writer) {
 	write := func(name string, value int64) { _, _ = fmt.Fprintln(w, name, value) } // w is a buffer
 	write("cairn_fleet_reports_total", r.sent.Load())
 	write("cairn_fleet_report_failures_total", r.failed.Load())
-	write("cairn_fleet_network_bytes_total", r.meters.NetworkBytes.Load())
+	write("cairn_fleet_network_bytes_total", r.networkBytes.Load())
 }

@@ -18,11 +18,10 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/api/nodeapi"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/mqtt/rights"
-	"cairn/engine/internal/services/service"
-	"cairn/engine/internal/services/sitefile/resource"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -60,14 +59,14 @@ func (t table) addRoutes(routes *api.Table) {
 func (t table) list(_ context.Context, s *selection) (v1.MQTTACLs, error) {
 	var rows map[string][]byte
 	if err := t.store.View(func(tree *znode.Tree) { rows = ownstate.Children(tree, rights.TablePath) }); err != nil {
-		return v1.MQTTACLs{}, nodeapi.ProblemOf(err)
+		return v1.MQTTACLs{}, api.ChangeProblem(err)
 	}
 	found := t.newResult()
 	is := func(want, have string) bool { return want == "" || want == have }
 	for at, data := range rows {
 		a, err := rights.Decode(at, data)
 		if err != nil {
-			return found, nodeapi.ProblemOf(fmt.Errorf("cannot read %s, which a newer release may have written: %w", at, err))
+			return found, api.ChangeProblem(fmt.Errorf("cannot read %s, which a newer release may have written: %w", at, err))
 		}
 		if is(s.User, a.User) && is(s.Permission, a.Permission) && is(s.Operation, a.Operation) && is(s.Filter, a.Filter) {
 			found.ACLs = append(found.ACLs, a)
@@ -129,7 +128,7 @@ func (t table) change(ctx context.Context, plan func() ([]jute.Op, error)) error
 	}
 	for {
 		if err := t.store.Sync(ctx); err != nil {
-			return nodeapi.ProblemOf(err)
+			return api.ChangeProblem(err)
 		}
 		err := t.store.Retry(ctx, func() error {
 			ops, err := plan()
@@ -139,7 +138,7 @@ func (t table) change(ctx context.Context, plan func() ([]jute.Op, error)) error
 			return t.store.Write(ctx, ops...)
 		})
 		if !errors.Is(err, catalog.ErrNodeExists) && !errors.Is(err, catalog.ErrNoNode) {
-			return nodeapi.ProblemOf(err)
+			return api.ChangeProblem(err)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	v1 "cairn/engine/api"
+	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/services/mqtt/rights"
-	"cairn/engine/internal/services/sitefile/resource"
 )
 
 // kind adapts the ACLs to the site file's tables [[mqtt_acl]].

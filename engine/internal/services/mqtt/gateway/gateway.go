@@ -16,9 +16,9 @@ import (
 
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/listener"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/mqtt/rights"
 	"cairn/engine/internal/services/mqtt/server"
-	"cairn/engine/internal/services/service"
 	"cairn/platform/door"
 	"cairn/platform/observe"
 )

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/services/mqtt/server"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"cairn/engine/access"
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/services/mqtt/packet"
 	"cairn/engine/internal/services/mqtt/server"
 )

@@ -9,9 +9,9 @@ import (
 	"net/http"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/mqtt/server"
-	"cairn/engine/internal/services/service"
 )
 
 type routes struct {

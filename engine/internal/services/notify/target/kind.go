@@ -7,8 +7,8 @@ import (
 
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
-	"cairn/engine/internal/services/sitefile/resource"
-	"cairn/engine/internal/services/sitefile/settingskind"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/settingskind"
 )
 
 // Kinds adapts the targets to the site file's tables [notification.NAME].

@@ -15,10 +15,9 @@ import (
 	"time"
 
 	"cairn/engine/api"
-	"cairn/engine/internal/services/connect/peer"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/platform/clock"
-	"cairn/platform/discovery"
 )
 
 // RequestTimeout limits a request, including its connection.
@@ -87,8 +86,8 @@ func (c Client) do(ctx context.Context, t *Target, method, address string, heade
 	if request.Header, request.Close = header, true; header.Get("User-Agent") == "" {
 		header.Set("User-Agent", "cairn")
 	}
-	env := &task.Env{Config: t.config, Clock: c.Clock, Log: c.Log}
-	client, err := peer.NewHTTPClient(env, request.URL, peer.ProxyDialer(t.config, new(discovery.Network).DialContext))
+	remote := outbound.Remote{Config: t.config, Clock: c.Clock, Log: c.Log}
+	client, err := remote.HTTPClient(request.URL, nil)
 	if err != nil {
 		return err
 	}
@@ -98,11 +97,11 @@ func (c Client) do(ctx context.Context, t *Target, method, address string, heade
 		if e, ok := errors.AsType[*url.Error](err); ok {
 			err = e.Err
 		}
-		return t.redact(env.ExplainTLS(err), request.URL)
+		return t.redact(remote.ExplainTLS(err), request.URL)
 	}
 	_ = response.Body.Close() // only the status matters, and the body may quote the URL
 	if response.StatusCode/100 != 2 {
-		return &StatusError{response.StatusCode, peer.RetryAfter(response.Header, c.Clock.Now().Wall)}
+		return &StatusError{response.StatusCode, outbound.RetryAfter(response.Header, c.Clock.Now().Wall)}
 	}
 	return nil
 }
@@ -117,7 +116,7 @@ func (t *Target) redact(err error, u *url.URL) error {
 	}
 	for _, secret := range secrets {
 		if len(secret) > 1 {
-			text = strings.ReplaceAll(text, secret, task.Mask)
+			text = strings.ReplaceAll(text, secret, settings.Mask)
 		}
 	}
 	return fmt.Errorf("%.400s", text)

@@ -17,8 +17,8 @@ import (
 	"unicode"
 
 	"cairn/engine/doctor"
-	"cairn/engine/internal/services/connect/peer"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
 )
 
 const (
@@ -34,47 +34,46 @@ const (
 	configBytesMax = 32 << 10
 )
 
-var auth = task.HTTPAuth{Username: "username", Password: "password", Token: "token", HeaderPrefix: "header."}
+var auth = outbound.HTTPAuth{Username: "username", Password: "password", Token: "token", HeaderPrefix: "header."}
 
 // Target is a validated definition. It is immutable.
 type Target struct {
 	Name   string
 	values map[string]string
-	config task.Config
+	config settings.Config
 }
 
 // Settings describes the settings of a target.
-func Settings() []task.Setting {
-	all := slices.Concat([]task.Setting{
+func Settings() []settings.Setting {
+	all := slices.Concat([]settings.Setting{
 		{Name: urlSetting, Secret: true, Check: checkURL},
 		{Name: formatSetting, Default: "json", OneOf: []string{"json", "text"}},
 		{Name: gradeSetting, Default: string(doctor.Bad), OneOf: []string{string(doctor.Bad), string(doctor.Note)}},
-		{Name: ignoreSetting, Kind: task.List},
-		{Name: delaySetting, Kind: task.Duration, Default: "1m", Min: int64(time.Second), Max: int64(time.Hour)},
+		{Name: ignoreSetting, Kind: settings.List},
+		{Name: delaySetting, Kind: settings.Duration, Default: "1m", Min: int64(time.Second), Max: int64(time.Hour)},
 		{Name: pingSetting, Secret: true, Check: checkURL},
-		{Name: pingIntervalSetting, Kind: task.Duration, Default: "5m", Min: int64(time.Second), Max: int64(24 * time.Hour)},
+		{Name: pingIntervalSetting, Kind: settings.Duration, Default: "5m", Min: int64(time.Second), Max: int64(24 * time.Hour)},
 		{Name: auth.Username},
 		{Name: auth.Password, Secret: true},
-		{Name: auth.Token, Secret: true, Check: task.CheckHeaderValue},
-		{Name: auth.HeaderPrefix, Secret: true, Check: task.CheckHeaderValue},
-	}, task.ClientTLSSettings(), peer.ProxySettings())
-	return slices.DeleteFunc(all, func(s task.Setting) bool { return s.FileOnly })
+		{Name: auth.Token, Secret: true, Check: outbound.CheckHeaderValue},
+		{Name: auth.HeaderPrefix, Secret: true, Check: outbound.CheckHeaderValue},
+	}, outbound.ClientTLSSettings(), outbound.ProxySettings())
+	return slices.DeleteFunc(all, func(s settings.Setting) bool { return s.FileOnly })
 }
 
 // IsSecret reports whether a setting's value must not be shown.
 func IsSecret(key string) bool {
-	s := task.Find(Settings(), key)
+	s := settings.Find(Settings(), key)
 	return s == nil || s.Secret
 }
 
-// Parse validates a definition. The error joins a *task.SettingError for each wrong setting.
+// Parse validates a definition. The error joins a *settings.SettingError for each wrong setting.
 func Parse(name string, values map[string]string) (*Target, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	// The shared TLS code reads the settings for files too, so the type must know them.
-	files := slices.DeleteFunc(task.ClientTLSSettings(), func(s task.Setting) bool { return !s.FileOnly })
-	foreign := append(task.CommonSettings(), files...)
+	// The shared TLS code reads the settings for files too, so the schema must know them.
+	files := slices.DeleteFunc(outbound.ClientTLSSettings(), func(s settings.Setting) bool { return !s.FileOnly })
 	t, size := &Target{Name: name, values: map[string]string{}}, 0
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		value := values[key]
@@ -83,16 +82,16 @@ func Parse(name string, values map[string]string) (*Target, error) {
 		}
 		switch size += len(key) + len(value); {
 		case size > configBytesMax:
-			return nil, task.Invalid(fmt.Sprintf("%.100s", key), "the settings together exceed the limit of %d bytes", configBytesMax)
-		case task.Find(foreign, key) != nil:
-			return nil, task.Invalid(key, "only connectors have this setting")
-		case value == task.Mask:
-			return nil, task.Invalid(key, "the value is masked; give the secret again")
+			return nil, settings.Invalid(fmt.Sprintf("%.100s", key), "the settings together exceed the limit of %d bytes", configBytesMax)
+		case settings.Find(files, key) != nil:
+			return nil, settings.Invalid(key, "only connectors have this setting")
+		case value == settings.Mask:
+			return nil, settings.Invalid(key, "the value is masked; give the secret again")
 		case value != "":
 			t.values[key] = value
 		}
 	}
-	kind := task.Type{Name: "notification", Settings: append(Settings(), files...), Validate: validate}
+	kind := settings.Schema{Name: "notification", Settings: append(Settings(), files...), Validate: validate}
 	var err error
 	if t.config, err = kind.Parse(t.values, false); err != nil {
 		return nil, err
@@ -108,12 +107,12 @@ func (t *Target) Differences(other *Target) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(keys)), func(key string) bool { return t.canonical(key) == other.canonical(key) })
 }
 
-// Masked returns the settings, with task.Mask for each secret.
+// Masked returns the settings, with settings.Mask for each secret.
 func (t *Target) Masked() map[string]string {
 	masked := maps.Clone(t.values)
 	for key := range masked {
 		if IsSecret(key) {
-			masked[key] = task.Mask
+			masked[key] = settings.Mask
 		}
 	}
 	return masked
@@ -168,12 +167,12 @@ func (t *Target) canonical(key string) string {
 // checkName does not quote the name, which may be a misplaced URL.
 func checkName(name string) error {
 	if !regexp.MustCompile(`^\w[\w.-]{0,63}$`).MatchString(name) {
-		return task.Invalid(task.NameSetting, "use 1 to 64 letters, digits, '.', '_' and '-', and do not begin with '.' or '-'")
+		return settings.Invalid(settings.NameKey, "use 1 to 64 letters, digits, '.', '_' and '-', and do not begin with '.' or '-'")
 	}
 	return nil
 }
 
-func parseURL(text string) (*url.URL, error) { return peer.ParseURL(text, "http", "https") }
+func parseURL(text string) (*url.URL, error) { return outbound.ParseURL(text, "http", "https") }
 
 func checkURL(text string) error {
 	if strings.ContainsFunc(text, unicode.IsSpace) {
@@ -185,11 +184,11 @@ func checkURL(text string) error {
 
 func usesTLS(address string) bool { return strings.HasPrefix(strings.ToLower(address), "https:") }
 
-func validate(c task.Config) error {
-	errs := append([]error{task.ValidateTLS(c), peer.ValidateProxy(c)}, auth.Validate(c, task.CheckHeaderName)...)
+func validate(c settings.Config) error {
+	errs := append([]error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}, auth.Validate(c, outbound.CheckHeaderName)...)
 	refuse := func(wrong bool, setting, message string) {
 		if wrong {
-			errs = append(errs, task.Invalid(setting, "%s", message))
+			errs = append(errs, settings.Invalid(setting, "%s", message))
 		}
 	}
 	if !c.Has(urlSetting) {
@@ -200,7 +199,7 @@ func validate(c task.Config) error {
 		}
 	}
 	refuse(c.Has(pingIntervalSetting) && !c.Has(pingSetting), pingIntervalSetting, "this setting needs "+pingSetting)
-	secure := task.UsesTLSSettings(c)
+	secure := outbound.UsesTLSSettings(c)
 	refuse(secure != "" && !usesTLS(c.String(urlSetting)) && !usesTLS(c.String(pingSetting)), secure,
 		"this setting needs a URL that begins with https://")
 	refuse(slices.ContainsFunc(c.List(ignoreSetting), func(code string) bool {

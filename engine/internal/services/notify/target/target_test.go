@@ -15,16 +15,16 @@ import (
 	"unicode/utf8"
 
 	"cairn/engine/api"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/platform/clock"
 )
 
 // unused is only parsed.
 const unused = "http://hooks.invalid/s3cret"
 
-type settings = map[string]string
+type keyValues = map[string]string
 
-func mustParse(t testing.TB, values settings) *Target {
+func mustParse(t testing.TB, values keyValues) *Target {
 	t.Helper()
 	parsed, err := Parse("chat", values)
 	if err != nil {
@@ -36,25 +36,25 @@ func mustParse(t testing.TB, values settings) *Target {
 func TestWrongSettingsAreNamed(t *testing.T) {
 	for _, c := range [][2]string{
 		{"url", ""}, {"url", "hooks.invalid/s3cret"}, {"url", "http://u:s3cret@hooks.invalid"}, {"url", unused + "\nmore"},
-		{"url", unused + strings.Repeat("x", configBytesMax)}, {"token", task.Mask}, {"token", "s3cret\n"}, {"format", "xml"},
+		{"url", unused + strings.Repeat("x", configBytesMax)}, {"token", settings.Mask}, {"token", "s3cret\n"}, {"format", "xml"},
 		{"delay", "0s"}, {"ping.interval", "1m"}, {"ignore", "disk slow"}, {"tasks.max", "1"}, {"ssl.keystore.location", "k"},
 		{"header.Host", "h"}, {"colour", "red"},
 	} {
-		values := settings{"url": unused}
+		values := keyValues{"url": unused}
 		values[c[0]] = c[1]
 		_, err := Parse("chat", values)
-		if wrong := task.SettingErrors(err); len(wrong) != 1 || wrong[0].Setting != c[0] || strings.Contains(err.Error(), "s3cret") {
+		if wrong := settings.SettingErrors(err); len(wrong) != 1 || wrong[0].Setting != c[0] || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s=%.50q: %v", c[0], c[1], err)
 		}
 	}
 }
 
 func TestDifferencesCompareParsedValues(t *testing.T) {
-	base := mustParse(t, settings{"url": unused, "ignore": "a,b"})
-	if got := base.Differences(mustParse(t, settings{"url": unused + "\r\n", "ignore": "b, a", "delay": "60s", "format": "JSON"})); len(got) > 0 {
+	base := mustParse(t, keyValues{"url": unused, "ignore": "a,b"})
+	if got := base.Differences(mustParse(t, keyValues{"url": unused + "\r\n", "ignore": "b, a", "delay": "60s", "format": "JSON"})); len(got) > 0 {
 		t.Errorf("equal targets differ in %v", got)
 	}
-	if got := base.Differences(mustParse(t, settings{"url": unused + "2", "header.X": "y"})); !slices.Equal(got, []string{"header.X", "ignore", "url"}) {
+	if got := base.Differences(mustParse(t, keyValues{"url": unused + "2", "header.X": "y"})); !slices.Equal(got, []string{"header.X", "ignore", "url"}) {
 		t.Errorf("the differences are %v", got)
 	}
 }
@@ -62,7 +62,7 @@ func TestDifferencesCompareParsedValues(t *testing.T) {
 func FuzzTextStaysText(f *testing.F) {
 	f.Add("<!channel> @all [a](b) \x1b[31m\nPROBLEM \xff", uint8(1))
 	f.Add(strings.Repeat("ü<", 2000), uint8(200))
-	chat := mustParse(f, settings{"url": unused})
+	chat := mustParse(f, keyValues{"url": unused})
 	f.Fuzz(func(t *testing.T, text string, count uint8) {
 		body, _, err := chat.encode(api.Notification{Site: text, Events: slices.Repeat([]api.NotificationEvent{{Text: text}}, int(count))})
 		var n api.Notification
@@ -89,7 +89,7 @@ func TestRequests(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
-	c, values := Client{Clock: clock.System()}, settings{"url": server.URL + "/s3cret", "ping.url": server.URL + "/moved", "format": "text", "token": "tk"}
+	c, values := Client{Clock: clock.System()}, keyValues{"url": server.URL + "/s3cret", "ping.url": server.URL + "/moved", "format": "text", "token": "tk"}
 	message := api.Notification{Site: "Süd", Events: []api.NotificationEvent{{State: "opened", Code: "c", Subject: "node/1", Text: "a < b"}}}
 	err := c.Send(t.Context(), mustParse(t, values), message)
 	if err == nil || !strings.Contains(err.Error(), "ssl.truststore.certificates") || strings.Contains(err.Error(), "s3cret") {

@@ -5,7 +5,7 @@ import (
 
 	"cairn/engine/access/acl"
 	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/schemas/subjects"
 )
 

@@ -12,7 +12,7 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/schemas/store"
 	"cairn/engine/internal/services/schemas/subjects"
 )

@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/access/acl"
 	"cairn/engine/api"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/schemas/store"
 	"cairn/engine/internal/services/schemas/subjects"
 )

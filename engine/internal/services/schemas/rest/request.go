@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/services/schemas/registry"
 	"cairn/engine/internal/services/schemas/subjects"
 )

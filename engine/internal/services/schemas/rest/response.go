@@ -7,7 +7,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/api/schemafmt"
-	"cairn/engine/internal/services/api"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/services/schemas/subjects"
 )
 

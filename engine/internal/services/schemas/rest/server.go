@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"cairn/engine/console"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/host"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/services/schemas/registry"
 	"cairn/engine/internal/services/schemas/subjects"
 	"cairn/engine/limits"

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/schemas/registry"
 	"cairn/engine/internal/services/schemas/subjects"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"cairn/engine/api"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/services/schemas/subjects"
-	"cairn/engine/internal/services/sitefile/resource"
 )
 
 // newVersion ends a reference to a version that the same apply registers.

@@ -12,11 +12,11 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/schemafmt"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/services/schemas/registry"
 	"cairn/engine/internal/services/schemas/store"
 	"cairn/engine/internal/services/schemas/subjects"
-	"cairn/engine/internal/services/sitefile/resource"
 )
 
 const (

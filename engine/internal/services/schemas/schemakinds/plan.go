@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"cairn/engine/api"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/services/schemas/subjects"
-	"cairn/engine/internal/services/sitefile/resource"
 )
 
 // planner collects the records for one table. Tables are applied in the order of their names, so it

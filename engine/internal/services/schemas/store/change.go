@@ -9,7 +9,7 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/feature"
-	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/schemas/subjects"
 	"cairn/platform/heap"
 )
@@ -71,7 +71,7 @@ func (s *Store) Change(ctx context.Context, plan Plan) (*subjects.State, error) 
 		return nil, subjects.Unavailable.Errorf("The schema registry timed out waiting for earlier changes")
 	}
 	if s.yielding.Swap(false) {
-		task.Sleep(ctx, yieldPause)
+		backoff.Sleep(ctx, yieldPause)
 	}
 	err = retry(ctx, operationTimeout, func(ctx context.Context) error { return s.attempt(ctx, c) })
 	if err != nil && c.unknown {

@@ -18,9 +18,9 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/records"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/localtopic"
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/schemas/subjects"
 )
 
@@ -217,7 +217,7 @@ func (l *topicLog) create(ctx context.Context) error {
 	}
 	settings := topicSettings()
 	settings["segment.bytes"] = "4194304" // only sealed segments are compacted
-	_, err = task.EnsureTopic(ctx, client, api.SchemasTopic, 1, settings)
+	_, err = localtopic.Ensure(ctx, client, api.SchemasTopic, 1, settings)
 	return err
 }
 

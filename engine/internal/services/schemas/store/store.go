@@ -26,10 +26,10 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/feature"
-	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/host"
-	"cairn/engine/internal/services/records"
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/schemas/subjects"
 	"cairn/platform/clock"
 	"cairn/platform/heap"
@@ -266,7 +266,7 @@ func retry(ctx context.Context, timeout time.Duration, f func(context.Context) e
 		if errors.Is(err, errOvertaken) {
 			pause = 20 * time.Millisecond
 		}
-		if errors.Is(err, host.ErrClosed) || !task.Sleep(ctx, rand.N(pause)) {
+		if errors.Is(err, host.ErrClosed) || !backoff.Sleep(ctx, rand.N(pause)) {
 			return subjects.Unavailable.Errorf("The schema registry cannot use topic %s: %v", api.SchemasTopic, cmp.Or(cause, err))
 		}
 	}

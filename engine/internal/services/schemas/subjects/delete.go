@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 )
 
 // DeleteVersion plans the deletion of a version, and returns its number. Only a soft-deleted version

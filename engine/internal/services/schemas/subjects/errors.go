@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"cairn/engine/internal/services/schemas/lookup"
+	"cairn/engine/internal/servicekit/lookup"
 )
 
 // Code is an error_code of the REST API. Its first three digits are the HTTP status.

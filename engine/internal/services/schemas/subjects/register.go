@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"cairn/engine/api"
+	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/schemas/compat"
-	"cairn/engine/internal/services/schemas/lookup"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/services/api"
-	"cairn/engine/internal/services/service"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/service"
 )
 
 // Access tells how one node restricts Kafka clients.

@@ -13,8 +13,8 @@ import (
 	"cairn/engine/access/acl"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 // aclResources are the keys that name an ACL's resource, in the order of acl.ResourceType from acl.Topic.

@@ -11,15 +11,16 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 )
 
 // requestMillis is how long a broker may work on a change.
 const requestMillis = 30_000
 
 // All returns the package's kinds. partitionsMax is the cluster's limit.
-func All(metadata func() *catalog.Snapshot, accounts *access.Users, partitionsMax int) []*resource.Kind {
-	return []*resource.Kind{topics{metadata, partitionsMax}.kind(), acls{metadata}.kind(), quotas{metadata}.kind(), users{accounts}.kind()}
+func All(metadata func() *catalog.Snapshot, accounts *access.Users, partitionsMax int, setFactor service.SetReplicationFactor) []*resource.Kind {
+	return []*resource.Kind{topics{metadata, partitionsMax, setFactor}.kind(), acls{metadata}.kind(), quotas{metadata}.kind(), users{accounts}.kind()}
 }
 
 // asFault turns a broker's refusal of a dry run into a mistake in the file.

@@ -12,8 +12,8 @@ import (
 	"cairn/engine/access/quota"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 // defaultEntity names the quota of clients that have none of their own, as in the HTTP API.

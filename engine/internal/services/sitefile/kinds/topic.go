@@ -12,7 +12,8 @@ import (
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/service"
 )
 
 // The keys of a topic other than its settings. If a file omits one, an existing topic keeps its value.
@@ -27,12 +28,13 @@ var throttleKeys = []string{"leader.replication.throttled.replicas", "follower.r
 type topics struct {
 	metadata      func() *catalog.Snapshot
 	partitionsMax int
+	setFactor     service.SetReplicationFactor // may be nil
 }
 
 func (t topics) kind() *resource.Kind {
 	return &resource.Kind{
 		Name: "topic", Stage: resource.Topics, Read: t.read, Resolve: t.resolve, Loss: t.loss, Leave: resource.Keep,
-		Check: t.check, Put: putTopic, Delete: deleteTopic,
+		Check: t.check, Put: t.put, Delete: deleteTopic,
 	}
 }
 

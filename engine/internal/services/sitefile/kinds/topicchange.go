@@ -2,14 +2,14 @@ package kinds
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/internal/services/api/kafkaapi"
-	"cairn/engine/internal/services/connect/kafkaclient"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 func (t topics) check(ctx context.Context, run *resource.Run, c *resource.Change) error {
@@ -52,8 +52,14 @@ func (t topics) checkTogether(name string, all map[string]resource.Values) error
 	return nil
 }
 
-func putTopic(ctx context.Context, run *resource.Run, c *resource.Change) error {
-	return changeTopic(ctx, run.Kafka, c, false)
+func (t topics) put(ctx context.Context, run *resource.Run, c *resource.Change) error {
+	if err := changeTopic(ctx, run.Kafka, c, false); err != nil || c.Have == nil || !c.Changed(factorKey) {
+		return err
+	}
+	if t.setFactor == nil {
+		return errors.New("this build has no Kafka API, and so cannot change a replication factor")
+	}
+	return t.setFactor(ctx, run.Kafka, c.Name, count(c.Want, partitionsKey), count(c.Want, factorKey))
 }
 
 func changeTopic(ctx context.Context, client *kgo.Client, c *resource.Change, dryRun bool) error {
@@ -63,9 +69,6 @@ func changeTopic(ctx context.Context, client *kgo.Client, c *resource.Change, dr
 	err := alterSettings(ctx, client, c, dryRun)
 	if err == nil && c.Changed(partitionsKey) { // a reassignment would block this
 		err = addPartitions(ctx, client, c, dryRun)
-	}
-	if err == nil && c.Changed(factorKey) && !dryRun {
-		err = kafkaapi.SetReplicationFactor(ctx, client, c.Name, count(c.Want, partitionsKey), count(c.Want, factorKey))
 	}
 	return err
 }

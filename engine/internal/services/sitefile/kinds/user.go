@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/services/sitefile/resource"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 const (

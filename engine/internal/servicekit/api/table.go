@@ -1,0 +1,153 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"reflect"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/console"
+	"cairn/engine/limits"
+)
+
+// Prefix is the path below which the API is served.
+const Prefix = v1.Prefix
+
+// requestTimeout is the default timeout of a route that is not a stream.
+const requestTimeout = 15 * time.Second
+
+// Access is a route's rule for who may call it. Every rule but Public requires a login once the
+// cluster has users.
+type Access uint8
+
+// The access rules. The zero value is the strictest.
+const (
+	// Admins requires the admin role or, until the first user exists, a client on the node's machine.
+	Admins Access = iota
+	// Viewers requires the viewer or the admin role.
+	Viewers
+	// Kafka and ZooKeeper leave the decision to that server, which sees the caller as its client.
+	Kafka
+	ZooKeeper
+	// Users admits every user.
+	Users
+	Public
+)
+
+// String returns the rule's name in the OpenAPI document.
+func (a Access) String() string {
+	return [...]string{"admin", "viewer", "kafka", "zookeeper", "user", "public"}[a]
+}
+
+// section returns the rule in the console's terms.
+func (a Access) section() *console.Section {
+	switch a {
+	case Admins:
+		return &console.Section{For: console.Admins, Here: "the cluster has no users yet, so it accepts this request only from the node's own machine, " +
+			"at localhost and without a proxy"}
+	case Viewers:
+		return &console.Section{For: console.Viewers}
+	case Public:
+		return &console.Section{For: console.Everybody}
+	}
+	return &console.Section{For: console.Users}
+}
+
+// Route describes one operation.
+type Route struct {
+	// ID is the unique operationId.
+	ID string
+	// Path is a pattern of http.ServeMux, relative to Prefix.
+	Method, Path string
+	// Tag groups routes in the reference. Description is optional.
+	Tag, Summary, Description string
+	Access                    Access
+	// Status is the status of a success. The default is 200, or 204 if the result is None.
+	Status int
+	// BodyBytesMax overrides the default limit on the request body.
+	BodyBytesMax int64
+	// Produces means that the route produces its body, and needs memory only in proportion to that.
+	Produces bool
+	// Timeout is the deadline of the handler's context. The default is 15 seconds; streams and
+	// downloads have none.
+	Timeout time.Duration
+	// Consumes lists the media types of a RawBody, for the OpenAPI document.
+	Consumes []string
+	// File, if not empty, is the name under which a browser saves a stream. It allows download tickets,
+	// as every route of HandleDownload does.
+	File string
+}
+
+// None is the result of a route that responds without a body.
+type None struct{}
+
+// Table is the list of routes.
+type Table struct {
+	mux     *http.ServeMux
+	files   *http.ServeMux // the routes for which tickets are issued
+	serve   func(*operation, http.ResponseWriter, *http.Request)
+	openAPI *huma.OpenAPI
+}
+
+// operation is a registered route.
+type operation struct {
+	Route
+	input    *input
+	stream   bool
+	download bool
+	// call runs the handler and writes a successful response. The argument in is a pointer to the
+	// handler's input type.
+	call func(ctx context.Context, out *response, in any) error
+}
+
+// Handle adds a route whose response is one JSON value of type Out.
+//
+// In is a struct. Its fields with a tag path, query or header are parameters, and the tags that huma
+// defines for schemas constrain them. A field named Body is the JSON body, which is optional if the
+// field is a pointer. A field named RawBody, of type []byte or io.Reader, gets any other body.
+//
+// Handle panics if the route conflicts with another, or if In has a field of an unsupported type.
+func Handle[In, Out any](t *Table, r Route, handler func(context.Context, *In) (Out, error)) {
+	t.addJSON(r, reflect.TypeFor[In](), reflect.TypeFor[Out](), func(ctx context.Context, in any) (any, error) { return handler(ctx, in.(*In)) })
+}
+
+func (t *Table) addJSON(r Route, in, out reflect.Type, handler func(context.Context, any) (any, error)) {
+	var content map[string]*huma.MediaType
+	if out == reflect.TypeFor[None]() {
+		r.Status = cmp.Or(r.Status, http.StatusNoContent)
+	} else {
+		content = map[string]*huma.MediaType{"application/json": {Schema: t.schemaOf(out, r.ID+"Response")}}
+	}
+	r.Timeout = cmp.Or(r.Timeout, requestTimeout)
+	op := &operation{Route: r}
+	op.call = func(ctx context.Context, w *response, in any) error {
+		result, err := handler(ctx, in)
+		switch {
+		case err != nil:
+			return err
+		case content == nil:
+			w.writeEmpty(op.Status)
+			return nil
+		}
+		return w.writeJSON(op.Status, "application/json", result)
+	}
+	t.add(op, in, content)
+}
+
+func (t *Table) add(op *operation, in reflect.Type, content map[string]*huma.MediaType) {
+	op.Status = cmp.Or(op.Status, http.StatusOK)
+	if op.Access == Kafka || op.Access == ZooKeeper {
+		op.BodyBytesMax = cmp.Or(op.BodyBytesMax, limits.APIBodyBytesMax)
+	}
+	op.BodyBytesMax = cmp.Or(op.BodyBytesMax, limits.APISmallBodyBytesMax)
+	op.input = newInput(t.openAPI.Components.Schemas, in, op.ID)
+	t.document(op, content)
+	if op.download || op.File != "" {
+		t.files.Handle(op.Method+" "+op.Path, fileRoute{op})
+	}
+	t.mux.HandleFunc(op.Method+" "+Prefix+op.Path, func(w http.ResponseWriter, r *http.Request) { t.serve(op, w, r) })
+}

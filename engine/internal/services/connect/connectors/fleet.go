@@ -1,0 +1,41 @@
+package connectors
+
+import (
+	"context"
+	"encoding/json"
+
+	"cairn/engine/api"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/services/connect"
+)
+
+// fleetFigures adds the backlogs, and the age of the newest backup at any target.
+func fleetFigures(runtime *connect.Runtime) service.FleetFigures {
+	return func(ctx context.Context, r *api.FleetReport) {
+		if statuses, err := runtime.Statuses(ctx); err == nil {
+			addConnectors(r, statuses)
+		}
+	}
+}
+
+func addConnectors(r *api.FleetReport, statuses []connect.Status) {
+	for _, s := range statuses {
+		for _, t := range s.Tasks {
+			if s.Type == "backup" {
+				addBackup(r, t.Details)
+				continue
+			}
+			r.BacklogRecords += api.Int64(t.Counters.BacklogRecords)
+			r.BacklogBytes += api.Int64(t.Counters.BacklogBytes)
+		}
+	}
+}
+
+func addBackup(r *api.FleetReport, details json.RawMessage) {
+	var last struct {
+		Age *api.Int64 `json:"age_seconds"`
+	}
+	if json.Unmarshal(details, &last) == nil && last.Age != nil && (r.BackupAgeSeconds == nil || *last.Age < *r.BackupAgeSeconds) {
+		r.BackupAgeSeconds = last.Age
+	}
+}

@@ -1,0 +1,134 @@
+// Package connectors is the service that runs connectors and transforms. It opens the runtime
+// (package connect) with the built-in types, and starts no goroutine of its own.
+package connectors
+
+import (
+	"io"
+	"strconv"
+
+	"cairn/engine/doctor"
+	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/holder"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/builtin"
+	"cairn/engine/internal/services/connect/connectapi"
+	"cairn/engine/internal/services/connect/connectkinds"
+	"cairn/engine/internal/services/connect/connectrest"
+	"cairn/engine/internal/services/connect/governor"
+	"cairn/engine/internal/services/connect/stored"
+	"cairn/engine/internal/services/connect/transform"
+	"cairn/engine/internal/services/connect/transform/transformapi"
+	"cairn/engine/internal/storage/bucket"
+	"cairn/engine/internal/storage/objects"
+	"cairn/engine/limits"
+	"cairn/platform/host"
+)
+
+const (
+	// Every user of the machine can read a connector's secret in `cairn.toml`.
+	codeConnectorSecretReadable doctor.Code = "connector-secret-readable"
+)
+
+// Entry returns the service.
+func Entry() service.Entry {
+	return service.Entry{Name: "connectors", Open: open, Offers: offer.Set{service.Check(check), objects.OpenBucket(bucket.Open)}}
+}
+
+func open(cfg service.Config, env *service.Env) (service.Service, error) {
+	r, transforms := openRuntime(&cfg, env)
+	return serviceOf(&cfg, env, r, transforms), nil
+}
+
+func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transforms *transform.Node) service.Service {
+	rest := connectrest.Config{NodeID: cfg.NodeID, ClusterID: env.KafkaClusterID, Version: cfg.Version}
+	return service.Service{
+		Routes: func(t *api.Table) {
+			connectapi.Routes(t, r)
+			transformapi.Routes(t, r, transforms)
+		},
+		Sections: connectrest.Sections(rest, env.API, r),
+		Metrics: func(w io.Writer) {
+			r.WriteMetrics(w)
+			transforms.WriteMetrics(w)
+		},
+		Findings: func() []doctor.Finding {
+			findings := r.Diagnose()
+			for _, text := range warnings(cfg, env.Offers) {
+				findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeConnectorSecretReadable, Text: text})
+			}
+			return findings
+		},
+		Backup:       stored.Backup{},
+		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
+		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
+		Offers:       offer.Set{r, transformapi.JQ(transforms), fleetFigures(r)},
+		Close:        r.Close,
+	}
+}
+
+func openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *transform.Node) {
+	memory, schemas := openGovernor(cfg, env), env.Schemas()
+	t := transform.Deps{Host: env.Host, Users: env.Accounts.Users, Clock: env.Clock}
+	t.Children.Memory = memory
+	var mirrored func() bool // set before env.Ready is closed, and so before any task runs
+	t.Schemas, t.Mirrored = schemas, func() bool { return mirrored() }
+	if env.Broker != nil {
+		t.Catalog = env.Broker.Catalog
+	}
+	transforms := transform.NewNode(limits.TransformOf(cfg.Limits), t)
+	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms, env.Backups, env.Offers), Files: cfg.Connectors, Memory: memory}
+	d := connect.Deps{
+		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
+		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
+		Schemas: schemas,
+	}
+	if b := env.Broker; b != nil {
+		d.Kafka = &connect.Kafka{Catalog: b.Catalog, Serve: b.ServeLocal, Holds: holder.New(metastore.New(env.Ensemble), b)}
+		if env.Pipes != nil {
+			d.Kafka.Dial, d.DialPeer = env.Pipes.DialKafka, env.Pipes.DialConnect
+		}
+	}
+	for _, text := range warnings(cfg, env.Offers) {
+		env.Observer.Log.Warn(text)
+	}
+	r := offer.Find[*Hook](env.Offers).open(c, d)
+	mirror := connect.Derive(r, builtin.Mirror)
+	mirrored = func() bool { return mirror() != nil && !schemas.HasOwnSchemas() }
+	schemas.SetMirror(mirror)
+	if d.DialPeer != nil {
+		env.Pipes.ServeConnect(r.ServePeer)
+	}
+	return r, transforms
+}
+
+func openGovernor(cfg *service.Config, env *service.Env) *governor.Governor {
+	if env.Machine == "" {
+		return nil
+	}
+	c := governor.Config{Machine: env.Machine, FS: env.FS, Dir: cfg.Data, Log: env.Observer.Log}
+	if env.Machine == host.This {
+		c.Heap = &governor.Heap{}
+	}
+	return governor.Open(c)
+}
+
+// Hook lets a test change the configuration of the connector runtime, and get the runtime. It is the
+// value of node.Adjust.Connect.
+type Hook struct {
+	Configure func(*connect.Config)
+	Opened    func(*connect.Runtime)
+}
+
+// open opens the runtime. The hook may be nil.
+func (h *Hook) open(cfg connect.Config, deps connect.Deps) *connect.Runtime {
+	if h == nil {
+		return connect.Open(cfg, deps)
+	}
+	h.Configure(&cfg)
+	r := connect.Open(cfg, deps)
+	h.Opened(r)
+	return r
+}

@@ -1,0 +1,41 @@
+package kafkaapi
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/broker"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/services/kafkaapi/lag"
+)
+
+func newLagRecorder(env *service.Env) *lag.Recorder {
+	progress := func() (any, bool) {
+		partitions, _ := broker.TopicsOf(env.Broker)
+		p, ok := partitions.Progress(env.Broker.Catalog())
+		return p, ok && env.Ensemble.Status().Serving // without a quorum, the catalog may be stale
+	}
+	return lag.New(lag.Deps{Clock: env.Clock, Use: lagSampler(env.Host, env.Broker.Catalog), Progress: progress})
+}
+
+// lagSampler returns the function lag.Deps.Use. It samples with full access, and the route that serves
+// the history authorizes each caller.
+func lagSampler(h *host.Host, metadata func() *catalog.Snapshot) func(context.Context, func(lag.Source)) {
+	return func(ctx context.Context, f func(lag.Source)) {
+		if metadata().Topic(catalog.GroupOffsetsTopic) == nil {
+			return // the first group creates the topic
+		}
+		lease, err := h.Begin(ctx, host.Request{Principal: policy.Principal{Owner: true}, Protocol: host.Kafka})
+		if err != nil {
+			return // the history shows a gap
+		}
+		defer lease.End()
+		if client, err := lease.Kafka(kgo.ClientID("cairn-lag")); err == nil {
+			f(LagSource{Client: client})
+		}
+	}
+}

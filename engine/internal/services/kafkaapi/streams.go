@@ -1,0 +1,146 @@
+package kafkaapi
+
+import (
+	"context"
+	"slices"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/records"
+)
+
+// TailEvent is one line of a live tail. The first line is sent at once, and may have no records.
+type TailEvent struct {
+	Records    []v1.Record     `json:"records"`
+	Next       string          `json:"next" doc:"The cursor from which a new tail resumes after these records."`
+	JQFailures *FilterFailures `json:"jq_failures,omitempty"`
+	JQWarnings *FilterWarnings `json:"jq_warnings,omitempty"`
+}
+
+type tailInput struct {
+	RecordFilter
+	Last     int32  `query:"last" minimum:"0" maximum:"1000" doc:"Start with up to this many of the latest records. Default: only new records."`
+	After    string `query:"after" doc:"Resume from the cursor of an earlier tail; repeat its other parameters."`
+	Truncate int32  `query:"truncate" minimum:"0" doc:"Cut keys, values and header values to this many bytes. Default: do not cut."`
+}
+
+func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream[TailEvent]) error {
+	client, err := api.KafkaClient(ctx)
+	if err != nil {
+		return err
+	}
+	topic, err := s.open(ctx, client, &in.RecordFilter)
+	if err != nil {
+		return err
+	}
+	ranges, err := topic.Ranges(ctx, records.Selection{Partitions: in.Partitions})
+	if err != nil {
+		return recordsProblem(err)
+	}
+	predicate, err := s.predicate(ctx, &in.RecordFilter)
+	if err != nil {
+		return err
+	}
+	tail := records.Tail{Topic: topic, Readers: s.readers, AllPartitions: len(in.Partitions) == 0, Filter: in.filter(), Predicate: predicate, BytesMax: int(in.Truncate)}
+	tail.Positions = endsOf(ranges)
+	var last records.Page
+	switch {
+	case in.After != "":
+		tail.Positions, err = topic.ParseCursor(in.After)
+	case in.Last > 0:
+		tail.Warnings, err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
+			last, err = rd.Page(ctx, records.Query{Ranges: ranges, Newest: true, Limit: int(in.Last), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget})
+			return err
+		})
+		slices.Reverse(last.Records)
+		tail.Failures = last.Failures
+	}
+	if err == nil && (in.After != "" || in.Last == 0) {
+		err = predicate.Check(ctx)
+	}
+	if err != nil {
+		return recordsProblem(err)
+	}
+	send := func(list []records.Record) error {
+		if err := out.Send(TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures), (*FilterWarnings)(tail.Warnings)}); err != nil {
+			return err
+		}
+		return out.Flush()
+	}
+	if err := send(last.Records); err != nil {
+		return err
+	}
+	return tail.Follow(ctx, send)
+}
+
+const csvType = "text/csv"
+
+type exportInput struct {
+	RecordFilter
+	RecordBounds
+	Format string   `query:"format" enum:"jsonl,csv" default:"jsonl" doc:"jsonl is lossless, and cairn produce --file imports it. csv is for spreadsheets."`
+	Fields []string `query:"fields" maxItems:"100" doc:"Fields of JSON values that get CSV columns of their own, separated by commas, such as temperature,position.x."`
+}
+
+func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
+	if len(in.Fields) > 0 && in.Format != "csv" {
+		return api.Invalid("fields needs format=csv")
+	}
+	fields := make([]records.Field, len(in.Fields))
+	for i, name := range in.Fields {
+		var err error
+		if fields[i], err = records.ParseField(name); err != nil {
+			return api.Invalid("fields has %q; %v", name, err)
+		}
+	}
+	selection, err := in.selection(in.Partitions, s.clock.Now().Wall)
+	if err != nil {
+		return err
+	}
+	client, err := api.KafkaClient(ctx)
+	if err != nil {
+		return err
+	}
+	topic, err := s.open(ctx, client, &in.RecordFilter)
+	if err != nil {
+		return err
+	}
+	ranges, times, err := s.selectRanges(ctx, topic, selection)
+	if err != nil {
+		return recordsProblem(err)
+	}
+	predicate, err := s.predicate(ctx, &in.RecordFilter)
+	if err != nil {
+		return err
+	}
+	// The download starts with its first byte, so that an early failure still gets an error response.
+	w := &lazyDownload{Download: out, contentType: api.LinesType, name: topic.Name + ".jsonl"}
+	exporter := records.NewJSONLines(w, topic.Name)
+	if in.Format == "csv" {
+		w.contentType, w.name, exporter = csvType+"; charset=utf-8", topic.Name+".csv", records.NewCSV(w, fields)
+	}
+	if err := topic.Export(ctx, ranges, times.narrow(in.filter()), predicate, exporter); err != nil {
+		return recordsProblem(err)
+	}
+	w.start()
+	return nil
+}
+
+// lazyDownload starts a download at the first write.
+type lazyDownload struct {
+	*api.Download
+	contentType, name string
+	started           bool
+}
+
+func (d *lazyDownload) start() {
+	if !d.started {
+		d.started = true
+		d.Start(d.contentType, d.name)
+	}
+}
+
+func (d *lazyDownload) Write(b []byte) (int, error) {
+	d.start()
+	return d.Download.Write(b)
+}

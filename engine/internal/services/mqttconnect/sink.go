@@ -1,0 +1,124 @@
+package mqttconnect
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/services/connect/dispatch"
+	"cairn/engine/internal/services/connect/sink"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/mqttconnect/mqttclient"
+	"cairn/engine/limits"
+)
+
+const (
+	templateSetting = "mqtt.topic"
+	retainSetting   = "mqtt.retain"
+	relaySetting    = "relay"
+	inFlightSetting = "max.in.flight"
+	bytesSetting    = "max.message.bytes"
+)
+
+// Sink returns the connector type mqtt-sink.
+func Sink(b Builtin) *task.Type {
+	return sink.Define(b.extend(&task.Type{
+		Name: sinkType, Doc: "Publishes the records of topics to an MQTT broker.",
+		Settings: slices.Concat([]settings.Setting{
+			{Name: templateSetting, Default: "{topic}", Check: checkTemplate, Doc: "The MQTT topic. It may contain {topic}, {partition}, {key} and {header.NAME}."},
+			{Name: retainSetting, Kind: settings.Bool, Default: "false", Doc: "Whether the broker retains the last message of each MQTT topic."},
+			{Name: relaySetting, Kind: settings.Bool, Default: "false", Doc: "Whether to send the records that an mqtt-source has written. With MQTT 3.1.1, that can cause a loop."},
+			{Name: inFlightSetting, Kind: settings.Int, Default: "100", Min: 1, Max: limits.MQTTInFlightMax, Doc: "The maximum number of unacknowledged messages."},
+			{Name: bytesSetting, Kind: settings.Bytes, Min: 1, Doc: "The size above which a value becomes a dead letter. An MQTT 5 broker announces its own limit."},
+		}, brokerSettings(), outbound.ClientTLSSettings()),
+		Validate: validateBroker, Test: b.testSink, Run: runSink,
+	}, b.runSink, templateSetting, retainSetting, relaySetting, inFlightSetting, bytesSetting, qosSetting))
+}
+
+// publisher is a running mqtt-sink.
+type publisher struct {
+	*broker
+	*sinkRules
+	dispatcher *dispatch.Dispatcher
+
+	mu       sync.Mutex // protects the fields below; it is held while connecting, and for a whole delivery
+	client   *mqttclient.Client
+	version  mqttclient.Version
+	window   int  // the current limit of unacknowledged messages
+	sentQoS0 bool // on this connection
+}
+
+func runSink(ctx context.Context, env *task.Env) error {
+	b, err := newBroker(env)
+	if err != nil {
+		return err
+	}
+	p := &publisher{broker: b, sinkRules: newSinkRules(env), window: 1}
+	p.dispatcher = dispatch.New(env, b.Peer, dispatch.Link{
+		Encode: p.encode, Send: p.sendAlone, Route: func(b *sink.Batch) string { return b.Topic }, LastWins: true,
+	})
+	defer p.disconnect()
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	defer group.Wait()
+	defer cancel()
+	env.Go(&group, func() {
+		for ctx.Err() == nil {
+			if err := p.watch(ctx); err != nil {
+				p.Failed(ctx, err, reconnectDelayMin)
+			}
+		}
+	})
+	return sink.Run(ctx, env, sink.Target{RecordsMax: limits.MQTTInFlightMax, BytesMax: env.MemoryBytes / 4, Deliver: p.deliver, Report: p.report})
+}
+
+// watch connects between deliveries, so that an idle sink's status is true. It returns why the
+// connection has ended, or nil if a delivery has dealt with that.
+func (p *publisher) watch(ctx context.Context) error {
+	p.mu.Lock()
+	err := p.reconnect(ctx)
+	client := p.client
+	if p.mu.Unlock(); err != nil {
+		return err
+	}
+	p.Succeeded()
+	select {
+	case <-ctx.Done():
+	case <-client.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.client != client {
+		return nil
+	}
+	return client.Err()
+}
+
+func (p *publisher) report() (task.Report, map[string]any) {
+	report, details := p.Report()
+	details["client_id"] = p.config.ClientID
+	return p.annotate(report, details)
+}
+
+// deliver implements sink.Target.
+func (p *publisher) deliver(ctx context.Context, batches []*sink.Batch) (int, error) {
+	var items []dispatch.Item
+	for _, b := range batches {
+		for i := range b.Records {
+			if r := &b.Records[i]; !p.skips(b, r) {
+				items = append(items, dispatch.Item{Batch: b, Record: r})
+			}
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.dispatcher.Deliver(ctx, batches, func() (int, error) {
+		done, err := p.publish(ctx, items)
+		if err != nil {
+			return slices.Index(batches, items[done].Batch), err
+		}
+		return len(batches), nil
+	})
+}
