@@ -11,13 +11,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cairn/engine/api/quantity"
 	"cairn/engine/broker/settings"
 )
 
@@ -406,7 +406,7 @@ func (c *Config) StalledFrom() (time.Duration, error) {
 	if c.DiskTimeout == "" {
 		return 0, nil
 	}
-	d, err := time.ParseDuration(c.DiskTimeout)
+	d, err := quantity.Duration(c.DiskTimeout)
 	if err != nil || d < time.Second || d > time.Hour {
 		return 0, fmt.Errorf("disk-timeout is %q, want a duration from 1s to 1h, such as 20s", c.DiskTimeout)
 	}
@@ -418,7 +418,7 @@ func (c *Config) SlowFrom() (time.Duration, error) {
 	if c.SlowRequests == "" {
 		return 0, nil
 	}
-	d, err := time.ParseDuration(c.SlowRequests)
+	d, err := quantity.Duration(c.SlowRequests)
 	if err != nil || d < 0 {
 		return 0, fmt.Errorf("slow-requests is %q, want a duration such as 500ms or 2s", c.SlowRequests)
 	}
@@ -430,22 +430,11 @@ func (c *Config) MemoryBytes() (uint64, error) {
 	if c.Memory == "" {
 		return 0, nil
 	}
-	units := []struct {
-		suffix string
-		factor uint64
-	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"", 1}}
-	for _, u := range units {
-		number, ok := strings.CutSuffix(c.Memory, u.suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 64)
-		if err == nil && n > 0 && n <= math.MaxInt64/u.factor {
-			return n * u.factor, nil
-		}
-		break
+	n, err := quantity.Bytes(c.Memory)
+	if err != nil || n == 0 {
+		return 0, fmt.Errorf("memory is %q, want a size such as 512MiB or 500MB", c.Memory)
 	}
-	return 0, fmt.Errorf("memory is %q, want a size such as 512MiB", c.Memory)
+	return uint64(n), nil
 }
 
 // KafkaSettings returns the broker settings as strings, keyed by Kafka's names. TOML parses an
@@ -470,13 +459,14 @@ func flatten(out map[string]string, prefix string, in map[string]any) error {
 				return err
 			}
 		case string, bool, int64, float64:
-			if other, ok := out[name]; ok && other != fmt.Sprint(v) {
+			text := quantity.WithoutUnit(name, fmt.Sprint(v))
+			if other, ok := out[name]; ok && other != text {
 				return fmt.Errorf("kafka setting %s is set twice, with different values: remove one", name)
 			}
 			if err := misplaced("kafka", name); err != nil {
 				return err
 			}
-			out[name] = fmt.Sprint(v)
+			out[name] = text
 		default:
 			return fmt.Errorf("kafka setting %s is a %T, want a string, a number or a boolean", name, value)
 		}

@@ -188,7 +188,7 @@ func TestSettingsThatOthersLeaveWithoutEffect(t *testing.T) {
 }
 
 func TestMemoryBytes(t *testing.T) {
-	for text, want := range map[string]uint64{"": 0, "512MiB": 512 << 20, "2GiB": 2 << 30, "100": 100} {
+	for text, want := range map[string]uint64{"": 0, "512MiB": 512 << 20, "2GiB": 2 << 30, "100": 100, "500MB": 500e6, "1.5 gib": 3 << 29} {
 		c := Config{Memory: text}
 		if got, err := c.MemoryBytes(); err != nil || got != want {
 			t.Errorf("%q: %d %v", text, got, err)
@@ -215,7 +215,7 @@ func TestNodeIsAnotherNameOfBox(t *testing.T) {
 }
 
 func TestDiskTimeout(t *testing.T) {
-	for text, valid := range map[string]bool{"": true, "1s": true, "1h": true, "0": false, "20": false, "999ms": false, "61m": false} {
+	for text, valid := range map[string]bool{"": true, "1s": true, "1h": true, "0.01d": true, "0": false, "20": false, "999ms": false, "61m": false} {
 		c := Defaults()
 		c.DiskTimeout = text
 		if err := c.Finish(); (err == nil) != valid {

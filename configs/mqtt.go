@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cairn/engine/api/quantity"
 )
 
 const (
@@ -33,7 +35,7 @@ func (c *Config) MQTTKeepAlive() (time.Duration, error) {
 	if c.MQTTKeepAliveMax == "" {
 		return mqttKeepAliveMax, nil
 	}
-	d, err := time.ParseDuration(c.MQTTKeepAliveMax)
+	d, err := quantity.Duration(c.MQTTKeepAliveMax)
 	if err != nil || d < 0 || d%time.Second != 0 || d > math.MaxUint16*time.Second {
 		return 0, fmt.Errorf("mqtt-keepalive-max is %q, want whole seconds up to 65535s, such as 60s, or 0 for no limit", c.MQTTKeepAliveMax)
 	}

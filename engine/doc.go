@@ -41,6 +41,7 @@
 //	api/client              the Go client of /api/v1; api/example uses it
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
+//	api/quantity            parses durations, sizes and times in flags, settings and requests; pure
 //	api/recordfmt           the lossless JSON format of exported records; pure
 //	api/retry               which requests are repeated during an election, and for how long
 //	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure

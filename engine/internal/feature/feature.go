@@ -32,6 +32,8 @@ var (
 	LocalTrims = define("local-trims")
 	// LogComparison means that a broker reports its log ends for elections.
 	LogComparison = define("log-comparison")
+	// StepDurations means that the steps of a transform can have durations such as 1w and 1d12h.
+	StepDurations = define("step-durations")
 )
 
 // Feature is a format or a protocol that older releases do not support.

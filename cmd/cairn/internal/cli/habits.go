@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api/quantity"
 )
 
 // This file accepts the spellings that users know from Kafka's scripts, kcat, rpk and the shell.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api/quantity"
 )
 
 // PositionForms describes what ParsePosition accepts.

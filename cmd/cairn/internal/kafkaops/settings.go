@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api/quantity"
 	"cairn/engine/api/retry"
 )
 
@@ -105,24 +104,6 @@ func AlterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigReso
 	})
 }
 
-// WithoutUnit converts a setting's value with a unit, such as retention.ms=7d or
-// retention.bytes=100MB, to the plain number that Kafka expects. The setting's name says which
-// units apply. Any other value is returned unchanged, for the broker to validate.
-func WithoutUnit(name, value string) string {
-	words := strings.FieldsFunc(name, func(r rune) bool { return r == '.' || r == '_' })
-	switch {
-	case strings.HasSuffix(name, ".ms"):
-		if d, err := quantity.Duration(value); err == nil && d >= 0 {
-			return strconv.FormatInt(d.Milliseconds(), 10)
-		}
-	case slices.Contains(words, "bytes"), slices.Contains(words, "byte"), strings.HasSuffix(name, ".throttled.rate"), strings.HasSuffix(name, "buffer.size"):
-		if n, err := quantity.Bytes(strings.TrimSuffix(value, "/s")); err == nil {
-			return strconv.FormatInt(n, 10)
-		}
-	}
-	return value
-}
-
 // Assignments parses arguments of the form setting=value.
 func Assignments(texts []string) (map[string]*string, error) {
 	m := make(map[string]*string, len(texts))
@@ -131,7 +112,7 @@ func Assignments(texts []string) (map[string]*string, error) {
 		if !ok || name == "" {
 			return nil, cli.Usage("--config %q, want setting=value", text)
 		}
-		value = WithoutUnit(name, value)
+		value = quantity.WithoutUnit(name, value)
 		m[name] = &value
 	}
 	return m, nil

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
+	"cairn/engine/api/quantity"
 	"cairn/platform/plaintext"
 )
 
@@ -32,7 +32,7 @@ func (f *File) valueOf(t *table, key string, value any) (text string, err error)
 		return "[]", nil // an empty value would mean the default
 	}
 	if ofKafka {
-		text = kafkaops.WithoutUnit(key, text)
+		text = quantity.WithoutUnit(key, text)
 	}
 	return text, err
 }

@@ -5,13 +5,14 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"math"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cairn/engine/api/quantity"
 	"cairn/engine/broker/catalog"
 )
 
@@ -46,7 +47,7 @@ const (
 	String   Kind = ""
 	Int      Kind = "int"
 	Bool     Kind = "boolean"
-	Duration Kind = "duration" // "1m30s", "7d", or a number of milliseconds if the name ends in ".ms"
+	Duration Kind = "duration" // "1m30s", "2w", or a number of milliseconds if the name ends in ".ms"
 	Bytes    Kind = "bytes"    // "1048576", "1MiB" or "500MB"
 	List     Kind = "list"     // separated by commas or line breaks
 	Topic    Kind = "topic"    // a valid name that does not begin with "__"
@@ -146,29 +147,57 @@ func (s *Setting) checkList(value string) error {
 }
 
 func (s *Setting) number(value string) (int64, error) {
-	if s.Kind == Duration {
-		d, err := parseDuration(value, strings.HasSuffix(s.Name, ".ms"))
-		return int64(d), err
-	}
 	n, err := strconv.ParseInt(value, 10, 64)
 	switch {
+	case s.Kind == Duration:
+		text := value
+		if err == nil && strings.HasSuffix(s.Name, ".ms") {
+			text += "ms"
+		}
+		d, err := quantity.Duration(text)
+		if err != nil {
+			return 0, fmt.Errorf("%q is not a duration such as 500ms, 30s, 2h or 7d", value)
+		}
+		return int64(d), nil
 	case err == nil:
 		return n, nil
 	case s.Kind == Int:
 		return 0, fmt.Errorf("%q is not an integer", value)
 	}
-	return parseBytes(value)
-}
-
-func parseBytes(value string) (int64, error) {
-	units := map[string]float64{"b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}
-	suffix := strings.TrimLeft(value, "0123456789.")
-	n, err := strconv.ParseFloat(strings.TrimSuffix(value, suffix), 64)
-	unit := units[strings.ToLower(strings.TrimSpace(suffix))]
-	if err != nil || unit == 0 || n*unit >= math.MaxInt64 {
+	if n, err = quantity.NearestBytes(value); err != nil {
 		return 0, fmt.Errorf("%q is not a size such as 4096, 500MB or 1.5GiB", value)
 	}
-	return int64(math.Round(n * unit)), nil
+	return n, nil
+}
+
+// Portable returns a copy of values that every release can read, for storage. It rewrites the
+// durations and sizes whose spelling 4e93a59a refuses, such as 2w. All other values stay as they
+// were typed, including invalid ones.
+func Portable(known []Setting, values map[string]string) map[string]string {
+	values = maps.Clone(values)
+	for key, value := range values {
+		s := Find(known, key)
+		if s == nil || (s.Kind != Duration && s.Kind != Bytes) {
+			continue
+		}
+		if value, err := s.normalize(value); err == nil && !s.isPortable(value) {
+			n, _ := s.number(value) // normalize has accepted it
+			values[key] = s.format(n)
+		}
+	}
+	return values
+}
+
+// isPortable reports whether 4e93a59a reads a valid duration or size.
+func (s *Setting) isPortable(value string) bool {
+	if _, err := strconv.ParseInt(strings.TrimSuffix(value, "d"), 10, 64); err == nil {
+		return true
+	}
+	if s.Kind == Bytes {
+		return value[0] != '+' && strings.EqualFold(value[len(value)-1:], "b")
+	}
+	_, err := time.ParseDuration(value)
+	return err == nil
 }
 
 func (s *Setting) format(n int64) string {
@@ -176,24 +205,6 @@ func (s *Setting) format(n int64) string {
 		return time.Duration(n).String()
 	}
 	return strconv.FormatInt(n, 10)
-}
-
-func parseDuration(value string, milliseconds bool) (time.Duration, error) {
-	digits, unit := value, time.Millisecond
-	days, isDays := strings.CutSuffix(value, "d")
-	if isDays {
-		digits, unit = days, 24*time.Hour
-	}
-	if n, err := strconv.ParseInt(digits, 10, 64); err == nil && (isDays || milliseconds) {
-		if limit := int64(math.MaxInt64 / unit); -limit <= n && n <= limit {
-			return time.Duration(n) * unit, nil
-		}
-	}
-	d, err := time.ParseDuration(value)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a duration such as 500ms, 30s, 2h or 7d", value)
-	}
-	return d, nil
 }
 
 func splitList(value string) (items []string) {

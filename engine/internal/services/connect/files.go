@@ -125,7 +125,7 @@ func (r *Runtime) publishOps(name string, c *connector, count int) ([]jute.Op, e
 		maps.Copy(d.Files, c.Files)
 	}
 	d.Files[self] = own
-	d.Settings, _ = splitSecrets(typ.AllSettings(), values)
+	d.Settings, _ = splitSecrets(typ.AllSettings(), settings.Portable(typ.AllSettings(), values))
 	return r.saveOps(name, c, d, nil), nil
 }
 

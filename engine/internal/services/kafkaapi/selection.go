@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/quantity"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
 )
@@ -122,12 +123,7 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
 		return &ms, nil
 	}
-	if number, ok := strings.CutSuffix(text, "d"); ok { // time.ParseDuration has no days
-		if days, err := strconv.ParseInt(number, 10, 16); err == nil && days < 0 {
-			return new(max(now.Add(time.Duration(days)*24*time.Hour).UnixMilli(), 0)), nil
-		}
-	}
-	if ago, err := time.ParseDuration(text); err == nil && ago < 0 {
+	if ago, err := quantity.Duration(text); err == nil && ago < 0 {
 		return new(max(now.Add(ago).UnixMilli(), 0)), nil
 	}
 	if len(text) > len(time.DateOnly) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/quantity"
 	"cairn/engine/broker/settings"
 	"cairn/engine/internal/servicekit/api"
 )
@@ -155,7 +156,7 @@ func sourceOf(s kmsg.ConfigSource) string {
 func alterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, change SettingsChange) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, key := range slices.Sorted(maps.Keys(change.Set)) {
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(change.Set[key])})
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(quantity.WithoutUnit(key, change.Set[key]))})
 	}
 	for _, key := range change.Unset {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})

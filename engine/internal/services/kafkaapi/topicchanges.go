@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/quantity"
 	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/servicekit/api"
@@ -41,7 +42,7 @@ func createTopic(ctx context.Context, client *kgo.Client, in *struct{ Body Topic
 		Topic: in.Body.Name, NumPartitions: cmp.Or(valueOf(in.Body.PartitionCount), -1), ReplicationFactor: int16(cmp.Or(valueOf(in.Body.ReplicationFactor), -1)),
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Body.Settings)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(in.Body.Settings[name])})
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(quantity.WithoutUnit(name, in.Body.Settings[name]))})
 	}
 	outcomes, err := retry.CreateTopics(ctx, client, topic, topic.Topic)
 	t, err := outcomeOf(outcomes, err, "create topic %s", topic.Topic)

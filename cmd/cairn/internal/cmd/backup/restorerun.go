@@ -10,7 +10,7 @@ import (
 
 	"cairn/cmd/cairn/internal/backupfile"
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/quantity"
+	"cairn/engine/api/quantity"
 	"cairn/engine/node"
 )
 

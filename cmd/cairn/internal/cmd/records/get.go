@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api"
+	"cairn/engine/api/quantity"
 )
 
 // getTimeout is how long one request of `cairn get` may take. The node gives up before that.

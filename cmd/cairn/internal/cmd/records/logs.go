@@ -24,9 +24,9 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
-	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
+	"cairn/engine/api/quantity"
 	"cairn/platform/plaintext"
 )
 

@@ -13,6 +13,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/access/quota"
+	"cairn/engine/api/quantity"
 )
 
 // QuotaCommand returns `cairn quota`.
@@ -81,7 +82,7 @@ func quotaSet() *cobra.Command {
 		var ops []kadm.AlterClientQuotaOp
 		for _, arg := range args {
 			name, text, _ := strings.Cut(arg, "=")
-			value, err := strconv.ParseFloat(kafkaops.WithoutUnit(name, text), 64)
+			value, err := strconv.ParseFloat(quantity.WithoutUnit(name, text), 64)
 			if _, is := quota.KindOf(name); !is || err != nil {
 				return cli.Usage("invalid quota %q: want QUOTA=NUMBER, where QUOTA is one of %s", arg, strings.Join(quota.Names[:], ", "))
 			}

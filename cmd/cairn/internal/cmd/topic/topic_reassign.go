@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sort"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,8 +17,8 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
-	"cairn/cmd/cairn/internal/quantity"
 	"cairn/engine/api/kafkaadmin"
+	"cairn/engine/api/quantity"
 	"cairn/engine/api/retry"
 )
 
@@ -82,7 +81,7 @@ func addReassignFlags(c *cobra.Command) *reassignment {
 
 func (r *reassignment) parse(c *cobra.Command) (err error) {
 	if text, _ := c.Flags().GetString("throttle"); c.Flags().Changed("throttle") {
-		if r.throttle, err = quantity.Bytes(strings.TrimSuffix(text, "/s")); err != nil || r.throttle == 0 {
+		if r.throttle, err = quantity.Bytes(text); err != nil || r.throttle == 0 {
 			return cli.Usage("--throttle %q, want bytes per second, such as 500KB or 10MB", text)
 		}
 	}

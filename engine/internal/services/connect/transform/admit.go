@@ -38,7 +38,7 @@ func (n *Node) admit(ctx context.Context, config settings.Config, peers []task.P
 	} else if err != nil {
 		return fmt.Errorf("topic %s: %w", s.From, err)
 	}
-	if err := n.checkUpgraded(); err != nil {
+	if err := n.checkSupported(&s); err != nil {
 		return err
 	}
 	others := specsOf(peers, "")

@@ -17,6 +17,7 @@ import (
 	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/records"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/transform/child"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
@@ -37,6 +38,8 @@ type Deps struct {
 	Schemas records.SchemaRegistry
 	// Mirrored reports whether a link copies the schemas from another cluster.
 	Mirrored func() bool
+	// Require is service.Env.Require.
+	Require func(feature.Feature, feature.OfflinePolicy) error
 }
 
 // Node is what the transforms of one node share. It holds no resources, and is safe for concurrent use.
@@ -70,6 +73,16 @@ func (n *Node) checkUpgraded() error {
 		return fmt.Errorf("%w: upgrade node %d", ErrOutdated, older.Node)
 	}
 	return nil
+}
+
+// checkSupported also refuses steps that some node could not read. The text is stored as it was typed.
+func (n *Node) checkSupported(s *Spec) error {
+	if d := s.Outline.NewDuration(); d != "" {
+		if err := n.deps.Require(feature.StepDurations, feature.AllNodes); err != nil {
+			return settings.Invalid(s.textSetting, "write the duration %.80q in hours or smaller units, because %v", d, err)
+		}
+	}
+	return n.checkUpgraded()
 }
 
 // WriteMetrics writes the metrics of the running transforms in the Prometheus text format.

@@ -64,7 +64,7 @@ func (s *Spec) checkRights(p *Planned) error {
 // nothing. files has the parts of the models that are about to be stored, by name. A fault is a
 // *settings.SettingError.
 func (n *Node) CheckPlanned(ctx context.Context, s *Spec, files map[string][][]byte) error {
-	if err := n.checkUpgraded(); err != nil {
+	if err := n.checkSupported(s); err != nil {
 		return err
 	}
 	open, end, err := n.owner(ctx)

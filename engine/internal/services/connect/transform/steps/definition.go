@@ -42,9 +42,10 @@ type router interface {
 
 type step struct {
 	config
-	typ, title string
-	prefix     string // of its entries, if it is keyed
-	expected   []expected
+	typ, title  string
+	prefix      string // of its entries, if it is keyed
+	expected    []expected
+	newDuration string
 }
 
 // Anomaly names the field that an anomaly step watches, and the field that it adds.
@@ -110,7 +111,7 @@ func parseStep(number int, table map[string]any, outline bool) (step, error) {
 	if err := s.finish(); err != nil {
 		return step{}, fmt.Errorf("%s: %w", result.title, err)
 	}
-	result.expected = result.expects()
+	result.expected, result.newDuration = result.expects(), s.newDuration
 	return result, nil
 }
 
@@ -135,6 +136,17 @@ func collect[C config, T comparable](d *Definition, of func(C) []T) (list []T) {
 		}
 	}
 	return list
+}
+
+// NewDuration returns a duration that 4e93a59a cannot read in a step, or "". That release has no
+// weeks, and does not combine days with other units.
+func (d *Definition) NewDuration() string {
+	for _, s := range d.steps {
+		if s.newDuration != "" {
+			return s.newDuration
+		}
+	}
+	return ""
 }
 
 // Topics returns the topics to which steps may route, besides the default output.

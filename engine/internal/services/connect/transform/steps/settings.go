@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/engine/api/quantity"
 )
 
 // settings reads the table of one step. It keeps the first error, and its getters then return values
@@ -16,6 +18,8 @@ type settings struct {
 	values map[string]any
 	known  []string // the names that were asked for
 	err    error
+	// newDuration is a value for Definition.NewDuration.
+	newDuration string
 }
 
 func newSettings(table map[string]any) *settings {
@@ -130,21 +134,18 @@ func (s *settings) integer(name string, otherwise, low, high int) int {
 	return int(n)
 }
 
-// duration returns milliseconds. It accepts Go's durations, and a number of days such as "7d".
+// duration returns milliseconds.
 func (s *settings) duration(name string, otherwise, low int64) int64 {
 	const high = 366 * 24 * time.Hour
 	if s.get(name) == nil {
 		return otherwise
 	}
-	text, days := strings.CutSuffix(strings.ReplaceAll(fmt.Sprint(s.get(name)), " ", ""), "d")
-	if days {
-		text += "h"
+	text := strings.ReplaceAll(fmt.Sprint(s.get(name)), " ", "")
+	if strings.Contains(text, "w") || (strings.Contains(text, "d") && strings.ContainsAny(strings.TrimSuffix(text, "d"), "dhms")) {
+		s.newDuration = text
 	}
-	d, err := time.ParseDuration(text)
-	if days {
-		d = max(min(d, high), -1) * 24
-	}
-	if err != nil || days && strings.ContainsAny(text[:len(text)-1], "hms") || d%time.Millisecond != 0 || d.Milliseconds() < low || d > high {
+	d, err := quantity.Duration(text)
+	if err != nil || d%time.Millisecond != 0 || d.Milliseconds() < low || d > high {
 		s.fail(name, `must be a duration from %dms to 366d with its unit, such as "500ms", "30s", "5m" or "1d", not %v`, low, s.get(name))
 		return max(otherwise, low)
 	}

@@ -1,0 +1,132 @@
+// Package quantity parses durations, sizes and times as people type them: in flags, settings,
+// files and requests. It is pure: the caller supplies the current time and the time zone.
+package quantity
+
+import (
+	"errors"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	errDuration = errors.New("want a duration such as 30s, 5m or 7d")
+	errSize     = errors.New("want a size such as 4096, 100KB or 1.5GiB")
+	errTime     = errors.New("want a time such as 2026-03-14T08:00:00Z, '2026-03-14 08:00', 2h (ago) or @1773475200000")
+)
+
+const (
+	decimal = "0123456789."
+	// numberBytesMax bounds the time for the exact arithmetic of a size.
+	numberBytesMax = 400
+)
+
+// Duration is like time.ParseDuration, but also accepts the units d (24 hours) and w (7 days), and
+// ignores spaces.
+func Duration(text string) (time.Duration, error) {
+	var converted strings.Builder
+	text = strings.ReplaceAll(text, " ", "")
+	for i := strings.IndexAny(text, "dw"); i >= 0; i = strings.IndexAny(text, "dw") {
+		before, hoursPerUnit := strings.TrimRight(text[:i], decimal), int64(24)
+		if text[i] == 'w' {
+			hoursPerUnit *= 7
+		}
+		asHours, err := time.ParseDuration(text[len(before):i] + "h")
+		if err != nil || int64(asHours) > math.MaxInt64/hoursPerUnit {
+			return 0, errDuration
+		}
+		converted.WriteString(before + strconv.FormatInt(int64(asHours)*hoursPerUnit, 10) + "ns")
+		text = text[i+1:]
+	}
+	d, err := time.ParseDuration(converted.String() + text)
+	if err != nil {
+		return 0, errDuration
+	}
+	return d, nil
+}
+
+// bytesPerUnit has no M or G, which are powers of 1000 in Kubernetes, and of 1024 in Java.
+var bytesPerUnit = map[string]int64{
+	"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
+}
+
+// Bytes parses a size, or a rate that ends in "/s". KB, MB, GB and TB are powers of 1000; KiB, MiB,
+// GiB and TiB are powers of 1024. The result is rounded down to whole bytes.
+func Bytes(text string) (int64, error) { return size(text, new(big.Rat)) }
+
+// NearestBytes is like Bytes, but rounds to the nearest byte, as the settings of connectors do.
+func NearestBytes(text string) (int64, error) { return size(text, big.NewRat(1, 2)) }
+
+// size adds the bias before it rounds down.
+func size(text string, bias *big.Rat) (int64, error) {
+	text = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(text), "+"), "/s")
+	suffix := strings.TrimLeft(text, decimal)
+	number := strings.TrimSuffix(text, suffix)
+	unit, known := bytesPerUnit[strings.ToLower(strings.TrimSpace(suffix))]
+	if !known || len(number) > numberBytesMax {
+		return 0, errSize
+	}
+	n, valid := new(big.Rat).SetString(number)
+	if !valid || (strings.TrimSpace(suffix) == "" && !n.IsInt()) {
+		return 0, errSize
+	}
+	n.Mul(n, big.NewRat(unit, 1)).Add(n, bias)
+	whole := new(big.Int).Quo(n.Num(), n.Denom())
+	if !whole.IsInt64() {
+		return 0, errSize
+	}
+	return whole.Int64(), nil
+}
+
+// WithoutUnit converts a Kafka setting's value with a unit, such as retention.ms=7d or
+// retention.bytes=100MB, to the plain number that Kafka expects. The setting's name says which
+// units apply. Any other value is returned unchanged, for the broker to validate.
+func WithoutUnit(name, value string) string {
+	words := strings.FieldsFunc(name, func(r rune) bool { return r == '.' || r == '_' })
+	switch {
+	case strings.HasSuffix(name, ".ms"):
+		if d, err := Duration(value); err == nil && d >= 0 {
+			return strconv.FormatInt(d.Milliseconds(), 10)
+		}
+	case slices.Contains(words, "bytes"), slices.Contains(words, "byte"), strings.HasSuffix(name, ".throttled.rate"), strings.HasSuffix(name, "buffer.size"):
+		if n, err := Bytes(value); err == nil {
+			return strconv.FormatInt(n, 10)
+		}
+	}
+	return value
+}
+
+// Time parses a point in time, in any of these forms:
+//
+//   - RFC 3339. A space may replace the T, and the seconds or the whole time of day may be omitted.
+//     A time without an offset is in the time zone of now.
+//   - A duration before now: 2h, -2h or "2h ago".
+//   - @ and the seconds or milliseconds since the epoch. Twelve or more digits are milliseconds.
+func Time(text string, now time.Time) (time.Time, error) {
+	if digits, ok := strings.CutPrefix(text, "@"); ok {
+		n, err := strconv.ParseUint(digits, 10, 64)
+		switch {
+		case err != nil || n > math.MaxInt64/1_000_000:
+			return time.Time{}, errTime
+		case len(digits) < 12:
+			return time.Unix(int64(n), 0), nil
+		}
+		return time.UnixMilli(int64(n)), nil
+	}
+	ago := strings.TrimPrefix(strings.ReplaceAll(strings.TrimSuffix(text, " ago"), " ", ""), "-")
+	if d, err := Duration(ago); err == nil && d >= 0 && ago != "0" && ago[0] != '+' {
+		return now.Add(-d), nil
+	}
+	text = strings.Replace(text, " ", "T", 1)
+	for _, clock := range []string{"T15:04:05", "T15:04", ""} {
+		for _, zone := range []string{"Z07:00", "Z0700", ""} {
+			if t, err := time.ParseInLocation(time.DateOnly+clock+zone, text, now.Location()); err == nil {
+				return t, nil
+			}
+		}
+	}
+	return time.Time{}, errTime
+}
