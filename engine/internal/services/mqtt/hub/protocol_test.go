@@ -187,3 +187,19 @@ func TestANewSubscriberGetsARetainedValueThatKeepsChanging(t *testing.T) {
 	pub.publish(packet.Publish{Topic: "t", Retain: true, Payload: []byte("new")})
 	sub.expect("SUBACK 00010000", "t qos0 #0")
 }
+
+// Section 3.3.4: a client that exceeds the server's Receive Maximum is disconnected with 0x93.
+func TestTheServersReceiveMaximum(t *testing.T) {
+	r := newRig(t)
+	w := r.join(clean("c"), 0)
+	for range receiveMax {
+		w.publish(packet.Publish{Topic: "t", QoS: 2})
+	}
+	w.drain()
+	w.ack(packet.PUBREL, 1)
+	w.expect("PUBCOMP 0001")
+	w.publish(packet.Publish{Topic: "t", QoS: 2})
+	w.expect("PUBREC 0401")
+	w.publish(packet.Publish{Topic: "t", QoS: 1})
+	w.expect("DISCONNECT 93")
+}

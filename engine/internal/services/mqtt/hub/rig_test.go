@@ -75,6 +75,7 @@ type wire struct {
 	version packet.Version
 	in      []byte
 	closed  bool
+	ended   bool // by the client
 	lastID  uint16
 }
 
@@ -241,6 +242,8 @@ func (w *wire) drain() (lines []string) {
 	return lines
 }
 
+var packetNames = strings.Fields("- - CONNACK PUBLISH PUBACK PUBREC PUBREL PUBCOMP - SUBACK - UNSUBACK - PINGRESP DISCONNECT")
+
 func describe(f packet.Frame, v packet.Version) string {
 	if f.Type == packet.PUBLISH {
 		p, _ := packet.ParsePublish(f, v)
@@ -249,8 +252,7 @@ func describe(f packet.Frame, v packet.Version) string {
 	if f.Type == packet.CONNACK {
 		f.Body = f.Body[:2]
 	}
-	names := strings.Fields("- - CONNACK - PUBACK PUBREC PUBREL PUBCOMP - SUBACK - UNSUBACK - PINGRESP DISCONNECT")
-	return fmt.Sprintf("%s %x", names[f.Type], f.Body)
+	return fmt.Sprintf("%s %x", packetNames[f.Type], f.Body)
 }
 
 func (w *wire) expect(want ...string) {
