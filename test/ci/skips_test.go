@@ -16,8 +16,11 @@ func TestSkipsAndFailuresOfUnitTestsAreShown(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")
 	}
-	const script = `echo plain text; for round in $2; do
+	script := `echo plain text; for round in $2; do
 		TEST_SKIPS_ROUND=$round go tool test2json -p p "$0" -test.v=test2json -test.run "$1"; done`
+	if testing.Short() { // go tool first compiles test2json, so replay its recorded output
+		script = `echo plain text; for round in $2; do cat testdata/$round.json; done; [ $round = skip ] || [ $round = pass ]`
+	}
 	for _, c := range []struct {
 		rounds, want string
 		skips        int
