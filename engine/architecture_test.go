@@ -90,6 +90,8 @@ var bans = []ban{
 	{"cairn/engine/internal/services/connect", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
 	{"cairn/engine/internal/services", "cairn/engine/ensemble/zkserver", "services use ZooKeeper as the caller, through package host"},
 	{"cairn", "cairn/engine/internal/services/mqtt/devicetest", "it is for tests and is not shipped"},
+	{"cairn", "cairn/engine/internal/nodetest", "it is for tests and is not shipped"},
+	{"cairn", "cairn/engine/internal/scripttest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/timetest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/connecttest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/servicekit/outbound/peertest", "it is for tests and is not shipped"},
@@ -264,7 +266,7 @@ func receiver(e ast.Expr) string {
 func within(path, prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
 
 // rigs start whole nodes for the tests of other packages. A ban keeps them out of shipped code.
-var rigs = []string{"cairn/engine/internal/services/connect/connecttest"}
+var rigs = []string{"cairn/engine/internal/nodetest", "cairn/engine/internal/services/connect/connecttest"}
 
 func TestArrowsRunDown(t *testing.T) {
 	for name, p := range load(t) {

@@ -3,84 +3,37 @@ package group
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io"
 	"sort"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"cairn/engine/internal/scripttest"
 	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scripts print into testdata")
-
 // TestScripts runs testdata/*.txt. A script is blocks of commands, "----", what they print, and an
 // empty line. Time is virtual; nothing is committed until the command commits it, so that the
 // scripts show which answers wait.
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no scripts", err)
-	}
-	for _, name := range files {
-		t.Run(filepath.Base(name), func(t *testing.T) { runScript(t, name) })
-	}
-}
-
-func runScript(t *testing.T, name string) {
-	text, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := newWorld()
-	var out strings.Builder
-	for i, block := range strings.Split(strings.TrimRight(string(text), "\n"), "\n\n") {
-		commands, want, found := strings.Cut(block, "\n----\n")
-		if !found {
-			commands, want = strings.TrimSuffix(block, "\n----"), ""
-		}
-		got := ""
-		if !onlyComments(commands) {
-			got = strings.TrimRight(w.run(t, commands), "\n")
-		}
-		if i > 0 {
-			out.WriteString("\n")
-		}
-		out.WriteString(commands + "\n")
-		if !onlyComments(commands) {
-			out.WriteString("----\n")
-			if got != "" {
-				out.WriteString(got + "\n")
-			}
-			if !*rewrite && got != strings.TrimRight(want, "\n") {
-				t.Errorf("%s\n----\ngot:\n%s\nwant:\n%s", commands, got, want)
+	scripttest.Run(t, func(t *testing.T, out io.Writer) func(scripttest.Command) {
+		w := newWorld()
+		return func(c scripttest.Command) {
+			w.out.Reset()
+			w.command(t, c.Name, c.Args)
+			w.print()
+			fmt.Fprint(out, w.out.String())
+			if err := checkInvariants(w.s); err != nil {
+				t.Fatalf("%q: %v", c.Fields(), err)
 			}
 		}
-		if err := checkInvariants(w.s); err != nil {
-			t.Fatalf("%s: %v", commands, err)
-		}
-	}
-	if *rewrite {
-		if err := os.WriteFile(name, []byte(out.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-func onlyComments(block string) bool {
-	for _, line := range strings.Split(block, "\n") {
-		if line != "" && !strings.HasPrefix(line, "#") {
-			return false
-		}
-	}
-	return true
+	})
 }
 
 // world is one Groups with a clock, a log and whoever asked.
@@ -104,19 +57,6 @@ func newWorld() *world {
 	}
 	w.s = New(w.settings, w.limits)
 	return w
-}
-
-func (w *world) run(t *testing.T, commands string) string {
-	w.out.Reset()
-	for _, line := range strings.Split(commands, "\n") {
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		fields := strings.Fields(line)
-		w.command(t, fields[0], fields[1:])
-		w.print()
-	}
-	return w.out.String()
 }
 
 // args are name=value words; words without "=" are in order under "".

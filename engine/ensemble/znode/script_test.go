@@ -1,46 +1,32 @@
 package znode
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
 
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/scripttest"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write what the scripts print as what they expect")
 
 // TestScripts runs testdata/*.txt: blocks of commands, a line "----", and what they print, up to an
 // empty line. Lines that begin with # are comments. Each file is named after what it shows; a
 // leading number is that of the semantics that it shows (engine/semantics_test.go), which its first
 // comment names.
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no scripts", err)
-	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
+	scripttest.Run(t, func(t *testing.T, out io.Writer) func(scripttest.Command) {
+		s := newScript(t)
+		return func(c scripttest.Command) {
+			s.out.Reset()
+			s.command(c.Fields(), c.Indented)
+			fmt.Fprint(out, s.out.String())
+			if err := checkTree(s.tree); err != nil {
+				t.Fatalf("after %q: %v", c.Fields(), err)
 			}
-			got := newScript(t).run(string(text))
-			if *rewrite {
-				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-					t.Fatal(err)
-				}
-				return
-			}
-			if got != string(text) {
-				t.Errorf("%s: got\n%s", file, got)
-			}
-		})
-	}
+		}
+	})
 }
 
 type script struct {
@@ -53,48 +39,6 @@ type script struct {
 
 func newScript(tb testing.TB) *script {
 	return &script{tb: tb, tree: New(), sessions: map[string]int64{}, entry: Entry{TimeMs: 1000}}
-}
-
-func (s *script) run(text string) string {
-	var out strings.Builder
-	var block []string
-	expecting := false
-	for line := range strings.Lines(text) {
-		line = strings.TrimSuffix(line, "\n")
-		switch {
-		case expecting && line != "":
-		case expecting:
-			expecting = false
-			out.WriteString("\n")
-		case line == "----":
-			out.WriteString("----\n")
-			s.out.Reset()
-			s.block(block)
-			out.WriteString(s.out.String())
-			block, expecting = nil, true
-		default:
-			out.WriteString(line + "\n")
-			if line != "" && line[0] != '#' {
-				block = append(block, line)
-			}
-		}
-	}
-	return out.String()
-}
-
-// block runs commands; indented lines are the ops of the command before.
-func (s *script) block(lines []string) {
-	for i := 0; i < len(lines); {
-		end := i + 1
-		for end < len(lines) && lines[end][0] == ' ' {
-			end++
-		}
-		s.command(strings.Fields(lines[i]), lines[i+1:end])
-		if err := checkTree(s.tree); err != nil {
-			s.tb.Fatalf("after %q: %v", lines[i], err)
-		}
-		i = end
-	}
 }
 
 // args splits words into a map of key=value and what is not.

@@ -19,6 +19,7 @@ import (
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/nodetest"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/adminapi"
@@ -183,7 +184,7 @@ func TestServicesCloseInReverseOrder(t *testing.T) {
 	}
 	busy := must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer func() { _ = busy.Close() }()
-	c := &cluster{t, &machines{dir: t.TempDir()}} // each case needs the lock that the one before has held
+	c := nodetest.New(t, t.TempDir(), 1, nil) // each case needs the lock that the one before has held
 	for _, test := range []struct {
 		second      service.Entry
 		events, err string
@@ -194,7 +195,7 @@ func TestServicesCloseInReverseOrder(t *testing.T) {
 		{recorded("b", "", nil), "+a +b +c -c -b -a", "<nil>"},
 	} {
 		events = nil
-		cfg, deps := c.configure(1, nil)
+		cfg, deps := c.Config(1)
 		list := []service.Entry{recorded("a", "127.0.0.1:0", nil), test.second, recorded("c", "", nil)}
 		n, err := node.Open(cfg.With(t, node.Adjust{Services: list}), deps)
 		if err == nil {

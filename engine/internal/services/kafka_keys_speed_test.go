@@ -2,7 +2,6 @@ package services_test
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"syscall"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/internal/nodetest"
 	"cairn/engine/node"
 )
 
@@ -39,9 +39,7 @@ func BenchmarkConditionalAppend(b *testing.B) {
 }
 
 func (l eventLoad) measure(b *testing.B) {
-	c := &cluster{machines: &machines{dir: b.TempDir()}}
-	cfg, deps := c.configure(1, nil)
-	deps.Socket, deps.Listen = nil, net.Listen
+	cfg, deps := nodetest.New(b, b.TempDir(), 1, nil).Config(1)
 	n, err := node.Open(cfg, deps)
 	if err != nil {
 		b.Fatal(err)

@@ -2,13 +2,10 @@ package services_test
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,23 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker"
 	"cairn/engine/console"
-	"cairn/engine/ensemble/quorum"
-	"cairn/engine/formation"
-	"cairn/engine/limits"
-	"cairn/engine/link"
+	"cairn/engine/internal/nodetest"
 	"cairn/engine/node"
-	"cairn/platform/clock"
-	"cairn/platform/loopback"
-	"cairn/platform/mailbox"
-	"cairn/platform/observe"
 	"cairn/platform/unixsocket"
-	"cairn/platform/vfs"
 )
 
 // patience is how long a test waits for something that must happen, even on an overloaded machine.
-const patience = 2 * time.Minute
+const patience = nodetest.Timeout
 
 // password is the password of every user that the rig creates.
 const password = "correct horse"
@@ -56,28 +44,20 @@ type clusterOptions struct {
 
 // cluster is a test's view of running nodes. The nodes may be shared with other tests.
 type cluster struct {
-	t *testing.T
-	*machines
-}
-
-type machines struct {
-	dir      string
-	reserved sync.Map // address → the net.Listener that holds it
-
-	mu    sync.Mutex
-	nodes map[int]*node.Node
+	t        *testing.T
+	machines *nodetest.Cluster
 }
 
 // shared holds the clusters that outlive a test.
 var shared struct {
 	sync.Mutex
-	byName map[string]*machines
+	byName map[string]*nodetest.Cluster
 }
 
 func TestMain(m *testing.M) {
 	code := m.Run()
 	for _, c := range shared.byName {
-		c.close()
+		c.Close()
 	}
 	os.Exit(code)
 }
@@ -98,9 +78,9 @@ func sharedCluster(t *testing.T, name string, o clusterOptions) *cluster {
 		return &cluster{t, m}
 	}
 	if shared.byName == nil {
-		shared.byName = map[string]*machines{}
+		shared.byName = map[string]*nodetest.Cluster{}
 	}
-	c := &cluster{t, &machines{nodes: map[int]*node.Node{}}}
+	c := stoppedCluster(t, o)
 	shared.byName[name] = c.machines
 	c.start(o)
 	return c
@@ -109,36 +89,26 @@ func sharedCluster(t *testing.T, name string, o clusterOptions) *cluster {
 // newCluster starts nodes that stop at the end of the test.
 func newCluster(t *testing.T, o clusterOptions) *cluster {
 	t.Helper()
-	c := &cluster{t, &machines{nodes: map[int]*node.Node{}}}
-	t.Cleanup(c.close)
+	c := stoppedCluster(t, o)
+	t.Cleanup(c.machines.Close)
 	c.start(o)
 	return c
 }
 
+func stoppedCluster(t *testing.T, o clusterOptions) *cluster {
+	dir := must(os.MkdirTemp("", "api"))(t) // short enough for the path of a Unix socket
+	return &cluster{t, nodetest.New(t, dir, o.Nodes, func(id int, cfg *node.Config, deps *node.Deps) {
+		maps.Copy(cfg.Kafka.Settings, o.Settings)
+		deps.Socket = func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(cfg.Data)) }
+		if o.Configure != nil {
+			o.Configure(id, cfg, deps)
+		}
+	})}
+}
+
 func (c *cluster) start(o clusterOptions) {
 	c.t.Helper()
-	c.dir = must(os.MkdirTemp("", "api"))(c.t) // short enough for the path of a Unix socket
-	ensembles := c.ensembles(o.Nodes)
-	for id := 1; id <= max(o.Nodes, 1); id++ {
-		cfg, deps := c.configure(id, o.Settings)
-		cfg.Ensemble = ensembles[id]
-		if o.Configure != nil {
-			o.Configure(id, &cfg, &deps)
-		}
-		c.nodes[id] = must(node.Open(cfg, deps))(c.t)
-	}
-	for id, n := range c.nodes {
-		select {
-		case <-n.Ready():
-		case <-time.After(patience):
-			c.t.Fatalf("node %d is not ready after %v", id, patience)
-		}
-	}
-	for _, n := range c.nodes {
-		if catalog := n.Rooms(c.t).Catalog; catalog != nil {
-			eventually(c.t, "all brokers are registered", func() bool { return catalog().BrokerCount() == len(c.nodes) })
-		}
-	}
+	c.machines.Start(c.t)
 	if o.Users {
 		for name, role := range map[string]string{"admin": "admin", "viewer": "viewer", "alice": "", "bob": ""} {
 			c.createUser(name, role, name != "bob")
@@ -150,93 +120,21 @@ func (c *cluster) start(o clusterOptions) {
 func (c *cluster) createUser(name, role string, zookeeper bool) {
 	c.t.Helper()
 	c.owner().released("POST", "/users/create", node.UserChange{Name: name, Password: password, Role: role, ZooKeeper: zookeeper}).want(200)
-	for id := range c.nodes {
+	for _, id := range c.machines.IDs() {
 		eventually(c.t, "every node knows the user", func() bool {
 			return strings.Contains(string(c.owner().on(id).released("POST", "/users", "{}").Body), strconv.Quote(name))
 		})
 	}
 }
 
-func (c *cluster) ensembles(nodes int) map[int]*formation.Ensemble {
-	if nodes <= 1 {
-		return nil
-	}
-	addresses := map[uint64]string{}
-	var voters []uint64
-	var servers quorum.Config
-	for id := uint64(1); id <= uint64(nodes); id++ {
-		l := must(loopback.Listen())(c.t)
-		c.reserved.Store(l.Addr().String(), l)
-		addresses[id], voters = l.Addr().String(), append(voters, id)
-		servers.Servers = append(servers.Servers, quorum.Server{ID: int64(id), Host: "127.0.0.1", PeerPort: l.Addr().(*net.TCPAddr).Port, ElectionPort: int(id)})
-	}
-	all := map[int]*formation.Ensemble{}
-	for id, address := range addresses {
-		e := &formation.Ensemble{Box: id, Voters: voters, Listen: address, Peers: link.Peers{}, Cluster: "test", Servers: servers}
-		for other, address := range addresses {
-			if other != id {
-				e.Peers[other] = []string{address}
-			}
-		}
-		all[int(id)] = e
-	}
-	return all
-}
+func (c *cluster) data(id int) string { return c.machines.Data(id) }
 
-func (c *cluster) configure(id int, extra map[string]string) (node.Config, node.Deps) {
-	const anyPort = "127.0.0.1:0"
-	settings := map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2"}
-	maps.Copy(settings, extra)
-	cfg := node.Config{
-		Version: "test", Data: c.data(id), HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20), ClockTrusted: true,
-		Kafka: &broker.Asked{Listen: anyPort, Settings: settings}, ZooKeeper: &node.ZooKeeper{Listen: anyPort},
-	}
-	now := clock.System()
-	deps := node.Deps{
-		Runtime: mailbox.NewThreads(now), Clock: now, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader,
-		Listen: c.listen, Dial: new(net.Dialer).DialContext,
-		Socket: func() (net.Listener, error) { return unixsocket.Listen(unixsocket.Path(cfg.Data)) },
-	}
-	if os.Getenv("CAIRN_TEST_LOG") != "" {
-		deps.Observer = observe.New(slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", id))
-	}
-	return cfg, deps
-}
-
-func (m *machines) data(id int) string { return filepath.Join(m.dir, strconv.Itoa(id)) }
-
-func (m *machines) listen(network, address string) (net.Listener, error) {
-	if l, ok := m.reserved.LoadAndDelete(address); ok {
-		return l.(net.Listener), nil
-	}
-	return net.Listen(network, address)
-}
-
-func (m *machines) node(id int) *node.Node {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.nodes[id]
-}
+func (c *cluster) node(id int) *node.Node { return c.machines.Node(id) }
 
 // stop stops a node for good.
 func (c *cluster) stop(id int) {
 	c.t.Helper()
-	n := c.node(id)
-	c.mu.Lock()
-	delete(c.nodes, id)
-	c.mu.Unlock()
-	if err := n.Close(); err != nil {
-		c.t.Error(err)
-	}
-}
-
-func (m *machines) close() {
-	var stopping sync.WaitGroup
-	for _, n := range m.nodes {
-		stopping.Go(func() { _ = n.Close() })
-	}
-	stopping.Wait()
-	_ = os.RemoveAll(m.dir)
+	c.machines.Stop(c.t, id)
 }
 
 // kafka returns a client with full access. It connects through the nodes' Unix sockets.
@@ -273,11 +171,7 @@ func (c *cluster) allow(user, host, topic string) {
 
 func eventually(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for began := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > patience {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	nodetest.Eventually(t, what, done)
 }
 
 // must turns a call's error into a test failure: must(f())(t).

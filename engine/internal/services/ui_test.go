@@ -14,7 +14,7 @@ import (
 // The headers are pairs of a name and a value.
 func (c *cluster) fetch(method, path string, headers ...string) (int, http.Header, []byte) {
 	c.t.Helper()
-	r := must(http.NewRequestWithContext(c.t.Context(), method, "http://"+c.nodes[1].Addresses()["http"].String()+path, nil))(c.t)
+	r := must(http.NewRequestWithContext(c.t.Context(), method, "http://"+c.node(1).Addresses()["http"].String()+path, nil))(c.t)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}

@@ -1,17 +1,13 @@
 // Package connecttest runs connectors on real nodes inside a test's process. It is for tests only. A
 // connector type must use it from an external test package, because the node imports every type.
+// A type with few such tests has them in this folder, so that they share one test binary.
 package connecttest
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -19,24 +15,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/broker"
-	"cairn/engine/ensemble/quorum"
-	"cairn/engine/formation"
+	"cairn/engine/internal/nodetest"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connectors"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/limits"
-	"cairn/engine/link"
 	"cairn/engine/node"
-	"cairn/platform/clock"
-	"cairn/platform/loopback"
-	"cairn/platform/mailbox"
 	"cairn/platform/observe"
-	"cairn/platform/vfs"
 )
 
 // Patience is how long a test waits for something that must happen, even on an overloaded machine.
-const Patience = 2 * time.Minute
+const Patience = nodetest.Timeout
 
 // Options configure a Cluster.
 type Options struct {
@@ -52,89 +40,37 @@ type Options struct {
 // Cluster is a set of nodes, numbered from 1, that stop at the end of the test. Set CAIRN_TEST_LOG to
 // see their logs.
 type Cluster struct {
+	*nodetest.Cluster
 	t       testing.TB
 	options Options
-	dir     string
-	peers   map[uint64]string
-	// reserved holds the listener of each address in peers until its node takes it.
-	reserved sync.Map
 
 	mu       sync.Mutex // protects the fields below
-	nodes    map[int]*node.Node
 	runtimes map[int]*connect.Runtime
-	isolated map[int]bool
-	links    []nodeConn
 	log      strings.Builder
-}
-
-// nodeConn is a connection between two nodes.
-type nodeConn struct {
-	net.Conn
-	from, to int
 }
 
 // Start starts a cluster and waits until it is ready.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	c := &Cluster{
-		t: t, options: o, dir: t.TempDir(), peers: map[uint64]string{},
-		nodes: map[int]*node.Node{}, runtimes: map[int]*connect.Runtime{}, isolated: map[int]bool{},
-	}
-	t.Cleanup(c.close)
-	var ids []int
-	for id := 1; id <= max(o.Nodes, 1); id++ {
-		if ids = append(ids, id); o.Nodes > 1 {
-			l, err := loopback.Listen()
-			c.check(err)
-			c.peers[uint64(id)] = l.Addr().String()
-			c.reserved.Store(l.Addr().String(), l)
-		}
-	}
-	c.Open(ids...)
-	for _, id := range ids {
-		Eventually(t, "all brokers are registered", func() bool { return c.Node(id).Rooms(t).Catalog().BrokerCount() == len(ids) })
-	}
+	c := &Cluster{t: t, options: o, runtimes: map[int]*connect.Runtime{}}
+	c.Cluster = nodetest.New(t, t.TempDir(), o.Nodes, c.configure)
+	t.Cleanup(c.Close)
+	c.Start(t)
 	return c
 }
 
 // Open starts stopped nodes with their data, and waits until they are ready.
 func (c *Cluster) Open(ids ...int) {
 	c.t.Helper()
-	for _, id := range ids {
-		n, err := node.Open(c.configure(id))
-		c.check(err)
-		c.mu.Lock()
-		c.nodes[id] = n
-		c.mu.Unlock()
-	}
-	for _, id := range ids {
-		select {
-		case <-c.Node(id).Ready():
-		case <-time.After(Patience):
-			c.t.Fatalf("node %d is not ready after %v", id, Patience)
-		}
-	}
+	c.Cluster.Open(c.t, ids...)
 }
 
-func (c *Cluster) configure(id int) (node.Config, node.Deps) {
-	const anyPort = "127.0.0.1:0"
-	settings := map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2"}
-	cfg := node.Config{
-		Version: "test", Data: filepath.Join(c.dir, strconv.Itoa(id)), HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20), ClockTrusted: true,
-		Kafka: &broker.Asked{Listen: anyPort, Settings: settings}, ZooKeeper: &node.ZooKeeper{Listen: anyPort}, Ensemble: c.ensemble(uint64(id)),
-	}
-	now := clock.System()
-	deps := node.Deps{
-		Runtime: mailbox.NewThreads(now), Clock: now, FS: vfs.OS(), Random: rand.Reader, Listen: c.listen,
-		Observer: observe.New(slog.New(slog.NewTextHandler(logWriter{c}, nil)).With("node", id)),
-		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return c.dial(ctx, id, network, address)
-		},
-	}
+func (c *Cluster) configure(id int, cfg *node.Config, deps *node.Deps) {
+	deps.Observer = observe.New(slog.New(slog.NewTextHandler(logWriter{c}, nil)).With("node", id))
 	if c.options.Configure != nil {
-		c.options.Configure(id, &cfg, &deps)
+		c.options.Configure(id, cfg, deps)
 	}
-	return cfg.With(c.t, node.Adjust{Connect: &connectors.Hook{
+	*cfg = cfg.With(c.t, node.Adjust{Connect: &connectors.Hook{
 		Configure: func(cfg *connect.Config) {
 			builtin := cfg.Types
 			cfg.Types = func() []*task.Type { return append(builtin(), c.options.Types...) }
@@ -144,87 +80,13 @@ func (c *Cluster) configure(id int) (node.Config, node.Deps) {
 			defer c.mu.Unlock()
 			c.runtimes[id] = r
 		},
-	}}), deps
-}
-
-func (c *Cluster) ensemble(id uint64) *formation.Ensemble {
-	if len(c.peers) == 0 {
-		return nil
-	}
-	e := &formation.Ensemble{Box: id, Listen: c.peers[id], Peers: link.Peers{}, Cluster: "test"}
-	for other := uint64(1); other <= uint64(len(c.peers)); other++ {
-		_, port, _ := net.SplitHostPort(c.peers[other])
-		number, _ := strconv.Atoi(port)
-		e.Voters = append(e.Voters, other)
-		e.Servers.Servers = append(e.Servers.Servers, quorum.Server{ID: int64(other), Host: "127.0.0.1", PeerPort: number, ElectionPort: int(other)})
-		if other != id {
-			e.Peers[other] = []string{c.peers[other]}
-		}
-	}
-	return e
-}
-
-func (c *Cluster) listen(network, address string) (net.Listener, error) {
-	if l, ok := c.reserved.LoadAndDelete(address); ok {
-		return l.(net.Listener), nil
-	}
-	return net.Listen(network, address)
-}
-
-func (c *Cluster) dial(ctx context.Context, from int, network, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for to, peer := range c.peers {
-		if peer != address {
-			continue
-		}
-		if c.isolated[from] || c.isolated[int(to)] {
-			return nil, errors.Join(errors.New("the test has isolated a node"), conn.Close())
-		}
-		c.links = append(c.links, nodeConn{conn, from, int(to)})
-	}
-	return conn, nil
-}
-
-// Isolate cuts a node off from the others, or connects it again.
-func (c *Cluster) Isolate(id int, isolated bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.isolated[id] = isolated
-	for _, l := range c.links {
-		if isolated && (l.from == id || l.to == id) {
-			_ = l.Close() // most are closed already
-		}
-	}
+	}})
 }
 
 // Stop shuts a node down.
 func (c *Cluster) Stop(id int) {
 	c.t.Helper()
-	c.mu.Lock()
-	n := c.nodes[id]
-	delete(c.nodes, id)
-	c.mu.Unlock()
-	c.check(n.Close())
-}
-
-func (c *Cluster) close() {
-	var stopping sync.WaitGroup
-	for _, n := range c.nodes {
-		stopping.Go(func() { _ = n.Close() }) // the test is over
-	}
-	stopping.Wait()
-}
-
-// Node returns a running node.
-func (c *Cluster) Node(id int) *node.Node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.nodes[id]
+	c.Cluster.Stop(c.t, id)
 }
 
 // Runtime returns a node's connector runtime.
@@ -328,9 +190,5 @@ func (c *Cluster) check(err error) {
 // Eventually waits until a condition holds.
 func Eventually(t testing.TB, what string, done func() bool) {
 	t.Helper()
-	for began := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > Patience {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	nodetest.Eventually(t, what, done)
 }

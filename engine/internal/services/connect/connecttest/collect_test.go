@@ -1,4 +1,4 @@
-package collect_test
+package connecttest_test
 
 import (
 	"context"
@@ -19,32 +19,32 @@ import (
 	"cairn/engine/internal/services/connect/task/tasktest"
 )
 
-// rig is a task whose source has one entry for each letter, and cannot replay any.
-type rig struct {
+// writerRig is a task whose source has one entry for each letter, and cannot replay any.
+type writerRig struct {
 	*collect.Writer
 	t         *testing.T
 	env       *task.Env
 	timestamp int64
 }
 
-func newRig(t *testing.T, cluster *connecttest.Cluster) *rig {
+func newWriterRig(t *testing.T, cluster *connecttest.Cluster) *writerRig {
 	env := tasktest.NewEnv(t, &task.Type{Settings: []settings.Setting{collect.TopicSetting(), collect.StartSetting()}}, map[string]string{"topic": "logs"})
 	env.Kafka = func(options ...kgo.Opt) (*kgo.Client, error) {
 		return cluster.Kafka(1, append(options, kgo.Dialer(new(net.Dialer).DialContext))...), nil
 	}
-	r := &rig{t: t, env: env, timestamp: time.Now().UnixMilli()}
+	r := &writerRig{t: t, env: env, timestamp: time.Now().UnixMilli()}
 	r.open(nil)
 	return r
 }
 
-func (r *rig) must(err error) {
+func (r *writerRig) must(err error) {
 	if r.t.Helper(); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
 // open restarts the task, after a change of its state.
-func (r *rig) open(put map[string][]byte) {
+func (r *writerRig) open(put map[string][]byte) {
 	r.must(r.env.State.Commit(r.t.Context(), task.Change{Put: put}))
 	w, err := collect.OpenWriter(r.t.Context(), r.env, nil, func(context.Context, []byte, []byte) ([]delivery.Record, error) { return nil, nil })
 	r.must(err)
@@ -53,7 +53,7 @@ func (r *rig) open(put map[string][]byte) {
 }
 
 // openWithPlan restarts the task, after a change of one of the plans in its state.
-func (r *rig) openWithPlan(field string, change func(*delivery.Plan)) {
+func (r *writerRig) openWithPlan(field string, change func(*delivery.Plan)) {
 	var state map[string]json.RawMessage
 	var plan delivery.Plan
 	r.must(json.Unmarshal(r.env.State.Get("writer"), &state))
@@ -64,7 +64,7 @@ func (r *rig) openWithPlan(field string, change func(*delivery.Plan)) {
 	r.open(map[string][]byte{"writer": encoded})
 }
 
-func (r *rig) write(letters string) {
+func (r *writerRig) write(letters string) {
 	var list []delivery.Record
 	for letter := range strings.SplitSeq(letters, "") {
 		list = append(list, delivery.Record{Timestamp: r.timestamp, Value: []byte(letter)})
@@ -73,7 +73,7 @@ func (r *rig) write(letters string) {
 }
 
 // want checks the only incident, or that there is none if n is 0.
-func (r *rig) want(code task.Code, n int) {
+func (r *writerRig) want(code task.Code, n int) {
 	r.t.Helper()
 	if all := tasktest.Incidents(r.env); len(all) != min(n, 1) || all[code].Records != int64(n) {
 		r.t.Fatalf("the incidents are %v, want %d records of %q", all, n, code)
@@ -81,7 +81,7 @@ func (r *rig) want(code task.Code, n int) {
 }
 
 func TestARestoredWriterSkipsTheRecordsOfTheBackup(t *testing.T) {
-	r := newRig(t, connecttest.Start(t, connecttest.Options{}))
+	r := newWriterRig(t, connecttest.Start(t, connecttest.Options{}))
 	r.write("ab")
 	r.write("cd")
 	backup := map[string][]byte{"writer": r.env.State.Get("writer"), task.RestoredKey: []byte("1")}
@@ -103,7 +103,7 @@ func TestARestoredWriterSkipsTheRecordsOfTheBackup(t *testing.T) {
 }
 
 func TestAWriterWithoutAPositionCountsItsRepeats(t *testing.T) {
-	r := newRig(t, connecttest.Start(t, connecttest.Options{}))
+	r := newWriterRig(t, connecttest.Start(t, connecttest.Options{}))
 	r.write("abc")
 	r.open(map[string][]byte{"writer": nil})
 	r.write("x")
@@ -114,9 +114,9 @@ func TestAWriterWithoutAPositionCountsItsRepeats(t *testing.T) {
 
 func TestAStoredBatchThatCannotBeReplayedIsNotRepeated(t *testing.T) {
 	cluster := connecttest.Start(t, connecttest.Options{})
-	r := newRig(t, cluster)
+	r := newWriterRig(t, cluster)
 	r.write("ab")
-	newRig(t, cluster).write(strings.Repeat("x", 100))
+	newWriterRig(t, cluster).write(strings.Repeat("x", 100))
 	if r.open(nil); string(r.Position()) != "ab" {
 		t.Errorf("the position is %q", r.Position())
 	}
@@ -124,7 +124,7 @@ func TestAStoredBatchThatCannotBeReplayedIsNotRepeated(t *testing.T) {
 }
 
 func TestABatchOfUnknownFateIsCounted(t *testing.T) {
-	r := newRig(t, connecttest.Start(t, connecttest.Options{}))
+	r := newWriterRig(t, connecttest.Start(t, connecttest.Options{}))
 	r.write("abc")
 	r.openWithPlan("plan", func(p *delivery.Plan) { p.Producer.ID = -1 })
 	r.write("abc")
@@ -141,7 +141,7 @@ func TestLostAcknowledgedRecordsAreCountedOnce(t *testing.T) {
 		func(p *delivery.Plan) { p.Producer.ID += 1000 }, // other records have the offsets
 		func(p *delivery.Plan) { p.Producer.ID += 1000; p.Count++ },
 	} {
-		r := newRig(t, cluster)
+		r := newWriterRig(t, cluster)
 		r.write("abcdefgh"[2*lost:][:2])
 		r.must(r.Flush(t.Context()))
 		r.open(nil)

@@ -1,4 +1,4 @@
-package httpsink_test
+package connecttest_test
 
 import (
 	"compress/gzip"
@@ -108,26 +108,26 @@ func (s *server) wantFirstRepeated(t *testing.T) {
 
 func refuse(http.ResponseWriter, *request) int { return http.StatusServiceUnavailable }
 
-// rig is a subtest's view of the shared node.
-type rig struct {
+// httpRig is a subtest's view of the shared node.
+type httpRig struct {
 	*testing.T
 	c     *connecttest.Cluster
 	kafka *kgo.Client
 	topic string
 }
 
-func (r *rig) check(_ any, err error) {
+func (r *httpRig) check(_ any, err error) {
 	r.Helper()
 	if err != nil {
 		r.Fatal(err)
 	}
 }
 
-func (r *rig) createTopic() {
+func (r *httpRig) createTopic() {
 	r.check(kadm.NewClient(r.kafka).CreateTopic(r.Context(), 1, 1, nil, r.topic))
 }
 
-func (r *rig) produce(values ...string) {
+func (r *httpRig) produce(values ...string) {
 	var all []*kgo.Record
 	for _, v := range values {
 		all = append(all, &kgo.Record{Topic: r.topic, Value: []byte(v)})
@@ -135,7 +135,7 @@ func (r *rig) produce(values ...string) {
 	r.check(nil, r.kafka.ProduceSync(r.Context(), all...).FirstErr())
 }
 
-func (r *rig) settings(s *server, more ...string) map[string]string {
+func (r *httpRig) settings(s *server, more ...string) map[string]string {
 	settings := map[string]string{"url": s.URL, "topics": r.topic, "format": "lines", "linger.ms": "0", task.DeadLettersSetting: "dead-" + r.topic}
 	for pair := range slices.Chunk(more, 2) {
 		settings[pair[0]] = pair[1]
@@ -143,23 +143,23 @@ func (r *rig) settings(s *server, more ...string) map[string]string {
 	return settings
 }
 
-func (r *rig) await(done func(*connect.TaskStatus) bool) {
+func (r *httpRig) await(done func(*connect.TaskStatus) bool) {
 	r.c.Await(1, r.topic, func(s connect.Status) bool { return len(s.Tasks) == 1 && done(&s.Tasks[0]) })
 }
 
-func (r *rig) awaitOffset(offset int) {
+func (r *httpRig) awaitOffset(offset int) {
 	connecttest.Eventually(r.T, "the position is stored", func() bool {
 		offsets, _ := r.c.Runtime(1).Offsets(r.Context(), r.topic)
 		return len(offsets) == 1 && string(offsets[0].Offset) == fmt.Sprintf(`{"kafka_offset":%d}`, offset)
 	})
 }
 
-func TestDelivery(t *testing.T) {
+func TestHTTPSink(t *testing.T) {
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
 	c := connecttest.Start(t, connecttest.Options{})
-	for name, test := range map[string]func(*rig){
+	for name, test := range map[string]func(*httpRig){
 		"retries": retriesKeepOrderAndKey, "rejections": onlyRejectedRecordsAreDeadLetters, "restart": aNewTaskRepeatsTheSameRequest,
 		"losses": lossesAreCounted, "transactions": onlyCommittedRecordsAreSent, "offsets": offsetsCanBeChanged, "partitions": manyPartitionsInOrder,
 		"decompressed": oversizedAfterDecompression,
@@ -170,14 +170,14 @@ func TestDelivery(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{t, c, c.Kafka(1), name}
+			r := &httpRig{t, c, c.Kafka(1), name}
 			r.createTopic()
 			test(r)
 		})
 	}
 }
 
-func retriesKeepOrderAndKey(r *rig) {
+func retriesKeepOrderAndKey(r *httpRig) {
 	failures := []int{http.StatusTemporaryRedirect, http.StatusUnauthorized, http.StatusTooManyRequests}
 	s := newServer(r.T, func(w http.ResponseWriter, _ *request) (status int) {
 		if len(failures) == 0 {
@@ -198,7 +198,7 @@ func retriesKeepOrderAndKey(r *rig) {
 	}
 }
 
-func onlyRejectedRecordsAreDeadLetters(r *rig) {
+func onlyRejectedRecordsAreDeadLetters(r *httpRig) {
 	s := newServer(r.T, func(_ http.ResponseWriter, q *request) int {
 		if slices.Contains(q.values, "bad") {
 			return http.StatusUnprocessableEntity
@@ -218,7 +218,7 @@ func onlyRejectedRecordsAreDeadLetters(r *rig) {
 }
 
 // The second task finds more records, and still repeats the first one's request. Idle, it writes nothing.
-func aNewTaskRepeatsTheSameRequest(r *rig) {
+func aNewTaskRepeatsTheSameRequest(r *httpRig) {
 	s, typ := newServer(r.T, refuse), httpsink.Type()
 	r.produce("a", "b")
 	first := tasktest.NewEnv(r.T, typ, r.settings(s), r.c.Address(1, "kafka"))
@@ -247,7 +247,7 @@ func aNewTaskRepeatsTheSameRequest(r *rig) {
 	}
 }
 
-func lossesAreCounted(r *rig) {
+func lossesAreCounted(r *httpRig) {
 	s, admin := newServer(r.T, nil), kadm.NewClient(r.kafka)
 	r.produce("a")
 	r.c.Create(r.topic, "http-sink", r.settings(s))
@@ -270,7 +270,7 @@ func lossesAreCounted(r *rig) {
 	s.want(r.T, "a", "b", "a")
 }
 
-func onlyCommittedRecordsAreSent(r *rig) {
+func onlyCommittedRecordsAreSent(r *httpRig) {
 	s := newServer(r.T, nil)
 	r.produce("before")
 	r.c.Create(r.topic, "http-sink", r.settings(s, "start.from", "latest"))
@@ -284,7 +284,7 @@ func onlyCommittedRecordsAreSent(r *rig) {
 	s.want(r.T, "a", "b")
 }
 
-func offsetsCanBeChanged(r *rig) {
+func offsetsCanBeChanged(r *httpRig) {
 	s, runtime := newServer(r.T, nil), r.c.Runtime(1)
 	r.produce("a", "b")
 	r.c.Create(r.topic, "http-sink", r.settings(s, "format", "raw"))
@@ -302,7 +302,7 @@ func offsetsCanBeChanged(r *rig) {
 	s.want(r.T, want...)
 }
 
-func manyPartitionsInOrder(r *rig) {
+func manyPartitionsInOrder(r *httpRig) {
 	const partitions, each = 6, 3000
 	s := newServer(r.T, nil)
 	r.c.Create(r.topic, "http-sink", r.settings(s, "topics", "partition?,partitions-*"))
@@ -323,7 +323,7 @@ func manyPartitionsInOrder(r *rig) {
 	}
 }
 
-func oversizedAfterDecompression(r *rig) {
+func oversizedAfterDecompression(r *httpRig) {
 	s := newServer(r.T, nil)
 	r.kafka = r.c.Kafka(1, kgo.ProducerBatchMaxBytes(8<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	r.produce("a", strings.Repeat("0", 3<<20), "b")
@@ -336,12 +336,12 @@ func oversizedAfterDecompression(r *rig) {
 }
 
 // The connector's node, which also leads a partition, stops during an outage of the server.
-func TestFailover(t *testing.T) {
+func TestHTTPSinkFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
 	c, s := connecttest.Start(t, connecttest.Options{Nodes: 3}), newServer(t, refuse)
-	r := &rig{t, c, c.Kafka(1, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), "failover"}
+	r := &httpRig{t, c, c.Kafka(1, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), "failover"}
 	r.check(kadm.NewClient(r.kafka).CreateTopic(t.Context(), 3, 3, nil, r.topic))
 	r.produce("a", "b", "c")
 	c.Create(r.topic, "http-sink", r.settings(s))

@@ -1,4 +1,4 @@
-package httpsink_test
+package connecttest_test
 
 import (
 	"fmt"
@@ -12,8 +12,8 @@ import (
 )
 
 // aBadRecordIsPassed has a record that always gets a status, or with 0 a reset.
-func aBadRecordIsPassed(status int, batch string, values ...string) func(*rig) {
-	return func(r *rig) {
+func aBadRecordIsPassed(status int, batch string, values ...string) func(*httpRig) {
+	return func(r *httpRig) {
 		s := newServer(r.T, func(_ http.ResponseWriter, q *request) int {
 			if !slices.Contains(q.values, "bad") {
 				return http.StatusOK
@@ -36,15 +36,15 @@ func aBadRecordIsPassed(status int, batch string, values ...string) func(*rig) {
 }
 
 // aLoneRecordBlocksNoOtherURL has a record that turns out to be bad, or else its URL recovers.
-func aLoneRecordBlocksNoOtherURL(bad bool) func(*rig) {
-	return func(r *rig) {
+func aLoneRecordBlocksNoOtherURL(bad bool) func(*httpRig) {
+	return func(r *httpRig) {
 		s := newServer(r.T, func(_ http.ResponseWriter, q *request) int {
 			if slices.Contains(q.values, "lone") {
 				return http.StatusInternalServerError
 			}
 			return http.StatusOK
 		})
-		other := &rig{r.T, r.c, r.kafka, r.topic + "-other"}
+		other := &httpRig{r.T, r.c, r.kafka, r.topic + "-other"}
 		other.createTopic()
 		r.produce("lone")
 		r.c.Create(r.topic, "http-sink", r.settings(s, "url", s.URL+"/{topic}", "topics", r.topic+"*"))
@@ -66,7 +66,7 @@ func aLoneRecordBlocksNoOtherURL(bad bool) func(*rig) {
 	}
 }
 
-func aConflictAfterALostResponseKeepsTheKey(r *rig) {
+func aConflictAfterALostResponseKeepsTheKey(r *httpRig) {
 	requests := 0
 	s := newServer(r.T, func(http.ResponseWriter, *request) int {
 		if requests++; requests == 1 {
@@ -84,7 +84,7 @@ func aConflictAfterALostResponseKeepsTheKey(r *rig) {
 	r.await(func(t *connect.TaskStatus) bool { return t.Counters.Repeated == 2 })
 }
 
-func rejectingEverythingIsAnOutage(r *rig) {
+func rejectingEverythingIsAnOutage(r *httpRig) {
 	s := newServer(r.T, func(http.ResponseWriter, *request) int { return http.StatusBadRequest })
 	r.produce("a", "b", "c")
 	r.c.Create(r.topic, "http-sink", r.settings(s))
@@ -93,7 +93,7 @@ func rejectingEverythingIsAnOutage(r *rig) {
 	r.await(func(t *connect.TaskStatus) bool { return t.Counters.Records == 3 && t.Counters.DeadLetters == 0 })
 }
 
-func bulkErrorsAreNotSilent(r *rig) {
+func bulkErrorsAreNotSilent(r *httpRig) {
 	responses := map[string]string{
 		"a bad busy": `[{"index":{"status":201}},{"index":{"status":400}},{"index":{"status":429}}]`,
 		"bad":        `[{"index":{"status":400}}]`,

@@ -1,4 +1,4 @@
-package nodelog_test
+package connecttest_test
 
 import (
 	"io"

@@ -1,4 +1,4 @@
-package sink_test
+package connecttest_test
 
 import (
 	"bytes"
@@ -20,8 +20,8 @@ import (
 	"cairn/engine/internal/services/connect/task/tasktest"
 )
 
-// rig runs sinks for a topic with five records.
-type rig struct {
+// sinkRig runs sinks for a topic with five records.
+type sinkRig struct {
 	*testing.T
 	address string
 	from    string // start.from
@@ -33,7 +33,7 @@ type rig struct {
 }
 
 // start runs a task that calls handle, if not nil, and then passes each batch to r.batches.
-func (r *rig) start(target sink.Target, handle func(context.Context, *sink.Batch)) {
+func (r *sinkRig) start(target sink.Target, handle func(context.Context, *sink.Batch)) {
 	batches := make(chan *sink.Batch, 10)
 	typ := sink.Define(&task.Type{Validate: func(settings.Config) error { return nil }, Run: func(ctx context.Context, env *task.Env) error {
 		target.RecordsMax, target.BytesMax = 10, 1000
@@ -55,7 +55,7 @@ func (r *rig) start(target sink.Target, handle func(context.Context, *sink.Batch
 	r.stop, _ = tasktest.Start(r.T, typ, r.env)
 }
 
-func (r *rig) want(b *sink.Batch, want string) *sink.Batch {
+func (r *sinkRig) want(b *sink.Batch, want string) *sink.Batch {
 	r.Helper()
 	got := ""
 	for _, record := range b.Records {
@@ -67,7 +67,7 @@ func (r *rig) want(b *sink.Batch, want string) *sink.Batch {
 	return b
 }
 
-func (r *rig) stopWith(code task.Code, records int64) {
+func (r *sinkRig) stopWith(code task.Code, records int64) {
 	r.Helper()
 	err := r.stop()
 	if got := tasktest.Incidents(r.env); err != nil || got[code].Records != records || len(got) != int(min(records, 1)) {
@@ -76,7 +76,7 @@ func (r *rig) stopWith(code task.Code, records int64) {
 }
 
 // store writes a position in the form of the first release with sinks.
-func (r *rig) store(partition string) {
+func (r *sinkRig) store(partition string) {
 	topic := fmt.Appendf(nil, `{"id":%q,"stream":"S","partitions":[%s]}`, base64.StdEncoding.EncodeToString(r.id[:]), partition)
 	if err := r.state.Commit(r.Context(), task.Change{Put: map[string][]byte{"started": {1}, "topic/t": topic}}); err != nil {
 		r.Fatal(err)
@@ -93,19 +93,19 @@ func TestSink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, test := range map[string]func(*rig){
+	for name, test := range map[string]func(*sinkRig){
 		"outcomes": missingOutcomesAreIncidents, "peek": peekMovesNothing, "crash": onlyACrashRepeats,
 		"postpone": aPostponedRecordKeepsThePosition,
 		"old-plan": anOldPlanKeepsItsStream, "cut-plan": aTruncatedPlanRenewsTheStream, "old-backup": aBackupWithoutPositions,
 		"latest": latestIsTheRestoredEnd,
 	} {
 		t.Run(name, func(t *testing.T) {
-			test(&rig{T: t, address: c.Address(1, "kafka"), id: topic.ID, state: &tasktest.State{}})
+			test(&sinkRig{T: t, address: c.Address(1, "kafka"), id: topic.ID, state: &tasktest.State{}})
 		})
 	}
 }
 
-func missingOutcomesAreIncidents(r *rig) {
+func missingOutcomesAreIncidents(r *sinkRig) {
 	r.start(sink.Target{}, func(_ context.Context, b *sink.Batch) {
 		b.Delivered(r.env, &b.Records[0])
 		b.Filtered(&b.Records[1])
@@ -114,7 +114,7 @@ func missingOutcomesAreIncidents(r *rig) {
 	r.stopWith(task.CodeUnaccounted, 3)
 }
 
-func peekMovesNothing(r *rig) {
+func peekMovesNothing(r *sinkRig) {
 	peeked := make(chan []*sink.Batch, 3)
 	r.start(sink.Target{BytesLimit: func() int { return 2 }}, func(ctx context.Context, b *sink.Batch) { peeked <- b.Peek(ctx) })
 	for _, want := range []string{"ab", "cd", "e"} {
@@ -126,7 +126,7 @@ func peekMovesNothing(r *rig) {
 	}
 }
 
-func aPostponedRecordKeepsThePosition(r *rig) {
+func aPostponedRecordKeepsThePosition(r *sinkRig) {
 	r.start(sink.Target{BytesLimit: func() int { return 2 }}, func(_ context.Context, b *sink.Batch) {
 		b.Delivered(r.env, &b.Records[0])
 		b.Postpone(&b.Records[1], time.Hour, errors.New("no"))
@@ -140,7 +140,7 @@ func aPostponedRecordKeepsThePosition(r *rig) {
 	r.stopWith(task.CodeDeliveryRepeated, 5)
 }
 
-func onlyACrashRepeats(r *rig) {
+func onlyACrashRepeats(r *sinkRig) {
 	r.start(sink.Target{}, func(context.Context, *sink.Batch) { r.state = r.state.TakeOver() })
 	<-r.batches
 	_ = r.stop() // it is fenced
@@ -153,7 +153,7 @@ func onlyACrashRepeats(r *rig) {
 	r.stopWith(task.CodeDeliveryRepeated, 0)
 }
 
-func anOldPlanKeepsItsStream(r *rig) {
+func anOldPlanKeepsItsStream(r *sinkRig) {
 	r.store(`{"offset":1,"records":1,"planned":3}`)
 	r.start(sink.Target{Repeatable: true}, nil)
 	if first, next := r.want(<-r.batches, "bc"), r.want(<-r.batches, "de"); first.Stream != "S" || !first.Repeat || next.Repeat {
@@ -162,7 +162,7 @@ func anOldPlanKeepsItsStream(r *rig) {
 	r.stopWith(task.CodeDeliveryRepeated, 2)
 }
 
-func aTruncatedPlanRenewsTheStream(r *rig) {
+func aTruncatedPlanRenewsTheStream(r *sinkRig) {
 	r.store(`{"offset":3,"records":3,"planned":9}`)
 	r.start(sink.Target{Repeatable: true}, nil)
 	b := r.want(<-r.batches, "de")
@@ -171,7 +171,7 @@ func aTruncatedPlanRenewsTheStream(r *rig) {
 	}
 }
 
-func aBackupWithoutPositions(r *rig) {
+func aBackupWithoutPositions(r *sinkRig) {
 	err := r.state.Commit(r.Context(), task.Change{Put: map[string][]byte{task.RestoredKey: []byte(`{"topics":{"t":{"ends":[4]}}}`)}})
 	r.start(sink.Target{}, nil)
 	r.want(<-r.batches, "abcde")
@@ -180,7 +180,7 @@ func aBackupWithoutPositions(r *rig) {
 	}
 }
 
-func latestIsTheRestoredEnd(r *rig) {
+func latestIsTheRestoredEnd(r *sinkRig) {
 	err := r.state.Commit(r.Context(), task.Change{Put: map[string][]byte{task.RestoredKey: []byte(`{"topics":{"t":{"ends":[3]}}}`)}})
 	r.from = "latest"
 	r.start(sink.Target{}, nil)
