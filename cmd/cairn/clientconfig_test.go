@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"go/format"
 	"os"
 	"os/exec"
@@ -22,8 +23,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+var byListener = map[string]func() ([]kgo.Opt, error){}
+
 func main() {
-	options, err := kafkaOptions()
+	options, err := byListener[os.Args[2]]()
 	if err != nil {
 		panic(err)
 	}
@@ -51,11 +54,6 @@ func TestClientConfigForGo(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	dir := t.TempDir()
-	for name, text := range map[string]string{"main.go": franzMain, "config.go": ""} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
 	module, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
@@ -81,24 +79,34 @@ func TestClientConfigForGo(t *testing.T) {
 	if got := cairn("", "topic", "list", "--bootstrap", at, "--ca", "ca.pem", "--cert", strings.ReplaceAll(user, "/", "_")+".pem"); got.code != cli.ExitOK {
 		t.Errorf("%+v", got)
 	}
-	for _, listener := range []string{"", "SASL_PLAINTEXT", "PLAINTEXT", "SSL"} {
+	// One program has the options of all listeners, because each build takes seconds.
+	listeners, sources := []string{"", "SASL_PLAINTEXT", "PLAINTEXT", "SSL"}, []string{franzMain}
+	for _, listener := range listeners {
 		args := []string{"client-config", "--user", user, "--for", "franz-go", "--listener", listener}
 		got := cairn("", args...)
 		if tidy, err := format.Source([]byte(got.out)); got.code != cli.ExitOK || err != nil || string(tidy) != got.out {
 			t.Fatalf("%s: %d %s %v\n%s", listener, got.code, got.errs, err, got.out)
 		}
-		if err := os.WriteFile(filepath.Join(dir, "config.go"), []byte(got.out), 0o600); err != nil {
+		register := fmt.Sprintf("func init() { byListener[%q] = kafkaOptions }\n", listener)
+		sources = append(sources, strings.ReplaceAll(got.out+register, "kafkaOptions", "kafkaOptions"+listener))
+	}
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", filepath.Join(dir, "client"))
+	build.Dir = module
+	for i, text := range sources {
+		file := filepath.Join(dir, fmt.Sprint("source", i, ".go"))
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		build := exec.CommandContext(t.Context(), "go", "build", "-o", filepath.Join(dir, "client"), filepath.Join(dir, "main.go"), filepath.Join(dir, "config.go"))
-		build.Dir = module
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("listener %q: %v\n%s\n%s", listener, err, out, got.out)
-		}
-		program := exec.CommandContext(t.Context(), filepath.Join(dir, "client"), "t")
+		build.Args = append(build.Args, file)
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s\n%s", err, out, sources[1:])
+	}
+	for i, listener := range listeners {
+		program := exec.CommandContext(t.Context(), filepath.Join(dir, "client"), "t", listener)
 		program.Env = []string{"KAFKA_PASSWORD=correct horse"}
 		if out, err := program.CombinedOutput(); err != nil {
-			t.Errorf("listener %q: %v\n%s\n%s", listener, err, out, got.out)
+			t.Errorf("listener %q: %v\n%s\n%s", listener, err, out, sources[1+i])
 		}
 	}
 }
