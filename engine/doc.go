@@ -92,12 +92,14 @@
 //	servicekit/holder       maintains connectors' retention holds; reports backlogs and losses
 //	servicekit/lookup       how services find schemas
 //	servicekit/resource     the contract of a site file's kind of resource, and the planner; pure
-//	servicekit/settingskind a kind for any store of settings with secrets
+//	servicekit/table        a service's typed rows in the tree, with their backup and site-file kind
 //	servicekit/logline      the headers of a log entry, and the filter on them; pure
 //	servicekit/logtap       the latest lines of the node's own log, for the connector node-log
+//	servicekit/diagnoses    the findings of this node and of the others
 //	servicekit/shutdowns    the nodes that have shut down gracefully, in memory
 //
-// The services. A new feature is one folder here, with its routes, site-file kinds and findings:
+// The services. A new feature is one folder here, with its routes, site-file kinds and findings, and
+// one line in services/list.go. The main ones are:
 //
 //	internal/services       the list of services; opens them and connects them to the node
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web

@@ -64,6 +64,47 @@ func awaitClosed(t *testing.T, conn net.Conn) {
 	}
 }
 
+func TestContributingShowsTheExampleService(t *testing.T) {
+	_, code, _ := strings.Cut(string(must(os.ReadFile("example_test.go"))(t)), "\n")
+	if page := string(must(os.ReadFile("../../../docs/contributing.md"))(t)); !strings.Contains(page, "\npackage probe\n"+code+"```") {
+		t.Error("the example in docs/contributing.md differs from example_test.go")
+	}
+}
+
+func TestExampleService(t *testing.T) {
+	t.Parallel()
+	options, server := withServices(t, service.Entry{Name: "probe", Open: Open}), newChatServer(t)
+	c := newCluster(t, options)
+	h := c.owner()
+	has := func(path, text string) bool {
+		return strings.Contains(string(h.do("GET", path, nil).want(200).Body), text)
+	}
+	h.do("POST", "/probe/run", nil).wantError(409, "conflict")
+	h.do("PUT", "/probe", probeSettings{map[string]string{"url": "ftp://127.0.0.1"}}).wantError(400, "invalid_config")
+	if !has("/doctor", "probe-unset") {
+		t.Error("the finding is missing")
+	}
+	h.do("PUT", "/probe", probeSettings{map[string]string{"url": server.url}}).want(204)
+	if has("/doctor", "probe-unset") || !has("/site-file", `"probe"`) || has("/site-file", "s3cret") {
+		t.Error("the finding remains, or the site file lacks the settings or shows the secret")
+	}
+	restored := newCluster(t, options).owner()
+	restored.do("POST", "/restore", h.do("POST", "/backup", nil).want(200).Body).want(200)
+	restored.do("POST", "/probe/run", nil).want(204)
+	if got := server.pings.Load(); got != 1 {
+		t.Errorf("the server has had %d requests", got)
+	}
+
+	c.createUser("admin", "admin", false)
+	c.createUser("viewer", "viewer", false)
+	c.createUser("bob", "", false)
+	for _, r := range readOpenAPI(c).routes() {
+		if r.Tags[0] == "Probe" {
+			c.checkDeclaredAccess(r)
+		}
+	}
+}
+
 func TestServiceRouteMetricFindingAndBackup(t *testing.T) {
 	t.Parallel()
 	c := greeterCluster(t)

@@ -34,6 +34,28 @@ var coreRows = []row{
 	{ID: "logOut", Path: "/session", Want: statuses{204, 204, 204, 204}},
 }
 
+// checkDeclaredAccess verifies that a route without a row refuses exactly the callers that its access
+// rule excludes. The other rules leave the decision to the handler, so those routes need a row.
+func (c *cluster) checkDeclaredAccess(r route) {
+	c.t.Helper()
+	refusals := map[string][]int{"admin": {401, 403, 403, 0}, "viewer": {401, 403, 0, 0}, "user": {401, 0, 0, 0}}[r.Access]
+	if refusals == nil {
+		c.t.Errorf("route %s (%s %s) has the access rule %s, and no row in the table of roles", r.OperationID, r.method, r.path, r.Access)
+		return
+	}
+	for i, h := range []client{c.anonymous(), c.as("bob"), c.as("viewer"), c.as("admin")} {
+		response := h.send(r.method, api.Prefix+wildcard.ReplaceAllString(r.path, "unknown"), nil)
+		_ = response.Body.Close()
+		refusal := 0
+		if response.StatusCode == 401 || response.StatusCode == 403 {
+			refusal = response.StatusCode
+		}
+		if refusal != refusals[i] {
+			c.t.Errorf("%s %s as %q: status %d contradicts the access rule %s", r.method, r.path, h.user, response.StatusCode, r.Access)
+		}
+	}
+}
+
 func TestEachRoleOnEachRoute(t *testing.T) {
 	rows := slices.Concat(coreRows, nodeRows, adminRows, siteRows, registryRows, mqttACLRows, mqttAPIRows, notifyRows, fleetRows, znodeRows, kafkaRows, auditRows, connectorRows, transformRows)
 	// The rows create fixed names, so repeated runs need a node of their own.
@@ -42,7 +64,7 @@ func TestEachRoleOnEachRoute(t *testing.T) {
 	for _, r := range readOpenAPI(c).routes() {
 		routes[r.OperationID] = r
 		if !slices.ContainsFunc(rows, func(x row) bool { return x.ID == r.OperationID }) {
-			t.Errorf("route %s (%s %s) has no row in the table of roles", r.OperationID, r.method, r.path)
+			c.checkDeclaredAccess(r)
 		}
 	}
 	for _, x := range rows {

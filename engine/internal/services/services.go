@@ -16,29 +16,35 @@ import (
 	"cairn/engine/internal/control/listener"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/diagnoses"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/servicekit/shutdowns"
 	"cairn/engine/limits"
 )
 
 // Services are the running services of one node.
 type Services struct {
-	host      *host.Host
+	env       *service.Env
 	listeners *listener.Set
 	open      []service.Service
 	closing   sync.Once
 }
 
-// Open adds the Host and the API to env, opens the services, and then opens their listeners in the
+// Open adds the parts of the kit to env, opens the services, and then opens their listeners in the
 // given set. If it fails, it closes what it has opened. The error may wrap a *listener.Error.
 func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *listener.Set) (*Services, error) {
-	s := &Services{host: newHost(&cfg, &env), listeners: listeners}
-	env.Host = s.host
+	s := &Services{env: &env, listeners: listeners}
+	env.Host = newHost(&cfg, &env)
+	env.Diagnoses = diagnoses.New(cfg.Version, diagnoses.Deps{Host: env.Host, Clock: env.Clock, Facts: env.Health.Facts, Ready: env.Ready})
+	env.Shutdowns = shutdowns.New(cfg.NodeID, shutdowns.Deps{
+		Host: env.Host, Clock: env.Clock, Members: env.Members, Ready: env.Ready, CheckReady: env.Health.CheckReady,
+	})
 	env.API = api.New(api.Config{
 		NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: env.Appliance != nil, DataForAll: dataForAll(&cfg, &env), Routes: s.addRoutes,
 	}, api.Deps{
-		Host: s.host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
+		Host: env.Host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
 		AwaitElection: metastore.NewGate(env.Ensemble.Status).Admit,
 	})
 	env.Kinds = s.kinds
@@ -57,7 +63,7 @@ func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *
 		}
 	}
 	if env.Pipes != nil {
-		env.Pipes.Serve(s.host.ServeForwarded)
+		env.Pipes.Serve(env.Host.ServeForwarded)
 	}
 	for _, spec := range specs {
 		if err := listeners.Open(spec); err != nil {
@@ -90,17 +96,19 @@ func (s *Services) Registrations() (paths []string) {
 	return paths
 }
 
-// Close ends the requests and streams in progress, closes the listeners, and then stops the
-// services in reverse order. Further calls do nothing.
+// Close announces the shutdown, ends the requests and streams in progress, closes the listeners, and
+// then stops the services in reverse order. Further calls do nothing.
 func (s *Services) Close() (err error) {
 	s.closing.Do(func() {
-		s.host.Close()
+		s.env.Shutdowns.Close()
+		s.env.Host.Close()
 		err = s.listeners.Close()
 		for _, opened := range slices.Backward(s.open) {
 			if opened.Close != nil {
 				opened.Close()
 			}
 		}
+		s.env.Diagnoses.Close()
 	})
 	return err
 }

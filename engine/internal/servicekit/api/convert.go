@@ -21,7 +21,7 @@ func ChangeProblem(err error) error {
 		return err
 	}
 	for _, temporary := range [...]error{
-		context.DeadlineExceeded, context.Canceled, metastore.ErrTimeout, access.ErrAgain,
+		context.DeadlineExceeded, context.Canceled, errTimeout, metastore.ErrTimeout, access.ErrAgain,
 		ensemble.ErrNoQuorum, ensemble.ErrUncertain, ensemble.ErrFull, ensemble.ErrClosed, ensemble.ErrFailed, ensemble.ErrNotLeader,
 	} {
 		if errors.Is(err, temporary) {

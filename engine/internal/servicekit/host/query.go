@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 
 	"cairn/engine/limits"
 )
@@ -40,6 +41,29 @@ func (h *Host) Ask(ctx context.Context, node int32, name string, request, respon
 		err = cause
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)
+}
+
+// Response is one node's response to a query, or the error of Host.Ask.
+type Response[T any] struct {
+	Node  int32
+	Value T
+	Err   error
+}
+
+// AskOthers sends a query to the nodes concurrently, and returns their responses in that order. It
+// omits this node.
+func AskOthers[T any](ctx context.Context, h *Host, nodes []int32, name string, request any) (all []Response[T]) {
+	for _, node := range nodes {
+		if node != h.cfg.NodeID {
+			all = append(all, Response[T]{Node: node})
+		}
+	}
+	var requests sync.WaitGroup
+	for i := range all {
+		requests.Go(func() { all[i].Err = h.Ask(ctx, all[i].Node, name, request, &all[i].Value) })
+	}
+	requests.Wait()
+	return all
 }
 
 func (h *Host) ask(ctx context.Context, node int32, name string, request, response any) error {

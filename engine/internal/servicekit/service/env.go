@@ -2,6 +2,7 @@ package service
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"cairn/engine/broker"
@@ -20,10 +21,12 @@ import (
 	"cairn/engine/internal/control/zkservice"
 	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/diagnoses"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/shutdowns"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/limits"
 	"cairn/platform/appliance/status"
@@ -92,6 +95,10 @@ type Env struct {
 	Offers offer.Set
 	// Kinds returns every service's Service.Kinds. Call it only after all services are open.
 	Kinds func() []*resource.Kind
+	// Diagnoses has the findings of this node and of the others.
+	Diagnoses *diagnoses.View
+	// Shutdowns has the nodes that have shut down gracefully.
+	Shutdowns *shutdowns.Tracker
 
 	Ensemble  *ensemble.Ensemble
 	Broker    *broker.Broker     // nil if Kafka is disabled
@@ -123,6 +130,15 @@ func (e *Env) Schemas() lookup.Registry {
 		return registry
 	}
 	return lookup.None{}
+}
+
+// Members returns the cluster's nodes as this node last knew them.
+func (e *Env) Members() (ids []int32) {
+	status := e.Ensemble.Status()
+	for _, id := range slices.Concat(status.Voters, status.Learners) {
+		ids = append(ids, int32(id))
+	}
+	return ids
 }
 
 // KafkaClusterID returns the cluster ID that Kafka's clients see, or "" if that is not known.

@@ -44,8 +44,8 @@ type Service struct {
 	Metrics func(io.Writer)
 	// Findings reports to `cairn doctor`. An empty subject means this node.
 	Findings func() []doctor.Finding
-	// Backup is the service's state in the tree. Any node can back up the cluster, so set it even
-	// where the service is disabled.
+	// Backup is the service's state in the tree, usually a table.Table. Any node can back up the
+	// cluster, so set it even where the service is disabled.
 	Backup ownstate.Part
 	// Kinds are the service's tables in the site file.
 	Kinds []*resource.Kind

@@ -5,30 +5,47 @@
 // because a shutdown must not wait for a quorum or a disk. Either message may be lost, and the node
 // may never return, so a caller must limit how long it waits.
 //
-// The package starts goroutines only during a call.
+// A node sends nothing and starts no goroutine until a service uses its tracker.
 package shutdowns
 
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/servicekit/host"
+	"cairn/platform/clock"
 )
 
 // announceTimeout limits how long an unreachable node delays a shutdown.
 const announceTimeout = time.Second
 
+// queries each carry every announcement, because 4e93a59a has a tracker for each of these names.
+var queries = [...]string{"notify-shutdown", "fleet-shutdown"}
+
+// Deps are the components that a Tracker uses.
+type Deps struct {
+	Host       *host.Host
+	Clock      clock.Clock
+	Members    func() []int32
+	Ready      <-chan struct{}
+	CheckReady func() error
+}
+
 // Tracker is one node's list of the nodes that have shut down. It is safe for concurrent use.
 type Tracker struct {
-	node  int32
-	env   *service.Env
-	query string
+	node      int32
+	deps      Deps
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
+	announcer sync.WaitGroup
 
-	mu    sync.Mutex // protects since; nothing blocks while it is held
+	mu    sync.Mutex // protects the fields below; nothing blocks while it is held
 	since map[int32]time.Duration
+	users map[string]bool
 }
 
 type announcement struct {
@@ -36,32 +53,25 @@ type announcement struct {
 	Down bool  `json:"down"`
 }
 
-// New returns a tracker that communicates with those that have the same query name on other nodes.
-func New(node int32, env *service.Env, query string) *Tracker {
-	t := &Tracker{node: node, env: env, query: query, since: map[int32]time.Duration{}}
-	env.Host.Answer(query, t.answer)
+// New returns a tracker that communicates with those of the other nodes.
+func New(node int32, deps Deps) *Tracker {
+	t := &Tracker{node: node, deps: deps, since: map[int32]time.Duration{}, users: map[string]bool{}}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	for _, query := range queries {
+		deps.Host.Answer(query, t.answer)
+	}
 	return t
 }
 
-// AnnounceReady waits until this node is ready, and tells the others.
-func (t *Tracker) AnnounceReady(ctx context.Context) {
-	select {
-	case <-t.env.Ready:
-		t.announce(ctx, announcement{Node: t.node})
-	case <-ctx.Done():
+// Use says whether a service needs the announcements. The service must call it on every node, since a
+// node announces itself only while one of its own services needs that. It does not block.
+func (t *Tracker) Use(service string, needed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if needed && !t.inUse() && t.ctx.Err() == nil {
+		t.announcer.Go(t.announceReady)
 	}
-}
-
-// AnnounceShutdown does nothing on a node that is not serving, since it may stop because of a failure.
-// Call it after all calls of AnnounceReady have returned.
-func (t *Tracker) AnnounceShutdown() {
-	select {
-	case <-t.env.Ready:
-		if t.env.Health.CheckReady() == nil {
-			t.announce(context.Background(), announcement{Node: t.node, Down: true})
-		}
-	default:
-	}
+	t.users[service] = needed
 }
 
 // Within returns the nodes that have shut down within the period, and are not ready yet.
@@ -69,22 +79,46 @@ func (t *Tracker) Within(period time.Duration) (nodes []int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for node, since := range t.since {
-		if t.env.Clock.Now().Mono-since < period {
+		if t.deps.Clock.Now().Mono-since < period {
 			nodes = append(nodes, node)
 		}
 	}
 	return nodes
 }
 
+// Close announces the shutdown, unless the node is not serving: it may then stop because of a failure.
+func (t *Tracker) Close() {
+	t.mu.Lock()
+	t.cancel()
+	inUse := t.inUse()
+	t.mu.Unlock()
+	t.announcer.Wait()
+	select {
+	case <-t.deps.Ready:
+		if inUse && t.deps.CheckReady() == nil {
+			t.announce(context.Background(), announcement{Node: t.node, Down: true})
+		}
+	default:
+	}
+}
+
+func (t *Tracker) inUse() bool { return slices.Contains(slices.Collect(maps.Values(t.users)), true) }
+
+func (t *Tracker) announceReady() {
+	select {
+	case <-t.deps.Ready:
+		t.announce(t.ctx, announcement{Node: t.node})
+	case <-t.ctx.Done():
+	}
+}
+
+// announce ignores errors; see the package comment.
 func (t *Tracker) announce(ctx context.Context, a announcement) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	status := t.env.Ensemble.Status()
 	var requests sync.WaitGroup
-	for _, id := range slices.Concat(status.Voters, status.Learners) {
-		if node := int32(id); node != t.node {
-			requests.Go(func() { _ = t.env.Host.Ask(ctx, node, t.query, a, new(any)) }) // see the package comment
-		}
+	for _, query := range queries {
+		requests.Go(func() { host.AskOthers[any](ctx, t.deps.Host, t.deps.Members(), query, a) })
 	}
 	requests.Wait()
 }
@@ -97,7 +131,7 @@ func (t *Tracker) answer(request json.RawMessage) (any, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if a.Down {
-		t.since[a.Node] = t.env.Clock.Now().Mono
+		t.since[a.Node] = t.deps.Clock.Now().Mono
 	} else {
 		delete(t.since, a.Node)
 	}

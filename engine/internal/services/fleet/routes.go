@@ -7,13 +7,14 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/fleet/centre"
-	"cairn/engine/internal/services/fleet/link"
 	"cairn/engine/internal/services/fleet/reporter"
 )
 
 type routes struct {
-	store    link.Store
+	store    *table.Settings
 	reporter *reporter.Reporter
 	monitor  *centre.Monitor
 }
@@ -41,13 +42,14 @@ func (r routes) getLink(ctx context.Context, _ *struct{}) (v1.FleetLink, error) 
 }
 
 func (r routes) setLink(ctx context.Context, in *struct{ Body v1.FleetLinkSettings }) (api.None, error) {
-	settings := link.Settings(in.Body.Settings)
-	if _, err := settings.Parse(); err != nil {
+	err := r.store.Put(ctx, "", in.Body.Settings)
+	if settings.SettingErrors(err) != nil {
 		return api.None{}, api.Invalid("%v", err)
 	}
-	return api.None{}, api.ChangeProblem(r.store.Put(ctx, settings))
+	return api.None{}, api.ChangeProblem(err)
 }
 
 func (r routes) deleteLink(ctx context.Context, _ *struct{}) (api.None, error) {
-	return api.None{}, api.ChangeProblem(r.store.Delete(ctx))
+	_, err := r.store.Delete(ctx, "")
+	return api.None{}, api.ChangeProblem(err)
 }

@@ -20,17 +20,18 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	if err != nil {
 		return service.Service{}, err
 	}
-	site, err := reporter.Open(cfg.NodeID, env, reporter.NewCollector(cfg.Version, env).Collect)
+	store := link.NewStore(env)
+	site, err := reporter.Open(cfg.NodeID, env, store)
 	if err != nil {
 		stopMonitor()
 		return service.Service{}, err
 	}
 	return service.Service{
-		Routes:   routes{link.NewStore(env), site, monitor}.add,
+		Routes:   routes{store, site, monitor}.add,
 		Metrics:  func(w io.Writer) { site.WriteMetrics(w); monitor.WriteMetrics(w) },
 		Findings: func() []doctor.Finding { return append(site.Findings(), monitor.Findings()...) },
-		Backup:   link.Backup(),
-		Kinds:    link.NewStore(env).Kinds(),
+		Backup:   store,
+		Kinds:    store.Kinds(),
 		Start:    site.Start,
 		Close:    func() { site.Close(); stopMonitor() },
 	}, nil

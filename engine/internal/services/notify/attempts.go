@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/internal/services/notify/target"
+	"cairn/engine/internal/servicekit/outbound"
 )
 
 const (
@@ -71,7 +71,7 @@ func (a *attempts) record(err error, now, interval time.Duration) {
 	}
 	backoff := interval << min(s.Count, backoffDoublingsMax)
 	backoff -= interval/2 + rand.N(backoff/2)
-	if e, ok := errors.AsType[*target.StatusError](err); ok {
+	if e, ok := errors.AsType[*outbound.StatusError](err); ok {
 		backoff = max(backoff, e.RetryAfter)
 	}
 	s.failure, s.failed, s.retryAt = failure{s.Count + 1, err.Error()}, s.failed+1, now+backoff

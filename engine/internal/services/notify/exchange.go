@@ -4,17 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"sync"
 	"time"
 
+	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/notify/alert"
-	"cairn/engine/internal/services/notify/target"
 )
 
 const (
-	stateQuery    = "notify"
-	shutdownQuery = "notify-shutdown"
-	peerTimeout   = 4 * time.Second
+	stateQuery  = "notify"
+	peerTimeout = 4 * time.Second
 )
 
 // stateRequest asks another node for its state of one target.
@@ -43,7 +42,7 @@ func (s *notifier) answer(request json.RawMessage) (any, error) {
 	workers, _ := s.current()
 	i := slices.IndexFunc(workers, func(w *worker) bool { return w.bookID == q.Book })
 	if i < 0 || s.ctx.Err() != nil {
-		return nil, target.ErrNotFound
+		return nil, table.ErrNotFound
 	}
 	if q.Changed != 0 {
 		s.node.exchange(s.ctx, []int32{q.Changed}, stateRequest{Book: q.Book})
@@ -51,33 +50,16 @@ func (s *notifier) answer(request json.RawMessage) (any, error) {
 	return workers[i].state(), nil
 }
 
-// members returns the cluster's nodes as this node last knew them.
-func (n *node) members() (ids []int32) {
-	status := n.env.Ensemble.Status()
-	for _, id := range slices.Concat(status.Voters, status.Learners) {
-		ids = append(ids, int32(id))
-	}
-	return ids
-}
-
 // exchange merges the books of other nodes, and returns the states of those that have responded.
 // A node that is down, lacks the target or runs an older release takes no part.
-func (n *node) exchange(ctx context.Context, nodes []int32, q stateRequest) []*state {
+func (n *node) exchange(ctx context.Context, nodes []int32, q stateRequest) (states []*state) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	states := make([]*state, len(nodes))
-	var requests sync.WaitGroup
-	for i, id := range nodes {
-		if id == n.id {
-			continue
+	for _, r := range host.AskOthers[state](ctx, n.env.Host, nodes, stateQuery, q) {
+		if r.Err == nil && r.Value.Observation.Node == r.Node {
+			states = append(states, &r.Value)
+			n.books.merge(q.Book, r.Value.Book)
 		}
-		requests.Go(func() {
-			if s := new(state); n.env.Host.Ask(ctx, id, stateQuery, q, s) == nil && s.Observation.Node == id {
-				states[i] = s
-				n.books.merge(q.Book, s.Book)
-			}
-		})
 	}
-	requests.Wait()
-	return slices.DeleteFunc(states, func(s *state) bool { return s == nil })
+	return states
 }

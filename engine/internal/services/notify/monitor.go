@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cairn/engine/doctor"
+	"cairn/engine/internal/services/notify/alert"
 	"cairn/engine/internal/services/notify/target"
 	"cairn/platform/observe"
 )
@@ -21,7 +22,24 @@ const (
 	codeInvalid doctor.Code = "notification-invalid"
 	// The node cannot save which notifications were sent, so a restart may repeat them.
 	codeUnsaved doctor.Code = "notification-state-unsaved"
+	// A node's diagnosis does not finish, usually because a disk hangs. Only notifications have this
+	// code.
+	codeDiagnosisBlocked doctor.Code = "diagnosis-blocked"
 )
+
+// observation returns this node's latest diagnosis.
+func (n *node) observation() alert.Observation {
+	switch d, blocked := n.env.Diagnoses.Latest(); {
+	case blocked:
+		return alert.Observation{Node: n.id, Problems: []alert.Problem{{Finding: doctor.Finding{
+			Grade: doctor.Bad, Code: codeDiagnosisBlocked, Subject: fmt.Sprint("node/", n.id),
+			Text: fmt.Sprintf("node %d cannot finish its diagnosis: check its disks and the kernel log", n.id),
+		}}}}
+	case d.Facts != nil:
+		return alert.Observe(d.Facts, d.Findings)
+	}
+	return alert.Observation{Node: n.id}
+}
 
 func (s *notifier) findings() (list []doctor.Finding) {
 	add := func(bad bool, code doctor.Code, subject, format string, args ...any) {

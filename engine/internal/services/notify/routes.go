@@ -8,13 +8,16 @@ import (
 	"slices"
 
 	v1 "cairn/engine/api"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/notify/target"
 )
 
 type routes struct {
 	notifier *notifier
-	store    target.Store
+	store    *table.Settings
 }
 
 type nameInput struct {
@@ -40,7 +43,7 @@ func (s routes) add(t *api.Table) {
 	api.Handle(t, route("deleteNotificationTarget", http.MethodDelete, "/{name}", "Delete a notification target", ""), s.remove)
 	test := route("testNotificationTarget", http.MethodPost, "/{name}/test", "Send a test message and a ping",
 		"The node that serves the request sends them.")
-	test.Timeout = 2 * (target.RequestTimeout + peerTimeout)
+	test.Timeout = 2 * (outbound.RequestTimeout + peerTimeout)
 	api.Handle(t, test, s.test)
 }
 
@@ -61,15 +64,19 @@ func (s routes) list(ctx context.Context, in *struct{ api.PageRequest }) (api.Pa
 }
 
 func (s routes) put(ctx context.Context, in *putInput) (api.None, error) {
-	t, err := target.Parse(in.Name, in.Body.Config)
-	if err != nil {
-		return api.None{}, api.SettingsProblem(err)
+	put := s.store.Create
+	if in.Replace {
+		put = s.store.Put
 	}
-	return api.None{}, problemOf(in.Name, s.store.Put(ctx, t, in.Replace))
+	return api.None{}, problemOf(in.Name, api.SettingsProblem(put(ctx, in.Name, in.Body.Config)))
 }
 
 func (s routes) remove(ctx context.Context, in *nameInput) (api.None, error) {
-	return api.None{}, problemOf(in.Name, s.store.Delete(ctx, in.Name))
+	existed, err := s.store.Delete(ctx, in.Name)
+	if err == nil && !existed {
+		err = table.ErrNotFound
+	}
+	return api.None{}, problemOf(in.Name, err)
 }
 
 func (s routes) test(ctx context.Context, in *nameInput) (v1.NotificationTest, error) {
@@ -88,7 +95,7 @@ func (s routes) test(ctx context.Context, in *nameInput) (v1.NotificationTest, e
 	}
 	i := slices.IndexFunc(workers, func(w *worker) bool { return w.target.Name == in.Name })
 	if i < 0 {
-		return result, problemOf(in.Name, target.ErrNotFound)
+		return result, problemOf(in.Name, table.ErrNotFound)
 	}
 	n, t := s.notifier.node, workers[i].target
 	if t.TakesMessages() {
@@ -105,16 +112,16 @@ func (s routes) latest(ctx context.Context) ([]*worker, map[string]error) {
 	if s.notifier.node.env.Ensemble.Serving() {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
-		_ = s.store.Tree.Sync(ctx) // after an error, this node's copy is the best there is
+		_ = metastore.New(s.store.Ensemble).Sync(ctx) // after an error, this node's copy is the best there is
 	}
 	return s.notifier.current()
 }
 
 func problemOf(name string, err error) error {
 	switch {
-	case errors.Is(err, target.ErrNotFound):
+	case errors.Is(err, table.ErrNotFound):
 		return api.Errorf(http.StatusNotFound, "notification_target_not_found", "there is no notification target %.100q", name)
-	case errors.Is(err, target.ErrExists):
+	case errors.Is(err, table.ErrExists):
 		return api.Errorf(http.StatusConflict, "notification_target_exists", "the notification target %s already exists with other settings", name)
 	case errors.Is(err, target.ErrTooMany):
 		return api.Errorf(http.StatusConflict, "too_many_notification_targets", "%v", err)

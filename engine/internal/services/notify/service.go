@@ -29,27 +29,25 @@ import (
 	"cairn/engine/internal/control/restart"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
-	"cairn/engine/internal/servicekit/shutdowns"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/notify/alert"
 	"cairn/engine/internal/services/notify/target"
 )
 
 // node is what the workers of one node share.
 type node struct {
-	id        int32
-	env       *service.Env
-	started   time.Duration
-	client    target.Client
-	diagnoses *diagnoses
-	books     *books
-	siteName  func() string
-	shutdowns *shutdowns.Tracker
-	lockHeld  func() bool // the restart lock
+	id       int32
+	env      *service.Env
+	started  time.Duration
+	client   target.Client
+	books    *books
+	siteName func() string
+	lockHeld func() bool // the restart lock
 }
 
 // upgrading reports whether a rolling restart seems to be in progress.
 func (n *node) upgrading(delay time.Duration) bool {
-	return n.lockHeld() || len(n.shutdowns.Within(alert.ShutdownDelays*delay)) > 0
+	return n.lockHeld() || len(n.env.Shutdowns.Within(alert.ShutdownDelays*delay)) > 0
 }
 
 // message returns a message without events.
@@ -63,15 +61,15 @@ func (n *node) message() v1.Notification {
 
 // notifier runs a worker for each target.
 type notifier struct {
-	node    *node
-	targets *metastore.Table
-	ctx     context.Context
-	cancel  context.CancelFunc
-	group   sync.WaitGroup
+	node   *node
+	ctx    context.Context
+	cancel context.CancelFunc
+	group  sync.WaitGroup
 
 	// mu protects the fields below. The ensemble's goroutine takes it, so its holder must not block.
 	mu      sync.Mutex
 	running bool
+	rows    table.Rows
 	workers map[string]*worker // by the target's name
 	invalid map[string]error   // the targets that this release cannot parse
 }
@@ -85,27 +83,34 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	}
 	lockHeld, lockErr := restart.Follow(store)
 	saved, booksErr := openBooks(&cfg, env, store)
-	s := &notifier{targets: store.Table(target.Path, nil), node: &node{
+	s := &notifier{node: &node{
 		id: cfg.NodeID, env: env, started: env.Clock.Now().Mono, client: target.Client{Clock: env.Clock, Log: env.Observer.Log},
-		diagnoses: &diagnoses{node: cfg.NodeID, facts: env.Health.Facts, clock: env.Clock},
-		books:     saved, siteName: siteName, lockHeld: lockHeld, shutdowns: shutdowns.New(cfg.NodeID, env, shutdownQuery),
+		books: saved, siteName: siteName, lockHeld: lockHeld,
 	}}
-	if err := errors.Join(lockErr, booksErr, s.targets.Subscribe(s.reconcile)); err != nil {
+	targets := target.NewStore(env)
+	_, followErr := targets.Follow(s.follow)
+	if err := errors.Join(lockErr, booksErr, followErr); err != nil {
 		return service.Service{}, err
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	env.Host.Answer(stateQuery, s.answer)
-	targets := target.Store{Tree: store, MayStoreSecrets: env.Cluster.MayStoreSecrets}
 	return service.Service{
 		Routes: routes{s, targets}.add, Kinds: targets.Kinds(),
-		Metrics: s.writeMetrics, Findings: s.findings, Backup: target.Backup(), Start: s.start, Close: s.close,
+		Metrics: s.writeMetrics, Findings: s.findings, Backup: targets, Start: s.start, Close: s.close,
 	}, nil
 }
 
 func (s *notifier) start() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.running = true
-	s.mu.Unlock()
+	s.reconcile()
+}
+
+func (s *notifier) follow(rows table.Rows) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rows = rows
 	s.reconcile()
 }
 
@@ -115,31 +120,24 @@ func (s *notifier) close() {
 	s.mu.Unlock()
 	s.cancel()
 	s.group.Wait()
-	if workers, _ := s.current(); len(workers) > 0 {
-		s.node.shutdowns.AnnounceShutdown()
-	}
 	s.node.books.close()
-	s.node.diagnoses.close()
 }
 
-// reconcile makes the workers match this node's copy of the targets.
+// reconcile makes the workers match this node's copy of the targets. The caller holds mu.
 func (s *notifier) reconcile() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if !s.running {
 		return
 	}
 	previous := s.workers
 	s.workers, s.invalid = map[string]*worker{}, map[string]error{}
 	var ids []string
-	for _, name := range s.targets.Keys() {
-		stored, _ := s.targets.Get(name) // if it has just been deleted, another call follows
+	for name, stored := range s.rows {
 		t, err := target.Decode(name, stored.Data)
 		if err != nil {
 			s.invalid[name] = err
 			continue
 		}
-		sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", name, stored.Created, t.Audience()))
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", name, stored.Stat.Czxid, t.Audience()))
 		id := fmt.Sprintf("%x", sum[:8])
 		w := previous[name]
 		if w == nil || w.bookID != id || len(w.target.Differences(t)) > 0 {
@@ -153,13 +151,13 @@ func (s *notifier) reconcile() {
 		}
 	}
 	s.node.books.use(ids)
+	s.node.env.Shutdowns.Use("notify", len(ids) > 0)
 }
 
 func (s *notifier) startWorker(t *target.Target, bookID string) *worker {
 	ctx, cancel := context.WithCancel(s.ctx)
 	w := &worker{node: s.node, target: t, bookID: bookID, stop: cancel}
 	s.group.Go(func() { w.run(ctx) })
-	s.group.Go(func() { s.node.shutdowns.AnnounceReady(ctx) })
 	return w
 }
 

@@ -43,9 +43,9 @@ func (w *worker) run(ctx context.Context) {
 
 func (w *worker) step(ctx context.Context) {
 	n := w.node
-	r := &alert.Round{Now: w.now(), Delay: w.target.Delay(), Self: n.id, Members: n.members()}
+	r := &alert.Round{Now: w.now(), Delay: w.target.Delay(), Self: n.id, Members: n.env.Members()}
 	if w.target.TakesMessages() {
-		n.diagnoses.refresh(ctx, alert.Interval(r.Delay)/2)
+		n.env.Diagnoses.Refresh(ctx, alert.Interval(r.Delay)/2)
 	}
 	peers := n.exchange(ctx, r.Members, stateRequest{Book: w.bookID})
 	if ctx.Err() != nil { // the other nodes only seem to be gone
@@ -133,7 +133,7 @@ func (w *worker) try(ctx context.Context, a *attempts, kind string, request func
 func (w *worker) state() state {
 	pings := w.pings.status()
 	s := state{
-		Observation: w.node.diagnoses.latest().Filtered(w.target.Wants), Book: w.book(),
+		Observation: w.node.observation().Filtered(w.target.Wants), Book: w.book(),
 		Failures: failures{w.messages.status().failure, pings.failure},
 	}
 	if s.Observation.Uptime = w.now() - w.node.started; pings.succeeded > 0 {

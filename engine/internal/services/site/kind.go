@@ -17,11 +17,11 @@ func (s routes) kind() *resource.Kind {
 	return &resource.Kind{
 		Name: "site", Single: true, Put: put, Delete: put,
 		Read: func(context.Context) (map[string]resource.Values, error) {
-			name, err := Name(s.store)
-			if name == "" {
+			all, err := s.store.All()
+			if all[""] == "" {
 				return nil, err
 			}
-			return map[string]resource.Values{"": {"name": name}}, nil
+			return map[string]resource.Values{"": {"name": all[""]}}, nil
 		},
 		Resolve: func(_ string, _, want resource.Values) error {
 			want["name"] = strings.TrimSpace(want["name"])

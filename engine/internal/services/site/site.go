@@ -6,49 +6,42 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/control/backup/ownstate"
-	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/service"
-	"cairn/engine/internal/storage/archive"
+	"cairn/engine/internal/servicekit/table"
 )
 
-const (
-	tablePath = "/cairn/site"
-	namePath  = tablePath + "/name"
-	// nameLengthMax is in characters. The route's schema repeats it.
-	nameLengthMax = 64
-)
+// nameLengthMax is in characters. The route's schema repeats it.
+const nameLengthMax = 64
 
 // Site describes where a cluster runs.
 type Site struct {
 	Name string `json:"name" maxLength:"64" doc:"Text on one line, such as Plant Linz. Empty if no name is set."`
 }
 
-type routes struct{ store *metastore.Store }
+type routes struct{ store *table.Table[string] }
 
 // Open implements service.Open.
 func Open(_ service.Config, env *service.Env) (service.Service, error) {
-	s := routes{metastore.New(env.Ensemble)}
-	name, err := follow(s.store)
-	return service.Service{Routes: s.add, Backup: backup{tablePath}, Kinds: []*resource.Kind{s.kind()}, Offers: offer.Set{name}}, err
-}
-
-// Name returns the name in this node's copy of the tree, or "" if none is set.
-func Name(store *metastore.Store) (string, error) {
-	data, err := store.Read(namePath)
-	return string(data), err
+	s := routes{&table.Table[string]{
+		Ensemble: env.Ensemble, Path: "/cairn/site", Single: "name",
+		Encode:        func(name string) []byte { return []byte(name) },
+		Decode:        func(_ string, data []byte) (string, error) { return string(data), nil },
+		CheckRestored: func(_, name string) error { return checkName(name) },
+	}}
+	var current atomic.Pointer[string]
+	_, err := s.store.Follow(func(rows table.Rows) { current.Store(new(string(rows[""].Data))) })
+	name := service.SiteName(func() string { return *current.Load() })
+	return service.Service{Routes: s.add, Backup: s.store, Kinds: []*resource.Kind{s.kind()}, Offers: offer.Set{name}}, err
 }
 
 func (s routes) add(t *api.Table) {
@@ -60,11 +53,11 @@ func (s routes) add(t *api.Table) {
 }
 
 func (s routes) get(context.Context, *struct{}) (Site, error) {
-	name, err := Name(s.store)
+	all, err := s.store.All()
 	if err != nil {
 		return Site{}, api.WithStatus(http.StatusServiceUnavailable, err)
 	}
-	return Site{name}, nil
+	return Site{all[""]}, nil
 }
 
 func (s routes) set(ctx context.Context, in *struct{ Body Site }) (Site, error) {
@@ -73,12 +66,9 @@ func (s routes) set(ctx context.Context, in *struct{ Body Site }) (Site, error) 
 		return Site{}, api.Invalid("%v", err)
 	}
 	if name != "" {
-		return Site{name}, api.ChangeProblem(s.store.WriteIdempotent(ctx, metastore.Upsert(namePath, []byte(name))...))
+		return Site{name}, api.ChangeProblem(s.store.Put(ctx, "", name))
 	}
-	err := s.store.WriteIdempotent(ctx, jute.Op{Type: jute.OpDelete, Path: namePath, Version: -1})
-	if errors.Is(err, catalog.ErrNoNode) {
-		return Site{}, nil
-	}
+	_, err := s.store.Delete(ctx, "")
 	return Site{}, api.ChangeProblem(err)
 }
 
@@ -91,15 +81,4 @@ func checkName(name string) error {
 		return fmt.Errorf("the site name is %q; want one line of UTF-8 text without control characters", name)
 	}
 	return nil
-}
-
-// backup is the service's ownstate.Part.
-type backup struct{ ownstate.Table }
-
-// Validate implements ownstate.Part.
-func (b backup) Validate(z archive.Znode) error {
-	if err := b.Table.Validate(z); err != nil || z.Path != namePath {
-		return err
-	}
-	return checkName(string(z.Data))
 }

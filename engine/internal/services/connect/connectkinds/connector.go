@@ -15,7 +15,7 @@ import (
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/settings"
-	"cairn/engine/internal/servicekit/settingskind"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/transform"
@@ -122,7 +122,7 @@ func (a connectors) resolve(name string, have, want resource.Values) error {
 	}
 	want[task.NameSetting], want[task.TypeSetting] = "", ""
 	typ, err := a.runtime.Validate(config)
-	if err = cmp.Or(settingskind.FaultsOf(err), resource.Choose(want, stateKey, "running", "paused", "stopped")); err != nil || have == nil {
+	if err = cmp.Or(table.FaultsOf(err), resource.Choose(want, stateKey, "running", "paused", "stopped")); err != nil || have == nil {
 		return err
 	}
 	stored := a.configOf(name, have)
@@ -217,7 +217,7 @@ func (a connectors) put(ctx context.Context, c *resource.Change, config map[stri
 	target := cmp.Or(connect.State(strings.ToUpper(c.Want[stateKey])), connect.Running)
 	if c.Have == nil {
 		_, err = a.runtime.Create(ctx, c.Name, config, target)
-		return settingskind.FaultsOf(err)
+		return table.FaultsOf(err)
 	}
 	if target != connect.Running {
 		err = a.runtime.SetTarget(ctx, c.Name, target)
@@ -226,7 +226,7 @@ func (a connectors) put(ctx context.Context, c *resource.Change, config map[stri
 		_, _, err = a.runtime.Put(ctx, c.Name, config)
 	}
 	if err != nil {
-		return settingskind.FaultsOf(err)
+		return table.FaultsOf(err)
 	}
 	return a.runtime.SetTarget(ctx, c.Name, target)
 }

@@ -5,7 +5,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/internal/servicekit/resource"
-	"cairn/engine/internal/servicekit/settingskind"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/transform"
 )
@@ -82,12 +82,12 @@ func (a transforms) check(ctx context.Context, run *resource.Run, c *resource.Ch
 		files[name] = run.Files[model[resource.FileKey]]
 	}
 	if err := s.CheckIn(a.cluster(run, run.After, c.Name, &s)); err != nil {
-		return settingskind.FaultsOf(err)
+		return table.FaultsOf(err)
 	}
 	if err := s.CheckIn(a.cluster(run, run.Before, c.Name, &s)); err != nil {
 		return resource.Invalid("", "%v; %s", err, resource.TwoSteps)
 	}
-	return settingskind.FaultsOf(a.node.CheckPlanned(ctx, &s, files))
+	return table.FaultsOf(a.node.CheckPlanned(ctx, &s, files))
 }
 
 func (a transforms) put(ctx context.Context, _ *resource.Run, c *resource.Change) error {

@@ -24,7 +24,7 @@ import (
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/settings"
-	"cairn/engine/internal/servicekit/shutdowns"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/fleet/link"
 )
 
@@ -40,8 +40,6 @@ const (
 type Reporter struct {
 	node        int32
 	env         *service.Env
-	collect     func(context.Context) api.FleetReport
-	shutdowns   *shutdowns.Tracker
 	unsubscribe func()
 	started     chan struct{}
 	running     sync.WaitGroup
@@ -53,10 +51,11 @@ type Reporter struct {
 
 // session is one version of the settings.
 type session struct {
-	zxid    int64
-	data    []byte
-	cancel  context.CancelFunc
-	outcome atomic.Pointer[outcome] // nil while this node does not report
+	zxid       int64
+	values     map[string]string
+	unreadable error
+	cancel     context.CancelFunc
+	outcome    atomic.Pointer[outcome] // nil while this node does not report
 }
 
 // outcome is the result of a session's attempts so far.
@@ -66,15 +65,15 @@ type outcome struct {
 	failingSince time.Duration
 }
 
-// Open follows the link's settings. collect describes the cluster's health, and must not block for long.
-func Open(node int32, env *service.Env, collect func(context.Context) api.FleetReport) (_ *Reporter, err error) {
-	r := &Reporter{node: node, env: env, collect: collect, shutdowns: shutdowns.New(node, env, shutdownQuery), started: make(chan struct{})}
+// Open follows the link's settings.
+func Open(node int32, env *service.Env, store *table.Settings) (_ *Reporter, err error) {
+	r := &Reporter{node: node, env: env, started: make(chan struct{})}
 	env.Host.Answer(link.StatusQuery, func(request json.RawMessage) (any, error) {
 		var zxid int64
 		err := json.Unmarshal(request, &zxid)
 		return r.localStatus(zxid), err
 	})
-	r.unsubscribe, err = env.Ensemble.Subscribe(link.Path, r.follow)
+	r.unsubscribe, err = store.Follow(r.follow)
 	return r, err
 }
 
@@ -86,29 +85,29 @@ func (r *Reporter) Close() {
 	r.unsubscribe()
 	if s := r.session.Load(); s != nil {
 		s.cancel()
-		defer r.shutdowns.AnnounceShutdown()
 	}
 	r.running.Wait()
 }
 
 // follow runs under the ensemble's lock. It keeps the settings, because the tree cannot be read
 // without a quorum.
-func (r *Reporter) follow(b ensemble.Batch) {
-	data, stat, _ := b.Tree.Peek(link.Path)
+func (r *Reporter) follow(rows table.Rows) {
+	row, linked := rows[""]
+	r.env.Shutdowns.Use("fleet", linked)
 	if old := r.session.Load(); old != nil {
-		if old.zxid == stat.Mzxid {
+		if old.zxid == row.Stat.Mzxid {
 			return
 		}
 		old.cancel()
 	}
-	if len(data) == 0 {
+	if !linked {
 		r.session.Store(nil)
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &session{zxid: stat.Mzxid, data: data, cancel: cancel}
+	s := &session{zxid: row.Stat.Mzxid, cancel: cancel}
+	s.values, s.unreadable = table.DecodeJSON[map[string]string]("", row.Data)
 	r.session.Store(s)
-	r.running.Go(func() { r.shutdowns.AnnounceReady(ctx) })
 	r.running.Go(func() {
 		select {
 		case <-r.started:
@@ -119,11 +118,10 @@ func (r *Reporter) follow(b ensemble.Batch) {
 }
 
 func (s *session) config() (settings.Config, error) {
-	stored, err := link.Decode(s.data)
-	if err != nil {
-		return settings.Config{}, err
+	if s.unreadable != nil {
+		return settings.Config{}, s.unreadable
 	}
-	return stored.Parse()
+	return link.Type().ParseStored(s.values)
 }
 
 func (r *Reporter) run(ctx context.Context, s *session) {
@@ -144,9 +142,9 @@ func (r *Reporter) run(ctx context.Context, s *session) {
 		status, now := r.env.Ensemble.Status(), r.env.Clock.Now().Mono
 		switch {
 		case plan.due(roleOf(&status), now):
-			restarting := r.shutdowns.Within(restartGrace) // nodes may return or stop during the collection
-			report := r.collect(ctx)
-			demoteRestarts(&report, append(restarting, r.shutdowns.Within(restartGrace)...))
+			restarting := r.env.Shutdowns.Within(restartGrace) // nodes may return or stop during the collection
+			report := collect(ctx, r.env)
+			demoteRestarts(&report, append(restarting, r.env.Shutdowns.Within(restartGrace)...))
 			report.Node, report.Quorum, report.IntervalSeconds = r.node, plan.role == leader, int32(plan.interval/time.Second)
 			report.Sender = strconv.FormatUint(nonce+status.Term, 36)
 			plan.attempted(r.send(ctx, s, &out, report), now, rand.Float64())

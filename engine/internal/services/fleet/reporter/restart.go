@@ -8,11 +8,8 @@ import (
 	"cairn/engine/api"
 )
 
-const (
-	shutdownQuery = "fleet-shutdown"
-	// restartGrace is how long a node may be down after a graceful shutdown.
-	restartGrace = 5 * time.Minute
-)
+// restartGrace is how long a node may be down after a graceful shutdown.
+const restartGrace = 5 * time.Minute
 
 // demoteRestarts turns the problems that restarting nodes cause into notes. A rolling restart outlasts
 // an interval, so the centre would otherwise take it for a lasting problem.

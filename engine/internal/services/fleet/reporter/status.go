@@ -27,10 +27,9 @@ const olderLeader = "the ensemble's leader runs an older release, which sends no
 func (r *Reporter) Link(ctx context.Context) api.FleetLink {
 	s := r.session.Load()
 	if s == nil {
-		return api.FleetLink{Settings: link.Settings{}}
+		return api.FleetLink{Settings: map[string]string{}}
 	}
-	settings, _ := link.Decode(s.data) // the status has the error
-	return api.FleetLink{Settings: settings.Masked(), Status: r.status(ctx, s)}
+	return api.FleetLink{Settings: link.Type().Masked(s.values), Status: r.status(ctx, s)}
 }
 
 func (r *Reporter) status(ctx context.Context, s *session) (status *api.FleetLinkStatus) {

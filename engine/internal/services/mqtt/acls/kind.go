@@ -12,7 +12,7 @@ import (
 )
 
 // kind adapts the ACLs to the site file's tables [[mqtt_acl]].
-func (t table) kind() *resource.Kind {
+func (t acls) kind() *resource.Kind {
 	return &resource.Kind{
 		Name: "mqtt_acl", Stage: resource.Rights, Expand: expand,
 		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value

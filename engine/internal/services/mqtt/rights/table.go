@@ -19,19 +19,18 @@ import (
 // TablePath has a child for each ACL, which never changes. Earlier releases replicate it unread.
 const TablePath = znode.PathSecret + "/mqtt-acls"
 
-// Encode returns the znode of an ACL.
-func Encode(a v1.MQTTACL) (at string, data []byte) {
+// NameOf returns the name of an ACL's znode, whose data is the ACL as JSON.
+func NameOf(a v1.MQTTACL) string {
 	sum := sha256.Sum256([]byte(a.Permission + "\n" + a.User + "\n" + a.Operation + "\n" + a.Filter))
-	data, _ = json.Marshal(a) // strings always encode
-	return TablePath + "/" + hex.EncodeToString(sum[:16]), data
+	return hex.EncodeToString(sum[:16])
 }
 
-// Decode is the inverse of Encode, and validates the ACL.
-func Decode(at string, data []byte) (a v1.MQTTACL, _ error) {
+// Decode parses and validates an ACL's znode.
+func Decode(name string, data []byte) (a v1.MQTTACL, _ error) {
 	if err := json.Unmarshal(data, &a); err != nil {
 		return a, err
 	}
-	if want, _ := Encode(a); at != want {
+	if name != NameOf(a) {
 		return a, errors.New("the name of the MQTT ACL does not match its content")
 	}
 	return a, Validate(a)
@@ -63,7 +62,7 @@ func (t *table) apply(b ensemble.Batch) {
 			t.remove(c.Path)
 		case c.Kind == jute.EventNodeCreated || c.Kind == jute.EventNodeDataChanged:
 			t.remove(c.Path)
-			if a, err := Decode(c.Path, c.Data); err != nil {
+			if a, err := Decode(path.Base(c.Path), c.Data); err != nil {
 				t.unreadable[c.Path] = true
 			} else {
 				t.byPath[c.Path], t.byUser[a.User] = a, append(t.byUser[a.User], a)

@@ -42,15 +42,15 @@ type Observation struct {
 	Truncated bool `json:"truncated,omitempty"`
 }
 
-// Observe diagnoses a node. The caller sets the uptime.
-func Observe(f *doctor.Facts) Observation {
+// Observe describes a node's diagnosis. The caller sets the uptime.
+func Observe(f *doctor.Facts, findings []doctor.Finding) Observation {
 	stalled := slices.ContainsFunc(f.Stalls, func(s doctor.Stall) bool { return s.Node == f.Node })
 	o := Observation{Node: f.Node, Current: f.Unready == nil && !f.Partial && !stalled && f.Cluster.Leader != 0}
 	ofService := map[doctor.Code]bool{}
 	for _, found := range f.Connectors {
 		ofService[found.Code] = true
 	}
-	for _, found := range doctor.Diagnose(f) {
+	for _, found := range findings {
 		if len(found.Text) > textBytesMax {
 			found.Text = strings.ToValidUTF8(found.Text[:textBytesMax], "") + "…"
 		}

@@ -10,11 +10,9 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/outbound"
@@ -43,91 +41,69 @@ type Target struct {
 	config settings.Config
 }
 
-// Settings describes the settings of a target.
-func Settings() []settings.Setting {
-	all := slices.Concat([]settings.Setting{
-		{Name: urlSetting, Secret: true, Check: checkURL},
+// schema describes the settings of a target.
+func schema() settings.Schema {
+	s := outbound.HTTPSchema("notification", []settings.Setting{
+		{Name: urlSetting, Secret: true, Check: outbound.CheckHTTPURL},
 		{Name: formatSetting, Default: "json", OneOf: []string{"json", "text"}},
 		{Name: gradeSetting, Default: string(doctor.Bad), OneOf: []string{string(doctor.Bad), string(doctor.Note)}},
 		{Name: ignoreSetting, Kind: settings.List},
 		{Name: delaySetting, Kind: settings.Duration, Default: "1m", Min: int64(time.Second), Max: int64(time.Hour)},
-		{Name: pingSetting, Secret: true, Check: checkURL},
+		{Name: pingSetting, Secret: true, Check: outbound.CheckHTTPURL},
 		{Name: pingIntervalSetting, Kind: settings.Duration, Default: "5m", Min: int64(time.Second), Max: int64(24 * time.Hour)},
 		{Name: auth.Username},
 		{Name: auth.Password, Secret: true},
 		{Name: auth.Token, Secret: true, Check: outbound.CheckHeaderValue},
 		{Name: auth.HeaderPrefix, Secret: true, Check: outbound.CheckHeaderValue},
-	}, outbound.ClientTLSSettings(), outbound.ProxySettings())
-	return slices.DeleteFunc(all, func(s settings.Setting) bool { return s.FileOnly })
-}
-
-// IsSecret reports whether a setting's value must not be shown.
-func IsSecret(key string) bool {
-	s := settings.Find(Settings(), key)
-	return s == nil || s.Secret
+	}...)
+	s.Validate = validate
+	return s
 }
 
 // Parse validates a definition. The error joins a *settings.SettingError for each wrong setting.
 func Parse(name string, values map[string]string) (*Target, error) {
-	if err := checkName(name); err != nil {
+	if err := settings.CheckName(name); err != nil {
 		return nil, err
 	}
-	// The shared TLS code reads the settings for files too, so the schema must know them.
-	files := slices.DeleteFunc(outbound.ClientTLSSettings(), func(s settings.Setting) bool { return !s.FileOnly })
 	t, size := &Target{Name: name, values: map[string]string{}}, 0
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		value := values[key]
 		if key == urlSetting || key == pingSetting {
 			value = strings.TrimSpace(value)
 		}
-		switch size += len(key) + len(value); {
-		case size > configBytesMax:
+		size += len(key) + len(value)
+		if size > configBytesMax {
 			return nil, settings.Invalid(fmt.Sprintf("%.100s", key), "the settings together exceed the limit of %d bytes", configBytesMax)
-		case settings.Find(files, key) != nil:
-			return nil, settings.Invalid(key, "only connectors have this setting")
-		case value == settings.Mask:
-			return nil, settings.Invalid(key, "the value is masked; give the secret again")
-		case value != "":
+		}
+		if value != "" {
 			t.values[key] = value
 		}
 	}
-	kind := settings.Schema{Name: "notification", Settings: append(Settings(), files...), Validate: validate}
 	var err error
-	if t.config, err = kind.Parse(t.values, false); err != nil {
+	if t.config, err = schema().ParseStored(t.values); err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
-// Differences returns the sorted keys whose parsed values differ, including secrets. A default equals
-// an absent setting, and 60s equals 1m.
+// Differences is like settings.Config.Differences, but ignores the order of the ignored findings.
 func (t *Target) Differences(other *Target) []string {
-	keys := maps.Clone(t.values)
-	maps.Copy(keys, other.values)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(keys)), func(key string) bool { return t.canonical(key) == other.canonical(key) })
+	return slices.DeleteFunc(t.config.Differences(other.config), func(key string) bool { return key == ignoreSetting && t.ignored() == other.ignored() })
 }
 
 // Masked returns the settings, with settings.Mask for each secret.
-func (t *Target) Masked() map[string]string {
-	masked := maps.Clone(t.values)
-	for key := range masked {
-		if IsSecret(key) {
-			masked[key] = settings.Mask
-		}
-	}
-	return masked
-}
+func (t *Target) Masked() map[string]string { return schema().Masked(t.values) }
 
 // Server returns the scheme and the host of the URL, or else of the ping's URL. It is for admins.
 func (t *Target) Server() string {
-	u, _ := parseURL(cmp.Or(t.values[urlSetting], t.values[pingSetting])) // Parse has accepted it
+	u, _ := url.Parse(cmp.Or(t.values[urlSetting], t.values[pingSetting])) // Parse has accepted it
 	return u.Scheme + "://" + u.Host
 }
 
 // Audience changes when what was sent before no longer applies: with the URL, or with the selection
 // of findings. It is a secret.
 func (t *Target) Audience() string {
-	return strings.Join([]string{t.canonical(urlSetting), t.canonical(gradeSetting), t.canonical(ignoreSetting)}, "\n")
+	return strings.Join([]string{t.config.String(urlSetting), t.config.String(gradeSetting), t.ignored()}, "\n")
 }
 
 // Subject returns the subject of the findings about the target with this name.
@@ -154,32 +130,8 @@ func (t *Target) PingInterval() time.Duration {
 	return t.config.Duration(pingIntervalSetting)
 }
 
-func (t *Target) canonical(key string) string {
-	switch key {
-	case delaySetting, pingIntervalSetting:
-		return t.config.Duration(key).String()
-	case ignoreSetting:
-		return strings.Join(slices.Compact(slices.Sorted(slices.Values(t.config.List(key)))), ",")
-	}
-	return t.config.String(key)
-}
-
-// checkName does not quote the name, which may be a misplaced URL.
-func checkName(name string) error {
-	if !regexp.MustCompile(`^\w[\w.-]{0,63}$`).MatchString(name) {
-		return settings.Invalid(settings.NameKey, "use 1 to 64 letters, digits, '.', '_' and '-', and do not begin with '.' or '-'")
-	}
-	return nil
-}
-
-func parseURL(text string) (*url.URL, error) { return outbound.ParseURL(text, "http", "https") }
-
-func checkURL(text string) error {
-	if strings.ContainsFunc(text, unicode.IsSpace) {
-		return errors.New("the URL contains a space or a line break")
-	}
-	_, err := parseURL(text)
-	return err
+func (t *Target) ignored() string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(t.config.List(ignoreSetting)))), ",")
 }
 
 func usesTLS(address string) bool { return strings.HasPrefix(strings.ToLower(address), "https:") }

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"cairn/engine/api"
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/platform/clock"
 )
@@ -99,7 +100,7 @@ func TestRequests(t *testing.T) {
 	if err := c.Send(t.Context(), mustParse(t, values), message); err != nil {
 		t.Fatal(err)
 	}
-	if e, ok := errors.AsType[*StatusError](c.Ping(t.Context(), mustParse(t, values))); !ok || *e != (StatusError{307, 7 * time.Second}) {
+	if e, ok := errors.AsType[*outbound.StatusError](c.Ping(t.Context(), mustParse(t, values))); !ok || *e != (outbound.StatusError{Status: 307, RetryAfter: 7 * time.Second}) {
 		t.Fatalf("the redirect gives %v", e)
 	}
 	for _, want := range []string{"POST|/s3cret|Bearer tk|Süd: PROBLEM c (node/1): a < b", "GET|/moved||"} {
