@@ -8,6 +8,7 @@ package privatelog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"cairn/engine/broker"
@@ -69,7 +70,7 @@ func (t Topic) Led() (Log, bool) {
 		return Log{}, false
 	}
 	v := r.View()
-	return Log{r, v.LeaderEpoch}, v.Err == nil && v.Leader
+	return Log{t, r, v.LeaderEpoch}, v.Err == nil && v.Leader
 }
 
 // Sweep deletes this node's segments below the log start offset. Retention would leave them for minutes,
@@ -93,6 +94,7 @@ func (t Topic) lookup() (*replica.Replica, error) {
 
 // Log is a private log in one leader epoch. Logs are equal if their replica and epoch are.
 type Log struct {
+	topic   Topic
 	replica *replica.Replica
 	epoch   int32
 }
@@ -131,11 +133,25 @@ func (l Log) Trim(ctx context.Context, offset int64) {
 	l.replica.DeleteRecords(ctx, offset, func(int64, error) {})
 }
 
-// Space returns the size of the log's device, and whether the device is full. If it is, the
-// controller soon moves the leadership to an in-sync replica that has space. Space may block.
+// Space returns the size of the log's device, and whether the log has no space. A full device does not
+// count while an in-sync replica has space, because the controller soon makes that one the leader.
+// Space may block.
 func (l Log) Space() (total uint64, full bool) {
-	if v := l.replica.View(); v.Err == nil {
-		return v.Log.Space()
+	v := l.replica.View()
+	if v.Err != nil {
+		return 0, false
 	}
-	return 0, false
+	total, full = v.Log.Space()
+	return total, full && !l.topic.canMove()
+}
+
+// canMove reports whether an in-sync follower has space.
+func (t Topic) canMove() bool {
+	s := t.Broker.Catalog()
+	found := s.Topic(t.Name)
+	if found == nil || len(found.Partitions) == 0 {
+		return false
+	}
+	p := found.Partitions[0]
+	return slices.ContainsFunc(p.ISR, func(r int32) bool { return r != p.Leader && s.ReplicaOnline(p, r) && !s.ReplicaFull(p, r) })
 }
