@@ -74,7 +74,7 @@ type Config struct {
 	// is longer than a small machine needs for a restart, or for an upgrade with a disk check.
 	VoterAwayMax time.Duration
 	// VoterWait is how long a starting node waits for absent voters, in order to compare logs with
-	// them, before it votes anyway. The wait begins once a majority is reachable. Default 21 s.
+	// them, before it votes anyway. The wait begins once a majority is reachable. Default 18 s.
 	VoterWait time.Duration
 	// VotersMin is the minimum number of voters after a reconfig; 0 means 1. ZooKeeper requires 2
 	// if standaloneEnabled is true, because a single remaining server would restart in standalone

@@ -26,9 +26,9 @@ import (
 //
 // The comparison only withholds votes, so no response can make a node discard anything.
 
-// DefaultVoterWait is the default of Config.VoterWait. It leaves two voters of three enough time to
-// serve clients within 30 s.
-const DefaultVoterWait = 21 * time.Second
+// DefaultVoterWait is the default of Config.VoterWait. Two voters of three must serve within 30 s.
+// After this wait, the brokers need about 4 s, and clients' retries up to 8 s.
+const DefaultVoterWait = 18 * time.Second
 
 // electionWait is the time that is left for an election after the last response.
 const electionWait = 2 * time.Second
