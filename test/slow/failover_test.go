@@ -29,7 +29,7 @@ const (
 // times until ZooKeeper and Kafka acknowledge writes again. The builds take turns, and each round
 // has a new cluster, so that no round inherits extended timeouts.
 func BenchmarkFailover(b *testing.B) {
-	binaries := []string{harness.Binary(b), harness.ReleasedBinary(b, baseline)}
+	binaries := []string{harness.Binary(b), harness.ReleasedBinary(b, uncompared)}
 	for name, signal := range map[string]syscall.Signal{"kill": syscall.SIGKILL, "freeze": syscall.SIGSTOP} {
 		b.Run(name, func(b *testing.B) {
 			var znodes, records [2][]time.Duration
@@ -46,11 +46,10 @@ func BenchmarkFailover(b *testing.B) {
 }
 
 func compareFailover(b *testing.B, protocol string, times [2][]time.Duration) {
-	median := func(all []time.Duration) time.Duration { return slices.Sorted(slices.Values(all))[len(all)/2] }
 	current, released := median(times[0]), median(times[1])
 	ratio := float64(current) / float64(released)
 	b.ReportMetric(ratio, protocol+"-ratio")
-	b.Logf("%s: %v, and %v with %s", protocol, current, released, baseline)
+	b.Logf("%s: %v, and %v with %s", protocol, current, released, uncompared)
 	if ratio > failoverRatioMax {
 		b.Errorf("%s: the ratio is %.2f, want at most %.2f", protocol, ratio, failoverRatioMax)
 	}
@@ -58,12 +57,7 @@ func compareFailover(b *testing.B, protocol string, times [2][]time.Duration) {
 
 func timeFailover(b *testing.B, binary string, signal syscall.Signal) (znode, record time.Duration) {
 	c := harness.StartCluster(b, harness.Config{Nodes: 3, Binary: binary})
-	defer func() {
-		for _, n := range c.Nodes {
-			n.Kill()
-			harness.Must(b, os.RemoveAll(n.Data()))
-		}
-	}()
+	defer discard(b, c)
 	topic, ctx := newBeacon(b, c, "failover", 3), harness.Context(b)
 	topic.client.Close()
 	var status struct{ Leader int }
@@ -118,3 +112,13 @@ func leadsPartition(b *testing.B, broker *kgo.Broker, n *harness.Node) bool {
 		return p.Leader < 0 || int(p.Leader) == n.ID
 	})
 }
+
+// discard ends a round's cluster before the benchmark does.
+func discard(b *testing.B, c *harness.Cluster) {
+	for _, n := range c.Nodes {
+		n.Kill()
+		harness.Must(b, os.RemoveAll(n.Data()))
+	}
+}
+
+func median(all []time.Duration) time.Duration { return slices.Sorted(slices.Values(all))[len(all)/2] }
