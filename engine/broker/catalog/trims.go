@@ -25,6 +25,9 @@ type Trims struct {
 	Version int32
 	// Replicas holds the broker's replicas that lack records, or may delete some at any moment.
 	Replicas map[PartitionID]Trimmed
+	// Former holds the offsets that replicas have lacked, until those are deleted for all replicas. A
+	// disk that returns with the state of that time would otherwise pass its start on to the others.
+	Former map[PartitionID]FormerTrim
 	// Deleted sums up the early deletions since an admin last acknowledged them.
 	Deleted EarlyDeletions
 }
@@ -49,6 +52,9 @@ type Trimmed struct {
 	// be copied again from the leader.
 	Refill bool
 }
+
+// FormerTrim says that a replica has lacked the offsets in [From, To) at some time.
+type FormerTrim struct{ From, To int64 }
 
 // EarlyDeletions counts the records that a broker has deleted before their retention expired.
 type EarlyDeletions struct {
@@ -150,6 +156,7 @@ func (s *Snapshot) CanSpare(t *Topic, p *Partition, isr []int32, broker int32) b
 type trimsJSON struct {
 	Version int                      `json:"version"`
 	Topics  map[string][]trimmedJSON `json:"topics,omitempty"`
+	Former  map[string][]trimmedJSON `json:"former,omitempty"`
 	Deleted EarlyDeletions           `json:"deleted,omitzero"`
 }
 
@@ -164,10 +171,14 @@ type trimmedJSON struct {
 
 // EncodeTrims encodes a child of TrimsPath.
 func EncodeTrims(t *Trims) []byte {
-	j := trimsJSON{Version: 1, Topics: map[string][]trimmedJSON{}, Deleted: t.Deleted}
+	j := trimsJSON{Version: 1, Topics: map[string][]trimmedJSON{}, Former: map[string][]trimmedJSON{}, Deleted: t.Deleted}
 	for _, id := range slices.SortedFunc(maps.Keys(t.Replicas), PartitionID.Compare) {
 		r, topic := t.Replicas[id], id.Topic.String()
 		j.Topics[topic] = append(j.Topics[topic], trimmedJSON{id.Index, r.From, r.To, r.LastEpoch, r.Capacity, r.Refill})
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(t.Former), PartitionID.Compare) {
+		r, topic := t.Former[id], id.Topic.String()
+		j.Former[topic] = append(j.Former[topic], trimmedJSON{Partition: id.Index, From: r.From, To: r.To})
 	}
 	return mustJSON(j)
 }
@@ -178,19 +189,34 @@ func decodeTrims(data []byte) (*Trims, error) {
 		return nil, fmt.Errorf("trims: %w", err)
 	}
 	t := &Trims{Replicas: map[PartitionID]Trimmed{}, Deleted: j.Deleted}
-	for text, list := range j.Topics {
+	err := eachTrimmed(j.Topics, func(id PartitionID, r trimmedJSON) {
+		t.Replicas[id] = Trimmed{r.From, r.To, r.LastEpoch, r.Capacity, r.Refill}
+	})
+	if err == nil && len(j.Former) > 0 {
+		t.Former = map[PartitionID]FormerTrim{}
+		err = eachTrimmed(j.Former, func(id PartitionID, r trimmedJSON) { t.Former[id] = FormerTrim{r.From, r.To} })
+	}
+	if err != nil {
+		return nil, fmt.Errorf("trims: %w", err)
+	}
+	return t, nil
+}
+
+// eachTrimmed validates the entries of topics, and passes them to visit.
+func eachTrimmed(topics map[string][]trimmedJSON, visit func(PartitionID, trimmedJSON)) error {
+	for text, list := range topics {
 		topic, err := ParseUUID(text)
 		if err != nil {
-			return nil, fmt.Errorf("trims: %w", err)
+			return err
 		}
 		for _, r := range list {
 			if r.Partition < 0 || r.From < 0 || r.To < r.From || r.Capacity < 0 {
-				return nil, fmt.Errorf("trims: invalid entry %+v of topic %s", r, text)
+				return fmt.Errorf("invalid entry %+v of topic %s", r, text)
 			}
-			t.Replicas[PartitionID{topic, r.Partition}] = Trimmed{r.From, r.To, r.LastEpoch, r.Capacity, r.Refill}
+			visit(PartitionID{topic, r.Partition}, r)
 		}
 	}
-	return t, nil
+	return nil
 }
 
 // brokerTrims applies a change to a child of TrimsPath.

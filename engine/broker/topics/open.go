@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/storage/logrepair"
@@ -89,7 +90,8 @@ type opening struct {
 	// is set only if the replica is in the ISR or ELR.
 	others []*seglog.Dir
 
-	gap replica.Gap // what the replica has deleted for local space
+	gap    replica.Gap        // what the replica has deleted for local space
+	former catalog.FormerTrim // what it has lacked earlier
 
 	log       seglog.Config
 	countedOn bool   // the replica is in the ISR or ELR, and Config.Repair is set
@@ -112,6 +114,11 @@ func (w *opening) run() (*replica.Replica, error) {
 		// on an error, the next background integrity check lists the losses
 		losses, _ := w.dir.Integrity.Losses(w.tp)
 		w.reports.setLosses(w.tp, losses)
+	}
+	if start := log.View().StartOffset(); w.former.From < start && start <= w.former.To {
+		// The disk may have returned to the time before a refill. If retention has moved the start
+		// instead, the replica learns that from its leader.
+		w.gap = replica.Gap{From: w.former.From, To: start, LastEpoch: -1}
 	}
 	hw, _ := w.dir.HighWatermark(w.tp)
 	r, err := w.shards.OpenTrimmed(log, hw, w.gap, w.config)

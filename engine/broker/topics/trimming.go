@@ -21,7 +21,8 @@ import (
 //  3. The replica deletes its oldest segments. Followers never learn of that (replica.Gap).
 //  4. The node updates the list, and counts the deleted offsets in it (trimreport.go).
 //  5. When there is space again, the replica is copied from the leader (refill.go).
-//  6. When it lacks nothing and has space, the replica leaves the list.
+//  6. When it lacks nothing and has space, the replica leaves the list. The node remembers what it
+//     has lacked, and lists it again if it opens with a start in that range.
 //
 // A partition's only replica skips steps 2 and 5, and does not wait for step 1.
 
@@ -69,6 +70,7 @@ type trimmedReplica struct {
 	wantedAt   time.Duration // the latest request for a deletion
 	handOverBy time.Duration // the end of the wait for step 2; 0 outside of that step
 	setAside   bool          // keep the log as a stray directory when the replica is next opened
+	suspect    bool          // the replica has opened with a catalog.FormerTrim, and has not been checked since
 	refill     refill
 }
 
@@ -90,6 +92,9 @@ func (t *trimming) prepareOpen(p *part, w *opening) {
 	if entry, ok := t.stored().Replicas[p.id()]; ok {
 		w.gap = replica.Gap{From: entry.From, To: entry.To, LastEpoch: entry.LastEpoch}
 		t.track(p, entry.From)
+	} else if former, ok := t.stored().Former[p.id()]; ok {
+		w.former = former
+		t.track(p, former.From).suspect = true
 	}
 	if r := t.replicas[p.id()]; r != nil && r.setAside {
 		r.setAside = false

@@ -2,6 +2,7 @@ package topics
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -279,6 +280,37 @@ func TestATrimmedReplicaIsRefilledOnlyWhenThatIsSafe(t *testing.T) {
 	g.until("the old log is deleted", func() bool { return g.count("t", "") == 1 })
 	if v := g.view(); v.Start != 0 || !g.deleted().Any() {
 		t.Errorf("the log starts at %d, and %+v is reported", v.Start, g.deleted())
+	}
+}
+
+func TestADiskFromBeforeTheRefillKeepsItsStartToItself(t *testing.T) {
+	g := filledFollower(t)
+	start := g.trim()
+	g.free()
+	older := g.fs.CrashStrict()
+	g = openTrimRig(t, older.CrashStrict(), g.znodes)
+	g.follows(1, 2, 3, box)
+	g.until("the refill is requested", func() bool { entry, _ := g.entry(); return entry.Refill })
+	g.follows(1, 2, 3)
+	g.until("the log is replaced", func() bool { return g.count("t", outdatedSuffix) == 1 })
+	g.copyUpTo(trimRecords)
+	g.until("unlisted", func() bool { _, ok := g.entry(); return !ok })
+	g.topics.AcknowledgeTrims(func(error) {})
+
+	refilled := openTrimRig(t, g.fs.CrashStrict(), maps.Clone(g.znodes))
+	refilled.lead(2, box, 2, 3)
+	if refilled.sched.RunUntil(time.Minute, func() bool { _, ok := refilled.entry(); return ok }) {
+		t.Error("the complete replica is listed after a restart")
+	}
+
+	g = openTrimRig(t, older.CrashStrict(), g.znodes)
+	g.lead(2, box, 2, 3)
+	if got := g.told(); got != 0 || g.view().Start != start {
+		t.Fatalf("followers are told to start at %d, and the log starts at %d", got, g.view().Start)
+	}
+	g.sched.RunFor(time.Minute)
+	if entry, _ := g.entry(); entry.From != 0 || entry.To != start || g.deleted().Any() {
+		t.Errorf("listed as %+v with %+v", entry, g.deleted())
 	}
 }
 

@@ -19,7 +19,8 @@ const namesMax = 8
 func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 	o, stored := t.owner, t.stored()
 	now := o.now.Wall
-	next := &catalog.Trims{Replicas: maps.Clone(stored.Replicas), Deleted: stored.Deleted}
+	next := &catalog.Trims{Replicas: maps.Clone(stored.Replicas), Former: map[catalog.PartitionID]catalog.FormerTrim{}, Deleted: stored.Deleted}
+	maps.Copy(next.Former, stored.Former)
 	if next.Replicas == nil {
 		next.Replicas = map[catalog.PartitionID]catalog.Trimmed{}
 	}
@@ -28,6 +29,7 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 		return topic == nil || !topic.Partition(id.Index).Holds(o.cfg.BrokerID)
 	}
 	maps.DeleteFunc(next.Replicas, func(id catalog.PartitionID, _ catalog.Trimmed) bool { return gone(id) })
+	maps.DeleteFunc(next.Former, func(id catalog.PartitionID, _ catalog.FormerTrim) bool { return gone(id) })
 	maps.DeleteFunc(t.replicas, func(id catalog.PartitionID, _ *trimmedReplica) bool { return gone(id) })
 	added := catalog.EarlyDeletions{Kept: t.kept}
 	for _, id := range t.sorted() {
@@ -42,7 +44,7 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 			Topics: firstNames(was.Topics, added.Topics), Kept: firstNames(was.Kept, added.Kept),
 		}
 	}
-	if t.unsure || added.Any() || !maps.Equal(next.Replicas, stored.Replicas) {
+	if t.unsure || added.Any() || !maps.Equal(next.Replicas, stored.Replicas) || !maps.Equal(next.Former, stored.Former) {
 		t.write(stored, next, added)
 	}
 }
@@ -51,6 +53,15 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 func (t *trimming) reportReplica(p *part, usage seglog.Usage, next *catalog.Trims, added *catalog.EarlyDeletions) {
 	o, r, v := t.owner, t.replicas[p.id()], p.replica.View()
 	was, listed := next.Replicas[p.id()]
+	if r.suspect && !listed {
+		r.from, r.copiedTo = v.SharedStart(), v.Start // these deletions have been counted
+		if v.Start == v.SharedStart() && r.wantedAt == 0 {
+			remember(next, p.id(), v.Start, v.Start)
+			delete(t.replicas, p.id())
+			return
+		}
+	}
+	r.suspect = false
 	if !listed {
 		was = catalog.Trimmed{From: r.from, To: r.from}
 	} else if was.From > v.SharedStart() && v.Start > v.SharedStart() {
@@ -60,6 +71,7 @@ func (t *trimming) reportReplica(p *part, usage seglog.Usage, next *catalog.Trim
 		shared: v.SharedStart(), start: v.Start, copiedTo: r.copiedTo,
 		othersStart: othersStart(o.applied, p.topic.Partition(p.tp.Partition), o.cfg.BrokerID),
 	})
+	remember(next, p.id(), entry.From, entry.To)
 	if !listed || entry.To != was.To {
 		entry.Capacity = usage.Capacity
 	}
@@ -82,6 +94,18 @@ func (t *trimming) reportReplica(p *part, usage seglog.Usage, next *catalog.Trim
 		return
 	}
 	next.Replicas[p.id()] = entry
+}
+
+// remember updates a replica's catalog.FormerTrim. The replica lacks the offsets in [from, to) now,
+// and no replica needs those below.
+func remember(next *catalog.Trims, id catalog.PartitionID, from, to int64) {
+	former := next.Former[id]
+	former = catalog.FormerTrim{From: max(former.From, from), To: max(former.To, to)}
+	if former.From < former.To {
+		next.Former[id] = former
+	} else {
+		delete(next.Former, id)
+	}
 }
 
 // trimmedLog holds the offsets from which a listed replica's entry is computed.
@@ -202,7 +226,7 @@ func (t *Topics) AcknowledgeTrims(done func(error)) {
 	ops := []catalog.Op{{Kind: catalog.OpCheck, Path: catalog.Root, Version: catalog.AnyVersion}} // needs a quorum in any case
 	for stored := range t.catalog.Current().AllTrims() {
 		if stored.Deleted.Any() {
-			ops = append(ops, trimsOps(tree, stored.Broker, stored.Version, &catalog.Trims{Replicas: stored.Replicas})...)
+			ops = append(ops, trimsOps(tree, stored.Broker, stored.Version, &catalog.Trims{Replicas: stored.Replicas, Former: stored.Former})...)
 		}
 	}
 	tree.Multi(ops, func(_ []catalog.OpResult, err error) { done(err) })
