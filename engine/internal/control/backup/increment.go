@@ -112,7 +112,7 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 	if known {
 		n.miss(x, r.start-previous.Offset)
 	}
-	at, err := resumeAt(previous, r, x.Settings.Compact, leaderLog{ctx, f})
+	at, err := resumeAt(previous, r, x.Settings.Compact, x.trimmed[x.index], leaderLog{ctx, f})
 	c := &cursor{Position: at, epochMax: x.Partitions[x.index].LeaderEpoch}
 	if err == nil {
 		f.start = max(f.start, at.Start)

@@ -30,6 +30,8 @@ type point struct {
 type source struct {
 	*catalog.Topic
 	ranges []sourceRange
+	// trimmed has the partitions whose leader deletes records for local space.
+	trimmed map[int32]bool
 }
 
 // sourceRange holds a partition's log start offset, last stable offset and high watermark.
@@ -47,7 +49,7 @@ func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() 
 	p := &point{catalog: s}
 	var internal []*source
 	for t := range s.Topics() {
-		switch src := (&source{t, make([]sourceRange, len(t.Partitions))}); {
+		switch src := (&source{Topic: t, ranges: make([]sourceRange, len(t.Partitions))}); {
 		case t.Internal():
 			internal = append(internal, src)
 		case unfinished(t):
@@ -76,7 +78,19 @@ func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() 
 			return nil, err
 		}
 	}
+	for _, t := range p.topics {
+		t.findTrimmed(b.Catalog()) // a replica is listed before it trims, so this snapshot must be newer than the offsets
+	}
 	return p, nil
+}
+
+func (t *source) findTrimmed(s *catalog.Snapshot) {
+	t.trimmed = map[int32]bool{}
+	for _, p := range t.Partitions {
+		if _, ok := s.Trimmed(p, p.Leader); ok {
+			t.trimmed[p.Index] = true
+		}
+	}
 }
 
 func readOrder(s *source) int {

@@ -28,14 +28,15 @@ type partitionLog interface {
 //   - the log was truncated below the previous position;
 //   - compaction has removed a record beyond that position. The record may have been a tombstone,
 //     without which a restore would bring back its key;
-//   - the increments of a compacted partition have grown to twice its size.
+//   - the increments of a compacted partition have grown to twice its size;
+//   - the log begins earlier than that of a trimmed leader, at whose start the stored records begin.
 //
 // A retention hold would avoid the second case. But during an outage of the target it would fill the
 // disk, and so stop the producers of topics with cairn.full=refuse.
-func resumeAt(previous series.Position, r sourceRange, compacted bool, log partitionLog) (series.Position, error) {
+func resumeAt(previous series.Position, r sourceRange, compacted, trimmed bool, log partitionLog) (series.Position, error) {
 	start := min(r.start, r.end)
-	anew := series.Position{Start: start, Offset: start, Epoch: -1, Compacted: compacted}
-	if previous.Index == "" || previous.Offset <= max(start, previous.Start) {
+	anew := series.Position{Start: start, Offset: start, Epoch: -1, Compacted: compacted, Trimmed: trimmed}
+	if previous.Index == "" || previous.Offset <= max(start, previous.Start) || (previous.Trimmed && start < previous.Start) {
 		return anew, nil
 	}
 	if intact, err := log.reaches(previous.Epoch, previous.Offset); err != nil || !intact {
@@ -54,8 +55,11 @@ func resumeAt(previous series.Position, r sourceRange, compacted bool, log parti
 			return anew, err
 		}
 	}
-	// A new leader may have older records, whose packs may already be pruned.
-	previous.Start, previous.Compacted = max(start, previous.Start), compacted
+	// A new leader may have older records that have expired. Their packs may already be pruned.
+	if start > previous.Start {
+		previous.Start, previous.Trimmed = start, trimmed
+	}
+	previous.Compacted = compacted
 	return previous, nil
 }
 

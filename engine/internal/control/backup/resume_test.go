@@ -33,10 +33,26 @@ func TestResumeAt(t *testing.T) {
 		"outgrown":              {describedLog{bytes: size - 1}, true, true, 10, 10, 10},
 	} {
 		previous := series.Position{Start: 10, Offset: 50, Index: "x", Bytes: 2 * size, Compacted: c.was}
-		got, err := resumeAt(previous, sourceRange{c.start, 70, 80}, c.is, c.log)
+		got, err := resumeAt(previous, sourceRange{c.start, 70, 80}, c.is, false, c.log)
 		if err != nil || got.Start != c.wantStart || got.Offset != c.wantAt || (got.Index != "") != (c.wantAt == 50) {
 			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
+	}
+}
+
+func TestRecordsThatATrimmedLeaderLackedAreCopiedAgain(t *testing.T) {
+	at := series.Position{Start: 10, Offset: 50, Index: "x"}
+	for _, run := range []struct {
+		start     int64
+		trimmed   bool
+		continues bool
+	}{{30, true, true}, {30, true, true}, {30, false, true}, {10, false, false}, {20, false, true}, {15, false, true}} {
+		got, err := resumeAt(at, sourceRange{run.start, 50, 50}, false, run.trimmed, describedLog{})
+		if err != nil || (got.Offset == 50) != run.continues || (!run.continues && got.Start != run.start) {
+			t.Fatalf("%+v after %+v: got %+v, %v", run, at, got, err)
+		}
+		at = got
+		at.Offset, at.Index = 50, "x"
 	}
 }
 

@@ -43,6 +43,8 @@ type Position struct {
 	// Bytes is what has been stored since the partition was last copied from its start.
 	Bytes     int64 `json:"bytes,omitempty"`
 	Compacted bool  `json:"compacted,omitempty"`
+	// Trimmed means that Start is that of a leader which had deleted records for local space.
+	Trimmed bool `json:"trimmed,omitempty"`
 }
 
 // NewState begins a series.
