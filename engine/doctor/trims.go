@@ -90,15 +90,10 @@ func (d *diagnosis) earlyDeletions(node int32, deleted catalog.EarlyDeletions) {
 // retentionDefaults reports the nodes whose own retention settings are overruled by the others'.
 func (d *diagnosis) retentionDefaults(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
-		var others []catalog.Retention
-		for other := range s.Brokers() {
-			if other != b && other.Retention != nil {
-				others = append(others, *other.Retention)
-			}
-		}
-		if b.Retention != nil && b.Retention.Agreed(others) != *b.Retention {
+		if b.Retention != nil && b.Retention.Agreed(s.RetentionOfOthers(b.ID)) != *b.Retention {
 			d.addf(Note, codeRetentionDiffers, about(b.ID),
-				"node %d would delete records sooner than the other nodes, so it applies their defaults instead: give log.retention.* and log.cleanup.policy the same values on all nodes", b.ID)
+				"node %d would delete data sooner than the other nodes, so it applies their settings instead: give log.retention.*, log.cleanup.policy, "+
+					"offsets.retention.minutes and transactional.id.expiration.ms the same values on all nodes", b.ID)
 		}
 	}
 }

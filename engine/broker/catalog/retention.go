@@ -7,20 +7,25 @@ import (
 	"time"
 )
 
-// Retention holds a broker's defaults for the topic settings that delete records by age or size. They
-// come from the broker's own configuration, so brokers may disagree.
+// Retention holds a broker's defaults for the settings that delete data by age or size. They come
+// from the broker's own configuration, so brokers may disagree.
 type Retention struct {
 	// Ms and Bytes are retention.ms and retention.bytes. -1 means no limit.
 	Ms    int64 `json:"ms"`
 	Bytes int64 `json:"bytes"`
 	// Keep is true if cleanup.policy lacks delete.
 	Keep bool `json:"keep,omitempty"`
+	// Offsets and Transactions are how long unused group offsets and transactional ids are kept.
+	Offsets      time.Duration `json:"offsets_ns,omitempty"`
+	Transactions time.Duration `json:"transactions_ns,omitempty"`
 }
 
 // OwnRetention returns this broker's defaults.
 func (s *Snapshot) OwnRetention() Retention {
 	t := s.Settings.Topic(nil)
 	r := Retention{Ms: -1, Bytes: max(t.RetentionBytes, -1), Keep: !t.Delete}
+	r.Offsets = time.Duration(min(s.Settings.Int("offsets.retention.minutes"), math.MaxInt64/int64(time.Minute))) * time.Minute
+	r.Transactions = s.Settings.Milliseconds("transactional.id.expiration.ms")
 	if t.Retention >= 0 {
 		r.Ms = t.Retention.Milliseconds()
 	}
@@ -50,6 +55,18 @@ func (r Retention) Agreed(others []Retention) Retention {
 	}
 	return Retention{
 		Ms: agreed(func(one Retention) int64 { return one.Ms }), Bytes: agreed(func(one Retention) int64 { return one.Bytes }),
-		Keep: r.Keep || 2*keeping >= len(all),
+		Keep:         r.Keep || 2*keeping >= len(all),
+		Offsets:      time.Duration(agreed(func(one Retention) int64 { return int64(one.Offsets) })),
+		Transactions: time.Duration(agreed(func(one Retention) int64 { return int64(one.Transactions) })),
 	}
+}
+
+// RetentionOfOthers returns the defaults of the registered brokers other than the given one.
+func (s *Snapshot) RetentionOfOthers(broker int32) (others []Retention) {
+	for b := range s.Brokers() {
+		if b.ID != broker && b.Retention != nil {
+			others = append(others, *b.Retention)
+		}
+	}
+	return others
 }

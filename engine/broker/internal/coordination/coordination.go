@@ -6,6 +6,7 @@ package coordination
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"cairn/engine/broker/catalog"
@@ -65,8 +66,9 @@ type Coordinators struct {
 	// Budget limits the memory for client state: producers, transactional ids and groups.
 	Budget *budget.Budget
 
-	cfg  Config
-	deps Deps
+	cfg    Config
+	deps   Deps
+	agreed atomic.Pointer[agreedRetention]
 }
 
 // Open starts the coordinators. They serve no partition before Led is called.

@@ -3,7 +3,6 @@ package coordination
 import (
 	"crypto/rand"
 	"fmt"
-	"time"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/coordinator"
@@ -63,7 +62,7 @@ func (c *Coordinators) GroupSettings() group.Settings {
 		Topics:       groupTopics{snapshot},
 		Consumers:    func(id string) group.ConsumerSettings { return consumerSettings(snapshot, id) },
 		MetadataMax:  int(s.Int("offset.metadata.max.bytes")),
-		Retention:    time.Duration(s.Int("offsets.retention.minutes")) * time.Minute,
+		Retention:    c.retention(snapshot).Offsets,
 	}
 }
 

@@ -35,7 +35,7 @@ func (c *Coordinators) TransactionSettings() txn.Settings {
 	s := c.deps.Catalog.Current()
 	return txn.Settings{
 		TimeoutMax:    s.Settings.Milliseconds("transaction.max.timeout.ms"),
-		Expiration:    s.Settings.Milliseconds("transactional.id.expiration.ms"),
+		Expiration:    c.retention(s).Transactions,
 		Version:       txn.Version(s.Level(catalog.Transactions)),
 		IDsMax:        math.MaxInt, // the memory budget for client state limits transactional ids instead
 		PartitionsMax: transactionPartitionsMax,
