@@ -13,7 +13,8 @@ type Command http.HandlerFunc
 
 // commandElsewhere is the error for a client on another machine that calls a Command route while
 // the cluster has no users.
-const commandElsewhere = "the cluster has no users yet, so it accepts this command only from the node itself: run the command there"
+const commandElsewhere = "the cluster has no users yet, so it accepts this command only from the node itself: " +
+	"run the command there without --http, and with CAIRN_DATA set to the node's data directory"
 
 // ServeHTTP implements http.Handler.
 func (f Command) ServeHTTP(w http.ResponseWriter, r *http.Request) {

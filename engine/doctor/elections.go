@@ -62,7 +62,7 @@ func (d *diagnosis) rollback(node int32, r damage.Report) bool {
 		d.addf(Bad, codeDiskLostWrites, about(node, "directory", r.Path), "node %d: %s. Replace that disk", node, DescribeDamage(r))
 	case damage.Behind:
 		d.addf(Note, codeReplicasReturnedBehind, about(node, "directory", r.Path),
-			"node %d: %s. That is normal for the last writes before a power cut; if it is always this node, replace its disk", node, DescribeDamage(r))
+			"node %d: %s. A slow node can lack the last writes before a power cut. If it lacked more than a second of writes, or it is always this node, replace its disk", node, DescribeDamage(r))
 	case damage.Truncated:
 		if !slices.ContainsFunc(d.found, func(f Finding) bool { return f.Code == codeRecordsSetAside && f.Subject == about(node) }) {
 			d.addf(Note, codeRecordsSetAside, about(node),

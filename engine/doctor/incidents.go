@@ -32,8 +32,8 @@ func (d *diagnosis) incidents(all quorum.Incidents) {
 		switch i.Kind {
 		case quorum.IncidentRolledBack:
 			d.addf(Bad, codeRaftLogRolledBack, subject,
-				"node %d has returned without at least %s that it had acknowledged: its disk has lost flushed writes, or was restored "+
-					"from an older copy. Unless that was intended, replace the disk. %s", i.Server, entries, acceptIncidents)
+				"node %d has returned without at least %s that it had acknowledged, from index %d: its disk has lost flushed writes, or was restored "+
+					"from an older copy. Unless that was intended, replace the disk. %s", i.Server, entries, i.First, acceptIncidents)
 		case quorum.IncidentDiverged:
 			d.addf(Bad, codeZnodeWritesLost, subject,
 				"znode writes are lost, which may include changes to topics, users and ACLs: node %d had committed at least %s that the "+

@@ -48,7 +48,7 @@ func (a Access) section() *console.Section {
 	switch a {
 	case Admins:
 		return &console.Section{For: console.Admins, Here: "the cluster has no users yet, so it accepts this request only from the node's own machine, " +
-			"at localhost and without a proxy"}
+			"at localhost and without a proxy; or run the command there without --http, and with CAIRN_DATA set to the node's data directory"}
 	case Viewers:
 		return &console.Section{For: console.Viewers}
 	case Public:
