@@ -42,6 +42,7 @@
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          the replica planner, and the search for hanging transactions
 //	api/quantity            parses durations, sizes and times in flags, settings and requests; pure
+//	api/kafkaread           reads ranges of partitions, and their offsets, from the leaders
 //	api/recordfmt           the lossless JSON format of exported records; pure
 //	api/retry               which requests are repeated during an election, and for how long
 //	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure
@@ -57,6 +58,7 @@
 //	control/security        stores and changes the security policy; checks joining nodes
 //	control/backup          full backup and restore of a running cluster
 //	  backup/ownstate       the part for cairn's own znodes: users, ACLs, the CA, services' state
+//	control/brokerconn      requests to this cluster's brokers, with a reused response buffer
 //	control/health          /healthz, /readyz, /doctor, /metrics and the summary of each node
 //	control/hostmon         samples the machine; reduces the load, and paces commits to spare flash
 //	control/diskguard       detects a stalled disk, and moves the node's roles to other nodes

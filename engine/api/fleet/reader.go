@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaread"
 )
 
 const (
@@ -35,6 +38,10 @@ type topic struct {
 	History
 	id  [16]byte
 	end int64
+}
+
+func (t *topic) partition() kafkaread.Partition {
+	return kafkaread.Partition{Topic: TopicPrefix + t.Site, TopicID: t.id, LeaderEpoch: -1}
 }
 
 // Read returns the histories of those of the named sites that exist, or of all if none is named, in
@@ -123,73 +130,41 @@ func catchUp(ctx context.Context, leader kmsg.Requestor, topics []*topic) error 
 func listEnds(ctx context.Context, leader kmsg.Requestor, topics []*topic) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, latest := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-	request.ReplicaID, latest.Timestamp = -1, -1
-	for _, t := range topics {
-		request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: TopicPrefix + t.Site, Partitions: []kmsg.ListOffsetsRequestTopicPartition{latest}})
+	partitions := make([]kafkaread.Partition, len(topics))
+	for i, t := range topics {
+		partitions[i] = t.partition()
 	}
-	response, err := request.RequestWith(ctx, leader)
-	if err != nil {
-		return err
-	}
-	fail(topics, errOmitted)
-	for _, listed := range response.Topics {
-		t := find(topics, listed.Topic, [16]byte{})
-		if t == nil || len(listed.Partitions) != 1 {
+	ends, err := kafkaread.ListOffsets(ctx, leader, partitions, kafkaread.Query{Timestamp: kafkaread.Latest})
+	for i, t := range topics {
+		if t.Err = ends[i].Err; t.Err != nil {
 			continue
 		}
-		if t.Err = kerr.ErrorForCode(listed.Partitions[0].ErrorCode); t.Err != nil {
-			continue
-		}
-		if t.end = max(listed.Partitions[0].Offset, 0); t.end < t.Next { // the log was truncated
+		if t.end = ends[i].Offset; t.end < t.Next { // the log was truncated
 			t.History = History{Site: t.Site}
 		}
 		t.Next = max(t.Next, t.end-entriesMax)
 	}
-	return nil
+	return err
 }
 
 // fetch sends one request, and reports whether any topic has advanced or failed.
 func fetch(ctx context.Context, leader kmsg.Requestor, topics []*topic) (advanced bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request := kmsg.NewPtrFetchRequest()
-	request.ReplicaID, request.SessionEpoch, request.MaxBytes = -1, -1, fetchBytesMax
-	for _, t := range topics {
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.FetchOffset, p.PartitionMaxBytes = t.Next, entriesMax*batchBytesMax
-		request.Topics = append(request.Topics, kmsg.FetchRequestTopic{Topic: TopicPrefix + t.Site, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}})
+	reads := make([]kafkaread.Read, len(topics))
+	for i, t := range topics {
+		reads[i] = kafkaread.Read{Partition: t.partition(), From: t.Next, End: t.end, BytesMax: entriesMax * batchBytesMax}
 	}
-	response, err := request.RequestWith(ctx, leader)
-	if err != nil {
-		return false, err
-	}
-	for _, fetched := range response.Topics {
-		t := find(topics, fetched.Topic, fetched.TopicID)
-		if t == nil || len(fetched.Partitions) != 1 {
-			continue
+	chunks, err := kafkaread.Fetch(ctx, leader, reads, fetchBytesMax, false)
+	for i, c := range chunks {
+		if errors.Is(c.Err, kafkaread.ErrNoRecords) {
+			continue // other topics may have filled the response
 		}
-		before := t.Next
-		switch p := &fetched.Partitions[0]; p.ErrorCode {
-		case 0:
-			t.Err = t.addBatches(p.RecordBatches)
-		case kerr.OffsetOutOfRange.Code: // deleted; Kafka does not say where the log starts
-			t.Next++
-		default:
-			t.Err = kerr.ErrorForCode(p.ErrorCode)
-		}
-		advanced = advanced || t.Next > before || t.Err != nil
-	}
-	return advanced, kerr.ErrorForCode(response.ErrorCode)
-}
-
-// find returns the topic that a response identifies by its name, or else by its ID.
-func find(topics []*topic, name string, id [16]byte) *topic {
-	site, named := SiteOf(name)
-	for _, t := range topics {
-		if named && t.Site == site || name == "" && t.id == id {
-			return t
+		t := topics[i]
+		t.Err, advanced = cmp.Or(c.Err, t.addBatches(c.RecordBatches)), true
+		if t.Err == nil {
+			t.Next = max(t.Next, c.Next)
 		}
 	}
-	return nil
+	return advanced, err
 }

@@ -54,6 +54,48 @@ func TestDo(t *testing.T) {
 	}
 }
 
+func TestFor(t *testing.T) {
+	const window, never = 10 * time.Second, time.Hour
+	for name, c := range map[string]struct {
+		err          error
+		lasts, waits time.Duration // the failure, and the retries
+	}{
+		"a new leader lacks the topic": {kerr.UnknownTopicOrPartition, time.Second, time.Second},
+		"a partition is offline":       {kerr.LeaderNotAvailable, never, window},
+		"a broker is down":             {errRefused, time.Second, time.Second},
+		"a request times out":          {fmt.Errorf("dial: %w", context.DeadlineExceeded), time.Second, time.Second},
+		"the caller marks it":          {fmt.Errorf("export: %w", Mark(errors.New("unavailable"))), time.Second, time.Second},
+		"access is denied":             {kerr.TopicAuthorizationFailed, never, 0},
+		"the log is truncated":         {kerr.OffsetOutOfRange, never, 0},
+		"the caller has given up":      {errors.Join(context.Canceled, kerr.BrokerNotAvailable), never, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := For(window)(t.Context(), func() error {
+				if time.Since(began) >= c.lasts {
+					return nil
+				}
+				return c.err
+			})
+			took := time.Since(began)
+			if (err != nil) != (c.lasts == never) || took < c.waits || took > c.waits+min(c.waits, backoffMax) {
+				t.Errorf("%s: %v after %v, want %v", name, err, took, c.waits)
+			}
+		})
+	}
+}
+
+func TestUntilEndsWithItsContextAndKeepsTheLastError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := For(time.Hour)(ctx, func() error { return io.EOF })
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, io.EOF) {
+			t.Errorf("the error is %v", err)
+		}
+	})
+}
+
 // fakeCluster has at most one topic. Its metadata shows a change only after some more requests.
 type fakeCluster struct {
 	now, shown topicState

@@ -2,23 +2,21 @@ package auditcheck
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaread"
+	"cairn/engine/api/retry"
 )
 
 const (
 	fetchBytes = 4 << 20
 	// retryTime is how long a partition may be unavailable. It covers an election.
-	retryTime  = 30 * time.Second
-	retryPause = 200 * time.Millisecond
-	// readCommitted is an isolation level. The others are the special timestamps of ListOffsets.
-	readCommitted    = 1
-	latest, earliest = -1, -2
+	retryTime = 30 * time.Second
 )
 
 // Partition is a Log in any Kafka cluster. It fetches stored batches, because a leaf can depend on them.
@@ -29,93 +27,37 @@ type Partition struct {
 	// Copied means that an uplink has written the partition.
 	Copied bool
 
-	id     [16]byte
-	leader *kgo.Broker // nil if it must be looked up
-}
-
-func describe(ctx context.Context, client *kgo.Client, topic string) (*kmsg.MetadataResponseTopic, error) {
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, false
-	response, err := request.RequestWith(ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	if len(response.Topics) != 1 {
-		return nil, kerr.UnknownTopicOrPartition
-	}
-	return &response.Topics[0], kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	log *kafkaread.Reader // nil until the first request
 }
 
 // Partitions returns the number of a topic's partitions.
 func Partitions(ctx context.Context, client *kgo.Client, topic string) (int32, error) {
-	t, err := describe(ctx, client, topic)
-	if err != nil {
+	log := (&Partition{Client: client, Topic: topic}).reader()
+	if err := log.Refresh(ctx); err != nil {
 		return 0, fmt.Errorf("topic %s: %w", topic, err)
 	}
-	return int32(len(t.Partitions)), nil
+	return int32(len(log.Leaders)), nil
 }
 
-func (p *Partition) findLeader(ctx context.Context) error {
-	t, err := describe(ctx, p.Client, p.Topic)
-	if err != nil {
-		return err
+func (p *Partition) reader() *kafkaread.Reader {
+	if p.log == nil {
+		broker := func(id int32) kmsg.Requestor { return p.Client.Broker(int(id)) }
+		p.log = &kafkaread.Reader{Topic: p.Topic, Metadata: p.Client, Broker: broker, Retry: retry.For(retryTime), EmptyIsGap: true}
 	}
-	for _, found := range t.Partitions {
-		if found.Partition == p.Index && found.Leader >= 0 {
-			p.id, p.leader = t.TopicID, p.Client.Broker(int(found.Leader))
-			return nil
-		}
-	}
-	return kerr.LeaderNotAvailable
-}
-
-// retry calls attempt, which sends a request to the leader, until it succeeds or fails for good.
-func (p *Partition) retry(ctx context.Context, attempt func() error) (err error) {
-	for deadline := time.Now().Add(retryTime); ; p.leader = nil {
-		if err = nil; p.leader == nil {
-			err = p.findLeader(ctx)
-		}
-		if err == nil {
-			err = attempt()
-		}
-		if code, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !code.Retriable || time.Now().After(deadline) {
-			return err
-		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return p.log
 }
 
 // Bounds implements Log.
-func (p *Partition) Bounds(ctx context.Context) (start, end int64, err error) {
-	if start, err = p.listOffset(ctx, earliest); err == nil {
-		end, err = p.listOffset(ctx, latest)
+func (p *Partition) Bounds(ctx context.Context) (start, end int64, _ error) {
+	var ends map[int32]int64
+	starts, err := p.reader().Offsets(ctx, []int32{p.Index}, kafkaread.Earliest, true)
+	if err == nil {
+		ends, err = p.reader().Offsets(ctx, []int32{p.Index}, kafkaread.Latest, true)
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("list the offsets of %s-%d: %w", p.Topic, p.Index, err)
 	}
-	return start, end, nil
-}
-
-func (p *Partition) listOffset(ctx context.Context, timestamp int64) (offset int64, err error) {
-	request := kmsg.NewPtrListOffsetsRequest()
-	wanted := kmsg.ListOffsetsRequestTopicPartition{Partition: p.Index, CurrentLeaderEpoch: -1, Timestamp: timestamp}
-	request.IsolationLevel, request.Topics = readCommitted, []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{wanted}}}
-	err = p.retry(ctx, func() error {
-		response, err := request.RequestWith(ctx, p.leader)
-		if err != nil {
-			return err
-		}
-		if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-			return errors.New("the response omits the partition")
-		}
-		offset = response.Topics[0].Partitions[0].Offset
-		return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
-	})
-	return offset, err
+	return starts[p.Index], ends[p.Index], nil
 }
 
 // Read implements Log.
@@ -125,47 +67,21 @@ func (p *Partition) Read(ctx context.Context, from, to int64, visit func(*Record
 		w.recordBytesMax = copiedRecordBytesMax
 	}
 	for w.next < w.end {
-		before := w.next
-		var fetched *kmsg.FetchResponseTopicPartition
-		err := p.retry(ctx, func() (err error) {
-			fetched, err = p.fetch(ctx, before)
-			return err
-		})
+		chunk, err := p.reader().Fetch(ctx, p.Index, w.next, w.end, fetchBytes, true)
+		if chunk.Deleted { // a gap would look like tampering
+			err = kerr.OffsetOutOfRange
+		}
 		if err == nil {
-			err = w.walk(fetched)
+			err = w.walk(&chunk.FetchResponseTopicPartition)
 		}
-		switch {
-		case IsFailure(err):
+		if IsFailure(err) {
 			return err
-		case err != nil:
+		} else if err != nil {
 			return fmt.Errorf("read %s-%d at offset %d: %w", p.Topic, p.Index, w.next, err)
-		case w.next == before:
-			return nil // the log has no further record in the range
 		}
+		w.next = max(w.next, chunk.Next)
 	}
 	return nil
-}
-
-func (p *Partition) fetch(ctx context.Context, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
-	request, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.Index, offset, fetchBytes
-	request.MaxBytes, request.IsolationLevel = fetchBytes, readCommitted
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-	response, err := request.RequestWith(ctx, p.leader)
-	if err != nil {
-		return nil, err
-	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
-			return nil, err
-		}
-		return nil, kerr.ThrottlingQuotaExceeded // Kafka's throttled response is empty
-	}
-	fetched := &response.Topics[0].Partitions[0]
-	if fetched.ErrorCode == 0 && offset >= fetched.LastStableOffset {
-		return nil, kerr.OffsetNotAvailable // a new leader's high watermark has not caught up yet
-	}
-	return fetched, kerr.ErrorForCode(fetched.ErrorCode)
 }
 
 // ReadTopic returns the checkpoints in a topic that are signed with the key, and for which keep returns

@@ -1,12 +1,11 @@
 package auditcheck
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 )
 
@@ -30,26 +29,14 @@ type walker struct {
 
 // walk visits the records of one response, and advances next.
 func (w *walker) walk(p *kmsg.FetchResponseTopicPartition) error {
-	upcoming := slices.SortedFunc(slices.Values(p.AbortedTransactions), func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	aborted := map[int64]bool{}
+	hidden := kafkaread.NewFilter(p.AbortedTransactions)
 	scan := batch.Scan(p.RecordBatches)
 	for w.next < w.end && scan.Next() {
 		h, stored := scan.Header(), scan.Bytes()
 		if err := batch.VerifyCRC(stored); err != nil {
 			return fmt.Errorf("the batch at offset %d: %w", h.BaseOffset, err)
 		}
-		for ; len(upcoming) > 0 && upcoming[0].FirstOffset <= h.LastOffset(); upcoming = upcoming[1:] {
-			aborted[upcoming[0].ProducerID] = true
-		}
-		switch {
-		case h.Attributes.Control():
-			if marker, err := batch.ReadMarker(h, stored); err == nil && marker.Type == batch.Abort {
-				delete(aborted, h.ProducerID)
-			}
-		case h.Count == 0, h.NextOffset() <= w.next, h.Attributes.Transactional() && aborted[h.ProducerID]:
-		default:
+		if !hidden.Skips(stored) && h.NextOffset() > w.next {
 			if err := w.walkBatch(h, stored); err != nil {
 				return err
 			}

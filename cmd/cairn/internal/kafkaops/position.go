@@ -82,6 +82,7 @@ func (p TopicPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p
 // Span is the offsets of a partition from one offset up to, but not including, another.
 type Span struct {
 	TopicPartition
+	TopicID  [16]byte
 	From, To int64
 }
 
@@ -115,7 +116,7 @@ func ListSpans(ctx context.Context, client *kgo.Client, topics []string, partiti
 			return nil, fmt.Errorf("read the offsets of %s: %w", topic, err)
 		}
 		for _, number := range numbers {
-			s := Span{TopicPartition: TopicPartition{topic, number}}
+			s := Span{TopicPartition: TopicPartition{topic, number}, TopicID: details[topic].ID}
 			start, errAtStart := listedOffset(starts, startErr, s.TopicPartition)
 			if s.To, err = listedOffset(ends, endErr, s.TopicPartition); errAtStart != nil || err != nil {
 				return nil, fmt.Errorf("read the offsets of %s: %w", s.TopicPartition, cmp.Or(errAtStart, err))

@@ -1,16 +1,18 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 )
 
 // transaction identifies a transaction in one partition.
-type transaction struct{ producer, firstOffset int64 }
+type transaction = kafkaread.Transaction
 
 // rangeReader fetches a partition's batches from one offset up to another, and calls use for each
 // response. If committed is true, it fetches with read_committed, and use also gets the aborted
@@ -27,7 +29,7 @@ func copyCommitted(r sourceRange, read rangeReader, write func(batches []byte) e
 		return write(batches)
 	}
 	err := read(r.start, r.stable, true, func(batches []byte, aborted []transaction) error {
-		return writeAny(newCommittedFilter(aborted).apply(batches))
+		return writeAny(keepCommitted(kafkaread.NewFilter(aborted), batches))
 	})
 	if err != nil {
 		return err
@@ -42,48 +44,27 @@ func copyCommitted(r sourceRange, read rangeReader, write func(batches []byte) e
 	if err != nil {
 		return err
 	}
-	filter := newCommittedFilter(found.excluded())
-	return read(r.stable, r.end, false, func(batches []byte, _ []transaction) error { return writeAny(filter.apply(batches)) })
+	filter := kafkaread.NewFilter(found.excluded())
+	return read(r.stable, r.end, false, func(batches []byte, _ []transaction) error { return writeAny(keepCommitted(filter, batches)) })
 }
 
-// committedFilter selects the committed records of a partition, as a read_committed consumer does.
-// It must see the partition's batches in order.
-type committedFilter struct {
-	upcoming []transaction  // excluded transactions that have not started yet, by first offset
-	active   map[int64]bool // the producers whose current transaction is excluded
-}
-
-// newCommittedFilter returns a filter that drops the given transactions. It takes over the slice.
-func newCommittedFilter(excluded []transaction) *committedFilter {
-	slices.SortFunc(excluded, func(a, b transaction) int { return cmp.Compare(a.firstOffset, b.firstOffset) })
-	return &committedFilter{upcoming: excluded, active: map[int64]bool{}}
-}
-
-// apply removes from b the markers, the empty batches and the batches of excluded transactions, and
-// clears the producer of all others. It works in place, and returns the remaining batches. b must
-// hold complete batches whose CRCs were verified.
-func (f *committedFilter) apply(b []byte) []byte {
+// keepCommitted removes from b the batches that the filter skips, and clears the producer of all
+// others. It works in place, and returns the remaining batches. b must hold complete batches whose
+// CRCs were verified.
+func keepCommitted(f *kafkaread.Filter, b []byte) []byte {
 	kept := b[:0]
 	for scan := batch.Scan(b); scan.Next(); {
 		h, whole := scan.Header(), scan.Bytes()
-		for len(f.upcoming) > 0 && f.upcoming[0].firstOffset <= h.LastOffset() {
-			f.active[f.upcoming[0].producer], f.upcoming = true, f.upcoming[1:]
+		if f.Skips(whole) {
+			continue
 		}
-		switch {
-		case h.Attributes.Control():
-			if endsWith(h, whole, batch.Abort) {
-				delete(f.active, h.ProducerID)
-			}
-		case h.Count == 0, h.Attributes.Transactional() && f.active[h.ProducerID]:
-		default:
-			if h.HasProducerID() {
-				batch.ClearProducer(whole, h)
-			}
-			if len(kept) == scan.Position() {
-				kept = b[:len(kept)+len(whole)] // nothing was removed yet, so the batch is in place
-			} else {
-				kept = append(kept, whole...)
-			}
+		if h.HasProducerID() {
+			batch.ClearProducer(whole, h)
+		}
+		if len(kept) == scan.Position() {
+			kept = b[:len(kept)+len(whole)] // nothing was removed yet, so the batch is in place
+		} else {
+			kept = append(kept, whole...)
 		}
 	}
 	return kept
@@ -116,7 +97,7 @@ func (o *outcomes) observe(b []byte) {
 				o.open[h.ProducerID] = h.BaseOffset
 			}
 		case open && endsWith(h, scan.Bytes(), batch.Abort):
-			o.aborted = append(o.aborted, transaction{h.ProducerID, first})
+			o.aborted = append(o.aborted, transaction{ProducerID: h.ProducerID, FirstOffset: first})
 			delete(o.open, h.ProducerID)
 		case endsWith(h, scan.Bytes(), batch.Commit):
 			delete(o.open, h.ProducerID)
@@ -128,23 +109,22 @@ func (o *outcomes) observe(b []byte) {
 func (o *outcomes) excluded() []transaction {
 	all := o.aborted
 	for _, producer := range slices.Sorted(maps.Keys(o.open)) {
-		all = append(all, transaction{producer, o.open[producer]})
+		all = append(all, transaction{ProducerID: producer, FirstOffset: o.open[producer]})
 	}
 	return all
 }
 
-// batchesBelow returns the leading complete batches of fetched data that end at or below the end
-// offset, and verifies their CRCs. It also returns the offset from which to fetch next, which is the
-// end offset if no further batch is below it.
-func batchesBelow(b []byte, from, end int64) (batches []byte, next int64, err error) {
+// batchesBelow returns the leading batches that end at or below the end offset, and verifies their
+// CRCs. b must hold complete batches.
+func batchesBelow(b []byte, end int64) ([]byte, error) {
 	scan := batch.Scan(b)
-	for next = from; scan.Next(); next = scan.Header().NextOffset() {
-		if scan.Header().NextOffset() > end {
-			return b[:scan.Position()], end, nil
-		}
+	for scan.Next() && scan.Header().NextOffset() <= end {
 		if err := batch.VerifyCRC(scan.Bytes()); err != nil {
-			return nil, from, fmt.Errorf("batch at offset %d: %w", scan.Header().BaseOffset, err)
+			return nil, fmt.Errorf("batch at offset %d: %w (%w)", scan.Header().BaseOffset, err, kerr.CorruptMessage)
 		}
 	}
-	return b[:len(b)-scan.Tail()], next, scan.Err()
+	if err := scan.Err(); err != nil {
+		return nil, fmt.Errorf("%w (%w)", err, kerr.CorruptMessage)
+	}
+	return b[:scan.Position()], nil
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/storage/archive"
@@ -145,9 +145,9 @@ func (e *export) writeTopic(ctx context.Context, out *output, topic int32) error
 	trimmed, deleted := false, false
 	for i, r := range t.ranges {
 		id := archive.Partition{Topic: topic, Index: int32(i)}
-		f := &fetcher{brokers: e.brokers, partitionOf: partitionOf{t, id.Index}, start: r.start, bytesMax: e.fetchBytes}
+		f := newFetcher(e.brokers, partitionOf{t, id.Index}, r.start, e.fetchBytes)
 		err := copyCommitted(r, f.reader(ctx), func(batches []byte) error { return out.send(id, batches) })
-		if errors.Is(err, errTopicDeleted) {
+		if errors.Is(err, kafkaread.ErrTopicDeleted) {
 			f.start, deleted, err = r.end, true, nil
 		}
 		if start := min(f.start, r.end); err == nil && start > r.start {
@@ -172,90 +172,50 @@ func (e *export) writeTopic(ctx context.Context, out *output, topic int32) error
 type fetcher struct {
 	brokers *brokers
 	partitionOf
+	log      kafkaread.Reader
 	bytesMax int32 // for one fetch
 	// start is the log start offset. It is raised only if records that were still to be read have
 	// been deleted.
 	start int64
 }
 
+func newFetcher(b *brokers, x partitionOf, start int64, bytesMax int32) *fetcher {
+	locate := func(index int32) (broker, epoch int32, err error) {
+		s := b.Catalog()
+		t := s.TopicByID(x.ID)
+		if broker, err = leader(s, t, index); err == nil {
+			epoch = t.Partitions[index].LeaderEpoch
+		}
+		return broker, epoch, err
+	}
+	log := kafkaread.Reader{Topic: x.Name, TopicID: x.ID, Locate: locate, Broker: b.requestor, EmptyIsGap: true}
+	return &fetcher{brokers: b, partitionOf: x, log: log, start: start, bytesMax: bytesMax}
+}
+
 // reader returns a rangeReader for the partition.
 func (f *fetcher) reader(ctx context.Context) rangeReader {
 	return func(from, end int64, committed bool, use func([]byte, []transaction) error) error {
-		for from = max(from, f.start); from < end; {
-			var batches []byte
-			var aborted []transaction
-			err := retry(ctx, func() (err error) {
-				batches, aborted, from, err = f.fetch(ctx, from, end, committed)
+		var c kafkaread.Chunk
+		for from = max(from, f.start); from < end; from = c.Next {
+			err := retry(ctx, func() (err error) { // covers the checksums too: a repair can replace the batch
+				if c, err = f.log.Fetch(ctx, f.index, from, end, f.bytesMax, committed); err == nil {
+					c.RecordBatches, err = batchesBelow(c.RecordBatches, end)
+				}
 				return err
 			})
-			if err == nil {
-				err = use(batches, aborted)
+			if errors.Is(err, kerr.CorruptMessage) {
+				err = fmt.Errorf("%w; run `cairn scrub` to repair the partition", err)
 			}
 			if err != nil {
+				return fmt.Errorf("fetch offset %d: %w", from, err)
+			}
+			if c.Deleted {
+				f.start = c.LogStartOffset
+			}
+			if err := use(c.RecordBatches, c.AbortedTransactions); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-}
-
-// fetch sends one Fetch request. It returns the complete batches below the end offset, the aborted
-// transactions among them, and the offset to fetch next.
-func (f *fetcher) fetch(ctx context.Context, from, end int64, committed bool) (batches []byte, aborted []transaction, next int64, err error) {
-	p, err := f.request(ctx, from, committed)
-	if err != nil {
-		return nil, nil, from, err
-	}
-	if p.ErrorCode == kerr.OffsetOutOfRange.Code && p.LogStartOffset > from {
-		f.start = p.LogStartOffset
-		return nil, nil, f.start, nil
-	}
-	if err := codeError(p.ErrorCode, nil); err != nil {
-		return nil, nil, from, fmt.Errorf("fetch offset %d: %w", from, err)
-	}
-	if batches, next, err = batchesBelow(p.RecordBatches, from, end); err != nil {
-		return nil, nil, from, temporary("%w; run `cairn scrub` to repair the partition", err)
-	}
-	if next == from {
-		limit := p.HighWatermark
-		if committed {
-			limit = p.LastStableOffset
-		}
-		if limit < end || len(p.RecordBatches) > 0 { // a new leader may not know the high watermark yet
-			return nil, nil, from, temporary("the leader serves no records at offset %d, although the partition had reached offset %d", from, end)
-		}
-		next = end // the remaining offsets have no records
-	}
-	for _, a := range p.AbortedTransactions {
-		aborted = append(aborted, transaction{a.ProducerID, a.FirstOffset})
-	}
-	return batches, aborted, next, nil
-}
-
-func (f *fetcher) request(ctx context.Context, from int64, committed bool) (*kmsg.FetchResponseTopicPartition, error) {
-	s := f.brokers.Catalog()
-	t := s.TopicByID(f.ID)
-	broker, err := leader(s, t, f.index)
-	if err != nil {
-		return nil, err
-	}
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = f.index, t.Partitions[f.index].LeaderEpoch, from, f.bytesMax
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxBytes, req.SessionEpoch = 13, -1, f.bytesMax, -1
-	req.Topics = []kmsg.FetchRequestTopic{{TopicID: f.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	if committed {
-		req.IsolationLevel = 1
-	}
-	var resp kmsg.FetchResponse
-	if err := f.brokers.call(ctx, broker, req, &resp); err != nil {
-		return nil, err
-	}
-	if err := codeError(resp.ErrorCode, nil); err != nil {
-		return nil, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, errIncomplete(broker)
-	}
-	return &resp.Topics[0].Partitions[0], nil
 }

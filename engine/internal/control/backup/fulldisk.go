@@ -26,7 +26,7 @@ func (d *fullDisk) appendError(code int16, message *string, now time.Time) error
 		d.since = now
 	}
 	if now.Sub(d.since) < fullDiskRetryTime {
-		return temporaryError{errDiskFull}
+		return temporary("%w", errDiskFull)
 	}
 	return errDiskFull
 }

@@ -16,7 +16,7 @@ func TestFullDiskEndsTheRetriesEarly(t *testing.T) {
 		want    error
 		within  time.Duration
 	}{
-		"the disk stays full":        {new("full"), time.Hour, errDiskFull, fullDiskRetryTime + backoffMax},
+		"the disk stays full":        {new("full"), time.Hour, errDiskFull, fullDiskRetryTime + 500*time.Millisecond},
 		"deleted files are removed":  {new("full"), time.Second, nil, 2 * time.Second},
 		"a replica is being rebuilt": {nil, 30 * time.Second, nil, 31 * time.Second},
 	} {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/storage/series"
 	"cairn/platform/heap"
@@ -107,7 +108,7 @@ func compareLifetimes(a, b *source) int {
 
 func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 	r, key := x.ranges[x.index], series.KeyOf(x.ID[:], int(x.index))
-	f := &fetcher{brokers: n.brokers, partitionOf: x, start: r.start, bytesMax: incrementFetchBytes}
+	f := newFetcher(n.brokers, x, r.start, incrementFetchBytes)
 	previous, known := n.out.Position(key)
 	if known {
 		n.miss(x, r.start-previous.Offset)
@@ -123,7 +124,7 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 			err = c.skipTo(r.stable)
 		}
 	}
-	if errors.Is(err, errTopicDeleted) {
+	if errors.Is(err, kafkaread.ErrTopicDeleted) {
 		n.miss(x, r.end-max(c.Offset, previous.Offset, r.start))
 		n.out.Open(key, series.Position{Start: r.end, Offset: r.end})
 		return nil

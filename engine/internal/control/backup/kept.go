@@ -105,7 +105,7 @@ func (r *restore) copyRecords(ctx context.Context, t *source, l *loader) error {
 	k := l.newPacker(ctx)
 	for i, offsets := range t.ranges {
 		p := archive.Partition{Index: int32(i)}
-		f := &fetcher{brokers: reading, partitionOf: partitionOf{t, p.Index}, start: offsets.start, bytesMax: r.cfg.Limits.BackupFetchBytes()}
+		f := newFetcher(reading, partitionOf{t, p.Index}, offsets.start, r.cfg.Limits.BackupFetchBytes())
 		offsets.stable = min(offsets.stable, offsets.end)
 		if err := copyCommitted(offsets, f.reader(ctx), func(batches []byte) error { return k.add(p, batches) }); err != nil {
 			return err

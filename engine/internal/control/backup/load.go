@@ -141,7 +141,7 @@ func (l *loader) moveStarts(ctx context.Context) error {
 			for _, p := range t.Partitions {
 				err := codeError(p.ErrorCode, nil)
 				if errors.Is(err, kerr.OffsetOutOfRange) { // a new leader may not know the high watermark yet
-					err = temporaryError{err}
+					err = temporary("%w", err)
 				}
 				if err != nil {
 					return fmt.Errorf("set the log start offset of partition %s-%d: %w", t.Topic, p.Partition, err)

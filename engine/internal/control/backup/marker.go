@@ -73,7 +73,7 @@ func (m *marker) check() error {
 	data, _, _, err := m.read()
 	switch {
 	case err != nil:
-		return temporaryError{err}
+		return temporary("%w", err)
 	case !bytes.Equal(data, m.token):
 		return errSuperseded
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/internal/storage/archive"
@@ -152,15 +153,14 @@ func (p *point) checkRestores(now *catalog.Snapshot) error {
 
 // offsetQuery selects one of a partition's offsets in a ListOffsets request.
 type offsetQuery struct {
-	timestamp int64
-	isolation int8
-	store     func(r *sourceRange, offset int64)
+	kafkaread.Query
+	store func(r *sourceRange, offset int64)
 }
 
 var (
-	earliest      = offsetQuery{-2, 0, func(r *sourceRange, offset int64) { r.start = offset }}
-	lastStable    = offsetQuery{-1, 1, func(r *sourceRange, offset int64) { r.stable = offset }}
-	highWatermark = offsetQuery{-1, 0, func(r *sourceRange, offset int64) { r.end = offset }}
+	earliest      = offsetQuery{kafkaread.Query{Timestamp: kafkaread.Earliest}, func(r *sourceRange, offset int64) { r.start = offset }}
+	lastStable    = offsetQuery{kafkaread.Query{Timestamp: kafkaread.Latest, Committed: true}, func(r *sourceRange, offset int64) { r.stable = offset }}
+	highWatermark = offsetQuery{kafkaread.Query{Timestamp: kafkaread.Latest}, func(r *sourceRange, offset int64) { r.end = offset }}
 )
 
 // listOffsets reads one offset of each partition of the topics from the partition's leader.
@@ -173,30 +173,18 @@ func (p *point) listOffsets(ctx context.Context, b *brokers, topics []*source, q
 	}
 	leaderOf := func(x partitionOf) (int32, error) { return leader(p.catalog, x.Topic, x.index) }
 	return eachLeader(all, leaderOf, func(broker int32, some []partitionOf) error {
-		req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, IsolationLevel: q.isolation}
-		for _, x := range some {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: x.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-				{Partition: x.index, CurrentLeaderEpoch: x.Partitions[x.index].LeaderEpoch, Timestamp: q.timestamp},
-			}})
+		partitions := make([]kafkaread.Partition, len(some))
+		for i, x := range some {
+			partitions[i] = kafkaread.Partition{Topic: x.Name, Index: x.index, LeaderEpoch: x.Partitions[x.index].LeaderEpoch}
 		}
-		var resp kmsg.ListOffsetsResponse
-		if err := b.call(ctx, broker, req, &resp); err != nil {
-			return err
-		}
-		if len(resp.Topics) != len(some) {
-			return errIncomplete(broker)
-		}
-		for i, t := range resp.Topics {
-			x := some[i]
-			if len(t.Partitions) != 1 {
-				return errIncomplete(broker)
+		offsets, err := kafkaread.ListOffsets(ctx, b.requestor(broker), partitions, q.Query)
+		for i := 0; i < len(some) && err == nil; i++ {
+			if offsets[i].Err != nil {
+				return temporary("read the offsets of partition %v from node %d: %w", partitions[i], broker, offsets[i].Err)
 			}
-			if err := codeError(t.Partitions[0].ErrorCode, nil); err != nil {
-				return temporary("read the offsets of partition %s-%d from node %d: %w", x.Name, x.index, broker, err)
-			}
-			q.store(&x.ranges[x.index], t.Partitions[0].Offset)
+			q.store(&some[i].ranges[some[i].index], offsets[i].Offset)
 		}
-		return nil
+		return err
 	})
 }
 

@@ -1,10 +1,14 @@
 package backup
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/storage/archive"
 )
@@ -56,7 +60,7 @@ func randomHistory(t *testing.T, r *rand.Rand) (h history) {
 			delete(open, opts.ProducerID)
 		} else {
 			if opts.Transactional = opts.ProducerID > 0; opts.Transactional && b.txn == nil { // producer 0 is only idempotent
-				b.txn = &loggedTransaction{transaction: transaction{opts.ProducerID, h.end}, markerOffset: -1}
+				b.txn = &loggedTransaction{transaction: transaction{ProducerID: opts.ProducerID, FirstOffset: h.end}, markerOffset: -1}
 				open[opts.ProducerID] = b.txn
 			}
 			b.next += r.Int64N(3)
@@ -117,24 +121,25 @@ func TestOnlyCommittedRecordsAreCopied(t *testing.T) {
 				want = append(want, o)
 			}
 		}
-		each := func(from, end int64, committed bool, use func([]byte, []transaction) error) error {
-			for from < end {
-				data, aborted := h.fetch(r, from)
-				batches, next, err := batchesBelow(data, from, end)
-				if from = next; !committed {
-					aborted = nil
-				}
-				if err != nil || use(batches, aborted) != nil {
-					t.Fatalf("seed %d: %v", seed, err)
-				}
+		leader := kafkaread.RequestFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+			fetch, p := req.(*kmsg.FetchRequest), kmsg.FetchResponseTopicPartition{}
+			p.RecordBatches, p.AbortedTransactions = h.fetch(r, fetch.Topics[0].Partitions[0].FetchOffset)
+			if fetch.IsolationLevel == 0 {
+				p.AbortedTransactions = nil
 			}
-			return nil
-		}
+			return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{p}}}}, nil
+		})
+		f := &fetcher{log: kafkaread.Reader{
+			Locate: func(int32) (_, _ int32, _ error) { return 1, -1, nil }, Broker: func(int32) kmsg.Requestor { return leader },
+		}}
 		var got []int64
-		_ = copyCommitted(point, each, func(b []byte) error {
+		err := copyCommitted(point, f.reader(t.Context()), func(b []byte) error {
 			got = append(got, recordOffsets(t, b)...)
 			return nil
 		})
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("seed %d, %+v:\ngot  %v\nwant %v", seed, point, got, want)
 		}
@@ -145,7 +150,7 @@ func TestOnlyCommittedRecordsAreCopied(t *testing.T) {
 func TestCorruptBatchesAreNotCopied(t *testing.T) {
 	b := mustBuild(t, batch.NewOptions(), 2)
 	b[len(b)-2] ^= 1
-	if _, _, err := batchesBelow(b, 0, 2); err == nil {
+	if _, err := batchesBelow(b, 2); err == nil {
 		t.Error("the batch was accepted")
 	}
 }

@@ -2,16 +2,15 @@ package holder
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"time"
+	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/internal/control/brokerconn"
 	"cairn/engine/internal/storage/hold"
 )
 
@@ -72,45 +71,11 @@ func (h *Holds) startOf(ctx context.Context, leader int32, id int64, topic strin
 
 // logStart asks another broker for a log start offset, in the Kafka protocol.
 func (h *Holds) logStart(ctx context.Context, leader int32, topic string, partition int32) (int64, error) {
-	const earliest = -2
-	request := kmsg.NewPtrListOffsetsRequest()
-	request.Version = 1
-	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, Timestamp: earliest}}}}
-	response := kmsg.ListOffsetsResponse{Version: request.Version}
-	if err := h.roundTrip(ctx, leader, request, &response); err != nil {
-		return 0, err
-	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return 0, errors.New("the response to ListOffsets lacks the partition")
-	}
-	found := response.Topics[0].Partitions[0]
-	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
-}
-
-// responseBytesMax is ample for a response about one partition.
-const responseBytesMax = 4096
-
-// roundTrip sends one request without tagged fields on a new connection.
-func (h *Holds) roundTrip(ctx context.Context, to int32, request kmsg.Request, response kmsg.Response) error {
-	c, err := h.dial(to)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	if err := c.SetDeadline(time.Now().Add(queryTimeout)); err != nil {
-		return err
-	}
-	if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)); err != nil {
-		return err
-	}
-	var header [8]byte // the size and the correlation ID
-	if _, err := io.ReadFull(c, header[:]); err != nil {
-		return err
-	}
-	body, err := io.ReadAll(io.LimitReader(c, min(int64(binary.BigEndian.Uint32(header[:]))-4, responseBytesMax)))
-	if err != nil {
-		return err
-	}
-	return response.ReadFrom(body)
+	const responseBytesMax = 4096 // ample for one partition
+	dial := func(_ context.Context, to int32) (net.Conn, error) { return h.dial(to) }
+	client := brokerconn.Client{Dial: dial, Timeout: queryTimeout, ResponseBytesMax: responseBytesMax}
+	defer client.Close()
+	wanted := []kafkaread.Partition{{Topic: topic, Index: partition, LeaderEpoch: -1}}
+	starts, _ := kafkaread.ListOffsets(ctx, client.Broker(leader, new([]byte)), wanted, kafkaread.Query{Timestamp: kafkaread.Earliest}) // the result has the error
+	return starts[0].Offset, starts[0].Err
 }

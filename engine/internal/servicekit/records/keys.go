@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/wire"
 	"cairn/engine/internal/storage/keyindex"
 	"cairn/engine/limits"
@@ -72,22 +73,12 @@ func (t *Topic) LookUp(ctx context.Context, key []byte, partitions []int32, atMs
 // findKey sends a query to the leaders of the partitions.
 func (t *Topic) findKey(ctx context.Context, partitions []int32, q keyindex.Query) (map[int32][]int64, error) {
 	found := make(map[int32][]int64, len(partitions))
-	err := t.retry(ctx, func() error {
-		byLeader := map[int32][]kmsg.ListOffsetsRequestTopicPartition{}
-		for _, p := range partitions {
-			if _, done := found[p]; !done {
-				byLeader[t.leaders[p]] = append(byLeader[t.leaders[p]], kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: latest})
-			}
-		}
-		for leader, led := range byLeader {
-			req := kmsg.NewPtrListOffsetsRequest()
-			req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: led}}
-			req.UnknownTags.Set(wire.KeyQueryTag, q.Encode())
-			resp, err := t.ask(ctx, leader, req)
-			if err != nil {
-				return fmt.Errorf("partition %s-%d: %w", t.Name, led[0].Partition, err)
-			}
-			if err := collectOffsets(resp.(*kmsg.ListOffsetsResponse), found); err != nil {
+	query := kafkaread.Query{Timestamp: kafkaread.Latest}
+	query.Tags.Set(wire.KeyQueryTag, q.Encode())
+	err := t.log.EachLeader(ctx, partitions, func(leader kmsg.Requestor, led []kafkaread.Partition) (err error) {
+		results, _ := kafkaread.ListOffsets(ctx, leader, led, query) // the results have the error
+		for i, result := range results {
+			if found[led[i].Index], err = keyOffsets(led[i], result); err != nil {
 				return err
 			}
 		}
@@ -96,30 +87,24 @@ func (t *Topic) findKey(ctx context.Context, partitions []int32, q keyindex.Quer
 	return found, err
 }
 
-func collectOffsets(resp *kmsg.ListOffsetsResponse, found map[int32][]int64) error {
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			var offsets []int64
-			answered := false
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == wire.KeyQueryTag {
-					offsets, answered = keyindex.ParseOffsets(value), true
-				}
-			})
-			switch err := kerr.ErrorForCode(p.ErrorCode); {
-			case errors.Is(err, kerr.InvalidConfig):
-				return ErrNoKeyIndex
-			case errors.Is(err, kerr.ReplicaNotAvailable):
-				return fmt.Errorf("partition %s-%d: %w", topic.Topic, p.Partition, building{})
-			case err != nil:
-				return fmt.Errorf("partition %s-%d: %w", topic.Topic, p.Partition, err)
-			case !answered:
-				return fmt.Errorf("the leader of %s-%d has a release without key indexes: %w", topic.Topic, p.Partition, kerr.UnsupportedVersion)
-			}
-			found[p.Partition] = offsets
+func keyOffsets(p kafkaread.Partition, result kafkaread.Offset) (offsets []int64, _ error) {
+	answered := false
+	result.Tags.Each(func(tag uint32, value []byte) {
+		if tag == wire.KeyQueryTag {
+			offsets, answered = keyindex.ParseOffsets(value), true
 		}
+	})
+	switch err := result.Err; {
+	case errors.Is(err, kerr.InvalidConfig):
+		return nil, ErrNoKeyIndex
+	case errors.Is(err, kerr.ReplicaNotAvailable):
+		return nil, fmt.Errorf("partition %v: %w", p, building{})
+	case err != nil:
+		return nil, fmt.Errorf("partition %v: %w", p, err)
+	case !answered:
+		return nil, fmt.Errorf("the leader of %v has a release without key indexes: %w", p, kerr.UnsupportedVersion)
 	}
-	return nil
+	return offsets, nil
 }
 
 // building is ErrKeyIndexBuilding as an error that Topic.retry retries.
@@ -191,7 +176,7 @@ func (l *KeyLookup) History(ctx context.Context, rd *Reader, q Query, cursor str
 	return page.records, "", nil
 }
 
-func (l *KeyLookup) cursorPrefix() string { return fmt.Sprintf("%x.", l.topic.id[:4]) }
+func (l *KeyLookup) cursorPrefix() string { return fmt.Sprintf("%x.", l.topic.log.TopicID[:4]) }
 
 func (l *KeyLookup) parseCursor(cursor string) (partition int32, offset int64, err error) {
 	rest, ok := strings.CutPrefix(cursor, l.cursorPrefix())

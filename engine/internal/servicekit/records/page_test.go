@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/limits"
 )
@@ -26,7 +27,7 @@ var unlimited = Budget{Bytes: math.MaxInt64 / 2, Time: time.Hour}
 // fakeLog holds the batches of each partition, and serves them as a broker does.
 type fakeLog map[int32][][]byte
 
-func (l fakeLog) fetch(_ context.Context, partition int32, offset int64, bytesMax int32) (*kmsg.FetchResponseTopicPartition, error) {
+func (l fakeLog) read(partition int32, offset int64, bytesMax int32) []byte {
 	var p kmsg.FetchResponseTopicPartition
 	for _, b := range l[partition] {
 		if h, _ := batch.Parse(b); h.NextOffset() <= offset {
@@ -38,7 +39,7 @@ func (l fakeLog) fetch(_ context.Context, partition int32, offset int64, bytesMa
 		}
 		p.RecordBatches = append(p.RecordBatches, b...)
 	}
-	return &p, nil
+	return p.RecordBatches
 }
 
 // add appends records with consecutive offsets as one batch.
@@ -56,7 +57,20 @@ func (l fakeLog) add(codec batch.Codec, records ...Record) {
 	l[records[0].Partition] = append(l[records[0].Partition], whole)
 }
 
-func readerOf(source fetcher) *Reader { return &Reader{source: source, streamer: new(batch.Streamer)} }
+// readerOf returns a Reader of a topic whose leader has the given log.
+func readerOf(log interface {
+	read(partition int32, offset int64, bytesMax int32) []byte
+}) *Reader {
+	leader := kafkaread.RequestFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+		p := req.(*kmsg.FetchRequest).Topics[0].Partitions[0]
+		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{
+			{Partition: p.Partition, HighWatermark: math.MaxInt64, RecordBatches: log.read(p.Partition, p.FetchOffset, p.PartitionMaxBytes)},
+		}}}}, nil
+	})
+	return new(buffers).reader(&Topic{log: kafkaread.Reader{
+		Locate: func(int32) (_, _ int32, _ error) { return 1, -1, nil }, Broker: func(int32) kmsg.Requestor { return leader }, EmptyIsGap: true,
+	}})
+}
 
 // drawLog returns a log with gaps, as compaction leaves them, and a range of each partition.
 func drawLog(t *rapid.T, ordered bool) (log fakeLog, ranges []Range, inRange []Record) {
@@ -150,11 +164,11 @@ func newEndlessLog(codec batch.Codec, count int, value []byte) *endlessLog {
 	return &endlessLog{batch: log[0][0], count: int64(count), onFetch: func() {}}
 }
 
-func (l *endlessLog) fetch(_ context.Context, _ int32, offset int64, _ int32) (*kmsg.FetchResponseTopicPartition, error) {
+func (l *endlessLog) read(_ int32, offset int64, _ int32) []byte {
 	l.onFetch()
 	b := slices.Clone(l.batch)
 	batch.Stamp(b, offset/l.count*l.count, 0)
-	return &kmsg.FetchResponseTopicPartition{RecordBatches: b}, nil
+	return b
 }
 
 func liveHeap() int64 {
@@ -245,7 +259,7 @@ func TestTruncationKeepsTextValid(t *testing.T) {
 }
 
 func TestCursors(t *testing.T) {
-	topic := &Topic{id: [16]byte{1}, leaders: make([]int32, 300)}
+	topic := &Topic{log: kafkaread.Reader{TopicID: [16]byte{1}, Leaders: make([]int32, 300)}}
 	rapid.Check(t, func(t *rapid.T) {
 		var ranges []Range
 		for _, p := range slices.Sorted(slices.Values(rapid.SliceOfDistinct(rapid.Int32Range(0, 299), rapid.ID).Draw(t, "partitions"))) {
@@ -256,7 +270,7 @@ func TestCursors(t *testing.T) {
 		if got, err := topic.ParseCursor(cursor); err != nil || !slices.Equal(got, ranges) {
 			t.Fatalf("got %v: %v", got, err)
 		}
-		if _, err := (&Topic{leaders: topic.leaders}).ParseCursor(cursor); err != ErrCursor {
+		if _, err := (&Topic{log: kafkaread.Reader{Leaders: topic.log.Leaders}}).ParseCursor(cursor); err != ErrCursor {
 			t.Fatalf("another topic's cursor: %v", err)
 		}
 		// Anyone can compute the checksum.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 )
 
@@ -73,7 +74,7 @@ func (t *Topic) Produce(ctx context.Context, records []Record, requestBytesMax i
 func (t *Topic) randomPartition() int32 {
 	first := rand.Int32N(max(t.Partitions(), 1))
 	for i := range t.Partitions() {
-		if p := (first + i) % t.Partitions(); t.leaders[p] >= 0 {
+		if p := (first + i) % t.Partitions(); t.log.Leaders[p] >= 0 {
 			return p
 		}
 	}
@@ -135,17 +136,16 @@ func encode(records []Record, indexes []int) (encoded []byte, n int, err error) 
 func (t *Topic) append(ctx context.Context, partition int32, encoded []byte) (stored kmsg.ProduceResponseTopicPartition, uncertain bool, err error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: t.Name, TopicID: t.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: encoded}}}}
-	err = t.retry(ctx, func() error {
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: t.Name, TopicID: t.ID(), Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: encoded}}}}
+	err = t.log.EachLeader(ctx, []int32{partition}, func(leader kmsg.Requestor, _ []kafkaread.Partition) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		raw, err := t.ask(ctx, t.leaders[partition], req)
+		resp, err := req.RequestWith(ctx, leader)
 		if err != nil {
-			uncertain = uncertain || t.leaders[partition] >= 0
+			uncertain = true
 			return err
 		}
-		resp := raw.(*kmsg.ProduceResponse)
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			uncertain = true
 			return kerr.UnknownServerError

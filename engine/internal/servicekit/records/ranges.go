@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 	"math"
 	"slices"
+
+	"cairn/engine/api/kafkaread"
 )
 
 // Range is the offsets of a partition from Start up to, but not including, End.
@@ -53,7 +55,7 @@ func (t *Topic) Ranges(ctx context.Context, s Selection) ([]Range, error) {
 			return
 		}
 		var found map[int32]int64
-		found, err = t.offsets(ctx, partitions, *timestamp)
+		found, err = t.log.Offsets(ctx, partitions, *timestamp, t.Committed)
 		for i, p := range partitions {
 			offset := found[p]
 			if offset < 0 { // all records are older
@@ -63,8 +65,8 @@ func (t *Topic) Ranges(ctx context.Context, s Selection) ([]Range, error) {
 			apply(&ranges[i], offset)
 		}
 	}
-	narrow(new(int64(earliest)), func(r *Range, offset int64) { r.Start = offset })
-	narrow(new(int64(latest)), func(r *Range, offset int64) { r.End = offset })
+	narrow(new(int64(kafkaread.Earliest)), func(r *Range, offset int64) { r.Start = offset })
+	narrow(new(int64(kafkaread.Latest)), func(r *Range, offset int64) { r.End = offset })
 	narrow(s.FromTime, func(r *Range, offset int64) { r.Start = max(r.Start, offset) })
 	narrow(s.ToTime, func(r *Range, offset int64) { r.End = min(r.End, offset) })
 	for i := range ranges {
@@ -151,5 +153,5 @@ func (t *Topic) ParseCursor(cursor string) ([]Range, error) {
 }
 
 func (t *Topic) checksum(b []byte) uint32 {
-	return crc32.Update(crc32.ChecksumIEEE(t.id[:]), crc32.IEEETable, b)
+	return crc32.Update(crc32.ChecksumIEEE(t.log.TopicID[:]), crc32.IEEETable, b)
 }

@@ -1,14 +1,13 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/limits"
 )
@@ -20,15 +19,11 @@ const fetchBytesMin = 16 << 10
 // errStop ends a scan early, after the current record.
 var errStop = errors.New("stop the scan")
 
-// fetcher fetches stored batches, which are valid until its next call. Tests fake it.
-type fetcher interface {
-	fetch(ctx context.Context, partition int32, offset int64, bytesMax int32) (*kmsg.FetchResponseTopicPartition, error)
-}
-
 // Reader reads the records of one topic. It is not safe for concurrent use.
 type Reader struct {
 	garbage  *collector // nil outside Readers.Use
-	source   fetcher
+	topic    *Topic
+	frame    *[]byte // for fetch responses
 	streamer *batch.Streamer
 	// records and bytes count what has been read. Bytes are counted after decompression.
 	records, bytes int64
@@ -56,13 +51,21 @@ func inSteps(r *Range, step func(size int32) error) error {
 
 // step is the part of Scan that handles one fetch. It always advances the range, unless it fails.
 func (rd *Reader) step(ctx context.Context, r *Range, size int32, visit func(*Record) error) error {
-	fetched, err := rd.source.fetch(ctx, r.Partition, r.Start, size)
+	chunk, err := rd.topic.fetch(ctx, *r, size, rd.frame)
 	if err != nil {
 		return err
 	}
-	before := r.Start
+	if err := rd.walk(ctx, &chunk.FetchResponseTopicPartition, r, visit); err != nil {
+		return err
+	}
+	r.Start = max(r.Start, chunk.Next)
+	return nil
+}
+
+// walk visits the range's records in a fetch response, and advances the range past its batches.
+func (rd *Reader) walk(ctx context.Context, fetched *kmsg.FetchResponseTopicPartition, r *Range, visit func(*Record) error) error {
 	r.Start = max(r.Start, fetched.LogStartOffset)
-	aborted := newAbortedFilter(fetched.AbortedTransactions)
+	aborted := kafkaread.NewFilter(fetched.AbortedTransactions)
 	scan := batch.Scan(fetched.RecordBatches)
 	for !r.empty() && scan.Next() {
 		h := scan.Header()
@@ -70,7 +73,7 @@ func (rd *Reader) step(ctx context.Context, r *Range, size int32, visit func(*Re
 			r.Start = r.End
 			break
 		}
-		if !aborted.skips(h, scan.Bytes()) && h.NextOffset() > r.Start {
+		if !aborted.Skips(scan.Bytes()) && h.NextOffset() > r.Start {
 			if err := rd.visitBatch(ctx, r, h, scan.Bytes(), visit); err != nil {
 				return err
 			}
@@ -80,12 +83,7 @@ func (rd *Reader) step(ctx context.Context, r *Range, size int32, visit func(*Re
 	if err := scan.Err(); err != nil {
 		return fmt.Errorf("read partition %d at offset %d: %w", r.Partition, r.Start, err)
 	}
-	if r.Start == before && len(fetched.RecordBatches) > 0 {
-		return fmt.Errorf("read partition %d at offset %d: the response ends before that offset", r.Partition, r.Start)
-	}
-	if r.Start == before || r.Start > r.End {
-		r.Start = r.End // the log has no further record in the range
-	}
+	r.Start = min(r.Start, r.End)
 	return nil
 }
 
@@ -154,32 +152,4 @@ func (r *Record) load(stored *batch.Record, omitted int) {
 			r.Size += len(h.Key) + len(h.Value)
 		}
 	}
-}
-
-// abortedFilter finds the batches of a fetch response that a consumer does not show: control
-// batches, and those of the aborted transactions that the response lists.
-type abortedFilter struct {
-	upcoming []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
-	active   map[int64]bool                                       // by producer id
-}
-
-func newAbortedFilter(aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) *abortedFilter {
-	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	return &abortedFilter{upcoming: aborted, active: map[int64]bool{}}
-}
-
-// skips must see every batch of the response, in order.
-func (f *abortedFilter) skips(h *batch.Header, whole []byte) bool {
-	for len(f.upcoming) > 0 && f.upcoming[0].FirstOffset <= h.LastOffset() {
-		f.active[f.upcoming[0].ProducerID], f.upcoming = true, f.upcoming[1:]
-	}
-	if !h.Attributes.Control() {
-		return h.Count == 0 || h.Attributes.Transactional() && f.active[h.ProducerID]
-	}
-	if marker, err := batch.ReadMarker(h, whole); err == nil && marker.Type == batch.Abort {
-		delete(f.active, h.ProducerID)
-	}
-	return true
 }

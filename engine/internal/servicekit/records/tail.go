@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/limits"
 )
 
@@ -47,7 +48,7 @@ func (t *Tail) Follow(ctx context.Context, send func([]Record) error) error {
 	}
 	for refreshed := time.Now(); ; {
 		if t.AllPartitions && time.Since(refreshed) >= tailRefreshInterval {
-			if err := t.Topic.retry(ctx, func() error { return t.Topic.refresh(ctx) }); err != nil {
+			if err := t.Topic.retry(ctx, func() error { return t.Topic.log.Refresh(ctx) }); err != nil {
 				return err
 			}
 			refreshed = time.Now()
@@ -76,7 +77,7 @@ func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
 	for i, r := range t.Positions {
 		partitions[i] = r.Partition
 	}
-	ends, err := t.Topic.offsets(ctx, partitions, latest)
+	ends, err := t.Topic.log.Offsets(ctx, partitions, kafkaread.Latest, t.Topic.Committed)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,16 +15,13 @@ func WalkFetched(ctx context.Context, s *batch.Streamer, p *kmsg.FetchResponseTo
 	if len(p.RecordBatches) == 0 {
 		return nil
 	}
-	return (&Reader{source: prefetched{p}, streamer: s}).step(ctx, r, 0, visit)
+	before := r.Start
+	err := (&Reader{streamer: s}).walk(ctx, p, r, visit)
+	if err == nil && r.Start == before && !r.empty() {
+		return fmt.Errorf("read partition %d at offset %d: the response ends before that offset", r.Partition, r.Start)
+	}
+	return err
 }
 
 // Clone returns a copy that shares no memory with the fetch response, and the memory that it takes.
 func (r *Record) Clone() (Record, int) { return r.clone(0), r.memory() }
-
-type prefetched struct {
-	response *kmsg.FetchResponseTopicPartition
-}
-
-func (p prefetched) fetch(context.Context, int32, int64, int32) (*kmsg.FetchResponseTopicPartition, error) {
-	return p.response, nil
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/retry"
 	"cairn/engine/internal/servicekit/api"
 )
@@ -129,35 +130,25 @@ type partitionKey struct {
 	partition int32
 }
 
-// The special timestamps of ListOffsets.
-const (
-	latest   = -1
-	earliest = -2
-)
+const latest, earliest = kafkaread.Latest, kafkaread.Earliest
 
 // knownOffsets returns the start or end offsets of the partitions. It leaves out those that have no
 // reachable leader, or that the caller may not describe.
 func knownOffsets(ctx context.Context, client *kgo.Client, partitions map[string][]int32, timestamp int64) map[partitionKey]int64 {
 	found := map[partitionKey]int64{}
-	req := kmsg.NewPtrListOffsetsRequest()
+	var all []kafkaread.Partition
 	for topic, numbers := range partitions {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for _, p := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+			all = append(all, kafkaread.Partition{Topic: topic, Index: p, LeaderEpoch: -1})
 		}
-		req.Topics = append(req.Topics, t)
 	}
-	if len(req.Topics) == 0 {
+	if len(all) == 0 {
 		return found
 	}
-	responses, _ := gather[*kmsg.ListOffsetsResponse](ctx, client, req) // a failure leaves offsets unknown
-	for _, resp := range responses {
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 && p.Offset >= 0 {
-					found[partitionKey{t.Topic, p.Partition}] = p.Offset
-				}
-			}
+	offsets, _ := kafkaread.ListOffsets(ctx, client, all, kafkaread.Query{Timestamp: timestamp}) // a failure leaves offsets unknown
+	for i, o := range offsets {
+		if o.Err == nil && o.Offset >= 0 {
+			found[partitionKey{all[i].Topic, all[i].Index}] = o.Offset
 		}
 	}
 	return found

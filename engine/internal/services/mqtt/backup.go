@@ -7,6 +7,7 @@ import (
 	"path"
 	"time"
 
+	"cairn/engine/api/retry"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/services/mqtt/hub"
@@ -110,7 +111,7 @@ func decodePage(z archive.Znode) ([]server.Message, error) {
 // temporary lets a backup or a restore continue after the hub has moved.
 func temporary(err error) error {
 	if errors.Is(err, server.ErrUnavailable) {
-		return ownstate.TemporaryError{Err: err}
+		return retry.Mark(err)
 	}
 	return err
 }

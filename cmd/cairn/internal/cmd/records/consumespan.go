@@ -4,32 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/kafkaread"
+	"cairn/engine/api/retry"
 )
 
-// This file reads spans of offsets, for --to-end and --last. It sends its own Fetch requests. The
-// client's consumer does not reveal its position, so it cannot tell that a partition has ended if
-// the last offsets are transaction markers, aborted records, or gaps that compaction has left.
+// This file reads spans of offsets, for --to-end and --last. Package kafkaread says why the client's
+// consumer cannot.
 
-const (
-	// spanFetchBytes is the size limit of a Fetch response.
-	spanFetchBytes = 1 << 20
-)
+// spanFetchBytes is the size limit of a Fetch response.
+const spanFetchBytes = 1 << 20
 
 // errEnough stops a scan early.
 var errEnough = errors.New("enough records")
-
-// errNoProgress means that a Fetch response was empty before the end of the span. This happens
-// under a quota, and while a new leader's high watermark is behind.
-var errNoProgress = errors.New("the leader returned no records")
 
 // plan returns the span to read of each selected partition.
 func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
@@ -45,24 +37,11 @@ func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
 
 // retry calls f until it succeeds, fails for good, or has failed for too long.
 func (r *consumer) retry(ctx context.Context, f func() error) error {
-	start, waits := time.Now(), kafkaops.Stall{}
-	for {
-		err := f()
-		transient := kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.As(err, new(net.Error)) ||
-			errors.Is(err, errNoProgress) || errors.Is(err, kerr.BrokerNotAvailable)
-		if err == nil || !transient || ctx.Err() != nil {
-			return err
-		}
+	var waits kafkaops.Stall
+	return retry.Until(ctx, f, func(err error, elapsed time.Duration) error {
 		r.retryLog.Log(kgo.LogLevelInfo, "", "err", err)
-		if err := r.reportStall(ctx, &waits, time.Since(start), true); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(kafkaops.RetryPause):
-		}
-	}
+		return r.reportStall(ctx, &waits, elapsed, true)
+	})
 }
 
 // startOfLast returns the offset from which a span has r.last records. Not every offset has a
@@ -157,23 +136,14 @@ func (r *consumer) groupAtEnd(ctx context.Context, emptyPoll bool) (bool, error)
 
 // scan calls yield for each record of a span. It stops without an error if yield returns errEnough.
 func (r *consumer) scan(ctx context.Context, s kafkaops.Span, yield func(*kgo.FetchPartition, *kgo.Record) error) error {
-	var topic kadm.TopicDetail
+	broker := func(id int32) kmsg.Requestor { return r.client.Broker(int(id)) }
+	log := &kafkaread.Reader{Topic: s.Topic, TopicID: s.TopicID, Metadata: r.client, Broker: broker, Retry: r.retry}
 	for s.From < s.To {
-		var p kgo.FetchPartition
-		err := r.retry(ctx, func() (err error) {
-			if topic.Topic == "" {
-				if topic, err = r.describeTopic(ctx, s.Topic); err != nil {
-					return err
-				}
-			}
-			if p, s.From, err = r.fetch(ctx, topic, s); err != nil {
-				topic = kadm.TopicDetail{} // the leader may have changed
-			}
-			return err
-		})
+		p, next, err := r.fetch(ctx, log, s)
 		if err != nil {
 			return fmt.Errorf("consume %s: %w", s.TopicPartition, err)
 		}
+		s.From = next
 		for _, record := range p.Records {
 			if record.Offset >= s.To {
 				break
@@ -188,64 +158,23 @@ func (r *consumer) scan(ctx context.Context, s kafkaops.Span, yield func(*kgo.Fe
 	return nil
 }
 
-func (r *consumer) describeTopic(ctx context.Context, name string) (kadm.TopicDetail, error) {
-	topics, err := kadm.NewClient(r.client).ListTopicsWithInternal(ctx, name)
-	if err == nil {
-		_, err = kafkaops.SelectPartitions(topics[name], nil)
+// fetch reads the first records of a span, and returns the offset at which to continue.
+func (r *consumer) fetch(ctx context.Context, log *kafkaread.Reader, s kafkaops.Span) (p kgo.FetchPartition, next int64, _ error) {
+	chunk, err := log.Fetch(ctx, s.Partition, s.From, s.To, spanFetchBytes, r.committed)
+	if chunk.Deleted {
+		_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", s.From, chunk.Next-1, s.TopicPartition)
 	}
-	if err != nil {
-		return kadm.TopicDetail{}, err
+	if err != nil || len(chunk.RecordBatches) == 0 {
+		return p, chunk.Next, err
 	}
-	return topics[name], nil
-}
-
-// fetch reads the first records of a span from the partition's leader. It returns the offset at
-// which to continue, which after an error is the start of the span.
-func (r *consumer) fetch(ctx context.Context, topic kadm.TopicDetail, s kafkaops.Span) (_ kgo.FetchPartition, next int64, _ error) {
-	leader, ok := topic.Partitions[s.Partition]
-	if !ok || leader.Leader < 0 {
-		return kgo.FetchPartition{}, s.From, kerr.LeaderNotAvailable
-	}
-	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = s.Partition, s.From, spanFetchBytes
-	request := kmsg.NewPtrFetchRequest()
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: s.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	options := kgo.ProcessFetchPartitionOpts{Topic: s.Topic, Partition: s.Partition, Offset: s.From}
 	if r.committed {
-		request.IsolationLevel, options.IsolationLevel = 1, kgo.ReadCommitted()
+		options.IsolationLevel = kgo.ReadCommitted()
 	}
-	response, err := request.RequestWith(ctx, r.client.Broker(int(leader.Leader)))
-	if err == nil {
-		err = kerr.ErrorForCode(response.ErrorCode)
+	// The client can stop before chunk.Next, at a batch that it cannot decompress.
+	p, next = kgo.ProcessFetchPartition(options, &chunk.FetchResponseTopicPartition, kgo.DefaultDecompressor(), nil)
+	if p.Err == nil && next <= s.From {
+		return p, next, fmt.Errorf("the batch at offset %d cannot be decoded", s.From)
 	}
-	if err != nil {
-		return kgo.FetchPartition{}, s.From, err
-	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 { // a quota has throttled the client
-		return kgo.FetchPartition{}, s.From, errNoProgress
-	}
-	raw := &response.Topics[0].Partitions[0]
-	p, next := kgo.ProcessFetchPartition(options, raw, kgo.DefaultDecompressor(), nil)
-	switch {
-	case errors.Is(p.Err, kerr.OffsetOutOfRange):
-		next, err = r.skipDeleted(ctx, s)
-		return kgo.FetchPartition{}, next, err
-	case p.Err != nil:
-		return p, s.From, p.Err
-	case next <= s.From:
-		return p, s.From, errNoProgress
-	}
-	return p, next, nil
-}
-
-// skipDeleted returns the partition's start offset, if records of the span were deleted meanwhile.
-func (r *consumer) skipDeleted(ctx context.Context, s kafkaops.Span) (int64, error) {
-	now, err := kafkaops.ListSpans(ctx, r.client, []string{s.Topic}, []int32{s.Partition}, kafkaops.Position{Kind: kafkaops.AtStart}, r.committed)
-	if err != nil {
-		return s.From, err
-	} else if now[0].From <= s.From {
-		return s.From, kerr.OffsetOutOfRange
-	}
-	_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", s.From, min(now[0].From, s.To)-1, s.TopicPartition)
-	return now[0].From, nil
+	return p, next, p.Err
 }

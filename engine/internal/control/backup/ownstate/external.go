@@ -6,17 +6,9 @@ import (
 	"cairn/engine/internal/storage/archive"
 )
 
-// TemporaryError is an error of an External part after which the backup or the restore calls it again.
-type TemporaryError struct{ Err error }
-
-// Error implements error.
-func (e TemporaryError) Error() string { return e.Err.Error() }
-
-// Unwrap returns the cause.
-func (e TemporaryError) Unwrap() error { return e.Err }
-
 // External is a Part whose state is outside the tree. A backup stores that state in the form of
-// znodes, which the Part validates as usual. Both methods may block.
+// znodes, which the Part validates as usual. Both methods may block, and are called again
+// after an error for which retry.Temporary is true.
 type External interface {
 	Part
 	// Export returns the state. It runs before the backup's consistency point.

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
@@ -110,12 +109,9 @@ func batchesOf(res *reader.Result[*stream]) ([]byte, error) {
 
 // committed verifies fetched batches, and sets the control bit in those of aborted transactions. So any
 // suffix of the result can be read without the list. It modifies both arguments.
-func committed(data []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) ([]byte, error) {
+func committed(data []byte, aborted []kafkaread.Transaction) ([]byte, error) {
 	const controlByte, controlBit = batch.ChecksumStart + 1, 0x20
-	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	active, scan := map[int64]bool{}, batch.Scan(data)
+	hidden, scan := kafkaread.NewFilter(aborted), batch.Scan(data)
 	for scan.Next() {
 		h, whole := scan.Header(), scan.Bytes()
 		if err := batch.VerifyCRC(whole); err != nil {
@@ -124,15 +120,7 @@ func committed(data []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTra
 			}
 			return nil, fmt.Errorf("batch at offset %d: %w", h.BaseOffset, err)
 		}
-		for ; len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset(); aborted = aborted[1:] {
-			active[aborted[0].ProducerID] = true
-		}
-		switch {
-		case h.Attributes.Control():
-			if marker, err := batch.ReadMarker(h, whole); err == nil && marker.Type == batch.Abort {
-				delete(active, h.ProducerID)
-			}
-		case h.Attributes.Transactional() && active[h.ProducerID]:
+		if hidden.Skips(whole) && h.Count > 0 {
 			whole[controlByte] |= controlBit
 		}
 	}

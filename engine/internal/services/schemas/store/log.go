@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/api"
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/kafkaserver"
@@ -32,8 +33,6 @@ const (
 	fetchBytes       = 256 << 10
 	// readTimeout ends the wait for a leader that has lost its power or network.
 	readTimeout = 4 * time.Second
-
-	latestOffset, earliestOffset = -1, -2
 )
 
 var (
@@ -89,22 +88,30 @@ func (l *topicLog) disconnect() {
 	}
 }
 
-func askLeader[R kmsg.Response](ctx context.Context, l *topicLog, t *catalog.Topic, request kmsg.Request, timeout time.Duration) (none R, _ error) {
-	leader := l.deps.Catalog().LeaderOf(t.Partition(0))
-	if leader == catalog.NoLeader {
-		return none, errors.New("its partition has no leader")
+// reader returns a reader of the topic whose requests have the given timeout.
+func (l *topicLog) reader(t *catalog.Topic, timeout time.Duration) *kafkaread.Reader {
+	locate := func(int32) (leader, epoch int32, err error) {
+		if leader = l.deps.Catalog().LeaderOf(t.Partition(0)); leader == catalog.NoLeader {
+			err = errors.New("its partition has no leader")
+		}
+		return leader, t.Partition(0).LeaderEpoch, err
 	}
-	client, err := l.connect()
-	if err != nil {
-		return none, err
+	broker := func(id int32) kmsg.Requestor {
+		return kafkaread.RequestFunc(func(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
+			client, err := l.connect()
+			if err != nil {
+				return nil, err
+			}
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			response, err := client.Broker(int(id)).Request(ctx, request)
+			if err != nil {
+				return nil, fmt.Errorf("node %d: %w", id, err)
+			}
+			return response, nil
+		})
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	response, err := client.Broker(int(leader)).Request(ctx, request)
-	if err != nil {
-		return none, fmt.Errorf("node %d: %w", leader, err)
-	}
-	return response.(R), nil
+	return &kafkaread.Reader{Topic: t.Name, TopicID: t.ID, Locate: locate, Broker: broker}
 }
 
 // end returns the high watermark. A new leader reports none until it covers all acknowledged records.
@@ -112,62 +119,23 @@ func (l *topicLog) end(ctx context.Context, t *catalog.Topic) (int64, error) {
 	if end, ok := l.deps.HighWatermark(t); ok && t.Partition(0).Leader == l.node {
 		return end, nil
 	}
-	return l.listOffset(ctx, t, latestOffset)
-}
-
-func (l *topicLog) listOffset(ctx context.Context, t *catalog.Topic, which int64) (int64, error) {
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Timestamp, p.CurrentLeaderEpoch = which, t.Partition(0).LeaderEpoch
-	request := kmsg.NewPtrListOffsetsRequest()
-	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	response, err := askLeader[*kmsg.ListOffsetsResponse](ctx, l, t, request, readTimeout)
-	if err != nil {
-		return 0, err
-	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return 0, errOmitted
-	}
-	result := response.Topics[0].Partitions[0]
-	return result.Offset, kerr.ErrorForCode(result.ErrorCode)
+	ends, err := l.reader(t, readTimeout).Offsets(ctx, []int32{0}, kafkaread.Latest, false)
+	return ends[0], err
 }
 
 // read visits the records from start up to end. They are borrowed until visit returns.
 func (l *topicLog) read(ctx context.Context, t *catalog.Topic, start, end int64, visit func(*records.Record) error) error {
-	for r := (records.Range{Start: start, End: end}); r.Start < r.End; {
-		fetched, err := l.fetch(ctx, t, r.Start)
-		switch before := r.Start; {
-		case errors.Is(err, kerr.OffsetOutOfRange):
-			if r.Start, err = l.listOffset(ctx, t, earliestOffset); err == nil && r.Start <= before {
-				err = kerr.OffsetOutOfRange
-			}
-		case err != nil:
-		case len(fetched.RecordBatches) > 0:
-			err = records.WalkFetched(ctx, &batch.Streamer{}, fetched, &r, visit)
-		default:
-			err = fmt.Errorf("the leader returned no records at offset %d", r.Start)
+	for start < end {
+		chunk, err := l.reader(t, readTimeout).Fetch(ctx, 0, start, end, fetchBytes, false)
+		if err == nil {
+			err = records.WalkFetched(ctx, &batch.Streamer{}, &chunk.FetchResponseTopicPartition, &records.Range{Start: start, End: end}, visit)
 		}
 		if err != nil {
 			return err
 		}
+		start = chunk.Next
 	}
 	return nil
-}
-
-func (l *topicLog) fetch(ctx context.Context, t *catalog.Topic, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = offset, fetchBytes, t.Partition(0).LeaderEpoch
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxBytes = fetchBytes
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	response, err := askLeader[*kmsg.FetchResponse](ctx, l, t, request, readTimeout)
-	if err != nil {
-		return nil, err
-	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return nil, errOmitted
-	}
-	result := &response.Topics[0].Partitions[0]
-	return result, kerr.ErrorForCode(result.ErrorCode)
 }
 
 // write appends one batch at the offset. The error is errOvertaken if the log does not end there.
@@ -184,7 +152,11 @@ func (l *topicLog) write(ctx context.Context, t *catalog.Topic, offset int64, al
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks = -1
 	request.Topics = []kmsg.ProduceRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: built}}}}
-	response, err := askLeader[*kmsg.ProduceResponse](ctx, l, t, request, operationTimeout)
+	var response *kmsg.ProduceResponse
+	err = l.reader(t, operationTimeout).EachLeader(ctx, []int32{0}, func(leader kmsg.Requestor, _ []kafkaread.Partition) (err error) {
+		response, err = request.RequestWith(ctx, leader)
+		return err
+	})
 	if err != nil {
 		return err
 	}
