@@ -117,6 +117,28 @@ creator.address = "127.0.0.1"
 	want("diff -", file, cli.ExitOK)
 }
 
+func TestSiteFileWithWeeksDoesNotDrift(t *testing.T) {
+	s, want := siteNode(t)
+	file := `
+[topic.in]
+retention.ms = "2w"
+[connector.hook]
+state = "paused"
+type = "http-sink"
+topics = "in"
+url = "http://` + s.at["http"].String() + `"
+stall.timeout.ms = "2w"
+[transform.weeks]
+state = "paused"
+from = "in"
+to = "out"
+steps = '[{"type": "window", "size": "1w"}]'
+`
+	want("apply -", file, cli.ExitOK)
+	want("diff -", file, cli.ExitOK)
+	want("export", "", cli.ExitOK, "336h0m0s") // which older nodes can read
+}
+
 func TestSiteFileDoesNotBypassACLs(t *testing.T) {
 	s, want := siteNode(t)
 	t.Setenv("CAIRN_DATA", t.TempDir())

@@ -1,6 +1,7 @@
 package services_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -54,11 +55,11 @@ func TestResetAndDeleteOffsets(t *testing.T) {
 	}
 	h.do("POST", topic+"/trim", `{"partitions":[0],"before_offset":6}`).want(200)
 	awaitJSON(h, "/groups?filter="+id, func(p api.Page[kafkaapi.Group]) bool {
-		return p.Total == 1 && isInt64(p.Items[0].Lag, 4) && p.Items[0].State == "Empty" && slices.Equal(p.Items[0].Topics, []string{name})
+		return p.Total == 1 && isInt64(p.Items[0].Lag, 8) && isInt64(p.Items[0].DeletedUnread, 4) && p.Items[0].State == "Empty" && slices.Equal(p.Items[0].Topics, []string{name})
 	})
 
 	h.do("DELETE", group+"/offsets/"+name+"?partition=0", nil).want(204)
-	if g := fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil); len(g.Partitions) != 1 || g.Partitions[0].Partition != 1 {
+	if g := fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil); len(g.Partitions) != 2 || g.Partitions[0].CommittedOffset != nil || !isInt64(g.Lag, 4) {
 		t.Fatalf("%+v", g)
 	}
 	h.do("DELETE", group, nil).want(204)
@@ -70,13 +71,15 @@ func TestAResetCoversPartitionsWithoutAnOffset(t *testing.T) {
 	name, topic := h.newTopic(2, nil)
 	h.produceNumbers(topic, 1, 10)
 	for body, want := range map[string][]api.Int64{
-		`{"to":"latest"}`: {0, 10}, `{"to":"earliest"}`: {0, 0}, `{"to":"offset","offset":7}`: {0, 7}, `{"to":"shift","shift":1}`: {0},
+		`{"to":"latest"}`: {0, 10}, `{"to":"earliest"}`: {0, 0}, `{"to":"offset","offset":7}`: {0, 7}, `{"to":"shift","shift":1}`: {0, -1},
 		fmt.Sprintf(`{"to":"time","timestamp_ms":%d}`, firstTimestamp+4500): {0, 5},
 	} {
 		group := "/groups/" + uniqueName()
 		h.retry("POST", group+"/reset", `{"to":"earliest","topics":[{"topic":"`+name+`","partitions":[0]}]}`).want(200)
 		h.do("POST", group+"/reset", body).want(200)
-		got := api.Convert(fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil).Partitions, func(p kafkaapi.GroupPartition) api.Int64 { return *p.CommittedOffset })
+		got := api.Convert(fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil).Partitions, func(p kafkaapi.GroupPartition) api.Int64 {
+			return *cmp.Or(p.CommittedOffset, new(api.Int64(-1)))
+		})
 		if !slices.Equal(got, want) {
 			t.Errorf("%s commits %v, want %v", body, got, want)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/api"
 )
 
@@ -22,13 +23,14 @@ type GroupPath struct {
 
 // Group summarizes a consumer group or a share group.
 type Group struct {
-	Name         string     `json:"name"`
-	State        string     `json:"state" doc:"Kafka's name of the state, such as Stable, Empty or PreparingRebalance."`
-	Type         string     `json:"type" doc:"The group protocol: classic, consumer for KIP-848, or share for KIP-932."`
-	ProtocolType string     `json:"protocol_type" doc:"consumer for consumers, and share for share consumers; other applications, such as Kafka Connect, have their own."`
-	MemberCount  int32      `json:"member_count"`
-	Topics       []string   `json:"topics" doc:"The topics that the group is assigned, or has offsets for."`
-	Lag          *api.Int64 `json:"lag,omitempty" doc:"The sum of the partitions' lag. Absent if any of them is unknown."`
+	Name          string     `json:"name"`
+	State         string     `json:"state" doc:"Kafka's name of the state, such as Stable, Empty or PreparingRebalance."`
+	Type          string     `json:"type" doc:"The group protocol: classic, consumer for KIP-848, or share for KIP-932."`
+	ProtocolType  string     `json:"protocol_type" doc:"consumer for consumers, and share for share consumers; other applications, such as Kafka Connect, have their own."`
+	MemberCount   int32      `json:"member_count"`
+	Topics        []string   `json:"topics" doc:"The topics that the group subscribes to, is assigned, or has offsets for."`
+	Lag           *api.Int64 `json:"lag,omitempty" doc:"The sum of the partitions' lag. Absent if any of them is unknown."`
+	DeletedUnread *api.Int64 `json:"deleted_unread,omitempty" doc:"The sum of the partitions' deleted_unread. Absent if any of them is unknown."`
 }
 
 // GroupDetail is a group with its members and offsets.
@@ -61,7 +63,8 @@ type GroupPartition struct {
 	CommittedOffset *api.Int64 `json:"committed_offset,omitempty" doc:"In a share group, the offset before which all records are finished."`
 	StartOffset     *api.Int64 `json:"start_offset,omitempty"`
 	EndOffset       *api.Int64 `json:"end_offset,omitempty" doc:"Absent if the partition has no reachable leader."`
-	Lag             *api.Int64 `json:"lag,omitempty" doc:"The offsets left to read: from the committed offset, or from the start if that is later or nothing is committed. In a share group, finished records do not count."`
+	Lag             *api.Int64 `json:"lag,omitempty" doc:"The end offset minus the committed offset, or minus the start offset if nothing is committed. In a share group, finished and deleted records do not count."`
+	DeletedUnread   *api.Int64 `json:"deleted_unread,omitempty" doc:"The offsets from the committed offset to the start offset, which were deleted before the group had passed them."`
 	Member          string     `json:"member,omitempty" doc:"The ID of the member that is assigned the partition."`
 	Members         []string   `json:"members,omitempty" doc:"Replaces member in a share group, whose members share partitions."`
 }
@@ -90,11 +93,11 @@ func listGroups(ctx context.Context, client *kgo.Client, in *listGroupsInput) (a
 	}
 	out := api.Page[Group]{Items: []Group{}, Next: page.Next, Total: page.Total}
 	for names := range slices.Chunk(page.Items, groupsPerRequest) {
-		groups := loadGroups(ctx, client, names)
+		groups := kafkaadmin.LoadGroups(ctx, client, names...)
 		addLag(ctx, client, groups)
 		for _, name := range names {
-			g := groups[name].Group
-			if l := listed[name]; groups[name].err != nil { // the caller may list more groups than it may describe
+			g := detailOf(groups[name]).Group
+			if l := listed[name]; groups[name].Err != nil { // the caller may list more groups than it may describe
 				g = Group{Name: name, State: l.GroupState, Type: l.GroupType, ProtocolType: l.ProtocolType, Topics: []string{}}
 			}
 			out.Items = append(out.Items, g)
@@ -122,21 +125,17 @@ func listedGroups(ctx context.Context, client *kgo.Client, filter string) (map[s
 // groupsOfTopic returns those of the groups that read a topic, with their lag in that topic.
 func groupsOfTopic(ctx context.Context, client *kgo.Client, names []string, topic string) (readers []Group, err error) {
 	for names := range slices.Chunk(names, groupsPerRequest) {
-		groups := loadGroups(ctx, client, names)
+		groups := kafkaadmin.LoadGroups(ctx, client, names...)
 		for _, g := range groups {
-			if g.err != nil && !errors.Is(g.err, kerr.GroupAuthorizationFailed) && !errors.Is(g.err, kerr.GroupIDNotFound) {
-				return nil, g.err
+			if g.Err != nil && !errors.Is(g.Err, kerr.GroupAuthorizationFailed) && !errors.Is(g.Err, kerr.GroupIDNotFound) {
+				return nil, groupError(g)
 			}
-			maps.DeleteFunc(g.committed, func(key partitionKey, _ int64) bool { return key.topic != topic })
-			maps.DeleteFunc(g.shareLag, func(key partitionKey, _ *api.Int64) bool { return key.topic != topic })
-			for i := range g.Members {
-				g.Members[i].Assignment = slices.DeleteFunc(g.Members[i].Assignment, func(t TopicPartitions) bool { return t.Topic != topic })
-			}
+			g.Topics = slices.DeleteFunc(g.Topics, func(other string) bool { return other != topic })
 		}
 		addLag(ctx, client, groups)
 		for _, g := range groups {
-			if g.err == nil && len(g.Partitions) > 0 {
-				readers = append(readers, g.Group)
+			if g.Err == nil && len(g.Partitions) > 0 {
+				readers = append(readers, detailOf(g).Group)
 			}
 		}
 	}
@@ -147,7 +146,62 @@ func groupsOfTopic(ctx context.Context, client *kgo.Client, names []string, topi
 const groupsPerRequest = 200
 
 func describeGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (GroupDetail, error) {
-	groups := loadGroups(ctx, client, []string{in.Group})
+	groups := kafkaadmin.LoadGroups(ctx, client, in.Group)
 	addLag(ctx, client, groups)
-	return groups[in.Group].GroupDetail, groups[in.Group].err
+	return detailOf(groups[in.Group]), groupError(groups[in.Group])
+}
+
+func addLag(ctx context.Context, client *kgo.Client, groups map[string]*kafkaadmin.Group) {
+	ctx, cancel := context.WithTimeout(ctx, optionalTime)
+	defer cancel()
+	kafkaadmin.MeasureLag(ctx, client, groups)
+}
+
+func groupError(g *kafkaadmin.Group) error {
+	switch g.Err {
+	case nil:
+		return nil
+	case kerr.GroupIDNotFound:
+		return &brokerError{fmt.Sprintf("group %q does not exist", g.Name), g.Err}
+	}
+	return fmt.Errorf("describe group %q: %w", g.Name, g.Err)
+}
+
+func detailOf(g *kafkaadmin.Group) GroupDetail {
+	known := func(n int64) *api.Int64 {
+		if n < 0 {
+			return nil
+		}
+		return new(api.Int64(n))
+	}
+	d := GroupDetail{Assignor: g.Assignor, Members: []GroupMember{}, Partitions: []GroupPartition{}}
+	d.Group = Group{Name: g.Name, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, MemberCount: int32(len(g.Members)), Topics: orEmpty(g.Topics)}
+	if sum, complete := g.Total(kafkaadmin.Position.Lag); complete {
+		d.Lag = known(sum)
+	}
+	if sum, complete := g.Total(kafkaadmin.Position.DeletedUnread); complete {
+		d.DeletedUnread = known(sum)
+	}
+	for _, m := range g.Members {
+		member := GroupMember{m.ID, valueOf(m.InstanceID), m.ClientID, m.Host, []TopicPartitions{}}
+		for _, topic := range slices.Sorted(maps.Keys(m.Assignment)) {
+			member.Assignment = append(member.Assignment, TopicPartitions{topic, slices.Sorted(slices.Values(m.Assignment[topic]))})
+		}
+		d.Members = append(d.Members, member)
+	}
+	for _, p := range g.Partitions {
+		out := GroupPartition{
+			Topic: p.Topic, Partition: p.Partition, CommittedOffset: known(p.Committed), StartOffset: known(p.Start), EndOffset: known(p.End),
+			Lag: known(p.Lag()), DeletedUnread: known(p.DeletedUnread()),
+		}
+		for _, m := range p.Members {
+			if p.Share {
+				out.Members = append(out.Members, m.ID)
+			} else {
+				out.Member = m.ID
+			}
+		}
+		d.Partitions = append(d.Partitions, out)
+	}
+	return d
 }

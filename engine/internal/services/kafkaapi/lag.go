@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/services/kafkaapi/lag"
 )
 
@@ -34,15 +34,15 @@ type LagSeries struct {
 // lagHistory serves the history of the topics that the caller sees in the group's description. So the
 // brokers have authorized the group and each topic.
 func (s *shared) lagHistory(ctx context.Context, client *kgo.Client, in *GroupPath) (LagHistory, error) {
-	g := loadGroups(ctx, client, []string{in.Group})[in.Group]
-	if g.err != nil {
-		return LagHistory{}, g.err
+	g := kafkaadmin.LoadGroups(ctx, client, in.Group)[in.Group]
+	if g.Err != nil {
+		return LagHistory{}, groupError(g)
 	}
-	g.listPartitions()
-	topics, err := describable(ctx, client, g.Topics) // a classic group's assignments are not filtered
+	described, err := kafkaadmin.DescribeTopics(ctx, client, g.Topics) // a classic group's assignments are not filtered
 	if err != nil {
-		return LagHistory{}, err
+		return LagHistory{}, fmt.Errorf("describe the group's topics: %w", err)
 	}
+	maps.DeleteFunc(described, func(_ string, t kmsg.MetadataResponseTopic) bool { return t.ErrorCode != 0 })
 	h := s.lag.History(in.Group)
 	out := LagHistory{
 		IntervalSeconds: int32(lag.Interval.Seconds()), PeakIntervalSeconds: int32(lag.PeakInterval.Seconds()),
@@ -51,7 +51,7 @@ func (s *shared) lagHistory(ctx context.Context, client *kgo.Client, in *GroupPa
 	for _, t := range h.Times {
 		out.Times = append(out.Times, seconds(s.lag.WallTime(t)))
 	}
-	for _, topic := range topics {
+	for _, topic := range slices.Sorted(maps.Keys(described)) {
 		values, tracked := h.Topics[topic]
 		if !tracked {
 			out.Untracked = append(out.Untracked, topic)
@@ -69,29 +69,6 @@ func (s *shared) lagHistory(ctx context.Context, client *kgo.Client, in *GroupPa
 }
 
 func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
-
-// describable returns the topics that the client may describe, in order.
-func describable(ctx context.Context, client *kgo.Client, topics []string) (allowed []string, err error) {
-	if len(topics) == 0 {
-		return nil, nil // an empty request would ask for all topics
-	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
-	for i := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topics[i]})
-	}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return nil, fmt.Errorf("describe the group's topics: %w", err)
-	}
-	for _, t := range resp.Topics {
-		if t.Topic != nil && t.ErrorCode != kerr.TopicAuthorizationFailed.Code {
-			allowed = append(allowed, *t.Topic)
-		}
-	}
-	slices.Sort(allowed)
-	return allowed, nil
-}
 
 // LagSource implements lag.Source. It computes lag as the routes do.
 type LagSource struct{ Client *kgo.Client }
@@ -111,18 +88,18 @@ func (s LagSource) Groups(ctx context.Context) (listed []lag.Listed) {
 func (s LagSource) Lags(ctx context.Context, names []string) map[string]lag.Lags {
 	all := map[string]lag.Lags{}
 	for names := range slices.Chunk(names, groupsPerRequest) {
-		groups := loadGroups(ctx, s.Client, names)
-		maps.DeleteFunc(groups, func(_ string, g *loadedGroup) bool { return g.err != nil })
+		groups := kafkaadmin.LoadGroups(ctx, s.Client, names...)
+		maps.DeleteFunc(groups, func(_ string, g *kafkaadmin.Group) bool { return g.Err != nil })
 		addLag(ctx, s.Client, groups)
 		for name, g := range groups {
 			lags := lag.Lags{}
 			for _, p := range g.Partitions {
 				switch {
 				case len(p.Topic) > topicNameBytesMax: // a classic group's leader can assign any name
-				case p.Lag == nil:
+				case p.Lag() < 0:
 					lags[p.Topic] = math.NaN()
 				default:
-					lags[p.Topic] += float64(*p.Lag)
+					lags[p.Topic] += float64(p.Lag())
 				}
 			}
 			all[name] = lags

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
 )
@@ -54,13 +55,13 @@ func resetOffsets(ctx context.Context, client *kgo.Client, in *resetInput) (Offs
 	if err := reset.check(); err != nil {
 		return OffsetResetResult{}, err
 	}
-	g := loadGroups(ctx, client, []string{in.Group})[in.Group]
+	g := kafkaadmin.LoadGroups(ctx, client, in.Group)[in.Group]
 	// With explicit topics, a reset also prepares a group that has never run.
-	if g.err != nil && (len(reset.Topics) == 0 || !errors.Is(g.err, kerr.GroupIDNotFound)) {
-		return OffsetResetResult{}, g.err
+	if g.Err != nil && (len(reset.Topics) == 0 || !errors.Is(g.Err, kerr.GroupIDNotFound)) {
+		return OffsetResetResult{}, groupError(g)
 	}
-	out := OffsetResetResult{MemberCount: g.MemberCount}
-	selected := selectPartitions(reset.Topics, g.committed)
+	out, offsets := OffsetResetResult{MemberCount: int32(len(g.Members))}, map[string]map[int32]int64{}
+	selected := selectPartitions(reset.Topics, g.Committed)
 	for _, name := range slices.Sorted(maps.Keys(selected)) {
 		topic, err := openTopic(ctx, client, name)
 		if err != nil {
@@ -70,10 +71,12 @@ func resetOffsets(ctx context.Context, client *kgo.Client, in *resetInput) (Offs
 		if err != nil {
 			return out, recordsProblem(err)
 		}
+		targets := map[int32]int64{}
 		for _, r := range ranges {
-			from := optional(g.committed, partitionKey{name, r.Partition})
+			from := optional(g.Committed, kafkaadmin.TopicPartition{Topic: name, Partition: r.Partition})
 			if to, ok := reset.target(r, (*int64)(from)); ok {
 				out.Partitions = append(out.Partitions, OffsetChange{name, r.Partition, from, api.Int64(to), api.Int64(r.End - to)})
+				targets[r.Partition], offsets[name] = to, targets
 			}
 		}
 	}
@@ -84,10 +87,12 @@ func resetOffsets(ctx context.Context, client *kgo.Client, in *resetInput) (Offs
 		return out, nil
 	}
 	out.Applied = true
-	if reset.Share || g.Type == shareType {
-		return out, alterShareOffsets(ctx, client, in.Group, out.Partitions)
+	if err := kafkaadmin.ResetOffsets(ctx, client, g, reset.Share, offsets); errors.Is(err, kerr.NonEmptyGroup) {
+		return out, activeMembers(in.Group, "reset its offsets")
+	} else if err != nil {
+		return out, fmt.Errorf("reset the offsets of group %q: %w", in.Group, err)
 	}
-	return out, commit(ctx, client, in.Group, out.Partitions)
+	return out, nil
 }
 
 func (r *OffsetReset) check() error {
@@ -133,7 +138,7 @@ func (r *OffsetReset) target(bounds records.Range, committed *int64) (offset int
 // selectPartitions returns the named partitions by topic, with nil for all of a topic's partitions.
 // If none are named, it returns the whole topics with committed offsets: the group also reads the
 // partitions in which it has not committed yet.
-func selectPartitions(named []TopicPartitions, committed map[partitionKey]int64) map[string][]int32 {
+func selectPartitions(named []TopicPartitions, committed map[kafkaadmin.TopicPartition]int64) map[string][]int32 {
 	selected := map[string][]int32{}
 	for _, t := range named {
 		if earlier, seen := selected[t.Topic]; len(t.Partitions) == 0 || seen && earlier == nil {
@@ -144,47 +149,10 @@ func selectPartitions(named []TopicPartitions, committed map[partitionKey]int64)
 	}
 	if len(named) == 0 {
 		for key := range committed {
-			selected[key.topic] = nil
+			selected[key.Topic] = nil
 		}
 	}
 	return selected
-}
-
-// commit commits offsets, which are ordered by topic, as a client that is not a member.
-func commit(ctx context.Context, client *kgo.Client, group string, changes []OffsetChange) error {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.Generation = group, -1
-	for _, c := range changes {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != c.Topic {
-			topic, err := lookUpTopic(ctx, client, c.Topic)
-			if err != nil {
-				return err
-			}
-			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: c.Topic, TopicID: topic.TopicID})
-		}
-		p := kmsg.NewOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset = c.Partition, int64(c.To)
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, p)
-	}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return fmt.Errorf("reset the offsets of group %q: %w", group, err)
-	}
-	done := 0
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			done += countTrue(p.ErrorCode == 0)
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-		}
-	}
-	switch err {
-	case nil:
-		return nil
-	case kerr.UnknownMemberID, kerr.RebalanceInProgress, kerr.IllegalGeneration, kerr.StaleMemberEpoch:
-		return activeMembers(group, "reset its offsets")
-	}
-	return fmt.Errorf("reset the offsets of group %q (%d of %d partitions done): %w", group, done, len(changes), err)
 }
 
 // activeMembers returns the error for an action that needs an empty group.
@@ -226,7 +194,7 @@ func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInp
 			return api.None{}, recordsProblem(&records.PartitionError{Topic: in.Topic, Partition: p, Partitions: n})
 		}
 	}
-	if loadGroups(ctx, client, []string{in.Group})[in.Group].Type == shareType {
+	if kafkaadmin.LoadGroups(ctx, client, in.Group)[in.Group].Type == kafkaadmin.ShareType {
 		return api.None{}, deleteShareOffsets(ctx, client, in)
 	}
 	wanted := kmsg.OffsetDeleteRequestTopic{Topic: in.Topic}
@@ -246,4 +214,23 @@ func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInp
 		}
 	}
 	return api.None{}, failure(code, nil, "delete the offsets of group %q for topic %s", in.Group, in.Topic)
+}
+
+func deleteShareOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInput) error {
+	if len(in.Partitions) > 0 {
+		return api.Invalid("the offsets of share group %q can be deleted only for a whole topic: leave out partition", in.Group)
+	}
+	req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: in.Group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: in.Topic}}}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return fmt.Errorf("delete the offsets of group %q: %w", in.Group, err)
+	}
+	code, message := resp.ErrorCode, resp.ErrorMessage
+	switch {
+	case code == kerr.NonEmptyGroup.Code:
+		return activeMembers(in.Group, "delete its offsets")
+	case code == 0 && len(resp.Topics) > 0:
+		code, message = resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage
+	}
+	return failure(code, message, "delete the offsets of group %q for topic %s", in.Group, in.Topic)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/retry"
 	"cairn/engine/internal/servicekit/api"
 )
@@ -122,36 +121,6 @@ func gather[R kmsg.Response](ctx context.Context, client *kgo.Client, req kmsg.R
 		}
 	}
 	return responses, err
-}
-
-// partitionKey identifies a partition.
-type partitionKey struct {
-	topic     string
-	partition int32
-}
-
-const latest, earliest = kafkaread.Latest, kafkaread.Earliest
-
-// knownOffsets returns the start or end offsets of the partitions. It leaves out those that have no
-// reachable leader, or that the caller may not describe.
-func knownOffsets(ctx context.Context, client *kgo.Client, partitions map[string][]int32, timestamp int64) map[partitionKey]int64 {
-	found := map[partitionKey]int64{}
-	var all []kafkaread.Partition
-	for topic, numbers := range partitions {
-		for _, p := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
-			all = append(all, kafkaread.Partition{Topic: topic, Index: p, LeaderEpoch: -1})
-		}
-	}
-	if len(all) == 0 {
-		return found
-	}
-	offsets, _ := kafkaread.ListOffsets(ctx, client, all, kafkaread.Query{Timestamp: timestamp}) // a failure leaves offsets unknown
-	for i, o := range offsets {
-		if o.Err == nil && o.Offset >= 0 {
-			found[partitionKey{all[i].Topic, all[i].Index}] = o.Offset
-		}
-	}
-	return found
 }
 
 // optional returns a pointer to the map's value, or nil if it has none.

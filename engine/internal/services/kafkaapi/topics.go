@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/api"
 )
 
@@ -130,13 +131,13 @@ func lookUpTopic(ctx context.Context, client *kgo.Client, name string) (*kmsg.Me
 
 // replicaKey identifies a replica.
 type replicaKey struct {
-	partitionKey
+	kafkaadmin.TopicPartition
 	node int32
 }
 
 // figures are the offsets and sizes that the brokers have reported.
 type figures struct {
-	starts, ends map[partitionKey]int64
+	starts, ends map[kafkaadmin.TopicPartition]int64
 	sizes        map[replicaKey]int64
 }
 
@@ -167,8 +168,7 @@ func measure(ctx context.Context, client *kgo.Client, topics []kmsg.MetadataResp
 	var wg sync.WaitGroup
 	var mu sync.Mutex // protects f.sizes
 	f.sizes = map[replicaKey]int64{}
-	wg.Go(func() { f.starts = knownOffsets(ctx, client, led, earliest) })
-	wg.Go(func() { f.ends = knownOffsets(ctx, client, led, latest) })
+	wg.Go(func() { f.starts, f.ends = kafkaadmin.Bounds(ctx, client, led) })
 	for node, req := range onNode {
 		wg.Go(func() {
 			if resp, err := req.RequestWith(ctx, client.Broker(int(node))); err == nil {
@@ -187,7 +187,7 @@ func (f *figures) addSizes(node int32, resp *kmsg.DescribeLogDirsResponse) {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				if !p.IsFuture {
-					f.sizes[replicaKey{partitionKey{t.Topic, p.Partition}, node}] = p.Size
+					f.sizes[replicaKey{kafkaadmin.TopicPartition{Topic: t.Topic, Partition: p.Partition}, node}] = p.Size
 				}
 			}
 		}
@@ -227,7 +227,7 @@ func (f figures) describe(t *kmsg.MetadataResponseTopic) TopicDetail {
 }
 
 func (f figures) describePartition(topic string, p *kmsg.MetadataResponseTopicPartition) TopicPartition {
-	key := partitionKey{topic, p.Partition}
+	key := kafkaadmin.TopicPartition{Topic: topic, Partition: p.Partition}
 	out := TopicPartition{
 		Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, StartOffset: optional(f.starts, key), EndOffset: optional(f.ends, key), Replicas: []TopicReplica{},
 	}

@@ -1,16 +1,21 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/sharemember"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/platform/plaintext"
 )
 
@@ -60,59 +65,53 @@ func groupDescribe() *cobra.Command {
 	return &cobra.Command{
 		Use: "describe GROUP…", Short: "Show the members, offsets and lag of groups", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn group describe readers",
-		RunE: func(c *cobra.Command, names []string) error {
-			adm, err := cli.Admin(c)
-			if err != nil {
-				return err
-			}
-			defer adm.Close()
-			kafkaops.AwaitCoordinators(c.Context(), adm.FindGroupCoordinators, names...)
-			lags, err := adm.Lag(c.Context(), names...)
-			if err != nil {
-				return fmt.Errorf("describe groups: %w", kafkaops.FirstCause(err))
-			}
-			for _, g := range lags.Sorted() {
-				if g.State == "Dead" || errors.Is(g.Error(), kerr.GroupIDNotFound) {
-					if share, ok := findShareGroup(c.Context(), adm, g.Group); ok {
-						if err := describeShareGroup(c.Context(), cli.NewPrinter(c), adm, share); err != nil {
-							return err
-						}
-						continue
-					}
-					if served, err := consumerGroupLag(c.Context(), adm, g.Group); err == nil {
-						g = served
-					}
-				}
-				if err := g.Error(); err != nil {
-					return fmt.Errorf("describe group %s: %w", g.Group, err)
-				}
-				if err := describeGroup(cli.NewPrinter(c), g); err != nil {
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, names []string) error {
+			groups := loadGroups(c.Context(), client, names...)
+			kafkaadmin.MeasureLag(c.Context(), client, groups)
+			for _, name := range slices.Sorted(maps.Keys(groups)) {
+				if err := describeGroup(cli.NewPrinter(c), groups[name]); err != nil {
 					return err
 				}
 			}
 			return nil
-		},
+		}),
 	}
 }
 
-func describeGroup(out cli.Printer, g kadm.DescribedGroupLag) error {
-	if g.State == "Dead" {
-		return fmt.Errorf("group %s does not exist", g.Group)
+func loadGroups(ctx context.Context, client *kgo.Client, names ...string) map[string]*kafkaadmin.Group {
+	kafkaops.AwaitCoordinators(ctx, kadm.NewClient(client).FindGroupCoordinators, names...)
+	return kafkaadmin.LoadGroups(ctx, client, names...)
+}
+
+// describeGroup prints a row for each partition. An unknown number is -1.
+func describeGroup(out cli.Printer, g *kafkaadmin.Group) error {
+	if g.Err != nil {
+		return fmt.Errorf("describe group %s: %w", g.Name, g.Err)
 	}
-	bound := ""
+	kind, headings := "Group", []string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "HOST"}
+	if g.Type == kafkaadmin.ShareType {
+		kind, headings = "Share group", []string{"GROUP", "TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS"}
+	}
 	var rows [][]any
-	for _, l := range g.Lag.Sorted() {
-		member, host := "-", "-"
-		if l.Member != nil {
-			member, host = l.Member.MemberID, l.Member.ClientHost
+	for _, p := range g.Partitions {
+		members := []any{"-", "-"}
+		if p.Share {
+			members = []any{len(p.Members)}
+		} else if n := len(p.Members); n > 0 {
+			members = []any{p.Members[n-1].ID, p.Members[n-1].Host}
 		}
-		if l.Lag < 0 { // for example, the partition is offline
-			bound, l.End.Offset = "at least ", -1
-		}
-		rows = append(rows, []any{g.Group, l.Topic, l.Partition, l.Commit.At, l.End.Offset, l.Lag, member, host})
+		rows = append(rows, slices.Concat([]any{g.Name, p.Topic, p.Partition, p.Committed, p.End, p.Lag()}, members, []any{p.DeletedUnread()}))
 	}
-	out.Line(fmt.Sprintf("Group %s: %s, %s, lag %s%d", plaintext.EscapeName(g.Group), g.State, cli.Count(len(g.Members), "member"), bound, g.Lag.Total()))
-	return out.Table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "HOST"}, rows)
+	lag, complete := g.Total(kafkaadmin.Position.Lag)
+	summary := fmt.Sprint(lag)
+	if !complete { // for example, a partition is offline
+		summary = "at least " + summary
+	}
+	if deleted, _ := g.Total(kafkaadmin.Position.DeletedUnread); deleted > 0 {
+		summary += fmt.Sprintf(", %d deleted unread", deleted)
+	}
+	out.Line(fmt.Sprintf("%s %s: %s, %s, lag %s", kind, plaintext.EscapeName(g.Name), g.State, cli.Count(len(g.Members), "member"), summary))
+	return out.Table(append(headings, "DELETED UNREAD"), rows)
 }
 
 func groupReset() *cobra.Command {
@@ -149,9 +148,11 @@ func groupReset() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var offsets kadm.Offsets
+		var rows [][]any
+		offsets := map[int32]int64{}
 		for _, s := range spans {
-			offsets.AddOffset(s.Topic, s.Partition, s.From, -1)
+			offsets[s.Partition] = s.From
+			rows = append(rows, []any{args[0], s.Topic, s.Partition, s.From})
 		}
 		if *share {
 			if err := sharemember.CheckSupport(c.Context(), client); err != nil {
@@ -161,20 +162,18 @@ func groupReset() *cobra.Command {
 		if *dryRun {
 			cli.Note(c, "these offsets were not committed (--dry-run)")
 		} else {
-			err = setOffsets(c.Context(), kadm.NewClient(client), args[0], offsets, *share)
+			// Loading also waits while the coordinator starts, which the reset of a share group would not.
+			g := loadGroups(c.Context(), client, args[0])[args[0]]
+			err = kafkaadmin.ResetOffsets(c.Context(), client, g, *share, map[string]map[int32]int64{*topic: offsets})
 		}
 		if *share && errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("group %s is not a share group: choose another name, or leave out --share", args[0])
 		}
-		if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
+		if errors.Is(err, kerr.NonEmptyGroup) {
 			return fmt.Errorf("group %s has active members: stop them before you reset its offsets; `cairn group describe %[1]s` lists them", args[0])
 		}
 		if err != nil {
 			return fmt.Errorf("reset the offsets of group %s: %w", args[0], err)
-		}
-		var rows [][]any
-		for _, o := range offsets.Sorted() {
-			rows = append(rows, []any{args[0], o.Topic, o.Partition, o.At})
 		}
 		return cli.NewPrinter(c).Table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED"}, rows)
 	}

@@ -36,7 +36,7 @@ testAlsoDegraded('groups: members, lag, reset and delete', async (t) => {
   await t.button('Preview').click()
   await rowsStartWith(t, 'Planned offsets', / 1 60 45 55$/)
   await t.submit('Reset offsets')
-  await rowsStartWith(t, 'Offsets', / 1 – 45 100 55$/, / 0 – 60 100 40$/)
+  await rowsStartWith(t, 'Offsets', / 1 – 45 100 55 0$/, / 0 – 60 100 40 0$/)
 
   t.allow(404) // a refresh can overtake the deletion
   await t.choose('Group actions', 'Delete group')

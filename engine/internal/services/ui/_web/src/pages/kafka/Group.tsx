@@ -51,6 +51,7 @@ export function GroupPage({ params }: PageProps) {
             {share && <ShareFindings name={name} />}
             <Stats>
               <Stat label="Lag" value={amount(g.lag)} hint={g.lag === undefined ? 'A partition has no leader' : undefined} />
+              <Stat label="Deleted unread" value={amount(g.deleted_unread)} />
               <Stat label="Members" value={count(g.member_count)} />
               <Stat label="Partitions" value={count(g.partitions.length)} />
               <Stat label="Protocol" value={g.type} hint={g.assignor && <Text value={g.assignor} />} />
@@ -128,6 +129,7 @@ function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void
           },
           { title: 'End offset', numeric: true, wide: true, sort: (p) => big(p.end_offset), cell: (p) => amount(p.end_offset) },
           { title: 'Lag', numeric: true, sort: (p) => big(p.lag), cell: (p) => amount(p.lag) },
+          { title: 'Deleted unread', numeric: true, wide: true, sort: (p) => big(p.deleted_unread), cell: (p) => amount(p.deleted_unread) },
           { title: 'Actions', actions: true, cell: (p) => <Menu label={`Actions for ${p.topic}-${p.partition}`} items={menu(p)} /> },
         ]}
       />

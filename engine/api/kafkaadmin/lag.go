@@ -1,0 +1,203 @@
+package kafkaadmin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/retry"
+)
+
+// Unknown stands for an offset or a count that does not exist, or that no broker has reported.
+const Unknown = -1
+
+// TopicPartition identifies a partition.
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
+
+// Position is how far a group has read a partition. Each number may be Unknown.
+type Position struct {
+	// Committed is the committed offset, or the start offset of a share group. Start is the log start
+	// offset, and End the high watermark.
+	Committed, Start, End int64
+	// Share is true for a share group. Unfinished is then the lag that its coordinator reports.
+	Share      bool
+	Unfinished int64
+}
+
+// Lag returns the end offset minus the committed offset, or minus the log start offset if nothing is
+// committed. For a share group, it returns the unfinished offsets of the log (KIP-1226).
+func (p Position) Lag() int64 {
+	from := p.Committed
+	if from < 0 {
+		from = p.Start
+	}
+	switch {
+	case p.End < 0 || from < 0 || (p.Share && p.Unfinished < 0):
+		return Unknown
+	case p.Share:
+		return min(p.Unfinished, max(p.End-max(from, p.Start), 0)) // Apache Kafka may count deleted records
+	}
+	return max(p.End-from, 0)
+}
+
+// DeletedUnread returns the number of offsets that were deleted before the group had passed them.
+func (p Position) DeletedUnread() int64 {
+	switch {
+	case p.Committed < 0:
+		return 0
+	case p.Start < 0:
+		return Unknown
+	}
+	return max(p.Start-p.Committed, 0)
+}
+
+// GroupPartition is a partition that a group reads.
+type GroupPartition struct {
+	TopicPartition
+	Position
+	// Members are assigned the partition. Only a share group has more than one.
+	Members []*Member
+}
+
+// Total sums a figure, such as Position.Lag, over the partitions in which it is known.
+func (g *Group) Total(figure func(Position) int64) (sum int64, complete bool) {
+	complete = true
+	for _, p := range g.Partitions {
+		n := figure(p.Position)
+		sum, complete = sum+max(n, 0), complete && n >= 0
+	}
+	return sum, complete
+}
+
+// MeasureLag sets each group's Partitions from its Topics, which the caller may have narrowed, and
+// drops the topics without any. Offsets that no broker reports before ctx ends are Unknown.
+func MeasureLag(ctx context.Context, client kmsg.Requestor, groups map[string]*Group) {
+	var names []string
+	for _, g := range groups {
+		names = append(names, g.Topics...)
+	}
+	topics, _ := DescribeTopics(ctx, client, names) // a failure leaves the offsets unknown
+	partitions := map[string][]int32{}
+	for name, t := range topics {
+		for _, p := range t.Partitions {
+			partitions[name] = append(partitions[name], p.Partition)
+		}
+	}
+	starts, ends := Bounds(ctx, client, partitions)
+	for _, g := range groups {
+		members := g.partitionsIn(topics)
+		g.Partitions, g.Topics = nil, nil
+		for _, key := range slices.SortedFunc(maps.Keys(members), comparePartitions) {
+			at := Position{lookUp(g.Committed, key), lookUp(starts, key), lookUp(ends, key), g.Type == ShareType, lookUp(g.unfinished, key)}
+			g.Partitions, g.Topics = append(g.Partitions, GroupPartition{key, at, members[key]}), append(g.Topics, key.Topic)
+		}
+		g.Topics = slices.Compact(g.Topics)
+	}
+}
+
+// partitionsIn returns the partitions that the group reads, with their members. A consumer group reads
+// all partitions of its topics. Where a share group would begin is unknown, so only those count
+// in which it has an offset or an assignment. Deleted partitions never count.
+func (g *Group) partitionsIn(topics map[string]kmsg.MetadataResponseTopic) map[TopicPartition][]*Member {
+	members := map[TopicPartition][]*Member{}
+	for _, offsets := range []map[TopicPartition]int64{g.Committed, g.unfinished} {
+		for key := range offsets {
+			members[key] = nil
+		}
+	}
+	for _, topic := range g.Topics {
+		for _, p := range topics[topic].Partitions {
+			if g.Type != ShareType {
+				members[TopicPartition{topic, p.Partition}] = nil
+			}
+		}
+	}
+	for i, m := range g.Members {
+		for topic, numbers := range m.Assignment {
+			for _, p := range numbers {
+				members[TopicPartition{topic, p}] = append(members[TopicPartition{topic, p}], &g.Members[i])
+			}
+		}
+	}
+	maps.DeleteFunc(members, func(key TopicPartition, _ []*Member) bool {
+		_, wanted := slices.BinarySearch(g.Topics, key.Topic)
+		t, described := topics[key.Topic]
+		complete := described && (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code)
+		return !wanted || (complete && int(key.Partition) >= len(t.Partitions))
+	})
+	return members
+}
+
+func comparePartitions(a, b TopicPartition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+func lookUp(offsets map[TopicPartition]int64, key TopicPartition) int64 {
+	if offset, ok := offsets[key]; ok {
+		return offset
+	}
+	return Unknown
+}
+
+// DescribeTopics returns the metadata of the named topics, with their error codes. It creates none.
+func DescribeTopics(ctx context.Context, client kmsg.Requestor, names []string) (map[string]kmsg.MetadataResponseTopic, error) {
+	if len(names) == 0 {
+		return nil, nil // an empty request would ask for all topics
+	}
+	req, topics := new(kmsg.MetadataRequest), map[string]kmsg.MetadataResponseTopic{}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, client)
+	for _, t := range valueOf(resp).Topics {
+		topics[valueOf(t.Topic)] = t
+	}
+	return topics, err
+}
+
+// Bounds returns the start and end offsets of partitions. It leaves out those that have no reachable
+// leader, or that the caller may not describe.
+func Bounds(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32) (starts, ends map[TopicPartition]int64) {
+	const earliest, latest = -2, -1
+	var wg sync.WaitGroup // an offline partition can use up the caller's time in either request
+	wg.Go(func() { starts = knownOffsets(ctx, client, partitions, earliest) })
+	ends = knownOffsets(ctx, client, partitions, latest)
+	wg.Wait()
+	return starts, ends
+}
+
+// knownOffsets retries briefly while a new leader's high watermark has not caught up (KIP-207).
+func knownOffsets(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32, timestamp int64) map[TopicPartition]int64 {
+	found, req := map[TopicPartition]int64{}, kmsg.NewPtrListOffsetsRequest()
+	for topic, numbers := range partitions {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, p := range numbers {
+			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	if len(req.Topics) == 0 {
+		return found
+	}
+	retry.While(ctx, func() (behind bool) {
+		resp, _ := req.RequestWith(ctx, client) // a failure leaves offsets unknown
+		for _, t := range valueOf(resp).Topics {
+			for _, p := range t.Partitions {
+				behind = behind || p.ErrorCode == kerr.OffsetNotAvailable.Code
+				if p.ErrorCode == 0 && p.Offset >= 0 {
+					found[TopicPartition{t.Topic, p.Partition}] = p.Offset
+				}
+			}
+		}
+		return behind
+	})
+	return found
+}
