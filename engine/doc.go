@@ -251,6 +251,8 @@
 //	auth/oauth              downloads the keys that verify a Kafka listener's access tokens
 //	auth/policy             the security policy, and the comparison of nodes' settings; pure
 //	internal/plural         plurals in messages; pure
+//	internal/nodetest       a cluster of real nodes in one process; for tests only
+//	internal/scripttest     runs the scripts in testdata; for tests only
 //	internal/timetest       a network for virtual time, and CPU costs; for tests only
 //
 // The packages under platform abstract the operating system and know nothing of the engine. The
