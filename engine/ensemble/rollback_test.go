@@ -176,6 +176,22 @@ func TestARunningNodeThatLagsDoesNotEndTheWait(t *testing.T) {
 	s.nothingIsLost()
 }
 
+// Two processes end at once, and only one returns. ZooKeeper's clients expect a quorum within seconds.
+func TestAVoterThatSawTheOthersEndShortensTheWait(t *testing.T) {
+	for _, leaderStays := range []bool{false, true} {
+		s := newSite(t, 8, leaderStays, 0)
+		s.begin(s.lagging)
+		s.s.RunFor(5 * time.Second)
+		s.stop(s.lagging, s.intact)
+		s.boxes[s.older].Gone(s.lagging)
+		s.boxes[s.older].Gone(s.intact)
+		s.s.RunFor(10 * time.Second)
+		s.start(s.lagging)
+		s.serveWithin(5 * time.Second)
+		s.stop(s.older, s.lagging)
+	}
+}
+
 func TestHealthyRestartsDoNotWait(t *testing.T) {
 	s := newSite(t, 3, true, 5)
 	s.s.RunFor(4 * time.Second)

@@ -22,13 +22,19 @@ import (
 //  3. The comparison ends once its own log is that up to date, or it has caught up with a leader.
 //  4. If a voter stays absent, or the best log wins no election, the node continues after
 //     Config.VoterWait. Entries that only the absent voter has are then lost if this node or another
-//     was rolled back. That voter finds out when it returns.
+//     was rolled back. That voter finds out when it returns. The wait is short if a running voter has
+//     seen the others' processes end: the site has power then, and that voter has received all that
+//     was sent to it.
 //
 // The comparison only withholds votes, so no response can make a node discard anything.
 
 // DefaultVoterWait is the default of Config.VoterWait. Two voters of three must serve within 30 s.
 // After this wait, the brokers need about 4 s, and clients' retries up to 8 s.
 const DefaultVoterWait = 18 * time.Second
+
+// attendedWait replaces Config.VoterWait after a response with LogState.Attended. It is also the longest
+// time for which a leader stays without a quorum.
+const attendedWait = 3 * time.Second
 
 // electionWait is the time that is left for an election after the last response.
 const electionWait = 2 * time.Second
@@ -43,6 +49,9 @@ type LogState struct {
 	// Complete means that the sender has been running since a time when no quorum was possible
 	// without it, so that its log has every committed entry.
 	Complete bool `json:"complete,omitempty"`
+	// Attended means that the sender has lost its quorum because connections closed, and not because
+	// they fell silent.
+	Attended bool `json:"attended,omitempty"`
 	// Promised has the highest committed index that each of the recipient's raft ids has
 	// acknowledged, as far as the sender knows.
 	Promised map[uint64]uint64 `json:"promised,omitempty"`
@@ -65,7 +74,9 @@ type Comparison struct {
 	next, pause time.Duration // when to repeat the requests, and the backoff
 	until       time.Duration // when to stop waiting; 0 until a majority has been reachable
 	expired     bool
-	forks       bool // an election may now lose entries, and the caller has not been told yet
+	attendedAt  time.Duration // when a voter responded with LogState.Attended, or 0
+	closedAt    time.Duration // when a working connection that the quorum used last closed, or 0
+	forks       bool          // an election may now lose entries, and the caller has not been told yet
 
 	pending  map[uint64]bool  // servers with an outstanding request
 	tried    map[uint64]bool  // servers to which a request has ended, even with an error
@@ -134,6 +145,13 @@ func (c *Comparison) MayVoteFor(term, index uint64) bool {
 // CaughtUp is called once this node has applied everything that a leader has committed.
 func (c *Comparison) CaughtUp() { c.over, c.forks = true, false }
 
+// connectionClosed is called when the connection from a server has closed.
+func (c *Comparison) connectionClosed(server uint64) {
+	if r := c.m.raft; c.over && c.m.Hears(server) && (r.Leads() || r.Leader() == server) {
+		c.closedAt = max(r.Now, 1)
+	}
+}
+
 // Forks reports, once, that this node has stopped waiting for a log that may be more complete than
 // the next leader's.
 func (c *Comparison) Forks() bool {
@@ -176,6 +194,9 @@ func (c *Comparison) askForLogs() {
 		// stopped waiting, and the first two to connect would elect a leader.
 		c.until = now + cmp.Or(c.m.cfg.VoterWait, DefaultVoterWait)
 	}
+	if c.until != 0 && c.attendedAt != 0 {
+		c.until = min(c.until, c.attendedAt+attendedWait)
+	}
 	if c.until != 0 && now >= c.until && !c.expired {
 		c.expired, c.forks = true, true
 		c.m.deps.Log.Warn("stopped waiting for the other voters; if a node has lost its latest writes, they may be lost for good",
@@ -214,6 +235,7 @@ func (c *Comparison) logState(recipient uint64) *LogState {
 	return &LogState{
 		Raft: c.m.raft.ID, Votes: c.m.raft.Votes(), Term: c.m.raft.LastTerm, Index: c.m.raft.Log.Last(),
 		Complete: c.m.promises.indispensable, Promised: c.m.promises.of(recipient),
+		Attended: c.closedAt != 0 && c.m.raft.Leaderless != 0 && c.m.raft.Leaderless-c.closedAt < attendedWait,
 	}
 }
 
@@ -265,6 +287,9 @@ func (c *Comparison) compare(server uint64, log *LogState) {
 		return
 	}
 	c.complete = c.complete || log.Complete
+	if log.Attended {
+		c.attendedAt = max(c.m.raft.Now, 1)
+	}
 	b := c.bounds[server]
 	b.end = logEnd{log.Term, log.Index}
 	c.bounds[server] = b

@@ -94,7 +94,10 @@ func (m *Members) Build(server uint64) Build { return m.builds[server] }
 
 // Gone forgets the build of a disconnected server, because the server may restart with a different
 // build.
-func (m *Members) Gone(server uint64) { delete(m.builds, server) }
+func (m *Members) Gone(server uint64) {
+	m.Comparison.connectionClosed(server)
+	delete(m.builds, server)
+}
 
 // Rules returns the highest rules version (the version of the semantics with which entries are
 // applied) that every member supports. It returns 0 unless every member has reported its version
