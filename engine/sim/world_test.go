@@ -70,6 +70,8 @@ type world struct {
 	recent []string         // its end, up to the first failure
 	hash   uint64
 	steps  int
+	// stillSince is the last step in which the time advanced.
+	stillSince int
 
 	znodeWrites   int           // that were acknowledged
 	longestOutage time.Duration // of any service, with config.progress
@@ -274,6 +276,9 @@ func (w *world) step() {
 	if passed := w.now() - before; passed > 0 {
 		w.sched.Pass()
 		time.Sleep(passed) // the bubble's clock is the connections' deadlines'
+		w.stillSince = w.steps
+	} else if w.steps-w.stillSince > stillStepsMax {
+		w.failf("the time stands still for %d steps, so an event loop never waits", stillStepsMax)
 	}
 	w.sched.Pass()
 	synctest.Wait()
@@ -295,6 +300,9 @@ func (w *world) step() {
 		w.kafka.spring()
 	}
 }
+
+// stillStepsMax is far above the steps that any burst of work takes.
+const stillStepsMax = 200_000
 
 // tookSince notes whether a step that began then was held up.
 func (w *world) tookSince(began time.Duration) {
