@@ -166,7 +166,9 @@ func (o *owner) tick() {
 	o.enforceContact()
 	o.awaitLeader()
 	o.writes.answerSettled(false)
-	if !mute {
+	if mute {
+		o.elections.campaignAt = 0 // a time in the past would keep waking the loop
+	} else {
 		o.elections.campaign()
 		// A campaign scheduled here starts in the next step at the earliest, because this step's
 		// messages may still reveal a new leader.

@@ -192,6 +192,22 @@ func TestAVoterThatSawTheOthersEndShortensTheWait(t *testing.T) {
 	}
 }
 
+// A campaign is scheduled when the leader's connection closes, even on a node that may not campaign yet.
+func TestAComparingNodeDoesNotSpinOnItsCampaign(t *testing.T) {
+	s := newSite(t, 9, true, 5)
+	s.stop(s.older, s.intact)
+	s.start(s.lagging)
+	s.s.RunFor(time.Second)
+	began := s.s.Clock().Now().Mono
+	s.boxes[s.lagging].onLoop(func(o *owner) { o.elections.campaignAt = began })
+	for range 100 {
+		s.s.Step()
+	}
+	if s.s.Clock().Now().Mono == began {
+		t.Fatal("the raft loop never waits")
+	}
+}
+
 func TestHealthyRestartsDoNotWait(t *testing.T) {
 	s := newSite(t, 3, true, 5)
 	s.s.RunFor(4 * time.Second)
