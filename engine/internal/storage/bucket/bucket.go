@@ -132,7 +132,7 @@ func (b *Bucket) List(ctx context.Context, folder string) (entries []objects.Ent
 		if len(entries) == entriesMax {
 			return nil, fmt.Errorf("the folder %q has more than %d objects", prefix, entriesMax)
 		}
-		entries = append(entries, objects.Entry{path.Base(object.Key), object.Size})
+		entries = append(entries, objects.Entry{Name: path.Base(object.Key), Bytes: object.Size})
 	}
 	return entries, ctx.Err()
 }
