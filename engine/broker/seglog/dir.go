@@ -39,7 +39,8 @@ type DirConfig struct {
 	// be called from any goroutine and must not block.
 	OnFailed func(error)
 	// OnFull, if set, is called when the result of Full changes, that is, when appends start or
-	// stop being rejected for lack of space. It must not block.
+	// stop being rejected for lack of space, and when Refusals.Recent becomes true. It must not
+	// block.
 	OnFull func()
 	// OnSweep, if set, is called when there are files to unlink, or when more than BudgetFraction
 	// of the device is in use. It should schedule calls of Sweep and PlanBudget, and must not
@@ -91,6 +92,10 @@ type Dir struct {
 	Orphans Orphans
 	// Journal is the commit journal of the directory.
 	Journal Journal
+	// PeerOffsets stores what absent brokers had flushed.
+	PeerOffsets PeerOffsets
+	// Refusals tracks the appends that found no space.
+	Refusals Refusals
 
 	cfg       DirConfig
 	fs        vfs.FS
@@ -198,7 +203,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		relieved:    metrics.Counter("cairn_log_descriptor_syncs_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
-	d.Integrity.dir, d.Orphans.dir = d, d
+	d.Integrity.dir, d.Orphans.dir, d.PeerOffsets.dir = d, d, d
 	d.retireJob.d = d
 	d.Journal.d, d.Journal.journalCounters = d, newJournalCounters(metrics, cfg.Path)
 	for scope := range scopesCount {
@@ -532,7 +537,7 @@ func (d *Dir) allVerified() bool {
 // Close closes the directory. Its logs must already be closed. If all of them were closed cleanly,
 // Close writes Kafka's clean shutdown marker, and the next start skips recovery.
 func (d *Dir) Close() error {
-	err := d.Journal.close()
+	err := errors.Join(d.Journal.close(), d.PeerOffsets.flush())
 	d.mu.Lock()
 	clean := !d.unclean && len(d.logs) == 0 && d.Failed() == nil
 	d.mu.Unlock()

@@ -27,6 +27,9 @@ func (d *Dir) CheckpointHighWatermarks(done func(error)) {
 
 // checkpointNew does the work of CheckpointNew.
 func (d *Dir) checkpointNew() error {
+	if err := d.PeerOffsets.flush(); err != nil {
+		return err
+	}
 	d.mu.Lock()
 	stored := d.stored
 	d.mu.Unlock()

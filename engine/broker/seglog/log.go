@@ -180,7 +180,12 @@ func (l *Log) usable() error {
 func (l *Log) Append(now clock.Now, b []byte) (AppendInfo, error) { return l.append(now, b, false) }
 
 func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err error) {
-	defer func() { err = cmp.Or(l.relieve(), err) }()
+	defer func() {
+		err = cmp.Or(l.relieve(), err)
+		if errors.Is(err, ErrFull) && !errors.Is(err, errSegmentLimit) {
+			l.dir.Refusals.add(now.Mono, l.dir.cfg.OnFull)
+		}
+	}()
 	info = AppendInfo{FirstOffset: -1, LastOffset: -1, MaxTimestamp: batch.NoTimestamp}
 	if err := l.usable(); err != nil {
 		return info, err

@@ -27,6 +27,7 @@ const (
 	nameStaleAborts  = "txnindex-stale"
 	nameMetaCopy     = nameMeta + ".copy"
 	nameEpochSums    = "leader-epoch-checksums"
+	namePeerOffsets  = "peer-offsets"
 
 	suffixDirDelete = "-delete"
 	suffixDirStray  = "-stray"

@@ -51,9 +51,11 @@ func (l *Log) rollFor(b []byte, now clock.Now) error {
 // Only rollFor starts a segment after such a gap; a crash cannot cause it.
 func isWideGap(base, next int64) bool { return next-base > math.MaxInt32 }
 
+var errSegmentLimit = errors.New("the log has reached the segment limit")
+
 func (l *Log) roll(now clock.Now, base int64) error {
 	if len(l.view.segs) >= l.dir.cfg.Limits.SegmentsMax {
-		return fmt.Errorf("%w: the log has reached the segment limit of %d", ErrFull, len(l.view.segs))
+		return fmt.Errorf("%w: %w of %d", ErrFull, errSegmentLimit, len(l.view.segs))
 	}
 	// Create the new files first. If there is no space for them, the log stays unchanged.
 	files := newSegmentFiles(l.dir, l.path, base)

@@ -41,6 +41,30 @@ func withReserve(t *testing.T, mem vfs.FS, seed uint64) *rig {
 	return r
 }
 
+// A follower whose large appends fail must not look healthy because small ones succeed.
+func TestARefusalOutlastsASmallAppend(t *testing.T) {
+	mem := vfs.NewMem()
+	mem.SetCapacity(1, 64<<20)
+	r := withReserve(t, mem, 1)
+	l, calls := r.create(), 0
+	r.fill(l, 1, 50)
+	r.dir.cfg.OnFull = func() { calls++ }
+	u, _ := mem.Usage("/data")
+	mem.SetCapacity(1, u.Total-u.Free+200<<10)
+	r.dir.allowance.Store(0)
+	appendBytes := func(n int) error {
+		_, err := l.Append(r.clk.Now(), makeBatch(l.View().EndOffset(), 1, 1, n, 1, 1))
+		return err
+	}
+	large, small := appendBytes(300<<10), appendBytes(50)
+	if !errors.Is(large, ErrFull) || small != nil || r.dir.Full() || calls == 0 {
+		t.Fatalf("large append: %v; small append: %v; full %v; %d calls", large, small, r.dir.Full(), calls)
+	}
+	if now := r.clk.Now().Mono; !r.dir.Refusals.Recent(now+time.Second) || r.dir.Refusals.Recent(now+2*time.Second) {
+		t.Error("a refusal must last until a follower's retry, and not much longer")
+	}
+}
+
 // stuff fills the device with a file of somebody else's, up to the last block.
 func stuff(t *testing.T, mem *vfs.Mem) {
 	t.Helper()

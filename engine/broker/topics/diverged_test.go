@@ -147,26 +147,38 @@ func TestAFullDiskKeepsTheRecordsUntilTheLossIsAccepted(t *testing.T) {
 }
 
 func TestARestartedBrokerIsToldWhatItHadFlushed(t *testing.T) {
-	g := started(t, vfs.NewMem(), 85)
-	var sent []Flushed
-	g.topics.holding.owner.deps.SendFlushed = func(_ *catalog.Broker, list []Flushed) { sent = append(sent, list...) }
-	state := func(isr ...int32) catalog.Change {
-		s := catalog.PartitionState{Leader: box, LeaderBrokerEpoch: g.epoch, ISR: isr, Directories: map[int32]catalog.UUID{box: catalog.UUID(g.dir.ID())}}
-		return catalog.Change{Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(s)}
-	}
-	step := func(c catalog.Change) {
-		g.feed(c)
-		g.sched.RunFor(time.Second)
-	}
-	g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
-	g.write(g.leads("t", id(1)), 5)
-	step(state(box, 2))
-	step(state(box))
-	g.write(g.leads("t", id(1)), 3)
-	step(catalog.Change{Kind: catalog.Deleted, Path: catalog.BrokerPath(2)})
-	step(catalog.Change{Path: catalog.BrokerPath(2), Data: catalog.EncodeBroker(&catalog.Broker{ID: 2, Incarnation: catalog.UUID{10}}), Czxid: 500})
-	if len(sent) != 1 || sent[0].Offset != 5 || sent[0].End != 5 {
-		t.Errorf("sent %+v, want offset 5", sent)
+	for _, powerCut := range []bool{false, true} {
+		g := started(t, vfs.NewMem(), 85)
+		state := func(isr ...int32) catalog.Change {
+			s := catalog.PartitionState{Leader: box, LeaderBrokerEpoch: g.epoch, ISR: isr, Directories: map[int32]catalog.UUID{box: catalog.UUID(g.dir.ID())}}
+			return catalog.Change{Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(s)}
+		}
+		step := func(c catalog.Change) {
+			g.feed(c)
+			g.sched.RunFor(time.Second)
+		}
+		g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
+		g.write(g.leads("t", id(1)), 5)
+		step(state(box, 2))
+		step(state(box))
+		g.write(g.leads("t", id(1)), 3)
+		step(catalog.Change{Kind: catalog.Deleted, Path: catalog.BrokerPath(2)})
+		if powerCut {
+			g = openBox(t, g.fs.CrashStrict(), 86)
+			g.feed(append(g.held("t", id(1), 0, box, 2), g.registration(incarnation))...)
+			g.feed(state(box))
+			g.topics.Start()
+			g.until("everything is open", func() bool { return g.opened == 1 })
+		}
+		var sent []Flushed
+		g.topics.holding.owner.deps.SendFlushed = func(_ *catalog.Broker, list []Flushed) { sent = append(sent, list...) }
+		step(catalog.Change{Path: catalog.BrokerPath(2), Data: catalog.EncodeBroker(&catalog.Broker{ID: 2, Incarnation: catalog.UUID{10}}), Czxid: 500})
+		if len(sent) != 1 || sent[0].Offset != 5 || sent[0].End != 5 {
+			t.Errorf("power cut %v: sent %+v, want offset 5", powerCut, sent)
+		}
+		if kept := g.dir.PeerOffsets.Read(); kept != nil {
+			t.Errorf("power cut %v: still stored: %s", powerCut, kept)
+		}
 	}
 }
 

@@ -298,6 +298,7 @@ func (o *owner) start() {
 	o.started = true
 	o.retainAt = o.now.Mono + o.cfg.RetentionInterval
 	snapshot := o.deps.Catalog.Current()
+	o.peerOffsets.load(o, snapshot)
 	for _, dir := range o.deps.Dirs {
 		found, err := dir.Partitions()
 		if err != nil {

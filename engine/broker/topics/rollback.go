@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,6 +23,8 @@ import (
 //  1. When a broker leaves an ISR or goes offline, a replica notes its own high watermark, if it or
 //     that broker is the leader. When a log is opened at startup, the replica notes the checkpointed
 //     high watermark for all of the last in-sync replicas. These brokers had flushed that much.
+//     The offsets of a broker that has left are stored, because the whole site may lose power
+//     before it returns.
 //  2. When the broker registers after a restart, it is sent these offsets.
 //  3. It compares them with the offsets at which its logs ended when it opened them.
 //
@@ -52,6 +55,13 @@ type flushedBy struct {
 	incarnation catalog.UUID // the run that flushed it; zero for any earlier run
 	at          time.Duration
 	offsets     map[partitionKey]Flushed
+	left        bool // the broker has left an ISR, so the offsets are stored
+}
+
+func (by *flushedBy) list() []Flushed {
+	return slices.SortedFunc(maps.Values(by.offsets), func(a, b Flushed) int {
+		return cmp.Or(slices.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
+	})
 }
 
 type partitionKey struct {
@@ -69,9 +79,15 @@ func (w peerOffsets) note(broker int32, incarnation catalog.UUID, now time.Durat
 	if w[broker] == nil {
 		w[broker] = &flushedBy{incarnation: incarnation, offsets: map[partitionKey]Flushed{}}
 	}
-	if by := w[broker]; by.incarnation == incarnation {
-		by.at, by.offsets[partitionKey{cp.Topic, cp.Index}] = now, Flushed{cp.Topic, cp.Index, offset, end, cp.Directory(broker)}
+	by, key := w[broker], partitionKey{cp.Topic, cp.Index}
+	if by.incarnation != incarnation {
+		return
 	}
+	f := Flushed{cp.Topic, cp.Index, offset, end, cp.Directory(broker)}
+	if was := by.offsets[key]; was.Directory == f.Directory {
+		f.Offset, f.End = max(f.Offset, was.Offset), max(f.End, was.End)
+	}
+	by.at, by.offsets[key] = now, f
 }
 
 // flushesAll reports whether the in-sync replicas of a partition have flushed all committed records.
@@ -103,16 +119,18 @@ func (w peerOffsets) opened(o *owner, p *part) {
 
 // follow does steps 1 and 2 for a change of the metadata. The replicas must not have seen it yet.
 func (w peerOffsets) follow(o *owner, before, after *catalog.Snapshot) {
+	changed := false
 	for id, by := range w {
 		if b := before.Broker(id); b != nil && b.Incarnation == by.incarnation && o.now.Mono-by.at > flushedLifetime {
 			delete(w, id)
+			changed = true
 		}
 	}
 	if catalog.SameBrokers(before, after) {
-		catalog.Diff(before, after, func(was, _ *catalog.Topic) { w.departures(o, before, after, was) })
+		catalog.Diff(before, after, func(was, _ *catalog.Topic) { changed = w.departures(o, before, after, was) || changed })
 	} else {
 		for t := range before.Topics() {
-			w.departures(o, before, after, t)
+			changed = w.departures(o, before, after, t) || changed
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(w)) {
@@ -121,18 +139,21 @@ func (w peerOffsets) follow(o *owner, before, after *catalog.Snapshot) {
 			continue
 		}
 		if !b.Resumed && o.deps.SendFlushed != nil {
-			o.deps.SendFlushed(b, slices.SortedFunc(maps.Values(w[id].offsets), func(a, b Flushed) int {
-				return cmp.Or(slices.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
-			}))
+			o.deps.SendFlushed(b, w[id].list())
 		}
 		delete(w, id)
+		changed = true
+	}
+	if changed {
+		w.store(o)
 	}
 }
 
-// departures notes the brokers that leave the ISRs of a topic, or go offline.
-func (w peerOffsets) departures(o *owner, before, after *catalog.Snapshot, was *catalog.Topic) {
+// departures notes the brokers that leave the ISRs of a topic, or go offline. It reports whether
+// there was one.
+func (w peerOffsets) departures(o *owner, before, after *catalog.Snapshot, was *catalog.Topic) (noted bool) {
 	if was == nil || after.TopicByID(was.ID) == nil {
-		return
+		return false
 	}
 	self, is := o.cfg.BrokerID, after.TopicByID(was.ID)
 	for _, cp := range was.Partitions {
@@ -148,7 +169,52 @@ func (w peerOffsets) departures(o *owner, before, after *catalog.Snapshot, was *
 			}
 			hw := p.replica.View().HighWatermark
 			w.note(id, old.Incarnation, o.now.Mono, cp, hw, hw)
+			if by := w[id]; by != nil {
+				by.left, noted = true, true
+			}
 		}
+	}
+	return noted
+}
+
+// storedOffsets is a flushedBy in seglog.PeerOffsets.
+type storedOffsets struct {
+	Incarnation catalog.UUID
+	Partitions  []Flushed
+}
+
+// store writes the offsets of the brokers that have left to the first log directory.
+func (w peerOffsets) store(o *owner) {
+	all := map[int32]storedOffsets{}
+	for id, by := range w {
+		if by.left {
+			all[id] = storedOffsets{by.incarnation, by.list()}
+		}
+	}
+	var content []byte
+	if len(all) > 0 {
+		content, _ = json.Marshal(all) // these types cannot fail
+	}
+	if len(o.deps.Dirs) > 0 {
+		o.deps.Dirs[0].PeerOffsets.Write(content)
+	}
+}
+
+// load reads what store has written before a restart.
+func (w peerOffsets) load(o *owner, s *catalog.Snapshot) {
+	var all map[int32]storedOffsets
+	if len(o.deps.Dirs) == 0 || json.Unmarshal(o.deps.Dirs[0].PeerOffsets.Read(), &all) != nil {
+		return
+	}
+	for id, stored := range all {
+		by := &flushedBy{at: o.now.Mono, offsets: map[partitionKey]Flushed{}, left: true}
+		if b := s.Broker(id); b != nil && b.Incarnation == stored.Incarnation {
+			by.incarnation = b.Incarnation
+		}
+		for _, f := range stored.Partitions {
+			by.offsets[partitionKey{f.Topic, f.Partition}] = f
+		}
+		w[id] = by
 	}
 }
 

@@ -56,11 +56,16 @@ func (set *Set) fullSoon() {
 		if set.deps.Running.Err() != nil {
 			return
 		}
-		if turn == set.fullChecks.Load() && slices.ContainsFunc(set.Opened(), (*seglog.Dir).Full) {
+		if turn == set.fullChecks.Load() && slices.ContainsFunc(set.Opened(), set.full) {
 			set.fullSoon()
 		}
 		set.deps.OnSpace()
 	})
+}
+
+// full reports whether the cluster should treat a log directory as full.
+func (set *Set) full(d *seglog.Dir) bool {
+	return d.Full() || d.Refusals.Recent(set.deps.Runtime.Clock().Now().Mono)
 }
 
 // WatchSpace periodically reports changes in disk usage until the broker stops. The controller uses

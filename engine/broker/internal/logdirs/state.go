@@ -50,7 +50,7 @@ func (set *Set) Shortage() string {
 // directories that could not be opened, because their ids are unknown.
 func (set *Set) Report() (list []catalog.LogDir) {
 	for _, d := range set.Opened() {
-		list = append(list, catalog.LogDir{ID: catalog.UUID(d.ID()), Path: d.Path(), Failed: d.Failed() != nil, Full: d.Full(), Incomplete: d.Journal.Loss().Pending()})
+		list = append(list, catalog.LogDir{ID: catalog.UUID(d.ID()), Path: d.Path(), Failed: d.Failed() != nil, Full: set.full(d), Incomplete: d.Journal.Loss().Pending()})
 	}
 	return list
 }
@@ -93,7 +93,7 @@ func (set *Set) Describe() []kafkaserver.LogDir {
 // its journal's commits was settled, since the registration r was written.
 func (set *Set) Differs(r *catalog.Broker) bool {
 	return slices.ContainsFunc(set.Opened(), func(d *seglog.Dir) bool {
-		id, full, incomplete := catalog.UUID(d.ID()), d.Full(), d.Journal.Loss().Pending()
+		id, full, incomplete := catalog.UUID(d.ID()), set.full(d), d.Journal.Loss().Pending()
 		return d.Failed() != nil && r.HasDirectory(id) || slices.ContainsFunc(r.LogDirs, func(l catalog.LogDir) bool {
 			return l.ID == id && (l.Full != full || l.Incomplete != incomplete)
 		})
