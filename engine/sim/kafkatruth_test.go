@@ -289,7 +289,8 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 		t.high[v.LeaderEpoch] = max(t.high[v.LeaderEpoch], v.HighWatermark)
 		t.ends = max(t.ends, v.HighWatermark)
 	}
-	if old != nil && old.Err == nil && v.HighWatermark < old.HighWatermark && !k.w.faults.logs.epochFlipped(p, v.HighWatermark) {
+	wentBack := old != nil && old.Err == nil && v.HighWatermark < old.HighWatermark
+	if wentBack && !k.w.faults.logs.epochFlipped(p, v.HighWatermark) && !k.w.single.hasOlderEpochs(b, p, v) {
 		k.w.failf("%v: the high watermark of box %d goes back from %d to %d", p, b.id, old.HighWatermark, v.HighWatermark)
 	}
 	if v.Start > t.deleting && !k.w.single.justifiesStart(b, p, v) {

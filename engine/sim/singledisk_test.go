@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/broker/replica"
 	"cairn/engine/ensemble/raftlog/powercut"
 	"cairn/engine/node"
 	"cairn/platform/vfs"
@@ -24,12 +25,14 @@ const (
 	fileBytesMax    = 1 << 30
 )
 
-// diskFault is the state of a full disk.
+// diskFault is the state of a faulty disk.
 type diskFault struct {
 	// small means that the disk is too small. Otherwise another program fills it.
 	small bool
 	// ensembleToo means that the raft log is on the full disk, and not only the log directory.
 	ensembleToo bool
+	// olderFiles lists the files and directories that were replaced by older copies.
+	olderFiles []string
 }
 
 // sharedDisk reports the space of the node's simulated disk for the raft log too, while shared
@@ -301,5 +304,13 @@ func (s *singleFault) restoreFiles(data, ensemble rollback) {
 		}
 	}
 	s.faulty.mem = s.faulty.mem.CrashAll() // makes the changes durable
+	s.disks.olderFiles = append(s.disks.olderFiles, names...)
 	w.faults.count(name, s.faulty.id, names)
+}
+
+// hasOlderEpochs reports whether a follower has a leader-epoch checkpoint that is older than its log.
+// That cannot be told from a bit flip in a batch's epoch, and has the same remedy: see epochFlipped.
+func (s *singleFault) hasOlderEpochs(b *box, p partitionName, v *replica.View) bool {
+	name := path.Join(topicsDir, p.String(), "leader-epoch-checkpoint")
+	return s != nil && b == s.faulty && !v.Leader && slices.Contains(s.disks.olderFiles, name)
 }
