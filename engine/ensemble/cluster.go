@@ -166,7 +166,7 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 		m.Alive = o.elections.active(place.Raft, &pr)
 		m.Behind = max(int64(last)-int64(pr.Match), 0)
 	default:
-		m.Alive = o.members.Hears(m.Server)
+		m.Alive = o.members.Hears(m.Server) || o.members.Comparison.InContact(m.Server)
 	}
 	return m
 }

@@ -160,6 +160,27 @@ func TestTheWaitForVotersBeginsWithTheNetwork(t *testing.T) {
 	s.nothingIsLost()
 }
 
+// Doctor must name only the absent node.
+func TestWaitingVotersReachEachOther(t *testing.T) {
+	s := newSite(t, 8, true, 5)
+	s.powerCut()
+	s.start(s.lagging, s.intact)
+	s.s.RunFor(membership.DefaultVoterWait / 2)
+	for _, id := range []uint64{s.lagging, s.intact} {
+		var got Cluster
+		s.boxes[id].Cluster(func(c Cluster, _ error) { got = c })
+		s.s.RunFor(100 * time.Millisecond)
+		if got.Leader != 0 || len(got.Members) != 3 {
+			t.Fatalf("node %d is not waiting: %+v", id, got)
+		}
+		for _, m := range got.Members {
+			if m.Alive == (m.Server == s.older) {
+				t.Errorf("node %d: node %d is alive: %v", id, m.Server, m.Alive)
+			}
+		}
+	}
+}
+
 // The lagging node was only unreachable, and has not restarted.
 func TestARunningNodeThatLagsDoesNotEndTheWait(t *testing.T) {
 	s := newSite(t, 2, true, 0)

@@ -23,6 +23,9 @@ func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	a.Disk, a.Ensemble = m.disk.Name, m.disk.Ensemble
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
 	a.Leads = new(m.raft.Ready && !t.Isolated)
+	if a.Kin {
+		m.Comparison.contact(q.Server)
+	}
 	if q.Log != nil {
 		a.Log = m.Comparison.exchangeLogs(q)
 	}

@@ -83,6 +83,8 @@ type Comparison struct {
 	answered map[uint64]bool  // servers whose log is known, or that have none to compare
 	complete bool             // see LogState.Complete
 	bounds   map[uint64]bound // by server
+
+	contactAt map[uint64]time.Duration // when each server last sent a request or a response
 }
 
 // bound is what one server's response requires of a candidate's log.
@@ -207,11 +209,34 @@ func (c *Comparison) askForLogs() {
 	}
 	c.next, c.pause = now+c.pause, min(2*c.pause, askIntervalMax)
 	for _, server := range c.m.others() {
-		if !c.pending[server] && !c.answered[server] {
+		switch {
+		case c.pending[server]:
+		case !c.answered[server]:
 			c.pending[server] = true
 			c.m.deps.Ask(server, ForPromises, c.LogQuestion(server))
+		case c.m.raft.Lead == 0: // for InContact
+			c.pending[server] = true
+			c.m.deps.Ask(server, ForPromises, c.m.Question(false))
 		}
 	}
+}
+
+// InContact reports whether a server is reachable while there is no leader. Nodes that wait for an
+// absent voter send no raft messages, so Members.Hears would take them for unreachable too.
+func (c *Comparison) InContact(server uint64) bool {
+	at, ok := c.contactAt[server]
+	return ok && c.m.raft.Lead == 0 && c.m.raft.Now-at < hearMax
+}
+
+// contact records a request or a response from a server.
+func (c *Comparison) contact(server uint64) {
+	if !slices.Contains(c.m.others(), server) {
+		return
+	}
+	if c.contactAt == nil {
+		c.contactAt = map[uint64]time.Duration{}
+	}
+	c.contactAt[server] = c.m.raft.Now
 }
 
 // majorityReachable reports whether a majority of the voters has been in contact since the start.
@@ -265,6 +290,11 @@ func (c *Comparison) logAnswered(server uint64, b []byte, err error) {
 	}
 	if !c.m.trusts(&a) && a.Ensemble != c.m.disk.Ensemble {
 		a = Answer{}
+	} else {
+		c.contact(server)
+	}
+	if a.Log == nil && c.answered[server] {
+		return
 	}
 	if a.Log == nil && a.Raft == c.m.raft.ID {
 		c.checkPromise(server, a.Promised, true) // an older release
