@@ -6,17 +6,10 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/group"
-	"cairn/engine/broker/internal/share"
-	"cairn/engine/broker/internal/sharegroup"
 	"cairn/engine/broker/replica"
 	"cairn/platform/observe"
 )
@@ -143,149 +136,6 @@ func (b *Broker) writeTopics(w *strings.Builder) {
 	} {
 		for _, name := range names {
 			fmt.Fprintf(w, "%s %d\n", observe.Series(series.name, "topic", name), series.of(sums[name]))
-		}
-	}
-}
-
-// writeGroups writes the lag of the groups that this node coordinates, for the partitions of which it
-// has a replica.
-func (b *Broker) writeGroups(ctx context.Context, w *strings.Builder) {
-	ctx, cancel := context.WithTimeout(ctx, metricsTime)
-	defer cancel()
-	listed := make(chan []group.Listed, 1)
-	b.coordinators.Groups.List(ctx, nil, func(l []group.Listed, _ *kerr.Error) { listed <- l })
-	var deleted strings.Builder // the series of one metric must be adjacent
-	for some := range slices.Chunk(receive(ctx, listed), groupsAtOnce) {
-		answers := make([][]chan group.Answer, len(some))
-		for i, g := range some {
-			for _, q := range lagRequests(g) {
-				answered := make(chan group.Answer, 1)
-				answers[i] = append(answers[i], answered)
-				b.coordinators.Groups.Ask(ctx, q, func(a group.Answer) { answered <- a })
-			}
-		}
-		for i, g := range some {
-			p := progress{b.catalog.Current(), map[string]map[int32]int64{}, map[group.Partition]share.State{}}
-			complete := true
-			for _, answered := range answers[i] {
-				complete = complete && p.add(receive(ctx, answered))
-			}
-			if complete {
-				b.writeGroup(w, &deleted, g, p)
-			}
-		}
-	}
-	w.WriteString(deleted.String())
-}
-
-// groupsAtOnce is how many groups are queried for their offsets concurrently. Querying thousands of
-// groups one at a time would exceed metricsTime on a busy node.
-const groupsAtOnce = 128
-
-// receive returns the zero value if the context ends first.
-func receive[T any](ctx context.Context, c <-chan T) (v T) {
-	select {
-	case v = <-c:
-	case <-ctx.Done():
-	}
-	return v
-}
-
-// lagRequests returns the requests for a group's offsets, and for its members' topics.
-func lagRequests(g group.Listed) []group.Request {
-	to := group.To(g.Group)
-	offsets := &group.FetchOffsets{Target: to, All: true}
-	switch {
-	case g.Share:
-		return []group.Request{&sharegroup.ReadOffsets{Target: to}}
-	case g.State == group.Empty.String() || (!g.Served && g.ProtocolType != "consumer"):
-		return []group.Request{offsets}
-	case g.Served:
-		return []group.Request{offsets, &group.DescribeServed{Target: to}}
-	}
-	return []group.Request{offsets, &group.Describe{Target: to}}
-}
-
-// progress is what a coordinator has reported about a group.
-type progress struct {
-	metadata  *catalog.Snapshot
-	committed map[string]map[int32]int64 // has an entry for each topic that the group reads
-	states    map[group.Partition]share.State
-}
-
-// add returns false if the answer is missing.
-func (p progress) add(answer group.Answer) bool {
-	var topics []string
-	switch a := answer.(type) {
-	case *group.FetchAnswer:
-		for _, t := range a.Topics {
-			for _, o := range t.Partitions {
-				if o.Offset >= 0 {
-					p.offsetsIn(t.Topic)[o.Partition] = o.Offset
-				}
-			}
-		}
-		return a.Err == nil
-	case *sharegroup.Answer:
-		for _, o := range a.Offsets {
-			if t := p.metadata.TopicByID(o.Topic); t != nil && o.State != nil {
-				p.offsetsIn(t.Name)[o.Number], _ = o.State.Start() // stored states have been validated
-				p.states[o.Partition] = o.State
-			}
-		}
-	case *group.DescribeAnswer:
-		for _, m := range a.Members {
-			var member kafkaadmin.Member
-			member.ReadClassic(m.Metadata, m.Assignment)
-			topics = append(topics, member.Topics()...)
-		}
-	case *group.ServedAnswer:
-		for _, m := range a.Members {
-			topics = append(topics, m.Topics...)
-			for _, assigned := range m.Has {
-				topics = append(topics, assigned.Name)
-			}
-		}
-	}
-	for _, topic := range topics {
-		p.offsetsIn(topic)
-	}
-	return answer != nil
-}
-
-func (p progress) offsetsIn(topic string) map[int32]int64 {
-	if p.committed[topic] == nil {
-		p.committed[topic] = map[int32]int64{}
-	}
-	return p.committed[topic]
-}
-
-func (b *Broker) writeGroup(lags, deleted *strings.Builder, g group.Listed, p progress) {
-	for _, name := range slices.Sorted(maps.Keys(p.committed)) {
-		t := p.metadata.Topic(name)
-		if t == nil || t.Deleting {
-			continue
-		}
-		for number := range int32(len(t.Partitions)) {
-			r, err := b.topics.Lookup(name, number)
-			offset, committed := p.committed[name][number]
-			if err != nil || r == nil || (g.Share && !committed) {
-				continue
-			}
-			v := r.View()
-			at := kafkaadmin.Position{Committed: offset, Start: v.Start, End: v.HighWatermark, Share: g.Share}
-			if !committed {
-				at.Committed = kafkaadmin.Unknown
-			}
-			if p.metadata.LeaderOf(t.Partitions[number]) != b.cfg.ID {
-				at.Start = v.SharedStart() // the leader may have what this replica has deleted for space
-			}
-			if g.Share {
-				at.Unfinished = p.states[group.Partition{Topic: t.ID, Number: number}].Lag(at.Start, at.End)
-			}
-			labels := []string{"group", g.Group, "topic", name, "partition", strconv.Itoa(int(number))}
-			fmt.Fprintf(lags, "%s %d\n", observe.Series("cairn_group_lag_records", labels...), at.Lag())
-			fmt.Fprintf(deleted, "%s %d\n", observe.Series("cairn_group_deleted_unread_records", labels...), at.DeletedUnread())
 		}
 	}
 }

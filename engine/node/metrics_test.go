@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -29,6 +30,27 @@ func (s *servers) metric(name string) (sum float64) {
 		}
 	}
 	return sum
+}
+
+// The coordinator has a replica of only one of the partitions.
+func TestLagMetricsCoverAllPartitions(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	s := threeBrokers(t)
+	c := s.kafka()
+	admin, offsets := kadm.NewClient(c), kadm.Offsets{}
+	if _, err := admin.CreateTopic(t.Context(), 3, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	produce(t, c, "t", 0, 30)
+	offsets.AddOffset("t", 0, 0, -1)
+	s.eventually("the commit", func() bool { return admin.CommitAllOffsets(t.Context(), "g", offsets) == nil })
+	s.eventually("a lag of 30", func() bool { return s.metric("cairn_group_lag_records") == 30 })
+	for partition := range 3 {
+		if s.metric(`cairn_group_lag_records{group="g",topic="t",partition="`+strconv.Itoa(partition)+`"}`) == 0 {
+			t.Errorf("partition %d has no lag", partition)
+		}
+	}
 }
 
 // What the metrics say follows what happens.

@@ -19,9 +19,6 @@ import (
 // in version 1 their lag (KIP-1226). Both are -1 where a group has not started. The lag is also -1
 // while a partition's leader is unavailable.
 
-// partitionsPerRequest limits a request to a leader.
-const partitionsPerRequest = 500
-
 type (
 	describedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 	describedPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
@@ -119,49 +116,15 @@ func (q *offsetsQuery) describe(asked askedTopic, offsets []sharegroup.Offset) d
 
 // addLag asks the partitions' leaders for the bounds of their logs.
 func (q *offsetsQuery) addLag(b *brokers) {
-	const earliest, latest = -2, -1
-	led := map[int32][]group.Partition{}
-	for _, p := range slices.SortedFunc(maps.Keys(q.lagging), group.Partition.Compare) {
-		if at := q.snap.TopicByID(p.Topic).Partition(p.Number); at != nil {
-			led[q.snap.LeaderOf(at)] = append(led[q.snap.LeaderOf(at)], p)
-		}
-	}
-	delete(led, catalog.NoLeader)
+	led := byLeader(q.snap, slices.SortedFunc(maps.Keys(q.lagging), group.Partition.Compare))
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
-		for some := range slices.Chunk(led[leader], partitionsPerRequest) {
-			starts := q.listOffsets(b, leader, some, earliest)
-			if starts == nil {
-				break
-			}
-			for i, end := range q.listOffsets(b, leader, some, latest) {
-				for _, l := range q.lagging[some[i]] {
-					if end >= 0 {
-						l.out.Lag = l.state.Lag(starts[i], end)
-					}
-				}
+		call := func(req kmsg.Request, resp kmsg.Response) bool { return q.askLeader(b, leader, req, resp) }
+		for p, r := range logRanges(q.snap, led[leader], call) {
+			for _, l := range q.lagging[p] {
+				l.out.Lag = l.state.Lag(r.Start, r.End)
 			}
 		}
 	}
-}
-
-// listOffsets returns an offset or -1 for each partition, or nil if the leader does not respond.
-func (q *offsetsQuery) listOffsets(b *brokers, leader int32, some []group.Partition, timestamp int64) (offsets []int64) {
-	req, resp := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}, new(kmsg.ListOffsetsResponse)
-	for _, p := range some {
-		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.snap.TopicByID(p.Topic).Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: p.Number, CurrentLeaderEpoch: -1, Timestamp: timestamp},
-		}})
-	}
-	if !q.askLeader(b, leader, req, resp) || len(resp.Topics) != len(some) {
-		return nil
-	}
-	for _, t := range resp.Topics {
-		if len(t.Partitions) != 1 {
-			return nil
-		}
-		offsets = append(offsets, t.Partitions[0].Offset)
-	}
-	return offsets
 }
 
 // truncateLost removes from states of earlier leader epochs the offsets that their logs have lost
