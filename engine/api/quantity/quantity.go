@@ -4,13 +4,18 @@ package quantity
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"math/big"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
+
+// ErrTooLarge means that a quantity does not fit in 64 bits.
+var ErrTooLarge = errors.New("the value is too large")
 
 var (
 	errDuration = errors.New("want a duration such as 30s, 5m or 7d")
@@ -25,10 +30,33 @@ const (
 )
 
 // Duration is like time.ParseDuration, but also accepts the units d (24 hours) and w (7 days), and
-// ignores spaces.
+// ignores spaces outside of numbers.
 func Duration(text string) (time.Duration, error) {
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' })
+	for i := 1; i < len(words); i++ {
+		if strings.TrimRight(words[i-1], decimal) != words[i-1] && strings.TrimLeft(words[i], decimal) != words[i] {
+			return 0, errDuration
+		}
+	}
+	text = strings.Join(words, "")
+	d, err := compactDuration(text)
+	if err == nil {
+		return d, nil
+	}
+	zeroed := strings.Map(func(r rune) rune {
+		if '1' <= r && r <= '9' {
+			return '0'
+		}
+		return r
+	}, text)
+	if _, syntaxErr := compactDuration(zeroed); syntaxErr == nil && zeroed != "0" {
+		return 0, ErrTooLarge
+	}
+	return 0, err
+}
+
+func compactDuration(text string) (time.Duration, error) {
 	var converted strings.Builder
-	text = strings.ReplaceAll(text, " ", "")
 	for i := strings.IndexAny(text, "dw"); i >= 0; i = strings.IndexAny(text, "dw") {
 		before, hoursPerUnit := strings.TrimRight(text[:i], decimal), int64(24)
 		if text[i] == 'w' {
@@ -76,7 +104,7 @@ func size(text string, bias *big.Rat) (int64, error) {
 	n.Mul(n, big.NewRat(unit, 1)).Add(n, bias)
 	whole := new(big.Int).Quo(n.Num(), n.Denom())
 	if !whole.IsInt64() {
-		return 0, errSize
+		return 0, ErrTooLarge
 	}
 	return whole.Int64(), nil
 }
@@ -85,18 +113,52 @@ func size(text string, bias *big.Rat) (int64, error) {
 // retention.bytes=100MB, to the plain number that Kafka expects. The setting's name says which
 // units apply. Any other value is returned unchanged, for the broker to validate.
 func WithoutUnit(name, value string) string {
-	words := strings.FieldsFunc(name, func(r rune) bool { return r == '.' || r == '_' })
-	switch {
-	case strings.HasSuffix(name, ".ms"):
-		if d, err := Duration(value); err == nil && d >= 0 {
-			return strconv.FormatInt(d.Milliseconds(), 10)
-		}
-	case slices.Contains(words, "bytes"), slices.Contains(words, "byte"), strings.HasSuffix(name, ".throttled.rate"), strings.HasSuffix(name, "buffer.size"):
-		if n, err := Bytes(value); err == nil {
-			return strconv.FormatInt(n, 10)
-		}
+	if n, applies, err := setting(name, value); applies && err == nil {
+		return strconv.FormatInt(n, 10)
 	}
 	return value
+}
+
+// Hint explains why a Kafka setting's value with a unit is not a valid number. It returns "" if the
+// value has no unit, or the setting takes none.
+func Hint(name, value string) string {
+	value = strings.TrimSpace(value)
+	_, numberErr := strconv.ParseFloat(value, 64)
+	n, applies, err := setting(name, value)
+	switch {
+	case !applies || numberErr == nil || strings.TrimLeft(value, decimal) == value:
+		return ""
+	case err != nil:
+		return err.Error()
+	}
+	return fmt.Sprintf("the Kafka protocol has no units, so use %d", n)
+}
+
+var durationUnits = map[string]time.Duration{".ms": time.Millisecond, ".seconds": time.Second, ".minutes": time.Minute, ".hours": time.Hour}
+
+// setting returns a quantity in the unit of a Kafka setting, if that has one.
+func setting(name, value string) (n int64, applies bool, err error) {
+	words := strings.FieldsFunc(name, func(r rune) bool { return r == '.' || r == '_' })
+	if unit, ok := durationUnits[path.Ext(name)]; ok {
+		d, err := Duration(value)
+		switch {
+		case err != nil:
+			return 0, true, err
+		case d < 0:
+			return 0, true, errDuration
+		case d%unit != 0 && (d < unit || unit > time.Millisecond):
+			return 0, true, fmt.Errorf("want a multiple of %v", unit)
+		}
+		return int64(d / unit), true, nil
+	}
+	if !slices.Contains(words, "bytes") && !slices.Contains(words, "byte") && !strings.HasSuffix(name, ".throttled.rate") && !strings.HasSuffix(name, "buffer.size") {
+		return 0, false, nil
+	}
+	n, err = Bytes(value)
+	if err == nil && n == 0 && strings.ContainsAny(value, "123456789") {
+		err = errors.New("want at least one byte")
+	}
+	return n, true, err
 }
 
 // Time parses a point in time, in any of these forms:
@@ -116,7 +178,7 @@ func Time(text string, now time.Time) (time.Time, error) {
 		}
 		return time.UnixMilli(int64(n)), nil
 	}
-	ago := strings.TrimPrefix(strings.ReplaceAll(strings.TrimSuffix(text, " ago"), " ", ""), "-")
+	ago := strings.Trim(strings.TrimPrefix(strings.TrimLeft(strings.TrimSuffix(text, " ago"), " "), "-"), " ")
 	if d, err := Duration(ago); err == nil && d >= 0 && ago != "0" && ago[0] != '+' {
 		return now.Add(-d), nil
 	}

@@ -16,7 +16,7 @@ func TestDuration(t *testing.T) {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}
-	for _, text := range []string{"", "7", "d", "1,5d", "1..d", "7days", "9999999w", "106752d", "15000w15000w", "1h-1d", "1hd", "1D"} {
+	for _, text := range []string{"", "7", "d", "1,5d", "1..d", "7days", "9999999w", "106752d", "15000w15000w", "1h-1d", "1hd", "1D", "1 5m", "1. 5h"} {
 		if got, err := Duration(text); err == nil {
 			t.Errorf("%q: %v", text, got)
 		}
@@ -44,9 +44,24 @@ func TestWithoutUnit(t *testing.T) {
 		{"retention.ms", "2w", "1209600000"}, {"retention.ms", "-1", "-1"}, {"retention.ms", "-1s", "-1s"}, {"retention.ms", "60000", "60000"},
 		{"retention.bytes", "500MB", "500000000"}, {"retention.bytes", "-1", "-1"}, {"retention.bytes", "7d", "7d"},
 		{"producer_byte_rate", "1KiB/s", "1024"}, {"client.id", "7d", "7d"},
+		{"log.retention.hours", "2w", "336"}, {"log.retention.hours", "90m", "90m"}, {"log.retention.hours", "5", "5"},
+		{"offsets.retention.minutes", "7d", "10080"}, {"retention.ms", "500us", "500us"}, {"retention.bytes", "0.4B", "0.4B"},
 	} {
 		if got := WithoutUnit(c[0], c[1]); got != c[2] {
 			t.Errorf("%s=%s: got %s, want %s", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+func TestHint(t *testing.T) {
+	for _, c := range [][3]string{
+		{"retention.ms", "7D", errDuration.Error()}, {"retention.ms", "300000d", ErrTooLarge.Error()}, {"retention.ms", "500us", "want a multiple of 1ms"},
+		{"retention.bytes", "5M", errSize.Error()}, {"retention.bytes", "99999999TiB", ErrTooLarge.Error()},
+		{"retention.ms", "1s", "the Kafka protocol has no units, so use 1000"},
+		{"retention.ms", "abc", ""}, {"retention.ms", "1.5", ""}, {"retention.ms", "", ""}, {"min.insync.replicas", "2x", ""},
+	} {
+		if got := Hint(c[0], c[1]); got != c[2] {
+			t.Errorf("%s=%s: got %q, want %q", c[0], c[1], got, c[2])
 		}
 	}
 }

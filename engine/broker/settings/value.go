@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"cairn/engine/api/quantity"
 	"time"
 )
 
@@ -52,7 +54,11 @@ type parsed struct {
 func (d *Definition) parse(value string) (parsed, error) {
 	trimmed := strings.TrimSpace(value)
 	notNumber := func() (parsed, error) {
-		return parsed{}, invalid(d.Name, value, "Not a number of type "+d.Type.String())
+		reason := "Not a number of type " + d.Type.String()
+		if hint := quantity.Hint(d.Name, value); hint != "" {
+			reason += ": " + hint
+		}
+		return parsed{}, invalid(d.Name, value, reason)
 	}
 	switch d.Type {
 	case Boolean:

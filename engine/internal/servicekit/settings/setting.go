@@ -155,7 +155,9 @@ func (s *Setting) number(value string) (int64, error) {
 			text += "ms"
 		}
 		d, err := quantity.Duration(text)
-		if err != nil {
+		if errors.Is(err, quantity.ErrTooLarge) {
+			return 0, fmt.Errorf("%q: %w", value, err)
+		} else if err != nil {
 			return 0, fmt.Errorf("%q is not a duration such as 500ms, 30s, 2h or 7d", value)
 		}
 		return int64(d), nil
@@ -164,7 +166,9 @@ func (s *Setting) number(value string) (int64, error) {
 	case s.Kind == Int:
 		return 0, fmt.Errorf("%q is not an integer", value)
 	}
-	if n, err = quantity.NearestBytes(value); err != nil {
+	if n, err = quantity.NearestBytes(value); errors.Is(err, quantity.ErrTooLarge) {
+		return 0, fmt.Errorf("%q: %w", value, err)
+	} else if err != nil {
 		return 0, fmt.Errorf("%q is not a size such as 4096, 500MB or 1.5GiB", value)
 	}
 	return n, nil

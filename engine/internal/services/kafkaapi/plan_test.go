@@ -31,13 +31,13 @@ func TestParseTime(t *testing.T) {
 	const noon = 1769860800000
 	for text, want := range map[string]int64{
 		"1769860800000": noon, "2026-01-31T12:00:00Z": noon, "2026-01-31 12:00:00.25Z": noon + 250, "2026-01-31T13:00:00+01:00": noon,
-		"2026-01-31T13:00:00 01:00": noon, "-1m30s": noon - 90_000, "1900-01-01T00:00:00Z": 0, "0": 0, "-1w": noon - 7*86_400_000, "-0.5d": noon - 43_200_000,
+		"2026-01-31T13:00:00 01:00": noon, "-1m30s": noon - 90_000, "90s": noon - 90_000, "1900-01-01T00:00:00Z": 0, "0": 0, "-1w": noon - 7*86_400_000, "-0.5d": noon - 43_200_000,
 	} {
 		if got, err := parseTime("t", text, time.UnixMilli(noon)); err != nil || *got != want {
 			t.Errorf("%q is %d (%v), want %d", text, valueOf(got), err, want)
 		}
 	}
-	for _, text := range []string{"-1", "15m", "2026-01-31", "2026-01-31T12:00:00", "yesterday"} {
+	for _, text := range []string{"-1", "+15m", "2026-01-31", "2026-01-31T12:00:00", "yesterday"} {
 		if _, err := parseTime("t", text, time.Now()); err == nil {
 			t.Errorf("%q is accepted", text)
 		}

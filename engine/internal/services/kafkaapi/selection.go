@@ -123,8 +123,8 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
 		return &ms, nil
 	}
-	if ago, err := quantity.Duration(text); err == nil && ago < 0 {
-		return new(max(now.Add(ago).UnixMilli(), 0)), nil
+	if ago, err := quantity.Duration(text); err == nil && ago != 0 && text[0] != '+' && text[0] != ' ' {
+		return new(max(now.Add(-ago.Abs()).UnixMilli(), 0)), nil
 	}
 	if len(text) > len(time.DateOnly) {
 		// Accept a space for the T, and the space that an unescaped + in a URL becomes.
