@@ -13,9 +13,7 @@ import (
 
 func TestTheAccountTutorial(t *testing.T) {
 	c := startCluster(t, 1)
-	if exec.Command("python3", "-c", "import ensurepip").Run() != nil {
-		_ = exec.Command("../check/need", "python3-venv", "python3-venv").Run() // the package has no command; the tutorial shows whether it works
-	}
+	harness.Must(t, exec.Command("../check/need", "python3:ensurepip", "python3-venv").Run())
 	reader := tutorial.Reader{
 		Placeholders: []string{"127.0.0.1:9092", c.Nodes[0].Kafka, "127.0.0.1:9600", c.Nodes[0].HTTP},
 		Shell:        harness.Shell(t, append(os.Environ(), "CAIRN_CONTEXT=none")...), // pip may need its settings
