@@ -40,7 +40,7 @@
 //	api                     JSON bodies of /api/v1; pure
 //	api/client              the Go client of /api/v1; api/example uses it
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
-//	api/kafkaadmin          groups' lag and resets, the replica planner, hanging transactions
+//	api/kafkaadmin          shared admin requests, groups' lag, the replica planner, transactions
 //	api/quantity            parses durations, sizes and times in flags, settings and requests; pure
 //	api/kafkaread           reads ranges of partitions, and their offsets, from the leaders
 //	api/recordfmt           the lossless JSON format of exported records; pure

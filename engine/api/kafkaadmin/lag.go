@@ -3,6 +3,8 @@ package kafkaadmin
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/retry"
 )
 
@@ -21,6 +24,8 @@ type TopicPartition struct {
 	Topic     string
 	Partition int32
 }
+
+func (p TopicPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
 
 // Position is how far a group has read a partition. Each number may be Unknown.
 type Position struct {
@@ -91,12 +96,12 @@ func MeasureLag(ctx context.Context, client kmsg.Requestor, groups map[string]*G
 			partitions[name] = append(partitions[name], p.Partition)
 		}
 	}
-	starts, ends := Bounds(ctx, client, partitions)
+	starts, ends, _ := Bounds(ctx, client, partitions)
 	for _, g := range groups {
 		members := g.partitionsIn(topics)
 		g.Partitions, g.Topics = nil, nil
 		for _, key := range slices.SortedFunc(maps.Keys(members), comparePartitions) {
-			at := Position{lookUp(g.Committed, key), lookUp(starts, key), lookUp(ends, key), g.Type == ShareType, lookUp(g.unfinished, key)}
+			at := Position{lookUp(g.Committed, key), starts.Of(key), ends.Of(key), g.Type == ShareType, lookUp(g.unfinished, key)}
 			g.Partitions, g.Topics = append(g.Partitions, GroupPartition{key, at, members[key]}), append(g.Topics, key.Topic)
 		}
 		g.Topics = slices.Compact(g.Topics)
@@ -163,41 +168,53 @@ func DescribeTopics(ctx context.Context, client kmsg.Requestor, names []string) 
 	return topics, err
 }
 
-// Bounds returns the start and end offsets of partitions. It leaves out those that have no reachable
-// leader, or that the caller may not describe.
-func Bounds(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32) (starts, ends map[TopicPartition]int64) {
-	const earliest, latest = -2, -1
-	var wg sync.WaitGroup // an offline partition can use up the caller's time in either request
-	wg.Go(func() { starts = knownOffsets(ctx, client, partitions, earliest) })
-	ends = knownOffsets(ctx, client, partitions, latest)
-	wg.Wait()
-	return starts, ends
+// Offsets has each partition's result of ListOffsets.
+type Offsets map[TopicPartition]kafkaread.Offset
+
+// Of returns a partition's offset. It is Unknown if the partition has no reachable leader, or if the
+// caller may not describe it.
+func (o Offsets) Of(p TopicPartition) int64 {
+	if found, ok := o[p]; ok && found.Err == nil {
+		return found.Offset
+	}
+	return Unknown
 }
 
-// knownOffsets retries briefly while a new leader's high watermark has not caught up (KIP-207).
-func knownOffsets(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32, timestamp int64) map[TopicPartition]int64 {
-	found, req := map[TopicPartition]int64{}, kmsg.NewPtrListOffsetsRequest()
+// Bounds returns the start and end offsets of partitions, like ListOffsets.
+func Bounds(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32) (starts, ends Offsets, _ error) {
+	var startErr error
+	var wg sync.WaitGroup // an offline partition can use up the caller's time in either request
+	wg.Go(func() {
+		starts, startErr = ListOffsets(ctx, client, partitions, kafkaread.Query{Timestamp: kafkaread.Earliest})
+	})
+	ends, endErr := ListOffsets(ctx, client, partitions, kafkaread.Query{Timestamp: kafkaread.Latest})
+	wg.Wait()
+	return starts, ends, cmp.Or(startErr, endErr)
+}
+
+// ListOffsets is kafkaread.ListOffsets for distinct partitions by topic, so it has results even with
+// an error. It retries briefly while a new leader's high watermark has not caught up (KIP-207).
+func ListOffsets(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32, q kafkaread.Query) (found Offsets, err error) {
+	var wanted []kafkaread.Partition
 	for topic, numbers := range partitions {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for _, p := range numbers {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+			wanted = append(wanted, kafkaread.Partition{Topic: topic, Index: p, LeaderEpoch: -1})
 		}
-		req.Topics = append(req.Topics, t)
 	}
-	if len(req.Topics) == 0 {
-		return found
+	if len(wanted) == 0 {
+		return nil, nil
 	}
+	found = Offsets{}
 	retry.While(ctx, func() (behind bool) {
-		resp, _ := req.RequestWith(ctx, client) // a failure leaves offsets unknown
-		for _, t := range valueOf(resp).Topics {
-			for _, p := range t.Partitions {
-				behind = behind || p.ErrorCode == kerr.OffsetNotAvailable.Code
-				if p.ErrorCode == 0 && p.Offset >= 0 {
-					found[TopicPartition{t.Topic, p.Partition}] = p.Offset
-				}
+		var offsets []kafkaread.Offset
+		offsets, err = kafkaread.ListOffsets(ctx, client, wanted, q)
+		for i, o := range offsets {
+			behind = behind || errors.Is(o.Err, kerr.OffsetNotAvailable)
+			if key := (TopicPartition{wanted[i].Topic, wanted[i].Index}); o.Err == nil || found.Of(key) == Unknown {
+				found[key] = o
 			}
 		}
 		return behind
 	})
-	return found
+	return found, err
 }

@@ -39,8 +39,8 @@ func TestPartitionsThatAGroupReads(t *testing.T) {
 		"deleted": {ErrorCode: kerr.UnknownTopicOrPartition.Code}, "denied": {ErrorCode: kerr.TopicAuthorizationFailed.Code},
 	}
 	for typ, want := range map[string]string{
-		"classic": "[{denied 0} {read 0} {read 1} {subscribed 0} {subscribed 1} {unanswered 0}]",
-		ShareType: "[{denied 0} {read 0} {unanswered 0}]",
+		"classic": "[denied-0 read-0 read-1 subscribed-0 subscribed-1 unanswered-0]",
+		ShareType: "[denied-0 read-0 unanswered-0]",
 	} {
 		g := Group{
 			Type: typ, Topics: []string{"deleted", "denied", "read", "subscribed", "unanswered"},

@@ -2,7 +2,6 @@ package kafkaadmin
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,15 +25,14 @@ type ReplicaChange struct {
 // The error wraps [kerr.InvalidReplicationFactor] or [kerr.LeaderNotAvailable].
 func PlanReplicas(cluster *kmsg.MetadataResponse, partitions []kmsg.MetadataResponseTopicPartition, factor int) (changes []ReplicaChange, _ error) {
 	if factor < 1 {
-		return nil, &brokerError{fmt.Sprintf("the replication factor is %d, want 1 or more", factor), kerr.InvalidReplicationFactor}
+		return nil, Errorf(kerr.InvalidReplicationFactor, "the replication factor is %d, want 1 or more", factor)
 	}
 	p := newPlanner(cluster)
 	byNumber := func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) }
 	for _, partition := range slices.SortedFunc(slices.Values(partitions), byNumber) {
 		target := slices.Clone(partition.Replicas)
 		if partition.Leader < 0 && len(target) > factor { // it is not known which replica has the records
-			message := fmt.Sprintf("cannot remove replicas of partition %d, because the partition has no leader; run `cairn doctor`", partition.Partition)
-			return nil, &brokerError{message, kerr.LeaderNotAvailable}
+			return nil, Errorf(kerr.LeaderNotAvailable, "cannot remove replicas of partition %d, because the partition has no leader; run `cairn doctor`", partition.Partition)
 		}
 		for len(target) > factor {
 			target = p.shrink(target, partition)
@@ -42,8 +40,7 @@ func PlanReplicas(cluster *kmsg.MetadataResponse, partitions []kmsg.MetadataResp
 		for len(target) < factor {
 			var ok bool
 			if target, ok = p.grow(target); !ok {
-				message := fmt.Sprintf("replication factor %d needs more brokers: the number of online brokers is %d", factor, len(p.brokers))
-				return nil, &brokerError{message, kerr.InvalidReplicationFactor}
+				return nil, Errorf(kerr.InvalidReplicationFactor, "replication factor %d needs more brokers: the number of online brokers is %d", factor, len(p.brokers))
 			}
 		}
 		if len(target) != len(partition.Replicas) {

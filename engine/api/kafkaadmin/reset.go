@@ -65,21 +65,13 @@ func alterShareOffsets(ctx context.Context, client kmsg.Requestor, group string,
 	if err != nil {
 		return err
 	}
-	err = responseError(resp.ErrorCode, resp.ErrorMessage)
+	err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err == nil && p.ErrorCode != 0 {
-				err = fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, responseError(p.ErrorCode, p.ErrorMessage))
+				err = fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, ResponseError(p.ErrorCode, p.ErrorMessage))
 			}
 		}
 	}
 	return err
-}
-
-// responseError converts an error code and its optional message.
-func responseError(code int16, message *string) error {
-	if code != 0 && valueOf(message) != "" {
-		return &brokerError{*message, kerr.ErrorForCode(code)}
-	}
-	return kerr.ErrorForCode(code)
 }

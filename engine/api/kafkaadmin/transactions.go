@@ -80,7 +80,7 @@ func undecided(ctx context.Context, client kmsg.Requestor, partitions map[string
 	}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
-			if err := responseError(p.ErrorCode, p.ErrorMessage); err != nil {
+			if err := ResponseError(p.ErrorCode, p.ErrorMessage); err != nil {
 				return nil, fmt.Errorf("describe the producers of %s-%d: %w", t.Topic, p.Partition, err)
 			}
 			for _, producer := range p.ActiveProducers {

@@ -1,7 +1,6 @@
 package kafkaops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaadmin"
 )
 
 // topicCreationTimeout is how long produce waits for the automatic creation of its topic.
@@ -24,7 +25,7 @@ func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) (created 
 	ctx, cancel := context.WithTimeout(ctx, topicCreationTimeout)
 	defer cancel()
 	lookUp := func(create bool) error {
-		_, err := lookUpTopic(ctx, client, topic, create)
+		_, err := kafkaadmin.DescribeTopic(ctx, client, topic, create)
 		return err
 	}
 	missing := func(err error) bool { return errors.Is(err, kerr.UnknownTopicOrPartition) }
@@ -49,17 +50,11 @@ func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) (created 
 // CountPartitions returns the number of a topic's partitions. Unlike package kadm, it does not create
 // a missing topic even if the client allows automatic creation.
 func CountPartitions(ctx context.Context, client *kgo.Client, topic string) (int, error) {
-	return lookUpTopic(ctx, client, topic, false)
-}
-
-func lookUpTopic(ctx context.Context, client *kgo.Client, topic string, create bool) (partitions int, _ error) {
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, create
-	response, err := request.RequestWith(ctx, client)
-	if err != nil || len(response.Topics) != 1 {
-		return 0, cmp.Or[error](err, kerr.UnknownServerError)
+	t, err := kafkaadmin.DescribeTopic(ctx, client, topic, false)
+	if err != nil {
+		return 0, err
 	}
-	return len(response.Topics[0].Partitions), kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	return len(t.Partitions), nil
 }
 
 // AutoCreationDisabled reports whether the first online broker has auto.create.topics.enable set to
@@ -70,7 +65,7 @@ func AutoCreationDisabled(ctx context.Context, client *kgo.Client) bool {
 		return false
 	}
 	list, _ := DescribeSettings(ctx, client, kmsg.ConfigResourceTypeBroker, id)
-	return slices.ContainsFunc(list, func(s DescribedSetting) bool {
+	return slices.ContainsFunc(list, func(s kafkaadmin.Setting) bool {
 		return s.Name == "auto.create.topics.enable" && s.Value != nil && *s.Value == "false"
 	})
 }

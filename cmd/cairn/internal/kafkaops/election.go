@@ -20,14 +20,3 @@ func AwaitCoordinators(ctx context.Context, find func(context.Context, ...string
 		return len(names) > 0 && errors.Is(find(ctx, names...).Error(), kerr.CoordinatorNotAvailable)
 	})
 }
-
-// AwaitOffsets returns the result of list. It retries briefly while a new leader's high watermark has
-// not caught up (KIP-207), which the admin client does not do.
-func AwaitOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (listed kadm.ListedOffsets, err error) {
-	retry.While(ctx, func() (behind bool) {
-		listed, err = list(ctx, topics...)
-		listed.Each(func(o kadm.ListedOffset) { behind = behind || errors.Is(o.Err, kerr.OffsetNotAvailable) })
-		return behind
-	})
-	return listed, err
-}

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/kafkaadmin"
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/quantity"
 )
 
@@ -72,12 +74,7 @@ func (p Position) ClientOffset() kgo.Offset {
 }
 
 // TopicPartition identifies a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-func (p TopicPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+type TopicPartition = kafkaadmin.TopicPartition
 
 // Span is the offsets of a partition from one offset up to, but not including, another.
 type Span struct {
@@ -90,38 +87,30 @@ type Span struct {
 // all) of each topic. An offset that is out of range stands for the start or the end. With
 // committed, the end is the last stable offset instead of the high watermark.
 func ListSpans(ctx context.Context, client *kgo.Client, topics []string, partitions []int32, from Position, committed bool) (spans []Span, _ error) {
-	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
-	listEnds := adm.ListEndOffsets
-	if committed {
-		listEnds = adm.ListCommittedOffsets
-	}
-	details, err := adm.ListTopicsWithInternal(ctx, topics...)
+	details, err := kadm.NewClient(client).ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
 		return nil, fmt.Errorf("read the offsets of %s: %w", strings.Join(topics, ", "), err)
 	}
-	var starts kadm.ListedOffsets
-	var startErr error
-	switch from.Kind {
-	case atTime:
-		starts, startErr = AwaitOffsets(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-			return adm.ListOffsetsAfterMilli(ctx, from.millis, topics...)
-		}, topics...)
-	default:
-		starts, startErr = adm.ListStartOffsets(ctx, topics...)
-	}
-	ends, endErr := AwaitOffsets(ctx, listEnds, topics...)
+	selected, first := map[string][]int32{}, kafkaread.Query{Timestamp: kafkaread.Earliest}
 	for _, topic := range topics {
-		numbers, err := SelectPartitions(details[topic], partitions)
-		if err != nil {
+		if selected[topic], err = SelectPartitions(details[topic], partitions); err != nil {
 			return nil, fmt.Errorf("read the offsets of %s: %w", topic, err)
 		}
-		for _, number := range numbers {
-			s := Span{TopicPartition: TopicPartition{topic, number}, TopicID: details[topic].ID}
-			start, errAtStart := listedOffset(starts, startErr, s.TopicPartition)
-			if s.To, err = listedOffset(ends, endErr, s.TopicPartition); errAtStart != nil || err != nil {
-				return nil, fmt.Errorf("read the offsets of %s: %w", s.TopicPartition, cmp.Or(errAtStart, err))
+	}
+	if from.Kind == atTime {
+		first.Timestamp = from.millis
+	}
+	// The ends come first: if no record is as late as the time, then none before the ends is either.
+	ends, _ := kafkaadmin.ListOffsets(ctx, client, selected, kafkaread.Query{Timestamp: kafkaread.Latest, Committed: committed})
+	starts, _ := kafkaadmin.ListOffsets(ctx, client, selected, first) // the results have the errors
+	for _, topic := range topics {
+		for _, number := range selected[topic] {
+			p := TopicPartition{Topic: topic, Partition: number}
+			if err := cmp.Or(starts[p].Err, ends[p].Err); err != nil {
+				return nil, fmt.Errorf("read the offsets of %s: %w", p, err)
 			}
-			if s.From = min(max(start, from.Offset), s.To); from.Kind == AtEnd {
+			s := Span{p, details[topic].ID, min(max(starts.Of(p), from.Offset), ends.Of(p)), ends.Of(p)}
+			if from.Kind == AtEnd || starts.Of(p) == kafkaadmin.Unknown {
 				s.From = s.To
 			}
 			spans = append(spans, s)
@@ -149,22 +138,4 @@ func SelectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil
-}
-
-// KnownOffset returns one partition's offset, or -1 if the listing lacks it.
-func KnownOffset(listed kadm.ListedOffsets, topic string, partition int32) int64 {
-	if offset, err := listedOffset(listed, nil, TopicPartition{topic, partition}); err == nil {
-		return offset
-	}
-	return -1
-}
-
-// listedOffset returns one partition's offset. An error of the listing counts only if that partition
-// is missing, so that an offline partition does not prevent reading the others.
-func listedOffset(listed kadm.ListedOffsets, listErr error, p TopicPartition) (int64, error) {
-	o, ok := listed.Lookup(p.Topic, p.Partition)
-	if !ok || o.Err == nil && o.Offset < 0 {
-		return 0, cmp.Or(FirstCause(listErr), error(kerr.LeaderNotAvailable))
-	}
-	return o.Offset, o.Err
 }

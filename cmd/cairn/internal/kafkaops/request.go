@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/kafkaadmin"
 )
 
 // Run returns a command body that connects to Kafka and calls f.
@@ -47,11 +48,15 @@ func OnlineBroker(ctx context.Context, client *kgo.Client, args []string) (strin
 
 // ResponseError converts an error code and its optional message.
 func ResponseError(code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil || message == nil {
-		return err
+	return Named(kafkaadmin.ResponseError(code, message))
+}
+
+// Named adds the protocol's name for an error of package kafkaadmin that has the broker's message.
+func Named(err error) error {
+	if code, ok := errors.AsType[*kerr.Error](err); ok && !strings.Contains(err.Error(), code.Error()) {
+		return Explained(code, err.Error())
 	}
-	return Explained(err, *message)
+	return err
 }
 
 // FirstCause returns the first broker's error if a request to several brokers has failed, and
@@ -75,17 +80,7 @@ func Explained(err error, message string) error {
 	case ok && strings.Contains(code.Error(), message):
 		return code
 	case ok:
-		return explainedError{code, message}
+		return kafkaadmin.Errorf(code, "%s", cli.KafkaSentence(code, message))
 	}
 	return fmt.Errorf("%w: %s", err, message)
 }
-
-// explainedError is a protocol error with the broker's message.
-type explainedError struct {
-	code    *kerr.Error
-	message string
-}
-
-func (e explainedError) Error() string { return cli.KafkaSentence(e.code, e.message) }
-
-func (e explainedError) Unwrap() error { return e.code }

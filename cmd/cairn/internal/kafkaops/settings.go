@@ -2,10 +2,6 @@ package kafkaops
 
 import (
 	"context"
-	"errors"
-	"maps"
-	"slices"
-	"sort"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/quantity"
 	"cairn/engine/api/retry"
 )
@@ -48,29 +45,14 @@ func (f *settingFlags) Parse(*cobra.Command, []string) (err error) {
 	return nil
 }
 
-// DescribedSetting is a setting as a broker reports it.
-type DescribedSetting = kmsg.DescribeConfigsResponseResourceConfig
-
 // DescribeSettings returns the settings of one resource, sorted by name.
-func DescribeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string) (list []DescribedSetting, _ error) {
-	request := kmsg.NewPtrDescribeConfigsRequest()
-	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
-	response, err := request.RequestWith(ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range response.Resources {
-		if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, err
-		}
-		list = append(list, r.Configs...)
-	}
-	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
-	return list, nil
+func DescribeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string) ([]kafkaadmin.Setting, error) {
+	list, err := kafkaadmin.DescribeSettings(ctx, client, kind, name, false)
+	return list, Named(err)
 }
 
 // SettingValue returns a setting's value for printing.
-func SettingValue(s DescribedSetting) string {
+func SettingValue(s kafkaadmin.Setting) string {
 	switch {
 	case s.IsSensitive:
 		return "(hidden)"
@@ -82,26 +64,7 @@ func SettingValue(s DescribedSetting) string {
 
 // AlterSettings changes settings of one resource atomically. A nil value resets a setting.
 func AlterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, changes map[string]*string) error {
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
-	for _, setting := range slices.Sorted(maps.Keys(changes)) {
-		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: setting, Value: changes[setting]}
-		if change.Value == nil {
-			change.Op = kmsg.IncrementalAlterConfigOpDelete
-		}
-		resource.Configs = append(resource.Configs, change)
-	}
-	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	request.Resources = append(request.Resources, resource)
-	return retry.Do(ctx, func() error {
-		response, err := request.RequestWith(ctx, client)
-		if err != nil {
-			return err
-		}
-		for _, r := range response.Resources {
-			err = errors.Join(err, ResponseError(r.ErrorCode, r.ErrorMessage))
-		}
-		return err
-	})
+	return Named(retry.Do(ctx, func() error { return kafkaadmin.AlterSettings(ctx, client, kind, name, changes, false) }))
 }
 
 // Assignments parses arguments of the form setting=value.

@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/platform/plaintext"
 )
 
@@ -83,8 +85,7 @@ func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger,
 	defer func() { reason = plaintext.EscapeText(reason) }() // errors can quote the server
 	ctx, cancel := context.WithTimeout(ctx, cli.DialTime)
 	defer cancel()
-	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
-	meta, err := adm.Metadata(ctx, topics...)
+	meta, err := kadm.NewClient(client).Metadata(ctx, topics...)
 	if err != nil {
 		return "the cluster is not responding: " + err.Error()
 	}
@@ -94,7 +95,7 @@ func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger,
 			found = append(found, fmt.Sprintf("topic %s: %v", t.Topic, t.Err))
 			continue
 		}
-		need := minInSync(ctx, adm, t.Topic)
+		need := minInSync(ctx, client, t.Topic)
 		for _, p := range t.Partitions.Sorted() {
 			switch {
 			case p.Leader < 0 || errors.Is(p.Err, kerr.LeaderNotAvailable):
@@ -118,16 +119,10 @@ func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger,
 }
 
 // minInSync returns a topic's min.insync.replicas, or 0 if it is unknown.
-func minInSync(ctx context.Context, adm *kadm.Client, topic string) int {
-	configs, err := adm.DescribeTopicConfigs(ctx, topic)
-	if err != nil || len(configs) == 0 {
-		return 0
+func minInSync(ctx context.Context, client *kgo.Client, topic string) (n int) {
+	list, _ := kafkaadmin.DescribeSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, false, "min.insync.replicas")
+	for _, s := range list {
+		n, _ = strconv.Atoi(SettingValue(s))
 	}
-	for _, s := range configs[0].Configs {
-		if s.Key == "min.insync.replicas" {
-			n, _ := strconv.Atoi(s.MaybeValue())
-			return n
-		}
-	}
-	return 0
+	return n
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/kafkaadmin"
 )
 
 // idleWait is how long Acquire waits for records, at all leaders together.
@@ -56,17 +56,12 @@ func (m *Member) Acquire(ctx context.Context, limit int) (*Delivery, error) {
 // route gives each assigned partition to the session of its leader. If a partition has no leader, it
 // routes the others and returns an error.
 func (m *Member) route(ctx context.Context, assigned *assignment) (failure error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
-	for i := range m.topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &m.topics[i]})
-	}
-	resp, err := req.RequestWith(ctx, m.client)
+	topics, err := kafkaadmin.DescribeTopics(ctx, m.client, m.topics)
 	if err != nil {
 		return fmt.Errorf("fetch topic metadata: %w", err)
 	}
 	names, leaders := map[[16]byte]string{}, map[partitionID]int32{}
-	for _, t := range resp.Topics {
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			if t.Topic != nil && p.Leader >= 0 {
 				names[t.TopicID], leaders[partitionID{t.TopicID, p.Partition}] = *t.Topic, p.Leader

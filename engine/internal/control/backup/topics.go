@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
@@ -119,12 +120,9 @@ func createTopics(ctx context.Context, b *brokers, m *marker, topics []fittedTop
 const stepPartitions = 10_000
 
 func createTopic(ctx context.Context, b *brokers, t *fittedTopic) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: int32(min(t.partitions, stepPartitions)), ReplicationFactor: int16(t.replicas)}
+	topic := kafkaadmin.NewTopic(t.name, int32(min(t.partitions, stepPartitions)), int16(t.replicas), t.whileLoading())
 	if t.auto {
 		topic.ReplicationFactor = -1
-	}
-	for name, value := range t.whileLoading() {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(requestTimeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{topic}}
 	var resp kmsg.CreateTopicsResponse

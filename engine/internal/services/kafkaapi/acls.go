@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/access/acl"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/api"
 )
 
@@ -130,23 +131,9 @@ func deleteACL(ctx context.Context, client *kgo.Client, in *deleteACLInput) (api
 	if err != nil {
 		return api.None{}, err
 	}
-	resp, err := (&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
-		ResourceType: b.ResourceType, ResourceName: &b.ResourceName, ResourcePatternType: b.ResourcePatternType,
-		Principal: &b.Principal, Host: &b.Host, Operation: b.Operation, PermissionType: b.PermissionType,
-	}}}).RequestWith(ctx, client)
-	if err != nil {
-		return api.None{}, fmt.Errorf("delete ACL: %w", err)
+	existed, err := kafkaadmin.DeleteACL(ctx, client, b)
+	if err == nil && !existed {
+		return api.None{}, api.Errorf(http.StatusNotFound, "acl_not_found", "no ACL has exactly these fields; check pattern, permission and host")
 	}
-	r, err := only(resp.Results)
-	if err != nil {
-		return api.None{}, err
-	}
-	err = failure(r.ErrorCode, r.ErrorMessage, "delete ACL")
-	for _, m := range r.MatchingACLs {
-		err = cmp.Or(err, failure(m.ErrorCode, m.ErrorMessage, "delete ACL"))
-	}
-	if err == nil && len(r.MatchingACLs) == 0 {
-		err = api.Errorf(http.StatusNotFound, "acl_not_found", "no ACL has exactly these fields; check pattern, permission and host")
-	}
-	return api.None{}, err
+	return api.None{}, failed(err, "delete ACL")
 }

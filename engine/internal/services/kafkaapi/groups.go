@@ -162,18 +162,12 @@ func groupError(g *kafkaadmin.Group) error {
 	case nil:
 		return nil
 	case kerr.GroupIDNotFound:
-		return &brokerError{fmt.Sprintf("group %q does not exist", g.Name), g.Err}
+		return kafkaadmin.Errorf(g.Err, "group %q does not exist", g.Name)
 	}
 	return fmt.Errorf("describe group %q: %w", g.Name, g.Err)
 }
 
 func detailOf(g *kafkaadmin.Group) GroupDetail {
-	known := func(n int64) *api.Int64 {
-		if n < 0 {
-			return nil
-		}
-		return new(api.Int64(n))
-	}
 	d := GroupDetail{Assignor: g.Assignor, Members: []GroupMember{}, Partitions: []GroupPartition{}}
 	d.Group = Group{Name: g.Name, State: g.State, Type: g.Type, ProtocolType: g.ProtocolType, MemberCount: int32(len(g.Members)), Topics: orEmpty(g.Topics)}
 	if sum, complete := g.Total(kafkaadmin.Position.Lag); complete {

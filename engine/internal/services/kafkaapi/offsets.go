@@ -157,22 +157,16 @@ func selectPartitions(named []TopicPartitions, committed map[kafkaadmin.TopicPar
 
 // activeMembers returns the error for an action that needs an empty group.
 func activeMembers(group, action string) error {
-	return &brokerError{fmt.Sprintf("group %q has active members: stop them before you %s", group, action), kerr.NonEmptyGroup}
+	return kafkaadmin.Errorf(kerr.NonEmptyGroup, "group %q has active members: stop them before you %s", group, action)
 }
 
 func deleteGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (api.None, error) {
 	resp, err := (&kmsg.DeleteGroupsRequest{Groups: []string{in.Group}}).RequestWith(ctx, client)
-	if err != nil {
-		return api.None{}, fmt.Errorf("delete group %q: %w", in.Group, err)
-	}
-	g, err := only(resp.Groups)
-	if err != nil {
-		return api.None{}, err
-	}
+	g, err := kafkaadmin.Only(valueOf(resp).Groups, err)
 	if g.ErrorCode == kerr.NonEmptyGroup.Code {
 		return api.None{}, activeMembers(in.Group, "delete it")
 	}
-	return api.None{}, failure(g.ErrorCode, nil, "delete group %q", in.Group)
+	return api.None{}, failed(cmp.Or(err, kerr.ErrorForCode(g.ErrorCode)), "delete group %q", in.Group)
 }
 
 type deleteOffsetsInput struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/access/quota"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/api"
 )
 
@@ -87,15 +88,7 @@ func changeQuota(ctx context.Context, client *kgo.Client, in *struct{ Body Quota
 			return api.None{}, api.Invalid("unknown quota %q; the quotas are %v", op.Key, quota.Names)
 		}
 	}
-	resp, err := (&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}).RequestWith(ctx, client)
-	if err != nil {
-		return api.None{}, fmt.Errorf("change quotas: %w", err)
-	}
-	r, err := only(resp.Entries)
-	if err != nil {
-		return api.None{}, err
-	}
-	return api.None{}, failure(r.ErrorCode, r.ErrorMessage, "change quotas")
+	return api.None{}, failed(kafkaadmin.AlterQuota(ctx, client, entry), "change quotas")
 }
 
 func (e QuotaEntity) entry() (entry kmsg.AlterClientQuotasRequestEntry, err error) {

@@ -1,10 +1,10 @@
 package kafkaapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,29 +58,7 @@ func setReplicationFactor(ctx context.Context, client *kgo.Client, in *replicati
 	if err != nil || in.Body.DryRun {
 		return ReplicationPlan{changes}, err
 	}
-	return ReplicationPlan{changes}, reassign(ctx, client, in.Topic, changes)
-}
-
-// reassign starts the changes. It sends a request even if there are none, so that a caller without
-// the right to reassign is always refused.
-func reassign(ctx context.Context, client *kgo.Client, topic string, changes []ReplicaChange) error {
-	wanted := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic}
-	for _, c := range changes {
-		wanted.Partitions = append(wanted.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: c.Partition, Replicas: c.To})
-	}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Topics, req.TimeoutMillis, req.AllowReplicationFactorChange = []kmsg.AlterPartitionAssignmentsRequestTopic{wanted}, adminTimeoutMillis, true
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return fmt.Errorf("reassign %s: %w", topic, err)
-	}
-	err = failure(resp.ErrorCode, resp.ErrorMessage, "reassign %s", topic)
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = cmp.Or(err, failure(p.ErrorCode, p.ErrorMessage, "reassign %s-%d", topic, p.Partition))
-		}
-	}
-	return err
+	return ReplicationPlan{changes}, kafkaadmin.Reassign(ctx, client, in.Topic, planned, adminTimeoutMillis*time.Millisecond)
 }
 
 // reassignments returns the topic's reassignments in progress, by partition.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/retry"
 	"cairn/engine/internal/servicekit/api"
 )
@@ -68,46 +69,29 @@ func idempotent(r api.Route) bool {
 	return slices.Contains([]string{"createACLs", "deleteACL", "deleteQuota", "trimTopic"}, r.ID)
 }
 
-// failure converts an error code and its optional message to an error, or nil. The format says what
-// was attempted.
-func failure(code int16, message *string, format string, args ...any) error {
-	err := kerr.ErrorForCode(code)
-	switch {
-	case err == nil:
+// failed adds to an error what was attempted. It returns nil for nil.
+func failed(err error, format string, args ...any) error {
+	if err == nil {
 		return nil
-	case message != nil && *message != "":
-		return &brokerError{fmt.Sprintf(format, args...) + ": " + *message, err}
 	}
 	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
+}
+
+// failure is like failed, for an error code and its optional message.
+func failure(code int16, message *string, format string, args ...any) error {
+	return failed(kafkaadmin.ResponseError(code, message), format, args...)
 }
 
 // outcomeOf returns the outcome of a change of one topic. The format says what was attempted.
 func outcomeOf(outcomes []retry.Outcome, err error, format string, args ...any) (retry.Outcome, error) {
 	if err != nil {
-		return retry.Outcome{}, fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
+		return retry.Outcome{}, failed(err, format, args...)
 	}
 	o := outcomes[0]
 	if code, ok := errors.AsType[*kerr.Error](o.Err); ok {
 		return o, failure(code.Code, &o.Message, format, args...)
 	}
 	return o, nil
-}
-
-// brokerError is a Kafka error with the broker's message in place of the code's generic description.
-type brokerError struct {
-	message string
-	code    error
-}
-
-func (e *brokerError) Error() string { return e.message }
-func (e *brokerError) Unwrap() error { return e.code }
-
-// only returns the single result of a request about one thing.
-func only[T any](results []T) (*T, error) {
-	if len(results) != 1 {
-		return nil, api.Errorf(http.StatusBadGateway, "bad_broker_response", "the broker returned %d results instead of 1", len(results))
-	}
-	return &results[0], nil
 }
 
 // gather sends a request to all brokers that it concerns. It returns the responses, and the error of
@@ -121,6 +105,14 @@ func gather[R kmsg.Response](ctx context.Context, client *kgo.Client, req kmsg.R
 		}
 	}
 	return responses, err
+}
+
+// known returns a pointer to an offset or a count, or nil if it is unknown.
+func known(n int64) *api.Int64 {
+	if n < 0 {
+		return nil
+	}
+	return new(api.Int64(n))
 }
 
 // optional returns a pointer to the map's value, or nil if it has none.

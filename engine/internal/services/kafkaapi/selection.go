@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/quantity"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
@@ -139,7 +140,7 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.Topic, error) {
 	topic, err := records.Open(ctx, client, name)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return nil, &brokerError{"topic " + name + " does not exist", err}
+		return nil, kafkaadmin.Errorf(err, "topic %s does not exist", name)
 	}
 	return topic, err
 }
@@ -148,7 +149,7 @@ func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.T
 func recordsProblem(err error) error {
 	switch {
 	case errors.As(err, new(*records.PartitionError)):
-		return &brokerError{err.Error(), kerr.UnknownTopicOrPartition}
+		return kafkaadmin.Errorf(kerr.UnknownTopicOrPartition, "%v", err)
 	case errors.As(err, new(*records.UnreadableError)):
 		return api.Errorf(http.StatusConflict, "unreadable_record", "%v", err)
 	case errors.Is(err, records.ErrCursor):

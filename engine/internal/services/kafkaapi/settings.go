@@ -3,15 +3,14 @@ package kafkaapi
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
-	"sort"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/quantity"
 	"cairn/engine/broker/settings"
 	"cairn/engine/internal/servicekit/api"
@@ -110,19 +109,9 @@ func liveBroker(ctx context.Context, client *kgo.Client, node *int32) (int32, er
 }
 
 func describeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, define func(string) (*settings.Definition, bool)) ([]Setting, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
-	req.IncludeSynonyms, req.IncludeDocumentation = true, true
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return nil, fmt.Errorf("read the settings of %s: %w", resourceName(kind, name), err)
-	}
-	r, err := only(resp.Resources)
-	if err != nil {
-		return nil, err
-	}
+	described, err := kafkaadmin.DescribeSettings(ctx, client, kind, name, true)
 	list := []Setting{}
-	for _, c := range r.Configs {
+	for _, c := range described {
 		d, defined := define(c.Name)
 		s := Setting{
 			Name: c.Name, Value: c.Value, Source: sourceOf(c.Source), Type: wordOf(c.ConfigType), ReadOnly: c.ReadOnly, Sensitive: c.IsSensitive,
@@ -135,8 +124,7 @@ func describeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigR
 		}
 		list = append(list, s)
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
-	return list, failure(r.ErrorCode, r.ErrorMessage, "read the settings of %s", resourceName(kind, name))
+	return list, failed(err, "read the settings of %s", resourceName(kind, name))
 }
 
 func sourceOf(s kmsg.ConfigSource) string {
@@ -154,27 +142,20 @@ func sourceOf(s kmsg.ConfigSource) string {
 }
 
 func alterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, change SettingsChange) error {
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
-	for _, key := range slices.Sorted(maps.Keys(change.Set)) {
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(quantity.WithoutUnit(key, change.Set[key]))})
+	changes := map[string]*string{}
+	for key, value := range change.Set {
+		changes[key] = new(quantity.WithoutUnit(key, value))
 	}
 	for _, key := range change.Unset {
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
+		if _, twice := changes[key]; twice {
+			return api.Invalid("the request changes the setting %.100q twice", key)
+		}
+		changes[key] = nil
 	}
-	if len(resource.Configs) == 0 {
+	if len(changes) == 0 {
 		return api.Invalid("nothing to change: give set or unset")
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources, req.ValidateOnly = []kmsg.IncrementalAlterConfigsRequestResource{resource}, change.DryRun
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return fmt.Errorf("change the settings of %s: %w", resourceName(kind, name), err)
-	}
-	r, err := only(resp.Resources)
-	if err != nil {
-		return err
-	}
-	return failure(r.ErrorCode, r.ErrorMessage, "change the settings of %s", resourceName(kind, name))
+	return failed(kafkaadmin.AlterSettings(ctx, client, kind, name, changes, change.DryRun), "change the settings of %s", resourceName(kind, name))
 }
 
 func resourceName(kind kmsg.ConfigResourceType, name string) string {

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/quantity"
 	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
@@ -38,12 +37,11 @@ type TopicCreated struct {
 }
 
 func createTopic(ctx context.Context, client *kgo.Client, in *struct{ Body TopicCreation }) (TopicCreated, error) {
-	topic := kmsg.CreateTopicsRequestTopic{
-		Topic: in.Body.Name, NumPartitions: cmp.Or(valueOf(in.Body.PartitionCount), -1), ReplicationFactor: int16(cmp.Or(valueOf(in.Body.ReplicationFactor), -1)),
+	b := &in.Body
+	for name, value := range b.Settings {
+		b.Settings[name] = quantity.WithoutUnit(name, value)
 	}
-	for _, name := range slices.Sorted(maps.Keys(in.Body.Settings)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(quantity.WithoutUnit(name, in.Body.Settings[name]))})
-	}
+	topic := kafkaadmin.NewTopic(b.Name, cmp.Or(valueOf(b.PartitionCount), -1), int16(cmp.Or(valueOf(b.ReplicationFactor), -1)), b.Settings)
 	outcomes, err := retry.CreateTopics(ctx, client, topic, topic.Topic)
 	t, err := outcomeOf(outcomes, err, "create topic %s", topic.Topic)
 	if err != nil {
@@ -59,19 +57,16 @@ func createTopic(ctx context.Context, client *kgo.Client, in *struct{ Body Topic
 func awaitTopic(ctx context.Context, client *kgo.Client, name string, changed func(*kmsg.MetadataResponseTopic) bool) {
 	ctx, cancel := context.WithTimeout(ctx, optionalTime)
 	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &name}}, false
 	for _, broker := range client.DiscoveredBrokers() {
 		for {
-			resp, err := req.RequestWith(ctx, broker)
-			if err != nil || len(resp.Topics) != 1 {
+			found, err := kafkaadmin.DescribeTopic(ctx, broker, name, false)
+			if found == nil || errors.Is(err, kerr.TopicAuthorizationFailed) {
 				break
 			}
-			found := &resp.Topics[0]
-			if found.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			if errors.Is(err, kerr.UnknownTopicOrPartition) {
 				found = nil
 			}
-			if found != nil && found.ErrorCode == kerr.TopicAuthorizationFailed.Code || changed(found) {
+			if changed(found) {
 				break
 			}
 			time.Sleep(10 * time.Millisecond)
@@ -200,7 +195,7 @@ func deleteRecords(ctx context.Context, client *kgo.Client, wanted kmsg.DeleteRe
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.PolicyViolation):
-		return &brokerError{fmt.Sprintf("trim %s: the topic's cleanup.policy does not include delete", wanted.Topic), err}
+		return kafkaadmin.Errorf(err, "trim %s: the topic's cleanup.policy does not include delete", wanted.Topic)
 	}
 	return fmt.Errorf("trim %s (%d of %d partitions done): %w", wanted.Topic, trimmed, len(wanted.Partitions), err)
 }

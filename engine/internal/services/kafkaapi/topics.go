@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -109,24 +110,16 @@ func describeTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (Topi
 
 // lookUpTopic returns a topic's metadata, with its partitions in order.
 func lookUpTopic(ctx context.Context, client *kgo.Client, name string) (*kmsg.MetadataResponseTopic, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &name}}, false
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
+	topic, err := kafkaadmin.DescribeTopic(ctx, client, name, false)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, kafkaadmin.Errorf(err, "topic %s does not exist", name)
+	} else if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", name, err)
 	}
-	found, err := only(resp.Topics)
-	if err != nil {
-		return nil, err
-	}
-	if found.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		return nil, &brokerError{fmt.Sprintf("topic %s does not exist", name), kerr.UnknownTopicOrPartition}
-	}
-	topic := *found
-	topic.Partitions = slices.SortedFunc(slices.Values(found.Partitions), func(a, b kmsg.MetadataResponseTopicPartition) int {
+	topic.Partitions = slices.SortedFunc(slices.Values(topic.Partitions), func(a, b kmsg.MetadataResponseTopicPartition) int {
 		return cmp.Compare(a.Partition, b.Partition)
 	})
-	return &topic, failure(topic.ErrorCode, nil, "topic %s", name)
+	return topic, nil
 }
 
 // replicaKey identifies a replica.
@@ -137,7 +130,7 @@ type replicaKey struct {
 
 // figures are the offsets and sizes that the brokers have reported.
 type figures struct {
-	starts, ends map[kafkaadmin.TopicPartition]int64
+	starts, ends kafkaadmin.Offsets
 	sizes        map[replicaKey]int64
 }
 
@@ -168,7 +161,7 @@ func measure(ctx context.Context, client *kgo.Client, topics []kmsg.MetadataResp
 	var wg sync.WaitGroup
 	var mu sync.Mutex // protects f.sizes
 	f.sizes = map[replicaKey]int64{}
-	wg.Go(func() { f.starts, f.ends = kafkaadmin.Bounds(ctx, client, led) })
+	wg.Go(func() { f.starts, f.ends, _ = kafkaadmin.Bounds(ctx, client, led) })
 	for node, req := range onNode {
 		wg.Go(func() {
 			if resp, err := req.RequestWith(ctx, client.Broker(int(node))); err == nil {
@@ -229,7 +222,7 @@ func (f figures) describe(t *kmsg.MetadataResponseTopic) TopicDetail {
 func (f figures) describePartition(topic string, p *kmsg.MetadataResponseTopicPartition) TopicPartition {
 	key := kafkaadmin.TopicPartition{Topic: topic, Partition: p.Partition}
 	out := TopicPartition{
-		Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, StartOffset: optional(f.starts, key), EndOffset: optional(f.ends, key), Replicas: []TopicReplica{},
+		Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, StartOffset: known(f.starts.Of(key)), EndOffset: known(f.ends.Of(key)), Replicas: []TopicReplica{},
 	}
 	if p.Leader >= 0 {
 		out.Leader = &p.Leader

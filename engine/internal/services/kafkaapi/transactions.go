@@ -96,10 +96,7 @@ func describeTransactions(ctx context.Context, client *kgo.Client, ids []string)
 			}
 			t := Transaction{
 				ID: s.TransactionalID, State: s.State, ProducerID: api.Int64(s.ProducerID), ProducerEpoch: int32(s.ProducerEpoch),
-				TimeoutMs: api.Int64(s.TimeoutMillis), Topics: []TopicPartitions{},
-			}
-			if s.StartTimestamp >= 0 {
-				t.StartedMs = new(api.Int64(s.StartTimestamp))
+				TimeoutMs: api.Int64(s.TimeoutMillis), StartedMs: known(s.StartTimestamp), Topics: []TopicPartitions{},
 			}
 			for _, topic := range s.Topics {
 				t.Topics = append(t.Topics, TopicPartitions{topic.Topic, topic.Partitions})
@@ -114,7 +111,7 @@ func describeTransactions(ctx context.Context, client *kgo.Client, ids []string)
 func describeTransaction(ctx context.Context, client *kgo.Client, in *TransactionPath) (Transaction, error) {
 	list, err := describeTransactions(ctx, client, []string{in.ID})
 	if err == nil && len(list) == 0 {
-		err = &brokerError{fmt.Sprintf("transactional ID %q does not exist", in.ID), kerr.TransactionalIDNotFound}
+		err = kafkaadmin.Errorf(kerr.TransactionalIDNotFound, "transactional ID %q does not exist", in.ID)
 	}
 	if err != nil {
 		return Transaction{}, err

@@ -32,12 +32,8 @@ func groupList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List consumer groups and share groups", Args: cobra.NoArgs,
 		Example: "  cairn group list",
-		RunE: func(c *cobra.Command, _ []string) error {
-			adm, err := cli.Admin(c)
-			if err != nil {
-				return err
-			}
-			defer adm.Close()
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
+			adm := kadm.NewClient(client)
 			groups, err := adm.ListGroups(c.Context())
 			if err != nil {
 				return fmt.Errorf("list groups: %w", err)
@@ -57,7 +53,7 @@ func groupList() *cobra.Command {
 				rows = append(rows, []any{g.Group, g.State, g.ProtocolType, kind})
 			}
 			return cli.NewPrinter(c).Table([]string{"GROUP", "STATE", "PROTOCOL", "TYPE"}, rows)
-		},
+		}),
 	}
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/retry"
 	groups "cairn/engine/broker/group"
 )
@@ -36,12 +38,8 @@ func groupDelete() *cobra.Command {
 		}
 		return cobra.MinimumNArgs(1)(c, names)
 	}
-	c.RunE = func(c *cobra.Command, names []string) error {
-		adm, err := cli.Admin(c)
-		if err != nil {
-			return err
-		}
-		defer adm.Close()
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, names []string) error {
+		adm := kadm.NewClient(client)
 		if len(names) == 0 {
 			return deleteIdleGroups(c, adm, *idle, *dryRun)
 		}
@@ -50,7 +48,7 @@ func groupDelete() *cobra.Command {
 			cli.Changed(c, "Deleted group %s", name)
 		}
 		return err
-	}
+	})
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
@@ -171,13 +172,8 @@ func quotaList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List Kafka client quotas", Args: cobra.NoArgs,
 		Example: "  cairn quota list",
-		RunE: func(c *cobra.Command, _ []string) error {
-			adm, err := cli.Admin(c)
-			if err != nil {
-				return err
-			}
-			defer adm.Close()
-			found, err := adm.DescribeClientQuotas(c.Context(), false, nil)
+		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
+			found, err := kadm.NewClient(client).DescribeClientQuotas(c.Context(), false, nil)
 			if err != nil {
 				return fmt.Errorf("list quotas: %w", err)
 			}
@@ -189,6 +185,6 @@ func quotaList() *cobra.Command {
 			}
 			slices.SortFunc(rows, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 			return cli.NewPrinter(c).Table([]string{"USER", "CLIENT ID", "IP", "QUOTA", "VALUE"}, rows)
-		},
+		}),
 	}
 }

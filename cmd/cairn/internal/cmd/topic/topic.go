@@ -17,6 +17,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
@@ -90,13 +91,8 @@ func topicList() *cobra.Command {
 		Example: "  cairn topic list\n  cairn topic list --internal --address node-1.lan",
 	}
 	internal := c.Flags().Bool("internal", false, "include internal topics")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		adm, err := cli.Admin(c)
-		if err != nil {
-			return err
-		}
-		defer adm.Close()
-		topics, err := adm.ListTopicsWithInternal(c.Context())
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, _ []string) error {
+		topics, err := kadm.NewClient(client).ListTopicsWithInternal(c.Context())
 		if err != nil {
 			return fmt.Errorf("list topics: %w", err)
 		}
@@ -107,7 +103,7 @@ func topicList() *cobra.Command {
 			}
 		}
 		return cli.NewPrinter(c).Table([]string{"TOPIC", "PARTITIONS", "REPLICAS"}, rows)
-	}
+	})
 	return c
 }
 
@@ -117,12 +113,8 @@ func topicDescribe() *cobra.Command {
 		Example: "  cairn topic describe sensors\n  cairn topic describe sensors alarms --all --json",
 	}
 	all := c.Flags().Bool("all", false, "show all settings, including defaults")
-	c.RunE = func(c *cobra.Command, names []string) error {
-		adm, err := cli.Admin(c)
-		if err != nil {
-			return err
-		}
-		defer adm.Close()
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, names []string) error {
+		adm := kadm.NewClient(client)
 		topics, err := adm.ListTopics(c.Context(), names...)
 		if err != nil {
 			return fmt.Errorf("describe topics: %w", err)
@@ -141,26 +133,24 @@ func topicDescribe() *cobra.Command {
 			return fmt.Errorf("describe settings: %w", err)
 		}
 		for _, t := range topics.Sorted() {
-			failed = append(failed, describeTopic(c, adm, t, configs, *all))
+			failed = append(failed, describeTopic(c, client, t, configs, *all))
 		}
 		return errors.Join(failed...)
-	}
+	})
 	return c
 }
 
-func describeTopic(c *cobra.Command, adm *kadm.Client, t kadm.TopicDetail, configs kadm.ResourceConfigs, all bool) error {
+func describeTopic(c *cobra.Command, client *kgo.Client, t kadm.TopicDetail, configs kadm.ResourceConfigs, all bool) error {
 	out := cli.NewPrinter(c).About("topic", t.Topic)
-	starts, startErr := adm.ListStartOffsets(c.Context(), t.Topic)
-	ends, endErr := kafkaops.AwaitOffsets(c.Context(), adm.ListEndOffsets, t.Topic)
-	unknown := kafkaops.FirstCause(cmp.Or(startErr, endErr))
+	starts, ends, unknown := kafkaadmin.Bounds(c.Context(), client, map[string][]int32{t.Topic: t.Partitions.Numbers()})
 	if unknown != nil { // the table is still printed, because it shows which partitions are offline
 		unknown = fmt.Errorf("read the offsets of topic %s that are shown as -1: %w", t.Topic, unknown)
 	}
 	out.Line(fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID)))
 	var rows [][]any
 	for _, p := range t.Partitions.Sorted() {
-		start, end := kafkaops.KnownOffset(starts, t.Topic, p.Partition), kafkaops.KnownOffset(ends, t.Topic, p.Partition)
-		rows = append(rows, []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, start, end})
+		key := kafkaadmin.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+		rows = append(rows, []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, starts.Of(key), ends.Of(key)})
 	}
 	if err := out.Table([]string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}, rows); err != nil {
 		return err
@@ -307,12 +297,8 @@ func topicTrim() *cobra.Command {
 	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
 	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; the command asks only on a terminal, and only without --before")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		client, err := cli.Kafka(c)
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
+		var err error
 		if !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin()) {
 			if *before, err = confirmTrim(c, client, kafkaops.TopicPartition{Topic: args[0], Partition: *partition}); err != nil {
 				return err
@@ -339,7 +325,7 @@ func topicTrim() *cobra.Command {
 			}
 		}
 		return nil
-	}
+	})
 	return c
 }
 

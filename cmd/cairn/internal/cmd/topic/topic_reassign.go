@@ -1,7 +1,6 @@
 package topic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +23,9 @@ import (
 
 // reassignPollInterval is the time between two checks of a reassignment's progress.
 const reassignPollInterval = 500 * time.Millisecond
+
+// reassignTimeout is how long the controller may work on the start of reassignments.
+const reassignTimeout = 15 * time.Second
 
 // reassignment changes the replicas of one topic.
 type reassignment struct {
@@ -63,9 +65,9 @@ func topicReassign() *cobra.Command {
 		if *cancel {
 			return r.cancel(*partitions)
 		}
-		targets := map[int32][]int32{}
+		var targets []kafkaadmin.ReplicaChange
 		for i := 0; i < len(*partitions) && len(*to) > 0; i++ {
-			targets[(*partitions)[i]] = *to
+			targets = append(targets, kafkaadmin.ReplicaChange{Partition: (*partitions)[i], To: *to})
 		}
 		return r.run(targets)
 	})
@@ -104,13 +106,9 @@ func (r *reassignment) resize(factor int) error {
 	} else if len(moving) > 0 {
 		return fmt.Errorf("topic %s is being reassigned: run `cairn topic reassign %[1]s` with --wait or --cancel first", r.topic)
 	}
-	changes, err := kafkaadmin.PlanReplicas(meta, meta.Topics[i].Partitions, factor)
+	targets, err := kafkaadmin.PlanReplicas(meta, meta.Topics[i].Partitions, factor)
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", r.topic, err)
-	}
-	targets := map[int32][]int32{}
-	for _, change := range changes {
-		targets[change.Partition] = change.To
 	}
 	if len(targets) == 0 {
 		return cli.NewPrinter(r.c).Result(fmt.Sprintf("Topic %s already has replication factor %d.", r.topic, factor),
@@ -120,7 +118,7 @@ func (r *reassignment) resize(factor int) error {
 }
 
 // run starts the given reassignments, and then waits for or shows all of the topic's reassignments.
-func (r *reassignment) run(targets map[int32][]int32) error {
+func (r *reassignment) run(targets []kafkaadmin.ReplicaChange) error {
 	ctx := r.c.Context()
 	if r.throttle > 0 {
 		if err := r.setThrottle(ctx); err != nil {
@@ -129,7 +127,7 @@ func (r *reassignment) run(targets map[int32][]int32) error {
 	}
 	var startErr error
 	if len(targets) > 0 {
-		startErr = r.alter(ctx, targets)
+		startErr = kafkaops.Named(retry.Do(ctx, func() error { return kafkaadmin.Reassign(ctx, r.client, r.topic, targets, reassignTimeout) }))
 	}
 	moving, err := r.inProgress(ctx)
 	for shown := 0; err == nil && startErr == nil && r.wait && len(moving) > 0; {
@@ -152,7 +150,7 @@ func (r *reassignment) run(targets map[int32][]int32) error {
 	return r.report(moving, len(targets))
 }
 
-func (r *reassignment) report(moving []kadm.ListPartitionReassignmentsResponse, changed int) error {
+func (r *reassignment) report(moving []kmsg.ListPartitionReassignmentsResponseTopicPartition, changed int) error {
 	out := cli.NewPrinter(r.c)
 	if len(moving) == 0 {
 		text := fmt.Sprintf("No reassignment of %s is in progress.", r.topic)
@@ -163,7 +161,7 @@ func (r *reassignment) report(moving []kadm.ListPartitionReassignmentsResponse, 
 	}
 	var rows [][]any
 	for _, m := range moving {
-		rows = append(rows, []any{m.Topic, m.Partition, m.Replicas, append([]int32{}, m.AddingReplicas...), append([]int32{}, m.RemovingReplicas...)})
+		rows = append(rows, []any{r.topic, m.Partition, m.Replicas, append([]int32{}, m.AddingReplicas...), append([]int32{}, m.RemovingReplicas...)})
 	}
 	if r.throttle > 0 {
 		cli.Note(r.c, "the throttle stays until you run `cairn topic reassign %s --wait`", r.topic)
@@ -176,10 +174,10 @@ func (r *reassignment) cancel(partitions []int32) error {
 	if err != nil {
 		return err
 	}
-	targets := map[int32][]int32{}
+	var targets []kafkaadmin.ReplicaChange
 	for _, m := range moving {
 		if slices.Contains(partitions, m.Partition) {
-			targets[m.Partition] = nil
+			targets = append(targets, kafkaadmin.ReplicaChange{Partition: m.Partition})
 		}
 	}
 	cli.Note(r.c, "canceling %s", cli.Count(len(targets), "reassignment"))
@@ -187,35 +185,12 @@ func (r *reassignment) cancel(partitions []int32) error {
 	return r.run(targets)
 }
 
-// alter starts reassignments. A nil target cancels one.
-func (r *reassignment) alter(ctx context.Context, targets map[int32][]int32) error {
-	var responses kadm.AlterPartitionAssignmentsResponses
-	var err error
-	_ = retry.Do(ctx, func() error { // err and the responses have the result
-		responses, err = kadm.NewClient(r.client).AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{r.topic: targets})
-		return cmp.Or(err, responses.Error())
-	})
-	if err != nil {
-		return fmt.Errorf("reassign %s: %w", r.topic, err)
-	}
-	for _, p := range responses.Sorted() {
-		if p.Err != nil {
-			return fmt.Errorf("reassign %s-%d: %w", p.Topic, p.Partition, kafkaops.Explained(p.Err, p.ErrMessage))
-		}
-	}
-	return nil
-}
-
 // inProgress lists the topic's reassignments.
-func (r *reassignment) inProgress(ctx context.Context) (list []kadm.ListPartitionReassignmentsResponse, _ error) {
+func (r *reassignment) inProgress(ctx context.Context) (list []kmsg.ListPartitionReassignmentsResponseTopicPartition, _ error) {
 	all, err := listReassignments(ctx, r.client)
 	for _, topic := range all {
-		for _, p := range topic.Partitions {
-			if topic.Topic == r.topic {
-				list = append(list, kadm.ListPartitionReassignmentsResponse{
-					Topic: topic.Topic, Partition: p.Partition, Replicas: p.Replicas, AddingReplicas: p.AddingReplicas, RemovingReplicas: p.RemovingReplicas,
-				})
-			}
+		if topic.Topic == r.topic {
+			list = append(list, topic.Partitions...)
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].Partition < list[j].Partition })
@@ -255,7 +230,7 @@ func (r *reassignment) setThrottle(ctx context.Context) error {
 func (r *reassignment) removeThrottle(ctx context.Context) error {
 	list, err := kafkaops.DescribeSettings(ctx, r.client, kmsg.ConfigResourceTypeTopic, r.topic)
 	unset := throttleSettings("replicas", nil)
-	if err == nil && !slices.ContainsFunc(list, func(s kafkaops.DescribedSetting) bool {
+	if err == nil && !slices.ContainsFunc(list, func(s kafkaadmin.Setting) bool {
 		_, is := unset[s.Name]
 		return is && kafkaops.SettingValue(s) == "*"
 	}) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/kafkaclient"
 )
 
@@ -85,10 +86,7 @@ func negotiate(choices int, factors []int16, try func(Agreement) error) (_ Agree
 }
 
 func (c *Cluster) create(ctx context.Context, p Proposal, a Agreement) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: p.Name, NumPartitions: p.Partitions, ReplicationFactor: a.Replicas}
-	for key, value := range p.Settings[a.Choice] {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
+	topic := kafkaadmin.NewTopic(p.Name, p.Partitions, a.Replicas, p.Settings[a.Choice])
 	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 15_000, ValidateOnly: p.ValidateOnly}
 	resp, err := kafkaclient.Request[*kmsg.CreateTopicsResponse](ctx, c.Client, c.Client.Controller(), req)
 	if err != nil {

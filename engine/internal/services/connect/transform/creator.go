@@ -8,12 +8,14 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/access"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/host"
@@ -218,12 +220,7 @@ func (id *identity) createOutputs(ctx context.Context, s *Spec, topics map[strin
 		if !errors.Is(topics[name].Err, kerr.UnknownTopicOrPartition) {
 			continue
 		}
-		response, err := (&kmsg.CreateTopicsRequest{
-			TimeoutMillis: 15_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: -1}},
-		}).RequestWith(ctx, id.admin)
-		if err == nil && len(response.Topics) == 1 {
-			err = kafkaclient.Error(response.Topics[0].ErrorCode, response.Topics[0].ErrorMessage)
-		}
+		err := kafkaadmin.CreateTopic(ctx, id.admin, kafkaadmin.NewTopic(name, partitions, -1, nil), 15*time.Second, false)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return denied(s.settingOf(name), deniedCreation, name, id.User)
 		} else if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {

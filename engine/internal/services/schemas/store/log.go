@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/api"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
@@ -195,23 +196,20 @@ func (l *topicLog) create(ctx context.Context) error {
 
 // adopt gives an existing topic the settings without which schemas could be lost.
 func (l *topicLog) adopt(ctx context.Context, t *catalog.Topic) error {
-	var changes []kadm.AlterConfig
+	changes := map[string]*string{}
 	for name, value := range topicSettings() {
 		if t.Overrides[name] != value {
-			changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+			changes[name] = &value
 		}
 	}
 	client, err := l.connect()
-	if err != nil || changes == nil {
+	if err != nil || len(changes) == 0 {
 		return err
 	}
-	responses, err := kadm.NewClient(client).AlterTopicConfigs(ctx, changes, t.Name)
-	for _, r := range responses {
-		if r.Err != nil {
-			return fmt.Errorf("change its settings: %w %s", r.Err, r.ErrMessage)
-		}
+	if err := kafkaadmin.AlterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, t.Name, changes, false); err != nil {
+		return fmt.Errorf("change its settings: %w", err)
 	}
-	return err
+	return nil
 }
 
 // otherRegistry returns the group of another registry that runs on this cluster, or "".

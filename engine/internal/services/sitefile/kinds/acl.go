@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/access/acl"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/resource"
 )
 
@@ -27,7 +27,7 @@ func (a acls) kind() *resource.Kind {
 		Name: "acl", Stage: resource.Rights, Expand: expandACLs, Read: a.read,
 		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value
 		First:   func(v resource.Values) bool { return v["permission"] == "deny" },
-		Check:   checkACL, Put: putACL, Delete: deleteACL,
+		Check:   checkACL, Put: changeACL, Delete: changeACL,
 	}
 }
 
@@ -124,35 +124,23 @@ func checkACL(ctx context.Context, run *resource.Run, c *resource.Change) error 
 	return err
 }
 
-func putACL(ctx context.Context, run *resource.Run, c *resource.Change) error {
+// changeACL creates or deletes an ACL.
+func changeACL(ctx context.Context, run *resource.Run, c *resource.Change) error {
 	b, err := acl.ParseKey(c.Name)
 	if err != nil {
 		return err
 	}
-	resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+	a := kmsg.CreateACLsRequestCreation{
 		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
 		Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
-	}}}).RequestWith(ctx, run.Kafka)
-	for i := 0; err == nil && i < len(resp.Results); i++ {
-		err = kafkaclient.Error(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
 	}
-	return err
-}
-
-func deleteACL(ctx context.Context, run *resource.Run, c *resource.Change) error {
-	b, err := acl.ParseKey(c.Name)
-	if err != nil {
+	if c.Want == nil {
+		_, err := kafkaadmin.DeleteACL(ctx, run.Kafka, a)
 		return err
 	}
-	resp, err := (&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
-		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: &b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
-		Principal: &b.Principal, Host: &b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
-	}}}).RequestWith(ctx, run.Kafka)
+	resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{a}}).RequestWith(ctx, run.Kafka)
 	for i := 0; err == nil && i < len(resp.Results); i++ {
-		err = kafkaclient.Error(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
-		for _, m := range resp.Results[i].MatchingACLs {
-			err = cmp.Or(err, kafkaclient.Error(m.ErrorCode, m.ErrorMessage))
-		}
+		err = kafkaadmin.ResponseError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
 	}
 	return err
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/access/quota"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/resource"
 )
 
@@ -117,9 +117,5 @@ func alterQuota(ctx context.Context, run *resource.Run, c *resource.Change) erro
 			entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: entityType(key), Name: &name})
 		}
 	}
-	resp, err := (&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}).RequestWith(ctx, run.Kafka)
-	for i := 0; err == nil && i < len(resp.Entries); i++ {
-		err = kafkaclient.Error(resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage)
-	}
-	return err
+	return kafkaadmin.AlterQuota(ctx, run.Kafka, entry)
 }

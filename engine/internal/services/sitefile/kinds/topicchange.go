@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/servicekit/resource"
 )
 
@@ -74,38 +75,24 @@ func changeTopic(ctx context.Context, client *kgo.Client, c *resource.Change, dr
 }
 
 func createTopic(ctx context.Context, client *kgo.Client, c *resource.Change, dryRun bool) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: c.Name, NumPartitions: int32(count(c.Want, partitionsKey)), ReplicationFactor: int16(count(c.Want, factorKey))}
-	for key, value := range overridesOf(c.Want) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
-	}
-	req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: requestMillis, ValidateOnly: dryRun}
-	resp, err := req.RequestWith(ctx, client)
-	for i := 0; err == nil && i < len(resp.Topics); i++ {
-		err = kafkaclient.Error(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
-	}
-	return err
+	topic := kafkaadmin.NewTopic(c.Name, int32(count(c.Want, partitionsKey)), int16(count(c.Want, factorKey)), overridesOf(c.Want))
+	return kafkaadmin.CreateTopic(ctx, client, topic, requestMillis*time.Millisecond, dryRun)
 }
 
 // alterSettings uses one request, so that retention never sees a mixture of old and new settings.
 func alterSettings(ctx context.Context, client *kgo.Client, c *resource.Change, dryRun bool) error {
-	topic := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.Name}
-	overrides := overridesOf(c.Want)
+	overrides, changes := overridesOf(c.Want), map[string]*string{}
 	for _, f := range c.Fields {
 		if value, set := overrides[f.Key]; set {
-			topic.Configs = append(topic.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: f.Key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+			changes[f.Key] = &value
 		} else if f.To == "" {
-			topic.Configs = append(topic.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: f.Key, Op: kmsg.IncrementalAlterConfigOpDelete})
+			changes[f.Key] = nil
 		}
 	}
-	if topic.Configs == nil {
+	if len(changes) == 0 {
 		return nil
 	}
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{topic}, ValidateOnly: dryRun}
-	resp, err := req.RequestWith(ctx, client)
-	for i := 0; err == nil && i < len(resp.Resources); i++ {
-		err = kafkaclient.Error(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
-	}
-	return err
+	return kafkaadmin.AlterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, c.Name, changes, dryRun)
 }
 
 func addPartitions(ctx context.Context, client *kgo.Client, c *resource.Change, dryRun bool) error {
@@ -113,7 +100,7 @@ func addPartitions(ctx context.Context, client *kgo.Client, c *resource.Change, 
 	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{topic}, TimeoutMillis: requestMillis, ValidateOnly: dryRun}
 	resp, err := req.RequestWith(ctx, client)
 	for i := 0; err == nil && i < len(resp.Topics); i++ {
-		err = kafkaclient.Error(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
+		err = kafkaadmin.ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
 	}
 	return err
 }
@@ -122,7 +109,7 @@ func deleteTopic(ctx context.Context, run *resource.Run, c *resource.Change) err
 	req := &kmsg.DeleteTopicsRequest{TopicNames: []string{c.Name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &c.Name}}, TimeoutMillis: requestMillis}
 	resp, err := req.RequestWith(ctx, run.Kafka)
 	for i := 0; err == nil && i < len(resp.Topics); i++ {
-		err = kafkaclient.Error(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
+		err = kafkaadmin.ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
 	}
 	return err
 }

@@ -1,0 +1,43 @@
+package kafkaadmin
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/kafkaread"
+	"cairn/engine/api/retry"
+)
+
+func TestListOffsetsWaitsForANewLeader(t *testing.T) {
+	for name, c := range map[string]struct {
+		failure, want error
+		lasts, waits  time.Duration
+	}{
+		"a leader catches up":    {kerr.OffsetNotAvailable, nil, time.Second, time.Second},
+		"a leader stays behind":  {kerr.OffsetNotAvailable, kerr.OffsetNotAvailable, time.Hour, retry.Window},
+		"a partition is offline": {kerr.LeaderNotAvailable, kerr.LeaderNotAvailable, time.Hour, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			leader := kafkaread.RequestFunc(func(context.Context, kmsg.Request) (kmsg.Response, error) {
+				partitions := []kmsg.ListOffsetsResponseTopicPartition{{Partition: 0, Offset: 5}, {Partition: 1, Offset: 7}}
+				if time.Since(began) < c.lasts {
+					partitions[1].ErrorCode = c.failure.(*kerr.Error).Code
+				}
+				return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: partitions}}}, nil
+			})
+			listed, err := ListOffsets(t.Context(), leader, map[string][]int32{"t": {0, 1}}, kafkaread.Query{Timestamp: kafkaread.Latest})
+			first, second := TopicPartition{"t", 0}, TopicPartition{"t", 1}
+			if err != nil || listed.Of(first) != 5 || (listed.Of(second) == Unknown) != (c.want != nil) ||
+				!errors.Is(listed[second].Err, c.want) || time.Since(began) != c.waits {
+				t.Errorf("%s: got %v and %v after %v", name, err, listed, time.Since(began))
+			}
+		})
+	}
+}
