@@ -38,6 +38,7 @@
 // What the node shares with the command line and other clients:
 //
 //	api                     JSON bodies of /api/v1; pure
+//	api/backoff             the delays between retries, and a sleep that ends with its context
 //	api/client              the Go client of /api/v1; api/example uses it
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          shared admin requests, groups' lag, the replica planner, transactions
@@ -88,7 +89,6 @@
 //	servicekit/outbound     TLS, proxies and the HTTP client for remote systems
 //	servicekit/kafkaclient  single requests to an untrusted cluster over a slow, metered link
 //	servicekit/remotekafka  the settings and the login for another Kafka cluster
-//	servicekit/backoff      the delays between retries
 //	servicekit/localtopic   creates and describes the topics that services write to
 //	servicekit/records      reads, searches, exports and produces records in bounded memory
 //	servicekit/holder       maintains connectors' retention holds; reports backlogs and losses

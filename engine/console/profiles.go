@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/engine/api/backoff"
 )
 
 // profilesPath is where `go tool pprof` looks for profiles.
@@ -75,8 +77,5 @@ func serveProfile(w http.ResponseWriter, r *http.Request, name string) {
 		return
 	}
 	defer stop()
-	select {
-	case <-time.After(time.Duration(seconds) * time.Second):
-	case <-r.Context().Done():
-	}
+	backoff.Sleep(r.Context(), time.Duration(seconds)*time.Second)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/formation"
 	"cairn/engine/link"
 	"cairn/platform/identity"
@@ -132,10 +133,7 @@ func enter(ctx context.Context, addresses []string, out Outside, logged *string)
 		*logged = text
 		out.Log.Info("found a cluster, but cannot join it yet; will retry", "error", err)
 	}
-	select {
-	case <-time.After(enterPause):
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, enterPause)
 	return err
 }
 

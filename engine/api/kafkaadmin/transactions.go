@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/api/backoff"
 )
 
 // fenceRetryPause is the time between two attempts while a coordinator writes abort markers.
@@ -180,10 +182,8 @@ func Fence(ctx context.Context, client kmsg.Requestor, id string, timeout time.D
 		} else if response.ErrorCode != kerr.ConcurrentTransactions.Code {
 			return kerr.ErrorForCode(response.ErrorCode)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, fenceRetryPause) {
 			return ctx.Err()
-		case <-time.After(fenceRetryPause):
 		}
 	}
 }

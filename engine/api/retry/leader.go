@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/api/backoff"
 )
 
 // backoffMin and backoffMax bound the delay between the attempts of Until.
@@ -34,7 +36,7 @@ func Temporary(err error) bool {
 // not nil.
 func Until(ctx context.Context, attempt func() error, giveUp func(err error, elapsed time.Duration) error) error {
 	began := time.Now()
-	for backoff := backoffMin; ; backoff = min(2*backoff, backoffMax) {
+	for pause := backoffMin; ; pause = min(2*pause, backoffMax) {
 		err := attempt()
 		if !Temporary(err) {
 			return err
@@ -43,10 +45,8 @@ func Until(ctx context.Context, attempt func() error, giveUp func(err error, ela
 			if err := giveUp(err, time.Since(began)); err != nil {
 				return err
 			}
-			select {
-			case <-time.After(backoff):
+			if backoff.Sleep(ctx, pause) {
 				continue
-			case <-ctx.Done():
 			}
 		}
 		return fmt.Errorf("%w; the last error was: %w", context.Cause(ctx), err)

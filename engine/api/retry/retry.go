@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/api/backoff"
 )
 
 const (
@@ -74,7 +76,7 @@ func Do(ctx context.Context, attempt func() error) (err error) {
 			window = leaderlessWindow
 		}
 		due := time.Since(began) < window || (first && timedOut(err))
-		if !Transient(err) || !due || !wait(ctx) {
+		if !Transient(err) || !due || !backoff.Sleep(ctx, pause) {
 			return err
 		}
 	}
@@ -83,7 +85,7 @@ func Do(ctx context.Context, attempt func() error) (err error) {
 // While calls pending until it returns false, for at most Window.
 func While(ctx context.Context, pending func() bool) {
 	for began := time.Now(); pending(); {
-		if time.Since(began) >= Window || !wait(ctx) {
+		if time.Since(began) >= Window || !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -92,14 +94,4 @@ func While(ctx context.Context, pending func() bool) {
 func timedOut(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Timeout()
-}
-
-// wait pauses between two attempts. It returns false if the context has ended.
-func wait(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(pause):
-		return true
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/kafkaadmin"
 )
 
@@ -37,10 +38,8 @@ func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) (created 
 		return false
 	}
 	for pause := 10 * time.Millisecond; missing(err); pause = min(2*pause, RetryPause) {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return false
-		case <-time.After(pause):
 		}
 		err = lookUp(true)
 	}

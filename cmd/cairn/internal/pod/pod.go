@@ -19,6 +19,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cairn/engine/api/backoff"
 )
 
 // ServiceAccountDir is where the kubelet mounts a pod's credentials.
@@ -68,14 +70,9 @@ func ScaledDown(ctx context.Context, apiServer, accountDir, name string) (bool, 
 		if err == nil {
 			return replicas > 0 && ordinal >= replicas, nil
 		}
-		if temporary {
-			select {
-			case <-time.After(retryInterval):
-				continue
-			case <-ctx.Done():
-			}
+		if !temporary || !backoff.Sleep(ctx, retryInterval) {
+			return false, fmt.Errorf("read the scale of StatefulSet %s: %w", name[:dash], err)
 		}
-		return false, fmt.Errorf("read the scale of StatefulSet %s: %w", name[:dash], err)
 	}
 }
 

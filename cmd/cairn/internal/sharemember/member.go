@@ -23,6 +23,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/backoff"
 )
 
 const (
@@ -126,7 +127,7 @@ func CheckSupport(ctx context.Context, client *kgo.Client) error {
 func (m *Member) sendHeartbeats(ctx context.Context) {
 	var epoch int32
 	var assigned *assignment
-	for backoff := joinPauseMin; ; {
+	for delay := joinPauseMin; ; {
 		resp, err := m.heartbeat(ctx, epoch)
 		switch {
 		case err == nil:
@@ -140,14 +141,12 @@ func (m *Member) sendHeartbeats(ctx context.Context) {
 			epoch, assigned, err = 0, nil, nil
 		}
 		m.membership.Store(&membership{assigned, err})
-		pause := backoff
-		if backoff = min(2*backoff, joinPauseMax); err == nil && assigned != nil {
-			pause, backoff = max(time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, joinPauseMin), joinPauseMin
+		pause := delay
+		if delay = min(2*delay, joinPauseMax); err == nil && assigned != nil {
+			pause, delay = max(time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, joinPauseMin), joinPauseMin
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/engine/access/authority"
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
@@ -127,18 +128,16 @@ func (c *CA) install(next *issuer) {
 
 func (c *CA) ensureWithRetry() {
 	logged := ""
-	for backoff := createBackoffMin; ; backoff = min(2*backoff, createBackoffMax) {
+	for pause := createBackoffMin; ; pause = min(2*pause, createBackoffMax) {
 		err := c.ensure(c.ctx)
 		if err == nil || c.ctx.Err() != nil {
 			return
 		}
-		if text := err.Error(); backoff > time.Second && text != logged {
+		if text := err.Error(); pause > time.Second && text != logged {
 			logged = text
 			c.deps.Log.Error("cannot create the cluster's CA, so clients cannot use TLS yet; retrying", "error", err)
 		}
-		select {
-		case <-time.After(backoff):
-		case <-c.ctx.Done():
+		if !backoff.Sleep(c.ctx, pause) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/internal/control/backup/ownstate"
@@ -98,9 +99,7 @@ func pauseCompaction(ctx context.Context, k *Kafka) (resume func(), err error) {
 	renewing.Go(func() {
 		defer b.close()
 		for {
-			select {
-			case <-time.After(pauseRenewal):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, pauseRenewal) {
 				return
 			}
 			for broker := range b.Catalog().Brokers() {

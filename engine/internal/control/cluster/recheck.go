@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"cairn/engine/api/backoff"
 )
 
 const (
@@ -18,9 +20,7 @@ func Recheck(ctx context.Context, check func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, RecheckTime)
 	defer cancel()
 	for !check() && ctx.Err() == nil {
-		select {
-		case <-time.After(recheckInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, recheckInterval) {
 			return
 		}
 	}

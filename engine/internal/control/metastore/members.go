@@ -3,8 +3,8 @@ package metastore
 import (
 	"context"
 	"errors"
-	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
@@ -67,10 +67,8 @@ func (s *Store) AwaitIdentity(ctx context.Context) (quorum.Identity, error) {
 		if data, err := s.Read(quorum.PathIdentity); err == nil && len(data) > 0 {
 			return quorum.ParseIdentity(data)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryBackoff) {
 			return quorum.Identity{}, context.Cause(ctx)
-		case <-time.After(retryBackoff):
 		}
 	}
 }

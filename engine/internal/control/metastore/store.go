@@ -14,6 +14,7 @@ import (
 	"errors"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
@@ -116,9 +117,7 @@ func (s *Store) Retry(ctx context.Context, change func() error) error {
 		if syncErr := s.Sync(ctx); syncErr != nil && ctx.Err() == nil {
 			return syncErr
 		}
-		select {
-		case <-time.After(retryBackoff):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryBackoff) {
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
@@ -221,9 +222,7 @@ func (s *Service) awaitNodes(ctx context.Context, change *Change) {
 				return
 			}
 		}
-		select {
-		case <-time.After(confirmInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, confirmInterval) {
 			return
 		}
 	}

@@ -28,6 +28,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker"
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/auth/policy"
@@ -214,9 +215,7 @@ func (s *Service) apply() {
 		if attempt == 0 {
 			s.deps.Log.Error("the security policy is enforced, but not fully applied; retrying", "error", err)
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-s.ctx.Done():
+		if !backoff.Sleep(s.ctx, retryInterval) {
 			return
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/outbound"
 )
 

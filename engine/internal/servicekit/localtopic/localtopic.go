@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/kafkaadmin"
-	"cairn/engine/internal/servicekit/backoff"
 )
 
 // Info describes a topic of this cluster.

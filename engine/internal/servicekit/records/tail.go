@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/kafkaread"
 	"cairn/engine/limits"
 )
@@ -56,9 +57,7 @@ func (t *Tail) Follow(ctx context.Context, send func([]Record) error) error {
 		if err := t.catchUp(ctx, send); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, interval) {
 			return ctx.Err()
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/logtap"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"

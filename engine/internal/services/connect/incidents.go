@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/holder"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/governor"

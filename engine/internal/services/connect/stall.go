@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"

@@ -12,12 +12,12 @@ import (
 	"strconv"
 	"sync"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"

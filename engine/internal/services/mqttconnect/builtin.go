@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/mqtt/server"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/delivery"

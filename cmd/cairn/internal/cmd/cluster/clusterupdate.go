@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/backoff"
 	"cairn/engine/ensemble"
 	"cairn/engine/node"
 	"cairn/engine/rollout"
@@ -136,10 +137,8 @@ func (u *updater) run(ctx context.Context) error {
 		case rollout.Wait:
 			say(step.Why)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, updatePause) {
 			return context.Cause(ctx)
-		case <-time.After(updatePause):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/platform/unixsocket"
 )
 
@@ -74,9 +75,7 @@ func drainUntilRefused(c *cobra.Command, at *cli.ConsoleClient) error {
 			reported = err.Error()
 			cli.Note(c, "retrying the drain request: %s", reported)
 		}
-		select {
-		case <-time.After(drainPollInterval):
-		case <-c.Context().Done():
+		if !backoff.Sleep(c.Context(), drainPollInterval) {
 			return err
 		}
 	}
@@ -109,9 +108,7 @@ func drain(c *cobra.Command, at *cli.ConsoleClient) error {
 			reported = status.Waiting
 			cli.Note(c, "waiting for %s", reported)
 		}
-		select {
-		case <-time.After(drainPollInterval):
-		case <-c.Context().Done():
+		if !backoff.Sleep(c.Context(), drainPollInterval) {
 			return context.Cause(c.Context())
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"cairn/cmd/cairn/internal/joining"
 	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
+	"cairn/engine/api/backoff"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
@@ -236,9 +237,7 @@ func awaitMembership(c *cobra.Command) error {
 			return cli.NewPrinter(c).Result("This machine has joined the cluster of servers "+strings.Join(names, ", ")+".",
 				map[string]any{"joined": true, "servers": servers})
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 200*time.Millisecond) {
 			if err == nil && len(got.Members) == 1 {
 				return errors.New("a client wrote to this node while it was joining: the node keeps its data and remains standalone")
 			}

@@ -18,6 +18,7 @@ import (
 	"cairn/cmd/cairn/internal/joining"
 	"cairn/cmd/cairn/internal/pod"
 	"cairn/engine/access"
+	"cairn/engine/api/backoff"
 	"cairn/engine/node"
 	"cairn/platform/identity"
 )
@@ -137,9 +138,7 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 			reported = err.Error()
 			cli.Note(c, "waiting for the cluster: %s", reported)
 		}
-		select {
-		case <-time.After(setupRetryInterval):
-		case <-c.Context().Done():
+		if !backoff.Sleep(c.Context(), setupRetryInterval) {
 			return err
 		}
 	}

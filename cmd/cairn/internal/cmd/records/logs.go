@@ -25,6 +25,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/client"
 	"cairn/engine/api/quantity"
 	"cairn/platform/plaintext"
@@ -176,10 +177,8 @@ func (r *logReader) follow(ctx context.Context, cursor string) error {
 		if !reported {
 			_, _ = fmt.Fprintf(r.errs, "cairn: reconnecting: %s\n", plaintext.EscapeText(cmp.Or(err, io.ErrUnexpectedEOF).Error()))
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/sharemember"
+	"cairn/engine/api/backoff"
 	"cairn/platform/plaintext"
 )
 
@@ -128,7 +129,7 @@ func (w *worker) work(ctx, running context.Context, member *sharemember.Member) 
 			return failure
 		case failure != nil:
 			w.retryLog.Log(kgo.LogLevelInfo, "", "err", failure)
-			pause(running, kafkaops.RetryPause)
+			backoff.Sleep(running, kafkaops.RetryPause)
 			busy = time.Now()
 		case w.idle > 0 && time.Since(busy) >= w.idle:
 			return nil
@@ -201,7 +202,7 @@ func (w *worker) runJob(ctx, running context.Context, r *sharemember.Record) err
 	default:
 		delay := w.job.delayAfter(r.Deliveries)
 		w.warn(r, "delivery %d failed: %v; releasing the record in %v", r.Deliveries, err, delay)
-		pause(running, delay) // with the lock, because another worker would retry at once
+		backoff.Sleep(running, delay) // with the lock, because another worker would retry at once
 	}
 	return nil
 }
@@ -209,12 +210,4 @@ func (w *worker) runJob(ctx, running context.Context, r *sharemember.Record) err
 func (w *worker) warn(r *sharemember.Record, format string, args ...any) {
 	text := fmt.Sprintf("%s-%d at offset %d: %s", r.Topic, r.Partition, r.Offset, fmt.Sprintf(format, args...))
 	_, _ = fmt.Fprintln(w.errs, "cairn:", plaintext.EscapeText(text))
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

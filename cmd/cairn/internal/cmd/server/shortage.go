@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/platform/vfs"
 )
 
@@ -28,10 +29,8 @@ func (l *process) outlastShortages(ctx context.Context, run func() error) error 
 		status := "waiting for " + string(vfs.Lacked(err))
 		l.log.Error("the node is "+status+", and starts again by itself", "retry", pause, "error", err)
 		extendStartTimeout(status)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return context.Cause(ctx)
-		case <-time.After(pause):
 		}
 	}
 }

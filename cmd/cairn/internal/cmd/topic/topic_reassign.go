@@ -16,6 +16,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/quantity"
 	"cairn/engine/api/retry"
@@ -135,10 +136,7 @@ func (r *reassignment) run(targets []kafkaadmin.ReplicaChange) error {
 			shown = len(moving)
 			cli.Note(r.c, "waiting for the new replicas of %s; an interrupt does not cancel the reassignment", cli.Count(shown, "partition"))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(reassignPollInterval):
-		}
+		backoff.Sleep(ctx, reassignPollInterval)
 		moving, err = r.inProgress(ctx)
 	}
 	if err == nil && len(moving) == 0 && (r.wait || r.throttle > 0) {

@@ -14,6 +14,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/backoff"
 )
 
 const topicRecoverWarning = `Elect a leader for each leaderless partition from its online replicas, even if they are not in sync
@@ -135,10 +136,7 @@ func electUnclean(ctx context.Context, adm *kadm.Client, wanted kadm.TopicsSet) 
 				}
 			}
 		}
-		select {
-		case <-time.After(electionPause):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, electionPause)
 		topics, err := adm.ListTopicsWithInternal(ctx, wanted.Topics()...)
 		if err != nil {
 			return elected, fmt.Errorf("%s still without a leader: %w", partitionNames(wanted), err)

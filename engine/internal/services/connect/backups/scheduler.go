@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/control/backup"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/series"
 	"cairn/platform/vfs"

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/peer"
 	"cairn/engine/internal/services/connect/sink"

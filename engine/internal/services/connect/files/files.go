@@ -21,7 +21,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/logline"
 	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/servicekit/settings"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/connect/task"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/connect/task"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 	"cairn/platform/admission"

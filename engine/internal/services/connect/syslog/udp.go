@@ -10,7 +10,7 @@ import (
 	"time"
 	"unsafe"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/access"
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/settings"

@@ -3,7 +3,7 @@ package transform
 import (
 	"errors"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/connect/transform/inference"
 	"cairn/engine/internal/services/connect/transform/steps"
 )

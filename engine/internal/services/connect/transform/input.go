@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/internal/servicekit/backoff"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/localtopic"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/transform/child"

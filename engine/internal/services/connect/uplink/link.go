@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/governor"

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/plural"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/services/connect/task"

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/fleet"
 	"cairn/platform/clock"
 )
@@ -96,9 +97,7 @@ func (m *Monitor) poll() {
 		return
 	}
 	for r := m.refresh(m.ctx); m.continues(r); r = m.refresh(m.ctx) {
-		select {
-		case <-time.After(r.pollInterval()):
-		case <-m.ctx.Done():
+		if !backoff.Sleep(m.ctx, r.pollInterval()) {
 			return
 		}
 	}

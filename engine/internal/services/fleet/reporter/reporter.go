@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/fleet"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/settings"

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/mqtt/hub"
 )
 
@@ -75,10 +76,7 @@ func (l *link) read() (frame, error) {
 func ping(ctx context.Context, send func(frame)) {
 	for ctx.Err() == nil {
 		send(frame{kind: framePing})
-		select {
-		case <-time.After(pingInterval):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, pingInterval)
 	}
 }
 

@@ -15,12 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/connect"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/feature"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/schemas/subjects"
 	"cairn/platform/heap"
 )

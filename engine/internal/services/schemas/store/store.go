@@ -22,11 +22,11 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/api/schemafmt"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/feature"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/servicekit/records"

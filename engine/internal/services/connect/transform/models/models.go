@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/servicekit/localtopic"
 	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/servicekit/resource"

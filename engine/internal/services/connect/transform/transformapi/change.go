@@ -8,8 +8,8 @@ import (
 	"time"
 
 	v1 "cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/api"
-	"cairn/engine/internal/servicekit/backoff"
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/transform"

@@ -1,4 +1,4 @@
-// Package backoff paces the retries of services. It starts no goroutine.
+// Package backoff paces the retries and polls of the node and its commands. It starts no goroutine.
 package backoff
 
 import (
