@@ -151,3 +151,9 @@ func (t *Table) add(op *operation, in reflect.Type, content map[string]*huma.Med
 	}
 	t.mux.HandleFunc(op.Method+" "+Prefix+op.Path, func(w http.ResponseWriter, r *http.Request) { t.serve(op, w, r) })
 }
+
+// With returns a route of the group that r describes. The path is relative to r's.
+func (r Route) With(id, method, path, summary, description string) Route {
+	r.ID, r.Method, r.Path, r.Summary, r.Description = id, method, r.Path+path, summary, description
+	return r
+}

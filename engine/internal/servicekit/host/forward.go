@@ -56,7 +56,7 @@ func (refusal) Unwrap() error   { return policy.ErrNoListener }
 
 // forward connects to another node's broker as the lease's principal.
 func (l *Lease) forward(ctx context.Context, node int32) (net.Conn, error) {
-	c, err := l.host.dial(ctx, node)
+	c, err := Dial(ctx, l.host.deps.Dial, node)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return nil, fmt.Errorf("%w: node %d runs an older release, so upgrade that node: %w", ErrUnreachable, node, err)
 	} else if err != nil {
@@ -83,9 +83,9 @@ func (l *Lease) forward(ctx context.Context, node int32) (net.Conn, error) {
 	return nil, err
 }
 
-// dial calls Deps.Dial, which takes no context, but returns as soon as ctx ends.
-func (h *Host) dial(ctx context.Context, node int32) (net.Conn, error) {
-	if h.deps.Dial == nil || node <= 0 {
+// Dial calls a function of the link, which takes no context, but returns as soon as ctx ends.
+func Dial(ctx context.Context, open func(node uint64) (net.Conn, error), node int32) (net.Conn, error) {
+	if open == nil || node <= 0 {
 		return nil, fmt.Errorf("there is no node %d", node)
 	}
 	type result struct {
@@ -94,7 +94,7 @@ func (h *Host) dial(ctx context.Context, node int32) (net.Conn, error) {
 	}
 	done := make(chan result)
 	go func() {
-		c, err := h.deps.Dial(uint64(node))
+		c, err := open(uint64(node))
 		select {
 		case done <- result{c, err}:
 		case <-ctx.Done():

@@ -73,7 +73,7 @@ func (h *Host) ask(ctx context.Context, node int32, name string, request, respon
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	c, err := h.dial(ctx, node)
+	c, err := Dial(ctx, h.deps.Dial, node)
 	if err != nil {
 		return err
 	}

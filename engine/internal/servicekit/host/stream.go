@@ -17,7 +17,7 @@ func (h *Host) Accept(name string, serve func(net.Conn)) { h.acceptors.Store(nam
 
 // Stream opens a stream to another node. ctx limits only the opening. The error wraps ErrUnreachable.
 func (h *Host) Stream(ctx context.Context, node int32, name string) (net.Conn, error) {
-	c, err := h.dial(ctx, node)
+	c, err := Dial(ctx, h.deps.Dial, node)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}

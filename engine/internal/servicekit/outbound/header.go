@@ -29,45 +29,55 @@ func CheckHeaderName(name string) error {
 	return nil
 }
 
-// HTTPAuth names the settings with which a connector authenticates its HTTP requests.
-type HTTPAuth struct {
-	Username, Password, Token string
-	// HeaderPrefix begins the settings that add further headers.
-	HeaderPrefix string
+// HTTPAuth is the common prefix, often empty, of the settings that authenticate HTTP requests.
+type HTTPAuth string
+
+func (a HTTPAuth) username() string { return string(a) + "username" }
+func (a HTTPAuth) password() string { return string(a) + "password" }
+func (a HTTPAuth) token() string    { return string(a) + "token" }
+
+// HeaderPrefix begins the settings that add further headers.
+func (a HTTPAuth) HeaderPrefix() string { return string(a) + "header." }
+
+// Settings returns the settings.
+func (a HTTPAuth) Settings() []settings.Setting {
+	return []settings.Setting{
+		{Name: a.username(), Doc: "The user for Basic authentication."},
+		{Name: a.password(), Secret: true, Doc: "The password for Basic authentication."},
+		{Name: a.token(), Secret: true, Check: CheckHeaderValue, Doc: "A bearer token."},
+		{Name: a.HeaderPrefix(), Secret: true, Check: CheckHeaderValue, Doc: "A further request header, as in " + a.HeaderPrefix() + "X-Api-Key."},
+	}
 }
 
-// Validate checks that the settings fit together, and passes each header's name to checkName.
-func (a HTTPAuth) Validate(c settings.Config, checkName func(string) error) (errs []error) {
-	refuse := func(wrong bool, setting, message string) {
-		if wrong {
-			errs = append(errs, settings.Invalid(setting, "%s", message))
-		}
-	}
-	for name := range c.Prefixed(a.HeaderPrefix) {
+// Validate checks that the settings fit together, including those for TLS and a proxy. It passes each
+// header's name to checkName.
+func (a HTTPAuth) Validate(c settings.Config, checkName func(string) error) settings.Faults {
+	errs := settings.Faults{ValidateTLS(c), ValidateProxy(c)}
+	for name := range c.Prefixed(a.HeaderPrefix()) {
 		if err := checkName(name); err != nil {
-			refuse(true, a.HeaderPrefix+name, err.Error())
+			errs.Refuse(true, a.HeaderPrefix()+name, err.Error())
 		}
-		refuse(strings.EqualFold(name, "Authorization") && (c.Has(a.Username) || c.Has(a.Token)),
-			a.HeaderPrefix+name, "username and token also set this header")
+		errs.Refuse(strings.EqualFold(name, "Authorization") && (c.Has(a.username()) || c.Has(a.token())),
+			a.HeaderPrefix()+name, "username and token also set this header")
 	}
-	refuse(c.Has(a.Password) && !c.Has(a.Username), a.Username, "a password needs a user")
-	refuse(strings.Contains(c.String(a.Username), ":"), a.Username,
+	errs.Refuse(c.Has(a.password()) && !c.Has(a.username()), a.username(), "a password needs a user")
+	errs.Refuse(strings.Contains(c.String(a.username()), ":"), a.username(),
 		"Basic authentication allows no colon in the user's name")
-	refuse(c.Has(a.Token) && c.Has(a.Username), a.Token, "use either a token, or username and password")
+	errs.Refuse(c.Has(a.token()) && c.Has(a.username()), a.token(), "use either a token, or username and password")
 	return errs
 }
 
 // Header returns the headers that the settings add to each request.
 func (a HTTPAuth) Header(c settings.Config) http.Header {
 	header := http.Header{}
-	for name, value := range c.Prefixed(a.HeaderPrefix) {
+	for name, value := range c.Prefixed(a.HeaderPrefix()) {
 		header.Set(name, value)
 	}
-	if c.Has(a.Username) {
-		(&http.Request{Header: header}).SetBasicAuth(c.String(a.Username), c.String(a.Password))
+	if c.Has(a.username()) {
+		(&http.Request{Header: header}).SetBasicAuth(c.String(a.username()), c.String(a.password()))
 	}
-	if c.Has(a.Token) {
-		header.Set("Authorization", "Bearer "+strings.TrimSpace(c.String(a.Token)))
+	if c.Has(a.token()) {
+		header.Set("Authorization", "Bearer "+strings.TrimSpace(c.String(a.token())))
 	}
 	return header
 }

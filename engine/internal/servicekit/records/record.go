@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -48,6 +49,16 @@ func (r *Record) memory() int {
 		n += headerOverhead + len(h.Key) + len(h.Value)
 	}
 	return n
+}
+
+// LastHeader returns the value of the last header with the given key, or nil.
+func (r *Record) LastHeader(key string) []byte {
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key == key {
+			return h.Value
+		}
+	}
+	return nil
 }
 
 // clone returns a copy that shares no memory with the fetch response. If bytesMax is positive, the

@@ -247,3 +247,13 @@ func CheckAddress(value string) error {
 	}
 	return nil
 }
+
+// Faults collects the errors of a Schema's Validate.
+type Faults []error
+
+// Refuse adds an error about a setting if wrong is true.
+func (f *Faults) Refuse(wrong bool, setting, message string) {
+	if wrong {
+		*f = append(*f, Invalid(setting, "%s", message))
+	}
+}

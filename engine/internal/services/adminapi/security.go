@@ -16,9 +16,7 @@ import (
 const changeTimeout = 2 * metastore.RequestTimeout
 
 func (n routes) addSecurityRoutes(t *api.Table) {
-	route := func(id, method, path, summary, description string) api.Route {
-		return api.Route{ID: id, Method: method, Path: path, Summary: summary, Description: description, Tag: "Security", Access: api.Admins, Timeout: changeTimeout}
-	}
+	route := api.Route{Tag: "Security", Access: api.Admins, Timeout: changeTimeout}.With
 	r := route("getSecurity", http.MethodGet, "/security", "Get the security policy, and what each node's listeners require", "Without a quorum, only this node is described.")
 	r.Access = api.Viewers
 	api.Handle(t, r, n.describeSecurity)

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/api/backoff"
+	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/logtap"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"
@@ -96,24 +96,20 @@ func (r *Runtime) newClients(name string) *clients {
 	return c
 }
 
-// open implements task.Env.Kafka. The client's metadata names broker N as node-N:1.
+// open implements task.Env.Kafka.
 func (c *clients) open(options ...kgo.Opt) (*kgo.Client, error) {
-	const fetchBytes = 1 << 20
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
 		return nil, kgo.ErrClientClosed
 	}
-	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(fmt.Sprintf("node-%d:1", c.runtime.cfg.NodeID)), kgo.Dialer(c.runtime.dialKafka), kgo.WithContext(c.ctx),
-		kgo.ClientID(c.id), kgo.DisableClientMetrics(), kgo.WithHooks(c), kgo.MetadataMinAge(100 * time.Millisecond),
+	client, err := host.NewKafka(c.ctx, c.runtime.cfg.NodeID, c.runtime.dialKafka, append([]kgo.Opt{
+		kgo.ClientID(c.id), kgo.WithHooks(c), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*50*time.Millisecond, time.Second) }),
-		kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(fetchBytes), kgo.DisableFetchSessions(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.AlwaysRetryEOF(), // a stopping node closes new connections, which kgo would take for a missing login
 	}, options...)...)
 	if err != nil {
-		return nil, fmt.Errorf("create a Kafka client: %w", err)
+		return nil, err
 	}
 	c.all[client] = true
 	return client, nil
@@ -137,48 +133,27 @@ func (c *clients) close() {
 	}
 }
 
-func (r *Runtime) dialKafka(ctx context.Context, _, address string) (net.Conn, error) {
-	node, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimPrefix(address, "node-"), ":1"), 10, 32)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("%q is not a broker of this cluster", address)
-	case int32(node) != r.cfg.NodeID:
-		return dial(ctx, r.deps.Kafka.Dial, int32(node))
+func (r *Runtime) dialKafka(ctx context.Context, node int32) (net.Conn, error) {
+	if node != r.cfg.NodeID {
+		return dial(ctx, r.deps.Kafka.Dial, node)
 	}
 	near, far := net.Pipe()
 	go r.deps.Kafka.Serve(far)
 	return near, nil
 }
 
-// dial calls a function of the link, which takes no context, but returns as soon as ctx ends.
+// dial is host.Dial with the errors that kgo retries.
 func dial(ctx context.Context, open func(uint64) (net.Conn, error), node int32) (net.Conn, error) {
-	if open == nil || node <= 0 {
-		return nil, fmt.Errorf("there is no node %d", node)
-	}
-	type result struct {
-		conn net.Conn
-		err  error
-	}
-	done := make(chan result)
-	go func() {
-		conn, err := open(uint64(node))
-		select {
-		case done <- result{conn, err}:
-		case <-ctx.Done():
-			if err == nil {
-				_ = conn.Close() // nothing has been sent on it
-			}
-		}
-	}()
-	select {
-	case r := <-done:
-		if r.err != nil {
-			return nil, &net.OpError{Op: "dial", Net: "link", Err: r.err} // kgo retries only errors of this type
-		}
-		return linkConn{r.conn}, nil
-	case <-ctx.Done():
+	conn, err := host.Dial(ctx, open, node)
+	switch {
+	case err == nil:
+		return linkConn{conn}, nil
+	case ctx.Err() != nil:
 		return nil, ctx.Err()
+	case open == nil || node <= 0: // a retry cannot help
+		return nil, err
 	}
+	return nil, &net.OpError{Op: "dial", Net: "link", Err: err} // kgo retries only errors of this type
 }
 
 // linkConn marks the link's errors as those of a closed connection. After an error that it does not

@@ -16,14 +16,10 @@ import (
 )
 
 func keyRoutes(t *api.Table, s *shared) {
-	route := func(id, path, summary, description string) api.Route {
-		r := routesOf("Records")(id, "GET", "/topics/{topic}"+path, summary,
-			"Needs cairn.key.index=true on the topic. Reads committed records from the leaders. "+description)
-		r.Timeout = recordsTimeout
-		return r
-	}
-	handle(t, route("getKey", "/key", "Get a key's last record", "If the key has none, the error has the code key_not_found."), s.getKey)
-	handle(t, route("getKeyHistory", "/key/history", "List a key's records", "A page can be short and still have a next one."), s.keyHistory)
+	route := api.Route{Path: "/topics/{topic}", Tag: "Records", Timeout: recordsTimeout}.With
+	const common = "Needs cairn.key.index=true on the topic. Reads committed records from the leaders. "
+	handle(t, route("getKey", "GET", "/key", "Get a key's last record", common+"If the key has none, the error has the code key_not_found."), s.getKey)
+	handle(t, route("getKeyHistory", "GET", "/key/history", "List a key's records", common+"A page can be short and still have a next one."), s.keyHistory)
 }
 
 // KeySelection holds the parameters that select the records of a key.

@@ -7,7 +7,6 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/kafkaapi/lag"
@@ -29,13 +28,9 @@ func lagSampler(h *host.Host, metadata func() *catalog.Snapshot) func(context.Co
 		if metadata().Topic(catalog.GroupOffsetsTopic) == nil {
 			return // the first group creates the topic
 		}
-		lease, err := h.Begin(ctx, host.Request{Principal: policy.Principal{Owner: true}, Protocol: host.Kafka})
-		if err != nil {
-			return // the history shows a gap
-		}
-		defer lease.End()
-		if client, err := lease.Kafka(kgo.ClientID("cairn-lag")); err == nil {
+		_ = h.AsOwner(ctx, func(client *kgo.Client) error { // after an error, the history shows a gap
 			f(LagSource{Client: client})
-		}
+			return nil
+		}, kgo.ClientID("cairn-lag"))
 	}
 }

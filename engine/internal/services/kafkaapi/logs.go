@@ -97,20 +97,11 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string,
 		text := &records.Filter{Text: f.Search, MatchCase: f.MatchCase}
 		s.filter.Where = func(r *records.Record) bool {
 			return times.IncludesTime(r) &&
-				byHeaders.Match(func(name string) []byte { return lastHeader(r, name) }) && text.Match(&records.Record{Value: r.Value})
+				byHeaders.Match(r.LastHeader) && text.Match(&records.Record{Value: r.Value})
 		}
 	}
 	s.topic, err = (&RecordFilter{TopicPath: f.TopicPath}).open(ctx, client)
 	return s, err
-}
-
-func lastHeader(r *records.Record, name string) []byte {
-	for _, h := range slices.Backward(r.Headers) {
-		if h.Key == name {
-			return h.Value
-		}
-	}
-	return nil
 }
 
 type readLogsInput struct {

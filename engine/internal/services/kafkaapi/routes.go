@@ -62,9 +62,7 @@ func (s *shared) addRoutes(t *api.Table) {
 
 // routesOf returns a function that makes the routes of one tag.
 func routesOf(tag string) func(id, method, path, summary, description string) api.Route {
-	return func(id, method, path, summary, description string) api.Route {
-		return api.Route{ID: id, Method: method, Path: path, Tag: tag, Summary: summary, Description: description, Access: api.Kafka}
-	}
+	return api.Route{Tag: tag, Access: api.Kafka}.With
 }
 
 func topicRoutes(t *api.Table) {
@@ -85,11 +83,7 @@ func topicRoutes(t *api.Table) {
 }
 
 func recordRoutes(t *api.Table, s *shared) {
-	route := func(id, method, path, summary, description string) api.Route {
-		r := routesOf("Records")(id, method, "/topics/{topic}"+path, summary, description)
-		r.Timeout, r.BodyBytesMax = recordsTimeout, limits.ProduceBodyBytesMax
-		return r
-	}
+	route := api.Route{Path: "/topics/{topic}", Tag: "Records", Timeout: recordsTimeout, BodyBytesMax: limits.ProduceBodyBytesMax}.With
 	value := route("produceValue", "POST", "/value", "Produce the request body as one record",
 		"A JSON body is validated, and stored as UTF-8. Any other body is stored byte for byte. Responds once every in-sync replica has the record.")
 	value.Consumes = []string{"application/json", "text/plain", "application/octet-stream"}

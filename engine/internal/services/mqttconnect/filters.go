@@ -4,6 +4,8 @@ import (
 	"hash/crc32"
 	"slices"
 	"strings"
+
+	"cairn/engine/internal/services/mqtt/topic"
 )
 
 // A broker may send a message once for each subscription that it matches (MQTT 5, section 3.3.4;
@@ -17,30 +19,10 @@ func unshared(filter string) string {
 	return strings.TrimPrefix(filter, "$queue/")
 }
 
-// covers reports whether a filter matches a topic, or every topic that another filter matches.
-func covers(filter, other string) bool {
-	if strings.HasPrefix(filter, "$") != strings.HasPrefix(other, "$") { // no wildcard matches a leading $
-		return false
-	}
-	for {
-		a, restA, moreA := strings.Cut(filter, "/")
-		b, restB, moreB := strings.Cut(other, "/")
-		switch {
-		case a == "#":
-			return true
-		case b == "#", a != "+" && a != b:
-			return false
-		case !moreA || !moreB:
-			return moreA == moreB || restA == "#"
-		}
-		filter, other = restA, restB
-	}
-}
-
 // matching returns how many of the filters match a topic.
-func matching(filters []string, topic string) (n int) {
+func matching(filters []string, name string) (n int) {
 	for _, filter := range filters {
-		if covers(unshared(filter), topic) {
+		if topic.Match(unshared(filter), name) {
 			n++
 		}
 	}

@@ -54,7 +54,7 @@ func topicOf(template, kafkaTopic string, r *records.Record) (string, error) {
 		case placeholder == "partition":
 			return strconv.Itoa(int(r.Partition)), nil
 		case isHeader:
-			value = lastHeader(r, name)
+			value = r.LastHeader(name)
 		}
 		if len(value) == 0 {
 			return "", fmt.Errorf("the record has nothing for {%s} in the MQTT topic", placeholder)
@@ -70,20 +70,11 @@ func topicOf(template, kafkaTopic string, r *records.Record) (string, error) {
 	return topic, mqttclient.CheckTopic(topic)
 }
 
-func lastHeader(r *records.Record, key string) (value []byte) {
-	for _, h := range r.Headers {
-		if h.Key == key {
-			value = h.Value
-		}
-	}
-	return value
-}
-
 // loops reports whether sending a record could make it circulate. A record from an mqtt-source is sent
 // only with relay, and never by a sink that it has passed. If the source's mark names another topic,
 // then an application has copied the headers into a record of its own.
 func loops(r *records.Record, kafkaTopic, sinkID string, relay bool) bool {
-	if string(lastHeader(r, sourceHeader)) != kafkaTopic {
+	if string(r.LastHeader(sourceHeader)) != kafkaTopic {
 		return false
 	}
 	for _, h := range r.Headers {
@@ -98,7 +89,7 @@ func loops(r *records.Record, kafkaTopic, sinkID string, relay bool) bool {
 // that are not text, for which a broker would close the connection.
 func addProperties(m *mqttclient.Message, r *records.Record, kafkaTopic, sinkID string) {
 	const binaryBytesMax = 65535
-	relayed := string(lastHeader(r, sourceHeader)) == kafkaTopic
+	relayed := string(r.LastHeader(sourceHeader)) == kafkaTopic
 	for _, h := range r.Headers {
 		switch value := string(h.Value); {
 		case h.Key == correlationDataHeader && len(value) <= binaryBytesMax:

@@ -32,9 +32,7 @@ func (a *Appliance) change(do func() error) (api.None, error) {
 
 func (n *routes) addApplianceRoutes(t *api.Table) {
 	a := (*Appliance)(n.Appliance)
-	route := func(id, method, path, summary, description string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/appliance" + path, Summary: summary, Description: description, Tag: "The image", Access: api.Admins}
-	}
+	route := api.Route{Path: "/appliance", Tag: "The image", Access: api.Admins}.With
 	command := func(do func() error) func(context.Context, *struct{}) (api.None, error) {
 		return func(context.Context, *struct{}) (api.None, error) { return a.change(do) }
 	}

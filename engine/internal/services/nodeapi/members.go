@@ -16,11 +16,7 @@ import (
 )
 
 func (n *routes) addMemberRoutes(t *api.Table) {
-	route := func(id, method, path, summary, description string) api.Route {
-		return api.Route{
-			ID: id, Method: method, Path: path, Summary: summary, Description: description, Tag: "Nodes", Access: api.Admins, Timeout: metastore.RequestTimeout,
-		}
-	}
+	route := api.Route{Tag: "Nodes", Access: api.Admins, Timeout: metastore.RequestTimeout}.With
 	api.Handle(t, route("inviteNodes", http.MethodPost, "/cluster/invitation", "Get the join secret and address for new nodes",
 		"A standalone node first restarts as a cluster of one. The response then has restarting, and the request must be repeated."), n.invite)
 	api.Handle(t, route("joinCluster", http.MethodPost, "/cluster/join", "Make this unused standalone node join a cluster",

@@ -31,12 +31,7 @@ type putInput struct {
 }
 
 func (s routes) add(t *api.Table) {
-	route := func(id, method, path, summary, description string) api.Route {
-		return api.Route{
-			ID: id, Method: method, Path: "/notifications" + path, Tag: "Notifications", Access: api.Admins,
-			Summary: summary, Description: description,
-		}
-	}
+	route := api.Route{Path: "/notifications", Tag: "Notifications", Access: api.Admins}.With
 	api.Handle(t, route("listNotificationTargets", http.MethodGet, "", "List the notification targets", "It also works without a quorum."), s.list)
 	api.Handle(t, route("putNotificationTarget", http.MethodPut, "/{name}", "Create or replace a notification target",
 		"Nothing is written if the target already has these settings."), s.put)

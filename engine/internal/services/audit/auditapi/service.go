@@ -12,7 +12,6 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/doctor"
-	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/service"
@@ -48,17 +47,8 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 
 func ownerKafka(h *host.Host) func(context.Context, func(*kgo.Client) error) error {
 	return func(ctx context.Context, f func(*kgo.Client) error) error {
-		lease, err := h.Begin(ctx, host.Request{Principal: policy.Principal{Owner: true}, Protocol: host.Kafka})
-		if err != nil {
-			return err
-		}
-		defer lease.End()
 		// A repeated checkpoint does no harm, and each idempotent client would use up a producer ID.
-		client, err := lease.Kafka(kgo.ClientID("cairn-audit"), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-		if err != nil {
-			return err
-		}
-		return f(client)
+		return h.AsOwner(ctx, f, kgo.ClientID("cairn-audit"), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
 	}
 }
 

@@ -108,30 +108,25 @@ func admit(ctx context.Context, _ settings.Config, _ []task.Peer) error {
 }
 
 func validate(c settings.Config) error {
-	errs := []error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}
-	refuse := func(wrong bool, setting, message string) {
-		if wrong {
-			errs = append(errs, settings.Invalid(setting, "%s", message))
-		}
-	}
+	errs := settings.Faults{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}
 	if _, err := series.ParseRecipients(c.List(recipientsSetting)); err != nil {
-		refuse(true, recipientsSetting, err.Error())
+		errs.Refuse(true, recipientsSetting, err.Error())
 	}
 	switch {
 	case c.Has(urlSetting) == c.Has(directorySetting):
-		refuse(true, urlSetting, "set either this or "+directorySetting)
+		errs.Refuse(true, urlSetting, "set either this or "+directorySetting)
 	case c.Has(directorySetting):
 		for _, s := range connectionSettings() {
-			refuse(c.Has(s.Name), s.Name, "this applies only to a bucket")
+			errs.Refuse(c.Has(s.Name), s.Name, "this applies only to a bucket")
 		}
 	default:
 		for _, name := range []string{accessKeySetting, secretKeySetting} {
-			refuse(strings.TrimSpace(c.String(name)) == "", name, "a bucket requires this setting")
+			errs.Refuse(strings.TrimSpace(c.String(name)) == "", name, "a bucket requires this setting")
 		}
-		refuse(c.Has(keepSetting), keepSetting, "the node never deletes from a bucket: run `cairn backup prune` on another machine")
+		errs.Refuse(c.Has(keepSetting), keepSetting, "the node never deletes from a bucket: run `cairn backup prune` on another machine")
 		u, _, _, _ := bucket.ParseURL(c.String(urlSetting)) // checkURL has passed
 		tls := outbound.UsesTLSSettings(c)
-		refuse(tls != "" && u.Scheme != "https", tls, "this needs a URL that begins with https://")
+		errs.Refuse(tls != "" && u.Scheme != "https", tls, "this needs a URL that begins with https://")
 	}
 	return errors.Join(errs...)
 }

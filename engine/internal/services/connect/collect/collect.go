@@ -6,6 +6,7 @@ package collect
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"strings"
@@ -77,4 +78,12 @@ func Echo(line []byte, connector string) bool {
 		}
 	}
 	return false
+}
+
+// DecodePosition decodes a type's position from JSON. It returns the zero value for nil.
+func DecodePosition[P any](encoded []byte) (p P, err error) {
+	if encoded != nil {
+		err = json.Unmarshal(encoded, &p)
+	}
+	return p, err
 }

@@ -113,7 +113,7 @@ func newFollower(env *task.Env) (_ *follower, err error) {
 
 // resume advances the table to an encoded position, and makes the next scan check each file again.
 func (r *follower) resume(encoded []byte) error {
-	p, err := decodePosition(encoded)
+	p, err := collect.DecodePosition[position](encoded)
 	r.advance(p)
 	r.close()
 	for _, f := range r.files {
@@ -129,7 +129,7 @@ func run(ctx context.Context, env *task.Env) error {
 	}
 	defer r.close()
 	w, err := collect.OpenWriter(ctx, env, r.changes, func(_ context.Context, from, to []byte) ([]delivery.Record, error) {
-		end, err := decodePosition(to)
+		end, err := collect.DecodePosition[position](to)
 		if err = errors.Join(err, r.resume(from)); err != nil {
 			return nil, err
 		}
@@ -220,7 +220,7 @@ func offsets(c settings.Config, state task.State) (list []task.Offset, _ error) 
 	if err != nil {
 		return nil, err
 	}
-	p, err := decodePosition(collect.SavedPosition(state))
+	p, err := collect.DecodePosition[position](collect.SavedPosition(state))
 	t.advance(p)
 	for _, id := range slices.Sorted(maps.Keys(t.files)) {
 		partition, _ := json.Marshal(map[string]path{"filename": t.files[id].Path}) // always encodes

@@ -166,13 +166,6 @@ func (p position) encode() []byte {
 	return encoded
 }
 
-func decodePosition(encoded []byte) (p position, err error) {
-	if encoded != nil {
-		err = json.Unmarshal(encoded, &p)
-	}
-	return p, err
-}
-
 // advance records that everything up to a position is acknowledged.
 func (t *table) advance(p position) {
 	for _, m := range p {

@@ -61,7 +61,7 @@ func newSender(env *task.Env) (*sender, error) {
 	if s.client, err = env.Remote().HTTPClient(u, s.peer.Dial); err != nil {
 		return nil, err
 	}
-	maps.Copy(s.header, auth().Header(c))
+	maps.Copy(s.header, auth.Header(c))
 	s.header.Set("Content-Type", cmp.Or(c.String(contentTypeSetting), s.format.contentType()))
 	if c.String(compressionSetting) == "gzip" {
 		s.header.Set("Content-Encoding", "gzip")
@@ -228,7 +228,7 @@ func (s *sender) redact(text string) string {
 	c := s.env.Config
 	text = c.Redact(text)
 	sent := []string{s.header.Get("Authorization"), expandURL("{secret}", "", "", c.String(urlSecretSetting))}
-	for _, value := range c.Prefixed(headerPrefix) {
+	for _, value := range c.Prefixed(auth.HeaderPrefix()) {
 		sent = append(sent, value)
 	}
 	for _, value := range sent {

@@ -27,10 +27,6 @@ const (
 	methodSetting      = "method"
 	formatSetting      = "format"
 	contentTypeSetting = "content.type"
-	headerPrefix       = "header."
-	usernameSetting    = "username"
-	passwordSetting    = "password"
-	tokenSetting       = "token"
 	compressionSetting = "compression.type"
 	recordsSetting     = "batch.max.records"
 	bytesSetting       = "batch.max.bytes"
@@ -38,6 +34,8 @@ const (
 	statusesSetting    = "bad.record.statuses"
 	timeoutSetting     = "request.timeout.ms"
 )
+
+const auth outbound.HTTPAuth = ""
 
 // Type returns the connector type.
 func Type() *task.Type {
@@ -50,10 +48,7 @@ func Type() *task.Type {
 			{Name: formatSetting, Default: string(recordsFormat), OneOf: []string{string(recordsFormat), string(jsonFormat), string(linesFormat), string(rawFormat)}, Doc: "The body: " +
 				"a JSON array of whole records, a JSON array of the values, one value per line, or one value per request."},
 			{Name: contentTypeSetting, Check: outbound.CheckHeaderValue, Doc: "The Content-Type header. The default depends on the format."},
-			{Name: headerPrefix, Secret: true, Check: outbound.CheckHeaderValue, Doc: "A further request header, as in header.X-Api-Key."},
-			{Name: usernameSetting, Doc: "The user for Basic authentication."},
-			{Name: passwordSetting, Secret: true, Doc: "The password for Basic authentication."},
-			{Name: tokenSetting, Secret: true, Check: outbound.CheckHeaderValue, Doc: "A bearer token."},
+		}, auth.Settings(), []settings.Setting{
 			{Name: compressionSetting, Default: "none", OneOf: []string{"none", "gzip"}, Doc: "The Content-Encoding of the body."},
 			{Name: recordsSetting, Kind: settings.Int, Default: "500", Min: 1, Max: 100_000, Doc: "The maximum number of records in a request."},
 			{Name: bytesSetting, Kind: settings.Bytes, Default: "256KiB", Min: 1, Max: 1 << 20, Doc: "The maximum size of the records in a request, before encoding. A larger record is sent alone."},
@@ -90,26 +85,15 @@ func checkHeaderName(name string) error {
 	return outbound.CheckHeaderName(name)
 }
 
-func auth() outbound.HTTPAuth {
-	return outbound.HTTPAuth{
-		Username: usernameSetting, Password: passwordSetting, Token: tokenSetting, HeaderPrefix: headerPrefix,
-	}
-}
-
 func validate(c settings.Config) error {
-	errs := append([]error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}, auth().Validate(c, checkHeaderName)...)
-	refuse := func(wrong bool, setting, message string) {
-		if wrong {
-			errs = append(errs, settings.Invalid(setting, "%s", message))
-		}
-	}
+	errs := auth.Validate(c, checkHeaderName)
 	u, _ := outbound.ParseURL(c.String(urlSetting), "http", "https") // checkURL has accepted it
 	secure := outbound.UsesTLSSettings(c)
-	refuse(secure != "" && u.Scheme != "https", secure, "this setting needs a URL that begins with https://")
-	refuse(strings.Contains(c.String(urlSetting), "{secret}") != c.Has(urlSecretSetting), urlSecretSetting, "this setting and {secret} in the URL need each other")
+	errs.Refuse(secure != "" && u.Scheme != "https", secure, "this setting needs a URL that begins with https://")
+	errs.Refuse(strings.Contains(c.String(urlSetting), "{secret}") != c.Has(urlSecretSetting), urlSecretSetting, "this setting and {secret} in the URL need each other")
 	for _, text := range c.List(statusesSetting) {
 		status, _ := strconv.Atoi(text)
-		refuse(len(text) != 3 || status < 400 || status > 599, statusesSetting, "expected statuses from 400 to 599")
+		errs.Refuse(len(text) != 3 || status < 400 || status > 599, statusesSetting, "expected statuses from 400 to 599")
 	}
 	return errors.Join(errs...)
 }

@@ -93,8 +93,8 @@ func (p *pending) add(r record) bool {
 }
 
 func (s *source) replay(ctx context.Context, from, to []byte) (records []delivery.Record, _ error) {
-	start, startErr := decodePosition(from)
-	end, endErr := decodePosition(to)
+	start, startErr := collect.DecodePosition[position](from)
+	end, endErr := collect.DecodePosition[position](to)
 	if err := errors.Join(startErr, endErr); err != nil {
 		return nil, task.Permanent(err)
 	}

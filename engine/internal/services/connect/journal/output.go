@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -33,7 +34,7 @@ type output struct {
 // resume sets the source's marks, and returns the boot that was read last.
 func (o *output) resume(ctx context.Context) (lastBoot string, _ error) {
 	s := o.source
-	p, err := decodePosition(o.writer.Position())
+	p, err := collect.DecodePosition[position](o.writer.Position())
 	if err != nil {
 		return "", task.Permanent(err)
 	}

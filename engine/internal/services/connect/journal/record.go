@@ -28,13 +28,6 @@ func (p position) encode() []byte {
 	return encoded
 }
 
-func decodePosition(encoded []byte) (p position, err error) {
-	if encoded != nil {
-		err = json.Unmarshal(encoded, &p)
-	}
-	return p, err
-}
-
 // record is a record with the position after it.
 type record struct {
 	delivery.Record

@@ -57,6 +57,11 @@ func CheckFilter(filter string) error {
 	if group, rest, shared := SplitShared(filter); shared && (group == "" || rest == "" || hasWildcard(group)) {
 		return errors.New("a shared subscription must have the form $share/GROUP/FILTER")
 	}
+	return CheckPlainFilter(filter)
+}
+
+// CheckPlainFilter is like CheckFilter, but gives $share no special meaning.
+func CheckPlainFilter(filter string) error {
 	for rest, more := filter, true; more; {
 		var level string
 		level, rest, more = strings.Cut(rest, "/")
@@ -76,7 +81,8 @@ func SplitShared(filter string) (group, rest string, shared bool) {
 }
 
 // Match reports whether a valid filter matches a name. A filter that begins with a wildcard matches
-// no name that begins with $ [MQTT-4.7.2-1].
+// no name that begins with $ [MQTT-4.7.2-1]. Given another filter in place of the name, Match reports
+// whether the first matches every name that the other does.
 func Match(filter, name string) bool {
 	if strings.HasPrefix(name, "$") && !strings.HasPrefix(filter, "$") {
 		return false
@@ -85,7 +91,7 @@ func Match(filter, name string) bool {
 		want, filterRest, filterMore := strings.Cut(filter, "/")
 		level, nameRest, nameMore := strings.Cut(name, "/")
 		switch {
-		case want != "+" && want != level:
+		case level == "#", want != "+" && want != level:
 			return false
 		case !nameMore:
 			return !filterMore || filterRest == "#"

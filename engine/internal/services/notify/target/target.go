@@ -32,7 +32,7 @@ const (
 	configBytesMax = 32 << 10
 )
 
-var auth = outbound.HTTPAuth{Username: "username", Password: "password", Token: "token", HeaderPrefix: "header."}
+const auth outbound.HTTPAuth = ""
 
 // Target is a validated definition. It is immutable.
 type Target struct {
@@ -43,7 +43,7 @@ type Target struct {
 
 // schema describes the settings of a target.
 func schema() settings.Schema {
-	s := outbound.HTTPSchema("notification", []settings.Setting{
+	s := outbound.HTTPSchema("notification", append([]settings.Setting{
 		{Name: urlSetting, Secret: true, Check: outbound.CheckHTTPURL},
 		{Name: formatSetting, Default: "json", OneOf: []string{"json", "text"}},
 		{Name: gradeSetting, Default: string(doctor.Bad), OneOf: []string{string(doctor.Bad), string(doctor.Note)}},
@@ -51,11 +51,7 @@ func schema() settings.Schema {
 		{Name: delaySetting, Kind: settings.Duration, Default: "1m", Min: int64(time.Second), Max: int64(time.Hour)},
 		{Name: pingSetting, Secret: true, Check: outbound.CheckHTTPURL},
 		{Name: pingIntervalSetting, Kind: settings.Duration, Default: "5m", Min: int64(time.Second), Max: int64(24 * time.Hour)},
-		{Name: auth.Username},
-		{Name: auth.Password, Secret: true},
-		{Name: auth.Token, Secret: true, Check: outbound.CheckHeaderValue},
-		{Name: auth.HeaderPrefix, Secret: true, Check: outbound.CheckHeaderValue},
-	}...)
+	}, auth.Settings()...)...)
 	s.Validate = validate
 	return s
 }
@@ -137,24 +133,19 @@ func (t *Target) ignored() string {
 func usesTLS(address string) bool { return strings.HasPrefix(strings.ToLower(address), "https:") }
 
 func validate(c settings.Config) error {
-	errs := append([]error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}, auth.Validate(c, outbound.CheckHeaderName)...)
-	refuse := func(wrong bool, setting, message string) {
-		if wrong {
-			errs = append(errs, settings.Invalid(setting, "%s", message))
-		}
-	}
+	errs := auth.Validate(c, outbound.CheckHeaderName)
 	if !c.Has(urlSetting) {
-		refuse(!c.Has(pingSetting), urlSetting, "a target needs this setting, or "+pingSetting)
-		refuse(c.Has(pingSetting) && len(auth.Header(c)) > 0, urlSetting, "credentials and headers need this setting, because pings are sent without them")
+		errs.Refuse(!c.Has(pingSetting), urlSetting, "a target needs this setting, or "+pingSetting)
+		errs.Refuse(c.Has(pingSetting) && len(auth.Header(c)) > 0, urlSetting, "credentials and headers need this setting, because pings are sent without them")
 		for _, setting := range []string{formatSetting, gradeSetting, ignoreSetting} {
-			refuse(c.Has(pingSetting) && c.Has(setting), setting, "this setting needs "+urlSetting)
+			errs.Refuse(c.Has(pingSetting) && c.Has(setting), setting, "this setting needs "+urlSetting)
 		}
 	}
-	refuse(c.Has(pingIntervalSetting) && !c.Has(pingSetting), pingIntervalSetting, "this setting needs "+pingSetting)
+	errs.Refuse(c.Has(pingIntervalSetting) && !c.Has(pingSetting), pingIntervalSetting, "this setting needs "+pingSetting)
 	secure := outbound.UsesTLSSettings(c)
-	refuse(secure != "" && !usesTLS(c.String(urlSetting)) && !usesTLS(c.String(pingSetting)), secure,
+	errs.Refuse(secure != "" && !usesTLS(c.String(urlSetting)) && !usesTLS(c.String(pingSetting)), secure,
 		"this setting needs a URL that begins with https://")
-	refuse(slices.ContainsFunc(c.List(ignoreSetting), func(code string) bool {
+	errs.Refuse(slices.ContainsFunc(c.List(ignoreSetting), func(code string) bool {
 		return strings.Trim(code, "abcdefghijklmnopqrstuvwxyz0123456789-") != ""
 	}), ignoreSetting, "expected codes of findings with commas between, such as disk-slow,clock-wrong")
 	return errors.Join(errs...)

@@ -15,22 +15,15 @@ import (
 // The credentials for an inference server are settings of the connector, and not of the steps, so that
 // they are masked. They are bound to serverSetting, because an edit of the steps keeps them.
 const (
-	serverSetting   = "inference.server"
-	usernameSetting = "inference.username"
-	passwordSetting = "inference.password"
-	tokenSetting    = "inference.token"
-	headerPrefix    = "inference.header."
+	serverSetting                   = "inference.server"
+	auth          outbound.HTTPAuth = "inference."
 )
 
 // Settings returns the settings of a transform that apply to its inference servers.
 func Settings() []settings.Setting {
 	return slices.Concat([]settings.Setting{
 		{Name: serverSetting, Destination: true, Check: checkServer, Doc: "The only inference server that receives the credentials below, as https://HOST:PORT."},
-		{Name: usernameSetting, Doc: "The user for Basic authentication."},
-		{Name: passwordSetting, Secret: true, Doc: "The password for Basic authentication."},
-		{Name: tokenSetting, Secret: true, Check: outbound.CheckHeaderValue, Doc: "A bearer token."},
-		{Name: headerPrefix, Secret: true, Check: outbound.CheckHeaderValue, Doc: "A further request header, as in inference.header.X-Api-Key."},
-	}, outbound.ClientTLSSettings(), outbound.ProxySettings())
+	}, auth.Settings(), outbound.ClientTLSSettings(), outbound.ProxySettings())
 }
 
 func checkServer(text string) error {
@@ -40,18 +33,10 @@ func checkServer(text string) error {
 	return nil
 }
 
-func auth() outbound.HTTPAuth {
-	return outbound.HTTPAuth{
-		Username: usernameSetting, Password: passwordSetting, Token: tokenSetting, HeaderPrefix: headerPrefix,
-	}
-}
-
 // Validate checks the relations between those settings.
 func Validate(c settings.Config) error {
-	errs := append([]error{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}, auth().Validate(c, outbound.CheckHeaderName)...)
-	if len(auth().Header(c)) > 0 && !c.Has(serverSetting) {
-		errs = append(errs, settings.Invalid(serverSetting, "name the server that may receive the credentials, as https://HOST:PORT"))
-	}
+	errs := auth.Validate(c, outbound.CheckHeaderName)
+	errs.Refuse(len(auth.Header(c)) > 0 && !c.Has(serverSetting), serverSetting, "name the server that may receive the credentials, as https://HOST:PORT")
 	return errors.Join(errs...)
 }
 
@@ -66,6 +51,6 @@ func NewClient(env *task.Env, urls []string) (*Client, error) {
 	return &Client{
 		Transport: &http.Transport{DialContext: dial, TLSClientConfig: config, IdleConnTimeout: time.Minute},
 		URLs:      urls,
-		Server:    env.Config.String(serverSetting), Credentials: auth().Header(env.Config), Redact: env.Config.Redact,
+		Server:    env.Config.String(serverSetting), Credentials: auth.Header(env.Config), Redact: env.Config.Redact,
 	}, nil
 }

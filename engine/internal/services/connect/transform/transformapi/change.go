@@ -106,37 +106,24 @@ func (c routes) update(ctx context.Context, in *struct {
 	return c.get(ctx, &in.TransformName)
 }
 
-func (c routes) remove(ctx context.Context, in *TransformName) (api.None, error) {
-	ctx, _, err := c.owning(ctx)
-	if err == nil {
-		err = c.runtime.Delete(ctx, in.Name)
+// action returns the handler of a route that applies do to a transform of the caller.
+func (c routes) action(do func(ctx context.Context, name string) error) func(context.Context, *TransformName) (api.None, error) {
+	return func(ctx context.Context, in *TransformName) (api.None, error) {
+		ctx, _, err := c.owning(ctx)
+		if err == nil {
+			err = do(ctx, in.Name)
+		}
+		return api.None{}, problemOf(err)
 	}
-	return api.None{}, problemOf(err)
 }
 
-func (c routes) pause(ctx context.Context, in *TransformName) (api.None, error) {
-	ctx, _, err := c.owning(ctx)
-	if err == nil {
-		err = c.runtime.SetTarget(ctx, in.Name, connect.Paused)
-	}
-	return api.None{}, problemOf(err)
+func (c routes) pause(ctx context.Context, name string) error {
+	return c.runtime.SetTarget(ctx, name, connect.Paused)
 }
 
-func (c routes) resume(ctx context.Context, in *TransformName) (api.None, error) {
-	ctx, _, err := c.owning(ctx)
-	if err == nil {
-		err = c.runtime.SetTarget(ctx, in.Name, connect.Running)
+func (c routes) resume(ctx context.Context, name string) error {
+	if err := c.runtime.SetTarget(ctx, name, connect.Running); err != nil {
+		return err
 	}
-	if err == nil {
-		err = c.runtime.Restart(ctx, in.Name, connect.Restart{Task: connect.AllTasks, OnlyFailed: true})
-	}
-	return api.None{}, problemOf(err)
-}
-
-func (c routes) acknowledge(ctx context.Context, in *TransformName) (api.None, error) {
-	ctx, _, err := c.owning(ctx)
-	if err == nil {
-		err = c.runtime.Acknowledge(ctx, in.Name)
-	}
-	return api.None{}, problemOf(err)
+	return c.runtime.Restart(ctx, name, connect.Restart{Task: connect.AllTasks, OnlyFailed: true})
 }
