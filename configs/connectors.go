@@ -57,7 +57,7 @@ func flattenConnector(out map[string]string, table, prefix string, in map[string
 		if name == "type" {
 			name = "connector.class"
 		}
-		text, err := connectorValue(in[key])
+		text, err := SettingText(in[key])
 		if err != nil {
 			return fmt.Errorf("[%s] %s: %w", table, name, err)
 		}
@@ -69,15 +69,16 @@ func flattenConnector(out map[string]string, table, prefix string, in map[string
 	return nil
 }
 
-// connectorValue refuses a value whose text would change: as a TOML number, 7.10 is 7.1.
-func connectorValue(value any) (text string, err error) {
+// SettingText returns a TOML value as the text of a connector's setting. It refuses a value whose text
+// would change: as a TOML number, 7.10 is 7.1.
+func SettingText(value any) (text string, err error) {
 	switch v := value.(type) {
 	case string, bool, int64:
 		return fmt.Sprint(v), nil
 	case []any:
 		items := make([]string, len(v))
 		for i, item := range v {
-			if items[i], err = connectorValue(item); err != nil {
+			if items[i], err = SettingText(item); err != nil {
 				return "", err
 			}
 			if strings.ContainsAny(items[i], ",\n") {

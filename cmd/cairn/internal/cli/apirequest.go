@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,10 @@ type APIArea struct {
 	// Timeout must exceed the node's own timeout for these routes. It is 0 for streams.
 	Timeout          time.Duration
 	ResponseBytesMax int64
+	// UsageCodes are the codes of the problems that mean a wrong command line.
+	UsageCodes []string
+	// Advice has the text to add to the message of a problem, by its code.
+	Advice map[string]string
 	// Explain returns the error for a problem's code, or nil to report its message. It may be nil.
 	Explain func(code, message string) error
 }
@@ -31,6 +36,15 @@ func (a APIArea) Call(ctx context.Context, at *ConsoleClient, method, path strin
 		return nil, node.Do(ctx, method, path, body, result)
 	})
 	return err
+}
+
+// Send is Call for the node that the flags select.
+func (a APIArea) Send(c *cobra.Command, method, path string, body, result any) error {
+	at, err := ConsoleOf(c)
+	if err != nil {
+		return err
+	}
+	return a.Call(c.Context(), at, method, path, body, result)
 }
 
 // FetchAPI calls a method of the API's client for the node that the flags select.
@@ -66,6 +80,10 @@ func (a APIArea) errorOf(address string, problem *api.Problem) error {
 		}
 	}
 	switch {
+	case slices.Contains(a.UsageCodes, problem.Code):
+		return Usage("%s", problem.Message)
+	case a.Advice[problem.Code] != "":
+		return errors.New(problem.Message + "; " + a.Advice[problem.Code])
 	case problem.Status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
 		return fmt.Errorf("%s does not support %s; it may run an older release of cairn", address, a.Feature)
 	case problem.Status == http.StatusRequestHeaderFieldsTooLarge:

@@ -115,14 +115,14 @@ func AuthError(resp *http.Response, respBody []byte) error {
 	return nil
 }
 
-// ConsoleCall sends a request to a node's HTTP API. If the last argument is not nil, the JSON
-// response is decoded into it.
-func ConsoleCall(c *cobra.Command, method, path string, body []byte, into any) error {
+// ConsoleCall sends a request to a node's HTTP API. The body is nil, or a value for JSON. If the last
+// argument is not nil, the JSON response is decoded into it.
+func ConsoleCall(c *cobra.Command, method, path string, body, into any) error {
 	return ConsoleCallWithin(30*time.Second, c, method, path, body, into)
 }
 
 // ConsoleCallWithin is like ConsoleCall, with the given timeout.
-func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path string, body []byte, into any) error {
+func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path string, body, into any) error {
 	at, err := ConsoleOf(c)
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 }
 
 // CallWithin is like call with a timeout. If into is not nil, the JSON response is decoded into it.
-func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, method, path string, body []byte, into any) error {
+func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, method, path string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	respBody, err := at.Call(ctx, method, path, body)
@@ -141,9 +141,16 @@ func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, me
 	return json.Unmarshal(respBody, into)
 }
 
-// Call sends a JSON request and returns the response body, or the error that the node reported.
-func (at *ConsoleClient) Call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
-	return at.Send(ctx, method, path, "application/json", bytes.NewReader(body))
+// Call sends a request and returns the response body, or the error that the node reported. The body is
+// nil, or a value for JSON.
+func (at *ConsoleClient) Call(ctx context.Context, method, path string, body any) (_ []byte, err error) {
+	var encoded []byte
+	if body != nil {
+		if encoded, err = json.Marshal(body); err != nil {
+			return nil, err
+		}
+	}
+	return at.Send(ctx, method, path, "application/json", bytes.NewReader(encoded))
 }
 
 // Send is like call, but streams a request body of any content type.
@@ -204,13 +211,7 @@ func (at *ConsoleClient) Elsewhere(address string) *ConsoleClient {
 
 // Show fetches path and decodes the JSON response.
 func (at *ConsoleClient) Show(ctx context.Context, path string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	said, err := at.Call(ctx, http.MethodGet, path, nil)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(said, into)
+	return at.CallWithin(ctx, 10*time.Second, http.MethodGet, path, nil, into)
 }
 
 // AnswerBytesMax is the maximum size of an HTTP response body that is read into memory.

@@ -79,8 +79,7 @@ func readSetting(c *cobra.Command, key, file string) (string, error) {
 	return text, nil
 }
 
-// CallWithSecrets is Call for the node that the flags select. It refuses to send a body to another
-// machine without TLS.
+// CallWithSecrets is like Send, but refuses to send a body to another machine without TLS.
 func (a APIArea) CallWithSecrets(c *cobra.Command, method, path string, body, result any) error {
 	at, err := ConsoleOf(c)
 	if err != nil {

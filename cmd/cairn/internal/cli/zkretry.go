@@ -105,6 +105,15 @@ func (z *Znodes) write(full string, send func() error, applied func(before, now 
 	return zkWrite{read, send, applied}.run(z.ctx)
 }
 
+// readZnode runs a read of the named znode until it gets a response.
+func readZnode[T any](z *Znodes, name string, read func(string) (T, *zk.Stat, error)) (value T, stat *zk.Stat, err error) {
+	err = repeatZK(z.ctx, func() error {
+		value, stat, err = read(z.Full(name))
+		return err
+	})
+	return value, stat, err
+}
+
 // holds reports whether a znode has the given data.
 func (z *Znodes) holds(name string, data []byte) bool {
 	got, _, err := z.Get(name)
@@ -113,39 +122,23 @@ func (z *Znodes) holds(name string, data []byte) bool {
 
 // Get returns a znode's data. Like the methods below, it overrides zk.Conn's method to apply the chroot
 // and to outlast an election.
-func (z *Znodes) Get(name string) (data []byte, stat *zk.Stat, err error) {
-	err = repeatZK(z.ctx, func() error {
-		data, stat, err = z.Conn.Get(z.Full(name))
-		return err
-	})
-	return data, stat, err
+func (z *Znodes) Get(name string) ([]byte, *zk.Stat, error) {
+	return readZnode(z, name, z.Conn.Get)
 }
 
 // Children returns the names of a znode's children.
-func (z *Znodes) Children(name string) (names []string, stat *zk.Stat, err error) {
-	err = repeatZK(z.ctx, func() error {
-		names, stat, err = z.Conn.Children(z.Full(name))
-		return err
-	})
-	return names, stat, err
+func (z *Znodes) Children(name string) ([]string, *zk.Stat, error) {
+	return readZnode(z, name, z.Conn.Children)
 }
 
 // Exists reports whether a znode exists.
-func (z *Znodes) Exists(name string) (exists bool, stat *zk.Stat, err error) {
-	err = repeatZK(z.ctx, func() error {
-		exists, stat, err = z.Conn.Exists(z.Full(name))
-		return err
-	})
-	return exists, stat, err
+func (z *Znodes) Exists(name string) (bool, *zk.Stat, error) {
+	return readZnode(z, name, z.Conn.Exists)
 }
 
 // GetACL returns a znode's ACL.
-func (z *Znodes) GetACL(name string) (acl []zk.ACL, stat *zk.Stat, err error) {
-	err = repeatZK(z.ctx, func() error {
-		acl, stat, err = z.Conn.GetACL(z.Full(name))
-		return err
-	})
-	return acl, stat, err
+func (z *Znodes) GetACL(name string) ([]zk.ACL, *zk.Stat, error) {
+	return readZnode(z, name, z.Conn.GetACL)
 }
 
 // SetACL replaces a znode's ACL.

@@ -44,7 +44,7 @@ func users(c *cobra.Command) (names []string, _ error) {
 		})
 	}
 	var all []node.UserShown
-	err := cli.ConsoleCall(c, http.MethodPost, "/users", []byte("{}"), &all)
+	err := cli.ConsoleCall(c, http.MethodPost, "/users", struct{}{}, &all)
 	for _, u := range all {
 		names = append(names, u.Name)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"cairn/configs"
 	"cairn/engine/api"
 	"cairn/engine/api/quantity"
 	"cairn/platform/plaintext"
@@ -42,28 +43,15 @@ func isFraction(key string) bool {
 	return strings.HasSuffix(key, ".ratio") || key == "request_percentage" || key == "controller_mutation_rate"
 }
 
-// literal refuses a value whose text would change: as a TOML number, 7.10 is 7.1.
-func literal(value any) (_ string, err error) {
-	switch value := value.(type) {
-	case string, bool, int64:
-		return fmt.Sprint(value), nil
-	case []any:
-		items := make([]string, len(value))
-		for i, item := range value {
-			if items[i], err = literal(item); err != nil {
-				return "", err
-			}
-			if strings.ContainsAny(items[i], ",\n") {
-				return "", fmt.Errorf("item %d has a comma or a line break, which would split it; write each item as its own string", i+1)
-			}
-		}
-		return strings.Join(items, ","), nil
+// literal is configs.SettingText, with advice for a table in place of a value.
+func literal(value any) (string, error) {
+	switch value.(type) {
 	case map[string]any:
 		return "", errors.New(`this is a table inside a table; put a name with a dot in quotes, as in [topic."a.b"]`)
 	case []map[string]any:
 		return "", errors.New(`this is a list of tables; give a transform's steps as text, or as steps = { file = "steps.toml" }`)
 	}
-	return "", errors.New("want a string, an integer, a boolean or an array of those; put the value in quotes")
+	return configs.SettingText(value)
 }
 
 func isReference(table map[string]any) bool {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"cairn/engine/api/spelling"
 )
 
 // The keys under which a resource's name and type are validated. The type's is Kafka Connect's.
@@ -94,38 +96,15 @@ func unknownSetting(typeName, key string, settings []Setting) error {
 	case strings.Contains(key, ".converter"):
 		return Invalid(key, "Kafka Connect's converters are Java classes, which cairn cannot run; keys and values are copied as bytes")
 	}
-	best, bestDistance := "", min(3, len(key)/2+1)
+	var names []string
 	for _, s := range settings {
-		if d := distance(strings.ToLower(strings.NewReplacer("_", ".", "-", ".").Replace(key)), s.Name); d < bestDistance {
-			best, bestDistance = s.Name, d
-		}
+		names = append(names, s.Name)
 	}
-	if best != "" {
+	dotted := strings.ToLower(strings.NewReplacer("_", ".", "-", ".").Replace(key))
+	if best := spelling.Closest(dotted, names, min(3, len(key)/2+1)); best != "" {
 		return Invalid(key, "type %s has no such setting; did you mean %s?", typeName, best)
 	}
 	return Invalid(key, "type %s has no such setting", typeName)
-}
-
-// distance returns the Levenshtein distance of two strings, or a lower bound if it exceeds 3.
-func distance(a, b string) int {
-	if d := max(len(a)-len(b), len(b)-len(a)); d > 3 {
-		return d
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // Settings returns the settings that the configuration can have.

@@ -159,10 +159,6 @@ func auditPath(topic string) string { return "/topics/" + url.PathEscape(topic) 
 
 // auditCall sends a request without a body to /api/v1.
 func auditCall(c *cobra.Command, method, path string, result any) error {
-	at, err := cli.ConsoleOf(c)
-	if err != nil {
-		return err
-	}
 	area := cli.APIArea{Feature: "audit trails", Timeout: auditCallTime, ResponseBytesMax: auditBytesMax}
-	return area.Call(c.Context(), at, method, path, nil, result)
+	return area.Send(c, method, path, nil, result)
 }

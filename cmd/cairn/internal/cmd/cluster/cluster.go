@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -48,30 +47,22 @@ func StatusCommand() *cobra.Command {
 // clusterGet fetches the state of the ensemble from a node.
 func clusterGet(c *cobra.Command) (ensemble.Cluster, error) {
 	var got ensemble.Cluster
-	err := clusterCall(c, http.MethodGet, "", nil, &got)
+	err := cli.ConsoleCall(c, http.MethodGet, "/cluster", nil, &got)
 	return got, err
 }
 
-// clusterPost sends a change request to a node.
-func clusterPost(c *cobra.Command, path string, body any) error {
-	b, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	return clusterCall(c, http.MethodPost, path, b, nil)
+// clusterPost sends a change request to a node. The result may be nil.
+func clusterPost(c *cobra.Command, path string, body, result any) error {
+	return cli.ConsoleCall(c, http.MethodPost, "/cluster"+path, body, result)
 }
 
 // reconfigure changes the members of the ensemble. The last argument confirms the change.
 func reconfigure(c *cobra.Command, q node.Reconfig, done string) error {
-	if err := clusterPost(c, "/reconfig", q); err != nil {
+	if err := clusterPost(c, "/reconfig", q, nil); err != nil {
 		return err
 	}
 	cli.Changed(c, "%s", done)
 	return cli.NewPrinter(c).Result("", map[string]any{"joining": q.Joining, "leaving": q.Leaving})
-}
-
-func clusterCall(c *cobra.Command, method, path string, body []byte, into any) error {
-	return cli.ConsoleCall(c, method, "/cluster"+path, body, into)
 }
 
 // clusterRun returns a command body that fetches the state of the ensemble and passes it to f.
@@ -324,7 +315,7 @@ func clusterTransfer() *cobra.Command {
 			for deadline := time.Now().Add(5 * time.Second); ; {
 				got, err := clusterGet(c)
 				if asked == math.MaxUint64 || (err == nil && got.Term != asked && got.Leader != 0 && got.Leader != server) {
-					if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}); err != nil {
+					if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}, nil); err != nil {
 						return err
 					}
 					asked = got.Term

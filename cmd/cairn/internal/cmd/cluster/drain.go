@@ -43,7 +43,7 @@ func clusterDrain() *cobra.Command {
 		if !*cancel {
 			return drain(c, at)
 		}
-		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain/cancel", []byte("{}"), nil); err != nil {
+		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain/cancel", struct{}{}, nil); err != nil {
 			return err
 		}
 		return cli.NewPrinter(c).Result("The node is not draining.", map[string]any{"ok": true})
@@ -97,7 +97,7 @@ func drain(c *cobra.Command, at *cli.ConsoleClient) error {
 	reported := ""
 	for {
 		var status api.NodeDrain
-		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", []byte("{}"), &status); err != nil {
+		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", struct{}{}, &status); err != nil {
 			return err
 		}
 		if status.Left {

@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 
@@ -29,12 +27,8 @@ func clusterEvict() *cobra.Command {
 			if err != nil {
 				return cli.Usage("%q is not a node number", args[0])
 			}
-			request, err := json.Marshal(map[string]uint64{"server": server})
-			if err != nil {
-				return err
-			}
 			var result node.Eviction
-			if err := clusterCall(c, http.MethodPost, "/evict", request, &result); err != nil {
+			if err := clusterPost(c, "/evict", map[string]uint64{"server": server}, &result); err != nil {
 				return err
 			}
 			return printEviction(cli.NewPrinter(c), server, result)
@@ -46,7 +40,7 @@ func clusterEvict() *cobra.Command {
 // listed as a member.
 func isUnstarted(c *cobra.Command, server uint64) bool {
 	var got secretResponse
-	return invitation(c, "/secret", struct{}{}, &got) == nil && slices.Contains(got.Unstarted, server)
+	return clusterPost(c, "/secret", struct{}{}, &got) == nil && slices.Contains(got.Unstarted, server)
 }
 
 // nodeIDs formats a list of node IDs.

@@ -4,11 +4,9 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -68,20 +66,12 @@ func invite(c *cobra.Command, address string) (node.Invitation, error) {
 	restarting := false
 	for until := time.Now().Add(restartTimeout); ; time.Sleep(100 * time.Millisecond) {
 		var got node.Invitation
-		err := invitation(c, "/invite", node.Inviting{Address: address}, &got)
+		err := clusterPost(c, "/invite", node.Inviting{Address: address}, &got)
 		restarting = restarting || got.Again
 		if !got.Again && (err == nil || !restarting || time.Now().After(until)) {
 			return got, err
 		}
 	}
-}
-
-func invitation(c *cobra.Command, path string, body, into any) error {
-	b, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	return clusterCall(c, http.MethodPost, path, b, into)
 }
 
 func clusterSecret() *cobra.Command {
@@ -118,7 +108,7 @@ type secretResponse struct {
 
 func showSecret(c *cobra.Command, rotate bool) error {
 	var got secretResponse
-	if err := invitation(c, "/secret", map[string]bool{"rotate": rotate}, &got); err != nil {
+	if err := clusterPost(c, "/secret", map[string]bool{"rotate": rotate}, &got); err != nil {
 		return err
 	}
 	if rotate && len(got.Unstarted) > 0 {
@@ -181,7 +171,7 @@ func JoinCommand() *cobra.Command {
 			return cli.NewPrinter(c).Result("This machine has joined the cluster. Start the node with the data directory "+*data+".",
 				map[string]any{"joined": true, "data": *data})
 		}
-		if err := clusterPost(c, "/join", q); err != nil {
+		if err := clusterPost(c, "/join", q, nil); err != nil {
 			return err
 		}
 		return awaitMembership(c)

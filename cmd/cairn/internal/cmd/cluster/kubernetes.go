@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -163,9 +162,6 @@ func (s *clusterSetup) attempt(ctx context.Context) error {
 	roots.AppendCertsFromPEM([]byte(authority)) // without a certificate, the handshake fails
 	transport := &http.Transport{DialContext: cli.Site.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
 	console := cli.ConsoleClient{Client: &http.Client{Transport: transport}, Base: "https://" + s.http, At: s.http, Login: s.admin}
-	body, err := json.Marshal(s.policy)
-	if err == nil {
-		_, err = console.Call(ctx, http.MethodPost, "/security/enable", body)
-	}
+	_, err = console.Call(ctx, http.MethodPost, "/security/enable", s.policy)
 	return err
 }

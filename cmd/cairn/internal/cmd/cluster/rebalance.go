@@ -25,7 +25,7 @@ func rebalanceControl(name, short, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn cluster rebalance " + name,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := cli.ConsoleCall(c, http.MethodPost, "/rebalance/"+name, []byte("{}"), nil); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodPost, "/rebalance/"+name, struct{}{}, nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result(done, map[string]any{"ok": true})

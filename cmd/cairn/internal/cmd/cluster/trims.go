@@ -15,11 +15,7 @@ func clusterAcknowledgeTrims() *cobra.Command {
 		Use: "acknowledge-trims", Short: "Clear the findings about records that nodes have deleted early for lack of disk space",
 		Args: cobra.NoArgs, Example: "  cairn cluster acknowledge-trims",
 		RunE: func(c *cobra.Command, _ []string) error {
-			at, err := cli.ConsoleOf(c)
-			if err != nil {
-				return err
-			}
-			if err := area.Call(c.Context(), at, http.MethodPost, "/trims/acknowledge", nil, nil); err != nil {
+			if err := area.Send(c, http.MethodPost, "/trims/acknowledge", nil, nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("the early deletions of all nodes are acknowledged", map[string]any{"ok": true})

@@ -24,12 +24,12 @@ func Command() *cobra.Command {
 	cli.AddHTTP(c)
 	cli.Group(c)
 	c.AddCommand(connectCreate(), connectUpdate(), connectList(), connectStatus(), connectConfig(), connectTest(), connectTypes(),
-		connectAction("pause", "paused", "Pause connectors; retention keeps the records that they have not sent"),
-		connectAction("resume", "resumed", "Resume paused or stopped connectors"),
-		connectAction("stop", "stopped", "Stop connectors, so that their offsets can be changed"),
-		connectAction("restart", "restarted", "Restart the tasks of connectors"),
-		connectAction("acknowledge", "acknowledged", "Clear the findings about records that connectors have lost or repeated"),
-		connectAction("delete", "deleted", "Delete connectors, with their secrets and positions"))
+		connectors.Action("pause", "paused", "Pause connectors; retention keeps the records that they have not sent"),
+		connectors.Action("resume", "resumed", "Resume paused or stopped connectors"),
+		connectors.Action("stop", "stopped", "Stop connectors, so that their offsets can be changed"),
+		connectors.Action("restart", "restarted", "Restart the tasks of connectors"),
+		connectors.Action("acknowledge", "acknowledged", "Clear the findings about records that connectors have lost or repeated"),
+		connectors.Action("delete", "deleted", "Delete connectors, with their secrets and positions"))
 	return c
 }
 
@@ -54,7 +54,7 @@ func connectCreate() *cobra.Command {
 			creation.Target = "PAUSED"
 		}
 		var created api.ConnectorConfig
-		if err := connectorCall(c, http.MethodPost, "/connectors", creation, &created); err != nil {
+		if err := connectorArea.CallWithSecrets(c, http.MethodPost, "/connectors", creation, &created); err != nil {
 			if *ifNotExists && connectorExists(c, args[0], err) {
 				return cli.AlreadyExists(c, "connector", "name", args[0])
 			}
@@ -70,10 +70,10 @@ func connectCreate() *cobra.Command {
 // that name causes the same error, and is listed as a connector too.
 func connectorExists(c *cobra.Command, name string, createErr error) bool {
 	problem, ok := errors.AsType[*api.Problem](createErr)
-	path, err := connectorPath(name)
+	path, err := connectors.Path(name)
 	var existing api.Connector
 	return ok && problem.Code == "connector_exists" && err == nil &&
-		connectorCall(c, http.MethodGet, path, nil, &existing) == nil && existing.Type != "transform"
+		connectorArea.CallWithSecrets(c, http.MethodGet, path, nil, &existing) == nil && existing.Type != "transform"
 }
 
 func connectUpdate() *cobra.Command {
@@ -86,7 +86,7 @@ func connectUpdate() *cobra.Command {
 	unset := c.Flags().StringSlice("unset", nil, "setting that returns to its default; can be repeated")
 	files := cli.AddFromFile(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		path, err := connectorPath(args[0])
+		path, err := connectors.Path(args[0])
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func connectUpdate() *cobra.Command {
 			return cli.Usage("specify a change: KEY=VALUE, --from-file or --unset")
 		}
 		change := api.ConnectorUpdate{Set: set, Unset: *unset}
-		if err := connectorCall(c, http.MethodPatch, path+"/config", change, nil); err != nil {
+		if err := connectorArea.CallWithSecrets(c, http.MethodPatch, path+"/config", change, nil); err != nil {
 			return fmt.Errorf("update connector %s: %w", args[0], err)
 		}
 		return cli.NewPrinter(c).Result("Updated connector "+args[0]+".", map[string]any{"name": args[0], "updated": true})
@@ -106,51 +106,14 @@ func connectUpdate() *cobra.Command {
 	return c
 }
 
-func connectAction(verb, done, short string) *cobra.Command {
-	method, suffix := http.MethodPost, "/"+verb
-	if verb == "delete" {
-		method, suffix = http.MethodDelete, ""
-	}
-	return &cobra.Command{
-		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  cairn connect " + verb + " cloud",
-		RunE: func(c *cobra.Command, names []string) error {
-			return eachConnector(names, verb, func(name, path string) error {
-				if err := connectorCall(c, method, path+suffix, nil, nil); err != nil {
-					return err
-				}
-				text := "Connector " + name + " is " + done + "."
-				if verb == "acknowledge" {
-					text = "The incidents of connector " + name + " are acknowledged."
-				}
-				return cli.NewPrinter(c).Result(text, map[string]any{"name": name, done: true})
-			})
-		},
-	}
-}
-
-// eachConnector calls do for each connector, even after a failure, and returns all errors.
-func eachConnector(names []string, verb string, do func(name, path string) error) error {
-	var failed []error
-	for _, name := range names {
-		path, err := connectorPath(name)
-		if err == nil {
-			err = do(name, path)
-		}
-		if err != nil {
-			failed = append(failed, fmt.Errorf("%s connector %s: %w", verb, name, err))
-		}
-	}
-	return errors.Join(failed...)
-}
-
 func connectConfig() *cobra.Command {
 	return &cobra.Command{
 		Use: "config NAME", Short: "Show the settings of a connector, with secrets masked", Args: cobra.ExactArgs(1),
 		Example: "  cairn connect config cloud",
 		RunE: func(c *cobra.Command, names []string) error {
-			return eachConnector(names, "describe", func(_, path string) error {
+			return connectors.Each("describe", names, func(_, path string) error {
 				var config api.ConnectorConfig
-				if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
+				if err := connectorArea.CallWithSecrets(c, http.MethodGet, path+"/config", nil, &config); err != nil {
 					return err
 				}
 				p := cli.NewPrinter(c)
@@ -183,7 +146,7 @@ func connectTest() *cobra.Command {
 			return err
 		}
 		var result api.ConnectorTest
-		if err := connectorCall(c, http.MethodPost, path, body, &result); err != nil {
+		if err := connectorArea.CallWithSecrets(c, http.MethodPost, path, body, &result); err != nil {
 			return fmt.Errorf("test the connector: %w", err)
 		}
 		return printConnectorTest(cli.NewPrinter(c), &result)
@@ -200,7 +163,7 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 		body, err = newConnectorConfig(c, name, typeName, args, files)
 		return "/connector-tests", body, err
 	}
-	if path, err = connectorPath(name); err != nil || len(args)+len(files) == 0 {
+	if path, err = connectors.Path(name); err != nil || len(args)+len(files) == 0 {
 		return path + "/test", nil, err
 	}
 	changes, err := cli.Settings(c, args, files)
@@ -208,7 +171,7 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 		return "", nil, err
 	}
 	var config api.ConnectorConfig
-	if err := connectorCall(c, http.MethodGet, path+"/config", nil, &config); err != nil {
+	if err := connectorArea.CallWithSecrets(c, http.MethodGet, path+"/config", nil, &config); err != nil {
 		return "", nil, err
 	}
 	maps.Copy(config.Config, changes)

@@ -3,7 +3,6 @@ package connect
 import (
 	"cmp"
 	"errors"
-	"net/url"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
+	"cairn/engine/api/client"
 )
 
 // connectorCallTime exceeds the node's own timeout for a connector's test.
@@ -18,22 +18,16 @@ const connectorCallTime = 2 * time.Minute
 
 var connectorArea = cli.APIArea{Feature: "connectors", Timeout: connectorCallTime, ResponseBytesMax: cli.AnswerBytesMax, Explain: connectorError}
 
-func isAssignment(arg string) bool { return strings.Contains(arg, "=") }
-
-func connectorPath(name string) (string, error) {
-	switch {
-	case isAssignment(name):
-		return "", cli.Usage("the first argument must be the connector's name, and not a setting")
-	case name == "" || name == "." || name == "..":
-		return "", cli.Usage("%q is not the name of a connector", name)
-	}
-	return "/connectors/" + url.PathEscape(name), nil
+var connectors = cli.Collection[api.Connector]{
+	Area: connectorArea, Noun: "connector", Example: "cairn connect %s cloud", Fetch: (*client.Client).Connectors, HasSettings: true,
 }
+
+func isAssignment(arg string) bool { return strings.Contains(arg, "=") }
 
 // newConnectorConfig returns the definition that a command line gives. The name may be empty.
 func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []string) (config api.ConnectorDraft, err error) {
 	if isAssignment(name) {
-		_, err = connectorPath(name)
+		_, err = connectors.Path(name)
 		return config, err
 	}
 	if config.Config, err = cli.Settings(c, args, files); err != nil {
@@ -44,11 +38,6 @@ func newConnectorConfig(c *cobra.Command, name, typeName string, args, files []s
 		return config, cli.Usage("specify the connector's type with --type; `cairn connect types` lists the types")
 	}
 	return config, nil
-}
-
-// connectorCall sends a request to /api/v1. The body and the result may be nil.
-func connectorCall(c *cobra.Command, method, path string, body, result any) error {
-	return connectorArea.CallWithSecrets(c, method, path, body, result)
 }
 
 func connectorError(code, message string) error {

@@ -14,24 +14,15 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
-	"cairn/engine/api/client"
 	"cairn/platform/plaintext"
 )
-
-func allConnectors(c *cobra.Command) ([]api.Connector, error) {
-	all, err := cli.FetchAPI(c, connectorArea, (*client.Client).Connectors)
-	if err != nil {
-		return nil, fmt.Errorf("list connectors: %w", err)
-	}
-	return all, nil
-}
 
 func connectList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the connectors and their states", Args: cobra.NoArgs,
 		Example: "  cairn connect list",
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := allConnectors(c)
+			all, err := connectors.All(c)
 			if err != nil {
 				return err
 			}
@@ -72,26 +63,7 @@ func connectStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [NAME…]", Aliases: []string{"describe"}, Short: "Show the tasks, counters and problems of connectors",
 		Example: "  cairn connect status\n  cairn connect status cloud --json",
-		RunE: func(c *cobra.Command, names []string) error {
-			p := cli.NewPrinter(c)
-			if len(names) > 0 {
-				return eachConnector(names, "describe", func(_, path string) error {
-					var s api.Connector
-					if err := connectorCall(c, http.MethodGet, path, nil, &s); err != nil {
-						return err
-					}
-					return printConnector(p, &s)
-				})
-			}
-			all, err := allConnectors(c)
-			if err == nil && len(all) == 0 {
-				p.Line("There are no connectors.")
-			}
-			for i := 0; err == nil && i < len(all); i++ {
-				err = printConnector(p, &all[i])
-			}
-			return err
-		},
+		RunE:    connectors.Show(printConnector),
 	}
 }
 
@@ -162,7 +134,7 @@ func connectTypes() *cobra.Command {
 		Example: "  cairn connect types\n  cairn connect types uplink",
 		RunE: func(c *cobra.Command, args []string) error {
 			var types api.ConnectorTypes
-			if err := connectorCall(c, http.MethodGet, "/connector-types", nil, &types); err != nil {
+			if err := connectorArea.CallWithSecrets(c, http.MethodGet, "/connector-types", nil, &types); err != nil {
 				return fmt.Errorf("list connector types: %w", err)
 			}
 			var rows [][]any

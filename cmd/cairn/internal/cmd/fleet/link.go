@@ -106,11 +106,7 @@ func unlinkCommand() *cobra.Command {
 		Long:    "The centre shows the site as silent until you run `cairn fleet remove` there.",
 		Example: "  cairn fleet unlink",
 		RunE: func(c *cobra.Command, _ []string) error {
-			at, err := cli.ConsoleOf(c)
-			if err == nil {
-				err = linkArea.Call(c.Context(), at, http.MethodDelete, linkPath, nil, nil)
-			}
-			if err != nil {
+			if err := linkArea.Send(c, http.MethodDelete, linkPath, nil, nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("This cluster no longer reports to a centre.", map[string]any{"linked": false})

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -51,7 +50,7 @@ func ScrubCommand() *cobra.Command {
 	return c
 }
 
-func scrubCall(c *cobra.Command, method, path string, body []byte) (nodes []doctor.ScrubStatus, err error) {
+func scrubCall(c *cobra.Command, method, path string, body any) (nodes []doctor.ScrubStatus, err error) {
 	var got struct {
 		Nodes []doctor.ScrubStatus `json:"nodes"`
 	}
@@ -72,11 +71,7 @@ func scrubStatus(c *cobra.Command) error {
 
 // acceptZnodeLoss clears the reports of lost raft entries. The response is final.
 func acceptZnodeLoss(c *cobra.Command, request doctor.ScrubRequest) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	nodes, err := scrubCall(c, http.MethodPost, "/scrub/start", body)
+	nodes, err := scrubCall(c, http.MethodPost, "/scrub/start", request)
 	if err != nil {
 		return err
 	}
@@ -107,11 +102,7 @@ const (
 // scrubNow starts a scrub (a check of stored data for corruption) and reports its progress until it
 // ends.
 func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	started, err := scrubCall(c, http.MethodPost, "/scrub/start", body)
+	started, err := scrubCall(c, http.MethodPost, "/scrub/start", request)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package machine
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -160,10 +159,7 @@ func machineSetTime() *cobra.Command {
 					return cli.Usage("invalid time %q: want a date, a time and a zone, such as 2027-03-01T14:30:00Z", args[0])
 				}
 			}
-			body, err := json.Marshal(request)
-			if err == nil {
-				err = cli.ConsoleCall(c, http.MethodPost, status.Time, body, nil)
-			}
+			err := cli.ConsoleCall(c, http.MethodPost, status.Time, request, nil)
 			if err == nil {
 				cli.NewPrinter(c).Line("the machine's clock is set to " + request.Time.UTC().Format(time.RFC3339))
 			}
@@ -178,7 +174,7 @@ func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn machine " + name + " --address press-3.lan --user anna --ca ca.pem",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := cli.ConsoleCall(c, http.MethodPost, path, []byte("{}"), nil); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result(done, map[string]any{"ok": true})
@@ -200,10 +196,7 @@ func machineReset() *cobra.Command {
 		if !*sure {
 			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
-		body, err := json.Marshal(status.Erasing{KeepSettings: *keep})
-		if err == nil {
-			err = cli.ConsoleCall(c, http.MethodPost, status.Reset, body, nil)
-		}
+		err := cli.ConsoleCall(c, http.MethodPost, status.Reset, status.Erasing{KeepSettings: *keep}, nil)
 		if err == nil {
 			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 
@@ -93,10 +92,7 @@ func machineMove(purpose string, c *cobra.Command) *cobra.Command {
 		"the copy, and stops for the last changes as soon as the cluster can keep working without it."
 	erase := c.Flags().String("erase", "", "confirm that DISK may be erased, with its erase code from cairn machine disks; required unless DISK is blank")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		body, err := json.Marshal(status.MoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase})
-		if err == nil {
-			err = cli.ConsoleCall(c, http.MethodPost, status.Move, body, nil)
-		}
+		err := cli.ConsoleCall(c, http.MethodPost, status.Move, status.MoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase}, nil)
 		if err != nil {
 			return err
 		}

@@ -48,7 +48,7 @@ func publishCommand() *cobra.Command {
 			return err
 		}
 		m.Payload.Base64 = new(base64.StdEncoding.EncodeToString(payload)) // escaped text can be six times as long
-		if err := call(c, http.MethodPost, "/mqtt/messages", m, nil); err != nil {
+		if err := area.Send(c, http.MethodPost, "/mqtt/messages", m, nil); err != nil {
 			return err
 		}
 		cli.Changed(c, "Published to MQTT topic %s", m.Topic)

@@ -5,7 +5,6 @@ package mqtt
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -17,6 +16,11 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/api/client"
 )
+
+var area = cli.APIArea{
+	Feature: "MQTT", Timeout: time.Minute, UsageCodes: []string{"invalid_request"},
+	Advice: map[string]string{"mqtt_client_not_found": "`cairn mqtt clients` lists the clients"},
+}
 
 // Command returns `cairn mqtt`.
 func Command() *cobra.Command {
@@ -37,7 +41,7 @@ func statusCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s api.MQTTStatus
 			out := cli.NewPrinter(c)
-			switch err := call(c, http.MethodGet, "/mqtt", nil, &s); {
+			switch err := area.Send(c, http.MethodGet, "/mqtt", nil, &s); {
 			case err != nil:
 				return err
 			case out.JSON:
@@ -101,7 +105,7 @@ func disconnectCommand() *cobra.Command {
 	deleteSession := c.Flags().Bool("delete-session", false, "also delete the client's subscriptions and queued messages")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		path := fmt.Sprintf("/mqtt/clients?id=%s&session=%t", url.QueryEscape(args[0]), *deleteSession)
-		switch err := call(c, http.MethodDelete, path, nil, nil); {
+		switch err := area.Send(c, http.MethodDelete, path, nil, nil); {
 		case err != nil:
 			return err
 		case *deleteSession:
@@ -114,23 +118,10 @@ func disconnectCommand() *cobra.Command {
 	return c
 }
 
-func call(c *cobra.Command, method, path string, body, result any) error {
-	return use(c, time.Minute, func(ctx context.Context, node *client.Client) error { return node.Do(ctx, method, path, body, result) })
-}
-
 // use calls f with a client of the selected node. A timeout of 0 is for streams.
 func use(c *cobra.Command, timeout time.Duration, f func(context.Context, *client.Client) error) error {
-	area := cli.APIArea{Feature: "MQTT", Timeout: timeout, Explain: explain}
-	_, err := cli.FetchAPI(c, area, func(node *client.Client, ctx context.Context) (any, error) { return nil, f(ctx, node) })
+	limited := area
+	limited.Timeout = timeout
+	_, err := cli.FetchAPI(c, limited, func(node *client.Client, ctx context.Context) (any, error) { return nil, f(ctx, node) })
 	return err
-}
-
-func explain(code, message string) error {
-	switch code {
-	case "invalid_request":
-		return cli.Usage("%s", message)
-	case "mqtt_client_not_found":
-		return errors.New(message + "; `cairn mqtt clients` lists the clients")
-	}
-	return nil
 }

@@ -4,7 +4,6 @@ package notify
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -16,7 +15,10 @@ import (
 	"cairn/engine/api"
 )
 
-var area = cli.APIArea{Feature: "notifications", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax, Explain: explain}
+var area = cli.APIArea{
+	Feature: "notifications", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax, UsageCodes: []string{"invalid_config"},
+	Advice: map[string]string{"notification_target_exists": "--replace replaces them", "notification_target_not_found": "`cairn notify list` lists the targets"},
+}
 
 // settingFlags are the settings that have a flag. The flag has a dash where the setting has a dot.
 var settingFlags = []struct{ name, help string }{
@@ -149,15 +151,3 @@ func deleteCommand() *cobra.Command {
 }
 
 func pathOf(name string) string { return "/notifications/" + cli.PathSegment(name) }
-
-func explain(code, message string) error {
-	switch code {
-	case "invalid_config":
-		return cli.Usage("%s", message)
-	case "notification_target_exists":
-		return errors.New(message + "; --replace replaces them")
-	case "notification_target_not_found":
-		return errors.New(message + "; `cairn notify list` lists the targets")
-	}
-	return nil
-}

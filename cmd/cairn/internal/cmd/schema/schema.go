@@ -29,10 +29,7 @@ func Command() *cobra.Command {
 }
 
 func call[T any](c *cobra.Command, method, path string, body any) (result T, _ error) {
-	node, err := cli.ConsoleOf(c)
-	if err == nil {
-		err = schemaArea.Call(c.Context(), node, method, path, body, &result)
-	}
+	err := schemaArea.Send(c, method, path, body, &result)
 	return result, err
 }
 

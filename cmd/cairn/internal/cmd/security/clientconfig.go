@@ -79,7 +79,7 @@ func clientUserNote(ctx context.Context, at *cli.ConsoleClient, user string, not
 		return "" // the settings need no user
 	}
 	var users []node.UserShown
-	body, err := at.Call(ctx, http.MethodPost, "/users", []byte("{}"))
+	body, err := at.Call(ctx, http.MethodPost, "/users", struct{}{})
 	if err != nil || json.Unmarshal(body, &users) != nil {
 		return ""
 	}

@@ -15,10 +15,6 @@ import (
 
 // callMQTTACLs sends a request to /mqtt/acls. The fields of the query that are empty match all.
 func callMQTTACLs(c *cobra.Command, method string, query api.MQTTACL, body any) (result api.MQTTACLs, _ error) {
-	at, err := cli.ConsoleOf(c)
-	if err != nil {
-		return result, err
-	}
 	values := url.Values{}
 	for name, value := range map[string]string{"user": query.User, "operation": query.Operation, "filter": query.Filter} {
 		if value != "" {
@@ -26,7 +22,7 @@ func callMQTTACLs(c *cobra.Command, method string, query api.MQTTACL, body any) 
 		}
 	}
 	area := cli.APIArea{Feature: "MQTT ACLs", Timeout: 30 * time.Second, ResponseBytesMax: 32 << 20}
-	err = area.Call(c.Context(), at, method, "/mqtt/acls?"+values.Encode(), body, &result)
+	err := area.Send(c, method, "/mqtt/acls?"+values.Encode(), body, &result)
 	return result, err
 }
 

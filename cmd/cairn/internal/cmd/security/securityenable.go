@@ -2,7 +2,6 @@ package security
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -83,14 +82,8 @@ func securityDisable() *cobra.Command {
 }
 
 // securityCall sends a request to a route under /security. A nil body sends no body.
-func securityCall(c *cobra.Command, method, path string, body, into any) (err error) {
-	var b []byte
-	if body != nil {
-		if b, err = json.Marshal(body); err != nil {
-			return err
-		}
-	}
-	err = cli.ConsoleCall(c, method, "/security"+path, b, into)
+func securityCall(c *cobra.Command, method, path string, body, into any) error {
+	err := cli.ConsoleCall(c, method, "/security"+path, body, into)
 	if failed := (*cli.StatusError)(nil); errors.As(err, &failed) && failed.Status == http.StatusNotFound {
 		return errors.New("the node runs an older release, which has no `cairn security` commands: upgrade all nodes first")
 	}

@@ -2,7 +2,6 @@ package security
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -98,7 +97,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 // --zookeeper in a password change.
 func confirmZooKeeper(c *cobra.Command, name string) error {
 	var list []node.UserShown
-	if err := cli.ConsoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
+	if err := cli.ConsoleCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
 		// An admin who has changed their own password can no longer log in with the old one.
 		if refused := (*cli.StatusError)(nil); errors.As(err, &refused) && refused.Status == http.StatusUnauthorized {
 			return nil
@@ -135,10 +134,7 @@ func userBySecret(c *cobra.Command, verb, file, at, saved string, q node.UserCha
 }
 
 func userCall(c *cobra.Command, verb string, q node.UserChange) error {
-	b, err := json.Marshal(q)
-	if err == nil {
-		err = cli.ConsoleCall(c, http.MethodPost, "/users/"+verb, b, nil)
-	}
+	err := cli.ConsoleCall(c, http.MethodPost, "/users/"+verb, q, nil)
 	if err != nil {
 		return fmt.Errorf("user %s: %w", q.Name, err)
 	}
@@ -169,11 +165,8 @@ func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + "
 
 // issueCertificate writes a user's new key and certificate in PEM format.
 func issueCertificate(c *cobra.Command, q node.UserChange, to io.Writer) error {
-	request, err := json.Marshal(q)
 	var got node.Certificate
-	if err == nil {
-		err = cli.ConsoleCall(c, http.MethodPost, "/users/certificate", request, &got)
-	}
+	err := cli.ConsoleCall(c, http.MethodPost, "/users/certificate", q, &got)
 	if err == nil {
 		_, err = io.WriteString(to, got.Key)
 	}
@@ -216,7 +209,7 @@ func userList() *cobra.Command {
 		Example: "  cairn user list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var list []node.UserShown
-			if err := cli.ConsoleCall(c, http.MethodPost, "/users", []byte("{}"), &list); err != nil {
+			if err := cli.ConsoleCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
 				return err
 			}
 			var rows [][]any

@@ -10,7 +10,6 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
-	"cairn/engine/api/client"
 	"cairn/engine/limits"
 )
 
@@ -19,7 +18,7 @@ func ModelCommand() *cobra.Command {
 	c := &cobra.Command{Use: "model", Aliases: []string{"models"}, Short: "Manage the ONNX models with which transforms score records"}
 	cli.AddHTTP(c)
 	cli.Group(c)
-	c.AddCommand(modelUpload(), modelList(), transformAction("model", "delete", "deleted", "Delete models that no transform uses"))
+	c.AddCommand(modelUpload(), modelList(), models.Action("delete", "deleted", "Delete models that no transform uses"))
 	return c
 }
 
@@ -30,11 +29,11 @@ func modelUpload() *cobra.Command {
 			"Running transforms use a replaced model for every record that is produced afterwards.",
 		Example: "  cairn model upload faults faults.onnx",
 		RunE: func(c *cobra.Command, args []string) error {
-			return eachNamed("model", "upload", args[:1], func(name, path string) error {
+			return models.Each("upload", args[:1], func(name, path string) error {
 				var m api.Model
 				file, err := readModel(c, args[1])
 				if err == nil {
-					err = transformCall(c, http.MethodPut, path, file, &m)
+					err = transformArea.Send(c, http.MethodPut, path, file, &m)
 				}
 				if err != nil {
 					return err
@@ -63,9 +62,9 @@ func modelList() *cobra.Command {
 		Use: "list", Short: "List the models", Args: cobra.NoArgs,
 		Example: "  cairn model list",
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := cli.FetchAPI(c, transformArea, (*client.Client).Models)
+			all, err := models.All(c)
 			if err != nil {
-				return fmt.Errorf("list models: %w", err)
+				return err
 			}
 			p := cli.NewPrinter(c)
 			var rows [][]any

@@ -16,6 +16,7 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
+	"cairn/engine/api/client"
 	"cairn/platform/plaintext"
 )
 
@@ -26,7 +27,16 @@ const (
 	transformResponseBytesMax = 64 << 20
 )
 
-var transformArea = cli.APIArea{Feature: "transforms", Timeout: transformCallTime, ResponseBytesMax: transformResponseBytesMax, Explain: transformError}
+var transformArea = cli.APIArea{
+	Feature: "transforms", Timeout: transformCallTime, ResponseBytesMax: transformResponseBytesMax,
+	UsageCodes: []string{"invalid_transform", "invalid_request"},
+	Advice:     map[string]string{"transform_not_found": "`cairn transform list` shows the existing ones"},
+}
+
+var (
+	transforms = cli.Collection[api.Transform]{Area: transformArea, Noun: "transform", Example: "cairn transform %s hot", Fetch: (*client.Client).Transforms}
+	models     = cli.Collection[api.Model]{Area: transformArea, Noun: "model", Example: "cairn model %s faults", Fetch: (*client.Client).Models}
+)
 
 // Command returns `cairn transform`.
 func Command() *cobra.Command {
@@ -39,10 +49,10 @@ func Command() *cobra.Command {
 	cli.AddHTTP(c)
 	cli.Group(c)
 	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformTest(),
-		transformAction("transform", "pause", "paused", "Pause transforms; they keep their positions and their state"),
-		transformAction("transform", "resume", "resumed", "Resume paused transforms, or restart failed ones"),
-		transformAction("transform", "acknowledge", "acknowledged", "Clear the findings about records that transforms have lost or altered"),
-		transformAction("transform", "delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"))
+		transforms.Action("pause", "paused", "Pause transforms; they keep their positions and their state"),
+		transforms.Action("resume", "resumed", "Resume paused transforms, or restart failed ones"),
+		transforms.Action("acknowledge", "acknowledged", "Clear the findings about records that transforms have lost or altered"),
+		transforms.Action("delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"))
 	return c
 }
 
@@ -131,7 +141,7 @@ func transformCreate() *cobra.Command {
 			return cli.Usage("specify the steps with --jq or --steps")
 		}
 		body.Name, body.Paused = args[0], *paused
-		if err := transformCall(c, http.MethodPost, "/transforms", body, nil); err != nil {
+		if err := transformArea.Send(c, http.MethodPost, "/transforms", body, nil); err != nil {
 			if *ifNotExists && transformExists(c, args[0], err) {
 				return cli.AlreadyExists(c, "transform", "name", args[0])
 			}
@@ -147,7 +157,7 @@ func transformCreate() *cobra.Command {
 // that name causes the same error.
 func transformExists(c *cobra.Command, name string, createErr error) bool {
 	problem, ok := errors.AsType[*api.Problem](createErr)
-	return ok && problem.Code == "transform_exists" && transformCall(c, http.MethodGet, "/transforms/"+url.PathEscape(name), nil, nil) == nil
+	return ok && problem.Code == "transform_exists" && transformArea.Send(c, http.MethodGet, "/transforms/"+url.PathEscape(name), nil, nil) == nil
 }
 
 func transformUpdate() *cobra.Command {
@@ -168,69 +178,12 @@ func transformUpdate() *cobra.Command {
 		if change == (api.TransformUpdate{}) {
 			return cli.Usage("specify a change, such as --jq or --steps")
 		}
-		return eachNamed("transform", "update", names, func(name, path string) error {
-			if err := transformCall(c, http.MethodPatch, path, change, nil); err != nil {
+		return transforms.Each("update", names, func(name, path string) error {
+			if err := transformArea.Send(c, http.MethodPatch, path, change, nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("Updated transform "+name+".", map[string]any{"name": name, "updated": true})
 		})
 	}
 	return c
-}
-
-// transformAction returns a command that acts on transforms or, with that noun, on models.
-func transformAction(noun, verb, done, short string) *cobra.Command {
-	method, suffix := http.MethodPost, "/"+verb
-	if verb == "delete" {
-		method, suffix = http.MethodDelete, ""
-	}
-	return &cobra.Command{
-		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1),
-		Example: "  cairn " + noun + " " + verb + " " + map[string]string{"transform": "hot", "model": "faults"}[noun],
-		RunE: func(c *cobra.Command, names []string) error {
-			return eachNamed(noun, verb, names, func(name, path string) error {
-				if err := transformCall(c, method, path+suffix, nil, nil); err != nil {
-					return err
-				}
-				text := fmt.Sprintf("%s%s %s is %s.", strings.ToUpper(noun[:1]), noun[1:], name, done)
-				if verb == "acknowledge" {
-					text = "The incidents of transform " + name + " are acknowledged."
-				}
-				return cli.NewPrinter(c).Result(text, map[string]any{"name": name, done: true})
-			})
-		},
-	}
-}
-
-// eachNamed calls do for each transform or model, even after a failure, and returns all errors.
-func eachNamed(noun, verb string, names []string, do func(name, path string) error) error {
-	var failed []error
-	for _, name := range names {
-		if name == "" || name == "." || name == ".." {
-			failed = append(failed, cli.Usage("%q is not the name of a %s", name, noun))
-		} else if err := do(name, "/"+noun+"s/"+url.PathEscape(name)); err != nil {
-			failed = append(failed, fmt.Errorf("%s %s %s: %w", verb, noun, name, err))
-		}
-	}
-	return errors.Join(failed...)
-}
-
-// transformCall sends a request to /api/v1. The body is nil, a file as []byte, or a value for JSON. The
-// result may be nil.
-func transformCall(c *cobra.Command, method, path string, body, result any) error {
-	at, err := cli.ConsoleOf(c)
-	if err != nil {
-		return err
-	}
-	return transformArea.Call(c.Context(), at, method, path, body, result)
-}
-
-func transformError(code, message string) error {
-	switch code {
-	case "invalid_transform", "invalid_request":
-		return cli.Usage("%s", message)
-	case "transform_not_found":
-		return errors.New("no such transform; `cairn transform list` shows the existing ones")
-	}
-	return nil
 }

@@ -63,7 +63,7 @@ func transformTest() *cobra.Command {
 			body.Name = args[0]
 		}
 		var result api.TransformPreview
-		if err := transformCall(c, http.MethodPost, "/transform-previews", body, &result); err != nil {
+		if err := transformArea.Send(c, http.MethodPost, "/transform-previews", body, &result); err != nil {
 			return fmt.Errorf("test the steps: %w", err)
 		}
 		return printPreview(c, &result, lines)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -12,23 +11,14 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
-	"cairn/engine/api/client"
 )
-
-func allTransforms(c *cobra.Command) ([]api.Transform, error) {
-	all, err := cli.FetchAPI(c, transformArea, (*client.Client).Transforms)
-	if err != nil {
-		return nil, fmt.Errorf("list transforms: %w", err)
-	}
-	return all, nil
-}
 
 func transformList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the transforms and their progress", Args: cobra.NoArgs,
 		Example: "  cairn transform list",
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := allTransforms(c)
+			all, err := transforms.All(c)
 			if err != nil {
 				return err
 			}
@@ -58,31 +48,8 @@ func transformStatusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status [NAME…]", Aliases: []string{"describe"}, Short: "Show the lag, the counters and the problems of transforms",
 		Example: "  cairn transform status\n  cairn transform status hot --json",
-		RunE: func(c *cobra.Command, names []string) error {
-			p := cli.NewPrinter(c)
-			if len(names) > 0 {
-				return eachTransform(c, names, func(s *api.Transform) error { return printTransform(p, s) })
-			}
-			all, err := allTransforms(c)
-			if err == nil && len(all) == 0 {
-				p.Line("There are no transforms.")
-			}
-			for i := 0; err == nil && i < len(all); i++ {
-				err = printTransform(p, &all[i])
-			}
-			return err
-		},
+		RunE:    transforms.Show(printTransform),
 	}
-}
-
-func eachTransform(c *cobra.Command, names []string, do func(*api.Transform) error) error {
-	return eachNamed("transform", "describe", names, func(_, path string) error {
-		var s api.Transform
-		if err := transformCall(c, http.MethodGet, path, nil, &s); err != nil {
-			return err
-		}
-		return do(&s)
-	})
 }
 
 func printTransform(p cli.Printer, s *api.Transform) error {
@@ -135,18 +102,15 @@ func transformSteps() *cobra.Command {
 	return &cobra.Command{
 		Use: "steps NAME", Short: "Print the steps of a transform, as a file for --steps", Args: cobra.ExactArgs(1),
 		Example: "  cairn transform steps minutes > minutes.toml",
-		RunE: func(c *cobra.Command, names []string) error {
-			return eachTransform(c, names, func(s *api.Transform) error {
-				p := cli.NewPrinter(c)
-				switch {
-				case s.Steps == "":
-					return errors.New("only its creator and admins can read its steps")
-				case p.JSON:
-					return p.Object(map[string]any{"name": s.Name, "steps": s.Steps})
-				}
-				_, err := fmt.Fprintf(p.W, "%s\n", p.Payload([]byte(strings.TrimRight(strings.ReplaceAll(s.Steps, "\r\n", "\n"), "\n"))))
-				return err
-			})
-		},
+		RunE: transforms.Show(func(p cli.Printer, s *api.Transform) error {
+			switch {
+			case s.Steps == "":
+				return errors.New("only its creator and admins can read its steps")
+			case p.JSON:
+				return p.Object(map[string]any{"name": s.Name, "steps": s.Steps})
+			}
+			_, err := fmt.Fprintf(p.W, "%s\n", p.Payload([]byte(strings.TrimRight(strings.ReplaceAll(s.Steps, "\r\n", "\n"), "\n"))))
+			return err
+		}),
 	}
 }
