@@ -38,7 +38,7 @@
 // What the node shares with the command line and other clients:
 //
 //	api                     JSON bodies of /api/v1; pure
-//	api/backoff             the delays between retries, and a sleep that ends with its context
+//	api/backoff             the delays between retries, and waits that end with their context
 //	api/client              the Go client of /api/v1; api/example uses it
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
 //	api/kafkaadmin          shared admin requests, groups' lag, the replica planner, transactions

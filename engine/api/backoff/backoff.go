@@ -1,4 +1,5 @@
-// Package backoff paces the retries and polls of the node and its commands. It starts no goroutine.
+// Package backoff paces the retries and polls of the node and its commands, with waits that end with
+// their context. It starts no goroutine.
 package backoff
 
 import (
@@ -26,5 +27,18 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// Await starts an asynchronous operation, which calls done once, and waits for its result. It returns
+// the context's cause if that ends first.
+func Await(ctx context.Context, start func(done func(error))) error {
+	result := make(chan error, 1)
+	start(func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }

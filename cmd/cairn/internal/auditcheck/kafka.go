@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/retry"
 )
@@ -28,15 +29,6 @@ type Partition struct {
 	Copied bool
 
 	log *kafkaread.Reader // nil until the first request
-}
-
-// Partitions returns the number of a topic's partitions.
-func Partitions(ctx context.Context, client *kgo.Client, topic string) (int32, error) {
-	log := (&Partition{Client: client, Topic: topic}).reader()
-	if err := log.Refresh(ctx); err != nil {
-		return 0, fmt.Errorf("topic %s: %w", topic, err)
-	}
-	return int32(len(log.Leaders)), nil
 }
 
 func (p *Partition) reader() *kafkaread.Reader {
@@ -87,7 +79,7 @@ func (p *Partition) Read(ctx context.Context, from, to int64, visit func(*Record
 // ReadTopic returns the checkpoints in a topic that are signed with the key, and for which keep returns
 // true. Other sites may share the topic, so other records are skipped.
 func (k Key) ReadTopic(ctx context.Context, client *kgo.Client, topic string, keep func(*Checkpoint) bool) (all []*Checkpoint, err error) {
-	partitions, err := Partitions(ctx, client, topic)
+	partitions, err := kafkaops.CountPartitions(ctx, client, topic)
 	for index := int32(0); index < partitions && err == nil; index++ {
 		p := Partition{Client: client, Topic: topic, Index: index}
 		var start, end int64

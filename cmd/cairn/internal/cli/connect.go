@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/configs"
+	"cairn/engine/api/backoff"
 	"cairn/platform/discovery"
 )
 
@@ -152,14 +153,7 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 // accepts connections and then closes them without a response, as a node does while it waits for a
 // quorum.
 func ping(ctx context.Context, client *kgo.Client) error {
-	done := make(chan error, 1)
-	go func() { done <- client.Ping(ctx) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backoff.Await(ctx, func(done func(error)) { go func() { done(client.Ping(ctx)) }() })
 }
 
 // dial connects to a server with a timeout of DialTime.

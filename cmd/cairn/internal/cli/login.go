@@ -48,21 +48,17 @@ func loginOf(c *cobra.Command) (Login, error) {
 		return l, nil
 	}
 	l := Login{User: user}
-	if file := loginFile(c); file != "" {
-		var err error
-		if l.Password, err = passwordIn(file); err != nil {
-			return Login{}, err
-		}
-	} else {
-		in := c.InOrStdin()
-		if !terminal.Is(in) { // do not read the password from a pipe, which may carry records to produce
-			return Login{}, Usage("--user %s: cannot prompt for the password because standard input is not a terminal; %s", user, loginFileHint(c))
-		}
-		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password for "+user+": ")
-		if err != nil {
-			return Login{}, err
-		}
-		l.Password = answers[0]
+	var err error
+	switch file := loginFile(c); {
+	case file != "":
+		l.Password, err = passwordIn(file)
+	case terminal.Is(c.InOrStdin()):
+		l.Password, err = ReadPassword(c, "Password for "+user+": ")
+	default: // do not read the password from a pipe, which may carry records to produce
+		err = Usage("--user %s: cannot prompt for the password because standard input is not a terminal; %s", user, loginFileHint(c))
+	}
+	if err != nil {
+		return Login{}, err
 	}
 	c.SetContext(context.WithValue(c.Context(), loginKey{}, l))
 	return l, nil

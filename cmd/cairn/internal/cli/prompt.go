@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,32 +35,38 @@ func Confirm(c *cobra.Command, question string) bool {
 }
 
 // AskPassword reads a new password and validates it before any node is contacted.
-func AskPassword(c *cobra.Command, file string) (string, error) {
-	in := c.InOrStdin()
-	var password string
-	switch {
-	case file != "":
-		var err error
-		if password, err = passwordIn(file); err != nil {
-			return "", err
-		}
-	case terminal.Is(in):
-		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password: ", "Repeat password: ")
-		if err != nil {
-			return "", err
-		}
-		if password = answers[0]; password != answers[1] {
-			return "", errors.New("the passwords do not match")
-		}
-	default:
-		b, err := io.ReadAll(io.LimitReader(in, SecretMax))
-		if err != nil {
-			return "", err
-		}
-		text, _ := plaintext.Decode(b)
-		password = FirstLine(text)
+func AskPassword(c *cobra.Command, file string) (password string, err error) {
+	if file != "" {
+		password, err = passwordIn(file)
+	} else {
+		password, err = ReadPassword(c, "Password: ", "Repeat password: ")
+	}
+	if err != nil {
+		return "", err
 	}
 	return password, access.CheckPassword(password)
+}
+
+// ReadPassword returns the first line of standard input. On a terminal, it asks each of the prompts
+// instead, and the answers must be equal.
+func ReadPassword(c *cobra.Command, prompts ...string) (string, error) {
+	in := c.InOrStdin()
+	if !terminal.Is(in) {
+		text, err := io.ReadAll(io.LimitReader(in, SecretMax))
+		if err != nil {
+			return "", fmt.Errorf("read the password: %w", err)
+		}
+		text, _ = plaintext.Decode(text)
+		return FirstLine(text), nil
+	}
+	answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), prompts...)
+	if err != nil {
+		return "", err
+	}
+	if len(slices.Compact(answers)) > 1 {
+		return "", errors.New("the passwords do not match")
+	}
+	return answers[0], nil
 }
 
 // passwordIn returns the first line of a file.

@@ -3,6 +3,7 @@ package kafkaops
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -48,12 +49,12 @@ func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) (created 
 
 // CountPartitions returns the number of a topic's partitions. Unlike package kadm, it does not create
 // a missing topic even if the client allows automatic creation.
-func CountPartitions(ctx context.Context, client *kgo.Client, topic string) (int, error) {
+func CountPartitions(ctx context.Context, client *kgo.Client, topic string) (int32, error) {
 	t, err := kafkaadmin.DescribeTopic(ctx, client, topic, false)
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("describe topic %s: %w", topic, err)
 	}
-	return len(t.Partitions), nil
+	return int32(len(t.Partitions)), nil
 }
 
 // AutoCreationDisabled reports whether the first online broker has auto.create.topics.enable set to

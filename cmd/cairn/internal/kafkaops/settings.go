@@ -51,6 +51,15 @@ func DescribeSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigR
 	return list, Named(err)
 }
 
+// TopicSetting returns the value of a topic's setting, or "" if it cannot be read.
+func TopicSetting(ctx context.Context, client *kgo.Client, topic, name string) string {
+	list, err := kafkaadmin.DescribeSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, false, name)
+	if err != nil || len(list) == 0 {
+		return ""
+	}
+	return SettingValue(list[0])
+}
+
 // SettingValue returns a setting's value for printing.
 func SettingValue(s kafkaadmin.Setting) string {
 	switch {

@@ -12,10 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/api/kafkaadmin"
 	"cairn/platform/plaintext"
 )
 
@@ -95,7 +93,7 @@ func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger,
 			found = append(found, fmt.Sprintf("topic %s: %v", t.Topic, t.Err))
 			continue
 		}
-		need := minInSync(ctx, client, t.Topic)
+		need, _ := strconv.Atoi(TopicSetting(ctx, client, t.Topic, "min.insync.replicas")) // 0 if it is unknown
 		for _, p := range t.Partitions.Sorted() {
 			switch {
 			case p.Leader < 0 || errors.Is(p.Err, kerr.LeaderNotAvailable):
@@ -116,13 +114,4 @@ func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger,
 		return "no response yet"
 	}
 	return strings.Join(found, ", ")
-}
-
-// minInSync returns a topic's min.insync.replicas, or 0 if it is unknown.
-func minInSync(ctx context.Context, client *kgo.Client, topic string) (n int) {
-	list, _ := kafkaadmin.DescribeSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, false, "min.insync.replicas")
-	for _, s := range list {
-		n, _ = strconv.Atoi(SettingValue(s))
-	}
-	return n
 }

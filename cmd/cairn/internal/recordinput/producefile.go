@@ -160,17 +160,17 @@ func DescribeLimits(ctx context.Context, client *kgo.Client, name string) (limit
 	limits = topicLimits{name: name, BatchBytes: BatchBytesDefault, settings: map[string]string{}}
 	adm := kadm.NewClient(client) // not closed here, because it shares the caller's client
 	var configs []kadm.Config
-	limits.partitions, err = kafkaops.CountPartitions(ctx, client, name)
+	partitions, err := kafkaops.CountPartitions(ctx, client, name)
 	switch limits.missing = errors.Is(err, kerr.UnknownTopicOrPartition); {
 	case limits.missing:
 		planned, _ := adm.ValidateCreateTopics(ctx, -1, -1, nil, name)
 		limits.partitions, configs = max(int(planned[name].NumPartitions), 0), slices.Collect(maps.Values(planned[name].Configs))
 	case err != nil:
-		return limits, fmt.Errorf("describe topic %s: %w", name, err)
+		return limits, err
 	default:
 		all, _ := adm.DescribeTopicConfigs(ctx, name)
 		topic, _ := all.On(name, nil)
-		configs = topic.Configs
+		limits.partitions, configs = int(partitions), topic.Configs
 	}
 	for _, setting := range configs {
 		limits.settings[setting.Key] = setting.MaybeValue()

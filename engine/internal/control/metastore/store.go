@@ -56,14 +56,9 @@ func (s *Store) Read(path string) (data []byte, err error) {
 // Sync returns once this node has applied every write that was committed before the call. It waits
 // until the ensemble has a leader. If the context ends first, Sync returns the context's cause.
 func (s *Store) Sync(ctx context.Context) error {
-	done := make(chan error, 1)
-	s.ensemble.ReadIndex(func(_ uint64, err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return backoff.Await(ctx, func(done func(error)) {
+		s.ensemble.ReadIndex(func(_ uint64, err error) { done(err) })
+	})
 }
 
 // Propose submits the operations as one transaction and calls done with the result. It does not
@@ -80,14 +75,7 @@ func (s *Store) Propose(ops []jute.Op, done func(error)) {
 // Write is like Propose, but waits for the result.
 func (s *Store) Write(ctx context.Context, ops ...jute.Op) error {
 	return outlastElection(ctx, func() error {
-		done := make(chan error, 1)
-		s.Propose(ops, func(err error) { done <- err })
-		select {
-		case err := <-done:
-			return err
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+		return backoff.Await(ctx, func(done func(error)) { s.Propose(ops, done) })
 	})
 }
 
@@ -126,14 +114,9 @@ func (s *Store) Retry(ctx context.Context, change func() error) error {
 // Await starts an asynchronous operation and waits for its result. It returns ErrTimeout after
 // RequestTimeout.
 func Await(start func(done func(error))) error {
-	done := make(chan error, 1)
-	start(func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(RequestTimeout):
-		return ErrTimeout
-	}
+	ctx, cancel := context.WithTimeoutCause(context.Background(), RequestTimeout, ErrTimeout)
+	defer cancel()
+	return backoff.Await(ctx, start)
 }
 
 // Upsert returns the operations that set a znode's data, and create the znode and its parents if

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 
@@ -27,6 +28,17 @@ type answer = func(request json.RawMessage) (any, error)
 // asks has authorized its own client.
 func (h *Host) Answer(name string, f func(request json.RawMessage) (any, error)) {
 	h.answers.Store(name, f)
+}
+
+// Decoded returns a function for Host.Answer that decodes the request for f.
+func Decoded[Q any](f func(request Q) (any, error)) func(json.RawMessage) (any, error) {
+	return func(encoded json.RawMessage) (any, error) {
+		var request Q
+		if err := json.Unmarshal(encoded, &request); err != nil {
+			return nil, err
+		}
+		return f(request)
+	}
 }
 
 // Ask sends a query to another node, and decodes its response. The request may have about 60 KB as JSON.
@@ -52,15 +64,23 @@ type Response[T any] struct {
 
 // AskOthers sends a query to the nodes concurrently, and returns their responses in that order. It
 // omits this node.
-func AskOthers[T any](ctx context.Context, h *Host, nodes []int32, name string, request any) (all []Response[T]) {
-	for _, node := range nodes {
-		if node != h.cfg.NodeID {
-			all = append(all, Response[T]{Node: node})
-		}
-	}
+func AskOthers[T any](ctx context.Context, h *Host, nodes []int32, name string, request any) []Response[T] {
+	others := slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool { return node == h.cfg.NodeID })
+	return AskEach(others, func(node int32) (value T, _ error) {
+		err := h.Ask(ctx, node, name, request, &value)
+		return value, err
+	})
+}
+
+// AskEach calls ask for the nodes concurrently, and returns the results in that order.
+func AskEach[T any](nodes []int32, ask func(node int32) (T, error)) []Response[T] {
+	all := make([]Response[T], len(nodes))
 	var requests sync.WaitGroup
-	for i := range all {
-		requests.Go(func() { all[i].Err = h.Ask(ctx, all[i].Node, name, request, &all[i].Value) })
+	for i, node := range nodes {
+		requests.Go(func() {
+			value, err := ask(node)
+			all[i] = Response[T]{node, value, err}
+		})
 	}
 	requests.Wait()
 	return all

@@ -4,9 +4,12 @@
 package outbound
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"net"
 	"net/url"
 	"slices"
 	"strconv"
@@ -41,4 +44,17 @@ func ParseURL(text string, schemes ...string) (*url.URL, error) {
 		return nil, errors.New("the port must be between 1 and 65535")
 	}
 	return u, nil
+}
+
+// ParseServer is like ParseURL, for a URL that ends with the host or the port. ports has the default
+// port of each scheme, and the result always has a port.
+func ParseServer(text string, ports map[string]string) (*url.URL, error) {
+	u, err := ParseURL(text, slices.Sorted(maps.Keys(ports))...)
+	if err != nil {
+		return nil, err
+	}
+	if strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+		return nil, errors.New("the URL must end with the host or the port")
+	}
+	return &url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), ports[u.Scheme]))}, nil
 }

@@ -2,7 +2,6 @@ package outbound
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -48,18 +47,7 @@ func parseProxy(text string) (*url.URL, error) {
 		return nil, fmt.Errorf("the URL must not contain credentials; use the settings %s and %s",
 			proxyUserSetting, proxyPasswordSetting)
 	}
-	u, err := ParseURL(text, "http", "socks5", "socks5h")
-	if err != nil {
-		return nil, err
-	}
-	if strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
-		return nil, errors.New("a proxy's URL has only a host and a port")
-	}
-	port := "1080"
-	if u.Scheme == "http" {
-		port = "80"
-	}
-	return &url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))}, nil
+	return ParseServer(text, map[string]string{"http": "80", "socks5": "1080", "socks5h": "1080"})
 }
 
 // ValidateProxy checks that the proxy settings fit together.

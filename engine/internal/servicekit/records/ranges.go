@@ -155,3 +155,12 @@ func (t *Topic) ParseCursor(cursor string) ([]Range, error) {
 func (t *Topic) checksum(b []byte) uint32 {
 	return crc32.Update(crc32.ChecksumIEEE(t.log.TopicID[:]), crc32.IEEETable, b)
 }
+
+// Bounds returns the range of one whole partition.
+func (t *Topic) Bounds(ctx context.Context, partition int32) (Range, error) {
+	ranges, err := t.Ranges(ctx, Selection{Partitions: []int32{partition}})
+	if err != nil {
+		return Range{}, err
+	}
+	return ranges[0], nil
+}

@@ -10,7 +10,6 @@ package shutdowns
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -58,7 +57,7 @@ func New(node int32, deps Deps) *Tracker {
 	t := &Tracker{node: node, deps: deps, since: map[int32]time.Duration{}, users: map[string]bool{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, query := range queries {
-		deps.Host.Answer(query, t.answer)
+		deps.Host.Answer(query, host.Decoded(t.answer))
 	}
 	return t
 }
@@ -123,11 +122,7 @@ func (t *Tracker) announce(ctx context.Context, a announcement) {
 	requests.Wait()
 }
 
-func (t *Tracker) answer(request json.RawMessage) (any, error) {
-	var a announcement
-	if err := json.Unmarshal(request, &a); err != nil {
-		return nil, err
-	}
+func (t *Tracker) answer(a announcement) (any, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if a.Down {

@@ -9,9 +9,9 @@ import (
 	"io"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
+	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/task"
@@ -144,16 +144,12 @@ func (r *Runtime) exchange(ctx context.Context, node int32, request peerRequest,
 
 // askAll sends a request to several nodes at once. The result lacks the nodes that have failed.
 func (r *Runtime) askAll(ctx context.Context, nodes []int32, request peerRequest) (map[int32]peerResponse, error) {
-	responses, errs := make([]peerResponse, len(nodes)), make([]error, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
-		asking.Go(func() { responses[i], errs[i] = r.ask(ctx, node, request) })
-	}
-	asking.Wait()
 	byNode := map[int32]peerResponse{}
-	for i, node := range nodes {
-		if errs[i] == nil {
-			byNode[node] = responses[i]
+	var errs []error
+	for _, response := range host.AskEach(nodes, func(node int32) (peerResponse, error) { return r.ask(ctx, node, request) }) {
+		errs = append(errs, response.Err)
+		if response.Err == nil {
+			byNode[response.Node] = response.Value
 		}
 	}
 	return byNode, errors.Join(errs...)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
@@ -126,15 +127,10 @@ func (r *Runtime) ownWorker() stored.Worker {
 func (r *Runtime) register(ctx context.Context) error {
 	create := createOp(r.workerPath(), stored.Marshal(r.ownWorker()))
 	create.Flags = int32(jute.Ephemeral)
-	done := make(chan error, 1)
-	r.deps.Ensemble.Register(ensemble.Registration{Ops: []jute.Op{{Type: znode.OpEnsure, Path: stored.Workers}, create}},
-		func(_ ensemble.Registered, err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	registration := ensemble.Registration{Ops: []jute.Op{{Type: znode.OpEnsure, Path: stored.Workers}, create}}
+	return backoff.Await(ctx, func(done func(error)) {
+		r.deps.Ensemble.Register(registration, func(_ ensemble.Registered, err error) { done(err) })
+	})
 }
 
 // claim makes this node the owner of the single tasks that the placement gives it.

@@ -127,20 +127,12 @@ func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsI
 	if err != nil {
 		return out, recordsProblem(err)
 	}
-	page, err := s.logPage(ctx, search.topic, q)
+	page, _, err := s.page(ctx, search.topic, nil, q)
 	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), api.Int64(records.Count(page.Rest)), api.Int64(page.ScannedRecords)
 	if len(page.Rest) > 0 {
 		out.Next = search.topic.Cursor(page.Rest)
 	}
 	return out, err
-}
-
-func (s *shared) logPage(ctx context.Context, topic *records.Topic, q records.Query) (page records.Page, err error) {
-	err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
-		page, err = rd.Page(ctx, q)
-		return err
-	})
-	return page, err
 }
 
 // endsOf returns an empty range at the end of each range.
@@ -172,29 +164,10 @@ func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Strea
 		return recordsProblem(err)
 	}
 	tail := records.Tail{Topic: search.topic, Readers: s.readers, Positions: endsOf(ranges), AllPartitions: len(in.Partitions) == 0, Filter: search.filter, BytesMax: int(in.Truncate)}
-	var last records.Page
-	switch {
-	case in.After != "":
-		tail.Positions, err = search.topic.ParseCursor(in.After)
-	case in.Last > 0:
-		last, err = s.logPage(ctx, search.topic, records.Query{
-			Ranges: ranges, Newest: true, Limit: int(in.Last), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget,
-		})
-		slices.Reverse(last.Records)
-	case in.FromTime != "":
+	if in.FromTime != "" && in.Last == 0 {
 		tail.Positions = ranges
 	}
-	if err != nil {
-		return recordsProblem(err)
-	}
-	send := func(list []records.Record) error {
-		if err := out.Send(v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions)}); err != nil {
-			return err
-		}
-		return out.Flush()
-	}
-	if err := send(last.Records); err != nil {
-		return err
-	}
-	return tail.Follow(ctx, send)
+	return follow(ctx, s, &tail, ranges, in.After, in.Last, out, func(list []records.Record) v1.LogTailEvent {
+		return v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions)}
+	})
 }

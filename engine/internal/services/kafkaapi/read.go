@@ -88,11 +88,7 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 		return RecordPage{}, recordsProblem(err)
 	}
 	q.Filter = times.narrow(in.filter())
-	var page records.Page
-	warnings, err := s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
-		page, err = rd.Page(ctx, q)
-		return err
-	})
+	page, warnings, err := s.page(ctx, topic, predicate, q)
 	out := RecordPage{
 		Items: recordsOf(page.Records), Remaining: api.Int64(records.Count(page.Rest)),
 		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
@@ -102,4 +98,13 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 		out.Next = times.cursor(topic, page.Rest)
 	}
 	return out, err
+}
+
+// page reads a page of the records that match the query and the predicate, which may be nil.
+func (s *shared) page(ctx context.Context, topic *records.Topic, p records.Predicate, q records.Query) (page records.Page, _ *records.Warnings, _ error) {
+	warnings, err := s.readers.Search(ctx, topic, p, func(rd *records.Reader) (err error) {
+		page, err = rd.Page(ctx, q)
+		return err
+	})
+	return page, warnings, err
 }

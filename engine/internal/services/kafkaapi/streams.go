@@ -43,26 +43,34 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	}
 	tail := records.Tail{Topic: topic, Readers: s.readers, AllPartitions: len(in.Partitions) == 0, Filter: in.filter(), Predicate: predicate, BytesMax: int(in.Truncate)}
 	tail.Positions = endsOf(ranges)
+	return follow(ctx, s, &tail, ranges, in.After, in.Last, out, func(list []records.Record) TailEvent {
+		return TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures), (*FilterWarnings)(tail.Warnings)}
+	})
+}
+
+// follow streams a tail, which resumes after the cursor if there is one. Otherwise its first event has
+// up to count of the last records in the ranges.
+func follow[E any](ctx context.Context, s *shared, tail *records.Tail, ranges []records.Range, cursor string, count int32,
+	out *api.Stream[E], event func([]records.Record) E,
+) (err error) {
 	var last records.Page
 	switch {
-	case in.After != "":
-		tail.Positions, err = topic.ParseCursor(in.After)
-	case in.Last > 0:
-		tail.Warnings, err = s.readers.Search(ctx, topic, predicate, func(rd *records.Reader) (err error) {
-			last, err = rd.Page(ctx, records.Query{Ranges: ranges, Newest: true, Limit: int(in.Last), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget})
-			return err
-		})
+	case cursor != "":
+		tail.Positions, err = tail.Topic.ParseCursor(cursor)
+	case count > 0:
+		q := records.Query{Ranges: ranges, Newest: true, Limit: int(count), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget}
+		last, tail.Warnings, err = s.page(ctx, tail.Topic, tail.Predicate, q)
 		slices.Reverse(last.Records)
 		tail.Failures = last.Failures
 	}
-	if err == nil && (in.After != "" || in.Last == 0) {
-		err = predicate.Check(ctx)
+	if err == nil && (cursor != "" || count == 0) {
+		err = tail.Predicate.Check(ctx)
 	}
 	if err != nil {
 		return recordsProblem(err)
 	}
 	send := func(list []records.Record) error {
-		if err := out.Send(TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures), (*FilterWarnings)(tail.Warnings)}); err != nil {
+		if err := out.Send(event(list)); err != nil {
 			return err
 		}
 		return out.Flush()

@@ -88,18 +88,7 @@ func parseURL(text string) (*url.URL, error) {
 	case "ssl", "tls":
 		text = "mqtts://" + rest
 	}
-	u, err := outbound.ParseURL(text, "mqtt", "mqtts")
-	if err != nil {
-		return nil, err
-	}
-	if strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
-		return nil, errors.New("the URL must end with the host or the port")
-	}
-	port := "1883"
-	if u.Scheme == "mqtts" {
-		port = "8883"
-	}
-	return &url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))}, nil
+	return outbound.ParseServer(text, map[string]string{"mqtt": "1883", "mqtts": "8883"})
 }
 
 func validateBroker(c settings.Config) error {

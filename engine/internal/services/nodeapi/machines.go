@@ -7,11 +7,11 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/host"
 )
 
 const (
@@ -27,13 +27,7 @@ const (
 // answerQueries begins to respond to the queries of other nodes.
 func (n *routes) answerQueries() {
 	n.Host.Answer(machineQuery, func(json.RawMessage) (any, error) { return n.ownMachine(), nil })
-	n.Host.Answer(historyQuery, func(request json.RawMessage) (any, error) {
-		var minutes int32
-		if err := json.Unmarshal(request, &minutes); err != nil {
-			return nil, err
-		}
-		return n.ownHistory(minutes), nil
-	})
+	n.Host.Answer(historyQuery, host.Decoded(func(minutes int32) (any, error) { return n.ownHistory(minutes), nil }))
 }
 
 func (n *routes) addMachineRoutes(t *api.Table) {
@@ -102,19 +96,13 @@ func (n *routes) listMachines(ctx context.Context, _ *struct{}) (NodeMachines, e
 	c, _ := n.Cluster.AwaitStatus(waiting) // if the ensemble does not respond, only this node is listed
 	ids := append(api.Convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.id)
 	slices.Sort(ids)
-	results := api.Convert(slices.Compact(ids), func(id int32) NodeMachineResult { return NodeMachineResult{Node: id} })
-	var asking sync.WaitGroup
-	for i := range results {
-		asking.Go(func() {
-			if m, err := n.machineOf(ctx, results[i].Node); err != nil {
-				results[i].Error = api.ProblemOf(err)
-			} else {
-				results[i].Machine = &m
-			}
-		})
-	}
-	asking.Wait()
-	return NodeMachines{results}, nil
+	all := host.AskEach(slices.Compact(ids), func(node int32) (NodeMachine, error) { return n.machineOf(ctx, node) })
+	return NodeMachines{api.Convert(all, func(r host.Response[NodeMachine]) NodeMachineResult {
+		if r.Err != nil {
+			return NodeMachineResult{Node: r.Node, Error: api.ProblemOf(r.Err)}
+		}
+		return NodeMachineResult{Node: r.Node, Machine: &r.Value}
+	})}, nil
 }
 
 func (n *routes) metricHistory(ctx context.Context, in *struct {

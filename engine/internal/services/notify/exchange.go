@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -34,11 +33,7 @@ type state struct {
 }
 
 // answer responds to a stateRequest.
-func (s *notifier) answer(request json.RawMessage) (any, error) {
-	var q stateRequest
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, err
-	}
+func (s *notifier) answer(q stateRequest) (any, error) {
 	workers, _ := s.current()
 	i := slices.IndexFunc(workers, func(w *worker) bool { return w.bookID == q.Book })
 	if i < 0 || s.ctx.Err() != nil {

@@ -27,6 +27,7 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/restart"
+	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/table"
@@ -93,7 +94,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		return service.Service{}, err
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	env.Host.Answer(stateQuery, s.answer)
+	env.Host.Answer(stateQuery, host.Decoded(s.answer))
 	return service.Service{
 		Routes: routes{s, targets}.add, Kinds: targets.Kinds(),
 		Metrics: s.writeMetrics, Findings: s.findings, Backup: targets, Start: s.start, Close: s.close,

@@ -16,6 +16,7 @@ import (
 
 	"cairn/cmd/cairn/internal/auditcheck"
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
 )
 
@@ -185,7 +186,7 @@ func (v *auditVerifier) verifyTopic(c *cobra.Command, hasCheckpoints bool) (err 
 	if err := v.loadCheckpoints(c); err != nil {
 		return err
 	}
-	partitions, err := auditcheck.Partitions(c.Context(), v.client, v.topic)
+	partitions, err := kafkaops.CountPartitions(c.Context(), v.client, v.topic)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package contextcmd
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"os"
@@ -16,8 +15,6 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/configs"
-	"cairn/platform/plaintext"
-	"cairn/platform/terminal"
 )
 
 // Command returns `cairn context`.
@@ -141,25 +138,11 @@ func contextValue(flag, value string) (string, error) {
 }
 
 func askPasswordToSave(c *cobra.Command) (string, error) {
-	var password string
-	if in := c.InOrStdin(); terminal.Is(in) {
-		answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), "Password: ")
-		if err != nil {
-			return "", err
-		}
-		password = answers[0]
-	} else {
-		text, err := io.ReadAll(io.LimitReader(in, plaintext.BytesMax))
-		if err != nil {
-			return "", fmt.Errorf("read the password: %w", err)
-		}
-		text, _ = plaintext.Decode(text)
-		password = cli.FirstLine(text)
-	}
-	if password == "" {
+	password, err := cli.ReadPassword(c, "Password: ")
+	if err == nil && password == "" {
 		return "", cli.Usage("--save-password: the password is empty")
 	}
-	return password, nil
+	return password, err
 }
 
 // saveContext merges changes into a context, and reports whether that context is the current one.

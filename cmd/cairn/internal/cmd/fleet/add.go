@@ -63,7 +63,7 @@ func addCommand() *cobra.Command {
 			if settings["site"] = site; !f.topicOnly {
 				settings["sasl.username"], settings[passwordSetting] = fleet.UserPrefix+site, rand.Text()
 			}
-			if err := f.add(c.Context(), centre{kadm.NewClient(client)}, site, settings[passwordSetting]); err != nil {
+			if err := f.add(c.Context(), centre{kadm.NewClient(client), client}, site, settings[passwordSetting]); err != nil {
 				return fmt.Errorf("site %s: %w", site, err)
 			}
 			if out := cli.NewPrinter(c); out.JSON {

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/fleet"
+	"cairn/engine/api/kafkaadmin"
 )
 
 const (
@@ -23,22 +26,15 @@ const (
 
 // centre changes what a site has in the central cluster. A site exists if its topic does, so the
 // topic is both created and deleted last: an interrupted command can then be repeated.
-type centre struct{ *kadm.Client }
+type centre struct {
+	*kadm.Client
+	kafka *kgo.Client
+}
 
 // createTopic only checks the request if validateOnly is set.
 func (c centre) createTopic(ctx context.Context, site string, validateOnly bool) error {
-	create, settings := c.CreateTopics, map[string]*string{}
-	if validateOnly {
-		create = c.ValidateCreateTopics
-	}
-	for name, value := range fleet.TopicSettings() {
-		settings[name] = &value
-	}
-	results, err := create(ctx, 1, -1, settings, fleet.TopicPrefix+site)
-	for _, r := range results {
-		err = errors.Join(err, kafkaops.Explained(r.Err, r.ErrMessage))
-	}
-	return failed("create its topic", err)
+	topic := kafkaadmin.NewTopic(fleet.TopicPrefix+site, 1, -1, fleet.TopicSettings())
+	return failed("create its topic", kafkaops.Named(kafkaadmin.CreateTopic(ctx, c.kafka, topic, 15*time.Second, validateOnly)))
 }
 
 func (c centre) exists(ctx context.Context, site string) (bool, error) {

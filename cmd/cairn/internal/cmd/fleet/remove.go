@@ -25,7 +25,7 @@ func removeCommand() *cobra.Command {
 	cli.AddBootstrap(c)
 	topicOnly := c.Flags().Bool("topic-only", false, "delete no user, ACL or quota, for a centre that manages them in another way")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
-		if err := remove(c.Context(), centre{kadm.NewClient(client)}, args[0], *topicOnly); err != nil {
+		if err := remove(c.Context(), centre{kadm.NewClient(client), client}, args[0], *topicOnly); err != nil {
 			return fmt.Errorf("site %s: %w", args[0], err)
 		}
 		return cli.NewPrinter(c).Result("Removed site "+args[0]+".", map[string]any{"site": args[0], "deleted": true})

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -238,16 +237,9 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 	if r == nil || len(r.Key) > 0 || !errors.Is(err, kerr.InvalidRecord) {
 		return err
 	}
-	configs, askErr := kadm.NewClient(client).DescribeTopicConfigs(ctx, r.Topic)
-	if askErr != nil {
-		return err
-	}
-	topic, _ := configs.On(r.Topic, nil)
-	for _, c := range topic.Configs {
-		if c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact") {
-			return fmt.Errorf("%w A record has no key, but a topic with cleanup.policy=%s requires keys: "+
-				"use --key, or write records as KEY:VALUE and use --key-separator :", err, c.MaybeValue())
-		}
+	if policy := kafkaops.TopicSetting(ctx, client, r.Topic, "cleanup.policy"); strings.Contains(policy, "compact") {
+		return fmt.Errorf("%w A record has no key, but a topic with cleanup.policy=%s requires keys: "+
+			"use --key, or write records as KEY:VALUE and use --key-separator :", err, policy)
 	}
 	return err
 }

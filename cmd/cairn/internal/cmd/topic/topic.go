@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sort"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -114,8 +113,7 @@ func topicDescribe() *cobra.Command {
 	}
 	all := c.Flags().Bool("all", false, "show all settings, including defaults")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, names []string) error {
-		adm := kadm.NewClient(client)
-		topics, err := adm.ListTopics(c.Context(), names...)
+		topics, err := kadm.NewClient(client).ListTopics(c.Context(), names...)
 		if err != nil {
 			return fmt.Errorf("describe topics: %w", err)
 		}
@@ -128,19 +126,19 @@ func topicDescribe() *cobra.Command {
 		if len(failed) > 0 {
 			return errors.Join(failed...)
 		}
-		configs, err := adm.DescribeTopicConfigs(c.Context(), names...)
-		if err != nil {
-			return fmt.Errorf("describe settings: %w", err)
-		}
 		for _, t := range topics.Sorted() {
-			failed = append(failed, describeTopic(c, client, t, configs, *all))
+			failed = append(failed, describeTopic(c, client, t, *all))
 		}
 		return errors.Join(failed...)
 	})
 	return c
 }
 
-func describeTopic(c *cobra.Command, client *kgo.Client, t kadm.TopicDetail, configs kadm.ResourceConfigs, all bool) error {
+func describeTopic(c *cobra.Command, client *kgo.Client, t kadm.TopicDetail, all bool) error {
+	list, err := kafkaops.DescribeSettings(c.Context(), client, kmsg.ConfigResourceTypeTopic, t.Topic)
+	if err != nil {
+		return fmt.Errorf("describe the settings of topic %s: %w", t.Topic, err)
+	}
 	out := cli.NewPrinter(c).About("topic", t.Topic)
 	starts, ends, unknown := kafkaadmin.Bounds(c.Context(), client, map[string][]int32{t.Topic: t.Partitions.Numbers()})
 	if unknown != nil { // the table is still printed, because it shows which partitions are offline
@@ -156,14 +154,9 @@ func describeTopic(c *cobra.Command, client *kgo.Client, t kadm.TopicDetail, con
 		return err
 	}
 	rows = nil
-	config, err := configs.On(t.Topic, nil)
-	if err != nil {
-		return fmt.Errorf("settings of %s: %w", t.Topic, err)
-	}
-	sort.Slice(config.Configs, func(i, j int) bool { return config.Configs[i].Key < config.Configs[j].Key })
-	for _, s := range config.Configs {
-		if changed := s.Source.String() == "DYNAMIC_TOPIC_CONFIG"; changed || all {
-			rows = append(rows, []any{s.Key, s.MaybeValue(), s.Source, effectOf(s)})
+	for _, s := range list {
+		if s.Source == kmsg.ConfigSourceDynamicTopicConfig || all {
+			rows = append(rows, []any{s.Name, kafkaops.SettingValue(s), s.Source, effectOf(s)})
 		}
 	}
 	if len(rows) == 0 {
@@ -346,8 +339,8 @@ func confirmTrim(c *cobra.Command, client *kgo.Client, p kafkaops.TopicPartition
 
 // effectOf returns the EFFECT column: whether the setting has an effect in cairn. It uses the same
 // registry of settings as the broker.
-func effectOf(s kadm.Config) string {
-	if d, ok := settings.TopicDefinition(s.Key); ok && d.Effect == settings.NoEffect {
+func effectOf(s kafkaadmin.Setting) string {
+	if d, ok := settings.TopicDefinition(s.Name); ok && d.Effect == settings.NoEffect {
 		return "none yet"
 	}
 	return "yes"

@@ -28,15 +28,6 @@ func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.T
 	return t, err
 }
 
-// bounds returns a partition's log start offset and last stable offset.
-func bounds(ctx context.Context, t *records.Topic, index int32) (records.Range, error) {
-	ranges, err := t.Ranges(ctx, records.Selection{Partitions: []int32{index}})
-	if err != nil {
-		return records.Range{}, err
-	}
-	return ranges[0], nil
-}
-
 // reader returns the function that reads a partition's leaves below an offset. Its error wraps
 // audit.ErrExpired if the first record was deleted, which would otherwise look like tampering.
 func (a *Auditor) reader(ctx context.Context, t *records.Topic, index int32, end int64) audit.Read {
@@ -57,7 +48,7 @@ func (a *Auditor) reader(ctx context.Context, t *records.Topic, index int32, end
 		if first == from || first < 0 && err != nil {
 			return err
 		}
-		switch now, failed := bounds(ctx, t, index); {
+		switch now, failed := t.Bounds(ctx, index); {
 		case failed != nil:
 			return failed
 		case now.Start > from:

@@ -166,7 +166,7 @@ func (a *Auditor) advance(ctx context.Context, t *records.Topic, j *job, step au
 	if l, ok := a.leading(j.partition); ok {
 		log.Expired, log.Truncated = l.expired, l.end < j.before.Offset
 	}
-	r, err := bounds(ctx, t, j.index)
+	r, err := t.Bounds(ctx, j.index)
 	if err != nil {
 		return err
 	}

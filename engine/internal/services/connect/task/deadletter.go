@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/localtopic"
 )
 
@@ -68,14 +69,9 @@ func (e *Env) DeadLetter(ctx context.Context, d DeadLetter) error {
 
 // produceOne is like ProduceSync, which ignores the context once the record has been sent.
 func produceOne(ctx context.Context, client *kgo.Client, r *kgo.Record) error {
-	done := make(chan error, 1)
-	client.Produce(ctx, r, func(_ *kgo.Record, err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backoff.Await(ctx, func(done func(error)) {
+		client.Produce(ctx, r, func(_ *kgo.Record, err error) { done(err) })
+	})
 }
 
 func (e *Env) openDeadLetters(ctx context.Context, topic, reason string) (*kgo.Client, int, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/internal/servicekit/localtopic"
 	"cairn/engine/internal/servicekit/records"
@@ -145,12 +146,12 @@ func readState(ctx context.Context, client *kgo.Client, topic string, settled bo
 		return err
 	}
 	t.Committed = !settled
-	ranges, err := t.Ranges(ctx, records.Selection{Partitions: []int32{0}})
+	all, err := t.Bounds(ctx, 0)
 	if err != nil {
 		return err
 	}
 	t.Committed = true
-	return records.NewReaders(1).Use(ctx, t, func(rd *records.Reader) error { return f(rd, ranges[0]) })
+	return records.NewReaders(1).Use(ctx, t, func(rd *records.Reader) error { return f(rd, all) })
 }
 
 // Progress is how far a transform has committed.
@@ -219,23 +220,20 @@ func purge(ctx context.Context, env *task.Env) error {
 	if err != nil {
 		return err
 	}
-	request := kmsg.NewPtrDeleteTopicsRequest()
+	var unused []string
 	for _, t := range metadata.Topics {
 		if t.Topic != nil && strings.HasPrefix(*t.Topic, statePrefix) &&
 			!slices.ContainsFunc(peers, func(p task.Peer) bool { return stateTopic(p.Name, p.Instance) == *t.Topic }) {
-			request.TopicNames, request.Topics = append(request.TopicNames, *t.Topic), append(request.Topics, kmsg.DeleteTopicsRequestTopic{Topic: t.Topic})
+			unused = append(unused, *t.Topic)
 		}
 	}
-	if len(request.Topics) == 0 {
+	if len(unused) == 0 {
 		return nil
 	}
-	response, err := request.RequestWith(ctx, client)
-	if err != nil {
-		return err
-	}
-	for _, t := range response.Topics {
-		if t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-			err = errors.Join(err, kerr.ErrorForCode(t.ErrorCode))
+	outcomes, err := retry.DeleteTopics(ctx, client, unused...)
+	for _, o := range outcomes {
+		if !errors.Is(o.Err, kerr.UnknownTopicOrPartition) {
+			err = errors.Join(err, o.Err)
 		}
 	}
 	return err

@@ -9,7 +9,6 @@ package reporter
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -21,6 +20,7 @@ import (
 	"cairn/engine/api/backoff"
 	"cairn/engine/api/fleet"
 	"cairn/engine/ensemble"
+	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/settings"
@@ -68,11 +68,7 @@ type outcome struct {
 // Open follows the link's settings.
 func Open(node int32, env *service.Env, store *table.Settings) (_ *Reporter, err error) {
 	r := &Reporter{node: node, env: env, started: make(chan struct{})}
-	env.Host.Answer(link.StatusQuery, func(request json.RawMessage) (any, error) {
-		var zxid int64
-		err := json.Unmarshal(request, &zxid)
-		return r.localStatus(zxid), err
-	})
+	env.Host.Answer(link.StatusQuery, host.Decoded(func(zxid int64) (any, error) { return r.localStatus(zxid), nil }))
 	r.unsubscribe, err = store.Follow(r.follow)
 	return r, err
 }

@@ -67,12 +67,9 @@ type Store func(...kgo.Opt) (*kgo.Client, error)
 func (s Store) List(ctx context.Context) (all map[string]Model, end int64, err error) {
 	all = map[string]Model{}
 	err = s.scan(ctx, func(t *records.Topic) (records.Range, error) {
-		ranges, err := t.Ranges(ctx, records.Selection{Partitions: []int32{IndexPartition}})
-		if err != nil {
-			return records.Range{}, err
-		}
-		end = ranges[0].End
-		return ranges[0], nil
+		r, err := t.Bounds(ctx, IndexPartition)
+		end = r.End
+		return r, err
 	}, func(r *records.Record) error {
 		var m Model
 		if delete(all, string(r.Key)); json.Unmarshal(r.Value, &m) == nil {
