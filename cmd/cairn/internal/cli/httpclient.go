@@ -130,6 +130,31 @@ func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 	return at.CallWithin(c.Context(), limit, method, path, body, into)
 }
 
+// Post returns a command body that posts an empty request to path, and then prints the message done.
+func Post(path, done string) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, _ []string) error {
+		if err := ConsoleCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
+			return err
+		}
+		return NewPrinter(c).Result(done, map[string]any{"ok": true})
+	}
+}
+
+// Print returns a command body that fetches path, and prints the response as JSON or else with show.
+func Print[T any](path string, show func(Printer, T) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, _ []string) error {
+		var got T
+		if err := ConsoleCall(c, http.MethodGet, path, nil, &got); err != nil {
+			return err
+		}
+		out := NewPrinter(c)
+		if out.JSON {
+			return out.Object(got)
+		}
+		return show(out, got)
+	}
+}
+
 // CallWithin is like call with a timeout. If into is not nil, the JSON response is decoded into it.
 func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, method, path string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -22,6 +22,7 @@ import (
 	"strconv"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
@@ -60,8 +61,6 @@ type Lock struct {
 // Acquire blocks until this node may restart. If the context ends first, it returns the context's
 // cause. It calls report whenever the reason for waiting changes.
 func (l *Lock) Acquire(ctx context.Context, report func(reason string)) error {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	var heldSince time.Time
 	lastLeader := time.Now()
 	reported := ""
@@ -99,9 +98,7 @@ func (l *Lock) Acquire(ctx context.Context, report func(reason string)) error {
 			reported = reason
 			report(reason)
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pollInterval) {
 			return context.Cause(ctx)
 		}
 	}
@@ -118,17 +115,13 @@ func (l *Lock) TryLock(ctx context.Context) error {
 // Release releases the lock once this node is ready and all its replicas are in sync. It returns
 // early if this node does not hold the lock, if the lock expires, or if the context ends.
 func (l *Lock) Release(ctx context.Context) {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	for l.holder() == l.self() {
 		if l.CheckReady() == nil && (l.Catalog == nil || inSync(l.Catalog(), l.NodeID)) {
 			if err := l.Store.Write(ctx, jute.Op{Type: jute.OpDelete, Path: lockPath, Version: -1}); err == nil {
 				return
 			}
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pollInterval) {
 			return
 		}
 	}

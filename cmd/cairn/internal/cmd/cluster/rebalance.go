@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -24,12 +23,7 @@ func clusterRebalance() *cobra.Command {
 func rebalanceControl(name, short, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn cluster rebalance " + name,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := cli.ConsoleCall(c, http.MethodPost, "/rebalance/"+name, struct{}{}, nil); err != nil {
-				return err
-			}
-			return cli.NewPrinter(c).Result(done, map[string]any{"ok": true})
-		},
+		RunE: cli.Post("/rebalance/"+name, done),
 	}
 }
 
@@ -37,17 +31,7 @@ func rebalanceStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show running and pending partition reassignments, and why the pending ones are waiting", Args: cobra.NoArgs,
 		Example: "  cairn cluster rebalance status",
-		RunE: func(c *cobra.Command, _ []string) error {
-			var got controller.RebalanceStatus
-			if err := cli.ConsoleCall(c, http.MethodGet, "/rebalance", nil, &got); err != nil {
-				return err
-			}
-			out := cli.NewPrinter(c)
-			if out.JSON {
-				return out.Object(got)
-			}
-			return printRebalance(out, got)
-		},
+		RunE:    cli.Print("/rebalance", printRebalance),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/backoff"
 	"cairn/engine/doctor"
 )
 
@@ -107,12 +108,8 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 		return err
 	}
 	nodes := slices.Clone(started)
-	poll := time.NewTicker(scrubPollInterval)
-	defer poll.Stop()
 	for printed, active := time.Now(), time.Now(); ; {
-		select {
-		case <-poll.C:
-		case <-c.Context().Done():
+		if !backoff.Sleep(c.Context(), scrubPollInterval) {
 			return c.Context().Err()
 		}
 		now, err := scrubCall(c, http.MethodGet, "/scrub", nil)

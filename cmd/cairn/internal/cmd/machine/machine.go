@@ -48,15 +48,7 @@ func machineStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the machine's version, clock, network and last update", Args: cobra.NoArgs,
 		Example: "  cairn machine status --address press-3.lan --user anna --ca ca.pem",
-		RunE: func(c *cobra.Command, _ []string) error {
-			var got status.Status
-			if err := cli.ConsoleCall(c, http.MethodGet, status.Machine, nil, &got); err != nil {
-				return err
-			}
-			out := cli.NewPrinter(c)
-			if out.JSON {
-				return out.Object(got)
-			}
+		RunE: cli.Print(status.Machine, func(out cli.Printer, got status.Status) error {
 			line := fmt.Sprintf("version %s for %s, in slot %s, up for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
 			if got.SecureBoot {
 				line += ", with Secure Boot"
@@ -76,7 +68,7 @@ func machineStatus() *cobra.Command {
 			}
 			out.Line(strings.TrimSpace(got.Network))
 			return nil
-		},
+		}),
 	}
 }
 
@@ -173,12 +165,7 @@ func machineSetTime() *cobra.Command {
 func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn machine " + name + " --address press-3.lan --user anna --ca ca.pem",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := cli.ConsoleCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
-				return err
-			}
-			return cli.NewPrinter(c).Result(done, map[string]any{"ok": true})
-		},
+		RunE: cli.Post(path, done),
 	}
 }
 

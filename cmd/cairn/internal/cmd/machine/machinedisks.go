@@ -16,15 +16,7 @@ func machineDisks() *cobra.Command {
 	return &cobra.Command{
 		Use: "disks", Short: "List the machine's disks, and show the progress of a move to another disk", Args: cobra.NoArgs,
 		Example: "  cairn machine disks",
-		RunE: func(c *cobra.Command, _ []string) error {
-			var got status.DiskList
-			if err := cli.ConsoleCall(c, http.MethodGet, status.Disks, nil, &got); err != nil {
-				return err
-			}
-			out := cli.NewPrinter(c)
-			if out.JSON {
-				return out.Object(got)
-			}
+		RunE: cli.Print(status.Disks, func(out cli.Printer, got status.DiskList) error {
 			var rows [][]any
 			for _, d := range got.Disks {
 				rows = append(rows, []any{d.Name, d.Bus, cmp.Or(d.Model, "-"), cmp.Or(d.Serial, "-"), status.FormatBytes(d.Bytes), diskUse(d), cmp.Or(d.EraseCode, "-"), d.Holds})
@@ -36,7 +28,7 @@ func machineDisks() *cobra.Command {
 				out.Line(plaintext.EscapeName(describeDiskMove(*got.Move)))
 			}
 			return nil
-		},
+		}),
 	}
 }
 

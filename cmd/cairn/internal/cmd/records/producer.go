@@ -18,6 +18,7 @@ import (
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
 	"cairn/cmd/cairn/internal/recordinput"
+	"cairn/engine/api/backoff"
 )
 
 // producer writes records and counts acknowledgements. It stops at the first failure.
@@ -152,14 +153,7 @@ func (p *producer) all(ctx context.Context, in *input) (int, error) {
 // timeout expires.
 func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 	start, acked := time.Now(), 0
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for s := (kafkaops.Stall{}); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for s := (kafkaops.Stall{}); backoff.Sleep(ctx, time.Second); {
 		p.mu.Lock()
 		waiting, progress, limit := p.sent-p.acked, p.acked > acked, p.limit()
 		acked = p.acked

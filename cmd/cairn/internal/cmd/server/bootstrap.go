@@ -12,6 +12,7 @@ import (
 	"cairn/cmd/cairn/internal/joining"
 	"cairn/cmd/cairn/internal/nodeconfig"
 	"cairn/configs"
+	"cairn/engine/api/backoff"
 	"cairn/engine/node"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -89,13 +90,9 @@ func (l *process) ownAddress() string {
 // reportWaiting periodically tells the service manager what the bootstrap is waiting for. Without
 // these reports, the service manager could time out the start.
 func (l *process) reportWaiting(ctx context.Context, waits func() string) {
-	ticker := time.NewTicker(waitingPause)
-	defer ticker.Stop()
 	for {
 		extendStartTimeout("waiting for " + waits())
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, waitingPause) {
 			return
 		}
 	}
