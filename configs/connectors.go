@@ -69,8 +69,8 @@ func flattenConnector(out map[string]string, table, prefix string, in map[string
 	return nil
 }
 
-// SettingText returns a TOML value as the text of a connector's setting. It refuses a value whose text
-// would change: as a TOML number, 7.10 is 7.1.
+// SettingText returns a TOML value as the text of a connector's setting. It refuses a value whose
+// text would change: as a TOML number, 7.10 is 7.1.
 func SettingText(value any) (text string, err error) {
 	switch v := value.(type) {
 	case string, bool, int64:

@@ -1,5 +1,5 @@
-// Package backoff paces the retries and polls of the node and its commands, with waits that end with
-// their context. It starts no goroutine.
+// Package backoff paces the retries and polls of the node and its commands, with waits that end
+// with their context. It starts no goroutine.
 package backoff
 
 import (
@@ -30,8 +30,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Await starts an asynchronous operation, which calls done once, and waits for its result. It returns
-// the context's cause if that ends first.
+// Await starts an asynchronous operation, which calls done once, and waits for its result. It
+// returns the context's cause if that ends first.
 func Await(ctx context.Context, start func(done func(error))) error {
 	result := make(chan error, 1)
 	start(func(err error) { result <- err })

@@ -171,8 +171,8 @@ func DescribeTopics(ctx context.Context, client kmsg.Requestor, names []string) 
 // Offsets has each partition's result of ListOffsets.
 type Offsets map[TopicPartition]kafkaread.Offset
 
-// Of returns a partition's offset. It is Unknown if the partition has no reachable leader, or if the
-// caller may not describe it.
+// Of returns a partition's offset. It is Unknown if the partition has no reachable leader, or if
+// the caller may not describe it.
 func (o Offsets) Of(p TopicPartition) int64 {
 	if found, ok := o[p]; ok && found.Err == nil {
 		return found.Offset
@@ -192,8 +192,9 @@ func Bounds(ctx context.Context, client kmsg.Requestor, partitions map[string][]
 	return starts, ends, cmp.Or(startErr, endErr)
 }
 
-// ListOffsets is kafkaread.ListOffsets for distinct partitions by topic, so it has results even with
-// an error. It retries briefly while a new leader's high watermark has not caught up (KIP-207).
+// ListOffsets is kafkaread.ListOffsets for distinct partitions by topic, so it has results even
+// with an error. It retries briefly while a new leader's high watermark has not caught up
+// (KIP-207).
 func ListOffsets(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32, q kafkaread.Query) (found Offsets, err error) {
 	var wanted []kafkaread.Partition
 	for topic, numbers := range partitions {

@@ -1,8 +1,8 @@
 // Package spelling suggests the name that a mistyped one may stand for. It is pure.
 package spelling
 
-// Closest returns the first of the known names that are closest to name, or "" if each of them takes
-// at least limit edits.
+// Closest returns the first of the known names that are closest to name, or "" if each of them
+// takes at least limit edits.
 func Closest(name string, known []string, limit int) (best string) {
 	for _, k := range known {
 		if max(len(name)-len(k), len(k)-len(name)) >= limit { // this bounds the work for a long name

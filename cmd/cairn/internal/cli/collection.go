@@ -61,7 +61,8 @@ func (k Collection[T]) Each(verb string, names []string, do func(name, path stri
 	return errors.Join(failed...)
 }
 
-// Show returns the body of a command that prints the named resources, or all if it has no arguments.
+// Show returns the body of a command that prints the named resources, or all if it has no
+// arguments.
 func (k Collection[T]) Show(show func(Printer, *T) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, names []string) error {
 		p := NewPrinter(c)

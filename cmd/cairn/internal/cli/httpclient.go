@@ -115,8 +115,8 @@ func AuthError(resp *http.Response, respBody []byte) error {
 	return nil
 }
 
-// ConsoleCall sends a request to a node's HTTP API. The body is nil, or a value for JSON. If the last
-// argument is not nil, the JSON response is decoded into it.
+// ConsoleCall sends a request to a node's HTTP API. The body is nil, or a value for JSON. If the
+// last argument is not nil, the JSON response is decoded into it.
 func ConsoleCall(c *cobra.Command, method, path string, body, into any) error {
 	return ConsoleCallWithin(30*time.Second, c, method, path, body, into)
 }
@@ -130,7 +130,8 @@ func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 	return at.CallWithin(c.Context(), limit, method, path, body, into)
 }
 
-// Post returns a command body that posts an empty request to path, and then prints the message done.
+// Post returns a command body that posts an empty request to path, and then prints the message
+// done.
 func Post(path, done string) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
 		if err := ConsoleCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
@@ -140,7 +141,8 @@ func Post(path, done string) func(*cobra.Command, []string) error {
 	}
 }
 
-// Print returns a command body that fetches path, and prints the response as JSON or else with show.
+// Print returns a command body that fetches path, and prints the response as JSON or else with
+// show.
 func Print[T any](path string, show func(Printer, T) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
 		var got T
@@ -166,8 +168,8 @@ func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, me
 	return json.Unmarshal(respBody, into)
 }
 
-// Call sends a request and returns the response body, or the error that the node reported. The body is
-// nil, or a value for JSON.
+// Call sends a request and returns the response body, or the error that the node reported. The body
+// is nil, or a value for JSON.
 func (at *ConsoleClient) Call(ctx context.Context, method, path string, body any) (_ []byte, err error) {
 	var encoded []byte
 	if body != nil {

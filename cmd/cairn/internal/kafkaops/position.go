@@ -100,7 +100,7 @@ func ListSpans(ctx context.Context, client *kgo.Client, topics []string, partiti
 	if from.Kind == atTime {
 		first.Timestamp = from.millis
 	}
-	// The ends come first: if no record is as late as the time, then none before the ends is either.
+	// The ends come first, so that a time without a record yet cannot skip one that arrives now.
 	ends, _ := kafkaadmin.ListOffsets(ctx, client, selected, kafkaread.Query{Timestamp: kafkaread.Latest, Committed: committed})
 	starts, _ := kafkaadmin.ListOffsets(ctx, client, selected, first) // the results have the errors
 	for _, topic := range topics {

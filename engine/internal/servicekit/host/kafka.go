@@ -17,8 +17,8 @@ import (
 // ClientID is the client.id of the services' Kafka clients, to which quotas can refer.
 const ClientID = "cairn-http"
 
-// NewKafka returns a client that starts at the given node, and reaches all brokers through dial. Its
-// metadata names broker N as node-N:1. Unlike Lease.Kafka, it leaves the rights to dial.
+// NewKafka returns a client that starts at the given node, and reaches all brokers through dial.
+// Its metadata names broker N as node-N:1. Unlike Lease.Kafka, it leaves the rights to dial.
 func NewKafka(ctx context.Context, seed int32, dial func(context.Context, int32) (net.Conn, error), options ...kgo.Opt) (*kgo.Client, error) {
 	const fetchBytes = 1 << 20
 	dialer := func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -89,8 +89,8 @@ func (l *Lease) dialKafka(ctx context.Context, node int32) (net.Conn, error) {
 	return near, nil
 }
 
-// AsOwner calls f with a client that has full access, and closes the client afterwards. It takes a slot
-// like a request.
+// AsOwner calls f with a client that has full access, and closes the client afterwards. It takes a
+// slot like a request.
 func (h *Host) AsOwner(ctx context.Context, f func(*kgo.Client) error, options ...kgo.Opt) error {
 	lease, err := h.Begin(ctx, Request{Principal: policy.Principal{Owner: true}, Protocol: Kafka})
 	if err != nil {

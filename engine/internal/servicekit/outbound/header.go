@@ -49,8 +49,8 @@ func (a HTTPAuth) Settings() []settings.Setting {
 	}
 }
 
-// Validate checks that the settings fit together, including those for TLS and a proxy. It passes each
-// header's name to checkName.
+// Validate checks that the settings fit together, including those for TLS and a proxy. It passes
+// each header's name to checkName.
 func (a HTTPAuth) Validate(c settings.Config, checkName func(string) error) settings.Faults {
 	errs := settings.Faults{ValidateTLS(c), ValidateProxy(c)}
 	for name := range c.Prefixed(a.HeaderPrefix()) {

@@ -46,8 +46,8 @@ func ParseURL(text string, schemes ...string) (*url.URL, error) {
 	return u, nil
 }
 
-// ParseServer is like ParseURL, for a URL that ends with the host or the port. ports has the default
-// port of each scheme, and the result always has a port.
+// ParseServer is like ParseURL, for a URL that ends with the host or the port. ports has the
+// default port of each scheme, and the result always has a port.
 func ParseServer(text string, ports map[string]string) (*url.URL, error) {
 	u, err := ParseURL(text, slices.Sorted(maps.Keys(ports))...)
 	if err != nil {

@@ -48,8 +48,8 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	})
 }
 
-// follow streams a tail, which resumes after the cursor if there is one. Otherwise its first event has
-// up to count of the last records in the ranges.
+// follow streams a tail, which resumes after the cursor if there is one. Otherwise its first event
+// has up to count of the last records in the ranges.
 func follow[E any](ctx context.Context, s *shared, tail *records.Tail, ranges []records.Range, cursor string, count int32,
 	out *api.Stream[E], event func([]records.Record) E,
 ) (err error) {

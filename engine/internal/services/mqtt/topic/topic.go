@@ -81,8 +81,8 @@ func SplitShared(filter string) (group, rest string, shared bool) {
 }
 
 // Match reports whether a valid filter matches a name. A filter that begins with a wildcard matches
-// no name that begins with $ [MQTT-4.7.2-1]. Given another filter in place of the name, Match reports
-// whether the first matches every name that the other does.
+// no name that begins with $ [MQTT-4.7.2-1]. Given another filter in place of the name, Match
+// reports whether the first matches every name that the other does.
 func Match(filter, name string) bool {
 	if strings.HasPrefix(name, "$") && !strings.HasPrefix(filter, "$") {
 		return false
