@@ -133,6 +133,9 @@ func (g *Integrity) closedView(tp TopicPartition, cfg Config) (View, error) {
 	l.cleaned.Store(d.cleanedOf(tp))
 	l.recovery.AbortedUnchecked = found.staleAborts
 	l.gapless.load(l, found)
+	if !d.Integrity.startsDoubtful {
+		l.adjoining.load(found)
+	}
 	v.gapsBelow = l.gapless.gapsBelow(l, v.settled)
 	bases := slices.Sorted(maps.Keys(found.logs))
 	for len(bases) > 1 && bases[1] <= v.start {

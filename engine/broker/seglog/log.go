@@ -36,7 +36,7 @@ type Log struct {
 	age      segmentAge
 	recovery Recovery
 	markers  markerSpace
-	gapless  gapless
+	gapFiles
 	snapshotFiles
 	closed bool
 
@@ -196,6 +196,7 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 	}
 	leeway, err := l.markers.admit(b, inSync)
 	if err == nil {
+		l.adjoining.beforeAppend(l)
 		err = l.gapless.beforeAppend(l, gap)
 	}
 	if err != nil {

@@ -46,8 +46,9 @@ const (
 
 	suffixTemporary = ".tmp"
 	// Older releases would leave these files stale. Their ending makes them remove them.
-	suffixGapless = ".gapless" + suffixTemporary
-	suffixOffsets = ".offsets" + suffixTemporary
+	suffixGapless   = ".gapless" + suffixTemporary
+	suffixOffsets   = ".offsets" + suffixTemporary
+	suffixAdjoining = ".adjoining" + suffixTemporary
 )
 
 // topicNameMax is Kafka's longest topic name, in bytes.

@@ -91,7 +91,7 @@ const readSumsBytesMax = 4 << 20
 // checkBaseOffsets compares the base offsets of a compacted segment with their checksums, once per
 // retention check. Without it, a read could return a batch that a flipped bit has moved into a gap.
 func (v View) checkBaseOffsets(s *segment) error {
-	if s == v.segs[len(v.segs)-1] || !v.mayEndEarly(s) || s.size > readSumsBytesMax || s.files.summed.Load() {
+	if s == v.segs[len(v.segs)-1] || !v.mayHaveGaps(s) || s.size > readSumsBytesMax || s.files.summed.Load() {
 		return nil
 	}
 	if _, ok, cause := s.files.storedSums(); !ok {

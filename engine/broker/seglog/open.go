@@ -204,6 +204,9 @@ func (o *opening) run() error {
 	o.start, o.point = d.pointsOf(l.tp)
 	l.cleaned.Store(d.cleanedOf(l.tp))
 	l.gapless.load(l, files)
+	if err := l.adjoining.open(l, files); err != nil {
+		return err
+	}
 	if durable := d.durableOf(l.tp); durable > o.start {
 		o.must = durable
 	}

@@ -118,6 +118,9 @@ func (b *Batches) Next() (*batch.Header, []byte, error) {
 		return nil, nil, b.explain(err)
 	}
 	if !ok {
+		if err := b.v.checkEnd(b.s, &b.q); err != nil {
+			return nil, nil, b.explain(err)
+		}
 		return nil, nil, b.v.checkSums(b.s, &b.q)
 	}
 	var whole []byte

@@ -326,6 +326,7 @@ type foundFiles struct {
 	offsetBytes                       map[int64]int64 // sizes of the .offsets.tmp files
 	staleAborts                       bool            // a txnindex-stale file exists
 	gapless                           []string        // names of .gapless.tmp files
+	adjoining                         []int64         // offsets of .adjoining.tmp files
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.
@@ -368,6 +369,8 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			f.snapshots, f.snapshotBytes[offset] = append(f.snapshots, offset), info.Size
 		case suffixGapless:
 			f.gapless = append(f.gapless, info.Name)
+		case suffixAdjoining:
+			f.adjoining = append(f.adjoining, offset)
 		case suffixLost:
 			f.losses = append(f.losses, offset)
 		default:

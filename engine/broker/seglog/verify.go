@@ -64,11 +64,17 @@ func (q *sequence) nextVerified(r *batchReader) (bool, error) {
 	return true, q.check(r)
 }
 
+// mayHaveGaps reports whether offsets may validly be missing from a segment.
+func (v View) mayHaveGaps(s *segment) bool {
+	_, end := v.extent(s)
+	return ((v.compact || v.Cleaned() > 0) && !v.emptied(s)) || (end < math.MaxInt64 && isWideGap(s.base, end))
+}
+
 // mayEndEarly reports whether a segment's last batch may end before the next segment begins.
 // Kafka's compaction leaves such segments.
 func (v View) mayEndEarly(s *segment) bool {
 	_, end := v.extent(s)
-	return (v.compact || v.Cleaned() > 0) && !v.emptied(s) || end < math.MaxInt64 && isWideGap(s.base, end)
+	return v.mayHaveGaps(s) && (!v.log.adjoining.covers(end) || isWideGap(s.base, end))
 }
 
 // checkEnd checks that a segment does not end early. It is called after the last batch.
