@@ -126,7 +126,7 @@ func (n *Node) startLink() error {
 func (n *Node) openLinkGuard() *linkguard.Guard {
 	deps := linkguard.Deps{Runtime: n.deps.Runtime, Log: n.deps.Observer.Log, Ensemble: n.ensemble, Probes: n.raft.Probes(), Roles: n.disks}
 	if n.broker != nil {
-		deps.Starved = n.broker.Starved
+		deps.Starved, deps.Catalog = n.broker.Starved, n.broker.Catalog
 	}
 	if n.linkListener != nil {
 		deps.Exhausted = descriptors.Exhausted

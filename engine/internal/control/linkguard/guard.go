@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/control/diskguard"
@@ -33,6 +34,8 @@ type Deps struct {
 	Exhausted func() bool
 	// Starved is broker.Broker.Starved, or nil if Kafka is disabled.
 	Starved func(now time.Duration) time.Duration
+	// Catalog returns the cluster metadata. It is nil if Starved is.
+	Catalog func() *catalog.Snapshot
 }
 
 // Guard watches the links of one node. Its methods may be called from any goroutine.
@@ -45,6 +48,7 @@ type Guard struct {
 
 	// Only the event loop uses the fields below.
 	monitor   monitor
+	needed    []uint64
 	probers   map[uint64]*prober
 	starved   time.Duration // the result of Deps.Starved at starvedAt
 	starvedAt time.Duration
@@ -144,15 +148,31 @@ func (g *Guard) Step(at clock.Now, batch []input) time.Duration {
 
 func (g *Guard) sample(now time.Duration) *sample {
 	if g.deps.Starved != nil && now-g.starvedAt >= reportInterval { // it visits every partition
-		g.starved, g.starvedAt = g.deps.Starved(now), now
+		g.starved, g.starvedAt, g.needed = g.deps.Starved(now), now, nil
+		if g.monitor.alert(now) {
+			g.needed = soleInSync(g.deps.Catalog())
+		}
 	}
 	e, roles := g.deps.Ensemble.Status(), g.deps.Roles.State()
 	return &sample{
 		node: e.Box, voters: e.Voters, members: slices.Concat(e.Voters, e.Learners), factor: e.TimeoutFactor, applied: e.Applied,
 		serving: e.Serving, leads: e.Leader == e.Box && !roles.Withdrawn, broker: g.deps.Starved != nil,
 		impaired: roles.Impaired, withdrawn: roles.Withdrawn, exhausted: g.deps.Exhausted != nil && g.monitor.alert(now) && g.deps.Exhausted(),
-		uncommitted: e.Uncommitted, sendsSnapshot: g.deps.Probes.SendsSnapshot(), starved: g.starved,
+		uncommitted: e.Uncommitted, sendsSnapshot: g.deps.Probes.SendsSnapshot(), starved: g.starved, needed: g.needed,
 	}
+}
+
+// soleInSync returns the nodes that are the only in-sync replica of a replicated partition, as after
+// a shutdown of one node after another. No other replica leads such a partition without waiting.
+func soleInSync(s *catalog.Snapshot) (nodes []uint64) {
+	for t := range s.Topics() {
+		for _, p := range t.Partitions {
+			if len(p.Replicas) > 1 && len(p.ISR) == 1 && !slices.Contains(nodes, uint64(p.ISR[0])) {
+				nodes = append(nodes, uint64(p.ISR[0]))
+			}
+		}
+	}
+	return nodes
 }
 
 func (g *Guard) probe(start probeStart) {

@@ -40,6 +40,7 @@ type sample struct {
 	uncommitted, sendsSnapshot bool
 	// starved is for how long the followers of this node's partitions have replicated nothing.
 	starved time.Duration
+	needed  []uint64 // see report.Needed
 }
 
 // decision is the result of a step.
@@ -173,6 +174,9 @@ func (m *monitor) observe(now time.Duration, in *sample) *report {
 	own := &report{
 		Node: in.node, Steady: min(now-m.steadySince, steadyMax), Factor: in.factor, Applied: in.applied,
 		Serving: in.serving, Leads: in.leads, Broker: in.broker, Impaired: in.impaired, Withdrawn: in.withdrawn,
+	}
+	if in.leads {
+		own.Needed = in.needed
 	}
 	m.cluster = cluster{voters: in.voters, reports: map[uint64]*report{in.node: own}}
 	sending := m.alert(now)

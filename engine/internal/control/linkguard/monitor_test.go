@@ -85,6 +85,17 @@ func TestOneEndOfAFaultyLinkLosesItsRoles(t *testing.T) {
 	})
 }
 
+func TestTheLeaderYieldsToTheOnlyInSyncReplica(t *testing.T) {
+	forSeeds(t, func(w *world) {
+		leader, needed := w.leader, w.leader%uint64(len(w.nodes))+1
+		for _, n := range w.nodes {
+			n.in.needed = []uint64{needed}
+		}
+		w.breakLink(leader, needed, doctor.Loss(1+w.random.IntN(2)), doctor.Loss(w.random.IntN(3)))
+		w.checkHandover(leader)
+	})
+}
+
 func TestALinkThatNoWriteNeedsIsOnlyReported(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.leader, w.nodes[2].in.broker = 1, false

@@ -45,6 +45,8 @@ type report struct {
 	Hears    []uint64 `json:"hears,omitempty"`
 	Suspects []uint64 `json:"suspects,omitempty"`
 	Faults   []fault  `json:"faults,omitempty"`
+	// Needed are the nodes that are the only in-sync replica of a partition. Only a leader lists them.
+	Needed []uint64 `json:"needed,omitempty"`
 }
 
 // fault is one direction of a link that loses all packets, or all large ones.

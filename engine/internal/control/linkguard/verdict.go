@@ -95,11 +95,13 @@ func (c cluster) byBlame(faulty []link) []uint64 {
 		counts[l[0]]++
 		counts[l[1]]++
 	}
+	needed := cmp.Or(c.leader(), &report{}).Needed
 	return slices.SortedFunc(maps.Keys(counts), func(x, y uint64) int {
 		a, b := c.reports[x], c.reports[y]
 		return cmp.Or(
 			cmp.Compare(counts[y], counts[x]),
 			falseFirst(!a.Withdrawn, !b.Withdrawn),
+			falseFirst(slices.Contains(needed, x), slices.Contains(needed, y)),
 			falseFirst(slices.Contains(c.voters, x), slices.Contains(c.voters, y)),
 			falseFirst(a.Broker, b.Broker),
 			falseFirst(a.Leads, b.Leads),
