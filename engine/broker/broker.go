@@ -334,6 +334,7 @@ func (b *Broker) openServer() error {
 		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.deps.Tree.ReadIndex, AwaitLeader: b.topics.AwaitLeader,
 		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction,
 		Shares:         b.shares.Serve,
+		AwaitsFuller:   b.topics.AwaitsFuller,
 		TrackProducers: func() kafkaserver.ConnectedProducers { return b.coordinators.Budget.Connections.Open() },
 	}
 	if b.deps.Peers != nil {

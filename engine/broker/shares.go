@@ -23,7 +23,7 @@ func (b *Broker) openShares() error {
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex,
 		Coordinator: b.coordinators.Groups.Ask, Refused: b.coordinators.Budget.Groups.Refused,
 		ListGroups: b.coordinators.Groups.List, Replicas: kafkaserver.LocalReplicas(b.topics),
-		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, Features: b.Features,
+		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, Features: b.Features, AwaitsFuller: b.topics.AwaitsFuller,
 	})
 	b.onClose("share groups", func() error { b.shares.Close(); return nil })
 	return nil

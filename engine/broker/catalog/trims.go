@@ -136,6 +136,14 @@ func (s *Snapshot) Fuller(p *Partition, a, b int32) bool {
 	return !trimmed || (ofA.To < ofB.To && ofA.Capacity-ofB.Capacity > ofB.Capacity/4)
 }
 
+// FullerReturning reports whether a fuller replica than the broker's is about to take the leadership.
+// That replica is online, has space, and has all committed records.
+func (s *Snapshot) FullerReturning(p *Partition, broker int32) bool {
+	return p != nil && slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(r int32) bool {
+		return s.Fuller(p, r, broker) && s.ReplicaOnline(p, r) && !s.ReplicaFull(p, r)
+	})
+}
+
 // CanSpare reports whether a trimmed replica may leave the ISR to be copied again. The leader must
 // have all records. The other ISR members must meet min.insync.replicas, and be at least two if the
 // partition has more than two replicas, so that every record still survives the loss of a node.

@@ -352,7 +352,8 @@ func (f *fetch) readView(p *fetchPart, left int, atLeastOne bool) (err error) {
 			return partition.ErrNotLeader
 		}
 	}
-	if !v.Leader && v.SharedStart() <= p.offset && p.offset < v.Start {
+	inGap := v.SharedStart() <= p.offset && p.offset < v.Start
+	if inGap && (!v.Leader || f.s.deps.awaitsFuller(p.topic, p.partition, v)) {
 		return partition.ErrNotLeader // only this replica has deleted the records
 	}
 	if p.lastFetchedEpoch >= 0 && f.version >= 12 {

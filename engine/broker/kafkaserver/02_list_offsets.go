@@ -97,6 +97,9 @@ func (s *Server) listOffset(version int16, committed bool, t *catalog.Topic, in 
 	if err := v.CheckEpoch(in.CurrentLeaderEpoch); err != nil {
 		return s.codeOf(err)
 	}
+	if in.Timestamp != timestampLatest && s.deps.awaitsFuller(t, in.Partition, v) {
+		return kerr.NotLeaderForPartition.Code
+	}
 	limit := v.HighWatermark
 	if committed {
 		limit = v.LastStable

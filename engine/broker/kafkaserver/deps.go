@@ -72,6 +72,9 @@ type Deps struct {
 	// may have been replaced as leader of its partitions without knowing it. If the function is
 	// nil, the node counts as serving.
 	Serving func() bool
+	// AwaitsFuller reports whether this node is about to hand a partition over to a replica that still
+	// has the records of its replica.Gap. It may be nil.
+	AwaitsFuller func(*catalog.Partition) bool
 	// AwaitStarts waits until the given log start offsets are durable on the other replicas: those
 	// that are online, and those that could become leader when they are online again. It calls the
 	// done callback once, on any goroutine, when they are durable or when the wait duration or ctx

@@ -43,6 +43,12 @@ func (s *Server) findLeader(t *catalog.Topic, p int32) (Replica, *replica.View, 
 	return rep, v, code
 }
 
+// awaitsFuller reports whether clients must wait for the next leader, rather than skip the records
+// that this one has deleted for local space.
+func (d *Deps) awaitsFuller(t *catalog.Topic, p int32, v *replica.View) bool {
+	return v.SharedStart() < v.Start && d.AwaitsFuller != nil && d.AwaitsFuller(t.Partition(p))
+}
+
 // findReplica returns the local replica of a partition, leader or follower, and a snapshot of its
 // state.
 func (s *Server) findReplica(t *catalog.Topic, p int32) (Replica, *replica.View, int16) {

@@ -174,6 +174,13 @@ func fullerInSync(s *catalog.Snapshot, cp *catalog.Partition, leader int32) bool
 	})
 }
 
+// AwaitsFuller reports whether the controller is about to move a partition's leadership from this node
+// to a fuller replica. Any goroutine may call it.
+func (t *Topics) AwaitsFuller(cp *catalog.Partition) bool {
+	o := t.trimming.owner
+	return o.deps.Catalog.Current().FullerReturning(cp, o.cfg.BrokerID) && t.trimming.supported()
+}
+
 // CutOff is called each time a follower at the given position cannot continue its log, because its
 // leader has deleted the next records for local space.
 func (t *Topics) CutOff(r *replica.Replica, at replica.Position, gap replica.Gap) {

@@ -154,7 +154,9 @@ func (p *partition) catchUp() {
 // finishCatchUp follows each successful load or write. p.mu is held.
 func (p *partition) finishCatchUp() {
 	if v := p.replica.View(); p.store.background && p.leads(v) {
-		p.window.Trim(v.Start)
+		if !p.awaitsFuller(v) {
+			p.window.Trim(v.Start)
+		}
 		p.settle()
 	}
 	p.store.background = false

@@ -45,6 +45,16 @@ func (p *partition) delivers() bool {
 	return p.window != nil && p.store.checked >= p.store.checks && p.store.refusal == nil
 }
 
+// awaitsFuller reports whether the next leader will have records that this one has deleted for local
+// space. The window must then not move past them.
+func (p *partition) awaitsFuller(v *replica.View) bool {
+	if v.SharedStart() == v.Start || p.s.deps.AwaitsFuller == nil {
+		return false
+	}
+	t := p.s.deps.Catalog().TopicByID(p.id.Topic)
+	return t != nil && p.s.deps.AwaitsFuller(t.Partition(p.id.Number))
+}
+
 // acquire locks records for the member of a session, and finds their batches.
 func (p *partition) acquire(n *session, d share.Demand, limit readLimit) (out acquired, err error) {
 	p.mu.Lock()
@@ -62,7 +72,7 @@ func (p *partition) acquire(n *session, d share.Demand, limit readLimit) (out ac
 	committed := p.configure().ReadCommitted
 	for range skipsMax {
 		v := p.replica.View()
-		if n.closed.Load() || !p.leads(v) {
+		if n.closed.Load() || !p.leads(v) || p.awaitsFuller(v) {
 			return out, nil
 		}
 		p.window.Trim(v.Start)

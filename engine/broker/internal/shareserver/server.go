@@ -71,6 +71,8 @@ type Deps struct {
 	Coordinator func(context.Context, group.Request, func(group.Answer))
 	// ListGroups lists the groups of that coordinator.
 	ListGroups func(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
+	// AwaitsFuller is as in kafkaserver.Deps, and may be nil.
+	AwaitsFuller func(*catalog.Partition) bool
 	Replicas   kafkaserver.Replicas
 	// Refused counts requests that were refused for lack of memory.
 	Refused      func(now time.Duration, n int)
