@@ -172,6 +172,7 @@ func (x *transactor) answered(t *transaction, what string, code int16, again, ne
 	case e == nil:
 		next()
 	case passes(e):
+		x.w.trace("%s retries %s: %v", x.name, what, e)
 		x.refresh()
 		x.again(again)
 	default:

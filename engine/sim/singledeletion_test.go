@@ -29,6 +29,8 @@ const (
 // deletionRules has what is needed to decide whether a deletion or a timestamp is right.
 type deletionRules struct {
 	batches map[partitionName]map[int64]appendedBatch // by the offset that follows the batch
+	// ledAlone has the last epoch in which a trimmed leader was the only in-sync replica.
+	ledAlone map[partitionName]int32
 	// The site was off, wholly or in part, from outageBegan to outageEnded. Both are 0 before that,
 	// and outageEnded is 0 meanwhile.
 	outageBegan, outageEnded time.Duration
@@ -103,7 +105,12 @@ func (s *singleFault) justifiesStart(b *box, p partitionName, v *replica.View) b
 		s.w.faults.counts["deletions in "+p.topic]++
 		return true
 	}
-	return b == s.faulty && s.kind == noSpace && !v.Leader // a follower may trim its own full disk
+	// A follower may trim its own full disk, and so may a leader that is alone in the ISR.
+	if cp := b.proc.Catalog().Topic(p.topic).Partition(p.partition); v.Leader && len(cp.ISR) == 1 {
+		s.deletion.ledAlone[p] = v.LeaderEpoch
+	}
+	epoch, ledAlone := s.deletion.ledAlone[p]
+	return b == s.faulty && s.kind == noSpace && (!v.Leader || (ledAlone && epoch == v.LeaderEpoch))
 }
 
 func (s *singleFault) expired(p partitionName, start int64) bool {

@@ -173,6 +173,16 @@ func allocateRest(disk *vfs.Mem, from int64) (int64, error) {
 	return int64(usage.Free), errors.Join(f.Preallocate(from, int64(usage.Free)), f.Close(), disk.SyncDir("/"))
 }
 
+// spaceRecovered reports whether the other program has stopped, and the node has freed enough of its
+// preallocated space to keep all its replicas in sync without its reserve.
+func (s *singleFault) spaceRecovered() bool {
+	if s.kind != noSpace || s.disks.small {
+		return false
+	}
+	usage, err := s.faulty.mem.Usage("/")
+	return err == nil && usage.Free > usage.Total/64 && s.w.kafka.inSync()
+}
+
 func (s *singleFault) returnSpace() {
 	s.disks.ensembleToo = false
 	s.faulty.mem.SetCapacity(memDevice, 0)

@@ -64,7 +64,9 @@ func (s *singleFault) expectFinding(since time.Duration) {
 				return
 			}
 		}
-		if w.now()-since > findingMax {
+		if w.now()-since > findingMax && s.spaceRecovered() {
+			return
+		} else if w.now()-since > findingMax {
 			s.unreported = fmt.Sprintf("doctor on node %d does not name the faulty node %d after %v; it reports %+v", b.id, s.faulty.id, findingMax, found)
 		}
 		s.wait(3 * time.Second)
@@ -91,6 +93,7 @@ func (s *singleFault) electionMayWait() bool {
 	}
 	for _, b := range s.healthy() {
 		for _, f := range s.w.diagnose(b) {
+			s.w.trace("doctor on node %d: %s %s: %s", b.id, f.Code, f.Subject, f.Text)
 			if f.Code == "election-waiting" && f.Grade == doctor.Bad && f.Subject == fmt.Sprint("node/", s.faulty.id) {
 				s.w.faults.count("election waits for the faulty node", f.Text)
 				return true

@@ -101,7 +101,7 @@ func newSingleFault(w *world) *singleFault {
 	return &singleFault{
 		w: w, kind: cmp.Or(w.cfg.fault, faultCycle[w.cfg.seed%uint64(len(faultCycle))]),
 		synchronised: r.IntN(2) == 0, purges: r.IntN(2) == 0, mqtt: r.IntN(4) == 0,
-		deletion: deletionRules{batches: map[partitionName]map[int64]appendedBatch{}},
+		deletion: deletionRules{batches: map[partitionName]map[int64]appendedBatch{}, ledAlone: map[partitionName]int32{}},
 	}
 }
 
