@@ -50,7 +50,11 @@ export function GroupPage({ params }: PageProps) {
           <>
             {share && <ShareFindings name={name} />}
             <Stats>
-              <Stat label="Lag" value={amount(g.lag)} hint={g.lag === undefined ? 'A partition has no leader, or you may not describe its topic' : undefined} />
+              <Stat
+                label="Lag"
+                value={amount(g.lag)}
+                hint={g.lag === undefined ? 'A partition has no leader, or you may not describe its topic' : undefined}
+              />
               <Stat label="Deleted unread" value={amount(g.deleted_unread)} />
               <Stat label="Members" value={count(g.member_count)} />
               <Stat label="Partitions" value={count(g.partitions.length)} />
