@@ -73,7 +73,7 @@ type Deps struct {
 	ListGroups func(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
 	// AwaitsFuller is as in kafkaserver.Deps, and may be nil.
 	AwaitsFuller func(*catalog.Partition) bool
-	Replicas   kafkaserver.Replicas
+	Replicas     kafkaserver.Replicas
 	// Refused counts requests that were refused for lack of memory.
 	Refused      func(now time.Duration, n int)
 	CreateTopics func(controller.CreateTopics, func([]controller.CreatedTopic))
