@@ -132,7 +132,7 @@ func (b *Bucket) List(ctx context.Context, folder string) (entries []objects.Ent
 		if len(entries) == entriesMax {
 			return nil, fmt.Errorf("the folder %q has more than %d objects", prefix, entriesMax)
 		}
-		entries = append(entries, objects.Entry{Name: path.Base(object.Key), Bytes: object.Size})
+		entries = append(entries, objects.Entry{Name: path.Base(object.Key), Bytes: object.Size, Archived: mayBeArchived(object.StorageClass)})
 	}
 	return entries, ctx.Err()
 }
@@ -142,6 +142,13 @@ func (b *Bucket) Delete(ctx context.Context, name string) error {
 	return within(ctx, b.timeout, func(ctx context.Context) error {
 		return b.client.RemoveObject(ctx, b.name, path.Join(b.prefix, name), minio.RemoveObjectOptions{})
 	})
+}
+
+// mayBeArchived reports whether objects of a storage class can need a restore. Providers disagree on
+// the names: ARCHIVE is readable at Google, and not at Tencent.
+func mayBeArchived(class string) bool {
+	class = strings.ToUpper(class)
+	return class == "GLACIER" || strings.Contains(class, "ARCHIVE") || class == "INTELLIGENT_TIERING"
 }
 
 func within(ctx context.Context, timeout time.Duration, request func(context.Context) error) error {
@@ -167,6 +174,8 @@ func explain(err error) error {
 	switch e.Code {
 	case "NoSuchKey":
 		return objects.ErrMissing
+	case "InvalidObjectState":
+		return objects.ErrArchived
 	case "AccessDenied":
 		return fmt.Errorf("%w: %s; check the key's permissions", objects.ErrDenied, text)
 	case "RequestTimeTooSkewed":

@@ -106,7 +106,7 @@ func (d *Directory) List(ctx context.Context, folder string) ([]Entry, error) {
 	err := d.do(ctx, func() error {
 		infos, err := d.fs.List(path.Join(d.root, folder))
 		for _, info := range infos {
-			entries = append(entries, Entry{info.Name, info.Size})
+			entries = append(entries, Entry{Name: info.Name, Bytes: info.Size})
 		}
 		return err
 	})

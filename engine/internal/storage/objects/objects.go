@@ -23,6 +23,8 @@ var (
 	ErrDenied = errors.New("access is denied")
 	// ErrTooLarge means that an object exceeds the caller's limit.
 	ErrTooLarge = errors.New("the object is too large")
+	// ErrArchived means that the object exists, but its provider must restore it before it can be read.
+	ErrArchived = errors.New("the object is archived")
 )
 
 // Store holds objects, whose names are relative paths with slashes. Callers must validate the names.
@@ -32,7 +34,7 @@ type Store interface {
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns an object of at most bytesMax bytes.
 	Get(ctx context.Context, name string, bytesMax int64) ([]byte, error)
-	// Probe returns nil if the object exists.
+	// Probe returns nil if the object exists and can be read.
 	Probe(ctx context.Context, name string) error
 	// List returns the objects and folders directly in a folder, which is "" for the top.
 	List(ctx context.Context, folder string) ([]Entry, error)
@@ -44,6 +46,9 @@ type Store interface {
 type Entry struct {
 	Name  string
 	Bytes int64
+	// Archived means that the object's storage class can require a restore by the provider. Only a read
+	// tells for certain: Probe and Get succeed for a restored copy, and otherwise return ErrArchived.
+	Archived bool
 }
 
 // ReadAll reads an object whose size is announced, or is -1.
