@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"cairn/engine/strain"
 )
@@ -176,6 +177,14 @@ const (
 var needCodes = map[strain.Need]Code{
 	strain.Space: codeDiskSpaceLow, strain.Speed: codeDiskSlow, strain.Memory: codeMemoryLow,
 	strain.Temperature: codeTemperatureHigh, strain.Endurance: codeFlashWorn, strain.Voltage: codeVoltageLow,
+}
+
+// badAfter has the notes that mean a missing protection once they have lasted for some time.
+var badAfter = map[Code]time.Duration{
+	codeNodeNotJoined: Transient, codeNodeJoining: Transient, codeNodeLagging: Transient,
+	codePartitionsUnderReplicated: Transient, codeReplicasWithoutNode: Transient, codeKeyIndexBuilding: Transient,
+	codeReplicasIncomplete: Deliberate, codeFlashLifeMissed: Deliberate, codeNodeDraining: Deliberate,
+	codePolicyInTransition: 7 * Deliberate, codeCARotating: 30 * Deliberate,
 }
 
 // wholeCluster is the subject of a finding that is not about one node.

@@ -41,6 +41,8 @@ type Finding struct {
 	// number, or 0 if it is unknown.
 	Effect  string `json:"effect,omitempty"`
 	Records int64  `json:"records,omitempty"`
+	// BadAfter, unless it is zero, is how long a note may last before an Escalator makes it bad.
+	BadAfter time.Duration `json:"-"`
 }
 
 // Grade is the severity of a finding.
@@ -48,7 +50,7 @@ type Grade string
 
 // The grades, the most severe first.
 const (
-	Bad  Grade = "bad"  // a problem that needs action, or that puts data or availability at risk
+	Bad  Grade = "bad"  // data is lost, work has stopped, or a configured protection is missing
 	Note Grade = "note" // a warning or information
 	Fine Grade = "ok"
 )
@@ -176,11 +178,15 @@ func Diagnose(f *Facts) []Finding {
 	d.exposure(f.Doors)
 	d.dropExplained(f.Stalls)
 	d.dropWithdrawn(f.Network)
+	sortByGrade(d.found)
+	return d.found
+}
+
+func sortByGrade(found []Finding) {
 	rank := []Grade{Bad, Note, Fine}
-	slices.SortStableFunc(d.found, func(a, b Finding) int {
+	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(rank, a.Grade), slices.Index(rank, b.Grade))
 	})
-	return d.found
 }
 
 // Members returns only the findings about the cluster's membership.
@@ -198,7 +204,7 @@ type diagnosis struct {
 }
 
 func (d *diagnosis) addf(g Grade, code Code, subject, format string, args ...any) {
-	d.found = append(d.found, Finding{Grade: g, Code: code, Subject: subject, Text: fmt.Sprintf(format, args...)})
+	d.found = append(d.found, Finding{Grade: g, Code: code, Subject: subject, Text: fmt.Sprintf(format, args...), BadAfter: badAfter[code]})
 }
 
 func (d *diagnosis) process(f *Facts) {

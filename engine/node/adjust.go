@@ -59,7 +59,7 @@ func (n *Node) Rooms(t helper) Rooms {
 	t.Helper()
 	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}
 	r.BeginIO = func(dir string) func() { return vfs.Begin(n.deps.FS, dir).End }
-	r.Diagnose = func() []doctor.Finding { return doctor.Diagnose(n.health.Facts()) }
+	r.Diagnose = func() []doctor.Finding { return n.health.Diagnose(n.health.Facts()) }
 	if n.broker != nil {
 		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Rooms(t).Topics.All
 	}

@@ -37,7 +37,9 @@ type Services struct {
 func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *listener.Set) (*Services, error) {
 	s := &Services{env: &env, listeners: listeners}
 	env.Host = newHost(&cfg, &env)
-	env.Diagnoses = diagnoses.New(cfg.Version, diagnoses.Deps{Host: env.Host, Clock: env.Clock, Facts: env.Health.Facts, Ready: env.Ready})
+	env.Diagnoses = diagnoses.New(cfg.Version, diagnoses.Deps{
+		Host: env.Host, Clock: env.Clock, Facts: env.Health.Facts, Diagnose: env.Health.Diagnose, Ready: env.Ready,
+	})
 	env.Shutdowns = shutdowns.New(cfg.NodeID, shutdowns.Deps{
 		Host: env.Host, Clock: env.Clock, Members: env.Members, Ready: env.Ready, CheckReady: env.Health.CheckReady,
 	})

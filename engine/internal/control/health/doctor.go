@@ -31,6 +31,11 @@ func (r *Reporter) Facts() *doctor.Facts {
 	return f
 }
 
+// Diagnose returns the findings for a result of Facts. It remembers how long each note has lasted.
+func (r *Reporter) Diagnose(f *doctor.Facts) []doctor.Finding {
+	return r.grades.Diagnose(f, r.deps.Clock.Now().Mono)
+}
+
 func (r *Reporter) collectFacts() *doctor.Facts {
 	d := &r.deps
 	now := d.SystemTime()

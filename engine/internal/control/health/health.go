@@ -108,6 +108,7 @@ type Reporter struct {
 	cfg     Config
 	deps    Deps
 	catchUp catchUp
+	grades  doctor.Escalator
 }
 
 // New returns a Reporter. It holds no resources and needs no Close.
@@ -132,7 +133,7 @@ func (r *Reporter) ClockSynchronised() bool { return r.deps.ClockSynchronised() 
 
 // Sections returns the routes /healthz, /readyz and /doctor.
 func (r *Reporter) Sections() []console.Section {
-	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: doctor.Diagnose(r.Facts())} }
+	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: r.Diagnose(r.Facts())} }
 	return []console.Section{
 		{Path: "/healthz", For: console.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
 		{Path: "/readyz", For: console.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},

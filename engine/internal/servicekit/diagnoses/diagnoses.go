@@ -32,7 +32,9 @@ type Deps struct {
 	Host  *host.Host
 	Clock clock.Clock
 	Facts func() *doctor.Facts
-	Ready <-chan struct{}
+	// Diagnose turns the facts into findings.
+	Diagnose func(*doctor.Facts) []doctor.Finding
+	Ready    <-chan struct{}
 }
 
 // View is one node's access to the diagnoses of all nodes. It is safe for concurrent use.
@@ -78,7 +80,7 @@ func New(version string, deps Deps) *View {
 // Diagnose diagnoses this node now, which can take seconds. Service.Findings must not call it.
 func (v *View) Diagnose() Diagnosis {
 	facts := v.deps.Facts()
-	return Diagnosis{facts, doctor.Diagnose(facts)}
+	return Diagnosis{facts, v.deps.Diagnose(facts)}
 }
 
 // All returns the summary of this node's diagnosis, and then those of the other nodes that it shows as

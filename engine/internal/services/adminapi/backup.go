@@ -104,7 +104,7 @@ func (n routes) restoreTopic(ctx context.Context, in *restoreTopicInput) (out v1
 
 func (n routes) unfinishedTopics() (findings []doctor.Finding) {
 	for _, name := range n.Backups.UnfinishedTopics() {
-		findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeTopicRestoreUnfinished, Subject: "topic/" + name,
+		findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeTopicRestoreUnfinished, Subject: "topic/" + name, BadAfter: doctor.Deliberate,
 			Text: "topic " + name + " is only partly restored, and refuses producers; unless `cairn restore --topic` is still running, repeat it or delete the topic"})
 	}
 	return findings

@@ -61,6 +61,8 @@ type Status struct {
 	Tasks []TaskStatus
 	// Findings are the problems of the connector as a whole.
 	Findings []task.Finding
+
+	pausedTooLong bool // valid unless Target is Running
 }
 
 // TaskStatus is the current state of a task.

@@ -139,7 +139,7 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 		}
 	}
 	if without != nil {
-		list = append(list, task.Finding{Code: codeNoWorker, Subject: "cluster", Text: fmt.Sprintf("connectors do not run on %s: a node with an older release runs none, and its retention "+
+		list = append(list, task.Finding{Code: codeNoWorker, Subject: "cluster", BadAfter: doctor.Deliberate, Text: fmt.Sprintf("connectors do not run on %s: a node with an older release runs none, and its retention "+
 			"does not spare unsent records; upgrade it, unless it is just starting", nodeList(without))})
 	}
 	return list, healthy
@@ -148,18 +148,31 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 // Diagnose returns the Findings in the form of `cairn doctor`.
 func (r *Runtime) Diagnose() (list []doctor.Finding) {
 	found, healthy := r.Findings()
-	for _, f := range found {
-		grade := doctor.Note
-		if f.Bad {
-			grade = doctor.Bad
-		}
-		list = append(list, doctor.Finding{Grade: grade, Text: f.Text, Code: doctor.Code(f.Code), Subject: f.Subject, Effect: string(f.Effect), Records: f.Records})
-	}
+	list = forDoctor(found)
 	if healthy > 0 {
 		list = append(list, doctor.Finding{Grade: doctor.Fine, Code: codeConnectorsHealthy, Subject: "cluster",
 			Text: plural.Count(healthy, "connector") + plural.Choose(healthy, " runs", " run") + " without problems"})
 	}
 	return list
+}
+
+func forDoctor(found []task.Finding) (list []doctor.Finding) {
+	for _, f := range found {
+		grade := doctor.Note
+		if f.Bad {
+			grade = doctor.Bad
+		}
+		list = append(list, doctor.Finding{
+			Grade: grade, Text: f.Text, Code: doctor.Code(f.Code), Subject: f.Subject,
+			Effect: string(f.Effect), Records: f.Records, BadAfter: f.BadAfter,
+		})
+	}
+	return list
+}
+
+// explainsPause reports whether a finding already says why a connector does not run.
+func explainsPause(f task.Finding) bool {
+	return f.Code == codePaused || f.Code == codeRestored || f.Code == codeOrphaned
 }
 
 // diagnose returns the findings of one connector, each beginning with its name.
@@ -172,8 +185,8 @@ func diagnose(s Status) (list []task.Finding) {
 		}
 	}
 	add(": ", s.Findings...)
-	if s.Target != Running && !slices.ContainsFunc(list, func(f task.Finding) bool { return f.Effect == "" }) {
-		add(" ", task.Finding{Code: codePaused, Text: fmt.Sprintf("is %s; `cairn connect resume %s` starts it", strings.ToLower(string(s.Target)), s.Name)})
+	if s.Target != Running && !slices.ContainsFunc(list, explainsPause) {
+		add(" ", task.Finding{Code: codePaused, Bad: s.pausedTooLong, Text: fmt.Sprintf("is %s; `cairn connect resume %s` starts it", strings.ToLower(string(s.Target)), s.Name)})
 	}
 	for _, t := range s.Tasks {
 		if len(s.Tasks) > 1 {
@@ -189,7 +202,7 @@ func diagnose(s Status) (list []task.Finding) {
 		case t.State == Unassigned && t.Error != "":
 			add(" ", task.Finding{Code: codeUnassigned, Bad: true, Text: "does not run: " + t.Error})
 		case t.State == Unassigned:
-			add(" ", task.Finding{Code: codeStarting, Text: "is starting"})
+			add(" ", task.Finding{Code: codeStarting, BadAfter: doctor.Transient, Text: "is starting"})
 		}
 		add(": ", t.Findings...)
 	}

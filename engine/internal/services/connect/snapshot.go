@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"time"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/jute"
@@ -36,6 +37,7 @@ type connector struct {
 	name    string
 	id      int64
 	version int32
+	changed time.Time // when the definition was last written, as by a pause or a restore
 	secrets map[string]string
 	typ     *task.Type // nil if this node does not know the type
 
@@ -106,6 +108,7 @@ func parseSnapshot(raw map[string]rawZnode, states []string, typeOf func(string)
 		switch name := path.Base(p); path.Dir(p) {
 		case stored.Definitions:
 			c := &connector{name: name, id: z.stat.Czxid, version: z.stat.Version, ownerVersion: absent, incidents: map[int32]incidents{}}
+			c.changed = time.UnixMilli(z.stat.Mtime)
 			_, c.adopting = raw[stored.Restored+"/"+name]
 			if json.Unmarshal(z.data, &c.Definition) == nil {
 				c.typ = typeOf(c.Type)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/doctor"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/ledger"
@@ -20,6 +21,9 @@ import (
 const (
 	detailsBytesMax = 256 << 10
 	findingsMax     = 20
+	// restoredNoteFor is how long a restored connector may wait before that is a problem. Unlike a
+	// pause, the wait is not the owner's choice.
+	restoredNoteFor = time.Minute
 )
 
 // Status returns the current status of a connector. It asks the nodes that run its tasks.
@@ -77,7 +81,9 @@ func taskNodes(c *connector, placed placement) []int32 {
 }
 
 func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
-	status := Status{Info: c.info(v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c)...)}
+	age := r.deps.Clock.Now().Wall.Sub(c.changed)
+	status := Status{Info: c.info(v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c, age)...)}
+	status.pausedTooLong = age >= doctor.Deliberate
 	for id, node := range taskNodes(c, v.placed) {
 		if v.local && node != 0 && node != r.cfg.NodeID {
 			continue
@@ -88,7 +94,7 @@ func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
 		}
 		t.Findings = c.taskFindings(node, t.Findings, status.Findings)
 		if n := t.Counters.BacklogRecords; c.Held && n > 0 && (t.State == Paused || t.State == Stopped) {
-			status.Findings = append(status.Findings, task.Finding{Code: codePaused, Subject: subject(c.name, 0, ""), Text: fmt.Sprintf(
+			status.Findings = append(status.Findings, task.Finding{Code: codePaused, Subject: subject(c.name, 0, ""), Bad: status.pausedTooLong, Text: fmt.Sprintf(
 				"it is %s, and retention keeps %s for it; `cairn connect resume %s` sends them, and `cairn connect delete %[3]s` releases them",
 				strings.ToLower(string(t.State)), plural.Count(n, "unsent record"), c.name)})
 		}
@@ -157,20 +163,20 @@ func (v *survey) whyUnplaced(c *connector, node int32) string {
 	return fmt.Sprintf("no online node has the type %q: upgrade cairn", c.Type)
 }
 
-// findings returns the problems of a connector as a whole.
-func (v *survey) findings(c *connector) (list []task.Finding) {
+// findings returns the problems of a connector as a whole. age is that of its definition.
+func (v *survey) findings(c *connector, age time.Duration) (list []task.Finding) {
 	add := func(code task.Code, bad bool, format string, args ...any) {
 		list = append(list, task.Finding{Code: code, Subject: subject(c.name, 0, ""), Bad: bad, Text: fmt.Sprintf(format, args...)})
 	}
 	if c.orphaned() && c.Origin != "" {
-		add(codeOrphaned, false, "its position was restored from a backup: add its table to cairn.toml, or run `cairn connect delete %s`", c.name)
+		add(codeOrphaned, age >= restoredNoteFor, "its position was restored from a backup: add its table to cairn.toml, or run `cairn connect delete %s`", c.name)
 	} else if c.orphaned() {
-		add(codeOrphaned, false, "its table was removed from cairn.toml, but its position is kept: restore the table, or run `cairn connect delete %s`", c.name)
+		add(codeOrphaned, age >= doctor.Deliberate, "its table was removed from cairn.toml, but its position is kept: restore the table, or run `cairn connect delete %s`", c.name)
 	}
 	if c.Restored && c.keepsTopics() {
-		add(codeRestored, false, "it was restored from a backup with its position; `cairn connect resume %s` starts it", c.name)
+		add(codeRestored, age >= restoredNoteFor, "it was restored from a backup with its position; `cairn connect resume %s` starts it", c.name)
 	} else if c.Restored {
-		add(codeRestored, false, "it was restored from a backup: make sure that the original no longer runs, then run `cairn connect resume %s`", c.name)
+		add(codeRestored, age >= restoredNoteFor, "it was restored from a backup: make sure that the original no longer runs, then run `cairn connect resume %s`", c.name)
 	}
 	var outdated, full []int32
 	for _, node := range slices.Sorted(maps.Keys(c.Files)) {
@@ -179,7 +185,7 @@ func (v *survey) findings(c *connector) (list []task.Finding) {
 		}
 	}
 	if outdated != nil {
-		add(codeOutdated, false, "cairn.toml has older settings for it on %s, so it cannot fail over there", nodeList(outdated))
+		add(codeOutdated, age >= doctor.Deliberate, "cairn.toml has older settings for it on %s, so it cannot fail over there", nodeList(outdated))
 	}
 	for _, node := range slices.Sorted(maps.Keys(v.workers)) {
 		if !c.single() && c.Digest == "" && len(v.placed[c.name]) > 0 && !slices.Contains(v.placed[c.name], node) {
@@ -222,7 +228,7 @@ func (r *Runtime) localStatuses(name string) peerResponse {
 }
 
 func (r *Runtime) localStatus(t *localTask) TaskStatus {
-	p, m := t.runner.phase(), &t.history.meters
+	p, m, now := t.runner.phase(), &t.history.meters, r.deps.Clock.Now().Mono
 	status := TaskStatus{State: p.state, Since: p.since, Restarts: t.history.restarts.Load(), Counters: countersOf(m), Topics: m.Topics()}
 	switch {
 	case p.state == Failed && t.runner.ctx.Err() != nil:
@@ -237,9 +243,19 @@ func (r *Runtime) localStatus(t *localTask) TaskStatus {
 		addReport(&status, p.env.Report(), p.env.Config)
 	}
 	if t.runner.ctx.Err() == nil && !p.permanent {
-		status.Findings = slices.Concat(status.Findings, t.history.account.Findings(), p.stalls, p.restarts(r.deps.Clock.Now().Mono))
+		status.Findings = slices.Concat(status.Findings, t.history.account.Findings(), p.stalls, p.restarts(now))
 	}
+	escalate(&t.history.grades, status.Findings, now)
 	return status
+}
+
+// escalate makes the notes bad that have lasted for too long.
+func escalate(grades *doctor.Escalator, list []task.Finding, now time.Duration) {
+	found := forDoctor(list)
+	grades.Apply(found, now)
+	for i, f := range found {
+		list[i].Bad, list[i].Text = f.Grade == doctor.Bad, f.Text
+	}
 }
 
 // restarts returns a finding if the task has failed recently.

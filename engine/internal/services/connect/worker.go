@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/engine/api/backoff"
+	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
@@ -247,4 +248,5 @@ type history struct {
 	meters   task.Meters
 	account  *ledger.Account
 	restarts atomic.Int64
+	grades   doctor.Escalator
 }

@@ -230,7 +230,7 @@ func (k *keeper) findings() []doctor.Finding {
 	case s.problem != nil:
 		return []doctor.Finding{{Grade: doctor.Bad, Code: codeFailed, Text: fmt.Sprintf("floating address %s: %v", k.own.Address, s.problem)}}
 	case s.holder == 0:
-		return []doctor.Finding{{Grade: doctor.Note, Code: codeHolder, Text: fmt.Sprintf("no node is known to hold the floating address %s", k.own.Address)}}
+		return []doctor.Finding{{Grade: doctor.Note, Code: codeHolder, BadAfter: time.Minute, Text: fmt.Sprintf("no node is known to hold the floating address %s", k.own.Address)}}
 	default:
 		return []doctor.Finding{{Grade: doctor.Fine, Code: codeHolder, Text: fmt.Sprintf("node %d holds the floating address %s", s.holder, k.own.Address)}}
 	}

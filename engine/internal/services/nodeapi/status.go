@@ -64,7 +64,7 @@ func describeMember(m ensemble.ClusterMember, conditions []health.Condition) v1.
 }
 
 func (n *routes) diagnose(context.Context, *struct{}) (v1.DoctorReport, error) {
-	findings := doctor.Diagnose(n.Health.Facts())
+	findings := n.Health.Diagnose(n.Health.Facts())
 	return v1.DoctorReport{
 		Healthy:  !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Grade == doctor.Bad }),
 		Findings: api.Convert(findings, api.FindingOf),

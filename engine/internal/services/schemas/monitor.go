@@ -76,7 +76,7 @@ func (m *monitor) poll(ctx context.Context) *doctor.Finding {
 		return &doctor.Finding{Grade: doctor.Note, Code: codeReadOnly, Subject: "cluster", Text: err.Error()}
 	}
 	if issued > state.HighestID() {
-		return &doctor.Finding{Grade: doctor.Note, Code: codeLost, Subject: "cluster", Text: fmt.Sprintf(
+		return &doctor.Finding{Grade: doctor.Bad, Code: codeLost, Subject: "cluster", Text: fmt.Sprintf(
 			"topic %s has no ID above %d, but records may have IDs up to %d, which are not assigned again: restore the topic, or import those schemas with their IDs",
 			api.SchemasTopic, state.HighestID(), issued)}
 	}

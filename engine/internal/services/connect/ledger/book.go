@@ -112,7 +112,7 @@ func (b Book) Findings(marks Marks, command string) (list []task.Finding) {
 			text += ", most recently at " + e.Stamp.Time.UTC().Format("2006-01-02 15:04 MST")
 		}
 		list = append(list, task.Finding{
-			Code: code, Effect: e.Effect, Records: records, Bad: e.Effect != task.Repeated && e.Effect != DeadLettered,
+			Code: code, Effect: e.Effect, Records: records, Bad: true,
 			Text: text + ": " + e.Text + "; `" + command + "` clears this finding",
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/api/backoff"
+	"cairn/engine/doctor"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -64,8 +65,8 @@ func (r *runner) measureBacklog(ctx context.Context) {
 
 func (r *runner) report() task.Report {
 	report, details := r.target.Report()
-	note := func(code task.Code, format string, args ...any) {
-		report.Findings = append(report.Findings, task.Finding{Code: code, Text: fmt.Sprintf(format, args...)})
+	note := func(code task.Code, badAfter time.Duration, format string, args ...any) {
+		report.Findings = append(report.Findings, task.Finding{Code: code, BadAfter: badAfter, Text: fmt.Sprintf(format, args...)})
 	}
 	s := &r.status
 	s.mu.Lock()
@@ -74,12 +75,12 @@ func (r *runner) report() task.Report {
 	report.Findings = append(report.Findings, s.postponed...)
 	switch {
 	case len(s.missing) > 0:
-		note(codeTopicMissing, "waiting for topics that do not exist: %s", strings.Join(s.missing, ", "))
+		note(codeTopicMissing, doctor.Deliberate, "waiting for topics that do not exist: %s", strings.Join(s.missing, ", "))
 	case s.noTopics:
-		note(codeTopicMissing, "no topic matches the connector's patterns yet")
+		note(codeTopicMissing, doctor.Deliberate, "no topic matches the connector's patterns yet")
 	}
 	if s.failing.Lasts() {
-		note(codeInputUnavailable, "cannot read from this cluster at the moment: %v", s.readErr)
+		note(codeInputUnavailable, doctor.Transient, "cannot read from this cluster at the moment: %v", s.readErr)
 	}
 	return report
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cairn/engine/limits"
 )
@@ -32,6 +33,8 @@ type Finding struct {
 	// The runtime sets Effect and Records if the finding is a sum of incidents.
 	Effect  Effect `json:"effect,omitempty"`
 	Records int64  `json:"records,omitempty"`
+	// BadAfter, unless it is zero, is how long a note may last before the runtime makes it bad.
+	BadAfter time.Duration `json:"-"`
 }
 
 // Meters are the metrics of a task on one node. The counters start at zero with the node.

@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"cairn/engine/doctor"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/transform/child"
 	"cairn/engine/internal/services/connect/transform/steps"
@@ -38,6 +40,8 @@ var noteCodes = [noteCount]task.Code{
 	noteInput: codeInputUnavailable, noteCommit: codeCommitSlow, noteLag: codeLag,
 	noteInference: codeInferenceUnavailable, noteSchema: codeSchemaUnavailable, noteIdle: codeIdleBroken, noteMemory: codeStateLarge,
 }
+
+var noteBadAfter = [noteCount]time.Duration{noteInput: doctor.Transient, noteCommit: doctor.Transient}
 
 // status is what a running task shows to other goroutines.
 type status struct {
@@ -91,7 +95,7 @@ func (s *status) report() (r task.Report) {
 	}
 	for n, text := range s.notes {
 		if text != "" {
-			r.Findings = append(r.Findings, task.Finding{Code: noteCodes[n], Bad: note(n) >= noteInference, Text: text})
+			r.Findings = append(r.Findings, task.Finding{Code: noteCodes[n], Bad: note(n) >= noteInference, BadAfter: noteBadAfter[n], Text: text})
 		}
 	}
 	r.Findings = slices.Concat(r.Findings, findingsOf(s.missing), crashFindings(&s.crashes, now))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/reader"
@@ -113,7 +114,7 @@ func (r *runner) discover(ctx context.Context) error {
 		settled = settled && !kafkaclient.Is(err, kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable)
 	}
 	if len(listed) == 0 {
-		r.notes, settled = append(r.notes, task.Finding{Code: codeTopicMissing, Text: "no topic of the source matches the setting topics"}), false
+		r.notes, settled = append(r.notes, task.Finding{Code: codeTopicMissing, BadAfter: doctor.Deliberate, Text: "no topic of the source matches the setting topics"}), false
 	}
 	for _, t := range r.sortedTopics() {
 		if r.selection.matcher.Matches(t.name) {

@@ -10,6 +10,7 @@ import (
 
 	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
+	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/governor"
@@ -246,7 +247,7 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 func (r *runner) follow(ctx context.Context) {
 	if !time.Now().Before(r.discoverAt) {
 		if err := r.discover(ctx); err != nil {
-			r.notes, r.link.up = []task.Finding{{Code: codeTopicNotCopied, Text: err.Error()}}, r.link.up && r.direction == up
+			r.notes, r.link.up = []task.Finding{{Code: codeTopicNotCopied, BadAfter: doctor.Transient, Text: err.Error()}}, r.link.up && r.direction == up
 			r.scheduleDiscovery(false)
 			return
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/api/backoff"
+	"cairn/engine/doctor"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/remotekafka"
@@ -213,7 +214,7 @@ func (st *status) report() task.Report {
 		findings = append(findings, task.Finding{Code: codeMonthLimit, Bad: true, Text: fmt.Sprintf("the link has carried %d bytes this month, and waits for the next month; raise max.bytes.per.month to continue", d.MonthBytes)})
 	case d.Error != "":
 		parts[0] = "disconnected for " + roughly(int64(time.Since(v.downSince)/time.Second))
-		findings = append(findings, task.Finding{Code: codeDown, Bad: v.linkBad || d.RemoteCluster == "", Text: "the link is down: " + d.Error})
+		findings = append(findings, task.Finding{Code: codeDown, Bad: v.linkBad || d.RemoteCluster == "", BadAfter: doctor.Transient, Text: "the link is down: " + d.Error})
 	case !d.Connected:
 		parts[0] = "connecting"
 	}
@@ -289,9 +290,9 @@ func (s *stream) keepsFailing() bool {
 
 func sourceFinding(topic string, err error) task.Finding {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return task.Finding{Code: codeTopicMissing, Subject: "topic/" + topic, Text: fmt.Sprintf("source topic %s does not exist yet", topic)}
+		return task.Finding{Code: codeTopicMissing, Subject: "topic/" + topic, BadAfter: doctor.Deliberate, Text: fmt.Sprintf("source topic %s does not exist yet", topic)}
 	}
-	return task.Finding{Code: codeTopicNotCopied, Subject: "topic/" + topic, Bad: !kerr.IsRetriable(err), Text: fmt.Sprintf("source topic %s is not copied: %v", topic, err)}
+	return task.Finding{Code: codeTopicNotCopied, Subject: "topic/" + topic, Bad: !kerr.IsRetriable(err), BadAfter: doctor.Transient, Text: fmt.Sprintf("source topic %s is not copied: %v", topic, err)}
 }
 
 // needsOperator reports whether waiting is unlikely to end an error.
