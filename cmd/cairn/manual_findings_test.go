@@ -51,9 +51,17 @@ func findingSources(t *testing.T, visit func(at token.Position, n ast.Node, is f
 	}
 }
 
-// findingsPage lists the constants of the types doctor.Code and task.Code, with their comments.
-func findingsPage(t *testing.T) string {
-	meanings, ofConnector := map[string]string{}, map[string]bool{}
+// declaredCode is a constant of the type doctor.Code or task.Code.
+type declaredCode struct {
+	at                   token.Position
+	name, grade, meaning string
+}
+
+var gradeSentence = regexp.MustCompile(`^(.+) Grade: (bad|note|note or bad|ok)\.$`)
+
+// declaredCodes returns the constants by their values, with what their comments say.
+func declaredCodes(t *testing.T) map[string]declaredCode {
+	codes := map[string]declaredCode{}
 	findingSources(t, func(at token.Position, n ast.Node, is func(ast.Expr, string) bool) {
 		decl, ok := n.(*ast.GenDecl)
 		if !ok || decl.Tok != token.CONST {
@@ -64,31 +72,92 @@ func findingsPage(t *testing.T) string {
 			if v.Type == nil || !is(v.Type, "Code") {
 				continue
 			}
-			name, doc := strings.Trim(types.ExprString(v.Values[0]), `"`), v.Doc
+			value, doc := strings.Trim(types.ExprString(v.Values[0]), `"`), v.Doc
 			if !decl.Lparen.IsValid() {
 				doc = decl.Doc
 			}
-			if doc == nil || meanings[name] != "" || !findingCode.MatchString(name) {
-				t.Errorf("%s: the code %s must be unique, match %s, and have a comment for users", at, name, findingCode)
+			if _, taken := codes[value]; taken || !findingCode.MatchString(value) {
+				t.Errorf("%s: the code %s must be unique, and match %s", at, value, findingCode)
 			}
-			meanings[name] = strings.Join(strings.Fields(doc.Text()), " ")
-			ofConnector[name] = strings.Contains(at.Filename, "services/connect") || strings.Contains(at.Filename, "services/mqttconnect") && !strings.Contains(at.Filename, "/recording/")
+			c := declaredCode{at: at, name: v.Names[0].Name}
+			if parts := gradeSentence.FindStringSubmatch(strings.Join(strings.Fields(doc.Text()), " ")); parts != nil {
+				c.meaning, c.grade = parts[1], parts[2]
+			} else {
+				t.Errorf("%s: the code %s needs a comment for users that matches %s", at, value, gradeSentence)
+			}
+			codes[value] = c
 		}
 	})
+	return codes
+}
+
+func findingsPage(t *testing.T) string {
+	codes := declaredCodes(t)
 	p := &page{}
 	p.say("# Findings\n\n%s\n", strings.TrimSpace(generated))
 	p.prose("Each finding of `cairn doctor` has a `code`, which never changes, and a `subject`. Its text is for people, and may change. " +
-		"[Monitoring](../monitoring.md#findings) describes the fields.")
+		"Default notifications send the grade `bad`. [Monitoring](../monitoring.md#findings) describes the fields and the grades.")
 	for i, title := range []string{"## Nodes and the cluster", "\n## Connectors and transforms"} {
 		p.say("%s\n", title)
-		p.table("code | meaning")
-		for _, name := range slices.Sorted(maps.Keys(meanings)) {
-			if ofConnector[name] == (i == 1) {
-				p.row(code(name), meanings[name])
+		p.table("code | grade | meaning")
+		for _, value := range slices.Sorted(maps.Keys(codes)) {
+			c := codes[value]
+			file := c.at.Filename
+			ofConnector := strings.Contains(file, "services/connect") || (strings.Contains(file, "services/mqttconnect") && !strings.Contains(file, "/recording/"))
+			if ofConnector == (i == 1) {
+				p.row(code(value), c.grade, c.meaning)
 			}
 		}
 	}
 	return p.text()
+}
+
+// Wherever a call or a literal has both a code and a constant grade, the code's comment must allow
+// that grade. An incident is always bad.
+func TestFindingsHaveTheirDocumentedGrades(t *testing.T) {
+	grades := map[string]string{} // by the directory and the name of the constant
+	for _, c := range declaredCodes(t) {
+		grades[filepath.Dir(c.at.Filename)+" "+c.name] = c.grade
+	}
+	constants := map[string]string{"Bad": "bad", "Note": "note", "Fine": "ok"}
+	checked := 0
+	findingSources(t, func(at token.Position, n ast.Node, is func(ast.Expr, string) bool) {
+		var parts []ast.Expr
+		var name, grade string
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			parts = n.Args
+		case *ast.CompositeLit:
+			parts = n.Elts
+			if n.Type != nil && is(n.Type, "Incident") {
+				grade = "bad"
+			}
+		}
+		for _, e := range parts {
+			if field, ok := e.(*ast.KeyValueExpr); ok {
+				e = field.Value
+				if types.ExprString(field.Key) == "Bad" && types.ExprString(e) == "true" {
+					grade = "bad"
+				}
+			}
+			if text := strings.TrimPrefix(types.ExprString(e), "doctor."); constants[text] != "" {
+				grade = constants[text]
+			} else if key := filepath.Dir(at.Filename) + " " + text; grades[key] != "" {
+				name = key
+			}
+		}
+		if name == "" || grade == "" {
+			return
+		}
+		checked++
+		// The comment of floating-ip names its third grade.
+		if !strings.Contains(grades[name], grade) && (grade != "ok" || !strings.HasSuffix(name, "floatingip codeHolder")) {
+			t.Errorf("%s: the finding is %s, but its comment says %s", at, grade, grades[name])
+		}
+	})
+	if checked < 150 {
+		t.Errorf("checked only %d findings: the source is read wrongly", checked)
+	}
 }
 
 // A code that is missing, or is not a constant, would be missing in the reference too.

@@ -8,10 +8,11 @@ import (
 
 const (
 	// A node's clock differs from the cluster's time by more than a minute, and is ignored. From 15
-	// minutes on, this is a problem. Correct that node's clock.
+	// minutes on, this is a problem. Correct that node's clock. Grade: note or bad.
 	codeClockDiffers Code = "clock-differs"
-	// A clock has stepped, and neither most nodes, NTP nor an admin has confirmed the step, so it does
-	// not count towards expiry. If the clock is right, run `cairn cluster confirm-time`.
+	// A clock has stepped, and neither most nodes, NTP nor an admin has confirmed the step, so it
+	// does not count towards expiry. If the clock is right, run `cairn cluster confirm-time`. It is
+	// bad while a clock is over 15 minutes off. Grade: note or bad.
 	codeClockStepUnconfirmed Code = "clock-step-unconfirmed"
 )
 

@@ -13,16 +13,18 @@ import (
 const (
 	// After a restart, a replica leads only once its log has been compared with that of another of
 	// the last in-sync replicas, or after `cairn.election.wait.ms`. That other node is offline.
+	// Grade: bad.
 	codeElectionWaiting Code = "election-waiting"
-	// A node's disk has lost writes that it had confirmed as flushed. The records are copied from the
-	// other replicas. The finding lasts for a day, or until the node restarts.
+	// A node's disk has lost writes that it had confirmed as flushed. The records are copied from
+	// the other replicas. The finding lasts for a day, or until the node restarts. Grade: bad.
 	codeDiskLostWrites Code = "disk-lost-writes"
-	// After a power cut, a node had fewer records than another follower. It was slower with the last
-	// writes, or its disk has lost them. The finding lasts for a day, or until the node restarts.
+	// After a power cut, a node had fewer records than another follower. It was slower with the
+	// last writes, or its disk has lost them. The finding lasts for a day, or until the node
+	// restarts. Grade: note.
 	codeReplicasReturnedBehind Code = "replicas-returned-behind"
 	// After a power cut, a node that returned late had records that two other replicas lacked, and
-	// has set them aside. They were acknowledged only if the disks of both other nodes have lost them.
-	// The finding lasts for a day, or until the node restarts.
+	// has set them aside. They were acknowledged only if the disks of both other nodes have lost
+	// them. The finding lasts for a day, or until the node restarts. Grade: note.
 	codeRecordsSetAside Code = "records-set-aside"
 )
 

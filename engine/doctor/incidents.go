@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// A node keeps the logs of partitions that the cluster no longer has, and whose deletion it has not
-	// seen. Removing the directories clears this.
+	// A node keeps the logs of partitions that the cluster no longer has, and whose deletion it has
+	// not seen. Removing the directories clears this. Grade: note.
 	codeLogsOrphaned Code = "logs-orphaned"
 	// A node has returned without raft entries that it had acknowledged, so its disk is unreliable.
-	// `cairn scrub --accept-loss --znodes` clears this.
+	// `cairn scrub --accept-loss --znodes` clears this. Grade: bad.
 	codeRaftLogRolledBack Code = "raft-log-rolled-back"
 	// Committed znode writes are lost, because a quorum formed without the only node that still had
-	// them. `cairn scrub --accept-loss --znodes` clears this.
+	// them. `cairn scrub --accept-loss --znodes` clears this. Grade: bad.
 	codeZnodeWritesLost Code = "znode-writes-lost"
-	// A quorum formed without a node's last znode writes, which may or may not have been acknowledged.
-	// `cairn scrub --accept-loss --znodes` clears this.
+	// A quorum formed without a node's last znode writes, which may or may not have been
+	// acknowledged. `cairn scrub --accept-loss --znodes` clears this. Grade: note.
 	codeZnodeWritesUnconfirmed Code = "znode-writes-unconfirmed"
 )
 

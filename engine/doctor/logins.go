@@ -7,10 +7,11 @@ import (
 )
 
 // Clients log in faster than the node's CPU can serve them, and have waited for 5 seconds or more.
+// Grade: note.
 const codeLoginsDelayed Code = "logins-delayed"
 
 // Ten or more logins have failed, less than ten minutes apart: for wrong credentials, in the TLS
-// handshake, or because the client stopped responding.
+// handshake, or because the client stopped responding. Grade: note.
 const codeLoginsFailing Code = "logins-failing"
 
 // loginFailuresMany is more than a person's typing errors.

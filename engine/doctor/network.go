@@ -8,10 +8,10 @@ import (
 
 const (
 	// A link between two running nodes drops all packets or all large packets, in one direction or
-	// both. One of the nodes gives up its roles if writes need the link.
+	// both. One of the nodes gives up its roles if writes need the link. Grade: bad.
 	codeLinkFaulty Code = "link-faulty"
 	// Writes wait on a node while nothing commits. The node gives up its roles if other nodes can
-	// take them over.
+	// take them over. Grade: bad.
 	codeWritesStalled Code = "writes-stalled"
 )
 

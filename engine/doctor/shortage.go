@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// File operations of a node lack descriptors, kernel memory, inodes, disk space or disk quota. The
-	// node resumes by itself when the shortage ends.
+	// File operations of a node lack descriptors, kernel memory, inodes, disk space or disk quota.
+	// The node resumes by itself when the shortage ends. Grade: bad.
 	codeResourceShortage Code = "resource-shortage"
-	// Partitions have no leader until a node's shortage ends. Their data is intact.
+	// Partitions have no leader until a node's shortage ends. Their data is intact. Grade: bad.
 	codePartitionsWaiting Code = "partitions-waiting"
 )
 

@@ -10,20 +10,23 @@ import (
 )
 
 const (
-	// For lack of disk space, records were deleted from all replicas before their retention expired.
-	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
+	// For lack of disk space, records were deleted from all replicas before their retention
+	// expired. `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
+	// Grade: bad.
 	codeRecordsDeletedEarly Code = "records-deleted-early"
 	// For lack of disk space, a node has deleted its copy of records that other replicas keep.
-	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
+	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days. Grade: bad.
 	codeReplicaTrimmed Code = "replica-trimmed"
-	// Replicas lack old records that they deleted for disk space. They are copied again once there is
-	// enough space.
+	// Replicas lack old records that they deleted for disk space. They are copied again once there
+	// is enough space. It is bad after a day. Grade: note or bad.
 	codeReplicasIncomplete Code = "replicas-incomplete"
-	// A node has set a log aside, because its leader had deleted the records that follow for disk space.
+	// A node has set a log aside, because its leader had deleted the records that follow for disk
+	// space. Grade: bad.
 	codeTrimmedLogKept Code = "trimmed-log-kept"
-	// A node's log directory is full, so its replicas accept no records.
+	// A node's log directory is full, so its replicas accept no records. Grade: bad.
 	codeLogDirectoryFull Code = "log-directory-full"
 	// A node's default retention is shorter than that of most nodes, and is not applied.
+	// Grade: note.
 	codeRetentionDiffers Code = "retention-differs"
 )
 

@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// No voter runs a Kafka broker, so the cluster has no controller.
+	// No voter runs a Kafka broker, so the cluster has no controller. Grade: bad.
 	codeControllerMissing Code = "controller-missing"
-	// Passed: this node is a witness, which votes but stores no partitions.
+	// Passed: this node is a witness, which votes but stores no partitions. Grade: ok.
 	codeNodeWitness Code = "node-witness"
 	// Partitions accept records with a single in-sync replica, so the new records have one copy.
+	// Grade: bad.
 	codePartitionsSingleCopy Code = "partitions-single-copy"
-	// Partitions have replicas on a node that was removed or has become a witness, and no other node
-	// can take them.
+	// Partitions have replicas on a node that was removed or has become a witness, and no other
+	// node can take them. It is bad after an hour. Grade: note or bad.
 	codeReplicasWithoutNode Code = "replicas-without-node"
-	// The cluster has a witness, but fewer than two nodes that store partitions.
+	// The cluster has a witness, but fewer than two nodes that store partitions. Grade: note.
 	codeWitnessLacksDataNodes Code = "witness-lacks-data-nodes"
 )
 

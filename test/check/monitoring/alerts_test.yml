@@ -32,7 +32,7 @@ tests:
       - {series: 'cairn_connector_failed{job="cairn", instance="a", connector="c"}', values: "0x50 1x3 0x67"} # it was restarted
       - {series: 'cairn_connector_unassigned{job="cairn", instance="a", connector="d"}', values: "0x120"}
       - {series: 'cairn_connector_lost_records_total{job="cairn", instance="a", connector="c"}', values: "7x120"}
-      - {series: 'cairn_connector_findings{job="cairn", instance="a", connector="c", code="dead-letters", grade="note"}', values: "1x120"}
+      - {series: 'cairn_connector_findings{job="cairn", instance="a", connector="c", code="connector-paused", grade="note"}', values: "1x120"}
       - {series: 'cairn_logins_waiting{job="cairn", instance="a"}', values: "0x50 500x5 0x65"}
       - {series: 'digest_mismatches_count{job="cairn", instance="a"}', values: "0x120"}
     promql_expr_test:

@@ -28,7 +28,8 @@ import (
 	"cairn/platform/identity"
 )
 
-// The node waits to create or join a cluster.
+// The node waits to create or join a cluster. It is bad if a cluster has refused the node.
+// Grade: note or bad.
 const codeNodeWithoutCluster doctor.Code = "node-without-cluster"
 
 // Reconfig is the request body of POST /cluster/reconfig. Joining and Leaving have the syntax of

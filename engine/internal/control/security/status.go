@@ -14,7 +14,7 @@ import (
 	"cairn/engine/limits"
 )
 
-// The security settings of the other nodes cannot be read.
+// The security settings of the other nodes cannot be read. Grade: bad.
 const codeSecurityUnknown doctor.Code = "security-unknown"
 
 // Status is the response to GET /security.

@@ -20,7 +20,8 @@ import (
 const restoreTimeout = 30 * 24 * time.Hour
 
 const (
-	// The restore of a single topic is running, or was interrupted.
+	// The restore of a single topic is running, or was interrupted. It is bad after a day.
+	// Grade: note or bad.
 	codeTopicRestoreUnfinished doctor.Code = "topic-restore-unfinished"
 )
 

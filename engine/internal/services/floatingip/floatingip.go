@@ -31,9 +31,11 @@ import (
 )
 
 const (
-	// This node cannot hold the floating address, or a machine outside the cluster uses that address.
+	// This node cannot hold the floating address, or a machine outside the cluster uses that
+	// address. Grade: bad.
 	codeFailed doctor.Code = "floating-ip-failed"
-	// Names the node that holds the floating address.
+	// Names the node that holds the floating address. It is ok while a node holds it, and bad after
+	// a minute without one. Grade: note or bad.
 	codeHolder doctor.Code = "floating-ip"
 )
 

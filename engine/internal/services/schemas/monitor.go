@@ -17,20 +17,23 @@ import (
 
 const (
 	// The schema registry cannot read its topic. It serves only the schemas that it already has.
+	// Grade: bad.
 	codeUnavailable doctor.Code = "schemas-unavailable"
-	// The schema registry refuses changes, because another registry runs or a node needs an upgrade.
+	// The schema registry refuses changes, because another registry runs or a node needs an
+	// upgrade. Grade: note.
 	codeReadOnly doctor.Code = "schemas-read-only"
-	// The schemas have nearly reached their share of the node's memory.
+	// The schemas have nearly reached their share of the node's memory. Grade: bad.
 	codeFull doctor.Code = "schemas-full"
-	// The registry's topic has records that are not understood.
+	// The registry's topic has records that are not understood. Grade: note.
 	codeSkipped doctor.Code = "schemas-skipped"
-	// Another registry has given one ID to several schemas.
+	// Another registry has given one ID to several schemas. Grade: bad.
 	codeConflict doctor.Code = "schemas-id-conflict"
-	// A client has replaced the schema of an ID by writing to the registry's topic.
+	// A client has replaced the schema of an ID by writing to the registry's topic. Grade: bad.
 	codeRedefined doctor.Code = "schemas-id-redefined"
 	// The registry's topic lacks the newest schemas, because it was damaged, deleted or restored.
+	// Grade: bad.
 	codeLost doctor.Code = "schemas-lost"
-	// The registry's topic has a cleanup policy that deletes old schemas.
+	// The registry's topic has a cleanup policy that deletes old schemas. Grade: bad.
 	codeExpiring doctor.Code = "schemas-expiring"
 )
 

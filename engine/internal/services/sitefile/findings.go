@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// Resources of the site file have been changed or deleted since it was applied.
+	// Resources of the site file have been changed or deleted since it was applied. Grade: note.
 	codeDrift doctor.Code = "site-file-drift"
-	// A site file was applied only in part.
+	// A site file was applied only in part. Grade: bad.
 	codeIncomplete doctor.Code = "site-file-incomplete"
 	// The site file from the machine's boot partition has a mistake, and was not applied.
+	// Grade: bad.
 	codeRefused doctor.Code = "site-file-refused"
 )
 

@@ -13,17 +13,18 @@ import (
 )
 
 const (
-	// The node has rejected the credentials or the role of `cairn doctor`.
+	// The node has rejected the credentials or the role of `cairn doctor`. Grade: bad.
 	codeAccessDenied doctor.Code = "access-denied"
-	// `cairn doctor` finds no cairn node at the HTTP address.
+	// `cairn doctor` finds no cairn node at the HTTP address. Grade: bad.
 	codeHTTPUnreachable doctor.Code = "http-unreachable"
-	// `cairn doctor` has no HTTP address, and finds no node of the selected cluster on this machine.
+	// `cairn doctor` has no HTTP address, and finds no node of the selected cluster on this
+	// machine. Grade: bad.
 	codeHTTPUnknown doctor.Code = "http-address-unknown"
-	// The node has an older release that cannot report more.
+	// The node has an older release that cannot report more. Grade: note.
 	codeReleaseTooOld doctor.Code = "release-too-old"
-	// `cairn doctor` cannot connect to the `--bootstrap` address.
+	// `cairn doctor` cannot connect to the `--bootstrap` address. Grade: bad.
 	codeKafkaUnreachable doctor.Code = "kafka-unreachable"
-	// Passed: `cairn doctor` can connect to the `--bootstrap` address.
+	// Passed: `cairn doctor` can connect to the `--bootstrap` address. Grade: ok.
 	codeKafkaReachable doctor.Code = "kafka-reachable"
 )
 

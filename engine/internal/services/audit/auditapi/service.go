@@ -18,7 +18,7 @@ import (
 	"cairn/engine/internal/services/audit/auditor"
 )
 
-// Passed: the node signs audit checkpoints.
+// Passed: the node signs audit checkpoints. Grade: ok.
 const codeAuditSigning doctor.Code = "audit-signing"
 
 // Service is the auditor of a node, with its routes.

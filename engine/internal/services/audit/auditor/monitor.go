@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// A topic's records no longer match its audit trail, so a new trail began.
+	// A topic's records no longer match its audit trail, so a new trail began. Grade: bad.
 	codeAuditTrailBroken doctor.Code = "audit-trail-broken"
-	// Audit checkpoints cannot be signed or published.
+	// Audit checkpoints cannot be signed or published. Grade: bad.
 	codeAuditFailing doctor.Code = "audit-failing"
-	// Records left an audit trail by DeleteRecords or the disk budget.
+	// Records left an audit trail by DeleteRecords or the disk budget. Grade: note.
 	codeAuditTrimmed doctor.Code = "audit-trimmed"
-	// `cairn.audit` is set on the topic of the checkpoints, where it has no effect.
+	// `cairn.audit` is set on the topic of the checkpoints, where it has no effect. Grade: note.
 	codeAuditIgnored doctor.Code = "audit-ignored"
 )
 

@@ -21,11 +21,11 @@ const (
 )
 
 // The connector's topic refuses its log entries, for example because a disk is full or replicas are
-// offline. The connector retries.
+// offline. The connector retries. Grade: bad.
 const codeUnwritable task.Code = "log-topic-unwritable"
 
 // The connector's topic lost log entries that it had acknowledged, for example in an unclean leader
-// election. The connector does not read them again.
+// election. The connector does not read them again. Grade: bad.
 const codeTruncated task.Code = "log-topic-truncated"
 
 // Writer writes a task's entries exactly once to one partition of its topic. Only Annotate is safe for

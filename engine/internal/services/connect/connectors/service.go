@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// Every user of the machine can read a connector's secret in `cairn.toml`.
+	// Every user of the machine can read a connector's secret in `cairn.toml`. Grade: note.
 	codeConnectorSecretReadable doctor.Code = "connector-secret-readable"
 )
 

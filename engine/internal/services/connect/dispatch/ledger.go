@@ -13,7 +13,7 @@ import (
 )
 
 // The server refused records for a while, and meanwhile accepted a later record of their partition.
-// All have arrived, but out of order.
+// All have arrived, but out of order. Grade: bad.
 const codeReordered task.Code = "delivery-reordered"
 
 // aheadKey is the state's key for ledger.ahead, as a JSON array. It is absent while that is empty.

@@ -22,29 +22,35 @@ import (
 
 // The codes of conditions.
 const (
-	// No file matches one of the connector's paths yet.
+	// No file matches one of the connector's paths yet. Grade: note.
 	codeNoMatch task.Code = "file-no-match"
-	// The file's permissions, or the sandbox of the systemd service, keep cairn from reading a log file.
+	// The file's permissions, or the sandbox of the systemd service, keep cairn from reading a log
+	// file. Grade: bad.
 	codeDenied task.Code = "file-permission-denied"
 	// A log file cannot be read: the disk fails, its compressed data is damaged, or a symbolic link
-	// to it belongs to another user.
+	// to it belongs to another user. Grade: bad.
 	codeUnreadable task.Code = "file-unreadable"
 	// The paths select files in a compressed format other than gzip and zstd. They are skipped.
+	// Grade: note.
 	codeCompression task.Code = "file-compression-unsupported"
 	// The connector follows as many files as it can, and reads no new file. Remove old files.
+	// Grade: bad.
 	codeLimit task.Code = "file-limit-reached"
 )
 
 // The codes of incidents.
 const (
-	// A log file was removed, overwritten or damaged before the connector had seen its end, and no copy
-	// was found. Its last entries may be lost.
+	// A log file was removed, overwritten or damaged before the connector had seen its end, and no
+	// copy was found. Its last entries may be lost. Grade: bad.
 	codeLost task.Code = "file-lost"
-	// A log file lost its end, usually in a power cut. Entries that had not been read are lost with it.
+	// A log file lost its end, usually in a power cut. Entries that had not been read are lost with
+	// it. Grade: bad.
 	codeTruncated task.Code = "file-truncated"
-	// A log file was truncated or rewritten, and entries that may already be stored were read again.
+	// A log file was truncated or rewritten, and entries that may already be stored were read
+	// again. Grade: bad.
 	codeReadAgain task.Code = "file-read-again"
-	// Entries had bytes that are invalid in the connector's `encoding`, which were replaced with U+FFFD.
+	// Entries had bytes that are invalid in the connector's `encoding`, which were replaced with
+	// U+FFFD. Grade: bad.
 	codeUndecodable task.Code = "file-invalid-encoding"
 )
 

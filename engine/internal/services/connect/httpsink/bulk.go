@@ -14,7 +14,7 @@ import (
 )
 
 // The HTTP server responded with a 2xx status, but the body reports errors without naming the
-// records. The node's log has the beginning of the response.
+// records. The node's log has the beginning of the response. Grade: bad.
 const codeErrorsInResponse task.Code = "http-errors-in-response"
 
 // reportsErrors reports whether a body is a JSON object with one of the fields in which common APIs

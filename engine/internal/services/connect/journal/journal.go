@@ -24,12 +24,14 @@ const flushTime = 30 * time.Second
 
 // The codes of findings.
 const (
-	// The journal has deleted or lost entries that the connector may not have read: by its size limit, in
-	// a power cut, or, if it is kept in memory, at a reboot while the connector was not running.
+	// The journal has deleted or lost entries that the connector may not have read: by its size
+	// limit, in a power cut, or, if it is kept in memory, at a reboot while the connector was not
+	// running. Grade: bad.
 	codeGap task.Code = "journal-gap"
-	// Messages of the journal were larger than 2 MiB, and only their start is stored.
+	// Messages of the journal were larger than 2 MiB, and only their start is stored. Grade: bad.
 	codeTruncated task.Code = "journal-message-truncated"
 	// The journal has more boots than the connector can keep positions for, and some are not read.
+	// Grade: bad.
 	codeBoots task.Code = "journal-too-many-boots"
 )
 

@@ -15,9 +15,10 @@ const DeadLettered task.Effect = "dead-lettered"
 // The codes of dead letters.
 const (
 	// Records were written to the connector's dead letter topic. Their headers give the reasons.
+	// Grade: bad.
 	CodeDeadLetters task.Code = "dead-letters"
 	// At least 10 % of about the last 100 inputs became dead letters. That usually means a wrong
-	// setting or a changed format.
+	// setting or a changed format. Grade: bad.
 	CodeDeadLetterShare task.Code = "dead-letter-share"
 )
 

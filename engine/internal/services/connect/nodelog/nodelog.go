@@ -24,8 +24,10 @@ import (
 // The codes of incidents.
 const (
 	// The node logged lines faster than they could be stored. They are only in its ordinary log.
+	// Grade: bad.
 	codeDropped task.Code = "node-log-lines-dropped"
-	// The task stopped before its topic had accepted some lines. They are in the node's ordinary log.
+	// The task stopped before its topic had accepted some lines. They are in the node's ordinary
+	// log. Grade: bad.
 	codeUnstored task.Code = "node-log-lines-unstored"
 )
 

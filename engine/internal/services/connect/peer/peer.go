@@ -22,7 +22,7 @@ import (
 const outageGrace = time.Minute
 
 // The remote server is unreachable, or fails every request. The connector retries, and its records
-// wait. This is a note for the first minute.
+// wait. This is a note for the first minute. Grade: note or bad.
 const codeUnavailable task.Code = "remote-unavailable"
 
 // Peer is a remote server. It is safe for concurrent use.

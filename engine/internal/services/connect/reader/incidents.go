@@ -7,8 +7,8 @@ import (
 	"cairn/engine/internal/storage/hold"
 )
 
-// A topic was deleted or created again, and the connector cannot tell whether it had read all records
-// of the old topic. It reads a new topic of that name from the start.
+// A topic was deleted or created again, and the connector cannot tell whether it had read all
+// records of the old topic. It reads a new topic of that name from the start. Grade: bad.
 const codeInputReplaced task.Code = "input-replaced"
 
 // Harm is what has happened to a task's input. The reader has raised the incident for it.

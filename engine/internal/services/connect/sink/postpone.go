@@ -12,6 +12,7 @@ import (
 
 // The server fails the last record of a partition, and no other record shows whether the record or
 // its destination is at fault. The sink retries it, and meanwhile sends the other partitions.
+// Grade: bad.
 const codePostponed task.Code = "sink-record-postponed"
 
 // postponement is the one record of a batch that has no outcome yet.

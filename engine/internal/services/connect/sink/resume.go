@@ -17,8 +17,8 @@ import (
 	"cairn/engine/limits"
 )
 
-// The sink has `start.from=latest`, and was restored from a backup without positions. It has skipped
-// the restored records, which the original may not have sent.
+// The sink has `start.from=latest`, and was restored from a backup without positions. It has
+// skipped the restored records, which the original may not have sent. Grade: bad.
 const codeRestoreSkipped task.Code = "sink-restore-skipped"
 
 // restore adapts a state that has come from a backup. New records will take offsets that the original

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// A topic that the sink should send does not exist. The sink starts reading it when it is created.
+	// A topic that the sink should send does not exist. The sink starts reading it when it is
+	// created. It is bad after a day. Grade: note or bad.
 	codeTopicMissing task.Code = "sink-topic-missing"
-	// The sink cannot read a partition of this cluster, usually because it has no leader. It retries.
+	// The sink cannot read a partition of this cluster, usually because it has no leader. It
+	// retries. It is bad after an hour. Grade: note or bad.
 	codeInputUnavailable task.Code = "sink-input-unavailable"
 )
 

@@ -36,16 +36,18 @@ const (
 // The codes of findings.
 const (
 	// UDP datagrams arrived faster than they could be stored, and the kernel dropped them.
+	// Grade: bad.
 	codeDropped task.Code = "syslog-datagrams-dropped"
-	// The task stopped before it could store the messages that it had received over UDP, TCP or TLS.
+	// The task stopped before it could store the messages that it had received over UDP, TCP or
+	// TLS. Grade: bad.
 	codeUnstored task.Code = "syslog-messages-unstored"
-	// A connection ended in the middle of a message, of which only the start is stored.
+	// A connection ended in the middle of a message, of which only the start is stored. Grade: bad.
 	codeTruncated task.Code = "syslog-message-truncated"
-	// The node ended a TLS handshake, because it was too slow or the task stopped. A TLS 1.3 sender may
-	// already have sent its first messages.
+	// The node ended a TLS handshake, because it was too slow or the task stopped. A TLS 1.3 sender
+	// may already have sent its first messages. Grade: bad.
 	codeInterrupted task.Code = "syslog-handshake-interrupted"
-	// Connections were refused within the last hour: for their protocol, their certificate, or the limit
-	// `max.connections`.
+	// Connections were refused within the last hour: for their protocol, their certificate, or the
+	// limit `max.connections`. Grade: note.
 	codeRefused task.Code = "syslog-connections-refused"
 )
 

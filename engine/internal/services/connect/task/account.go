@@ -9,16 +9,19 @@ type Code string
 // The codes of incidents that several types have.
 const (
 	// Records were deleted before the connector had read them: by retention, a full disk,
-	// DeleteRecords or the deletion of their topic.
+	// DeleteRecords or the deletion of their topic. Grade: bad.
 	CodeInputDeleted Code = "input-deleted"
 	// A partition lost records that the connector had already read, for example in a power cut with
 	// `cairn.durability=replicated`. The connector continued where the log was truncated.
+	// Grade: bad.
 	CodeInputTruncated Code = "input-truncated"
-	// The outcome of a delivery is unknown, so the connector sent its records again.
+	// The outcome of a delivery is unknown, so the connector sent its records again. Grade: bad.
 	CodeDeliveryRepeated Code = "delivery-repeated"
-	// The connector resumed from a backup. It may repeat what the original delivered after the backup.
+	// The connector resumed from a backup. It may repeat what the original delivered after the
+	// backup. Grade: bad.
 	CodeRestoreRepeated Code = "restore-repeated"
-	// The connector moved past inputs without giving their outcome. This is a bug in cairn: report it.
+	// The connector moved past inputs without giving their outcome. This is a bug in cairn: report
+	// it. Grade: bad.
 	CodeUnaccounted Code = "records-unaccounted"
 )
 

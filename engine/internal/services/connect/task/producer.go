@@ -26,6 +26,7 @@ const (
 )
 
 // A source's topic has accepted no record for 30 seconds, for example because a disk is full.
+// Grade: bad.
 const codeWritesStalled Code = "connector-writes-stalled"
 
 // Producer writes records to one topic of this cluster, with acks=all, in order for each partition,

@@ -13,41 +13,51 @@ import (
 
 // The codes of incidents.
 const (
-	// A window step dropped records whose window was already closed. Raise its `grace`, or keep such
-	// records with `late_topic`.
+	// A window step dropped records whose window was already closed. Raise its `grace`, or keep
+	// such records with `late_topic`. Grade: bad.
 	codeLate task.Code = "transform-late-records"
-	// A step had more keys than its `max_keys`, so it wrote windows early or forgot a key's history.
+	// A step had more keys than its `max_keys`, so it wrote windows early or forgot a key's
+	// history. Grade: bad.
 	codeEvicted task.Code = "transform-state-evicted"
-	// Open windows were discarded, because their step was changed or the input is another topic now.
+	// Open windows were discarded, because their step was changed or the input is another topic
+	// now. Grade: bad.
 	codeDiscarded task.Code = "transform-state-discarded"
-	// A key's clock returned to a window that was already written, so the output has that window twice.
+	// A key's clock returned to a window that was already written, so the output has that window
+	// twice. Grade: bad.
 	codeReopened task.Code = "transform-window-reopened"
-	// A key has records in several partitions, and its state could not follow it. Its windows may be
-	// written in parts.
+	// A key has records in several partitions, and its state could not follow it. Its windows may
+	// be written in parts. Grade: bad.
 	codeSplit task.Code = "transform-key-split"
-	// An output with `cairn.durability=replicated` has lost committed results, probably in a power cut.
+	// An output with `cairn.durability=replicated` has lost committed results, probably in a power
+	// cut. Grade: bad.
 	codeOutputLost task.Code = "transform-output-lost"
 )
 
 // The codes of conditions.
 const (
-	// No record has had a field that a step reads. Its name is probably misspelled.
+	// No record has had a field that a step reads. Its name is probably misspelled. It is bad if
+	// the step needs the field. Grade: note or bad.
 	codeFieldMissing task.Code = "transform-field-missing"
-	// The transform's input does not exist, or cannot be read at the moment.
+	// The transform's input does not exist, or cannot be read at the moment. It is bad after an
+	// hour. Grade: note or bad.
 	codeInputUnavailable task.Code = "transform-input-unavailable"
-	// A commit is waiting for the brokers. An output may lack replicas or disk space.
+	// A commit is waiting for the brokers. An output may lack replicas or disk space. It is bad
+	// after an hour. Grade: note or bad.
 	codeCommitSlow task.Code = "transform-commit-slow"
-	// The transform is more than 100,000 records behind its input.
+	// The transform is more than 100,000 records behind its input. Grade: note.
 	codeLag task.Code = "transform-lag"
-	// The transform is waiting for its inference server. It loses no record meanwhile.
+	// The transform is waiting for its inference server. It loses no record meanwhile. Grade: bad.
 	codeInferenceUnavailable task.Code = "inference-unavailable"
-	// A step after a window has exceeded a limit, so the windows of idle keys stay open. Correct the step.
+	// A step after a window has exceeded a limit, so the windows of idle keys stay open. Correct
+	// the step. Grade: bad.
 	codeIdleBroken task.Code = "transform-idle-windows-stuck"
 	// The state approaches the size at which the transform cannot start. Lower `max_keys`.
+	// Grade: bad.
 	codeStateLarge task.Code = "transform-state-large"
-	// The transform's child process has ended in the last minute, and was replaced.
+	// The transform's child process has ended in the last minute, and was replaced. Grade: note.
 	codeCrash task.Code = "transform-child-restarted"
-	// The transform's child process crashes again and again, because of its steps or for lack of memory.
+	// The transform's child process crashes again and again, because of its steps or for lack of
+	// memory. Grade: bad.
 	codeCrashLoop task.Code = "transform-child-crash-loop"
 )
 

@@ -22,8 +22,8 @@ import (
 // record is a batch, so that a crash names its record.
 const previewInferenceBatch = 64
 
-// A jq step has compared a string with a number, which ignores their values. Convert the string with
-// `tonumber`. Only a preview reports this.
+// A jq step has compared a string with a number, which ignores their values. Convert the string
+// with `tonumber`. Only a preview reports this. Grade: note.
 const codeTypeMismatch task.Code = "transform-string-compared-with-number"
 
 // errFull ends a preview whose output has reached a limit.

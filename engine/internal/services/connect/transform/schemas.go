@@ -13,7 +13,7 @@ import (
 )
 
 // A `decode` or `encode` step waits for a schema, because the registry is unavailable or does not
-// have it yet.
+// have it yet. Grade: bad.
 const codeSchemaUnavailable task.Code = "transform-schema-unavailable"
 
 // Schemas are confirmed at most once in confirmInterval, and in a twentieth of the time.

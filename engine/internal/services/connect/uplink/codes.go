@@ -10,56 +10,69 @@ import (
 // The codes of conditions.
 const (
 	// An uplink or downlink cannot reach the remote cluster, or cannot authenticate. Records wait.
+	// It is bad after an hour, or at once if the link has never worked or a retry cannot help.
+	// Grade: note or bad.
 	codeDown task.Code = "link-down"
-	// The link has used up `max.bytes.per.month`. Records wait for the next month or a higher limit.
+	// The link has used up `max.bytes.per.month`. Records wait for the next month or a higher
+	// limit. Grade: bad.
 	codeMonthLimit task.Code = "link-month-limit"
 	// The link is not sending, and the disk has room for less than a day of its backlog.
+	// Grade: bad.
 	codeDiskFilling task.Code = "link-disk-filling"
 	// Unsent records have been deleted while the link is not sending. They count as `input-deleted`
-	// once it continues.
+	// once it continues. Grade: bad.
 	codeBacklogDeleted task.Code = "link-backlog-deleted"
-	// A topic cannot be read or written, and the link retries. Its other topics continue.
+	// A topic cannot be read or written, and the link retries. Its other topics continue. It is bad
+	// after ten failures, or at once if a retry cannot help. Grade: note or bad.
 	codeTopicWaiting task.Code = "link-topic-waiting"
-	// A selected source topic does not exist, or no topic matches the setting `topics`.
+	// A selected source topic does not exist, or no topic matches the setting `topics`. It is bad
+	// after a day. Grade: note or bad.
 	codeTopicMissing task.Code = "link-topic-missing"
-	// The link cannot list or follow source topics, for example because a permission is missing.
+	// The link cannot list or follow source topics, for example because a permission is missing. It
+	// is bad after an hour, or at once if a retry cannot help. Grade: note or bad.
 	codeTopicNotCopied task.Code = "link-topic-not-copied"
 	// The link has no idempotent producer, so a record can arrive twice after a failure.
+	// Grade: note.
 	codeAtLeastOnce task.Code = "link-at-least-once"
-	// In the last day, the link has replaced timestamps that the target would refuse. Check the clocks.
+	// In the last day, the link has replaced timestamps that the target would refuse. Check the
+	// clocks. Grade: note.
 	codeRestamped task.Code = "link-timestamps-replaced"
-	// In the last day, the link has sent records so old that the target's retention may delete them.
+	// In the last day, the link has sent records so old that the target's retention may delete
+	// them. Grade: note.
 	codeOldRecords task.Code = "link-old-records"
 )
 
 // The codes of events that have harmed no record.
 const (
-	// In the last week, a topic or the remote cluster of a link was deleted or replaced. Events that
-	// an older release has recorded have this code too.
+	// In the last week, a topic or the remote cluster of a link was deleted or replaced. Events
+	// that an older release has recorded have this code too. It is bad only for a loss that an
+	// older release has recorded. Grade: note or bad.
 	codeChanged task.Code = "link-changed"
-	// In the last week, a link has created a target topic without a setting that the target refuses,
-	// or with fewer than three replicas.
+	// In the last week, a link has created a target topic without a setting that the target
+	// refuses, or with fewer than three replicas. Grade: note.
 	codeSettingRefused task.Code = "link-setting-refused"
-	// In the last week, a downlink's local topic has lost acknowledged records, for example in a power
-	// cut with `cairn.durability=replicated`. The downlink has copied them again.
+	// In the last week, a downlink's local topic has lost acknowledged records, for example in a
+	// power cut with `cairn.durability=replicated`. The downlink has copied them again.
+	// Grade: note.
 	codeTargetRefilled task.Code = "link-target-refilled"
 )
 
 // The codes of incidents.
 const (
 	// The target has refused to compact the copy of a compacted topic. Its retention can delete the
-	// last value of a key.
+	// last value of a key. Grade: bad.
 	codeCompactionRefused task.Code = "link-compaction-refused"
 	// Partitions of a compacted topic share a target partition, and the order of a key that moved
-	// between them is uncertain. Produce the current values again.
+	// between them is uncertain. Produce the current values again. Grade: bad.
 	codeKeyOrder task.Code = "link-key-order"
-	// A link with `start.from=latest` has resumed from a backup without positions, and has skipped the
-	// records that were waiting.
+	// A link with `start.from=latest` has resumed from a backup without positions, and has skipped
+	// the records that were waiting. Grade: bad.
 	codeRestoreSkipped task.Code = "link-restore-skipped"
-	// A downlink's local topic has lost more than its latest records, for example in an unclean leader
-	// election. Lower the connector's offsets to copy the older ones again.
+	// A downlink's local topic has lost more than its latest records, for example in an unclean
+	// leader election. Lower the connector's offsets to copy the older ones again. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
-	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive twice.
+	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive
+	// twice. Grade: bad.
 	codeCloned task.Code = "link-cloned"
 )
 

@@ -20,7 +20,8 @@ import (
 )
 
 // A link does not copy into the topic `_schemas`, because the target's registry has other schemas,
-// whose IDs could collide. Translate the IDs instead.
+// whose IDs could collide. Translate the IDs instead. It is bad once the refusal has lasted.
+// Grade: note or bad.
 const codeMirrorRefused task.Code = "link-mirror-refused"
 
 var (

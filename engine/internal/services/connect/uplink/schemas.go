@@ -25,6 +25,7 @@ const (
 
 // A link copies schema IDs unchanged, and they can mean other schemas in the target cluster. Mirror
 // the registry or translate the IDs. If both clusters use one registry, set `schema.check=false`.
+// Grade: note.
 const codeSchemaIDs task.Code = "link-schema-ids"
 
 var errAudited = errors.New("the topic is audited, and its proofs would not match records with other schema IDs; copy it with a link that does not translate")
