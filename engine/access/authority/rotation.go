@@ -34,6 +34,12 @@ func firstName(name string) string {
 	return first
 }
 
+// Name returns the common name of the current CA. No other CA has it.
+func (a *Authority) Name() string { return a.certificate.Subject.CommonName }
+
+// Related reports whether a name is that of a former, the current or the next CA of this cluster.
+func (a *Authority) Related(name string) bool { return firstName(name) == firstName(a.Name()) }
+
 // WithNext returns the current CA of a in an overlap with next, or alone if next is nil.
 func (a *Authority) WithNext(next *Authority) *Authority {
 	with := *a
