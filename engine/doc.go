@@ -108,6 +108,7 @@
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/nodeapi      the routes for the cluster, its nodes and its users
 //	    nodeapi/history     the main metrics of the last 24 hours, in memory
+//	    nodeapi/resolved    the problems that have ended in the last seven days
 //	  services/adminapi     the routes for the security policy, the CA, the scrub and backups
 //	  services/kafkaapi     the routes for topics, records, groups, ACLs and quotas
 //	    kafkaapi/lag        the lag of consumer groups over the last 24 hours, in memory

@@ -26,6 +26,7 @@ var (
 var nodeRows = []row{
 	{ID: "getCluster", Path: "/cluster", Want: forViewers},
 	{ID: "getDoctor", Path: "/doctor", Want: forViewers},
+	{ID: "listResolvedFindings", Path: "/findings/resolved", Want: forViewers},
 	{ID: "getMachine", Path: "/machine", Want: forViewers},
 	{ID: "getMetricHistory", Path: "/machine/history", Want: forViewers},
 	{ID: "listMachines", Path: "/machines", Want: forViewers},

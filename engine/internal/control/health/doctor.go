@@ -33,8 +33,16 @@ func (r *Reporter) Facts() *doctor.Facts {
 
 // Diagnose returns the findings for a result of Facts. It remembers how long each note has lasted.
 func (r *Reporter) Diagnose(f *doctor.Facts) []doctor.Finding {
-	return r.grades.Diagnose(f, r.deps.Clock.Now().Mono)
+	findings := r.grades.Diagnose(f, r.deps.Clock.Now().Mono)
+	for _, watch := range r.watchers {
+		watch(f, findings)
+	}
+	return findings
 }
+
+// Watch passes each result of Diagnose to a function, which must neither block nor modify it. Like
+// Add, it must be called before the routes are served.
+func (r *Reporter) Watch(f func(*doctor.Facts, []doctor.Finding)) { r.watchers = append(r.watchers, f) }
 
 func (r *Reporter) collectFacts() *doctor.Facts {
 	d := &r.deps

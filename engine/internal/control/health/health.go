@@ -105,10 +105,11 @@ type Deps struct {
 
 // Reporter reports the state of one node. Its methods may be called from any goroutine.
 type Reporter struct {
-	cfg     Config
-	deps    Deps
-	catchUp catchUp
-	grades  doctor.Escalator
+	cfg      Config
+	deps     Deps
+	catchUp  catchUp
+	grades   doctor.Escalator
+	watchers []func(*doctor.Facts, []doctor.Finding)
 }
 
 // New returns a Reporter. It holds no resources and needs no Close.

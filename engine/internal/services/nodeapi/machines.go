@@ -28,6 +28,14 @@ const (
 func (n *routes) answerQueries() {
 	n.Host.Answer(machineQuery, func(json.RawMessage) (any, error) { return n.ownMachine(), nil })
 	n.Host.Answer(historyQuery, host.Decoded(func(minutes int32) (any, error) { return n.ownHistory(minutes), nil }))
+	n.Host.Answer(problemsQuery, func(json.RawMessage) (any, error) {
+		select {
+		case <-n.Ready: // a diagnosis needs all services
+			return n.ownProblems(context.Background()), nil
+		default:
+			return n.problems.Log(), nil
+		}
+	})
 }
 
 func (n *routes) addMachineRoutes(t *api.Table) {

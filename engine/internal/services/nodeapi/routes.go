@@ -2,28 +2,38 @@
 // the same methods as the unversioned routes, and are authorized by role. The wire types are their
 // own, so that the engine's types may change.
 //
-// Its only state is the history of metrics. It starts goroutines only to serve a request.
+// Its only state is the history of metrics and of problems. It starts goroutines only to serve a
+// request.
 package nodeapi
 
 import (
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/nodeapi/history"
+	"cairn/engine/internal/services/nodeapi/resolved"
 )
 
 // routes holds what the handlers share.
 type routes struct {
 	*service.Env
-	id      int32
-	version string
-	history *history.History
+	id       int32
+	version  string
+	history  *history.History
+	problems *resolved.Recorder
 }
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	n := &routes{env, cfg.NodeID, cfg.Version, history.OfNode(cfg, env)}
+	problems := resolved.Open(cfg.Data, resolved.Deps{Clock: env.Clock, FS: env.FS, Log: env.Observer.Log, Refresh: env.Diagnoses.Refresh})
+	env.Health.Watch(problems.Observe)
+	n := &routes{env, cfg.NodeID, cfg.Version, history.OfNode(cfg, env), problems}
 	n.answerQueries()
-	return service.Service{Routes: n.add, Close: n.history.Close}, nil
+	return service.Service{Routes: n.add, Start: problems.Start, Close: n.close}, nil
+}
+
+func (n *routes) close() {
+	n.history.Close()
+	n.problems.Close()
 }
 
 func (n *routes) add(t *api.Table) {

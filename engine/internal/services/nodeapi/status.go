@@ -22,6 +22,7 @@ func statusRoute(id, path, summary string) api.Route {
 func (n *routes) addStatusRoutes(t *api.Table) {
 	api.Handle(t, statusRoute("getCluster", "/cluster", "Describe the cluster and its nodes"), n.describeCluster)
 	api.Handle(t, statusRoute("getDoctor", "/doctor", "List problems and what to do about them"), n.diagnose)
+	api.Handle(t, statusRoute("listResolvedFindings", "/findings/resolved", "List the problems that have ended in the last seven days"), n.listResolved)
 }
 
 func (n *routes) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterStatus, error) {

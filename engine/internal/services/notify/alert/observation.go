@@ -44,8 +44,7 @@ type Observation struct {
 
 // Observe describes a node's diagnosis. The caller sets the uptime.
 func Observe(f *doctor.Facts, findings []doctor.Finding) Observation {
-	stalled := slices.ContainsFunc(f.Stalls, func(s doctor.Stall) bool { return s.Node == f.Node })
-	o := Observation{Node: f.Node, Current: f.Unready == nil && !f.Partial && !stalled && f.Cluster.Leader != 0}
+	o := Observation{Node: f.Node, Current: f.Current()}
 	ofService := map[doctor.Code]bool{}
 	for _, found := range f.Connectors {
 		ofService[found.Code] = true
