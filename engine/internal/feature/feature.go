@@ -34,6 +34,8 @@ var (
 	LogComparison = define("log-comparison")
 	// StepDurations means that the steps of a transform can have durations such as 1w and 1d12h.
 	StepDurations = define("step-durations")
+	// MQTTBridge means that a node keeps the queue of an mqtt-bridge connector.
+	MQTTBridge = define("mqtt-bridge")
 	// ChatFormats means that a notification target can have the formats discord, google-chat and teams.
 	ChatFormats = define("chat-formats")
 )
