@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"cairn/engine/api/sitefile"
 )
 
 // ConnectorSettings returns the settings of each [connector.NAME] table as strings, by the
@@ -71,24 +73,7 @@ func flattenConnector(out map[string]string, table, prefix string, in map[string
 
 // SettingText returns a TOML value as the text of a connector's setting. It refuses a value whose
 // text would change: as a TOML number, 7.10 is 7.1.
-func SettingText(value any) (text string, err error) {
-	switch v := value.(type) {
-	case string, bool, int64:
-		return fmt.Sprint(v), nil
-	case []any:
-		items := make([]string, len(v))
-		for i, item := range v {
-			if items[i], err = SettingText(item); err != nil {
-				return "", err
-			}
-			if strings.ContainsAny(items[i], ",\n") {
-				return "", fmt.Errorf("item %d has a comma or a line break, which would split it; write each item as its own string", i+1)
-			}
-		}
-		return strings.Join(items, ","), nil
-	}
-	return "", errors.New("want a string, an integer, a boolean or an array of those; put the value in quotes")
-}
+func SettingText(value any) (text string, err error) { return sitefile.SettingText(value) }
 
 // hideConnectorValue replaces a syntax error that would quote a part of a connector's setting, which
 // may be a secret. It returns other errors unchanged.

@@ -139,7 +139,7 @@ var one = map[string][]string{
 	"github.com/tidwall/wal":            {"cairn/engine/ensemble/raftlog"},
 	"github.com/shirou/gopsutil":        {"cairn/platform/host"},
 	"github.com/VictoriaMetrics":        {"cairn/platform/observe"},
-	"github.com/BurntSushi/toml":        {"cairn/configs", "cairn/cmd/cairn/internal/sitefile", "cairn/engine/internal/services/connect/transform/steps"},
+	"github.com/BurntSushi/toml":        {"cairn/configs", "cairn/engine/api/sitefile", "cairn/engine/internal/services/connect/transform/steps"},
 	"github.com/itchyny/gojq":           {"cairn/engine/internal/services/connect/transform/steps"},
 	"github.com/twmb/avro":              {"cairn/engine/api/schemafmt"},
 	"github.com/bufbuild/protocompile":  {"cairn/engine/api/schemafmt"},

@@ -47,6 +47,7 @@
 //	api/recordfmt           the lossless JSON format of exported records; pure
 //	api/retry               which requests are repeated during an election, and for how long
 //	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure
+//	api/sitefile            parses and formats site files, and sends them to a node
 //	api/spelling            suggests the name that a mistyped one may stand for; pure
 //	api/timefield           parses the times that records state in their fields; pure
 //

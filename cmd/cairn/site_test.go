@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/sitefile"
+	"cairn/engine/api/sitefile"
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/unixsocket"
 )

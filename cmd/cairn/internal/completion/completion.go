@@ -15,8 +15,8 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
-	"cairn/cmd/cairn/internal/lazy"
 	"cairn/engine/broker/catalog"
+	"cairn/platform/lazy"
 )
 
 // timeout is how long a user waits for a cluster that does not respond.

@@ -21,7 +21,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 	"cairn/platform/plaintext"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 )
 
 const (

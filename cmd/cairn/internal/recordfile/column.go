@@ -3,7 +3,7 @@ package recordfile
 import (
 	"strings"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 )
 
 // kind is the JSON type of a column. All cells of a column have the same type, or are null.

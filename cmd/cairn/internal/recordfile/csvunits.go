@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 )
 
 // unitRowsMax is how many rows of units are recognized below the header row.

@@ -19,7 +19,7 @@ import (
 	"path"
 	"strings"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 )
 
 const (

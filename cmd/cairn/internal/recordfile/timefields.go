@@ -8,8 +8,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"cairn/cmd/cairn/internal/lazy"
 	"cairn/engine/api/timefield"
+	"cairn/platform/lazy"
 )
 
 // zoneSuffix matches the zone at the end of a column's name, as in HOBO's "Date Time, GMT-04:00" and

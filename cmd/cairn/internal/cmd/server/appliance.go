@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"cairn/cmd/cairn/internal/sitefile"
 	"cairn/configs"
+	"cairn/engine/api/sitefile"
 	"cairn/engine/console"
 	"cairn/platform/appliance"
 )

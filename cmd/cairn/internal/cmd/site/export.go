@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/sitefile"
 	"cairn/engine/api"
+	"cairn/engine/api/sitefile"
 	"cairn/platform/vfs"
 )
 

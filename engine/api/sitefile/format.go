@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode"
 
-	"cairn/cmd/cairn/internal/lazy"
 	"cairn/engine/api"
+	"cairn/platform/lazy"
 )
 
 const heading = "# A cairn site file. Compare it with `cairn diff FILE`, and apply it with `cairn apply FILE`.\n" +

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 )
 
 const variablesTable = "variables"

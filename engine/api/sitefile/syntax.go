@@ -9,7 +9,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"cairn/cmd/cairn/internal/lazy"
+	"cairn/platform/lazy"
 	"cairn/platform/plaintext"
 )
 

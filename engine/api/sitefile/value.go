@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"cairn/configs"
 	"cairn/engine/api"
 	"cairn/engine/api/quantity"
 	"cairn/platform/plaintext"
@@ -43,7 +42,7 @@ func isFraction(key string) bool {
 	return strings.HasSuffix(key, ".ratio") || key == "request_percentage" || key == "controller_mutation_rate"
 }
 
-// literal is configs.SettingText, with advice for a table in place of a value.
+// literal is SettingText, with advice for a table in place of a value.
 func literal(value any) (string, error) {
 	switch value.(type) {
 	case map[string]any:
@@ -51,7 +50,28 @@ func literal(value any) (string, error) {
 	case []map[string]any:
 		return "", errors.New(`this is a list of tables; give a transform's steps as text, or as steps = { file = "steps.toml" }`)
 	}
-	return configs.SettingText(value)
+	return SettingText(value)
+}
+
+// SettingText returns a TOML value as the text of a setting. It refuses a value whose
+// text would change: as a TOML number, 7.10 is 7.1.
+func SettingText(value any) (text string, err error) {
+	switch v := value.(type) {
+	case string, bool, int64:
+		return fmt.Sprint(v), nil
+	case []any:
+		items := make([]string, len(v))
+		for i, item := range v {
+			if items[i], err = SettingText(item); err != nil {
+				return "", err
+			}
+			if strings.ContainsAny(items[i], ",\n") {
+				return "", fmt.Errorf("item %d has a comma or a line break, which would split it; write each item as its own string", i+1)
+			}
+		}
+		return strings.Join(items, ","), nil
+	}
+	return "", errors.New("want a string, an integer, a boolean or an array of those; put the value in quotes")
 }
 
 func isReference(table map[string]any) bool {
