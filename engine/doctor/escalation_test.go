@@ -47,7 +47,7 @@ func TestANoteBecomesBadAfterItsTime(t *testing.T) {
 }
 
 func TestAnEscalatedFindingComesFirst(t *testing.T) {
-	facts := &Facts{Node: 1, Cluster: ensemble.Cluster{Leader: 1}, Connectors: []Finding{
+	facts := &Facts{Node: 1, GoodClock: true, Cluster: ensemble.Cluster{Leader: 1}, Connectors: []Finding{
 		{Grade: Note, Code: "lasting"}, {Grade: Note, Code: "paused", Text: "it is paused", BadAfter: Deliberate},
 	}}
 	var e Escalator

@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -95,6 +96,8 @@ func TestARestoredConnectorResumes(t *testing.T) {
 		t.Fatalf("the restored cluster has %+v (%v)", list, err)
 	}
 	to.contains(to.request(1, "/doctor"), "connector a: it was restored from a backup")
+	to.wantGrade(t, 0, "connector-restored", false)
+	to.wantGrade(t, 61*time.Second, "connector-restored", true)
 	connecttest.Eventually(t, "the paused connector has its hold", func() bool { return len(to.znodes(1, hold.SelectorPath("a"))) > 0 })
 	to.ok(to.Runtime(1).SetTarget(ctx, "a", connect.Running))
 	run := to.next()

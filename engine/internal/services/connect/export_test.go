@@ -27,3 +27,14 @@ func (r *Runtime) Expirer(c clock.Clock) func(context.Context) error {
 		return other.expireIncidents(ctx, s)
 	}
 }
+
+// FindingsAt returns the findings of a connector, as a node with another clock would.
+func (r *Runtime) FindingsAt(ctx context.Context, name string, at clock.Clock) ([]task.Finding, error) {
+	s, c, err := r.readConnector(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	other := &Runtime{cfg: r.cfg, deps: r.deps}
+	other.deps.Clock = at
+	return diagnose(other.status(ctx, c, r.survey(ctx, s, name))), nil
+}
