@@ -1,6 +1,8 @@
 package services_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,7 +14,44 @@ var siteRows = []row{
 	{ID: "setSite", Path: "/site", Body: fields{"name": ""}, Want: forAdmins(200)},
 	{ID: "exportSite", Path: "/site-file", Want: forAdmins(200)},
 	{ID: "applySite", Path: "/site-file", Body: []byte(`{"dry_run":true}`), Want: forAdmins(200)},
+	{ID: "downloadSiteFile", Path: "/site-file/text", Want: forAdmins(200)},
+	{ID: "applySiteFile", Path: "/site-file/text", Body: fields{"name": "site.toml", "content": []byte("#"), "dry_run": true}, Want: forAdmins(200)},
 	{ID: "downloadSiteResource", Path: "/site-file/model/unknown", Want: forAdmins(404)},
+}
+
+func TestASiteFileInTOMLRefersOnlyToUploadedFiles(t *testing.T) {
+	t.Parallel()
+	h := newCluster(t, clusterOptions{}).owner()
+	post := func(token string, files fields) *result {
+		content := "[notification.'${shop}']\nurl = 'http://127.0.0.1:1/hook'\n" + token
+		return h.do("POST", "/site-file/text", fields{"name": "s.toml", "content": []byte(content), "variables": `shop = "linz"`, "files": files})
+	}
+	onNode := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(onNode, []byte("s3cret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	uploaded := fields{"t": []byte("s3cret\r\n")}
+	for token, want := range map[string]string{
+		"token = { env = 'PATH' }":                              "line 3: token: the environment variable PATH is not set",
+		"token = { file = '" + onNode + "' }":                   "is not among the uploaded files",
+		"token = { file = 'a/t' }\nheader.X = { file = 'b/t' }": "could be b/t or a/t",
+		"delay = '2h'": "s.toml: line 3",
+	} {
+		if p := post(token, uploaded).wantError(400, "invalid_request"); !strings.Contains(p.Message, want) {
+			t.Errorf("%s: the message is %q, want %q", token, p.Message, want)
+		}
+	}
+	post("token = { file = 'secrets/t' }", uploaded).want(200)
+
+	// A client can send back the masked settings, but cannot redirect a secret.
+	config := fields{"url": "[hidden]", "token": "[hidden]", "delay": "5m"}
+	h.do("PUT", "/notifications/linz?replace=true", fields{"config": config}).want(204)
+	config["url"] = "http://127.0.0.1:2/other"
+	h.do("PUT", "/notifications/linz?replace=true", fields{"config": config}).want(400)
+	text := string(h.do("GET", "/site-file/text", nil).want(200).Body)
+	if !strings.Contains(text, "[notification.linz]\ndelay = \"5m\"\ntoken = { file") || strings.Contains(text, "s3cret") {
+		t.Errorf("the export is %s", text)
+	}
 }
 
 func TestSiteNameIsKeptByBackups(t *testing.T) {

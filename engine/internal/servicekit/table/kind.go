@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -36,10 +37,28 @@ func (s *Settings) describe(context.Context) (map[string]resource.Values, error)
 	return all, err
 }
 
-// complete returns the values with the stored secrets in place of Hidden, and the keys that change. A
-// stored secret never goes to another destination, where the caller could read it. An address may
-// itself be a secret.
+// complete is unmask with the errors of a site file.
 func (s *Settings) complete(name string, want resource.Values) (next resource.Values, changed []string, _ error) {
+	next, changed, err := s.unmask(name, want)
+	return next, changed, FaultsOf(err)
+}
+
+// Replace is like Put, but Hidden keeps a stored secret.
+func (s *Settings) Replace(ctx context.Context, name string, want resource.Values) error {
+	next, _, err := s.unmask(name, want)
+	if err != nil {
+		return err
+	}
+	for key, value := range want {
+		next[key] = cmp.Or(next[key], value) // Put refuses a mask for which no secret is stored
+	}
+	return s.Put(ctx, name, next)
+}
+
+// unmask validates the values, and returns them with the stored secrets in place of Hidden, and the
+// keys that change. A stored secret never goes to another destination, where the caller could read
+// it. An address may itself be a secret.
+func (s *Settings) unmask(name string, want resource.Values) (next resource.Values, changed []string, _ error) {
 	all, err := s.All()
 	if err != nil {
 		return nil, nil, err
@@ -53,13 +72,13 @@ func (s *Settings) complete(name string, want resource.Values) (next resource.Va
 	_, changed, err = s.compare(name, all[name], next)
 	for _, key := range changed {
 		if kept != "" && (s.Schema.IsSecret(key) || settings.Find(s.Schema.Settings, key).Destination) {
-			return nil, nil, resource.Invalid(kept, "give this secret again, because %s has changed", key)
+			return nil, nil, settings.Invalid(kept, "give this secret again, because %s has changed", key)
 		}
 	}
 	for _, e := range settings.SettingErrors(err) {
 		e.Message = settings.Redact(s.Schema.Settings, next, e.Message)
 	}
-	return next, changed, FaultsOf(err)
+	return next, changed, err
 }
 
 func (s *Settings) resolve(name string, have, want resource.Values) error {

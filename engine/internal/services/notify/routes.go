@@ -34,7 +34,7 @@ func (s routes) add(t *api.Table) {
 	route := api.Route{Path: "/notifications", Tag: "Notifications", Access: api.Admins}.With
 	api.Handle(t, route("listNotificationTargets", http.MethodGet, "", "List the notification targets", "It also works without a quorum."), s.list)
 	api.Handle(t, route("putNotificationTarget", http.MethodPut, "/{name}", "Create or replace a notification target",
-		"Nothing is written if the target already has these settings."), s.put)
+		"Nothing is written if the target already has these settings. With replace, [hidden] keeps a stored secret."), s.put)
 	api.Handle(t, route("deleteNotificationTarget", http.MethodDelete, "/{name}", "Delete a notification target", ""), s.remove)
 	test := route("testNotificationTarget", http.MethodPost, "/{name}/test", "Send a test message and a ping",
 		"The node that serves the request sends them.")
@@ -61,7 +61,7 @@ func (s routes) list(ctx context.Context, in *struct{ api.PageRequest }) (api.Pa
 func (s routes) put(ctx context.Context, in *putInput) (api.None, error) {
 	put := s.store.Create
 	if in.Replace {
-		put = s.store.Put
+		put = s.store.Replace
 	}
 	return api.None{}, problemOf(in.Name, api.SettingsProblem(put(ctx, in.Name, in.Body.Config)))
 }

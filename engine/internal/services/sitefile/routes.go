@@ -37,6 +37,7 @@ func (s *site) addRoutes(t *api.Table) {
 			"files lists the sizes of the files that directly follow the object. A refused site file also has status 200: check faults, needed_files and blocked.",
 		Consumes: []string{binaryType}, BodyBytesMax: requestBytesMax + limits.ModelsBytesMax, Timeout: applyTimeout,
 	}, s.post)
+	s.addTextRoutes(t, tag)
 }
 
 func (s *site) export(ctx context.Context, _ *struct{}) (v1.SiteExport, error) {

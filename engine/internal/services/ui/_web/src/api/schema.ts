@@ -176,6 +176,7 @@ export type SiteFault = { key?: string; message: string; table: number }
 export type SiteField = { from: string; key: string; to: string }
 export type SitePlan = { applied: boolean; changes: Array<SiteChange>; faults?: Array<SiteFault>; needed_files?: Array<string>; skipped?: string; unmanaged?: Array<string>; unrecorded?: boolean }
 export type SiteTable = { kind: string; list?: boolean; name?: string; values: { [key: string]: string } }
+export type SiteUpload = { adopt?: boolean; allow_loss?: Array<string>; content: string; dry_run?: boolean; files?: { [key: string]: string }; name: string; variables?: string }
 export type StreamError = { error: Problem }
 export type TailEvent = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
 export type TimeConfirmation = { time_ms: string | number }
@@ -336,6 +337,8 @@ export interface Routes {
   "PUT /site": { args: { body: Site }; result: Site }
   "GET /site-file": { args: {  }; result: SiteExport }
   "POST /site-file": { args: {  }; result: SitePlan }
+  "GET /site-file/text": { args: {  }; result: undefined }
+  "POST /site-file/text": { args: { body: SiteUpload }; result: SitePlan }
   "GET /site-file/{kind}/{name}": { args: { path: { kind: string; name: string } }; result: undefined }
   "GET /topics": { args: { query?: { limit?: number | string; after?: string; filter?: string; internal?: boolean } }; result: PageTopic }
   "POST /topics": { args: { body: TopicCreation }; result: TopicCreated }

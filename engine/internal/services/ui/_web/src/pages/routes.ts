@@ -19,6 +19,8 @@ import { MqttAcls } from './security/MqttAcls'
 import { Policy } from './security/Policy'
 import { Quotas } from './security/Quotas'
 import { Users } from './security/Users'
+import { Notifications } from './site/Notifications'
+import { SiteFile } from './site/SiteFile'
 import { Transform } from './transforms/Transform'
 import { Transforms } from './transforms/Transforms'
 import { Znodes } from './znodes/Znodes'
@@ -35,6 +37,12 @@ export const routes: Route[] = [
     nav: { group: 'Cluster', label: 'This machine', icon: 'chip', shown: (caller) => caller.viewer && !!caller.appliance },
   },
   { path: '/sites', page: Sites, nav: { group: 'Cluster', label: 'Sites', icon: 'sites', shown: (caller) => caller.viewer } },
+  {
+    path: '/notifications',
+    page: Notifications,
+    nav: { group: 'Cluster', label: 'Notifications', icon: 'bell', shown: (caller) => caller.admin },
+  },
+  { path: '/site-file', page: SiteFile, nav: { group: 'Cluster', label: 'Site file', icon: 'file', shown: (caller) => caller.admin } },
   ...kafkaRoutes,
   { path: '/schemas', page: Schemas, nav: { group: 'Kafka', label: 'Schemas', icon: 'schemas' } },
   { path: '/schemas/:subject', page: Subject },

@@ -119,9 +119,20 @@ export function Select<T extends string>({ label, hint, bare, onChange, options,
   return <Field label={label} hint={hint} bare={bare} control={control} />
 }
 
-export function FileField({ label, hint, onChange, ...rest }: Labelled & { accept?: string; onChange: (file: File | undefined) => void }) {
+interface FileProps extends Labelled {
+  accept?: string
+  onChange?: (file: File | undefined) => void
+  /** Lets the user select several files. */
+  onChangeAll?: (files: File[]) => void
+}
+
+export function FileField({ label, hint, onChange, onChangeAll, ...rest }: FileProps) {
+  function change(files: File[]) {
+    onChange?.(files[0])
+    onChangeAll?.(files)
+  }
   const control = (props: ControlProps) => (
-    <input type="file" {...props} {...rest} onChange={(event) => onChange(event.currentTarget.files?.[0])} />
+    <input type="file" multiple={!!onChangeAll} {...props} {...rest} onChange={(event) => change([...(event.currentTarget.files ?? [])])} />
   )
   return <Field label={label} hint={hint} control={control} />
 }

@@ -8,6 +8,7 @@ import { Card, Empty, Icon, Load, Message, Page, Stat, Stats } from '../../ui'
 import { recent } from './history'
 import { Metrics, useHistory } from './Metrics'
 import { isRemoved, NodeTable } from './NodeTable'
+import { Resolved } from './Resolved'
 import { SiteNameButton } from './SiteName'
 
 export function Overview() {
@@ -77,6 +78,7 @@ function Health({ report }: { report: DoctorReport }) {
         </summary>
         <Findings findings={[...notes, ...passed]} />
       </details>
+      <Resolved />
     </section>
   )
 }
