@@ -53,6 +53,10 @@ type Config struct {
 	MQTTKeepAliveMax string `toml:"mqtt-keepalive-max"`
 	// MQTTOrigins lists the hosts whose web pages may use MQTT over WebSocket.
 	MQTTOrigins HostList `toml:"mqtt-origins"`
+	// MQTTCertificate is the file with the certificate chain that MQTT listeners present. MQTTKey is
+	// the file with its private key, unless that is in MQTTCertificate.
+	MQTTCertificate string `toml:"mqtt-certificate"`
+	MQTTKey         string `toml:"mqtt-key"`
 	// FloatingIP is an IPv4 address that one of the nodes with this setting holds at a time.
 	FloatingIP string `toml:"floating-ip"`
 	// Lan makes listeners without an explicit address listen on all interfaces instead of loopback.
@@ -167,6 +171,7 @@ func (c *Config) strings() map[string]*string {
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
 		"schema-registry-listen": &c.SchemaRegistryListen,
 		"kafka-advertise":        &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
+		"mqtt-certificate": &c.MQTTCertificate, "mqtt-key": &c.MQTTKey,
 		"mqtt-login": &c.MQTTLogin, "mqtt-keepalive-max": &c.MQTTKeepAliveMax, "floating-ip": &c.FloatingIP,
 		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen, "link-advertise": &c.LinkAdvertise,
 		"slow-requests": &c.SlowRequests, "disk-timeout": &c.DiskTimeout, "secret-file": &c.SecretFile, "http-data": &c.HTTPData,

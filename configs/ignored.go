@@ -17,8 +17,8 @@ func (c *Config) findIgnored() {
 			}
 		}
 	}
-	if len(c.MQTTListen) == 0 && (c.MQTTLogin != "" || c.MQTTKeepAliveMax != "" || len(c.MQTTOrigins) > 0) {
-		without("MQTT is not served: mqtt-listen is empty", "mqtt-login", "mqtt-keepalive-max", "mqtt-origins")
+	if len(c.MQTTListen) == 0 && (c.MQTTLogin != "" || c.MQTTCertificate != "" || c.MQTTKeepAliveMax != "" || len(c.MQTTOrigins) > 0) {
+		without("MQTT is not served: mqtt-listen is empty", "mqtt-login", "mqtt-keepalive-max", "mqtt-origins", "mqtt-certificate", "mqtt-key")
 	}
 	switch {
 	case c.ZooCfg != "":

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/netip"
@@ -66,6 +67,8 @@ func (c *Config) finishMQTT() (err error) {
 	switch {
 	case !slices.Contains([]string{"", "required", "optional"}, c.MQTTLogin):
 		return fmt.Errorf("mqtt-login is %q, want required or optional", c.MQTTLogin)
+	case c.MQTTKey != "" && c.MQTTCertificate == "":
+		return errors.New("mqtt-key is set without mqtt-certificate: also name the file with the key's certificate")
 	case len(c.MQTTListen) > 0 && !c.ServesKafka():
 		return fmt.Errorf(needsKafka, "mqtt-listen")
 	case c.FloatingIP != "" && !c.ServesKafka():

@@ -149,6 +149,7 @@
 //	    mqtt/acls           stores MQTT ACLs: routes, the site file and backups
 //	    mqtt/gateway        the listeners: WebSocket, logins and their findings
 //	    mqtt/mqttapi        the routes for status, clients and messages
+//	    mqtt/importapi      the routes that import users and retained messages from Mosquitto
 //	  services/mqttconnect  the connector types mqtt-source and mqtt-sink
 //	    mqttconnect/mqttclient one connection in MQTT 3.1.1 or 5, in bounded memory
 //	    mqttconnect/recording the service: offers the types, creates the default source, removes old feeds

@@ -47,7 +47,7 @@ func (u User) WithSalted(mechanism string, c Credential, now time.Time) User {
 	if u.ZooKeeper() {
 		u = u.with(DigestMD5, staleDigest)
 	}
-	if u.Exists() {
+	if len(u.Mechanisms()) > 0 {
 		return u.With(mechanism, c).with(latestKey, mechanism)
 	}
 	return u.With(mechanism, c).Without(latestKey)

@@ -12,6 +12,7 @@
 //   - credential.go: SCRAM credentials, computed and encoded as Kafka does
 //   - user.go: a user, and the rules for names and passwords
 //   - users.go: the user store in the replicated tree
+//   - imported.go: passwords from Mosquitto, which are valid only for MQTT
 //   - change.go: which credentials a password change removes
 //   - login.go, scram.go: SCRAM (RFC 5802, RFC 7677) and PLAIN (RFC 4616)
 //   - digestmd5.go, digestanswer.go: DIGEST-MD5 for ZooKeeper (RFC 2831), server and client side

@@ -43,6 +43,7 @@ type Login struct {
 	scram *exchange    // SCRAM state; nil before the first message, and with PLAIN
 	known bool         // the user exists
 	who   Client
+	mqtt  bool // a PLAIN login may use an imported password
 
 	check   TokenCheck // validates the token of an OAUTHBEARER login
 	refused error      // why the OAUTHBEARER token was rejected
@@ -162,9 +163,13 @@ func (l *Login) plain(message string) ([]byte, *Client, error) {
 	if as != "" && as != name {
 		return nil, nil, errImpersonation
 	}
-	user, exists := l.users.Find(name)
+	user, entry, exists := l.users.find(name)
 	mechanism := user.plainMechanism()
 	c := l.credential(mechanism, name)
+	imported, hash, isImported := user.importedPassword()
+	if isImported = isImported && l.mqtt && !l.known; isImported {
+		c, l.known, l.who = imported, true, Client{Name: name, created: entry.Created}
+	}
 	// The stored key makes the fingerprint differ once the user's password has changed.
 	a := loginAttempt{name: name, exists: exists, from: l.from, now: l.now, fingerprint: [32]byte(mac(sha256.New, c.StoredKey, password))}
 	if !l.users.limiter.admits(a) {
@@ -175,10 +180,15 @@ func (l *Login) plain(message string) ([]byte, *Client, error) {
 	// and the servers hide how long that took.
 	if l.known || !l.users.limiter.isSuspect(a) {
 		l.users.hashing.Lock()
+		if isImported {
+			password = string(hash.digestOf(password))
+		}
 		matches := c.matches(mechanism, password)
 		l.users.hashing.Unlock()
 		if l.known {
 			result = passwordResult(name, matches)
+		} else if user.MQTTOnly() {
+			result = refuse("user %q was imported from Mosquitto, and can use only MQTT until an admin sets a new password", name)
 		}
 	}
 	if err := l.users.limiter.settle(a, result); err != nil {

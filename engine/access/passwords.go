@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 )
@@ -16,6 +17,7 @@ type Passwords struct {
 	users *Users
 	now   func() time.Duration
 	key   [32]byte // HMAC key for the cache; random per process
+	mqtt  bool     // imported passwords are valid
 
 	mu    sync.Mutex // protects known; no other lock is taken while it is held
 	known map[[32]byte]knownPassword
@@ -44,10 +46,20 @@ func NewPasswords(users *Users, now func() time.Duration) *Passwords {
 	return p
 }
 
+// NewMQTTPasswords is like NewPasswords, and also accepts the passwords of imported users.
+func NewMQTTPasswords(users *Users, now func() time.Duration) *Passwords {
+	p := NewPasswords(users, now)
+	p.mqtt = true
+	return p
+}
+
 // Check authenticates a name and password sent from an address. Any error is a *Refusal.
 func (p *Passwords) Check(from netip.Addr, name, password string) (Client, error) {
 	fingerprint := [32]byte(mac(sha256.New, p.key[:], fmt.Sprintf("%d %s%s", len(name), name, password)))
-	_, entry, _ := p.users.find(name)
+	user, entry, _ := p.users.find(name)
+	if user.MQTTOnly() { // Mosquitto ignores the rest, so firmware may send a C string's terminator
+		password, _, _ = strings.Cut(password, "\x00")
+	}
 	now := p.now()
 	if who, ok := p.remembered(fingerprint, entry, now); ok {
 		// The limit applies to cached passwords too, or a client could go on guessing.
@@ -60,6 +72,7 @@ func (p *Passwords) Check(from netip.Addr, name, password string) (Client, error
 	if err != nil {
 		return Client{}, err
 	}
+	login.mqtt = p.mqtt
 	_, who, err := login.Step([]byte("\x00" + name + "\x00" + password))
 	if err != nil {
 		return Client{}, err

@@ -39,7 +39,11 @@ func parseUser(name string, data []byte) (User, error) {
 	if err := json.Unmarshal(data, &f); err != nil || f.Version != 1 {
 		return User{}, fmt.Errorf("user %q: the stored record is malformed or was written by a newer release", name)
 	}
-	return User{Name: name, config: f.Config}, nil
+	u := User{Name: name, config: f.Config}
+	if u.MQTTOnly() && len(u.Mechanisms()) > 0 { // an earlier release has set a new password
+		delete(u.config, importedKey)
+	}
+	return u, nil
 }
 
 func (u User) marshal() ([]byte, error) { return json.Marshal(userFile{Version: 1, Config: u.config}) }
@@ -55,7 +59,10 @@ func (u User) Credential(mechanism string) (Credential, bool) {
 }
 
 // With returns a copy of the user with the credential for mechanism set to c.
-func (u User) With(mechanism string, c Credential) User { return u.with(mechanism, c.text()) }
+// It replaces an imported password.
+func (u User) With(mechanism string, c Credential) User {
+	return u.Without(importedKey).with(mechanism, c.text())
+}
 
 func (u User) with(name, value string) User {
 	u.config = maps.Clone(u.config)
@@ -74,9 +81,10 @@ func (u User) Without(mechanism string) User {
 	return u
 }
 
-// Exists reports whether the user has a SCRAM credential. Certificates and DIGEST-MD5 credentials
-// do not count, because Kafka's tools delete a user by deleting the SCRAM credentials only.
-func (u User) Exists() bool { return len(u.Mechanisms()) > 0 }
+// Exists reports whether the user has a SCRAM credential or an imported password. Certificates and
+// DIGEST-MD5 credentials do not count, because Kafka's tools delete a user by deleting the SCRAM
+// credentials only.
+func (u User) Exists() bool { return u.MQTTOnly() || len(u.Mechanisms()) > 0 }
 
 // Role determines a user's rights for operations that ACLs do not cover, such as reading metrics.
 type Role string

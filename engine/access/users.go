@@ -224,6 +224,9 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 		if err != nil {
 			return err
 		}
+		if next.MQTTOnly() && len(next.config) > 1 { // a role, a certificate or a ZooKeeper password
+			return ErrMQTTOnly
+		}
 		if was == nil && next.Exists() && u.Max > 0 && u.Count() >= u.Max {
 			return fmt.Errorf("%w: the limit is %d; delete some, or give cairn more memory with --memory", ErrTooManyUsers, u.Max)
 		}

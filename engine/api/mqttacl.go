@@ -5,7 +5,8 @@ type MQTTACL struct {
 	User       string `json:"user" doc:"A user's name, ANONYMOUS for clients without a login, or * for all clients."`
 	Permission string `json:"permission" enum:"allow,deny"`
 	Operation  string `json:"operation" enum:"read,write" doc:"read is to subscribe and receive, and write is to publish."`
-	Filter     string `json:"filter" doc:"A topic filter. The level {user} stands for the client's user name."`
+	Filter     string `json:"filter" doc:"A topic filter. {user} stands for the client's user name, and {client} for its client ID."`
+	Mosquitto  string `json:"mosquitto,omitempty" enum:"topic,pattern" doc:"The kind of line in Mosquitto's ACL file whose rules apply. Default: none."`
 }
 
 // MQTTACLs lists the ACLs that a request has found, created or deleted.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"cairn/platform/plaintext"
@@ -21,6 +22,8 @@ const fileBytesMax = 4 << 20
 type Source struct {
 	// Path is the path of the store's file.
 	Path string
+	// KeyPath, if not empty, is a PEM file with the private key of the PEM certificates in Path.
+	KeyPath string
 	// PEM is inline PEM text that is used instead of a file, as in Kafka's ssl.keystore.key.
 	PEM string
 	// Content, if it is not empty, is the content of the file at Path. A caller sets it to read a
@@ -83,7 +86,16 @@ func (s Source) read() (r raw, err error) {
 		r.data = []byte(inline)
 		return r, nil
 	}
-	r.data, err = readFile(s.Path)
+	if r.data, err = readFile(s.Path); err != nil || s.KeyPath == "" || s.KeyPath == s.Path {
+		return r, err
+	}
+	key, err := readFile(s.KeyPath)
+	if err == nil && (isASN1(key) || isASN1(r.data)) {
+		err = fmt.Errorf("%s: both files must be in PEM format", s)
+	}
+	chain, _ := plaintext.Decode(r.data) // the files may differ in their encodings
+	key, _ = plaintext.Decode(key)
+	r.data = slices.Concat(chain, []byte("\n"), key)
 	return r, err
 }
 
@@ -113,6 +125,9 @@ func readFile(path string) ([]byte, error) {
 func (s Source) String() string {
 	if s.PEM != "" {
 		return "the inline PEM in the configuration"
+	}
+	if s.KeyPath != "" && s.KeyPath != s.Path {
+		return s.Path + " with " + s.KeyPath
 	}
 	return s.Path
 }

@@ -31,7 +31,9 @@ func (s *Server) handle50DescribeUserSCRAMCredentials(r *request) {
 	}
 	if len(req.Users) == 0 && s.deps.Users != nil {
 		for _, u := range s.deps.Users.All() {
-			resp.Results = append(resp.Results, describeUser(u))
+			if !u.MQTTOnly() {
+				resp.Results = append(resp.Results, describeUser(u))
+			}
 		}
 	}
 	names := named[string]{}
@@ -50,7 +52,7 @@ func (s *Server) handle50DescribeUserSCRAMCredentials(r *request) {
 		if again {
 			result.ErrorCode = kerr.DuplicateResource.Code
 			message = "Cannot describe SCRAM credentials for the same user twice in a single request: " + name
-		} else if u, ok := s.findUser(name); ok {
+		} else if u, ok := s.findUser(name); ok && !u.MQTTOnly() {
 			result = describeUser(u)
 		} else {
 			result.ErrorCode = kerr.ResourceNotFound.Code

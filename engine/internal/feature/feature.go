@@ -38,6 +38,9 @@ var (
 	MQTTBridge = define("mqtt-bridge")
 	// ChatFormats means that a notification target can have the formats discord, google-chat and teams.
 	ChatFormats = define("chat-formats")
+	// MQTTImport means that a node accepts imported passwords, and reads MQTT ACLs with {client}, with
+	// a placeholder inside a level, or with Mosquitto's rules.
+	MQTTImport = define("mqtt-import")
 )
 
 // Feature is a format or a protocol that older releases do not support.

@@ -30,7 +30,7 @@ func TestMQTTACLsAreValidatedAndRestored(t *testing.T) {
 			t.Fatalf("%s returns %v, want %q", method, got, filters)
 		}
 	}
-	for _, invalid := range []string{"", "a/#/b", "a+", "x-{user}", "a/%u", "$share/g/a", "a\n"} {
+	for _, invalid := range []string{"", "a/#/b", "a+", "{clientid}", "a/%u", "$share/g/a", "a\n"} {
 		source.do("POST", "/mqtt/acls", allowMQTT("*", "valid", invalid)).want(400)
 	}
 	enforcing.anonymous().do("POST", "/mqtt/acls", allowMQTT("*", "#")).want(403)

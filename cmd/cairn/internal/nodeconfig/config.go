@@ -121,7 +121,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
 		return nc, err
 	}
-	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.MQTTAsksLogin(), Origins: cfg.MQTTOrigins}
+	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.MQTTAsksLogin(), Origins: cfg.MQTTOrigins, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}
 	if nc.MQTT.KeepAliveMax, err = cfg.MQTTKeepAlive(); err != nil {
 		return nc, err
 	}

@@ -25,6 +25,8 @@ type UserShown struct {
 	Name       string   `json:"name"`
 	Role       string   `json:"role,omitempty"`
 	Mechanisms []string `json:"mechanisms"`
+	// MQTTOnly means that the user still has the password that was imported from Mosquitto.
+	MQTTOnly bool `json:"mqtt_only,omitempty"`
 }
 
 // Sections returns the HTTP routes. The CA certificate is public. The routes under /users require
@@ -95,7 +97,7 @@ func (a *Accounts) serveCertificate(r *http.Request) (Certificate, error) {
 func (a *Accounts) serveUsers(w http.ResponseWriter, _ *http.Request) {
 	users := []UserShown{}
 	for _, u := range a.Users.All() {
-		s := UserShown{Name: u.Name, Role: string(u.Role()), Mechanisms: u.Mechanisms()}
+		s := UserShown{Name: u.Name, Role: string(u.Role()), Mechanisms: u.Mechanisms(), MQTTOnly: u.MQTTOnly()}
 		if u.ZooKeeper() {
 			s.Mechanisms = append(s.Mechanisms, access.DigestMD5)
 		}

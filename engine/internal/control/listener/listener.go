@@ -19,6 +19,7 @@ import (
 	"cairn/engine/internal/control/accounts"
 	"cairn/platform/clock"
 	"cairn/platform/door"
+	"cairn/platform/keystore"
 )
 
 // MQTT is the Spec.Protocol of MQTT listeners.
@@ -44,6 +45,8 @@ type Spec struct {
 	Login bool
 	// AdminsNeedTLS refuses an admin's password on a plaintext connection.
 	AdminsNeedTLS bool
+	// Keys, if set, has the operator's certificate, which the listener prefers to the node's.
+	Keys *keystore.Keys
 	// HandshakeFailed, if set, is called for a client that fails its TLS handshake, or lacks required TLS.
 	HandshakeFailed func(from net.Addr, err error)
 }

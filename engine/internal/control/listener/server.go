@@ -39,7 +39,13 @@ type server struct {
 func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
 	a := deps.Accounts
 	s := &server{spec: spec, deps: deps, places: places, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
+	if spec.Keys != nil {
+		presentOwn(s.certificates, spec.Keys)
+	}
 	s.tls, s.passwords = forBrowsers(s.certificates.LenientConfig()), access.NewPasswords(a.Users, s.now)
+	if spec.Protocol == MQTT {
+		s.passwords = access.NewMQTTPasswords(a.Users, s.now)
+	}
 	s.door = door.New(door.Config{
 		What: spec.Name + " connection", Address: spec.Address, Listen: deps.Listen, Log: deps.Log,
 		Places: places, Patient: true,

@@ -70,6 +70,9 @@ type MQTT struct {
 	KeepAliveMax time.Duration
 	// Origins are the hosts whose web pages may connect, such as *.example.com.
 	Origins []string
+	// Certificate and Key are the files of the operator's certificate. Key is empty if Certificate
+	// has the key too. Without them, the listeners present a certificate from the cluster's CA.
+	Certificate, Key string
 }
 
 // Env holds the components of a node. A service must not change it.

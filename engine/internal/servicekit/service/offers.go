@@ -29,6 +29,8 @@ type (
 type (
 	// SiteName returns the cluster's site name, or "". It also works without a quorum.
 	SiteName func() string
+	// IgnoredMQTTLogins lists the clients of all nodes that the first user may lock out.
+	IgnoredMQTTLogins func(context.Context) api.MQTTIgnoredLogins
 	// FleetFigures adds a service's figures to the site's report.
 	FleetFigures func(context.Context, *api.FleetReport)
 )

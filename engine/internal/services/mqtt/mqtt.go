@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/mqtt/acls"
 	"cairn/engine/internal/services/mqtt/gateway"
+	"cairn/engine/internal/services/mqtt/importapi"
 	"cairn/engine/internal/services/mqtt/mqttapi"
 	"cairn/engine/internal/services/mqtt/server"
 )
@@ -28,9 +29,10 @@ func Entries() []service.Entry {
 	srv := server.New()
 	return []service.Entry{
 		{Name: "MQTT", Open: open(srv), Offers: offer.Set{srv}},
-		{Name: "MQTT listeners", Open: gateway.Open(srv)},
+		{Name: "MQTT listeners", Open: gateway.Open(srv), Offers: offer.Set{service.Check(gateway.Check)}},
 		{Name: "MQTT ACLs", Open: acls.Open},
 		{Name: "MQTT API", Open: mqttapi.Open(srv)},
+		{Name: "MQTT import", Open: importapi.Open(srv)},
 	}
 }
 

@@ -6,8 +6,11 @@ import (
 	"net/http"
 
 	"cairn/engine/access"
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
 )
 
 func (n *routes) addUserRoutes(t *api.Table) {
@@ -16,7 +19,7 @@ func (n *routes) addUserRoutes(t *api.Table) {
 	}
 	api.Handle(t, route("listUsers", http.MethodGet, "", "List the users"), n.listUsers)
 	r := route("createUser", http.MethodPost, "", "Create a user")
-	r.Status, r.Description = http.StatusCreated, "Once the first user exists, the HTTP port requires a login. So the first user should be an admin."
+	r.Status, r.Description = http.StatusCreated, "Once the first user exists, the HTTP port requires a login. So the first user should be an admin. MQTT logins are then checked too: `GET /mqtt/ignored-logins` lists the clients that this affects."
 	api.Handle(t, r, n.createUser)
 	api.Handle(t, route("getUser", http.MethodGet, "/{name}", "Describe a user"), n.getUser)
 	api.Handle(t, route("updateUser", http.MethodPatch, "/{name}", "Change a user's role or password"), n.updateUser)
@@ -31,15 +34,17 @@ const noRole = "none"
 
 // User is an account.
 type User struct {
-	Name        string   `json:"name"`
-	Role        string   `json:"role" enum:"none,viewer,admin"`
-	Mechanisms  []string `json:"mechanisms" doc:"The SCRAM mechanisms for which the user has a credential."`
-	ZooKeeper   bool     `json:"zookeeper" doc:"Whether the password also works on ZooKeeper's port."`
-	Certificate bool     `json:"certificate" doc:"Whether a client certificate has been issued."`
+	Name              string                `json:"name"`
+	Role              string                `json:"role" enum:"none,viewer,admin"`
+	Mechanisms        []string              `json:"mechanisms" doc:"The SCRAM mechanisms for which the user has a credential."`
+	ZooKeeper         bool                  `json:"zookeeper" doc:"Whether the password also works on ZooKeeper's port."`
+	Certificate       bool                  `json:"certificate" doc:"Whether a client certificate has been issued."`
+	MQTTOnly          bool                  `json:"mqtt_only,omitempty" doc:"The user was imported from Mosquitto, and can use only MQTT until it gets a new password."`
+	IgnoredMQTTLogins *v1.MQTTIgnoredLogins `json:"ignored_mqtt_logins,omitempty" doc:"In the response that creates the first user, the MQTT clients that now need a valid login."`
 }
 
 func userOf(u access.User) User {
-	return User{u.Name, cmp.Or(string(u.Role()), noRole), append([]string{}, u.Mechanisms()...), u.ZooKeeper(), u.Certificate() != ""}
+	return User{u.Name, cmp.Or(string(u.Role()), noRole), append([]string{}, u.Mechanisms()...), u.ZooKeeper(), u.Certificate() != "", u.MQTTOnly(), nil}
 }
 
 func roleOf(name string) access.Role {
@@ -87,10 +92,17 @@ func (n *routes) createUser(ctx context.Context, in *struct{ Body UserCreation }
 	if err := cmp.Or(access.CheckName(q.Name), access.CheckPassword(q.Password)); err != nil {
 		return User{}, api.Invalid("%v", err)
 	}
+	first := !n.Accounts.Users.Any()
 	if err := n.Accounts.Users.Create(ctx, q.Name, q.Password, roleOf(q.Role), q.ZooKeeper); err != nil {
 		return User{}, api.ChangeProblem(err)
 	}
-	return n.getUser(ctx, &UserName{q.Name})
+	user, err := n.getUser(ctx, &UserName{q.Name})
+	if list := offer.Find[service.IgnoredMQTTLogins](n.Offers); first && list != nil {
+		if ignored := list(ctx); len(ignored.Clients) > 0 {
+			user.IgnoredMQTTLogins = &ignored
+		}
+	}
+	return user, err
 }
 
 // UserUpdate is the body of a request to change a user. Missing fields stay as they are.

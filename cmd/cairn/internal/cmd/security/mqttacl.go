@@ -1,8 +1,10 @@
 package security
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -101,8 +103,12 @@ func listMQTTACLs(c *cobra.Command, args []string) error {
 		return err
 	}
 	var rows [][]any
-	for _, a := range found.ACLs {
-		rows = append(rows, []any{a.User, a.Permission, a.Operation, a.Filter})
+	headings := []string{"USER", "RULE", "OPERATION", "FILTER"}
+	if slices.ContainsFunc(found.ACLs, func(a api.MQTTACL) bool { return a.Mosquitto != "" }) {
+		headings = append(headings, "MOSQUITTO")
 	}
-	return cli.NewPrinter(c).Table([]string{"USER", "RULE", "OPERATION", "FILTER"}, rows)
+	for _, a := range found.ACLs {
+		rows = append(rows, []any{a.User, a.Permission, a.Operation, a.Filter, cmp.Or(a.Mosquitto, "-")}[:len(headings)])
+	}
+	return cli.NewPrinter(c).Table(headings, rows)
 }

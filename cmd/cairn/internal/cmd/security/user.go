@@ -72,6 +72,11 @@ func userWithPassword(verb, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if verb == "create" && *secret == "" {
+			if err := cli.ConfirmFirstUser(c); err != nil {
+				return err
+			}
+		}
 		q := node.UserChange{Name: args[0], Password: password, Role: *role, ZooKeeper: *zookeeper}
 		q.NoZooKeeper = verb == "passwd" && c.Flags().Changed("zookeeper") && !*zookeeper
 		if *secret != "" {
@@ -214,7 +219,11 @@ func userList() *cobra.Command {
 			}
 			var rows [][]any
 			for _, u := range list {
-				rows = append(rows, []any{u.Name, cmp.Or(u.Role, "-"), strings.Join(append(u.Mechanisms, access.Plain), ",")})
+				mechanisms := strings.Join(append(u.Mechanisms, access.Plain), ",")
+				if u.MQTTOnly {
+					mechanisms = "MQTT-ONLY"
+				}
+				rows = append(rows, []any{u.Name, cmp.Or(u.Role, "-"), mechanisms})
 			}
 			return cli.NewPrinter(c).Table([]string{"USER", "ROLE", "MECHANISMS"}, rows)
 		},

@@ -81,7 +81,7 @@ func MachineFiles(cfg *configs.Config) error {
 	if err != nil {
 		return err
 	}
-	nc := node.Config{Connectors: connectors}
+	nc := node.Config{Connectors: connectors, MQTT: node.MQTT{Listen: cfg.MQTTListen, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}}
 	if cfg.ServesKafka() {
 		if nc.Kafka, err = nodeconfig.Kafka(cfg); err != nil {
 			return err

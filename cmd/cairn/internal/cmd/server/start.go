@@ -50,6 +50,8 @@ func StartCommand() *cobra.Command {
 	f.String("mqtt-login", "", "whether MQTT clients must log in even without a security policy: required or optional (default: required if --lan and --secret-file are set)")
 	f.String("mqtt-keepalive-max", "", "longest keep-alive of an MQTT 5 client, which bounds how long an idle client takes to notice a lost node; 0 means no limit (default: 60s)")
 	f.StringSlice("mqtt-origins", nil, "hosts whose web pages may use MQTT over WebSocket, such as panel.example.com or *.example.com (repeatable or comma-separated)")
+	f.String("mqtt-certificate", "", "PEM file with the certificate and chain that the MQTT listeners present, RSA or EC; reloaded when it changes (default: an EC certificate from the cluster's CA)")
+	f.String("mqtt-key", "", "PEM file with the private key of --mqtt-certificate (default: the key is in that file)")
 	f.String("floating-ip", "", "unused IPv4 address of the nodes' subnet, which one of the nodes with this setting holds at a time; requires CAP_NET_ADMIN and CAP_NET_RAW")
 	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
 	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: the position of the entry that has this machine's address and the port of --link-listen)")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -87,6 +88,13 @@ func (o *options) send(c *cobra.Command, name string, q api.SiteRequest) (plan a
 		return plan, cli.Usage("%w", err)
 	}
 	call, err := connect(c)
+	if err == nil && slices.ContainsFunc(f.Tables, func(t api.SiteTable) bool { return t.Kind == "user" }) {
+		if q.DryRun {
+			cli.WarnFirstUser(c, nil)
+		} else {
+			err = cli.ConfirmFirstUser(c)
+		}
+	}
 	if err == nil {
 		plan, err = f.Send(c.Context(), call, q)
 	}

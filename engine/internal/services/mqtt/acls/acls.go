@@ -12,6 +12,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/service"
@@ -19,8 +20,8 @@ import (
 	"cairn/engine/internal/services/mqtt/rights"
 )
 
-// aclsMax limits the table. One ACL with {user} serves any number of devices.
-const aclsMax = 4096
+// CountMax limits the table. One ACL with {user} serves any number of devices.
+const CountMax = 4096
 
 type acls struct {
 	env   *service.Env
@@ -39,9 +40,9 @@ type selection struct {
 func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	t := acls{env, &table.Table[v1.MQTTACL]{
 		Ensemble: env.Ensemble, Path: rights.TablePath, Encode: table.EncodeJSON[v1.MQTTACL], Decode: rights.Decode,
-		CountMax: aclsMax, RestoreReplaces: true, // as for Kafka's ACLs
+		CountMax: CountMax, RestoreReplaces: true, // as for Kafka's ACLs
 		TooMany: func(count int) error {
-			return fmt.Errorf("the cluster would have %d MQTT ACLs, and the limit is %d: replace those of single devices with a filter that has {user}", count, aclsMax)
+			return fmt.Errorf("the cluster would have %d MQTT ACLs, and the limit is %d: replace those of single devices with a filter that has {user}", count, CountMax)
 		},
 	}}
 	return service.Service{Routes: t.addRoutes, Backup: t.store, Kinds: []*resource.Kind{t.kind()}}, nil
@@ -76,6 +77,9 @@ func (t acls) create(ctx context.Context, in *struct{ Body v1.NewMQTTACLs }) (v1
 		if err := rights.Validate(a); err != nil {
 			return result, api.Invalid("%v", err)
 		}
+		if err := t.checkSupported(a); err != nil {
+			return result, api.ChangeProblem(err)
+		}
 	}
 	err := t.change(ctx, func(rows table.Rows) (table.Change[v1.MQTTACL], error) {
 		put := map[string]v1.MQTTACL{}
@@ -104,6 +108,17 @@ func (t acls) remove(ctx context.Context, s *selection) (result v1.MQTTACLs, _ e
 		return change, err
 	})
 	return result, err
+}
+
+// checkSupported refuses an ACL that some node could not read, which would then deny everything.
+func (t acls) checkSupported(a v1.MQTTACL) error {
+	if !rights.IsExtended(a) {
+		return nil
+	}
+	if err := t.env.Require(feature.MQTTImport, feature.AllNodes); err != nil {
+		return fmt.Errorf("the MQTT ACL for %q needs a newer release: %w", a.Filter, err)
+	}
+	return nil
 }
 
 // change is table.Table.Update for an authorized caller.

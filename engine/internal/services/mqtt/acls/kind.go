@@ -8,6 +8,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/mqtt/rights"
 )
 
@@ -22,15 +23,19 @@ func (t acls) kind() *resource.Kind {
 			return describe(found.ACLs), err
 		},
 		Check: func(_ context.Context, run *resource.Run, c *resource.Change) error {
-			return run.CheckCount(c, aclsMax, "MQTT ACLs")
+			if err := t.checkSupported(aclOf(c.Want)); err != nil {
+				return resource.Invalid("", "%v", err)
+			}
+			return run.CheckCount(c, CountMax, "MQTT ACLs")
 		},
 		Put: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {
 			_, err := t.create(ctx, &struct{ Body v1.NewMQTTACLs }{v1.NewMQTTACLs{ACLs: []v1.MQTTACL{aclOf(c.Want)}}})
 			return err
 		},
 		Delete: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {
-			_, err := t.remove(ctx, new(selection(aclOf(c.Have))))
-			return err
+			return t.change(ctx, func(table.Rows) (table.Change[v1.MQTTACL], error) {
+				return table.Change[v1.MQTTACL]{Delete: []string{rights.NameOf(aclOf(c.Have))}}, nil
+			})
 		},
 	}
 }
@@ -38,7 +43,7 @@ func (t acls) kind() *resource.Kind {
 // expand returns one ACL for each operation of a table.
 func expand(given resource.Values) (map[string]resource.Values, error) {
 	v := maps.Clone(given)
-	if err := cmp.Or(resource.OnlyKeys(v, "user", "operations", "filter", "permission"), resource.Choose(v, "permission", rights.Allow, rights.Deny)); err != nil {
+	if err := cmp.Or(resource.OnlyKeys(v, "user", "operations", "filter", "permission", "mosquitto"), resource.Choose(v, "permission", rights.Allow, rights.Deny)); err != nil {
 		return nil, err
 	}
 	if v["user"] == "" || v["operations"] == "" || v["filter"] == "" {
@@ -61,7 +66,7 @@ func expand(given resource.Values) (map[string]resource.Values, error) {
 }
 
 func aclOf(v resource.Values) v1.MQTTACL {
-	return v1.MQTTACL{User: strings.TrimPrefix(v["user"], "User:"), Permission: cmp.Or(v["permission"], rights.Allow), Operation: v["operations"], Filter: v["filter"]}
+	return v1.MQTTACL{User: strings.TrimPrefix(v["user"], "User:"), Permission: cmp.Or(v["permission"], rights.Allow), Operation: v["operations"], Filter: v["filter"], Mosquitto: v["mosquitto"]}
 }
 
 func describe(acls []v1.MQTTACL) map[string]resource.Values {
@@ -70,6 +75,9 @@ func describe(acls []v1.MQTTACL) map[string]resource.Values {
 		v := resource.Values{"user": a.User, "operations": a.Operation, "filter": a.Filter}
 		if a.Permission == rights.Deny {
 			v["permission"] = a.Permission
+		}
+		if a.Mosquitto != "" {
+			v["mosquitto"] = a.Mosquitto
 		}
 		all[rights.Describe(a)] = v
 	}

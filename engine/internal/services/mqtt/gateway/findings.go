@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,40 +45,53 @@ var reasons = [...]struct{ label, text string }{
 	refusedPolicy:      {"policy", "it lacked the required login or TLS"},
 	refusedOrigin:      {"origin", "its web page is not listed in mqtt-origins"},
 	refusedLimit:       {"limit", "raise --memory"},
-	refusedHandshake:   {"handshake", "its TLS handshake failed, so check its clock and that it trusts `cairn cluster ca`"},
+	refusedHandshake:   {"handshake", "its TLS handshake failed"},
 	refusedProtocol:    {"protocol", "it sent no valid CONNECT packet; the log has the reason"},
 }
 
-// refusal counts the refusals for one reason, and describes the latest.
+// refusal counts the refusals for one reason and cause, and describes the latest.
 type refusal struct {
+	why   reason
+	cause string // continues the reason's text; one of a few constants
 	count int64
 	at    time.Duration
 	from  net.Addr
 }
 
 type refusals struct {
-	mu       sync.Mutex // protects byReason; no other lock is taken while it is held
-	byReason [len(reasons)]refusal
+	mu  sync.Mutex // protects all; no other lock is taken while it is held
+	all []refusal
 }
 
-func (r *refusals) add(why reason, from net.Addr, now time.Duration) {
+func (r *refusals) add(why reason, from net.Addr, now time.Duration) { r.addCause(why, "", from, now) }
+
+// addCause keeps causes apart, so that a frequent one does not hide the others.
+func (r *refusals) addCause(why reason, cause string, from net.Addr, now time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.byReason[why] = refusal{r.byReason[why].count + 1, now, from}
+	i := slices.IndexFunc(r.all, func(old refusal) bool { return old.why == why && old.cause == cause })
+	if i < 0 {
+		i, r.all = len(r.all), append(r.all, refusal{})
+	}
+	r.all[i] = refusal{why, cause, r.all[i].count + 1, now, from}
 }
 
-func (r *refusals) snapshot() [len(reasons)]refusal {
+func (r *refusals) snapshot() []refusal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.byReason
+	return slices.Clone(r.all)
 }
 
 func (g *gateway) writeMetrics(w io.Writer) {
 	if len(g.cfg.Listen) == 0 {
 		return
 	}
-	for why, r := range g.refusals.snapshot() { // an error means that the client has disconnected
-		_, _ = fmt.Fprintf(w, "%s{reason=%q} %d\n", "cairn_mqtt_logins_refused_total", reasons[why].label, r.count)
+	var counts [len(reasons)]int64
+	for _, r := range g.refusals.snapshot() {
+		counts[r.why] += r.count
+	}
+	for why, count := range counts { // an error means that the client has disconnected
+		_, _ = fmt.Fprintf(w, "%s{reason=%q} %d\n", "cairn_mqtt_logins_refused_total", reasons[why].label, count)
 	}
 }
 
@@ -85,13 +99,13 @@ func (g *gateway) findings() (all []doctor.Finding) {
 	report := func(grade doctor.Grade, code doctor.Code, format string, args ...any) {
 		all = append(all, doctor.Finding{Grade: grade, Code: code, Text: fmt.Sprintf(format, args...)})
 	}
-	for why, r := range g.refusals.snapshot() {
+	for _, r := range g.refusals.snapshot() {
 		switch count := plural.Count(r.count, "MQTT connection"); {
-		case r.count == 0 || g.now()-r.at > refusalAgeMax:
-		case reason(why) == refusedLimit:
-			report(doctor.Bad, codeFull, "refused %s since the start, at the limit of %d; %s", count, g.connectionsMax, reasons[why].text)
+		case g.now()-r.at > refusalAgeMax:
+		case r.why == refusedLimit:
+			report(doctor.Bad, codeFull, "refused %s since the start, at the limit of %d; %s", count, g.connectionsMax, reasons[r.why].text)
 		default:
-			report(doctor.Note, codeRefused, "refused %s since the start, the latest from %s: %s", count, r.from, reasons[why].text)
+			report(doctor.Note, codeRefused, "refused %s since the start, the latest from %s: %s", count, r.from, reasons[r.why].text+r.cause)
 		}
 	}
 	p, _ := g.env.Security.Effective()
@@ -101,5 +115,5 @@ func (g *gateway) findings() (all []doctor.Finding) {
 	case valid > 0 && p.Final().ACLs != policy.Required:
 		report(doctor.Note, codeUnenforced, "the cluster has %s, but ACLs are not enforced; run `cairn security enable`", plural.Count(valid, "MQTT ACL"))
 	}
-	return all
+	return slices.Concat(all, certificateFindings(g.keys, g.env.Clock.Now().Wall), g.ignoredFindings())
 }

@@ -7,6 +7,7 @@ package gateway
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,10 +17,12 @@ import (
 
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/listener"
+	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/mqtt/rights"
 	"cairn/engine/internal/services/mqtt/server"
 	"cairn/platform/door"
+	"cairn/platform/keystore"
 	"cairn/platform/observe"
 )
 
@@ -36,6 +39,9 @@ type gateway struct {
 	authorizer     *rights.Authorizer
 	connectionsMax int
 	refusals       refusals
+	keys           *keystore.Keys // nil without the setting mqtt-certificate
+	ignored        ignoredLogins
+	nodeID         int32
 	logLimit       observe.Seldom
 }
 
@@ -46,7 +52,10 @@ func Open(s *server.Server) service.Open {
 		if env.Broker == nil && len(cfg.MQTT.Listen) > 0 {
 			return service.Service{}, errors.New("MQTT requires Kafka, which this node does not serve")
 		}
-		g := &gateway{cfg: cfg.MQTT, env: env, server: s, connectionsMax: server.ConnectionsMax(cfg.Limits.Memory)}
+		g := &gateway{cfg: cfg.MQTT, env: env, server: s, nodeID: cfg.NodeID, connectionsMax: server.ConnectionsMax(cfg.Limits.Memory)}
+		if g.keys, err = openKeys(&g.cfg); err != nil {
+			return service.Service{}, err
+		}
 		g.authorizer, err = rights.Open(rights.Deps{Ensemble: env.Ensemble, Users: env.Accounts.Users, Policy: env.Security.Effective, Now: g.now, Log: env.Observer.Log})
 		if err != nil {
 			return service.Service{}, err
@@ -56,7 +65,11 @@ func Open(s *server.Server) service.Open {
 			Listening: len(g.cfg.Listen) > 0, KeepAliveMax: cmp.Or(g.cfg.KeepAliveMax, math.MaxUint16*time.Second), Authorize: g.authorize,
 			Deleted: g.authorizer.Deleted, UsersVersion: g.authorizer.Version,
 		})
-		return service.Service{Listeners: g.listeners(), Metrics: g.writeMetrics, Findings: g.findings}, nil
+		env.Host.Answer(ignoredQuery, func(json.RawMessage) (any, error) { return g.ownIgnored(), nil })
+		return service.Service{
+			Listeners: g.listeners(), Metrics: g.writeMetrics, Findings: g.findings, Routes: g.addRoutes, Start: g.followKeys,
+			Offers: offer.Set{service.IgnoredMQTTLogins(g.allIgnored)},
+		}, nil
 	}
 }
 
@@ -70,7 +83,7 @@ func (g *gateway) listeners() (specs []listener.Spec) {
 		}
 		specs = append(specs, listener.Spec{
 			Name: name, Flag: "mqtt-listen", Address: address, Protocol: listener.MQTT, Serve: g.serve,
-			ConnectionsMax: g.connectionsMax, Login: g.cfg.Login, AdminsNeedTLS: true, HandshakeFailed: g.refuseHandshake,
+			ConnectionsMax: g.connectionsMax, Login: g.cfg.Login, AdminsNeedTLS: true, Keys: g.keys, HandshakeFailed: g.refuseHandshake,
 		})
 	}
 	return specs
@@ -99,6 +112,7 @@ func (g *gateway) serve(c *listener.Conn) {
 		conn.Transport = secure
 	}
 	g.server.Serve(conn)
+	g.ignored.remove(c, g.now())
 }
 
 // refuse counts and logs a connection that has failed before its login.
@@ -115,23 +129,25 @@ func (g *gateway) refuse(c *listener.Conn, message string, err error) {
 
 // refuseHandshake implements listener.Spec.HandshakeFailed.
 func (g *gateway) refuseHandshake(from net.Addr, err error) {
-	why := refusedHandshake
 	if errors.Is(err, policy.ErrPlaintext) {
-		why = refusedPolicy
+		g.refusals.addCause(refusedPolicy, plaintextCause, from, g.now())
+	} else {
+		g.refusals.addCause(refusedHandshake, handshakeCause(err, g.keys != nil), from, g.now())
 	}
-	g.refusals.add(why, from, g.now())
 }
 
 // login implements server.Conn.Login.
 func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, int64, error) {
 	// Many devices cannot omit the user name: neither beside a certificate, nor for an open server.
-	if given.Password == "" && c.Certified() || !g.env.Accounts.Users.Any() {
-		given.User = ""
+	name := given.User
+	if (given.Password == "" && c.Certified()) || !g.env.Accounts.Users.Any() {
+		name = ""
 	}
-	user, err := c.Login(given.User, given.Password)
+	user, err := c.Login(name, given.Password)
 	why := refusedPolicy
 	switch {
 	case err == nil && user == nil:
+		g.ignored.add(c, given, g.now())
 		return "", 0, nil
 	case err == nil:
 		return user.Name, user.Created(), nil
@@ -148,7 +164,10 @@ func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, int
 
 // authorize implements server.Options.Authorize.
 func (g *gateway) authorize(who server.Identity) server.Rights {
-	id := policy.Identity{User: who.User, Address: who.Address, TLS: who.Transport == overTLS || who.Transport == overWSS}
+	if who.AnyClient {
+		return g.authorizer.ForAnyClient(who.User)
+	}
+	id := policy.Identity{User: who.User, ID: who.ClientID, Address: who.Address, TLS: who.Transport == overTLS || who.Transport == overWSS}
 	if host, _, err := net.SplitHostPort(who.Address); err == nil && who.Transport != "" {
 		id.Service, id.Address = listener.MQTT, host
 	}

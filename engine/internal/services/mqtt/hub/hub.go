@@ -45,10 +45,12 @@ type Identity struct {
 	UserID int64
 	// Owner has all rights.
 	Owner bool
+	// AnyClient asks what the user may receive under at least one client ID.
+	AnyClient bool
 }
 
 // Rights authorizes one Identity. Its methods are called for each message, and must not block.
-// What a connection may receive depends only on its user.
+// What a connection may receive depends only on its user and its client ID.
 type Rights interface {
 	MayPublish(topic string) bool
 	// MaySubscribe gets a shared subscription's filter without $share and the group.

@@ -27,7 +27,7 @@ type users struct {
 func (h *Hub) mayQueue(x *state.Session, name string) bool {
 	rights, known := h.users.rights[x.User]
 	if !known {
-		rights = h.rightsOf(Identity{User: x.User})
+		rights = h.rightsOf(Identity{User: x.User, AnyClient: true})
 		h.users.rights[x.User] = rights
 	}
 	return rights.MayReceive(name)

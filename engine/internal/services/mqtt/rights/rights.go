@@ -76,13 +76,25 @@ func (a *Authorizer) Deleted(user string, created int64) bool {
 	return applied > created && a.deps.Users.Called(user).Created() != created
 }
 
-// For returns the rights of a client. Unauthorized lists the client only if it has a Service.
-func (a *Authorizer) For(id policy.Identity) *Client { return &Client{authorizer: a, id: id} }
+// For returns the rights of a client, whose ID is its client ID. Unauthorized lists the client only
+// if it has a Service.
+func (a *Authorizer) For(id policy.Identity) *Client {
+	c := &Client{authorizer: a, id: id, who: newSubject(id.User, id.ID)}
+	c.id.ID = "" // as in the listeners' lists of clients
+	return c
+}
+
+// ForAnyClient returns what a user may do under at least one client ID.
+func (a *Authorizer) ForAnyClient(user string) *Client {
+	c := a.For(policy.Identity{User: user})
+	c.who.anyClient = true
+	return c
+}
 
 // Unauthorized lists the recent clients that would be denied an operation if ACLs were enforced.
 func (a *Authorizer) Unauthorized() (list []policy.Client) {
 	for _, seen := range a.unauthorized.List(nil, a.deps.Now()) {
-		c := a.For(seen.Identity)
+		c := a.ForAnyClient(seen.User)
 		c.missing = slices.Clone(seen.Unauthorized)
 		if c.refresh(); len(c.missing) > 0 && c.role != access.Admin && !c.deleted {
 			seen.MissingACL = fmt.Sprintf("no MQTT ACL allows %s on %q", nameOf(c.missing[0].Operation), c.missing[0].Name)
@@ -96,11 +108,13 @@ func (a *Authorizer) Unauthorized() (list []policy.Client) {
 type Client struct {
 	authorizer *Authorizer
 	id         policy.Identity
+	who        subject
 
 	version             uint64 // the table.version of the fields below
 	rules               ruleSet
 	role                access.Role
 	deleted, tableEmpty bool
+	imported            bool // the user or one of its ACLs comes from Mosquitto
 
 	// missing has operations that succeeded only because ACLs are not enforced.
 	missing  []policy.Operation
@@ -110,8 +124,12 @@ type Client struct {
 // MayPublish reports whether the client may publish to a topic.
 func (c *Client) MayPublish(topic string) bool { return c.request(acl.Write, topic) }
 
-// MaySubscribe reports whether the client may receive any topic of a filter.
-func (c *Client) MaySubscribe(filter string) bool { return c.request(acl.Read, filter) }
+// MaySubscribe reports whether the client may receive any topic of a filter. Mosquitto grants every
+// subscription and checks only the messages, so its former clients are not refused either.
+func (c *Client) MaySubscribe(filter string) bool {
+	allowed := c.request(acl.Read, filter)
+	return allowed || (c.imported && c.id.Service != "")
+}
 
 // MayReceive reports whether a message may be sent to the client.
 func (c *Client) MayReceive(topic string) bool { return c.may(acl.Read, topic) }
@@ -138,7 +156,7 @@ func (c *Client) may(o acl.Operation, name string) bool {
 	case c.role == access.Admin:
 		return true
 	case p.ACLs == policy.Required && !(allowEveryone && c.tableEmpty):
-		return c.rules.allows(c.id.User, nameOf(o), name)
+		return c.rules.allows(&c.who, nameOf(o), name)
 	case c.role == access.Viewer && o == acl.Write:
 		return false
 	case c.id.Service != "" && (c.id.User != "" || p.ACLs == policy.Transition):
@@ -155,16 +173,18 @@ func (c *Client) refresh() {
 		return
 	}
 	c.version = version
+	c.rules, c.tableEmpty = a.table.rulesOf(cmp.Or(c.id.User, anonymous))
+	c.imported = c.rules.hasImported()
 	if c.id.User != "" {
 		user, exists := a.deps.Users.Find(c.id.User)
 		c.role, c.deleted = user.Role(), !exists
+		c.imported = c.imported || user.MQTTOnly()
 	}
-	c.rules, c.tableEmpty = a.table.rulesOf(cmp.Or(c.id.User, anonymous))
 	c.missing = slices.DeleteFunc(c.missing, c.hasACL)
 }
 
 func (c *Client) hasACL(op policy.Operation) bool {
-	return c.rules.allows(c.id.User, nameOf(op.Operation), op.Name)
+	return c.rules.allows(&c.who, nameOf(op.Operation), op.Name)
 }
 
 // noteUnenforced remembers an operation that no ACL allows, for `cairn security enable`.

@@ -43,7 +43,7 @@ func TestOverlapAgreesWithMatchingEachTopic(t *testing.T) {
 					wantSome, wantAll = wantSome || topic.Match(plain, name), wantAll && topic.Match(plain, name)
 				}
 			}
-			if some, all := overlap(&a, "ann", filter); some != wantSome || all != wantAll {
+			if some, all := overlap(&a, new(newSubject("ann", "")), filter); some != wantSome || all != wantAll {
 				t.Fatalf("ACL %q, filter %q: some %v, all %v; want %v, %v", a.Filter, filter, some, all, wantSome, wantAll)
 			}
 		}
@@ -61,7 +61,8 @@ func TestDenyWinsAndNamesAreNoWildcards(t *testing.T) {
 		{"ann", "own/{user}/x"}: false, {"+", "own/ann/x"}: false, {"#", "own/ann"}: false, {"ann/x", "own/ann/x"}: false,
 		{"", "own//x"}: false, {"a/b", "a/open/x"}: false,
 	} {
-		if got := s.allows(c[0], Read, c[1]); got != want || s.allows(c[0], Write, c[1]) {
+		who := new(newSubject(c[0], ""))
+		if got := s.allows(who, Read, c[1]); got != want || s.allows(who, Write, c[1]) {
 			t.Errorf("user %q on %q: reads %v, want %v and no write", c[0], c[1], got, want)
 		}
 	}

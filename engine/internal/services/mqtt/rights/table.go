@@ -21,7 +21,11 @@ const TablePath = znode.PathSecret + "/mqtt-acls"
 
 // NameOf returns the name of an ACL's znode, whose data is the ACL as JSON.
 func NameOf(a v1.MQTTACL) string {
-	sum := sha256.Sum256([]byte(a.Permission + "\n" + a.User + "\n" + a.Operation + "\n" + a.Filter))
+	text := a.Permission + "\n" + a.User + "\n" + a.Operation + "\n" + a.Filter
+	if a.Mosquitto != "" { // an earlier release computes another name, and so does not misread the ACL
+		text += "\n" + a.Mosquitto
+	}
+	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:16])
 }
 

@@ -56,6 +56,8 @@ func (u users) resolve(name string, have, want resource.Values) error {
 		return resource.Invalid("", `a new user needs a password, such as password = { file = "secrets/NAME" }`)
 	case password == resource.Hidden && want[zookeeperKey] != "" && have[zookeeperKey] == "":
 		return resource.Invalid(zookeeperKey, "allowing logins to ZooKeeper needs the password")
+	case password == resource.Hidden && want[roleKey] != "" && u.isMQTTOnly(name):
+		return resource.Invalid(roleKey, "%v", access.ErrMQTTOnly)
 	case password == resource.Hidden || u.hasPassword(name, password):
 		want[passwordKey] = resource.Hidden // a new salt would end the user's sessions
 	default:
@@ -66,10 +68,16 @@ func (u users) resolve(name string, have, want resource.Values) error {
 	return nil
 }
 
+func (u users) isMQTTOnly(name string) bool {
+	user, _ := u.accounts.Find(name)
+	return user.MQTTOnly()
+}
+
 // hasPassword compares with every credential, because Kafka's tools can change a single one. It is not
 // a login, so a mismatch does not count as a guess.
 func (u users) hasPassword(name, password string) bool {
 	user, same := u.accounts.Find(name)
+	same = same && !user.MQTTOnly() // a password in the file replaces an imported one
 	for _, mechanism := range user.Mechanisms() {
 		stored, _ := user.Credential(mechanism)
 		hash := sha256.New
