@@ -2,9 +2,16 @@ package mqtt
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
+	"math"
+	"math/bits"
 	"path"
+	"strconv"
+	"strings"
 	"time"
 
 	"cairn/engine/api/retry"
@@ -16,9 +23,19 @@ import (
 	"cairn/engine/internal/storage/archive"
 )
 
-// retainedPath exists only in backups. Each of its children is a list of retained messages
-// (state.AppendMessage), whose Expiry is the lifetime that remained at the backup.
-const retainedPath = "/cairn/mqtt-retained"
+const (
+	// retainedPath exists only in backups. Each of its children is a page: a list of retained messages
+	// (state.AppendMessage), whose Expiry is the lifetime that remained at the backup.
+	retainedPath = "/cairn/mqtt-retained"
+	// clockPrefix and the hub's time name an empty page. If a backup has one, each Expiry is rounded up,
+	// so that the pages stay the same between backups. Expires then gives the exact lifetime.
+	clockPrefix = retainedPath + "/clock-"
+	// Pages are small, because a scheduled backup uploads each one that has changed.
+	pageBytes    = 2 << 10 // on average
+	pageBytesMax = 64 << 10
+	// importBytes is how many bytes of messages a restore publishes at a time.
+	importBytes = 512 << 10
+)
 
 // retainedBackup implements ownstate.External. Sessions are not backed up: their packet IDs would
 // contradict those that the clients have by the time of a restore.
@@ -29,22 +46,50 @@ type retainedBackup struct {
 
 func (retainedBackup) Read(*znode.Tree) []archive.Znode { return nil }
 
-func (b retainedBackup) Export(ctx context.Context) (pages []archive.Znode, err error) {
+func (b retainedBackup) Export(ctx context.Context) (_ []archive.Znode, err error) {
+	var p pager
 	for after, more := "", b.server.Enabled(); more; {
 		var messages []server.Message
 		messages, more, err = b.server.Retained(ctx, server.Identity{Owner: true}, "", after, 0)
 		if err != nil {
 			return nil, fmt.Errorf("read the retained MQTT messages: %w", temporary(err))
 		}
-		var data []byte
-		for i := range messages {
-			data, after = state.AppendMessage(data, &messages[i]), messages[i].Topic
-		}
-		if data != nil {
-			pages = append(pages, archive.Znode{Path: fmt.Sprintf("%s/%06d", retainedPath, len(pages)), Data: data})
+		for _, m := range messages {
+			p.add(m)
+			after = m.Topic
 		}
 	}
-	return pages, nil
+	return p.finish(), nil
+}
+
+// pager collects messages into pages. The topics decide where a page ends and what it is called, so a
+// new, changed or deleted message alters no distant page.
+type pager struct {
+	pages    []archive.Znode
+	open     bool // the last page takes more messages
+	expiring bool
+	clock    state.Time
+}
+
+func (p *pager) add(m server.Message) {
+	if m.Expiry != 0 {
+		p.expiring, p.clock = true, max(p.clock, m.Expires-state.Seconds(m.Expiry))
+		m.Expiry = math.MaxUint32 >> bits.LeadingZeros32(m.Expiry)
+	}
+	sum := sha256.Sum256([]byte(m.Topic))
+	if !p.open {
+		p.pages = append(p.pages, archive.Znode{Path: fmt.Sprintf("%s/%x", retainedPath, sum[:8])})
+	}
+	page := &p.pages[len(p.pages)-1]
+	page.Data = state.AppendMessage(page.Data, &m)
+	p.open = int(binary.BigEndian.Uint16(sum[8:])%pageBytes) >= m.Size() && len(page.Data) < pageBytesMax
+}
+
+func (p *pager) finish() []archive.Znode {
+	if !p.expiring {
+		return p.pages
+	}
+	return append(p.pages, archive.Znode{Path: fmt.Sprint(clockPrefix, int64(p.clock)), Volatile: true})
 }
 
 func (retainedBackup) Validate(z archive.Znode) error {
@@ -69,8 +114,7 @@ func (b retainedBackup) Merge(_ *ownstate.State, m *archive.Manifest, _ *znode.T
 
 // Import keeps the cluster's retained messages, and adds those of the backup's other topics.
 func (b retainedBackup) Import(ctx context.Context, m *archive.Manifest) error {
-	for _, z := range m.State {
-		messages, _ := decodePage(z)
+	for messages := range savedMessages(m.State) {
 		if messages = age(messages, time.Since(m.Header.Time)); len(messages) == 0 {
 			continue
 		}
@@ -80,6 +124,37 @@ func (b retainedBackup) Import(ctx context.Context, m *archive.Manifest) error {
 		}
 	}
 	return nil
+}
+
+// savedMessages yields the messages of several pages at a time, with the lifetimes that remained.
+func savedMessages(pages []archive.Znode) iter.Seq[[]server.Message] {
+	clock := state.Time(-1)
+	for _, z := range pages {
+		if text, is := strings.CutPrefix(z.Path, clockPrefix); is {
+			ms, _ := strconv.ParseUint(text, 10, 62) // 0 leaves the lifetimes rounded
+			clock = max(clock, state.Time(ms))
+		}
+	}
+	return func(yield func([]server.Message) bool) {
+		var some []server.Message
+		var bytes int
+		for _, z := range pages {
+			messages, _ := decodePage(z) // none for another part's znode
+			for _, m := range messages {
+				if clock >= 0 && m.Expiry != 0 {
+					m.Expiry = uint32(min(max((m.Expires-clock+999)/1000, 1), state.Time(m.Expiry)))
+				}
+				some, bytes = append(some, m), bytes+m.Size()
+			}
+			if bytes >= importBytes {
+				if !yield(some) {
+					return
+				}
+				some, bytes = nil, 0
+			}
+		}
+		yield(some)
+	}
 }
 
 // age shortens the messages' lifetimes, and removes those that have expired since the backup.

@@ -7,6 +7,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -113,14 +114,18 @@ type Partition struct {
 }
 
 // before reports whether p precedes q in a backup.
-func (p Partition) before(q Partition) bool {
-	return p.Topic < q.Topic || p.Topic == q.Topic && p.Index < q.Index
+func (p Partition) before(q Partition) bool { return p.compare(q) < 0 }
+
+func (p Partition) compare(q Partition) int {
+	return cmp.Or(cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.Index, q.Index))
 }
 
 // Znode is one of cairn's own znodes.
 type Znode struct {
 	Path string `json:"path"`
 	Data []byte `json:"data,omitempty"`
+	// Volatile tells Split that the znode differs in every backup. It is not stored.
+	Volatile bool `json:"-"`
 }
 
 // Range returns the offsets of a partition, or nil if the backup has no such partition.

@@ -40,21 +40,28 @@ func readManifest(f *frameReader) (*Manifest, error) {
 			return m, nil
 		case f.position > f.bytesMax:
 			err = fmt.Errorf("%w: its topics, committed offsets, users and ACLs take more than %d bytes", ErrTooLarge, f.bytesMax)
-		case f.kind == kindTopic:
-			err = decodeNext(f, &m.Topics)
-		case f.kind == kindOffsets:
-			err = decodeNext(f, &m.Offsets)
-		case f.kind == kindShares:
-			err = decodeNext(f, &m.Shares)
-		case f.kind == kindState:
-			err = decodeNext(f, &m.State)
 		default:
-			err = f.damaged("unexpected frame of type %q in the manifest", byte(f.kind))
+			err = f.decodeItem(m)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+}
+
+// decodeItem adds the current frame to one of the manifest's lists.
+func (f *frameReader) decodeItem(m *Manifest) error {
+	switch f.kind {
+	case kindTopic:
+		return decodeNext(f, &m.Topics)
+	case kindOffsets:
+		return decodeNext(f, &m.Offsets)
+	case kindShares:
+		return decodeNext(f, &m.Shares)
+	case kindState:
+		return decodeNext(f, &m.State)
+	}
+	return f.damaged("unexpected frame of type %q in the manifest", byte(f.kind))
 }
 
 // decode decodes the current frame's JSON payload.
