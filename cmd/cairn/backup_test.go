@@ -26,7 +26,7 @@ func TestBackupAndRestore(t *testing.T) {
 	file, export := filepath.Join(dir, "tree"), filepath.Join(dir, "zookeeper")
 	s.tell([]step{
 		{line: "zk create /app one"},
-		{line: "backup --to " + file, out: []string{"4 znodes", "Skipped 0 ephemeral znodes."}},
+		{line: "backup --to " + file, out: []string{"4 znodes", "Skipped 0 ephemeral znodes."}, errs: "no topics, records or group offsets; `cairn backup --all`"},
 		{line: "zk set /app two"},
 		{line: "zk create /later"},
 		{line: "restore " + file, out: []string{"Restored 4 znodes", "All ZooKeeper client sessions have expired"}},

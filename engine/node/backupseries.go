@@ -1,9 +1,13 @@
 package node
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"time"
 
+	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/services"
 	"cairn/engine/internal/storage/objects"
@@ -17,16 +21,27 @@ type (
 	BackupRepository = series.Repository
 	// BackupSnapshot is one verified run.
 	BackupSnapshot = series.Snapshot
+	// BackupLoss is something that a damaged object has cost.
+	BackupLoss = series.Loss
 	// BackupBucket describes a location in S3-compatible storage.
 	BackupBucket = objects.BucketConfig
 )
+
+// bucketRequests is how many requests a command has in flight. A year of hourly runs can need 17,500.
+const bucketRequests = 32
+
+// ErrBackupSeriesInUse means that a connector may still write to the series that was to be deleted.
+var ErrBackupSeriesInUse = series.ErrMaybeInUse
+
+// SummarizeBackupLosses describes the first few losses in one line.
+func SummarizeBackupLosses(losses []BackupLoss) string { return series.Summarize(losses) }
 
 // InitBackupDirectory prepares the directory at an absolute path for scheduled backups.
 func InitBackupDirectory(dir string) error { return objects.NewDirectory(vfs.OS(), dir, 0).Init() }
 
 // BackupsInDirectory returns the backups at an absolute path. The timeout applies to each file.
 func BackupsInDirectory(dir string, timeout time.Duration) *BackupRepository {
-	return &BackupRepository{Store: objects.NewDirectory(vfs.OS(), dir, timeout)}
+	return &BackupRepository{Store: objects.NewDirectory(vfs.OS(), dir, timeout), EmptyTree: emptyTree}
 }
 
 // BackupsInBucket returns the backups in a bucket. It sends no request.
@@ -39,5 +54,14 @@ func BackupsInBucket(cfg BackupBucket) (*BackupRepository, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &BackupRepository{Store: bucket}, nil
+	return &BackupRepository{Store: bucket, Requests: bucketRequests, EmptyTree: emptyTree}, nil
+}
+
+// emptyTree returns a backup of znodes that consist of the root.
+func emptyTree() (io.Reader, error) {
+	b, encoded := znode.NewBackup(1, 0), new(bytes.Buffer)
+	if err := b.Add(znode.Node{Path: "/", Kind: znode.Persistent}); err != nil {
+		return nil, err
+	}
+	return encoded, carry.Write(encoded, b)
 }

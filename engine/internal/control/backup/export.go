@@ -27,6 +27,7 @@ var errUnfinished = errors.New("the cluster has an unfinished restore: repeat `c
 type export struct {
 	manifest   archive.Manifest
 	tree       io.ReadCloser
+	treeBytes  int64
 	notes      []string
 	fetchBytes int32
 
@@ -50,7 +51,7 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &export{tree: tree, fetchBytes: s.cfg.Limits.BackupFetchBytes(), resumeCompaction: func() {}}
+	e := &export{tree: tree, treeBytes: tree.Bytes, fetchBytes: s.cfg.Limits.BackupFetchBytes(), resumeCompaction: func() {}}
 	defer func() {
 		if err != nil {
 			e.close()

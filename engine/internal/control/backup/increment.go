@@ -70,7 +70,7 @@ func (s *Service) WriteIncrement(ctx context.Context, cfg series.WriterConfig, s
 }
 
 func (n *increment) run(ctx context.Context) (err error) {
-	if err := n.out.Begin(&n.manifest, n.tree); err != nil {
+	if err := n.out.Begin(&n.manifest, n.tree, n.treeBytes); err != nil {
 		return err
 	}
 	_ = n.tree.Close() // lets a full backup begin; see export.close for the error
@@ -114,7 +114,8 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 		n.miss(x, r.start-previous.Offset)
 	}
 	at, err := resumeAt(previous, r, x.Settings.Compact, x.trimmed[x.index], leaderLog{ctx, f})
-	c := &cursor{Position: at, epochMax: x.Partitions[x.index].LeaderEpoch}
+	stored, at := at.Offset, n.out.Rewind(key, at)
+	c := &cursor{Position: at, stored: stored, epochMax: x.Partitions[x.index].LeaderEpoch}
 	if err == nil {
 		f.start = max(f.start, at.Start)
 		r.start, r.stable = at.Offset, max(r.stable, at.Offset)
@@ -139,7 +140,7 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 func (n *increment) tracking(ctx context.Context, f *fetcher, at *cursor) rangeReader {
 	return func(from, end int64, stable bool, use func([]byte, []transaction) error) error {
 		return f.reader(ctx)(from, end, stable, func(batches []byte, aborted []transaction) error {
-			n.miss(f.partitionOf, f.start-at.Offset)
+			n.miss(f.partitionOf, f.start-max(at.Offset, at.stored))
 			at.Offset = max(at.Offset, f.start)
 			// A new leader may have restarted, and compacted the log before the pause reached it.
 			if t := n.brokers.Catalog().TopicByID(f.ID); at.Compacted && t != nil && t.Partitions[f.index].LeaderEpoch != at.epochMax {
@@ -152,6 +153,9 @@ func (n *increment) tracking(ctx context.Context, f *fetcher, at *cursor) rangeR
 				return err
 			}
 			n.out.Advance(f.start, at.Offset, at.Epoch)
+			if at.Offset < at.stored { // an interrupted merge must not move the saved position back
+				return nil
+			}
 			if packs := n.out.Unsaved(); packs == 0 || packs < checkpointPacks && time.Since(n.saved) < checkpointInterval {
 				return nil
 			}

@@ -72,6 +72,7 @@ var (
 // cursor moves a position over a log, and checks that what resumeAt has found still holds.
 type cursor struct {
 	series.Position
+	stored   int64 // the offset before which a merge copies records again
 	epochMax int32 // the leader epoch at the consistency point
 	// gapless means that no offset may be missing. A compaction that began before the pause continues.
 	gapless bool

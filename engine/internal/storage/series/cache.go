@@ -1,6 +1,7 @@
 package series
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -14,9 +15,14 @@ import (
 // pack many times. A directory's packs are read in place. Others are kept, still encrypted, in one
 // unlinked temporary file.
 type cache struct {
+	repository *Repository
 	series     string
 	identities []age.Identity
 	directory  *objects.Directory // nil for a bucket
+
+	listed   map[Ref]objects.Entry
+	intact   map[Ref]bool // of each pack that was read
+	fileKeys map[Ref][]byte
 
 	spool   *os.File
 	size    int64
@@ -27,7 +33,27 @@ type cache struct {
 	plaintext *io.SectionReader
 }
 
+// newCache lists the packs of a series. The caller must close the result.
+func (r *Repository) newCache(ctx context.Context, series string, identities []age.Identity) (*cache, error) {
+	listed, err := r.list(ctx, series, packsFolder)
+	c := &cache{repository: r, series: series, identities: identities, listed: listed, intact: map[Ref]bool{}, fileKeys: map[Ref][]byte{}}
+	c.directory, _ = r.Store.(*objects.Directory)
+	return c, err
+}
+
+// download reads the packs that it has not tried before, and adds those that fail to the damage.
+func (c *cache) download(ctx context.Context, packs []Ref, damage *Damage, progress Progress) error {
+	var untried []Ref
+	for _, ref := range packs {
+		if _, tried := c.intact[ref]; !tried {
+			c.intact[ref], untried = false, append(untried, ref)
+		}
+	}
+	return c.repository.readPacks(ctx, c.series, untried, c.listed, damage, progress, c.add)
+}
+
 func (c *cache) add(ref Ref, data []byte) (err error) {
+	c.intact[ref] = true
 	if c.directory != nil {
 		return nil
 	}
@@ -61,7 +87,12 @@ func (c *cache) open(ref Ref) (_ *io.SectionReader, err error) {
 		}
 		c.file, pack = f, io.NewSectionReader(f, 0, size)
 	}
-	if c.plaintext, err = decrypt(pack, pack.Size(), c.identities); err == nil {
+	if c.fileKeys[ref] == nil {
+		if c.fileKeys[ref], err = fileKeyOf(pack, c.identities); err != nil {
+			return nil, err
+		}
+	}
+	if c.plaintext, err = decrypt(pack, c.fileKeys[ref]); err == nil {
 		c.current = ref
 	}
 	return c.plaintext, err

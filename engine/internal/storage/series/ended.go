@@ -2,8 +2,11 @@ package series
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"cairn/engine/internal/storage/objects"
 )
@@ -37,7 +40,7 @@ func PruneAcross(ctx context.Context, store objects.Store, current string, earli
 		switch {
 		case err != nil, numbers != nil && numbers[0] >= e.Next:
 		case last <= 0:
-			err = deleteSeries(ctx, store, e.Series)
+			_, err = r.deleteSeries(ctx, e.Series, numbers, false)
 		case numbers != nil:
 			p, err = r.Prune(ctx, last, 0, false)
 			last -= p.Kept
@@ -49,22 +52,64 @@ func PruneAcross(ctx context.Context, store objects.Store, current string, earli
 	return nil
 }
 
-// deleteSeries deletes the manifests first, so that an interruption leaves no incomplete run.
-func deleteSeries(ctx context.Context, store objects.Store, series string) error {
-	for _, kind := range []string{runsFolder, indexesFolder, packsFolder} {
-		folder := path.Join(series, kind)
-		entries, err := store.List(ctx, folder)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			name := path.Join(folder, e.Name)
-			if err := store.Delete(ctx, name); err != nil {
-				return named(name, err)
-			}
-		}
-		_ = store.Delete(ctx, folder) // an empty folder does no harm
+// ErrMaybeInUse means that nothing shows that a connector has left a series.
+var ErrMaybeInUse = errors.New("no other series has a newer run with records, so a connector may still write to this one")
+
+// DeleteSeries deletes the series r.Series. Unless force is true, it fails with ErrMaybeInUse if no
+// other series has replaced it: a connector that may not read would go on adding incomplete runs.
+func (r *Repository) DeleteSeries(ctx context.Context, force, dryRun bool) (Pruned, error) {
+	folders, err := r.Store.List(ctx, "")
+	if err != nil {
+		return Pruned{}, fmt.Errorf("list the backups: %w", err)
 	}
-	_ = store.Delete(ctx, series) // fails if it has other files
-	return nil
+	if !seriesName().MatchString(r.Series) || !slices.ContainsFunc(folders, func(f objects.Entry) bool { return f.Name == r.Series }) {
+		return Pruned{}, fmt.Errorf("the location has no series %.40q; `cairn backup list` shows the series", r.Series)
+	}
+	if !force {
+		if err := r.checkReplaced(ctx); err != nil {
+			return Pruned{}, err
+		}
+	}
+	numbers, err := r.numbers(ctx, r.Series)
+	if err != nil {
+		return Pruned{}, err
+	}
+	return r.deleteSeries(ctx, r.Series, numbers, dryRun)
+}
+
+// checkReplaced returns ErrMaybeInUse unless another series has a newer run with records.
+func (r *Repository) checkReplaced(ctx context.Context) error {
+	began, _ := time.Parse(dayLayout, dayOf(r.Series))
+	own, others := began.AddDate(0, 0, 1), time.Time{} // the first applies without an intact run
+	all := *r
+	all.Series = ""
+	err := all.eachSeries(ctx, func(series string, numbers []int64) error {
+		m, _, err := all.lastUpTo(ctx, series, numbers, time.Time{})
+		switch {
+		case m == nil:
+		case series == r.Series:
+			own = m.Time
+		case m.hasRecords() && m.Time.After(others):
+			others = m.Time
+		}
+		return err
+	})
+	if (err == nil || errors.Is(err, ErrNoRuns)) && !others.After(own) {
+		return ErrMaybeInUse
+	}
+	return err
+}
+
+func (r *Repository) deleteSeries(ctx context.Context, series string, numbers []int64, dryRun bool) (p Pruned, _ error) {
+	if err := r.deleteExcept(ctx, series, numbers, dryRun, &p, func(Ref) bool { return false }); err != nil || dryRun {
+		return p, err
+	}
+	leftovers, err := r.Store.List(ctx, path.Join(series, runsFolder)) // such as a temporary file
+	for _, e := range leftovers {
+		err = errors.Join(err, r.Store.Delete(ctx, path.Join(series, runsFolder, e.Name)))
+	}
+	for _, folder := range []string{runsFolder, indexesFolder, packsFolder, ""} {
+		_ = r.Store.Delete(ctx, path.Join(series, folder)) // an empty folder does no harm
+	}
+	return p, err
 }

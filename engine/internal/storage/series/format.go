@@ -2,8 +2,8 @@
 // sequence of runs. Each run stores only new records, and can be read as a full backup in the format
 // of package archive.
 //
-// The package starts no goroutine. It must not know where the records come from. Everything that it
-// reads from a store is untrusted.
+// The package's goroutines only send requests, and end before the call that started them returns. It
+// must not know where the records come from. Everything that it reads from a store is untrusted.
 package series
 
 import (
@@ -31,6 +31,8 @@ const (
 	// documentBytesMax limits a manifest or an index, before and after decompression.
 	documentBytesMax = 32 << 20
 	numberDigits     = 10
+	// signatureField is the ID and the length of a subfield in a gzip header (RFC 1952, 2.3.1.1).
+	signatureField = "cs\x20\x00"
 )
 
 // The folders of a series.
@@ -96,7 +98,9 @@ type Run struct {
 type manifest struct {
 	Run
 	// Metadata lists the packs of a compressed full backup without records.
-	Metadata   []Ref        `json:"metadata"`
+	Metadata []Ref `json:"metadata"`
+	// Sections, if present, says that each of these packs is one part (archive.Split), and of what.
+	Sections   []string     `json:"sections,omitempty"`
 	Partitions map[Key]head `json:"partitions"`
 }
 
@@ -104,12 +108,16 @@ type manifest struct {
 type head struct {
 	archive.Range
 	Index Ref `json:"index,omitempty"`
+	// Copy is that of the partition's links.
+	Copy int64 `json:"copy,omitempty"`
 }
 
 // index locates the records that were stored between two checkpoints.
 type index struct {
 	Packs []Ref        `json:"packs"`
 	Links map[Key]link `json:"links"`
+
+	encoded []byte // as it was read
 }
 
 // link has a partition's records from an offset on. It replaces what older links have there.
@@ -117,6 +125,21 @@ type link struct {
 	From     int64    `json:"from"`
 	Previous Ref      `json:"previous,omitempty"`
 	Extents  []extent `json:"extents,omitempty"`
+	// The remaining fields matter only if the index with the next link is lost. Copy is the run in which
+	// the chain began, or 0 if that is unknown. Final is set if it differs from the result of final.
+	Copy  int64  `json:"copy,omitempty"`
+	Final *int64 `json:"final,omitempty"`
+}
+
+// final returns the offset from which the next link may have replaced this one.
+func (l link) final() int64 {
+	switch {
+	case l.Final != nil:
+		return *l.Final
+	case len(l.Extents) > 0:
+		return l.Extents[len(l.Extents)-1].End
+	}
+	return l.From
 }
 
 // extent is a sequence of batches in the plaintext of a pack.
@@ -139,7 +162,10 @@ func (x *index) validate() error {
 }
 
 // encode returns compressed JSON.
-func encode(v any) ([]byte, error) {
+func encode(v any) ([]byte, error) { return encodeSigned(v, "") }
+
+// encodeSigned is like encode. Unless the key is empty, the gzip header has the JSON's signature.
+func encodeSigned(v any, signingKey string) ([]byte, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
@@ -149,9 +175,23 @@ func encode(v any) ([]byte, error) {
 	}
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
+	if signingKey != "" {
+		w.Extra = append([]byte(signatureField), signature(signingKey, text)...)
+	}
 	_, err = w.Write(text)
 	err = errors.Join(err, w.Close())
 	return b.Bytes(), err
+}
+
+// isSigned reports whether encodeSigned has written the data with this key.
+func isSigned(data []byte, signingKey string) bool {
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return false
+	}
+	mac, found := bytes.CutPrefix(r.Extra, []byte(signatureField))
+	text, err := io.ReadAll(io.LimitReader(r, documentBytesMax))
+	return found && err == nil && hmac.Equal(mac, signature(signingKey, text))
 }
 
 func decode(data []byte, into any) error {

@@ -86,14 +86,30 @@ func (p *packer) finish() (packs []Ref, err error) {
 	return packs, err
 }
 
-// decrypt gives random access to a pack's plaintext.
-func decrypt(pack io.ReaderAt, size int64, identities []age.Identity) (*io.SectionReader, error) {
-	r, size, err := age.DecryptReaderAt(pack, size, identities...)
-	if errors.As(err, new(*age.NoIdentityMatchError)) {
-		return nil, errors.New("the private key is not one for which this backup was encrypted")
+// fileKeyOf decrypts a pack's header, which costs far more than decrypting a small pack.
+func fileKeyOf(pack *io.SectionReader, identities []age.Identity) (key []byte, _ error) {
+	header, err := age.ExtractHeader(io.NewSectionReader(pack, 0, pack.Size()))
+	if err == nil {
+		key, err = age.DecryptHeader(header, identities...)
 	}
+	return key, decryptionError(err)
+}
+
+// decrypt gives random access to a pack's plaintext.
+func decrypt(pack *io.SectionReader, fileKey []byte) (*io.SectionReader, error) {
+	r, size, err := age.DecryptReaderAt(pack, pack.Size(), age.NewInjectedFileKeyIdentity(fileKey))
 	if err != nil {
-		return nil, fmt.Errorf("decryption failed: %.200q", err.Error())
+		return nil, decryptionError(err)
 	}
 	return io.NewSectionReader(r, 0, size), nil
+}
+
+func decryptionError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, new(*age.NoIdentityMatchError)):
+		return errors.New("the private key is not one for which this backup was encrypted")
+	}
+	return fmt.Errorf("decryption failed: %.200q", err.Error())
 }

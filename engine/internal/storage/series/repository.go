@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
-	"strings"
-	"time"
 
 	"cairn/engine/internal/storage/objects"
 )
@@ -18,12 +17,19 @@ type Repository struct {
 	Series string
 	// SigningKey, unless empty, must have signed every manifest that is read.
 	SigningKey string
+	// Requests is how many requests may be in flight. Below 2, the store is used sequentially.
+	Requests int
+	// EmptyTree encodes znodes that consist of the root. FetchIntact needs it if the znodes are lost.
+	EmptyTree func() (io.Reader, error)
 }
 
 // Runs returns the runs of each series in order, and the damage of those that it cannot describe.
 func (r *Repository) Runs(ctx context.Context) (runs []Run, damage Damage, err error) {
 	err = r.eachSeries(ctx, func(series string, numbers []int64) error {
-		for _, number := range slices.Backward(numbers) {
+		slices.Reverse(numbers)
+		r, stop := r.prefetchingManifests(ctx, series, numbers)
+		defer stop()
+		for _, number := range numbers {
 			if m, err := r.manifest(ctx, series, number); err == nil {
 				runs = append(runs, m.Run)
 			} else if errors.Is(err, objects.ErrMissing) {
@@ -35,74 +41,6 @@ func (r *Repository) Runs(ctx context.Context) (runs []Run, damage Damage, err e
 		return nil
 	})
 	return runs, damage, err
-}
-
-// Find returns the run with a number, or if that is 0, the last run up to a time. The zero time means
-// the newest run. It does not choose between the backups of several clusters, except that it ignores
-// those without records: a replacement machine may have made one before it is restored.
-func (r *Repository) Find(ctx context.Context, number int64, at time.Time) (Run, error) {
-	var found, empty []Run
-	err := r.eachSeries(ctx, func(series string, numbers []int64) error {
-		numbers = slices.DeleteFunc(numbers, func(n int64) bool { return number != 0 && n != number })
-		switch m, err := r.lastUpTo(ctx, series, numbers, at); {
-		case err != nil:
-			return fmt.Errorf("%w; --series and --run select another run", err)
-		case m == nil:
-		case m.hasRecords():
-			found = append(found, m.Run)
-		default:
-			empty = append(empty, m.Run)
-		}
-		return nil
-	})
-	if err != nil {
-		return Run{}, err
-	}
-	if found == nil {
-		found = empty
-	}
-	if found == nil {
-		return Run{}, errors.New("no run matches; `cairn backup list` shows the runs")
-	}
-	newest := slices.MaxFunc(found, func(a, b Run) int { return a.Time.Compare(b.Time) })
-	if len(found) > 1 && number != 0 || slices.ContainsFunc(found, func(run Run) bool { return run.ClusterID != newest.ClusterID }) {
-		var choices []string
-		for _, run := range found {
-			choices = append(choices, fmt.Sprintf("%s (cluster %.40q, run %d at %s)", run.Series, run.ClusterID, run.Number, run.Time.Format(time.RFC3339)))
-		}
-		return Run{}, fmt.Errorf("several series match; choose one with --series: %s", strings.Join(choices, ", "))
-	}
-	return newest, nil
-}
-
-// lastUpTo returns the last of some runs up to a time, or nil. A run that is dated long before that
-// time may have been made after it, by a site whose clock was reset. Then earlier runs are read too.
-func (r *Repository) lastUpTo(ctx context.Context, series string, numbers []int64, at time.Time) (last *manifest, _ error) {
-	const plausible = 24 * time.Hour
-	for _, n := range numbers {
-		switch m, err := r.manifest(ctx, series, n); {
-		case last != nil && isDamage(err):
-		case err != nil:
-			return nil, err
-		case at.IsZero():
-			return m, nil
-		case m.Time.Truncate(time.Second).After(at): // times are shown in seconds
-		case at.Sub(m.Time) <= plausible:
-			return m, nil
-		case last == nil || m.Time.After(last.Time):
-			last = m
-		}
-	}
-	return last, nil
-}
-
-func (m *manifest) hasRecords() bool {
-	for _, h := range m.Partitions {
-		if h.End > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // ErrNoRuns means that a store, or the selected series, has no completed run.
@@ -148,6 +86,21 @@ func (r *Repository) numbers(ctx context.Context, series string) (numbers []int6
 	return numbers, nil
 }
 
+// list returns the packs or the indexes of a series.
+func (r *Repository) list(ctx context.Context, series, folder string) (map[Ref]objects.Entry, error) {
+	entries, err := r.Store.List(ctx, series+"/"+folder)
+	if err != nil {
+		return nil, fmt.Errorf("list the %s of series %s: %w", folder, series, err)
+	}
+	listed := make(map[Ref]objects.Entry, len(entries))
+	for _, e := range entries {
+		if Ref(e.Name).run() > 0 {
+			listed[Ref(e.Name)] = e
+		}
+	}
+	return listed, nil
+}
+
 func (r *Repository) manifest(ctx context.Context, series string, number int64) (m *manifest, err error) {
 	name := manifestName(series, number)
 	data, err := r.Store.Get(ctx, name, documentBytesMax)
@@ -165,7 +118,7 @@ func (r *Repository) index(ctx context.Context, series string, ref Ref) (*index,
 	if err != nil {
 		return nil, err
 	}
-	x := new(index)
+	x := &index{encoded: data}
 	if err = decode(data, x); err == nil {
 		err = x.validate()
 	}

@@ -9,8 +9,10 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,11 +27,15 @@ var errInjected = errors.New("injected failure")
 
 // memory is a store in which the nth change fails, before or after it takes effect.
 type memory struct {
-	objects map[string][]byte
-	failIn  int
+	mu       sync.Mutex // protects changes
+	objects  map[string][]byte
+	archived string
+	failIn   int
 }
 
 func (m *memory) change(apply func()) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if m.failIn--; m.failIn == 0 {
 		return errInjected
 	}
@@ -56,14 +62,21 @@ func (m *memory) Probe(_ context.Context, name string) error {
 	if m.objects[name] == nil {
 		return objects.ErrMissing
 	}
+	if name == m.archived {
+		return objects.ErrArchived
+	}
 	return nil
 }
 
 func (m *memory) List(_ context.Context, folder string) (entries []objects.Entry, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(m.objects)) {
 		if rest, ok := strings.CutPrefix(name, folder); ok {
-			first, _, _ := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
-			entries = append(entries, objects.Entry{Name: first})
+			first, _, isFolder := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
+			e := objects.Entry{Name: first}
+			if !isFolder {
+				e.Bytes, e.Archived = int64(len(m.objects[name])), name == m.archived
+			}
+			entries = append(entries, e)
 		}
 	}
 	return slices.Compact(entries), nil
@@ -85,6 +98,7 @@ type model struct {
 	logs     [3]log
 	skew     time.Duration       // of the site's clock
 	want     map[int64][3][]byte // by run
+	users    int                 // many make the metadata large enough for parts
 }
 
 func must[T any](v T, err error) T {
@@ -101,7 +115,7 @@ func hour(n int64) time.Time { return time.Unix(3600*n, 0) }
 func newModel(t testing.TB, seed uint64) *model {
 	store := &memory{objects: map[string][]byte{}}
 	return &model{
-		Repository: Repository{Store: store, SigningKey: "key"}, t: t, random: rand.New(rand.NewPCG(seed, 0)), store: store,
+		Repository: Repository{Store: store, SigningKey: "key", EmptyTree: noTree}, t: t, random: rand.New(rand.NewPCG(seed, 0)), store: store,
 		identity: must(age.GenerateX25519Identity()), saved: must(NewState(hour(0)).Encode()), want: map[int64][3][]byte{},
 	}
 }
@@ -133,8 +147,11 @@ func (m *model) run() error {
 		topic.Partitions, want[i] = append(topic.Partitions, archive.Range{Start: l.start, End: int64(len(l.batches))}), slices.Concat(l.batches[l.start:]...)
 	}
 	m.want[state.Next] = want
-	w := NewWriter(m.t.Context(), WriterConfig{Store: m.store, Recipients: Recipients{m.identity.Recipient()}, SigningKey: "key", PackBytes: 250, Save: m.save}, state)
-	err := w.Begin(&archive.Manifest{Header: archive.Header{Time: hour(state.Next).Add(m.skew)}, Topics: []archive.Topic{topic}}, strings.NewReader("znodes"))
+	w := NewWriter(m.t.Context(), WriterConfig{Store: m.store, Recipients: Recipients{m.identity.Recipient()}, SigningKey: "key", PackBytes: 250, MergeIndexes: 5, Save: m.save}, state)
+	offsets := []archive.GroupOffsets{{Group: []byte("g"), Offsets: []archive.Offset{{Offset: m.logs[0].start}}}}
+	err := w.Begin(&archive.Manifest{
+		Header: archive.Header{Time: hour(state.Next).Add(m.skew)}, Topics: []archive.Topic{topic}, Offsets: offsets, State: m.stateOf(state.Next),
+	}, strings.NewReader("znodes"), int64(len("znodes")))
 	for i := 0; i < len(m.logs) && err == nil; i++ {
 		err = m.copyLog(w, KeyOf(topic.ID, i), &m.logs[i])
 	}
@@ -147,6 +164,17 @@ func (m *model) run() error {
 	return m.save(state)
 }
 
+// stateOf returns the users of a run, in which one user has another password.
+func (m *model) stateOf(run int64) (users []archive.Znode) {
+	for i := range m.users {
+		users = append(users, archive.Znode{Path: fmt.Sprint("/cairn/secret/users/confidential", i), Data: make([]byte, 1000)})
+	}
+	if users != nil {
+		users[int(run)%m.users].Data[0] = 1
+	}
+	return users
+}
+
 func (m *model) save(s *State) error { return m.store.change(func() { m.saved = must(s.Encode()) }) }
 
 func (m *model) copyLog(w *Writer, key Key, l *log) (err error) {
@@ -154,6 +182,7 @@ func (m *model) copyLog(w *Writer, key Key, l *log) (err error) {
 	if p.Offset <= l.start || m.random.IntN(15) == 0 {
 		p = Position{Start: l.start, Offset: l.start}
 	}
+	p = w.Rewind(key, p)
 	w.Open(key, p)
 	for offset := p.Offset; offset < int64(len(l.batches)) && err == nil; offset++ {
 		if b := l.batches[offset]; b != nil {
@@ -172,21 +201,34 @@ func (m *model) check(run Run) error {
 		return err
 	}
 	defer s.Close()
-	var file bytes.Buffer
-	if err := s.WriteArchive(&file, quiet); err != nil {
-		m.t.Fatalf("run %d fails after its verification: %v", run.Number, err)
-	}
-	in := must(archive.Open(&file, 1<<20))
-	tree := must(io.ReadAll(in.Tree()))
-	var got [3][]byte
-	p, batches, err := in.Next()
-	for ; err == nil; p, batches, err = in.Next() {
-		got[p.Index] = append(got[p.Index], batches...)
-	}
-	if want := m.want[run.Number]; err != io.EOF || string(tree) != "znodes" || !slices.EqualFunc(got[:], want[:], bytes.Equal) {
-		m.t.Fatalf("run %d has other content than was written (%v)", run.Number, err)
+	got := m.restore(s)
+	if want := m.want[run.Number]; got.tree != "znodes" || !slices.EqualFunc(got.records[:], want[:], bytes.Equal) || !reflect.DeepEqual(got.State, m.stateOf(run.Number)) {
+		m.t.Fatalf("run %d has other content than was written", run.Number)
 	}
 	return nil
+}
+
+type restored struct {
+	*archive.Manifest
+	tree    string
+	records [3][]byte
+}
+
+func (m *model) restore(s *Snapshot) restored {
+	var file bytes.Buffer
+	if err := s.WriteArchive(&file, quiet); err != nil {
+		m.t.Fatalf("run %d fails after its verification: %v", s.manifest.Number, err)
+	}
+	in := must(archive.Open(&file, 1<<20))
+	got := restored{Manifest: in.Manifest, tree: string(must(io.ReadAll(in.Tree())))}
+	p, batches, err := in.Next()
+	for ; err == nil; p, batches, err = in.Next() {
+		got.records[p.Index] = append(got.records[p.Index], batches...)
+	}
+	if err != io.EOF {
+		m.t.Fatalf("run %d is invalid: %v", s.manifest.Number, err)
+	}
+	return got
 }
 
 func TestEveryRunRestoresAfterFailuresAndPruning(t *testing.T) {
@@ -197,6 +239,7 @@ func TestEveryRunRestoresAfterFailuresAndPruning(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newModel(t, seed)
+			m.users, m.Requests = int(1-seed%2)*20, int(seed%3)*4
 			must(0, m.run())
 			for step := range 24 {
 				m.store.failIn = m.random.IntN(50)
@@ -293,10 +336,10 @@ func FuzzIndex(f *testing.F) {
 		m.store.objects = maps.Clone(intact)
 		forged := must(m.manifest(t.Context(), run.Series, run.Number))
 		data, _ := encode(json.RawMessage(strings.ReplaceAll(text, "PACK", string(forged.Metadata[0]))))
-		forged.Partitions["01-0"] = head{archive.Range{End: forged.Partitions["01-0"].End}, refOf(1, data)}
+		forged.Partitions["01-0"] = head{Range: archive.Range{End: forged.Partitions["01-0"].End}, Index: refOf(1, data)}
 		m.store.objects[refOf(1, data).in(run.Series, indexesFolder)] = data
 		m.store.objects[manifestName(run.Series, run.Number)] = must(encodeManifest(forged, "key"))
-		s, err := m.Fetch(t.Context(), run, "", []age.Identity{m.identity}, quiet)
+		s, err := m.FetchIntact(t.Context(), Selection{Run: run}, "", []age.Identity{m.identity}, quiet)
 		if err == nil {
 			defer s.Close()
 			err = s.WriteArchive(io.Discard, quiet)

@@ -1,30 +1,36 @@
 package series
 
 import (
-	"cmp"
-	"compress/gzip"
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"slices"
-	"strings"
 
 	"filippo.io/age"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/storage/archive"
-	"cairn/engine/internal/storage/objects"
 )
 
-// frameBytes is the size from which a snapshot ends a frame of records.
-const frameBytes = 1 << 20
+const (
+	// frameBytes is the size from which a snapshot ends a frame of records.
+	frameBytes = 1 << 20
+	// indexesShare is the part of a download's progress that reading the indexes stands for.
+	indexesShare = 0.1
+)
 
-// Snapshot is a run whose objects are verified and at hand. It is not safe for concurrent use.
+// Snapshot is what is intact of a run, verified and at hand. It is not safe for concurrent use.
 type Snapshot struct {
+	// Damage names the objects that could not be used, and Lost what the snapshot therefore lacks.
+	Damage Damage
+	Lost   []Loss
+
 	manifest *manifest
 	topic    string
-	cache    cache
+	cache    *cache
+	metadata *metadata
+	notes    []string
 	pieces   map[Key][]piece // in descending order
 	bytes    int64           // of all pieces
 }
@@ -34,43 +40,133 @@ type piece struct {
 	extent
 }
 
-// Fetch reads and verifies every object that a run needs, or that one of its topics needs. The error
-// names those that are missing or altered. The caller must close the result.
+// Fetch is like FetchIntact, but damage is an error, which names the objects.
 func (r *Repository) Fetch(ctx context.Context, run Run, topic string, identities []age.Identity, progress Progress) (*Snapshot, error) {
+	s, err := r.FetchIntact(ctx, Selection{Run: run}, topic, identities, progress)
+	if err == nil && len(s.Damage) > 0 {
+		s.Close()
+		return nil, s.Damage.Err()
+	}
+	return s, err
+}
+
+// FetchIntact reads and verifies every object that a run needs, or that one of its topics needs. It
+// leaves out what is in missing, altered or archived objects. The caller must close the result.
+func (r *Repository) FetchIntact(ctx context.Context, run Selection, topic string, identities []age.Identity, progress Progress) (*Snapshot, error) {
 	m, err := r.manifest(ctx, run.Series, run.Number)
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{manifest: m, topic: topic, cache: cache{series: m.Series, identities: identities}, pieces: map[Key][]piece{}}
-	s.cache.directory, _ = r.Store.(*objects.Directory)
-	if err := s.fetch(ctx, r, progress); err != nil {
+	s := &Snapshot{manifest: m, topic: topic, pieces: map[Key][]piece{}}
+	if s.cache, err = r.newCache(ctx, m.Series, identities); err != nil {
+		return nil, err
+	}
+	if err := s.fetch(ctx, r, run.skipped, progress); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *Snapshot) fetch(ctx context.Context, r *Repository, progress Progress) error {
-	m, packs := s.manifest, map[Ref]bool{}
-	w := r.newWalk(m.Series, func(key Key, pack Ref, e extent) {
-		packs[pack], s.pieces[key], s.bytes = true, append(s.pieces[key], piece{pack, e}), s.bytes+int64(e.Bytes)
-	})
-	download := func(progress Progress) error {
-		defer clear(packs)
-		err := r.readPacks(ctx, m.Series, packs, &w.damage, progress, s.cache.add)
-		return cmp.Or(err, w.damage.Err())
-	}
-	for _, pack := range m.Metadata {
-		packs[pack] = true
-	}
-	if err := download(func(int64, float64) {}); err != nil {
-		return err
-	}
-	metadata, _, err := s.metadata()
+func (s *Snapshot) fetch(ctx context.Context, r *Repository, skipped []skippedRun, progress Progress) error {
+	numbers, err := r.numbers(ctx, s.manifest.Series)
 	if err != nil {
 		return err
 	}
-	for _, t := range metadata.Topics {
+	for _, run := range skipped {
+		s.Damage, s.Lost = append(s.Damage, run.cause.Error()), append(s.Lost, lostRun(run.series, run.number))
+	}
+	if err := s.fetchMetadata(ctx, numbers); err != nil {
+		return err
+	}
+	r, stop, err := r.prefetchingIndexes(ctx, s.manifest.Series)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	lost := gaps{}
+	if err := s.fetchLater(ctx, r, numbers, skipped, lost); err != nil {
+		return err
+	}
+	if err := s.fetchRecords(ctx, r, lost, progress); err != nil {
+		return err
+	}
+	s.Lost = append(s.Lost, s.named(lost)...)
+	s.Damage.sort()
+	return nil
+}
+
+// fetchMetadata omits all but the topic, if one is selected.
+func (s *Snapshot) fetchMetadata(ctx context.Context, numbers []int64) (err error) {
+	if s.metadata, err = s.cache.readMetadata(ctx, s.manifest, s.topic != "", &s.Damage); err != nil {
+		return err
+	}
+	has := func(t archive.Topic) bool { return t.Name == s.topic }
+	if s.topic != "" && slices.ContainsFunc(s.metadata.Topics, has) {
+		s.Damage, s.metadata.lost = s.Damage[:len(s.Lost)], nil // the topic needs no other part
+	}
+	lost, err := s.cache.repair(ctx, s.metadata, s.manifest, s.topic != "", numbers)
+	if err != nil {
+		return err
+	}
+	s.Lost = append(s.Lost, lost...)
+	if s.topic != "" {
+		m := s.metadata
+		i := slices.IndexFunc(m.Topics, has)
+		if i < 0 && len(lost) > 0 {
+			return fmt.Errorf("%w; the rest has no topic %q: choose another run with --at or --run", s.Damage.Err(), s.topic)
+		} else if i < 0 {
+			return fmt.Errorf("the run has no topic %q; if the topic was deleted, choose an earlier run with --at or --run", s.topic)
+		}
+		m.Header.Znodes = 0
+		s.metadata = &metadata{Manifest: archive.Manifest{Header: m.Header, Topics: m.Topics[i : i+1]}, tree: noTree}
+	}
+	s.notes = s.raiseStarts(&s.metadata.Manifest)
+	if s.metadata.unnamed > 0 {
+		s.notes = append(s.notes, fmt.Sprintf("no intact metadata describes %s; the names of such topics begin with %s, and they have no retention limit",
+			plural.Count(s.metadata.unnamed, "topic"), unnamedPrefix))
+	}
+	return nil
+}
+
+// fetchLater finds the records of the following runs that have no intact manifest. They are lost if
+// the manifest is damaged. A missing manifest is only noted, because an interrupted run has none.
+func (s *Snapshot) fetchLater(ctx context.Context, r *Repository, numbers []int64, skipped []skippedRun, lost gaps) error {
+	m, damaged := s.manifest, false
+	numbers = slices.DeleteFunc(slices.Clone(numbers), func(n int64) bool {
+		is := slices.ContainsFunc(skipped, func(run skippedRun) bool { return run.series == m.Series && run.number == n })
+		damaged = damaged || is
+		return is
+	})
+	last := lastWithoutManifest(m.Number, numbers, s.cache.listed)
+	if last == 0 {
+		return nil
+	}
+	later, err := r.recordsAfter(ctx, m, last)
+	if damaged {
+		lost.addAll(later)
+		return err
+	}
+	s.notes = append(s.notes, describeUnfinished(m.Series, last))
+	if losses := s.named(later); len(losses) > 0 {
+		s.notes = append(s.notes, "only that run has "+Summarize(losses))
+	}
+	return err
+}
+
+// fetchRecords downloads the packs of the metadata's topics, and adds what it cannot get to lost.
+func (s *Snapshot) fetchRecords(ctx context.Context, r *Repository, lost gaps, progress Progress) error {
+	m := s.manifest
+	var packs []Ref
+	var read int64
+	w := r.newWalk(m.Series, func(key Key, pack Ref, e extent) {
+		packs, s.pieces[key] = append(packs, pack), append(s.pieces[key], piece{pack, e})
+	})
+	w.reached = func(ref Ref, x *index) {
+		read += int64(len(x.encoded))
+		progress(read, indexesShare*max(1-float64(ref.run())/float64(m.Number), 0))
+	}
+	for _, t := range s.metadata.Topics {
 		for i := range t.Partitions {
 			key := KeyOf(t.ID, i)
 			w.need(key, m.Partitions[key])
@@ -79,46 +175,40 @@ func (s *Snapshot) fetch(ctx context.Context, r *Repository, progress Progress) 
 	if err := w.descend(ctx, 0); err != nil {
 		return err
 	}
-	return download(progress)
-}
-
-// metadata returns the archive's manifest and the znodes. For a single topic it omits all else.
-func (s *Snapshot) metadata() (*archive.Manifest, io.Reader, error) {
-	plain, err := gzip.NewReader(&packsReader{cache: &s.cache, packs: s.manifest.Metadata})
-	if err != nil {
-		return nil, nil, err
+	if err := w.bypass(ctx, lost); err != nil {
+		return err
 	}
-	in, err := archive.Open(plain, math.MaxInt32)
-	if err != nil {
-		return nil, nil, err
-	}
-	m := in.Manifest
-	for _, t := range m.Topics {
-		for i, r := range t.Partitions {
-			if h, ok := s.manifest.Partitions[KeyOf(t.ID, i)]; !ok || h.End != r.End {
-				return nil, nil, fmt.Errorf("%w: the manifest and the metadata disagree on partition %s-%d", archive.ErrDamaged, t.Name, i)
+	s.Damage = append(s.Damage, w.damage...)
+	err := s.cache.download(ctx, packs, &s.Damage, func(bytes int64, done float64) {
+		progress(read+bytes, indexesShare+(1-indexesShare)*done)
+	})
+	for key, pieces := range s.pieces {
+		s.pieces[key] = pieces[:0]
+		for _, p := range pieces {
+			if s.cache.intact[p.pack] {
+				s.pieces[key], s.bytes = append(s.pieces[key], p), s.bytes+int64(p.Bytes)
+			} else {
+				lost.add(key, p.Range)
 			}
 		}
 	}
-	if s.topic == "" {
-		return m, in.Tree(), nil
-	}
-	i := slices.IndexFunc(m.Topics, func(t archive.Topic) bool { return t.Name == s.topic })
-	if i < 0 {
-		return nil, nil, fmt.Errorf("the run has no topic %q; if the topic was deleted, choose an earlier run with --at or --run", s.topic)
-	}
-	m.Header.Znodes = 0
-	return &archive.Manifest{Header: m.Header, Topics: m.Topics[i : i+1]}, strings.NewReader(""), nil
+	return err
+}
+
+// named describes gaps with their topics' names. If a topic is selected, it omits the others.
+func (s *Snapshot) named(g gaps) []Loss {
+	losses := g.losses(s.manifest.Series)
+	nameTopics(losses, s.metadata.Topics)
+	return slices.DeleteFunc(losses, func(l Loss) bool { return s.topic != "" && l.Topic != s.topic })
 }
 
 // WriteArchive writes the run as an unencrypted full backup.
 func (s *Snapshot) WriteArchive(w io.Writer, progress Progress) error {
-	m, tree, err := s.metadata()
+	tree, err := s.metadata.tree()
 	if err != nil {
 		return err
 	}
-	notes := s.raiseStarts(m)
-	out := archive.NewWriter(w)
+	m, out := &s.metadata.Manifest, archive.NewWriter(w)
 	if err := out.Begin(m, tree); err != nil {
 		return err
 	}
@@ -136,7 +226,7 @@ func (s *Snapshot) WriteArchive(w io.Writer, progress Progress) error {
 			}
 		}
 	}
-	return out.End(notes)
+	return out.End(s.notes)
 }
 
 // raiseStarts applies the deletions that happened during the run, and describes them.

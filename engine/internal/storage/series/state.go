@@ -15,6 +15,11 @@ import (
 
 var seriesName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9]{8}-[a-z2-7]{8}$`) })
 
+const dayLayout = "20060102"
+
+// dayOf returns the day on which a series began, in dayLayout.
+func dayOf(series string) string { return series[:len(dayLayout)] }
+
 // ErrDiverged means that a store does not hold what a State describes, so the series cannot continue.
 var ErrDiverged = errors.New("the target does not match the previous backup")
 
@@ -30,6 +35,15 @@ type State struct {
 	// Newest is the name of the newest index or manifest.
 	Newest    string           `json:"newest,omitempty"`
 	Positions map[Key]Position `json:"positions,omitempty"`
+
+	// Metadata has the packs of the newest metadata, by the digest of their parts. The newest manifest
+	// lists each of them, or they are newer than it, so pruning spares them.
+	Metadata map[string]Ref `json:"metadata,omitempty"`
+	// PartBytes is the average size of those parts.
+	PartBytes int `json:"part_bytes,omitempty"`
+	// Indexes counts the indexes since the last merge, and Credit is what merges may still upload.
+	Indexes int   `json:"indexes,omitempty"`
+	Credit  int64 `json:"credit,omitempty"`
 }
 
 // Position says how far a partition is stored.
@@ -45,11 +59,16 @@ type Position struct {
 	Compacted bool  `json:"compacted,omitempty"`
 	// Trimmed means that Start is that of a leader which had deleted records for local space.
 	Trimmed bool `json:"trimmed,omitempty"`
+	// Copy is the run in which the chain of links began, or 0 if that is unknown.
+	Copy int64 `json:"copy,omitempty"`
+	// Links counts the links that a merge would replace, and Mark is the position before them.
+	Links int  `json:"links,omitempty"`
+	Mark  Mark `json:"mark,omitzero"`
 }
 
 // NewState begins a series.
 func NewState(now time.Time) *State {
-	return &State{Series: now.UTC().Format("20060102-") + strings.ToLower(rand.Text()[:8]), Next: 1}
+	return &State{Series: now.UTC().Format(dayLayout) + "-" + strings.ToLower(rand.Text()[:8]), Next: 1}
 }
 
 // DecodeState reverses Encode.

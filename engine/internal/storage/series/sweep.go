@@ -10,7 +10,7 @@ import (
 	"cairn/engine/internal/storage/objects"
 )
 
-// Sweep deletes the packs that failed attempts at the next run have left, and that no position needs.
+// Sweep deletes the packs that failed attempts at the next run have left, and that the state does not need.
 // Prune must spare them, so a run that keeps failing would fill the store, and could never complete.
 // Only the series' writer may call it, between attempts. See WriterConfig for save.
 func (s *State) Sweep(ctx context.Context, store objects.Store, save func(*State) error) error {
@@ -20,7 +20,10 @@ func (s *State) Sweep(ctx context.Context, store objects.Store, save func(*State
 	}
 	w := r.newWalk(s.Series, func(_ Key, pack Ref, _ extent) { needed[pack] = true })
 	for key, p := range s.Positions {
-		w.need(key, head{archive.Range{Start: p.Start, End: math.MaxInt64}, p.Index})
+		w.need(key, head{Range: archive.Range{Start: p.Start, End: math.MaxInt64}, Index: p.Index})
+	}
+	for _, pack := range s.Metadata {
+		needed[pack] = true
 	}
 	if err := w.descend(ctx, s.Next); err != nil {
 		return err

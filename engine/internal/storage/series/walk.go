@@ -3,8 +3,7 @@ package series
 import (
 	"context"
 	"fmt"
-
-	"cairn/engine/internal/storage/archive"
+	"slices"
 )
 
 // walk follows the links of many partitions from new to old. It holds one index at a time, and takes
@@ -14,14 +13,18 @@ type walk struct {
 	series     string
 	// visit gets each partition's extents in descending order, cut to the offsets that are needed.
 	visit func(Key, Ref, extent)
+	// reached, if not nil, is told of each index that was read.
+	reached func(Ref, *index)
 
-	pending map[Ref]map[Key]archive.Range
+	pending map[Ref]map[Key]head
 	indexes map[Ref]bool // all that were needed
 	damage  Damage
+	// broken has what is needed of damaged indexes. See bypass.
+	broken []brokenLink
 }
 
 func (r *Repository) newWalk(series string, visit func(Key, Ref, extent)) *walk {
-	return &walk{repository: r, series: series, visit: visit, pending: map[Ref]map[Key]archive.Range{}, indexes: map[Ref]bool{}}
+	return &walk{repository: r, series: series, visit: visit, pending: map[Ref]map[Key]head{}, indexes: map[Ref]bool{}}
 }
 
 // need asks for a range of a partition. The ranges that several runs need of one link are merged.
@@ -30,12 +33,12 @@ func (w *walk) need(key Key, h head) {
 		return
 	}
 	if w.pending[h.Index] == nil {
-		w.pending[h.Index] = map[Key]archive.Range{}
+		w.pending[h.Index] = map[Key]head{}
 	}
 	if other, ok := w.pending[h.Index][key]; ok {
 		h.Start, h.End = min(h.Start, other.Start), max(h.End, other.End)
 	}
-	w.pending[h.Index][key] = h.Range
+	w.pending[h.Index][key] = h
 }
 
 // descend reads the needed indexes that were written by the given run or later. It ends, because
@@ -62,22 +65,51 @@ func (w *walk) follow(ctx context.Context, ref Ref) error {
 	w.indexes[ref] = true
 	x, err := w.repository.index(ctx, w.series, ref)
 	if err != nil {
-		return err
+		x = new(index)
+	} else if w.reached != nil {
+		w.reached(ref, x)
 	}
-	for key, r := range needed {
+	for key, h := range needed {
 		l, ok := x.Links[key]
 		if !ok {
-			return named(ref.in(w.series, indexesFolder), fmt.Errorf("%w: it lacks partition %.60q", ErrAltered, key))
+			w.broken = append(w.broken, brokenLink{key, h})
+			if err == nil {
+				err = named(ref.in(w.series, indexesFolder), fmt.Errorf("%w: it lacks partition %.60q", ErrAltered, key))
+			}
+			continue
 		}
-		for i := len(l.Extents) - 1; i >= 0; i-- {
-			e := l.Extents[i]
-			if e.Start, e.End = max(e.Start, r.Start), min(e.End, r.End); e.Start < e.End {
+		for _, e := range slices.Backward(l.Extents) {
+			if e.Start, e.End = max(e.Start, h.Start), min(e.End, h.End); e.Start < e.End {
 				w.visit(key, x.Packs[e.Pack], e)
 			}
 		}
-		w.need(key, head{archive.Range{Start: r.Start, End: min(r.End, l.From)}, l.Previous})
+		h.End, h.Index = min(h.End, l.From), l.Previous
+		w.need(key, h)
 	}
-	return nil
+	return err
+}
+
+// throughRuns follows all links that some runs need, whose numbers are in descending order. It calls
+// each for every run, with a nil manifest if that is damaged.
+func (w *walk) throughRuns(ctx context.Context, numbers []int64, each func(int64, *manifest)) error {
+	r, stop := w.repository.prefetchingManifests(ctx, w.series, numbers)
+	defer stop()
+	for _, number := range numbers {
+		m, err := r.manifest(ctx, w.series, number)
+		if err == nil {
+			each(number, m)
+			for key, h := range m.Partitions {
+				w.need(key, h)
+			}
+			err = w.descend(ctx, number)
+		} else {
+			each(number, nil)
+		}
+		if err := w.damage.add(err); err != nil {
+			return err
+		}
+	}
+	return w.descend(ctx, 0)
 }
 
 // usage lists the objects that some runs need. It is incomplete if there is damage.
@@ -88,23 +120,19 @@ type usage struct {
 
 // usageOf takes the numbers of runs in descending order.
 func (r *Repository) usageOf(ctx context.Context, series string, numbers []int64) (usage, error) {
+	r, stop, err := r.prefetchingIndexes(ctx, series)
+	if err != nil {
+		return usage{}, err
+	}
+	defer stop()
 	packs := map[Ref]bool{}
 	w := r.newWalk(series, func(_ Key, pack Ref, _ extent) { packs[pack] = true })
-	for _, number := range numbers {
-		m, err := r.manifest(ctx, series, number)
-		if err == nil {
+	err = w.throughRuns(ctx, numbers, func(_ int64, m *manifest) {
+		if m != nil {
 			for _, pack := range m.Metadata {
 				packs[pack] = true
 			}
-			for key, h := range m.Partitions {
-				w.need(key, h)
-			}
-			err = w.descend(ctx, number)
 		}
-		if err := w.damage.add(err); err != nil {
-			return usage{}, err
-		}
-	}
-	err := w.descend(ctx, 0)
+	})
 	return usage{packs, w.indexes, w.damage}, err
 }

@@ -2,7 +2,6 @@ package series
 
 import (
 	"cmp"
-	"compress/gzip"
 	"context"
 	"fmt"
 	"io"
@@ -25,10 +24,13 @@ type WriterConfig struct {
 	Stored func(bytes int)
 	// PackBytes is the size of a pack, or 0 for the default.
 	PackBytes int
+	// MergeIndexes is the number of indexes between merges, or 0 for the default.
+	MergeIndexes int
 }
 
-// Writer writes one run. Call Begin; then for each partition Open, followed by Append and Advance;
-// and then Commit. After an error, discard the Writer and its State, and continue from the saved one.
+// Writer writes one run. Call Begin; then for each partition Rewind and Open, followed by Append and
+// Advance; and then Commit. After an error, discard the Writer and its State, and continue from the
+// saved one.
 type Writer struct {
 	ctx      context.Context
 	cfg      WriterConfig
@@ -36,6 +38,7 @@ type Writer struct {
 	manifest manifest
 	packer   packer
 	links    map[Key]link // since the last checkpoint
+	merges   map[Key]bool // nil unless a merge is due
 
 	key  Key   // of the open partition
 	next int64 // the offset after its last appended batch
@@ -54,7 +57,7 @@ func NewWriter(ctx context.Context, cfg WriterConfig, state *State) *Writer {
 }
 
 // Begin stores everything but the records, and forgets the partitions that no longer exist.
-func (w *Writer) Begin(m *archive.Manifest, tree io.Reader) (err error) {
+func (w *Writer) Begin(m *archive.Manifest, tree io.Reader, treeBytes int64) error {
 	w.manifest = manifest{Partitions: map[Key]head{}, Run: Run{
 		Series: w.state.Series, Number: w.state.Next, Time: m.Header.Time.UTC(), ClusterID: m.Header.ClusterID, Topics: len(m.Topics), Signed: w.cfg.SigningKey != "",
 	}}
@@ -67,16 +70,10 @@ func (w *Writer) Begin(m *archive.Manifest, tree io.Reader) (err error) {
 		_, exists := w.manifest.Partitions[key]
 		return !exists
 	})
-	compressed := gzip.NewWriter(&w.packer)
-	out := archive.NewWriter(compressed)
-	if err := out.Begin(m, tree); err != nil {
+	if err := w.putMetadata(m, tree, treeBytes); err != nil {
 		return err
 	}
-	if err := cmp.Or(out.End(nil), compressed.Close()); err != nil {
-		return err
-	}
-	w.manifest.Metadata, err = w.packer.finish()
-	return err
+	return w.planMerges()
 }
 
 // Position returns how far a partition is stored, and whether the series knows the partition.
@@ -87,6 +84,12 @@ func (w *Writer) Position(key Key) (Position, bool) {
 
 // Open continues a partition at a position. A position without an index begins a new copy.
 func (w *Writer) Open(key Key, p Position) {
+	if p.Index == "" && p.Copy == 0 {
+		p.Copy = w.state.Next
+	}
+	if p.Compacted {
+		p.Mark = noMark
+	}
 	w.key, w.next, w.state.Positions[key] = key, p.Offset, p
 	if p.Offset < w.manifest.Partitions[key].End { // even without records, it must replace the overlap
 		w.links[key] = link{From: p.Offset, Previous: p.Index}
@@ -145,8 +148,11 @@ func (w *Writer) Commit() (Run, error) {
 	m, s := &w.manifest, w.state
 	for key, h := range m.Partitions {
 		p := s.Positions[key]
-		h.Start, h.Index = min(max(h.Start, p.Start), h.End), p.Index
+		h.Start, h.Index, h.Copy = min(max(h.Start, p.Start), h.End), p.Index, p.Copy
 		m.Partitions[key] = h
+	}
+	if w.merges != nil {
+		s.setMarks()
 	}
 	// Use up the number first, so that no manifest is ever replaced.
 	m.Bytes, s.Bytes, s.Next = s.Bytes, 0, s.Next+1
@@ -169,7 +175,14 @@ func (w *Writer) putIndex() error {
 	if err != nil || len(w.links) == 0 {
 		return err
 	}
-	data, err := encode(index{Packs: packs, Links: w.links})
+	for key, l := range w.links {
+		p := w.state.Positions[key]
+		if l.Copy = p.Copy; l.final() != p.Offset {
+			l.Final = &p.Offset
+		}
+		w.links[key] = l
+	}
+	data, err := encodeSigned(index{Packs: packs, Links: w.links}, w.cfg.SigningKey)
 	if err != nil {
 		return err
 	}
@@ -179,10 +192,11 @@ func (w *Writer) putIndex() error {
 	}
 	for key := range w.links {
 		p := w.state.Positions[key]
-		p.Index = ref
+		p.Index, p.Links = ref, p.Links+1
 		w.state.Positions[key] = p
 	}
 	clear(w.links)
+	w.state.Indexes++
 	w.state.Newest = ref.in(w.state.Series, indexesFolder)
 	return nil
 }

@@ -31,8 +31,9 @@ func Command() *cobra.Command {
 			"znodes, users, ACLs, quotas, the security policy and the CA. This requires an admin or the node's\n" +
 			"Unix socket. The file is encrypted with age; unless a flag says how, the command prompts for a\n" +
 			"passphrase.\n\n" +
-			"Without --all, the backup is not encrypted. It includes the znodes, Kafka ACLs and quotas, and\n" +
-			"with --users also the users. No backup includes ephemeral znodes or sessions.\n\n" +
+			"Without --all, the backup has no topics or records, and is not encrypted. It includes the znodes,\n" +
+			"Kafka ACLs and quotas, and with --users also the users. No backup includes ephemeral znodes or\n" +
+			"sessions.\n\n" +
 			"With --to-zookeeper, the snapshot is written as the data directory of Apache ZooKeeper 3.8 or\n" +
 			"3.9.",
 		Example: "  cairn backup --all --to /backup/site.cairn\n  cairn backup --all --to /backup/site.cairn --recipients-file backup.pub\n" +
@@ -155,6 +156,7 @@ func backup(c *cobra.Command, format string, name func(zxid int64) string) error
 	out := cli.NewPrinter(c)
 	out.Line(fmt.Sprintf("Wrote %s: %s, %s, as of zxid 0x%x. Skipped %s.",
 		cli.OutputName(to), cli.Count(nodes, "znode"), cli.Count(size, "byte"), zxid, cli.Count(left, "ephemeral znode")))
+	cli.Note(c, "this backup has no topics, records or group offsets; `cairn backup --all` saves those too")
 	if out.JSON {
 		return out.Object(map[string]any{"file": to, "nodes": nodes, "bytes": size, "zxid": fmt.Sprintf("0x%x", zxid), "ephemerals_left_out": left})
 	}

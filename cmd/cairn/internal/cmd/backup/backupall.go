@@ -32,7 +32,7 @@ func addFullBackupFlags(c *cobra.Command) {
 	f.StringArray("recipients-file", nil, "with --all: encrypt the backup for the age public keys in this file; can be repeated")
 	f.Bool("no-encryption", false, "with --all: do not encrypt the backup, although it contains the CA's private key and the password hashes")
 	f.Bool("quiet", false, "with --all: do not show progress")
-	c.AddCommand(backupKeygenCommand(), initCommand(), listCommand(), verifyCommand(), pruneCommand())
+	c.AddCommand(backupKeygenCommand(), initCommand(), listCommand(), verifyCommand(), pruneCommand(), deleteCommand())
 }
 
 func backupKeygenCommand() *cobra.Command {

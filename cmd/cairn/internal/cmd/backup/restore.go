@@ -36,7 +36,9 @@ func RestoreCommand() *cobra.Command {
 			"interrupted, repeat it, or end it with --cancel. If FILE is -, the backup is read from standard\n" +
 			"input, through a temporary file of at most 1 GiB.\n\n" +
 			"With --from, a run of a scheduled backup is restored in the same way. From a bucket, it is first\n" +
-			"downloaded to TMPDIR. With --topic, one topic is restored into a cluster that keeps serving.\n\n" +
+			"downloaded to TMPDIR. With --topic, one topic is restored into a cluster that keeps serving.\n" +
+			"If objects are missing, altered or archived, the command names what is lost and changes nothing.\n" +
+			"With --skip-damaged, it restores the rest.\n\n" +
 			locationHelp + "\n\n" +
 			"Any other backup, a ZooKeeper snapshot, or the data directory of a stopped ZooKeeper 3.8 or 3.9\n" +
 			"replaces the znodes as follows. The replacement is atomic across all nodes. Ephemeral znodes,\n" +

@@ -19,6 +19,7 @@ func addRunFlags(c *cobra.Command) {
 	f.String("from", "", "restore a run of the scheduled backups in this directory or at this URL")
 	f.Int64("run", 0, "with --from: the number of the run (default: the newest)")
 	f.String("at", "", "with --from: the last run up to this time, such as 2026-12-24T18:00 or 2h")
+	f.Bool("skip-damaged", false, "with --from: restore everything except what is in missing, altered or archived objects")
 	addRepositoryFlags(c)
 }
 
@@ -31,7 +32,7 @@ func checkRunFlags(c *cobra.Command, args []string) error {
 			return cli.Usage("--%s cannot be %q", name, flag.DefValue)
 		}
 	}
-	selector, other := cli.FirstSet(c, "run", "at", "series", "signing-key-file"), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs", "passphrase-file")
+	selector, other := cli.FirstSet(c, "run", "at", "series", "signing-key-file", "skip-damaged"), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs", "passphrase-file")
 	switch from := f.Changed("from"); {
 	case f.Changed("as") && !f.Changed("topic"):
 		return cli.Usage("--as requires --topic")
@@ -64,7 +65,7 @@ func restoreRun(c *cobra.Command, location string) error {
 		}
 	}
 	number, _ := c.Flags().GetInt64("run")
-	run, err := r.Find(c.Context(), number, at)
+	run, err := r.Select(c.Context(), number, at)
 	if err != nil {
 		return explainBucketTLS(err)
 	}
@@ -78,12 +79,54 @@ func restoreRun(c *cobra.Command, location string) error {
 	name := fmt.Sprintf("run %d of series %s", run.Number, run.Series)
 	topic, _ := c.Flags().GetString("topic")
 	meter := cli.NewProgressMeter(c, "Reading")
-	snapshot, err := r.Fetch(c.Context(), run, topic, keys.Identities(), meter.Update)
+	snapshot, err := r.FetchIntact(c.Context(), run, topic, keys.Identities(), meter.Update)
 	if meter.Finish(err); err != nil {
 		return fmt.Errorf("%s: %w; nothing was changed", name, err)
 	}
 	defer snapshot.Close()
-	return verifyAndRestore(c, to, name, map[string]any{"series": run.Series, "run": run.Number}, contentOf(snapshot))
+	fields := map[string]any{"series": run.Series, "run": run.Number}
+	if len(snapshot.Damage) > 0 {
+		if err := reportDamage(c, snapshot, fields); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		name = "the rest of " + name
+	}
+	return verifyAndRestore(c, to, name, fields, contentOf(snapshot))
+}
+
+// reportDamage lists what a run has lost, and adds it to the fields of the JSON output. It fails
+// without --skip-damaged.
+func reportDamage(c *cobra.Command, s *node.BackupSnapshot, fields map[string]any) error {
+	out := cli.NewPrinter(c)
+	fields["damage"], fields["lost"] = s.Damage, append([]node.BackupLoss{}, s.Lost...)
+	if skip, _ := c.Flags().GetBool("skip-damaged"); skip {
+		printDamage(out, s.Damage, "Left out", s.Lost)
+		return nil
+	}
+	printDamage(out, nil, "Lost", s.Lost)
+	if err := cli.PrintJSON(out, fields); err != nil {
+		return err
+	}
+	lost, remedy := "other objects have the same content", "put back intact copies"
+	if len(s.Lost) > 0 {
+		lost = "lost: " + node.SummarizeBackupLosses(s.Lost)
+	}
+	if s.Damage.Archived() {
+		remedy = archivedRemedy
+	}
+	return fmt.Errorf("%w; %s; nothing was changed: %s, or restore the rest with --skip-damaged", s.Damage.Err(), lost, remedy)
+}
+
+const archivedRemedy = "have the provider restore the archived objects"
+
+// printDamage prints a line for each damaged object, and for each loss.
+func printDamage(out cli.Printer, damage []string, lead string, losses []node.BackupLoss) {
+	for _, line := range damage {
+		out.Line(line)
+	}
+	for _, l := range losses {
+		out.Line(fmt.Sprintf("%s: %v.", lead, l))
+	}
 }
 
 func contentOf(snapshot *node.BackupSnapshot) content {

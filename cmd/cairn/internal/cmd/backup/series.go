@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -134,33 +135,60 @@ func listCommand() *cobra.Command {
 func verifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify LOCATION", Short: "Check that scheduled backups are complete and unaltered",
-		Long:    "Read every object that a run needs, and name those that are missing or altered. The exit status\nis then 1.",
+		Long: "Read every object that a run needs, and name those that are missing, altered or archived, with the\n" +
+			"offsets and the metadata that are lost. The exit status is then 1. Topics are shown by their IDs,\n" +
+			"unless you pass --identity.",
 		Example: "  cairn backup verify /mnt/usb/cairn\n  cairn backup verify https://s3.example.com/backups/shop7 --quick",
 	}
-	quick := c.Flags().Bool("quick", false, "check only that the packs of records exist, without downloading them")
+	quick := c.Flags().Bool("quick", false, "check only that the packs exist and are not archived, without downloading them")
+	c.Flags().StringArray("identity", nil, "show the names of damaged topics, with the age private key in this file; can be repeated")
 	c.Flags().Bool("quiet", false, "do not show progress")
 	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
-		meter := cli.NewProgressMeter(c, "Verifying")
-		v, err := r.Verify(c.Context(), *quick, meter.Update)
-		if meter.Finish(err); err != nil {
-			return err
-		}
-		for _, line := range v.Damage {
-			out.Line(line)
-		}
-		out.Line(fmt.Sprintf("Checked %s with %s (%s).", cli.Count(v.Runs, "run"), cli.Count(v.Packs, "pack"), cli.Mebibytes(v.Bytes)))
-		if err := cli.PrintJSON(out, v); err != nil || len(v.Damage) == 0 {
-			return err
-		}
-		return fmt.Errorf("found %s: put back an intact copy, or delete and create the connector to begin a new series", cli.Count(len(v.Damage), "damaged object"))
+		return verify(c, r, out, *quick)
 	})
+}
+
+func verify(c *cobra.Command, r *node.BackupRepository, out cli.Printer, quick bool) (err error) {
+	var keys backupfile.Keys
+	if c.Flags().Changed("identity") {
+		if keys, err = keysOf(c, "the backup", backupfile.PublicKey); err != nil {
+			return err
+		}
+	}
+	meter := cli.NewProgressMeter(c, "Verifying")
+	v, err := r.Verify(c.Context(), quick, meter.Update)
+	if meter.Finish(err); err != nil {
+		return err
+	}
+	if len(keys.Identities()) > 0 {
+		if err := r.NameTopics(c.Context(), v.Lost, keys.Identities()); err != nil {
+			cli.Note(c, "cannot read the names of the topics: %v", err)
+		}
+	} else if slices.ContainsFunc(v.Lost, func(l node.BackupLoss) bool { return l.Partition != nil }) {
+		cli.Note(c, "the names of topics are encrypted; pass --identity to see them")
+	}
+	printDamage(out, v.Damage, "Lost", v.Lost)
+	for _, note := range v.Notes {
+		out.Line("Note: " + note + ".")
+	}
+	out.Line(fmt.Sprintf("Checked %s with %s (%s).", cli.Count(v.Runs, "run"), cli.Count(v.Packs, "pack"), cli.Mebibytes(v.Bytes)))
+	if err := cli.PrintJSON(out, v); err != nil || len(v.Damage) == 0 {
+		return err
+	}
+	remedy := "put back an intact copy"
+	if v.Damage.Archived() {
+		remedy = archivedRemedy
+	}
+	return fmt.Errorf("found %s: %s, or delete and create the connector to begin a new series; `cairn restore --skip-damaged` restores the rest",
+		cli.Count(len(v.Damage), "damaged object"), remedy)
 }
 
 func pruneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "prune LOCATION", Short: "Delete old runs of scheduled backups",
 		Long: "Delete the runs of each series that neither flag keeps, and the objects that no remaining run\n" +
-			"needs. The connector may be running.",
+			"needs. The newest run of each series stays; `cairn backup delete` deletes a series that has ended.\n" +
+			"The connector may be running.",
 		Example: "  cairn backup prune https://s3.example.com/backups/shop7 --keep-within 30d --keep-last 100",
 	}
 	last := c.Flags().Int("keep-last", 0, "keep this many of the newest runs")

@@ -68,6 +68,10 @@ func (Backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error
 	var paused, files []string
 	for _, name := range definitions.Keys() {
 		definition, secrets := archive.Znode{Path: Definitions + "/" + name}, archive.Znode{Path: Secrets + "/" + name}
+		if ownstate.DataOf(m.State, secrets.Path) == nil { // a restore has skipped damaged metadata
+			s.Notes = append(s.Notes, fmt.Sprintf("connector %.200q was not restored, because the backup lacks its secrets", name))
+			continue
+		}
 		for _, z := range []*archive.Znode{&secrets, &definition} {
 			var err error
 			if z.Data, err = Restorable(z.Path, ownstate.DataOf(m.State, z.Path), m.Header.ClusterID); err != nil {
