@@ -13,6 +13,22 @@ type MQTTStatus struct {
 	Dropped       Int64 `json:"dropped" doc:"The messages that slow or absent subscribers have lost since then."`
 	LogBytes      Int64 `json:"log_bytes" doc:"The size of the server's log."`
 	LogBytesMax   Int64 `json:"log_bytes_max" doc:"The size at which the largest backlog loses its oldest messages."`
+
+	Disconnects []MQTTDisconnects `json:"disconnects,omitempty" doc:"The connections that have ended since the hub started."`
+	Losses      []MQTTLoss        `json:"losses,omitempty" doc:"Who has lost acknowledged messages: up to 64 names for each reason, until they are acknowledged, or for seven days."`
+}
+
+// MQTTDisconnects counts the connections that have ended for one reason.
+type MQTTDisconnects struct {
+	Reason string `json:"reason"`
+	Count  Int64  `json:"count"`
+}
+
+// MQTTLoss counts the acknowledged messages that one client has lost for one reason.
+type MQTTLoss struct {
+	Name     string `json:"name" doc:"A client ID, a shared subscription or a retained topic. For not-authorized, the client ID and the topic."`
+	Reason   string `json:"reason" doc:"evicted, queue-limit, log-limit, damaged or not-authorized."`
+	Messages Int64  `json:"messages"`
 }
 
 // MQTTClient is a connected client, or the session of an absent one.
@@ -21,12 +37,18 @@ type MQTTClient struct {
 	User          string             `json:"user,omitempty"`
 	Connected     bool               `json:"connected"`
 	Persistent    bool               `json:"persistent" doc:"Whether the session outlasts the connection."`
-	Address       string             `json:"address,omitempty"`
+	Address       string             `json:"address,omitempty" doc:"That of the current or the latest connection."`
 	Node          int32              `json:"node,omitempty" doc:"The node to which the client is connected."`
 	Version       string             `json:"version,omitempty" doc:"The protocol version: 3.1, 3.1.1 or 5."`
 	Subscriptions []MQTTSubscription `json:"subscriptions"`
 	Queued        Int64              `json:"queued" doc:"The messages that wait for the client."`
 	Dropped       Int64              `json:"dropped" doc:"The messages that the client has lost."`
+
+	Gone             bool   `json:"gone,omitempty" doc:"Whether the session has ended."`
+	KeepAliveSeconds int32  `json:"keep_alive_seconds,omitempty"`
+	ConnectedMs      Int64  `json:"connected_ms,omitempty" doc:"When the current or the latest connection began."`
+	DisconnectedMs   Int64  `json:"disconnected_ms,omitempty" doc:"When a connection last ended. For a connected client, that is its previous one."`
+	DisconnectReason string `json:"disconnect_reason,omitempty" doc:"Why it ended, such as normal, connection-lost, keep-alive-timeout or taken-over."`
 }
 
 // MQTTSubscription is a client's subscription.

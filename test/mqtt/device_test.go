@@ -44,6 +44,8 @@ type login struct {
 	id, user, password string // without an ID, the session is clean
 	tls                *tls.Config
 	will               string // a topic
+	lastWords          string // if set, the will is retained, with this payload
+	clean              bool
 }
 
 // dial connects. A refusal is one of packets.ConnErrors.
@@ -59,8 +61,9 @@ func dial(address string, l login) (*conn, error) {
 	}
 	c := &conn{Conn: socket, buffer: bufio.NewReadWriter(bufio.NewReader(socket), bufio.NewWriter(socket))}
 	(&packets.ConnectPacket{
-		FixedHeader: packets.FixedHeader{MessageType: packets.Connect}, ProtocolName: "MQTT", ProtocolVersion: 4, ClientIdentifier: l.id, CleanSession: l.id == "",
+		FixedHeader: packets.FixedHeader{MessageType: packets.Connect}, ProtocolName: "MQTT", ProtocolVersion: 4, ClientIdentifier: l.id, CleanSession: l.id == "" || l.clean,
 		UsernameFlag: l.user != "", Username: l.user, PasswordFlag: l.password != "", Password: []byte(l.password), WillFlag: l.will != "", WillTopic: l.will,
+		WillRetain: l.lastWords != "", WillMessage: []byte(l.lastWords),
 	}).Write(c.buffer)
 	ack, err := expect[*packets.ConnackPacket](c)
 	if err == nil {

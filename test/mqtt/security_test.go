@@ -61,9 +61,8 @@ func TestLoginsAndRevocation(t *testing.T) {
 	}
 	awaitOutput(t, c.Any(), "mqtt-logins-refused", "doctor", "--json")
 	admin := connect(t, at, login{user: "admin", password: harness.Password, tls: secure})
-	if connect(t, at, login{user: "viewer", password: harness.Password}).publish("a") == nil {
-		t.Error("a viewer may publish")
-	}
+	harness.Must(t, connect(t, at, login{id: "screen", user: "viewer", password: harness.Password}).publish("a"))
+	awaitOutput(t, c.Any(), "screen: publish to a", "mqtt", "status") // MQTT 3 cannot refuse it
 
 	c.CLI("user", "certificate", "ann")
 	file := filepath.Join(c.Dir, "ann.pem")
@@ -126,9 +125,19 @@ func TestPolicyAndACLs(t *testing.T) {
 
 	foreignWill := as("boiler")
 	foreignWill.will = "plant/panel/state"
-	wantRefused(t, at, foreignWill, packets.ErrorRefusedNotAuthorised)
+	connect(t, at, foreignWill).Close()
+	awaitOutput(t, hub, "will on plant/panel/state", "doctor")
 	hub.CLI("acl", "remove", "*", "--all-mqtt")
-	if out := hub.CLI("acl", "list", "--mqtt"); strings.Contains(out, "{user}") || !strings.Contains(out, "plant/#") || boiler.publish("plant/boiler/t") == nil {
+	if out := hub.CLI("acl", "list", "--mqtt"); strings.Contains(out, "{user}") || !strings.Contains(out, "plant/#") {
 		t.Fatalf("the ACL for all users is not removed:\n%s", out)
+	}
+	harness.Must(t, boiler.publish("plant/boiler/t"), admin.publish("plant/last"))
+	wantMessage(t, panel, "plant/last") // neither the will nor the denied message
+
+	c.Restart(hub)
+	awaitOutput(t, c.hub(), "publish to plant/boiler/t", "mqtt", "status")
+	c.hub().CLI("mqtt", "acknowledge")
+	if out := fmt.Sprint(c.hub().TryCLI("", "doctor", "--json")); strings.Contains(out, "mqtt-messages-dropped") {
+		t.Errorf("an acknowledged loss is reported: %s", out)
 	}
 }

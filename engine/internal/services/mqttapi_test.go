@@ -16,6 +16,7 @@ var mqttAPIRows = []row{
 	{ID: "getMQTT", Path: "/mqtt", Want: statuses{401, 403, 200, 200}},
 	{ID: "listMQTTClients", Path: "/mqtt/clients", Want: statuses{401, 403, 501, 501}},
 	{ID: "disconnectMQTTClient", Path: "/mqtt/clients?id=a", Want: forAdmins(501)},
+	{ID: "acknowledgeMQTT", Path: "/mqtt/acknowledge", Want: forAdmins(501)},
 	{ID: "publishMQTT", Path: "/mqtt/messages", Body: retainedMessage("a", "b"), Want: statuses{401, 501, 501, 501}},
 	{ID: "listMQTTRetained", Path: "/mqtt/retained", Want: statuses{401, 501, 501, 501}},
 	{ID: "tailMQTT", Path: "/mqtt/tail", Want: statuses{401, 501, 501, 501}},

@@ -1,8 +1,10 @@
 package mqtt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/engine/doctor"
@@ -12,18 +14,24 @@ import (
 )
 
 const (
-	// A node has been unable to serve MQTT clients for ten seconds.
+	// A node has been unable to serve MQTT clients for ten seconds. Grade: bad.
 	codeUnavailable doctor.Code = "mqtt-unavailable"
-	// An MQTT subscriber or source has missed messages in the last 24 hours. This is a note if they had
-	// QoS 0, had expired, or belonged to a session that has ended.
+	// An MQTT subscriber or source has missed messages. This is bad if they were acknowledged, or were
+	// to be recorded or retained, and then lasts for seven days or until `cairn mqtt acknowledge`. It
+	// is a note for 24 hours if they had QoS 0, had expired, exceeded the subscriber's packet size, or
+	// belonged to a session that has expired or was deleted. Grade: note or bad.
 	codeDropped doctor.Code = "mqtt-messages-dropped"
 	// The MQTT server has refused requests or evicted sessions in the last 24 hours, for lack of memory
-	// or disk space.
+	// or disk space. This is bad while its disk is full, or if it has refused sessions or retained
+	// messages. Grade: note or bad.
 	codeLimit doctor.Code = "mqtt-limit"
-	// MQTT clients have sent unauthorized, malformed or oversized requests in the last 24 hours.
+	// MQTT clients have sent unauthorized, malformed or oversized requests in the last 24 hours. This
+	// is bad while a hub of an earlier release keeps closing a client for a denied message.
+	// Grade: note or bad.
 	codeRefused doctor.Code = "mqtt-requests-refused"
 	// Records of the MQTT server's log were lost on all replicas. Sessions may have been reset, and
-	// retained messages may be missing or outdated.
+	// retained messages may be missing or outdated. This lasts for seven days, or until
+	// `cairn mqtt acknowledge`. Grade: bad.
 	codeDamaged doctor.Code = "mqtt-log-damaged"
 )
 
@@ -33,14 +41,25 @@ const (
 	findingLifetime state.Time = 24 * 3600 * 1000
 	// retryIntervalMax is longer than the pause between a blocked client's attempts.
 	retryIntervalMax state.Time = 10 * 60 * 1000
+	// namesShown limits the clients in a finding.
+	namesShown = 6
 )
 
-func (r reporter) findings() []doctor.Finding {
+func (r *reporter) findings() (all []doctor.Finding) {
 	if lasted, cause := r.server.Outage(); cause != nil && lasted >= outageMin && r.server.InUse() {
-		return []doctor.Finding{{Grade: doctor.Bad, Code: codeUnavailable, Text: fmt.Sprintf("the MQTT server is unavailable on node %d: %v", r.node, cause)}}
+		all = append(all, doctor.Finding{Grade: doctor.Bad, Code: codeUnavailable, Text: fmt.Sprintf("the MQTT server is unavailable on node %d: %v", r.node, cause)})
 	}
-	status, _ := r.status() // empty during an election
-	return tallyFindings(&status)
+	status, err := r.status()
+	if err == nil {
+		r.lastCounts.Store(&server.Status{Tallies: status.Tallies, Losses: status.Losses, Now: status.Now})
+	} else if last := r.lastCounts.Load(); last != nil { // an election must not resolve a loss
+		status = *last
+	}
+	all = slices.Concat(all, tallyFindings(&status), conflictFindings(status.Conflicts), nearFindings("cluster", status.NearLimits...))
+	if near, ok := r.server.NearConnectionLimit(); ok {
+		all = append(all, nearFindings("", near)...)
+	}
+	return all
 }
 
 // tallyFindings returns at most one finding for each code.
@@ -57,13 +76,15 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		cause      state.Cause
 		code       doctor.Code
 		grade      doctor.Grade // the worst of a code comes first
-		noun, text string       // text gets the count and the latest name
+		noun, text string       // text gets the count, the latest name and the losses
 	}{
 		{state.DamagedRecords, codeDamaged, doctor.Bad, "record", "lost %[1]s of its log and reset all sessions, so check the disks"},
-		{state.DroppedDamage, codeDamaged, doctor.Bad, "message", "dropped %[1]s because its log is damaged"},
+		{state.DroppedDamage, codeDamaged, doctor.Bad, "message", "dropped %[1]s because its log is damaged (%[3]s)"},
 		{state.DroppedFeed, codeDropped, doctor.Bad, "message", "dropped %s that a source had not read (latest: %q), so resume or delete that connector"},
-		{state.DroppedMemory, codeDropped, doctor.Bad, "message", "dropped %s from the longest queues (latest: %q), so delete unused sessions or raise --memory"},
-		{state.DroppedLog, codeDropped, doctor.Bad, "message", "dropped %s from the largest queues to limit its log (latest: %q), so delete unused sessions"},
+		{state.DroppedMemory, codeDropped, doctor.Bad, "message", "dropped %[1]s from the longest queues (%[3]s), so delete unused sessions or raise --memory"},
+		{state.DroppedLog, codeDropped, doctor.Bad, "message", "dropped %[1]s from the largest queues to limit its log (%[3]s), so delete unused sessions"},
+		{state.DroppedEvicted, codeDropped, doctor.Bad, "message", "dropped %[1]s with evicted sessions (%[3]s), so give clients stable IDs or clean sessions, or raise --memory"},
+		{state.DroppedForbidden, codeDropped, doctor.Bad, "message", "dropped %[1]s that it had to acknowledge to MQTT 3 clients without permission (%[3]s), so allow those topics"},
 		{state.DroppedDiskFull, codeDropped, doctor.Bad, "message", "not recorded or retained %[1]s with QoS 0 because its disk was full"},
 		{state.DroppedSlow, codeDropped, doctor.Note, "message", "dropped %s with QoS 0 for slow subscribers (latest: %q)"},
 		{state.DroppedTooLarge, codeDropped, doctor.Note, "message", "dropped %s above a subscriber's maximum packet size (latest: %q)"},
@@ -80,16 +101,55 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB, 1,024 properties or 16 KiB of aliases (latest: %q)"},
 		{state.RefusedMalformed, codeRefused, doctor.Note, "connection", "closed %s that violated the protocol (latest: %q)"},
 	} {
-		t := s.Tallies[rule.cause]
-		if t.Count == 0 || s.Now-t.At > findingLifetime {
+		t, lifetime := s.Tallies[rule.cause], findingLifetime
+		if isLoss(rule.code, rule.grade) {
+			lifetime = state.LossLifetime
+		}
+		n := t.Open(s.Now, lifetime)
+		if n == 0 {
 			continue
 		}
-		text := fmt.Sprintf(rule.text, plural.Count(t.Count, rule.noun), t.Name)
+		args := []any{plural.Count(n, rule.noun), t.Name}
+		if rule.cause.NamesLosses() {
+			args = append(args, describeLosses(s.Losses[rule.cause], t.Name))
+		}
+		text := fmt.Sprintf(rule.text, args...)
 		if i := slices.IndexFunc(all, func(f doctor.Finding) bool { return f.Code == rule.code }); i >= 0 {
 			all[i].Text += "; it has " + text
 		} else {
 			all = append(all, doctor.Finding{Grade: rule.grade, Code: rule.code, Subject: "cluster", Text: "the MQTT server has " + text})
 		}
 	}
+	for i, f := range all {
+		if isLoss(f.Code, f.Grade) {
+			all[i].Text += "; `cairn mqtt acknowledge` clears this"
+		}
+	}
 	return all
+}
+
+// isLoss selects the findings that last until they are acknowledged.
+func isLoss(code doctor.Code, grade doctor.Grade) bool {
+	return grade == doctor.Bad && (code == codeDropped || code == codeDamaged)
+}
+
+// describeLosses names the earliest clients that have lost messages, and the largest losses among
+// the others. An earlier release has stored only the latest name.
+func describeLosses(losses []state.Loss, latest string) string {
+	if len(losses) == 0 && latest == "" {
+		return "clients unknown"
+	}
+	if len(losses) == 0 {
+		return fmt.Sprintf("latest: %q", latest)
+	}
+	losses = slices.Clone(losses)
+	slices.SortStableFunc(losses[min(len(losses), namesShown/2):], func(a, b state.Loss) int { return cmp.Compare(b.Count, a.Count) })
+	var parts []string
+	for _, l := range losses[:min(len(losses), namesShown)] {
+		parts = append(parts, fmt.Sprintf("%q: %d", l.Name, l.Count))
+	}
+	if len(losses) > namesShown {
+		parts = append(parts, "and more in `cairn mqtt status`")
+	}
+	return strings.Join(parts, ", ")
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"cairn/engine/internal/services/mqtt/server"
@@ -19,9 +20,11 @@ const statusTimeout = 2 * time.Second
 type reporter struct {
 	server *server.Server
 	node   int32
+	// lastCounts has the tallies of the latest status.
+	lastCounts atomic.Pointer[server.Status]
 }
 
-func (r reporter) status() (server.Status, error) {
+func (r *reporter) status() (server.Status, error) {
 	if !r.server.Serving() {
 		return server.Status{}, server.ErrUnavailable
 	}
@@ -30,7 +33,7 @@ func (r reporter) status() (server.Status, error) {
 	return r.server.Status(ctx)
 }
 
-func (r reporter) writeMetrics(out io.Writer) {
+func (r *reporter) writeMetrics(out io.Writer) {
 	if !r.server.InUse() {
 		return
 	}
@@ -67,6 +70,7 @@ func (r reporter) writeMetrics(out io.Writer) {
 	byReason("cairn_mqtt_dropped_messages_total", s.Dropped)
 	write("cairn_mqtt_withheld_messages_total", s.Tallies[state.DroppedDenied].Count)
 	byReason("cairn_mqtt_refused_total", s.Refused)
+	byReason("cairn_mqtt_disconnects_total", s.Disconnects)
 	write("cairn_mqtt_evicted_sessions_total", s.Evicted)
 }
 

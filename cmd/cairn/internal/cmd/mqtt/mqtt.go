@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,6 +33,7 @@ func Command() *cobra.Command {
 	cli.Group(c)
 	cli.AddHTTP(c)
 	c.AddCommand(statusCommand(), publishCommand(), subscribeCommand(), retainedCommand(), clientsCommand(), disconnectCommand())
+	c.AddCommand(acknowledgeCommand())
 	return c
 }
 
@@ -56,44 +58,41 @@ func statusCommand() *cobra.Command {
 			out.Line(fmt.Sprintf("Retained       %d", s.Retained))
 			out.Line(fmt.Sprintf("Messages       %d received, %d sent, %d dropped", s.Received, s.Sent, s.Dropped))
 			out.Line(fmt.Sprintf("Log            %s of %s", cli.Mebibytes(int64(s.LogBytes)), cli.Mebibytes(int64(s.LogBytesMax))))
+			return printDisconnectsAndLosses(out, &s)
+		},
+	}
+}
+
+func printDisconnectsAndLosses(out cli.Printer, s *api.MQTTStatus) error {
+	var counts []string
+	for _, d := range s.Disconnects {
+		counts = append(counts, fmt.Sprintf("%d %s", d.Count, d.Reason))
+	}
+	out.Line("Disconnects    " + cmp.Or(strings.Join(counts, ", "), "none"))
+	if len(s.Losses) == 0 {
+		return nil
+	}
+	out.Line("\nAcknowledged messages were lost. `cairn mqtt acknowledge` clears this list.")
+	var rows [][]any
+	for _, l := range s.Losses {
+		rows = append(rows, []any{l.Messages, l.Reason, l.Name})
+	}
+	return out.Table([]string{"MESSAGES", "REASON", "CLIENT"}, rows)
+}
+
+func acknowledgeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "acknowledge", Short: "Clear the findings about MQTT messages that were lost or refused", Args: cobra.NoArgs, Example: "  cairn mqtt acknowledge",
+		Long: "Clear the findings about MQTT messages that were lost or refused so far. `cairn mqtt status`\n" +
+			"lists who has lost them. A later loss is reported again.",
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := area.Send(c, http.MethodPost, "/mqtt/acknowledge", nil, nil); err != nil {
+				return err
+			}
+			cli.Changed(c, "Acknowledged the losses of the MQTT server")
 			return nil
 		},
 	}
-}
-
-func clientsCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "clients", Short: "List the connected clients, and the sessions of offline ones", Args: cobra.NoArgs, Example: "  cairn mqtt clients",
-		RunE: func(c *cobra.Command, _ []string) error {
-			var rows [][]any
-			out := cli.NewPrinter(c)
-			err := use(c, time.Minute, func(ctx context.Context, node *client.Client) error {
-				return client.List(ctx, node, "/mqtt/clients?limit=1000", func(one *api.MQTTClient) error {
-					if out.JSON {
-						return out.Response(one)
-					}
-					rows = append(rows, clientRow(one))
-					return nil
-				})
-			})
-			if err != nil {
-				return err
-			}
-			return out.Table([]string{"ID", "USER", "STATE", "ADDRESS", "QUEUED", "DROPPED", "SUBSCRIPTIONS"}, rows)
-		},
-	}
-}
-
-func clientRow(c *api.MQTTClient) []any {
-	state := "offline"
-	if c.Connected {
-		state = "connected"
-	}
-	var filters []string
-	for _, s := range c.Subscriptions {
-		filters = append(filters, s.Filter)
-	}
-	return []any{c.ID, cmp.Or(c.User, "-"), state, cmp.Or(c.Address, "-"), c.Queued, c.Dropped, cmp.Or(cli.SomeNames(filters), "-")}
 }
 
 func disconnectCommand() *cobra.Command {

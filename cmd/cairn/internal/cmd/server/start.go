@@ -48,7 +48,7 @@ func StartCommand() *cobra.Command {
 	f.String("http-data", "", "who may use topics and znodes through the HTTP port: admins, or all clients that Kafka or ZooKeeper would accept (default: all; but admins with --zoo-cfg, or if an earlier release created the data directory or the cluster)")
 	f.StringSlice("mqtt-listen", nil, "listen address for MQTT clients, such as :1883, which also accepts TLS and WebSocket (repeatable or comma-separated; default: MQTT is off)")
 	f.String("mqtt-login", "", "whether MQTT clients must log in even without a security policy: required or optional (default: required if --lan and --secret-file are set)")
-	f.String("mqtt-keepalive-max", "", "longest keep-alive of an MQTT 5 client, which bounds how long an idle client takes to notice a lost node; 0 means no limit (default: 60s)")
+	f.String("mqtt-keepalive-max", "", "longest keep-alive that MQTT 5 clients are asked to use, which bounds how long an idle client takes to notice a lost node; 0 means no limit (default: 60s)")
 	f.StringSlice("mqtt-origins", nil, "hosts whose web pages may use MQTT over WebSocket, such as panel.example.com or *.example.com (repeatable or comma-separated)")
 	f.String("mqtt-certificate", "", "PEM file with the certificate and chain that the MQTT listeners present, RSA or EC; reloaded when it changes (default: an EC certificate from the cluster's CA)")
 	f.String("mqtt-key", "", "PEM file with the private key of --mqtt-certificate (default: the key is in that file)")

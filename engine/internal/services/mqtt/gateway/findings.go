@@ -15,13 +15,13 @@ import (
 
 const (
 	// This node has refused MQTT clients in the last 15 minutes, for their TLS handshake, CONNECT
-	// packet, login or web page.
+	// packet, login or web page. Grade: note.
 	codeRefused doctor.Code = "mqtt-logins-refused"
-	// This node has refused MQTT clients in the last 15 minutes, because it has too many.
+	// This node has refused MQTT clients in the last 15 minutes, because it has too many. Grade: bad.
 	codeFull doctor.Code = "mqtt-connections-full"
-	// MQTT ACLs exist, but have no effect.
+	// MQTT ACLs exist, but have no effect. Grade: note.
 	codeUnenforced doctor.Code = "mqtt-acls-unenforced"
-	// This node cannot read an MQTT ACL, and so ignores all that allow an operation.
+	// This node cannot read an MQTT ACL, and so ignores all that allow an operation. Grade: bad.
 	codeUnreadable doctor.Code = "mqtt-acls-unreadable"
 )
 

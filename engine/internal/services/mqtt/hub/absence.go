@@ -34,13 +34,13 @@ func (h *Hub) depart(x *state.Session, how departure) {
 		a.WillAt = 0
 	}
 	if x.Expiry == 0 {
-		h.leaveGroups(x.Subscriptions...)
+		h.leaveGroups(state.DroppedSession, x.Subscriptions...)
 	}
 	if x.Expiry != neverExpires {
 		a.EndAt = max(h.now+state.Seconds(x.Expiry), a.WillAt)
 	}
 	if a.EndAt.Passed(h.now) {
-		h.change(x.Stored, &state.Ended{ClientID: x.ID})
+		h.endSession(x)
 		return
 	}
 	h.recordAbsence(x, a)
@@ -48,22 +48,23 @@ func (h *Hub) depart(x *state.Session, how departure) {
 }
 
 func (h *Hub) recordAbsence(x *state.Session, a state.Absence) {
-	h.record(&state.Disconnected{ClientID: x.ID, Absence: a, Expiry: x.Expiry, Head: x.Head, Sent: x.Sent}, atOnce)
+	h.record(&state.Disconnected{ClientID: x.ID, Absence: a, Expiry: x.Expiry, Head: x.Head, Sent: x.Sent, Left: x.Left}, atOnce)
 }
 
 // adoptOrphans starts the absence of the sessions that were connected to the previous hub.
 func (h *Hub) adoptOrphans() {
-	var orphans []*state.Session
+	var adopted []*state.Session
 	for _, x := range h.state.Sessions.From("") {
 		if x.Present {
 			x.Sent = min(x.Tail(), x.Head+state.Window)
+			h.noteDeparture(x, state.ReasonHubRestart)
 		}
 		if x.Present || x.Orphaned && x.WillAt != 0 {
-			orphans = append(orphans, x)
+			adopted = append(adopted, x)
 		}
 	}
-	for _, x := range orphans {
-		h.depart(x, orphaned)
+	for _, x := range adopted {
+		h.orphans.add(x, h.log.Next)
 	}
 }
 
@@ -82,11 +83,31 @@ func (h *Hub) publishWill(x *state.Session) {
 }
 
 // deleteSession ends a session without a connection, although its client has not asked for that.
-func (h *Hub) deleteSession(x *state.Session) {
-	h.drop(x, state.DroppedSession, x.Undelivered(x.Tail()))
-	h.leaveGroups(x.Subscriptions...)
+func (h *Hub) deleteSession(x *state.Session, cause state.Cause) {
+	h.drop(x, cause, x.Undelivered(x.Tail()))
+	h.leaveGroups(cause, x.Subscriptions...)
 	h.publishWill(x)
+	h.endSession(x)
+}
+
+func (h *Hub) expire(x *state.Session) {
+	if x.Expiry > 0 {
+		h.traffic.expired++
+	}
+	h.deleteSession(x, state.DroppedSession)
+}
+
+// endSession leaves only the client's entry in the history.
+func (h *Hub) endSession(x *state.Session) {
+	if !isTap(x) {
+		h.history.add(x)
+	}
 	h.change(x.Stored, &state.Ended{ClientID: x.ID})
+}
+
+func (h *Hub) noteDeparture(x *state.Session, why state.Reason) {
+	x.Left = state.Departure{Reason: why, At: h.log.Timestamp}
+	h.traffic.disconnects[why]++
 }
 
 func (h *Hub) expireSessions() {
@@ -96,7 +117,7 @@ func (h *Hub) expireSessions() {
 	var next state.Time
 	for x := range h.state.Absent() {
 		if x.EndAt.Passed(h.now) {
-			h.deleteSession(x)
+			h.expire(x)
 			continue
 		}
 		if x.WillAt.Passed(h.now) {
@@ -106,6 +127,7 @@ func (h *Hub) expireSessions() {
 		}
 		next = earliest(next, earliest(x.WillAt, x.EndAt))
 	}
+	h.orphans.prune()
 	if h.sessionsDue = next; next != 0 {
 		h.sessionsDue = max(next, h.now+sessionScanInterval)
 	}

@@ -28,6 +28,7 @@ func (c *Conn) onAck(f packet.Frame) error {
 		c.sendRelease(sequence)
 	default:
 		c.complete(e)
+		c.window.acknowledged(c.hub.now)
 		c.resume()
 	}
 	return nil

@@ -12,36 +12,35 @@ func (h *Hub) freeSessionMemory() int64 {
 	return h.cfg.Limits.SessionMemory - h.state.Usage.SessionMemory
 }
 
-// reserve evicts the sessions of other clients until the given number of bytes is free: first those
-// with empty queues, and then the longest absent. It counts a refusal if that fails.
+// reserve evicts the sessions of other clients until the given number of bytes is free: by their
+// state.Session.Rank, and then the longest absent. It counts a refusal if that fails.
 //
 // A user who has half of the memory displaces no other user's sessions.
 func (h *Hub) reserve(bytes int64, clientID, user string) bool {
 	enough := func() bool { return bytes <= max(h.freeSessionMemory(), 0) }
 	confined := len(h.state.UserMemory) > 1 && h.state.UserMemory[user]+bytes > h.cfg.Limits.SessionMemory/2
-	evictAbsent := func(idleOnly bool) {
-		for x := range h.state.Absent() {
-			if enough() {
+	for rank := 0; rank < state.Ranks && !enough(); rank++ {
+		if confined || rank == state.Ranks-1 {
+			for x := range h.state.Absent() {
+				if enough() {
+					break
+				}
+				if x.ID != clientID && (!confined || x.User == user) && x.Rank() <= rank {
+					h.evict(x)
+				}
+			}
+			continue
+		}
+		for !enough() { // the same without a scan
+			x := h.state.NextOfRank(rank)
+			if x == nil {
 				break
 			}
-			if x.ID != clientID && (!confined || x.User == user) && (!idleOnly || x.Idle()) {
+			if x.ID != clientID {
 				h.evict(x)
 			}
 		}
 	}
-	if confined {
-		evictAbsent(true)
-	}
-	for !confined && !enough() { // the same without a scan
-		x := h.state.NextIdle()
-		if x == nil {
-			break
-		}
-		if x.ID != clientID {
-			h.evict(x)
-		}
-	}
-	evictAbsent(false)
 	if !enough() {
 		h.count(state.RefusedSessions, 1, clientID)
 	}
@@ -50,10 +49,11 @@ func (h *Hub) reserve(bytes int64, clientID, user string) bool {
 
 func (h *Hub) evict(x *state.Session) {
 	if c := connOf(x); c != nil {
-		c.end(packet.QuotaExceeded)
+		c.end(packet.QuotaExceeded, state.ReasonEvicted)
 	}
+	x.Left = state.Departure{Reason: state.ReasonEvicted, At: h.log.Timestamp}
 	h.count(state.EvictedSessions, 1, x.ID)
-	h.deleteSession(x)
+	h.deleteSession(x, state.DroppedEvicted)
 }
 
 // mayRetain reports whether a message fits the limits of retained messages, and counts a refusal.

@@ -60,7 +60,7 @@ func TestTheLongestQueueLosesItsOldestMessages(t *testing.T) {
 	r.publish(1, state.Message{Topic: "last", QoS: 1})
 	r.crash(0)
 	r.open(persistent("few")).expect("CONNACK 0100", "rare qos1 #1")
-	got := r.open(persistent("all")).drain()[1:]
+	got := r.open(unpaced(persistent("all"))).drain()[1:]
 	if n := len(got); n < 80 || n > 100 || got[0] != "often qos1 #1" || got[n-1] != fmt.Sprint("last qos1 #", n) {
 		t.Errorf("got %q", got)
 	}
@@ -99,7 +99,7 @@ func TestTheLogKeepsItsBudget(t *testing.T) {
 		}
 	}
 	r.expectCount(state.DroppedFeed, messages-unread)
-	r.expectCount(state.DroppedLog, messages+1-len(r.open(persistent("dense")).drain()))
+	r.expectCount(state.DroppedLog, messages+1-len(r.open(unpaced(persistent("dense"))).drain()))
 	w := r.open(persistent("sparse"))
 	w.expect("CONNACK 0100", "rare qos1 #1")
 	w.subscribe("kept", 1)
@@ -203,12 +203,12 @@ func TestSessionsWithQueuedMessagesAreEvictedLast(t *testing.T) {
 			r.crash(0)
 		}
 	}
-	r.expectCount(state.DroppedSession, 0)
+	r.expectCount(state.DroppedEvicted, 0)
 	r.open(persistent("returns")).expect("CONNACK 0100", "t qos1 #1")
 	for i := range 30 {
 		r.open(clean(fmt.Sprint("online", i)))
 	}
-	r.expectCount(state.DroppedSession, 1)
+	r.expectCount(state.DroppedEvicted, 1)
 }
 
 type receivesNothing struct{ allRights }

@@ -55,9 +55,20 @@ func (h *Hub) Disconnect(clientID string, deleteSession bool, done func(error)) 
 		h.Close(c, packet.Administrative)
 	}
 	if deleteSession && h.state.Session(clientID) != nil {
-		h.deleteSession(x)
+		h.deleteSession(x, state.DroppedSession)
 	}
 	h.hold(held{run: func() { done(nil) }})
+}
+
+// Acknowledge ends the reports of all losses and refusals so far. It calls done after the commit.
+func (h *Hub) Acknowledge(done func()) {
+	for _, t := range h.state.Tallies {
+		if t.Acknowledged < t.Count {
+			t.Acknowledged = t.Count
+			h.record(&t, atOnce)
+		}
+	}
+	h.hold(held{run: done})
 }
 
 // retainedQuery collects one page of retained messages.

@@ -15,6 +15,10 @@ type Conn struct {
 	rights Rights
 	node   int32
 	since  state.Time
+	// opened and heard are the log's end before the connection's record, and after its latest input.
+	opened, heard int64
+	// returned means that the client ID already had a session.
+	returned bool
 	// session is nil once the connection has ended. closed is set when its held responses are sent too.
 	session *state.Session
 	closed  bool
@@ -51,21 +55,24 @@ func (c *Conn) receiving() bool { return c != nil && c.session != nil && c.gates
 // Input processes whole packets from a client. It borrows data until it returns.
 func (h *Hub) Input(c *Conn, data []byte) {
 	h.state.Retained.Examined = 0
+	h.traffic.bytesReceived += int64(len(data))
 	for len(data) > 0 && c.session != nil {
 		f, size, err := packet.Split(data)
 		if err != nil || size > len(data) {
 			h.Close(c, packet.Malformed)
 			return
 		}
+		h.traffic.packetsReceived++
 		if err := c.handle(f); err != nil {
 			reason, _ := errors.AsType[packet.Reason](err)
 			h.Close(c, reason)
 		}
 		data = data[size:]
 	}
+	c.heard = h.log.Next
 	// Responses need no credit, so they pile up for a client that sends without reading.
 	if c.unwritten > 2*(creditMax+PacketBytesMax) || c.unwritten > 4*creditMin && h.output.borrowed > 2*(h.cfg.Limits.BufferBytes+PacketBytesMax) {
-		h.Close(c, packet.QuotaExceeded)
+		c.abort(packet.QuotaExceeded, state.ReasonTooSlow)
 	}
 }
 
@@ -106,11 +113,14 @@ func (c *Conn) onDisconnect(f packet.Frame) error {
 	case d.HasSessionExpiry:
 		c.session.Expiry = d.SessionExpiry
 	}
-	how := departedCleanly
+	how, why := departedCleanly, state.ReasonNormal
 	if d.Reason != packet.Success {
 		how = departedAbruptly
 	}
-	c.hub.depart(c.end(packet.Success), how)
+	if d.Reason.Failed() {
+		why = state.ReasonClientError
+	}
+	c.hub.depart(c.end(packet.Success, why), how)
 	return nil
 }
 
@@ -150,26 +160,47 @@ func (h *Hub) Close(c *Conn, reason packet.Reason) {
 	if c.session == nil {
 		return
 	}
+	why := state.ReasonLost
 	switch reason {
 	case packet.Malformed, packet.ProtocolError, packet.InvalidAlias, packet.ReceiveMaximumExceeded:
+		why = state.ReasonProtocol
 		h.count(state.RefusedMalformed, 1, c.who.ClientID)
 	case packet.Busy:
+		why = state.ReasonTooSlow
 		h.count(state.ClosedStalled, 1, c.who.ClientID)
 	case packet.TooLarge:
+		why = state.ReasonTooLarge
 		h.count(state.RefusedTooLarge, 1, c.who.ClientID)
+	case packet.Unspecified: // a response exceeds the client's own limit
+		why = state.ReasonTooLarge
+	case packet.KeepAliveTimeout:
+		why = state.ReasonKeepAlive
+	case packet.QuotaExceeded:
+		why = state.ReasonRefused
+	case packet.Administrative:
+		why = state.ReasonAdmin
+	case packet.Unavailable:
+		why = state.ReasonNodeClosed
 	}
-	h.depart(c.end(reason), departedAbruptly)
+	c.abort(reason, why)
+}
+
+// abort ends the connection, unless it has ended, and triggers its will.
+func (c *Conn) abort(reason packet.Reason, why state.Reason) {
+	if c.session != nil {
+		c.hub.depart(c.end(reason, why), departedAbruptly)
+	}
 }
 
 // Orphan ends a connection whose node is lost. The client has time to return before its will is due.
 func (h *Hub) Orphan(c *Conn) {
 	if c.session != nil {
-		h.depart(c.end(packet.Success), orphaned)
+		h.orphans.add(c.end(packet.Success, state.ReasonNodeLost), c.heard)
 	}
 }
 
 // end detaches the connection from its session, which it returns.
-func (c *Conn) end(reason packet.Reason) *state.Session {
+func (c *Conn) end(reason packet.Reason, why state.Reason) *state.Session {
 	h, x := c.hub, c.session
 	c.discardBuffer()
 	c.session, x.Connection = nil, nil
@@ -177,6 +208,10 @@ func (c *Conn) end(reason packet.Reason) *state.Session {
 	h.state.Charge(x, -c.aliases.bytes)
 	if !c.tap {
 		h.connections--
+		h.noteDeparture(x, why)
+		if h.cfg.Disconnected != nil {
+			h.cfg.Disconnected(c.who, why)
+		}
 	}
 	c.inOrder(func() {
 		if reason.Failed() {

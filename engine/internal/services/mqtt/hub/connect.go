@@ -19,6 +19,8 @@ type Hello struct {
 	Connect packet.Connect
 	// AssignedID and AssignedKeepAlive mean that the node has chosen these values of Connect.
 	AssignedID, AssignedKeepAlive bool
+	// OwnKeepAlive is the interval that the client has asked for, if the node has assigned another.
+	OwnKeepAlive uint16
 	// Tap, if not empty, makes the connection a tap with these subscriptions.
 	Tap []packet.Filter
 }
@@ -33,18 +35,21 @@ func (h *Hub) Open(tag any, hello *Hello) *Conn {
 	}
 	c.waiter = waiter{hub: h, run: c.flush}
 	record, ack := c.connected(p), hello.connack()
+	record.KeepAlive = max(record.KeepAlive, hello.OwnKeepAlive)
 	h.vacate(p.ClientID, c.who)
+	c.opened, c.returned = h.log.Next, h.state.Session(p.ClientID) != nil
 	if reason := c.admit(p, record, ack); reason.Failed() {
 		c.refuse(reason)
 		return c
 	}
-	if ack.SessionPresent = h.takeOver(p.ClientID, p.Clean); ack.SessionPresent {
-		record.Persistent, record.Stored = true, true
+	if ack.SessionPresent = h.takeOver(c.who, p.Clean); ack.SessionPresent {
+		record.Persistent, record.Stored, record.Resumed = true, true, true
 	}
 	h.change(record.Stored, record)
 	x := h.state.Session(p.ClientID)
-	c.session, x.Connection = x, c
-	c.window = window{next: x.Head, committedHead: x.Head, size: int(min(cmp.Or(p.ReceiveMax, inFlightMax), inFlightMax))}
+	c.session, x.Connection, c.heard = x, c, h.log.Next
+	x.Left = cmp.Or(x.Left, h.history.take(x.ID))
+	c.window = newWindow(x.Head, p.ReceiveMax)
 	for _, sub := range x.Subscriptions {
 		c.noteSubscription(sub)
 	}
@@ -53,6 +58,7 @@ func (h *Hub) Open(tag any, hello *Hello) *Conn {
 		return c
 	}
 	h.connections++
+	h.traffic.connected(h.connections)
 	c.gate(packet.AppendConnack(nil, c.version, ack))
 	return c
 }
@@ -71,6 +77,9 @@ func (hello *Hello) connack() packet.Connack {
 // connected returns the record for a new session.
 func (c *Conn) connected(p *packet.Connect) *state.Connected {
 	s := state.Settings{User: c.who.User, UserID: c.who.UserID, KeepAlive: p.KeepAlive, Expiry: p.SessionExpiry, WillDelay: p.WillDelay}
+	if c.who.Address != "" {
+		s.Address, s.ConnectedAt = c.who.Address, c.hub.log.Timestamp
+	}
 	if p.Version != packet.V5 && !p.Clean {
 		s.Expiry = neverExpires
 	}
@@ -97,10 +106,13 @@ func (c *Conn) admit(p *packet.Connect, record *state.Connected, ack packet.Conn
 	case old != nil && !ownedBy(old, c.who):
 		h.count(state.RefusedOwner, 1, p.ClientID)
 		return packet.NotAuthorized
-	case p.Will != nil && !mayPublish(c.rights, p.Will.Topic):
+	case p.Will == nil:
+	case mayPublish(c.rights, p.Will.Topic):
+		h.orphans.noteConnection(c, p.Will.Topic, p.Will.Payload) // before an eviction publishes one
+	default: // as in Mosquitto, the client is accepted, and its will is checked again when it is due
 		h.deny(p.ClientID, "will on", p.Will.Topic)
-		return packet.NotAuthorized
-	case !h.reserve(cost, p.ClientID, c.who.User):
+	}
+	if !h.reserve(cost, p.ClientID, c.who.User) {
 		return packet.QuotaExceeded
 	}
 	return packet.Success
@@ -120,26 +132,28 @@ func (c *Conn) refuse(reason packet.Reason) {
 
 // takeOver closes a client's previous connection, and ends its session unless it can be resumed. As
 // in Mosquitto, a will is published only if its connection was still open and its session ends.
-func (h *Hub) takeOver(clientID string, clean bool) (resumed bool) {
-	x := h.state.Session(clientID)
+func (h *Hub) takeOver(who Identity, clean bool) (resumed bool) {
+	x := h.state.Session(who.ClientID)
 	if x == nil {
 		return false
 	}
 	if x.EndAt.Passed(h.now) {
-		h.deleteSession(x)
+		h.expire(x)
 		return false
 	}
 	resumed = !clean && x.Expiry > 0
 	if old := connOf(x); old != nil {
-		if old.end(packet.TakenOver); resumed {
+		h.conflicts.note(x.ID, old.who.Address, who.Address, h.now)
+		old.end(packet.TakenOver, state.ReasonTakenOver)
+		if resumed {
 			h.record(&state.Completed{ClientID: x.ID, Head: x.Head}, atOnce)
 		} else {
 			h.publishWill(x)
 		}
 	}
 	if !resumed {
-		h.leaveGroups(x.Subscriptions...)
-		h.change(x.Stored, &state.Ended{ClientID: x.ID})
+		h.leaveGroups(state.DroppedSession, x.Subscriptions...)
+		h.endSession(x)
 	}
 	return resumed
 }

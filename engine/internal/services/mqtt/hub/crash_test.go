@@ -160,6 +160,7 @@ func summarize(s *state.State) string {
 	for name, v := range s.Retained.From("") {
 		fmt.Fprintln(&b, name, v, s.Locate(v.ID))
 	}
+	fmt.Fprintln(&b, s.Tallies, s.Losses)
 	for _, f := range s.Feeds {
 		fmt.Fprintln(&b, *f)
 	}

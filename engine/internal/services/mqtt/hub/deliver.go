@@ -12,6 +12,7 @@ type window struct {
 	// inFlight counts the entries before next that are not done, and the assignments of groups.
 	// exactlyOnce counts those with QoS 2.
 	size, inFlight, exactlyOnce int
+	pace                        pace
 	// committedHead is the head that a new hub would find at least. loggedHead replaces it once the
 	// record at loggedAt is committed.
 	committedHead, loggedHead, loggedAt int64
@@ -86,7 +87,7 @@ func (c *Conn) sendEntry(e *state.Entry) bool {
 	}
 	w.next++
 	x.Sent = max(x.Sent, w.next)
-	w.inFlight++
+	w.occupy(c.hub.now)
 	w.exactlyOnce += int(e.QoS) - 1
 	switch {
 	case result == sent:
@@ -163,6 +164,7 @@ func (c *Conn) transmit(m *state.Message, p *packet.Publish) {
 	c.write(packet.AppendPublish(c.out, c.version, p))
 	c.sent++
 	c.hub.sent++
+	c.hub.traffic.payloadBytesSent += int64(len(m.Payload))
 }
 
 // lifetime returns the remaining seconds of a message that has not expired, or 0 for no limit.

@@ -47,12 +47,12 @@ func (d *dispatch) rewind() {
 }
 
 // leaveGroups precedes the end of subscriptions. A group loses its messages with its last member.
-func (h *Hub) leaveGroups(subscriptions ...*state.Subscription) {
+func (h *Hub) leaveGroups(cause state.Cause, subscriptions ...*state.Subscription) {
 	for _, sub := range subscriptions {
 		switch g := sub.Group; {
 		case g == nil:
 		case len(g.Members) == 1:
-			h.count(state.DroppedSession, g.Undelivered(g.Tail()), g.Filter)
+			h.count(cause, g.Undelivered(g.Tail()), g.Filter)
 		default:
 			h.dispatchOf(g).rewind()
 		}
@@ -123,7 +123,7 @@ func (d *dispatch) assign(e *state.Entry) bool {
 		d.complete(e)
 	} else {
 		e.Stage, p.ID = state.Assigned, c.shared.add(assignment{d, d.next})
-		c.window.inFlight++
+		c.window.occupy(d.hub.now)
 	}
 	c.transmit(m, &p)
 	c.wake()
@@ -175,6 +175,7 @@ func (c *Conn) onSharedAck(ack packet.Ack) error {
 	a := c.shared.byID[ack.ID]
 	delete(c.shared.byID, ack.ID)
 	c.window.inFlight--
+	c.window.acknowledged(c.hub.now)
 	if e := a.from.At(a.sequence); e != nil {
 		a.from.complete(e)
 	}

@@ -75,6 +75,10 @@ type Config struct {
 	InitialFeeds []state.Feed
 	// Seed is a random number, from which feeds get their IDs.
 	Seed uint32
+	// Version is the release, for $SYS/broker/version.
+	Version string
+	// Disconnected may be nil. It is told of each client's connection that ends, and must not block.
+	Disconnected func(Identity, state.Reason)
 }
 
 // Now is a reading of the node's clocks.
@@ -98,6 +102,11 @@ type Hub struct {
 	output    output
 	reclaimer reclaimer
 	users     users
+	orphans   orphans
+	history   history
+	conflicts conflicts
+	usage     usageReport
+	system    system
 	// sessionsDue and retainedDue are at or before the next deadline of any session or retained message.
 	sessionsDue, retainedDue state.Time
 	diskFull                 bool
@@ -105,6 +114,7 @@ type Hub struct {
 
 	connections    int
 	received, sent int64
+	traffic        traffic
 	// These are the messages in progress. They are fields to save allocations.
 	incoming, outgoing state.Message
 	publication        state.Publication
@@ -121,7 +131,10 @@ func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
 	h.log = commitLog{Writer: state.Writer{Header: last, Next: loaded.End}, committed: loaded.End, appended: loaded.End}
 	h.cache = cache{start: loaded.Start, bytesMax: cfg.Limits.CacheBytes}
 	h.reclaimer = reclaimer{hub: h}
+	h.orphans, h.usage = orphans{hub: h}, usageReport{hub: h}
+	h.history.bytesMax = cfg.Limits.SessionMemory / 16
 	h.Advance(now)
+	h.system = newSystem(h)
 	h.sessionsDue, h.retainedDue = h.now, h.now
 	if last.Time == 0 {
 		for _, f := range cfg.InitialFeeds {
@@ -131,7 +144,9 @@ func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
 	h.adoptOrphans()
 	if loaded.Missing > 0 {
 		h.count(state.DamagedRecords, loaded.Missing, "")
-		h.count(state.DroppedDamage, loaded.Dropped, "")
+		for _, l := range loaded.Losses {
+			h.count(state.DroppedDamage, l.Count, l.Name)
+		}
 		h.reclaimer.checkpoint()
 	}
 	return h
@@ -154,15 +169,18 @@ func (h *Hub) Busy() bool { return h.log.full() || h.reclaimer.overdue() }
 
 // Flush does all work that is due. It returns the monotonic time of the next such work, or 0.
 func (h *Hub) Flush() time.Duration {
+	h.orphans.review()
 	h.expireSessions()
 	h.expireRetained()
 	h.limitQueues() // wills may have added to them
 	h.reclaimer.step()
+	h.system.publishIfDue()
 	h.flushOutput()
 	stallsDue := h.closeStalled()
 	h.appendIfDue()
 	h.cache.startRead(h.effects)
 	wake := earliest(earliest(h.sessionsDue, h.retainedDue), earliest(stallsDue, h.answerFeedWaits()))
+	wake = earliest(wake, h.system.due)
 	if h.log.appending == nil {
 		wake = earliest(wake, h.log.due)
 	}
@@ -179,14 +197,21 @@ func (h *Hub) rightsOf(who Identity) Rights {
 	return h.cfg.Authorize(who)
 }
 
-// count adds to a tally. The tally joins the next append, and causes none.
+// count adds to a tally. A loss of acknowledged messages is committed at once. Any other tally joins
+// the next append, and causes none.
 func (h *Hub) count(cause state.Cause, n int64, name string) {
 	const nameBytesMax = 128
-	if n > 0 {
-		t := &h.state.Tallies[cause]
-		*t = state.Tally{Cause: cause, Count: t.Count + n, At: h.now, Name: name[:min(len(name), nameBytesMax)]}
-		h.log.tallied[cause] = true
+	if n <= 0 {
+		return
 	}
+	h.state.Count(cause, n, name[:min(len(name), nameBytesMax)], h.now)
+	if !cause.NamesLosses() {
+		h.log.tallied[cause] = true
+		return
+	}
+	loss := h.state.Tallies[cause]
+	loss.Lost = n
+	h.record(&loss, atOnce)
 }
 
 // deny counts a request without permission.

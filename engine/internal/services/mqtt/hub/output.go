@@ -116,6 +116,7 @@ func (c *Conn) write(out []byte) {
 // respond is write for a response, which needs no credit.
 func (c *Conn) respond(out []byte) {
 	if !c.closed {
+		c.hub.traffic.responses++
 		c.write(out)
 		c.wake()
 	}
@@ -130,6 +131,7 @@ func (c *Conn) flush() {
 		c.deliver()
 	}
 	if len(c.out) > 0 {
+		h.traffic.bytesSent += int64(len(c.out))
 		h.effects.Send(c.tag, c.out)
 	}
 	if h.output.scratch, c.out = c.out, nil; cap(own) <= keptBytesMax {

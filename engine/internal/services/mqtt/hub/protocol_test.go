@@ -156,19 +156,30 @@ func TestRights(t *testing.T) {
 	bob.publish(packet.Publish{Topic: "not-bob", QoS: 1})
 	bob.expect("SUBACK 00010000", "SUBACK 00010087", "PUBACK 000187")
 	r.open(as("ann", "a")).expect("CONNACK 0100", "not-bob qos1 #32768")
+}
 
-	p := as("bob", "old")
-	p.Version = packet.V311
-	old := r.join(p, 0)
-	old.publish(packet.Publish{Topic: "not-bob", QoS: 1})
-	if old.expect(); !old.closed {
-		t.Error("a refused MQTT 3 publisher stays connected")
+func TestADeniedMessageKeepsTheConnection(t *testing.T) {
+	for version, want := range map[packet.Version][]string{
+		packet.V311: {"PUBACK 0002", "PUBREC 0003", "PUBACK 0004"},
+		packet.V5:   {"PUBACK 000287", "PUBREC 000387", "PUBACK 0004"},
+	} {
+		r, p := newRig(t, withACLs), as("bob", "plug")
+		p.Version, p.Will = version, &packet.Publish{Topic: "not-bob"}
+		watcher, plug := r.join(clean("watcher"), 0, "#"), r.join(p, 0)
+		for qos := range byte(3) {
+			plug.publish(packet.Publish{Topic: "not-bob", QoS: qos})
+		}
+		plug.publish(packet.Publish{Topic: "reading", QoS: 1})
+		plug.expect(want...)
+		plug.hangUp()
+		watcher.expect("reading qos0 #0")
+		r.crash(0)
+		if version == packet.V5 {
+			r.expectLosses(state.DroppedForbidden)
+		} else {
+			r.expectLosses(state.DroppedForbidden, state.Loss{Name: "plug: publish to not-bob", Count: 2})
+		}
 	}
-	if got := r.hub.Status().Tallies[state.ClosedDenied]; got.Count != 1 || got.Name != "old: publish to not-bob" {
-		t.Errorf("the blocked publisher is counted as %+v", got)
-	}
-	p.Will = &packet.Publish{Topic: "not-bob"}
-	r.open(p).expect("CONNACK 0005")
 }
 
 func TestABridgeGetsNoEchoAndKeepsTheRetainFlag(t *testing.T) {

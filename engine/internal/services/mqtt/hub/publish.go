@@ -34,14 +34,17 @@ func (c *Conn) onPublish(f packet.Frame) error {
 	m := &h.incoming
 	*m = c.messageOf(&p)
 	switch ack.Reason = h.check(m, c.rights); {
-	case ack.Reason.Failed() && (c.version != packet.V5 || p.QoS == 0):
-		if ack.Reason == packet.NotAuthorized && p.QoS > 0 {
-			h.count(state.ClosedDenied, 1, h.state.Tallies[state.RefusedDenied].Name)
+	case !ack.Reason.Failed():
+		if matched := h.publish(m, c); !matched && p.QoS == 1 {
+			ack.Reason = packet.NoSubscribers
 		}
-		return ack.Reason
-	case ack.Reason.Failed():
-	case !h.publish(m, c) && p.QoS == 1:
-		ack.Reason = packet.NoSubscribers
+	case c.version == packet.V5 || p.QoS == 0:
+	case ack.Reason == packet.NotAuthorized && !h.diskFull:
+		// Mosquitto acknowledges it too. After a closed connection, the client would send it again
+		// forever, and none of its other messages.
+		h.count(state.DroppedForbidden, 1, h.state.Tallies[state.RefusedDenied].Name)
+	default:
+		return packet.QuotaExceeded
 	}
 	if p.QoS > 0 {
 		h.hold(held{conn: c, ack: ack})
@@ -108,6 +111,10 @@ func (h *Hub) check(m *state.Message, rights Rights) packet.Reason {
 // publish distributes an accepted message, and reports whether it has subscribers. from may be nil.
 func (h *Hub) publish(m *state.Message, from *Conn) bool {
 	h.received++
+	h.traffic.payloadBytesReceived += int64(len(m.Payload))
+	if len(h.orphans.byTopic) > 0 && !m.Will && !m.Restored {
+		h.orphans.noteMessage(m.Topic)
+	}
 	if !m.Restored {
 		m.Time = h.log.Timestamp
 	}

@@ -168,10 +168,12 @@ func (r *rig) expectCount(cause state.Cause, want int) {
 	}
 }
 
-func (r *rig) open(p packet.Connect) *wire {
+func (r *rig) open(p packet.Connect) *wire { return r.openFrom("", p) }
+
+func (r *rig) openFrom(address string, p packet.Connect) *wire {
 	w := &wire{rig: r, version: p.Version}
 	r.wires = append(r.wires, w)
-	w.conn = r.hub.Open(w, &Hello{Who: Identity{User: p.User, UserID: r.users[p.User], ClientID: p.ClientID}, Connect: p})
+	w.conn = r.hub.Open(w, &Hello{Who: Identity{User: p.User, UserID: r.users[p.User], ClientID: p.ClientID, Address: address}, Connect: p})
 	r.hub.Flush()
 	return w
 }
@@ -182,6 +184,12 @@ func clean(id string) packet.Connect {
 
 func persistent(id string) packet.Connect {
 	return packet.Connect{Version: packet.V5, ClientID: id, SessionExpiry: 3600}
+}
+
+// unpaced gives a client the largest window at once.
+func unpaced(p packet.Connect) packet.Connect {
+	p.ReceiveMax = inFlightMax
+	return p
 }
 
 // join connects and subscribes, and discards the responses.

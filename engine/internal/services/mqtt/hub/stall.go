@@ -35,7 +35,7 @@ func (h *Hub) closeStalled() state.Time {
 	for n := len(stalled); n > 0 && h.starving(); n-- {
 		c := largestBorrower(stalled)
 		h.count(state.ClosedStalled, 1, c.who.ClientID)
-		h.Close(c, packet.QuotaExceeded)
+		c.abort(packet.QuotaExceeded, state.ReasonTooSlow)
 		if h.flushOutput(); !c.closed { // its credit returns after the next commit
 			break
 		}

@@ -1,11 +1,20 @@
 package hub
 
 import (
+	"slices"
 	"strings"
 	"time"
 
 	"cairn/engine/internal/services/mqtt/state"
 )
+
+// DropReasons has the keys of Status.Dropped.
+var DropReasons = map[state.Cause]string{
+	state.DroppedSlow: "slow-subscriber", state.DroppedMemory: "queue-limit", state.DroppedLog: "log-limit",
+	state.DroppedFeed: "source-behind", state.DroppedSession: "session-ended", state.DroppedExpired: "expired",
+	state.DroppedTooLarge: "too-large", state.DroppedDamage: "damaged", state.DroppedDiskFull: "disk-full",
+	state.DroppedEvicted: "evicted", state.DroppedForbidden: "not-authorized",
+}
 
 // Status describes the hub.
 type Status struct {
@@ -24,10 +33,29 @@ type Status struct {
 	// Tallies has the details of those counts. Their times compare with Now.
 	Tallies [state.Causes]state.Tally
 	Now     state.Time
+	// Losses names who has lost the part of a tally that is not acknowledged.
+	Losses [state.Causes][]state.Loss
+	// Disconnects counts the connections that have ended since this hub started, by reason.
+	Disconnects map[string]int64
+	Conflicts   []Conflict
+	NearLimits  []NearLimit
 }
 
 // Status returns the current status.
 func (h *Hub) Status() Status {
+	s := h.totals()
+	s.Conflicts, s.NearLimits, s.Disconnects = h.conflicts.report(h.now), h.usage.nearLimits(), map[string]int64{}
+	for why := state.ReasonNormal; why < state.Reasons; why++ {
+		s.Disconnects[why.String()] = h.traffic.disconnects[why]
+	}
+	for cause, losses := range h.state.Losses {
+		s.Losses[cause] = slices.Clone(losses)
+	}
+	return s
+}
+
+// totals returns the part of the status that needs no scan.
+func (h *Hub) totals() Status {
 	usage, limits := h.state.Usage, h.cfg.Limits
 	n := func(cause state.Cause) int64 { return h.state.Tallies[cause].Count }
 	s := Status{
@@ -37,17 +65,15 @@ func (h *Hub) Status() Status {
 		MemoryBytesMax: limits.SessionMemory + limits.RetainedMemory + limits.QueueMemory,
 		RetainedBytes:  usage.RetainedBytes, LogBytes: h.reclaimer.logBytes(), LogBytesMax: limits.LogBytes,
 		Received: h.received, Sent: h.sent, Evicted: n(state.EvictedSessions), DiskFull: h.diskFull, Tallies: h.state.Tallies, Now: h.now,
-		Dropped: map[string]int64{
-			"slow-subscriber": n(state.DroppedSlow), "queue-limit": n(state.DroppedMemory), "log-limit": n(state.DroppedLog),
-			"source-behind": n(state.DroppedFeed), "session-ended": n(state.DroppedSession), "expired": n(state.DroppedExpired),
-			"too-large": n(state.DroppedTooLarge), "damaged": n(state.DroppedDamage),
-			"disk-full": n(state.DroppedDiskFull),
-		},
+		Dropped: map[string]int64{},
 		Refused: map[string]int64{
 			"not-authorized": n(state.RefusedDenied), "session-owner": n(state.RefusedOwner), "session-limit": n(state.RefusedSessions),
 			"retained-limit": n(state.RefusedRetained), "disk-full": n(state.RefusedDiskFull), "malformed": n(state.RefusedMalformed),
 			"too-large": n(state.RefusedTooLarge),
 		},
+	}
+	for cause, reason := range DropReasons {
+		s.Dropped[reason] = n(cause)
 	}
 	for _, x := range h.state.Sessions.From("") {
 		if !isTap(x) { // taps sort first
@@ -66,16 +92,25 @@ type ClientQuery struct {
 	// ID selects one client. Contains is a part of the client ID. After continues a list.
 	ID, Contains, After string
 	ConnectedOnly       bool
+	// WithGone adds the recent clients whose sessions have ended.
+	WithGone bool
 	// Limit is at most 1,000, which is also the default.
 	Limit int
 }
 
-// Client describes a session. The fields about its connection are zero while it has none.
+// Client describes a session. Without a connection, Address and ConnectedAt are those of the latest
+// one, and the other fields about a connection are zero.
 type Client struct {
 	ID, User, Address, Transport   string
 	Node                           int32
 	Version                        byte
 	Connected, Persistent, HasWill bool
+	// Gone means that the session has ended.
+	Gone bool
+	// ConnectedAt is in Unix milliseconds, or 0 if it is unknown.
+	ConnectedAt int64
+	// Left is the end of the latest connection that has ended.
+	Left state.Departure
 	// Since is how long the client has been connected or absent.
 	Since         time.Duration
 	KeepAlive     uint16 // seconds
@@ -95,6 +130,26 @@ type Subscription struct {
 
 // Clients returns a page of sessions, ordered by client ID.
 func (h *Hub) Clients(q ClientQuery) (page []Client, more bool) {
+	page, more = h.sessions(q)
+	if !q.WithGone || q.ConnectedOnly {
+		return page, more
+	}
+	sessions := len(page)
+	for id, entry := range h.history.byID.From(max(q.ID, q.After)) {
+		beyondPage := more && id > page[sessions-1].ID
+		if beyondPage || (q.ID != "" && id != q.ID) || len(page) > sessions+pageLimit(q.Limit) {
+			break
+		}
+		if id != q.After && strings.Contains(id, q.Contains) {
+			page = append(page, entry.describe())
+		}
+	}
+	slices.SortFunc(page, func(a, b Client) int { return strings.Compare(a.ID, b.ID) })
+	n := min(len(page), pageLimit(q.Limit))
+	return page[:n], more || n < len(page)
+}
+
+func (h *Hub) sessions(q ClientQuery) (page []Client, more bool) {
 	shown, bytes := 20, 0
 	if q.ID != "" {
 		shown = pageItemsMax
@@ -123,6 +178,7 @@ func (h *Hub) describe(x *state.Session) Client {
 	d, since := Client{
 		ID: x.ID, User: x.User, Connected: x.Present, Persistent: x.Expiry > 0, HasWill: len(x.Will) > 0, KeepAlive: x.KeepAlive,
 		SessionExpiry: x.Expiry, SubscriptionCount: len(x.Subscriptions), Queued: len(x.Entries), Dropped: x.Dropped,
+		Address: x.Address, ConnectedAt: x.ConnectedAt, Left: x.Left,
 	}, x.Since
 	for _, sub := range x.Subscriptions {
 		if sub.Group != nil {
@@ -132,6 +188,7 @@ func (h *Hub) describe(x *state.Session) Client {
 	if c := connOf(x); c != nil {
 		d.Address, d.Transport, d.Node, d.Version = c.who.Address, c.who.Transport, c.node, c.version
 		d.InFlight, d.Received, d.Sent, since = c.window.inFlight, c.received, c.sent, c.since
+		d.ConnectedAt = h.log.Timestamp - int64(h.now-c.since) // the clock may have been set since
 	}
 	d.Since = time.Duration(max(h.now-since, 0)) * time.Millisecond
 	return d

@@ -56,10 +56,14 @@ func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
 	if retained && o.QoS() > 0 {
 		record.Withheld = c.withheldRetained(f.Filter)
 	}
+	if isSystem(rest) {
+		h.system.refresh()
+	}
 	h.change(x.Persistent, record)
 	c.noteSubscription(x.Subscriptions[i])
 	if retained {
 		c.bufferRetained(x.Subscriptions[i])
+		h.system.sendCurrent(c, x.Subscriptions[i])
 	}
 	return packet.Reason(o.QoS())
 }
@@ -69,6 +73,7 @@ func (c *Conn) noteSubscription(sub *state.Subscription) {
 	if sub.Group != nil {
 		c.hub.dispatchOf(sub.Group).rewind()
 	}
+	c.hub.system.noteSubscription(sub)
 }
 
 func (c *Conn) unsubscribe(filter string) packet.Reason {
@@ -77,7 +82,7 @@ func (c *Conn) unsubscribe(filter string) packet.Reason {
 	if !exists {
 		return packet.NoSubscription
 	}
-	c.hub.leaveGroups(x.Subscriptions[i])
+	c.hub.leaveGroups(state.DroppedSession, x.Subscriptions[i])
 	c.hub.change(x.Persistent, &state.Unsubscribed{ClientID: x.ID, Filter: filter})
 	return packet.Success
 }

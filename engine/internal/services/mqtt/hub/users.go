@@ -115,9 +115,9 @@ func (h *Hub) deleted(user string, id int64) bool { return id != 0 && h.cfg.Dele
 
 func (h *Hub) revoke(x *state.Session) {
 	if c := connOf(x); c != nil {
-		c.end(packet.NotAuthorized)
+		c.end(packet.NotAuthorized, state.ReasonUserDeleted)
 	}
-	h.deleteSession(x)
+	h.deleteSession(x, state.DroppedSession)
 }
 
 // vacate ends a session that must not keep a client from its ID: that of a deleted user, or another

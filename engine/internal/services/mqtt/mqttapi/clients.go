@@ -16,6 +16,7 @@ type clientsInput struct {
 	ID        string `query:"id" doc:"Only the client with this ID, with up to 1,000 of its subscriptions instead of 20."`
 	Search    string `query:"search" maxLength:"1000" doc:"Only clients with this text in their ID. The total ignores it."`
 	Connected bool   `query:"connected" doc:"Leave out the sessions of absent clients."`
+	Gone      bool   `query:"gone" doc:"Add the recent clients whose sessions have ended. The total ignores them."`
 }
 
 // listClients lets the hub paginate, because all sessions together can exceed a request's memory.
@@ -31,7 +32,7 @@ func (r routes) listClients(ctx context.Context, in *clientsInput) (page api.Pag
 	if page.Total = int32(status.Sessions); in.Connected {
 		page.Total = int32(status.Connections)
 	}
-	clients, more, err := r.server.Clients(ctx, server.ClientQuery{ID: in.ID, Contains: in.Search, After: string(after), ConnectedOnly: in.Connected, Limit: int(in.Limit)})
+	clients, more, err := r.server.Clients(ctx, server.ClientQuery{ID: in.ID, Contains: in.Search, After: string(after), ConnectedOnly: in.Connected, WithGone: in.Gone, Limit: int(in.Limit)})
 	if page.Items = api.Convert(clients, clientOf); more && len(clients) > 0 {
 		page.Next = base64.RawURLEncoding.EncodeToString([]byte(clients[len(clients)-1].ID))
 	}
@@ -42,6 +43,8 @@ func clientOf(c server.Client) v1.MQTTClient {
 	return v1.MQTTClient{
 		ID: c.ID, User: c.User, Connected: c.Connected, Persistent: c.Persistent, Address: c.Address, Node: c.Node,
 		Version: map[byte]string{3: "3.1", 4: "3.1.1", 5: "5"}[c.Version], Queued: api.Int64(c.Queued), Dropped: api.Int64(c.Dropped),
+		Gone: c.Gone, ConnectedMs: api.Int64(c.ConnectedAt), DisconnectedMs: api.Int64(c.Left.At), DisconnectReason: c.Left.Reason.String(),
+		KeepAliveSeconds: int32(c.KeepAlive),
 		Subscriptions: api.Convert(c.Subscriptions, func(s server.Subscription) v1.MQTTSubscription {
 			return v1.MQTTSubscription{Filter: s.Filter, QoS: int32(s.QoS)}
 		}),

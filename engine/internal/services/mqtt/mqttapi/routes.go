@@ -6,12 +6,16 @@ package mqttapi
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
+	"slices"
 
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/services/mqtt/hub"
 	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/mqtt/state"
 )
 
 type routes struct {
@@ -39,6 +43,7 @@ func (r routes) add(t *api.Table) {
 	api.Handle(t, route("getMQTT", http.MethodGet, "/mqtt", "Get the status of the MQTT server", api.Viewers), r.getStatus)
 	api.Handle(t, route("listMQTTClients", http.MethodGet, "/mqtt/clients", "List the MQTT clients and sessions", api.Viewers), r.listClients)
 	api.Handle(t, route("disconnectMQTTClient", http.MethodDelete, "/mqtt/clients", "Disconnect an MQTT client, or delete its session", api.Admins), r.disconnect)
+	api.Handle(t, route("acknowledgeMQTT", http.MethodPost, "/mqtt/acknowledge", "Clear the findings about MQTT messages that were lost or refused", api.Admins), r.acknowledge)
 	publish := data("publishMQTT", http.MethodPost, "/mqtt/messages", "Publish an MQTT message")
 	publish.BodyBytesMax, publish.Produces = server.PacketBytesMax*3/2, true // base64 adds a third
 	api.Handle(t, publish, r.publish)
@@ -58,7 +63,24 @@ func (r routes) getStatus(ctx context.Context, _ *struct{}) (v1.MQTTStatus, erro
 	for _, n := range s.Dropped {
 		status.Dropped += api.Int64(n)
 	}
+	for _, reason := range slices.Sorted(maps.Keys(s.Disconnects)) {
+		if n := s.Disconnects[reason]; n > 0 {
+			status.Disconnects = append(status.Disconnects, v1.MQTTDisconnects{Reason: reason, Count: api.Int64(n)})
+		}
+	}
+	for cause, losses := range s.Losses {
+		if s.Tallies[cause].Open(s.Now, state.LossLifetime) == 0 {
+			continue
+		}
+		for _, l := range losses {
+			status.Losses = append(status.Losses, v1.MQTTLoss{Name: l.Name, Reason: hub.DropReasons[state.Cause(cause)], Messages: api.Int64(l.Count)})
+		}
+	}
 	return status, problemOf(err)
+}
+
+func (r routes) acknowledge(ctx context.Context, _ *struct{}) (api.None, error) {
+	return api.None{}, problemOf(r.server.Acknowledge(ctx))
 }
 
 // problemOf gives the server's errors their statuses. It returns other errors, and nil, as they are.

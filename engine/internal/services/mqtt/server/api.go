@@ -166,6 +166,11 @@ func (s *Server) Disconnect(ctx context.Context, clientID string, deleteSession 
 	return s.call(ctx, &request{Op: opDisconnect, Name: clientID, Delete: deleteSession}).err
 }
 
+// Acknowledge ends the findings about the losses and refusals so far.
+func (s *Server) Acknowledge(ctx context.Context) error {
+	return s.call(ctx, &request{Op: opAcknowledge}).err
+}
+
 // Status returns the hub's status.
 func (s *Server) Status(ctx context.Context) (Status, error) {
 	p := s.call(ctx, &request{Op: opStatus})

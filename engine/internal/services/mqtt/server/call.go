@@ -32,6 +32,8 @@ const (
 	opClients    operation = "clients"
 	opDisconnect operation = "disconnect"
 	opStatus     operation = "status"
+
+	opAcknowledge operation = "acknowledge"
 )
 
 // request and response are the arguments and the results of all operations. Between nodes, each is a
@@ -149,7 +151,7 @@ func (r *runner) serve(ctx context.Context, q *request) response {
 	answer := make(chan response, 1)
 	run := r.withHub(func(h *hub.Hub) { r.execute(h, q, func(p response) { answer <- p }) })
 	if q.Op == opPublish {
-		r.enqueue(ctx, event{run: run}, sizeOf(q.messages))
+		r.enqueue(ctx, event{run: run}, sizeOf(q.messages), forever)
 	} else {
 		r.post(run)
 	}
@@ -185,6 +187,8 @@ func (r *runner) execute(h *hub.Hub, q *request, reply func(response)) {
 		reply(response{Clients: page, More: more})
 	case opDisconnect:
 		h.Disconnect(q.Name, q.Delete, done)
+	case opAcknowledge:
+		h.Acknowledge(func() { done(nil) })
 	case opStatus:
 		status := h.Status()
 		status.Node = r.server.deps.NodeID

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -29,6 +30,8 @@ const (
 	lingerTime = 500 * time.Millisecond
 	// takeoverWait is how long a client's previous connection has to end by itself.
 	takeoverWait = 100 * time.Millisecond
+	// probeIdle is when a connection without a keep-alive gets its first TCP probe. It is Linux's default.
+	probeIdle = 2 * time.Hour
 )
 
 // errControlWill closes the connection without CONNACK, as in Mosquitto. A bridge would pass such a
@@ -57,6 +60,7 @@ type Credentials struct {
 type client struct {
 	reader     reader
 	outbox     outbox
+	ahead      readAhead
 	route      *route
 	id         uint64
 	clientID   string
@@ -73,6 +77,8 @@ type client struct {
 func (s *Server) Serve(conn Conn) {
 	defer conn.Conn.Close()
 	if c := s.accept(&conn); c != nil {
+		s.connections.Add(1)
+		defer s.connections.Add(-1)
 		c.leave(c.reader.forward(c.route.ctx, c.silenceMax, c.input))
 		s.clients.CompareAndDelete(c.clientID, c)
 	}
@@ -94,11 +100,33 @@ func (s *Server) accept(conn *Conn) *client {
 	}
 	c.clientID = hello.Connect.ClientID
 	s.awaitPrevious(c)
-	c.silenceMax = time.Duration(hello.Connect.KeepAlive) * time.Second * 3 / 2
+	keepAlive := hello.Connect.KeepAlive
+	if hello.AssignedKeepAlive { // some clients ignore that, such as Paho for Python up to 2.1.0
+		keepAlive = hello.OwnKeepAlive
+	}
+	c.silenceMax = time.Duration(keepAlive) * time.Second * 3 / 2
+	setProbes(conn.Conn, keepAlive == 0)
+	c.reader.pings.respond = c.respondToPings
 	c.outbox.conn, c.outbox.written, c.outbox.ended = conn.Conn, c.written, c.ended
 	c.id = c.route.add(c)
 	c.route.send(frame{kind: frameOpen, id: c.id, hello: hello})
 	return c
+}
+
+// setProbes replaces Go's TCP probes, which close a device whose radio is off after 150 s. Only a
+// connection without a keep-alive needs any.
+func setProbes(conn net.Conn, enable bool) {
+	for {
+		switch c := conn.(type) {
+		case *net.TCPConn:
+			_ = c.SetKeepAliveConfig(net.KeepAliveConfig{Enable: enable, Idle: probeIdle}) // fails only if it is closed
+			return
+		case interface{ NetConn() net.Conn }:
+			conn = c.NetConn()
+		default:
+			return
+		}
+	}
 }
 
 // readConnect also sets the version in which to respond, unless the client gets no response.
@@ -151,7 +179,7 @@ func (s *Server) login(conn *Conn, hello *hub.Hello) error {
 	}
 	most := max(cmp.Or(s.options.KeepAliveMax, time.Minute)/time.Second, 1)
 	if p.Version == packet.V5 && most < math.MaxUint16 && (p.KeepAlive == 0 || p.KeepAlive > uint16(most)) {
-		p.KeepAlive, hello.AssignedKeepAlive = uint16(most), true
+		hello.OwnKeepAlive, p.KeepAlive, hello.AssignedKeepAlive = p.KeepAlive, uint16(most), true
 	}
 	user, userID, err := conn.Login(Credentials{p.ClientID, p.User, p.Password, p.HasUser, p.HasPassword})
 	p.User, p.Password = "", ""
@@ -180,14 +208,15 @@ func reasonOf(err error) packet.Reason {
 	return packet.NotAuthorized
 }
 
-func (c *client) input(data []byte) { c.route.send(frame{kind: frameData, id: c.id, data: data}) }
-
 // leave tells the hub why the input has ended, and waits for the remaining output.
 func (c *client) leave(err error) {
 	reason, _ := errors.AsType[packet.Reason](err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		reason = packet.KeepAliveTimeout
+	} else if errors.Is(err, net.ErrClosed) {
+		reason = packet.Unavailable
 	}
+	c.ahead.sending.Wait()
 	c.lingering.Store(reason == packet.TooLarge)
 	c.route.send(frame{kind: frameClose, id: c.id, n: int(reason)})
 	if reason == packet.TooLarge {
@@ -196,12 +225,22 @@ func (c *client) leave(err error) {
 	c.closeSoon()
 	<-c.flushed
 	c.closing.Load().Stop()
+	c.reader.pings.stop()
 	c.route.remove(c.id)
 }
 
 func (c *client) receive(data []byte) {
 	c.answered.Store(true)
-	c.outbox.write(data)
+	c.reader.pings.pass(data, &c.outbox)
+}
+
+// respondToPings returns false before the CONNACK, which must be the first packet.
+func (c *client) respondToPings(n int) bool {
+	answered := c.answered.Load()
+	if answered {
+		c.outbox.write(bytes.Repeat([]byte(pingResponse), n))
+	}
+	return answered
 }
 
 func (c *client) finish(reason packet.Reason) {
@@ -219,7 +258,10 @@ func (c *client) finish(reason packet.Reason) {
 
 func (c *client) written(n int) {
 	if c.unreported += n; c.unreported >= hub.ReportBytes {
-		c.route.send(frame{kind: frameWritten, id: c.id, n: c.unreported})
+		// A full link must not delay the responses to pings. The hub's credit bounds the goroutines.
+		if f := (frame{kind: frameWritten, id: c.id, n: c.unreported}); !c.route.sendWithin(f, pingDelay) {
+			go c.route.send(f)
+		}
 		c.unreported = 0
 	}
 }

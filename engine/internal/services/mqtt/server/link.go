@@ -97,13 +97,15 @@ func (s *Server) runLink(r *route, node int32) error {
 	}
 	space := semaphore.NewWeighted(linkBytesMax)
 	l := newLink(r.ctx, conn, func(n int) { space.Release(int64(n)) })
-	r.send = func(f frame) {
+	r.sendWithin = func(f frame, timeout time.Duration) bool {
 		if f.hello != nil {
 			f.data, _ = json.Marshal(f.hello) // it has only strings, numbers and bytes
 		}
-		if space.Acquire(r.ctx, int64(frameHeaderBytes+len(f.data))) == nil {
-			l.write(f)
+		if !acquire(r.ctx, space, int64(frameHeaderBytes+len(f.data)), timeout) {
+			return r.ctx.Err() != nil
 		}
+		l.write(f)
+		return true
 	}
 	f, err := l.read()
 	if err == nil {
@@ -133,7 +135,7 @@ func (s *Server) ServeLink(conn net.Conn) {
 		case frameCall: // the services of the other node bound their calls
 			go func(f frame) { l.write(frame{kind: frameData, id: f.id, data: r.runner.serveEncoded(ctx, f.data)}) }(f)
 		case frameOpen, frameData, frameWritten, frameClose:
-			r.runner.submit(from, f)
+			r.runner.submit(from, f, forever)
 		}
 	}
 }

@@ -21,6 +21,7 @@ const (
 // buffers is the memory that a node's connections share for reading.
 type buffers struct {
 	bursts, growing *semaphore.Weighted
+	ahead           *semaphore.Weighted // see readAhead
 	medium, large   reserve
 	pool            sync.Pool
 }
@@ -28,7 +29,7 @@ type buffers struct {
 func newBuffers(memory uint64) *buffers {
 	share := int64(min(max(memory/64, PacketBytesMax), 16<<20))
 	return &buffers{
-		bursts: semaphore.NewWeighted(share / burstBytes), growing: semaphore.NewWeighted(share),
+		bursts: semaphore.NewWeighted(share / burstBytes), growing: semaphore.NewWeighted(share), ahead: semaphore.NewWeighted(share),
 		medium: reserve{Weighted: semaphore.NewWeighted(share)}, large: reserve{Weighted: semaphore.NewWeighted(2 * share)},
 		pool: sync.Pool{New: func() any { return new([burstBytes]byte) }},
 	}
@@ -42,6 +43,8 @@ type reader struct {
 	burst   *[burstBytes]byte
 	unread  []byte // in burst or idle
 	busy    bool   // the latest read would have filled idle
+	// pings is told of each PINGREQ before it is forwarded.
+	pings pings
 }
 
 // first reads the first packet, which must be a CONNECT. Its memory grows only as its bytes arrive.
@@ -72,7 +75,10 @@ func (r *reader) first(bytesMax int) (packet.Frame, error) {
 func (r *reader) forward(ctx context.Context, silenceMax time.Duration, send func([]byte)) error {
 	defer r.returnBurst()
 	for {
-		whole, next, err := measure(r.unread)
+		whole, next, pings, err := measure(r.unread)
+		if pings > 0 {
+			r.pings.requested(pings)
+		}
 		if whole > 0 {
 			send(slices.Clone(r.unread[:whole]))
 			r.unread = r.unread[whole:]
@@ -94,11 +100,15 @@ func (r *reader) forward(ctx context.Context, silenceMax time.Duration, send fun
 	}
 }
 
-// measure returns the size of the whole packets in b, and the least size of the next one.
-func measure(b []byte) (whole, next int, err error) {
+// measure returns the size of the whole packets in b, the least size of the next one, and the number
+// of pings.
+func measure(b []byte) (whole, next, pings int, err error) {
 	for {
 		if _, next, err = packet.Split(b[whole:]); err != nil || next > len(b)-whole {
-			return whole, next, err
+			return whole, next, pings, err
+		}
+		if next == len(pingRequest) && b[whole] == pingRequest[0] {
+			pings++
 		}
 		whole += next
 	}

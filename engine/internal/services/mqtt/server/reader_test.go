@@ -43,7 +43,7 @@ func TestTheReaderForwardsWholePackets(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := r.forward(t.Context(), 0, func(data []byte) {
-			if whole, _, _ := measure(data); whole != len(data) {
+			if whole, _, _, _ := measure(data); whole != len(data) {
 				t.Fatalf("seed %d: %d of %d bytes are whole packets", seed, whole, len(data))
 			}
 			got = append(got, data...)

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"cairn/engine/internal/services/mqtt/hub"
 	"cairn/engine/internal/services/mqtt/packet"
@@ -44,8 +47,9 @@ type receiver interface {
 type route struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// send blocks while the hub is behind. It drops the frame if the route has ended.
-	send func(frame)
+	// sendWithin blocks while the hub is behind, and returns false if the timeout passes first. It
+	// drops the frame if the route has ended.
+	sendWithin func(f frame, timeout time.Duration) bool
 	// runner is nil if the hub is on another node.
 	runner *runner
 
@@ -57,6 +61,24 @@ type route struct {
 func newRoute(s *Server) *route {
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	return &route{ctx: ctx, cancel: func(cause error) { cancel(cause); s.Changed() }, receivers: map[uint64]receiver{}}
+}
+
+// forever is the timeout that never passes.
+const forever time.Duration = -1
+
+func (r *route) send(f frame) { r.sendWithin(f, forever) }
+
+// acquire returns false if ctx ends or the timeout passes first.
+func acquire(ctx context.Context, space *semaphore.Weighted, n int64, timeout time.Duration) bool {
+	if timeout == forever || ctx.Err() != nil {
+		return space.Acquire(ctx, n) == nil
+	}
+	if space.TryAcquire(n) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return space.Acquire(ctx, n) == nil
 }
 
 // add returns the ID for a receiver's frames.

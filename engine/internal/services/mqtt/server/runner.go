@@ -19,6 +19,7 @@ import (
 	"cairn/engine/internal/services/mqtt/state"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
+	"cairn/platform/observe"
 )
 
 const (
@@ -64,16 +65,18 @@ type runner struct {
 	inspecting atomic.Bool
 
 	// The event loop owns the rest.
-	hub     *hub.Hub // nil until the log is loaded, and after a failure
-	now     hub.Now
-	backlog []event
+	hub      *hub.Hub // nil until the log is loaded, and after a failure
+	now      hub.Now
+	backlog  []event
+	logLimit observe.Seldom
 }
 
 // startRunner commits a fence and loads the log in the background, and then publishes its route.
 func startRunner(s *Server, log privatelog.Log) *route {
 	r := &runner{server: s, route: newRoute(s), log: log, input: semaphore.NewWeighted(inputBytesMax)}
 	self := &peer{deliver: r.route.deliver, conns: map[uint64]*attachment{}}
-	r.route.runner, r.route.send = r, func(f frame) { r.submit(self, f) }
+	r.route.runner = r
+	r.route.sendWithin = func(f frame, timeout time.Duration) bool { return r.submit(self, f, timeout) }
 	r.mailbox = mailbox.New(s.deps.Runtime, "mqtt hub", 1, r) // input bounds it instead
 	r.post(func() {
 		log.Append(state.Fence(r.now.Wall), privatelog.AnyOffset, func(offset int64, err error) {
@@ -103,6 +106,7 @@ func (r *runner) begin(loaded *state.Loaded, found machine) {
 	r.hub = hub.New(hub.Config{
 		Limits: hub.LimitsFor(s.deps.Memory), Authorize: s.options.Authorize, Deleted: s.options.Deleted,
 		InitialFeeds: s.initialFeeds, Seed: binary.BigEndian.Uint32(seed[:]),
+		Version: s.deps.Version, Disconnected: r.logDisconnect,
 	}, r, loaded, r.now)
 	r.adapt(found)
 	s.deps.Log.Info("MQTT hub started", "sessions", loaded.Sessions.Len(), "retained", loaded.Retained.Len())
@@ -112,6 +116,15 @@ func (r *runner) begin(loaded *state.Loaded, found machine) {
 	s.setRoute(r.route)
 	for _, f := range s.onEnabled {
 		f()
+	}
+}
+
+func (r *runner) logDisconnect(who Identity, why state.Reason) {
+	if why == state.ReasonNormal {
+		return
+	}
+	if times, due := r.logLimit.Due(why.String(), r.now.Mono); due {
+		r.server.deps.Log.Info("MQTT client disconnected", "client", who.ClientID, "remote", who.Address, "reason", why.String(), "times", times)
 	}
 }
 
@@ -189,20 +202,25 @@ func (r *runner) withHub(f func(*hub.Hub)) func() {
 	}
 }
 
-// submit passes a node's frame to the hub.
-func (r *runner) submit(from *peer, f frame) {
-	if e := (event{frame: f, from: from}); f.kind == frameWritten {
-		r.mailbox.Post(e)
-	} else {
-		r.enqueue(r.route.ctx, e, len(f.data))
+// submit passes a node's frame to the hub. It returns false if the timeout passes first.
+func (r *runner) submit(from *peer, f frame, timeout time.Duration) bool {
+	e := event{frame: f, from: from}
+	if f.kind != frameWritten {
+		return r.enqueue(r.route.ctx, e, len(f.data), timeout)
 	}
+	r.mailbox.Post(e)
+	return true
 }
 
-// enqueue waits for space. It drops the event if ctx ends first.
-func (r *runner) enqueue(ctx context.Context, e event, bytes int) {
-	if e.weight = int64(min(eventCost+bytes, inputBytesMax)); r.input.Acquire(ctx, e.weight) == nil {
-		r.mailbox.Post(e)
+// enqueue waits for space. It drops the event if ctx ends first, and returns false if the timeout
+// passes first.
+func (r *runner) enqueue(ctx context.Context, e event, bytes int, timeout time.Duration) bool {
+	e.weight = int64(min(eventCost+bytes, inputBytesMax))
+	if !acquire(ctx, r.input, e.weight, timeout) {
+		return ctx.Err() != nil
 	}
+	r.mailbox.Post(e)
+	return true
 }
 
 // lose ends the connections of a node whose link has failed.
@@ -211,7 +229,7 @@ func (r *runner) lose(p *peer) {
 		for _, id := range slices.Sorted(maps.Keys(p.conns)) {
 			r.hub.Orphan(p.conns[id].conn)
 		}
-	}}, 0)
+	}}, 0, forever)
 }
 
 // Step implements mailbox.Owner.

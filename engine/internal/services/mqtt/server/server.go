@@ -52,6 +52,8 @@ type (
 	Client       = hub.Client
 	ClientQuery  = hub.ClientQuery
 	Subscription = hub.Subscription
+	Conflict     = hub.Conflict
+	NearLimit    = hub.NearLimit
 	Message      = state.Message
 	Feed         = state.Feed
 )
@@ -60,7 +62,8 @@ type (
 type Options struct {
 	// Listening means that this node has a listener, and so creates the private log.
 	Listening bool
-	// KeepAliveMax caps the keep-alive of MQTT 5 clients. 0 means a minute, and 65,535 s no limit.
+	// KeepAliveMax is the longest keep-alive that MQTT 5 clients are asked to use. 0 means a minute,
+	// and 65,535 s no limit.
 	KeepAliveMax time.Duration
 	// Authorize is called on the hub's goroutine. nil allows everything.
 	Authorize func(Identity) Rights
@@ -73,6 +76,7 @@ type Options struct {
 // Deps connect a Server to its node.
 type Deps struct {
 	NodeID  int32
+	Version string
 	Memory  uint64
 	Topic   privatelog.Topic
 	Runtime mailbox.Runtime
@@ -96,6 +100,7 @@ type Server struct {
 	cancel       context.CancelFunc
 	buffers      *buffers
 	clients      sync.Map // this node's latest *client, by client ID
+	connections  atomic.Int64
 	changed      chan struct{}
 	wanted       atomic.Bool // the log is to be created
 	running      sync.WaitGroup
@@ -113,6 +118,14 @@ func New() *Server { return &Server{changed: make(chan struct{}, 1), replaced: m
 
 // ConnectionsMax returns how many clients a node with this much memory accepts.
 func ConnectionsMax(memory uint64) int { return int(min(memory/(32<<10), 1<<16)) }
+
+// NearConnectionLimit reports whether this node has nearly as many clients as it accepts.
+func (s *Server) NearConnectionLimit() (NearLimit, bool) {
+	hosts := func(yield func(string, int64) bool) {
+		s.clients.Range(func(_, c any) bool { return yield(hub.HostOf(c.(*client).reader.conn.RemoteAddr().String()), 1) })
+	}
+	return hub.NearConnectionLimit(s.connections.Load(), int64(ConnectionsMax(s.deps.Memory)), hosts)
+}
 
 // Attach sets the dependencies. The server closes its clients when ctx ends.
 func (s *Server) Attach(ctx context.Context, deps Deps) {

@@ -125,17 +125,13 @@ func (s *State) snapshot(emit func(Record)) {
 	for i := range s.Marks {
 		emit(&s.Marks[i])
 	}
-	for i := range s.Tallies {
-		if s.Tallies[i].Count > 0 {
-			emit(&s.Tallies[i])
-		}
-	}
+	s.snapshotTallies(emit)
 }
 
 func (x *Session) snapshot(emit func(Record)) {
 	emit(&Connected{x.ID, x.Settings})
 	if !x.Present {
-		emit(&Disconnected{ClientID: x.ID, Absence: x.Absence, Expiry: x.Expiry, Sent: x.Sent})
+		emit(&Disconnected{ClientID: x.ID, Absence: x.Absence, Expiry: x.Expiry, Sent: x.Sent, Left: x.Left})
 	}
 	if !x.Persistent {
 		return

@@ -14,8 +14,10 @@ type Loaded struct {
 	Header     Header
 	Start, End int64
 	// Missing counts the lost records since the latest intact checkpoint. If there are any, the
-	// sessions have been deleted, and Dropped counts their queued messages.
+	// sessions have been deleted, and Dropped counts their queued messages. Losses has each queue's
+	// part of that.
 	Missing, Dropped int64
+	Losses           []Loss
 }
 
 // Load replays the log below end, which must be committed. It starts at the latest checkpoint, or at
@@ -141,6 +143,12 @@ func (r *replayer) addPart(offset int64, p *part) error {
 // resetSessions deletes all sessions, because any lost record may have changed their packet IDs.
 func (r *replayer) resetSessions() {
 	r.Dropped = int64(r.Usage.Entries)
+	for id, x := range r.Sessions.From("") {
+		r.Losses = append(r.Losses, Loss{id, int64(len(x.Entries))})
+	}
+	for filter, g := range r.Groups.From("") {
+		r.Losses = append(r.Losses, Loss{filter, int64(len(g.Entries))})
+	}
 	for id := range maps.Collect(r.Sessions.From("")) {
 		r.Apply(r.next, &Ended{id})
 	}

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"cairn/engine/internal/services/mqtt/packet"
 )
 
@@ -151,7 +153,7 @@ func (s *State) Publish(offset int64, p *Publication, targets []Target) {
 		}
 	}
 	if m.Keep {
-		(&Retention{m.Topic, len(m.Payload) == 0, Retained{offset, m.Expires, size, m.QoS}}).apply(s, offset)
+		(&Retention{m.Topic, len(m.Payload) == 0, Retained{offset, m.Expires, size, m.QoS, cmp.Or(m.User, m.ClientID)}}).apply(s, offset)
 	}
 	for _, f := range s.Feeds {
 		if f.Matches(m) {
@@ -175,6 +177,8 @@ type Retained struct {
 	Expires Time
 	Size    uint32
 	QoS     byte
+	// Publisher is the user, or else the client ID. A checkpoint of an earlier release has none.
+	Publisher string
 }
 
 // RetainedCost returns the memory that a topic's retained message takes.
@@ -195,6 +199,9 @@ func (r *Retention) fields(c *codec) {
 	number(c, &r.Expires)
 	number(c, &r.Size)
 	number(c, &r.QoS)
+	if c.optional(r.Publisher != "") {
+		text(c, &r.Publisher)
+	}
 }
 
 func (r *Retention) apply(s *State, _ int64) {
@@ -203,6 +210,10 @@ func (r *Retention) apply(s *State, _ int64) {
 	if r.Delete {
 		old, found = s.Retained.Delete(r.Topic)
 	} else {
+		if r.Publisher != s.publisher {
+			s.publisher = r.Publisher
+		}
+		r.Publisher = s.publisher
 		old, found = s.Retained.Set(r.Topic, r.Retained)
 		s.Usage.RetainedMemory += RetainedCost(r.Topic)
 		s.Usage.RetainedBytes += int64(r.Size)

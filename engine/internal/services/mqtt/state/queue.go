@@ -162,7 +162,9 @@ func (r *Cut) apply(s *State, _ int64) {
 	x.Entries = slices.Concat(x.Entries[:sent], x.Entries[below:])
 	s.Usage.Entries -= below - sent
 	if s.PopDone(&x.Queue); len(x.Entries) == 0 && !x.Present {
-		s.unexamined = s.oldest
+		for rank := range s.unexamined {
+			s.unexamined[rank] = s.oldest
+		}
 	}
 }
 

@@ -11,10 +11,10 @@ func samples() []Record {
 	return []Record{
 		&fence{}, &Header{1, 2, 3, 4, 5},
 		&Publication{Message{Topic: "t", Payload: []byte("p"), QoS: 2, Retain: true, Will: true, Properties: []byte{1, 1}, Expiry: 3, ClientID: "c", User: "u", Time: 4, Expires: 5, PacketID: 6}, Audience{[]string{"u"}, true}},
-		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, 1, 2, 3, []byte("w"), 4}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6},
+		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, false, 1, 2, 3, []byte("w"), 4, "", 0}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6, Departure{}},
 		&Ended{"c"}, &Subscribed{"c", "#", 1, 2, true, Bits{5}}, &Unsubscribed{"c", "#"}, &Incoming{"c", 1, true}, &Received{"c", 1}, &Completed{"c", 1},
-		&Cut{"c", 1, 2}, &GroupCompleted{"g", 1}, &Retention{"t", true, Retained{3, 4, 5, 1}}, &Feed{"f", []string{"#"}, 1, 2, 3, 4},
-		&Tally{DamagedRecords, 1, 2, "c"}, &part{Mark{1, 2}, true, [][]byte{{0}}},
+		&Cut{"c", 1, 2}, &GroupCompleted{"g", 1}, &Retention{"t", true, Retained{3, 4, 5, 1, ""}}, &Feed{"f", []string{"#"}, 1, 2, 3, 4},
+		&Tally{DamagedRecords, 1, 2, "c", 0, 0}, &part{Mark{1, 2}, true, [][]byte{{0}}},
 		&entries{"c", false, Queue{1, []Entry{{7, 3, 2, true, Releasing}, {Gone, 4, 1, false, Done}}}}, &moved{1, 2}, &Mark{1, 2},
 	}
 }
@@ -34,6 +34,24 @@ func TestTheFormatIsStable(t *testing.T) {
 	}
 	if _, err := decode([]byte{byte(kinds)}); !errors.Is(err, ErrFormat) {
 		t.Errorf("an unknown kind: %v", err)
+	}
+}
+
+// An earlier release reads the fields that it knows, so new ones must follow all of those.
+func TestOptionalFieldsFollowTheReleasedOnes(t *testing.T) {
+	for _, c := range []struct {
+		record          Record
+		released, added string
+	}{
+		{&Connected{"c", Settings{Stored: true, Resumed: true, Address: "a", ConnectedAt: 1}}, "040263000c0000000000", "026102"},
+		{&Disconnected{ClientID: "c", Left: Departure{ReasonLost, 1}}, "05026300000000000000", "0602"},
+		{&Retention{Topic: "t", Retained: Retained{Publisher: "p"}}, "0e02740000000000", "0270"},
+		{&Tally{DroppedLog, 3, 2, "c", 1, 2}, "100406040263", "0204"},
+	} {
+		value := Encode(nil, c.record)
+		if decoded, err := decode(value); err != nil || hex.EncodeToString(value) != c.released+c.added || !bytes.Equal(Encode(nil, decoded), value) {
+			t.Errorf("%T is %x; it is read as %+v: %v", c.record, value, decoded, err)
+		}
 	}
 }
 

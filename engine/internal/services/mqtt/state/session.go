@@ -13,6 +13,8 @@ type Session struct {
 	// Present is true from Connected until Disconnected. Absence is zero meanwhile.
 	Present bool
 	Absence
+	// Left is the end of the latest connection that has ended.
+	Left Departure
 	Queue
 	// Sent is the sequence number from which on no entry has been sent.
 	Sent int64
@@ -37,12 +39,17 @@ type Settings struct {
 	// the log has only those with a will, and only their Settings and Absence.
 	Persistent bool
 	// Stored means that the log has the session.
-	Stored            bool
+	Stored bool
+	// Resumed means that the client has returned to this session at least once.
+	Resumed           bool
 	KeepAlive         uint16 // seconds
 	Expiry, WillDelay uint32 // seconds
 	Will              []byte // a Message record, or empty
 	// UserID tells User from earlier and later users of that name. It is 0 if there is no such user.
 	UserID int64
+	// Address is the client's. ConnectedAt is the hub's wall clock, in Unix milliseconds.
+	Address     string
+	ConnectedAt int64
 }
 
 // Absence describes a session without a connection.
@@ -71,12 +78,27 @@ func (s *State) Absent() iter.Seq[*Session] {
 	}
 }
 
-// NextIdle returns the longest absent session with an empty queue, or nil. It continues after its
-// previous result, because an absent session's queue only grows until a Cut.
-func (s *State) NextIdle() *Session {
-	for s.unexamined != nil {
-		x := s.unexamined
-		if s.unexamined = x.newer; x.Idle() {
+// Ranks is the number of values of Session.Rank.
+const Ranks = 4
+
+// Rank orders sessions for eviction, the lowest first. A session that was never resumed probably has
+// a generated client ID, so it goes before all others, even if it has messages.
+func (x *Session) Rank() (rank int) {
+	if x.Resumed {
+		rank = 2
+	}
+	if !x.Idle() {
+		rank++
+	}
+	return rank
+}
+
+// NextOfRank returns the longest absent session with at most this rank, or nil. It continues after
+// its previous result, because an absent session's queue only grows until a Cut.
+func (s *State) NextOfRank(rank int) *Session {
+	for x := s.unexamined[rank]; x != nil; x = x.newer {
+		s.unexamined[rank] = x.newer
+		if x.Rank() <= rank {
 			return x
 		}
 	}
@@ -123,10 +145,12 @@ func (s *State) setPresent(x *Session, present bool) {
 	if !present {
 		x.older = s.newest
 	}
-	if s.unexamined == x {
-		s.unexamined = x.newer
-	} else if s.unexamined == nil && !present {
-		s.unexamined = x
+	for rank, next := range s.unexamined {
+		if next == x {
+			s.unexamined[rank] = x.newer
+		} else if next == nil && !present {
+			s.unexamined[rank] = x
+		}
 	}
 	fromOlder, fromNewer := &s.oldest, &s.newest
 	if x.older != nil {
@@ -157,12 +181,17 @@ func (r *Connected) fields(c *codec) {
 	c.kind(kindConnected)
 	text(c, &r.ClientID)
 	text(c, &r.User)
-	c.flags(&r.Persistent, &r.Stored)
+	c.flags(&r.Persistent, &r.Stored, &r.Resumed)
 	number(c, &r.KeepAlive)
 	number(c, &r.Expiry)
 	number(c, &r.WillDelay)
-	if text(c, &r.Will); c.optional(r.UserID != 0) {
+	text(c, &r.Will)
+	if c.optional(r.UserID != 0 || r.Address != "") {
 		number(c, &r.UserID)
+	}
+	if c.optional(r.Address != "") {
+		text(c, &r.Address)
+		number(c, &r.ConnectedAt)
 	}
 }
 
@@ -186,6 +215,7 @@ type Disconnected struct {
 	Absence
 	Expiry     uint32
 	Head, Sent int64
+	Left       Departure
 }
 
 func (r *Disconnected) fields(c *codec) {
@@ -198,6 +228,10 @@ func (r *Disconnected) fields(c *codec) {
 	number(c, &r.Expiry)
 	number(c, &r.Head)
 	number(c, &r.Sent)
+	if c.optional(r.Left.Reason != ReasonNone) {
+		number(c, &r.Left.Reason)
+		number(c, &r.Left.At)
+	}
 }
 
 func (r *Disconnected) apply(s *State, _ int64) {
@@ -207,7 +241,7 @@ func (r *Disconnected) apply(s *State, _ int64) {
 	}
 	s.setPresent(x, false)
 	s.popBelow(&x.Queue, r.Head)
-	x.Absence, x.Expiry, x.Sent = r.Absence, r.Expiry, r.Sent
+	x.Absence, x.Expiry, x.Sent, x.Left = r.Absence, r.Expiry, r.Sent, r.Left
 	if r.WillAt == 0 {
 		s.setWill(x, nil)
 	}

@@ -44,7 +44,9 @@ type State struct {
 	// Marks holds the start of the log, and then each later checkpoint. It is never empty.
 	Marks   []Mark
 	Tallies [Causes]Tally
-	Usage   Usage
+	// Losses names who has lost the unacknowledged part of each tally.
+	Losses [Causes][]Loss
+	Usage  Usage
 	// UserMemory has each user's part of Usage.SessionMemory.
 	UserMemory map[string]int64
 
@@ -53,8 +55,10 @@ type State struct {
 	moved map[int64]int64
 	// oldest and newest are the ends of the list of absent sessions.
 	oldest, newest *Session
-	// unexamined is where NextIdle continues in that list, or nil at its end.
-	unexamined *Session
+	// unexamined is where NextOfRank continues in that list, or nil at its end.
+	unexamined [Ranks]*Session
+	// publisher is the latest Retained.Publisher, which equal ones share.
+	publisher string
 
 	matches []*Subscription // reused by Route
 	targets []Target        // reused by Route

@@ -111,7 +111,7 @@ func randomRecord(r *rand.Rand, s *State) Record {
 	sequence := x.Head + r.Int64N(3)
 	records := []Record{
 		&Connected{id, Settings{User: name, Persistent: true, Stored: true, Expiry: 60, Will: []byte("will")}},
-		&Disconnected{id, Absence{Since: 1, WillAt: Time(r.IntN(2)), EndAt: 9}, 60, x.Head, sequence},
+		&Disconnected{id, Absence{Since: 1, WillAt: Time(r.IntN(2)), EndAt: 9}, 60, x.Head, sequence, Departure{ReasonLost, 1}},
 		&Subscribed{ClientID: id, Filter: filter, Options: packet.Options(r.IntN(3)), ID: r.Uint32N(2), Retained: filter[0] != '$'},
 		&Unsubscribed{id, filter}, &Incoming{id, 1, true}, &Received{id, sequence}, &Completed{id, sequence},
 		&Cut{id, sequence, x.Head + 2}, &GroupCompleted{"$share/g/#", r.Int64N(200)}, &Feed{Name: "f", Filters: []string{name}},

@@ -1,12 +1,13 @@
 import { api } from '../../api/client'
 import { usePages, useQuery } from '../../api/hooks'
 import type { MQTTClient } from '../../api/schema'
-import { count } from '../../lib/format'
+import { count, dateTime } from '../../lib/format'
 import { useParam } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { visible } from '../../lib/text'
 import { Badge, Card, Checkbox, confirm, Empty, Facts, Load, Menu, SearchField, Table, Text, Toolbar, toast } from '../../ui'
 import { none, refreshMs } from '../kafka/parts'
+import { explain } from './reasons'
 
 function disconnect({ id }: MQTTClient, session: boolean) {
   return confirm({
@@ -26,7 +27,8 @@ export function Clients() {
   const { admin } = useSession()
   const [search, setSearch] = useParam('search')
   const [connected, setConnected] = useParam('connected')
-  const pages = usePages('GET /mqtt/clients', { query: { search, connected: connected !== '' } }, refreshMs)
+  const [gone, setGone] = useParam('gone')
+  const pages = usePages('GET /mqtt/clients', { query: { search, connected: connected !== '', gone: gone !== '' } }, refreshMs)
   const menu = (c: MQTTClient) => [
     c.connected && { label: 'Disconnect', onSelect: () => disconnect(c, false).then(pages.reload) },
     { label: 'Delete session', danger: true, onSelect: () => disconnect(c, true).then(pages.reload) },
@@ -36,6 +38,7 @@ export function Clients() {
       <Toolbar>
         <SearchField label="Filter client IDs" value={search} onInput={setSearch} />
         <Checkbox label="Connected only" checked={connected !== ''} onChange={(on) => setConnected(on ? '1' : '')} />
+        <Checkbox label="Include ended sessions" checked={gone !== ''} onChange={(on) => setGone(on ? '1' : '')} />
       </Toolbar>
       <Load query={pages}>
         {({ items }) => (
@@ -44,14 +47,16 @@ export function Clients() {
               label="MQTT clients"
               rows={items}
               rowKey={(c) => c.id}
-              pages={search ? { ...pages, total: undefined } : pages} // the node does not count matches
+              pages={search || gone ? { ...pages, total: undefined } : pages} // the node does not count matches
               detail={(c) => <Session client={c} />}
               empty={<Empty title={search || connected ? 'No client matches' : 'No clients'} />}
               columns={[
                 { title: 'Client ID', grow: true, cell: (c) => <Text value={c.id} /> },
-                { title: 'State', cell: (c) => (c.connected ? <Badge tone="ok">Connected</Badge> : <Badge>Offline</Badge>) },
+                { title: 'State', cell: (c) => (c.connected ? <Badge tone="ok">Connected</Badge> : <Badge>{c.gone ? 'Gone' : 'Offline'}</Badge>) },
                 { title: 'User', wide: true, cell: (c) => <span class="kafka-key">{c.user ? <Text value={c.user} /> : none}</span> },
                 { title: 'Address', wide: true, cell: (c) => c.address ?? none },
+                { title: 'Connected at', wide: true, cell: (c) => (c.connected_ms ? dateTime(c.connected_ms) : none) },
+                { title: 'Last disconnect', wide: true, cell: (c) => c.disconnect_reason ?? none },
                 { title: 'Queued', numeric: true, wide: true, cell: (c) => count(c.queued) },
                 {
                   title: 'Dropped',
@@ -59,7 +64,11 @@ export function Clients() {
                   wide: true,
                   cell: (c) => <span class={c.dropped === '0' ? undefined : 'warn'}>{count(c.dropped)}</span>,
                 },
-                admin && { title: 'Actions', actions: true, cell: (c) => <Menu label={`Actions for ${visible(c.id)}`} items={menu(c)} /> },
+                admin && {
+                  title: 'Actions',
+                  actions: true,
+                  cell: (c) => !c.gone && <Menu label={`Actions for ${visible(c.id)}`} items={menu(c)} />,
+                },
               ]}
             />
           </Card>
@@ -103,9 +112,13 @@ function Session({ client: c }: { client: MQTTClient }) {
         items={[
           ['Client ID', c.id],
           ['User', c.user ?? 'No login'],
-          ['Session', c.persistent ? 'Persistent' : 'Ends with the connection'],
+          ['Session', c.gone ? 'Ended' : c.persistent ? 'Persistent' : 'Ends with the connection'],
           c.version && ['Protocol', `MQTT ${c.version}`],
           c.connected && ['Connection', `From ${c.address} to node ${c.node}`],
+          !c.connected && c.address && ['Last connection', `From ${c.address}`],
+          c.connected_ms && ['Connected at', dateTime(c.connected_ms)],
+          !c.gone && ['Keep-alive', c.keep_alive_seconds ? `${c.keep_alive_seconds} s` : 'None'],
+          c.disconnected_ms && ['Last disconnect', `${dateTime(c.disconnected_ms)}: ${explain(c.disconnect_reason ?? '')}`],
           ['Messages', `${count(c.queued)} queued, ${count(c.dropped)} dropped`],
         ]}
       />

@@ -9,12 +9,14 @@ import { useSession } from '../../lib/session'
 import { Button, Empty, Load, Message, Page, Stat, Stats, Tabs } from '../../ui'
 import { refreshMs } from '../kafka/parts'
 import { Clients } from './Clients'
+import { Problems } from './Problems'
 import { Publish } from './Publish'
 import { Topics } from './Topics'
 
 const tabs = [
   { id: 'topics', label: 'Topic tree', href: href(['mqtt']) },
   { id: 'clients', label: 'Clients', href: href(['mqtt', 'clients']) },
+  { id: 'problems', label: 'Disconnects and losses', href: href(['mqtt', 'problems']) },
 ]
 
 export function Mqtt({ params: { tab = 'topics' } }: PageProps) {
@@ -44,7 +46,10 @@ export function Mqtt({ params: { tab = 'topics' } }: PageProps) {
           <>
             {s && <Figures status={s} />}
             {viewer && <Tabs label="MQTT" current={tab} tabs={tabs} />}
-            {tab === 'topics' ? <Topics /> : tab === 'clients' ? <Clients /> : <Empty title="This tab does not exist" />}
+            {tab === 'topics' && <Topics />}
+            {tab === 'clients' && <Clients />}
+            {tab === 'problems' && s && <Problems status={s} reload={status.reload} />}
+            {!tabs.some(({ id }) => id === tab) && <Empty title="This tab does not exist" />}
           </>
         )}
       </Load>
