@@ -121,6 +121,7 @@
 //	  services/floatingip   keeps one IP address on a working node
 //	  services/notify       sends findings to webhooks, without a quorum or a disk
 //	    notify/alert        when a finding opens and resolves, and which node sends it; pure
+//	    notify/outbox       which events share a message, and when it is sent; pure
 //	    notify/target       a target's settings, znode, messages and requests
 //	  services/sitefile     exports, compares and applies the site file; reports drift
 //	    sitefile/kinds      the kinds topic, acl, quota and user

@@ -118,3 +118,45 @@ func TestNotificationTargetsAreLimitedAndBackedUp(t *testing.T) {
 		t.Fatalf("%+v", result)
 	}
 }
+
+func TestMisspeltCodes(t *testing.T) {
+	t.Parallel()
+	c, envs := kitCluster(t, 1)
+	h, url := c.owner(), newChatServer(t).url
+	config := map[string]string{"url": url, "ignore": "disk-slow,clock-wrnog"}
+	const suggestion = "did you mean clock-wrong?"
+	if refusal := h.do("PUT", "/notifications/chat", fields{"config": config}).wantError(400, "invalid_config"); !strings.Contains(refusal.Message, suggestion) {
+		t.Fatal(refusal.Message)
+	}
+	earlier := target.NewStore(envs[1])
+	earlier.Admit = nil // as in an earlier release
+	if err := earlier.Put(t.Context(), "chat", config); err != nil {
+		t.Fatal(err)
+	}
+	restored := newCluster(t, clusterOptions{}).owner()
+	restored.do("POST", "/restore", h.do("POST", "/backup", nil).want(200).Body).want(200)
+	for _, h := range []client{h, restored} {
+		h.do("PUT", "/notifications/chat", fields{"config": config}).want(204)
+		if result := fetchJSON[v1.NotificationTest](h, "POST", "/notifications/chat/test", nil); !result.OK {
+			t.Fatalf("%+v", result)
+		}
+		if report := string(h.do("GET", "/doctor", nil).Body); !strings.Contains(report, "notification-code-unknown") || !strings.Contains(report, suggestion) {
+			t.Fatal(report)
+		}
+	}
+}
+
+func TestNodeSendsEachOfManyFindings(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	var findings []doctor.Finding
+	for i := range 500 {
+		findings = append(findings, doctor.Finding{Grade: doctor.Bad, Code: "door-open", Subject: fmt.Sprint("door/", i), Text: "close it"})
+	}
+	chat := newChatServer(t)
+	h := newCluster(t, withServices(t, service.Entry{Name: "door", Open: func(service.Config, *service.Env) (service.Service, error) {
+		return service.Service{Findings: func() []doctor.Finding { return findings }}, nil
+	}})).owner()
+	h.do("PUT", "/notifications/chat", fields{"config": fields{"url": chat.url, "delay": "1s"}}).want(204)
+	chat.await(t, slices.Repeat([]string{"opened"}, len(findings))...)
+}

@@ -80,11 +80,11 @@ func TestStoredBytesAreThoseOfTheRelease(t *testing.T) {
 	c, envs := kitCluster(t, 1)
 	h, url := c.owner(), newChatServer(t).url
 	h.do("PUT", "/site", fields{"name": "Linz"}).want(200)
-	h.do("PUT", "/notifications/chat", fields{"config": fields{"url": url + " ", "ignore": "b, a", "token": ""}}).want(204)
+	h.do("PUT", "/notifications/chat", fields{"config": fields{"url": url + " ", "ignore": "disk-slow, clock-wrong", "token": ""}}).want(204)
 	h.do("POST", "/mqtt/acls", allowMQTT("*", "a")).want(200)
 	for path, want := range map[string]string{
 		"/cairn/site/name":          "Linz",
-		"/cairn/secret/notify/chat": `{"config":{"ignore":"b, a","url":"` + url + `"}}`,
+		"/cairn/secret/notify/chat": `{"config":{"ignore":"disk-slow, clock-wrong","url":"` + url + `"}}`,
 		"/cairn/secret/mqtt-acls/1f23f211c14c4f11b9f892865890a5f8": string(must(json.Marshal(allowMQTT("*", "a").ACLs[0]))(t)),
 	} {
 		if got := string(must(metastore.New(envs[1].Ensemble).Read(path))(t)); got != want {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -18,8 +19,13 @@ import (
 	"cairn/engine/internal/servicekit/settings"
 )
 
-// RequestTimeout limits a request, including its connection.
-const RequestTimeout = 20 * time.Second
+const (
+	// RequestTimeout limits a request, including its connection.
+	RequestTimeout = 20 * time.Second
+	// bodyTimeout and bodyBytesMax limit what Exchange reads of a response.
+	bodyTimeout  = 2 * time.Second
+	bodyBytesMax = 1 << 10
+)
 
 // StatusError is a response without a 2xx status.
 type StatusError struct {
@@ -61,18 +67,25 @@ func CheckHTTPURL(text string) error {
 // settings of HTTPSchema. The header may be nil. The error may be a *StatusError, and contains neither
 // a secret nor any part of the URL.
 func (r Remote) Send(ctx context.Context, method, address string, header http.Header, body []byte) error {
+	_, err := r.Exchange(ctx, method, address, header, body)
+	return err
+}
+
+// Exchange is like Send, but returns the beginning of a successful response's body, which may quote
+// the URL. A body that stalls or breaks off is no error.
+func (r Remote) Exchange(ctx context.Context, method, address string, header http.Header, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, RequestTimeout, fmt.Errorf("no response within %v", RequestTimeout))
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("the URL is invalid")
+		return nil, errors.New("the URL is invalid")
 	}
 	maps.Copy(request.Header, header)
 	request.Header.Set("User-Agent", cmp.Or(header.Get("User-Agent"), "cairn"))
 	request.Close = true
 	client, err := r.HTTPClient(request.URL, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer client.CloseIdleConnections()
 	response, err := client.Do(request)
@@ -80,13 +93,16 @@ func (r Remote) Send(ctx context.Context, method, address string, header http.He
 		if e, ok := errors.AsType[*url.Error](err); ok {
 			err = e.Err
 		}
-		return r.redact(r.ExplainTLS(err), request.URL)
+		return nil, r.redact(r.ExplainTLS(err), request.URL)
 	}
-	_ = response.Body.Close() // only the status matters, and the body may quote the URL
+	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode/100 != 2 {
-		return &StatusError{response.StatusCode, RetryAfter(response.Header, r.Clock.Now().Wall)}
+		return nil, &StatusError{response.StatusCode, RetryAfter(response.Header, r.Clock.Now().Wall)}
 	}
-	return nil
+	timer := time.AfterFunc(bodyTimeout, cancel)
+	defer timer.Stop()
+	beginning, _ := io.ReadAll(io.LimitReader(response.Body, bodyBytesMax))
+	return beginning, nil
 }
 
 // redact also removes the host, because viewers read findings, and some services put the secret

@@ -87,8 +87,11 @@ type Kind struct {
 	Evolving []string
 	// Secret reports whether a key's value must not be shown.
 	Secret func(values Values, key string) bool
-	// Loss says what an update or a deletion destroys, or returns "".
+	// Loss says what an update or a deletion destroys, or which protection it removes, or returns "".
 	Loss func(have, want Values) string
+	// Identity lists the keys that tell one site from another. Another value of one is a loss, because
+	// the file or its variables probably belong to another site.
+	Identity []string
 	// Leave returns what becomes of a resource that has left the file. Without it, that is deleted.
 	Leave func(have Values) Values
 	// First selects the resources that are put before the others of the kind, and removed after them.
@@ -193,6 +196,26 @@ func Keys(a, b Values) []string {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
 	slices.Sort(keys)
 	return slices.Compact(keys)
+}
+
+// Losses collects the parts of a result of Kind.Loss.
+type Losses []string
+
+// Add adds a loss if it happens.
+func (l *Losses) Add(happens bool, text string) {
+	if happens && text != "" {
+		*l = append(*l, text)
+	}
+}
+
+func (l Losses) String() string { return strings.Join(l, "; ") }
+
+// DenyLoss is the Kind.Loss of ACLs.
+func DenyLoss(have, want Values) string {
+	if want == nil && have["permission"] == "deny" {
+		return "allows what this ACL denies"
+	}
+	return ""
 }
 
 // OnDeletion returns the Kind.Loss of a resource whose updates lose nothing.

@@ -18,6 +18,8 @@ const (
 	faultsMax    = 20
 	// NoTable is the index of the table of a resource that has left the file.
 	NoTable = -1
+	// SiteKind is the kind of the site's name.
+	SiteKind = "site"
 )
 
 // Change is the change of one resource.
@@ -29,6 +31,8 @@ type Change struct {
 	// Have is nil for a creation, and Want for a deletion. Want has every secret that the file gives,
 	// changed or not, and Hidden for the others.
 	Have, Want Values
+	// onlyIdentity means that the only loss is that of Kind.Identity.
+	onlyIdentity bool
 }
 
 // Changed reports whether a key's value changes.
@@ -173,10 +177,33 @@ func (p *Plan) add(c *Change) {
 	default:
 		c.Action = "update"
 	}
-	if c.Have != nil && c.Kind.Loss != nil && c.Writes() {
-		c.Loss = c.Kind.Loss(c.Have, c.Want)
+	if c.Have != nil && c.Writes() {
+		c.findLoss()
 	}
 	p.Changes = append(p.Changes, c)
+}
+
+func (c *Change) findLoss() {
+	var losses Losses
+	if c.Kind.Loss != nil {
+		losses.Add(true, c.Kind.Loss(c.Have, c.Want))
+	}
+	c.onlyIdentity = len(losses) == 0
+	for _, f := range c.Fields {
+		losses.Add(f.From != "" && slices.Contains(c.Kind.Identity, f.Key), "changes "+f.Key+", so the file or its variables may belong to another site")
+	}
+	c.Loss = losses.String()
+}
+
+// Block marks the changes whose loss is not allowed, and reports whether there are any. Allowing the
+// site's new name also allows the other changes of its identity.
+func (p *Plan) Block(allowed []string) (blocked bool) {
+	renamed := slices.Contains(allowed, SiteKind) && slices.ContainsFunc(p.Changes, func(c *Change) bool { return c.Resource == SiteKind && c.Loss != "" })
+	for _, c := range p.Changes {
+		c.Blocked = c.Loss != "" && !slices.Contains(allowed, c.Resource) && (!renamed || !c.onlyIdentity)
+		blocked = blocked || c.Blocked
+	}
+	return blocked
 }
 
 // resolve sets Want and Fields from the file's values.

@@ -17,12 +17,22 @@ func (s *Settings) Kinds() []*resource.Kind {
 	return []*resource.Kind{{
 		Name: s.Schema.Name, Single: s.Single != "", Stage: resource.Reporting, Read: s.describe, Resolve: s.resolve,
 		Secret: func(_ resource.Values, key string) bool { return s.Schema.IsSecret(key) },
-		Loss:   resource.OnDeletion(s.Loss), Check: s.check, Put: s.apply,
+		Loss:   s.loss, Identity: s.Identity, Check: s.check, Put: s.apply,
 		Delete: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {
 			_, err := s.Delete(ctx, c.Name)
 			return err
 		},
 	}}
+}
+
+func (s *Settings) loss(have, want resource.Values) string {
+	switch {
+	case want == nil:
+		return s.Loss
+	case s.UpdateLoss != nil:
+		return s.UpdateLoss(have, want)
+	}
+	return ""
 }
 
 func (s *Settings) describe(context.Context) (map[string]resource.Values, error) {
@@ -74,6 +84,9 @@ func (s *Settings) unmask(name string, want resource.Values) (next resource.Valu
 		if kept != "" && (s.Schema.IsSecret(key) || settings.Find(s.Schema.Settings, key).Destination) {
 			return nil, nil, settings.Invalid(kept, "give this secret again, because %s has changed", key)
 		}
+	}
+	if err == nil && len(changed) > 0 {
+		err = s.admit(name, next)
 	}
 	for _, e := range settings.SettingErrors(err) {
 		e.Message = settings.Redact(s.Schema.Settings, next, e.Message)

@@ -31,6 +31,12 @@ type Settings struct {
 	Compare func(name string, old, next resource.Values) (store resource.Values, changed []string, _ error)
 	// Loss tells the user of a site file what a deletion destroys.
 	Loss string
+	// UpdateLoss, if not nil, does the same for an update, or returns "". Identity is that of resource.Kind.
+	UpdateLoss func(have, want resource.Values) string
+	Identity   []string
+	// Admit, if not nil, checks valid values before they are written. Unlike Schema and Compare, it does
+	// not apply to a row that stays as it is, or that a backup restores.
+	Admit func(name string, values resource.Values) error
 }
 
 // NamedSettings returns a table with at most countMax rows. Its path must be below znode.PathSecret.
@@ -92,10 +98,18 @@ func (s *Settings) put(ctx context.Context, name string, values resource.Values,
 		case exists && !replace:
 			err = ErrExists
 		default:
+			err = s.admit(name, store)
 			change.Put = map[string]resource.Values{name: settings.Portable(s.Schema.Settings, store)}
 		}
 		return change, err
 	})
+}
+
+func (s *Settings) admit(name string, values resource.Values) error {
+	if s.Admit == nil {
+		return nil
+	}
+	return s.Admit(name, values)
 }
 
 func (s *Settings) compare(name string, old, next resource.Values) (store resource.Values, changed []string, err error) {

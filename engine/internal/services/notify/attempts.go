@@ -61,13 +61,14 @@ func (a *attempts) status() attemptStatus {
 }
 
 // record notes a request's result. The backoff is random, so that nodes rarely retry together.
-func (a *attempts) record(err error, now, interval time.Duration) {
+// It reports whether a failure has begun.
+func (a *attempts) record(err error, now, interval time.Duration) (began bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := &a.current
 	if err == nil {
 		s.failure, s.succeeded, s.succeededAt = failure{}, s.succeeded+1, now
-		return
+		return false
 	}
 	backoff := interval << min(s.Count, backoffDoublingsMax)
 	backoff -= interval/2 + rand.N(backoff/2)
@@ -75,6 +76,20 @@ func (a *attempts) record(err error, now, interval time.Duration) {
 		backoff = max(backoff, e.RetryAfter)
 	}
 	s.failure, s.failed, s.retryAt = failure{s.Count + 1, err.Error()}, s.failed+1, now+backoff
+	return s.Count == 1
+}
+
+// count notes a failed request that says nothing about the URL.
+func (a *attempts) count() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.current.failed++
+}
+
+func (a *attempts) endBackoff() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.current.retryAt = 0
 }
 
 // reset ends a failure when this node has nothing left to send.

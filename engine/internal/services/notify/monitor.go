@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cairn/engine/doctor"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/services/notify/alert"
 	"cairn/engine/internal/services/notify/target"
 	"cairn/platform/observe"
@@ -18,6 +19,12 @@ const (
 	codeFailing doctor.Code = "notification-failing"
 	// The ping of a notification target fails. This is a note for the first two attempts.
 	codePingFailing doctor.Code = "notification-ping-failing"
+	// A notification target refuses some events even without their texts. They stay unsent and are
+	// retried, while the other events are sent. Grade: bad.
+	codeRefused doctor.Code = "notification-refused"
+	// A notification target ignores a code that no finding has, probably because it is misspelt.
+	// Grade: note.
+	codeUnknownCode doctor.Code = "notification-code-unknown"
 	// The node cannot use a notification target, usually because a newer release has defined it.
 	codeInvalid doctor.Code = "notification-invalid"
 	// The node cannot save which notifications were sent, so a restart may repeat them.
@@ -59,6 +66,15 @@ func (s *notifier) findings() (list []doctor.Finding) {
 		if f.Pings.Count > 0 {
 			add(f.Pings.lasting(), codePingFailing, target.Subject(name)+"/ping", text, "pings", name, f.Pings.Cause)
 		}
+		if r := w.messages.rejection.Load(); r != nil {
+			add(true, codeRefused, target.Subject(name)+"/refused",
+				"the notification target %s refuses %s, such as one with the code %s: %s; `cairn doctor` lists the open findings",
+				name, plural.Count(len(r.events), "event"), r.events[0].Code, r.cause)
+		}
+		if unknown := w.target.UnknownCodes(); unknown != "" {
+			add(false, codeUnknownCode, target.Subject(name)+"/ignore",
+				"the setting ignore of the notification target %s has a mistake: %s; correct it in the site file, or with `cairn notify add %[1]s --replace`", name, unknown)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(invalid)) {
 		add(true, codeInvalid, target.Subject(name),
@@ -83,7 +99,7 @@ func (s *notifier) writeMetrics(out io.Writer) {
 		}
 		write("cairn_notification_open_findings", int64(len(w.book().Open())))
 		write("cairn_notification_unsent_events", int64(len(w.book().Unsent())))
-		requests("message", w.messages.status())
+		requests("message", w.messages.attempts.status())
 		requests("ping", w.pings.status())
 	}
 }

@@ -6,7 +6,7 @@
 //  1. Diagnose the node.
 //  2. Fetch the other nodes' diagnoses and books over the link, and merge the books.
 //  3. Let package alert decide on new events, and pass them to the other nodes.
-//  4. Send the events that are this node's turn, and tell the other nodes.
+//  4. Send the events that are this node's turn (sender.go:send), and tell the other nodes.
 //
 // Books are saved in the background, only so that a restart repeats nothing. FORMAT.md describes
 // them. Each target has one goroutine, and a start, a diagnosis or a save has one while it runs.
@@ -25,6 +25,7 @@ import (
 	"time"
 
 	v1 "cairn/engine/api"
+	"cairn/engine/api/backoff"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/restart"
 	"cairn/engine/internal/servicekit/host"
@@ -32,6 +33,7 @@ import (
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/table"
 	"cairn/engine/internal/services/notify/alert"
+	"cairn/engine/internal/services/notify/outbox"
 	"cairn/engine/internal/services/notify/target"
 )
 
@@ -158,6 +160,10 @@ func (s *notifier) reconcile() {
 func (s *notifier) startWorker(t *target.Target, bookID string) *worker {
 	ctx, cancel := context.WithCancel(s.ctx)
 	w := &worker{node: s.node, target: t, bookID: bookID, stop: cancel}
+	w.messages = &sender{
+		target: t, client: s.node.client, blank: s.node.message, now: w.now, sleep: backoff.Sleep, log: s.node.env.Observer.Log,
+		pace: outbox.Pace{Rate: t.Rate()},
+	}
 	s.group.Go(func() { w.run(ctx) })
 	return w
 }

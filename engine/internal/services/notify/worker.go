@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	v1 "cairn/engine/api"
 	"cairn/engine/internal/services/notify/alert"
 	"cairn/engine/internal/services/notify/target"
 )
@@ -18,7 +17,8 @@ type worker struct {
 	bookID string
 	stop   context.CancelFunc
 
-	messages, pings attempts
+	messages *sender
+	pings    attempts
 	// elsewhere has the failures that other nodes have reported in the latest round.
 	elsewhere atomic.Pointer[failures]
 
@@ -78,22 +78,10 @@ func (w *worker) publish(ctx context.Context, r *alert.Round, entries alert.Book
 	w.node.exchange(ctx, nodes, stateRequest{Book: w.bookID, Changed: r.Self})
 }
 
-// deliver sends all events that are due in one message.
+// deliver publishes once for all messages of a round, because each change of a book is written to flash.
 func (w *worker) deliver(ctx context.Context, r *alert.Round) {
-	due := w.tracker.Due(r, w.book())
-	if len(due) == 0 {
-		w.messages.reset()
-		return
-	}
-	message := w.node.message()
-	for _, e := range due {
-		message.Events = append(message.Events, v1.NotificationEvent{
-			State: string(e.State), Time: time.Unix(e.Time, 0).UTC().Format(time.RFC3339), Missed: e.Missed,
-			Grade: string(e.Grade), Code: string(e.Code), Subject: e.Subject, Text: e.Text,
-		})
-	}
-	if w.try(ctx, &w.messages, "message", func() error { return w.node.client.Send(ctx, w.target, message) }) {
-		w.publish(ctx, r, alert.Delivered(due))
+	if accepted := w.messages.send(ctx, w.tracker.Due(r, w.book()), w.interval()); len(accepted) > 0 {
+		w.publish(ctx, r, alert.Delivered(accepted))
 	}
 }
 
@@ -108,23 +96,22 @@ func (w *worker) ping(ctx context.Context, r *alert.Round, peers []*state) {
 	switch turn := w.pingDue + time.Duration(r.Rank())*alert.Takeover; {
 	case r.Now+w.interval()/2 < turn, w.failures().Messages.lasting():
 		w.pings.reset()
-	case w.try(ctx, &w.pings, "ping", func() error { return w.node.client.Ping(ctx, w.target) }):
+	case w.tryPing(ctx):
 		w.pingDue = r.Now + w.target.PingInterval()
 	}
 }
 
-// try makes a request unless a backoff is in effect, and reports whether it has succeeded.
-func (w *worker) try(ctx context.Context, a *attempts, kind string, request func() error) bool {
-	before := a.status()
-	if w.now() < before.retryAt {
+// tryPing sends a ping unless a backoff is in effect, and reports whether it has succeeded.
+func (w *worker) tryPing(ctx context.Context) bool {
+	if w.now() < w.pings.status().retryAt {
 		return false
 	}
-	err := request()
+	err := w.node.client.Ping(ctx, w.target)
 	if err != nil && ctx.Err() != nil {
 		return false
 	}
-	if a.record(err, w.now(), w.interval()); err != nil && before.Count == 0 {
-		w.node.env.Observer.Log.Warn("a request to a notification target failed; retrying", "target", w.target.Name, "kind", kind, "error", err)
+	if began := w.pings.record(err, w.now(), w.interval()); began {
+		logFailure(w.node.env.Observer.Log, w.target, "ping", err)
 	}
 	return err == nil
 }
@@ -134,9 +121,10 @@ func (w *worker) state() state {
 	pings := w.pings.status()
 	s := state{
 		Observation: w.node.observation().Filtered(w.target.Wants), Book: w.book(),
-		Failures: failures{w.messages.status().failure, pings.failure},
+		Failures: failures{w.messages.attempts.status().failure, pings.failure},
 	}
-	if s.Observation.Uptime = w.now() - w.node.started; pings.succeeded > 0 {
+	s.Observation.Uptime, s.Observation.Sending = w.now()-w.node.started, w.messages.busy.Load()
+	if pings.succeeded > 0 {
 		s.SincePing = w.now() - pings.succeededAt
 	}
 	return s
@@ -144,7 +132,7 @@ func (w *worker) state() state {
 
 // failures returns the longest current failures of any node. Any goroutine may call it.
 func (w *worker) failures() failures {
-	own := failures{w.messages.status().failure, w.pings.status().failure}
+	own := failures{w.messages.attempts.status().failure, w.pings.status().failure}
 	return own.or(*cmp.Or(w.elsewhere.Load(), &own))
 }
 

@@ -23,7 +23,7 @@ var area = cli.APIArea{
 // settingFlags are the settings that have a flag. The flag has a dash where the setting has a dot.
 var settingFlags = []struct{ name, help string }{
 	{"url", "URL that receives the messages"},
-	{"format", "json for Slack-style webhooks, or text for ntfy (default json)"},
+	{"format", "json for Slack-style webhooks, text for ntfy, discord, google-chat or teams (default json)"},
 	{"grade", "least severe grade to send: bad or note (default bad)"},
 	{"ignore", "codes of findings that are not sent, with commas between"},
 	{"delay", "how long a finding must last before it is sent (default 1m)"},
@@ -50,6 +50,7 @@ func addCommand() *cobra.Command {
 			"Further settings are those of the connector type http-sink for authentication, TLS and proxies: " +
 			"token, username, password, header.NAME, ssl.* and proxy.*.",
 		Example: "  cairn notify add chat --url https://chat.example.com/hooks/TOKEN\n" +
+			"  cairn notify add office --format teams --from-file url=workflow.url\n" +
 			"  cairn notify add phone --format text --from-file url=ntfy.url\n" +
 			"  cairn notify add heartbeat --ping-url https://checks.example.com/ping/TOKEN",
 	}

@@ -17,8 +17,14 @@ import (
 	"cairn/engine/doctor"
 )
 
-// EntriesMax is the size above which a book forgets its oldest resolved findings.
-const EntriesMax = 256
+const (
+	// EntriesMax limits the findings of a book that are open or unsent, and also the settled ones.
+	EntriesMax = 1024
+	// A book keeps its settledMin latest settled entries, and further ones for settledSeconds before the
+	// latest. Forgetting one too early would let another node's older copy be sent again.
+	settledMin     = 256
+	settledSeconds = 7 * 24 * 60 * 60
+)
 
 // State is the latest event of a finding.
 type State string
@@ -69,21 +75,33 @@ type Book map[string]Entry
 
 // Merged returns the later version of each entry in the two books.
 func (b Book) Merged(other Book) Book {
-	merged := Book{}
-	maps.Copy(merged, b)
+	var merged Book // most merges change nothing, and need no copy
 	for key, e := range other {
-		if e.supersedes(merged[key]) {
-			merged[key] = e
+		if !e.supersedes(b[key]) {
+			continue
 		}
-	}
-	if excess := len(merged) - EntriesMax; excess > 0 {
-		settled := merged.selected(Entry.settled)
-		sort.SliceStable(settled, func(i, j int) bool { return settled[i].Time < settled[j].Time })
-		for _, e := range settled[:min(excess, len(settled))] {
-			delete(merged, e.Key())
+		if merged == nil {
+			merged = make(Book, len(b))
+			maps.Copy(merged, b)
 		}
+		merged[key] = e
 	}
+	if merged == nil {
+		return b
+	}
+	merged.forget()
 	return merged
+}
+
+// forget deletes the oldest settled entries of a book that is not shared yet.
+func (b Book) forget() {
+	settled := b.selected(Entry.settled)
+	sort.SliceStable(settled, func(i, j int) bool { return settled[i].Time > settled[j].Time })
+	for i, e := range settled {
+		if i >= EntriesMax || (i >= settledMin && settled[0].Time-e.Time > settledSeconds) {
+			delete(b, e.Key())
+		}
+	}
 }
 
 // Open returns the findings that have not resolved.
@@ -91,6 +109,17 @@ func (b Book) Open() []Entry { return b.selected(func(e Entry) bool { return e.S
 
 // Unsent returns the events that the target has not accepted, the most urgent first.
 func (b Book) Unsent() []Entry { return b.selected(func(e Entry) bool { return !e.Sent }) }
+
+// room returns how many further findings may open.
+func (b Book) room() int {
+	room := EntriesMax
+	for _, e := range b {
+		if !e.settled() && e.Code != codeOverflow {
+			room--
+		}
+	}
+	return room
+}
 
 // Delivered returns the changes that mark events as sent.
 func Delivered(events []Entry) Book {
@@ -113,7 +142,7 @@ func (b Book) selected(keep func(Entry) bool) (list []Entry) {
 	slices.SortFunc(list, func(a, b Entry) int {
 		return cmp.Or(
 			compareBool(a.State == Resolved, b.State == Resolved),
-			compareBool(a.Grade != doctor.Bad, b.Grade != doctor.Bad), cmp.Compare(a.Key(), b.Key()),
+			compareBool(a.Grade != doctor.Bad, b.Grade != doctor.Bad), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subject, b.Subject),
 		)
 	})
 	return list

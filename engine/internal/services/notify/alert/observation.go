@@ -11,7 +11,7 @@ import (
 
 const (
 	// ProblemsMax is the number of findings that one node contributes.
-	ProblemsMax  = 128
+	ProblemsMax  = 1000
 	textBytesMax = 800
 	wholeCluster = "cluster"
 )
@@ -40,6 +40,8 @@ type Observation struct {
 	// Truncated, the absence of a finding proves nothing.
 	Current   bool `json:"current"`
 	Truncated bool `json:"truncated,omitempty"`
+	// Sending means that the node is working through a backlog, at the rate that the target allows.
+	Sending bool `json:"sending,omitempty"`
 }
 
 // Observe describes a node's diagnosis. The caller sets the uptime.

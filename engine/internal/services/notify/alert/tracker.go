@@ -59,6 +59,14 @@ func (r *Round) Rank() int {
 	return slices.IndexFunc(order, func(o Observation) bool { return o.Node == r.Self })
 }
 
+// yields reports whether another node is sending. Of two that do, the one with the lower ID continues.
+func (r *Round) yields() bool {
+	sending := slices.ContainsFunc(r.Observations, func(o Observation) bool { return o.Sending && o.Node == r.Self })
+	return slices.ContainsFunc(r.Observations, func(o Observation) bool {
+		return o.Sending && o.Node != r.Self && (!sending || o.Node < r.Self)
+	})
+}
+
 // sinceStart returns the time since the latest start of a node.
 func (r *Round) sinceStart() time.Duration {
 	return slices.MinFunc(r.Observations, func(a, b Observation) int { return cmp.Compare(a.Uptime, b.Uptime) }).Uptime
@@ -110,7 +118,7 @@ type Tracker struct {
 
 // Step advances the timers, and returns the new events to merge into the book.
 func (t *Tracker) Step(r *Round, b Book) (events Book) {
-	room := EntriesMax - len(b.selected(func(e Entry) bool { return !e.settled() && e.Code != codeOverflow }))
+	room := b.room()
 	seen := combine(r.Observations, room <= 0)
 	if t.advance(r, b, seen); r.Rank() != 0 {
 		return nil
@@ -146,8 +154,13 @@ func (t *Tracker) Step(r *Round, b Book) (events Book) {
 }
 
 // Due returns the unsent events that this node should send now. The author sends first. The other
-// nodes follow one by one, because only some may have a route to the target.
+// nodes follow one by one, because only some may have a route to the target. They do not take over
+// from a node that is sending.
 func (t *Tracker) Due(r *Round, b Book) (due []Entry) {
+	if r.yields() {
+		t.unsentSince = nil
+		return nil
+	}
 	waiting, rank := map[event]time.Duration{}, r.Rank()
 	for _, e := range b.Unsent() {
 		id := event{e.Key(), e.Serial}
@@ -180,12 +193,15 @@ func (t *Tracker) advance(r *Round, b Book, seen map[string]sighting) {
 			next[key] = w
 		}
 	}
-	for _, e := range b.Open() {
-		w, known := t.watches[e.Key()]
+	for key, e := range b {
+		if e.State == Resolved {
+			continue
+		}
+		w, known := t.watches[key]
 		if w.present, w.absent = 0, w.absent+elapsed; !known || !r.wouldShow(e) {
 			w.absent = 0
 		}
-		next[e.Key()] = w
+		next[key] = w
 	}
 	for key := range seen {
 		w := t.watches[key]

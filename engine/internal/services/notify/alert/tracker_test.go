@@ -21,22 +21,23 @@ type cluster struct {
 	nodes               [3]member
 	upgrading, noQuorum bool
 	received            []Entry
+	perRound            int // limits the events that a node sends in a round
 }
 
 type member struct {
-	tracker       Tracker
-	book          Book
-	started       time.Duration
-	down, offline bool // offline: no route to the target
-	stale         bool
-	problems      []Problem
+	tracker        Tracker
+	book           Book
+	started        time.Duration
+	down, offline  bool // offline: no route to the target
+	stale, sending bool
+	problems       []Problem
 }
 
 func problem(code, subject string) Problem {
 	return Problem{Finding: doctor.Finding{Grade: doctor.Bad, Code: doctor.Code(code), Subject: subject, Text: "text"}}
 }
 
-func newCluster() *cluster { return &cluster{now: time.Hour} }
+func newCluster() *cluster { return &cluster{now: time.Hour, perRound: 2 * EntriesMax} }
 
 func (c *cluster) show(problems ...Problem) {
 	for i := range c.nodes {
@@ -62,12 +63,13 @@ func (c *cluster) step(self int) {
 	r := &Round{Now: c.now, Wall: time.Unix(0, 0).Add(c.now), Delay: time.Minute, Self: int32(self + 1), Members: []int32{1, 2, 3}, Upgrading: c.upgrading}
 	for i, m := range c.nodes {
 		if !m.down {
-			o := Observation{Node: int32(i + 1), Uptime: c.now - m.started, Problems: m.problems, Current: !c.noQuorum && !m.stale}
+			o := Observation{Node: int32(i + 1), Uptime: c.now - m.started, Problems: m.problems, Current: !c.noQuorum && !m.stale, Sending: m.sending}
 			r.Observations, n.book = append(r.Observations, o.Filtered(func(doctor.Finding) bool { return true })), n.book.Merged(m.book)
 		}
 	}
 	n.book = n.book.Merged(n.tracker.Step(r, n.book))
 	if due := n.tracker.Due(r, n.book); !n.offline {
+		n.sending, due = len(due) > c.perRound, due[:min(len(due), c.perRound)]
 		c.received, n.book = append(c.received, due...), n.book.Merged(Delivered(due))
 	}
 	for _, o := range r.Observations {
@@ -210,13 +212,13 @@ func TestBookIsBounded(t *testing.T) {
 	c := newCluster()
 	for generation := range 4 {
 		var many []Problem
-		for i := range 200 {
+		for i := range 600 {
 			many = append(many, problem("p", fmt.Sprint("site/", generation, "-", i)))
 		}
 		c.show(many...)
 		c.run(90 * time.Second)
 	}
-	if n := len(c.nodes[0].book); n > EntriesMax+1 || !slices.ContainsFunc(c.received, func(e Entry) bool { return e.Code == codeOverflow }) {
+	if n := len(c.nodes[0].book); c.nodes[0].book.room() < 0 || n > 2*EntriesMax+1 || !slices.ContainsFunc(c.received, func(e Entry) bool { return e.Code == codeOverflow }) {
 		t.Fatalf("the book has %d entries, or the overflow was not sent", n)
 	}
 	c.show()
@@ -224,6 +226,40 @@ func TestBookIsBounded(t *testing.T) {
 	c.received = nil
 	c.show(problem("new", "cluster"))
 	c.expect(t, 2*time.Minute, "opened new")
+}
+
+func TestBacklogHasOneSender(t *testing.T) {
+	c := newCluster()
+	c.perRound = 50
+	var many []Problem
+	for i := range 500 {
+		many = append(many, problem("p", fmt.Sprint("site/", i)))
+	}
+	c.nodes[0].problems = many
+	c.run(2 * time.Minute) // longer than the others wait for a node that sends nothing
+	if len(c.received) == 0 || len(c.received) == len(many) || c.nodes[1].sending || c.nodes[2].sending {
+		t.Fatalf("%d events have arrived, or another node has taken over", len(c.received))
+	}
+	c.nodes[0].down = true
+	c.run(3 * time.Minute)
+	if len(c.received) != len(many) {
+		t.Fatalf("%d events have arrived after the sender's failure", len(c.received))
+	}
+}
+
+func TestBookForgetsOldSettledEntries(t *testing.T) {
+	settled := func(name string, count int, at time.Duration) Book {
+		b := Book{}
+		for i := range count {
+			e := Entry{Problem: problem(name, fmt.Sprint(i)), State: Resolved, Sent: true, Serial: 2, Time: int64(at.Seconds())}
+			b[e.Key()] = e
+		}
+		return b
+	}
+	b := Book{}.Merged(settled("a", 500, 0)).Merged(settled("b", 1, day))
+	if later := b.Merged(settled("c", 1, 8*day)); len(b) != 501 || len(later) != settledMin {
+		t.Fatalf("the book has %d entries after a day, and %d after a week", len(b), len(later))
+	}
 }
 
 func TestMergesConverge(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"cairn/engine/api"
 	"cairn/engine/internal/servicekit/outbound"
@@ -27,24 +29,40 @@ func (t *Target) Prepare() {
 	}
 }
 
-// Send posts a message. It sets n.Text itself. The error may be an *outbound.StatusError.
+// Send posts a message, whose events must Fit. It sets n.Text itself. The error may be an
+// *outbound.StatusError.
 func (c Client) Send(ctx context.Context, t *Target, n api.Notification) error {
-	body, mediaType, err := t.encode(n)
-	if err != nil {
-		return err
-	}
+	body, mediaType := t.encode(n)
 	header := auth.Header(t.config)
 	header.Set("Content-Type", mediaType)
 	if len(n.Events) > 0 {
 		sum := sha256.Sum256(fmt.Append(nil, n.ClusterID, t.Name, n.Events))
 		header.Set("Idempotency-Key", fmt.Sprintf(`"%x"`, sum[:16]))
 	}
-	return c.remote(t).Send(ctx, http.MethodPost, t.values[urlSetting], header, body)
+	response, err := c.remote(t).Exchange(ctx, http.MethodPost, t.messageURL(), header, body)
+	if err != nil {
+		return err
+	}
+	return checkBody(response, false)
+}
+
+// messageURL adds the parameter without which Discord does not report a message that it fails to save.
+func (t *Target) messageURL() string {
+	u, _ := url.Parse(t.values[urlSetting]) // Parse has accepted it
+	if t.config.String(formatSetting) != formatDiscord || u.Query().Has("wait") {
+		return t.values[urlSetting]
+	}
+	u.RawQuery = strings.TrimPrefix(u.RawQuery+"&wait=true", "&")
+	return u.String()
 }
 
 // Ping requests the ping's URL. It sends no credentials, because they are for another server.
 func (c Client) Ping(ctx context.Context, t *Target) error {
-	return c.remote(t).Send(ctx, http.MethodGet, t.values[pingSetting], http.Header{"Cache-Control": {"no-cache"}}, nil)
+	response, err := c.remote(t).Exchange(ctx, http.MethodGet, t.values[pingSetting], http.Header{"Cache-Control": {"no-cache"}}, nil)
+	if err != nil {
+		return err
+	}
+	return checkBody(response, true)
 }
 
 func (c Client) remote(t *Target) outbound.Remote {

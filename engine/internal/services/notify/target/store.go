@@ -3,8 +3,10 @@ package target
 import (
 	"fmt"
 
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/service"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/servicekit/table"
 )
 
@@ -30,8 +32,34 @@ func NewStore(env *service.Env) *table.Settings {
 	s.Decode, s.Compare = decodeValues, compare
 	s.TooMany = func(int) error { return ErrTooMany }
 	s.Loss = "deletes the target's secret address"
+	s.UpdateLoss = updateLoss
+	s.Admit = func(name string, values resource.Values) error { return admit(env, name, values) }
 	s.RestoreNote = "the backup's notification targets are active; if the original cluster still runs, remove them here with `cairn notify delete`"
 	return s
+}
+
+// admit refuses what Parse must accept from a stored target, which another release may have written.
+func admit(env *service.Env, name string, values resource.Values) error {
+	t, err := Parse(name, values)
+	if err != nil {
+		return err
+	}
+	if unknown := t.UnknownCodes(); unknown != "" {
+		return settings.Invalid(ignoreSetting, "%s; `cairn doctor --json` shows the code of each finding", unknown)
+	}
+	if format := t.config.String(formatSetting); format != formatJSON && format != formatText {
+		if err := env.Require(feature.ChatFormats, feature.KnownNodes); err != nil {
+			return settings.Invalid(formatSetting, "the cluster cannot use the format %s yet: %v", format, err)
+		}
+	}
+	return nil
+}
+
+func updateLoss(have, want resource.Values) string {
+	var losses resource.Losses
+	losses.Add(have[urlSetting] != "" && want[urlSetting] == "", "ends the messages, and deletes their secret address")
+	losses.Add(have[pingSetting] != "" && want[pingSetting] == "", "ends the pings, and deletes their secret address")
+	return losses.String()
 }
 
 // Decode parses the content of a target's znode.

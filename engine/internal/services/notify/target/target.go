@@ -17,6 +17,7 @@ import (
 	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/services/notify/outbox"
 )
 
 const (
@@ -45,7 +46,7 @@ type Target struct {
 func schema() settings.Schema {
 	s := outbound.HTTPSchema("notification", append([]settings.Setting{
 		{Name: urlSetting, Secret: true, Check: outbound.CheckHTTPURL},
-		{Name: formatSetting, Default: "json", OneOf: []string{"json", "text"}},
+		{Name: formatSetting, Default: formatJSON, OneOf: []string{formatJSON, formatText, formatDiscord, formatGoogleChat, formatTeams}},
 		{Name: gradeSetting, Default: string(doctor.Bad), OneOf: []string{string(doctor.Bad), string(doctor.Note)}},
 		{Name: ignoreSetting, Kind: settings.List},
 		{Name: delaySetting, Kind: settings.Duration, Default: "1m", Min: int64(time.Second), Max: int64(time.Hour)},
@@ -117,6 +118,9 @@ func (t *Target) TakesMessages() bool { return t.config.Has(urlSetting) }
 
 // Delay returns how long a finding must last before it is sent.
 func (t *Target) Delay() time.Duration { return t.config.Duration(delaySetting) }
+
+// Rate returns the limit on messages that the format's service has.
+func (t *Target) Rate() outbox.Rate { return t.format().rate }
 
 // PingInterval returns the time between pings, or 0 if the target receives none.
 func (t *Target) PingInterval() time.Duration {

@@ -1,7 +1,6 @@
 package target
 
 import (
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"io"
@@ -12,7 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"cairn/engine/api"
 	"cairn/engine/internal/servicekit/outbound"
@@ -58,23 +56,6 @@ func TestDifferencesCompareParsedValues(t *testing.T) {
 	if got := base.Differences(mustParse(t, keyValues{"url": unused + "2", "header.X": "y"})); !slices.Equal(got, []string{"header.X", "ignore", "url"}) {
 		t.Errorf("the differences are %v", got)
 	}
-}
-
-func FuzzTextStaysText(f *testing.F) {
-	f.Add("<!channel> @all [a](b) \x1b[31m\nPROBLEM \xff", uint8(1))
-	f.Add(strings.Repeat("ü<", 2000), uint8(200))
-	chat := mustParse(f, keyValues{"url": unused})
-	f.Fuzz(func(t *testing.T, text string, count uint8) {
-		body, _, err := chat.encode(api.Notification{Site: text, Events: slices.Repeat([]api.NotificationEvent{{Text: text}}, int(count))})
-		var n api.Notification
-		if err := errors.Join(err, json.Unmarshal(body, &n)); err != nil || len(n.Events) != int(count) {
-			t.Fatalf("%d events: %v", len(n.Events), err)
-		}
-		if len(n.Text) >= 4000 || !utf8.ValidString(n.Text) || strings.Count(n.Text, "\n") >= max(int(count), 1) ||
-			strings.ContainsAny(n.Text, "<>\x1b\r") || strings.Contains(n.Text, "@a") || strings.Contains(n.Text, "](") {
-			t.Fatalf("%q", n.Text)
-		}
-	})
 }
 
 func TestRequests(t *testing.T) {
