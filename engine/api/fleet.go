@@ -17,6 +17,14 @@ type FleetReport struct {
 	ProblemCount     int32          `json:"problem_count,omitempty" doc:"The number of bad findings, including those that do not fit into the report."`
 	Problems         []FleetProblem `json:"problems,omitempty"`
 	Notes            []string       `json:"notes,omitempty" doc:"The codes of the findings that are notes."`
+	Trust            []FleetTrust   `json:"trust,omitempty" doc:"For the site's reports, and for its links that differ. Earlier releases omit it."`
+}
+
+// FleetTrust names the CAs of cairn clusters on which a site's connection depends. Both fields are
+// absent if the connection has no TLS, or uses other CAs.
+type FleetTrust struct {
+	CAs      []string `json:"cas,omitempty" doc:"The common names of those that the site trusts."`
+	ClientCA string   `json:"client_ca,omitempty" doc:"The issuer of the site's client certificate."`
 }
 
 // FleetProblem is a bad finding of a site.

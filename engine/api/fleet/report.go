@@ -17,6 +17,8 @@ const (
 	subjectBytesMax = 120
 	versionsMax     = 4
 	findingsMax     = 20
+	trustsMax       = 3
+	casMax          = 4
 )
 
 // Encode returns a report as at most ReportBytesMax of JSON. It shortens texts, and then omits notes
@@ -73,7 +75,19 @@ func bounded(r api.FleetReport) api.FleetReport {
 		return api.FleetProblem{Code: code(p.Code), Subject: line(p.Subject, subjectBytesMax), Text: line(p.Text, textBytesMax)}
 	})
 	r.Notes = mapFirst(r.Notes, findingsMax, code)
+	r.Trust = mapFirst(r.Trust, trustsMax, func(t api.FleetTrust) api.FleetTrust {
+		last := t.CAs[max(len(t.CAs)-casMax, 0):] // a new CA is usually appended
+		return api.FleetTrust{CAs: mapFirst(last, casMax, caName), ClientCA: caName(t.ClientCA)}
+	})
 	return r
+}
+
+// caName returns "" for a name that no cluster's CA has. JSON escapes no character of the others.
+func caName(text string) string {
+	if !isName(strings.ReplaceAll(text, " ", "-")) {
+		return ""
+	}
+	return text
 }
 
 func mapFirst[T any](list []T, countMax int, f func(T) T) (mapped []T) {

@@ -27,6 +27,8 @@ func TestEveryReportFits(t *testing.T) {
 			r.Problems = append(r.Problems, api.FleetProblem{Code: text(), Subject: text(), Text: text()})
 			r.Notes, r.Versions = append(r.Notes, text()), append(r.Versions, text())
 		}
+		name := strings.Repeat("c", nameBytesMax)
+		r.Trust = slices.Repeat([]api.FleetTrust{{CAs: []string{text(), name, name, name, name}, ClientCA: name}}, 5)
 		if got, err := Decode(Encode(r)); err != nil || int(got.ProblemCount) != len(r.Problems) {
 			t.Fatalf("seed %d: a report with %d problems became %+v, %v", seed, len(r.Problems), got, err)
 		}
@@ -34,6 +36,20 @@ func TestEveryReportFits(t *testing.T) {
 	want := api.FleetReport{IntervalSeconds: 5, ProblemCount: 1, Problems: []api.FleetProblem{{Code: "disk-full", Text: "Süd <b>"}}, Notes: []string{"a"}}
 	if got, _ := Decode(Encode(want)); !reflect.DeepEqual(got, &want) {
 		t.Fatalf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestLargestReportWithoutFindingsFits(t *testing.T) {
+	text, name := strings.Repeat("<", nameBytesMax), strings.Repeat("c", nameBytesMax)
+	const most = 1<<31 - 1
+	data := Encode(api.FleetReport{
+		ClusterID: text, Sender: text, Versions: slices.Repeat([]string{text}, versionsMax),
+		Node: most, IntervalSeconds: most, Nodes: most, NodesOnline: most, DiskUsedPercent: most, ProblemCount: most,
+		BacklogRecords: 1<<63 - 1, BacklogBytes: 1<<63 - 1, BackupAgeSeconds: new(api.Int64(1 << 40)),
+		Trust: slices.Repeat([]api.FleetTrust{{CAs: slices.Repeat([]string{name}, casMax), ClientCA: name}}, trustsMax),
+	})
+	if len(data) > ReportBytesMax || strings.Count(string(data), name) != trustsMax*(casMax+1) {
+		t.Fatalf("the report is %s", data)
 	}
 }
 

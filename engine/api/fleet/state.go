@@ -47,6 +47,18 @@ func Evaluate(histories []History, now time.Time, outage Outage) []api.FleetSite
 	return sites
 }
 
+// Unresolved returns the site as its last valid report has shown it, if that report had problems. They
+// stay open while a state such as Silent hides them, until a report shows that they have ended.
+func (h *History) Unresolved(now time.Time) (_ api.FleetSite, ok bool) {
+	for i := h.shown(now); i >= 0; i-- {
+		if r := h.Entries[i].Report; r != nil {
+			site := api.FleetSite{Name: h.Site, State: Bad, Reason: "as of its last valid report, " + describeProblems(r), Repeated: h.wasBad(i), Report: r}
+			return site, r.ProblemCount > 0 || !r.Quorum
+		}
+	}
+	return api.FleetSite{}, false
+}
+
 func (h *History) evaluate(now time.Time, outage Outage) api.FleetSite {
 	site := api.FleetSite{Name: h.Site}
 	last, shown := Entry{}, h.shown(now)

@@ -19,6 +19,8 @@ type Members struct {
 	// Unsupported is not nil if a member runs a release that cannot rotate the CA. Such a node would
 	// reject certificates from the next CA, and keep connections of a replaced CA open.
 	Unsupported error
+	// Sites are the clusters that report to this one.
+	Sites []Site
 }
 
 var (
@@ -52,7 +54,7 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, survey func(
 		return Rotation{}, errNoCA
 	}
 	after, result, err := planRotation(q, rotationFacts{
-		ca: before.authority, users: a.Users.All(), offline: members.Offline, unsupported: members.Unsupported,
+		ca: before.authority, users: a.Users.All(), offline: members.Offline, unsupported: members.Unsupported, sites: members.Sites,
 	})
 	if err != nil || !result.Changed {
 		return result, err

@@ -23,8 +23,8 @@ const (
 // RotationRequest is the request body of POST /security/rotate-ca.
 type RotationRequest struct {
 	Step string `json:"step"`
-	// Force creates a CA although a node is offline, or finishes an overlap although some users have
-	// no certificate from the next CA.
+	// Force creates a CA although a node is offline, finishes an overlap although some users have no
+	// certificate from the next CA, and takes a step although it may cut off sites of the fleet.
 	Force bool `json:"force,omitempty"`
 }
 
@@ -43,6 +43,8 @@ type Rotation struct {
 	Reissue []string `json:"reissue,omitempty"`
 	// Offline lists the nodes that will apply the step only when they reconnect.
 	Offline []uint64 `json:"offline,omitempty"`
+	// Sites lists the sites of the fleet that are not known to work with the CA that remains.
+	Sites []string `json:"sites,omitempty"`
 }
 
 // rotationFacts is the state of the cluster from which a step is planned.
@@ -50,6 +52,7 @@ type rotationFacts struct {
 	ca      *authority.Authority
 	users   []access.User
 	offline []uint64
+	sites   []Site
 	// unsupported is not nil if some node runs a release that cannot rotate the CA.
 	unsupported error
 }
@@ -64,10 +67,17 @@ var (
 // but StepReplace changes nothing.
 func planRotation(q RotationRequest, f rotationFacts) (*authority.Authority, Rotation, error) {
 	after, err := caAfter(q, f)
+	var sites []string
+	// Force overrides all objections at once, so a refusal must name them all.
+	if forced, impossible := caAfter(RotationRequest{Step: q.Step, Force: true}, f); impossible == nil {
+		var refusal error
+		sites, refusal = checkSites(q, f, forced)
+		err = errors.Join(err, refusal)
+	}
 	if err != nil {
 		return nil, Rotation{}, err
 	}
-	r := Rotation{Changed: !sameCAs(after, f.ca), Current: after.Fingerprint(), Authority: string(after.Certificate()), Offline: f.offline}
+	r := Rotation{Sites: sites, Changed: !sameCAs(after, f.ca), Current: after.Fingerprint(), Authority: string(after.Certificate()), Offline: f.offline}
 	switch next := f.ca.Next(); {
 	case after.Next() != nil:
 		r.Next, r.Reissue = after.Next().Fingerprint(), notReissued(f.users, after.Next())

@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/access/authority"
+	"cairn/engine/api"
 )
 
 func firstCA(t *testing.T) *authority.Authority {
@@ -103,5 +104,45 @@ func TestRetiredCAsStayRetired(t *testing.T) {
 				t.Fatalf("seed %d: after %s, %d private keys are stored for %d CAs", seed, step, keys, want)
 			}
 		}
+	}
+}
+
+func TestRotationCutsOffNoSiteUnannounced(t *testing.T) {
+	old := firstCA(t)
+	next, _ := old.Successor()
+	overlap, both := old.WithNext(next), []string{old.Name(), next.Name()}
+	sites := []Site{
+		{Name: "plaintext", Trust: []api.FleetTrust{{}}},
+		{Name: "ready", Trust: []api.FleetTrust{{CAs: both}}},
+		{Name: "stale", Trust: []api.FleetTrust{{CAs: both[:1]}}},
+		{Name: "old-login", Trust: []api.FleetTrust{{CAs: both, ClientCA: old.Name()}}},
+		{Name: "new-login", Trust: []api.FleetTrust{{CAs: both, ClientCA: next.Name()}}},
+		{Name: "gone", Unconfirmed: "is silent"},
+	}
+	for _, c := range []struct {
+		step    string
+		ca      *authority.Authority
+		want    string
+		refused bool
+	}{
+		{StepBegin, overlap, "stale old-login gone", false},
+		{StepFinish, overlap, "stale old-login gone", true},
+		{StepFinish, next, "", false},
+		{StepCancel, overlap, "new-login", true},
+		{StepReplace, old, "ready stale old-login new-login gone", true},
+	} {
+		facts := rotationFacts{ca: c.ca, sites: sites}
+		_, _, err := planRotation(RotationRequest{Step: c.step}, facts)
+		_, forced, forcedErr := planRotation(RotationRequest{Step: c.step, Force: true}, facts)
+		if (err != nil) != c.refused || forcedErr != nil || strings.Join(forced.Sites, " ") != c.want || (c.refused && !strings.Contains(err.Error(), forced.Sites[0])) {
+			t.Errorf("%s: %v; with force: %v, %v", c.step, err, forced.Sites, forcedErr)
+		}
+	}
+	if _, _, err := planRotation(RotationRequest{Step: StepFinish}, rotationFacts{ca: overlap, sites: sites[:2]}); err != nil {
+		t.Errorf("with sites that are ready: %v", err)
+	}
+	_, _, err := planRotation(RotationRequest{Step: StepReplace}, rotationFacts{ca: old, sites: sites, offline: []uint64{3}})
+	if err == nil || !strings.Contains(err.Error(), "node 3") || !strings.Contains(err.Error(), "stale") {
+		t.Errorf("one objection hides the other: %v", err)
 	}
 }

@@ -79,6 +79,8 @@ type Service struct {
 	caughtUp atomic.Bool                   // the tree has been up to date once since the start
 	applied  atomic.Pointer[policy.Policy] // the policy that is both enforced and saved on disk
 
+	sites atomic.Pointer[func(context.Context) []accounts.Site] // see SetSites
+
 	mu      sync.Mutex    // protects the fields below; taken on the ensemble's goroutine, so never held during I/O
 	initial policy.Policy // from security.json
 	inTree  policy.Policy

@@ -123,7 +123,7 @@ func changeOf(c security.Change, err error) (SecurityChange, error) {
 // CARotationRequest is the body of a request for one step of a CA rotation.
 type CARotationRequest struct {
 	Step  string `json:"step" enum:"replace,begin,finish,cancel" doc:"replace acts at once. begin starts an overlap of two CAs, and finish or cancel ends it."`
-	Force bool   `json:"force,omitempty" doc:"Proceed although a node is offline, or users have no certificate from the next CA."`
+	Force bool   `json:"force,omitempty" doc:"Proceed although a node is offline, users have no certificate from the next CA, or sites of the fleet may be cut off."`
 }
 
 // CARotation is the state of the CA after a step.
@@ -135,11 +135,12 @@ type CARotation struct {
 	PEM     string   `json:"pem" doc:"The CA certificates that clients must trust."`
 	Reissue []string `json:"reissue" doc:"The users who need a new client certificate."`
 	Offline []int32  `json:"offline" doc:"The nodes that apply the step when they return."`
+	Sites   []string `json:"sites,omitempty" doc:"The sites of the fleet that are not known to work with the CA that remains."`
 }
 
 func (n routes) rotateCA(ctx context.Context, in *struct{ Body CARotationRequest }) (CARotation, error) {
 	r, err := n.Security.RotateCA(ctx, accounts.RotationRequest(in.Body))
-	return CARotation{r.Changed, r.Current, r.Next, r.Retired, r.Authority, append([]string{}, r.Reissue...), nodeIDs(r.Offline)}, problemOf(err)
+	return CARotation{r.Changed, r.Current, r.Next, r.Retired, r.Authority, append([]string{}, r.Reissue...), nodeIDs(r.Offline), r.Sites}, problemOf(err)
 }
 
 func nodeIDs(ids []uint64) []int32 {

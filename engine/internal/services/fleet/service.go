@@ -16,7 +16,7 @@ import (
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	monitor, stopMonitor, err := centre.Open(env)
+	monitor, stopMonitor, err := centre.Open(cfg.NodeID, env)
 	if err != nil {
 		return service.Service{}, err
 	}

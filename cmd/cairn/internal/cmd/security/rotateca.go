@@ -28,7 +28,9 @@ func securityRotateCA() *cobra.Command {
 			"terminal, the command asks for confirmation.\n\n" +
 			"With --overlap, clients keep working, but so does the old CA's key. `cairn cluster ca` prints\n" +
 			"both CA certificates, and `cairn user certificate` issues certificates from the new CA. When all\n" +
-			"clients have these files, --finish makes the old CA invalid.",
+			"clients have these files, --finish makes the old CA invalid.\n\n" +
+			"At the centre of a fleet, the command refuses to retire a CA until every site has reported that\n" +
+			"it works without that CA.",
 		Example: "  cairn security rotate-ca --save-ca ca.pem\n\n" +
 			"  cairn security rotate-ca --overlap --save-ca ca.pem\n" +
 			"  cairn user certificate sensor-7 --to sensor-7.new.pem\n" +
@@ -39,7 +41,7 @@ func securityRotateCA() *cobra.Command {
 		"finish": c.Flags().Bool("finish", false, "end the overlap: nodes switch to the new CA, and the old CA becomes invalid"),
 		"cancel": c.Flags().Bool("cancel", false, "end the overlap: keep the old CA, and discard the new CA"),
 	}
-	force := c.Flags().Bool("force", false, "proceed even if a node is offline or, with --finish, if some users have no certificate from the new CA")
+	force := c.Flags().Bool("force", false, "proceed even if a node is offline, if sites of the fleet may be cut off or, with --finish, if some users have no certificate from the new CA")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	saveTo := c.Flags().String("save-ca", "", "save the CA certificates that clients must trust to this file, replacing its content")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -124,9 +126,13 @@ func describeRotation(step string, r node.Rotation, savedTo string) []string {
 	}
 	const backup = "Take a new full backup. Earlier full backups hold the old CA, and restoring one makes that CA valid again."
 	var lines, next []string
-	reissue := func() {
+	addAffected := func() {
 		if len(r.Reissue) > 0 {
 			next = append(next, "Issue new client certificates with `cairn user certificate NAME --to FILE` for: "+cli.SomeNames(r.Reissue))
+		}
+		if len(r.Sites) > 0 {
+			next = append(next, "Put "+trust+" into ssl.truststore.certificates of the [fleet] table and the links at these sites, "+
+				"or they may be unable to reconnect: "+cli.SomeNames(r.Sites))
 		}
 	}
 	switch {
@@ -137,21 +143,21 @@ func describeRotation(step string, r node.Rotation, savedTo string) []string {
 		}
 		lines = []string{summary + " The old CA stays valid until you finish the overlap.", "Old CA (SHA-256): " + r.Current, "New CA (SHA-256): " + r.Next}
 		next = append(next, "Make every TLS client trust both certificates in "+trust+".")
-		reissue()
+		addAffected()
 		next = append(next, "When all clients use the new files, run `cairn security rotate-ca --finish`.")
 	case !r.Changed:
 		return []string{"No overlap is in progress, so nothing has changed.", "CA (SHA-256): " + r.Current}
 	case step == "cancel":
 		lines = []string{"Discarded the new CA. The old CA remains in use.", "CA (SHA-256): " + r.Current}
 		next = append(next, "Make every TLS client trust only the certificate in "+trust+".")
-		reissue()
+		addAffected()
 	default:
 		lines = []string{
 			"Replaced the CA. Client certificates from the old CA are now refused, also on open connections.",
 			"Old CA (SHA-256): " + r.Retired, "New CA (SHA-256): " + r.Current,
 		}
 		next = append(next, "Make every TLS client trust only the certificate in "+trust+". The old CA's key can deceive any client that still trusts the old CA.")
-		reissue()
+		addAffected()
 		next = append(next, backup)
 	}
 	for _, id := range r.Offline {

@@ -3,13 +3,15 @@ package connectors
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"cairn/engine/api"
+	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/connect"
 )
 
-// fleetFigures adds the backlogs, and the age of the newest backup at any target.
+// fleetFigures adds the backlogs, the age of the newest backup at any target, and the CAs that links trust.
 func fleetFigures(runtime *connect.Runtime) service.FleetFigures {
 	return func(ctx context.Context, r *api.FleetReport) {
 		if statuses, err := runtime.Statuses(ctx); err == nil {
@@ -20,6 +22,9 @@ func fleetFigures(runtime *connect.Runtime) service.FleetFigures {
 
 func addConnectors(r *api.FleetReport, statuses []connect.Status) {
 	for _, s := range statuses {
+		if s.Config["bootstrap.servers"] != "" {
+			addTrust(r, remotekafka.TrustOf(s.Config))
+		}
 		for _, t := range s.Tasks {
 			if s.Type == "backup" {
 				addBackup(r, t.Details)
@@ -28,6 +33,13 @@ func addConnectors(r *api.FleetReport, statuses []connect.Status) {
 			r.BacklogRecords += api.Int64(t.Counters.BacklogRecords)
 			r.BacklogBytes += api.Int64(t.Counters.BacklogBytes)
 		}
+	}
+}
+
+func addTrust(r *api.FleetReport, t api.FleetTrust) {
+	same := func(other api.FleetTrust) bool { return slices.Equal(t.CAs, other.CAs) && t.ClientCA == other.ClientCA }
+	if !same(api.FleetTrust{}) && !slices.ContainsFunc(r.Trust, same) {
+		r.Trust = append(r.Trust, t)
 	}
 }
 

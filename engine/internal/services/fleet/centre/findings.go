@@ -61,7 +61,10 @@ var kinds = []kind{
 // Findings implements service.Service.Findings. It does not wait for Kafka.
 func (m *Monitor) Findings() []doctor.Finding {
 	r := m.latest.Load()
-	found := diagnose(r.sites, r.groups)
+	found := diagnose(r.diagnosed, r.groups)
+	if m.deps.CA != nil {
+		found = append(found, diagnoseTrust(r.sites, m.deps.CA())...)
+	}
 	if r.err != nil {
 		return append(found, doctor.Finding{Grade: doctor.Note, Code: codeUnknown, Text: fmt.Sprintf("this node cannot read the sites' reports: %v", r.err)})
 	}

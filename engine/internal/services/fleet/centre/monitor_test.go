@@ -11,9 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/access/authority"
 	"cairn/engine/api"
 	"cairn/engine/api/fleet"
 	"cairn/engine/doctor"
+	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/platform/clock"
 )
 
@@ -135,6 +137,79 @@ func TestFurtherProblemsAreNewFindings(t *testing.T) {
 		}
 		if want := []int{1, 1, 2, 3, 3}[i]; len(found) != want || len(subjects) != want || strings.Contains(fmt.Sprint(found), "untrusted") {
 			t.Errorf("with %d problems, the findings are %v", i+1, found)
+		}
+	}
+}
+
+func TestProblemsStayOpenUntilAReportEndsThem(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	report := func(second time.Duration, codes ...string) fleet.Entry {
+		r := &api.FleetReport{IntervalSeconds: 10, Quorum: true, ProblemCount: int32(len(codes))}
+		for _, code := range codes {
+			r.Problems = append(r.Problems, api.FleetProblem{Code: code})
+		}
+		return fleet.Entry{Received: start.Add(second * time.Second), Report: r}
+	}
+	bad := []fleet.Entry{report(0, "a", "b"), report(10, "a", "b")}
+	const open = "fleet-site-bad site/s, fleet-site-bad site/s/2"
+	for name, c := range map[string]struct {
+		history fleet.History
+		want    string
+	}{
+		"silent":     {fleet.History{Entries: bad}, "fleet-site-silent site/s, " + open},
+		"invalid":    {fleet.History{Entries: append(bad[:2:2], fleet.Entry{Received: start, Err: errors.New("no")})}, "fleet-site-invalid site/s, " + open},
+		"unreadable": {fleet.History{Entries: bad, Err: errors.New("no leader")}, open},
+		"deleted":    {fleet.History{Next: 2}, "fleet-site-silent site/s, " + open},
+		"repaired":   {fleet.History{Entries: append(bad[:2:2], report(20))}, "fleet-site-silent site/s"},
+	} {
+		c.history.Site = "s"
+		before := new(reading).next([]fleet.History{{Site: "s", Entries: bad}}, nil, clock.Now{Wall: start.Add(15 * time.Second)})
+		after := before.next([]fleet.History{c.history}, nil, clock.Now{Wall: start.Add(time.Minute)})
+		var got []string
+		for _, f := range diagnose(after.diagnosed, nil) {
+			if f.Grade == doctor.Bad {
+				got = append(got, string(f.Code)+" "+f.Subject)
+			}
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: the problems are %v, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestTrustOfSites(t *testing.T) {
+	old, _ := authority.New("cairn a")
+	next, _ := old.Successor()
+	site := func(name, state string, stores ...map[string]string) api.FleetSite {
+		s := api.FleetSite{Name: name, State: state, Report: &api.FleetReport{Quorum: true}}
+		for _, values := range stores {
+			s.Report.Trust = append(s.Report.Trust, remotekafka.TrustOf(values))
+		}
+		return s
+	}
+	trusting := func(ca *authority.Authority) map[string]string {
+		return map[string]string{"ssl.truststore.certificates": string(ca.Certificate())}
+	}
+	overlap := old.WithNext(next)
+	foreign, _ := authority.New("cairn b")
+	sites := []api.FleetSite{
+		site("ready", fleet.Bad, trusting(overlap)), site("plaintext", fleet.OK, nil), site("elsewhere", fleet.OK, trusting(foreign)),
+		site("stale", fleet.OK, trusting(old)), site("uplink", fleet.OK, trusting(overlap), trusting(old)),
+		site("older", fleet.OK), site("gone", fleet.Silent, trusting(overlap)), {Name: "new", State: fleet.NeverSeen},
+	}
+	for ca, want := range map[*authority.Authority]string{
+		old:  "",
+		next: "bad fleet-ca-untrusted: 2 sites cannot verify this cluster's CA on a new connection: stale, uplink",
+		overlap: "note fleet-ca-unconfirmed: with only the new CA, 5 sites may be cut off: stale does not trust that CA, " +
+			"uplink does not trust that CA, older runs an older release, gone is silent, new has never reported",
+	} {
+		got := ""
+		for _, f := range diagnoseTrust(sites, ca) {
+			text, _, _ := strings.Cut(f.Text, ";")
+			got += fmt.Sprintf("%s %s: %s", f.Grade, f.Code, text)
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -12,13 +12,21 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/accounts"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/service"
 )
 
 // Open returns the monitor of a node's own cluster, and the function that stops it.
-func Open(env *service.Env) (_ *Monitor, stop func(), _ error) {
-	m := New(Deps{Clock: env.Clock, Ready: env.Ready, Read: (&source{env: env}).read})
+func Open(node int32, env *service.Env) (_ *Monitor, stop func(), _ error) {
+	m := New(Deps{Clock: env.Clock, Ready: env.Ready, Read: (&source{env: env}).read, CA: env.Accounts.CA.Authority})
+	env.Security.SetSites(func(ctx context.Context) []accounts.Site {
+		if env.Broker == nil { // this node cannot read the reports, but must not overlook the sites
+			return m.Trust(ctx, sitesIn(metastore.New(env.Ensemble).ReadCatalog(node)))
+		}
+		return m.Trust(ctx, sitesIn(env.Broker.Catalog()))
+	})
 	prefix := catalog.TopicPath(fleet.TopicPrefix)
 	unsubscribe, err := env.Ensemble.Subscribe(strings.TrimSuffix(catalog.TopicPath(""), "/"), func(b ensemble.Batch) {
 		if slices.ContainsFunc(b.Changes, func(c znode.Change) bool { return strings.HasPrefix(c.Path, prefix) }) {
@@ -59,11 +67,18 @@ func (s *source) read(ctx context.Context) ([]fleet.History, error) {
 	return s.reader.Read(lease.Context(), fleet.Client{Any: client, Broker: func(id int32) kmsg.Requestor { return client.Broker(int(id)) }}, sites)
 }
 
-func (s *source) sites() (sites []string) {
+func (s *source) sites() []string {
 	if s.env.Broker == nil {
 		return nil
 	}
-	for t := range s.env.Broker.Catalog().TopicsFrom(fleet.TopicPrefix) {
+	return sitesIn(s.env.Broker.Catalog())
+}
+
+func sitesIn(metadata *catalog.Snapshot) (sites []string) {
+	if metadata == nil {
+		return nil
+	}
+	for t := range metadata.TopicsFrom(fleet.TopicPrefix) {
 		if !strings.HasPrefix(t.Name, fleet.TopicPrefix) {
 			break
 		}

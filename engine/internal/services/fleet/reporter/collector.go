@@ -25,11 +25,11 @@ const (
 
 // collect returns a report without the fields that describe its sender. It omits what it cannot learn
 // in time; the findings then name the cause.
-func collect(ctx context.Context, env *service.Env) api.FleetReport {
+func collect(ctx context.Context, env *service.Env, trust api.FleetTrust) api.FleetReport {
 	own := env.Diagnoses.Diagnose()
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	report := api.FleetReport{ClusterID: env.KafkaClusterID(), Nodes: int32(len(own.Facts.Cluster.Members))}
+	report := api.FleetReport{ClusterID: env.KafkaClusterID(), Nodes: int32(len(own.Facts.Cluster.Members)), Trust: []api.FleetTrust{trust}}
 	online := make(chan []host.Response[diagnoses.Summary], 1)
 	go func() { online <- env.Diagnoses.All(ctx, own) }()
 	if own.Facts.Unready == nil && !own.Facts.Partial {

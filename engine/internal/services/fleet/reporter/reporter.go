@@ -22,6 +22,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/servicekit/table"
@@ -133,13 +134,14 @@ func (r *Reporter) run(ctx context.Context, s *session) {
 	}
 	out := sender{remote: outbound.Remote{Config: config, Clock: r.env.Clock, Log: r.env.Observer.Log}, bytes: &r.networkBytes}
 	defer out.close()
+	trust := remotekafka.TrustOf(s.values)
 	plan, nonce := schedule{interval: config.Duration("interval")}, rand.Uint64()
 	for ctx.Err() == nil {
 		status, now := r.env.Ensemble.Status(), r.env.Clock.Now().Mono
 		switch {
 		case plan.due(roleOf(&status), now):
 			restarting := r.env.Shutdowns.Within(restartGrace) // nodes may return or stop during the collection
-			report := collect(ctx, r.env)
+			report := collect(ctx, r.env, trust)
 			demoteRestarts(&report, append(restarting, r.env.Shutdowns.Within(restartGrace)...))
 			report.Node, report.Quorum, report.IntervalSeconds = r.node, plan.role == leader, int32(plan.interval/time.Second)
 			report.Sender = strconv.FormatUint(nonce+status.Term, 36)
