@@ -46,23 +46,24 @@ func TestSiteFileMistakesChangeNothing(t *testing.T) {
 	want("apply -", empty, cli.ExitOK, "No differences.")
 	const transform = "[transform.t]\nfrom = 'a_b'\nto = 'c'\n"
 	for text, cause := range map[string]string{
-		"[topics.x]":                               "line 2: topics/x: unknown table",
-		"[[user]]\nname = 'x'":                     "line 2: user: write this table as [user.NAME]",
-		"retension.ms = 5":                         "line 2: topic/a_b: retension.ms: unknown key",
-		"retention.ms = 'week'":                    "line 2: topic/a_b: retention.ms: Invalid value",
-		"replication.factor = 3":                   "line 2: topic/a_b: replication.factor: 3 exceeds",
-		"partitions = 900000":                      "line 2: topic/a_b: partitions: the cluster would have",
-		"[topic.'a.b']":                            "collides",
-		"[topic.'a b']":                            "line 2: topic/a b:",
-		"[topic.__consumer_offsets]":               "internal topic",
-		"[user.u]\npassword = 's3cret'":            "line 3: user/u: password: the password has too few",
-		"[[acl]]\nprincipal = 'u'":                 "line 2: acl: an ACL needs",
-		"[[quota]]\nuser = 'u'":                    "line 2: quota: a quota needs",
-		"[connector.c]\ntype = 'x'":                "line 3: connector/c: type: there is no type",
-		"[notification.n]\nurl = 's3cret'":         "line 3: notification/n: url:",
-		"[model.m]\nfile = 'main.go'":              "line 3: model/m: file: invalid model",
-		transform + "jq = '(('":                    "line 5: transform/t: jq:",
-		"absent = true\n" + transform + "jq = '.'": "line 4: transform/t: from: topic a_b does not exist",
+		"[topics.x]":                       "line 2: topics/x: unknown table",
+		"[[user]]\nname = 'x'":             "line 2: user: write this table as [user.NAME]",
+		"retension.ms = 5":                 "line 2: topic/a_b: retension.ms: unknown key",
+		"retention.ms = 'week'":            "line 2: topic/a_b: retention.ms: Invalid value",
+		"replication.factor = 3":           "line 2: topic/a_b: replication.factor: 3 exceeds",
+		"partitions = 900000":              "line 2: topic/a_b: partitions: the cluster would have",
+		"[topic.'a.b']":                    "collides",
+		"[topic.'a b']":                    "line 2: topic/a b:",
+		"[topic.__consumer_offsets]":       "internal topic",
+		"[user.u]\npassword = 's3cret'":    "line 3: user/u: password: the password has too few",
+		"[[acl]]\nprincipal = 'u'":         "line 2: acl: an ACL needs",
+		"[[quota]]\nuser = 'u'":            "line 2: quota: a quota needs",
+		"[connector.c]\ntype = 'x'":        "line 3: connector/c: type: there is no type",
+		"[notification.n]\nurl = 's3cret'": "line 3: notification/n: url:",
+		"[notification.n]\nurl = 'http://127.0.0.1:1'\nignore = 'disk-slwo'":                  "line 4: notification/n: ignore: no finding has the code disk-slwo (did you mean disk-slow?)",
+		"[model.m]\nfile = 'main.go'":                                                         "line 3: model/m: file: invalid model",
+		transform + "jq = '(('":                                                               "line 5: transform/t: jq:",
+		"absent = true\n" + transform + "jq = '.'":                                            "line 4: transform/t: from: topic a_b does not exist",
 		transform + "jq = '.'\n[topic.c]\n[transform.back]\nfrom = 'c'\nto = 'a_b'\njq = '.'": "cycle",
 	} {
 		want("apply -", "[topic.a_b]\n"+text, cli.ExitUsage, cause)
@@ -207,6 +208,67 @@ steps = '[{"type": "window", "size": "1m", "fields": ["x"]}]'
 	want("apply - --allow-loss notification/owner", admin, cli.ExitOK, "release topic/orders", "delete acl/", "state: (unset) -> paused")
 	want("diff -", admin, cli.ExitOK, "topic/orders, connector/hook, transform/minutes.")
 	want("apply - --allow-loss connector/hook", admin+"[connector.hook]\nabsent = true", cli.ExitOK, "delete connector/hook")
+}
+
+func TestSiteFileNamesLostProtections(t *testing.T) {
+	s, want := siteNode(t)
+	at := s.at["http"].String()
+	_, recipient, _ := strings.Cut(cairn("", "backup", "keygen", filepath.Join(t.TempDir(), "key")).out, "age1")
+	file := strings.NewReplacer("HOST", at, "KEY", "age1"+strings.TrimSpace(recipient)).Replace(`
+[site]
+name = "shop8"
+[fleet]
+site = "shop8"
+bootstrap.servers = "HOST"
+security.protocol = "SSL"
+[notification.owner]
+url = "http://HOST/hook"
+ping.url = "http://HOST/ping"
+[[acl]]
+principal = "guest"
+topic = "orders"
+operations = "read"
+permission = "deny"
+[[mqtt_acl]]
+user = "guest"
+filter = "keys"
+operations = "write"
+permission = 'deny'
+[backup.offsite]
+url = "http://HOST/backups/shop8"
+recipients = "KEY"
+access.key.id = "id"
+secret.access.key = "s3cret"
+signing.key = "s3cret-s3cret-s3cret-s3cret"
+[connector.cloud]
+type = "uplink"
+state = "paused"
+bootstrap.servers = "HOST"
+topics = "orders"
+site = "shop8"
+[connector.plant]
+type = "mqtt-source"
+state = "paused"
+url = "mqtt://HOST"
+mqtt.topics = "a"
+topic = "plant"
+`)
+	with := func(old, next string) string { return strings.ReplaceAll(file, old, next) }
+	want("apply -", file, cli.ExitOK)
+	for _, c := range [][3]string{
+		{`name = "shop8"`, `name = "shop7"`, "site"}, {"site = \"shop8\"\nboot", "site = \"shop7\"\nboot", "fleet"},
+		{"site = \"shop8\"\n[conn", "site = \"shop7\"\n[conn", "connector/cloud"}, {"/shop8", "/shop7", "backup/offsite"},
+		{`"SSL"`, `"PLAINTEXT"`, "fleet"}, {"ping.url", "#", "notification/owner"}, {`"deny"`, `"allow"`, "acl/"}, {"'deny'", "'allow'", "mqtt_acl/"},
+		{"signing.key", "#", "backup/offsite"}, {"access.key.id", "state = 'paused'\naccess.key.id", "backup/offsite"},
+		{`topics = "orders"`, "topics = 'orders'\nenable.idempotence = false", "connector/cloud"},
+		{"mqtt.topics", "mqtt.qos = 0\nmqtt.topics", "connector/plant"}, {"mqtt.topics", "client.id = 'b'\nmqtt.topics", "connector/plant"},
+	} {
+		want("apply -", with(c[0], c[1]), cli.ExitFailed, "nothing was changed", c[2], "IRREVERSIBLE")
+	}
+	file = with("shop8", "shop7")
+	want("apply - --allow-loss site", with("signing.key", "#"), cli.ExitFailed, "add --allow-loss backup/offsite\n")
+	want("apply - --allow-loss site", file, cli.ExitOK, "4 changes")
+	want("apply - --allow-loss site", with("/shop7", "/shop9"), cli.ExitFailed, "add --allow-loss backup/offsite\n")
 }
 
 func TestSiteFileOfTheManual(t *testing.T) {

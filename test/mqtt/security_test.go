@@ -119,7 +119,8 @@ func TestPolicyAndACLs(t *testing.T) {
 	hub.CLI("diff", c.File("export.toml", hub.CLI("export")))
 	harness.Must(t, panel.subscribe("#", 0), admin.publish("office"), boiler.publish("plant/boiler/key"), boiler.publish("plant/boiler/t"))
 	wantMessage(t, panel, "plant/boiler/t")
-	hub.CLI("apply", c.File("site.toml", allow))
+	hub.CLI("apply", c.File("site.toml", allow),
+		"--allow-loss", `mqtt_acl/deny "panel" read +/+/key`, "--allow-loss", `mqtt_acl/deny "panel" write +/+/key`)
 	harness.Must(t, boiler.publish("plant/boiler/key"))
 	wantMessage(t, panel, "plant/boiler/key")
 

@@ -149,6 +149,6 @@ schema = { file = "unit.proto" }
 	if out, _ := c.Any().TryCLI("", "doctor"); strings.Contains(out, "changed since") {
 		t.Errorf("false drift: %s", out)
 	}
-	c.CLI("apply", c.File("site.toml", "[schema.readings-value]\nabsent = true\n"), "--allow-loss", "schema/readings-value")
+	c.CLI("apply", c.File("site.toml", "[schema.readings-value]\nabsent = true\n"), "--allow-loss", "schema/readings-value", "--allow-loss", "registry")
 	c.at(0).wantBody("/subjects", `["unit"]`)
 }

@@ -74,7 +74,7 @@ func testKills(t *testing.T, nodes, wanted int) {
 			"--var=model=" + model(t, []string{"ridge", "dense"}[round%2]),
 		}
 		if verb == "apply" {
-			args = append(args, fmt.Sprint("--allow-loss=topic/scratch-", round-1), fmt.Sprint("--allow-loss=user/user-", round-1))
+			args = append(args, "--allow-loss=site", fmt.Sprint("--allow-loss=topic/scratch-", round-1), fmt.Sprint("--allow-loss=user/user-", round-1))
 		}
 		return args
 	}

@@ -15,7 +15,7 @@ func (s routes) kind() *resource.Kind {
 		return err
 	}
 	return &resource.Kind{
-		Name: "site", Single: true, Put: put, Delete: put,
+		Name: resource.SiteKind, Single: true, Identity: []string{"name"}, Put: put, Delete: put,
 		Read: func(context.Context) (map[string]resource.Values, error) {
 			all, err := s.store.All()
 			if all[""] == "" {

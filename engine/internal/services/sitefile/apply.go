@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"slices"
 	"time"
 
 	v1 "cairn/engine/api"
@@ -92,10 +91,9 @@ func (a *attempt) prepare(ctx context.Context) (proceed bool, err error) {
 	if a.result.Faults = a.plan.Faults; a.result.Faults != nil {
 		return false, nil
 	}
-	blocked := false
+	blocked := a.plan.Block(q.AllowLoss)
 	for _, c := range a.plan.Changes {
-		c.Blocked = c.Loss != "" && !slices.Contains(q.AllowLoss, c.Resource)
-		a.result.Changes, blocked = append(a.result.Changes, c.SiteChange), blocked || c.Blocked
+		a.result.Changes = append(a.result.Changes, c.SiteChange)
 	}
 	unrecorded := !maps.Equal(a.owned, a.owned.Finish(s.kinds(), a.plan, have))
 	writes := len(a.plan.Changes) > 0 || q.Initial != "" || unrecorded && (q.Adopt || len(a.owned.Pending()) > 0)

@@ -55,7 +55,7 @@ type connectors struct {
 
 func (a connectors) kind() *resource.Kind {
 	return &resource.Kind{
-		Name: a.table, Stage: resource.Tasks, Read: a.read, Resolve: a.resolve, Loss: a.loss, Leave: pause, Check: a.check,
+		Name: a.table, Stage: resource.Tasks, Read: a.read, Resolve: a.resolve, Loss: a.loss, Identity: identityKeys(a.table), Leave: pause, Check: a.check,
 		Secret: func(v resource.Values, key string) bool {
 			return a.runtime.Masked(a.configOf("", v))[key] == settings.Mask
 		},
@@ -150,33 +150,6 @@ func sameValue(s *settings.Setting, key string, a, b settings.Config) bool {
 		return a.String(key) == b.String(key) && a.Has(key) == b.Has(key)
 	}
 	return a.String(key) == b.String(key)
-}
-
-func (a connectors) loss(have, want resource.Values) string {
-	if want == nil {
-		return "deletes its secrets, positions and state, and lets retention delete what it has not read"
-	}
-	before, after := a.holds(have), a.holds(want)
-	for t := range a.metadata().Topics() {
-		if before(t.Name) && !after(t.Name) {
-			return "lets retention delete the records of topic " + t.Name + " that it has not read"
-		}
-	}
-	return ""
-}
-
-// holds returns a function that tells whether a connector keeps a topic's records from retention.
-func (a connectors) holds(values resource.Values) func(topic string) bool {
-	config := a.configOf("", values)
-	for _, typ := range a.runtime.Types() {
-		if typ.Name == config[task.TypeSetting] && typ.Holds != nil {
-			parsed, _ := typ.Parse(config, false) // only the masks can be invalid
-			if m, err := typ.Holds(parsed).Compile(); err == nil {
-				return m.Matches
-			}
-		}
-	}
-	return func(string) bool { return false }
 }
 
 func pause(have resource.Values) resource.Values {

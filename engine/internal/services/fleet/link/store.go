@@ -8,6 +8,7 @@ import (
 
 	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/table"
 )
@@ -30,6 +31,8 @@ func NewStore(env *service.Env) *table.Settings {
 	s := table.SingleSettings(env, Path, Type())
 	s.MayPut = func(ctx context.Context) error { return checkReleases(ctx, env) }
 	s.Loss = "ends the reports, and deletes the site's copy of its login"
+	s.Identity = []string{"site"}
+	s.UpdateLoss = outbound.TLSLoss
 	return s
 }
 

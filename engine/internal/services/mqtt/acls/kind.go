@@ -15,7 +15,7 @@ import (
 // kind adapts the ACLs to the site file's tables [[mqtt_acl]].
 func (t acls) kind() *resource.Kind {
 	return &resource.Kind{
-		Name: "mqtt_acl", Stage: resource.Rights, Expand: expand,
+		Name: "mqtt_acl", Stage: resource.Rights, Expand: expand, Loss: resource.DenyLoss,
 		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value
 		First:   func(v resource.Values) bool { return v["permission"] == rights.Deny },
 		Read: func(ctx context.Context) (map[string]resource.Values, error) {

@@ -34,11 +34,11 @@ type kinds struct {
 func Kinds(r *registry.Registry, enabled bool) []*resource.Kind {
 	k := kinds{r, enabled}
 	return []*resource.Kind{
-		{Name: registryKind, Stage: resource.Content, Single: true, Read: k.readRegistry, Resolve: resolveRegistry, Check: k.check, Put: k.write, Delete: k.write},
+		{Name: registryKind, Stage: resource.Content, Single: true, Read: k.readRegistry, Resolve: resolveRegistry, Loss: registryLoss, Check: k.check, Put: k.write, Delete: k.write},
 		{
 			Name: schemaKind, Stage: resource.Content, Read: k.readSchemas, Resolve: resolveSchema, Relate: k.relateSchema, Check: k.check, Put: k.write, Delete: k.write,
 			Evolving: []string{typeKey, schemaKey, referencesKey},
-			Leave:    resource.Keep, Loss: resource.OnDeletion("soft-deletes all versions of the subject"),
+			Leave:    resource.Keep, Loss: k.schemaLoss,
 		},
 	}
 }

@@ -24,7 +24,7 @@ type acls struct{ metadata func() *catalog.Snapshot }
 
 func (a acls) kind() *resource.Kind {
 	return &resource.Kind{
-		Name: "acl", Stage: resource.Rights, Expand: expandACLs, Read: a.read,
+		Name: "acl", Stage: resource.Rights, Expand: expandACLs, Read: a.read, Loss: resource.DenyLoss,
 		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value
 		First:   func(v resource.Values) bool { return v["permission"] == "deny" },
 		Check:   checkACL, Put: changeACL, Delete: changeACL,

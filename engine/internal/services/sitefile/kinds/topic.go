@@ -149,33 +149,3 @@ func canonical(d *settings.Definition, value string) string {
 	}
 	return strings.Join(slices.Sorted(strings.SplitSeq(value, ",")), ",")
 }
-
-func (t topics) loss(have, want resource.Values) string {
-	if want == nil {
-		return "deletes all records"
-	}
-	defaults := t.metadata().Settings
-	was, next := defaults.Topic(overridesOf(have)), defaults.Topic(overridesOf(want))
-	// An unset limit counts as lower, because another node may have another default.
-	lower := func(key string, was, next int64) bool {
-		return next >= 0 && (was < 0 || next < was) || have[key] != "" && want[key] == ""
-	}
-	var losses []string
-	add := func(happens bool, text string) {
-		if happens {
-			losses = append(losses, text)
-		}
-	}
-	add(next.Delete && (lower("retention.ms", int64(was.Retention), int64(next.Retention)) || lower("retention.bytes", was.RetentionBytes, next.RetentionBytes)),
-		"shorter or unset retention can delete records")
-	add(next.Delete != was.Delete || next.Compact != was.Compact, "another cleanup policy can delete records")
-	add(next.Compact && (next.DeleteRetention < was.DeleteRetention || next.MinCompactionLag < was.MinCompactionLag), "compaction deletes records sooner")
-	add(was.RefuseWhenFull && !next.RefuseWhenFull, "a full disk deletes records")
-	add(next.UncleanElection && !was.UncleanElection || was.Flushed && !next.Flushed, "a failure can lose acknowledged records")
-	add(was.Audit && !next.Audit, "ends the audit trail")
-	add(was.Conditional && !next.Conditional, "accepts records without checking their conditions")
-	add(count(want, partitionsKey) > count(have, partitionsKey), "more partitions move keys, and cannot be removed")
-	before := cmp.Or(max(count(have, factorKey), 0), settings.AutoReplication(math.MaxInt))
-	add(want[factorKey] != have[factorKey] && count(want, factorKey) < before, "fewer replicas delete copies of the records")
-	return strings.Join(losses, "; ")
-}
