@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// Messages to a notification target fail. Its events wait, and its pings stop. This is a note for
-	// the first two attempts.
+	// Messages to a notification target fail. Its events wait, and its pings stop. This is a note
+	// for the first two attempts. Grade: note or bad.
 	codeFailing doctor.Code = "notification-failing"
-	// The ping of a notification target fails. This is a note for the first two attempts.
+	// The ping of a notification target fails. This is a note for the first two attempts. Grade:
+	// note or bad.
 	codePingFailing doctor.Code = "notification-ping-failing"
 	// A notification target refuses some events even without their texts. They stay unsent and are
 	// retried, while the other events are sent. Grade: bad.
@@ -26,11 +27,13 @@ const (
 	// Grade: note.
 	codeUnknownCode doctor.Code = "notification-code-unknown"
 	// The node cannot use a notification target, usually because a newer release has defined it.
+	// Grade: bad.
 	codeInvalid doctor.Code = "notification-invalid"
-	// The node cannot save which notifications were sent, so a restart may repeat them.
+	// The node cannot save which notifications were sent, so a restart may repeat them. Grade:
+	// note.
 	codeUnsaved doctor.Code = "notification-state-unsaved"
-	// A node's diagnosis does not finish, usually because a disk hangs. Only notifications have this
-	// code.
+	// A node's diagnosis does not finish, usually because a disk hangs. Only notifications have
+	// this code. Grade: bad.
 	codeDiagnosisBlocked doctor.Code = "diagnosis-blocked"
 )
 

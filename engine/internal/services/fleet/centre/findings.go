@@ -11,19 +11,22 @@ import (
 )
 
 const (
-	// A site has missed three reports. Sites that fall silent together share one finding.
+	// A site has missed three reports. Sites that fall silent together share one finding. Grade:
+	// bad.
 	codeSilent doctor.Code = "fleet-site-silent"
-	// Two clusters report as the same site, as after a disk was cloned.
+	// Two clusters report as the same site, as after a disk was cloned. Grade: bad.
 	codeDuplicate doctor.Code = "fleet-site-duplicate"
-	// The last record in a site's topic is not a valid report.
+	// The last record in a site's topic is not a valid report. Grade: bad.
 	codeInvalid doctor.Code = "fleet-site-invalid"
-	// A site reports problems. This is a note until a second report has problems too.
+	// A site reports problems. This is a note until a second report has problems too. They stay
+	// open while the site is silent. Grade: note or bad.
 	codeBad doctor.Code = "fleet-site-bad"
-	// The centre cannot read a site's topic, or waits for reports after its own outage.
+	// The centre cannot read a site's topic, or waits for reports after its own outage. Grade:
+	// note.
 	codeUnknown doctor.Code = "fleet-site-unknown"
-	// A site was added, and has not reported yet.
+	// A site was added, and has not reported yet. Grade: note.
 	codeNeverSeen doctor.Code = "fleet-site-never-seen"
-	// Passed: this number of sites reports no problem.
+	// Passed: this number of sites reports no problem. Grade: ok.
 	codeHealthy doctor.Code = "fleet-sites-healthy"
 )
 

@@ -18,8 +18,9 @@ import (
 const collectTimeout = 10 * time.Second
 
 const (
-	// A node is online, but its findings are missing from the site's report. This is a note if the node
-	// restarts or runs an older release. Only fleet reports have this code.
+	// A node is online, but its findings are missing from the site's report. This is a note if the
+	// node restarts or runs an older release. Only fleet reports have this code. Grade: note or
+	// bad.
 	codeNodeOmitted doctor.Code = "fleet-node-omitted"
 )
 

@@ -15,8 +15,9 @@ import (
 
 const (
 	// This site's reports do not reach the centre. This is a note until three reports are missing.
+	// Grade: note or bad.
 	codeReportsFailing doctor.Code = "fleet-reports-failing"
-	// Passed: the centre has accepted this site's last report.
+	// Passed: the centre has accepted this site's last report. Grade: ok.
 	codeReportsSent doctor.Code = "fleet-reports-sent"
 )
 

@@ -16,8 +16,8 @@ const (
 	wholeCluster = "cluster"
 )
 
-// There are more findings than notifications can track, so some are not sent. `cairn doctor` lists
-// all. Only notifications have this code.
+// There are more findings than notifications can track, so some are not sent. `cairn doctor`
+// lists all. Only notifications have this code. Grade: bad.
 const codeOverflow doctor.Code = "notification-overflow"
 
 // Problem is a finding that a target may want to hear of.
