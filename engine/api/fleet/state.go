@@ -47,8 +47,9 @@ func Evaluate(histories []History, now time.Time, outage Outage) []api.FleetSite
 	return sites
 }
 
-// Unresolved returns the site as its last valid report has shown it, if that report had problems. They
-// stay open while a state such as Silent hides them, until a report shows that they have ended.
+// Unresolved returns the site as its last valid report has shown it, if that report had problems.
+// They stay open while a state such as Silent hides them, until a report shows that they have
+// ended.
 func (h *History) Unresolved(now time.Time) (_ api.FleetSite, ok bool) {
 	for i := h.shown(now); i >= 0; i-- {
 		if r := h.Entries[i].Report; r != nil {

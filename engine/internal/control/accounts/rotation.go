@@ -23,8 +23,8 @@ const (
 // RotationRequest is the request body of POST /security/rotate-ca.
 type RotationRequest struct {
 	Step string `json:"step"`
-	// Force creates a CA although a node is offline, finishes an overlap although some users have no
-	// certificate from the next CA, and takes a step although it may cut off sites of the fleet.
+	// Force creates a CA although a node is offline, finishes an overlap although some users have
+	// no certificate from the next CA, and takes a step although it may cut off sites of the fleet.
 	Force bool `json:"force,omitempty"`
 }
 

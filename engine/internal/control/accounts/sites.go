@@ -19,7 +19,8 @@ type Site struct {
 	Unconfirmed string
 }
 
-// Distrusts reports whether the site verifies this cluster by one of its CAs, but not by the given one.
+// Distrusts reports whether the site verifies this cluster by one of its CAs, but not by the given
+// one.
 func (s Site) Distrusts(ca *authority.Authority) bool {
 	return slices.ContainsFunc(s.Trust, func(t api.FleetTrust) bool {
 		return slices.ContainsFunc(t.CAs, ca.Related) && !slices.Contains(t.CAs, ca.Name())
@@ -39,8 +40,8 @@ func (s Site) obstacle(ca *authority.Authority) string {
 	return ""
 }
 
-// SitesAtRisk returns the sites that may be unable to connect if the CA is the only one: their names,
-// and a list with the reasons for people.
+// SitesAtRisk returns the sites that may be unable to connect if the CA is the only one: their
+// names, and a list with the reasons for people.
 func SitesAtRisk(sites []Site, ca *authority.Authority) (names []string, reasons string) {
 	var described []string
 	for _, s := range sites {

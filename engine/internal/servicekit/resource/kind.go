@@ -87,10 +87,11 @@ type Kind struct {
 	Evolving []string
 	// Secret reports whether a key's value must not be shown.
 	Secret func(values Values, key string) bool
-	// Loss says what an update or a deletion destroys, or which protection it removes, or returns "".
+	// Loss says what an update or a deletion destroys, or which protection it removes, or returns
+	// "".
 	Loss func(have, want Values) string
-	// Identity lists the keys that tell one site from another. Another value of one is a loss, because
-	// the file or its variables probably belong to another site.
+	// Identity lists the keys that tell one site from another. Another value of one is a loss,
+	// because the file or its variables probably belong to another site.
 	Identity []string
 	// Leave returns what becomes of a resource that has left the file. Without it, that is deleted.
 	Leave func(have Values) Values

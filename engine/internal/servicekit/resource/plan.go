@@ -195,8 +195,8 @@ func (c *Change) findLoss() {
 	c.Loss = losses.String()
 }
 
-// Block marks the changes whose loss is not allowed, and reports whether there are any. Allowing the
-// site's new name also allows the other changes of its identity.
+// Block marks the changes whose loss is not allowed, and reports whether there are any. Allowing
+// the site's new name also allows the other changes of its identity.
 func (p *Plan) Block(allowed []string) (blocked bool) {
 	renamed := slices.Contains(allowed, SiteKind) && slices.ContainsFunc(p.Changes, func(c *Change) bool { return c.Resource == SiteKind && c.Loss != "" })
 	for _, c := range p.Changes {

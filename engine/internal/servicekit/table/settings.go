@@ -31,11 +31,12 @@ type Settings struct {
 	Compare func(name string, old, next resource.Values) (store resource.Values, changed []string, _ error)
 	// Loss tells the user of a site file what a deletion destroys.
 	Loss string
-	// UpdateLoss, if not nil, does the same for an update, or returns "". Identity is that of resource.Kind.
+	// UpdateLoss, if not nil, does the same for an update, or returns "". Identity is that of
+	// resource.Kind.
 	UpdateLoss func(have, want resource.Values) string
 	Identity   []string
-	// Admit, if not nil, checks valid values before they are written. Unlike Schema and Compare, it does
-	// not apply to a row that stays as it is, or that a backup restores.
+	// Admit, if not nil, checks valid values before they are written. Unlike Schema and Compare, it
+	// does not apply to a row that stays as it is, or that a backup restores.
 	Admit func(name string, values resource.Values) error
 }
 

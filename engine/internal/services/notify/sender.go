@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// burstFailuresMax is the number of failures in a row after which a round makes only one request.
+	// burstFailuresMax is the number of failures in a row after which a round makes only one
+	// request.
 	burstFailuresMax = 16
 	omittedText      = "the target has refused the text of this finding; `cairn doctor` shows it"
 )

@@ -29,7 +29,8 @@ type chat struct {
 	// read returns the text that people see, or "" for a body that the service refuses.
 	read  func(r *http.Request, body []byte) string
 	rates []outbox.Rate
-	// foreign means that the format is not made for the service, so that cairn must find the limits.
+	// foreign means that the format is not made for the service, so that cairn must find the
+	// limits.
 	foreign bool
 }
 

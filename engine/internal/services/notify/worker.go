@@ -78,7 +78,8 @@ func (w *worker) publish(ctx context.Context, r *alert.Round, entries alert.Book
 	w.node.exchange(ctx, nodes, stateRequest{Book: w.bookID, Changed: r.Self})
 }
 
-// deliver publishes once for all messages of a round, because each change of a book is written to flash.
+// deliver publishes once for all messages of a round, because each change of a book is written to
+// flash.
 func (w *worker) deliver(ctx context.Context, r *alert.Round) {
 	if accepted := w.messages.send(ctx, w.tracker.Due(r, w.book()), w.interval()); len(accepted) > 0 {
 		w.publish(ctx, r, alert.Delivered(accepted))

@@ -11,7 +11,8 @@ import (
 	"cairn/engine/internal/services/connect"
 )
 
-// fleetFigures adds the backlogs, the age of the newest backup at any target, and the CAs that links trust.
+// fleetFigures adds the backlogs, the age of the newest backup at any target, and the CAs that
+// links trust.
 func fleetFigures(runtime *connect.Runtime) service.FleetFigures {
 	return func(ctx context.Context, r *api.FleetReport) {
 		if statuses, err := runtime.Statuses(ctx); err == nil {

@@ -168,8 +168,8 @@ func (r *reading) next(histories []fleet.History, err error, now clock.Now) *rea
 	return next
 }
 
-// withUnresolved returns reading.diagnosed. If a site's topic has no valid report left, the problems
-// of the earlier reading stay.
+// withUnresolved returns reading.diagnosed. If a site's topic has no valid report left, the
+// problems of the earlier reading stay.
 func withUnresolved(sites []api.FleetSite, histories []fleet.History, earlier []api.FleetSite, now time.Time) (all []api.FleetSite) {
 	wasBad := map[string]api.FleetSite{}
 	for _, site := range earlier {

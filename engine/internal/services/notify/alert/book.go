@@ -20,8 +20,9 @@ import (
 const (
 	// EntriesMax limits the findings of a book that are open or unsent, and also the settled ones.
 	EntriesMax = 1024
-	// A book keeps its settledMin latest settled entries, and further ones for settledSeconds before the
-	// latest. Forgetting one too early would let another node's older copy be sent again.
+	// A book keeps its settledMin latest settled entries, and further ones for settledSeconds
+	// before the latest. Forgetting one too early would let another node's older copy be sent
+	// again.
 	settledMin     = 256
 	settledSeconds = 7 * 24 * 60 * 60
 )

@@ -59,7 +59,8 @@ func (r *Round) Rank() int {
 	return slices.IndexFunc(order, func(o Observation) bool { return o.Node == r.Self })
 }
 
-// yields reports whether another node is sending. Of two that do, the one with the lower ID continues.
+// yields reports whether another node is sending. Of two that do, the one with the lower ID
+// continues.
 func (r *Round) yields() bool {
 	sending := slices.ContainsFunc(r.Observations, func(o Observation) bool { return o.Sending && o.Node == r.Self })
 	return slices.ContainsFunc(r.Observations, func(o Observation) bool {

@@ -1,10 +1,11 @@
-// Package outbox decides which of a target's unsent events go into the next message, and when it may
-// be sent, so that no event blocks another:
+// Package outbox decides which of a target's unsent events go into the next message, and when it
+// may be sent, so that no event blocks another:
 //
 //  1. Events that have never been in a failed message go first.
 //  2. The events of a failed message return in messages of half its size.
 //  3. An event that fails alone is tried without its text.
-//  4. If that fails too, the event is rejected. It stays unsent, and is retried when nothing else waits.
+//  4. If that fails too, the event is rejected. It stays unsent, and is retried when nothing
+//     else waits.
 //
 // The package is pure: it does no I/O, reads no clock and starts no goroutine.
 package outbox
@@ -42,8 +43,8 @@ type Message struct {
 	Events []alert.Entry
 	// Short means that the only event goes without its text.
 	Short bool
-	// Doomed means that the only event is rejected although the target accepts others. Its failure is no
-	// failure of the target.
+	// Doomed means that the only event is rejected although the target accepts others. Its failure
+	// is no failure of the target.
 	Doomed bool
 }
 
@@ -57,8 +58,8 @@ func idOf(e alert.Entry) eventID { return eventID{e.Key(), e.Serial} }
 // trouble describes an event that has been in a failed message.
 type trouble struct {
 	failures int
-	// countMax limits the next message with this event. It grows again if doubtful, which means that an
-	// outage may have lowered it.
+	// countMax limits the next message with this event. It grows again if doubtful, which means
+	// that an outage may have lowered it.
 	countMax int
 	doubtful bool
 	// passed means that the target has accepted another message since the first failure.
@@ -72,8 +73,8 @@ type Outbox struct {
 	troubles map[eventID]trouble
 	// suspects has the codes of events that have failed alone. Their like will probably fail too.
 	suspects map[doctor.Code]bool
-	// freshMax, if not 0, limits the messages of events without troubles. A refusal halves it, and each
-	// success adds one, so that it stays near a limit of the target that cairn does not know.
+	// freshMax, if not 0, limits the messages of events without troubles. A refusal halves it, and
+	// each success adds one, so that it stays near a limit of the target that cairn does not know.
 	freshMax int
 	// failedInRow counts the outcome Failed. retryAt is when a rejected event may be tried again.
 	failedInRow int
@@ -130,7 +131,8 @@ func (o *Outbox) rank(e alert.Entry, t trouble) int {
 	}
 }
 
-// Record notes the outcome of a message. If that rejects an event, rejected events wait until retryAt.
+// Record notes the outcome of a message. If that rejects an event, rejected events wait until
+// retryAt.
 func (o *Outbox) Record(m Message, outcome Outcome, retryAt time.Duration) {
 	first := o.troubles[idOf(m.Events[0])]
 	switch outcome {

@@ -19,10 +19,12 @@ const (
 )
 
 // format describes the messages for one kind of service. docs/operate/notifications.md has the
-// services' limits, which these leave a margin to. A text's bytes are never fewer than its characters.
+// services' limits, which these leave a margin to. A text's bytes are never fewer than its
+// characters.
 type format struct {
 	mediaType string
-	// markup keeps the service from interpreting a finding, which can quote clients and remote systems.
+	// markup keeps the service from interpreting a finding, which can quote clients and remote
+	// systems.
 	markup *strings.Replacer
 	// body encodes a message whose Text is set.
 	body                       func(api.Notification) []byte
@@ -45,12 +47,14 @@ func formatOf(name string) format {
 	case formatGoogleChat:
 		f.markup, f.body = strings.NewReplacer(codeBlock...), googleChatBody
 	case formatTeams:
-		// A TextRun has no Markdown, but Teams still reads <at>…</at> and {{DATE(…)}}. A workflow responds
-		// before it posts, and so drops what exceeds a limit unseen. The size leaves room for UTF-16.
+		// A TextRun has no Markdown, but Teams still reads <at>…</at> and {{DATE(…)}}. A workflow
+		// responds before it posts, and so drops what exceeds a limit unseen. The size leaves room
+		// for UTF-16.
 		f.markup, f.body = strings.NewReplacer("<", "<"+zeroWidth, "{", "{"+zeroWidth, "](", "]"+zeroWidth+"("), teamsBody
 		f.textBytesMax, f.bodyBytesMax, f.rate = 13_500, 13_500, outbox.Rate{Requests: 20, Period: 5 * time.Minute}
 	default:
-		// Slack reads <…> as a link or a mention, and other chat servers do so with @name and [text](URL).
+		// Slack reads <…> as a link or a mention, and other chat servers do so with @name and
+		// [text](URL).
 		f.markup, f.body = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@"+zeroWidth, "](", "]"+zeroWidth+"("), jsonBody
 	}
 	return f

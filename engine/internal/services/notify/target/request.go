@@ -46,7 +46,8 @@ func (c Client) Send(ctx context.Context, t *Target, n api.Notification) error {
 	return checkBody(response, false)
 }
 
-// messageURL adds the parameter without which Discord does not report a message that it fails to save.
+// messageURL adds the parameter without which Discord does not report a message that it fails to
+// save.
 func (t *Target) messageURL() string {
 	u, _ := url.Parse(t.values[urlSetting]) // Parse has accepted it
 	if t.config.String(formatSetting) != formatDiscord || u.Query().Has("wait") {

@@ -33,8 +33,8 @@ func OutcomeOf(err error) outbox.Outcome {
 	return outbox.Failed
 }
 
-// checkBody returns the error that a response with a 2xx status states in its body. The error quotes
-// only known phrases, because a body may contain the URL.
+// checkBody returns the error that a response with a 2xx status states in its body. The error
+// quotes only known phrases, because a body may contain the URL.
 func checkBody(body []byte, ping bool) error {
 	body = bytes.ToLower(bytes.TrimSpace(body))
 	var flags struct{ OK, Success *bool }
@@ -51,8 +51,8 @@ func checkBody(body []byte, ping bool) error {
 		status, _ := strconv.Atoi(string(match[1])) // it has three digits
 		return &outbound.StatusError{Status: status}
 	}
-	// Healthchecks responds with "OK (not found)". The response to a message may repeat that message, and
-	// a web page may have any words.
+	// Healthchecks responds with "OK (not found)". The response to a message may repeat that
+	// message, and a web page may have any words.
 	const remarkBytesMax = 100
 	if len(body) > remarkBytesMax || (!ping && !bytes.HasPrefix(body, []byte("ok ("))) {
 		return nil

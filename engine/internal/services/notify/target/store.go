@@ -38,7 +38,8 @@ func NewStore(env *service.Env) *table.Settings {
 	return s
 }
 
-// admit refuses what Parse must accept from a stored target, which another release may have written.
+// admit refuses what Parse must accept from a stored target, which another release may have
+// written.
 func admit(env *service.Env, name string, values resource.Values) error {
 	t, err := Parse(name, values)
 	if err != nil {

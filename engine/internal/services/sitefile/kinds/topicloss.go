@@ -16,7 +16,8 @@ func (t topics) loss(have, want resource.Values) string {
 	return topicLoss(t.metadata().Settings, have, want)
 }
 
-// topicLoss compares the effective settings. A test lists each topic setting that cannot cause a loss.
+// topicLoss compares the effective settings. A test lists each topic setting that cannot cause a
+// loss.
 func topicLoss(defaults *settings.Broker, have, want resource.Values) string {
 	was, next := defaults.Topic(overridesOf(have)), defaults.Topic(overridesOf(want))
 	// An unset limit counts as lower, because another node may have another default.
@@ -45,7 +46,8 @@ func topicLoss(defaults *settings.Broker, have, want resource.Values) string {
 	return l.String()
 }
 
-// compactsSooner includes the settings that roll a segment, because only sealed segments are compacted.
+// compactsSooner includes the settings that roll a segment, because only sealed segments are
+// compacted.
 func compactsSooner(was, next *settings.Topic) bool {
 	return shorter(next.DeleteRetention, was.DeleteRetention) || shorter(next.MinCompactionLag, was.MinCompactionLag) ||
 		shorter(next.MaxCompactionLag, was.MaxCompactionLag) || next.MinCleanableRatio < was.MinCleanableRatio ||
