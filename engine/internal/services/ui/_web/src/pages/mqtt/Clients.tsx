@@ -52,7 +52,10 @@ export function Clients() {
               empty={<Empty title={search || connected ? 'No client matches' : 'No clients'} />}
               columns={[
                 { title: 'Client ID', grow: true, cell: (c) => <Text value={c.id} /> },
-                { title: 'State', cell: (c) => (c.connected ? <Badge tone="ok">Connected</Badge> : <Badge>{c.gone ? 'Gone' : 'Offline'}</Badge>) },
+                {
+                  title: 'State',
+                  cell: (c) => (c.connected ? <Badge tone="ok">Connected</Badge> : <Badge>{c.gone ? 'Gone' : 'Offline'}</Badge>),
+                },
                 { title: 'User', wide: true, cell: (c) => <span class="kafka-key">{c.user ? <Text value={c.user} /> : none}</span> },
                 { title: 'Address', wide: true, cell: (c) => c.address ?? none },
                 { title: 'Connected at', wide: true, cell: (c) => (c.connected_ms ? dateTime(c.connected_ms) : none) },
