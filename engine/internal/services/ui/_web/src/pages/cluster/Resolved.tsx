@@ -17,7 +17,7 @@ export function Resolved() {
             </span>
             <span>
               <span class="muted">
-                <Time ms={Date.parse(f.since)} /> to <Time ms={Date.parse(f.resolved)} />:
+                <Time ms={f.since} /> to <Time ms={f.resolved} />:
               </span>{' '}
               <Message text={capitalize(f.text)} />
             </span>
