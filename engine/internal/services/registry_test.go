@@ -1,9 +1,12 @@
 package services_test
 
 import (
+	"strings"
 	"testing"
 
 	v1 "cairn/engine/api"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/node"
 )
 
@@ -38,4 +41,26 @@ func TestSchemaIsRegisteredAndDeleted(t *testing.T) {
 	}
 	h.do("DELETE", user+"?permanent=true", nil).want(200)
 	h.do("GET", "/schemas/guids/"+got.GUID, nil).wantError(404, "schema_not_found")
+}
+
+func TestLostSchemasAreReportedUntilAcknowledged(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, clusterOptions{Configure: func(_ int, cfg *node.Config, _ *node.Deps) { cfg.SchemaRegistry = "127.0.0.1:0" }})
+	h := c.owner()
+	reported := func() bool {
+		return strings.Contains(string(h.do("GET", "/doctor", nil).want(200).Body), "has lost the schemas with the IDs 2 to 7")
+	}
+	h.do("POST", "/schemas/subjects/a/versions", v1.NewSchema{Schema: `"int"`}).want(200)
+	issued := jute.Op{Type: jute.OpSetData, Path: "/cairn/highest-schema-id", Data: []byte("7"), Version: -1}
+	if err := metastore.New(c.node(1).Rooms(t).Ensemble).Write(t.Context(), issued); err != nil {
+		t.Fatal(err)
+	}
+	h.do("POST", "/schemas/subjects/b/versions", v1.NewSchema{Schema: `"long"`}).want(200)
+	if !reported() {
+		t.Fatal("a later registration hides the loss")
+	}
+	h.do("POST", "/schemas/acknowledge", nil).want(204)
+	if reported() {
+		t.Error("the loss is reported after its acknowledgement")
+	}
 }

@@ -30,8 +30,8 @@ const (
 	codeConflict doctor.Code = "schemas-id-conflict"
 	// A client has replaced the schema of an ID by writing to the registry's topic. Grade: bad.
 	codeRedefined doctor.Code = "schemas-id-redefined"
-	// The registry's topic lacks the newest schemas, because it was damaged, deleted or restored.
-	// Grade: bad.
+	// The registry's topic has lost the newest schemas, because it was damaged, deleted or restored.
+	// `cairn schema acknowledge` clears this; otherwise it lasts seven days. Grade: bad.
 	codeLost doctor.Code = "schemas-lost"
 	// The registry's topic has a cleanup policy that deletes old schemas. Grade: bad.
 	codeExpiring doctor.Code = "schemas-expiring"
@@ -79,9 +79,7 @@ func (m *monitor) poll(ctx context.Context) *doctor.Finding {
 		return &doctor.Finding{Grade: doctor.Note, Code: codeReadOnly, Subject: "cluster", Text: err.Error()}
 	}
 	if issued > state.HighestID() {
-		return &doctor.Finding{Grade: doctor.Bad, Code: codeLost, Subject: "cluster", Text: fmt.Sprintf(
-			"topic %s has no ID above %d, but records may have IDs up to %d, which are not assigned again: restore the topic, or import those schemas with their IDs",
-			api.SchemasTopic, state.HighestID(), issued)}
+		_ = m.registry.Store.RecordLoss(ctx, state.HighestID()+1, issued) // the next poll tries again
 	}
 	_ = m.registry.Store.RecordIssued(ctx, state.HighestID()) // the next poll tries again
 	return nil
@@ -101,6 +99,12 @@ func (m *monitor) findings() (all []doctor.Finding) {
 		all = append(all, *problem)
 	}
 	state := m.state()
+	if loss, open := m.registry.Store.OpenLoss(); open {
+		if _, err := state.ByID(loss.Last); err != nil { // otherwise the schemas have been restored
+			add(doctor.Bad, codeLost, "cluster", "topic %s has lost the schemas with the IDs %d to %d, so records with those IDs cannot be decoded: "+
+				"restore the topic, import those schemas with their IDs, or run `cairn schema acknowledge`", api.SchemasTopic, loss.First, loss.Last)
+		}
+	}
 	if state.Bytes > m.bytesMax/10*9 {
 		subject, bytes := state.Largest()
 		add(doctor.Bad, codeFull, "", "the schemas take %d%% of their limit of %d MiB, at which new ones are refused: delete subjects permanently, or raise --memory; "+

@@ -73,6 +73,12 @@ func Routes(all *registry.Registry, enabled bool) func(*api.Table) {
 		handle(r, "registerSchema", http.MethodPost, subject+"/versions", "Register a schema, unless the subject has it", register)
 		handle(r, "getSchemaVersion", http.MethodGet, version, "Get a version of a subject", byVersion)
 		handle(r, "deleteSchemaVersion", http.MethodDelete, version, "Delete a version of a subject", deleteVersion)
+		api.Handle(t, api.Route{
+			ID: "acknowledgeSchemaLoss", Method: http.MethodPost, Path: "/schemas/acknowledge", Tag: "Schemas",
+			Summary: "Clear the finding about lost schemas", Access: api.Admins,
+		}, func(ctx context.Context, _ *struct{}) (api.None, error) {
+			return api.None{}, api.ChangeProblem(all.Store.AcknowledgeLoss(ctx))
+		})
 	}
 }
 

@@ -127,6 +127,9 @@ func (s *Store) attempt(ctx context.Context, c *change) error {
 	}
 	c.state = &after
 	s.created.Store(false)
+	if issued > v.HighestID() { // the append has proved that v was the latest state
+		_ = s.RecordLoss(ctx, v.HighestID()+1, issued) // the change itself has succeeded
+	}
 	if after.HighestID() > issued && s.unpolled.Add(1) <= promptRecordsMax {
 		_ = s.raiseIssued(ctx, after.HighestID()) // otherwise the next poll records it
 	}
