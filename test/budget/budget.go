@@ -44,6 +44,8 @@ const (
 	MQTTAbsentCPU          = 1.1 // with 5,000 absent sessions, to without
 	// The wear at 50 messages a second, to that of a Kafka producer.
 	MQTTWearQoS0, MQTTWearQoS1 = 0.25, 1.25
+	// MQTTRecordingWear limits the bytes written per byte that 200 sensors publish at QoS 0.
+	MQTTRecordingWear = 3
 )
 
 // The speeds of the suites access and security.

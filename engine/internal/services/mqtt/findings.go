@@ -80,7 +80,7 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 	}{
 		{state.DamagedRecords, codeDamaged, doctor.Bad, "record", "lost %[1]s of its log and reset all sessions, so check the disks"},
 		{state.DroppedDamage, codeDamaged, doctor.Bad, "message", "dropped %[1]s because its log is damaged (%[3]s)"},
-		{state.DroppedFeed, codeDropped, doctor.Bad, "message", "dropped %s that a source had not read (latest: %q), so resume or delete that connector"},
+		{state.DroppedFeed, codeDropped, doctor.Bad, "message", "dropped %s that a connector had not read when the log was full (latest: %q), so see in `cairn connect status` whether it is paused, blocked or too slow"},
 		{state.DroppedMemory, codeDropped, doctor.Bad, "message", "dropped %[1]s from the longest queues (%[3]s), so delete unused sessions or raise --memory"},
 		{state.DroppedLog, codeDropped, doctor.Bad, "message", "dropped %[1]s from the largest queues to limit its log (%[3]s), so delete unused sessions"},
 		{state.DroppedEvicted, codeDropped, doctor.Bad, "message", "dropped %[1]s with evicted sessions (%[3]s), so give clients stable IDs or clean sessions, or raise --memory"},

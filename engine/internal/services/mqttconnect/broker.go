@@ -1,6 +1,6 @@
-// Package mqttconnect has the connector types mqtt-source and mqtt-sink. Without a URL, they use the
-// cluster's own MQTT server (builtin.go). With one, they are clients of another broker, and both
-// deliver at least once with QoS 1.
+// Package mqttconnect has the connector types mqtt-source, mqtt-sink and mqtt-bridge. Without a URL,
+// the first two use the cluster's own MQTT server (builtin.go). With one, they are clients of another
+// broker, and both deliver at least once with QoS 1. A bridge combines them (bridge.go).
 //
 // The source acknowledges a message only when its record is durable. Until then the broker keeps the
 // message in a persistent session, so the source needs no position. The sink advances its position
@@ -30,6 +30,7 @@ import (
 const (
 	sourceType = "mqtt-source"
 	sinkType   = "mqtt-sink"
+	bridgeType = "mqtt-bridge"
 )
 
 const (
@@ -50,7 +51,8 @@ const (
 	correlationDataHeader = "mqtt.correlation.data"
 	// sourceHeader marks a record that an mqtt-source has written. Its value is the Kafka topic.
 	sourceHeader = "cairn.mqtt.source"
-	// sinkHeader is a user property that names a sink which the message has passed.
+	// sinkHeader is a user property that names a sink or a bridge which the message has passed, or
+	// where the message came from (origins.go).
 	sinkHeader = "cairn.mqtt.sink"
 )
 
@@ -113,8 +115,9 @@ type broker struct {
 	*peer.Peer
 	env    *task.Env
 	url    *url.URL
-	qos    byte
 	config mqttclient.Config
+	// tryPrivate means that config.Bridge is also tried with MQTT 3.1.1.
+	tryPrivate bool
 }
 
 func newBroker(env *task.Env) (*broker, error) {
@@ -125,7 +128,7 @@ func newBroker(env *task.Env) (*broker, error) {
 	}
 	const clusterIDBytes = 8
 	cluster := env.Origin[:min(len(env.Origin), clusterIDBytes)]
-	return &broker{Peer: peer.New(env, u), env: env, url: u, qos: qosOf(c), config: mqttclient.Config{
+	return &broker{Peer: peer.New(env, u), env: env, url: u, config: mqttclient.Config{
 		ClientID: cmp.Or(c.String(clientIDSetting), "cairn-"+cluster+"-"+env.Name),
 		Username: c.String(usernameSetting), Password: c.String(passwordSetting), KeepAlive: c.Duration(keepAliveSetting),
 		PacketBytesMax: env.MemoryBytes / 2, WindowMessages: limits.MQTTInFlightMax, WindowBytes: env.MemoryBytes / 4,
@@ -133,27 +136,31 @@ func newBroker(env *task.Env) (*broker, error) {
 	}}, nil
 }
 
-// connect returns a new connection, and its protocol version.
-func (b *broker) connect(ctx context.Context) (*mqttclient.Client, mqttclient.Version, error) {
-	wanted := b.env.Config.String(versionSetting)
+// connect returns a new connection in the best version that the settings and the broker allow.
+func (b *broker) connect(ctx context.Context) (*mqttclient.Client, error) {
+	config, wanted := b.config, b.env.Config.String(versionSetting)
 	if wanted != "3.1.1" {
-		client, err := b.connectWith(ctx, mqttclient.V5)
-		if wanted == "5" || !errors.Is(err, mqttclient.ErrVersion) {
-			return client, mqttclient.V5, err
+		config.Version = mqttclient.V5
+		if client, _, err := b.connectWith(ctx, config); wanted == "5" || !errors.Is(err, mqttclient.ErrVersion) {
+			return client, err
 		}
 	}
-	client, err := b.connectWith(ctx, mqttclient.V311)
-	return client, mqttclient.V311, err
+	config.Version, config.Bridge = mqttclient.V311, b.tryPrivate
+	client, reached, err := b.connectWith(ctx, config)
+	if err != nil && reached && config.Bridge { // brokers refuse the flag with any code, or with none
+		config.Bridge = false
+		client, _, err = b.connectWith(ctx, config)
+	}
+	return client, err
 }
 
-func (b *broker) connectWith(ctx context.Context, version mqttclient.Version) (*mqttclient.Client, error) {
+func (b *broker) connectWith(ctx context.Context, config mqttclient.Config) (_ *mqttclient.Client, reached bool, _ error) {
 	conn, err := b.open(ctx)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	config := b.config
-	config.Version = version
-	return mqttclient.Connect(ctx, conn, config)
+	client, err := mqttclient.Connect(ctx, conn, config)
+	return client, true, err
 }
 
 func (b *broker) open(ctx context.Context) (net.Conn, error) {

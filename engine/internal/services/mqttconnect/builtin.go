@@ -10,11 +10,13 @@ import (
 	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/mqtt/packet"
 	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/mqttconnect/mqttclient"
 )
 
 // A connector cannot use the built-in MQTT server, or an MQTT source cannot write to its topic. The
-// connector retries, and its messages wait.
+// connector retries, and its messages wait. Grade: bad.
 const codeBlocked task.Code = "mqtt-connector-blocked"
 
 const (
@@ -25,14 +27,19 @@ const (
 
 // Builtin is the cluster's own MQTT server, which connectors without a URL use. The zero value is
 // enough to describe and validate settings.
-type Builtin struct{ Server *server.Server }
+type Builtin struct {
+	Server *server.Server
+	// RequireBridges returns an error unless all nodes support feature.MQTTBridge.
+	RequireBridges func() error
+}
 
 // FeedOf returns the name of a connector's subscription at the built-in server, or "" if it has none.
 func FeedOf(name, instance string, settings map[string]string) string {
-	if settings[task.TypeSetting] != sourceType || settings[urlSetting] != "" {
-		return ""
+	switch typ := settings[task.TypeSetting]; {
+	case typ == sourceType && settings[urlSetting] == "", typ == bridgeType && bridgeHasFeed(settings[filtersSetting]):
+		return feedName(name, instance)
 	}
-	return feedName(name, instance)
+	return ""
 }
 
 func feedName(connector, instance string) string { return connector + "/" + instance }
@@ -71,6 +78,32 @@ func (b Builtin) admit(_ context.Context, c settings.Config, _ []task.Peer) erro
 func (b Builtin) check(ctx context.Context) task.Check {
 	_, err := b.Server.Status(ctx)
 	return task.Check{Name: "reach " + builtinName, Err: err}
+}
+
+// localMessage converts a message for the built-in server, and returns an error if that would refuse it.
+func localMessage(m *mqttclient.Message) (local server.Message, err error) {
+	p := packet.Metadata{UTF8: m.UTF8, ContentType: m.ContentType, ResponseTopic: m.ResponseTopic, CorrelationData: m.CorrelationData}
+	for _, u := range m.Properties {
+		p.User = append(p.User, packet.UserProperty{Key: u.Name, Value: u.Value})
+	}
+	local = server.Message{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, Expiry: m.Expiry}
+	if local.Properties, err = p.Encode(); err != nil {
+		return local, fmt.Errorf("the headers cannot become MQTT properties: %w", err)
+	}
+	return local, server.CheckMessage(&local)
+}
+
+// describe is the reverse of localMessage.
+func describe(local *server.Message) mqttclient.Message {
+	p := local.Properties.Decode()
+	m := mqttclient.Message{
+		Topic: local.Topic, Payload: local.Payload, QoS: local.QoS, Retain: local.Retain, Expiry: local.Expiry,
+		UTF8: p.UTF8, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.CorrelationData,
+	}
+	for _, u := range p.User {
+		m.Properties = append(m.Properties, mqttclient.Property{Name: u.Key, Value: u.Value})
+	}
+	return m
 }
 
 // obstacle is the failure that a connector of the built-in server is retrying.

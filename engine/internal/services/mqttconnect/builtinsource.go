@@ -1,11 +1,8 @@
 package mqttconnect
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -18,69 +15,54 @@ import (
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/mqtt/server"
-	"cairn/engine/internal/services/mqttconnect/mqttclient"
 )
 
-const (
-	// The built-in MQTT server's log was full, and lost messages that a paused or blocked source had
-	// not recorded.
-	codeBacklogDropped task.Code = "mqtt-backlog-dropped"
-	// The built-in MQTT server's log was damaged where a source had not read it yet.
-	codeBacklogDamaged task.Code = "mqtt-backlog-damaged"
-	// The built-in MQTT server no longer had a source's subscription, for example after damage to its
-	// log. The source subscribed again.
-	codeSubscriptionReset task.Code = "mqtt-subscription-reset"
-	// An MQTT source's topic lost records that it had acknowledged, for example in an unclean leader
-	// election.
-	codeTopicTruncated task.Code = "mqtt-topic-truncated"
-)
+// An MQTT source's topic lost records that it had acknowledged, for example in an unclean leader
+// election. Grade: bad.
+const codeTopicTruncated task.Code = "mqtt-topic-truncated"
 
 const (
 	writerKey = "writer"
-	// idleTime is how long after a write its acknowledgement is saved, unless another write saves it.
-	idleTime = 30 * time.Second
-	// readsPerMemory relates a read to the task's memory. A small message takes several times its size
-	// as a record.
-	readsPerMemory = 16
+	// catchUpBytesMax is the size of a read while the recorder is behind. It fits one batch.
+	catchUpBytesMax = 800 << 10
+	// A batch is compressed if it has gzipBytesMin, and its messages came at less than gzipRateMax
+	// bytes a second. That removes most of the keys and headers, and costs little CPU time.
+	gzipBytesMin, gzipRateMax = 1 << 10, 256 << 10
+	// watchInterval is how often a recorder that gathers messages looks at its backlog.
+	watchInterval = time.Second
 )
-
-// feedPosition is a place in a subscription at the built-in server.
-type feedPosition struct {
-	Feed   int64 `json:"feed"`
-	Offset int64 `json:"offset"`
-	// Lost is the part of server.Feed.Lost that has been reported.
-	Lost int64 `json:"lost,omitempty"`
-}
-
-func decodePosition(data []byte) (p feedPosition) {
-	_ = json.Unmarshal(data, &p) // a new task has none
-	return p
-}
-
-func (p feedPosition) encode() []byte {
-	data, _ := json.Marshal(p) // it has only numbers
-	return data
-}
 
 // recorder is a running mqtt-source of the built-in server. It writes each message exactly once:
 //
 //  1. Read committed messages from the server's log, which returns the same ones each time.
 //  2. Store their range and write them, as package delivery describes.
 //  3. Let the server delete them. It may forget that in a failover, so the stored position decides.
+//
+// Most messages with QoS 0 take a shorter path (taken.go).
 type recorder struct {
-	obstacle
-	server      *server.Server
-	feed, topic string
-	writer      *delivery.Writer
-	at          feedPosition
-	plain       []batch.HeaderField // the headers of all messages without properties
-	records     []delivery.Record   // reused by each write
+	feedReader
+	topic   string
+	writer  *delivery.Writer
+	wrote   time.Duration       // when the last write began
+	plain   []batch.HeaderField // the headers of all messages without properties
+	records []delivery.Record   // reused by each write
+	// taken are the messages of takenKey. takenStored means that the state has them.
+	taken       []server.Message
+	takenStored bool
 	// deadRecords and deadBytes count the dead letters of the current write.
 	deadRecords, deadBytes int64
 }
 
+// writeFunc is Write or WriteLazily of a delivery.Writer.
+type writeFunc func(_ context.Context, _ []delivery.Record, position func(n int) []byte) error
+
 func (b Builtin) runSource(ctx context.Context, env *task.Env) error {
-	r := &recorder{obstacle: obstacle{env: env}, server: b.Server, feed: feedName(env.Name, env.Instance), topic: env.Config.String(kafkaTopicSetting)}
+	r := &recorder{topic: env.Config.String(kafkaTopicSetting)}
+	r.feedReader = feedReader{
+		obstacle: obstacle{env: env}, server: b.Server, name: feedName(env.Name, env.Instance), recorder: true,
+		target: "topic " + r.topic, save: r.savePosition,
+		tooFast: "messages arrived faster than they could be written; publish with QoS 1, which the server slows down, or record fewer topics",
+	}
 	r.plain = r.headersOf(&server.Message{})
 	env.Meters.UseTopic(r.topic)
 	env.OnReport(func() task.Report {
@@ -95,7 +77,12 @@ func (b Builtin) runSource(ctx context.Context, env *task.Env) error {
 		return err
 	}
 	defer r.writer.Close()
-	if err := r.subscribe(ctx); err != nil {
+	defer r.release(ctx)
+	r.at = decodePosition(r.writer.Position())
+	if err := r.resumeTaken(ctx); err != nil {
+		return err
+	}
+	if _, err := r.subscribe(ctx, env.Config.List(filtersSetting)); err != nil {
 		return err
 	}
 	if _, err := r.writer.Destination(ctx); err != nil { // creates the topic
@@ -116,7 +103,7 @@ func (r *recorder) forgetRestored(ctx context.Context) error {
 	}
 	r.env.Incident(task.Incident{Code: codeRestoreGap, Effect: task.Gap,
 		Text: "topic " + r.topic + " lacks any messages that were published between the backup and the restore"})
-	return r.env.State.Commit(ctx, task.Change{Put: map[string][]byte{task.RestoredKey: nil, writerKey: nil}})
+	return r.env.State.Commit(ctx, task.Change{Put: map[string][]byte{task.RestoredKey: nil, writerKey: nil, takenKey: nil}})
 }
 
 func (r *recorder) openWriter(ctx context.Context) error {
@@ -124,13 +111,10 @@ func (r *recorder) openWriter(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.taken = decodeTaken(r.env.State.Get(takenKey))
 	r.writer, err = delivery.Open(ctx, delivery.Config{
 		Client: kafkaclient.Local(client), Topic: r.topic, Key: r.env.Name, Uncompressed: true, State: r.env.State.Get(writerKey),
-		Replay: r.replay, DeadLetter: r.deadLetter, OnRetry: r.observe,
-		Save: func(ctx context.Context, state []byte) error {
-			collect.ReportRepeats(r.env, r.topic, r.env.State.Get(writerKey), state)
-			return r.env.State.Commit(ctx, task.Change{Put: map[string][]byte{writerKey: state}})
-		},
+		Replay: r.replay, DeadLetter: r.deadLetter, OnRetry: r.observe, Save: r.saveWriter,
 		OnLoss: func(n int64) {
 			r.env.Incident(task.Incident{Code: codeTopicTruncated, Effect: task.Dropped, Records: n, Text: "topic " + r.topic + " lost them after it had acknowledged them"})
 		},
@@ -138,57 +122,69 @@ func (r *recorder) openWriter(ctx context.Context) error {
 	return err
 }
 
-func (r *recorder) subscribe(ctx context.Context) error {
-	var feed server.Feed
-	if err := r.retry(ctx, func() (err error) {
-		feed, err = r.server.OpenFeed(ctx, r.feed, r.env.Config.List(filtersSetting))
-		return err
-	}); err != nil {
-		return fmt.Errorf("subscribe at %s: %w", builtinName, err)
+// saveWriter implements delivery.Config.Save.
+func (r *recorder) saveWriter(ctx context.Context, state []byte) error {
+	collect.ReportRepeats(r.env, r.topic, r.env.State.Get(writerKey), state)
+	var taken []byte
+	if len(r.taken) > 0 {
+		taken = encodeTaken(r.taken, decodePosition(delivery.PositionOf(state)))
 	}
-	if stored := r.writer.Position(); stored != nil {
-		if r.at = decodePosition(stored); r.at.Feed == feed.ID {
-			return nil
-		}
-		r.env.Incident(task.Incident{Code: codeSubscriptionReset, Effect: task.Gap,
-			Text: builtinName + " no longer had the connector's subscription, so topic " + r.topic + " lacks any messages of that time"})
-	}
-	return r.moveTo(ctx, feedPosition{Feed: feed.ID, Offset: feed.Offset})
+	err := r.env.State.Commit(ctx, task.Change{Put: map[string][]byte{writerKey: state, takenKey: taken}})
+	r.takenStored = r.takenStored || (err == nil && taken != nil)
+	return err
 }
 
-// moveTo stores a position, together with any incident.
-func (r *recorder) moveTo(ctx context.Context, p feedPosition) error {
-	r.at = p
-	return errors.Join(r.writer.Write(ctx, nil, func(int) []byte { return p.encode() }), r.writer.Flush(ctx))
+// savePosition implements feedReader.save.
+func (r *recorder) savePosition(ctx context.Context) error {
+	return errors.Join(r.writer.Write(ctx, nil, func(int) []byte { return r.at.encode() }), r.writer.Flush(ctx))
+}
+
+// release spares publishers the time in which the server would wait for a recorder that has stopped.
+func (r *recorder) release(ctx context.Context) {
+	if r.server.Serving() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), watchInterval)
+		defer cancel()
+		_ = r.server.ReleaseFeed(ctx, r.name) // the server also notices it by itself
+	}
 }
 
 // follow records messages until the context ends. A message after a silence is written at once.
 func (r *recorder) follow(ctx context.Context) error {
+	writing, cancel := outlive(ctx, stopGrace) // so that a stop leaves no write unfinished
+	defer cancel()
 	var gathered int64 // the bytes since the last pause began
-	paused, unsaved := r.env.Clock.Now().Mono, true
+	paused, unsaved, bytesMax := r.env.Clock.Now().Mono, true, r.readBytes()
 	for {
-		b, err := r.read(ctx, r.at, idleTime)
+		b, err := r.read(ctx, r.at, bytesMax, idleTime)
 		if err != nil {
 			return err
 		}
-		size, err := r.record(ctx, &b)
+		size, err := r.record(writing, &b)
 		if err != nil {
 			return err
 		}
+		bytesMax = r.readBytes()
 		switch now := r.env.Clock.Now().Mono; {
 		case b.More:
-			gathered += size
+			gathered, bytesMax = gathered+size, max(bytesMax, min(r.env.MemoryBytes/5, catchUpBytesMax))
+		case b.Offered:
+			unsaved, err = true, r.take(writing)
 		case gathered+size > 0:
-			backoff.Sleep(ctx, gatherTime(r.env.Config.Duration(lingerSetting), now-paused, gathered+size, int64(r.readBytes())))
+			if !b.Staging || slices.ContainsFunc(b.Messages, isLogged) { // otherwise a pause would miss the next offer
+				r.gather(ctx, gatherTime(r.env.Config.Duration(lingerSetting), now-paused, gathered+size, int64(r.readBytes())))
+			}
 			paused, gathered, unsaved = now, 0, true
 		case unsaved:
-			if err := r.writer.Flush(ctx); err != nil {
-				return err
-			}
-			r.records, unsaved = nil, false
+			r.records, unsaved, err = nil, false, r.writer.Flush(ctx)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }
+
+// isLogged reports whether the server writes a message to its log in any case.
+func isLogged(m server.Message) bool { return m.QoS > 0 || m.Keep || m.Will }
 
 // gatherTime returns how long to pause, given the bytes that arrived in a period. Waiting for more
 // than one read would save no write, and a fast publisher could fill the server's log meanwhile.
@@ -196,76 +192,75 @@ func gatherTime(linger, period time.Duration, bytes, readBytes int64) time.Durat
 	return time.Duration(min(float64(linger), float64(period)*float64(readBytes)/float64(bytes)))
 }
 
-func (r *recorder) readBytes() int { return r.env.MemoryBytes / readsPerMemory }
-
-// read returns the messages from a position on. The error wraps server.ErrNotFound if the position's
-// subscription is gone.
-func (r *recorder) read(ctx context.Context, from feedPosition, wait time.Duration) (b server.Batch, _ error) {
-	err := r.retry(ctx, func() (err error) {
-		b, err = r.server.ReadFeed(ctx, r.feed, from.Offset, r.readBytes(), wait)
-		wait = 0 // the end of an outage must show at once
-		return cmp.Or(context.Cause(ctx), err)
-	})
-	if err == nil && b.Feed.ID != from.Feed {
-		err = server.ErrNotFound
+// gather pauses, but not for so long that a burst could fill the server's log.
+func (r *recorder) gather(ctx context.Context, pause time.Duration) {
+	for ; pause > watchInterval && backoff.Sleep(ctx, watchInterval); pause -= watchInterval {
+		if view, _ := r.server.WatchFeed(ctx, r.name, true); view.Urgent { // the next read deals with an error
+			return
+		}
 	}
-	if err != nil {
-		return b, fmt.Errorf("read the subscription at %s: %w", builtinName, err)
-	}
-	return b, nil
+	backoff.Sleep(ctx, pause)
 }
 
 // record writes a batch, and returns the size of its keys and values.
-func (r *recorder) record(ctx context.Context, b *server.Batch) (size int64, _ error) {
-	if lost := b.Feed.Lost - r.at.Lost; lost > 0 {
-		r.env.Incident(task.Incident{Code: codeBacklogDropped, Effect: task.Dropped, Records: lost,
-			Text: "the log of " + builtinName + " was full before they were written to topic " + r.topic})
-		if err := r.moveTo(ctx, feedPosition{r.at.Feed, r.at.Offset, b.Feed.Lost}); err != nil {
-			return 0, err
-		}
+func (r *recorder) record(ctx context.Context, b *server.Batch) (int64, error) {
+	if err := r.reportLosses(ctx, b); err != nil || b.Next <= r.at.Offset {
+		return 0, err
 	}
-	if b.Next <= r.at.Offset {
-		return 0, nil
-	}
-	if b.Damaged {
-		r.env.Incident(task.Incident{Code: codeBacklogDamaged, Effect: task.Gap,
-			Text: "the log of " + builtinName + " has lost damaged records, so topic " + r.topic + " lacks any messages among them"})
-	}
-	meters, count, before := r.env.Meters, int64(len(b.Messages)), r.writer.Delivered()
-	meters.BacklogRecords.Store(max(b.Feed.Behind, count))
-	r.records, r.deadRecords, r.deadBytes = r.appendRecords(r.records[:0], b.Messages), 0, 0
-	defer clear(r.records)
-	if err := r.writer.Write(ctx, r.records, func(n int) []byte {
+	r.env.Meters.BacklogRecords.Store(b.Feed.Behind)
+	size, err := r.write(ctx, b.Messages, r.writer.Write, func(n int) []byte {
 		p := r.at
 		if p.Offset = b.Next; n < len(b.Messages) {
 			p.Offset = b.Messages[n].Offset
 		}
 		return p.encode()
-	}); err != nil {
+	})
+	if err != nil {
 		return 0, err
 	}
+	if r.at.Offset = b.Next; b.More {
+		r.env.Meters.BacklogRecords.Store(b.Feed.End() - b.Next)
+	}
+	return size, r.commit(ctx)
+}
+
+// write writes and counts messages, and returns the size of their keys and values.
+func (r *recorder) write(ctx context.Context, messages []server.Message, write writeFunc, position func(n int) []byte) (size int64, _ error) {
+	meters, count, before := r.env.Meters, int64(len(messages)), r.writer.Delivered()
+	meters.BacklogRecords.Store(max(meters.BacklogRecords.Load(), count))
+	r.records, r.deadRecords, r.deadBytes = r.appendRecords(r.records[:0], messages), 0, 0
+	defer clear(r.records)
 	for i := range r.records {
 		size += int64(len(r.records[i].Key) + len(r.records[i].Value))
 	}
+	began := r.env.Clock.Now().Mono
+	r.writer.UseGzip(size >= gzipBytesMin && float64(size) < min(began-r.wrote, time.Second).Seconds()*gzipRateMax)
+	r.wrote = began
+	if err := write(ctx, r.records, position); err != nil {
+		return 0, err
+	}
+	r.waited(r.env.Clock.Now().Mono - began)
+	meters.BacklogRecords.Store(0)
 	meters.Records.Add(count - r.deadRecords)
 	meters.Bytes.Add(size - r.deadBytes)
 	r.env.Settle(task.Outcome{Inputs: count, Delivered: r.writer.Delivered() - before, DeadLettered: r.deadRecords})
-	if r.at.Offset = b.Next; !b.More {
-		meters.BacklogRecords.Store(0)
-	}
-	return size, r.retry(ctx, func() error { return r.server.CommitFeed(ctx, r.feed, b.Next) })
+	return size, nil
 }
 
 // replay implements delivery.Config.Replay.
 func (r *recorder) replay(ctx context.Context, from, to []byte) (records []delivery.Record, _ error) {
-	for at, end := decodePosition(from), decodePosition(to).Offset; at.Offset < end; {
-		b, err := r.read(ctx, at, 0)
+	at, end := decodePosition(from), decodePosition(to)
+	if at.Taken > 0 {
+		return r.replayTaken(at, end), nil
+	}
+	for at.Offset < end.Offset {
+		b, err := r.read(ctx, at, r.readBytes(), 0)
 		if errors.Is(err, server.ErrNotFound) {
 			return nil, nil // subscribe reports that
 		} else if err != nil {
 			return nil, err
 		}
-		records = r.appendRecords(records, slices.DeleteFunc(b.Messages, func(m server.Message) bool { return m.Offset >= end }))
+		records = r.appendRecords(records, slices.DeleteFunc(b.Messages, func(m server.Message) bool { return m.Offset >= end.Offset }))
 		if at.Offset = b.Next; !b.More {
 			break
 		}
@@ -301,12 +296,7 @@ func (r *recorder) appendRecords(records []delivery.Record, messages []server.Me
 }
 
 func (r *recorder) headersOf(m *server.Message) (headers []batch.HeaderField) {
-	p := m.Properties.Decode()
-	described := mqttclient.Message{Retain: m.Retain, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.CorrelationData}
-	for _, u := range p.User {
-		described.Properties = append(described.Properties, mqttclient.Property{Name: u.Key, Value: u.Value})
-	}
-	for _, h := range recordOf(&described, r.topic).Headers {
+	for _, h := range recordOf(new(describe(m)), r.topic).Headers {
 		headers = append(headers, batch.HeaderField(h))
 	}
 	return headers

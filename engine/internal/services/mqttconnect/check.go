@@ -59,7 +59,7 @@ func test(ctx context.Context, env *task.Env, expiry time.Duration, filters []st
 		}
 		b.config.SessionExpiry = expiry
 		// A broker may refuse persistent sessions, which a sink does not need.
-		if client, _, err := b.connect(ctx); err == nil {
+		if client, err := b.connect(ctx); err == nil {
 			if client.Close(); client.SessionPresent {
 				return login("the broker has one session for this user, so the test leaves its subscriptions alone", nil)
 			}
@@ -68,13 +68,13 @@ func test(ctx context.Context, env *task.Env, expiry time.Duration, filters []st
 		}
 		b.config.SessionExpiry = 0
 	}
-	client, version, err := b.connect(ctx)
+	client, err := b.connect(ctx)
 	if err != nil {
 		return login("", err)
 	}
 	defer client.Close()
 	note := "MQTT 5"
-	if version == mqttclient.V311 {
+	if client.Version == mqttclient.V311 {
 		note = "MQTT 3.1.1"
 	}
 	return append(login(note, nil), b.checkFilters(ctx, client, filters)...)
@@ -94,7 +94,7 @@ func credentialsOf(c settings.Config) credentials {
 // connectedTwin returns a connector that is connected to the same broker with the same credentials,
 // or nil.
 func (b *broker) connectedTwin(ctx context.Context) (twin *task.Running, err error) {
-	for _, typeName := range []string{sourceType, sinkType} {
+	for _, typeName := range []string{sourceType, sinkType, bridgeType} {
 		running, err := b.env.Running(ctx, typeName)
 		if err != nil {
 			return nil, fmt.Errorf("list the running connectors: %w", err)
@@ -123,10 +123,7 @@ func (b *broker) reach(ctx context.Context) error {
 }
 
 func checksFromReport(twin *task.Running, filters []string) (checks []task.Check) {
-	var subscribed []string
-	if _, isSource := twin.Config.Prefixed(filtersSetting)[""]; isSource {
-		subscribed = twin.Config.List(filtersSetting)
-	}
+	subscribed := remoteFilters(twin.Config)
 	for _, filter := range filters {
 		check := task.Check{Name: "subscribe to " + filter}
 		if !slices.Contains(subscribed, filter) {
@@ -148,11 +145,12 @@ func (b *broker) checkFilters(ctx context.Context, client *mqttclient.Client, fi
 	defer group.Wait()
 	defer cancel()
 	b.env.Go(&group, func() { discard(ctx, client) })
+	qosOf := subscriptionQoS(b.env.Config)
 	for _, filter := range filters {
 		check := task.Check{Name: "subscribe to " + filter}
 		// Joining a shared subscription would take messages from the running connector.
-		granted, err := client.Subscribe(ctx, unshared(filter), b.qos, 0)
-		if check.Err = err; err == nil && granted < b.qos {
+		granted, err := client.Subscribe(ctx, unshared(filter), qosOf(filter), 0)
+		if check.Err = err; err == nil && granted < qosOf(filter) {
 			check.Note = "the broker grants only QoS 0, which can lose messages"
 		}
 		checks = append(checks, check)

@@ -1,7 +1,6 @@
 package mqttconnect
 
 import (
-	"hash/fnv"
 	"slices"
 
 	"cairn/engine/internal/services/mqttconnect/mqttclient"
@@ -63,10 +62,7 @@ func (c *copies) classify(s *selection, d *mqttclient.Delivery) disposition {
 	case matching(s.overlaps, d.Topic) < 2:
 		return keep
 	}
-	h := fnv.New64a()
-	_, _ = h.Write(append([]byte(d.Topic), 0))
-	_, _ = h.Write(d.Payload)
-	switch hash := h.Sum64(); {
+	switch hash := hashOf(&d.Message); {
 	case d.Retain:
 		return c.classifyRetained(hash)
 	case d.Subscription == mqttclient.SeveralSubscriptions:

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// After a crash or a broken connection, the MQTT broker sent unacknowledged messages again. Some
-	// may have been stored already.
+	// After a crash or a broken connection, the MQTT broker sent unacknowledged messages again.
+	// Some may have been stored already. Grade: bad.
 	codeRedelivered task.Code = "mqtt-redelivered"
-	// An MQTT connection that carried messages with QoS 0 was interrupted. Such messages are neither
-	// queued nor sent again.
+	// An MQTT connection that carried messages with QoS 0 was interrupted. Such messages are
+	// neither queued nor sent again. Grade: bad.
 	codeQoS0Gap task.Code = "mqtt-qos0-gap"
 	// An MQTT source resumed from a backup. The broker no longer has the messages that the original
-	// acknowledged after the backup.
+	// acknowledged after the backup. Grade: bad.
 	codeRestoreGap task.Code = "mqtt-restore-gap"
 )
 
@@ -39,7 +39,7 @@ func (s *source) takeOver() error {
 	if s.env.State.Get(task.RestoredKey) != nil {
 		s.handover = handover{Unacknowledged: true}
 		s.env.Incident(task.Incident{Code: codeRestoreGap, Effect: task.Gap,
-			Text: "topic " + s.topic + " lacks any messages that the original connector received after the backup"})
+			Text: s.target + " lacks any messages that the original connector received after the backup"})
 		if err := s.subscriptions.markRestored(); err != nil {
 			return err
 		}

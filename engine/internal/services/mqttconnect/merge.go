@@ -19,7 +19,8 @@ const (
 )
 
 // While an MQTT source was away, the broker queued many messages that only a widened subscription
-// matches. If the queue overflowed, wanted messages are missing. The source narrows its subscriptions.
+// matches. If the queue overflowed, wanted messages are missing. The source narrows its
+// subscriptions. Grade: bad.
 const codeQueueCrowded task.Code = "mqtt-queue-crowded"
 
 // unwanted reports whether only a merged filter matches a topic.

@@ -4,11 +4,31 @@ import (
 	"context"
 	"errors"
 
+	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/services/connect/dispatch"
 	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/mqttconnect/mqttclient"
 )
+
+// publisher sends records to another broker, for an mqtt-sink or an mqtt-bridge. It is not safe for
+// concurrent use.
+type publisher struct {
+	*broker
+	dispatcher *dispatch.Dispatcher
+	dial       func(context.Context) (*mqttclient.Client, error)
+	// borrowed means that the connections of dial have another owner, which closes them.
+	borrowed bool
+	// encode returns a record's MQTT topic. compose returns its message for the current connection,
+	// or nil if there is nothing to send any more.
+	encode  func(*sink.Batch, *records.Record) ([]byte, error)
+	compose func(dispatch.Item) *mqttclient.Message
+
+	client   *mqttclient.Client
+	window   int  // the current limit of unacknowledged messages
+	sentQoS0 bool // on this connection
+}
 
 // publish completes the items in order, and returns how many are complete. An item that fails in
 // the pipeline goes to the dispatcher, which sends it alone: a DISCONNECT does not name its
@@ -93,11 +113,11 @@ func (p *publisher) sendAlone(ctx context.Context, items []dispatch.Item, _ disp
 }
 
 func (p *publisher) start(ctx context.Context, x dispatch.Item) (mqttclient.Receipt, error) {
-	m := &mqttclient.Message{Topic: string(x.Data), Payload: x.Record.Value, QoS: p.qos, Retain: p.env.Config.Bool(retainSetting)}
-	if p.version == mqttclient.V5 {
-		addProperties(m, x.Record, x.Batch.Topic, p.id)
+	m := p.compose(x)
+	if m == nil {
+		return func(context.Context) error { return nil }, nil
 	}
-	p.sentQoS0 = p.qos == 0
+	p.sentQoS0 = p.sentQoS0 || m.QoS == 0
 	return p.client.Publish(ctx, m)
 }
 
@@ -136,15 +156,15 @@ func (p *publisher) reconnect(ctx context.Context) (err error) {
 	if p.disconnect(); p.sentQoS0 {
 		p.sentQoS0 = false
 		p.env.Incident(task.Incident{Code: codeQoS0Gap, Effect: task.Gap,
-			Text: "the connection to " + p.Name + " was interrupted after messages with QoS 0; set " + qosSetting + "=1"})
+			Text: "the connection to " + p.Name + " was interrupted after messages with QoS 0; use QoS 1"})
 	}
-	p.client, p.version, err = p.connect(ctx)
+	p.client, err = p.dial(ctx)
 	return err
 }
 
 func (p *publisher) disconnect() {
-	if p.client != nil {
+	if p.client != nil && !p.borrowed {
 		p.client.Close()
-		p.client = nil
 	}
+	p.client = nil
 }

@@ -30,24 +30,24 @@ func Sink(b Builtin) *task.Type {
 			{Name: templateSetting, Default: "{topic}", Check: checkTemplate, Doc: "The MQTT topic. It may contain {topic}, {partition}, {key} and {header.NAME}."},
 			{Name: retainSetting, Kind: settings.Bool, Default: "false", Doc: "Whether the broker retains the last message of each MQTT topic."},
 			{Name: relaySetting, Kind: settings.Bool, Default: "false", Doc: "Whether to send the records that an mqtt-source has written. With MQTT 3.1.1, that can cause a loop."},
-			{Name: inFlightSetting, Kind: settings.Int, Default: "100", Min: 1, Max: limits.MQTTInFlightMax, Doc: "The maximum number of unacknowledged messages."},
-			{Name: bytesSetting, Kind: settings.Bytes, Min: 1, Doc: "The size above which a value becomes a dead letter. An MQTT 5 broker announces its own limit."},
-		}, brokerSettings(), outbound.ClientTLSSettings()),
+		}, sendSettings(), brokerSettings(), outbound.ClientTLSSettings()),
 		Validate: validateBroker, Test: b.testSink, Run: runSink,
 	}, b.runSink, templateSetting, retainSetting, relaySetting, inFlightSetting, bytesSetting, qosSetting))
 }
 
-// publisher is a running mqtt-sink.
-type publisher struct {
-	*broker
-	*sinkRules
-	dispatcher *dispatch.Dispatcher
+// sendSettings are those of the types that use a publisher.
+func sendSettings() []settings.Setting {
+	return []settings.Setting{
+		{Name: inFlightSetting, Kind: settings.Int, Default: "100", Min: 1, Max: limits.MQTTInFlightMax, Doc: "The maximum number of unacknowledged messages."},
+		{Name: bytesSetting, Kind: settings.Bytes, Min: 1, Doc: "The size above which a value becomes a dead letter. An MQTT 5 broker announces its own limit."},
+	}
+}
 
-	mu       sync.Mutex // protects the fields below; it is held while connecting, and for a whole delivery
-	client   *mqttclient.Client
-	version  mqttclient.Version
-	window   int  // the current limit of unacknowledged messages
-	sentQoS0 bool // on this connection
+// remoteSink is a running mqtt-sink of another broker.
+type remoteSink struct {
+	publisher
+	rules *sinkRules
+	mu    sync.Mutex // protects publisher; it is held while connecting, and for a whole delivery
 }
 
 func runSink(ctx context.Context, env *task.Env) error {
@@ -55,7 +55,8 @@ func runSink(ctx context.Context, env *task.Env) error {
 	if err != nil {
 		return err
 	}
-	p := &publisher{broker: b, sinkRules: newSinkRules(env), window: 1}
+	p := &remoteSink{rules: newSinkRules(env)}
+	p.publisher = publisher{broker: b, dial: b.connect, encode: p.rules.encode, compose: p.messageOf, window: 1}
 	p.dispatcher = dispatch.New(env, b.Peer, dispatch.Link{
 		Encode: p.encode, Send: p.sendAlone, Route: func(b *sink.Batch) string { return b.Topic }, LastWins: true,
 	})
@@ -76,7 +77,7 @@ func runSink(ctx context.Context, env *task.Env) error {
 
 // watch connects between deliveries, so that an idle sink's status is true. It returns why the
 // connection has ended, or nil if a delivery has dealt with that.
-func (p *publisher) watch(ctx context.Context) error {
+func (p *remoteSink) watch(ctx context.Context) error {
 	p.mu.Lock()
 	err := p.reconnect(ctx)
 	client := p.client
@@ -96,18 +97,18 @@ func (p *publisher) watch(ctx context.Context) error {
 	return client.Err()
 }
 
-func (p *publisher) report() (task.Report, map[string]any) {
+func (p *remoteSink) report() (task.Report, map[string]any) {
 	report, details := p.Report()
 	details["client_id"] = p.config.ClientID
-	return p.annotate(report, details)
+	return p.rules.annotate(report, details)
 }
 
 // deliver implements sink.Target.
-func (p *publisher) deliver(ctx context.Context, batches []*sink.Batch) (int, error) {
+func (p *remoteSink) deliver(ctx context.Context, batches []*sink.Batch) (int, error) {
 	var items []dispatch.Item
 	for _, b := range batches {
 		for i := range b.Records {
-			if r := &b.Records[i]; !p.skips(b, r) {
+			if r := &b.Records[i]; !p.rules.skips(b, r) {
 				items = append(items, dispatch.Item{Batch: b, Record: r})
 			}
 		}
@@ -121,4 +122,9 @@ func (p *publisher) deliver(ctx context.Context, batches []*sink.Batch) (int, er
 		}
 		return len(batches), nil
 	})
+}
+
+// messageOf implements publisher.compose.
+func (p *remoteSink) messageOf(x dispatch.Item) *mqttclient.Message {
+	return p.rules.messageOf(x.Batch, x.Record, string(x.Data), p.client.Version == mqttclient.V5)
 }

@@ -1,6 +1,7 @@
 package mqttconnect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -9,10 +10,11 @@ import (
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/sink"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/mqttconnect/mqttclient"
 )
 
 // An MQTT sink has skipped records that an MQTT source wrote, to prevent a loop. `relay=true` sends
-// them.
+// them. Grade: note.
 const codeLoopSkipped task.Code = "mqtt-loop-skipped"
 
 var errLoop = errors.New("the record came from an mqtt-source")
@@ -21,16 +23,41 @@ var errLoop = errors.New("the record came from an mqtt-source")
 type sinkRules struct {
 	settings settings.Config
 	id       string // the value of sinkHeader
+	origins  origins
 	skipped  atomic.Int64
 }
 
 func newSinkRules(env *task.Env) *sinkRules {
-	return &sinkRules{settings: env.Config, id: env.Origin + "/" + env.Name}
+	return &sinkRules{settings: env.Config, id: sinkID(env), origins: origins{env: env, own: brokerOf(env.Config)}}
+}
+
+func sinkID(env *task.Env) string { return env.Origin + "/" + env.Name }
+
+// circulates reports whether a record could circulate, or would return to where it was published.
+func (s *sinkRules) circulates(b *sink.Batch, r *records.Record) bool {
+	if loops(r, b.Topic, s.id, s.settings.Bool(relaySetting)) {
+		return true
+	}
+	if r.LastHeader(sinkHeader) == nil {
+		return false
+	}
+	topic, err := topicOf(s.settings.String(templateSetting), b.Topic, r)
+	return err == nil && loops(r, b.Topic, s.origins.mark(s.origins.own, topic), true)
+}
+
+// messageOf returns a record's message, given the result of encode.
+func (s *sinkRules) messageOf(b *sink.Batch, r *records.Record, topic string, properties bool) *mqttclient.Message {
+	m := &mqttclient.Message{Topic: topic, Payload: r.Value, QoS: qosOf(s.settings), Retain: s.settings.Bool(retainSetting)}
+	if properties {
+		m.Properties = s.origins.properties(b.Topic, r)
+		addProperties(m, r, b.Topic, s.id)
+	}
+	return m
 }
 
 // skips reports whether a record could circulate, and then counts it as filtered.
 func (s *sinkRules) skips(b *sink.Batch, r *records.Record) bool {
-	if !loops(r, b.Topic, s.id, s.settings.Bool(relaySetting)) {
+	if !s.circulates(b, r) {
 		return false
 	}
 	s.skipped.Add(1)
@@ -41,17 +68,21 @@ func (s *sinkRules) skips(b *sink.Batch, r *records.Record) bool {
 // encode returns a record's MQTT topic.
 func (s *sinkRules) encode(b *sink.Batch, r *records.Record) ([]byte, error) {
 	c := s.settings
-	if loops(r, b.Topic, s.id, c.Bool(relaySetting)) {
+	if s.circulates(b, r) {
 		return nil, errLoop
 	}
 	topic, err := topicOf(c.String(templateSetting), b.Topic, r)
-	if size := int64(len(r.Value)); c.Has(bytesSetting) && size > c.Int(bytesSetting) {
-		err = fmt.Errorf("the value has %d bytes, and %s is %d", size, bytesSetting, c.Int(bytesSetting))
-	}
-	if err != nil {
+	if err = cmp.Or(checkSize(c, r.Value), err); err != nil {
 		return nil, fmt.Errorf("the record cannot become an MQTT message: %w", err)
 	}
 	return []byte(topic), nil
+}
+
+func checkSize(c settings.Config, value []byte) error {
+	if size := int64(len(value)); c.Has(bytesSetting) && size > c.Int(bytesSetting) {
+		return fmt.Errorf("the value has %d bytes, and %s is %d", size, bytesSetting, c.Int(bytesSetting))
+	}
+	return nil
 }
 
 // annotate adds the skipped records to a report.

@@ -28,10 +28,10 @@ const (
 
 const (
 	// An MQTT message was too large for the connector's memory. Its dead letter has only its
-	// beginning.
+	// beginning. Grade: bad.
 	codeTruncated task.Code = "mqtt-message-truncated"
-	// Equal MQTT messages arrived in a row for overlapping subscriptions without identifiers. They may
-	// be copies of one message, and all were stored.
+	// Equal MQTT messages arrived in a row for overlapping subscriptions without identifiers. They
+	// may be copies of one message, and all were stored. Grade: bad.
 	codeOverlapRepeated task.Code = "mqtt-overlap-repeated"
 )
 
@@ -47,12 +47,18 @@ func Source(b Builtin) *task.Type {
 			{Name: filtersSetting, Kind: settings.List, Required: true, Doc: "The MQTT topic filters, such as plant/+/temperature or sensors/#."},
 			{Name: kafkaTopicSetting, Kind: settings.Topic, Required: true, Doc: "The topic for the records. It is created if it does not exist."},
 			{Name: lingerSetting, Kind: settings.Duration, Default: "1000", Max: int64(time.Minute), Doc: "How long the built-in server's messages gather after a write. A longer time saves writes to the disk."},
-			{Name: expirySetting, Kind: settings.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is away."},
-			{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers. " +
-				"With auto, that ends if most of the messages match no filter."},
-		}, brokerSettings(), outbound.ClientTLSSettings()),
+		}, sessionSettings(), brokerSettings(), outbound.ClientTLSSettings()),
 		Validate: validateSource, Test: b.testSource, Run: runSource,
 	}, b.runSource, filtersSetting, kafkaTopicSetting, lingerSetting)
+}
+
+// sessionSettings are those of the types that subscribe at another broker.
+func sessionSettings() []settings.Setting {
+	return []settings.Setting{
+		{Name: expirySetting, Kind: settings.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is away."},
+		{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers. " +
+			"With auto, that ends if most of the messages match no filter."},
+	}
 }
 
 func validateSource(c settings.Config) error {
@@ -70,16 +76,42 @@ func validateSource(c settings.Config) error {
 	return errors.Join(errs...)
 }
 
-// source is a running mqtt-source.
-type source struct {
-	*broker
+// destination is where a source puts its messages.
+type destination interface {
+	// wants is called once for each message that is not a copy.
+	wants(*mqttclient.Delivery) bool
+	// put calls done once the message is durable, and counts it. If it returns an error instead, the
+	// message becomes a dead letter.
+	put(_ context.Context, _ *mqttclient.Delivery, done func(error)) error
+}
+
+// topicDestination is the destination of an mqtt-source.
+type topicDestination struct {
 	topic    string
 	producer *task.Producer
-	// writing outlives the task's context by stopGrace.
+}
+
+func (topicDestination) wants(*mqttclient.Delivery) bool { return true }
+
+func (t topicDestination) put(ctx context.Context, d *mqttclient.Delivery, done func(error)) error {
+	t.producer.Produce(ctx, recordOf(&d.Message, t.topic), done)
+	return nil
+}
+
+// source receives from another broker, for an mqtt-source or an mqtt-bridge.
+type source struct {
+	*broker
+	destination destination
+	// target names the destination. topic is the Kafka topic, if there is one.
+	target, topic string
+	dial          func(context.Context) (*mqttclient.Client, error)
+	// prepare, if not nil, precedes a connection's subscriptions, and is told whether any are new.
+	prepare func(_ context.Context, _ *mqttclient.Client, subscribes bool)
+	// writing outlives the context of run by stopGrace.
 	writing       context.Context
 	subscriptions subscriptions
 
-	// The goroutine of Run owns the fields below.
+	// The goroutine of run owns the fields below.
 	copies       copies
 	handover     handover
 	surplus      int       // of unwanted messages over wanted ones
@@ -87,39 +119,50 @@ type source struct {
 	redelivering bool      // a message that is marked as a duplicate may have been stored
 }
 
+func newSource(b *broker, to destination, target string) *source {
+	return &source{broker: b, destination: to, target: target, dial: b.connect, subscriptions: subscriptions{
+		broker: b, wanted: remoteFilters(b.env.Config), qosOf: subscriptionQoS(b.env.Config), refused: map[string]bool{}, tooWide: make(chan struct{}, 1),
+	}}
+}
+
 func runSource(ctx context.Context, env *task.Env) error {
 	b, err := newBroker(env)
 	if err != nil {
 		return err
 	}
-	s := &source{broker: b, topic: env.Config.String(kafkaTopicSetting), subscriptions: subscriptions{broker: b, refused: map[string]bool{}}}
-	if s.producer, err = env.NewProducer(ctx, s.topic); err != nil {
+	to := topicDestination{topic: env.Config.String(kafkaTopicSetting)}
+	if to.producer, err = env.NewProducer(ctx, to.topic); err != nil {
 		return err
 	}
 	b.config.SessionExpiry = env.Config.Duration(expirySetting)
-	var cancel context.CancelFunc
-	s.writing, cancel = context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	s.subscriptions.writing, s.subscriptions.tooWide = s.writing, make(chan struct{}, 1)
-	context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })
+	s := newSource(b, to, "topic "+to.topic)
+	s.topic = to.topic
 	env.OnReport(func() task.Report {
-		report, details := b.Report()
-		details["client_id"] = b.config.ClientID
-		report.Findings = append(report.Findings, s.subscriptions.findings()...)
+		report, _ := s.report()
 		return report
 	})
+	return s.run(ctx)
+}
+
+func (s *source) report() (task.Report, map[string]any) {
+	report, details := s.Report()
+	details["client_id"] = s.config.ClientID
+	report.Findings = append(report.Findings, s.subscriptions.findings()...)
+	return report, details
+}
+
+// run receives on one connection after another, until the context ends.
+func (s *source) run(ctx context.Context) error {
+	writing, cancel := outlive(ctx, stopGrace)
+	defer cancel()
+	s.writing, s.subscriptions.writing = writing, writing
 	if err := s.takeOver(); err != nil {
 		return err
 	}
-	return s.stayConnected(ctx)
-}
-
-// stayConnected receives on one connection after another, until the context ends.
-func (s *source) stayConnected(ctx context.Context) error {
 	for {
-		client, version, err := s.connect(ctx)
+		client, err := s.dial(ctx)
 		if err == nil {
-			acknowledged := s.receive(ctx, client, version)
+			acknowledged := s.receive(ctx, client)
 			err = client.Err()
 			if client.Close(); err == nil && acknowledged {
 				return errors.Join(ctx.Err(), s.handOver())
@@ -142,7 +185,7 @@ type unacknowledged struct {
 
 // receive stores the messages of one connection. It returns when they are all complete, so that the
 // next connection's messages cannot overtake them, and reports whether it has acknowledged them.
-func (s *source) receive(ctx context.Context, client *mqttclient.Client, version mqttclient.Version) (acknowledged bool) {
+func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknowledged bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	pending, result := make(chan unacknowledged, limits.MQTTInFlightMax), make(chan bool, 1)
 	var group sync.WaitGroup
@@ -152,7 +195,12 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client, version
 		s.resumed = time.Now()
 	}
 	s.subscriptions.resume(client)
-	s.env.Go(&group, func() { s.subscriptions.maintain(ctx, client, version) })
+	s.env.Go(&group, func() {
+		if s.prepare != nil {
+			s.prepare(ctx, client, len(s.subscriptions.selection.Load().added) > 0)
+		}
+		s.subscriptions.maintain(ctx, client)
+	})
 	s.env.Go(&group, func() {
 		defer close(result)
 		result <- s.acknowledge(client, pending)
@@ -177,6 +225,9 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client, version
 func (s *source) store(d *mqttclient.Delivery) unacknowledged {
 	u, disposition := unacknowledged{d, make(chan error, 1)}, s.copies.classify(s.subscriptions.selection.Load(), d)
 	s.weigh(d)
+	if disposition != skip && !s.destination.wants(d) {
+		disposition = skip
+	}
 	if disposition == keepPossibleCopy {
 		s.env.Incident(task.Incident{Code: codeOverlapRepeated, Effect: task.Repeated, Records: 1,
 			Text: s.Name + " may have sent a copy for each matching filter; use MQTT 5, filters that do not overlap, or " + mergeSetting + "=true"})
@@ -187,10 +238,13 @@ func (s *source) store(d *mqttclient.Delivery) unacknowledged {
 	case disposition == skip:
 		s.env.Settle(task.Outcome{Inputs: 1, Filtered: 1})
 	case d.Fault != nil:
-		err = s.deadLetter(d)
+		err = s.deadLetter(d, d.Fault)
 	default:
-		s.producer.Produce(s.writing, recordOf(&d.Message, s.topic), func(err error) { u.durable <- err })
-		return u
+		refusal := s.destination.put(s.writing, d, func(err error) { u.durable <- err })
+		if refusal == nil {
+			return u
+		}
+		err = s.deadLetter(d, refusal)
 	}
 	if u.durable <- err; err != nil {
 		s.env.Fail(err)
@@ -198,8 +252,8 @@ func (s *source) store(d *mqttclient.Delivery) unacknowledged {
 	return u
 }
 
-func (s *source) deadLetter(d *mqttclient.Delivery) error {
-	letter := task.DeadLetter{Record: recordOf(&d.Message, s.topic), Reason: fmt.Errorf("invalid MQTT message: %w", d.Fault)}
+func (s *source) deadLetter(d *mqttclient.Delivery, reason error) error {
+	letter := task.DeadLetter{Record: recordOf(&d.Message, s.topic), Reason: fmt.Errorf("invalid MQTT message: %w", reason)}
 	if err := s.env.DeadLetter(s.writing, letter); err != nil {
 		return err
 	}

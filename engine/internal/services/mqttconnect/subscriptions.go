@@ -19,10 +19,12 @@ import (
 const (
 	// The MQTT broker no longer had the source's session, so the messages from the time without a
 	// connection are missing. Enable the broker's persistence, and check `mqtt.session.expiry`.
+	// Grade: bad.
 	codeSessionLost task.Code = "mqtt-session-lost"
 	// The MQTT broker refuses to add or remove a subscription. Check the user's permissions there.
+	// Grade: bad.
 	codeSubscriptionRefused task.Code = "mqtt-subscription-refused"
-	// The MQTT broker grants only QoS 0 for a filter, which can lose messages.
+	// The MQTT broker grants only QoS 0 for a filter, which can lose messages. Grade: bad.
 	codeQoSLowered task.Code = "mqtt-qos-lowered"
 )
 
@@ -71,6 +73,8 @@ const unconfirmed = -1
 // subscriptions keeps the session's subscriptions equal to the connector's settings.
 type subscriptions struct {
 	*broker
+	wanted    []string
+	qosOf     func(filter string) byte
 	writing   context.Context // see source
 	selection atomic.Pointer[selection]
 	tooWide   chan struct{} // asks maintain to give up the merged subscriptions
@@ -90,7 +94,7 @@ type subscriptions struct {
 // resume loads the session for a new connection, before its first message is classified.
 func (s *subscriptions) resume(client *mqttclient.Client) {
 	s.known = s.load(client.SessionPresent)
-	first := &selection{wanted: s.env.Config.List(filtersSetting), merged: slices.Collect(maps.Keys(s.known.Merged))}
+	first := &selection{wanted: s.wanted, merged: slices.Collect(maps.Keys(s.known.Merged))}
 	s.possible = slices.Collect(maps.Keys(s.known.Filters))
 	if declined := s.known.declinedMerges(first.wanted); len(declined) > 0 && !client.Identifiers {
 		s.separate, first.merged = true, append(first.merged, declined...) // their messages may still be queued
@@ -135,9 +139,9 @@ func including(filters []string, filter string) []string {
 }
 
 // maintain subscribes, and retries what the broker refuses. The other filters deliver meanwhile.
-func (s *subscriptions) maintain(ctx context.Context, client *mqttclient.Client, version mqttclient.Version) {
+func (s *subscriptions) maintain(ctx context.Context, client *mqttclient.Client) {
 	for tries := 0; ; tries++ {
-		problems, complete, err := s.update(ctx, client, version == mqttclient.V5 && tries == 0)
+		problems, complete, err := s.update(ctx, client, client.Version == mqttclient.V5 && tries == 0)
 		if ctx.Err() != nil || client.Err() != nil {
 			return
 		}
@@ -175,7 +179,7 @@ func (s *subscriptions) load(present bool) session {
 		return session{Owner: owner, Filters: map[string]int{}, Merged: map[string][]string{}}
 	}
 	subscribed := slices.ContainsFunc(slices.Collect(maps.Values(known.Filters)), func(qos int) bool { return qos != unconfirmed })
-	if !present && known.Owner == owner && subscribed {
+	if !present && known.Owner == owner && subscribed && s.config.SessionExpiry > 0 {
 		s.env.Log.Warn("the MQTT broker has lost the connector's session; messages may be missing", "server", s.Name)
 		s.env.Incident(task.Incident{Code: codeSessionLost, Effect: task.Gap,
 			Text: s.Name + " has lost the connector's session; enable the broker's persistence, and check " + expirySetting})
@@ -200,14 +204,14 @@ func (s *subscriptions) update(ctx context.Context, client *mqttclient.Client, a
 		problems, complete = append(problems, task.Finding{Code: codeSubscriptionRefused, Subject: filterSubject + filter, Bad: true, Text: text}), false
 	}
 	for _, filter := range plan {
-		if !again && known.Filters[filter] == int(s.qos) || client.Err() != nil {
+		if !again && known.Filters[filter] == int(s.qosOf(filter)) || client.Err() != nil {
 			continue
 		}
 		if err := s.subscribe(ctx, client, filter); err != nil {
 			fail("subscribe to", filter, err)
-		} else if known.Filters[filter] < int(s.qos) {
-			text := fmt.Sprintf("the broker grants only QoS 0 for %s, which can lose messages", filter)
-			problems = append(problems, task.Finding{Code: codeQoSLowered, Subject: filterSubject + filter, Text: text})
+		} else if known.Filters[filter] < int(s.qosOf(filter)) {
+			text := fmt.Sprintf("the broker grants only QoS 0 for %s, which can lose messages; allow QoS 1 there, or set QoS 0 here", filter)
+			problems = append(problems, task.Finding{Code: codeQoSLowered, Subject: filterSubject + filter, Bad: true, Text: text})
 		}
 	}
 	if !slices.Equal(plan, s.plan(client)) { // the old subscriptions stay until their replacements exist
@@ -235,7 +239,7 @@ func (s *subscriptions) subscribe(ctx context.Context, client *mqttclient.Client
 	if slices.Contains(s.selection.Load().identified, filter) {
 		id = identifierOf(filter)
 	}
-	granted, err := client.Subscribe(ctx, filter, s.qos, id)
+	granted, err := client.Subscribe(ctx, filter, s.qosOf(filter), id)
 	if err == nil {
 		s.known.Filters[filter] = int(granted)
 	}

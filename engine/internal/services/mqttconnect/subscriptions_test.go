@@ -31,7 +31,8 @@ func TestSubscriptionsThatAStoredSessionNeeds(t *testing.T) {
 				t.Fatal(err)
 			}
 			b, _ := newBroker(env) // the URL is valid
-			s := &source{broker: b, writing: t.Context(), subscriptions: subscriptions{broker: b, writing: t.Context()}}
+			s := newSource(b, nil, "topic in")
+			s.writing, s.subscriptions.writing = t.Context(), t.Context()
 			if err := s.takeOver(); err != nil {
 				t.Fatal(err)
 			}

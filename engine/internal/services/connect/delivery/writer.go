@@ -46,15 +46,21 @@ type Config struct {
 // Writer writes the records of one source to one partition. The source's positions are opaque. After
 // an error, the Writer can only be closed. It is not safe for concurrent use.
 type Writer struct {
-	cfg       Config
-	sender    *Sender
-	encoder   Encoder
-	codec     batch.Codec
-	state     writerState
-	saved     []byte
-	countMax  int // of the next batch; it is halved by a refusal and doubled by a success
-	failures  int
-	delivered int64
+	cfg     Config
+	sender  *Sender
+	encoder Encoder
+	codec   batch.Codec
+	// gzip is used instead of encoder if useGzip is set. Changing an Encoder's codec would allocate.
+	gzip    Encoder
+	useGzip bool
+	// lazy means that WriteLazily has not stored the state yet. provisional means that the stored
+	// state is from the middle of a write.
+	lazy, provisional bool
+	state             writerState
+	saved             []byte
+	countMax          int // of the next batch; it is halved by a refusal and doubled by a success
+	failures          int
+	delivered         int64
 	// locate returns the topic's metadata, and pause waits before a retry.
 	locate    func(ctx context.Context, topic string) (*kafkaclient.Topic, error)
 	pause     func(ctx context.Context, failures int) bool
@@ -122,6 +128,7 @@ func (w *Writer) open(ctx context.Context, target Target) error {
 		}
 	}
 	w.saved, _ = json.Marshal(w.state) // it has no type that can fail
+	w.provisional = true               // as far as can be told
 	w.sender, w.countMax = NewSender(target, w.state.Ledger), math.MaxInt32
 	if w.cfg.Restored && w.state.Plan != nil {
 		w.state.End, w.state.Plan, w.state.To = w.state.Plan.End, nil, nil
@@ -203,13 +210,30 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 
 // Flush stores the state if it has changed. Without it, the next Open asks the target.
 func (w *Writer) Flush(ctx context.Context) error {
-	w.encoder = Encoder{} // the source is idle
-	return w.save(ctx)
+	w.encoder, w.gzip = Encoder{}, Encoder{} // the source is idle
+	return w.saveBetweenWrites(ctx)
 }
 
-func (w *Writer) save(ctx context.Context) error {
+// UseGzip chooses whether the next batches are compressed with gzip, whatever Config says. Unlike
+// zstd, every Kafka client can read gzip without a further library.
+func (w *Writer) UseGzip(use bool) { w.useGzip = use }
+
+func (w *Writer) saveBetweenWrites(ctx context.Context) error {
+	err := w.save(ctx)
+	w.provisional = err != nil
+	return err
+}
+
+func (w *Writer) save(ctx context.Context) error { return w.store(ctx, w.encodeState()) }
+
+func (w *Writer) encodeState() []byte {
 	w.state.Ledger = w.sender.Ledger
-	state, _ := json.Marshal(w.state)
+	state, _ := json.Marshal(w.state) // it has no type that can fail
+	return state
+}
+
+func (w *Writer) store(ctx context.Context, state []byte) error {
+	w.lazy, w.provisional = false, true
 	if bytes.Equal(state, w.saved) {
 		return nil
 	}
@@ -247,14 +271,18 @@ func (w *Writer) prepare(ctx context.Context) (d Destination, err error) {
 
 // encode returns a batch of the first n records.
 func (w *Writer) encode(records []Record, bytesMax int) (data []byte, n int) {
-	w.encoder.Reset(w.codec, bytesMax)
-	for n < len(records) && w.encoder.Add(&records[n]) {
+	encoder, codec := &w.encoder, w.codec
+	if w.useGzip {
+		encoder, codec = &w.gzip, batch.Gzip
+	}
+	encoder.Reset(codec, bytesMax)
+	for n < len(records) && encoder.Add(&records[n]) {
 		n++
 	}
 	if n == 0 {
 		return nil, 0
 	}
-	return w.encoder.Finish(), n
+	return encoder.Finish(), n
 }
 
 // deliver returns when the flight is Delivered or Dropped.
@@ -267,10 +295,9 @@ func (w *Writer) deliver(ctx context.Context, f *Flight) error {
 			w.settleWithoutData(ctx, f)
 		}
 		if f.Stage == Ready {
-			if err := w.save(ctx); err != nil {
+			if err := w.send(ctx, f); err != nil {
 				return err
 			}
-			w.sender.Send(ctx, []*Flight{f})
 		}
 		if f.Stage == Uncertain {
 			if err := w.retry(ctx, f.Err); err != nil {
@@ -307,6 +334,11 @@ func (w *Writer) recovered() {
 }
 
 func (w *Writer) retry(ctx context.Context, cause error) error {
+	if w.lazy {
+		if err := w.save(ctx); err != nil {
+			return err
+		}
+	}
 	if w.cfg.OnRetry != nil && ctx.Err() == nil && cause != nil {
 		w.cfg.OnRetry(fmt.Errorf("write to topic %s: %w", w.cfg.Topic, cause))
 	}

@@ -69,6 +69,9 @@ type Link struct {
 	Responds func(context.Context, *sink.Batch) bool
 	// AcceptsEmpty, if not nil, reports whether the server accepts a request without records.
 	AcceptsEmpty func(context.Context, *sink.Batch) bool
+	// Peek, if not nil, replaces sink.Batch.Peek, for batches that are not from package sink. Such a
+	// link must have one route.
+	Peek func(context.Context) []*sink.Batch
 	// LastWins sends records again after a record that they have overtaken. Each request must then
 	// have one record.
 	LastWins bool
@@ -105,9 +108,13 @@ type job struct {
 
 // New returns a dispatcher that continues from the task's state.
 func New(env *task.Env, p *peer.Peer, link Link) *Dispatcher {
+	peek := (*sink.Batch).Peek
+	if link.Peek != nil {
+		peek = func(_ *sink.Batch, ctx context.Context) []*sink.Batch { return link.Peek(ctx) }
+	}
 	return &Dispatcher{
 		env: env, peer: p, link: link, ledger: loadLedger(env.State), evidence: newEvidence(),
-		peek: (*sink.Batch).Peek, deadLetter: (*sink.Batch).DeadLetter, setAside: (*sink.Batch).Postpone,
+		peek: peek, deadLetter: (*sink.Batch).DeadLetter, setAside: (*sink.Batch).Postpone,
 		postponed: map[recordID]*postponedRecord{},
 	}
 }

@@ -63,6 +63,11 @@ func (b *Batch) DeadLetter(ctx context.Context, env *task.Env, r *records.Record
 	return err
 }
 
+// Outcome returns what has become of the batch's inputs.
+func (b *Batch) Outcome(inputs int64) task.Outcome {
+	return task.Outcome{Inputs: inputs, Delivered: b.delivered.Load(), Filtered: b.filtered.Load(), DeadLettered: b.deadLettered.Load()}
+}
+
 // Peek returns records that wait behind the batches of the current delivery: one batch for each
 // partition, that of b first, limited only by memory. They will be delivered as usual. Partitions that
 // cannot be read are left out. Only Deliver's goroutine may call it.

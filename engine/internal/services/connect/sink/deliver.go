@@ -10,7 +10,6 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/reader"
-	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
 
@@ -116,7 +115,7 @@ func (r *runner) deliver(ctx context.Context, batches []*Batch) error {
 func (r *runner) settle(b *Batch) {
 	p := b.from
 	inputs := b.end.Records - p.At.Records
-	r.env.Settle(task.Outcome{Inputs: inputs, Delivered: b.delivered.Load(), Filtered: b.filtered.Load(), DeadLettered: b.deadLettered.Load()})
+	r.env.Settle(b.Outcome(inputs))
 	p.At, p.delivering = b.end, 0
 	p.plan(p.At)
 	if r.uncommitted += inputs; r.uncommitted < commitRecords {

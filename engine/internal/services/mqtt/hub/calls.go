@@ -21,6 +21,7 @@ var (
 func (h *Hub) Publish(who Identity, messages []state.Message, done func(error)) {
 	rights := h.rightsOf(who)
 	var err error
+	late := false
 	for i := 0; i < len(messages) && err == nil; i++ {
 		m := &h.incoming
 		*m = messages[i]
@@ -38,10 +39,11 @@ func (h *Hub) Publish(who Identity, messages []state.Message, done func(error)) 
 			err = fmt.Errorf("%w: there is no space to retain %q; delete retained messages, or raise --memory", ErrQuota, m.Topic)
 		default:
 			h.publish(m, nil)
+			late = late || h.throttle.outruns(m)
 			h.limitQueues()
 		}
 	}
-	h.hold(held{run: func() { done(err) }})
+	h.throttle.hold(held{run: func() { done(err) }}, late, 0)
 }
 
 // Disconnect closes a client's connection, and can delete its session. It calls done after the commit.

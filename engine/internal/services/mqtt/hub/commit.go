@@ -157,6 +157,8 @@ func (h *Hub) Committed() {
 
 // Sync commits the records that would otherwise wait, and then calls done.
 func (h *Hub) Sync(done func()) {
+	h.recorders.spillAll(h)
+	h.throttle.release(h.log.Position)
 	h.log.addHeads()
 	h.addTallies()
 	h.log.commitWithin(atOnce)

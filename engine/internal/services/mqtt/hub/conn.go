@@ -36,6 +36,7 @@ type Conn struct {
 	held, gates int
 	// unacknowledged counts the client's messages against receiveMax.
 	unacknowledged int
+	delays         delays
 	window         window
 	buffer         buffer
 	shared         assignments

@@ -29,6 +29,8 @@ type Effects interface {
 	Send(tag any, data []byte)
 	// Close closes a connection after its output. It is called once for each call of Open.
 	Close(tag any)
+	// Pause stops or resumes reading from a connection. Some input may still arrive.
+	Pause(tag any, paused bool)
 	// Append appends batches, which nothing modifies afterwards. The hub expects Committed.
 	Append(offset int64, batches []byte)
 	// Read calls state.ReadChunk. The hub expects Loaded.
@@ -101,6 +103,8 @@ type Hub struct {
 	cache     cache
 	output    output
 	reclaimer reclaimer
+	recorders recorders
+	throttle  throttle
 	users     users
 	orphans   orphans
 	history   history
@@ -130,7 +134,7 @@ func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
 	}
 	h.log = commitLog{Writer: state.Writer{Header: last, Next: loaded.End}, committed: loaded.End, appended: loaded.End}
 	h.cache = cache{start: loaded.Start, bytesMax: cfg.Limits.CacheBytes}
-	h.reclaimer = reclaimer{hub: h}
+	h.reclaimer, h.throttle = reclaimer{hub: h, counted: map[string][]int64{}}, throttle{hub: h}
 	h.orphans, h.usage = orphans{hub: h}, usageReport{hub: h}
 	h.history.bytesMax = cfg.Limits.SessionMemory / 16
 	h.Advance(now)
@@ -173,13 +177,15 @@ func (h *Hub) Flush() time.Duration {
 	h.expireSessions()
 	h.expireRetained()
 	h.limitQueues() // wills may have added to them
+	recordersDue := earliest(h.recorders.spillDue(h), h.throttle.step())
 	h.reclaimer.step()
 	h.system.publishIfDue()
 	h.flushOutput()
 	stallsDue := h.closeStalled()
+	feedsDue := earliest(recordersDue, h.answerFeedWaits())
 	h.appendIfDue()
 	h.cache.startRead(h.effects)
-	wake := earliest(earliest(h.sessionsDue, h.retainedDue), earliest(stallsDue, h.answerFeedWaits()))
+	wake := earliest(earliest(h.sessionsDue, h.retainedDue), earliest(stallsDue, feedsDue))
 	wake = earliest(wake, h.system.due)
 	if h.log.appending == nil {
 		wake = earliest(wake, h.log.due)

@@ -20,7 +20,7 @@ func (c *Conn) onPublish(f packet.Frame) error {
 	ack := packet.Ack{Type: packet.PUBACK, ID: p.ID}
 	if p.QoS == 2 {
 		if ack.Type = packet.PUBREC; c.session.AwaitsRelease(p.ID) { // a repetition [MQTT-4.3.3-10]
-			h.hold(held{conn: c, ack: ack})
+			h.throttle.hold(held{conn: c, ack: ack}, false, 0)
 			return nil
 		}
 	}
@@ -47,7 +47,7 @@ func (c *Conn) onPublish(f packet.Frame) error {
 		return packet.QuotaExceeded
 	}
 	if p.QoS > 0 {
-		h.hold(held{conn: c, ack: ack})
+		h.throttle.hold(held{conn: c, ack: ack}, h.throttle.outruns(m), m.Size())
 		h.limitQueues()
 	}
 	return nil
@@ -160,9 +160,12 @@ func (h *Hub) store(m *state.Message, durable bool, targets []state.Target, audi
 	case h.diskFull:
 		h.count(state.DroppedDiskFull, 1, m.ClientID)
 		return
+	case !m.Keep && h.recorders.tryStage(h, m):
+		return
 	default:
 		delay = soon
 	}
+	h.recorders.spillBefore(h, m)
 	h.publication = state.Publication{Message: *m, Audience: audience}
 	m.Offset = h.log.Add(&h.publication)
 	h.log.commitWithin(delay)

@@ -12,7 +12,8 @@ import (
 //  1. It chooses an earlier checkpoint as the log's new start: the latest one below which no feed has
 //     unread messages, and at most an eighth of the bytes is still needed.
 //  2. If the log would still exceed its budget, it chooses a later one, and cuts the largest backlogs
-//     until those that remain need at most half of the bytes below it.
+//     until those that remain need at most half of the bytes below it. It spares a recorder that makes
+//     progress (throttle.go).
 //  3. It copies the needed messages to the log's end, and counts those that feeds lose.
 //  4. It trims once all of that is committed.
 type reclaimer struct {
@@ -22,6 +23,9 @@ type reclaimer struct {
 	start   int64
 	copies  []needed
 	waiting bool // for a read or the commit
+	// counted has, by feed, the offsets of the first messages that were counted as lost since the
+	// reader's last call. The reader may have read these already.
+	counted map[string][]int64
 }
 
 // needed is a message that a queue or a topic refers to.
@@ -75,7 +79,7 @@ func (r *reclaimer) plan() {
 		}
 	}
 	if budget := h.cfg.Limits.LogBytes; h.log.Position-marks[chosen].Position > budget {
-		for chosen < last && h.log.Position-marks[chosen].Position > budget/4*3 {
+		for chosen < last && h.log.Position-marks[chosen].Position > budget/4*3 && !h.throttle.spares(marks[chosen+1].Offset) {
 			chosen++
 		}
 		r.cutBacklogs(marks[chosen].Offset, (marks[chosen].Position-marks[0].Position)/2)
@@ -178,12 +182,31 @@ func (r *reclaimer) advanceFeeds() bool {
 		for _, stored := range chunk.Between(f.Offset, next.Offset) {
 			if m := &h.outgoing; m.Decode(stored.Value) && f.Matches(m) {
 				next.Lost++
+				if counted := r.counted[f.Name]; len(counted) < FeedMessagesMax {
+					r.counted[f.Name] = append(counted, stored.Offset)
+				}
 			}
 		}
 		h.count(state.DroppedFeed, next.Lost-f.Lost, f.Name)
 		h.record(next, soon)
 	}
 	return true
+}
+
+// recount corrects the count of a feed's lost messages by those below the reader's position, which
+// it had read before the trim. The reader skips the others.
+func (r *reclaimer) recount(f *state.Feed, position int64) {
+	h := r.hub
+	n, _ := slices.BinarySearch(r.counted[f.Name], position)
+	delete(r.counted, f.Name)
+	if n > 0 {
+		corrected := *f
+		corrected.Lost -= int64(n)
+		h.record(&corrected, soon)
+		t := &h.state.Tallies[state.DroppedFeed]
+		t.Count = max(t.Count-int64(n), t.Acknowledged)
+		h.log.tallied[state.DroppedFeed] = true
+	}
 }
 
 // chunk returns the chunk with an offset, or nil if a later step must try again.

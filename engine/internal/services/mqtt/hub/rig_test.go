@@ -75,6 +75,7 @@ type wire struct {
 	version packet.Version
 	in      []byte
 	closed  bool
+	paused  bool
 	ended   bool // by the client
 	lastID  uint16
 }
@@ -89,8 +90,9 @@ func newRig(t testing.TB, adjust ...func(*Config)) *rig {
 	return r
 }
 
-func (r *rig) Send(tag any, data []byte) { tag.(*wire).in = append(tag.(*wire).in, data...) }
-func (r *rig) Close(tag any)             { tag.(*wire).closed = true }
+func (r *rig) Send(tag any, data []byte)  { tag.(*wire).in = append(tag.(*wire).in, data...) }
+func (r *rig) Pause(tag any, paused bool) { tag.(*wire).paused = paused }
+func (r *rig) Close(tag any)              { tag.(*wire).closed = true }
 func (r *rig) Trim(offset int64) {
 	r.log.start, r.log.batches = offset, r.log.batches[r.log.find(offset):]
 }

@@ -79,16 +79,37 @@ type Batch struct {
 	// Next is the offset for the next read. More means that this read would not wait.
 	Next int64
 	More bool
-	Feed Feed
+	FeedView
 	// Damaged means that the log has lost records here, which may have been messages of the feed.
 	Damaged bool
 }
 
 // ReadFeed returns about bytesMax of a feed's committed messages from an offset on, and waits for the
 // first. A read can be repeated until CommitFeed, or until the log exceeds its budget.
-func (s *Server) ReadFeed(ctx context.Context, name string, from int64, bytesMax int, wait time.Duration) (Batch, error) {
-	p := s.call(ctx, &request{Op: opReadFeed, Name: name, Offset: from, Limit: min(max(bytesMax, 1), readBytesMax), Wait: min(wait, feedWaitMax)})
-	return Batch{p.messages, p.Next, p.More, p.Feed, p.Damaged}, p.err
+func (s *Server) ReadFeed(ctx context.Context, q FeedRead, bytesMax int) (Batch, error) {
+	p := s.call(ctx, &request{
+		Op: opReadFeed, Name: q.Name, Offset: q.From, Recorder: q.Recorder,
+		Limit: min(max(bytesMax, 1), readBytesMax), Wait: min(q.Wait, feedWaitMax),
+	})
+	return Batch{p.messages, p.Next, p.More, p.FeedView, p.Damaged}, p.err
+}
+
+// TakeFeed returns the messages that a Batch has offered, unless they have gone to the log meanwhile.
+// The server forgets them, so only a retry with the same nonzero token gets them again.
+func (s *Server) TakeFeed(ctx context.Context, name string, from int64, token uint64) ([]Message, error) {
+	p := s.call(ctx, &request{Op: opTakeFeed, Name: name, Offset: from, Token: token})
+	return p.messages, p.err
+}
+
+// WatchFeed is hub.Hub's. It fails while the hub runs an earlier release.
+func (s *Server) WatchFeed(ctx context.Context, name string, recorder bool) (FeedView, error) {
+	p := s.call(ctx, &request{Op: opWatchFeed, Name: name, Recorder: recorder})
+	return p.FeedView, p.err
+}
+
+// ReleaseFeed is hub.Hub's. It fails while the hub runs an earlier release.
+func (s *Server) ReleaseFeed(ctx context.Context, name string) error {
+	return s.call(ctx, &request{Op: opReleaseFeed, Name: name}).err
 }
 
 // CommitFeed releases a feed's messages below next. A failover may undo that, so a reader that must not

@@ -16,9 +16,6 @@ import (
 // One read of a feed scans at most feedScanBytes of the log, feedChunkBytes at a time.
 const feedChunkBytes, feedScanBytes = 256 << 10, 16 << 20
 
-// feedMessagesMax limits one read, because a tiny message takes several times its size in memory.
-const feedMessagesMax = 8192
-
 // operation names a method of the API.
 type operation string
 
@@ -34,6 +31,9 @@ const (
 	opStatus     operation = "status"
 
 	opAcknowledge operation = "acknowledge"
+	opTakeFeed    operation = "take-feed"
+	opWatchFeed   operation = "watch-feed"
+	opReleaseFeed operation = "release-feed"
 )
 
 // request and response are the arguments and the results of all operations. Between nodes, each is a
@@ -47,13 +47,15 @@ type request struct {
 	Limit       int
 	Wait        time.Duration
 	Delete      bool
+	Recorder    bool
+	Token       uint64
 	Query       ClientQuery
 
 	messages []Message
 }
 
 type response struct {
-	Feed          Feed
+	FeedView
 	Next          int64
 	More, Damaged bool
 	Clients       []Client
@@ -160,7 +162,7 @@ func (r *runner) serve(ctx context.Context, q *request) response {
 		return response{err: context.Cause(ctx)}
 	case p := <-answer:
 		if q.Op == opReadFeed && p.err == nil {
-			return r.readFeed(p.Feed, max(q.Offset, p.Feed.Offset), p.Next, q.Limit)
+			return r.readFeed(p.FeedView, max(q.Offset, p.Feed.Offset), q.Limit)
 		}
 		return p
 	}
@@ -173,9 +175,19 @@ func (r *runner) execute(h *hub.Hub, q *request, reply func(response)) {
 	case opPublish:
 		h.Publish(q.Who, q.messages, done)
 	case opOpenFeed:
-		h.OpenFeed(q.Name, q.Filters, func(f Feed, err error) { reply(response{Feed: f, err: err}) })
+		h.OpenFeed(q.Name, q.Filters, func(f Feed, err error) { reply(response{FeedView: FeedView{Feed: f}, err: err}) })
 	case opReadFeed:
-		h.AwaitFeed(q.Name, q.Offset, q.Wait, func(f Feed, end int64, err error) { reply(response{Feed: f, Next: end, err: err}) })
+		read := hub.FeedRead{Name: q.Name, From: q.Offset, Wait: q.Wait, Recorder: q.Recorder}
+		h.AwaitFeed(read, func(view FeedView, err error) { reply(response{FeedView: view, err: err}) })
+	case opTakeFeed:
+		messages, err := state.DecodeMessages(h.TakeFeed(q.Name, q.Offset, q.Token))
+		reply(response{messages: messages, err: err})
+	case opWatchFeed:
+		view, err := h.WatchFeed(q.Name, q.Recorder)
+		reply(response{FeedView: view, err: err})
+	case opReleaseFeed:
+		h.ReleaseFeed(q.Name)
+		done(nil)
 	case opCommitFeed:
 		done(h.CommitFeed(q.Name, q.Offset))
 	case opDeleteFeed:
@@ -199,8 +211,8 @@ func (r *runner) execute(h *hub.Hub, q *request, reply func(response)) {
 }
 
 // readFeed reads the log on the caller's goroutine, so that feeds do not slow the hub down.
-func (r *runner) readFeed(feed Feed, from, end int64, bytesMax int) response {
-	p := response{Feed: feed, Next: from}
+func (r *runner) readFeed(view FeedView, from int64, bytesMax int) response {
+	p, feed, end := response{FeedView: view, Next: from}, &view.Feed, view.End
 	var m Message
 	// The messages borrow their chunks, so pinned counts the memory that the response keeps.
 	for size, scanned, pinned := 0, 0, 0; p.Next < end && size < bytesMax && scanned < feedScanBytes && pinned < 2*bytesMax; {
@@ -208,17 +220,20 @@ func (r *runner) readFeed(feed Feed, from, end int64, bytesMax int) response {
 		if err != nil {
 			return response{err: fmt.Errorf("%w: %w", ErrUnavailable, err)}
 		}
+		if view.Start <= p.Next && p.Next < r.log.Start() {
+			break // trimmed meanwhile; the hub counts exactly only what it tells the reader to skip
+		}
 		records, before := chunk.Between(p.Next, end), size
 		p.Damaged = p.Damaged || int64(len(records)) < min(chunk.Next, end)-p.Next && p.Next >= r.log.Start()
 		p.Next = min(chunk.Next, end)
 		for _, stored := range records {
-			if size >= bytesMax || len(p.messages) == feedMessagesMax {
+			if size >= bytesMax || len(p.messages) == hub.FeedMessagesMax {
 				p.Next, p.More = stored.Offset, true
 				return p
 			}
 			if m.Offset = stored.Offset; m.Decode(stored.Value) && feed.Matches(&m) {
 				if p.messages == nil { // assume that the others are almost as large
-					p.messages = make([]Message, 0, min(end-m.Offset, int64(bytesMax/m.Size()*9/8), feedMessagesMax))
+					p.messages = make([]Message, 0, min(end-m.Offset, int64(bytesMax/m.Size()*9/8), hub.FeedMessagesMax))
 				}
 				p.messages, size = append(p.messages, m), size+m.Size()
 			}

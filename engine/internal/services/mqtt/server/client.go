@@ -61,6 +61,7 @@ type client struct {
 	reader     reader
 	outbox     outbox
 	ahead      readAhead
+	valve      valve
 	route      *route
 	id         uint64
 	clientID   string
@@ -253,6 +254,7 @@ func (c *client) finish(reason packet.Reason) {
 		last = packet.AppendConnack(nil, c.version, packet.Connack{Reason: reason})
 	}
 	c.outbox.seal(last)
+	c.valve.set(false)
 	c.closeSoon()
 }
 

@@ -21,7 +21,7 @@ type readAhead struct {
 // input passes whole packets to the hub, in order.
 func (c *client) input(data []byte) {
 	f := frame{kind: frameData, id: c.id, data: data}
-	if c.ahead.empty() && c.route.sendWithin(f, pingDelay) {
+	if c.ahead.empty() && c.valve.isOpen() && c.route.sendWithin(f, pingDelay) {
 		return
 	}
 	if c.enqueue(data) {
@@ -31,6 +31,7 @@ func (c *client) input(data []byte) {
 		defer c.respondBlindly()()
 	}
 	c.ahead.sending.Wait()
+	c.valve.wait(c.route.ctx)
 	c.route.send(f)
 }
 
@@ -57,6 +58,7 @@ func (c *client) enqueue(data []byte) bool {
 
 func (c *client) sendQueue(first []byte) {
 	for data := first; data != nil; data = c.dequeue() {
+		c.valve.wait(c.route.ctx)
 		c.route.send(frame{kind: frameData, id: c.id, data: data})
 	}
 }

@@ -23,6 +23,7 @@ const (
 	frameWritten                  // to the hub: n bytes of credit
 	frameClose                    // both directions; to the hub, n is the reason
 	frameCall                     // to the hub
+	framePause                    // from the hub: n is 1 to stop reading from the client, and 0 to resume
 )
 
 // frame is one event of a connection or a call. The hub owns the data that it gets, and lends the
@@ -113,6 +114,10 @@ func (r *route) deliver(f frame) {
 		to.receive(f.data)
 	case f.kind == frameClose:
 		to.finish(packet.Success)
+	case f.kind == framePause:
+		if c, ok := to.(*client); ok {
+			c.valve.set(f.n == 1)
+		}
 	}
 }
 

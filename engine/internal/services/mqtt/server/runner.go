@@ -295,6 +295,16 @@ func (r *runner) Close(tag any) {
 	a.peer.deliver(frame{kind: frameClose, id: a.id})
 }
 
+// Pause implements hub.Effects.
+func (r *runner) Pause(tag any, paused bool) {
+	a := tag.(*attachment)
+	f := frame{kind: framePause, id: a.id}
+	if paused {
+		f.n = 1
+	}
+	a.peer.deliver(f)
+}
+
 // Append implements hub.Effects.
 func (r *runner) Append(offset int64, batches []byte) {
 	r.log.Append(batches, offset, func(_ int64, err error) { r.postResult(err, r.withHub((*hub.Hub).Committed)) })

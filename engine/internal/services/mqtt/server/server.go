@@ -56,6 +56,8 @@ type (
 	NearLimit    = hub.NearLimit
 	Message      = state.Message
 	Feed         = state.Feed
+	FeedRead     = hub.FeedRead
+	FeedView     = hub.FeedView
 )
 
 // Options are the settings of the listeners.

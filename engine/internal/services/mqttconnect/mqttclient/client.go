@@ -67,6 +67,11 @@ type Config struct {
 	// SessionExpiry is how long the broker keeps the session after the connection ends. With 0, the
 	// session is clean. Version 3.1.1 has no expiry, so there any other value means forever.
 	SessionExpiry time.Duration
+	// Bridge asks the broker to keep retain flags, and not to return the client's own messages. Version
+	// 3.1.1 has only Mosquitto's extension for that, for which other brokers refuse the connection.
+	Bridge bool
+	// Will, if not nil, is published by the broker if the connection breaks.
+	Will *Message
 	// PacketBytesMax is the size above which an incoming message gets a Fault.
 	PacketBytesMax int
 	// WindowMessages and WindowBytes limit the incoming messages that are not yet acknowledged. At
@@ -90,6 +95,9 @@ type Message struct {
 	ContentType, ResponseTopic string
 	CorrelationData            []byte
 	Properties                 []Property
+	// Expiry is the lifetime in seconds, or 0. UTF8 declares that the payload is text.
+	Expiry uint32
+	UTF8   bool
 }
 
 // Delivery is a message from the broker. The receiver owns its bytes.
@@ -123,6 +131,9 @@ type protocol interface {
 
 // Client is a connection. Publish must not be called concurrently with itself.
 type Client struct {
+	Version Version
+	// NoLocal reports whether the broker has accepted Config.Bridge.
+	NoLocal bool
 	// SessionPresent reports whether the broker has resumed an earlier session.
 	SessionPresent bool
 	// Identifiers reports whether the broker supports subscription identifiers.
@@ -135,7 +146,7 @@ type Client struct {
 // Connect speaks MQTT on a network connection, and takes ownership of it. The context applies only
 // to the handshake.
 func Connect(ctx context.Context, network net.Conn, cfg Config) (*Client, error) {
-	c := &Client{conn: newConn(network, &cfg)}
+	c := &Client{Version: cfg.Version, NoLocal: cfg.Bridge, conn: newConn(network, &cfg)}
 	if cfg.Version == V5 {
 		c.protocol = newV5(c.conn, &cfg)
 	} else {
@@ -182,6 +193,21 @@ func (c *Client) Publish(ctx context.Context, m *Message) (Receipt, error) {
 	// A write can block for as long as the broker does not read.
 	defer context.AfterFunc(ctx, func() { c.conn.fail(context.Cause(ctx)) })()
 	return c.protocol.publish(ctx, m)
+}
+
+// Restrict removes the QoS and the retain flag from a message if the broker has announced that it
+// lacks them.
+func (c *Client) Restrict(m *Message) {
+	if v, ok := c.protocol.(*v5); ok {
+		m.QoS, m.Retain = min(m.QoS, v.qosMax), m.Retain && v.retains
+	}
+}
+
+// Bound returns a context that also ends with the connection.
+func (c *Client) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(c.conn.ctx, cancel)
+	return ctx, func() { stop(); cancel() }
 }
 
 // Done is closed when the connection has ended.

@@ -25,6 +25,13 @@ func newV311(c *conn, cfg *Config) *v311 {
 	o.SetProtocolVersion(uint(V311)).SetClientID(cfg.ClientID).SetUsername(cfg.Username).SetPassword(cfg.Password)
 	o.SetCleanSession(cfg.SessionExpiry == 0).SetKeepAlive(cfg.KeepAlive).SetPingTimeout(math.MaxInt64).SetConnectTimeout(responseTimeout)
 	o.SetAutoReconnect(false).SetAutoAckDisabled(true).SetOrderMatters(true).SetStore(noStore{})
+	if cfg.Bridge {
+		const bridgeFlag = 0x80
+		o.SetProtocolVersion(uint(V311) | bridgeFlag)
+	}
+	if w := cfg.Will; w != nil {
+		o.SetBinaryWill(w.Topic, w.Payload, w.QoS, w.Retain)
+	}
 	o.Logger = slog.New(slog.DiscardHandler)
 	o.SetConnectionLostHandler(func(_ mqtt.Client, err error) { c.fail(err) })
 	o.SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) {

@@ -30,6 +30,8 @@ type v5 struct {
 	session        *v5Session
 	packetBytesMax int64 // the broker's limit
 	identifiers    bool  // the broker supports subscription identifiers
+	retains        bool  // it supports retained messages
+	qosMax         byte
 }
 
 // v5Session is Paho's session state, with two changes. Paho's own manual acknowledgement sends on a
@@ -89,10 +91,15 @@ func reason(code byte, explanation string) string {
 
 func (v *v5) connect(ctx context.Context) (bool, error) {
 	cfg := v.cfg
+	var will *paho.WillMessage
+	if w := cfg.Will; w != nil {
+		will = &paho.WillMessage{Topic: w.Topic, Payload: w.Payload, QoS: w.QoS, Retain: w.Retain}
+	}
 	// The client announces no maximum packet size, because the broker would silently drop what exceeds it.
 	ack, err := v.client.Connect(ctx, &paho.Connect{
 		ClientID: cfg.ClientID, CleanStart: cfg.SessionExpiry == 0, KeepAlive: uint16(cfg.KeepAlive / time.Second),
 		Username: cfg.Username, UsernameFlag: cfg.Username != "", Password: []byte(cfg.Password), PasswordFlag: cfg.Password != "",
+		WillMessage: will,
 		Properties: &paho.ConnectProperties{
 			SessionExpiryInterval: new(uint32(min(cfg.SessionExpiry/time.Second, math.MaxUint32))),
 			ReceiveMaximum:        new(uint16(cfg.WindowMessages)),
@@ -111,6 +118,10 @@ func (v *v5) connect(ctx context.Context) (bool, error) {
 		v.packetBytesMax = int64(*ack.Properties.MaximumPacketSize)
 	}
 	v.identifiers = ack.Properties == nil || ack.Properties.SubIDAvailable
+	v.retains, v.qosMax = ack.Properties == nil || ack.Properties.RetainAvailable, 2
+	if ack.Properties != nil && ack.Properties.MaximumQoS != nil {
+		v.qosMax = *ack.Properties.MaximumQoS
+	}
 	return ack.SessionPresent, nil
 }
 
@@ -119,6 +130,10 @@ func (v *v5) receive(r paho.PublishReceived) (bool, error) {
 	m := Message{
 		Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain,
 		ContentType: properties.ContentType, ResponseTopic: properties.ResponseTopic, CorrelationData: properties.CorrelationData,
+	}
+	m.UTF8 = properties.PayloadFormat != nil && *properties.PayloadFormat == 1
+	if properties.MessageExpiry != nil {
+		m.Expiry = *properties.MessageExpiry
 	}
 	for _, u := range properties.User {
 		m.Properties = append(m.Properties, Property{u.Key, u.Value})
@@ -138,6 +153,9 @@ func (v *v5) receive(r paho.PublishReceived) (bool, error) {
 func (v *v5) subscribe(ctx context.Context, filter string, qos byte, id int) (byte, error) {
 	const retainedIfNew = 1 // send retained messages only if the subscription does not exist yet
 	request := &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: filter, QoS: qos, RetainHandling: retainedIfNew}}}
+	if o := &request.Subscriptions[0]; v.cfg.Bridge { // a shared subscription cannot have No Local [MQTT-3.8.3-4]
+		o.NoLocal, o.RetainAsPublished = !strings.HasPrefix(filter, "$share/"), true
+	}
 	if id != 0 {
 		request.Properties = &paho.SubscribeProperties{SubscriptionIdentifier: &id}
 	}
@@ -162,6 +180,12 @@ func (v *v5) publish(ctx context.Context, m *Message) (Receipt, error) {
 	p := &paho.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, Properties: &paho.PublishProperties{
 		ContentType: m.ContentType, ResponseTopic: m.ResponseTopic, CorrelationData: m.CorrelationData,
 	}}
+	if m.Expiry != 0 {
+		p.Properties.MessageExpiry = &m.Expiry
+	}
+	if m.UTF8 {
+		p.Properties.PayloadFormat = new(byte(1))
+	}
 	for _, u := range m.Properties {
 		p.Properties.User.Add(u.Name, u.Value)
 	}

@@ -1,6 +1,6 @@
 // Package recording is the service that has the built-in MQTT server's messages recorded. Once in a
 // cluster's life, it creates the default mqtt-source, which is an ordinary connector from then on. It
-// also removes the subscriptions of deleted sources, which would fill the server's log.
+// also removes the subscriptions of deleted sources and bridges, which would fill the server's log.
 //
 // It has one goroutine on a node that listens for MQTT, and none elsewhere. It must never make the
 // default source write to a user's topic.
@@ -21,6 +21,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/connect"
@@ -31,7 +32,7 @@ import (
 )
 
 // MQTT messages are not recorded in a Kafka topic, because the default source could not be created.
-// Usually the cluster already had a topic or a connector named `mqtt`.
+// Usually the cluster already had a topic or a connector named `mqtt`. Grade: note.
 const codeNotRecorded doctor.Code = "mqtt-not-recorded"
 
 const (
@@ -69,11 +70,17 @@ type reconciler struct {
 
 // Entry returns the service, which also offers the connector types for MQTT.
 func Entry() service.Entry {
+	var node *service.Env // set before the node serves requests
+	requireBridges := func() error { return node.Require(feature.MQTTBridge, feature.AllNodes) }
 	types := func(offers offer.Set) []*task.Type {
-		builtin := mqttconnect.Builtin{Server: offer.Find[*server.Server](offers)}
-		return []*task.Type{mqttconnect.Source(builtin), mqttconnect.Sink(builtin)}
+		builtin := mqttconnect.Builtin{Server: offer.Find[*server.Server](offers), RequireBridges: requireBridges}
+		return []*task.Type{mqttconnect.Source(builtin), mqttconnect.Sink(builtin), mqttconnect.Bridge(builtin)}
 	}
-	return service.Entry{Name: "MQTT recording", Open: open, Offers: offer.Set{
+	openOn := func(cfg service.Config, env *service.Env) (service.Service, error) {
+		node = env
+		return open(cfg, env)
+	}
+	return service.Entry{Name: "MQTT recording", Open: openOn, Offers: offer.Set{
 		task.Types(types), service.AutomaticTopic(DefaultTopic), service.UnusedTopic(UnusedTopic),
 	}}
 }

@@ -1,0 +1,127 @@
+package mqttconnect
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/mqtt/server"
+	"cairn/engine/internal/services/mqttconnect/mqttclient"
+	"cairn/engine/limits"
+)
+
+// importer is the destination of a bridge's source. It publishes to the built-in server.
+type importer struct {
+	localPublisher
+	bridge   *bridge
+	queue    chan imported // has room for a connection's window
+	received atomic.Int64
+}
+
+// imported is a message on its way to the built-in server.
+type imported struct {
+	message server.Message
+	done    func(error)
+}
+
+func newImporter(b *bridge, s *server.Server) *importer {
+	return &importer{
+		localPublisher: localPublisher{obstacle: obstacle{env: b.env}, server: s, clientID: b.id},
+		bridge:         b, queue: make(chan imported, limits.MQTTInFlightMax),
+	}
+}
+
+// wants implements destination. A session that was taken over from another bridge may have further
+// subscriptions.
+func (i *importer) wants(d *mqttclient.Delivery) bool {
+	b := i.bridge
+	echo := b.link.echoes.cancels(&d.Message, i.env.Clock.Now().Mono) || b.passed(&d.Message)
+	ownState := b.config.Will != nil && d.Topic == b.config.Will.Topic
+	return !echo && !ownState && (d.Fault != nil || b.topics.in.match(d.Topic))
+}
+
+// put implements destination.
+func (i *importer) put(ctx context.Context, d *mqttclient.Delivery, done func(error)) error {
+	m, qos := d.Message, byte(0)
+	var err error
+	if m.Topic, qos, err = i.bridge.topics.in.translate(d.Topic); err != nil {
+		return err
+	}
+	if isServerTopic(m.Topic) {
+		return fmt.Errorf("the MQTT topic %.100q belongs to %s", m.Topic, builtinName)
+	}
+	m.QoS = min(m.QoS, qos)
+	local, err := localMessage(&m)
+	if err != nil {
+		return err
+	}
+	select {
+	case i.queue <- imported{local, done}:
+	case <-ctx.Done():
+		done(context.Cause(ctx))
+	}
+	return nil
+}
+
+// run publishes what has gathered during the previous call, until the context ends.
+func (i *importer) run(ctx context.Context) {
+	for {
+		var all []imported
+		select {
+		case first := <-i.queue:
+			all = append(all, first)
+		case <-ctx.Done():
+			return
+		}
+		for range len(i.queue) {
+			all = append(all, <-i.queue)
+		}
+		if err := i.publishAll(ctx, all); err != nil {
+			i.env.Fail(err) // the source stops waiting for the others
+			return
+		}
+	}
+}
+
+func (i *importer) publishAll(ctx context.Context, all []imported) error {
+	messages := make([]server.Message, len(all))
+	for n := range all {
+		messages[n] = all[n].message
+	}
+	return i.publish(ctx, messages, func(n int) {
+		i.received.Add(1)
+		i.env.Meters.Records.Add(1)
+		i.env.Meters.Bytes.Add(int64(len(messages[n].Topic) + len(messages[n].Payload)))
+		i.env.Settle(task.Outcome{Inputs: 1, Delivered: 1})
+		all[n].done(nil)
+	})
+}
+
+// announceState keeps the built-in server's state topic current, until the context ends.
+func (i *importer) announceState(ctx context.Context) {
+	name := i.env.Config.String(stateTopicSetting)
+	if name == "" {
+		return
+	}
+	finishing, cancel := outlive(ctx, sendGrace)
+	defer cancel()
+	retries := obstacle{env: i.env}
+	announce := func(state string) {
+		m := server.Message{Topic: name, Payload: []byte(state), QoS: 1, Retain: true}
+		// It fails only when the task stops.
+		_ = retries.retry(finishing, func() error { return i.server.Publish(finishing, i.identity(), m) })
+	}
+	for {
+		announce("0")
+		c, err := i.bridge.link.await(ctx)
+		if err != nil || ctx.Err() != nil {
+			return
+		}
+		announce("1")
+		select {
+		case <-c.Done():
+		case <-ctx.Done():
+		}
+	}
+}
