@@ -3,6 +3,7 @@ package spool
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 
@@ -12,13 +13,21 @@ import (
 
 // SnapshotClients is like Snapshot in cairn's format, but exports only the clients' znodes and nothing
 // under /cairn. A full backup uses it, and may run at the same time as a Snapshot. The caller must
-// close the result.
+// close the result. Each call has its own file, so that a slow reader holds up no other backup.
 func (s *Spool) SnapshotClients(ctx context.Context) (*zkadmin.Snapshot, error) {
-	end, err := s.begin("full backup")
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	s.serial++
+	name := fmt.Sprint("clients.", s.serial)
+	end, err := s.begin(name)
 	if err != nil {
 		return nil, err
 	}
-	file, err := s.create("clients")
+	file, err := s.create(name)
 	if err != nil {
 		end()
 		return nil, err

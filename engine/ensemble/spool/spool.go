@@ -21,6 +21,10 @@ import (
 // zkadmin.Carrier.
 type Spool struct {
 	cfg Config
+	// turn holds a value while SnapshotClients writes its file, because the ensemble writes one
+	// backup at a time. It protects serial, which numbers the files.
+	turn   chan struct{}
+	serial int64
 
 	mu      sync.Mutex // protects the fields below; no I/O is done while it is held
 	busy    map[string]bool
@@ -56,7 +60,7 @@ func Open(cfg Config) (*Spool, error) {
 			return nil, fmt.Errorf("empty the spool directory: %w", err)
 		}
 	}
-	return &Spool{cfg: cfg, busy: map[string]bool{}}, nil
+	return &Spool{cfg: cfg, turn: make(chan struct{}, 1), busy: map[string]bool{}}, nil
 }
 
 // Close waits for the operations in progress. The ensemble must already be closed.
