@@ -89,6 +89,7 @@
 //	servicekit/host         clients inside the node that act as a principal
 //	servicekit/settings     describes and validates a resource's settings, and masks secrets; pure
 //	servicekit/outbound     TLS, proxies and the HTTP client for remote systems
+//	servicekit/traffic      counts a link's bytes, and limits them per second and per month
 //	servicekit/kafkaclient  single requests to an untrusted cluster over a slow, metered link
 //	servicekit/remotekafka  the settings and the login for another Kafka cluster
 //	servicekit/localtopic   creates and describes the topics that services write to
@@ -168,7 +169,7 @@
 //	    connect/sink        makes batches for a type that delivers at least once, and keeps positions
 //	    connect/dispatch    sends a sink's batches: retries, splits and dead letters
 //	    connect/peer        the state of a remote server; the rule for failed requests
-//	    connect/backups     the type backup: its schedule and its findings
+//	    connect/backups     the type backup: its schedule, its checks of the target, its findings
 //	    connect/httpsink    the type http-sink
 //	    connect/uplink      the types uplink and downlink
 //	    connect/translate   replaces the schema IDs in the records of a link

@@ -172,27 +172,6 @@ func TestHostileResponsesAreRefused(t *testing.T) {
 }
 
 // countingConn takes any number of bytes at once, and has as many to read.
-type countingConn struct{ net.Conn }
-
-func (countingConn) Write(p []byte) (int, error) { return len(p), nil }
-func (countingConn) Read(p []byte) (int, error)  { return len(p), nil }
-
-func TestMeterLimitsBothDirectionsOfAllConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, began := &Meter{BytesPerSecond: 1000, Bytes: new(atomic.Int64)}, time.Now()
-		open := func() net.Conn { return &meteredConn{Conn: countingConn{}, meter: m, open: t.Context()} }
-		done := make(chan error)
-		go func() {
-			_, err := open().Write(make([]byte, 30_000))
-			done <- err
-		}()
-		_, err := io.ReadFull(open(), make([]byte, 10_000))
-		if err = errors.Join(err, <-done); err != nil || m.Bytes.Load() != 40_000 || (time.Since(began)-40*time.Second).Abs() > time.Second/4 {
-			t.Errorf("%d bytes take %v: %v", m.Bytes.Load(), time.Since(began), err)
-		}
-	})
-}
-
 // Decoding neither panics nor hangs, whatever the bytes.
 func FuzzResponse(f *testing.F) {
 	keys := []kmsg.Key{

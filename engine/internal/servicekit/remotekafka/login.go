@@ -21,6 +21,7 @@ import (
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/servicekit/traffic"
 )
 
 // Kafka's names of the settings for OAuth (KIP-768, KIP-1139).
@@ -102,7 +103,7 @@ func validateLogin(c settings.Config, https bool) error {
 func usesTLS(c settings.Config) bool { return strings.HasSuffix(c.String("security.protocol"), "SSL") }
 
 // Client completes cfg from bootstrap.servers and the Settings, and returns its client.
-func Client(remote outbound.Remote, meter *kafkaclient.Meter, cfg kafkaclient.Config) (*kafkaclient.Client, error) {
+func Client(remote outbound.Remote, meter *traffic.Meter, cfg kafkaclient.Config) (*kafkaclient.Client, error) {
 	c := remote.Config
 	proxied := outbound.ProxyDialer(c, func(ctx context.Context, _, address string) (net.Conn, error) { return meter.Dial(ctx, address) })
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return proxied(ctx, "tcp", address) }

@@ -13,6 +13,7 @@ import (
 	"cairn/engine/api/backoff"
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -26,10 +27,8 @@ type link struct {
 	since    time.Time // of the failures
 	// undiscovered covers the discoveries with an error that a retry may cure.
 	undiscovered task.Streak
-	// metered and accounted say up to which byte and time the month's usage is counted.
-	metered   int64
-	accounted time.Time
-	saved     int64 // the usage in the stored state
+	counter      traffic.Counter
+	saved        int64 // the usage in the stored state
 }
 
 // connect checks that the remote cluster responds, and that it is the same one as before.
@@ -143,16 +142,13 @@ func (r *runner) failed(s *stream, err error, remote bool) {
 
 // account adds the link's bytes to the month's usage.
 func (r *runner) account() {
-	passed, metered := time.Since(r.link.accounted).Truncate(time.Second), r.env.Meters.NetworkBytes.Load()
-	r.Usage = r.Usage.advance(r.env.Clock.Now().Wall, int64(passed.Seconds()))
-	r.Usage.Bytes += metered - r.link.metered
-	r.link.metered, r.link.accounted = metered, r.link.accounted.Add(passed)
+	r.Usage = r.link.counter.Update(r.Usage, r.env.Clock.Now().Wall)
 }
 
 // allowance returns how many more bytes the link may carry in this month, up to 1 GiB.
 func (r *runner) allowance() int {
 	const plenty = 1 << 30
-	if limit := r.env.Config.Int("max.bytes.per.month"); limit > 0 {
+	if limit := r.env.Config.Int(traffic.MonthSetting); limit > 0 {
 		return int(min(max(limit-r.Usage.Bytes, 0), plenty))
 	}
 	return plenty

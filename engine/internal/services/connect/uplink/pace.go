@@ -56,42 +56,6 @@ func (c *ceiling) succeeded() {
 	}
 }
 
-// usage counts the link's bytes in the current calendar month. The clock may be wrong in any way, and
-// may be corrected later. That must not renew the allowance again and again, nor withhold it forever.
-type usage struct {
-	// Month counts the months since the year 0. It is 0 until the clock has been plausible.
-	Month int   `json:"month,omitempty"`
-	Bytes int64 `json:"bytes,omitempty"`
-	// Seconds is how long the task has run since Bytes was reset.
-	Seconds int64 `json:"seconds,omitempty"`
-	// Left is the month that the clock has left last, and LeftBytes is what was reset then.
-	Left      int   `json:"left,omitempty"`
-	LeftBytes int64 `json:"left_bytes,omitempty"`
-}
-
-// advance applies the wall clock, and the time that has really passed.
-func (u usage) advance(wall time.Time, seconds int64) usage {
-	const yearMin, monthSeconds = 2026, 31 * 24 * 3600
-	wall = wall.UTC()
-	u.Seconds += seconds
-	switch month := wall.Year()*12 + int(wall.Month()) - 1; {
-	case wall.Year() < yearMin || month == u.Month:
-		if u.Seconds > monthSeconds { // the clock is missing or stands still
-			u.Bytes, u.Seconds, u.LeftBytes = 0, 0, 0
-		}
-	case u.Month == 0:
-		u.Month = month
-	case month == u.Left || month < u.Month:
-		if month == u.Left { // the previous change was a mistake
-			u.Bytes += u.LeftBytes
-		}
-		u.Month, u.Left, u.LeftBytes = month, u.Month, 0
-	default:
-		u = usage{Month: month, Left: u.Month, LeftBytes: u.Bytes}
-	}
-	return u
-}
-
 // trend measures how fast a total grows, over the last five to ten minutes.
 type trend struct{ old, recent, last point }
 

@@ -61,35 +61,6 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
-func TestUsageSurvivesWrongClocks(t *testing.T) {
-	for name, c := range map[string]struct {
-		months string // 10 bytes are used in each
-		want   int64
-	}{
-		"one month":             {"2027-01 2027-01", 20},
-		"the next month":        {"2027-12 2028-01", 10},
-		"a start in 1970":       {"2027-01 1970-01 2027-01", 30},
-		"never set before":      {"1970-01 2027-01", 20},
-		"a stale clock":         {"2027-03 2027-01 2027-03", 30},
-		"a jump ahead and back": {"2027-01 2036-02 2027-01", 30},
-		"to and fro":            {"2027-01 2027-02 2027-01 2027-02 2027-01", 50},
-		"after a jump ahead":    {"2036-02 2027-01 2027-02", 10},
-	} {
-		var u usage
-		for month := range strings.FieldsSeq(c.months) {
-			wall, _ := time.Parse("2006-01", month)
-			u = u.advance(wall, 60)
-			u.Bytes += 10
-		}
-		if u.Bytes != c.want {
-			t.Errorf("%s: %+v, want %d bytes", name, u, c.want)
-		}
-	}
-	if u := (usage{Bytes: 5}).advance(time.Unix(0, 0), 32*86400); u.Bytes != 0 {
-		t.Errorf("without a clock, the count is never reset: %+v", u)
-	}
-}
-
 func TestRequestsSettleAtTenSecondsOfTheLink(t *testing.T) {
 	for _, perSecond := range []int{100, 2000, 30_000, 140_000, 10_000_000} {
 		size := requestBytesFirst

@@ -12,6 +12,7 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/reader"
@@ -27,9 +28,7 @@ const (
 	// stateBytesPerLinger is how much state may be written for each linger.ms without a backlog.
 	stateBytesPerLinger = 4 << 10
 	lingersMax          = 10
-	// usageBytesUnsaved is the most that a crash can take off the month's count.
-	usageBytesUnsaved = 1 << 20
-	lastCommitTimeout = 2 * time.Second
+	lastCommitTimeout   = 2 * time.Second
 )
 
 // runner is a running task.
@@ -157,7 +156,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	case "none":
 		r.builder.codec = batch.None
 	}
-	r.link = link{metered: env.Meters.NetworkBytes.Load(), accounted: time.Now(), saved: r.Usage.Bytes}
+	r.link = link{counter: traffic.NewCounter(&env.Meters.NetworkBytes), saved: r.Usage.Bytes}
 	r.tally.repeated = r.PossiblyTwice - r.Unreported
 	for _, t := range r.sortedTopics() {
 		if r.selection.matcher.Matches(t.name) {
@@ -336,12 +335,12 @@ func (r *runner) wait(ctx context.Context) {
 // rest writes the state that no plan has taken along, and frees the buffers of an idle task.
 func (r *runner) rest(ctx context.Context) error {
 	r.account()
-	limit, idle := r.env.Config.Int("max.bytes.per.month"), time.Since(r.tally.active) >= restTime
+	limit, idle := r.env.Config.Int(traffic.MonthSetting), time.Since(r.tally.active) >= restTime
 	if idle {
 		r.builder.release()
 		r.source.release()
 	}
-	unsaved := limit > 0 && r.Usage.Bytes-r.link.saved >= min(limit/100, usageBytesUnsaved)
+	unsaved := traffic.SaveDue(limit, r.Usage.Bytes-r.link.saved)
 	if ctx.Err() == nil && (r.urgent || unsaved || r.dirty && idle) {
 		return r.commit(ctx, 0)
 	}

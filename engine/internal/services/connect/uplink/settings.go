@@ -12,6 +12,7 @@ import (
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/translate"
 	"cairn/engine/internal/storage/hold"
@@ -44,7 +45,7 @@ func Downlink() *task.Type {
 
 func newType(d direction, template string) *task.Type {
 	return &task.Type{
-		Placement: task.Once, Settings: slices.Concat(copySettings(template), remotekafka.Settings(), schemaSettings()),
+		Placement: task.Once, Settings: slices.Concat(copySettings(template), traffic.Settings(), remotekafka.Settings(), schemaSettings()),
 		Validate: validate, Offsets: offsets, AlterOffsets: alterOffsets,
 		Linger: func(c settings.Config) time.Duration { return lingersMax * c.Duration("linger.ms") },
 		Test:   func(ctx context.Context, env *task.Env) []task.Check { return test(ctx, env, d) },
@@ -65,8 +66,6 @@ func copySettings(template string) []settings.Setting {
 		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
 		{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk."},
 		{Name: "max.connections", Kind: settings.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},
-		{Name: "max.bytes.per.second", Kind: settings.Bytes, Min: 100, Doc: "Limits the bytes sent and received on the link."},
-		{Name: "max.bytes.per.month", Kind: settings.Bytes, Min: 10_000, Doc: "Stops copying for the rest of the calendar month (UTC) once this many bytes are sent and received."},
 		{Name: "max.record.bytes", Kind: settings.Bytes, Default: "8MiB", Min: 1024, Max: 128 << 20, Doc: "A record that is larger when uncompressed becomes a dead letter."},
 		{Name: "compression.type", Default: "auto", OneOf: []string{"auto", "zstd", "gzip", "none"}, Doc: "With auto, the first of zstd, gzip and none that the target accepts."},
 		{Name: "enable.idempotence", Kind: settings.Bool, Default: "true", Doc: "With false, delivery is at least once. Use it only for a target that fails with idempotent producers."},
@@ -165,7 +164,7 @@ func selector(c settings.Config) (s hold.Selector) {
 // remoteClient returns a client of the other cluster. Its traffic counts in the task's meters.
 func remoteClient(env *task.Env) (*kafkaclient.Client, error) {
 	c := env.Config
-	meter := &kafkaclient.Meter{BytesPerSecond: c.Int("max.bytes.per.second"), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
+	meter := &traffic.Meter{BytesPerSecond: c.Int(traffic.RateSetting), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
 	return remotekafka.Client(env.Remote(), meter, kafkaclient.Config{
 		ClientID: c.String("client.id"), PinCluster: true, ResponseBytesMax: limits.UplinkResponseBytesMax + int(c.Int("max.record.bytes")),
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
@@ -56,8 +57,8 @@ type totals struct {
 	Dead      int64 `json:"dead,omitempty"`
 	Lost      int64 `json:"lost,omitempty"`
 	// Inexact means that Lost includes offsets that may not have held a record.
-	Inexact bool  `json:"inexact,omitempty"`
-	Usage   usage `json:"usage"`
+	Inexact bool          `json:"inexact,omitempty"`
+	Usage   traffic.Usage `json:"usage"`
 	// Unreported is the part of PossiblyTwice that has no incident yet.
 	Unreported int64 `json:"unreported,omitempty"`
 }

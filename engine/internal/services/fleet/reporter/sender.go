@@ -12,6 +12,7 @@ import (
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/remotekafka"
+	"cairn/engine/internal/servicekit/traffic"
 )
 
 // sender writes reports to the centre. While that works, a report costs one request.
@@ -60,7 +61,7 @@ func (s *sender) attempt(ctx context.Context, report []byte) (err error) {
 }
 
 func (s *sender) connect(ctx context.Context, topic string) (err error) {
-	meter := &kafkaclient.Meter{Bytes: s.bytes, Connections: new(atomic.Int64)}
+	meter := &traffic.Meter{Bytes: s.bytes, Connections: new(atomic.Int64)}
 	if s.client, err = remotekafka.Client(s.remote, meter, kafkaclient.Config{ClientID: "cairn-fleet"}); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package kafkaclient
+package traffic
 
 import (
 	"context"
@@ -19,8 +19,9 @@ type Meter struct {
 	// Bytes is incremented for each byte, and Connections for as long as a connection is open.
 	Bytes, Connections *atomic.Int64
 
-	mu   sync.Mutex // protects paid
-	paid time.Time  // when the bytes so far will have been earned
+	mu    sync.Mutex // protects the fields below
+	paid  time.Time  // when the bytes so far will have been earned
+	conns map[*meteredConn]bool
 }
 
 // Dial connects to an address. It sends no keep-alive probes, which an idle link would pay for.
@@ -29,10 +30,39 @@ func (m *Meter) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	return m.Wrap(c), nil
+}
+
+// Wrap takes over a TCP connection that the caller has opened.
+func (m *Meter) Wrap(c net.Conn) net.Conn {
 	m.Connections.Add(1)
 	metered := &meteredConn{Conn: c, meter: m}
 	metered.open, metered.cancel = context.WithCancel(context.Background())
-	return metered, nil
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.conns == nil {
+		m.conns = map[*meteredConn]bool{}
+	}
+	m.conns[metered] = true
+	return metered
+}
+
+// Progress returns Bytes without what is still in the kernel's send buffers.
+func (m *Meter) Progress() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	bytes := m.Bytes.Load()
+	for c := range m.conns {
+		bytes -= outbound.Unacknowledged(c.Conn)
+	}
+	return bytes
+}
+
+func (m *Meter) forget(c *meteredConn) {
+	m.Connections.Add(-1)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.conns, c)
 }
 
 // step is the most that is read or written at once: an eighth of a second's worth.
@@ -93,7 +123,7 @@ func (c *meteredConn) count(n int) {
 func (c *meteredConn) Close() error {
 	c.closing.Do(func() {
 		c.cancel()
-		c.meter.Connections.Add(-1)
+		c.meter.forget(c)
 		if tcp, ok := c.Conn.(*net.TCPConn); ok && outbound.Unacknowledged(c.Conn) > 0 {
 			_ = tcp.SetLinger(0) // or the kernel would deliver an abandoned request when the link returns
 		}
