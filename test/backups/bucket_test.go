@@ -23,7 +23,11 @@ import (
 	"cairn/test/harness"
 )
 
-const secretKey = "a-test-secret-key"
+const (
+	secretKey = "a-test-secret-key"
+	// bucketDomain is the domain below which SeaweedFS takes a host name for a bucket.
+	bucketDomain = "s3.test"
+)
 
 // The key "site" may read and write, and the key "writer" may only write.
 const identities = `{"identities": [
@@ -55,7 +59,7 @@ func startBucket(t *testing.T) *bucket {
 	args := []string{
 		weed, "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none", "-s3.port.iceberg=0",
 		"-dir=" + t.TempDir(), "-s3.config=" + harness.File(t, "s3.json", identities), "-master.volumeSizeLimitMB=256", "-volume.max=32",
-		"-filer.localSocket=" + t.TempDir() + "/s", "-s3.localSocket=" + t.TempDir() + "/s",
+		"-filer.localSocket=" + t.TempDir() + "/s", "-s3.localSocket=" + t.TempDir() + "/s", "-s3.domainName=" + bucketDomain,
 	}
 	var address string
 	for _, flag := range strings.Fields("master.port.grpc master.port volume.port.grpc volume.port filer.port.grpc filer.port s3.port.grpc s3.port") {

@@ -29,6 +29,7 @@ type site struct {
 	t                             *testing.T
 	client                        *kgo.Client
 	identity, recipient, location string
+	proxy                         string // for the owner's commands
 }
 
 func startSite(t *testing.T, cfg harness.Config) *site {
@@ -109,7 +110,7 @@ func (s *site) resume() api.ConnectorTask {
 // asOwner runs a command with the owner's key for the bucket.
 func (s *site) asOwner(on *harness.Cluster, args ...string) (string, error) {
 	cmd := on.Any().Command(harness.Context(s.t), harness.Binary(s.t), args...)
-	cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID=owner", "AWS_SECRET_ACCESS_KEY="+secretKey)
+	cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID=owner", "AWS_SECRET_ACCESS_KEY="+secretKey, "HTTP_PROXY="+s.proxy)
 	return harness.Run(cmd, "")
 }
 

@@ -38,7 +38,7 @@ type export struct {
 }
 
 // beginExport takes the consistency point. The caller must close the result.
-func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
+func (s *Service) beginExport(ctx context.Context, stored standIn) (_ *export, err error) {
 	if err := s.sync(ctx); err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (s *Service) beginExport(ctx context.Context) (_ *export, err error) {
 		if snapshot.Restoring { // it has begun since the first check
 			return errUnfinished
 		}
-		p, err := takePoint(ctx, e.brokers, snapshot, s.now, s.unfinished)
+		p, err := takePoint(ctx, e.brokers, snapshot, s.now, s.unfinished, stored)
 		if err == nil {
 			p.describe(&e.manifest)
 			e.topics, e.notes = p.topics, p.notes

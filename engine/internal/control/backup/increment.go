@@ -19,6 +19,8 @@ const (
 	// An increment saves its progress after checkpointPacks, or on a slow link after checkpointInterval.
 	checkpointPacks    = 16
 	checkpointInterval = time.Minute
+	// scarceBytes is an allowance that may end within two packs.
+	scarceBytes = 10 << 20
 	// incrementFetchBytes is a fraction of a pack, because a pack holds whole responses.
 	incrementFetchBytes = 1 << 20
 )
@@ -35,34 +37,56 @@ type Increment struct {
 	// MissedIn names their topics.
 	Missed   int64  `json:"missed,omitempty"`
 	MissedIn string `json:"missed_in,omitempty"`
+	// BehindIn names the topics of the partitions that Run.Behind counts.
+	BehindIn string `json:"behind_in,omitempty"`
+}
+
+// IncrementOptions are the caller's limits on a run, and its view of the run's losses.
+type IncrementOptions struct {
+	// PauseMax limits the pause of compaction.
+	PauseMax time.Duration
+	// Missed is told of the records that Increment.Missed counts, before a saved state moves past
+	// them.
+	Missed func(records int64, topics string)
+	// Allowance returns how many more bytes the store accepts. Near the end, each pack is followed
+	// by a checkpoint.
+	Allowance func() int64
 }
 
 // increment is a run in progress.
 type increment struct {
 	*export
+	options  IncrementOptions
 	out      *series.Writer
 	result   Increment
 	missedIn []string
+	reported int64     // of result.Missed
 	saved    time.Time // of the last checkpoint
 	garbage  heap.Early
 }
 
-// WriteIncrement adds a run to a series; see series.Writer for the state. It pauses compaction for at
-// most pauseMax. A run can take days, so it does not exclude the node's other backups and restores.
-func (s *Service) WriteIncrement(ctx context.Context, cfg series.WriterConfig, state *series.State, pauseMax time.Duration) (Increment, error) {
+// WriteIncrement adds a run to a series; see series.Writer for the state. A run can take days, so
+// it does not exclude the node's other backups and restores.
+func (s *Service) WriteIncrement(ctx context.Context, cfg series.WriterConfig, state *series.State, options IncrementOptions) (Increment, error) {
 	if err := s.checkEnabled(backupProperty); err != nil {
 		return Increment{}, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	e, err := s.beginExport(ctx)
+	e, err := s.beginExport(ctx, storedRanges(state))
 	if err != nil {
 		return Increment{}, err
 	}
 	defer e.close()
-	limit, resume := time.AfterFunc(pauseMax, func() { cancel(ErrCompactionPause) }), e.resumeCompaction
+	limit, resume := time.AfterFunc(options.PauseMax, func() { cancel(ErrCompactionPause) }), e.resumeCompaction
 	e.resumeCompaction = func() { limit.Stop(); resume() }
-	n := &increment{export: e, out: series.NewWriter(ctx, cfg, state), saved: time.Now()}
+	n, save := &increment{export: e, options: options, saved: time.Now()}, cfg.Save
+	cfg.Save = func(state *series.State) error {
+		n.reportMissed()
+		return save(state)
+	}
+	cfg.Behind, n.result.BehindIn = describeBehind(e.topics)
+	n.out = series.NewWriter(ctx, cfg, state)
 	if err := n.run(ctx); err != nil {
 		return Increment{}, cmp.Or(context.Cause(ctx), err)
 	}
@@ -73,7 +97,7 @@ func (n *increment) run(ctx context.Context) (err error) {
 	if err := n.out.Begin(&n.manifest, n.tree, n.treeBytes); err != nil {
 		return err
 	}
-	_ = n.tree.Close() // lets a full backup begin; see export.close for the error
+	_ = n.tree.Close() // frees its disk space; see export.close for the error
 	n.tree = io.NopCloser(nil)
 	topics := slices.SortedStableFunc(slices.Values(n.topics), compareLifetimes)
 	for i, t := range topics {
@@ -86,6 +110,9 @@ func (n *increment) run(ctx context.Context) (err error) {
 			}
 		}
 		for index := range t.ranges {
+			if t.behind[int32(index)] {
+				continue
+			}
 			if err := n.copyPartition(ctx, partitionOf{t, int32(index)}); err != nil {
 				return fmt.Errorf("back up partition %s-%d: %w", t.Name, index, err)
 			}
@@ -156,13 +183,18 @@ func (n *increment) tracking(ctx context.Context, f *fetcher, at *cursor) rangeR
 			if at.Offset < at.stored { // an interrupted merge must not move the saved position back
 				return nil
 			}
-			if packs := n.out.Unsaved(); packs == 0 || packs < checkpointPacks && time.Since(n.saved) < checkpointInterval {
+			if !n.checkpointDue() {
 				return nil
 			}
 			n.saved = time.Now()
 			return n.out.Checkpoint()
 		})
 	}
+}
+
+func (n *increment) checkpointDue() bool {
+	packs := n.out.Unsaved()
+	return packs > 0 && (packs >= checkpointPacks || time.Since(n.saved) >= checkpointInterval || n.options.Allowance() < scarceBytes)
 }
 
 func (n *increment) append(batches []byte) error {
@@ -176,5 +208,13 @@ func (n *increment) append(batches []byte) error {
 func (n *increment) miss(x partitionOf, offsets int64) {
 	if offsets > 0 {
 		n.result.Missed, n.missedIn = n.result.Missed+offsets, append(n.missedIn, x.Name)
+	}
+}
+
+func (n *increment) reportMissed() {
+	if records := n.result.Missed - n.reported; records > 0 {
+		n.missedIn = slices.Compact(n.missedIn)
+		n.options.Missed(records, nameTopics(n.missedIn))
+		n.reported = n.result.Missed
 	}
 }

@@ -33,6 +33,8 @@ type source struct {
 	ranges []sourceRange
 	// trimmed has the partitions whose leader deletes records for local space.
 	trimmed map[int32]bool
+	// behind has the partitions without a leader, whose ranges are those of an earlier backup.
+	behind map[int32]bool
 }
 
 // sourceRange holds a partition's log start offset, last stable offset and high watermark.
@@ -45,7 +47,7 @@ type partitionOf struct {
 }
 
 // takePoint makes one attempt to take a consistency point. It closes the client's connections.
-func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() time.Time, unfinished func(*catalog.Topic) bool) (*point, error) {
+func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() time.Time, unfinished func(*catalog.Topic) bool, stored standIn) (*point, error) {
 	defer b.close() // resumes commits after an error
 	p := &point{catalog: s}
 	var internal []*source
@@ -56,6 +58,7 @@ func takePoint(ctx context.Context, b *brokers, s *catalog.Snapshot, now func() 
 		case unfinished(t):
 			p.notes = append(p.notes, fmt.Sprintf("topic %s is only partly restored, so the backup leaves it out", t.Name))
 		case !t.Deleting:
+			src.findBehind(s, stored)
 			p.topics = append(p.topics, src)
 		}
 	}
@@ -168,7 +171,9 @@ func (p *point) listOffsets(ctx context.Context, b *brokers, topics []*source, q
 	var all []partitionOf
 	for _, t := range topics {
 		for i := range t.ranges {
-			all = append(all, partitionOf{t, int32(i)})
+			if !t.behind[int32(i)] {
+				all = append(all, partitionOf{t, int32(i)})
+			}
 		}
 	}
 	leaderOf := func(x partitionOf) (int32, error) { return leader(p.catalog, x.Topic, x.index) }

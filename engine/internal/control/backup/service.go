@@ -149,7 +149,7 @@ func (s *Service) Write(ctx context.Context, w io.Writer, remote string) error {
 		return err
 	}
 	defer s.end()
-	e, err := s.beginExport(ctx)
+	e, err := s.beginExport(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (s *Service) serveBackup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer s.end()
-	e, err := s.beginExport(r.Context())
+	e, err := s.beginExport(r.Context(), nil)
 	if err != nil {
 		return s.failed(r.URL.Path, err)
 	}

@@ -84,6 +84,9 @@ func (r *Runtime) status(ctx context.Context, c *connector, v *survey) Status {
 	age := r.deps.Clock.Now().Wall.Sub(c.changed)
 	status := Status{Info: c.info(v.placed), Tasks: []TaskStatus{}, Findings: append(c.incidentFindings(v.responses), v.findings(c, age)...)}
 	status.pausedTooLong = age >= doctor.Deliberate
+	if State(c.Target) != Running && c.typ != nil && c.typ.Paused != nil {
+		status.Findings = append(status.Findings, c.taskFindings(0, c.typ.Paused(r.looseConfig(c), age), nil)...)
+	}
 	for id, node := range taskNodes(c, v.placed) {
 		if v.local && node != 0 && node != r.cfg.NodeID {
 			continue

@@ -25,6 +25,9 @@ var (
 	ErrTooLarge = errors.New("the object is too large")
 	// ErrArchived means that the object exists, but its provider must restore it before it can be read.
 	ErrArchived = errors.New("the object is archived")
+	// ErrNotStored means that the store has acknowledged a write, but does not return what was
+	// written.
+	ErrNotStored = errors.New("the target has acknowledged an object, but does not return it")
 )
 
 // Store holds objects, whose names are relative paths with slashes. Callers must validate the names.
@@ -40,6 +43,12 @@ type Store interface {
 	List(ctx context.Context, folder string) ([]Entry, error)
 	// Delete deletes an object, if it exists.
 	Delete(ctx context.Context, name string) error
+}
+
+// Versioner is a Store that may keep the objects that are deleted from it.
+type Versioner interface {
+	// Versioned reports whether the store is known to keep them.
+	Versioned(ctx context.Context) bool
 }
 
 // Entry is an object or a folder. Its name has no slash.
@@ -64,15 +73,27 @@ func ReadAll(r io.Reader, size, bytesMax int64) ([]byte, error) {
 
 // BucketConfig describes a folder in an S3 bucket.
 type BucketConfig struct {
-	// URL has the form https://HOST/BUCKET/PREFIX, where the prefix is optional.
+	// URL has the form https://HOST/BUCKET/PREFIX or https://BUCKET.HOST/PREFIX. The prefix is
+	// optional.
 	URL string
 	// Region defaults to the one in an AWS host name, or else us-east-1.
 	Region string
 	// AccessKey and SecretKey are required. No file, variable or metadata service is consulted.
 	AccessKey, SecretKey, SessionToken string
-	// Transport may be nil. Timeout applies to each operation on one object.
+	// Transport may be nil. Timeout applies to each upload. Other requests fail after that time,
+	// or a minute at most, without progress.
 	Transport http.RoundTripper
 	Timeout   time.Duration
+	// BytesPerSecond, unless 0, is the rate to which the transport is limited. It extends the
+	// timeouts.
+	BytesPerSecond int64
+	// Confirm makes Put read back a sample of each object, if the key may read. See ErrNotStored.
+	Confirm bool
+	// OutageMax, unless 0, is how long a request is retried once the server has responded to any.
+	// Meanwhile Waiting, unless nil, is called about every 30 seconds, from the request's
+	// goroutine.
+	OutageMax time.Duration
+	Waiting   func(cause error, waited time.Duration)
 }
 
 // OpenBucket returns a store in a bucket, and sends no request. Package bucket implements it.

@@ -2,6 +2,7 @@ package series
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -109,11 +110,11 @@ func (b brokenLink) follows(x *index, best predecessor) bool {
 // authentic reports whether an index that was found by listing may be trusted like one that a signed
 // manifest leads to. It needs a signature of its own, or its run's manifest must refer to it.
 func (r *Repository) authentic(ctx context.Context, series string, ref Ref, x *index) (bool, error) {
-	if r.SigningKey == "" || isSigned(x.encoded, r.SigningKey) {
+	if signedByAny(r.signingKeys(), func(key string) bool { return isSigned(x.encoded, key) }) {
 		return true, nil
 	}
 	m, err := r.manifest(ctx, series, ref.run())
-	if isDamage(err) {
+	if isDamage(err) || errors.Is(err, ErrOtherKey) {
 		return false, nil
 	} else if err != nil {
 		return false, err

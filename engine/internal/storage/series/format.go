@@ -92,6 +92,8 @@ type Run struct {
 	// Bytes is the size of the packs and indexes that the run has added.
 	Bytes  int64 `json:"bytes"`
 	Signed bool  `json:"signed"`
+	// Behind counts the partitions that had no leader. They have the records of an earlier run.
+	Behind int `json:"behind,omitempty"`
 }
 
 // manifest is the root of a run.
@@ -219,8 +221,8 @@ func encodeManifest(m *manifest, signingKey string) ([]byte, error) {
 	return bytes.Join([][]byte{[]byte(magic), sum[:], signed}, nil), err
 }
 
-// decodeManifest verifies the signature, unless the key is empty.
-func decodeManifest(data []byte, signingKey string) (*manifest, error) {
+// decodeManifest verifies the signature, unless all keys are empty.
+func decodeManifest(data []byte, signingKeys ...string) (*manifest, error) {
 	rest, known := bytes.CutPrefix(data, []byte(magic))
 	if !known {
 		return nil, fmt.Errorf("%w, or was written by a newer release of cairn", ErrAltered)
@@ -229,8 +231,8 @@ func decodeManifest(data []byte, signingKey string) (*manifest, error) {
 		return nil, fmt.Errorf("%w: checksum mismatch", ErrAltered)
 	}
 	mac, body := rest[sha256.Size:2*sha256.Size], rest[2*sha256.Size:]
-	if signingKey != "" && !hmac.Equal(mac, signature(signingKey, body)) {
-		return nil, fmt.Errorf("%w, or was not signed with this signing key", ErrAltered)
+	if !signedByAny(signingKeys, func(key string) bool { return hmac.Equal(mac, signature(key, body)) }) {
+		return nil, ErrOtherKey
 	}
 	m := new(manifest)
 	return m, decode(body, m)

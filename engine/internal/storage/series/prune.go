@@ -19,6 +19,8 @@ type Pruned struct {
 	Objects int   `json:"objects"`
 	Bytes   int64 `json:"bytes"`
 	Kept    int   `json:"kept_runs"`
+	// Versioned means that the store keeps what was deleted. The caller sets it.
+	Versioned bool `json:"versioned,omitempty"`
 }
 
 // Prune keeps the last runs of each series, at least one, and those within a duration before the

@@ -15,8 +15,13 @@ type Repository struct {
 	Store objects.Store
 	// Series, unless empty, restricts all operations to that series.
 	Series string
-	// SigningKey, unless empty, must have signed every manifest that is read.
-	SigningKey string
+	// SigningKey, unless empty, or one of MoreSigningKeys must have signed every manifest that is
+	// read.
+	SigningKey      string
+	MoreSigningKeys []string
+	// OnOtherKey, unless nil, is told of each other manifest, which is then read nevertheless. It
+	// may be called concurrently, and repeatedly for a run.
+	OnOtherKey func(series string, number int64)
 	// Requests is how many requests may be in flight. Below 2, the store is used sequentially.
 	Requests int
 	// EmptyTree encodes znodes that consist of the root. FetchIntact needs it if the znodes are lost.
@@ -105,7 +110,7 @@ func (r *Repository) manifest(ctx context.Context, series string, number int64) 
 	name := manifestName(series, number)
 	data, err := r.Store.Get(ctx, name, documentBytesMax)
 	if err == nil {
-		m, err = decodeManifest(data, r.SigningKey)
+		m, err = r.authenticate(data, series, number)
 	}
 	if err == nil && (m.Series != series || m.Number != number) {
 		err = fmt.Errorf("%w: it describes run %d of series %.40q", ErrAltered, m.Number, m.Series)

@@ -84,7 +84,7 @@ func (s *State) Encode() ([]byte, error) { return encode(s) }
 // replaced, or if it is ahead of the state, as after a cold restore. A store that denies reads passes.
 func (s *State) Check(ctx context.Context, store objects.Store) error {
 	switch err := store.Probe(ctx, manifestName(s.Series, s.Next)); {
-	case err == nil:
+	case err == nil, errors.Is(err, objects.ErrArchived):
 		return fmt.Errorf("%w: it already has run %d of series %s", ErrDiverged, s.Next, s.Series)
 	case !errors.Is(err, objects.ErrMissing) && !errors.Is(err, objects.ErrDenied):
 		return err
@@ -99,7 +99,7 @@ func (s *State) checkNewest(ctx context.Context, store objects.Store) error {
 	switch err := store.Probe(ctx, s.Newest); {
 	case errors.Is(err, objects.ErrMissing):
 		return fmt.Errorf("%w: it lacks %s", ErrDiverged, s.Newest)
-	case errors.Is(err, objects.ErrDenied):
+	case errors.Is(err, objects.ErrDenied), errors.Is(err, objects.ErrArchived): // Confirm reports these
 		return nil
 	default:
 		return err

@@ -22,6 +22,9 @@ type WriterConfig struct {
 	Save func(*State) error
 	// Stored, if not nil, is told the size of each stored object.
 	Stored func(bytes int)
+	// Behind becomes Run.Behind. The caller gives such partitions the offsets of their positions,
+	// and does not open them.
+	Behind int
 	// PackBytes is the size of a pack, or 0 for the default.
 	PackBytes int
 	// MergeIndexes is the number of indexes between merges, or 0 for the default.
@@ -60,6 +63,7 @@ func NewWriter(ctx context.Context, cfg WriterConfig, state *State) *Writer {
 func (w *Writer) Begin(m *archive.Manifest, tree io.Reader, treeBytes int64) error {
 	w.manifest = manifest{Partitions: map[Key]head{}, Run: Run{
 		Series: w.state.Series, Number: w.state.Next, Time: m.Header.Time.UTC(), ClusterID: m.Header.ClusterID, Topics: len(m.Topics), Signed: w.cfg.SigningKey != "",
+		Behind: w.cfg.Behind,
 	}}
 	for _, t := range m.Topics {
 		for i, r := range t.Partitions {

@@ -34,6 +34,7 @@ func deleteCommand() *cobra.Command {
 			verb = "Would delete"
 		}
 		out.Line(fmt.Sprintf("%s series %s: %s and %s (%s).", verb, r.Series, cli.Count(p.Runs, "run"), cli.Count(p.Objects, "object"), cli.Mebibytes(p.Bytes)))
+		p.Versioned = noteVersioning(c, r, out)
 		return cli.PrintJSON(out, p)
 	})
 }

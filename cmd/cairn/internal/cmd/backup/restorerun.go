@@ -72,6 +72,9 @@ func restoreRun(c *cobra.Command, location string) error {
 	if run.Signed && r.SigningKey == "" {
 		cli.Note(c, "this backup is signed; pass --signing-key-file to check the signature")
 	}
+	if run.Behind > 0 {
+		cli.Note(c, "%s had no leader during this run, which therefore lacks the newest records there", cli.Count(run.Behind, "partition"))
+	}
 	to, err := destinationOf(c)
 	if err != nil {
 		return err

@@ -2,11 +2,7 @@ package backup
 
 import (
 	"cmp"
-	"crypto/tls"
-	"errors"
 	"fmt"
-	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,61 +15,6 @@ import (
 	"cairn/engine/api/quantity"
 	"cairn/engine/node"
 )
-
-// objectTimeout limits the transfer of one object, and responseTimeout the wait for a response.
-const (
-	objectTimeout   = 30 * time.Minute
-	responseTimeout = time.Minute
-)
-
-const locationHelp = "LOCATION is the directory or the URL of a backup connector. A URL needs the variables\n" +
-	"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and may need AWS_REGION, AWS_SESSION_TOKEN or, for a\n" +
-	"private CA, SSL_CERT_FILE."
-
-func addRepositoryFlags(c *cobra.Command) {
-	c.Flags().String("series", "", "use only this series of scheduled backups")
-	c.Flags().String("signing-key-file", "", "accept only scheduled backups that were signed with the signing.key in this file")
-}
-
-// repositoryOf returns the scheduled backups at a location.
-func repositoryOf(c *cobra.Command, location string) (r *node.BackupRepository, err error) {
-	if strings.Contains(location, "://") {
-		r, err = bucketAt(location)
-	} else if location, err = filepath.Abs(location); err == nil {
-		r = node.BackupsInDirectory(location, objectTimeout)
-	}
-	if err != nil {
-		return nil, cli.Usage("%w", err)
-	}
-	r.Series, _ = c.Flags().GetString("series")
-	if file, _ := c.Flags().GetString("signing-key-file"); c.Flags().Changed("signing-key-file") {
-		if r.SigningKey, err = backupfile.ReadPassphrase(file); r.SigningKey == "" {
-			return nil, cli.Usage("--signing-key-file: %w", cmp.Or(err, errors.New("the first line is empty")))
-		}
-	}
-	return r, nil
-}
-
-func bucketAt(url string) (*node.BackupRepository, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DisableCompression, transport.ResponseHeaderTimeout = true, responseTimeout
-	bucket := node.BackupBucket{
-		URL: url, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), Transport: transport, Timeout: objectTimeout,
-		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: os.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: os.Getenv("AWS_SESSION_TOKEN"),
-	}
-	if bucket.AccessKey == "" || bucket.SecretKey == "" {
-		return nil, errors.New("a bucket needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
-	}
-	return node.BackupsInBucket(bucket)
-}
-
-// explainBucketTLS replaces a certificate error, which cli.Advice would attribute to a node.
-func explainBucketTLS(err error) error {
-	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		return errors.New(err.Error() + "; check the URL and the clock, and for a private CA, set SSL_CERT_FILE to its certificate")
-	}
-	return err
-}
 
 // onRepository completes a command whose argument is a location.
 func onRepository(c *cobra.Command, run func(*node.BackupRepository, cli.Printer) error) *cobra.Command {
@@ -119,7 +60,7 @@ func listCommand() *cobra.Command {
 		Use: "list LOCATION", Short: "List the runs of scheduled backups", Long: "List each run with the bytes that it added.",
 		Example: "  cairn backup list https://s3.example.com/backups/shop7",
 	}
-	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+	return onRepository(c, reportingOtherKeys(func(r *node.BackupRepository, out cli.Printer) error {
 		runs, damage, err := r.Runs(c.Context())
 		if err != nil {
 			return err
@@ -129,7 +70,7 @@ func listCommand() *cobra.Command {
 			rows = append(rows, []any{run.Series, run.Number, run.Time.UTC().Format(time.RFC3339), run.ClusterID, run.Topics, run.Bytes})
 		}
 		return cmp.Or(out.Table([]string{"SERIES", "RUN", "TIME", "CLUSTER ID", "TOPICS", "BYTES"}, rows), damage.Err())
-	})
+	}))
 }
 
 func verifyCommand() *cobra.Command {
@@ -143,9 +84,9 @@ func verifyCommand() *cobra.Command {
 	quick := c.Flags().Bool("quick", false, "check only that the packs exist and are not archived, without downloading them")
 	c.Flags().StringArray("identity", nil, "show the names of damaged topics, with the age private key in this file; can be repeated")
 	c.Flags().Bool("quiet", false, "do not show progress")
-	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+	return onRepository(c, reportingOtherKeys(func(r *node.BackupRepository, out cli.Printer) error {
 		return verify(c, r, out, *quick)
-	})
+	}))
 }
 
 func verify(c *cobra.Command, r *node.BackupRepository, out cli.Printer, quick bool) (err error) {
@@ -211,6 +152,7 @@ func pruneCommand() *cobra.Command {
 			verb = "Would delete"
 		}
 		out.Line(fmt.Sprintf("%s %s and %s (%s), leaving %s.", verb, cli.Count(p.Runs, "run"), cli.Count(p.Objects, "object"), cli.Mebibytes(p.Bytes), cli.Count(p.Kept, "run")))
+		p.Versioned = noteVersioning(c, r, out)
 		return cli.PrintJSON(out, p)
 	})
 }

@@ -33,7 +33,7 @@ func TestScheduleAndFindings(t *testing.T) {
 	} {
 		c.interval = time.Hour
 		got := ""
-		for _, f := range c.report(now).Findings {
+		for _, f := range c.report(now, month{}).Findings {
 			got += fmt.Sprintf("%s:%v ", f.Code, f.Bad)
 		}
 		if got != c.want || c.delay(now) != c.wait {
@@ -46,7 +46,7 @@ func TestSettings(t *testing.T) {
 	identity, _ := age.GenerateX25519Identity()
 	for change, want := range map[string]string{
 		"interval=1d": "<nil>", "url=": "either this or directory", "directory=/mnt": "either this or directory", "directory=mnt": "absolute",
-		"url=s3://bucket/site": "https://HOST/BUCKET", "url=https://s3.invalid": "bucket name", "url=https://a:SECRET@s3.invalid/bucket": "credentials",
+		"url=s3://bucket/site": "https://HOST/BUCKET", "url=https://s3.invalid": "bucket name", "url=https://backups.s3.invalid": "<nil>", "url=https://a:SECRET@s3.invalid/bucket": "credentials",
 		"secret.access.key=": "requires", "keep.runs=3": "never deletes", "signing.key=SECRET": "at least 20",
 		"recipients=age1": "public keys", "recipients=" + identity.String(): "private key",
 	} {

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/api/backoff"
 	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/storage/objects"
 	"cairn/engine/internal/storage/series"
 	"cairn/platform/vfs"
 )
@@ -23,6 +24,7 @@ const (
 	seriesKey  = "series"
 	historyKey = "history"
 	ownKey     = "own"
+	usageKey   = "usage"
 )
 
 const (
@@ -37,43 +39,70 @@ type scheduler struct {
 	env        *task.Env
 	cluster    Cluster
 	target     target
+	allowance  *allowance
+	store      *guardedStore // the target, within the allowance
 	recipients series.Recipients
 
 	firstFailure time.Duration // on the monotonic clock
 	pruned       int64         // the run after which the directory was last pruned, or 0
 	own          ownSeries
+	confirmed    confirmation
 
-	mu     sync.Mutex // protects status, which only the task's goroutine writes
+	mu     sync.Mutex // protects status; except for status.stalled, only the task's goroutine writes it
 	status status
 }
 
-func run(ctx context.Context, env *task.Env, cluster Cluster) (err error) {
-	s := &scheduler{env: env, cluster: cluster, own: loadOwnSeries(env.State.Get, env.ClusterID, false)}
+func run(ctx context.Context, env *task.Env, cluster Cluster) error {
+	t, err := openTarget(env)
+	if err != nil {
+		return err
+	}
+	return runOn(ctx, env, cluster, t)
+}
+
+func runOn(ctx context.Context, env *task.Env, cluster Cluster, t target) (err error) {
+	s := &scheduler{env: env, cluster: cluster, target: t, own: loadOwnSeries(env.State.Get, env.ClusterID, false)}
 	if s.recipients, err = series.ParseRecipients(env.Config.List(recipientsSetting)); err != nil {
 		return task.Permanent(err)
 	}
-	if s.target, err = openTarget(env); err != nil {
-		return err
-	}
+	s.allowance = loadAllowance(env)
+	defer s.allowance.close(ctx)
+	s.store = &guardedStore{store: s.target, allowance: s.allowance}
 	s.status = status{target: s.target.name, interval: env.Config.Duration(intervalSetting)}
 	if json.Unmarshal(env.State.Get(historyKey), &s.status.history) != nil || s.status.Scope != s.scope() || env.State.Get(task.RestoredKey) != nil {
-		if _, err := s.beginSeries(ctx, ""); err != nil {
+		if _, err := s.beginSeries(ctx, history{}); err != nil {
 			return err
 		}
 	}
 	env.OnReport(func() task.Report {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.status.report(s.now())
+		return s.status.report(s.now(), s.allowance.month())
 	})
 	for s.prune(ctx); s.wait(ctx); s.prune(ctx) {
-		s.update(func(st *status) { st.running, st.uploaded = true, 0 })
-		before := s.savedBytes()
-		if err := s.attempt(ctx); ctx.Err() == nil {
-			s.record(err, s.savedBytes()-before)
-		}
+		s.step(ctx)
 	}
 	return ctx.Err()
+}
+
+// step attempts a run, and confirms it when that is due.
+func (s *scheduler) step(ctx context.Context) {
+	defer s.target.disconnect()
+	defer s.watch(ctx)()
+	s.update(func(st *status) { st.running, st.uploaded = true, 0 })
+	before := s.savedBytes()
+	err := s.attempt(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	if s.allowance.month().exhausted {
+		s.record(nil, 0) // the limit has its own finding
+		return
+	}
+	s.record(err, s.savedBytes()-before)
+	if err == nil && s.confirmed.due(s.status.Last.Run) {
+		s.confirm(ctx)
+	}
 }
 
 // scope changes when earlier packs are of no use to a new run.
@@ -82,15 +111,28 @@ func (s *scheduler) scope() string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", s.env.ClusterID, s.target.name, keys)))
 }
 
-func (s *scheduler) beginSeries(ctx context.Context, diverged string) (*series.State, error) {
+// beginSeries takes a history that has only the reason.
+func (s *scheduler) beginSeries(ctx context.Context, h history) (*series.State, error) {
 	state := series.NewState(s.now())
-	s.pruned, s.own = 0, loadOwnSeries(s.env.State.Get, s.env.ClusterID, true)
-	return state, s.save(ctx, state, history{Scope: s.scope(), Began: s.now(), Diverged: diverged})
+	s.pruned, s.confirmed, s.own = 0, confirmation{}, loadOwnSeries(s.env.State.Get, s.env.ClusterID, true)
+	h.Scope, h.Began = s.scope(), s.now()
+	return state, s.save(ctx, state, h)
+}
+
+// diverge begins a new series on a target that lacks the previous run. Swapping the disk of a
+// directory is routine, but a bucket has lost its backups.
+func (s *scheduler) diverge(ctx context.Context, cause error) (*series.State, error) {
+	s.env.Log.Warn("beginning a new series of backups", "reason", cause)
+	if s.env.Config.Has(directorySetting) {
+		return s.beginSeries(ctx, history{Diverged: cause.Error()})
+	}
+	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Text: "earlier backups may be gone, because " + cause.Error() + newSeriesAdvice})
+	return s.beginSeries(ctx, history{})
 }
 
 // wait returns true when an attempt is due, and false when the context has ended.
 func (s *scheduler) wait(ctx context.Context) bool {
-	for s.status.failures == 0 && s.status.delay(s.now()) > clockCheckInterval {
+	for s.allowance.month().exhausted || (s.status.failures == 0 && s.status.delay(s.now()) > clockCheckInterval) {
 		if !backoff.Sleep(ctx, clockCheckInterval) {
 			return false
 		}
@@ -100,14 +142,12 @@ func (s *scheduler) wait(ctx context.Context) bool {
 
 // attempt tries one run. It disturbs the cluster only after the target has responded.
 func (s *scheduler) attempt(ctx context.Context) error {
-	defer s.target.disconnect()
 	state, err := series.DecodeState(s.env.State.Get(seriesKey))
 	if err != nil {
 		return fmt.Errorf("read the positions: %w; delete and create the connector to begin a new series", err)
 	}
-	if err = state.Check(ctx, s.target); errors.Is(err, series.ErrDiverged) {
-		s.env.Log.Warn("beginning a new series of backups", "reason", err)
-		state, err = s.beginSeries(ctx, err.Error())
+	if err = state.Check(ctx, s.store); errors.Is(err, series.ErrDiverged) {
+		state, err = s.diverge(ctx, err)
 	}
 	if err != nil {
 		return err
@@ -115,18 +155,21 @@ func (s *scheduler) attempt(ctx context.Context) error {
 	c, h := s.env.Config, s.status.history
 	save := func(state *series.State) error { return s.save(ctx, state, h) }
 	if c.Has(directorySetting) && s.status.failures > 0 {
-		if err := state.Sweep(ctx, s.target, save); err != nil { // the run may still fit
+		if err := state.Sweep(ctx, s.store, save); err != nil { // the run may still fit
 			s.env.Log.Warn("cannot delete the packs of failed backups", "error", err)
 		}
 	}
 	done, err := s.cluster.WriteIncrement(ctx, series.WriterConfig{
-		Store: s.target, Recipients: s.recipients, SigningKey: strings.TrimSpace(c.String(signingSetting)),
+		Store: s.store, Recipients: s.recipients, SigningKey: strings.TrimSpace(c.String(signingSetting)),
 		Save: save,
 		Stored: func(bytes int) {
 			s.env.Meters.Bytes.Add(int64(bytes))
 			s.update(func(st *status) { st.uploaded += int64(bytes) })
 		},
-	}, state, c.Duration(pauseSetting))
+	}, state, backup.IncrementOptions{PauseMax: c.Duration(pauseSetting), Missed: s.miss, Allowance: s.allowance.left})
+	if errors.Is(err, objects.ErrNotStored) { // it may have been a whole pack
+		s.update(func(st *status) { st.uploaded += s.store.lastPut.Load() })
+	}
 	if errors.Is(err, backup.ErrCompactionPause) {
 		return fmt.Errorf("%w: raise %s, which is %v", err, pauseSetting, c.Duration(pauseSetting))
 	} else if err != nil {
@@ -135,8 +178,13 @@ func (s *scheduler) attempt(ctx context.Context) error {
 	s.env.Meters.Records.Add(done.Records)
 	s.env.Settle(task.Outcome{Inputs: done.Records, Delivered: done.Records})
 	s.env.Log.Info("completed a backup", "series", done.Series, "run", done.Number, "bytes", done.Bytes, "records", done.Records, "missed", done.Missed)
-	h.Last = &done
+	h.complete(&done)
 	return s.save(ctx, state, h)
+}
+
+func (s *scheduler) miss(records int64, topics string) {
+	s.env.Incident(task.Incident{Code: codeMissed, Effect: task.Gap, Records: records,
+		Text: "records of " + topics + " were deleted before a backup could copy them; shorten the interval, or lengthen the retention"})
 }
 
 // save commits the task's state. A failed commit ends the task, because only a restart can tell
@@ -151,7 +199,7 @@ func (s *scheduler) save(ctx context.Context, state *series.State, h history) er
 		return err
 	}
 	own, _ := json.Marshal(s.own) // it has only strings and integers
-	err = s.env.State.Commit(ctx, task.Change{Put: map[string][]byte{seriesKey: positions, historyKey: text, ownKey: own, task.RestoredKey: nil}})
+	err = s.env.State.Commit(ctx, task.Change{Put: map[string][]byte{seriesKey: positions, historyKey: text, ownKey: own, usageKey: s.allowance.encode(), task.RestoredKey: nil}})
 	if err == nil {
 		s.update(func(st *status) { st.history = h })
 	} else if !errors.Is(err, task.ErrStateTooLarge) {
@@ -177,7 +225,7 @@ func (s *scheduler) record(err error, progress int64) {
 	if err != nil {
 		s.env.Meters.Retries.Add(1)
 		if err, failures = s.env.Remote().ExplainTLS(err), s.status.failures+1; failures == 1 {
-			s.firstFailure = now
+			s.firstFailure = now - s.stalled()
 			s.env.Log.Warn("a backup has failed; retrying", "error", err)
 		}
 	}

@@ -2,32 +2,57 @@ package backups
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"cairn/engine/internal/control/backup"
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
 )
 
 const (
-	// The last attempt at a scheduled backup has failed, and the connector retries. This is a note for
-	// the first minute.
+	// The last attempt at a scheduled backup has failed, and the connector retries. This is bad
+	// after a minute. Grade: note or bad.
 	codeFailed task.Code = "backup-failed"
-	// No scheduled backup has completed for two intervals and five minutes.
+	// No scheduled backup has completed for two intervals and five minutes, or the connector has
+	// been paused for two intervals and a minute. Grade: bad.
 	codeOverdue task.Code = "backup-overdue"
+	// A request to the backup's target has made almost no progress for a minute. Grade: bad.
+	codeStalled task.Code = "backup-stalled"
+	// The backup has used up `max.bytes.per.month`, and waits for the next month or a higher limit.
+	// Grade: bad.
+	codeMonthLimit task.Code = "backup-month-limit"
+	// The last run lacks the new records of partitions without a leader. This is bad once runs have
+	// been incomplete for a minute. Grade: note or bad.
+	codeIncomplete task.Code = "backup-incomplete"
 	// Records were deleted before a scheduled backup could copy them. Shorten the interval, or lengthen
-	// the retention.
+	// the retention. Grade: bad.
 	codeMissed task.Code = "backup-missed-records"
-	// The target no longer matched the previous backup, so the connector has begun a new series.
+	// The target had lost or archived objects of the previous backups, so the connector has begun a
+	// new series. This is bad, unless a directory's disk was swapped or emptied.
+	// Grade: note or bad.
 	codeDiverged task.Code = "backup-target-changed"
-	// Old runs could not be deleted from the backup directory.
+	// The newest run cannot be restored, although its series has just replaced a damaged one. The
+	// next full copy waits until that series is a day old. Grade: bad.
+	codeDamaged task.Code = "backup-damaged"
+	// The connector could not confirm that a restore would find and read the newest run. A key that
+	// may not read or list is a note for a day. It is bad if the target does not list the run, or
+	// if the check fails twice. Grade: note or bad.
+	codeUnconfirmed task.Code = "backup-unconfirmed"
+	// Old runs could not be deleted from the backup directory. Grade: bad.
 	codePruneFailed task.Code = "backup-prune-failed"
 )
+
+const newSeriesAdvice = "; a new series has begun with a full copy; check the earlier ones with `cairn backup verify`"
 
 const (
 	// failureGrace and overdueGrace outlast the restart of a node.
 	failureGrace = time.Minute
 	overdueGrace = 5 * time.Minute
+	// incompleteDelayMin is the least time from an incomplete run to the next. The time grows with
+	// the outage, so that these runs do not displace many others from keep.runs.
+	incompleteDelayMin = 30 * time.Second
 	// divergedShown is how long a changed target is reported.
 	divergedShown = 7 * 24 * time.Hour
 	// retryDelayMax is long, because each attempt may repeat an upload.
@@ -44,10 +69,28 @@ type history struct {
 	// Scope identifies the cluster, the target and the recipients of the series, which began at Began.
 	Scope string    `json:"scope"`
 	Began time.Time `json:"began"`
-	// Diverged says why the previous series could not continue.
+	// Diverged says why a directory's previous series could not continue. Repair means that the
+	// previous series was damaged.
 	Diverged string            `json:"diverged,omitempty"`
+	Repair   bool              `json:"repair,omitempty"`
 	Last     *backup.Increment `json:"last,omitempty"`
+	// IncompleteSince is the time of the first of the incomplete runs that end with Last.
+	IncompleteSince time.Time `json:"incomplete_since,omitzero"`
+	Doubts          doubts    `json:"doubts,omitzero"`
 }
+
+// complete records a run.
+func (h *history) complete(run *backup.Increment) {
+	if run.Behind == 0 {
+		h.IncompleteSince = time.Time{}
+	} else if h.IncompleteSince.IsZero() {
+		h.IncompleteSince = run.Time
+	}
+	h.Last = run
+}
+
+// incompleteFor returns the time from the first to the last of the incomplete runs.
+func (h *history) incompleteFor() time.Duration { return h.Last.Time.Sub(h.IncompleteSince).Abs() }
 
 // status is what the schedule and the report are derived from.
 type status struct {
@@ -57,6 +100,8 @@ type status struct {
 
 	running  bool
 	uploaded int64 // by the current attempt
+	// stalled is how long the current request has made almost no progress.
+	stalled time.Duration
 	// failure is the error of the last attempt. failingFor is the time between the first and the last
 	// of the consecutive failures.
 	failure      error
@@ -90,6 +135,8 @@ func (s *status) delay(now time.Time) time.Duration {
 		return min(time.Second<<min(s.failures-1, 20), s.interval, retryDelayMax)
 	case s.Last == nil || s.Last.Time.After(now):
 		return 0
+	case s.Last.Behind > 0:
+		return max(min(max(s.incompleteFor(), incompleteDelayMin), s.interval)-now.Sub(s.Last.Time), 0)
 	}
 	return max(s.interval-now.Sub(s.Last.Time), 0)
 }
@@ -103,8 +150,8 @@ func (s *status) pruneDue(keep, pruned int64) bool {
 	return pruned == 0 || s.failures > 0 || s.Last.Number-pruned >= keep/prunesPerCycle
 }
 
-func (s *status) report(now time.Time) task.Report {
-	details := map[string]any{"target": s.target, "running": s.running}
+func (s *status) report(now time.Time, m month) task.Report {
+	details := map[string]any{"target": s.target, "running": s.running, "month_bytes": m.bytes}
 	summary := "no backup yet"
 	if l := s.Last; l != nil {
 		age := max(now.Sub(l.Time), 0).Round(time.Second)
@@ -112,10 +159,14 @@ func (s *status) report(now time.Time) task.Report {
 		details["series"], details["last_run"], details["last_time"] = l.Series, l.Number, l.Time
 		details["last_bytes"], details["age_seconds"] = l.Bytes, int64(age.Seconds())
 	}
+	if s.Doubts.Denied != "" {
+		summary += "; unconfirmed, because the key may not " + s.Doubts.Denied
+	}
 	if s.running {
 		summary += "; the current run has uploaded " + plural.Count(s.uploaded, "byte")
 	}
-	return task.Report{Summary: summary, Details: details, Findings: s.findings(now)}
+	findings := slices.Concat(s.findings(now), s.Doubts.findings(s.target, now), m.findings())
+	return task.Report{Summary: summary, Details: details, Findings: findings}
 }
 
 func (s *status) findings(now time.Time) (all []task.Finding) {
@@ -136,15 +187,29 @@ func (s *status) findings(now time.Time) (all []task.Finding) {
 		add(codeOverdue, true, "no backup to %s has completed since %s, although the interval is %v; check the target and the speed of the link",
 			s.target, since.UTC().Format(time.RFC3339), s.interval)
 	}
-	if l := s.Last; l != nil && l.Missed > 0 {
-		add(codeMissed, false, "no backup has up to %s of %s, deleted before run %d; shorten the interval, or lengthen the retention",
-			plural.Count(l.Missed, "record"), l.MissedIn, l.Number)
+	if s.stalled >= failureGrace {
+		add(codeStalled, true, "a request to %s has made almost no progress for %v; check the target, and whether the link drops large packets",
+			s.target, s.stalled)
+	}
+	if l := s.Last; l != nil && l.Behind > 0 {
+		add(codeIncomplete, s.incompleteFor() >= failureGrace, "run %d lacks the new records of %s without a leader, in %s; "+
+			"bring back the replicas, or delete the topic", l.Number, plural.Count(l.Behind, "partition"), l.BehindIn)
 	}
 	if s.Diverged != "" && now.Sub(s.Began) < divergedShown {
-		add(codeDiverged, false, "%s; a new series has begun with a full copy; check the earlier ones with `cairn backup verify`", s.Diverged)
+		add(codeDiverged, false, "%s", s.Diverged+newSeriesAdvice)
 	}
 	if s.pruneFailure != nil {
 		add(codePruneFailed, true, "cannot delete old runs from %s: %v", s.target, s.pruneFailure)
 	}
 	return all
+}
+
+// paused reports a pause that has skipped two runs.
+func paused(c settings.Config, pause time.Duration) []task.Finding {
+	interval := c.Duration(intervalSetting)
+	if pause <= 2*interval+failureGrace {
+		return nil
+	}
+	return []task.Finding{{Code: codeOverdue, Bad: true, Text: fmt.Sprintf(
+		"it has made no backup for at least %v, although the interval is %v; resume the connector", pause.Truncate(time.Minute), interval)}}
 }

@@ -3,12 +3,17 @@ package backups
 import (
 	"context"
 	"errors"
+	"net"
+	"net/http"
 	"path"
+	"time"
 
-	"cairn/engine/internal/services/connect/peer"
+	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/bucket"
 	"cairn/engine/internal/storage/objects"
+	"cairn/platform/discovery"
 	"cairn/platform/vfs"
 )
 
@@ -18,27 +23,46 @@ type target struct {
 	name string
 	// disconnect closes idle connections, which would cost traffic between runs.
 	disconnect func()
+	// progress grows with the bytes that a bucket has received or sent.
+	progress func() int64
 }
 
 func openTarget(env *task.Env) (target, error) {
 	c := env.Config
 	if dir := c.String(directorySetting); dir != "" {
-		return target{objects.NewDirectory(vfs.OS(), dir, c.Duration(timeoutSetting)), path.Clean(dir), func() {}}, nil
+		return target{objects.NewDirectory(vfs.OS(), dir, c.Duration(timeoutSetting)), path.Clean(dir), func() {}, func() int64 { return 0 }}, nil
 	}
-	u, name, prefix, err := bucket.ParseURL(c.String(urlSetting))
+	u, err := bucket.ParseURL(c.String(urlSetting))
 	if err != nil {
 		return target{}, err
 	}
-	server := peer.New(env, u)
-	client, err := env.Remote().HTTPClient(u, server.Dial)
+	meter := &traffic.Meter{BytesPerSecond: c.Int(traffic.RateSetting), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
+	client, err := env.Remote().HTTPClient(u, outbound.ProxyDialer(c, meteredDial(meter)))
 	if err != nil {
 		return target{}, err
+	}
+	if transport, ok := client.Transport.(*http.Transport); ok && meter.BytesPerSecond > 0 {
+		const handshakeBytes = 16 << 10
+		transport.TLSHandshakeTimeout += time.Duration(handshakeBytes/meter.BytesPerSecond) * time.Second
 	}
 	store, err := bucket.Open(objects.BucketConfig{
 		URL: c.String(urlSetting), Region: c.String(regionSetting), AccessKey: c.String(accessKeySetting), SecretKey: c.String(secretKeySetting),
-		Transport: client.Transport, Timeout: c.Duration(timeoutSetting),
+		Transport: client.Transport, Timeout: c.Duration(timeoutSetting), BytesPerSecond: meter.BytesPerSecond, Confirm: true,
 	})
-	return target{store, server.Name + "/" + path.Join(name, prefix), client.CloseIdleConnections}, err
+	return target{store, u.Scheme + "://" + u.Host + u.Path, client.CloseIdleConnections, meter.Progress}, err
+}
+
+// meteredDial also resolves mDNS names.
+func meteredDial(meter *traffic.Meter) outbound.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, outbound.DialTimeout)
+		defer cancel()
+		c, err := new(discovery.Network).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return meter.Wrap(c), nil
+	}
 }
 
 func test(ctx context.Context, env *task.Env) []task.Check {
@@ -52,9 +76,16 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	case err == nil || errors.Is(err, objects.ErrMissing):
 		check.Note = "only a run shows whether writing is permitted"
 	case errors.Is(err, objects.ErrDenied):
-		check.Note = "the key may not read, so only `cairn backup verify` can notice deleted backups; only a run shows whether it may write"
+		check.Note = "the key may not read, or may not list; only a run shows whether it may write"
 	default:
 		check.Err = env.Remote().ExplainTLS(err)
+		return []task.Check{check}
 	}
-	return []task.Check{check}
+	listing := task.Check{Name: "list the backups, as a restore does"}
+	if _, err := t.List(ctx, ""); errors.Is(err, objects.ErrDenied) {
+		listing.Note = "the key may not list, so only `cairn backup verify` shows that a restore finds the backups"
+	} else {
+		listing.Err = err
+	}
+	return []task.Check{check, listing}
 }

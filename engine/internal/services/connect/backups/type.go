@@ -1,8 +1,9 @@
 // Package backups is the connector type backup, which adds a run to a series of backups at an
 // interval. Package backup reads the cluster, and package series stores the runs.
 //
-// The task has no goroutine but the runtime's. It must hold back no records and keep no files on the
-// node, so that an outage of the target cannot affect producers.
+// During an attempt, one goroutine besides the runtime's watches for a stalled request. The task
+// must hold back no records and keep no files on the node, so that an outage of the target cannot
+// affect producers.
 package backups
 
 import (
@@ -19,6 +20,7 @@ import (
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/bucket"
 	"cairn/engine/internal/storage/series"
@@ -43,14 +45,14 @@ const signingKeyBytesMin = 20
 
 // Cluster is what gets backed up. backup.Service documents the method.
 type Cluster interface {
-	WriteIncrement(ctx context.Context, cfg series.WriterConfig, state *series.State, pauseMax time.Duration) (backup.Increment, error)
+	WriteIncrement(ctx context.Context, cfg series.WriterConfig, state *series.State, options backup.IncrementOptions) (backup.Increment, error)
 }
 
 // Type returns the type. The cluster may be nil if no task will run.
 func Type(cluster Cluster) *task.Type {
 	return &task.Type{
 		Name: "backup", Doc: "Writes incremental, encrypted backups of the whole cluster to S3-compatible storage or a directory.",
-		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(ownSettings(), connectionSettings()), Validate: validate, Admit: admit, Test: test,
+		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(ownSettings(), connectionSettings()), Validate: validate, Admit: admit, Test: test, Paused: paused,
 		Run: func(ctx context.Context, env *task.Env) error { return run(ctx, env, cluster) },
 	}
 }
@@ -60,12 +62,12 @@ func ownSettings() []settings.Setting {
 	return []settings.Setting{
 		{Name: recipientsSetting, Kind: settings.List, Required: true, Destination: true, Doc: "The age public keys that can decrypt the backups, from `cairn backup keygen`."},
 		{Name: intervalSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "The time from one run to the next."},
-		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX`."},
+		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX` or `https://BUCKET.HOST/PREFIX`."},
 		{Name: directorySetting, FileOnly: true, Check: checkDirectory, Doc: "A directory instead of a bucket, prepared with `cairn backup init`."},
 		{Name: keepSetting, Kind: settings.Int, Default: "168", Max: 1_000_000, Doc: "The least number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
 		{Name: signingSetting, Secret: true, Check: checkSigningKey, Doc: "A random text that signs each run, so that a restore can detect a forged backup."},
 		{Name: pauseSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
-		{Name: timeoutSetting, Kind: settings.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB."},
+		{Name: timeoutSetting, Kind: settings.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB, besides the time that max.bytes.per.second requires."},
 	}
 }
 
@@ -75,11 +77,11 @@ func connectionSettings() []settings.Setting {
 		{Name: regionSetting, Check: outbound.CheckHeaderValue, Doc: "The bucket's region. The default is the one in an AWS host name, or else us-east-1."},
 		{Name: accessKeySetting, Check: outbound.CheckHeaderValue, Doc: "The access key ID. The node uses no credentials from its environment or a metadata service."},
 		{Name: secretKeySetting, Secret: true, Doc: "The secret access key."},
-	}, outbound.ClientTLSSettings(), outbound.ProxySettings())
+	}, traffic.Settings(), outbound.ClientTLSSettings(), outbound.ProxySettings())
 }
 
 func checkURL(text string) error {
-	_, _, _, err := bucket.ParseURL(text)
+	_, err := bucket.ParseURL(text)
 	return err
 }
 
@@ -124,7 +126,7 @@ func validate(c settings.Config) error {
 			errs.Refuse(strings.TrimSpace(c.String(name)) == "", name, "a bucket requires this setting")
 		}
 		errs.Refuse(c.Has(keepSetting), keepSetting, "the node never deletes from a bucket: run `cairn backup prune` on another machine")
-		u, _, _, _ := bucket.ParseURL(c.String(urlSetting)) // checkURL has passed
+		u, _ := bucket.ParseURL(c.String(urlSetting)) // checkURL has passed
 		tls := outbound.UsesTLSSettings(c)
 		errs.Refuse(tls != "" && u.Scheme != "https", tls, "this needs a URL that begins with https://")
 	}

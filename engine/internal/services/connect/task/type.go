@@ -57,6 +57,9 @@ type Type struct {
 	Holds func(settings.Config) hold.Selector
 	// Linger, if not nil, returns how long records may wait on purpose. It extends StallSetting.
 	Linger func(settings.Config) time.Duration
+	// Paused, if not nil, returns the problems of a connector that has been paused or stopped for
+	// at least the given time.
+	Paused func(settings.Config, time.Duration) []Finding
 
 	// Offsets, if not nil, returns the positions that a task's state holds.
 	Offsets func(settings.Config, State) ([]Offset, error)
