@@ -11,7 +11,8 @@ import (
 )
 
 // ConsoleBesideKafka returns a client for the HTTP API of the cluster that a Kafka command uses.
-// flag names the command's flag for that address. Without its value, the address is the first of:
+// flag names the command's flag for that address, of which the first counts (see Failover). Without
+// its value, the address is the first of:
 //
 //  1. The Unix socket, if Kafka uses it.
 //  2. The URL in --address.
@@ -20,7 +21,7 @@ import (
 //     address comes from the same place as Kafka's, or that both have their default ports.
 func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
 	if text, _ := c.Flags().GetString(flag); text != "" {
-		return consoleAt(c, text)
+		return consoleAt(c, splitAddresses(text)[0])
 	}
 	if socket, err := selectSocket(c, "bootstrap"); err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/configs"
 	"cairn/engine/api/backoff"
@@ -23,6 +24,9 @@ import (
 
 // DialTime is the timeout for connecting to a server.
 const DialTime = 5 * time.Second
+
+// seedDelay is how long a bootstrap server may take before the next one is tried too.
+const seedDelay = time.Second
 
 // Site is the dialer of the client commands. It also resolves mDNS names that end in .local.
 var Site discovery.Network
@@ -132,7 +136,7 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("connect to Kafka at %s: %w", addresses, err)
 		}
-		if err = ping(ctx, client); err == nil {
+		if err = ping(ctx, client, seeds); err == nil {
 			return client, nil
 		}
 		client.Close()
@@ -151,8 +155,40 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 
 // ping checks that a broker responds. The client's own Ping ignores its context if the broker
 // accepts connections and then closes them without a response, as a node does while it waits for a
-// quorum.
-func ping(ctx context.Context, client *kgo.Client) error {
+// quorum. It also waits for each bootstrap server in turn, so a later one replaces a hung first one.
+func ping(ctx context.Context, client *kgo.Client, seeds []string) error {
+	pinged, responded := make(chan error, 1), make(chan int, len(seeds))
+	go func() { pinged <- client.Ping(ctx) }()
+	probing, stop := context.WithCancel(ctx)
+	defer stop()
+	for i, seed := range client.SeedBrokers() {
+		go func() {
+			if i == 0 || !backoff.Sleep(probing, time.Duration(i)*seedDelay) {
+				return
+			}
+			req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+			if _, err := req.RequestWith(probing, seed); err == nil {
+				responded <- i
+			}
+		}()
+	}
+	select {
+	case err := <-pinged:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case i := <-responded:
+		return preferSeed(ctx, client, seeds, i)
+	}
+}
+
+// preferSeed makes the client learn the brokers from a bootstrap server that has just responded.
+func preferSeed(ctx context.Context, client *kgo.Client, seeds []string, i int) error {
+	if err := client.UpdateSeedBrokers(slices.Concat(seeds[i:], seeds[:i])...); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DialTime)
+	defer cancel()
 	return backoff.Await(ctx, func(done func(error)) { go func() { done(client.Ping(ctx)) }() })
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/kafkaadmin"
@@ -23,6 +24,9 @@ var errUnassigned = errors.New("the group has not assigned any partition to this
 // a delivery or an error, all assigned partitions are readable and have no available records.
 func (m *Member) Acquire(ctx context.Context, limit int) (*Delivery, error) {
 	var failure error
+	if slices.ContainsFunc(m.sessions, func(s *session) bool { return s.failed }) {
+		m.routed = nil // or the next fetch would wait for a hung leader once more
+	}
 	switch now := m.membership.Load(); {
 	case now.assigned == nil, now.err != nil && !Retriable(now.err):
 		return nil, cmp.Or(now.err, errUnassigned)
@@ -56,7 +60,7 @@ func (m *Member) Acquire(ctx context.Context, limit int) (*Delivery, error) {
 // route gives each assigned partition to the session of its leader. If a partition has no leader, it
 // routes the others and returns an error.
 func (m *Member) route(ctx context.Context, assigned *assignment) (failure error) {
-	topics, err := kafkaadmin.DescribeTopics(ctx, m.client, m.topics)
+	topics, err := m.describeTopics(ctx)
 	if err != nil {
 		return fmt.Errorf("fetch topic metadata: %w", err)
 	}
@@ -69,7 +73,7 @@ func (m *Member) route(ctx context.Context, assigned *assignment) (failure error
 		}
 	}
 	for _, s := range m.sessions {
-		s.wanted = partitions{}
+		s.wanted, s.failed = partitions{}, false
 	}
 	for _, t := range assigned.TopicPartitions {
 		for _, p := range t.Partitions {
@@ -84,6 +88,14 @@ func (m *Member) route(ctx context.Context, assigned *assignment) (failure error
 	// An unused session holds no records, and ends when the client closes its idle connection.
 	m.sessions = slices.DeleteFunc(m.sessions, func(s *session) bool { return len(s.wanted) == 0 })
 	return failure
+}
+
+// describeTopics also makes the client drop the brokers that have left, and end their requests. It is
+// safe for concurrent use.
+func (m *Member) describeTopics(ctx context.Context) (map[string]kmsg.MetadataResponseTopic, error) {
+	return hedge(ctx, func() (map[string]kmsg.MetadataResponseTopic, error) {
+		return kafkaadmin.DescribeTopics(ctx, m.client, m.topics)
+	})
 }
 
 func (m *Member) sessionOf(leader int32) *session {

@@ -4,7 +4,7 @@
 // waiting records expire and use up their deliveries, or it waits at every idle broker between two
 // records. It also hides its assignment, which tells an empty queue from an unavailable one.
 //
-// A member has one goroutine, for heartbeats. Its methods are not safe for concurrent use.
+// A member has one lasting goroutine, for heartbeats. Its methods are not safe for concurrent use.
 package sharemember
 
 import (
@@ -103,9 +103,11 @@ func isFenced(err error) bool {
 
 // CheckSupport returns an error unless all nodes support share groups.
 func CheckSupport(ctx context.Context, client *kgo.Client) error {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "cairn", "1"
-	resp, err := req.RequestWith(ctx, client)
+	resp, err := hedge(ctx, func() (*kmsg.ApiVersionsResponse, error) {
+		req := kmsg.NewPtrApiVersionsRequest()
+		req.ClientSoftwareName, req.ClientSoftwareVersion = "cairn", "1"
+		return req.RequestWith(ctx, client)
+	})
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -159,7 +161,11 @@ func (m *Member) heartbeat(ctx context.Context, epoch int32) (*kmsg.ShareGroupHe
 	if err == nil {
 		err = kafkaops.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
-	if err != nil && epoch != finalEpoch && Retriable(err) {
+	if err == nil || epoch == finalEpoch || !Retriable(err) {
+		return resp, err
+	}
+	_, _ = m.describeTopics(ctx) // the next heartbeat shows whether that has helped
+	if resp != nil {
 		// The client looks for a moved coordinator only on behalf of requests that it can retry.
 		_, _ = (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{m.group}}).RequestWith(ctx, m.client)
 	}

@@ -39,6 +39,7 @@ type session struct {
 	wanted        partitions
 	opened        partitions // what the broker's side of the session has
 	epoch         int32      // of the next request; 0 opens a new session
+	failed        bool       // an acknowledgement has failed since the partitions were routed
 }
 
 // fetch acquires records. It can return both a delivery and the error of another partition.
@@ -83,6 +84,7 @@ func (s *session) acknowledge(ctx context.Context, req *kmsg.ShareAcknowledgeReq
 		err = kafkaops.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if s.advance(err); err != nil {
+		s.failed = true
 		return err
 	}
 	for _, t := range resp.Topics {

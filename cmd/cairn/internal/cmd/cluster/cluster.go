@@ -134,31 +134,17 @@ func printCluster(out cli.Printer, got clusterState) error {
 		if at := slices.IndexFunc(got.Nodes, func(n node.Condition) bool { return n.Server == m.Server }); at >= 0 && m.Client == "" {
 			m.Client = got.Nodes[at].ZooKeeper
 		}
-		got.Members[i].Client = reachedAt(m.Client, m.Peer)
+		got.Members[i].Client = cli.ReachedAt(m.Client, m.Peer)
 	}
 	for i, n := range got.Nodes {
 		if at := slices.IndexFunc(got.Members, func(m ensemble.ClusterMember) bool { return m.Server == n.Server }); at >= 0 {
-			got.Nodes[i].Kafka = reachedAt(n.Kafka, got.Members[at].Peer)
+			got.Nodes[i].Kafka = cli.ReachedAt(n.Kafka, got.Members[at].Peer)
 		}
 	}
 	if err := errors.Join(printMembers(out, got.Cluster), printNodes(out, got.Nodes)); err != nil {
 		return err
 	}
 	return printActs(out, got)
-}
-
-// reachedAt returns the address at which clients can reach a node's listener. The first argument is
-// the address to which the listener is bound. If its host is a wildcard, that host is replaced with
-// the host from the second argument, the address that other nodes use for the same node.
-func reachedAt(listens, peer string) string {
-	host, port, err := net.SplitHostPort(listens)
-	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
-		return listens
-	}
-	if host, _, err = net.SplitHostPort(peer); err != nil {
-		return listens
-	}
-	return net.JoinHostPort(host, port)
 }
 
 // printNodes prints a table of the nodes that responded.

@@ -163,7 +163,7 @@ func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []n
 		if i := slices.IndexFunc(conditions, func(c node.Condition) bool { return c.Server == m.Server }); i >= 0 {
 			n.Needed = conditions[i].Needed
 			if m.Server != got.Server && conditions[i].HTTP != "" {
-				u.consoles[n.Number] = u.asked.Elsewhere(reachedAt(conditions[i].HTTP, m.Peer))
+				u.consoles[n.Number] = u.asked.Elsewhere(cli.ReachedAt(conditions[i].HTTP, m.Peer))
 			}
 		}
 		if at := u.consoles[n.Number]; m.Alive && m.Behind <= behindMax && at != nil {

@@ -154,7 +154,10 @@ func (r *consumer) run(c *cobra.Command) (err error) {
 	defer r.client.Close()
 	ctx, cancel := signal.NotifyContext(c.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
-	err = r.read(ctx)
+	r.outlastOutages(ctx, false)
+	if err = r.read(ctx); errors.Is(err, errStopped) {
+		err = nil
+	}
 	if ctx.Err() != nil && r.toEnd {
 		err = errors.New("interrupted before the end: the output is incomplete")
 	}

@@ -19,22 +19,24 @@ const (
 var errUndecodable = errors.New("cannot decode")
 
 func addSchemasFrom(c *cobra.Command) {
-	c.Flags().String(schemasFromFlag, "", "host:port of the HTTP API that serves the schemas (default: that of the cluster)")
+	c.Flags().String(schemasFromFlag, "", "host:port of the HTTP API that serves the schemas; consume also takes a comma-separated list of nodes (default: that of the cluster)")
 }
 
 // recordDecoder implements --decode.
 type recordDecoder struct {
 	c       *cobra.Command
 	schemas cli.Schemas
-	// decoder fails if the registry is unavailable. The command then ends, so that a group does not
-	// commit records that could have been decoded.
+	node    *cli.ConsoleClient
+	// decoder fails if the registry is unavailable. The command then waits or ends, so that a group
+	// does not commit records that could have been decoded.
 	decoder cli.SchemaDecoder
+	outage  *outage // nil if the command ends
 	// needKey and needValue make decode return errUndecodable instead of that part's raw bytes.
 	needKey, needValue bool
 }
 
 func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient) *recordDecoder {
-	return &recordDecoder{c: c, schemas: schemas, decoder: schemas.NewDecoder(c.Context(), node)}
+	return &recordDecoder{c: c, schemas: schemas, node: node, decoder: schemas.NewDecoder(c.Context(), node)}
 }
 
 // decoderOf returns the decoder of a Kafka command, or nil without --decode.
@@ -52,8 +54,17 @@ func decoderOf(c *cobra.Command, schemas cli.Schemas) (*recordDecoder, error) {
 // decode returns a copy of a record with JSON for its key and value. A part that cannot be decoded
 // keeps its bytes, and the reason goes to standard error, unless the part is needed.
 func (d *recordDecoder) decode(stored *kgo.Record) (*kgo.Record, error) {
-	r := *stored
-	key, value, err := d.decoder(&r)
+	var r kgo.Record
+	var key, value *api.RecordSchema
+	attempt := func() (err error) {
+		r = *stored
+		key, value, err = d.decoder(&r)
+		return err
+	}
+	err := attempt()
+	if err != nil && d.outage != nil {
+		err = d.outage.retry(d, err, attempt)
+	}
 	switch {
 	case err != nil:
 		return nil, err

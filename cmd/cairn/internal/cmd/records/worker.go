@@ -16,6 +16,7 @@ import (
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/sharemember"
 	"cairn/engine/api/backoff"
+	"cairn/engine/api/retry"
 	"cairn/platform/plaintext"
 )
 
@@ -71,21 +72,32 @@ func (w *worker) run(c *cobra.Command) (err error) {
 		return err
 	}
 	defer w.client.Close()
-	if err := w.begin(c.Context()); err != nil {
-		return err
-	}
-	member, err := sharemember.Join(c.Context(), w.client, w.share, w.topics)
+	member, err := w.join(c.Context())
 	if err == nil {
 		defer member.Leave()
 		running, ctx, release := notifyTwice(c.Context())
 		defer release()
 		w.job.stdout, w.job.stderr = c.OutOrStdout(), w.errs
+		w.outlastOutages(running, true)
 		err = w.work(ctx, running, member)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errStopped) {
 		return fmt.Errorf("consume in share group %s: %w", w.share, err)
 	}
 	return nil
+}
+
+// join retries while a node fails, or an election runs.
+func (w *worker) join(ctx context.Context) (member *sharemember.Member, err error) {
+	for start := time.Now(); ; {
+		if err = w.begin(ctx); err == nil {
+			member, err = sharemember.Join(ctx, w.client, w.share, w.topics)
+		}
+		transient := retry.Transient(err) || errors.Is(err, context.DeadlineExceeded)
+		if !transient || time.Since(start) >= kafkaops.GiveUpAfter || !backoff.Sleep(ctx, kafkaops.RetryPause) {
+			return member, err
+		}
+	}
 }
 
 // notifyTwice returns a context that ends at the first interrupt, and one that ends at the second.
