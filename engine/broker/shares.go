@@ -7,11 +7,11 @@ import (
 	"cairn/engine/broker/kafkaserver"
 )
 
-// ShareReport lists the records that a share group has not processed in one partition, and what
-// keeps the group from making progress there.
+// ShareReport lists the records that a share group has not processed in a topic or partition, and
+// what keeps the group from making progress there.
 type ShareReport = shareserver.Report
 
-// ShareReports returns the reports of this node, sorted. Partitions without incidents have none.
+// ShareReports returns the reports of this node and of all coordinators, sorted.
 func (b *Broker) ShareReports() []ShareReport { return b.shares.Reports() }
 
 // SuspendedShareGroups returns how many of the share groups that this node coordinates get no
@@ -25,6 +25,7 @@ func (b *Broker) openShares() error {
 		ListGroups: b.coordinators.Groups.List, Replicas: kafkaserver.LocalReplicas(b.topics),
 		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, Features: b.Features, AwaitsFuller: b.topics.AwaitsFuller,
 	})
+	b.catalog.OnChange(b.shares.MetadataChanged)
 	b.onClose("share groups", func() error { b.shares.Close(); return nil })
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/broker"
 	"cairn/engine/internal/timetest"
 	"cairn/platform/unixsocket"
 )
@@ -181,7 +182,7 @@ func TestSettingsOfShareGroupsHold(t *testing.T) {
 			m.want(m.acknowledge(0, 9, shareRenew), "INVALID_RECORD_STATE")
 			m.want(m.acknowledge(0, 99, shareRelease), "<nil>")
 			m.want(m.progress(), "[0 30]")
-			m.want(n.broker.ShareReports()[0].Exhausted, "90")
+			eventually(t, "the loss", func() bool { return shareReport(n).Exhausted == 90 })
 		})
 	}
 }
@@ -252,7 +253,7 @@ func TestDeadLettersOfShareGroups(t *testing.T) {
 		m.want(m.fetch(0, 1), "[0-49:1]")
 		m.want(m.acknowledge(0, 0, shareReject), "<nil>")
 		eventually(t, "the report", func() bool {
-			return strings.Contains(n.broker.ShareReports()[0].DeadLetterError, "does not accept dead letters")
+			return strings.Contains(shareReport(n).DeadLetterError, "does not accept dead letters")
 		})
 		m.want(m.progress(), "[0 50]")
 		m.configure(setting + "topic.name=dead")
@@ -282,7 +283,9 @@ func TestDeadLettersOfShareGroups(t *testing.T) {
 		m.want(m.fetch(0, 1), "[51-51:1]")
 		m.want(m.acknowledge(51, 51, shareReject), "<nil>")
 		m.want(next(), "by client.} {trace 7}]")
-		m.want(n.broker.ShareReports()[0].DeadLetterError == "", "true")
+		eventually(t, "the report", func() bool {
+			return shareReport(n) == broker.ShareReport{Group: "g", Topic: "t", Partition: -1, DeadLettered: 46}
+		})
 	})
 }
 

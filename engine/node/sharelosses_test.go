@@ -7,10 +7,41 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker"
 )
+
+// shareReport returns the last report, which is the leader's if there is one.
+func shareReport(n *Node) broker.ShareReport {
+	if all := n.broker.ShareReports(); len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return broker.ShareReport{}
+}
+
+// Settings: cairn.share.progress.timeout.ms.
+func TestAQueueWithoutProgressIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, c := configured(t, nil)
+		m := newShareMember(t, n, "a")
+		m.configure("share.auto.offset.reset=earliest", "cairn.share.progress.timeout.ms=5000")
+		producer := kafkaClient(t, n, kgo.TransactionalID("x"))
+		m.want(producer.BeginTransaction(), "<nil>")
+		produce(t, producer, "t", 0, 2)
+		m.want(m.beat(0), "<nil>")
+		m.want(m.fetch(time.Second, 1), "[0-1:1]")
+		m.want(producer.EndTransaction(inTime(t), kgo.TryCommit), "<nil>")
+		eventually(t, "the stall", func() bool { return shareReport(n).Stalled == 3 && shareReport(n).Workers == 1 })
+		m.want(m.acknowledge(0, 1, shareAccept), "<nil>")
+		m.want(m.beat(-1), "<nil>")
+		time.Sleep(time.Minute) // of virtual time, in which only the marker waits
+		m.want(len(n.broker.ShareReports()), "0")
+		produce(t, c, "t", 3, 1)
+		eventually(t, "the missing workers", func() bool { return shareReport(n).Stalled == 2 && shareReport(n).Workers == 0 })
+	})
+}
 
 func TestLossesOfAnIdleShareGroupAreReportedUntilItIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -19,16 +50,16 @@ func TestLossesOfAnIdleShareGroupAreReportedUntilItIsDeleted(t *testing.T) {
 		produce(t, c, "t", 0, 10)
 		m.want(m.beat(0), "<nil>")
 		m.want(m.fetch(0, 1), "[]")
-		m.want(n.broker.ShareReports()[0].Skipped, "10")
+		eventually(t, "the skip", func() bool { return shareReport(n).Skipped == 10 })
 		m.want(m.beat(-1), "<nil>")
 		m.want(m.reset(2), "<nil>") // the leader still has the earlier state
 		var before kadm.Offsets
 		before.AddOffset("t", 0, 7, -1)
 		_, err := admin.DeleteRecords(inTime(t), before)
 		m.want(err, "<nil>")
-		eventually(t, "the loss", func() bool { return n.broker.ShareReports()[0].Expired > 0 })
+		eventually(t, "the loss", func() bool { return shareReport(n).Expired > 0 })
 		m.want(newShareMember(t, n, "b").fetch(0, 1), "[7-9:1]")
-		r := n.broker.ShareReports()[0]
+		r := shareReport(n)
 		m.want([]int64{r.Expired, r.Skipped}, "[5 10]")
 		_, err = admin.DeleteGroup(inTime(t), "g")
 		m.want(err, "<nil>")
@@ -59,12 +90,12 @@ func TestARecordThatBlocksAShareGroupIsReported(t *testing.T) {
 		m.want(m.fetch(0, 1), "[0-99:1]")
 		m.want(m.acknowledge(1, 99, shareAccept), "<nil>")
 		for range 7 {
-			m.want(n.broker.ShareReports(), "[]")
+			m.want(shareReport(n).BlockedBy == "", "true")
 			m.want(m.fetch(9*time.Second, 1), "[]")
 			m.want(m.acknowledge(0, 0, shareRenew), "<nil>")
 		}
-		m.want(n.broker.ShareReports()[0].BlockedBy, "hung")
+		m.want(shareReport(n).BlockedBy, "hung")
 		m.want(m.acknowledge(0, 0, shareAccept), "<nil>")
-		m.want(n.broker.ShareReports(), "[]")
+		eventually(t, "the reports to end", func() bool { return len(n.broker.ShareReports()) == 0 })
 	})
 }

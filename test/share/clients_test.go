@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"cairn/test/harness"
 )
 
@@ -79,4 +81,25 @@ func TestPython(t *testing.T) {
 	out := run(t, "env", "PYTHONPATH="+modules, "python3", "worker.py", q.brokers[0], q.name, "7")
 	sameValues(t, strings.Fields(out), strings.Fields("ACCEPT:1 REJECT:1 RELEASE:1 RELEASE:2 RELEASE:3 RELEASE:4 RELEASE:5"))
 	q.awaitFinished()
+}
+
+// Both clients read the records that the broker has cut out of a large, compressed batch.
+func TestClientsReadExcerpts(t *testing.T) {
+	s, values := startCairn(t, harness.Config{}), numbered("v", 3000)
+	producer := s.connect(kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
+	t.Run("java", func(t *testing.T) {
+		q := s.in(t).newQueue("java", 1)
+		q.produceWith(producer, values)
+		out := run(t, javaCommand(t)("org.apache.kafka.tools.consumer.ConsoleShareConsumer", "--bootstrap-server", s.brokers[0], "--topic", "java", "--group", "java",
+			"--max-messages", "3000", "--command-property", "share.acquire.mode=record_limit", "--command-property", "max.poll.records=70")...)
+		sameValues(t, strings.Fields(out), values)
+		q.awaitFinished()
+	})
+	t.Run("python", func(t *testing.T) { // a redelivery is an excerpt
+		modules, q := harness.Download(t, "confluent_kafka", "$confluent_kafka_path"), s.in(t).newQueue("python", 1)
+		q.produceWith(producer, slices.Insert(slices.Repeat([]string{"ACCEPT"}, 499), 250, "RELEASE"))
+		out := run(t, "env", "PYTHONPATH="+modules, "python3", "worker.py", q.brokers[0], q.name, "504")
+		harness.Must(t, harness.Expect(strings.Count(out, "ACCEPT:1") == 499 && strings.Contains(out, "RELEASE:5"), "got %s", out))
+		q.awaitFinished()
+	})
 }

@@ -55,15 +55,16 @@ func TestManual(t *testing.T) {
 	await(worker+" --max 1", "GROUP_AUTHORIZATION_FAILED")
 	c.CLI("acl", "allow", "resizer", "read", "--topic", "jobs", "--group", "workers")
 	await(worker+" --max 5 --retry-delay 0s --exec false", "delivery 5 failed")
-	var doctors string // only the partition's leader reports
-	for _, n := range c.Nodes {
-		doctors += "CAIRN_DATA=" + n.Data() + " cairn doctor --json || true\n"
-	}
-	await(doctors, "share-records-exhausted")
+	await("cairn doctor --json || true", "share-records-exhausted")
 
 	_, err = shell(blocks[1][1])
 	harness.Must(t, err)
 	c.CLI("produce", "jobs", "d.jpg")
 	harness.Must(t, prints(worker+" --max 1 --exec 'exit 65'", "rejected"))
 	await("cairn consume dlq.jobs --to-end --json", "d.jpg", "__dlq.errors.offset")
+	await("cairn doctor --json || true", `"share-dead-letters"`)
+	_, err = shell(blocks[2][1] + blocks[3][1])
+	harness.Must(t, err)
+	out, _ := shell("cairn doctor --json")
+	harness.Must(t, harness.Expect(!strings.Contains(out, `"share-`), "after the acknowledgement:\n%s", out))
 }

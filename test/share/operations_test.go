@@ -64,8 +64,9 @@ func TestLeadersNeedNoWorker(t *testing.T) {
 	harness.Must(t, err)
 	_, err = q.admin.DeleteRecords(t.Context(), ends.Offsets())
 	harness.Must(t, err)
-	q.awaitFinding(3, "retention or a trim has deleted up to 2 ")
+	harness.Eventually(t, "the losses", q.reports("bad share-records-expired 6, bad share-dead-letters 3"))
 	q.CLI("group", "delete", "jobs")
+	harness.Eventually(t, "the end of the losses", q.reports(""))
 	q.awaitFinding(0, "")
 }
 

@@ -57,7 +57,7 @@ type server struct {
 }
 
 func startCairn(t *testing.T, cfg harness.Config) *server {
-	cfg.TOML = "[kafka]\n"
+	cfg.TOML += "[kafka]\n"
 	for line := range strings.Lines(brokerSettings) {
 		cfg.TOML += `"` + strings.Replace(line, "=", `" = `, 1)
 	}

@@ -10,19 +10,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// checkDeadLetterSettings validates the dead-letter settings among the next overrides of a group.
+// gatedGroupSettings are the group settings that some releases lack.
+var gatedGroupSettings = []struct {
+	name  string
+	needs feature.Feature
+}{
+	{settings.DeadLetterTopic, feature.DeadLetters}, {settings.DeadLetterCopy, feature.DeadLetters},
+	{settings.ShareProgressTimeout, feature.ShareProgress},
+}
+
+// checkShareSettings validates the share settings among the next overrides of a group.
 // A controller with an older release could not alter a group that has such a setting.
-func checkDeadLetterSettings(s *catalog.Snapshot, f *facts, current, next map[string]string) *Error {
+func checkShareSettings(s *catalog.Snapshot, f *facts, current, next map[string]string) *Error {
 	if name := next[settings.DeadLetterTopic]; name != current[settings.DeadLetterTopic] {
 		if refused := checkDeadLetterName(s, strings.TrimSpace(name)); refused != nil {
 			return refused
 		}
 	}
-	for _, name := range []string{settings.DeadLetterTopic, settings.DeadLetterCopy} {
-		_, had := current[name]
-		if _, has := next[name]; has && !had {
-			if err := f.nodes(s).Require(feature.DeadLetters, feature.KnownNodes); err != nil {
-				return refuse(kerr.InvalidConfig, "%s cannot be set, because %v.", name, err)
+	for _, gated := range gatedGroupSettings {
+		_, had := current[gated.name]
+		if _, has := next[gated.name]; has && !had {
+			if err := f.nodes(s).Require(gated.needs, feature.KnownNodes); err != nil {
+				return refuse(kerr.InvalidConfig, "%s cannot be set, because %v.", gated.name, err)
 			}
 		}
 	}

@@ -264,7 +264,7 @@ func (a *alteration) group(w *work, f *facts, r ResourceChange) *Error {
 	if err := w.now.Settings.ValidateGroup(next); err != nil {
 		return refuse(kerr.InvalidConfig, "%v", err)
 	}
-	if refused := checkDeadLetterSettings(w.now, f, current, next); refused != nil {
+	if refused := checkShareSettings(w.now, f, current, next); refused != nil {
 		return refused
 	}
 	path := catalog.GroupConfigPath(r.Name)

@@ -18,7 +18,8 @@ import (
 // each partition of the response. AlterShareGroupOffsets accepts that value for a partition.
 //
 // On a ShareAcknowledge request, the tag says that the member has not attempted the records that
-// it releases, so that their deliveries do not count.
+// it releases, so that their deliveries do not count. On DeleteShareGroupOffsets, it acknowledges
+// the group's losses.
 const ShareStateTag = 0xca55
 
 // ShareState returns the value of ShareStateTag.
@@ -133,7 +134,7 @@ func (c *Call) Respond(resp kmsg.Response) {
 // The response has a short throttle time at most, because a client that waits can neither renew nor
 // acknowledge its records. The caller enforces the quota instead, with FetchThrottle.
 func (c *Call) RespondShareFetch(resp *kmsg.ShareFetchResponse, records []sockio.Part, sent func()) {
-	c.r.recordUsage(quota.Fetch, float64(total(len(records), func(i int) int { return int(records[i].Length) })))
+	c.r.recordUsage(quota.Fetch, float64(total(len(records), func(i int) int { return int(records[i].Length) + len(records[i].Bytes) })))
 	c.StopWork()
 	c.r.throttle = min(c.r.throttle, requestWaitMax)
 	c.r.tellThrottle(resp)

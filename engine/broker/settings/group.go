@@ -18,8 +18,11 @@ const SourceGroup Source = 8
 //go:embed kafka_group.tsv
 var groupTable string
 
+// cairnGroupTable defines cairn's own group settings, in the format of Kafka's table.
+const cairnGroupTable = ShareProgressTimeout + "\tLONG\t60000\t[0,...]\t\n"
+
 var (
-	groupDefinitions = load(groupTable, "", groupNotes, true)
+	groupDefinitions = load(groupTable, cairnGroupTable, groupNotes, true)
 	groupNames       = slices.Sorted(maps.Keys(groupDefinitions))
 )
 

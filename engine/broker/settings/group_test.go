@@ -32,6 +32,9 @@ func TestGroupsLikeKafka(t *testing.T) {
 	b := NewBroker(NewStatic(nil, nil), nil, nil)
 	var got strings.Builder
 	for _, e := range b.DescribeGroup(map[string]string{"consumer.session.timeout.ms": "50000"}, nil) {
+		if e.Name == ShareProgressTimeout {
+			continue
+		}
 		said := make([]string, 0, len(e.Synonyms))
 		for _, s := range e.Synonyms {
 			said = append(said, map[Source]string{SourceGroup: "DYNAMIC_GROUP_CONFIG", SourceDefault: "DEFAULT_CONFIG"}[s.Source]+":"+s.Name+"="+*s.Value)

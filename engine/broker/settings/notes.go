@@ -229,6 +229,7 @@ var brokerNotes = map[string]note{
 
 // groupNotes documents the per-group settings.
 var groupNotes = map[string]note{
+	"cairn.share.progress.timeout.ms":           {Effective, "How long records may wait while a share group's workers finish none, before cairn doctor reports it, in milliseconds. 0 means no limit."},
 	"consumer.heartbeat.interval.ms":            {Effective, "The heartbeat interval given to the group's members, in milliseconds."},
 	"consumer.session.timeout.ms":               {Effective, "How long a member may go without a heartbeat before it is removed from the group, in milliseconds."},
 	"errors.deadletterqueue.copy.record.enable": {Effective, "Whether a dead letter has the key, value and headers of the original record, and not only headers that locate it."},

@@ -14,6 +14,9 @@ const (
 	DeadLetterCopy    = "errors.deadletterqueue.copy.record.enable"
 )
 
+// ShareProgressTimeout is the group setting for how long records may wait without progress.
+const ShareProgressTimeout = "cairn.share.progress.timeout.ms"
+
 // ShareGroup holds the effective settings of a share group.
 type ShareGroup struct {
 	Session         time.Duration // share.session.timeout.ms
@@ -28,6 +31,7 @@ type ShareGroup struct {
 	Lookback        time.Duration // share.auto.offset.reset=by_duration, or else 0
 	DeadLetterTopic string        // errors.deadletterqueue.topic.name
 	CopyRecords     bool          // errors.deadletterqueue.copy.record.enable
+	ProgressTimeout time.Duration // cairn.share.progress.timeout.ms; 0 means no limit
 }
 
 // ShareGroup returns the settings of a share group with the given overrides, which may be nil.
@@ -40,7 +44,7 @@ func (b *Broker) ShareGroup(overrides map[string]string) *ShareGroup {
 		MembersMax: int(b.Int("group.share.max.size")), DeliveriesMax: int(get("share.delivery.count.limit").number),
 		LocksMax: int(get("share.partition.max.record.locks").number), Renew: get("share.renew.acknowledge.enable").truth,
 		ReadCommitted: get("share.isolation.level").text == "read_committed", Earliest: reset == "earliest", Lookback: lookback(reset),
-		DeadLetterTopic: get(DeadLetterTopic).text, CopyRecords: get(DeadLetterCopy).truth,
+		DeadLetterTopic: get(DeadLetterTopic).text, CopyRecords: get(DeadLetterCopy).truth, ProgressTimeout: ms(ShareProgressTimeout),
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // EncodeShareFetch returns the frame of a ShareFetch response of version 1 or 2, without copying the
-// records. The records argument has a file range, possibly empty, for each partition of resp in order.
+// records. The records argument has a part, possibly empty, for each partition of resp in order.
 func EncodeShareFetch(correlation int32, resp *kmsg.ShareFetchResponse, records []sockio.Part) ([]sockio.Part, error) {
 	var e FetchEncoder // flexible from version 0
 	e.buf = appendResponseHeader(make([]byte, 0, 64+64*len(records)), correlation, true)
@@ -46,10 +46,11 @@ func (e *FetchEncoder) sharePartition(p *kmsg.ShareFetchResponseTopicPartition, 
 	e.int32(p.CurrentLeader.LeaderID)
 	e.int32(p.CurrentLeader.LeaderEpoch)
 	e.noTags()
-	e.bytesLength(records.Length)
-	if records.Length > 0 {
+	length := records.Length + int64(len(records.Bytes))
+	e.bytesLength(length)
+	if length > 0 {
 		e.cuts = append(e.cuts, fetchCut{len(e.buf), records})
-		e.records += records.Length
+		e.records += length
 	}
 	e.count(len(p.AcquiredRecords))
 	for _, a := range p.AcquiredRecords {

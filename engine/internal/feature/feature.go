@@ -41,6 +41,8 @@ var (
 	// MQTTImport means that a node accepts imported passwords, and reads MQTT ACLs with {client}, with
 	// a placeholder inside a level, or with Mosquitto's rules.
 	MQTTImport = define("mqtt-import")
+	// ShareProgress means that a group can have the setting cairn.share.progress.timeout.ms.
+	ShareProgress = define("share-progress")
 )
 
 // Feature is a format or a protocol that older releases do not support.

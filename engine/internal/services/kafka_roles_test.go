@@ -40,6 +40,7 @@ var kafkaRows = []row{
 	{ID: "listGroups", Path: "/groups", Want: anyUser, Prepare: prepareGroup},
 	{ID: "describeGroup", Path: "/groups/roles", Want: reading, Prepare: prepareGroup},
 	{ID: "getLagHistory", Path: "/groups/roles/lag", Want: reading, Prepare: prepareGroup},
+	{ID: "acknowledgeGroup", Path: "/groups/roles/acknowledge", Want: statuses{401, 403, 403, 404}, Prepare: prepareGroup},
 	{ID: "deleteOffsets", Path: "/groups/roles/offsets/roles", Want: changing, Prepare: prepareGroup},
 	{ID: "deleteGroup", Path: "/groups/roles", Want: changing, Prepare: prepareGroup},
 

@@ -122,6 +122,7 @@ func (w *Window) apply(now time.Duration, first, end int64, t int8) {
 			if w.Counts.Rejected += r.size(); w.Rules.DeadLetters {
 				w.set(r, rejected)
 			} else {
+				w.Counts.Discarded += r.size()
 				w.set(r, finished)
 			}
 		case Renew:
@@ -151,9 +152,13 @@ func (w *Window) Dead() (all []Dead) {
 // dead letters, because the group no longer has a dead-letter topic.
 func (w *Window) Archive(all []Dead, written bool) {
 	for _, d := range all {
-		w.skip(d.First, d.Last+1, rejected)
-		if n := w.skip(d.First, d.Last+1, exhausted); !written {
-			w.Counts.Exhausted += n
+		rejections := w.skip(d.First, d.Last+1, rejected)
+		failures := w.skip(d.First, d.Last+1, exhausted)
+		if written {
+			w.Counts.DeadLettered += rejections + failures
+		} else {
+			w.Counts.Discarded += rejections
+			w.Counts.Exhausted += failures
 		}
 	}
 	w.tidy()

@@ -81,6 +81,9 @@ func (s State) Lag(logStart, logEnd int64) int64 {
 	return max(logEnd-max(start, logStart)-done, 0)
 }
 
+// Finished returns the number of finished offsets, including all before the start offset.
+func (s State) Finished() int64 { return OffsetMax - s.Lag(0, OffsetMax) }
+
 // Truncated returns the state after Window.Truncate.
 func (s State) Truncated(logEnd int64) State {
 	w, err := Restore(s)

@@ -38,6 +38,10 @@ type Counts struct {
 	Delivered, Accepted, Released, Rejected, TimedOut int64
 	// Exhausted offsets were archived at the delivery limit without a dead letter.
 	Exhausted int64
+	// Discarded offsets were rejected, and archived without a dead letter.
+	Discarded int64
+	// DeadLettered offsets were archived with a dead letter.
+	DeadLettered int64
 	// Expired offsets were removed from the log while they waited for delivery.
 	Expired int64
 	// Skipped offsets precede the offset at which the group began. The caller counts them.

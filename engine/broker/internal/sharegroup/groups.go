@@ -1,5 +1,5 @@
 // Package sharegroup is the coordinator's state machine for share groups (KIP-932): their members,
-// their assignments, and the stored state of their share-partitions.
+// their assignments, the stored state of their share-partitions, and their losses and stalls.
 //
 // Kafka keeps that state in a separate coordinator and topic. Here it is in __consumer_offsets with
 // the group (record.go), so that a reset or a deletion involves only one log. Package coordinator
@@ -24,7 +24,7 @@ import (
 const (
 	groupBytes  = 600
 	memberBytes = 250
-	storedBytes = 150
+	storedBytes = 220
 )
 
 const memoryFull = "The node's memory for groups is full. Delete unused groups with `cairn group delete --idle 24h`."
@@ -57,6 +57,11 @@ type shareGroup struct {
 	changed int64 // when the epoch last changed, in Unix milliseconds
 	members map[string]*member
 	states  map[group.Partition]*stored
+	// Only the partitions that have a state have a ledger or a watch.
+	ledgers map[group.Partition]*ledger
+	watches map[group.Partition]watch
+	// newUntil is set while the group's first members are starting on the partitions that they found.
+	newUntil time.Duration
 }
 
 // New returns the Groups of an empty partition.
@@ -192,7 +197,10 @@ func (s *Groups) ensure(id string) *shareGroup {
 		s.groups = map[string]*shareGroup{}
 	}
 	if !s.Has(id) {
-		s.groups[id] = &shareGroup{id: id, members: map[string]*member{}, states: map[group.Partition]*stored{}}
+		s.groups[id] = &shareGroup{
+			id: id, members: map[string]*member{}, states: map[group.Partition]*stored{},
+			ledgers: map[group.Partition]*ledger{}, watches: map[group.Partition]watch{},
+		}
 		s.bytes += groupBytes + int64(len(id))
 	}
 	return s.groups[id]

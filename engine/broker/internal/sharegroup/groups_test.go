@@ -35,11 +35,11 @@ func setUp(partitions int32) (*Groups, Env) {
 }
 
 func beat(id string, epoch int32) *Heartbeat {
-	return &Heartbeat{group.To("g"), Member{ID: id, Epoch: epoch, Topics: []string{"t"}}}
+	return &Heartbeat{group.To("g"), Member{ID: id, Epoch: epoch, Topics: []string{"t"}}, 0}
 }
 
 func store(owner, sequence uint64, start int64) *Store {
-	return &Store{group.To("g"), Offset{State: share.StartAt(start)}, owner, sequence, false}
+	return &Store{group.To("g"), Offset{State: share.StartAt(start)}, owner, sequence, false, share.Losses{}}
 }
 
 func reset(start int64) *AlterOffsets {
@@ -164,6 +164,7 @@ func FuzzReplay(f *testing.F) {
 	s, env := setUp(1)
 	s.Step(env, reset(3))
 	s.Step(env, beat("a", 0))
+	s.putLedger(s.groups["g"], group.Partition{}, ledger{waitingSince: 1})
 	for _, r := range s.TakeRecords() {
 		f.Add(r.Key, r.Value)
 		f.Add(r.Key, r.Value[:len(r.Value)-1])

@@ -17,6 +17,8 @@ const (
 	leaveEpoch = -1
 	// memberBytesMax keeps a member's record well below the size limit of a batch.
 	memberBytesMax = 256 << 10
+	// startTime is how long a new group may take for its first fetch from each partition.
+	startTime = time.Minute
 )
 
 // member is a member whose topics are sorted. Member epochs are not stored, because no partition
@@ -25,6 +27,7 @@ type member struct {
 	Member
 	previous int32
 	deadline time.Duration
+	brokers  uint64 // of the last heartbeat
 }
 
 func (m *member) size() int64 {
@@ -62,6 +65,12 @@ func (q *Heartbeat) run(s *Groups, g *shareGroup) *Answer {
 		return Refuse(kerr.GroupMaxSizeReached, fmt.Sprintf("The share group has reached group.share.max.size, which is %d.", own.MembersMax))
 	case q.Epoch != 0 && (q.Epoch > g.epoch || old.Epoch != 0 && q.Epoch != old.Epoch && q.Epoch != old.previous):
 		return Refuse(kerr.FencedMemberEpoch, "")
+	case q.Epoch != 0 && old.brokers&^q.Brokers != 0:
+		// franz-go 1.22 repeats a fetch that times out at the same broker, without new metadata, so
+		// it would wait five minutes for a hung leader. A failed heartbeat makes it get metadata.
+		old.brokers = q.Brokers
+		s.keepAlive(old, own.Session)
+		return Refuse(kerr.CoordinatorLoadInProgress, "A broker has left the cluster. Refresh the metadata, and retry.")
 	}
 	m := q.updated(old)
 	if m.size() > memberBytesMax {
@@ -70,7 +79,10 @@ func (q *Heartbeat) run(s *Groups, g *shareGroup) *Answer {
 	if refusal := s.admit(g, m.size()-old.size()); refusal != nil {
 		return refusal
 	}
-	g = s.ensure(q.Group)
+	if g == nil {
+		g = s.ensure(q.Group)
+		g.newUntil = s.env.Now.Mono + startTime
+	}
 	s.setMember(g, m.ID, m)
 	resubscribed := old == nil || !slices.Equal(m.Topics, old.Topics)
 	s.advance(g, resubscribed)
@@ -90,7 +102,7 @@ func (q *Heartbeat) run(s *Groups, g *shareGroup) *Answer {
 
 // updated returns the member as the heartbeat describes it. old is nil for a new member.
 func (q *Heartbeat) updated(old *member) *member {
-	m := &member{Member: q.Member}
+	m := &member{Member: q.Member, brokers: q.Brokers}
 	m.Topics = slices.Compact(slices.Sorted(slices.Values(q.Topics)))
 	if old != nil {
 		m.previous, m.Rack = old.previous, cmp.Or(q.Rack, old.Rack)
@@ -150,6 +162,9 @@ func (s *Groups) advance(g *shareGroup, changed bool) {
 	}
 	g.version = topics.Version()
 	if hash := group.HashOf(topics, g.subscribed()); changed || hash != g.hash {
+		if !changed || len(g.members) == 0 { // the topics have changed under the members, or all have left
+			g.newUntil = 0
+		}
 		g.epoch, g.hash, g.changed = g.epoch%math.MaxInt32+1, hash, s.env.Now.Wall
 		s.write(groupKey(g.id), g.marshal())
 	}
@@ -163,6 +178,15 @@ func (g *shareGroup) subscribed() map[string]struct{} {
 		}
 	}
 	return all
+}
+
+func (g *shareGroup) subscribers(topic string) (n int) {
+	for _, m := range g.members {
+		if _, subscribes := slices.BinarySearch(m.Topics, topic); subscribes {
+			n++
+		}
+	}
+	return n
 }
 
 // setMember adds or replaces a member, or removes it if m is nil.

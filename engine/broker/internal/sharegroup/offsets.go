@@ -41,11 +41,17 @@ func (q *Store) run(s *Groups, g *shareGroup) *Answer {
 		return q.load(s, g, old)
 	case old == nil || old.owner != q.Owner || q.Sequence < old.sequence:
 		return Refuse(kerr.FencedStateEpoch, "")
-	case old.leaderEpoch != q.LeaderEpoch || !bytes.Equal(old.state, q.State):
+	}
+	// The losses precede the state that archives them, so no prefix of the log hides one.
+	lost := s.countLosses(g, q)
+	if q.State.Finished()-old.state.Finished() > lost[share.Expired] { // retention is no progress
+		s.restartWatch(g, q.Partition)
+	}
+	if old.leaderEpoch != q.LeaderEpoch || !bytes.Equal(old.state, q.State) {
 		// Progress is never refused for lack of memory. The leaders limit the records in flight.
 		s.put(g, q.Partition, &stored{q.State, q.Owner, q.Sequence, q.LeaderEpoch, old.version})
 	}
-	return &Answer{}
+	return &Answer{Counted: true, Lost: lost != share.Losses{}}
 }
 
 func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Answer {
@@ -61,10 +67,16 @@ func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Answer {
 	} else if refusal := s.admit(g, e.size()); refusal != nil {
 		return refusal
 	}
+	skips := old == nil && q.Losses[share.Skipped] > 0
+	if skips {
+		s.countSkipped(g, q)
+	}
 	if old == nil || old.owner != q.Owner { // a repeated load must not reset the sequence
 		s.put(g, q.Partition, e)
 	}
-	return &Answer{Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}, Created: g.states[q.Partition].sequence == 0}
+	return &Answer{
+		Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}, Created: g.states[q.Partition].sequence == 0, Counted: true, Lost: skips,
+	}
 }
 
 func (*ReadOffsets) run(s *Groups, g *shareGroup) *Answer {
@@ -111,6 +123,7 @@ func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Answer {
 		var e *stored
 		if o.State != nil {
 			e = &stored{state: o.State, leaderEpoch: o.LeaderEpoch, version: s.env.Topics.Version()}
+			s.restartWatch(g, o.Partition)
 		}
 		s.put(g, o.Partition, e)
 	}
@@ -144,6 +157,10 @@ func (s *Groups) dropStates(g *shareGroup, chosen func(group.Partition) bool) (g
 func (s *Groups) put(g *shareGroup, p group.Partition, e *stored) {
 	s.setState(g, p, e)
 	s.write(stateKey(g.id, p), e.marshal())
+	if e == nil {
+		s.dropLedger(g, p)
+		delete(g.watches, p)
+	}
 }
 
 // setState adds or replaces a share-partition, or removes it if e is nil.

@@ -19,6 +19,11 @@ import (
 //	state key     int16 9322 | group | topic id 16 | partition varint
 //	      value   int8 0 | owner int64 | sequence varint | leader epoch varint | version varint |
 //	              share.State
+//	ledger key    int16 9323 | group | topic id 16 | partition varint
+//	       value  int8 0 | owner int64 | waiting since varint | loss...
+//	loss          count varint | time varint | counted varint, in the order of share.Loss
+//
+// 4e93a59a reads the first three types, and skips ledgers.
 //
 // Each value is complete, so compaction may keep only the last of a key, and any prefix of the log
 // is a valid state. A group's tombstone follows those of its members and states.
@@ -26,6 +31,7 @@ const (
 	groupRecord int16 = 9320 + iota
 	memberRecord
 	stateRecord
+	ledgerRecord
 )
 
 // nameBytesMax is the longest group id, as for consumer groups.
@@ -41,8 +47,12 @@ func memberKey(id, member string) []byte {
 	return kbin.AppendCompactString(newKey(memberRecord, id), member)
 }
 
-func stateKey(id string, p group.Partition) []byte {
-	return kbin.AppendVarint(kbin.AppendUuid(newKey(stateRecord, id), p.Topic), p.Number)
+func stateKey(id string, p group.Partition) []byte { return partitionKey(stateRecord, id, p) }
+
+func ledgerKey(id string, p group.Partition) []byte { return partitionKey(ledgerRecord, id, p) }
+
+func partitionKey(kind int16, id string, p group.Partition) []byte {
+	return kbin.AppendVarint(kbin.AppendUuid(newKey(kind, id), p.Topic), p.Number)
 }
 
 func (g *shareGroup) marshal() []byte {
@@ -67,10 +77,27 @@ func (e *stored) marshal() []byte {
 	return append(kbin.AppendVarlong(b, e.version), e.state...)
 }
 
+func (l *ledger) marshal() []byte {
+	b := kbin.AppendVarlong(kbin.AppendInt64([]byte{0}, int64(l.owner)), l.waitingSince)
+	for kind, e := range l.losses {
+		b = kbin.AppendVarlong(kbin.AppendVarlong(kbin.AppendVarlong(b, e.count), e.at), l.counted[kind])
+	}
+	return b
+}
+
+func readLedger(v *kbin.Reader) *ledger {
+	l := &ledger{owner: uint64(v.Int64()), waitingSince: v.Varlong()}
+	for kind := range l.losses {
+		l.losses[kind] = loss{count: v.Varlong(), at: v.Varlong()}
+		l.counted[kind] = v.Varlong()
+	}
+	return l
+}
+
 // Owns reports whether a key of __consumer_offsets belongs to a share group.
 func Owns(key []byte) bool {
 	kind := (&kbin.Reader{Src: key}).Int16()
-	return groupRecord <= kind && kind <= stateRecord
+	return groupRecord <= kind && kind <= ledgerRecord
 }
 
 // Replay applies a record for which Owns is true. It borrows key and value, and skips a malformed
@@ -94,6 +121,10 @@ func (s *Groups) Replay(key, value []byte) error {
 		}
 		put = func(g *shareGroup) { s.setMember(g, m.ID, m) }
 		remove = func(g *shareGroup) { s.setMember(g, m.ID, nil) }
+	case ledgerRecord:
+		p, l := group.Partition{Topic: k.Uuid(), Number: k.Varint()}, readLedger(v)
+		put = func(g *shareGroup) { s.setLedger(g, p, l) }
+		remove = func(g *shareGroup) { s.setLedger(g, p, nil) }
 	default:
 		p := group.Partition{Topic: k.Uuid(), Number: k.Varint()}
 		e := &stored{owner: uint64(v.Int64()), sequence: uint64(v.Varlong()), leaderEpoch: v.Varint(), version: v.Varlong()}
@@ -115,7 +146,7 @@ func (s *Groups) Replay(key, value []byte) error {
 }
 
 // discard applies a group's tombstone. The group has entries left only if corruption has destroyed
-// their tombstones.
+// their tombstones, or if a release without ledgers has deleted it.
 func (s *Groups) discard(g *shareGroup) {
 	for id := range g.members {
 		s.setMember(g, id, nil)
@@ -123,13 +154,17 @@ func (s *Groups) discard(g *shareGroup) {
 	for p := range g.states {
 		s.setState(g, p, nil)
 	}
+	for p := range g.ledgers {
+		s.setLedger(g, p, nil)
+	}
 	s.forget(g)
 }
 
 // Loaded ends the replay. Each member gets a full session timeout.
 func (s *Groups) Loaded(env Env) {
 	s.env = env
-	for _, g := range s.groups {
+	for _, g := range s.sorted() {
+		s.ledgersLoaded(g)
 		session := env.Settings(g.id).Session
 		for _, m := range g.members {
 			s.keepAlive(m, session)

@@ -22,6 +22,8 @@ type Request interface {
 type Heartbeat struct {
 	group.Target
 	Member
+	// Brokers has a bit for each registered broker.
+	Brokers uint64
 }
 
 // Describe is ShareGroupDescribe for one group.
@@ -58,6 +60,9 @@ type Store struct {
 	// Background is set for a load that no member has caused. It fails with FENCED_STATE_EPOCH if
 	// there is no state, or the state is from a later leader epoch.
 	Background bool `json:",omitempty"`
+	// Losses has the owner's total losses up to State. Those of a load count only if it stores the
+	// first state.
+	Losses share.Losses `json:",omitzero"`
 }
 
 // Offset is the state of a share-partition.
@@ -99,6 +104,12 @@ type Answer struct {
 	Full bool
 	// Created is set if a load has stored the first state of a share-partition.
 	Created bool
+	// Counted is set if the coordinator counts Store.Losses, which earlier releases do not. Lost is
+	// set if some of them were new.
+	Counted, Lost bool
+	// Watching is set if a Review has found waiting records, which can become a Trouble.
+	Watching bool
+	Troubles []Trouble
 
 	State    string
 	Epoch    int32

@@ -100,7 +100,7 @@ func requestOf(c scripttest.Command) Request {
 	}
 	switch c.Name {
 	case "heartbeat":
-		return &Heartbeat{to, Member{ID: c.Word(0), Epoch: int32(c.Int("epoch", 0)), Topics: c.List("topics")}}
+		return &Heartbeat{Target: to, Member: Member{ID: c.Word(0), Epoch: int32(c.Int("epoch", 0)), Topics: c.List("topics")}}
 	case "describe":
 		return &Describe{to}
 	case "offsets":

@@ -129,7 +129,7 @@ func (s *Server) respondFetch(c *kafkaserver.Call, n *session, targets []*target
 				p.AcquiredRecords = append(p.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: a.First, LastOffset: a.Last, DeliveryCount: a.Count})
 			}
 			topic.Partitions = append(topic.Partitions, p)
-			records = append(records, sockio.Part{File: t.span.File, Position: t.span.Position, Length: int64(t.span.Length)})
+			records = append(records, t.records())
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
@@ -137,6 +137,7 @@ func (s *Server) respondFetch(c *kafkaserver.Call, n *session, targets []*target
 	c.RespondShareFetch(resp, records, func() {
 		for _, t := range targets {
 			t.span.Release()
+			s.excerpts.sent(t.excerpt)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/internal/sharegroup"
 	"cairn/engine/broker/seglog"
@@ -21,13 +22,15 @@ const checkPauseMin, checkPauseMax = time.Second, 30 * time.Second
 //
 //   - A coordinator sends its stored states to the partitions' leaders. A leader loads a state only
 //     if it has dead letters to write or deleted records to count, so a check normally writes nothing.
+//     It responds with the number of waiting records, from which the coordinator finds stalls.
 //   - A leader drops the reports of deleted groups.
 //
 // Its goroutine runs only while the node coordinates share groups or has reports.
 type checker struct {
 	s               *Server
-	groups          atomic.Int32 // how many this node coordinated at the last check
-	mu              sync.Mutex   // protects the fields below
+	groups          atomic.Int32  // how many this node coordinated at the last check
+	moved           chan struct{} // receives a value when the coordinators may have changed
+	mu              sync.Mutex    // protects the fields below
 	wanted, running bool
 }
 
@@ -41,6 +44,16 @@ func (s *Server) ScheduleCheck() {
 	}
 }
 
+// MetadataChanged hastens the next check if the coordinators may have changed. It does not block.
+func (s *Server) MetadataChanged(before, after *catalog.Snapshot) {
+	if before.Topic(catalog.GroupOffsetsTopic) != after.Topic(catalog.GroupOffsetsTopic) {
+		select {
+		case s.checker.moved <- struct{}{}:
+		default:
+		}
+	}
+}
+
 // Suspended returns the number of this coordinator's groups while a node does not support them.
 func (s *Server) Suspended() int {
 	if s.supported() {
@@ -51,15 +64,23 @@ func (s *Server) Suspended() int {
 
 func (c *checker) run() {
 	for pause := checkPauseMin; ; pause = min(2*pause, checkPauseMax) {
-		if _, ok := receive(c.s.ctx, time.After(pause)); !ok || !c.proceed() {
+		select {
+		case <-c.moved:
+			pause = checkPauseMin
+			receive(c.s.ctx, time.After(pause))
+		case <-time.After(pause):
+		case <-c.s.ctx.Done():
+		}
+		if c.s.ctx.Err() != nil || !c.proceed() {
 			return
 		}
-		groups := c.listGroups()
-		if c.groups.Store(int32(len(groups))); c.s.supported() {
-			c.sendStates(groups)
+		groups, listed := c.listGroups()
+		c.groups.Store(int32(len(groups)))
+		if c.s.supported() {
+			c.s.board.review(c.sendStates(groups))
 			c.pruneReports()
 		}
-		if len(groups)+len(c.s.Reports()) > 0 {
+		if !listed || len(groups)+len(c.s.leaderReports()) > 0 {
 			c.s.ScheduleCheck()
 		}
 	}
@@ -73,15 +94,26 @@ func (c *checker) proceed() bool {
 	return c.running
 }
 
-func (c *checker) listGroups() []group.Listed {
-	listed := make(chan []group.Listed, 1)
-	c.s.deps.ListGroups(c.s.ctx, nil, func(all []group.Listed, _ *kerr.Error) { listed <- all })
-	groups, _ := receive(c.s.ctx, listed)
-	return slices.DeleteFunc(groups, func(g group.Listed) bool { return !g.Share })
+// listGroups returns the share groups that this node coordinates, or false while it loads some.
+func (c *checker) listGroups() ([]group.Listed, bool) {
+	type result struct {
+		groups []group.Listed
+		err    *kerr.Error
+	}
+	listed := make(chan result, 1)
+	c.s.deps.ListGroups(c.s.ctx, nil, func(all []group.Listed, err *kerr.Error) { listed <- result{all, err} })
+	r, ok := receive(c.s.ctx, listed)
+	return slices.DeleteFunc(r.groups, func(g group.Listed) bool { return !g.Share }), ok && r.err == nil
 }
 
-// sendStates has the leaders check the states of the groups.
-func (c *checker) sendStates(groups []group.Listed) {
+// sendStates has the leaders check the states of the groups, and returns their backlogs by group.
+func (c *checker) sendStates(groups []group.Listed) map[string][]sharegroup.Backlog {
+	backlogs := map[string][]sharegroup.Backlog{}
+	add := func(id string, o sharegroup.Offset, waiting *int64) {
+		if waiting != nil {
+			backlogs[id] = append(backlogs[id], sharegroup.Backlog{Offset: o, Waiting: *waiting})
+		}
+	}
 	s, snap, remote := c.s, c.s.deps.Catalog(), map[int32][]relayed{}
 	for _, g := range groups {
 		id := []byte(g.Group)
@@ -91,21 +123,24 @@ func (c *checker) sendStates(groups []group.Listed) {
 				continue
 			}
 			if node := snap.LeaderOf(t.Partition(o.Number)); node == s.cfg.ID {
-				s.checkState(g.Group, o)
+				add(g.Group, o, s.checkState(g.Group, o))
 			} else if node >= 0 {
 				remote[node] = append(remote[node], relayed{GroupID: id, Store: sharegroup.Store{Offset: o}, Check: true})
 			}
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(remote)) {
-		s.relay.sendAll(node, remote[node]) // the next check repeats what has failed
+		for i, a := range s.relay.sendAll(node, remote[node]) { // the next check repeats what has failed
+			add(string(remote[node][i].GroupID), remote[node][i].Store.Offset, a.Waiting)
+		}
 	}
+	return backlogs
 }
 
 // pruneReports drops the reports of deleted groups.
 func (c *checker) pruneReports() {
 	s, unreachable := c.s, map[int32]bool{}
-	reports := slices.CompactFunc(s.Reports(), func(x, y Report) bool { return x.Group == y.Group })
+	reports := slices.CompactFunc(s.leaderReports(), func(x, y Report) bool { return x.Group == y.Group })
 	for _, r := range reports {
 		if node, asked := s.relay.coordinator(r.Group), s.now(); !unreachable[node] {
 			switch s.relay.store(&sharegroup.Store{Target: group.To(r.Group)}).Err {
@@ -118,26 +153,31 @@ func (c *checker) pruneReports() {
 	}
 }
 
-// checkState starts the work that a stored state needs, if this node leads its partition. It leaves
-// half of the memory to the members.
-func (s *Server) checkState(id string, o sharegroup.Offset) {
-	t := live(s.deps.Catalog().TopicByID(o.Topic))
-	if t == nil || s.bytes.Load() > s.bytesMax()/2 {
-		return
+// checkState starts the work that a stored state needs, and returns the number of waiting records.
+// It returns nil unless this node leads the partition. It leaves half of the memory to the members.
+func (s *Server) checkState(id string, o sharegroup.Offset) *int64 {
+	snap := s.deps.Catalog()
+	t := live(snap.TopicByID(o.Topic))
+	if t == nil {
+		return nil
 	}
 	r, err := s.deps.Replicas.Lookup(t.Name, o.Number)
 	if err != nil || r.TopicID() != seglog.ID(t.ID) {
-		return
+		return nil
 	}
 	v := r.View()
 	if v.Err != nil || !v.Leader {
-		return
+		return nil
 	}
-	if _, end := v.Log.EpochEnd(o.LeaderEpoch); o.State.Truncated(end).NeedsLeader(v.Start) {
+	_, end := v.Log.EpochEnd(o.LeaderEpoch)
+	state := o.State.Truncated(end)
+	if state.NeedsLeader(v.Start) && s.bytes.Load() <= s.bytesMax()/2 {
 		if p := s.sessions.partition(id, o.Partition, r); p != nil {
 			p.catchUp()
 		}
 	}
+	overrides, _ := snap.GroupOverrides(id)
+	return new(waiting(v, state, snap.Settings.ShareGroup(overrides).ReadCommitted))
 }
 
 // catchUp loads or verifies the state, and then trims it, unless members are at work.

@@ -1,6 +1,7 @@
 package shareserver
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -131,7 +132,10 @@ func (f *fetch) poll(last bool) (due bool) {
 		for _, r := range t.ranges {
 			d.RecordsMax -= r.Last - r.First + 1
 		}
-		t.joined.replica.Sent(t.span.Length)
+		if t.partial {
+			t.excerpt = f.s.excerpts.cut(t.Partition, t.span, t.ranges)
+		}
+		t.joined.replica.Sent(cmp.Or(len(t.excerpt), t.span.Length))
 		if due, limit = true, (readLimit{bytes: limit.bytes - t.span.Length}); !files.Take(t.span) {
 			break
 		}

@@ -13,33 +13,57 @@ import (
 )
 
 const (
-	reportLife   = 24 * time.Hour
-	blockedAfter = time.Minute // the longest acquisition lock by default
-	reportsMax   = 256         // a further report replaces the oldest
+	reportLife = 24 * time.Hour
+	reportsMax = 256 // a further report replaces the oldest
 )
 
-// Report holds the incidents of a share-partition on this node. It ends a day after the last of
-// them, or with its group or topic.
+// Report holds incidents of a share group. A coordinator reports the losses and stalls of a whole
+// topic, with the partition -1. A leader reports its own problems with one partition, for at most a
+// day after the last of them. Both end with their group or topic.
 type Report struct {
 	Group, Topic string
 	Partition    int32
-	// Exhausted records were archived at the delivery limit without a dead letter. Expired records
-	// were removed from the log before their delivery. Skipped records were in the log when the
-	// group began at its end. The numbers include offsets without a record.
+	// Exhausted records were archived at the delivery limit, and Rejected ones by a member, both
+	// without a dead letter. Expired records were removed from the log before their delivery.
+	// Skipped records were in the log when a new group began at its end. The numbers include offsets
+	// without a record.
 	Exhausted, Rejected, Expired, Skipped int64
 	// Compacted records were removed by compaction before the group had finished them.
 	Compacted int64
+	// Missed records were skipped by a group that was already running. DeadLettered records were
+	// archived with a dead letter.
+	Missed, DeadLettered int64
+	// Stalled records have waited for at least StalledFor, in which their workers finished nothing.
+	// Workers is then the number of members that subscribe to the topic.
+	Stalled    int64
+	StalledFor time.Duration
+	Workers    int
 	// DeadLetterError says why DeadLettersWaiting records cannot be archived, and StateError why
 	// the coordinator does not load or store the state. Each is empty while there is no such
 	// problem.
 	DeadLettersWaiting          int64
 	DeadLetterError, StateError string
-	// BlockedBy is the member that has stopped all deliveries for a minute, by holding the record at
-	// the offset BlockedAt. It is empty if there is none.
+	// BlockedBy is the member that has stopped all deliveries for the group's progress timeout, by
+	// holding the record at the offset BlockedAt. It is empty if there is none.
 	BlockedBy string
 	BlockedAt int64
 
-	changed, lost time.Duration // the times of the last incident and the last loss
+	changed time.Duration // the time of the last incident
+}
+
+func (r *Report) addLosses(l share.Losses) {
+	r.Exhausted += l[share.Exhausted]
+	r.Rejected += l[share.Discarded]
+	r.DeadLettered += l[share.DeadLettered]
+	r.Expired += l[share.Expired]
+	r.Compacted += l[share.Compacted]
+	r.Skipped += l[share.Skipped]
+	r.Missed += l[share.Missed]
+}
+
+// onlySkipped reports whether nothing but Skipped may need attention.
+func (r *Report) onlySkipped() bool {
+	return r.Exhausted+r.Rejected+r.DeadLettered+r.Expired+r.Compacted+r.Missed+r.Stalled == 0 && r.DeadLetterError+r.StateError+r.BlockedBy == ""
 }
 
 type reportKey struct {
@@ -76,27 +100,34 @@ func (s *Server) openMetrics() {
 	})
 }
 
-// Reports returns the current reports, sorted.
-func (s *Server) Reports() (all []Report) {
+// Reports returns the reports of this node and of all coordinators, sorted.
+func (s *Server) Reports() []Report {
+	return slices.SortedFunc(slices.Values(append(s.leaderReports(), s.board.reports()...)), compareReports)
+}
+
+func compareReports(x, y Report) int {
+	return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+}
+
+// leaderReports returns this node's reports as a leader, sorted.
+func (s *Server) leaderReports() (all []Report) {
 	l, now, snap := &s.ledger, s.now(), s.deps.Catalog()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key, r := range l.reports {
 		t := live(snap.TopicByID(key.Topic))
-		if t == nil || now-r.changed > reportLife || r.Exhausted+r.Rejected+r.Expired+r.Skipped+r.Compacted == 0 && r.DeadLetterError+r.StateError+r.BlockedBy == "" {
+		if t == nil || now-r.changed > reportLife || (r.Skipped == 0 && r.onlySkipped()) {
 			delete(l.reports, key)
 			continue
 		}
 		r.Topic = t.Name
 		all = append(all, *r)
 	}
-	slices.SortFunc(all, func(x, y Report) int {
-		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
-	})
+	slices.SortFunc(all, compareReports)
 	return all
 }
 
-func (l *ledger) count(p *partition, c share.Counts) {
+func (l *ledger) count(c share.Counts) {
 	l.delivered.AddInt64(c.Delivered)
 	l.accepted.AddInt64(c.Accepted)
 	l.released.AddInt64(c.Released)
@@ -105,23 +136,14 @@ func (l *ledger) count(p *partition, c share.Counts) {
 	l.exhausted.AddInt64(c.Exhausted)
 	l.expired.AddInt64(c.Expired)
 	l.skipped.AddInt64(c.Skipped)
-	if c.Missing > 0 && !p.compacted() {
-		c.Missing = 0 // a restore leaves gaps for markers, and corruption has its own findings
-	}
 	l.compacted.AddInt64(c.Missing)
-	if c.Exhausted+c.Rejected+c.Expired+c.Skipped+c.Missing == 0 {
-		return
+}
+
+// keepLosses reports losses from memory, because their coordinator's release does not store them.
+func (l *ledger) keepLosses(p *partition, losses share.Losses) {
+	if losses != (share.Losses{}) {
+		l.update(p, true, func(r *Report) { r.addLosses(losses) })
 	}
-	now := p.s.now()
-	l.update(p, true, func(r *Report) {
-		r.Exhausted, r.Rejected, r.Expired = r.Exhausted+c.Exhausted, r.Rejected+c.Rejected, r.Expired+c.Expired
-		r.Compacted += c.Missing
-		if r.Skipped += c.Skipped; c.Exhausted+c.Expired+c.Skipped > 0 {
-			r.lost = now
-		} else if now-r.lost > reportLife { // daily rejections must not keep an old loss in the report
-			r.Exhausted, r.Expired, r.Skipped = 0, 0, 0
-		}
-	})
 }
 
 func (p *partition) compacted() bool {
@@ -169,6 +191,12 @@ type blockage struct {
 	reported bool
 }
 
+// overdue reports whether the group's progress timeout has passed since a time.
+func (p *partition) overdue(since time.Duration) bool {
+	timeout := p.queue.settings(p.s.deps.Catalog()).ProgressTimeout
+	return timeout > 0 && p.s.now()-since > timeout
+}
+
 // noteBlockage reports a lock that a member keeps renewing while records wait. p.mu is held.
 func (p *partition) noteBlockage() {
 	b := &p.blockage
@@ -178,7 +206,7 @@ func (p *partition) noteBlockage() {
 			p.s.ledger.update(p, false, func(r *Report) { r.BlockedBy = "" })
 		}
 		*b = blockage{offset: offset, member: member, since: p.s.now()}
-	case member != "" && p.s.now()-b.since > blockedAfter && p.replica.View().HighWatermark > p.window.End():
+	case member != "" && p.overdue(b.since) && p.replica.View().HighWatermark > p.window.End():
 		b.reported = true
 		p.s.ledger.update(p, true, func(r *Report) { r.BlockedBy, r.BlockedAt = member, offset })
 	}

@@ -130,7 +130,11 @@ func (p *partition) change(f func(w *share.Window)) {
 // settle carries out the effects of changes to the window. p.mu is held.
 func (p *partition) settle() {
 	w := p.window
-	p.s.ledger.count(p, w.Counts)
+	if w.Counts.Missing > 0 && !p.compacted() {
+		w.Counts.Missing = 0 // a restore leaves gaps for markers, and corruption has its own findings
+	}
+	p.s.ledger.count(w.Counts)
+	p.store.losses = p.store.losses.Plus(w.Counts.Losses())
 	p.s.bytes.Add(w.Bytes() - p.bytes)
 	w.Counts, p.bytes = share.Counts{}, w.Bytes()
 	if at := w.Deadline(); at != 0 && (p.timerAt == 0 || at < p.timerAt) {

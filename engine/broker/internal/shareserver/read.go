@@ -9,6 +9,7 @@ import (
 	"cairn/engine/broker/internal/share"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
+	"cairn/platform/sockio"
 )
 
 // skipsMax limits how often one attempt moves past gaps and aborted records, so that
@@ -19,11 +20,22 @@ const skipsMax = 32
 type acquired struct {
 	ranges []share.Range
 	span   seglog.Span // the batches with those records; must be released
+	// partial is set if the records are at most half of the span's. excerpt may then replace it.
+	partial bool
+	excerpt []byte
 	// again asks for another attempt at once. loading is set while an answer of the coordinator is
 	// due.
 	again, loading bool
 	// refusal says why the coordinator will not load the state.
 	refusal string
+}
+
+// records returns what the response carries.
+func (a *acquired) records() sockio.Part {
+	if a.excerpt != nil {
+		return sockio.Part{Bytes: a.excerpt}
+	}
+	return sockio.Part{File: a.span.File, Position: a.span.Position, Length: int64(a.span.Length)}
 }
 
 // readLimit is the space that a response has left. If first is set, it takes one batch of any size.
@@ -85,7 +97,7 @@ func (p *partition) acquire(n *session, d share.Demand, limit readLimit) (out ac
 			return out, err
 		}
 		if out.ranges = p.window.Acquire(p.s.now(), d, r.batches); len(out.ranges) > 0 {
-			out.span = r.covering(out.ranges[0].First, out.ranges[len(out.ranges)-1].Last)
+			out.span, out.partial = r.covering(out.ranges)
 			return out, nil
 		}
 		r.span.Release()
@@ -119,6 +131,24 @@ func (p *partition) backlog(d share.Demand, most int) int {
 	return span.Length
 }
 
+// waiting returns how many offsets a state has not finished, or 0 if no worker would get a record
+// from them. A transaction's marker, for example, can follow the last job.
+func waiting(v *replica.View, state share.State, committed bool) int64 {
+	const inspectedMax, inspectedBytes = 1000, 64 << 10
+	end := visibleEnd(v, committed)
+	lag := state.Lag(v.Start, end)
+	if lag == 0 || lag > inspectedMax {
+		return lag
+	}
+	start, _ := state.Start() // stored states have been validated
+	r, err := readBatches(v, max(start, v.Start), end, committed, readLimit{inspectedBytes, true})
+	defer r.span.Release()
+	if n := len(r.batches); err != nil || r.hasJobs || (n > 0 && r.batches[n-1].End < end) {
+		return lag
+	}
+	return 0
+}
+
 func visibleEnd(v *replica.View, committed bool) int64 {
 	if committed {
 		return v.LastStable
@@ -131,6 +161,7 @@ type reading struct {
 	span    seglog.Span
 	batches []share.Batch
 	sizes   []int
+	hasJobs bool // a batch is neither hidden nor a marker
 }
 
 // readBatches finds the batches with the offsets from first up to end. It copies only their
@@ -157,6 +188,7 @@ func readBatches(v *replica.View, first, end int64, committed bool, limit readLi
 			First: h.BaseOffset, End: h.NextOffset(), Hidden: h.Count == 0 || isAborted(&h, aborted), Sparse: int64(h.Count) < h.NextOffset()-h.BaseOffset,
 		})
 		r.sizes = append(r.sizes, h.Size())
+		r.hasJobs = r.hasJobs || (!r.batches[len(r.batches)-1].Hidden && !h.Attributes.Control())
 	}
 	if err != nil || len(r.batches) == 0 {
 		r.span.Release()
@@ -196,17 +228,24 @@ func isAborted(h *batch.Header, aborted []seglog.AbortedTxn) bool {
 	})
 }
 
-// covering narrows the span to the batches with the offsets from first to last. It keeps at least
-// one batch even if those offsets are a gap, because clients ignore a partition without records.
-func (r *reading) covering(first, last int64) seglog.Span {
-	span := r.span
+// covering narrows the span to the batches with the ranges, and reports whether those have at most
+// half of their offsets. It keeps at least one batch even if the ranges are a gap, because clients
+// ignore a partition without records.
+func (r *reading) covering(ranges []share.Range) (span seglog.Span, partial bool) {
+	first, last := ranges[0].First, ranges[len(ranges)-1].Last
+	var wanted, covered int64
+	for _, a := range ranges {
+		wanted += a.Last - a.First + 1
+	}
+	span = r.span
 	span.Length = 0
 	for i, b := range r.batches {
 		if b.End <= first {
 			span.Position += int64(r.sizes[i])
 		} else if b.First <= last || span.Length == 0 {
 			span.Length += r.sizes[i]
+			covered += b.End - b.First
 		}
 	}
-	return span
+	return span, 2*wanted <= covered
 }

@@ -1,6 +1,7 @@
 package shareserver
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -43,7 +44,9 @@ type relayed struct {
 	Store   sharegroup.Store
 	// Check is set if a coordinator sends Store.Offset to its leader, for Server.checkState.
 	Check bool `json:",omitempty"`
-	done  chan *sharegroup.Answer
+	// Posting replaces the state of a check.
+	Posting *posting `json:",omitempty"`
+	done    chan *sharegroup.Answer
 }
 
 type relayedAnswer struct {
@@ -51,6 +54,9 @@ type relayedAnswer struct {
 	Message string              `json:",omitempty"`
 	Offsets []sharegroup.Offset `json:",omitempty"`
 	Created bool                `json:",omitempty"`
+	Counted bool                `json:",omitempty"`
+	// Waiting is the result of a check, if the node leads the partition.
+	Waiting *int64 `json:",omitempty"`
 }
 
 // coordinator returns the node that coordinates a group, or catalog.NoLeader.
@@ -115,20 +121,22 @@ func batchLength(all []relayed) (n int) {
 	return n
 }
 
-// sendAll sends batches until one fails, and ignores the answers.
-func (r *relay) sendAll(node int32, all []relayed) {
+// sendAll sends batches until one fails, and returns the answers up to that one.
+func (r *relay) sendAll(node int32, all []relayed) (answers []relayedAnswer) {
 	for len(all) > 0 {
 		n := batchLength(all)
-		if _, err := r.send(node, all[:n]); err != nil {
-			return
+		some, err := r.send(r.s.ctx, node, all[:n])
+		if err != nil {
+			break
 		}
-		all = all[n:]
+		all, answers = all[n:], append(answers, some...)
 	}
+	return answers
 }
 
 func (r *relay) run(node int32, l *lane) {
 	for some := r.take(l); len(some) > 0; some = r.take(l) {
-		answers, err := r.send(node, some)
+		answers, err := r.send(r.s.ctx, node, some)
 		for i, q := range some {
 			switch {
 			case err != nil:
@@ -138,17 +146,17 @@ func (r *relay) run(node int32, l *lane) {
 			case q.Store.Owner != 0 && q.Store.Sequence == 0 && len(answers[i].Offsets) != 1:
 				q.done <- sharegroup.Refuse(kerr.CorruptMessage, "")
 			default:
-				q.done <- &sharegroup.Answer{Offsets: answers[i].Offsets, Created: answers[i].Created}
+				q.done <- &sharegroup.Answer{Offsets: answers[i].Offsets, Created: answers[i].Created, Counted: answers[i].Counted}
 			}
 		}
 	}
 }
 
-func (r *relay) send(node int32, some []relayed) (answers []relayedAnswer, err error) {
+func (r *relay) send(ctx context.Context, node int32, some []relayed) (answers []relayedAnswer, err error) {
 	req, resp := new(kmsg.AlterShareGroupOffsetsRequest), new(kmsg.AlterShareGroupOffsetsResponse)
 	body, _ := json.Marshal(some) // cannot fail: numbers and bytes
 	req.UnknownTags.Set(kafkaserver.ShareStateTag, body)
-	if err := r.s.brokers.call(r.s.ctx, node, req, resp); err != nil {
+	if err := r.s.brokers.call(ctx, node, req, resp); err != nil {
 		return nil, err
 	}
 	body, _ = kafkaserver.ShareState(&resp.UnknownTags)
@@ -165,20 +173,23 @@ func (r *relay) serve(c *kafkaserver.Call, body []byte) {
 	if json.Unmarshal(body, &some) != nil || len(some) > relayStoresMax {
 		some, resp.ErrorCode = nil, kerr.InvalidRequest.Code
 	}
-	var pending []func() *sharegroup.Answer
-	for _, q := range some {
-		if q.Check {
-			r.s.checkState(string(q.GroupID), q.Store.Offset)
-			pending = append(pending, func() *sharegroup.Answer { return new(sharegroup.Answer) })
-			continue
+	answers, pending := make([]relayedAnswer, len(some)), make([]func() *sharegroup.Answer, len(some))
+	for i, q := range some {
+		switch {
+		case q.Posting != nil:
+			r.s.board.put(*q.Posting)
+		case q.Check:
+			answers[i].Waiting = r.s.checkState(string(q.GroupID), q.Store.Offset)
+		default:
+			q.Store.Target = group.To(string(q.GroupID))
+			pending[i] = r.s.submit(&q.Store)
 		}
-		q.Store.Target = group.To(string(q.GroupID))
-		pending = append(pending, r.s.submit(&q.Store))
 	}
-	var answers []relayedAnswer
-	for _, wait := range pending {
-		a := wait()
-		answers = append(answers, relayedAnswer{fail(a.Err, "").code, a.Message, a.Offsets, a.Created})
+	for i, wait := range pending {
+		if wait != nil {
+			a := wait()
+			answers[i] = relayedAnswer{Code: fail(a.Err, "").code, Message: a.Message, Offsets: a.Offsets, Created: a.Created, Counted: a.Counted}
+		}
 	}
 	body, _ = json.Marshal(answers) // cannot fail: numbers, strings and bytes
 	resp.UnknownTags.Set(kafkaserver.ShareStateTag, body)

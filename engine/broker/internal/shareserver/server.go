@@ -7,6 +7,7 @@
 //  1. The leader loads the share-partition from the group's coordinator, which fences all earlier
 //     leaders (store.go:load).
 //  2. A ShareFetch locks records in memory, and sends their batches as a file range (read.go:acquire).
+//     If they are a small part of those batches, it sends only the records (excerpt.go:cut).
 //  3. An acknowledgement changes the state in memory. The leader sends the whole state to the
 //     coordinator, one write at a time, so concurrent acknowledgements share a write (store.go:write).
 //  4. The client gets its confirmation when the coordinator has committed that write. A failed write is
@@ -14,8 +15,8 @@
 //
 // A request has a goroutine until its response, and a connection has one such request at a time. A
 // share-partition has goroutines only while it stores its state or writes dead letters. One more
-// goroutine checks the groups that no member fetches for (checker.go). An unused Server has no
-// goroutine and no timer.
+// goroutine checks the groups that no member fetches for (checker.go), and another reports their
+// losses and stalls to all nodes (board.go). An unused Server has no goroutine and no timer.
 package shareserver
 
 import (
@@ -93,6 +94,8 @@ type Server struct {
 	relay    relay
 	ledger   ledger
 	checker  checker
+	board    board
+	excerpts excerpts
 	bytes    atomic.Int64 // memory of sessions and share-partitions
 	// letters admits the share-partitions that write dead letters, which may decompress batches.
 	letters chan struct{}
@@ -107,7 +110,9 @@ type Server struct {
 func New(cfg Config, deps Deps) *Server {
 	s := &Server{cfg: cfg, deps: deps, letters: make(chan struct{}, 1), tasks: make(chan func())}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.sessions.s, s.relay.s, s.checker.s = s, s, s
+	s.sessions.s, s.relay.s, s.checker.s, s.board.s = s, s, s, s
+	s.checker.moved, s.board.postings = make(chan struct{}, 1), map[int32]posting{}
+	s.excerpts.openMax = cfg.Limits.OpenBatchBytesMax
 	s.brokers.dial = deps.Dial
 	s.openMetrics()
 	return s
@@ -119,6 +124,7 @@ func (s *Server) Close() {
 	s.cancel()
 	s.spawning.Unlock()
 	s.running.Wait()
+	s.board.close()
 	s.sessions.sweep()
 	s.brokers.close()
 }
@@ -230,7 +236,13 @@ func (s *Server) admitMember(c *kafkaserver.Call, id, member *string) failure {
 // answer.
 func (s *Server) submit(q sharegroup.Request) func() *sharegroup.Answer {
 	answered := make(chan *sharegroup.Answer, 1)
-	s.deps.Coordinator(s.ctx, q, func(a group.Answer) { answered <- a.(*sharegroup.Answer) })
+	s.deps.Coordinator(s.ctx, q, func(answer group.Answer) {
+		a := answer.(*sharegroup.Answer)
+		if a.Lost {
+			s.board.schedule(reviewAfterLoss)
+		}
+		answered <- a
+	})
 	return func() *sharegroup.Answer {
 		if a, ok := receive(s.ctx, answered); ok {
 			return a

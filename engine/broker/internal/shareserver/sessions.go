@@ -256,6 +256,7 @@ func (t *sessions) partitions() (all []*partition) {
 // them after Close.
 func (t *sessions) sweep() {
 	stopped := t.s.ctx.Err() != nil
+	t.s.excerpts.release()
 	for _, p := range t.partitions() {
 		p.dropIf(func() bool { return stopped || !p.followEpoch() || p.idle() && t.forget(p, true) })
 	}

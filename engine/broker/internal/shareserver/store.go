@@ -21,6 +21,8 @@ type storeState struct {
 	running         bool   // a goroutine loads or writes the state
 	owner, sequence uint64 // see sharegroup.Store
 	version         uint64 // the window's last stored version
+	// losses has all losses since the load, and storedLosses those up to the stored version.
+	losses, storedLosses share.Losses
 	// No records are delivered while checked < checks. Each new session asks for a check, because
 	// an operator may have reset or deleted the group while it had no members.
 	checks, checked uint64
@@ -106,10 +108,11 @@ func errNotStored() failure {
 }
 
 // send sends a state to the coordinator. p.mu is held, but released during the wait.
-func (p *partition) send(state share.State) *sharegroup.Answer {
+func (p *partition) send(state share.State, losses share.Losses) *sharegroup.Answer {
 	q := &sharegroup.Store{
 		Target: group.To(p.queue.id), Owner: p.store.owner, Sequence: p.store.sequence, Background: p.store.background,
 		Offset: sharegroup.Offset{Partition: p.id, State: state, LeaderEpoch: p.leaderEpoch.Load()},
+		Losses: losses,
 	}
 	p.mu.Unlock()
 	defer p.mu.Lock()
@@ -127,7 +130,11 @@ func (p *partition) load() *sharegroup.Answer {
 		return sharegroup.Refuse(kerr.KafkaStorageError, err.Error())
 	}
 	checks := p.store.checks
-	a := p.send(share.StartAt(initial))
+	var losses share.Losses
+	if g := p.queue.settings(p.s.deps.Catalog()); !g.Earliest && g.Lookback == 0 {
+		losses[share.Skipped] = max(initial-p.replica.View().Start, 0)
+	}
+	a := p.send(share.StartAt(initial), losses)
 	if a.Err != nil || p.dropped {
 		return a
 	}
@@ -145,6 +152,9 @@ func (p *partition) load() *sharegroup.Answer {
 	p.window.Truncate(end)
 	if g := p.configure(); a.Created && !g.Earliest && g.Lookback == 0 {
 		p.window.Counts.Skipped = max(p.window.End()-v.Start, 0)
+		if !a.Counted {
+			p.s.ledger.keepLosses(p, share.Losses{share.Skipped: p.window.Counts.Skipped})
+		}
 	}
 	p.settle()
 	p.store.checked = checks
@@ -171,9 +181,13 @@ func (p *partition) initialOffset() (int64, error) {
 
 func (p *partition) write() *sharegroup.Answer {
 	p.store.sequence++
-	version, checks := p.window.Version(), p.store.checks
-	a := p.send(p.window.State())
+	version, checks, losses := p.window.Version(), p.store.checks, p.store.losses
+	a := p.send(p.window.State(), losses)
 	if a.Err == nil {
+		if !a.Counted {
+			p.s.ledger.keepLosses(p, losses.Since(p.store.storedLosses))
+		}
+		p.store.storedLosses = losses
 		if p.store.checked < checks {
 			p.waiters.wake()
 		}

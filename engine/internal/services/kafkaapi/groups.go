@@ -151,6 +151,11 @@ func describeGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (Grou
 	return detailOf(groups[in.Group]), groupError(groups[in.Group])
 }
 
+func acknowledgeGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (api.None, error) {
+	err := kafkaadmin.AcknowledgeShareLosses(ctx, client, in.Group)
+	return api.None{}, failed(err, "acknowledge the losses of group %q", in.Group)
+}
+
 func addLag(ctx context.Context, client *kgo.Client, groups map[string]*kafkaadmin.Group) {
 	ctx, cancel := context.WithTimeout(ctx, optionalTime)
 	defer cancel()

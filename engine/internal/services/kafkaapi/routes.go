@@ -111,6 +111,8 @@ func groupRoutes(t *api.Table, s *shared) {
 		"Every node samples all groups, and keeps the samples in memory until it restarts."), s.lagHistory)
 	handle(t, route("deleteGroup", "DELETE", "/groups/{group}", "Delete a group and its offsets", "The group must have no members."), deleteGroup)
 	handle(t, route("resetOffsets", "POST", "/groups/{group}/reset", "Reset a group's offsets, or preview a reset", "The group must have no members, except for a preview."), resetOffsets)
+	handle(t, route("acknowledgeGroup", "POST", "/groups/{group}/acknowledge", "Clear the findings about a share group's lost records and dead letters",
+		"Needs the right to delete the group, which may have members."), acknowledgeGroup)
 	handle(t, route("deleteOffsets", "DELETE", "/groups/{group}/offsets/{topic}", "Delete a group's offsets for a topic", "No member may be subscribed to the topic. A share group must have no members."), deleteOffsets)
 }
 

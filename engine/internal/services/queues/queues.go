@@ -1,6 +1,7 @@
 // Package queues reports the failed and stuck records of share groups to `cairn doctor`.
 //
-// It has no state and no goroutine. The broker counts the records of the partitions that it leads.
+// It has no state and no goroutine. The groups' coordinators store the losses and find the stalls,
+// and each leader knows its own problems.
 package queues
 
 import (
@@ -9,32 +10,57 @@ import (
 	"slices"
 
 	"cairn/engine/broker"
+	"cairn/engine/broker/settings"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/service"
 )
 
 const (
-	// In the last day, a share group has given up on records at its delivery limit, without a dead letter.
+	// A share group has given up on records at its delivery limit, without a dead letter. This lasts
+	// until `cairn group acknowledge`, or for seven days. Grade: bad.
 	codeExhausted doctor.Code = "share-records-exhausted"
-	// In the last day, the workers of a share group have rejected records.
+	// The workers of a share group have rejected records, which got no dead letter. This lasts until
+	// `cairn group acknowledge`, or for seven days. Grade: bad.
 	codeRejected doctor.Code = "share-records-rejected"
-	// In the last day, records were deleted before a share group had finished them.
+	// A share group has moved rejected or failed records to its dead-letter topic. This lasts until
+	// `cairn group acknowledge`, or for seven days. Grade: bad.
+	codeDeadLettered doctor.Code = "share-dead-letters"
+	// Records were deleted before a share group had finished them. This lasts until
+	// `cairn group acknowledge`, or for seven days. Grade: bad.
 	codeExpired doctor.Code = "share-records-expired"
-	// In the last day, a share group has missed records that compaction had removed.
+	// A share group has missed records that compaction had removed. This lasts until
+	// `cairn group acknowledge`, or for seven days. Grade: bad.
 	codeCompacted doctor.Code = "share-records-compacted"
-	// In the last day, a share group has begun at the end of a partition that already had records.
+	// A share group has begun at the end of a partition that already had records. That is bad unless
+	// the group was new, for example in an added partition. This lasts until
+	// `cairn group acknowledge`, or for seven days. Grade: note or bad.
 	codeSkipped doctor.Code = "share-records-skipped"
-	// A share group cannot write to its dead-letter topic. Its deliveries will stop.
+	// Records wait, and the workers of their share group have finished none for the group's
+	// cairn.share.progress.timeout.ms, by default a minute. Grade: bad.
+	codeStalled doctor.Code = "share-no-progress"
+	// Records have waited for their share group's cairn.share.progress.timeout.ms, by default a
+	// minute, and the group has no worker for their topic. Grade: bad.
+	codeNoWorkers doctor.Code = "share-no-workers"
+	// A share group cannot write to its dead-letter topic. Its deliveries will stop. Grade: bad.
 	codeDeadLetters doctor.Code = "share-dead-letters-waiting"
 	// A share group cannot load or store its state, so acknowledgements fail and deliveries pause.
+	// Grade: bad.
 	codeState doctor.Code = "share-state-unavailable"
-	// For over a minute, one unfinished record has stopped a share group's deliveries from a partition.
+	// One unfinished record has stopped a share group's deliveries from a partition, for the group's
+	// cairn.share.progress.timeout.ms. Grade: bad.
 	codeBlocked doctor.Code = "share-partition-blocked"
-	// Share groups get no records, because a node runs a release without them.
+	// Share groups get no records, because a node runs a release without them. Grade: bad.
 	codeSuspended doctor.Code = "share-groups-suspended"
-	// More share groups have findings than a node lists.
+	// More share groups have findings than a node lists. That is bad if one of the unlisted findings
+	// is. Grade: note or bad.
 	codeUnlisted doctor.Code = "share-findings-unlisted"
+)
+
+const (
+	dropped        = "dropped"
+	acknowledge    = "; `cairn group acknowledge` clears this finding"
+	timeoutSetting = settings.ShareProgressTimeout + " with `cairn group alter`"
 )
 
 // findingsMax bounds a node's summary, since any client can create groups.
@@ -59,12 +85,12 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 // findings returns the findings of each group and topic, the bad ones first.
 func findings(node int32, reports []broker.ShareReport) (found []doctor.Finding) {
 	for _, r := range sumByTopic(reports) {
-		found = append(found, findingsOf(node, r)...)
+		found = append(append(found, leaderFindings(node, r)...), groupFindings(r)...)
 	}
 	slices.SortStableFunc(found, func(a, b doctor.Finding) int { return cmp.Compare(a.Grade, b.Grade) })
 	if more := len(found) - findingsMax; more > 0 {
 		found = append(found[:findingsMax], doctor.Finding{Grade: found[findingsMax].Grade, Code: codeUnlisted,
-			Text: fmt.Sprintf("node %d has %s about share groups; resolve the listed ones first", node, plural.Count(more, "more finding"))})
+			Text: fmt.Sprintf("node %d has at least %s about share groups; resolve the listed ones first", node, plural.Count(more, "more finding"))})
 	}
 	return found
 }
@@ -88,13 +114,18 @@ func sumByTopic(reports []broker.ShareReport) (sums []broker.ShareReport) {
 		sum.Skipped += r.Skipped
 		sum.Compacted += r.Compacted
 		sum.Expired += r.Expired
+		sum.Missed += r.Missed
+		sum.DeadLettered += r.DeadLettered
+		if r.Stalled > 0 {
+			sum.Stalled, sum.StalledFor, sum.Workers = r.Stalled, r.StalledFor, r.Workers
+		}
 		sum.DeadLettersWaiting += r.DeadLettersWaiting
 		sum.DeadLetterError, sum.StateError = cmp.Or(sum.DeadLetterError, r.DeadLetterError), cmp.Or(sum.StateError, r.StateError)
 	}
 	return sums
 }
 
-func findingsOf(node int32, r broker.ShareReport) (found []doctor.Finding) {
+func leaderFindings(node int32, r broker.ShareReport) (found []doctor.Finding) {
 	add := func(f doctor.Finding, format string, args ...any) {
 		f.Subject = fmt.Sprintf("node/%d/group/%.200s/%s", node, r.Group, r.Topic) // a name can be 32 KB long
 		f.Text = fmt.Sprintf("node %d: share group %.200q, topic %s: %s", node, r.Group, r.Topic, fmt.Sprintf(format, args...))
@@ -114,25 +145,42 @@ func findingsOf(node int32, r broker.ShareReport) (found []doctor.Finding) {
 			"partition %d delivers nothing until member %q finishes offset %d; stop that worker if it hangs, or raise share.partition.max.record.locks",
 			r.Partition, r.BlockedBy, r.BlockedAt)
 	}
-	if r.Expired > 0 {
-		add(doctor.Finding{Grade: doctor.Bad, Code: codeExpired, Effect: "dropped", Records: r.Expired},
-			"retention or a trim has deleted up to %s; add workers, raise the topic's retention, or delete the group if it is unused", plural.Count(r.Expired, "unfinished record"))
+	return found
+}
+
+// groupFindings returns the stalls and losses, which every node reports in the same words.
+func groupFindings(r broker.ShareReport) (found []doctor.Finding) {
+	add := func(f doctor.Finding, format string, args ...any) {
+		f.Subject = fmt.Sprintf("group/%.200s/%s", r.Group, r.Topic)
+		f.Text = fmt.Sprintf("share group %.100q, topic %s: %s", r.Group, r.Topic, fmt.Sprintf(format, args...))
+		found = append(found, f)
 	}
-	if r.Exhausted > 0 {
-		add(doctor.Finding{Grade: doctor.Bad, Code: codeExhausted, Effect: "dropped", Records: r.Exhausted},
-			"up to %s reached the delivery limit; check the workers' logs, and set errors.deadletterqueue.topic.name to keep such records", plural.Count(r.Exhausted, "record"))
+	lost := func(code doctor.Code, effect string, n int64, format string) {
+		if n > 0 {
+			add(doctor.Finding{Grade: doctor.Bad, Code: code, Effect: effect, Records: n}, format+acknowledge, plural.Count(n, "record"))
+		}
 	}
-	if r.Compacted > 0 {
-		add(doctor.Finding{Grade: doctor.Note, Code: codeCompacted, Effect: "dropped", Records: r.Compacted},
-			"compaction has removed up to %s; if each record is a job, set the topic's cleanup.policy=delete", plural.Count(r.Compacted, "unfinished record"))
+	switch {
+	case r.Stalled > 0 && r.Workers == 0:
+		add(doctor.Finding{Grade: doctor.Bad, Code: codeNoWorkers},
+			"no worker is running for a backlog of %s, which has waited for over %v; start a worker, delete the group if it is unused, or raise %s if workers run only now and then",
+			plural.Count(r.Stalled, "record"), r.StalledFor, timeoutSetting)
+	case r.Stalled > 0:
+		add(doctor.Finding{Grade: doctor.Bad, Code: codeStalled},
+			"a backlog of %s has made no progress for over %v, with %s; restart a worker that hangs and limit its jobs with --exec-timeout, or raise %s if jobs take that long",
+			plural.Count(r.Stalled, "record"), r.StalledFor, plural.Count(r.Workers, "worker"), timeoutSetting)
 	}
-	if r.Skipped > 0 {
-		add(doctor.Finding{Grade: doctor.Note, Code: codeSkipped},
-			"the group has skipped up to %s that arrived before its first fetch from a partition; use `cairn group reset` to deliver them, "+
-				"and set share.auto.offset.reset=earliest for future partitions", plural.Count(r.Skipped, "record"))
-	}
-	if r.Rejected > 0 {
-		add(doctor.Finding{Grade: doctor.Note, Code: codeRejected}, "workers have rejected %s", plural.Count(r.Rejected, "record"))
+	lost(codeExpired, dropped, r.Expired, "retention or a trim has deleted up to %s before delivery; add workers, raise the topic's retention, or delete the group if it is unused")
+	lost(codeExhausted, dropped, r.Exhausted, "up to %s reached the delivery limit; check the workers' logs, and set errors.deadletterqueue.topic.name to keep such records")
+	lost(codeRejected, dropped, r.Rejected, "workers have rejected %s; check the workers' logs, and set errors.deadletterqueue.topic.name to keep such records")
+	lost(codeDeadLettered, "dead-lettered", r.DeadLettered, "up to %s went to the dead-letter topic; read the reasons in the headers there, and check the workers' logs")
+	lost(codeCompacted, dropped, r.Compacted, "compaction has removed up to %s before delivery; if each record is a job, set the topic's cleanup.policy=delete")
+	const skipped = "the group has skipped up to %s that arrived before its first fetch from a partition; use `cairn group reset` to deliver them, " +
+		"and set share.auto.offset.reset=earliest for future partitions"
+	if r.Missed > 0 {
+		lost(codeSkipped, dropped, r.Missed, skipped)
+	} else if r.Skipped > 0 {
+		add(doctor.Finding{Grade: doctor.Note, Code: codeSkipped}, skipped+acknowledge, plural.Count(r.Skipped, "record"))
 	}
 	return found
 }

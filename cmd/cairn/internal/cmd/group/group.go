@@ -24,7 +24,8 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "group", Short: "List, describe, reset, configure and delete consumer groups and share groups"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(cli.Repeatable(groupList()), cli.Repeatable(groupDescribe()), cli.Repeatable(groupReset()), groupDelete(), cli.Repeatable(groupSettings()), groupAlter())
+	c.AddCommand(cli.Repeatable(groupList()), cli.Repeatable(groupDescribe()), cli.Repeatable(groupReset()), groupDelete(), cli.Repeatable(groupSettings()), groupAlter(),
+		cli.Repeatable(groupAcknowledge()))
 	return c
 }
 
