@@ -152,7 +152,7 @@
 //	    mqtt/gateway        the listeners: WebSocket, logins and their findings
 //	    mqtt/mqttapi        the routes for status, clients and messages
 //	    mqtt/importapi      the routes that import users and retained messages from Mosquitto
-//	  services/mqttconnect  the connector types mqtt-source and mqtt-sink
+//	  services/mqttconnect  the connector types mqtt-source, mqtt-sink and mqtt-bridge
 //	    mqttconnect/mqttclient one connection in MQTT 3.1.1 or 5, in bounded memory
 //	    mqttconnect/recording the service: offers the types, creates the default source, removes old feeds
 //	  services/connect      the connector runtime: placement, fencing, restarts, status
@@ -557,6 +557,7 @@
 //  3. When the high watermark has passed the append, the hub acknowledges and delivers the message
 //     (services/mqtt/hub/commit.go:Committed).
 //  4. A source reads the log (services/mqtt/server/call.go:readFeed), and produces to its topic.
+//     Most messages with QoS 0 reach it without the log (services/mqtt/hub/stage.go:tryStage).
 //
 // # Starting the services
 //
@@ -605,7 +606,7 @@
 //	ELR             eligible leader replicas (KIP-966)
 //	ensemble        the nodes that replicate the tree: voters and observers
 //	epoch           a generation number: of a partition leader, the controller, a producer or a broker
-//	feed            a source's durable MQTT subscription, which it reads by offset
+//	feed            the durable MQTT subscription of a source or a bridge, which reads it by offset
 //	hold            keeps records from retention, for a connector or an audit trail
 //	hub             the state machine that serves all MQTT clients, on the leader of __cairn_mqtt
 //	HW              high watermark: every record before this offset is acknowledged
