@@ -13,7 +13,8 @@ import (
 	"cairn/test/harness"
 )
 
-// startBridged returns a node with a bridge, and a way to use its MQTT server with Mosquitto's tools.
+// startBridged returns a node with a bridge, and a way to use its MQTT server with Mosquitto's
+// tools.
 func startBridged(t *testing.T, remote *mosquitto, settings ...string) (*node, *mosquitto) {
 	local := &mosquitto{t: t, address: harness.Address(t)}
 	_, local.port, _ = net.SplitHostPort(local.address)

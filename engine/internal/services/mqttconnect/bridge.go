@@ -80,8 +80,8 @@ func (b Builtin) testBridge(ctx context.Context, env *task.Env) []task.Check {
 //
 //   - The source keeps the connection and the subscriptions. Its destination is the importer, so it
 //     acknowledges a message once the built-in server has committed it.
-//   - The exporter reads a subscription at the built-in server, which is the queue during an outage,
-//     and sends with the sink's publisher.
+//   - The exporter reads a subscription at the built-in server, which is the queue during an
+//     outage, and sends with the sink's publisher.
 //
 // Neither passes on what the other has delivered. The exporter knows such messages by their client
 // ID. The remote broker withholds them if it can (bridgelink.go), and otherwise echoes.go applies.

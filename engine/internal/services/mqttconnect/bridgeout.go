@@ -23,8 +23,8 @@ const (
 )
 
 // exporter sends the built-in server's messages to a bridge's remote broker, at least once and in
-// order. The server keeps its position, with a delay of some seconds. So the task's state is written
-// only when sending begins and ends, and after a loss.
+// order. The server keeps its position, with a delay of some seconds. So the task's state is
+// written only when sending begins and ends, and after a loss.
 type exporter struct {
 	feedReader
 	bridge *bridge
@@ -203,8 +203,9 @@ func (e *exporter) retainedID() uint32 {
 	return crc32.ChecksumIEEE([]byte(e.target+" "+e.env.Config.String(filtersSetting))) | 1
 }
 
-// sendRetained sends the retained messages that are older than the queue. Mosquitto does that on each
-// connection. Here it is needed only if the broker may lack them, because the queue has all others.
+// sendRetained sends the retained messages that are older than the queue. Mosquitto does that on
+// each connection. Here it is needed only if the broker may lack them, because the queue has all
+// others.
 func (e *exporter) sendRetained(ctx, finishing context.Context) error {
 	e.stored.Retained = e.retainedID() // a connection without a session resets it meanwhile
 	filters := e.bridge.topics.out.filters()

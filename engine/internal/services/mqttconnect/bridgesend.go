@@ -20,8 +20,8 @@ import (
 // echoPause is how often a sender that waits for echoes looks again.
 const echoPause = 2 * time.Millisecond
 
-// exportSender presents a bridge's messages to the sink's publisher as records. So they get the same
-// window, retries, probes and dead letters. It runs on the goroutine of the exporter.
+// exportSender presents a bridge's messages to the sink's publisher as records. So they get the
+// same window, retries, probes and dead letters. It runs on the goroutine of the exporter.
 type exportSender struct {
 	publisher
 	exporter *exporter
@@ -51,8 +51,8 @@ func (s *exportSender) init(e *exporter) {
 	})
 }
 
-// prepare returns the records for messages, except those that came from the remote broker. now is the
-// server's time of the read, or 0 if their Expiry is what remains.
+// prepare returns the records for messages, except those that came from the remote broker. now is
+// the server's time of the read, or 0 if their Expiry is what remains.
 func (s *exportSender) prepare(stream string, messages []server.Message, now state.Time) *sink.Batch {
 	b, bridge := &sink.Batch{Topic: catalog.MQTTTopic, Stream: stream}, s.exporter.bridge
 	b.Records = make([]records.Record, 0, len(messages)) // it must not move

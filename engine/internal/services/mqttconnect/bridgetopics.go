@@ -27,8 +27,8 @@ type bridgeTopics struct{ in, out routes }
 
 const lineSyntax = "PATTERN [in|out|both [QOS [LOCAL-PREFIX [REMOTE-PREFIX]]]]"
 
-// parseBridgeTopics parses the values of Mosquitto's option `topic` (mosquitto.conf(5), "Configuring
-// Bridges"), separated by line breaks or commas.
+// parseBridgeTopics parses the values of Mosquitto's option `topic` (mosquitto.conf(5),
+// "Configuring Bridges"), separated by line breaks or commas.
 func parseBridgeTopics(text string) (t bridgeTopics, _ error) {
 	lines, err := splitLines(text)
 	if err != nil {
@@ -45,8 +45,8 @@ func parseBridgeTopics(text string) (t bridgeTopics, _ error) {
 	return t, nil
 }
 
-// splitLines returns the fields of each line that has any. A field in double quotes may be empty, or
-// contain spaces and commas. From the third field on, # begins a comment.
+// splitLines returns the fields of each line that has any. A field in double quotes may be empty,
+// or contain spaces and commas. From the third field on, # begins a comment.
 func splitLines(text string) (lines [][]string, _ error) {
 	const blanks, ends = " \t\r", ",\n"
 	var fields []string
@@ -125,7 +125,8 @@ func (t *bridgeTopics) add(fields []string) error {
 	return nil
 }
 
-// bridgeStatePrefix begins the only topics below $SYS to which the built-in server lets anyone publish.
+// bridgeStatePrefix begins the only topics below $SYS to which the built-in server lets anyone
+// publish.
 const bridgeStatePrefix = "$SYS/broker/connection/"
 
 func isServerTopic(name string) bool {

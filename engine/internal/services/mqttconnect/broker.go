@@ -1,6 +1,6 @@
-// Package mqttconnect has the connector types mqtt-source, mqtt-sink and mqtt-bridge. Without a URL,
-// the first two use the cluster's own MQTT server (builtin.go). With one, they are clients of another
-// broker, and both deliver at least once with QoS 1. A bridge combines them (bridge.go).
+// Package mqttconnect has the connector types mqtt-source, mqtt-sink and mqtt-bridge. Without a
+// URL, the first two use the cluster's own MQTT server (builtin.go). With one, they are clients of
+// another broker, and both deliver at least once with QoS 1. A bridge combines them (bridge.go).
 //
 // The source acknowledges a message only when its record is durable. Until then the broker keeps the
 // message in a persistent session, so the source needs no position. The sink advances its position

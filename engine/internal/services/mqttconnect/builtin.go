@@ -80,7 +80,8 @@ func (b Builtin) check(ctx context.Context) task.Check {
 	return task.Check{Name: "reach " + builtinName, Err: err}
 }
 
-// localMessage converts a message for the built-in server, and returns an error if that would refuse it.
+// localMessage converts a message for the built-in server, and returns an error if that would
+// refuse it.
 func localMessage(m *mqttclient.Message) (local server.Message, err error) {
 	p := packet.Metadata{UTF8: m.UTF8, ContentType: m.ContentType, ResponseTopic: m.ResponseTopic, CorrelationData: m.CorrelationData}
 	for _, u := range m.Properties {

@@ -139,7 +139,8 @@ func (r *recorder) savePosition(ctx context.Context) error {
 	return errors.Join(r.writer.Write(ctx, nil, func(int) []byte { return r.at.encode() }), r.writer.Flush(ctx))
 }
 
-// release spares publishers the time in which the server would wait for a recorder that has stopped.
+// release spares publishers the time in which the server would wait for a recorder that has
+// stopped.
 func (r *recorder) release(ctx context.Context) {
 	if r.server.Serving() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), watchInterval)

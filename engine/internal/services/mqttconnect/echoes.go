@@ -13,19 +13,19 @@ const (
 	// An echo is given up after echoWait if the broker has been quiet for quietTime since then, and
 	// otherwise after echoWaitMax, because a backlog may precede it.
 	echoWait, echoWaitMax, quietTime = 30 * time.Second, 5 * time.Minute, time.Second
-	// echoWindow is half of the queue that Mosquitto keeps for a client by default. More echoes could
-	// displace real messages there.
+	// echoWindow is half of the queue that Mosquitto keeps for a client by default. More echoes
+	// could displace real messages there.
 	echoWindow = 500
 )
 
 // echoes recognizes a bridge's own messages when the broker returns them. That happens in two ways:
 //
-//   - A broker with MQTT 3.1.1 that lacks Mosquitto's bridge flag returns each message that matches a
-//     subscription.
+//   - A broker with MQTT 3.1.1 that lacks Mosquitto's bridge flag returns each message that matches
+//     a subscription.
 //   - Every broker sends its retained messages for a new subscription, whoever has published them.
 //
-// Each message that is sent cancels one equal message that arrives. If that is another client's, the
-// echo takes its place. An echo that the broker drops must not cancel a message much later, so
+// Each message that is sent cancels one equal message that arrives. If that is another client's,
+// the echo takes its place. An echo that the broker drops must not cancel a message much later, so
 // expectations expire. The times are monotonic. It is safe for concurrent use.
 type echoes struct {
 	mu       sync.Mutex // protects the fields below; a leaf lock
@@ -33,7 +33,8 @@ type echoes struct {
 	live     int // the sum of the counts of those that are not retained
 	// arrived is when the last message came, and quiet when one last ended a silence.
 	arrived, quiet time.Duration
-	// moved is when live last left zero, or an echo came. swept is the last search for expired ones.
+	// moved is when live last left zero, or an echo came. swept is the last search for expired
+	// ones.
 	moved, swept time.Duration
 }
 

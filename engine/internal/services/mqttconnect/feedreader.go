@@ -18,16 +18,17 @@ const (
 	// The built-in MQTT server's log was damaged where a source or a bridge had not read it yet.
 	// Grade: bad.
 	codeBacklogDamaged task.Code = "mqtt-backlog-damaged"
-	// The built-in MQTT server no longer had a connector's subscription, for example after damage to
-	// its log. The connector subscribed again. Grade: bad.
+	// The built-in MQTT server no longer had a connector's subscription, for example after damage
+	// to its log. The connector subscribed again. Grade: bad.
 	codeSubscriptionReset task.Code = "mqtt-subscription-reset"
 )
 
 const (
-	// idleTime is how long after a write its acknowledgement is saved, unless another write saves it.
+	// idleTime is how long after a write its acknowledgement is saved, unless another write saves
+	// it.
 	idleTime = 30 * time.Second
-	// readsPerMemory relates a read to the task's memory. A small message takes several times its size
-	// as a record.
+	// readsPerMemory relates a read to the task's memory. A small message takes several times its
+	// size as a record.
 	readsPerMemory = 16
 )
 
@@ -89,8 +90,8 @@ func (r *feedReader) subscribe(ctx context.Context, filters []string) (feed serv
 
 func (r *feedReader) readBytes() int { return r.env.MemoryBytes / readsPerMemory }
 
-// read returns the messages from a position on. The error wraps server.ErrNotFound if the position's
-// subscription is gone.
+// read returns the messages from a position on. The error wraps server.ErrNotFound if the
+// position's subscription is gone.
 func (r *feedReader) read(ctx context.Context, from feedPosition, bytesMax int, wait time.Duration) (b server.Batch, _ error) {
 	err := r.retry(ctx, func() (err error) {
 		b, err = r.server.ReadFeed(ctx, server.FeedRead{Name: r.name, From: from.Offset, Wait: wait, Recorder: r.recorder}, bytesMax)

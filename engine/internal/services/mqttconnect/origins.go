@@ -13,9 +13,9 @@ import (
 // originsLifetime is how long a sink trusts its list of the sources.
 const originsLifetime = 5 * time.Second
 
-// origins keeps two pairs of a source and a sink from returning a message to where it was published.
-// A sink that relays a record marks it with the source's broker and the MQTT topic there. Another
-// sink skips the message if it would publish to that same broker and topic.
+// origins keeps two pairs of a source and a sink from returning a message to where it was
+// published. A sink that relays a record marks it with the source's broker and the MQTT topic
+// there. Another sink skips the message if it would publish to that same broker and topic.
 type origins struct {
 	env *task.Env
 	own string // the sink's broker
@@ -32,7 +32,8 @@ func brokerOf(c settings.Config) string {
 	return builtinName
 }
 
-// mark returns a value of sinkHeader. It is a hash, because other brokers need not learn an address.
+// mark returns a value of sinkHeader. It is a hash, because other brokers need not learn an
+// address.
 func (o *origins) mark(broker, mqttTopic string) string {
 	return fmt.Sprintf("from:%x", hashOf(&mqttclient.Message{Topic: mqttTopic, Payload: []byte(o.env.ClusterID + " " + broker)}))
 }

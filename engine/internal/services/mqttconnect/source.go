@@ -80,8 +80,8 @@ func validateSource(c settings.Config) error {
 type destination interface {
 	// wants is called once for each message that is not a copy.
 	wants(*mqttclient.Delivery) bool
-	// put calls done once the message is durable, and counts it. If it returns an error instead, the
-	// message becomes a dead letter.
+	// put calls done once the message is durable, and counts it. If it returns an error instead,
+	// the message becomes a dead letter.
 	put(_ context.Context, _ *mqttclient.Delivery, done func(error)) error
 }
 

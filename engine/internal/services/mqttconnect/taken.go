@@ -10,10 +10,10 @@ import (
 	"cairn/engine/internal/services/mqtt/state"
 )
 
-// The server offers a recorder the messages with QoS 0 that nothing else needs, before it would write
-// them to its log. Usually the recorder then writes them once, and stores no state at all. If the
-// topic does not accept them promptly, it stores them under takenKey, together with the plan of their
-// batch. So they are durable about as soon as they would have been in the log.
+// The server offers a recorder the messages with QoS 0 that nothing else needs, before it would
+// write them to its log. Usually the recorder then writes them once, and stores no state at all. If
+// the topic does not accept them promptly, it stores them under takenKey, together with the plan of
+// their batch. So they are durable about as soon as they would have been in the log.
 const takenKey = "taken"
 
 // A source stopped while it could write neither to its topic nor to its state. Up to a second of
@@ -27,7 +27,8 @@ func (r *recorder) take(ctx context.Context) error {
 		if r.taken, err = r.server.TakeFeed(ctx, r.name, r.at.Offset, token); err == nil {
 			return nil
 		}
-		// A server that works and still fails has moved to an earlier release, which offers nothing.
+		// A server that works and still fails has moved to an earlier release, which offers
+		// nothing.
 		if _, err = r.server.Status(ctx); err == nil {
 			r.taken, _ = r.server.TakeFeed(ctx, r.name, r.at.Offset, token)
 		}

@@ -50,7 +50,8 @@ type Writer struct {
 	sender  *Sender
 	encoder Encoder
 	codec   batch.Codec
-	// gzip is used instead of encoder if useGzip is set. Changing an Encoder's codec would allocate.
+	// gzip is used instead of encoder if useGzip is set. Changing an Encoder's codec would
+	// allocate.
 	gzip    Encoder
 	useGzip bool
 	// lazy means that WriteLazily has not stored the state yet. provisional means that the stored

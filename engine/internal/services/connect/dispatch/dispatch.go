@@ -69,8 +69,8 @@ type Link struct {
 	Responds func(context.Context, *sink.Batch) bool
 	// AcceptsEmpty, if not nil, reports whether the server accepts a request without records.
 	AcceptsEmpty func(context.Context, *sink.Batch) bool
-	// Peek, if not nil, replaces sink.Batch.Peek, for batches that are not from package sink. Such a
-	// link must have one route.
+	// Peek, if not nil, replaces sink.Batch.Peek, for batches that are not from package sink. Such
+	// a link must have one route.
 	Peek func(context.Context) []*sink.Batch
 	// LastWins sends records again after a record that they have overtaken. Each request must then
 	// have one record.

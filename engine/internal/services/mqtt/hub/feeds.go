@@ -27,8 +27,8 @@ type FeedView struct {
 	// The committed messages are below End. Start is the log start offset.
 	Start, End int64
 	Now        state.Time
-	// Staging means that the feed's latest message has bypassed the log, and Offered that the reader
-	// should call TakeFeed now.
+	// Staging means that the feed's latest message has bypassed the log, and Offered that the
+	// reader should call TakeFeed now.
 	Staging, Offered bool
 	// Urgent means that the backlog takes an eighth of the log's budget.
 	Urgent bool
@@ -92,8 +92,8 @@ func (h *Hub) CommitFeed(name string, next int64) error {
 	return nil
 }
 
-// AwaitFeed calls done once the feed may have messages for the reader, or after the wait. The caller
-// reads the committed messages from the log itself.
+// AwaitFeed calls done once the feed may have messages for the reader, or after the wait. The
+// caller reads the committed messages from the log itself.
 func (h *Hub) AwaitFeed(q FeedRead, done func(FeedView, error)) {
 	w := feedWait{FeedRead: q, until: h.now + state.Time(max(q.Wait, 0).Milliseconds()), done: done}
 	if f := h.state.Feed(q.Name); f != nil && q.Recorder {

@@ -12,8 +12,8 @@ import (
 //  1. It chooses an earlier checkpoint as the log's new start: the latest one below which no feed has
 //     unread messages, and at most an eighth of the bytes is still needed.
 //  2. If the log would still exceed its budget, it chooses a later one, and cuts the largest backlogs
-//     until those that remain need at most half of the bytes below it. It spares a recorder that makes
-//     progress (throttle.go).
+//     until those that remain need at most half of the bytes below it. It spares a recorder that
+//     makes progress (throttle.go).
 //  3. It copies the needed messages to the log's end, and counts those that feeds lose.
 //  4. It trims once all of that is committed.
 type reclaimer struct {

@@ -31,7 +31,8 @@ type stage struct {
 	token uint64
 }
 
-// tryStage stages a message with QoS 0 that is recorded and not retained, and reports whether it has.
+// tryStage stages a message with QoS 0 that is recorded and not retained, and reports whether it
+// has.
 func (all recorders) tryStage(h *Hub, m *state.Message) bool {
 	var only *recorder
 	for _, f := range h.state.Feeds {

@@ -24,7 +24,8 @@ const (
 //     its messages wait until it has moved on. That slows a client with a limited window. Pings,
 //     deliveries and other publishers are not affected.
 //  2. The hub stops reading from a client that keeps sending regardless.
-//  3. The reclaimer spares the backlog up to a further quarter of the budget, which only QoS 0 fills.
+//  3. The reclaimer spares the backlog up to a further quarter of the budget, which only QoS 0
+//     fills.
 //
 // All of this ends when the recorder stops, or makes no progress for progressTimeout.
 type throttle struct {

@@ -94,8 +94,8 @@ func (s *Server) ReadFeed(ctx context.Context, q FeedRead, bytesMax int) (Batch,
 	return Batch{p.messages, p.Next, p.More, p.FeedView, p.Damaged}, p.err
 }
 
-// TakeFeed returns the messages that a Batch has offered, unless they have gone to the log meanwhile.
-// The server forgets them, so only a retry with the same nonzero token gets them again.
+// TakeFeed returns the messages that a Batch has offered, unless they have gone to the log
+// meanwhile. The server forgets them, so only a retry with the same nonzero token gets them again.
 func (s *Server) TakeFeed(ctx context.Context, name string, from int64, token uint64) ([]Message, error) {
 	p := s.call(ctx, &request{Op: opTakeFeed, Name: name, Offset: from, Token: token})
 	return p.messages, p.err

@@ -67,8 +67,9 @@ type Config struct {
 	// SessionExpiry is how long the broker keeps the session after the connection ends. With 0, the
 	// session is clean. Version 3.1.1 has no expiry, so there any other value means forever.
 	SessionExpiry time.Duration
-	// Bridge asks the broker to keep retain flags, and not to return the client's own messages. Version
-	// 3.1.1 has only Mosquitto's extension for that, for which other brokers refuse the connection.
+	// Bridge asks the broker to keep retain flags, and not to return the client's own messages.
+	// Version 3.1.1 has only Mosquitto's extension for that, for which other brokers refuse the
+	// connection.
 	Bridge bool
 	// Will, if not nil, is published by the broker if the connection breaks.
 	Will *Message
