@@ -13,7 +13,7 @@ import (
 	"cairn/engine/internal/servicekit/table"
 )
 
-// The probe has no URL.
+// The probe has no URL. Grade: note.
 const codeProbeUnset doctor.Code = "probe-unset"
 
 type probe struct {
