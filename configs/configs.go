@@ -53,10 +53,7 @@ type Config struct {
 	MQTTKeepAliveMax string `toml:"mqtt-keepalive-max"`
 	// MQTTOrigins lists the hosts whose web pages may use MQTT over WebSocket.
 	MQTTOrigins HostList `toml:"mqtt-origins"`
-	// MQTTCertificate is the file with the certificate chain that MQTT listeners present. MQTTKey is
-	// the file with its private key, unless that is in MQTTCertificate.
-	MQTTCertificate string `toml:"mqtt-certificate"`
-	MQTTKey         string `toml:"mqtt-key"`
+	MQTTKeyPair
 	// FloatingIP is an IPv4 address that one of the nodes with this setting holds at a time.
 	FloatingIP string `toml:"floating-ip"`
 	// Lan makes listeners without an explicit address listen on all interfaces instead of loopback.

@@ -12,6 +12,14 @@ import (
 	"cairn/engine/api/quantity"
 )
 
+// MQTTKeyPair names the files of the owner's certificate for MQTT listeners.
+type MQTTKeyPair struct {
+	// MQTTCertificate is the file with the certificate chain. MQTTKey is the file with its private
+	// key, unless that is in MQTTCertificate.
+	MQTTCertificate string `toml:"mqtt-certificate"`
+	MQTTKey         string `toml:"mqtt-key"`
+}
+
 const (
 	mqttPort         = "1883"
 	mqttKeepAliveMax = time.Minute

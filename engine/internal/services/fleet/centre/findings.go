@@ -21,10 +21,10 @@ const (
 	// A site reports problems. This is a note until a second report has problems too. They stay
 	// open while the site is silent. Grade: note or bad.
 	codeBad doctor.Code = "fleet-site-bad"
-	// The centre cannot read a site's topic, or waits for reports after its own outage. Grade:
-	// note.
+	// The centre cannot read a site's topic, or waits for reports after its own outage. It is bad
+	// after a day. Grade: note or bad.
 	codeUnknown doctor.Code = "fleet-site-unknown"
-	// A site was added, and has not reported yet. Grade: note.
+	// A site was added, and has not reported yet. It is bad after a day. Grade: note or bad.
 	codeNeverSeen doctor.Code = "fleet-site-never-seen"
 	// Passed: this number of sites reports no problem. Grade: ok.
 	codeHealthy doctor.Code = "fleet-sites-healthy"
@@ -69,7 +69,7 @@ func (m *Monitor) Findings() []doctor.Finding {
 		found = append(found, diagnoseTrust(r.sites, m.deps.CA())...)
 	}
 	if r.err != nil {
-		return append(found, doctor.Finding{Grade: doctor.Note, Code: codeUnknown, Text: fmt.Sprintf("this node cannot read the sites' reports: %v", r.err)})
+		return append(found, doctor.Finding{Grade: doctor.Note, Code: codeUnknown, BadAfter: doctor.Deliberate, Text: fmt.Sprintf("this node cannot read the sites' reports: %v", r.err)})
 	}
 	if n := count(r.sites, fleet.OK); n > 0 {
 		found = append(found, doctor.Finding{
@@ -132,6 +132,9 @@ func furtherProblems(sites []api.FleetSite) (found []doctor.Finding) {
 
 func (k *kind) finding(subject string, sites []api.FleetSite) doctor.Finding {
 	f := doctor.Finding{Grade: k.grade, Code: k.code, Subject: subject}
+	if k.code == codeUnknown || k.code == codeNeverSeen {
+		f.BadAfter = doctor.Deliberate
+	}
 	if site := sites[0]; len(sites) == 1 {
 		f.Text = "site " + site.Name + ": " + site.Reason + strings.ReplaceAll(k.advice, "SITE", site.Name)
 		return f
