@@ -119,7 +119,7 @@ func (q *offsetsQuery) addLag(b *brokers) {
 	led := byLeader(q.snap, slices.SortedFunc(maps.Keys(q.lagging), group.Partition.Compare))
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
 		call := func(req kmsg.Request, resp kmsg.Response) bool { return q.askLeader(b, leader, req, resp) }
-		for p, r := range logRanges(q.snap, led[leader], call) {
+		for p, r := range logRanges(q.call.Context, q.snap, led[leader], call) {
 			for _, l := range q.lagging[p] {
 				l.out.Lag = l.state.Lag(r.Start, r.End)
 			}

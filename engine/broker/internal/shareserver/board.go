@@ -39,8 +39,8 @@ type board struct {
 
 	mu       sync.Mutex // protects the fields below; nothing blocks while it is held
 	postings map[int32]posting
-	timer    *time.Timer // for the next review, at due
-	due      time.Duration
+	timer    *time.Timer   // for the next review
+	due      time.Duration // of the timer, or 0 once a review has begun, so that reviews cannot pile up
 }
 
 // posting holds all reports of one coordinator.
@@ -88,7 +88,7 @@ func (b *board) schedule(delay time.Duration) {
 	now := b.s.now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.s.ctx.Err() != nil || (b.due > now && b.due <= now+delay) {
+	if b.s.ctx.Err() != nil || (b.due != 0 && b.due <= now+delay) {
 		return
 	}
 	if b.timer != nil {
@@ -109,6 +109,9 @@ func (b *board) close() {
 func (b *board) review(backlogs map[string][]sharegroup.Backlog) {
 	b.reviewing.Lock()
 	defer b.reviewing.Unlock()
+	b.mu.Lock()
+	b.due = 0
+	b.mu.Unlock()
 	notices, watching, ok := b.collect(backlogs)
 	if !ok { // the earlier posting stays
 		b.schedule(reviewInterval)

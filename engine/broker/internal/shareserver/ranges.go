@@ -6,9 +6,11 @@ import (
 	"slices"
 	"sync"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -31,7 +33,7 @@ func (s *Server) LogRanges(ctx context.Context, snap *catalog.Snapshot, partitio
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			defer context.AfterFunc(s.ctx, cancel)()
-			found := logRanges(snap, led, func(req kmsg.Request, resp kmsg.Response) bool { return s.brokers.call(ctx, leader, req, resp) == nil })
+			found := logRanges(ctx, snap, led, func(req kmsg.Request, resp kmsg.Response) bool { return s.brokers.call(ctx, leader, req, resp) == nil })
 			mu.Lock()
 			defer mu.Unlock()
 			maps.Copy(all, found)
@@ -59,40 +61,34 @@ func byLeader(snap *catalog.Snapshot, partitions []group.Partition) map[int32][]
 // leaderCall sends a request to one leader, and reports whether it has responded.
 type leaderCall func(kmsg.Request, kmsg.Response) bool
 
+// Request implements kmsg.Requestor for ListOffsets.
+func (call leaderCall) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	req.SetVersion(7)
+	resp := req.ResponseKind()
+	if !call(req, resp) {
+		return nil, kerr.BrokerNotAvailable
+	}
+	return resp, nil
+}
+
 // logRanges returns the ranges that one leader reports.
-func logRanges(snap *catalog.Snapshot, led []group.Partition, call leaderCall) map[group.Partition]LogRange {
-	const earliest, latest = -2, -1
+func logRanges(ctx context.Context, snap *catalog.Snapshot, led []group.Partition, call leaderCall) map[group.Partition]LogRange {
 	ranges := map[group.Partition]LogRange{}
 	for some := range slices.Chunk(led, partitionsPerRequest) {
-		starts := listOffsets(snap, some, earliest, call)
-		if starts == nil {
+		var asked []kafkaread.Partition
+		for _, p := range some {
+			asked = append(asked, kafkaread.Partition{Topic: snap.TopicByID(p.Topic).Name, Index: p.Number, LeaderEpoch: -1})
+		}
+		starts, err := kafkaread.ListOffsets(ctx, call, asked, kafkaread.Query{Timestamp: kafkaread.Earliest})
+		if err != nil {
 			break
 		}
-		for i, end := range listOffsets(snap, some, latest, call) {
-			if starts[i] >= 0 && end >= 0 {
-				ranges[some[i]] = LogRange{starts[i], end}
+		ends, _ := kafkaread.ListOffsets(ctx, call, asked, kafkaread.Query{Timestamp: kafkaread.Latest}) // each has the error
+		for i, p := range some {
+			if starts[i].Err == nil && ends[i].Err == nil {
+				ranges[p] = LogRange{starts[i].Offset, ends[i].Offset}
 			}
 		}
 	}
 	return ranges
-}
-
-// listOffsets returns an offset or -1 for each partition, or nil if the leader does not respond.
-func listOffsets(snap *catalog.Snapshot, some []group.Partition, timestamp int64, call leaderCall) (offsets []int64) {
-	req, resp := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}, new(kmsg.ListOffsetsResponse)
-	for _, p := range some {
-		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: snap.TopicByID(p.Topic).Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: p.Number, CurrentLeaderEpoch: -1, Timestamp: timestamp},
-		}})
-	}
-	if !call(req, resp) || len(resp.Topics) != len(some) {
-		return nil
-	}
-	for _, t := range resp.Topics {
-		if len(t.Partitions) != 1 {
-			return nil
-		}
-		offsets = append(offsets, t.Partitions[0].Offset)
-	}
-	return offsets
 }
