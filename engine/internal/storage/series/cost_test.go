@@ -83,6 +83,18 @@ func TestUnchangedMetadataIsReused(t *testing.T) {
 	s.restore(0, 0)
 }
 
+func TestSmallPartsAreRenewed(t *testing.T) {
+	s := newSite(t, 1)
+	s.own = []archive.Znode{{Path: "/cairn/mqtt-retained/large", Data: make([]byte, wholeBytesMax)}}
+	s.runs(renewalRuns + 1)
+	first, last := must(s.manifest(t.Context(), s.state.Series, 1)), must(s.manifest(t.Context(), s.state.Series, renewalRuns+1))
+	for i, section := range last.Sections {
+		if reused := last.Metadata[i] == first.Metadata[i]; reused != (section == "/cairn/mqtt-retained") {
+			t.Errorf("%s: reused is %v", section, reused)
+		}
+	}
+}
+
 func TestMergesBoundTheChain(t *testing.T) {
 	for compacted, want := range map[bool]int{false: 4 + 9, true: 1 + 9} {
 		s := newSite(t, 2)

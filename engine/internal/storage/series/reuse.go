@@ -20,6 +20,12 @@ const (
 	partBytesMin = 8 << 10
 	partBytesMax = 512 << 10
 	digestBytes  = 16
+	// Small parts, such as the topics' names and the CA, are stored again after renewalRuns, so that a
+	// restore finds a substitute for a lost one. Each run spends at most renewalBytes on that.
+	renewalRuns  = substitutesMax / 2
+	renewalBytes = 4 << 10
+	// packOverheadBytes is about what encryption and compression add to a small part.
+	packOverheadBytes = 250
 )
 
 // putMetadata stores the parts of the metadata that the previous attempt did not have.
@@ -33,11 +39,14 @@ func (w *Writer) putMetadata(m *archive.Manifest, tree io.Reader, treeBytes int6
 	if wanted := int(min(max(total/partsWanted, partBytesMin), partBytesMax)); wanted > 2*s.PartBytes || 2*wanted < s.PartBytes {
 		s.PartBytes = wanted
 	}
-	stored, compressed := map[string]Ref{}, gzip.NewWriter(nil)
+	stored, compressed, spare := map[string]Ref{}, gzip.NewWriter(nil), renewalBytes
 	err := archive.Split(m, tree, treeBytes, s.PartBytes, func(section string, part []byte) (err error) {
 		sum := sha256.Sum256(part)
 		digest := hex.EncodeToString(sum[:digestBytes])
 		ref := cmp.Or(stored[digest], s.Metadata[digest])
+		if cost := len(part) + packOverheadBytes; ref != "" && s.Next-ref.run() >= renewalRuns && cost <= spare {
+			ref, spare = "", spare-cost
+		}
 		if ref == "" {
 			ref, err = w.putPart(compressed, part)
 		}
