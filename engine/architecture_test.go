@@ -161,7 +161,7 @@ var one = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn/internal/...", "cairn/engine/internal/services/...", "cairn/engine/internal/servicekit/..."},
 	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn/internal/...", "cairn/engine/internal/services/...", "cairn/engine/internal/servicekit/..."},
 	"github.com/danielgtaylor/huma":     {"cairn/engine/internal/servicekit/api"},
-	"github.com/eclipse":                {"cairn/engine/internal/services/mqttconnect/mqttclient"},
+	"github.com/eclipse":                {"cairn/engine/internal/services/mqttconnect/mqttclient", "cairn/cmd/cairn/internal/mosquitto"},
 	"github.com/leodido/go-syslog":      {"cairn/engine/internal/services/connect/syslog"},
 	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
 	"golang.org/x/mod":                  {"cairn/engine/internal/services/audit", "cairn/engine/internal/services/audit/auditor", "cairn/engine/internal/services/audit/auditapi", "cairn/cmd/cairn/internal/auditcheck"},

@@ -42,7 +42,7 @@ func TestLibrariesLeaveWithTheirFeatures(t *testing.T) {
 	for library, users := range map[string][]string{
 		"github.com/minio":           {servicesPath + "/connect", servicesPath + "/mqttconnect"},
 		"github.com/itchyny/gojq":    {servicesPath + "/connect", servicesPath + "/mqttconnect"},
-		"github.com/eclipse":         {servicesPath + "/mqttconnect"},
+		"github.com/eclipse":         {servicesPath + "/mqttconnect", "cairn/cmd/cairn/internal/cmd/mqtt"},
 		"github.com/coder/websocket": {servicesPath + "/mqtt", servicesPath + "/mqttconnect"},
 		"cairn/engine/api/schemafmt": {
 			servicesPath + "/schemas", servicesPath + "/kafkaapi", servicesPath + "/audit", servicesPath + "/connect",

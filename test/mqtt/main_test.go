@@ -16,14 +16,17 @@ jars=mqtt-clients-1.4.2-1.2.5
 maven_jars $jars com.hivemq:hivemq-mqtt-client:1.4.2 org.eclipse.paho:org.eclipse.paho.client.mqttv3:1.2.5
 modules=mqtt-js-$(cksum <"$root/test/mqtt/testdata/package-lock.json" | cut -d" " -f1)
 fetch() { cp "$root"/test/mqtt/testdata/package*.json "$1" && (cd "$1" && npm ci --ignore-scripts --no-audit --no-fund); }
-cached "$modules" fetch`
+cached "$modules" fetch
+red=node-red-$(cksum <"$root/test/mqtt/testdata/node-red/package-lock.json" | cut -d" " -f1)
+fetch_red() { cp "$root"/test/mqtt/testdata/node-red/package*.json "$1" && (cd "$1" && npm ci --ignore-scripts --no-audit --no-fund); }
+cached "$red" fetch_red`
 
 // Where the client libraries are installed.
-var python, classpath, nodeModules string
+var python, classpath, nodeModules, nodeRED string
 
 func TestMain(m *testing.M) {
-	paths := strings.Split(harness.NeedDownload("TEST_MQTT_CLIENTS", prepare, "$venv/bin/python\n$cache/$jars/libs/*\n$cache/$modules/node_modules"), "\n")
-	python, classpath, nodeModules = paths[0], paths[1], paths[2]
+	paths := strings.Split(harness.NeedDownload("TEST_MQTT_CLIENTS", prepare, "$venv/bin/python\n$cache/$jars/libs/*\n$cache/$modules/node_modules\n$cache/$red/node_modules/node-red/red.js"), "\n")
+	python, classpath, nodeModules, nodeRED = paths[0], paths[1], paths[2], paths[3]
 	harness.NeedRelease(release)
 	harness.MainIsolated(m, harness.Tool{Command: "mosquitto", Package: "mosquitto"}, harness.Tool{Command: "mosquitto_pub", Package: "mosquitto-clients"})
 }

@@ -33,7 +33,7 @@ func Command() *cobra.Command {
 	cli.Group(c)
 	cli.AddHTTP(c)
 	c.AddCommand(statusCommand(), publishCommand(), subscribeCommand(), retainedCommand(), clientsCommand(), disconnectCommand())
-	c.AddCommand(acknowledgeCommand())
+	c.AddCommand(acknowledgeCommand(), importCommand())
 	return c
 }
 

@@ -47,6 +47,9 @@ func (r routes) importRetained(ctx context.Context, in *struct{ Body v1.MQTTImpo
 			m.Restored, m.Time = true, r.env.Clock.Now().UnixMilli()
 			messages = append(messages, m)
 		case len(old) > 0 && old[0].ClientID == importer.ClientID:
+			if len(m.Payload) == 0 {
+				m.QoS = 1 // so that the deletion is committed before the response
+			}
 			messages = append(messages, m)
 		}
 	}
