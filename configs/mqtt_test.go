@@ -17,6 +17,7 @@ func TestMQTTSettings(t *testing.T) {
 		on + unattended + "mqtt-login = 'optional'":              "[:1883] false",
 		on + "mqtt-login = 'required'\nmqtt-keepalive-max = '0'": "[:1883] true 0s",
 		on + "mqtt-origins = 'https://Panel.example:3000/'":      "[panel.example]",
+		on + "mqtt-key = 'server.key'":                           "mqtt-key is set without mqtt-certificate",
 		on + "mqtt-origins = 'file, null'":                       "[file null]",
 		"mqtt-login = 'required'":                                "mqtt-login MQTT is not served",
 		"mqtt-listen = '1883'":                                   "such as :1883",
