@@ -18,7 +18,7 @@ export type AuditProof = { checkpoint?: string; hashes: Array<string>; index?: s
 export type AuditSubtree = { hash: string; level: number; offset: string }
 export type AuditTree = { checkpoint: string; subtrees: Array<AuditSubtree> }
 export type Bytes = { base64?: string; text?: string }
-export type CARotation = { changed: boolean; current: string; next?: string; offline: Array<number>; pem: string; reissue: Array<string>; retired?: string }
+export type CARotation = { changed: boolean; current: string; next?: string; offline: Array<number>; pem: string; reissue: Array<string>; retired?: string; sites?: Array<string> }
 export type CARotationRequest = { force?: boolean; step: "replace" | "begin" | "finish" | "cancel" }
 export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListener>; zookeeper: Array<string> }
 export type ClientListener = { name: string; protocol: string }
@@ -59,8 +59,9 @@ export type FleetLink = { settings: { [key: string]: string }; status?: FleetLin
 export type FleetLinkSettings = { settings: { [key: string]: string } }
 export type FleetLinkStatus = { error?: string; failing_seconds?: string; node: number; sent_ms?: string }
 export type FleetProblem = { code: string; subject: string; text: string }
-export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; versions?: Array<string> }
+export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; trust?: Array<FleetTrust>; versions?: Array<string> }
 export type FleetSite = { age_seconds?: string; name: string; reason?: string; received_ms?: string; repeated?: boolean; report?: FleetReport; state: "silent" | "duplicate" | "invalid" | "bad" | "unknown" | "never-seen" | "ok" }
+export type FleetTrust = { cas?: Array<string>; client_ca?: string }
 export type Group = { deleted_unread?: string; lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; deleted_unread?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
@@ -78,14 +79,25 @@ export type LogPage = { items: Array<LogEntry>; next?: string; remaining: string
 export type LogTailEvent = { entries: Array<LogEntry>; next: string }
 export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
-export type MQTTACL = { filter: string; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
+export type MQTTACL = { filter: string; mosquitto?: "topic" | "pattern"; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
 export type MQTTACLs = { acls: Array<MQTTACL>; enforced: boolean }
-export type MQTTClient = { address?: string; connected: boolean; dropped: string; id: string; node?: number; persistent: boolean; queued: string; subscriptions: Array<MQTTSubscription>; user?: string; version?: string }
+export type MQTTClient = { address?: string; connected: boolean; connected_ms?: string; disconnect_reason?: string; disconnected_ms?: string; dropped: string; gone?: boolean; id: string; keep_alive_seconds?: number; node?: number; persistent: boolean; queued: string; subscriptions: Array<MQTTSubscription>; user?: string; version?: string }
+export type MQTTDisconnects = { count: string; reason: string }
 export type MQTTEvent = { messages: Array<MQTTMessage>; skipped: string }
+export type MQTTIgnoredLogin = { address: string; client_id: string; connected: boolean; node: number; user: string }
+export type MQTTIgnoredLogins = { clients: Array<MQTTIgnoredLogin>; omitted?: number; silent?: Array<number> }
+export type MQTTImportMessage = { content_type?: string; correlation_data?: Bytes; expiry_seconds?: string | number; imported?: boolean; payload: Bytes; qos: number; response_topic?: string; topic: string; user_properties?: Array<MQTTUserProperty>; utf8?: boolean }
+export type MQTTImportMessages = { messages: Array<MQTTImportMessage> }
+export type MQTTImportTarget = { acls_max: number; allows_anonymous: boolean; enforces_acls: boolean; listening: boolean; locks_caller_out: boolean; message_bytes_max: number; open_without_acls: boolean; own_certificate: boolean; requires_tls: boolean; unsupported?: string; users: Array<MQTTTargetUser>; users_max: number }
+export type MQTTImportUser = { hash: string; name: string }
+export type MQTTImportUsers = { users: Array<MQTTImportUser> }
+export type MQTTLoss = { messages: string; name: string; reason: string }
 export type MQTTMessage = { content_type?: string; payload: Bytes; qos: number; retain: boolean; size: number; timestamp_ms: string; topic: string }
 export type MQTTPublish = { content_type?: string; payload: Bytes; qos?: number; retain?: boolean; topic: string }
-export type MQTTStatus = { connected: string; dropped: string; enabled: boolean; hub: number; log_bytes: string; log_bytes_max: string; received: string; retained: string; sent: string; sessions: string; subscriptions: string }
+export type MQTTStatus = { connected: string; disconnects?: Array<MQTTDisconnects>; dropped: string; enabled: boolean; hub: number; log_bytes: string; log_bytes_max: string; losses?: Array<MQTTLoss>; received: string; retained: string; sent: string; sessions: string; subscriptions: string }
 export type MQTTSubscription = { filter: string; qos: number }
+export type MQTTTargetUser = { admin: boolean; imported?: string; name: string }
+export type MQTTUserProperty = { key: string; value: string }
 export type MetricHistory = { interval_seconds: number; node: number; series: Array<MetricSeries>; times: Array<number> }
 export type MetricSeries = { name: string; unit: string; values: Array<number | null> }
 export type Model = { bytes: string; features: number; name: string; operators: Array<string>; outputs: Array<string>; owner: string; sha256: string; uploaded_ms: string; used_by: Array<string>; version: number }
@@ -146,6 +158,8 @@ export type RefusedClient = { address: string; client_id?: string; connections: 
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
 export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
 export type ReplicationPlan = { partitions: Array<ReplicaChange> }
+export type ResolvedFinding = { code: string; grade: "bad"; node: number; resolved: string; since: string; subject: string; text: string }
+export type ResolvedFindings = { findings: Array<ResolvedFinding> }
 export type RestoreResult = { notes: Array<string> }
 export type Schema = { guid: string; id: number; imports?: Array<SchemaImport>; references?: Array<SchemaReference>; schema: string; subject?: string; type: string; version?: number }
 export type SchemaCheck = { compatible: boolean; reasons?: Array<string> }
@@ -202,7 +216,7 @@ export type TransformUpdate = { commit_interval_ms?: string | number; dead_lette
 export type Trim = { all?: boolean; before_offset?: string | number; before_timestamp_ms?: string | number; dry_run?: boolean; partitions?: Array<number> }
 export type TrimResult = { partitions: Array<TrimmedPartition> }
 export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
-export type User = { certificate: boolean; mechanisms: Array<string>; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
+export type User = { certificate: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
 export type UserCertificate = { ca: string; key: string }
 export type UserCreation = { name: string; password: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
 export type UserUpdate = { password?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
@@ -272,6 +286,7 @@ export interface Routes {
   "GET /doctor": { args: {  }; result: DoctorReport }
   "POST /downloads": { args: { body: DownloadRequest }; result: DownloadTicket }
   "GET /downloads/{ticket}": { args: { path: { ticket: string } }; result: undefined }
+  "GET /findings/resolved": { args: {  }; result: ResolvedFindings }
   "DELETE /fleet/link": { args: {  }; result: undefined }
   "GET /fleet/link": { args: {  }; result: FleetLink }
   "PUT /fleet/link": { args: { body: FleetLinkSettings }; result: undefined }
@@ -279,6 +294,7 @@ export interface Routes {
   "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string; topic?: string } }; result: PageGroup }
   "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}": { args: { path: { group: string } }; result: GroupDetail }
+  "POST /groups/{group}/acknowledge": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}/lag": { args: { path: { group: string } }; result: LagHistory }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
@@ -290,11 +306,17 @@ export interface Routes {
   "GET /models/{name}": { args: { path: { name: string } }; result: Model }
   "PUT /models/{name}": { args: { path: { name: string } }; result: Model }
   "GET /mqtt": { args: {  }; result: MQTTStatus }
+  "POST /mqtt/acknowledge": { args: {  }; result: undefined }
   "DELETE /mqtt/acls": { args: { query?: { user?: string; permission?: "allow" | "deny"; operation?: "read" | "write"; filter?: string } }; result: MQTTACLs }
   "GET /mqtt/acls": { args: { query?: { user?: string; permission?: "allow" | "deny"; operation?: "read" | "write"; filter?: string } }; result: MQTTACLs }
   "POST /mqtt/acls": { args: { body: NewMQTTACLs }; result: MQTTACLs }
   "DELETE /mqtt/clients": { args: { query: { id: string; session?: boolean } }; result: undefined }
-  "GET /mqtt/clients": { args: { query?: { limit?: number | string; after?: string; id?: string; search?: string; connected?: boolean } }; result: PageMQTTClient }
+  "GET /mqtt/clients": { args: { query?: { limit?: number | string; after?: string; id?: string; search?: string; connected?: boolean; gone?: boolean } }; result: PageMQTTClient }
+  "GET /mqtt/ignored-logins": { args: {  }; result: MQTTIgnoredLogins }
+  "GET /mqtt/import": { args: {  }; result: MQTTImportTarget }
+  "GET /mqtt/import/retained": { args: {  }; result: MQTTImportMessages }
+  "POST /mqtt/import/retained": { args: { body: MQTTImportMessages }; result: undefined }
+  "POST /mqtt/import/users": { args: { body: MQTTImportUsers }; result: undefined }
   "POST /mqtt/messages": { args: { body: MQTTPublish }; result: undefined }
   "GET /mqtt/retained": { args: { query?: { filter?: string; truncate?: number | string } }; result: MQTTEvent }
   "GET /mqtt/tail": { args: { query?: { filter?: string; truncate?: number | string; retained?: boolean } }; result: MQTTEvent }
@@ -313,6 +335,7 @@ export interface Routes {
   "POST /restore/topic": { args: { query: { topic: string; as: string; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
   "GET /schemas": { args: { query?: { deleted?: boolean } }; result: SchemaRegistry }
   "PATCH /schemas": { args: { body: SchemaSettings }; result: SchemaSettings }
+  "POST /schemas/acknowledge": { args: {  }; result: undefined }
   "GET /schemas/guids/{guid}": { args: { path: { guid: string } }; result: Schema }
   "GET /schemas/ids/{id}": { args: { path: { id: number | string } }; result: Schema }
   "DELETE /schemas/subjects/{subject}": { args: { path: { subject: string }; query?: { permanent?: boolean } }; result: DeletedSchemas }
