@@ -19,7 +19,8 @@ type brokenLink struct {
 }
 
 // bypass continues the broken chains at their newest intact links before the damage, and adds the
-// offsets in between to lost. It ends, because each round lowers the end of each chain's range.
+// offsets in between to lost. See also walk.uncertain. It ends, because each round lowers the end
+// of each chain's range.
 func (w *walk) bypass(ctx context.Context, lost gaps) error {
 	if len(w.broken) == 0 {
 		return nil
@@ -39,6 +40,9 @@ func (w *walk) bypass(ctx context.Context, lost gaps) error {
 				resume = min(max(found[i].final(), b.Start), b.End)
 			}
 			lost.add(b.key, archive.Range{Start: resume, End: b.End})
+			if b.Copy == 0 { // the lost link may have replaced any part of its predecessors
+				w.uncertain.add(b.key, archive.Range{Start: b.Start, End: resume})
+			}
 			b.End, b.Index = resume, found[i].index
 			w.need(b.key, b.head)
 		}

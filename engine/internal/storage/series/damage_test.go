@@ -52,6 +52,63 @@ func TestDamageCostsOnlyWhatIsNamed(t *testing.T) {
 	}
 }
 
+// After a truncation, the links before a lost index are outdated. Only a chain of 4e93a59a
+// leads to them.
+func TestOutdatedOffsetsAreNamed(t *testing.T) {
+	seeds := uint64(6)
+	if testing.Short() {
+		seeds = 2
+	}
+	for _, released := range []bool{false, true} {
+		outdated := 0
+		for seed := range seeds {
+			m := newModel(t, seed)
+			m.truncates, m.released = true, released
+			for range 5 {
+				must(0, m.run())
+			}
+			for name := range m.store.objects {
+				if strings.Contains(name, indexesFolder) {
+					m.store.archived = name
+					outdated += m.checkUncertain()
+				}
+			}
+		}
+		if released != (outdated > 0) {
+			t.Errorf("released is %v, and the restores have %d outdated offsets", released, outdated)
+		}
+	}
+}
+
+// checkUncertain restores the newest run, and counts the offsets that differ and are not left out.
+func (m *model) checkUncertain() (outdated int) {
+	ctx := m.t.Context()
+	s := must(m.FetchIntact(ctx, must(m.Select(ctx, 0, time.Time{})), "", []age.Identity{m.identity}, quiet))
+	defer s.Close()
+	got, v := m.restore(s), must(m.Verify(ctx, true, quiet))
+	for i, l := range m.logs {
+		batches := make([][]byte, len(l.batches))
+		for scan := batch.Scan(got.records[i]); scan.Next(); {
+			batches[scan.Header().BaseOffset] = scan.Bytes()
+		}
+		for offset := l.start; offset < int64(len(batches)); offset++ {
+			if bytes.Equal(batches[offset], l.batches[offset]) || namesOffset(s.Lost, i, offset) {
+				continue
+			}
+			outdated++
+			for _, named := range [][]Loss{slices.Clone(s.Lost), slices.Clone(v.Lost)} {
+				for j, loss := range named {
+					named[j].Offsets = slices.Concat(loss.Offsets, loss.Uncertain)
+				}
+				if !namesOffset(named, i, offset) {
+					m.t.Fatalf("%s: offset %d of partition %d differs; the restore names %v, and the verification %v", m.store.archived, offset, i, s.Lost, v.Lost)
+				}
+			}
+		}
+	}
+	return outdated
+}
+
 // checkDamaged restores the newest run, and compares what it lacks with what it names.
 func (m *model) checkDamaged(object, topic string) {
 	ctx, identities := m.t.Context(), []age.Identity{m.identity}
@@ -71,6 +128,8 @@ func (m *model) checkDamaged(object, topic string) {
 	switch {
 	case len(s.Lost) > 0 && (!strings.Contains(fmt.Sprint(s.Damage), object) || !strings.Contains(fmt.Sprint(v.Damage), object)):
 		fail("the object is not named")
+	case slices.ContainsFunc(s.Lost, func(l Loss) bool { return l.Uncertain != nil }):
+		fail("offsets are uncertain")
 	case run.Number != 7 && !strings.Contains(fmt.Sprint(s.Lost, s.notes), "run 7"):
 		fail("an earlier run is restored silently")
 	}

@@ -65,6 +65,8 @@ type Loss struct {
 	TopicID   string          `json:"topic_id,omitempty"`
 	Partition *int            `json:"partition,omitempty"`
 	Offsets   []archive.Range `json:"offsets,omitempty"`
+	// Uncertain is set instead of Offsets for records that are restored as an earlier run had them.
+	Uncertain []archive.Range `json:"uncertain_offsets,omitempty"`
 
 	// The runs from FirstRun to LastRun have lost these sections of their metadata, wholly or in part.
 	// Without Metadata, they have lost their manifests.
@@ -80,19 +82,11 @@ func lostRun(series string, run int64) Loss { return Loss{Series: series, FirstR
 // String describes the loss in words.
 func (l Loss) String() string {
 	if l.Partition != nil {
-		var ranges []string
-		for _, r := range l.Offsets {
-			text := strconv.FormatInt(r.Start, 10)
-			if r.End-1 > r.Start {
-				text += fmt.Sprint(" to ", r.End-1)
-			}
-			ranges = append(ranges, text)
+		partition := fmt.Sprintf("topic %s, partition %d", cmp.Or(l.Topic, "ID "+l.TopicID), *l.Partition)
+		if l.Uncertain != nil {
+			return fmt.Sprintf("%s, any later change at %s, such as a transaction's commit or a truncation", partition, describeOffsets(l.Uncertain))
 		}
-		offsets := "offsets"
-		if len(ranges) == 1 {
-			offsets = plural.Choose(l.Offsets[0].End-l.Offsets[0].Start, "offset", offsets)
-		}
-		return fmt.Sprintf("topic %s, partition %d, %s %s", cmp.Or(l.Topic, "ID "+l.TopicID), *l.Partition, offsets, strings.Join(ranges, ", "))
+		return partition + ", " + describeOffsets(l.Offsets)
 	}
 	runs := fmt.Sprintf("run %d of series %s", l.FirstRun, l.Series)
 	if l.LastRun > l.FirstRun {
@@ -110,6 +104,22 @@ func (l Loss) String() string {
 		text += fmt.Sprintf(", for which that of run %d is used", l.Substitute)
 	}
 	return text
+}
+
+func describeOffsets(list []archive.Range) string {
+	var ranges []string
+	for _, r := range list {
+		text := strconv.FormatInt(r.Start, 10)
+		if r.End-1 > r.Start {
+			text += fmt.Sprint(" to ", r.End-1)
+		}
+		ranges = append(ranges, text)
+	}
+	offsets := "offsets"
+	if len(ranges) == 1 {
+		offsets = plural.Choose(list[0].End-list[0].Start, "offset", offsets)
+	}
+	return offsets + " " + strings.Join(ranges, ", ")
 }
 
 // Summarize describes the first few losses in one line.
@@ -175,6 +185,15 @@ func (g gaps) losses(series string) (all []Loss) {
 		all = append(all, l)
 	}
 	slices.SortFunc(all, func(a, b Loss) int { return cmp.Or(cmp.Compare(a.TopicID, b.TopicID), *a.Partition-*b.Partition) })
+	return all
+}
+
+// uncertainties is like losses, for offsets that are uncertain.
+func (g gaps) uncertainties(series string) []Loss {
+	all := g.losses(series)
+	for i, l := range all {
+		all[i].Offsets, all[i].Uncertain = nil, l.Offsets
+	}
 	return all
 }
 

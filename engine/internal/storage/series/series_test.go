@@ -99,6 +99,8 @@ type model struct {
 	skew     time.Duration       // of the site's clock
 	want     map[int64][3][]byte // by run
 	users    int                 // many make the metadata large enough for parts
+	// truncates lets the logs lose stable records. released omits link.Copy, as 4e93a59a does.
+	truncates, released bool
 }
 
 func must[T any](v T, err error) T {
@@ -143,6 +145,10 @@ func (m *model) run() error {
 	var want [3][]byte
 	for i := range m.logs {
 		l := &m.logs[i]
+		if m.truncates && m.random.IntN(4) == 0 {
+			l.stable = l.start + m.random.Int64N(l.stable-l.start+1)
+			delete(state.Positions, KeyOf(topic.ID, i))
+		}
 		m.evolve(l)
 		topic.Partitions, want[i] = append(topic.Partitions, archive.Range{Start: l.start, End: int64(len(l.batches))}), slices.Concat(l.batches[l.start:]...)
 	}
@@ -184,6 +190,10 @@ func (m *model) copyLog(w *Writer, key Key, l *log) (err error) {
 	}
 	p = w.Rewind(key, p)
 	w.Open(key, p)
+	if m.released {
+		p.Copy, w.state.Indexes = 0, 0
+		w.state.Positions[key] = p
+	}
 	for offset := p.Offset; offset < int64(len(l.batches)) && err == nil; offset++ {
 		if b := l.batches[offset]; b != nil {
 			err = w.Append(b)

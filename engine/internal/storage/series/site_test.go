@@ -116,7 +116,9 @@ func TestReleasedSeriesRestoresAndContinues(t *testing.T) {
 
 	name := s.objectsOf(indexesFolder, 3)[0]
 	s.store.archived = name
-	if got := s.losses(); got != "topic readings, partition 0, offset 2; topic readings, partition 1, offset 2" {
+	const change = "any later change at offsets 0 to 1, such as a transaction's commit or a truncation"
+	if got := s.losses(); got != "topic readings, partition 0, offset 2; topic readings, partition 1, offset 2; "+
+		"topic readings, partition 0, "+change+"; topic readings, partition 1, "+change {
 		t.Errorf("without an index: %s", got)
 	}
 	s.store.archived = ""

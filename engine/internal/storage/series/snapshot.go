@@ -88,10 +88,11 @@ func (s *Snapshot) fetch(ctx context.Context, r *Repository, skipped []skippedRu
 	if err := s.fetchLater(ctx, r, numbers, skipped, lost); err != nil {
 		return err
 	}
-	if err := s.fetchRecords(ctx, r, lost, progress); err != nil {
+	uncertain, err := s.fetchRecords(ctx, r, lost, progress)
+	if err != nil {
 		return err
 	}
-	s.Lost = append(s.Lost, s.named(lost)...)
+	s.Lost = slices.Concat(s.Lost, s.named(lost.losses(s.manifest.Series)), s.named(uncertain.uncertainties(s.manifest.Series)))
 	s.Damage.sort()
 	return nil
 }
@@ -148,14 +149,14 @@ func (s *Snapshot) fetchLater(ctx context.Context, r *Repository, numbers []int6
 		return err
 	}
 	s.notes = append(s.notes, describeUnfinished(m.Series, last))
-	if losses := s.named(later); len(losses) > 0 {
+	if losses := s.named(later.losses(m.Series)); len(losses) > 0 {
 		s.notes = append(s.notes, "only that run has "+Summarize(losses))
 	}
 	return err
 }
 
 // fetchRecords downloads the packs of the metadata's topics, and adds what it cannot get to lost.
-func (s *Snapshot) fetchRecords(ctx context.Context, r *Repository, lost gaps, progress Progress) error {
+func (s *Snapshot) fetchRecords(ctx context.Context, r *Repository, lost gaps, progress Progress) (uncertain gaps, _ error) {
 	m := s.manifest
 	var packs []Ref
 	var read int64
@@ -173,10 +174,10 @@ func (s *Snapshot) fetchRecords(ctx context.Context, r *Repository, lost gaps, p
 		}
 	}
 	if err := w.descend(ctx, 0); err != nil {
-		return err
+		return nil, err
 	}
 	if err := w.bypass(ctx, lost); err != nil {
-		return err
+		return nil, err
 	}
 	s.Damage = append(s.Damage, w.damage...)
 	err := s.cache.download(ctx, packs, &s.Damage, func(bytes int64, done float64) {
@@ -192,12 +193,11 @@ func (s *Snapshot) fetchRecords(ctx context.Context, r *Repository, lost gaps, p
 			}
 		}
 	}
-	return err
+	return w.uncertain, err
 }
 
-// named describes gaps with their topics' names. If a topic is selected, it omits the others.
-func (s *Snapshot) named(g gaps) []Loss {
-	losses := g.losses(s.manifest.Series)
+// named adds the topics' names to losses. If a topic is selected, it omits the others.
+func (s *Snapshot) named(losses []Loss) []Loss {
 	nameTopics(losses, s.metadata.Topics)
 	return slices.DeleteFunc(losses, func(l Loss) bool { return s.topic != "" && l.Topic != s.topic })
 }

@@ -56,7 +56,7 @@ func (r *Repository) Verify(ctx context.Context, quick bool, progress Progress) 
 func (r *Repository) verifySeries(ctx context.Context, series string, numbers []int64, quick bool, progress Progress, v *Verified) error {
 	before, packs := len(v.Damage), map[Ref]bool{}
 	need := func(pack Ref) { packs[pack] = true }
-	lost, err := r.walkPastDamage(ctx, series, numbers, &v.Damage, func(_ Key, pack Ref, _ extent) { need(pack) }, func(_ int64, m *manifest) {
+	lost, uncertain, err := r.walkPastDamage(ctx, series, numbers, &v.Damage, func(_ Key, pack Ref, _ extent) { need(pack) }, func(_ int64, m *manifest) {
 		if m != nil {
 			for _, pack := range m.Metadata {
 				need(pack)
@@ -79,20 +79,21 @@ func (r *Repository) verifySeries(ctx context.Context, series string, numbers []
 	}
 	// Remembering what each pack holds would take much memory, so the walk is repeated.
 	var runs []Loss
-	_, err = r.walkPastDamage(ctx, series, numbers, new(Damage), func(key Key, pack Ref, e extent) {
+	_, _, err = r.walkPastDamage(ctx, series, numbers, new(Damage), func(key Key, pack Ref, e extent) {
 		if packs[pack] {
 			lost.add(key, e.Range)
 		}
 	}, runLosses(series, packs, &runs))
-	v.Lost = slices.Concat(v.Lost, runs, lost.losses(series))
+	v.Lost = slices.Concat(v.Lost, runs, lost.losses(series), uncertain.uncertainties(series))
 	return err
 }
 
-// walkPastDamage visits what some runs need, and returns the offsets whose indexes are damaged.
-func (r *Repository) walkPastDamage(ctx context.Context, series string, numbers []int64, damage *Damage, visit func(Key, Ref, extent), each func(int64, *manifest)) (gaps, error) {
+// walkPastDamage visits what some runs need, and returns the offsets whose indexes are damaged,
+// and walk.uncertain.
+func (r *Repository) walkPastDamage(ctx context.Context, series string, numbers []int64, damage *Damage, visit func(Key, Ref, extent), each func(int64, *manifest)) (lost, uncertain gaps, _ error) {
 	r, stop, err := r.prefetchingIndexes(ctx, series)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer stop()
 	w, lost := r.newWalk(series, visit), gaps{}
@@ -100,7 +101,7 @@ func (r *Repository) walkPastDamage(ctx context.Context, series string, numbers 
 		err = w.bypass(ctx, lost)
 	}
 	*damage = append(*damage, w.damage...)
-	return lost, err
+	return lost, w.uncertain, err
 }
 
 // checkPacks removes the intact packs from the set.

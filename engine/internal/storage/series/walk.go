@@ -21,10 +21,13 @@ type walk struct {
 	damage  Damage
 	// broken has what is needed of damaged indexes. See bypass.
 	broken []brokenLink
+	// uncertain has the offsets before a bypass in a chain that 4e93a59a began. Its links tell neither
+	// where a transaction was open, nor whether the partition was copied again.
+	uncertain gaps
 }
 
 func (r *Repository) newWalk(series string, visit func(Key, Ref, extent)) *walk {
-	return &walk{repository: r, series: series, visit: visit, pending: map[Ref]map[Key]head{}, indexes: map[Ref]bool{}}
+	return &walk{repository: r, series: series, visit: visit, pending: map[Ref]map[Key]head{}, indexes: map[Ref]bool{}, uncertain: gaps{}}
 }
 
 // need asks for a range of a partition. The ranges that several runs need of one link are merged.

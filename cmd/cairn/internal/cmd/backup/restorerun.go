@@ -128,7 +128,11 @@ func printDamage(out cli.Printer, damage []string, lead string, losses []node.Ba
 		out.Line(line)
 	}
 	for _, l := range losses {
-		out.Line(fmt.Sprintf("%s: %v.", lead, l))
+		if l.Uncertain != nil {
+			out.Line(fmt.Sprintf("May be missing: %v.", l))
+		} else {
+			out.Line(fmt.Sprintf("%s: %v.", lead, l))
+		}
 	}
 }
 
