@@ -33,8 +33,8 @@ type Increment struct {
 	series.Run
 	// Records is the number of records that were copied.
 	Records int64 `json:"records"`
-	// Missed is an upper bound on the records that were deleted before any run could copy them, and
-	// MissedIn names their topics.
+	// Missed is an upper bound on the records that retention has deleted before a run on schedule
+	// could copy them, and MissedIn names their topics.
 	Missed   int64  `json:"missed,omitempty"`
 	MissedIn string `json:"missed_in,omitempty"`
 	// BehindIn names the topics of the partitions that Run.Behind counts.
@@ -45,8 +45,11 @@ type Increment struct {
 type IncrementOptions struct {
 	// PauseMax limits the pause of compaction.
 	PauseMax time.Duration
-	// Missed is told of the records that Increment.Missed counts, before a saved state moves past
-	// them.
+	// Interval is the time between runs. After Deadline, unless that is zero, this run is late.
+	Interval time.Duration
+	Deadline time.Time
+	// Missed is told of the records that were deleted before a late run could copy them. It is
+	// called before a saved state moves past them.
 	Missed func(records int64, topics string)
 	// Allowance returns how many more bytes the store accepts. Near the end, each pack is followed
 	// by a checkpoint.
@@ -56,13 +59,13 @@ type IncrementOptions struct {
 // increment is a run in progress.
 type increment struct {
 	*export
-	options  IncrementOptions
-	out      *series.Writer
-	result   Increment
-	missedIn []string
-	reported int64     // of result.Missed
-	saved    time.Time // of the last checkpoint
-	garbage  heap.Early
+	options IncrementOptions
+	out     *series.Writer
+	result  Increment
+	missed  missedRecords
+	now     func() time.Time
+	saved   time.Time // of the last checkpoint
+	garbage heap.Early
 }
 
 // WriteIncrement adds a run to a series; see series.Writer for the state. A run can take days, so
@@ -80,9 +83,9 @@ func (s *Service) WriteIncrement(ctx context.Context, cfg series.WriterConfig, s
 	defer e.close()
 	limit, resume := time.AfterFunc(options.PauseMax, func() { cancel(ErrCompactionPause) }), e.resumeCompaction
 	e.resumeCompaction = func() { limit.Stop(); resume() }
-	n, save := &increment{export: e, options: options, saved: time.Now()}, cfg.Save
+	n, save := &increment{export: e, options: options, now: s.now, saved: time.Now()}, cfg.Save
 	cfg.Save = func(state *series.State) error {
-		n.reportMissed()
+		n.missed.report(options)
 		return save(state)
 	}
 	cfg.Behind, n.result.BehindIn = describeBehind(e.topics)
@@ -119,9 +122,7 @@ func (n *increment) run(ctx context.Context) (err error) {
 		}
 	}
 	n.resumeCompaction()
-	if n.missedIn != nil {
-		n.result.MissedIn = nameTopics(slices.Compact(n.missedIn))
-	}
+	n.result.Missed, n.result.MissedIn = n.missed.onSchedule.describe()
 	n.result.Run, err = n.out.Commit()
 	return err
 }
@@ -138,7 +139,7 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 	f := newFetcher(n.brokers, x, r.start, incrementFetchBytes)
 	previous, known := n.out.Position(key)
 	if known {
-		n.miss(x, r.start-previous.Offset)
+		n.missed.add(x.Topic, r.start-previous.Offset, n.manifest.Header.Time, n.options)
 	}
 	at, err := resumeAt(previous, r, x.Settings.Compact, x.trimmed[x.index], leaderLog{ctx, f})
 	stored, at := at.Offset, n.out.Rewind(key, at)
@@ -153,7 +154,6 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 		}
 	}
 	if errors.Is(err, kafkaread.ErrTopicDeleted) {
-		n.miss(x, r.end-max(c.Offset, previous.Offset, r.start))
 		n.out.Open(key, series.Position{Start: r.end, Offset: r.end})
 		return nil
 	}
@@ -167,7 +167,7 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 func (n *increment) tracking(ctx context.Context, f *fetcher, at *cursor) rangeReader {
 	return func(from, end int64, stable bool, use func([]byte, []transaction) error) error {
 		return f.reader(ctx)(from, end, stable, func(batches []byte, aborted []transaction) error {
-			n.miss(f.partitionOf, f.start-max(at.Offset, at.stored))
+			n.missed.add(f.Topic, f.start-max(at.Offset, at.stored), n.now(), n.options)
 			at.Offset = max(at.Offset, f.start)
 			// A new leader may have restarted, and compacted the log before the pause reached it.
 			if t := n.brokers.Catalog().TopicByID(f.ID); at.Compacted && t != nil && t.Partitions[f.index].LeaderEpoch != at.epochMax {
@@ -203,18 +203,4 @@ func (n *increment) append(batches []byte) error {
 	}
 	n.garbage.Collect()
 	return n.out.Append(batches)
-}
-
-func (n *increment) miss(x partitionOf, offsets int64) {
-	if offsets > 0 {
-		n.result.Missed, n.missedIn = n.result.Missed+offsets, append(n.missedIn, x.Name)
-	}
-}
-
-func (n *increment) reportMissed() {
-	if records := n.result.Missed - n.reported; records > 0 {
-		n.missedIn = slices.Compact(n.missedIn)
-		n.options.Missed(records, nameTopics(n.missedIn))
-		n.reported = n.result.Missed
-	}
 }

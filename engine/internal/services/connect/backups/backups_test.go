@@ -28,6 +28,7 @@ func TestScheduleAndFindings(t *testing.T) {
 		"never completed": {status{history: history{Began: now.Add(-3 * time.Hour)}}, 0, "backup-overdue:true "},
 		"recent":          {status{history: ago(20 * time.Minute)}, 40 * time.Minute, ""},
 		"clock set back":  {status{history: ago(-1000 * time.Hour)}, 0, ""},
+		"short retention": {status{history: history{Last: &backup.Increment{Run: series.Run{Time: now}, Missed: 3}}}, time.Hour, "backup-missed-records:false "},
 		"one failure":     {status{history: ago(time.Hour), failure: failure, failures: 1}, time.Second, "backup-failed:false "},
 		"long outage":     {status{history: ago(99 * time.Hour), failure: failure, failures: 400, failingFor: time.Hour}, retryDelayMax, "backup-failed:true backup-overdue:true "},
 	} {
@@ -38,6 +39,22 @@ func TestScheduleAndFindings(t *testing.T) {
 		}
 		if got != c.want || c.delay(now) != c.wait {
 			t.Errorf("%s: got %q and a delay of %v", name, got, c.delay(now))
+		}
+	}
+}
+
+func TestDeadline(t *testing.T) {
+	s, now := status{interval: time.Hour}, time.Unix(1e9, 0)
+	if !s.deadline().IsZero() {
+		t.Error("the first run can be late")
+	}
+	for i, c := range []struct {
+		behind int
+		want   time.Duration
+	}{{0, 66 * time.Minute}, {1, time.Hour}, {1, time.Hour}, {0, 246 * time.Minute}} {
+		s.complete(&backup.Increment{Run: series.Run{Time: now.Add(time.Duration(i) * time.Hour), Behind: c.behind}})
+		if got := s.deadline().Sub(now); got != c.want {
+			t.Errorf("after run %d: got %v, want %v", i+1, got, c.want)
 		}
 	}
 }

@@ -126,7 +126,8 @@ func (s *scheduler) diverge(ctx context.Context, cause error) (*series.State, er
 	if s.env.Config.Has(directorySetting) {
 		return s.beginSeries(ctx, history{Diverged: cause.Error()})
 	}
-	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Text: "earlier backups may be gone, because " + cause.Error() + newSeriesAdvice})
+	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Place: missingFrom,
+		Text: "earlier backups may be gone, because " + cause.Error() + newSeriesAdvice})
 	return s.beginSeries(ctx, history{})
 }
 
@@ -166,7 +167,9 @@ func (s *scheduler) attempt(ctx context.Context) error {
 			s.env.Meters.Bytes.Add(int64(bytes))
 			s.update(func(st *status) { st.uploaded += int64(bytes) })
 		},
-	}, state, backup.IncrementOptions{PauseMax: c.Duration(pauseSetting), Missed: s.miss, Allowance: s.allowance.left})
+	}, state, backup.IncrementOptions{
+		PauseMax: c.Duration(pauseSetting), Interval: s.status.interval, Deadline: s.status.deadline(), Missed: s.miss, Allowance: s.allowance.left,
+	})
 	if errors.Is(err, objects.ErrNotStored) { // it may have been a whole pack
 		s.update(func(st *status) { st.uploaded += s.store.lastPut.Load() })
 	}
@@ -183,8 +186,9 @@ func (s *scheduler) attempt(ctx context.Context) error {
 }
 
 func (s *scheduler) miss(records int64, topics string) {
-	s.env.Incident(task.Incident{Code: codeMissed, Effect: task.Gap, Records: records,
-		Text: "records of " + topics + " were deleted before a backup could copy them; shorten the interval, or lengthen the retention"})
+	s.env.Log.Warn("records were deleted before a late backup could copy them", "records", records, "in", topics)
+	s.env.Incident(task.Incident{Code: codeMissed, Effect: task.Gap, Place: missingFrom, Records: records,
+		Text: "a run was late, and records of " + topics + " were deleted before it could copy them; lengthen the retention to outlast such delays"})
 }
 
 // save commits the task's state. A failed commit ends the task, because only a restart can tell

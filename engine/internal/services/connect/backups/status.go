@@ -26,8 +26,9 @@ const (
 	// The last run lacks the new records of partitions without a leader. This is bad once runs have
 	// been incomplete for a minute. Grade: note or bad.
 	codeIncomplete task.Code = "backup-incomplete"
-	// Records were deleted before a scheduled backup could copy them. Shorten the interval, or lengthen
-	// the retention. Grade: bad.
+	// Retention has deleted records before a scheduled backup could copy them. This is bad if the run
+	// was late, as after an outage. Otherwise the topic keeps less than an interval's records: shorten
+	// the interval, or lengthen the retention. Grade: note or bad.
 	codeMissed task.Code = "backup-missed-records"
 	// The target had lost or archived objects of the previous backups, so the connector has begun a
 	// new series. This is bad, unless a directory's disk was swapped or emptied.
@@ -44,6 +45,9 @@ const (
 	codePruneFailed task.Code = "backup-prune-failed"
 )
 
+// missingFrom is the task.Incident.Place of all incidents. The cluster itself has lost nothing.
+const missingFrom = "from the backups"
+
 const newSeriesAdvice = "; a new series has begun with a full copy; check the earlier ones with `cairn backup verify`"
 
 const (
@@ -53,6 +57,8 @@ const (
 	// incompleteDelayMin is the least time from an incomplete run to the next. The time grows with
 	// the outage, so that these runs do not displace many others from keep.runs.
 	incompleteDelayMin = 30 * time.Second
+	// A run is late after a tenth of the interval, but at least after lateMin.
+	lateMin = 2 * time.Second
 	// divergedShown is how long a changed target is reported.
 	divergedShown = 7 * 24 * time.Hour
 	// retryDelayMax is long, because each attempt may repeat an upload.
@@ -119,6 +125,18 @@ func (s *status) countWaste(progress int64) {
 	} else if s.uploaded >= wastefulBytesMin {
 		s.wasteful++
 	}
+}
+
+// deadline returns the time after which the next run is late. The first run has none, because the
+// oldest records expire during any long copy.
+func (s *status) deadline() time.Time {
+	switch {
+	case s.Last == nil:
+		return time.Time{}
+	case s.Last.Behind > 0:
+		return s.IncompleteSince
+	}
+	return s.Last.Time.Add(s.interval + max(s.interval/10, lateMin))
 }
 
 // throttled reports whether the next attempt is postponed to save traffic.
@@ -194,6 +212,10 @@ func (s *status) findings(now time.Time) (all []task.Finding) {
 	if l := s.Last; l != nil && l.Behind > 0 {
 		add(codeIncomplete, s.incompleteFor() >= failureGrace, "run %d lacks the new records of %s without a leader, in %s; "+
 			"bring back the replicas, or delete the topic", l.Number, plural.Count(l.Behind, "partition"), l.BehindIn)
+	}
+	if l := s.Last; l != nil && l.Missed > 0 {
+		add(codeMissed, false, "no backup has up to %s of %s, deleted before run %d; to back up every record, shorten the interval or lengthen the retention",
+			plural.Count(l.Missed, "record"), l.MissedIn, l.Number)
 	}
 	if s.Diverged != "" && now.Sub(s.Began) < divergedShown {
 		add(codeDiverged, false, "%s", s.Diverged+newSeriesAdvice)

@@ -63,6 +63,14 @@ func TestFindingsCountEachRecordOnce(t *testing.T) {
 	}
 }
 
+func TestAFindingSaysWhereRecordsAreMissing(t *testing.T) {
+	b := Book{}
+	b.add(task.Incident{Code: "gap", Effect: task.Gap, Records: 2, Place: "from the backups", Text: "why"})
+	if got := b.Findings(nil, "ack")[0].Text; got != "2 records may be missing from the backups: why; `ack` clears this finding" {
+		t.Error(got)
+	}
+}
+
 func TestATotalMayStartAgain(t *testing.T) {
 	a := NewAccount()
 	for _, c := range [][2]int64{{0, 0}, {9, 9}, {9, 0}, {2, 2}, {0, 0}, {3, 3}} {
