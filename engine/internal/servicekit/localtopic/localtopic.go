@@ -33,6 +33,10 @@ func Ensure(ctx context.Context, client *kgo.Client, name string, partitions int
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return info, err
 	}
+	// After a timeout, the client would keep sending to a hung controller until its metadata expires.
+	if _, err := client.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}); err != nil {
+		return info, fmt.Errorf("find the controller to create topic %s: %w", name, err)
+	}
 	err = kafkaadmin.CreateTopic(ctx, client, kafkaadmin.NewTopic(name, partitions, -1, settings), time.Minute, false)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return info, fmt.Errorf("create topic %s: %w", name, err)
