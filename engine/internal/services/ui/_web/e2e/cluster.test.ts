@@ -66,6 +66,10 @@ test('overview: a killed node, a lost quorum, and the recovery', async (t) => {
   await t.start(3)
   await t.see('3 of 3')
   await t.gone('is unreachable')
+  await t.page.reload()
+  await t.page.getByText(/resolved recently/).click()
+  await t.see(/Node 3 at \S+ is unreachable/)
+  await t.check('overview-resolved')
 })
 
 test('overview: the serving node dies, and comes back', async (t) => {

@@ -37,7 +37,7 @@ test('notifications: add, test, edit and delete a target', async (t) => {
     await t.submit('Save')
     await t.row('discord').waitFor()
     await sendTest()
-    assert.match(received.at(-1) ?? '', /^\/t0ken .*"content"/)
+    assert.match(received.at(-1) ?? '', /^\/t0ken\b.*"content"/)
     await t.button('Delete chat').click()
     await t.submit('Delete')
     await t.see('This site reports its problems to no webhook')

@@ -4,7 +4,7 @@ import { Icon, Message, Time } from '../../ui'
 
 /** Lists the problems that have ended, so that an owner who was away learns of them. */
 export function Resolved() {
-  const findings = useQuery('GET /findings/resolved', {}, 30_000).data?.findings ?? []
+  const findings = useQuery('GET /findings/resolved', {}, 10_000).data?.findings ?? []
   if (findings.length === 0) return null
   return (
     <details>

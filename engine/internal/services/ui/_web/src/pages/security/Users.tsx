@@ -26,6 +26,7 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
+import { IgnoredLogins } from './IgnoredLogins'
 import { OpenPortsHint } from './Policy'
 
 const roles = {
@@ -122,7 +123,7 @@ export function Users() {
                     sort: (u) => u.role,
                     cell: (u) => <Badge tone={u.role === 'none' ? 'neutral' : 'info'}>{roles[u.role].label}</Badge>,
                   },
-                  { title: 'Logs in with', wide: true, cell: (u) => <span class="muted">{logins(u) || missing}</span> },
+                  { title: 'Logs in with', wide: true, cell: (u) => <span class="muted">{u.mqtt_only ? 'Imported password, only for MQTT' : logins(u) || missing}</span> },
                   { title: 'Actions', actions: true, cell: menu },
                 ]}
               />
@@ -182,6 +183,7 @@ function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClo
         onChange={setZooKeeper}
       />
       {first && <Notice tone="warn">Once a user exists, the console and the HTTP port require a login, also for metrics.</Notice>}
+      {first && <IgnoredLogins />}
       {own && role !== 'admin' && <Notice tone="warn">You will no longer be able to manage users.</Notice>}
     </FormDialog>
   )

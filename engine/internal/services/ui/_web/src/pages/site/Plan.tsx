@@ -4,6 +4,7 @@ import type { SiteChange, SitePlan } from '../../api/schema'
 import { capitalize, plural } from '../../lib/format'
 import { visible } from '../../lib/text'
 import { Badge, Button, Card, Checkbox, Code, ErrorNotice, Message, Notice, Text } from '../../ui'
+import { IgnoredLogins } from '../security/IgnoredLogins'
 
 const tones = { create: 'ok', update: 'info', delete: 'bad', release: 'neutral' } as const
 
@@ -49,6 +50,7 @@ export function Plan({ plan, onApply }: { plan: SitePlan; onApply: (allowed: str
           </details>
         )}
         {plan.unrecorded && <p class="muted">The cluster has not recorded this file. Apply it, so that drift and removals are noticed.</p>}
+        {plan.changes.some((change) => change.action === 'create' && change.resource.startsWith('user/')) && <IgnoredLogins />}
         <ErrorNotice error={apply.error} />
         {(!same || plan.unrecorded) && (
           <div class="inline">
