@@ -14,6 +14,8 @@ import (
 
 	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/mqttconnect/mqttclient"
 )
 
@@ -210,6 +212,30 @@ func TestBridgeKeepsPropertiesAndPassesBadMessages(t *testing.T) {
 	}
 	if x := p.Properties; *x.MessageExpiry > 600 || *x.PayloadFormat != 1 || !slices.Contains(x.User, packets.User{Key: unit.Name, Value: unit.Value}) {
 		t.Errorf("the properties are %v", x)
+	}
+}
+
+func TestBridgeReportsAQueueThatIsDeletedInAnOutage(t *testing.T) {
+	t.Parallel()
+	site := startWithServer(t)
+	types := site.Runtime(1).Types()
+	bridge := types[slices.IndexFunc(types, func(typ *task.Type) bool { return typ.Name == "mqtt-bridge" })]
+	refusing := serve(t, func(c net.Conn, _ packets.Packet) bool { _ = c.Close(); return false })
+	env := tasktest.NewEnv(t, bridge, map[string]string{"url": refusing, "mqtt.topics": "up out 1"})
+	stop, done := tasktest.Start(t, bridge, env)
+	local := dialDevice(t, site, "none")
+	site.Await(1, "mqtt", func(connect.Status) bool {
+		local.publish("up=")
+		return env.Meters.BacklogRecords.Load() > 0
+	})
+	// The node does not know this bridge, so a change of its connectors deletes the queue.
+	setTarget(t, site, "mqtt", connect.Paused)
+	select {
+	case <-done:
+	case <-time.After(connecttest.Patience):
+	}
+	if err, lost := stop(), tasktest.Incidents(env)["mqtt-subscription-reset"]; err == nil || lost.Records == 0 {
+		t.Errorf("the error is %v, and the incident %+v", err, lost)
 	}
 }
 

@@ -11,6 +11,11 @@ import (
 	"cairn/engine/limits"
 )
 
+// A bridge has discarded a message as the echo of an equal one, but it came so late that it may have
+// been another client's. This happens only with a broker that has neither MQTT 5 nor Mosquitto's
+// bridge flag. Grade: bad.
+const codeEchoLate task.Code = "mqtt-echo-late"
+
 // importer is the destination of a bridge's source. It publishes to the built-in server.
 type importer struct {
 	localPublisher
@@ -36,9 +41,24 @@ func newImporter(b *bridge, s *server.Server) *importer {
 // subscriptions.
 func (i *importer) wants(d *mqttclient.Delivery) bool {
 	b := i.bridge
-	echo := b.link.echoes.cancels(&d.Message, i.env.Clock.Now().Mono) || b.passed(&d.Message)
+	own := i.isEcho(&d.Message) || b.passed(&d.Message)
 	ownState := b.config.Will != nil && d.Topic == b.config.Will.Topic
-	return !echo && !ownState && (d.Fault != nil || b.topics.in.match(d.Topic))
+	return !own && !ownState && (d.Fault != nil || b.topics.in.match(d.Topic))
+}
+
+// isEcho reports whether to discard a message as an echo, and counts the decisions in doubt.
+func (i *importer) isEcho(m *mqttclient.Message) bool {
+	const remedy = "; use MQTT 5, or different topics for the two directions"
+	v, remote := i.bridge.link.echoes.judge(m, i.env.Clock.Now().Mono), i.bridge.Name
+	switch v {
+	case probablyEcho:
+		i.env.Incident(task.Incident{Code: codeEchoLate, Effect: task.Gap, Records: 1,
+			Text: "the bridge took them for late echoes from " + remote + ", but another client may have published equal messages" + remedy})
+	case probablyForeign:
+		i.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: 1,
+			Text: "the bridge took them for another client's, but they may be late echoes from " + remote + remedy})
+	}
+	return v == echo || v == probablyEcho
 }
 
 // put implements destination.

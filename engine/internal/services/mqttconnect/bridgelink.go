@@ -72,7 +72,9 @@ func (l *bridgeLink) stateMessage(connected bool) *mqttclient.Message {
 // dial implements source.dial.
 func (l *bridgeLink) dial(ctx context.Context) (*mqttclient.Client, error) {
 	b := l.bridge
-	l.collectEchoes()
+	if err := l.suspend(b.source.writing); err != nil {
+		b.env.Fail(err)
+	}
 	client, err := b.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -114,6 +116,11 @@ func (l *bridgeLink) prepare(ctx context.Context, client *mqttclient.Client, sub
 // decides, because a failed attempt with the bridge flag does not change its subscriptions.
 func (l *bridgeLink) returns(client *mqttclient.Client) bool {
 	return client.Version == mqttclient.V311 && (*l.session.Returns || !l.bridge.tryPrivate)
+}
+
+// hasEchoes reports whether the stored session returns messages. The source must not have started.
+func (l *bridgeLink) hasEchoes() bool {
+	return l.session.Returns != nil && *l.session.Returns && l.bridge.topics.twoWay()
 }
 
 // publishState tells the remote broker the bridge's state. As in Mosquitto, it may refuse that.
@@ -175,16 +182,12 @@ func (l *bridgeLink) leave(ctx context.Context) {
 	}
 }
 
-// collectEchoes keeps the expectations of a connection that has ended from expiring in an outage.
-func (l *bridgeLink) collectEchoes() {
+// suspend stores the outstanding echoes of a connection that has ended, so that they outlast an
+// outage or the task.
+func (l *bridgeLink) suspend(ctx context.Context) error {
 	if pending := l.echoes.suspend(l.bridge.env.Clock.Now().Mono); len(pending) > 0 {
 		l.session.Pending = pending
 	}
-}
-
-// suspend stores the outstanding echoes for the next task. The source must have stopped.
-func (l *bridgeLink) suspend(ctx context.Context) error {
-	l.collectEchoes()
 	return l.save(ctx)
 }
 

@@ -75,6 +75,10 @@ func (e *exporter) open(ctx context.Context) error {
 		e.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated,
 			Text: "the bridge was interrupted, and sends the messages of its last seconds to " + e.target + " again"})
 	}
+	if e.stored.Sending && e.bridge.link.hasEchoes() {
+		e.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated,
+			Text: "the bridge was interrupted, so the messages of its last seconds may reach " + e.target + " again, and return from there as echoes"})
+	}
 	e.at.Offset = max(e.at.Offset, feed.Offset)
 	return e.setSending(ctx, false)
 }
@@ -245,14 +249,41 @@ func (e *exporter) connect(ctx context.Context) (*mqttclient.Client, error) {
 	return c.Client, nil
 }
 
-// measureBacklog keeps the meter current during an outage, until the context ends.
+// measureBacklog keeps the meter current during an outage, until the context ends. If the queue is
+// deleted meanwhile, it restarts the task, because nothing is queued until that subscribes again.
 func (e *exporter) measureBacklog(ctx context.Context) {
 	for len(e.bridge.topics.out) > 0 && backoff.Sleep(ctx, backlogInterval) {
 		if e.reading.Load() {
 			continue
 		}
-		if view, err := e.server.WatchFeed(ctx, e.name, false); err == nil && !e.reading.Load() {
-			e.env.Meters.BacklogRecords.Store(view.Feed.Behind)
+		switch backlog, err := e.backlog(ctx); {
+		case errors.Is(err, server.ErrNotFound):
+			// A deleted connector can lose its subscription just before it is stopped.
+			if backoff.Sleep(ctx, stopGrace) {
+				e.reportReset(e.env.Meters.BacklogRecords.Swap(0))
+				e.env.Fail(fmt.Errorf("%s no longer has the bridge's queue", builtinName))
+			}
+			return
+		case err == nil && !e.reading.Load():
+			e.env.Meters.BacklogRecords.Store(backlog)
 		}
 	}
+}
+
+// backlog returns an upper bound of the queued messages, or server.ErrNotFound.
+func (e *exporter) backlog(ctx context.Context) (int64, error) {
+	view, err := e.server.WatchFeed(ctx, e.name, false)
+	if err == nil || errors.Is(err, server.ErrNotFound) {
+		return view.Feed.Behind, err
+	}
+	status, err := e.server.Status(ctx) // a hub of an earlier release has only this
+	if err != nil {
+		return 0, err
+	}
+	for _, feed := range status.Feeds {
+		if feed.Name == e.name {
+			return feed.Behind, nil
+		}
+	}
+	return 0, server.ErrNotFound
 }

@@ -122,6 +122,7 @@ func (s *exportSender) deliver(ctx context.Context, b *sink.Batch, following int
 			if done += n; err != nil {
 				return 0, err
 			}
+			s.exporter.bridge.link.echoes.acknowledged(s.env.Clock.Now().Mono)
 		}
 		return 1, nil
 	})

@@ -2,6 +2,7 @@ package mqttconnect
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -94,7 +95,7 @@ func TestEchoesLeaveTheMessagesOfOthers(t *testing.T) {
 		var queue []string
 		now, balance := time.Hour, map[string]int{}
 		receive := func() {
-			if m := (&mqttclient.Message{Topic: queue[0]}); !e.cancels(m, now) {
+			if m := (&mqttclient.Message{Topic: queue[0]}); e.judge(m, now) == foreign {
 				balance[m.Topic]--
 			}
 			queue = queue[1:]
@@ -133,7 +134,47 @@ func TestAnEchoThatNeverComesCancelsNothingLater(t *testing.T) {
 	if !e.crowded(time.Hour) || e.crowded(time.Hour+quietTime) {
 		t.Error("the sender must wait for echoes, but only briefly")
 	}
-	if e.cancels(m, time.Hour+echoWait) {
+	if e.judge(m, time.Hour+echoWait) != foreign {
 		t.Error("another client's message is cancelled")
+	}
+}
+
+func TestALateEchoIsInDoubt(t *testing.T) {
+	// s sends the message, and a acknowledges it. The other steps take half a second: r receives
+	// it, o receives another one, and c resumes the session on a new connection.
+	for steps, want := range map[string][]verdict{
+		"sarr":              {echo, foreign},
+		"s........ra":       {echo}, // the link has stalled
+		"s........ar":       {echo},
+		"sa....rr":          {probablyForeign, foreign},
+		"saoooorr":          {probablyEcho, foreign},
+		"sssssssarrrrrrr":   slices.Repeat([]verdict{echo}, 7), // a slow link returns a burst
+		"saoooosarr":        {echo, probablyEcho},
+		"sacoooooooooor":    {echo}, // it follows the session's backlog
+		"sacoo..........or": {probablyForeign},
+	} {
+		var e echoes
+		var got []verdict
+		m, now := &mqttclient.Message{Topic: "lamp"}, time.Hour
+		for _, step := range steps {
+			if step != 's' && step != 'a' {
+				now += time.Second / 2
+			}
+			switch step {
+			case 's':
+				e.expect(echoID{hash: hashOf(m)}, now)
+			case 'a':
+				e.acknowledged(now)
+			case 'r':
+				got = append(got, e.judge(m, now))
+			case 'o':
+				e.judge(&mqttclient.Message{Topic: "other"}, now)
+			case 'c':
+				e.resume(e.suspend(now), now)
+			}
+		}
+		if !slices.Equal(got, want) || e.live != 0 {
+			t.Errorf("%s gives %v, want %v; %d echoes are expected", steps, got, want, e.live)
+		}
 	}
 }

@@ -13,9 +13,23 @@ const (
 	// An echo is given up after echoWait if the broker has been quiet for quietTime since then, and
 	// otherwise after echoWaitMax, because a backlog may precede it.
 	echoWait, echoWaitMax, quietTime = 30 * time.Second, 5 * time.Minute, time.Second
+	// An echo is late once promptTime has passed since the broker acknowledged its message.
+	promptTime = 2 * time.Second
 	// echoWindow is half of the queue that Mosquitto keeps for a client by default. More echoes
 	// could displace real messages there.
 	echoWindow = 500
+)
+
+// verdict says what a message is that has arrived.
+type verdict uint8
+
+const (
+	foreign verdict = iota
+	echo
+	// These equal a message whose echo is late, so the broker may have dropped that echo. A backlog
+	// may explain the delay of probablyEcho. probablyForeign has followed a silence.
+	probablyEcho
+	probablyForeign
 )
 
 // echoes recognizes a bridge's own messages when the broker returns them. That happens in two ways:
@@ -25,7 +39,7 @@ const (
 //   - Every broker sends its retained messages for a new subscription, whoever has published them.
 //
 // Each message that is sent cancels one equal message that arrives. If that is another client's,
-// the echo takes its place. An echo that the broker drops must not cancel a message much later, so
+// the echo takes its place. But the broker may drop an echo, so a late match is in doubt, and
 // expectations expire. The times are monotonic. It is safe for concurrent use.
 type echoes struct {
 	mu       sync.Mutex // protects the fields below; a leaf lock
@@ -36,16 +50,26 @@ type echoes struct {
 	// moved is when live last left zero, or an echo came. swept is the last search for expired
 	// ones.
 	moved, swept time.Duration
+	// drained is when the backlog of a resumed session has ended, or will count as ended.
+	drained time.Duration
+	// answered is the time of the newest message whose echo has come.
+	answered time.Duration
+	// unacknowledged lists the expectations that have inFlight set.
+	unacknowledged []echoID
 }
 
 type echoID struct {
 	hash     uint64
 	retained bool
+	// overdue separates echoes that were late when an equal message was sent.
+	overdue bool
 }
 
 type expectation struct {
 	count int
-	sent  time.Duration
+	// sent is the time of the latest message, and then that of its acknowledgement.
+	sent     time.Duration
+	inFlight bool
 }
 
 func hashOf(m *mqttclient.Message) uint64 {
@@ -74,37 +98,74 @@ func (e *echoes) expect(id echoID, now time.Duration) {
 		return // the echo is delivered, and goes no further
 	}
 	if id.retained { // the broker keeps only one
-		e.expected[id] = expectation{1, now}
+		e.expected[id] = expectation{count: 1, sent: now}
 		return
 	}
 	if e.live == 0 {
 		e.moved = now
 	}
-	e.expected[id], e.live = expectation{x.count + 1, now}, e.live+1
+	if found && e.isLate(x, now) {
+		overdue := echoID{hash: id.hash, overdue: true}
+		e.expected[overdue], x.count = expectation{count: e.expected[overdue].count + x.count, sent: x.sent}, 0
+	}
+	if !x.inFlight {
+		e.unacknowledged = append(e.unacknowledged, id)
+	}
+	e.expected[id], e.live = expectation{x.count + 1, now, true}, e.live+1
 }
 
-// cancels reports whether a message that has arrived is an echo.
-func (e *echoes) cancels(m *mqttclient.Message, now time.Duration) bool {
+// acknowledged reports that the broker has all messages so far, so their echoes are due.
+func (e *echoes) acknowledged(now time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, id := range e.unacknowledged {
+		if x, found := e.expected[id]; found {
+			e.expected[id] = expectation{count: x.count, sent: now}
+		}
+	}
+	e.unacknowledged = e.unacknowledged[:0]
+}
+
+// isLate excuses an echo while those before it are still arriving.
+func (e *echoes) isLate(x expectation, now time.Duration) bool {
+	queued := x.sent >= e.answered && now-e.moved < quietTime
+	return !x.inFlight && !queued && now-max(x.sent, e.drained) >= promptTime
+}
+
+// judge matches a message that has arrived with the expected echoes.
+func (e *echoes) judge(m *mqttclient.Message, now time.Duration) verdict {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if now-e.arrived >= quietTime {
-		e.quiet = now
+		e.quiet, e.drained = now, min(e.drained, e.arrived+promptTime)
 	}
 	if e.arrived = now; len(e.expected) == 0 {
-		return false
+		return foreign
 	}
 	hash := hashOf(m)
-	return (m.Retain && e.take(echoID{hash, true}, now)) || e.take(echoID{hash, false}, now)
+	for _, id := range [...]echoID{{hash: hash, retained: true}, {hash: hash}, {hash: hash, overdue: true}} {
+		e.expire(id, now)
+		if _, found := e.expected[id]; found && (m.Retain || !id.retained) {
+			return e.take(id, now)
+		}
+	}
+	return foreign
 }
 
-func (e *echoes) take(id echoID, now time.Duration) bool {
-	e.expire(id, now)
-	_, found := e.expected[id]
-	if found {
-		e.remove(id, 1)
-		e.moved = now
+func (e *echoes) take(id echoID, now time.Duration) verdict {
+	x := e.expected[id]
+	late := !id.retained && e.isLate(x, now)
+	e.remove(id, 1)
+	if e.moved = now; x.count == 1 && !id.retained {
+		e.answered = max(e.answered, x.sent)
 	}
-	return found
+	switch {
+	case !late:
+		return echo
+	case e.quiet-max(x.sent, e.drained) >= promptTime:
+		return probablyForeign
+	}
+	return probablyEcho
 }
 
 func (e *echoes) expire(id echoID, now time.Duration) {
@@ -139,10 +200,10 @@ func (e *echoes) suspend(now time.Duration) map[uint64]int {
 	counts := map[uint64]int{}
 	for id, x := range e.expected {
 		if !id.retained && now-x.sent < echoWaitMax && len(counts) < limits.MQTTInFlightMax {
-			counts[id.hash] = x.count
+			counts[id.hash] += x.count
 		}
 	}
-	e.expected, e.live = nil, 0
+	e.expected, e.unacknowledged, e.live = nil, nil, 0
 	return counts
 }
 
@@ -151,7 +212,8 @@ func (e *echoes) resume(counts map[uint64]int, now time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.expected, e.live, e.moved = map[echoID]expectation{}, 0, now
+	e.arrived, e.drained = now, now+echoWait
 	for hash, count := range counts {
-		e.expected[echoID{hash: hash}], e.live = expectation{count, now}, e.live+count
+		e.expected[echoID{hash: hash}], e.live = expectation{count: count, sent: now}, e.live+count
 	}
 }

@@ -19,7 +19,8 @@ const (
 	// Grade: bad.
 	codeBacklogDamaged task.Code = "mqtt-backlog-damaged"
 	// The built-in MQTT server no longer had a connector's subscription, for example after damage
-	// to its log. The connector subscribed again. Grade: bad.
+	// to its log, or because a node of an earlier release deleted a bridge's queue. The connector
+	// subscribed again. Grade: bad.
 	codeSubscriptionReset task.Code = "mqtt-subscription-reset"
 )
 
@@ -81,11 +82,17 @@ func (r *feedReader) subscribe(ctx context.Context, filters []string) (feed serv
 		if r.at.Feed == feed.ID {
 			return feed, nil
 		}
-		r.env.Incident(task.Incident{Code: codeSubscriptionReset, Effect: task.Gap,
-			Text: builtinName + " no longer had the connector's subscription, so " + r.target + " lacks any messages of that time"})
+		r.reportReset(0)
 	}
 	r.at = feedPosition{Feed: feed.ID, Offset: feed.Offset}
 	return feed, r.save(ctx)
+}
+
+// reportReset reports the loss of the subscription, with its backlog if that is known.
+func (r *feedReader) reportReset(backlog int64) {
+	r.env.Incident(task.Incident{Code: codeSubscriptionReset, Effect: task.Gap, Records: backlog,
+		Text: builtinName + " no longer had the connector's subscription, so " + r.target + " lacks its backlog (of which a count is an upper bound) and any messages of that time; " +
+			"the cause is a damaged log, or a node of a release that lacks this type of connector"})
 }
 
 func (r *feedReader) readBytes() int { return r.env.MemoryBytes / readsPerMemory }
