@@ -31,6 +31,7 @@ var connectorRows = func() []row {
 		{ID: "acknowledgeConnector", Path: "/connectors/roles/acknowledge", Want: admins(204)},
 		{ID: "restartConnector", Path: "/connectors/roles/restart", Want: admins(204)},
 		{ID: "testConnector", Path: "/connectors/missing/test", Want: admins(404)},
+		{ID: "validateConnectorConfig", Path: "/connector-validations", Body: `{"name":"a","type":"http-sink"}`, Want: admins(400)},
 		{ID: "testConnectorConfig", Path: "/connector-tests", Body: `{"type":"http-sink"}`, Want: admins(400)},
 		{ID: "deleteConnector", Path: "/connectors/roles", Want: admins(204)},
 	}

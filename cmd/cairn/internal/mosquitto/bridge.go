@@ -14,7 +14,11 @@ import (
 	"cairn/platform/plaintext"
 )
 
-const bridgeType = "mqtt-bridge"
+const (
+	bridgeType = "mqtt-bridge"
+	// keepAliveMax is the connector's limit in seconds. Mosquitto's is 65,535.
+	keepAliveMax = 18 * 3600
+)
 
 // bridge is a connector that replaces one of Mosquitto's bridges.
 type bridge struct {
@@ -48,6 +52,11 @@ func (s *Setup) convertBridge(b *section) {
 	if err != nil {
 		s.note(b.Place, "bridge %.100q is left out: %v", b.word(), err)
 		return
+	}
+	for _, l := range b.topics {
+		if sendsStatistics(l.words()) {
+			s.note(l.Place, "topic: the connector does not forward the server's own $SYS topics")
+		}
 	}
 	settings := api.ConnectorSettings{Type: bridgeType, Config: config}
 	s.bridges = append(s.bridges, bridge{b.Place, api.ConnectorCreation{Name: name, ConnectorSettings: settings, Target: "PAUSED"}})
@@ -88,7 +97,7 @@ func (s *Setup) convertOption(l line, config map[string]string) {
 	case l.key == "remote_username", l.key == "remote_password":
 		config[strings.TrimPrefix(l.key, "remote_")] = l.value
 	case l.key == "keepalive_interval":
-		config["mqtt.keep.alive"] = fmt.Sprintf("%ds", max(number, 5))
+		config["mqtt.keep.alive"] = fmt.Sprintf("%ds", min(max(number, 5), keepAliveMax))
 	case l.key == "bridge_max_packet_size" && number > 0:
 		config["max.message.bytes"] = strconv.FormatUint(number, 10)
 	case l.key == "bridge_protocol_version" && l.word() == "mqttv50":
@@ -156,6 +165,13 @@ func bridgeTopics(lines []line) (string, error) {
 		return "", errors.New("it has no topic")
 	}
 	return strings.Join(converted, "\n"), nil
+}
+
+// sendsStatistics reports whether the words of a topic line forward the broker's $SYS topics.
+func sendsStatistics(words []string) bool {
+	line := [...]string{"", "out", "", ""}
+	copy(line[:], words)
+	return !strings.EqualFold(line[1], "in") && strings.HasPrefix(strings.Trim(line[3], `"`)+line[0], "$SYS/")
 }
 
 // convertTLS copies the content of the bridge's files, because any node may run the connector.

@@ -13,6 +13,8 @@ type Cluster struct {
 	api.MQTTImportTarget
 	ACLs       []api.MQTTACL
 	Connectors []string
+	// InvalidBridges has, by name, why the cluster refuses the settings of a bridge.
+	InvalidBridges map[string]string
 }
 
 // Plan has what a cluster lacks of a Setup. Create the ACLs in their order, and before the users, so
@@ -160,10 +162,13 @@ func (p *planner) reportOtherACLs(moved map[string]bool, wanted map[api.MQTTACL]
 
 func (p *planner) planBridges() {
 	for _, b := range p.setup.bridges {
-		if slices.Contains(p.cluster.Connectors, b.Name) {
+		switch fault := p.cluster.InvalidBridges[b.Name]; {
+		case slices.Contains(p.cluster.Connectors, b.Name):
 			p.note(b.Place, "a connector named %s already exists, and keeps its settings", b.Name)
 			p.PresentBridges++
-		} else {
+		case fault != "":
+			p.note(b.Place, "bridge %q is left out: %s", b.Name, fault)
+		default:
 			p.Bridges = append(p.Bridges, b.ConnectorCreation)
 		}
 	}

@@ -151,6 +151,7 @@ func TestEachProblemIsNamedWithItsLine(t *testing.T) {
 		{"mosquitto.conf", head + "listener 8883\nrequire_certificate true", "conf:5: cairn has no require_certificate", false},
 		{"mosquitto.conf", "per_listener_settings true\n" + head + "listener 1884\nacl_file other", "conf:5: this listener has other users", true},
 		{"mosquitto.conf", "per_listener_settings true\n" + head + "listener 1884 127.0.0.1\nallow_anonymous true", "conf:5: the password_file", false},
+		{"mosquitto.conf", head + "connection b\naddress h\ntopic # out 0 $SYS/ site/", "conf:6: topic: the connector does not forward", false},
 		{"mosquitto.conf", head + "connection b\naddress h\ntopic a up", "conf:4: bridge \"b\" is left out: line 6 has the direction", false},
 		{"mosquitto.conf", head + "connection b\naddress h\ntopic a\nbridge_cafile other", "bridge_cafile in line 7: found nothing", false},
 	} {
@@ -161,6 +162,15 @@ func TestEachProblemIsNamedWithItsLine(t *testing.T) {
 		if c.file == "passwd" && len(p.Users)+len(p.ACLs) > 0 {
 			t.Errorf("%q imports %s", c.content, describe(p))
 		}
+	}
+}
+
+func TestABridgeThatTheClusterRefusesIsNamed(t *testing.T) {
+	setup, c := files{"mosquitto.conf": "connection a\naddress h\ntopic t\nconnection b\naddress h\ntopic t\nkeepalive_interval 65535"}.read(t, 0), secured()
+	c.InvalidBridges = map[string]string{"a": "the cause"}
+	p := setup.Plan(c, false)
+	if !strings.Contains(fmt.Sprint(p.Remarks), `conf:1: bridge "a" is left out: the cause`) || len(p.Bridges) != 1 || p.Bridges[0].Config["mqtt.keep.alive"] != "64800s" {
+		t.Errorf("the bridges are %v, with %v", p.Bridges, p.Remarks)
 	}
 }
 

@@ -184,7 +184,10 @@ func (r Remote) ExplainTLS(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("%w; put the server's CA certificate into %s", err, trustedSetting)
 	}
-	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+	if name, ok := errors.AsType[x509.HostnameError](err); ok {
+		if c := name.Certificate; c != nil && len(c.DNSNames)+len(c.IPAddresses) == 0 {
+			return fmt.Errorf("%w; give the server's certificate a subject alternative name, or set %s=none if its CA signs no other", err, identifySetting)
+		}
 		return fmt.Errorf("%w; connect with a name that the certificate contains", err)
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {

@@ -61,6 +61,13 @@ func handshake(client, server *tls.Config) error {
 	return <-served
 }
 
+func TestACertificateWithOnlyACommonNameIsExplained(t *testing.T) {
+	err := outbound.Remote{}.ExplainTLS(x509.HostnameError{Certificate: &x509.Certificate{}, Host: "server"})
+	if !strings.Contains(err.Error(), "subject alternative name") {
+		t.Error(err)
+	}
+}
+
 func TestTLS(t *testing.T) {
 	const trusted, chain, key, identify = "ssl.truststore.certificates", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.endpoint.identification.algorithm"
 	serverCert, serverKey := selfSigned(t)

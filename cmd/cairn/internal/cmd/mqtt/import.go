@@ -104,7 +104,12 @@ func (i *importer) prepare(file string) error {
 	if err != nil {
 		return err
 	}
-	i.plan = setup.Plan(cluster, i.merge)
+	if i.plan = setup.Plan(cluster, i.merge); !i.plan.Blocked() {
+		if cluster.InvalidBridges, err = i.validateBridges(); err != nil {
+			return err
+		}
+		i.plan = setup.Plan(cluster, i.merge)
+	}
 	if i.noRetained || i.plan.Blocked() {
 		return nil
 	}
@@ -137,6 +142,20 @@ func (i *importer) readCluster() (*mosquitto.Cluster, error) {
 		cluster.Connectors = append(cluster.Connectors, connector.Name)
 	}
 	return &cluster, err
+}
+
+// validateBridges returns the cluster's objections to the planned bridges, by name.
+func (i *importer) validateBridges() (map[string]string, error) {
+	faults := map[string]string{}
+	for _, bridge := range i.plan.Bridges {
+		err := i.post("/connector-validations", bridge)
+		if problem, ok := errors.AsType[*api.Problem](err); ok && problem.Status == http.StatusBadRequest {
+			faults[bridge.Name] = problem.Message
+		} else if err != nil {
+			return nil, fmt.Errorf("validate connector %s: %w", bridge.Name, err)
+		}
+	}
+	return faults, nil
 }
 
 func (i *importer) copyRetained(setup *mosquitto.Setup, messageBytesMax int) (_ *mosquitto.Copy, err error) {

@@ -11,9 +11,11 @@ import (
 	"net/http"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
 )
 
@@ -50,6 +52,17 @@ func Routes(t *api.Table, runtime *connect.Runtime) {
 	r = route("testConnectorConfig", http.MethodPost, "/connector-tests", "Test settings without saving them", api.Admins)
 	r.Timeout = testTimeout
 	api.Handle(t, r, c.testConfig)
+	api.Handle(t, route("validateConnectorConfig", http.MethodPost, "/connector-validations", "Validate settings without saving them or connecting", api.Admins), c.validate)
+}
+
+func (c routes) validate(_ context.Context, in *struct{ Body v1.ConnectorCreation }) (api.None, error) {
+	config, err := merged(&in.Body.ConnectorSettings)
+	if err != nil {
+		return api.None{}, err
+	}
+	config[task.NameSetting] = in.Body.Name
+	_, err = c.runtime.Validate(config)
+	return api.None{}, ProblemOf(err)
 }
 
 // ConnectorName is the input of a route for one connector.
