@@ -234,3 +234,18 @@ func TestForgedIndexIsNoBypass(t *testing.T) {
 		t.Errorf("with a forged index: %s", got)
 	}
 }
+
+// The log may be truncated between two attempts at a run, so their copies must not pass for one.
+func TestTwoCopiesInOneRunHaveNoCommonNumber(t *testing.T) {
+	const key = Key("")
+	w := &Writer{state: &State{Next: 5, Positions: map[Key]Position{key: {Copy: 2, Index: refOf(5, nil)}}}}
+	for i, want := range []int64{5, 0, 0} {
+		w.Open(key, Position{})
+		p := w.state.Positions[key]
+		if p.Copy != want {
+			t.Fatalf("copy %d has the number %d, want %d", i+1, p.Copy, want)
+		}
+		p.Index = refOf(5, []byte{byte(i)})
+		w.state.Positions[key] = p
+	}
+}

@@ -88,7 +88,7 @@ func (w *Writer) Position(key Key) (Position, bool) {
 
 // Open continues a partition at a position. A position without an index begins a new copy.
 func (w *Writer) Open(key Key, p Position) {
-	if p.Index == "" && p.Copy == 0 {
+	if p.Index == "" && p.Copy == 0 && !w.mayHaveBegunCopy(key) {
 		p.Copy = w.state.Next
 	}
 	if p.Compacted {
@@ -98,6 +98,16 @@ func (w *Writer) Open(key Key, p Position) {
 	if p.Offset < w.manifest.Partitions[key].End { // even without records, it must replace the overlap
 		w.links[key] = link{From: p.Offset, Previous: p.Index}
 	}
+}
+
+// mayHaveBegunCopy reports whether an earlier attempt at this run may have stored the start of a copy.
+// A further copy would share its number, so it gets none.
+func (w *Writer) mayHaveBegunCopy(key Key) bool {
+	old, known := w.state.Positions[key]
+	if old.Copy != 0 {
+		return old.Copy == w.state.Next && old.Index != ""
+	}
+	return known && (old.Index == "" || old.Index.run() == w.state.Next)
 }
 
 // Append stores complete, committed batches of the open partition. They are borrowed until it returns.
