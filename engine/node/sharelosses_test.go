@@ -43,6 +43,26 @@ func TestAQueueWithoutProgressIsReported(t *testing.T) {
 	})
 }
 
+func TestJobsInAnAddedPartitionNeedWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, c := configured(t, nil)
+		m := newShareMember(t, n, "a")
+		m.configure("share.auto.offset.reset=earliest")
+		m.want(m.beat(0), "<nil>")
+		m.want(m.fetch(0, 1), "[]")
+		m.want(m.beat(-1), "<nil>")
+		_, err := kadm.NewClient(c).UpdatePartitions(inTime(t), 2, "t")
+		m.want(err, "<nil>")
+		time.Sleep(3 * time.Minute) // of virtual time
+		m.want(len(n.broker.ShareReports()), "0")
+		producer := kafkaClient(t, n, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		m.want(producer.ProduceSync(inTime(t), &kgo.Record{Topic: "t", Partition: 1}).FirstErr(), "<nil>")
+		time.Sleep(2 * time.Minute)
+		r := shareReport(n)
+		m.want([]int64{r.Stalled, int64(r.Workers)}, "[1 0]")
+	})
+}
+
 func TestLossesOfAnIdleShareGroupAreReportedUntilItIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, c := configured(t, nil)

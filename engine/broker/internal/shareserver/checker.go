@@ -115,9 +115,11 @@ func (c *checker) sendStates(groups []group.Listed) map[string][]sharegroup.Back
 		}
 	}
 	s, snap, remote := c.s, c.s.deps.Catalog(), map[int32][]relayed{}
+	offsets := map[string][]sharegroup.Offset{}
 	for _, g := range groups {
 		id := []byte(g.Group)
-		for _, o := range s.submit(&sharegroup.ReadOffsets{Target: group.To(g.Group)})().Offsets {
+		offsets[g.Group] = s.submit(&sharegroup.ReadOffsets{Target: group.To(g.Group)})().Offsets
+		for _, o := range offsets[g.Group] {
 			t := live(snap.TopicByID(o.Topic))
 			if o.State == nil || t == nil || t.Partition(o.Number) == nil {
 				continue
@@ -133,6 +135,9 @@ func (c *checker) sendStates(groups []group.Listed) map[string][]sharegroup.Back
 		for i, a := range s.relay.sendAll(node, remote[node]) { // the next check repeats what has failed
 			add(string(remote[node][i].GroupID), remote[node][i].Store.Offset, a.Waiting)
 		}
+	}
+	for id, found := range backlogs {
+		s.addUnfetched(snap, id, offsets[id], found)
 	}
 	return backlogs
 }
