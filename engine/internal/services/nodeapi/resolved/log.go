@@ -24,7 +24,10 @@ const (
 	// displace the others.
 	returnWindow = 10 * time.Minute
 	// warmUp is how long a service may need after a restart to notice a problem again.
-	warmUp       = 20 * time.Minute
+	warmUp = 20 * time.Minute
+	// startTime is how long a node may take to join its cluster. Until then it sees a lost quorum
+	// and itself as not serving, also in a healthy cluster.
+	startTime    = time.Minute
 	textBytesMax = 500
 )
 
@@ -62,6 +65,9 @@ type Log []Problem
 
 // Observe records a diagnosis, and reports whether a problem has begun or ended. uptime is the node's.
 func (l *Log) Observe(f *doctor.Facts, findings []doctor.Finding, now time.Time, uptime time.Duration) (changed bool) {
+	if uptime < startTime && !f.Current() {
+		return false
+	}
 	shown, ms := problemsOf(f, findings), max(now.UnixMilli(), 1)
 	open := 0
 	for i := range *l {

@@ -68,6 +68,8 @@ func TestResolvedProblems(t *testing.T) {
 		"newest first":           {[]Log{logOf(nil, 1, "0:a b c,1:b c,2:c")}, "b@1 0-2, a@1 0-1"},
 		"flapping":               {[]Log{logOf(nil, 1, "0:a,1:,5:a,6:,30:a,31:")}, "a@1 30-31, a@1 0-6"},
 		"no proof":               {[]Log{logOf(nil, 1, "0:a,1:?,2:?,3:")}, "a@1 0-3"},
+		"a node starts":          {[]Log{logOf(nil, 1, "0:?a,1:")}, ""},
+		"it does not join":       {[]Log{logOf(nil, 1, "0:?a,1:?a,2:")}, "a@1 1-2"},
 		"expired":                {[]Log{logOf(nil, 1, "-20000:a,-10000:,0:")}, ""},
 		"on two nodes":           {[]Log{logOf(nil, 1, "1:a,4:"), logOf(nil, 2, "0:a,3:")}, "a@2 0-4"},
 		"moved to another node":  {[]Log{logOf(nil, 1, "0:a,1:"), logOf(nil, 2, "2:a")}, ""},
