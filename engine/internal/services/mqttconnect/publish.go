@@ -89,7 +89,7 @@ func (p *publisher) pipeline(ctx context.Context, items []dispatch.Item) (done i
 // startInPipeline returns nil if the item was not sent.
 func (p *publisher) startInPipeline(ctx context.Context, x dispatch.Item) (receipt mqttclient.Receipt) {
 	var err error
-	if x.Data, err = p.encode(x.Batch, x.Record); err == nil && !p.dispatcher.IsAhead(x) {
+	if x.Data, err = p.encode(x.Batch, x.Record); err == nil && !p.dispatcher.IsAhead(x) && !p.dispatcher.Yields(x.Batch) {
 		if receipt, err = p.start(ctx, x); err != nil {
 			p.dispatcher.Attempted(x, p.failed(err))
 		}

@@ -72,7 +72,9 @@ func runSink(ctx context.Context, env *task.Env) error {
 			}
 		}
 	})
-	return sink.Run(ctx, env, sink.Target{RecordsMax: limits.MQTTInFlightMax, BytesMax: env.MemoryBytes / 4, Deliver: p.deliver, Report: p.report})
+	return sink.Run(ctx, env, sink.Target{
+		RecordsMax: limits.MQTTInFlightMax, BytesMax: env.MemoryBytes / 4, Deliver: p.deliver, Certain: p.dispatcher.Certain, Report: p.report,
+	})
 }
 
 // watch connects between deliveries, so that an idle sink's status is true. It returns why the

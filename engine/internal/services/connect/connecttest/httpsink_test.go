@@ -2,7 +2,9 @@ package connecttest_test
 
 import (
 	"compress/gzip"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -162,8 +164,8 @@ func TestHTTPSink(t *testing.T) {
 	for name, test := range map[string]func(*httpRig){
 		"retries": retriesKeepOrderAndKey, "rejections": onlyRejectedRecordsAreDeadLetters, "restart": aNewTaskRepeatsTheSameRequest,
 		"losses": lossesAreCounted, "transactions": onlyCommittedRecordsAreSent, "offsets": offsetsCanBeChanged, "partitions": manyPartitionsInOrder,
-		"decompressed": oversizedAfterDecompression,
-		"conflict":     aConflictAfterALostResponseKeepsTheKey, "outage": rejectingEverythingIsAnOutage, "bulk": bulkErrorsAreNotSilent,
+		"decompressed": oversizedAfterDecompression, "stop-outage": aStopRepeatsNothing(true), "stop-backlog": aStopRepeatsNothing(false),
+		"conflict": aConflictAfterALostResponseKeepsTheKey, "outage": rejectingEverythingIsAnOutage, "bulk": bulkErrorsAreNotSilent,
 		"url-down": aLoneRecordBlocksNoOtherURL(false), "lone-bad": aLoneRecordBlocksNoOtherURL(true),
 		"bad-400": aBadRecordIsPassed(400, "1", "a", "b", "bad"), "bad-409": aBadRecordIsPassed(409, "9", "a", "b", "bad"),
 		"bad-500": aBadRecordIsPassed(500, "1", "bad", "bad", "a", "b"), "bad-reset": aBadRecordIsPassed(0, "9", "a", "bad", "b"),
@@ -244,6 +246,39 @@ func aNewTaskRepeatsTheSameRequest(r *httpRig) {
 	commits := state.Commits()
 	if r.check(nil, start()()); state.Commits() != commits {
 		r.Errorf("an idle task has written %d times", state.Commits()-commits)
+	}
+}
+
+// The first task stops within a batch: during an outage, or while a request is in progress.
+func aStopRepeatsNothing(outage bool) func(*httpRig) {
+	return func(r *httpRig) {
+		ctx, stop := context.WithCancel(r.Context())
+		defer stop()
+		requests, typ := 0, httpsink.Type()
+		s := newServer(r.T, func(http.ResponseWriter, *request) int {
+			if requests++; requests == 2 {
+				stop()
+			}
+			if outage && requests >= 2 {
+				return http.StatusServiceUnavailable
+			}
+			return http.StatusOK
+		})
+		r.produce("a", "b", "c", "d")
+		first := tasktest.NewEnv(r.T, typ, r.settings(s, "format", "raw"), r.c.Address(1, "kafka"))
+		if err := typ.Run(ctx, first); !errors.Is(err, context.Canceled) || !outage && len(s.seen()) != 2 {
+			r.Fatalf("the task has ended with %v after %+v", err, s.seen())
+		}
+		s.acceptAll()
+		second := tasktest.NewEnv(r.T, typ, r.settings(s, "format", "raw"), r.c.Address(1, "kafka"))
+		second.State = first.State.(*tasktest.State).TakeOver()
+		stopSecond, _ := tasktest.Start(r.T, typ, second)
+		s.want(r.T, "a", "b", "c", "d")
+		r.check(nil, stopSecond())
+		accepted := slices.DeleteFunc(s.seen(), func(q request) bool { return q.status != http.StatusOK })
+		if incidents := tasktest.Incidents(second); len(accepted) != 4 || len(incidents) > 0 {
+			r.Errorf("accepted %+v, with the incidents %+v", accepted, incidents)
+		}
 	}
 }
 

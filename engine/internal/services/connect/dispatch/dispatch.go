@@ -134,6 +134,12 @@ func (d *Dispatcher) Deliver(ctx context.Context, batches []*sink.Batch, send fu
 // BytesLimit implements sink.Target.
 func (d *Dispatcher) BytesLimit() int { return d.limit.bytes }
 
+// Certain implements sink.Target.
+func (d *Dispatcher) Certain() bool { return len(d.resends)+len(d.ahead)+len(d.postponed) == 0 }
+
+// Yields reports whether the task is ending, and leaves the rest of a batch to the next one.
+func (d *Dispatcher) Yields(b *sink.Batch) bool { return b.Yields() && d.Certain() }
+
 // Send delivers, dead-letters or postpones consecutive items of one batch, in one request if it
 // can. It may modify the slice.
 func (d *Dispatcher) Send(ctx context.Context, items []Item) error {
@@ -150,6 +156,9 @@ func (d *Dispatcher) send(ctx context.Context, j *job, items []Item) error {
 	for ; ; t.failures++ {
 		if items = slices.DeleteFunc(items, d.Skip); len(items) == 0 {
 			return nil
+		}
+		if d.Yields(items[0].Batch) {
+			return context.Canceled
 		}
 		attempt.Age = time.Since(j.began)
 		attempt.Unsettled = items[0].Batch.Repeat || d.resends[idOf(items[0])] > 0

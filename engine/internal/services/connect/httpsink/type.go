@@ -107,7 +107,7 @@ func run(ctx context.Context, env *task.Env) error {
 	c := env.Config
 	return sink.Run(ctx, env, sink.Target{
 		RecordsMax: int(c.Int(recordsSetting)), BytesMax: int(c.Int(bytesSetting)), Linger: c.Duration(lingerSetting),
-		Repeatable: true, BytesLimit: s.dispatcher.BytesLimit, Deliver: s.deliver, Report: s.peer.Report,
+		Repeatable: true, BytesLimit: s.dispatcher.BytesLimit, Deliver: s.deliver, Certain: s.dispatcher.Certain, Report: s.peer.Report,
 	})
 }
 

@@ -46,6 +46,13 @@ func (p Position) Advance(offset int64, epoch int32, records int64) Position {
 	return p
 }
 
+// Back returns the position at an earlier offset, with that many fewer records. It fails if the
+// record before that offset may have another epoch.
+func (p Position) Back(offset, records int64) (_ Position, ok bool) {
+	p.Offset, p.Records = offset, p.Records-records
+	return p, p.since >= 0 && offset > p.since
+}
+
 // Same reports whether two positions are at the same place, however they have got there.
 func (p Position) Same(q Position) bool {
 	return p.Offset == q.Offset && p.Epoch == q.Epoch && p.Records == q.Records

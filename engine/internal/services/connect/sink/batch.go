@@ -38,11 +38,14 @@ type Batch struct {
 	memory int
 
 	delivered, filtered, deadLettered atomic.Int64
+	// lastDelivered is the highest offset of a delivered record.
+	lastDelivered int64
 }
 
-// Delivered counts a record that has reached the target.
+// Delivered counts a record that has reached the target. Only Deliver's goroutine may call it.
 func (b *Batch) Delivered(env *task.Env, r *records.Record) {
 	b.delivered.Add(1)
+	b.lastDelivered = max(b.lastDelivered, r.Offset)
 	env.Meters.Records.Add(1)
 	env.Meters.Bytes.Add(int64(len(r.Key) + len(r.Value)))
 }

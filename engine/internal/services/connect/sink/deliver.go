@@ -107,7 +107,7 @@ func (r *runner) deliver(ctx context.Context, batches []*Batch) error {
 			r.settle(b)
 		}
 	}
-	r.interrupted = done < len(batches)
+	r.interrupted = done < len(batches) && !r.withdraw(batches[done:])
 	return err
 }
 

@@ -30,7 +30,7 @@ const (
 	retryInterval   = 500 * time.Millisecond
 	idleFetchWait   = time.Minute
 	// A task that is ending has finishTimeout for the delivery in progress, and then lastCommitTimeout.
-	finishTimeout     = time.Second
+	finishTimeout     = 2 * time.Second
 	lastCommitTimeout = 2 * time.Second
 )
 
@@ -42,8 +42,8 @@ type runner struct {
 	input    *reader.Reader[*partition]
 	status   status
 	streamer batch.Streamer
-	// finishing ends finishTimeout after the task's context.
-	finishing context.Context
+	// running ends with the task's context, and finishing ends finishTimeout later.
+	running, finishing context.Context
 
 	topics  map[string]*topic
 	changed map[string]*topic // the topics that differ from the stored state; nil if deleted
@@ -90,7 +90,7 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 	defer group.Wait()
 	defer stop()
 	finishing, finish := context.WithCancel(context.WithoutCancel(ctx))
-	r.finishing = finishing
+	r.running, r.finishing = running, finishing
 	defer finish()
 	env.Go(&group, func() {
 		defer finish()

@@ -39,9 +39,12 @@ type Target struct {
 	// the same batch again. That costs one write for each call of Deliver.
 	Repeatable bool
 	// Deliver delivers or dead-letters the batches in order, and retries for as long as it takes. With
-	// an error, it returns how many batches are complete. Its context outlives that of Run by a second,
-	// so that a task which is stopped need not repeat anything.
+	// an error, it returns how many batches are complete. Its context outlives that of Run by two
+	// seconds, so that a task which is stopped need not repeat anything. See also Batch.Yields.
 	Deliver func(context.Context, []*Batch) (int, error)
+	// Certain, if not nil, reports after an error of Deliver that the target has none of the records
+	// that are not counted as delivered.
+	Certain func() bool
 	// Report returns the target's status, and its Details as a map.
 	Report func() (task.Report, map[string]any)
 }
