@@ -5,6 +5,7 @@
 package services
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -98,11 +99,12 @@ func (s *Services) Registrations() (paths []string) {
 	return paths
 }
 
-// Close announces the shutdown, ends the requests and streams in progress, closes the listeners, and
-// then stops the services in reverse order. Further calls do nothing.
+// Close announces the shutdown, drains the services, ends the requests and streams in progress, closes
+// the listeners, and then stops the services in reverse order. Further calls do nothing.
 func (s *Services) Close() (err error) {
 	s.closing.Do(func() {
 		s.env.Shutdowns.Close()
+		s.drain()
 		s.env.Host.Close()
 		err = s.listeners.Close()
 		for _, opened := range slices.Backward(s.open) {
@@ -113,6 +115,19 @@ func (s *Services) Close() (err error) {
 		s.env.Diagnoses.Close()
 	})
 	return err
+}
+
+// drainTimeout exceeds the time for which a stopping sink waits for a response.
+const drainTimeout = 3 * time.Second
+
+func (s *Services) drain() {
+	for _, opened := range slices.Backward(s.open) {
+		if opened.Drain != nil {
+			ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+			opened.Drain(ctx)
+			cancel()
+		}
+	}
 }
 
 func (s *Services) addRoutes(t *api.Table) {

@@ -6,6 +6,7 @@
 package service
 
 import (
+	"context"
 	"io"
 
 	"cairn/engine/console"
@@ -57,6 +58,9 @@ type Service struct {
 	// Start is called once all services are open, for work that must also run on a node that never
 	// becomes ready. It must not block.
 	Start func()
+	// Drain finishes the work that needs other services, and returns at the latest when ctx ends. It
+	// is called before any Close, and after the Drain of the services that follow in the list.
+	Drain func(ctx context.Context)
 	// Close stops the service. By then the leases of Env.Host have ended, and the services after it
 	// in the list are closed. The broker and the ensemble still run.
 	Close func()

@@ -52,7 +52,7 @@ func open(srv *server.Server) service.Open {
 		})
 		r := &reporter{server: srv, node: cfg.NodeID}
 		return service.Service{
-			Metrics: r.writeMetrics, Findings: r.findings, Backup: backup, Close: srv.Close,
+			Metrics: r.writeMetrics, Findings: r.findings, Backup: backup, Drain: srv.Drain, Close: srv.Close,
 			Start: func() {
 				env.Host.Accept(streamName, srv.ServeLink)
 				private.Watch(srv.Changed)

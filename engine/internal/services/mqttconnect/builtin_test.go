@@ -114,6 +114,30 @@ func TestBuiltinSinkKeepsPropertiesAndDoesNotLoop(t *testing.T) {
 	}
 }
 
+// A publish is in progress at nearly every moment, so a shutdown must drain it.
+func TestBuiltinSinkRepeatsNothingAtAShutdown(t *testing.T) {
+	t.Parallel()
+	c := startWithServer(t)
+	producer := c.Kafka(1, kgo.DefaultProduceTopic("commands"))
+	_, err := localtopic.Ensure(t.Context(), producer, "commands", 1, nil)
+	records := make([]*kgo.Record, 20_000)
+	for i := range records {
+		records[i] = kgo.StringRecord("open")
+	}
+	if err := errors.Join(err, producer.ProduceSync(t.Context(), records...).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	producer.Close()
+	c.Create("out", "mqtt-sink", map[string]string{"topics": "commands", "mqtt.topic": "valves", "max.in.flight": "1"})
+	publishes := func(s connect.Status) bool { return len(s.Tasks) == 1 && s.Tasks[0].Counters.Records > 0 }
+	c.Await(1, "out", publishes)
+	c.Stop(1)
+	c.Open(1)
+	if s := c.Await(1, "out", publishes); len(s.Findings) > 0 {
+		t.Errorf("the findings are %+v", s.Findings)
+	}
+}
+
 func TestURLIsRequiredWhileTheServerIsOff(t *testing.T) {
 	t.Parallel()
 	runtime := connecttest.Start(t, connecttest.Options{}).Runtime(1)

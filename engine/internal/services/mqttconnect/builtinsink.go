@@ -95,7 +95,7 @@ func (s *localPublisher) attempt(ctx context.Context, messages []server.Message)
 	if errors.Is(err, server.ErrQuota) {
 		uncertain-- // the refused one
 	}
-	if err != nil && uncertain > 0 {
+	if err != nil && uncertain > 0 && !errors.Is(err, server.ErrStopping) {
 		s.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: int64(uncertain),
 			Text: fmt.Sprintf("%s did not acknowledge them, so they were published again: %v", builtinName, err)})
 	}

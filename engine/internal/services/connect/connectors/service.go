@@ -65,6 +65,7 @@ func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transf
 		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
 		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
 		Offers:       offer.Set{r, transformapi.JQ(transforms), fleetFigures(r)},
+		Drain:        r.Drain,
 		Close:        r.Close,
 	}
 }

@@ -27,20 +27,23 @@ const (
 )
 
 // Publish publishes messages in order, and returns after the commit of those with QoS 1 or 2. After
-// ErrInvalid, none is published. After another error, such as ErrDenied or ErrQuota, the first ones
-// may be, and the hub may still read their bytes.
+// ErrInvalid or ErrStopping, none is published. After another error, such as ErrDenied or ErrQuota,
+// the first ones may be, and the hub may still read their bytes.
 func (s *Server) Publish(ctx context.Context, who Identity, messages ...Message) error {
 	for i := range messages {
 		if err := CheckMessage(&messages[i]); err != nil {
 			return err
 		}
 	}
-	for len(messages) > 0 {
+	for first := true; len(messages) > 0; first = false {
 		n := 0
 		for size := 0; n < len(messages) && size < publishBytes; n++ {
 			size += messages[n].Size()
 		}
-		if err := s.call(ctx, &request{Op: opPublish, Who: who, messages: messages[:n]}).err; err != nil {
+		err := s.call(ctx, &request{Op: opPublish, Who: who, messages: messages[:n]}).err
+		if errors.Is(err, ErrStopping) && !first {
+			return ErrUnavailable
+		} else if err != nil {
 			return err
 		}
 		messages = messages[n:]

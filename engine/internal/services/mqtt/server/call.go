@@ -72,7 +72,20 @@ type failure struct {
 	Kind int // an index into failureKinds
 }
 
-func failureKinds() []error { return []error{ErrUnavailable, ErrDenied, ErrQuota, ErrNotFound} }
+func failureKinds() []error {
+	return []error{ErrUnavailable, ErrDenied, ErrQuota, ErrNotFound, ErrStopping}
+}
+
+// failureOf gives an error the last kind that matches, because a later kind may wrap an earlier one.
+func failureOf(err error) *failure {
+	f := &failure{Text: err.Error(), Kind: -1}
+	for i, kind := range failureKinds() {
+		if errors.Is(err, kind) {
+			f.Kind = i
+		}
+	}
+	return f
+}
 
 func (f *failure) Error() string { return f.Text }
 
@@ -135,13 +148,14 @@ func (s *Server) call(ctx context.Context, q *request) (p response) {
 }
 
 func (r *runner) serveEncoded(ctx context.Context, data []byte) []byte {
+	r.server.servedRemoteCall.Store(true)
 	var q request
 	var p response
 	if q.messages, p.err = decodeCall(data, &q); p.err == nil {
 		p = r.serve(ctx, &q)
 	}
 	if p.err != nil {
-		p.Failure = &failure{p.err.Error(), slices.IndexFunc(failureKinds(), func(kind error) bool { return errors.Is(p.err, kind) })}
+		p.Failure = failureOf(p.err)
 	}
 	return encodeCall(&p, p.messages)
 }
@@ -153,6 +167,10 @@ func (r *runner) serve(ctx context.Context, q *request) response {
 	answer := make(chan response, 1)
 	run := r.withHub(func(h *hub.Hub) { r.execute(h, q, func(p response) { answer <- p }) })
 	if q.Op == opPublish {
+		if !r.server.publishes.TryAcquire(1) {
+			return response{err: ErrStopping}
+		}
+		defer r.server.publishes.Release(1)
 		r.enqueue(ctx, event{run: run}, sizeOf(q.messages), forever)
 	} else {
 		r.post(run)

@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"cairn/engine/internal/control/privatelog"
 	"cairn/engine/internal/services/mqtt/hub"
 	"cairn/engine/internal/services/mqtt/state"
@@ -106,6 +108,9 @@ type Server struct {
 	changed      chan struct{}
 	wanted       atomic.Bool // the log is to be created
 	running      sync.WaitGroup
+	// Each publish call on this node's hub holds one of publishes, and Drain takes them all.
+	publishes        *semaphore.Weighted
+	servedRemoteCall atomic.Bool
 
 	mu                   sync.Mutex // protects the following; a leaf lock
 	started, supervising bool
@@ -116,7 +121,9 @@ type Server struct {
 }
 
 // New returns a server that is disabled until Attach.
-func New() *Server { return &Server{changed: make(chan struct{}, 1), replaced: make(chan struct{})} }
+func New() *Server {
+	return &Server{changed: make(chan struct{}, 1), replaced: make(chan struct{}), publishes: semaphore.NewWeighted(publishesMax)}
+}
 
 // ConnectionsMax returns how many clients a node with this much memory accepts.
 func ConnectionsMax(memory uint64) int { return int(min(memory/(32<<10), 1<<16)) }
