@@ -270,6 +270,7 @@ export interface Routes {
   "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }
   "POST /connector-tests": { args: { body: ConnectorDraft }; result: ConnectorTest }
   "GET /connector-types": { args: {  }; result: ConnectorTypes }
+  "POST /connector-validations": { args: { body: ConnectorCreation }; result: undefined }
   "GET /connectors": { args: { query?: { limit?: number | string; after?: string } }; result: PageConnector }
   "POST /connectors": { args: { body: ConnectorCreation }; result: ConnectorConfig }
   "DELETE /connectors/{name}": { args: { path: { name: string } }; result: undefined }

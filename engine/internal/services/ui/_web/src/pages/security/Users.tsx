@@ -123,7 +123,11 @@ export function Users() {
                     sort: (u) => u.role,
                     cell: (u) => <Badge tone={u.role === 'none' ? 'neutral' : 'info'}>{roles[u.role].label}</Badge>,
                   },
-                  { title: 'Logs in with', wide: true, cell: (u) => <span class="muted">{u.mqtt_only ? 'Imported password, only for MQTT' : logins(u) || missing}</span> },
+                  {
+                    title: 'Logs in with',
+                    wide: true,
+                    cell: (u) => <span class="muted">{u.mqtt_only ? 'Imported password, only for MQTT' : logins(u) || missing}</span>,
+                  },
                   { title: 'Actions', actions: true, cell: menu },
                 ]}
               />
