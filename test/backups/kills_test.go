@@ -34,7 +34,7 @@ var (
 // the compacted topic "state", and writes the same to both partitions of "ledger". Some abort.
 func work(ctx context.Context, options []kgo.Opt, worker int) {
 	for ctx.Err() == nil {
-		client, err := kgo.NewClient(append(slices.Clip(options), kgo.TransactionalID(fmt.Sprint("worker-", worker)), kgo.WithContext(ctx))...)
+		client, err := kgo.NewClient(append(slices.Clip(options), kgo.TransactionalID(fmt.Sprint("worker-", worker)))...)
 		if err != nil {
 			panic(err)
 		}
