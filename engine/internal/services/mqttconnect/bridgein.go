@@ -63,15 +63,15 @@ func (i *importer) isEcho(m *mqttclient.Message) bool {
 
 // put implements destination.
 func (i *importer) put(ctx context.Context, d *mqttclient.Delivery, done func(error)) error {
-	m, qos := d.Message, byte(0)
-	var err error
-	if m.Topic, qos, err = i.bridge.topics.in.translate(d.Topic); err != nil {
+	name, qos, err := i.bridge.topics.in.translate(d.Topic)
+	if err != nil {
 		return err
 	}
-	if isServerTopic(m.Topic) {
-		return fmt.Errorf("the MQTT topic %.100q belongs to %s", m.Topic, builtinName)
+	if isServerTopic(name) {
+		return fmt.Errorf("the MQTT topic %.100q belongs to %s", name, builtinName)
 	}
-	m.QoS = min(m.QoS, qos)
+	m := d.Message
+	m.Topic, m.QoS = name, min(m.QoS, qos)
 	local, err := localMessage(&m)
 	if err != nil {
 		return err

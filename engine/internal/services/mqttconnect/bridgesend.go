@@ -91,7 +91,8 @@ func lifetimeOf(m *server.Message, now state.Time) time.Duration {
 }
 
 func (s *exportSender) translate(o *outgoing, lifetime time.Duration) {
-	c, bridge, qos := s.env.Config, s.exporter.bridge, byte(0)
+	c, bridge := s.env.Config, s.exporter.bridge
+	var qos byte
 	o.Topic, qos, o.fault = bridge.topics.out.translate(o.Topic)
 	if o.fault == nil {
 		o.fault = checkSize(c, o.Payload)

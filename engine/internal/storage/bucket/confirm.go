@@ -33,7 +33,7 @@ func (b *Bucket) confirm(ctx context.Context, name string, data []byte, suspect 
 	if errors.Is(err, objects.ErrDenied) {
 		// Without the permission to list, S3 also denies the read of a missing object.
 		if other := b.readable.Load(); other == nil || b.Probe(ctx, *other) != nil {
-			return nil
+			return nil //nolint:nilerr // the key may not read, which series.Confirm reports
 		}
 		err = fmt.Errorf("other objects can be read, but for this one %w", err)
 	}

@@ -111,7 +111,7 @@ func (i *importer) prepare(file string) error {
 		i.plan = setup.Plan(cluster, i.merge)
 	}
 	if i.noRetained || i.plan.Blocked() {
-		return nil
+		return nil //nolint:nilerr // the plan names what blocks it
 	}
 	if i.copied, err = i.copyRetained(setup, int(cluster.MessageBytesMax)); err != nil {
 		i.plan.Remarks = append(i.plan.Remarks, mosquitto.Remark{Text: err.Error() + "; --no-retained leaves them out", Blocks: true})

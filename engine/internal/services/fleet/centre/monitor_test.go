@@ -143,12 +143,12 @@ func TestFurtherProblemsAreNewFindings(t *testing.T) {
 
 func TestProblemsStayOpenUntilAReportEndsThem(t *testing.T) {
 	start := time.Unix(1e9, 0)
-	report := func(second time.Duration, codes ...string) fleet.Entry {
+	report := func(second int, codes ...string) fleet.Entry {
 		r := &api.FleetReport{IntervalSeconds: 10, Quorum: true, ProblemCount: int32(len(codes))}
 		for _, code := range codes {
 			r.Problems = append(r.Problems, api.FleetProblem{Code: code})
 		}
-		return fleet.Entry{Received: start.Add(second * time.Second), Report: r}
+		return fleet.Entry{Received: start.Add(time.Duration(second) * time.Second), Report: r}
 	}
 	bad := []fleet.Entry{report(0, "a", "b"), report(10, "a", "b")}
 	const open = "fleet-site-bad site/s, fleet-site-bad site/s/2"

@@ -133,17 +133,17 @@ func (s *subject) replacement(level, permission string) string {
 
 // fills reports whether a level with placeholders is equal to have. It does not allocate.
 func (s *subject) fills(level, have string) bool {
-	for ok := true; level != ""; {
+	for level != "" {
 		size, text := 1, level[:1]
 		if strings.HasPrefix(level, userLevel) {
 			size, text = len(userLevel), s.user
 		} else if strings.HasPrefix(level, clientLevel) {
 			size, text = len(clientLevel), s.client
 		}
-		if have, ok = strings.CutPrefix(have, text); !ok {
+		if !strings.HasPrefix(have, text) {
 			return false
 		}
-		level = level[size:]
+		level, have = level[size:], have[len(text):]
 	}
 	return have == ""
 }

@@ -112,11 +112,11 @@ func TestRecorderWritesOnlyChanges(t *testing.T) {
 		r.Start()
 		for i, step := range []struct {
 			codes   string
-			minutes time.Duration
+			minutes int
 			writes  bool
 		}{{"", 60, false}, {"a", 1, true}, {"", 5, false}, {"", 5, true}, {"", 60, false}, {"b", 1, true}, {"b", 60, false}} {
 			codes.Store(step.codes)
-			time.Sleep(step.minutes * time.Minute)
+			time.Sleep(time.Duration(step.minutes) * time.Minute)
 			synctest.Wait()
 			if wrote := os.Remove(filepath.Join(dir, fileName)) == nil; wrote != step.writes {
 				t.Errorf("step %d: wrote = %v", i, wrote)
