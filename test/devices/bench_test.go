@@ -26,6 +26,7 @@ import (
 var (
 	natsBinary = flag.String("devices.nats", "nats-server", "the binary of NATS")
 	rounds     = flag.Int("devices.rounds", 5, "the trials of each server in a benchmark")
+	release    = flag.String("devices.release", "", "the commit with which BenchmarkRelease compares this build")
 	trialTime  = flag.Duration("devices.trial", 2*time.Second, "the length of a trial of throughput")
 )
 
@@ -40,8 +41,10 @@ type contender struct {
 	rate, cpu     measure.Figures
 }
 
-func startCairn(b *testing.B, name string) *contender {
-	s := startSite(b, harness.Config{})
+func startCairn(b *testing.B, name string) *contender { return startBuild(b, name, harness.Binary(b)) }
+
+func startBuild(b *testing.B, name, binary string) *contender {
+	s := startSite(b, harness.Config{Binary: binary})
 	return &contender{name: name, address: s.addresses[0], pid: s.PID(), site: s}
 }
 
@@ -112,18 +115,41 @@ func BenchmarkThroughput(b *testing.B) {
 	}))
 }
 
-func BenchmarkConnections(b *testing.B) {
-	growth := func(c *contender) measure.Figures {
-		before := anonymousMB(b, c.pid)
-		clients, refused := connectMany(b, c.address, crowd, mqttload.Options{}, 0) // NATS refuses so many at QoS 1
-		defer closeAll(clients)
-		harness.Must(b, harness.Expect(len(refused) == 0, "%s has refused clients: %v", c.name, refused))
-		return measure.Figures{anonymousMB(b, c.pid) - before}
+// BenchmarkRelease compares this build with an earlier one.
+func BenchmarkRelease(b *testing.B) {
+	if *release == "" {
+		b.Skip("needs -devices.release")
 	}
-	cairn := growth(startCairn(b, "cairn"))
+	earlier := harness.ReleasedBinary(b, *release)
+	ours, theirs := startCairn(b, "this build"), startBuild(b, *release, earlier)
+	both := []*contender{ours, theirs}
+	for range *rounds {
+		for _, c := range both {
+			c.trial(b)
+		}
+		slices.Reverse(both)
+	}
+	harness.Must(b, table.Print(os.Stdout, measure.Machine(b.TempDir()), "MQTT: this build ÷ "+*release, []table.Row{
+		ratio("CPU time", ours.cpu, theirs.cpu, "µs/message", 0, 0),
+		ratio("Rate", ours.rate, theirs.rate, "messages/s", 0, 0),
+		ratio("Memory for 5,000 connections", startCairn(b, "this build").growth(b), startBuild(b, *release, earlier).growth(b), "MB", 0, 0),
+	}))
+}
+
+// growth returns the anonymous memory that a crowd of subscribed connections adds.
+func (c *contender) growth(b *testing.B) measure.Figures {
+	before := anonymousMB(b, c.pid)
+	clients, refused := connectMany(b, c.address, crowd, mqttload.Options{}, 0) // NATS refuses so many at QoS 1
+	defer closeAll(clients)
+	harness.Must(b, harness.Expect(len(refused) == 0, "%s has refused clients: %v", c.name, refused))
+	return measure.Figures{anonymousMB(b, c.pid) - before}
+}
+
+func BenchmarkConnections(b *testing.B) {
+	cairn := startCairn(b, "cairn").growth(b)
 	harness.Must(b, table.Print(os.Stdout, nil, "MQTT: the growth of anonymous memory for 5,000 subscribed connections.", []table.Row{
-		ratio("Memory ÷ Mosquitto", cairn, growth(startMosquitto(b)), "MB", 0, 0),
-		ratio("Memory ÷ NATS", cairn, growth(startNATS(b, "NATS", "")), "MB", table.AtMost, budget.MQTTMemoryOfNATS),
+		ratio("Memory ÷ Mosquitto", cairn, startMosquitto(b).growth(b), "MB", 0, 0),
+		ratio("Memory ÷ NATS", cairn, startNATS(b, "NATS", "").growth(b), "MB", table.AtMost, budget.MQTTMemoryOfNATS),
 	}))
 }
 
