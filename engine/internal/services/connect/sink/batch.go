@@ -121,7 +121,7 @@ func (r *runner) cut(ctx context.Context, p *partition, memoryMax int) (*Batch, 
 	if r.target.BytesLimit != nil {
 		room = min(room, cmp.Or(r.target.BytesLimit(), room))
 	}
-	return b, b.fill(ctx, math.MaxInt64, func(record *records.Record) bool {
+	return b, b.fill(ctx, p.fetchedEnd, func(record *records.Record) bool {
 		room -= record.Size
 		return len(b.Records) == 0 || len(b.Records) < r.target.RecordsMax && room >= 0 && b.memory <= memoryMax
 	})

@@ -28,6 +28,7 @@ func (r *runner) drain(ctx context.Context, results []reader.Result[*partition])
 			failure = fmt.Errorf("read %s: %w", res.Partition, res.Err)
 		} else if res.Response != nil && len(res.Response.RecordBatches) > 0 && res.Partition.postponed == nil {
 			res.Partition.fetched, pending = &res, append(pending, res.Partition)
+			res.Partition.fetchedEnd = epochEnd(res.Response.RecordBatches, res.Partition.At.Offset)
 		}
 	}
 	var delay time.Duration

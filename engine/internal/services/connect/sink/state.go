@@ -47,6 +47,8 @@ type partition struct {
 	postponed *postponement
 	// fetched has batches from the position on that are not yet delivered, or is nil.
 	fetched *reader.Result[*partition]
+	// fetchedEnd is where the first leader epoch ends in fetched. The rest is fetched again.
+	fetchedEnd int64
 }
 
 type storedTopic struct {

@@ -1,6 +1,28 @@
 package sink
 
-import "cairn/engine/internal/services/connect/reader"
+import (
+	"math"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/internal/services/connect/reader"
+)
+
+// epochEnd returns the first offset after from that has another leader epoch, or math.MaxInt64. A
+// Batch ends there, because a task can stop within it only if it knows the epoch of each record.
+func epochEnd(batches []byte, from int64) int64 {
+	var epoch int32
+	found := false
+	for scan := batch.Scan(batches); scan.Next(); {
+		switch h := scan.Header(); {
+		case h.NextOffset() <= from:
+		case !found:
+			epoch, found = h.LeaderEpoch, true
+		case h.LeaderEpoch != epoch:
+			return h.BaseOffset
+		}
+	}
+	return math.MaxInt64
+}
 
 // Yields reports whether the task is ending, and could leave the rest of the batch to the next task
 // without a repeat. The target should then begin no further request, unless it is in doubt about a
