@@ -26,7 +26,7 @@ func TestGroupConfigs(t *testing.T) {
 	if one := got[0].Configs; len(one) != 1 || *one[0].Value != "50000" || one[0].Source != 8 || one[0].IsDefault {
 		t.Errorf("%+v", one)
 	}
-	if len(got[1].Configs) != 19 || got[1].ErrorCode != 0 {
+	if len(got[1].Configs) != 20 || got[1].ErrorCode != 0 {
 		t.Errorf("%d settings, code %d", len(got[1].Configs), got[1].ErrorCode)
 	}
 	if got[2].ErrorCode != kerr.InvalidRequest.Code {

@@ -120,30 +120,11 @@ func (r *Runtime) wake(start bool) {
 	}
 }
 
-// Drain stops this node's tasks, and lets other nodes take them over at once. It waits for that until
-// ctx ends.
-func (r *Runtime) Drain(ctx context.Context) {
-	r.stop()
-	stopped := make(chan struct{})
-	go func() {
-		r.running.Wait()
-		close(stopped)
-	}()
-	select {
-	case <-stopped:
-	case <-ctx.Done():
-	}
-}
-
-func (r *Runtime) stop() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.cancel() // under the lock, so that wake starts no worker afterwards
-}
-
-// Close is like Drain, but waits without a limit, and releases the runtime's resources.
+// Close stops this node's tasks, and lets other nodes take them over at once.
 func (r *Runtime) Close() {
-	r.stop()
+	r.mu.Lock()
+	r.cancel() // under the lock, so that wake starts no worker afterwards
+	r.mu.Unlock()
 	if r.unsubscribe != nil {
 		r.unsubscribe()
 	}

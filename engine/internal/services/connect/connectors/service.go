@@ -3,8 +3,10 @@
 package connectors
 
 import (
+	"context"
 	"io"
 	"strconv"
+	"sync"
 
 	"cairn/engine/doctor"
 	"cairn/engine/internal/control/metastore"
@@ -44,6 +46,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 
 func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transforms *transform.Node) service.Service {
 	rest := connectrest.Config{NodeID: cfg.NodeID, ClusterID: env.KafkaClusterID, Version: cfg.Version}
+	stop := sync.OnceFunc(r.Close)
 	return service.Service{
 		Routes: func(t *api.Table) {
 			connectapi.Routes(t, r)
@@ -65,8 +68,21 @@ func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transf
 		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
 		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
 		Offers:       offer.Set{r, transformapi.JQ(transforms), fleetFigures(r)},
-		Drain:        r.Drain,
-		Close:        r.Close,
+		Drain:        drainWith(stop),
+		Close:        stop,
+	}
+}
+
+// drainWith stops the tasks while the services that they use still work. Close waits for any that
+// take longer.
+func drainWith(stop func()) func(context.Context) {
+	return func(ctx context.Context) {
+		ctx, stopped := context.WithCancel(ctx)
+		go func() {
+			defer stopped()
+			stop()
+		}()
+		<-ctx.Done()
 	}
 }
 
