@@ -129,6 +129,9 @@ func (s *Server) call(ctx context.Context, q *request) (p response) {
 	if r.runner != nil {
 		return r.runner.serve(ctx, q)
 	}
+	if q.Op == opPublish && r.draining.Load() { // the link could close before the hub's refusal
+		return response{err: ErrStopping}
+	}
 	data := encodeCall(q, q.messages)
 	if frameHeaderBytes+len(data) > linkBytesMax {
 		return response{err: fmt.Errorf("%w: the request has %d bytes", ErrInvalid, len(data))}
@@ -148,7 +151,6 @@ func (s *Server) call(ctx context.Context, q *request) (p response) {
 }
 
 func (r *runner) serveEncoded(ctx context.Context, data []byte) []byte {
-	r.server.servedRemoteCall.Store(true)
 	var q request
 	var p response
 	if q.messages, p.err = decodeCall(data, &q); p.err == nil {

@@ -11,8 +11,9 @@ import (
 const (
 	// publishesMax exceeds the number of concurrent calls of Publish.
 	publishesMax = 1 << 30
-	// linkLinger lets the last responses leave the links before they are closed.
-	linkLinger = 100 * time.Millisecond
+	// linkLinger lets the other nodes receive frameDraining, and the responses to the calls that they
+	// have sent before.
+	linkLinger = 300 * time.Millisecond
 )
 
 // ErrStopping is the ErrUnavailable after which it is certain that nothing was published.
@@ -21,7 +22,8 @@ var ErrStopping = fmt.Errorf("%w: its node is shutting down", ErrUnavailable)
 // Drain makes this node's hub refuse further calls of Publish, and waits for those in progress. Their
 // callers, also on other nodes, then know the outcome, and need not publish a message twice.
 func (s *Server) Drain(ctx context.Context) {
-	if s.publishes.Acquire(ctx, publishesMax) == nil && s.servedRemoteCall.Load() {
+	s.drain()
+	if s.publishes.Acquire(ctx, publishesMax) == nil && s.linked.Load() {
 		backoff.Sleep(ctx, linkLinger)
 	}
 }

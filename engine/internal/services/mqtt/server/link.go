@@ -130,6 +130,8 @@ func (s *Server) ServeLink(conn net.Conn) {
 	from := &peer{deliver: l.write, conns: map[uint64]*attachment{}}
 	defer r.runner.lose(from)
 	go ping(ctx, l.write)
+	s.linked.Store(true)
+	defer context.AfterFunc(s.draining, func() { l.write(frame{kind: frameDraining}) })()
 	for f, err := l.read(); err == nil; f, err = l.read() {
 		switch f.kind {
 		case frameCall: // the services of the other node bound their calls

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -17,13 +18,14 @@ import (
 type frameKind byte
 
 const (
-	framePing    frameKind = iota // both directions; the hub's first one means that it is ready
-	frameOpen                     // to the hub, with hello
-	frameData                     // both directions: whole packets, or the response to a call
-	frameWritten                  // to the hub: n bytes of credit
-	frameClose                    // both directions; to the hub, n is the reason
-	frameCall                     // to the hub
-	framePause                    // from the hub: n is 1 to stop reading from the client, and 0 to resume
+	framePing     frameKind = iota // both directions; the hub's first one means that it is ready
+	frameOpen                      // to the hub, with hello
+	frameData                      // both directions: whole packets, or the response to a call
+	frameWritten                   // to the hub: n bytes of credit
+	frameClose                     // both directions; to the hub, n is the reason
+	frameCall                      // to the hub
+	framePause                     // from the hub: n is 1 to stop reading from the client, and 0 to resume
+	frameDraining                  // from the hub: it refuses further publish calls
 )
 
 // frame is one event of a connection or a call. The hub owns the data that it gets, and lends the
@@ -53,6 +55,8 @@ type route struct {
 	sendWithin func(f frame, timeout time.Duration) bool
 	// runner is nil if the hub is on another node.
 	runner *runner
+	// draining means that the hub has sent frameDraining.
+	draining atomic.Bool
 
 	mu        sync.Mutex // protects the following; a leaf lock
 	lastID    uint64
@@ -109,6 +113,8 @@ func (r *route) deliver(f frame) {
 	to := r.receivers[f.id]
 	r.mu.Unlock()
 	switch {
+	case f.kind == frameDraining:
+		r.draining.Store(true)
 	case to == nil:
 	case f.kind == frameData:
 		to.receive(f.data)

@@ -109,8 +109,11 @@ type Server struct {
 	wanted       atomic.Bool // the log is to be created
 	running      sync.WaitGroup
 	// Each publish call on this node's hub holds one of publishes, and Drain takes them all.
-	publishes        *semaphore.Weighted
-	servedRemoteCall atomic.Bool
+	publishes *semaphore.Weighted
+	// draining ends when Drain begins. linked means that another node has connected to this one's hub.
+	draining context.Context
+	drain    context.CancelFunc
+	linked   atomic.Bool
 
 	mu                   sync.Mutex // protects the following; a leaf lock
 	started, supervising bool
@@ -122,7 +125,9 @@ type Server struct {
 
 // New returns a server that is disabled until Attach.
 func New() *Server {
-	return &Server{changed: make(chan struct{}, 1), replaced: make(chan struct{}), publishes: semaphore.NewWeighted(publishesMax)}
+	s := &Server{changed: make(chan struct{}, 1), replaced: make(chan struct{}), publishes: semaphore.NewWeighted(publishesMax)}
+	s.draining, s.drain = context.WithCancel(context.Background())
+	return s
 }
 
 // ConnectionsMax returns how many clients a node with this much memory accepts.
