@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -56,7 +57,23 @@ func (m *shareMember) fetchRecords(limit int32) ([]*kgo.Record, int) {
 	req.MaxRecords, req.MaxWaitMillis = limit, 5000
 	resp := m.request(req).(*kmsg.ShareFetchResponse)
 	raw := kmsg.FetchResponseTopicPartition{RecordBatches: resp.Topics[0].Partitions[0].Records}
-	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &raw, kgo.DefaultDecompressor(), nil)
+	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &raw, decompressor{}, nil)
 	m.want(decoded.Err, "<nil>")
 	return decoded.Records, len(resp.AppendTo(nil))
+}
+
+// decompressor closes its zstd decoder at once. franz-go's own closes it in a finalizer, which runs
+// outside the test's virtual time, and then panics.
+type decompressor struct{}
+
+func (decompressor) Decompress(data []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if codec != kgo.CodecZstd {
+		return kgo.DefaultDecompressor().Decompress(data, codec)
+	}
+	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	return d.DecodeAll(data, nil)
 }
