@@ -46,7 +46,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 
 func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transforms *transform.Node) service.Service {
 	rest := connectrest.Config{NodeID: cfg.NodeID, ClusterID: env.KafkaClusterID, Version: cfg.Version}
-	stop := sync.OnceFunc(r.Close)
+	stop := stopper(r)
 	return service.Service{
 		Routes: func(t *api.Table) {
 			connectapi.Routes(t, r)
@@ -68,21 +68,27 @@ func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transf
 		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
 		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
 		Offers:       offer.Set{r, transformapi.JQ(transforms), fleetFigures(r)},
-		Drain:        drainWith(stop),
-		Close:        stop,
+		Drain:        stop,
+		Close:        func() { stop(context.Background()) },
 	}
 }
 
-// drainWith stops the tasks while the services that they use still work. Close waits for any that
-// take longer.
-func drainWith(stop func()) func(context.Context) {
+// stopper returns a function that closes the runtime at its first call. Each call waits until the
+// tasks have stopped, or until its context ends.
+func stopper(r *connect.Runtime) func(context.Context) {
+	var once sync.Once
+	stopped := make(chan struct{})
 	return func(ctx context.Context) {
-		ctx, stopped := context.WithCancel(ctx)
-		go func() {
-			defer stopped()
-			stop()
-		}()
-		<-ctx.Done()
+		once.Do(func() {
+			go func() {
+				defer close(stopped)
+				r.Close()
+			}()
+		})
+		select {
+		case <-stopped:
+		case <-ctx.Done():
+		}
 	}
 }
 
