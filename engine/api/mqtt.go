@@ -13,7 +13,11 @@ type MQTTStatus struct {
 	Dropped       Int64 `json:"dropped" doc:"The messages that slow or absent subscribers have lost since then."`
 	LogBytes      Int64 `json:"log_bytes" doc:"The size of the server's log."`
 	LogBytesMax   Int64 `json:"log_bytes_max" doc:"The size at which the largest backlog loses its oldest messages."`
+}
 
+// MQTTDetails is the whole response to GET /mqtt. Its lists would keep MQTTStatus from being compared.
+type MQTTDetails struct {
+	MQTTStatus
 	Disconnects []MQTTDisconnects `json:"disconnects,omitempty" doc:"The connections that have ended since the hub started."`
 	Losses      []MQTTLoss        `json:"losses,omitempty" doc:"Who has lost acknowledged messages: up to 64 names for each reason, until they are acknowledged, or for seven days."`
 }

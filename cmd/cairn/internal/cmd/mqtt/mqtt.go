@@ -41,7 +41,7 @@ func statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the numbers of clients and messages", Args: cobra.NoArgs, Example: "  cairn mqtt status",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var s api.MQTTStatus
+			var s api.MQTTDetails
 			out := cli.NewPrinter(c)
 			switch err := area.Send(c, http.MethodGet, "/mqtt", nil, &s); {
 			case err != nil:
@@ -63,7 +63,7 @@ func statusCommand() *cobra.Command {
 	}
 }
 
-func printDisconnectsAndLosses(out cli.Printer, s *api.MQTTStatus) error {
+func printDisconnectsAndLosses(out cli.Printer, s *api.MQTTDetails) error {
 	var counts []string
 	for _, d := range s.Disconnects {
 		counts = append(counts, fmt.Sprintf("%d %s", d.Count, d.Reason))

@@ -51,15 +51,15 @@ func (r routes) add(t *api.Table) {
 	api.HandleStream(t, data("tailMQTT", http.MethodGet, "/mqtt/tail", "Follow MQTT messages as they arrive"), r.tail)
 }
 
-func (r routes) getStatus(ctx context.Context, _ *struct{}) (v1.MQTTStatus, error) {
+func (r routes) getStatus(ctx context.Context, _ *struct{}) (v1.MQTTDetails, error) {
 	s, err := r.server.Status(ctx)
 	if errors.Is(err, server.ErrDisabled) {
-		return v1.MQTTStatus{}, nil
+		return v1.MQTTDetails{}, nil
 	}
-	status := v1.MQTTStatus{
+	status := v1.MQTTDetails{MQTTStatus: v1.MQTTStatus{
 		Enabled: true, Hub: s.Node, Connected: api.Int64(s.Connections), Sessions: api.Int64(s.Sessions), Subscriptions: api.Int64(s.Subscriptions),
 		Retained: api.Int64(s.Retained), Received: api.Int64(s.Received), Sent: api.Int64(s.Sent), LogBytes: api.Int64(s.LogBytes), LogBytesMax: api.Int64(s.LogBytesMax),
-	}
+	}}
 	for _, n := range s.Dropped {
 		status.Dropped += api.Int64(n)
 	}

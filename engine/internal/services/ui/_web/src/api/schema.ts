@@ -82,6 +82,7 @@ export type LoginState = { error?: Problem; login_required: boolean; session?: S
 export type MQTTACL = { filter: string; mosquitto?: "topic" | "pattern"; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
 export type MQTTACLs = { acls: Array<MQTTACL>; enforced: boolean }
 export type MQTTClient = { address?: string; connected: boolean; connected_ms?: string; disconnect_reason?: string; disconnected_ms?: string; dropped: string; gone?: boolean; id: string; keep_alive_seconds?: number; node?: number; persistent: boolean; queued: string; subscriptions: Array<MQTTSubscription>; user?: string; version?: string }
+export type MQTTDetails = { connected: string; disconnects?: Array<MQTTDisconnects>; dropped: string; enabled: boolean; hub: number; log_bytes: string; log_bytes_max: string; losses?: Array<MQTTLoss>; received: string; retained: string; sent: string; sessions: string; subscriptions: string }
 export type MQTTDisconnects = { count: string; reason: string }
 export type MQTTEvent = { messages: Array<MQTTMessage>; skipped: string }
 export type MQTTIgnoredLogin = { address: string; client_id: string; connected: boolean; node: number; user: string }
@@ -94,7 +95,6 @@ export type MQTTImportUsers = { users: Array<MQTTImportUser> }
 export type MQTTLoss = { messages: string; name: string; reason: string }
 export type MQTTMessage = { content_type?: string; payload: Bytes; qos: number; retain: boolean; size: number; timestamp_ms: string; topic: string }
 export type MQTTPublish = { content_type?: string; payload: Bytes; qos?: number; retain?: boolean; topic: string }
-export type MQTTStatus = { connected: string; disconnects?: Array<MQTTDisconnects>; dropped: string; enabled: boolean; hub: number; log_bytes: string; log_bytes_max: string; losses?: Array<MQTTLoss>; received: string; retained: string; sent: string; sessions: string; subscriptions: string }
 export type MQTTSubscription = { filter: string; qos: number }
 export type MQTTTargetUser = { admin: boolean; imported?: string; name: string }
 export type MQTTUserProperty = { key: string; value: string }
@@ -306,7 +306,7 @@ export interface Routes {
   "DELETE /models/{name}": { args: { path: { name: string } }; result: undefined }
   "GET /models/{name}": { args: { path: { name: string } }; result: Model }
   "PUT /models/{name}": { args: { path: { name: string } }; result: Model }
-  "GET /mqtt": { args: {  }; result: MQTTStatus }
+  "GET /mqtt": { args: {  }; result: MQTTDetails }
   "POST /mqtt/acknowledge": { args: {  }; result: undefined }
   "DELETE /mqtt/acls": { args: { query?: { user?: string; permission?: "allow" | "deny"; operation?: "read" | "write"; filter?: string } }; result: MQTTACLs }
   "GET /mqtt/acls": { args: { query?: { user?: string; permission?: "allow" | "deny"; operation?: "read" | "write"; filter?: string } }; result: MQTTACLs }

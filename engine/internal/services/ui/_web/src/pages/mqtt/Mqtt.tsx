@@ -2,7 +2,7 @@ import './mqtt.css'
 import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
-import type { MQTTStatus } from '../../api/schema'
+import type { MQTTDetails } from '../../api/schema'
 import { bytes, count, plural } from '../../lib/format'
 import { href, type PageProps } from '../../lib/router'
 import { useSession } from '../../lib/session'
@@ -58,7 +58,7 @@ export function Mqtt({ params: { tab = 'topics' } }: PageProps) {
   )
 }
 
-function Figures({ status: s }: { status: MQTTStatus }) {
+function Figures({ status: s }: { status: MQTTDetails }) {
   return (
     <Stats>
       <Stat label="Connected" value={count(s.connected)} hint={plural(s.sessions, 'session')} />

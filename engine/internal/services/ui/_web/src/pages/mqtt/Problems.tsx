@@ -1,5 +1,5 @@
 import { api } from '../../api/client'
-import type { MQTTStatus } from '../../api/schema'
+import type { MQTTDetails } from '../../api/schema'
 import { count } from '../../lib/format'
 import { useSession } from '../../lib/session'
 import { Button, Card, confirm, Empty, Table, Text, toast } from '../../ui'
@@ -17,7 +17,7 @@ function acknowledge() {
   })
 }
 
-export function Problems({ status, reload }: { status: MQTTStatus; reload: () => void }) {
+export function Problems({ status, reload }: { status: MQTTDetails; reload: () => void }) {
   const { admin } = useSession()
   const clear = admin && <Button onClick={() => acknowledge().then(reload)}>Acknowledge</Button>
   return (
