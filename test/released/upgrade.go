@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -113,7 +114,8 @@ func (s *suite) invite(ctx context.Context, all nodes) error {
 }
 
 // content waits until `cairn doctor` of the new build finds nothing wrong with a node: that is when
-// the next one may be upgraded.
+// the next one may be upgraded. A sink that is killed, or that a release stops, reports possible
+// repeats for a week. The cases count the real ones at the destination.
 func (s *suite) content(ctx context.Context, at site, i int) error {
 	all, ok := at.(nodes)
 	if !ok {
@@ -122,9 +124,17 @@ func (s *suite) content(ctx context.Context, at site, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, wholeMax)
 	defer cancel()
 	return clients.Until(ctx, func() error {
-		out, err := exec.CommandContext(ctx, s.new, "doctor", "--http", all[i].HTTP, "--bootstrap", all[i].Kafka).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("cairn doctor: %w\n%s", err, out)
+		out, err := exec.CommandContext(ctx, s.new, "doctor", "--json", "--http", all[i].HTTP, "--bootstrap", all[i].Kafka).Output()
+		var report struct {
+			Findings []struct{ Grade, Code, Text string }
+		}
+		if json.Unmarshal(out, &report) != nil || len(report.Findings) == 0 {
+			return errors.Join(fmt.Errorf("cairn doctor has printed %q", out), err)
+		}
+		for _, f := range report.Findings {
+			if f.Grade == "bad" && f.Code != "delivery-repeated" {
+				return fmt.Errorf("cairn doctor: %s: %s", f.Code, f.Text)
+			}
 		}
 		return nil
 	})
