@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -125,13 +126,14 @@ func (s *suite) content(ctx context.Context, at site, i int) error {
 	defer cancel()
 	return clients.Until(ctx, func() error {
 		out, err := exec.CommandContext(ctx, s.new, "doctor", "--json", "--http", all[i].HTTP, "--bootstrap", all[i].Kafka).Output()
-		var report struct {
-			Findings []struct{ Grade, Code, Text string }
+		if len(out) == 0 {
+			return errors.Join(errors.New("cairn doctor has printed nothing"), err)
 		}
-		if json.Unmarshal(out, &report) != nil || len(report.Findings) == 0 {
-			return errors.Join(fmt.Errorf("cairn doctor has printed %q", out), err)
-		}
-		for _, f := range report.Findings {
+		for line := range bytes.Lines(out) {
+			var f struct{ Grade, Code, Text string }
+			if err := json.Unmarshal(line, &f); err != nil {
+				return fmt.Errorf("cairn doctor has printed %q: %w", line, err)
+			}
 			if f.Grade == "bad" && f.Code != "delivery-repeated" {
 				return fmt.Errorf("cairn doctor: %s: %s", f.Code, f.Text)
 			}
