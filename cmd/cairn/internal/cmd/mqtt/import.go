@@ -111,11 +111,11 @@ func (i *importer) prepare(file string) error {
 		i.plan = setup.Plan(cluster, i.merge)
 	}
 	if i.noRetained || i.plan.Blocked() {
-		return nil //nolint:nilerr // the plan names what blocks it
+		return nil
 	}
 	if i.copied, err = i.copyRetained(setup, int(cluster.MessageBytesMax)); err != nil {
 		i.plan.Remarks = append(i.plan.Remarks, mosquitto.Remark{Text: err.Error() + "; --no-retained leaves them out", Blocks: true})
-		return nil
+		return nil //nolint:nilerr // the plan names what blocks it
 	}
 	for _, gap := range i.copied.Gaps {
 		if !i.partial {
