@@ -107,7 +107,9 @@ func (b *board) close() {
 
 // review renews this node's posting. The backlogs, by group, are nil except after a check.
 func (b *board) review(backlogs map[string][]sharegroup.Backlog) {
-	b.reviewing.Lock()
+	for !b.reviewing.TryLock() { // a wait in Lock would stop the simulation's clock
+		time.Sleep(10 * time.Millisecond)
+	}
 	defer b.reviewing.Unlock()
 	b.mu.Lock()
 	b.due = 0
@@ -117,10 +119,8 @@ func (b *board) review(backlogs map[string][]sharegroup.Backlog) {
 		b.schedule(reviewInterval)
 		return
 	}
-	own := posting{Node: b.s.cfg.ID, Notices: notices}
-	earlier := b.put(own)
-	repeats := backlogs != nil && len(notices) > 0
-	if b.unsent || repeats || !slices.Equal(earlier, notices) {
+	own, repeats := posting{Node: b.s.cfg.ID, Notices: notices}, backlogs != nil && len(notices) > 0
+	if earlier := b.put(own); b.unsent || repeats || !slices.Equal(earlier, notices) {
 		b.unsent = !b.post(own)
 	}
 	if watching || len(notices) > 0 {
