@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 const (
@@ -26,13 +28,18 @@ var ErrUnknownSchema = errors.New("not found in the schema registry")
 //   - Dates and timestamps are RFC 3339 text, and bytes are base64.
 //   - An absent Protobuf field is its default, or null if the field tracks presence.
 //   - JSON is checked for its syntax only.
-func (s *Schema) Decode(e Envelope) (text []byte, err error) {
+func (s *Schema) Decode(e Envelope) ([]byte, error) { return s.decode(e, nil) }
+
+// decode reads the Protobuf message indexes only if message is nil.
+func (s *Schema) decode(e Envelope, message protoreflect.MessageDescriptor) (text []byte, err error) {
 	defer contain(&err)
 	switch {
 	case len(e.payload) > JSONBytesMax:
 		err = errLarge
 	case s.format == Avro:
 		text, err = decodeAvro(s.avro, e.payload)
+	case message != nil:
+		text, err = printProtobuf(message, e.payload)
 	case s.format == Protobuf:
 		text, err = decodeProtobuf(s.protobuf, e)
 	case !utf8.Valid(e.payload):

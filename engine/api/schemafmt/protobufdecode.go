@@ -55,6 +55,10 @@ func decodeProtobuf(file protoreflect.FileDescriptor, e Envelope) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
+	return printProtobuf(message, payload)
+}
+
+func printProtobuf(message protoreflect.MessageDescriptor, payload []byte) ([]byte, error) {
 	var count protobufCount
 	if err := count.add(message, payload, 0); err != nil {
 		return nil, err
@@ -67,7 +71,7 @@ func decodeProtobuf(file protoreflect.FileDescriptor, e Envelope) ([]byte, error
 		return nil, err
 	}
 	var p protobufPrinter
-	err = p.message(value)
+	err := p.message(value)
 	return p.out, err
 }
 
