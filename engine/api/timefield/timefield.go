@@ -5,6 +5,8 @@
 // with an error that names the option to set. It never guesses the order of day and month, the unit
 // of a small number, or the offset of a local time that a clock change repeats or skips.
 //
+// A Grid divides time into the hours, shifts or days of a time zone, for summaries and window steps.
+//
 // The package reads no clock and starts no goroutine. It contains the IANA time zone database, for
 // machines that have none.
 package timefield
