@@ -39,8 +39,9 @@ type ServiceListener struct {
 	Protocol string `json:"protocol"`
 	Address  string `json:"address"` // host:port
 	// Login and TLS say what clients must use, at the latest after the policy's transition.
-	Login bool `json:"login,omitempty"`
-	TLS   bool `json:"tls,omitempty"`
+	Login   bool `json:"login,omitempty"`
+	TLS     bool `json:"tls,omitempty"`
+	OwnKeys bool `json:"own_keys,omitempty"` // see KafkaListener.OwnKeys
 }
 
 // KafkaListener describes one Kafka listener.
@@ -121,6 +122,7 @@ func (d *Directory) Listeners(ctx context.Context) Listeners {
 	for _, l := range d.deps.Services.Status() {
 		all.Services = append(all.Services, ServiceListener{
 			Name: l.Name, Protocol: l.Service, Address: d.advertised(ctx, l.Bound, "", 0), Login: l.Authentication != policy.Off, TLS: l.TLS != policy.Off,
+			OwnKeys: l.OwnKeys,
 		})
 	}
 	return all

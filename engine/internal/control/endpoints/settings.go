@@ -33,21 +33,24 @@ func invalid(parameter, format string, args ...any) error {
 	return &ParameterError{parameter, fmt.Sprintf(format, args...)}
 }
 
-// Clients returns the sorted names of the client libraries that Settings knows.
+// Clients returns the sorted names of the Kafka and ZooKeeper clients that Settings knows.
 func (Listeners) Clients() (kafka, zookeeper []string) {
 	return slices.Sorted(maps.Keys(clientForms())), slices.Sorted(maps.Keys(zookeeperForms()))
 }
 
 // Settings returns the settings with which a client library connects as the user. They use the named
-// Kafka listener, or the most secure one if that name is empty. The error is a *ParameterError, unless
+// Kafka or MQTT listener, or the best one if that name is empty. The error is a *ParameterError, unless
 // the node does not serve the client's protocol.
 func (all Listeners) Settings(client, user, listener string) (ClientSettings, error) {
+	if form := mqttForms()[client]; form != nil {
+		return all.mqttClientSettings(form, user, listener)
+	}
 	if form := zookeeperForms()[client]; form != nil {
 		switch {
 		case all.ZooKeeper == nil:
 			return ClientSettings{}, errors.New("this node does not serve ZooKeeper")
 		case listener != "":
-			return ClientSettings{}, invalid("listener", "a listener applies only to Kafka clients")
+			return ClientSettings{}, invalid("listener", "a listener applies only to Kafka and MQTT clients")
 		}
 		z := *all.ZooKeeper
 		return ClientSettings{form(zookeeperSettings{z, user}), z.TLS && !z.OwnKeys, user, access.DigestMD5}, nil

@@ -93,6 +93,8 @@ type entry struct {
 type Status struct {
 	policy.Listener
 	Bound net.Addr
+	// OwnKeys means that the listener prefers the operator's certificate to the node's.
+	OwnKeys bool
 }
 
 // NewSet returns a Set without listeners.
@@ -105,7 +107,7 @@ func NewSet(deps Deps) *Set {
 // Open opens a listener. If its address is not available, the error is an *Error.
 func (s *Set) Open(spec Spec) error {
 	all := *s.open.Load()
-	e := entry{Status: Status{Listener: policy.Listener{Service: spec.Protocol, Name: spec.Name, Address: spec.Address}}}
+	e := entry{Status: Status{Listener: policy.Listener{Service: spec.Protocol, Name: spec.Name, Address: spec.Address}, OwnKeys: spec.Keys != nil}}
 	switch {
 	case spec.Address == "":
 		return nil
@@ -155,7 +157,7 @@ func (s *Set) Settings() (list []policy.Listener) {
 func (s *Set) Status() (list []Status) {
 	for _, e := range *s.open.Load() {
 		own := policy.Node{Listeners: []policy.Listener{e.Listener}}
-		list = append(list, Status{own.Under(s.deps.Policy.Get(), s.deps.Accounts.Users.Any()).Listeners[0], e.Bound})
+		list = append(list, Status{own.Under(s.deps.Policy.Get(), s.deps.Accounts.Users.Any()).Listeners[0], e.Bound, e.OwnKeys})
 	}
 	return list
 }

@@ -22,9 +22,11 @@ func (n *routes) addClientRoutes(t *api.Table) {
 
 // ClientChoices are the values that a request for settings accepts.
 type ClientChoices struct {
-	Kafka     []string         `json:"kafka" doc:"Empty if the node does not serve Kafka."`
-	ZooKeeper []string         `json:"zookeeper" doc:"Empty if the node does not serve ZooKeeper."`
-	Listeners []ClientListener `json:"listeners"`
+	Kafka         []string         `json:"kafka" doc:"Empty if the node does not serve Kafka."`
+	ZooKeeper     []string         `json:"zookeeper" doc:"Empty if the node does not serve ZooKeeper."`
+	MQTT          []string         `json:"mqtt" doc:"Empty if the node does not serve MQTT."`
+	Listeners     []ClientListener `json:"listeners"`
+	MQTTListeners []string         `json:"mqtt_listeners"`
 }
 
 // ClientListener is a Kafka listener.
@@ -42,6 +44,10 @@ func (n *routes) listClients(ctx context.Context, _ *struct{}) (ClientChoices, e
 	if all.ZooKeeper == nil {
 		c.ZooKeeper = []string{}
 	}
+	c.MQTTListeners = api.Convert(all.MQTT(), func(l endpoints.ServiceListener) string { return l.Name })
+	if c.MQTT = all.MQTTClients(); len(c.MQTTListeners) == 0 {
+		c.MQTT = []string{}
+	}
 	return c, nil
 }
 
@@ -55,10 +61,11 @@ type ClientSettings struct {
 func (n *routes) clientSettings(ctx context.Context, in *struct {
 	Client   string `path:"client"`
 	User     string `query:"user" doc:"Required if the listener requires authentication."`
-	Listener string `query:"listener" doc:"The name of a Kafka listener. The default is the most secure one."`
+	Listener string `query:"listener" doc:"The name of a Kafka or MQTT listener. The default is the most secure Kafka listener, or the first MQTT listener on the network."`
 },
 ) (ClientSettings, error) {
-	if kafka, zookeeper := (endpoints.Listeners{}).Clients(); !slices.Contains(kafka, in.Client) && !slices.Contains(zookeeper, in.Client) {
+	kafka, zookeeper := endpoints.Listeners{}.Clients()
+	if !slices.Contains(slices.Concat(kafka, zookeeper, endpoints.Listeners{}.MQTTClients()), in.Client) {
 		return ClientSettings{}, api.Errorf(http.StatusNotFound, "client_not_found", "there are no settings for the client %q", in.Client)
 	}
 	if err := access.CheckName(in.User); err != nil && in.User != "" { // a line break would add a setting

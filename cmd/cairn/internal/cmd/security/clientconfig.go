@@ -19,18 +19,18 @@ import (
 // ClientConfigCommand returns `cairn client-config`.
 func ClientConfigCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "client-config --user NAME --for CLIENT", Short: "Print connection and login settings for a Kafka or ZooKeeper client", Args: cobra.NoArgs,
+		Use: "client-config --user NAME --for CLIENT", Short: "Print connection and login settings for a Kafka, ZooKeeper or MQTT client", Args: cobra.NoArgs,
 		Long: "Print ready-to-use settings for a client library. They use the most secure listener, unless\n" +
 			"--listener selects another. The password is not included: configuration files contain the\n" +
-			"placeholder PASSWORD, and code reads the environment variable KAFKA_PASSWORD or\n" +
-			"ZOOKEEPER_PASSWORD.",
-		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem",
+			"placeholder PASSWORD, and code reads the environment variable KAFKA_PASSWORD,\n" +
+			"ZOOKEEPER_PASSWORD or MQTT_PASSWORD. An MQTT client with a user always gets TLS.",
+		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem\n  cairn client-config --user boiler --for mosquitto",
 	}
 	cli.AddHTTP(c)
 	kafka, zookeeper := node.Listeners{}.Clients()
-	clients := slices.Concat(kafka, zookeeper)
+	clients := slices.Concat(kafka, zookeeper, node.Listeners{}.MQTTClients())
 	client := c.Flags().String("for", "", "client to print the settings for: "+strings.Join(clients, ", "))
-	listener := c.Flags().String("listener", "", "name of the Kafka listener to connect to, such as SASL_SSL")
+	listener := c.Flags().String("listener", "", "name of the Kafka or MQTT listener to connect to, such as SASL_SSL")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !slices.Contains(clients, *client) {
 			return cli.Usage("--for %q: want one of %s", *client, strings.Join(clients, ", "))
