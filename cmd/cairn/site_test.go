@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/api/sitefile"
+	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/unixsocket"
 )
@@ -283,7 +283,7 @@ func TestSiteFileOfTheManual(t *testing.T) {
 func TestSiteFileOnTheBootPartition(t *testing.T) {
 	s, want := siteNode(t)
 	site := firstboot.Site{
-		Boot: t.TempDir(), Kept: filepath.Join(t.TempDir(), "kept"), Load: sitefile.LoadInitial,
+		Boot: t.TempDir(), Kept: filepath.Join(t.TempDir(), "kept"), Load: server.LoadInitialSite,
 		Change: func(f func() error) error { return f() }, Wipe: func(name string, _ int) error { return os.Remove(name) },
 	}
 	boot := func(first bool, more, outcome string) {

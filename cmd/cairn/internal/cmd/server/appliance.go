@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"cairn/configs"
-	"cairn/engine/api/sitefile"
 	"cairn/engine/console"
 	"cairn/platform/appliance"
 )
@@ -24,7 +23,7 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 	machineImage = true
 	appliance.Run(appliance.Program{
 		Settings: configs.ForMachineWith(MachineFiles),
-		SiteFile: sitefile.LoadInitial,
+		SiteFile: LoadInitialSite,
 		OnTrial:  func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {

@@ -1,4 +1,4 @@
-package sitefile
+package server
 
 import (
 	"context"
@@ -7,16 +7,17 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/client"
+	"cairn/engine/api/sitefile"
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/plaintext"
 )
 
-// LoadInitial implements firstboot.Load.
-func LoadInitial(read firstboot.ReadFile) (firstboot.Send, error) {
-	sources := Sources{ReadFile: read, LookupEnv: func(string) (string, bool) { return "", false }}
+// LoadInitialSite implements firstboot.Load.
+func LoadInitialSite(read firstboot.ReadFile) (firstboot.Send, error) {
+	sources := sitefile.Sources{ReadFile: read, LookupEnv: func(string) (string, bool) { return "", false }}
 	content, err := read(firstboot.VariablesName, plaintext.BytesMax)
 	if err == nil {
-		sources.Variables, err = ParseVariables(firstboot.VariablesName, content)
+		sources.Variables, err = sitefile.ParseVariables(firstboot.VariablesName, content)
 	}
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		content, err = read(firstboot.FileName, plaintext.BytesMax)
@@ -24,14 +25,16 @@ func LoadInitial(read firstboot.ReadFile) (firstboot.Send, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := Parse(firstboot.FileName, content, sources)
+	f, err := sitefile.Parse(firstboot.FileName, content, sources)
 	if err != nil {
 		return nil, err
 	}
-	return f.sendInitial, nil
+	return func(ctx context.Context, socket string, firstBoot bool) (string, error) {
+		return sendInitialSite(ctx, f, socket, firstBoot)
+	}, nil
 }
 
-func (f *File) sendInitial(ctx context.Context, socket string, firstBoot bool) (outcome string, _ error) {
+func sendInitialSite(ctx context.Context, f *sitefile.File, socket string, firstBoot bool) (outcome string, _ error) {
 	node, err := client.New(client.Config{Socket: socket})
 	if err != nil {
 		return "", err
