@@ -28,7 +28,7 @@ func CountersOf[T any](counters *T) (byName map[string]api.Int64) {
 func (p Printer) Response(v any) error { return p.Object(numbered{reflect.ValueOf(v)}) }
 
 // numbered is a value of package api whose JSON has a number for each api.Int64. Each field of its
-// structs must have a name in its json tag.
+// structs must have a name in its json tag, or be an embedded struct.
 type numbered struct{ value reflect.Value }
 
 // MarshalJSON implements json.Marshaler.
@@ -43,17 +43,9 @@ func (n numbered) MarshalJSON() ([]byte, error) {
 		}
 		return json.Marshal(items)
 	case v.Kind() == reflect.Struct:
-		var fields []string
-		for i := range v.NumField() {
-			name, optional := strings.CutSuffix(v.Type().Field(i).Tag.Get("json"), ",omitempty")
-			if optional && v.Field(i).IsZero() {
-				continue
-			}
-			text, err := numbered{v.Field(i)}.MarshalJSON()
-			if err != nil {
-				return nil, err
-			}
-			fields = append(fields, fmt.Sprintf("%q:%s", name, text))
+		fields, err := numberedFields(v)
+		if err != nil {
+			return nil, err
 		}
 		switch v.Interface().(type) {
 		case api.ConnectorCounters, api.TransformProgress:
@@ -62,4 +54,21 @@ func (n numbered) MarshalJSON() ([]byte, error) {
 		return []byte("{" + strings.Join(fields, ",") + "}"), nil
 	}
 	return json.Marshal(n.value.Interface())
+}
+
+// numberedFields returns the members of a struct's JSON object.
+func numberedFields(v reflect.Value) (fields []string, _ error) {
+	for _, f := range reflect.VisibleFields(v.Type()) {
+		value := v.FieldByIndex(f.Index)
+		name, optional := strings.CutSuffix(f.Tag.Get("json"), ",omitempty")
+		if f.Anonymous || optional && value.IsZero() { // an embedded struct's fields follow it
+			continue
+		}
+		text, err := numbered{value}.MarshalJSON()
+		if err != nil {
+			return nil, err
+		}
+		fields = append(fields, fmt.Sprintf("%q:%s", name, text))
+	}
+	return fields, nil
 }

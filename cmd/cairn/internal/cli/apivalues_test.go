@@ -17,6 +17,7 @@ func TestResponsesArePrintedWithNumbers(t *testing.T) {
 	for _, v := range []any{
 		&api.Connector{Name: "7", Files: []int32{}, Tasks: []api.ConnectorTask{{SinceMs: large, Details: map[string]any{"id": "7"}}}},
 		api.Transform{}, api.Transform{Progress: &api.TransformProgress{Lag: large}, Findings: []api.TransformFinding{{Records: large}}}, api.Model{Bytes: large},
+		api.MQTTDetails{MQTTStatus: api.MQTTStatus{Sent: large}, Losses: []api.MQTTLoss{{Messages: large}}},
 	} {
 		var got strings.Builder
 		text, _ := json.Marshal(v)
