@@ -32,9 +32,9 @@ const (
 type board struct {
 	s *Server
 
-	// reviewing orders the reviews and their postings, and protects unsent. It is held while waiting
-	// for the coordinator and for other nodes.
-	reviewing sync.Mutex
+	// reviewing holds a token during a review. It orders the reviews and their postings, and protects
+	// unsent. A review waits for other nodes, and waiting for a mutex would stop the simulation's clock.
+	reviewing chan struct{}
 	unsent    bool // a node has not confirmed the latest posting
 
 	mu       sync.Mutex // protects the fields below; nothing blocks while it is held
@@ -107,10 +107,8 @@ func (b *board) close() {
 
 // review renews this node's posting. The backlogs, by group, are nil except after a check.
 func (b *board) review(backlogs map[string][]sharegroup.Backlog) {
-	for !b.reviewing.TryLock() { // a wait in Lock would stop the simulation's clock
-		time.Sleep(10 * time.Millisecond)
-	}
-	defer b.reviewing.Unlock()
+	b.reviewing <- struct{}{}
+	defer func() { <-b.reviewing }()
 	b.mu.Lock()
 	b.due = 0
 	b.mu.Unlock()

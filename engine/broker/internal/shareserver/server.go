@@ -112,6 +112,7 @@ func New(cfg Config, deps Deps) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.sessions.s, s.relay.s, s.checker.s, s.board.s = s, s, s, s
 	s.checker.moved, s.board.postings = make(chan struct{}, 1), map[int32]posting{}
+	s.board.reviewing = make(chan struct{}, 1)
 	s.excerpts.openMax = cfg.Limits.OpenBatchBytesMax
 	s.brokers.dial = deps.Dial
 	s.openMetrics()
