@@ -39,7 +39,7 @@ func numberLines(from, to int) (lines []string) {
 
 // The burst exceeds Mosquitto's default queue, which the echoes must not fill.
 func TestMQTTBridgeHasNoEcho(t *testing.T) {
-	for _, settings := range []string{"mqtt.version=5", "mqtt.version=3.1.1", "mqtt.version=3.1.1 mqtt.try.private=false"} {
+	for _, settings := range []string{"mqtt.version=5", "mqtt.version=3.1.1", "mqtt.version=3.1.1 mqtt.try.private=false mqtt.match.echoes=true"} {
 		t.Run(settings, func(t *testing.T) {
 			remote := startMosquitto(t, "max_queued_messages 1000")
 			n, local := startBridged(t, remote, strings.Fields(settings)...)

@@ -15,6 +15,7 @@ import (
 
 const (
 	tryPrivateSetting = "mqtt.try.private"
+	matchSetting      = "mqtt.match.echoes"
 	cleanSetting      = "mqtt.clean.session"
 	stateTopicSetting = "mqtt.state.topic"
 	stateLocalSetting = "mqtt.state.local.only"
@@ -35,7 +36,9 @@ func Bridge(b Builtin) *task.Type {
 				"PATTERN [DIRECTION [QOS [LOCAL-PREFIX [REMOTE-PREFIX]]]]`. The direction is in, out or both. The defaults are out and QoS 0."},
 			{Name: retainSetting, Kind: settings.Bool, Default: "true", Doc: "Whether messages keep their retain flag on the way to the remote broker."},
 			{Name: tryPrivateSetting, Kind: settings.Bool, Default: "true", Doc: "Whether to try Mosquitto's bridge flag with MQTT 3.1.1. Turn it off for a broker that accepts the flag and ignores it."},
-			{Name: cleanSetting, Kind: settings.Bool, Default: "false", Doc: "Whether the remote broker discards the session, and so queues nothing, while the bridge is away."},
+			{Name: matchSetting, Kind: settings.Bool, Default: "false", Doc: "Whether topics may go both ways with a broker that has neither MQTT 5 nor that flag. " +
+				"The bridge then discards one equal message for each that it sends, which may be another client's."},
+			{Name: cleanSetting, Kind: settings.Bool, Default: "false", Doc: "Whether the remote broker discards the session, and so queues nothing, while the bridge is disconnected."},
 			{Name: stateTopicSetting, Check: mqttclient.CheckTopic, Doc: "An MQTT topic on both brokers, whose retained message is 1 while the bridge is connected, and otherwise 0."},
 			{Name: stateLocalSetting, Kind: settings.Bool, Default: "false", Doc: "Whether only the built-in server gets the messages of " + stateTopicSetting + "."},
 		}, sessionSettings(), sendSettings(), connection, outbound.ClientTLSSettings()),
@@ -53,9 +56,16 @@ func topicsOf(c settings.Config) bridgeTopics {
 	return t
 }
 
+// echoRemedy completes a sentence about a broker that would return a bridge's messages.
+const echoRemedy = "the broker returns the bridge's own messages; use MQTT 5, use different topics for the two directions, or set " + matchSetting + "=true"
+
+// refusesEchoes reports whether a bridge needs a broker that withholds the bridge's own messages.
+func refusesEchoes(c settings.Config) bool { return !c.Bool(matchSetting) && topicsOf(c).twoWay() }
+
 func validateBridge(c settings.Config) error {
 	faults := settings.Faults{validateBroker(c)}
 	faults.Refuse(c.Bool(cleanSetting) && c.Has(expirySetting), expirySetting, "a clean session ends with its connection, so remove this or "+cleanSetting)
+	faults.Refuse(c.String(versionSetting) == "3.1.1" && !c.Bool(tryPrivateSetting) && refusesEchoes(c), tryPrivateSetting, "without this flag, "+echoRemedy)
 	faults.Refuse(c.Bool(stateLocalSetting) && !c.Has(stateTopicSetting), stateLocalSetting, "this setting needs "+stateTopicSetting)
 	faults.Refuse(isServerTopic(c.String(stateTopicSetting)), stateTopicSetting, "the topic belongs to the server; use "+bridgeStatePrefix+"NAME/state, or a topic without $")
 	return errors.Join(faults...)
@@ -142,6 +152,7 @@ func (b *bridge) run(ctx context.Context) error {
 func (b *bridge) report() task.Report {
 	report, details := b.source.report()
 	details["sent_messages"], details["received_messages"] = b.exporter.sent.Load(), b.importer.received.Load()
+	details["discarded_echoes"] = b.importer.discarded.Load()
 	for _, o := range []*obstacle{&b.importer.obstacle, &b.exporter.obstacle} {
 		if local, _ := o.report(); local.Findings != nil {
 			report.Summary, report.Findings = local.Summary, append(report.Findings, local.Findings...)

@@ -143,7 +143,7 @@ func TestBridgeCarriesEachMessageOnce(t *testing.T) {
 			local.publish(l + "mode=local!")
 			remote.publish(r+"mode=remote!", r+"limit=7!")
 			site.Create(name, "mqtt-bridge", map[string]string{
-				"url": "mqtt://" + c.address, "mqtt.version": c.version,
+				"url": "mqtt://" + c.address, "mqtt.version": c.version, "mqtt.match.echoes": fmt.Sprint(name == "plain"),
 				"mqtt.topics": fmt.Sprintf("# both 1 %s %s", l, r), "mqtt.state.topic": "state/" + name,
 			})
 			remote.expect(r + "mode=local!")
@@ -176,6 +176,21 @@ func TestBridgeCarriesEachMessageOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+// MQTT 3.1.1 cannot tell an echo from another client's equal message, so the owner must choose.
+func TestBridgeRefusesTwoWayTopicsWithABrokerThatEchoes(t *testing.T) {
+	t.Parallel()
+	site, cloud := startWithServer(t), startWithServer(t)
+	url := "mqtt://" + only311(t, cloud.Address(1, "mqtt"))
+	for name, flag := range map[string]string{"refused-flag": "true", "no-flag": "false"} {
+		site.Create(name, "mqtt-bridge", map[string]string{"url": url, "mqtt.topics": "lamps/# both 1", "mqtt.try.private": flag})
+		site.Await(1, name, func(s connect.Status) bool {
+			return len(s.Tasks) == 1 && strings.Contains(fmt.Sprint(s.Tasks[0].Findings), "mqtt.match.echoes=true")
+		})
+	}
+	site.Create("separate", "mqtt-bridge", map[string]string{"url": url, "mqtt.topics": "state/# out 1, commands/# in 1"})
+	awaitConnected(site, "separate")
 }
 
 func TestBridgeKeepsPropertiesAndPassesBadMessages(t *testing.T) {

@@ -22,6 +22,8 @@ type importer struct {
 	bridge   *bridge
 	queue    chan imported // has room for a connection's window
 	received atomic.Int64
+	// discarded counts the messages that were taken for echoes.
+	discarded atomic.Int64
 }
 
 // imported is a message on its way to the built-in server.
@@ -49,7 +51,7 @@ func (i *importer) wants(d *mqttclient.Delivery) bool {
 // isEcho reports whether to discard a message as an echo, and counts the decisions in doubt.
 func (i *importer) isEcho(m *mqttclient.Message) bool {
 	const remedy = "; use MQTT 5, or different topics for the two directions"
-	v, remote := i.bridge.link.echoes.judge(m, i.env.Clock.Now().Mono), i.bridge.Name
+	v, remote := i.bridge.link.echoes.classify(m, i.env.Clock.Now().Mono), i.bridge.Name
 	switch v {
 	case probablyEcho:
 		i.env.Incident(task.Incident{Code: codeEchoLate, Effect: task.Gap, Records: 1,
@@ -58,7 +60,11 @@ func (i *importer) isEcho(m *mqttclient.Message) bool {
 		i.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: 1,
 			Text: "the bridge took them for another client's, but they may be late echoes from " + remote + remedy})
 	}
-	return v == echo || v == probablyEcho
+	if v != echo && v != probablyEcho {
+		return false
+	}
+	i.discarded.Add(1)
+	return true
 }
 
 // put implements destination.

@@ -51,7 +51,6 @@ func (l *bridgeLink) init(b *bridge) {
 	l.bridge, l.changed = b, make(chan struct{})
 	_ = json.Unmarshal(b.env.State.Get(echoKey), &l.session) // the key may be absent
 	c := b.env.Config
-	b.config.Bridge, b.tryPrivate = true, c.Bool(tryPrivateSetting)
 	if !c.Bool(cleanSetting) {
 		b.config.SessionExpiry = c.Duration(expirySetting)
 	}
@@ -81,6 +80,10 @@ func (l *bridgeLink) dial(ctx context.Context) (*mqttclient.Client, error) {
 	}
 	if !client.SessionPresent || l.session.Returns == nil {
 		l.session = echoSession{Returns: new(!client.NoLocal)}
+	}
+	if b.refusesEchoes && client.Version == mqttclient.V311 && *l.session.Returns {
+		b.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Text: "the session at " + b.Name +
+			" began without Mosquitto's bridge flag, so messages may return from there; change " + clientIDSetting + " to begin a new one"})
 	}
 	l.echoes.resume(l.session.Pending, b.env.Clock.Now().Mono)
 	l.session.Pending = nil
@@ -112,10 +115,10 @@ func (l *bridgeLink) prepare(ctx context.Context, client *mqttclient.Client, sub
 	c.subscribing.Store(false)
 }
 
-// returns reports whether the broker returns the bridge's messages without a mark. The session
-// decides, because a failed attempt with the bridge flag does not change its subscriptions.
+// returns reports whether the bridge expects the broker to return its messages without a mark. The
+// session decides, because a failed attempt with the bridge flag does not change its subscriptions.
 func (l *bridgeLink) returns(client *mqttclient.Client) bool {
-	return client.Version == mqttclient.V311 && (*l.session.Returns || !l.bridge.tryPrivate)
+	return !l.bridge.refusesEchoes && client.Version == mqttclient.V311 && (*l.session.Returns || !l.bridge.tryPrivate)
 }
 
 // hasEchoes reports whether the stored session returns messages. The source must not have started.

@@ -95,7 +95,7 @@ func TestEchoesLeaveTheMessagesOfOthers(t *testing.T) {
 		var queue []string
 		now, balance := time.Hour, map[string]int{}
 		receive := func() {
-			if m := (&mqttclient.Message{Topic: queue[0]}); e.judge(m, now) == foreign {
+			if m := (&mqttclient.Message{Topic: queue[0]}); e.classify(m, now) == foreign {
 				balance[m.Topic]--
 			}
 			queue = queue[1:]
@@ -134,7 +134,7 @@ func TestAnEchoThatNeverComesCancelsNothingLater(t *testing.T) {
 	if !e.crowded(time.Hour) || e.crowded(time.Hour+quietTime) {
 		t.Error("the sender must wait for echoes, but only briefly")
 	}
-	if e.judge(m, time.Hour+echoWait) != foreign {
+	if e.classify(m, time.Hour+echoWait) != foreign {
 		t.Error("another client's message is cancelled")
 	}
 }
@@ -166,9 +166,9 @@ func TestALateEchoIsInDoubt(t *testing.T) {
 			case 'a':
 				e.acknowledged(now)
 			case 'r':
-				got = append(got, e.judge(m, now))
+				got = append(got, e.classify(m, now))
 			case 'o':
-				e.judge(&mqttclient.Message{Topic: "other"}, now)
+				e.classify(&mqttclient.Message{Topic: "other"}, now)
 			case 'c':
 				e.resume(e.suspend(now), now)
 			}

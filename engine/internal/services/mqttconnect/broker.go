@@ -14,6 +14,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"strings"
@@ -118,6 +119,8 @@ type broker struct {
 	config mqttclient.Config
 	// tryPrivate means that config.Bridge is also tried with MQTT 3.1.1.
 	tryPrivate bool
+	// refusesEchoes means that MQTT 3.1.1 is never used without config.Bridge.
+	refusesEchoes bool
 }
 
 func newBroker(env *task.Env) (*broker, error) {
@@ -128,12 +131,16 @@ func newBroker(env *task.Env) (*broker, error) {
 	}
 	const clusterIDBytes = 8
 	cluster := env.Origin[:min(len(env.Origin), clusterIDBytes)]
-	return &broker{Peer: peer.New(env, u), env: env, url: u, config: mqttclient.Config{
+	b := &broker{Peer: peer.New(env, u), env: env, url: u, config: mqttclient.Config{
 		ClientID: cmp.Or(c.String(clientIDSetting), "cairn-"+cluster+"-"+env.Name),
 		Username: c.String(usernameSetting), Password: c.String(passwordSetting), KeepAlive: c.Duration(keepAliveSetting),
 		PacketBytesMax: env.MemoryBytes / 2, WindowMessages: limits.MQTTInFlightMax, WindowBytes: env.MemoryBytes / 4,
 		Sent: peer.Sent,
-	}}, nil
+	}}
+	if settings.Find(c.Settings(), tryPrivateSetting) != nil {
+		b.config.Bridge, b.tryPrivate, b.refusesEchoes = true, c.Bool(tryPrivateSetting), refusesEchoes(c)
+	}
+	return b, nil
 }
 
 // connect returns a new connection in the best version that the settings and the broker allow.
@@ -145,12 +152,19 @@ func (b *broker) connect(ctx context.Context) (*mqttclient.Client, error) {
 			return client, err
 		}
 	}
+	if b.refusesEchoes && !b.tryPrivate {
+		return nil, errors.New("without MQTT 5 and Mosquitto's bridge flag, " + echoRemedy)
+	}
 	config.Version, config.Bridge = mqttclient.V311, b.tryPrivate
 	client, reached, err := b.connectWith(ctx, config)
-	if err != nil && reached && config.Bridge { // brokers refuse the flag with any code, or with none
-		config.Bridge = false
-		client, _, err = b.connectWith(ctx, config)
+	switch {
+	case err == nil || !reached || !config.Bridge:
+		return client, err
+	case b.refusesEchoes: // brokers refuse the flag with any code, or with none
+		return nil, fmt.Errorf("%w; if the cause is Mosquitto's bridge flag: without it, %s", err, echoRemedy)
 	}
+	config.Bridge = false
+	client, _, err = b.connectWith(ctx, config)
 	return client, err
 }
 

@@ -132,8 +132,8 @@ func (e *echoes) isLate(x expectation, now time.Duration) bool {
 	return !x.inFlight && !queued && now-max(x.sent, e.drained) >= promptTime
 }
 
-// judge matches a message that has arrived with the expected echoes.
-func (e *echoes) judge(m *mqttclient.Message, now time.Duration) verdict {
+// classify matches a message that has arrived with the expected echoes.
+func (e *echoes) classify(m *mqttclient.Message, now time.Duration) verdict {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if now-e.arrived >= quietTime {

@@ -55,7 +55,7 @@ func Source(b Builtin) *task.Type {
 // sessionSettings are those of the types that subscribe at another broker.
 func sessionSettings() []settings.Setting {
 	return []settings.Setting{
-		{Name: expirySetting, Kind: settings.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is away."},
+		{Name: expirySetting, Kind: settings.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is disconnected."},
 		{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers. " +
 			"With auto, that ends if most of the messages match no filter."},
 	}
