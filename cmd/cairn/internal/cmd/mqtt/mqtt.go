@@ -84,7 +84,7 @@ func acknowledgeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "acknowledge", Short: "Clear the findings about MQTT messages that were lost or refused", Args: cobra.NoArgs, Example: "  cairn mqtt acknowledge",
 		Long: "Clear the findings about MQTT messages that were lost or refused so far. `cairn mqtt status`\n" +
-			"lists who has lost them. A later loss is reported again.",
+			"lists the clients that have lost them. A later loss is reported again.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := area.Send(c, http.MethodPost, "/mqtt/acknowledge", nil, nil); err != nil {
 				return err

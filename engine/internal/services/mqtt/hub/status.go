@@ -33,7 +33,7 @@ type Status struct {
 	// Tallies has the details of those counts. Their times compare with Now.
 	Tallies [state.Causes]state.Tally
 	Now     state.Time
-	// Losses names who has lost the part of a tally that is not acknowledged.
+	// Losses names the clients that have lost the part of a tally that is not acknowledged.
 	Losses [state.Causes][]state.Loss
 	// Disconnects counts the connections that have ended since this hub started, by reason.
 	Disconnects map[string]int64

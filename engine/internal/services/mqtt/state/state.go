@@ -44,7 +44,7 @@ type State struct {
 	// Marks holds the start of the log, and then each later checkpoint. It is never empty.
 	Marks   []Mark
 	Tallies [Causes]Tally
-	// Losses names who has lost the unacknowledged part of each tally.
+	// Losses names the clients that have lost the unacknowledged part of each tally.
 	Losses [Causes][]Loss
 	Usage  Usage
 	// UserMemory has each user's part of Usage.SessionMemory.
