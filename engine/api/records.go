@@ -63,11 +63,13 @@ type LogPage struct {
 	Tail           string     `json:"tail,omitempty" doc:"On the first page: the cursor from which a tail continues after all pages."`
 	Remaining      Int64      `json:"remaining" doc:"The number of offsets that later pages cover."`
 	ScannedRecords Int64      `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
+	Incomplete     string     `json:"incomplete,omitempty" doc:"Why selected entries may be missing, apart from those of later pages."`
 }
 
 // LogTailEvent is one line of a tail of log entries. The first line is sent at once, and may have
 // no entries.
 type LogTailEvent struct {
-	Entries []LogEntry `json:"entries"`
-	Next    string     `json:"next" doc:"The cursor from which a new tail resumes after these entries."`
+	Entries    []LogEntry `json:"entries"`
+	Next       string     `json:"next" doc:"The cursor from which a new tail resumes after these entries."`
+	Incomplete string     `json:"incomplete,omitempty" doc:"Why selected entries may be missing before these."`
 }

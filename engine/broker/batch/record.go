@@ -200,11 +200,17 @@ func (e *RecordError) Unwrap() error { return e.Err }
 // It allocates only on errors. The error wraps ErrInvalid, and is a *RecordError if a single record
 // is at fault.
 func CheckRecords(h *Header, records []byte) (Summary, error) {
+	return CheckRecordsWithTimes(h, records, new(Times))
+}
+
+// CheckRecordsWithTimes is like CheckRecords, and adds the records' timestamps to times.
+func CheckRecordsWithTimes(h *Header, records []byte, times *Times) (Summary, error) {
 	s := Summary{MaxTimestamp: math.MinInt64, MinTimestamp: math.MaxInt64, FirstNullKey: -1}
 	if int64(h.Count)*recordSizeMin > int64(len(records)) {
 		return s, fmt.Errorf("%w: record count %d is too high for data of size %d", ErrInvalid, h.Count, len(records))
 	}
 	var r Record
+	var previous int64
 	for i := range int(h.Count) {
 		n, err := ReadRecord(records, &r)
 		if err != nil {
@@ -214,7 +220,11 @@ func CheckRecords(h *Header, records []byte) (Summary, error) {
 			return s, &RecordError{i, fmt.Errorf("%w: offset delta %d is not consecutive", ErrInvalid, r.OffsetDelta)}
 		}
 		s.add(i, &r, h)
-		records = records[n:]
+		if i == 0 || r.TimestampDelta != previous { // most records share their predecessor's millisecond
+			at := r.Timestamp(h)
+			times.Add(TimeSpan{at, at})
+		}
+		records, previous = records[n:], r.TimestampDelta
 	}
 	if len(records) != 0 {
 		return s, fmt.Errorf("%w: trailing data of size %d after the last record", ErrInvalid, len(records))

@@ -204,7 +204,7 @@ func (p *produce) prepare() {
 			a.Exact = p.r.fromRegistry()
 			a.ExpectedEpoch, a.Internal, a.Verified, a.Restored = replica.Any, false, 0, a.Exact || p.r.fromBackup()
 			a.Flush = p.r.clientID == logsClientID
-			a.Taken, a.Kept, a.Answered = 0, 0, 0
+			a.Taken, a.Kept, a.Answered, a.Times = 0, 0, 0, batch.Times{}
 			if code != codeNone {
 				a.fail(code, nil)
 				continue
@@ -215,7 +215,7 @@ func (p *produce) prepare() {
 				}
 				continue
 			}
-			transactional, err := p.s.checkProduced(a.Batch, topic, p.r.version, now)
+			transactional, err := p.s.checkProduced(a.Batch, topic, p.r.version, now, &a.Times)
 			if err == nil && topic.Settings.KeyIndex {
 				err = a.readKeys()
 			}

@@ -2,8 +2,10 @@ package kafkaserver
 
 import (
 	"cairn/engine/access/acl"
+	"cairn/engine/api/periodquery"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/broker/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +31,8 @@ import (
 // The handler runs on the connection's reader goroutine. It reads the indexes and, for a timestamp,
 // part of the log.
 //
-// A request with a tagged field of cairn's own queries the key index instead (keys.go).
+// A request with a tagged field of cairn's own queries the key index (keys.go) or the period index
+// (period.go) instead.
 
 const (
 	timestampLatest               int64 = -1
@@ -48,8 +51,12 @@ var specialSince = map[int64]int16{
 
 func (s *Server) handle02ListOffsets(r *request) {
 	req := r.body.(*kmsg.ListOffsetsRequest)
-	if query := taggedQuery(req); query != nil {
+	if query := taggedQuery(req, wire.KeyQueryTag); query != nil {
 		s.findKey(r, req, query)
+		return
+	}
+	if query := taggedQuery(req, periodquery.Tag); query != nil {
+		r.respond(findPeriod(s, r, req, query))
 		return
 	}
 	snap := s.deps.Catalog.Current()

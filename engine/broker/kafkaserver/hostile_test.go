@@ -285,7 +285,7 @@ func FuzzProducedBatch(f *testing.F) {
 		if len(b) > batch.HeaderSize {
 			fixCRC(b) // or nothing behind the CRC would ever be looked at
 		}
-		if _, err := r.checkProduced(b, topic, version, clock.Now{Wall: time.UnixMilli(1_700_000_000_000)}); err != nil {
+		if _, err := r.checkProduced(b, topic, version, clock.Now{Wall: time.UnixMilli(1_700_000_000_000)}, new(batch.Times)); err != nil {
 			if r.produceCode(err) == kerr.UnknownServerError.Code {
 				t.Errorf("no code for %v", err)
 			}

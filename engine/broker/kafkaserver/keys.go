@@ -65,10 +65,10 @@ func checkDecompressed(h *batch.Header, records []byte) error {
 // keyWaitMax is how long a query waits for an index that is behind its log.
 const keyWaitMax = 3 * time.Second
 
-// taggedQuery returns the query that a ListOffsets request carries, or nil.
-func taggedQuery(req *kmsg.ListOffsetsRequest) (query []byte) {
+// taggedQuery returns the query that a ListOffsets request carries in a tagged field, or nil.
+func taggedQuery(req *kmsg.ListOffsetsRequest, wanted uint32) (query []byte) {
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == wire.KeyQueryTag {
+		if tag == wanted {
 			query = value
 		}
 	})

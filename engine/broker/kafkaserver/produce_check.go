@@ -28,8 +28,9 @@ const zstdVersion = 7
 // (ProduceRequest.validateRecords, LogValidator). The data must be exactly one complete v2 batch
 // with a valid size, CRC, header and records. The records of a compressed batch are checked only if
 // a wrong header could do harm (see trustsHeader). A wrong max timestamp in the header is corrected
-// in place. The result reports whether the batch is transactional.
-func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now clock.Now) (transactional bool, err error) {
+// in place. The result reports whether the batch is transactional. If the records were read, their
+// timestamps are added to times.
+func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now clock.Now, times *batch.Times) (transactional bool, err error) {
 	h, err := batch.Parse(b)
 	switch {
 	case errors.Is(err, batch.ErrTruncated), errors.Is(err, batch.ErrMagic):
@@ -54,9 +55,12 @@ func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now cl
 		return false, err
 	}
 	if codec != batch.None && s.trustsHeader(set, &h, now) {
+		if set.TimestampType != settings.LogAppendTime {
+			*times = s.readTimesIfCheap(&h, b, s.limits.OpenBatchBytesMax, now.Mono)
+		}
 		return h.Attributes.Transactional(), nil
 	}
-	return h.Attributes.Transactional(), s.checkRecords(&h, b, set, now)
+	return h.Attributes.Transactional(), s.checkRecords(&h, b, set, now, times)
 }
 
 // trustsHeader reports whether a compressed batch can be appended without decompressing and
@@ -91,7 +95,7 @@ func (s *Server) trustsHeader(set *settings.Topic, h *batch.Header, now clock.No
 
 // checkRecords validates the records, decompressing them if necessary, and corrects the header's
 // max timestamp. At most openersMax batches are decompressed at a time.
-func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, now clock.Now) error {
+func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, now clock.Now, times *batch.Times) error {
 	records := b[batch.HeaderSize:]
 	if h.Attributes.Codec() != batch.None {
 		opener := <-s.openers
@@ -106,7 +110,7 @@ func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, no
 		}
 	}
 	own := h.OwnTimestamps()
-	sum, err := batch.CheckRecords(&own, records)
+	sum, err := batch.CheckRecordsWithTimes(&own, records, times)
 	if err != nil {
 		return err
 	}

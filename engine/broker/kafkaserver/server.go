@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"cairn/engine/access/acl"
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/wire"
 	"cairn/engine/internal/auth/policy"
@@ -56,19 +55,19 @@ type Server struct {
 	log    *slog.Logger
 	table  apiTable
 
-	frames        wire.FramePool
-	buffers       bufferPool
-	budget        budget
-	bulky         chan struct{} // semaphore that limits concurrent requests with large responses
-	sent          sockio.Counters
-	sessions      *fetchSessions            // fetch sessions of clients
-	follows       *fetchSessions            // fetch sessions of followers
-	produces      [produceClasses]sync.Pool // *produce
-	pipelining    atomic.Int64              // connections that have, or wait to have, several requests in flight
-	fetches       sync.Pool                 // *fetch
-	quotas        quotas
-	throttle      replica.Throttle   // limits the data sent to out-of-sync followers
-	openers       chan *batch.Opener // pool of decompressors; its size limits concurrent decompression
+	frames     wire.FramePool
+	buffers    bufferPool
+	budget     budget
+	bulky      chan struct{} // semaphore that limits concurrent requests with large responses
+	sent       sockio.Counters
+	sessions   *fetchSessions            // fetch sessions of clients
+	follows    *fetchSessions            // fetch sessions of followers
+	produces   [produceClasses]sync.Pool // *produce
+	pipelining atomic.Int64              // connections that have, or wait to have, several requests in flight
+	fetches    sync.Pool                 // *fetch
+	quotas     quotas
+	throttle   replica.Throttle // limits the data sent to out-of-sync followers
+	*decompression
 	unknownErrors errorLog
 	logLimit      observe.Seldom
 	slow          observe.Slow
@@ -111,8 +110,8 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s := &Server{
 		cfg: cfg, limits: cfg.Limits, deps: deps, log: deps.Observer.Log, table: newTable(optional...),
 		conns: map[*conn]struct{}{}, caughtUp: make(catchUp),
-		openers: make(chan *batch.Opener, openersMax),
-		bulky:   make(chan struct{}, max(cfg.Limits.BulkyMax, 1)),
+		decompression: newDecompression(),
+		bulky:         make(chan struct{}, max(cfg.Limits.BulkyMax, 1)),
 	}
 	if err := s.table.check(); err != nil {
 		return nil, err
@@ -122,9 +121,6 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	if len(cfg.Listeners) == 0 {
 		return nil, errors.New("kafka server: no listener is configured")
-	}
-	for range openersMax {
-		s.openers <- new(batch.Opener)
 	}
 	s.deps.Groups, s.deps.Transactions = withdrawableGroups{deps.Groups, s}, withdrawableTransactions{deps.Transactions, s}
 	s.slow.Log, s.slow.Threshold = s.log, cfg.SlowRequests

@@ -298,7 +298,9 @@ func (s *shard) commit(r *Replica, staged []*AppendRequest) {
 	}
 	s.saveStateIfDue(r, info)
 	s.activate(r)
+	view := o.log.View()
 	for _, a := range staged {
+		view.NoteTimes(a.Batch, &a.Times)
 		s.park(r, a)
 	}
 }

@@ -38,6 +38,9 @@ type AppendRequest struct {
 	// validated. The replica writes the base offset and leader epoch into them. The caller must not
 	// modify the bytes until Done.
 	Batch []byte
+	// Times has the timestamps of a single batch's records, or is empty if the caller has not read them.
+	// It saves the period index from reading the batch.
+	Times batch.Times
 	// Acks is Kafka's acks. With 0 the request completes after the write. With 1 it completes after
 	// the local flush, and with -1 after all in-sync replicas have flushed; -1 also enforces
 	// min.insync.replicas. With partition.Replicated durability, no flush is awaited.

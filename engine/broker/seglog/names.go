@@ -49,6 +49,7 @@ const (
 	suffixGapless   = ".gapless" + suffixTemporary
 	suffixOffsets   = ".offsets" + suffixTemporary
 	suffixAdjoining = ".adjoining" + suffixTemporary
+	suffixBlocks    = ".times" + suffixTemporary
 )
 
 // topicNameMax is Kafka's longest topic name, in bytes.

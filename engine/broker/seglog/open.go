@@ -501,6 +501,13 @@ func (o *opening) finish(files foundFiles) error {
 		l.unsaved = true
 	}
 	l.age.jitter = d.random(l.cfg.SegmentJitter.Milliseconds())
+	if !d.clean && slices.Contains(files.withBlocks, active.base) && active.files.hasBlockBeyond(l.id, end) {
+		// The crash has kept the index of records that it has lost.
+		if err := active.files.dropBlocks(); err != nil {
+			return err
+		}
+		o.changed = true
+	}
 	if o.changed || o.report.Cut {
 		if err := o.makeDurable(); err != nil {
 			return err

@@ -327,6 +327,7 @@ type foundFiles struct {
 	staleAborts                       bool            // a txnindex-stale file exists
 	gapless                           []string        // names of .gapless.tmp files
 	adjoining                         []int64         // offsets of .adjoining.tmp files
+	withBlocks                        []int64         // base offsets of .times.tmp files
 }
 
 // listPartition classifies the files in a partition's directory. It ignores unknown names.
@@ -365,6 +366,8 @@ func listPartition(fs vfs.FS, path string) (foundFiles, error) {
 			others[info.Name] = offset
 		case suffixOffsets:
 			others[info.Name], f.offsetBytes[offset] = offset, info.Size
+		case suffixBlocks:
+			others[info.Name], f.withBlocks = offset, append(f.withBlocks, offset)
 		case suffixSnapshot:
 			f.snapshots, f.snapshotBytes[offset] = append(f.snapshots, offset), info.Size
 		case suffixGapless:

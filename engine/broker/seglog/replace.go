@@ -67,7 +67,7 @@ func (l *Log) swapIn(w *Rewrite, i int) error {
 	l.dirtyDir = true
 	l.mu.Unlock()
 	for _, old := range w.old {
-		if err := old.files.removeOffsets(); err != nil {
+		if err := errors.Join(old.files.removeOffsets(), old.files.dropBlocks()); err != nil {
 			return err
 		}
 		if err := l.renameAll(old.files, "", suffixDeleted); err != nil {

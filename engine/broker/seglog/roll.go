@@ -92,6 +92,7 @@ func (l *Log) seal() (*segment, error) {
 	if err := l.release(); err != nil {
 		return nil, err
 	}
+	l.active.storeBlocks(l.id, l.tail.size)
 	s := &segment{base: l.tail.base, end: l.tail.next, size: l.tail.size, files: l.active}
 	newest := l.tail.newest
 	s.newest.Store(&newest)
@@ -190,7 +191,7 @@ func (f *segmentFiles) unlinkAs(ending string) error {
 	f.gone.Store(true)
 	// Unlink the .log file last. At the next start, an index without a log is removed, and a log
 	// without an index gets its index rebuilt.
-	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixOffsets, suffixDamaged, suffixLog} {
+	for _, suffix := range [...]string{suffixIndex, suffixTime, suffixTxn, suffixTxnSum, suffixOffsetSum, suffixOffsets, suffixBlocks, suffixDamaged, suffixLog} {
 		name := f.name(suffix) + ending
 		err := f.dir.fs.Remove(name)
 		f.dir.files.Forget(f.dir.fs, name)
@@ -241,6 +242,7 @@ func (l *Log) Close() error {
 		err = l.writeIndexes()
 	}
 	if err == nil {
+		l.active.storeBlocks(l.id, l.tail.size)
 		err = l.release()
 	}
 	// A log that never had a record needs no flush: a power failure cannot lose records, or bring

@@ -154,7 +154,7 @@ func (s *Salvage) DropIndexes(i int) error {
 func (s *Salvage) removeIndexes(files *segmentFiles) error {
 	l := s.view.log
 	return errors.Join(s.removeFile(files.name(suffixIndex)), s.removeFile(files.name(suffixTime)),
-		s.removeFile(files.name(suffixDamaged)), syncDir(l.dir.fs, l.path))
+		s.removeFile(files.name(suffixBlocks)), s.removeFile(files.name(suffixDamaged)), syncDir(l.dir.fs, l.path))
 }
 
 // removeFile removes a file of the log, if it is there.

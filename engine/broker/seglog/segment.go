@@ -38,6 +38,8 @@ type segmentFiles struct {
 	offsetRows atomic.Int64
 	// aborts summarizes the transaction index; nil until a look-up has needed it.
 	aborts atomic.Pointer[abortSummary]
+	// blocks is the part of the period index that is in memory.
+	blocks recentBlocks
 }
 
 func newSegmentFiles(d *Dir, partitionPath string, base int64) *segmentFiles {

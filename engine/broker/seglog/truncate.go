@@ -77,6 +77,9 @@ func (l *Log) truncate(offset int64) error {
 	if err := l.removeNow(gone); err != nil {
 		return err
 	}
+	if err := l.dir.retryWithBallast(at.files.dropBlocks); err != nil {
+		return l.unfinished("remove "+at.files.name(suffixBlocks), err)
+	}
 	if got.tail.size == 0 {
 		err = l.replace(at, i)
 	} else {

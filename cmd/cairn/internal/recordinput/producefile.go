@@ -33,6 +33,9 @@ type InputFile struct {
 	Name   string // for messages
 	handle *os.File
 	size   int64
+	// recordBytes and largestBatch are the total size of the records, and that of the largest alone in a
+	// batch. Check sets them.
+	recordBytes, largestBatch int64
 }
 
 // OpenInput opens --file, and detects its format.
@@ -116,6 +119,8 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 			return err
 		}
 		highest = max(highest, record.Partition)
+		in.recordBytes += int64(len(record.Key) + len(record.Value))
+		in.largestBatch = max(in.largestBatch, int64(batchSize(record)))
 		if cause := topic.objection(record); cause != "" {
 			return &recordfile.Error{Line: r.Line, Cause: cause}
 		}
@@ -141,6 +146,17 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 		return in.Rejected(err)
 	}
 	return nil
+}
+
+// TimedBatchBytes returns the size of the batches for a checked file whose records have their own
+// times. A reader of a period fetches whole batches, so each should hold a small part of the file's time.
+func (in *InputFile) TimedBatchBytes(topic topicLimits) int32 {
+	const smallFileBytes, batchBytesMin, batchesPerPartition = 4 << 20, 16 << 10, 512
+	if in.recordBytes <= smallFileBytes {
+		return topic.BatchBytes
+	}
+	share := in.recordBytes / batchesPerPartition / int64(max(topic.partitions, 1))
+	return int32(min(max(share, batchBytesMin, in.largestBatch), int64(topic.BatchBytes)))
 }
 
 // topicLimits are the properties of a topic that can make it reject a record.

@@ -19,6 +19,9 @@ import (
 // fetchTimeout is how long a broker may take to respond, apart from throttling.
 const fetchTimeout = 10 * time.Second
 
+// fetchSlackBytes is added to the estimated size of a range.
+const fetchSlackBytes = 1 << 10
+
 // fetch fetches the first batches of a range into a buffer.
 //
 // It uses the client's dialer, and so its principal, but not its connections. franz-go allocates a
@@ -27,10 +30,17 @@ const fetchTimeout = 10 * time.Second
 func (t *Topic) fetch(ctx context.Context, r Range, bytesMax int32, buffer *[]byte) (kafkaread.Chunk, error) {
 	t.buffer = buffer
 	defer func() { t.buffer = nil }()
+	if t.bytesPerOffset > 0 && r.End-r.Start < int64(bytesMax) { // a broker would read past the range's end
+		bytesMax = int32(min((r.End-r.Start)*t.bytesPerOffset+fetchSlackBytes, int64(bytesMax)))
+	}
 	chunk, err := t.log.Fetch(ctx, r.Partition, r.Start, r.End, bytesMax, t.Committed)
 	if err != nil {
 		return chunk, fmt.Errorf("read %s-%d at offset %d: %w", t.Name, r.Partition, r.Start, err)
 	}
+	if chunk.LogStartOffset > r.Start && t.deleted.empty() {
+		t.deleted = Range{r.Partition, r.Start, min(chunk.LogStartOffset, r.End)}
+	}
+	t.bytesPerOffset = int64(len(chunk.RecordBatches))/(chunk.Next-r.Start) + 1
 	return chunk, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"unicode"
 	"unicode/utf8"
+
+	"cairn/engine/api/kafkaread"
 )
 
 // Filter selects records by their contents. The zero value matches every record. It is not safe for
@@ -15,16 +17,21 @@ type Filter struct {
 	MatchCase bool
 	// Key must equal the record's key, unless it is nil.
 	Key []byte
+	// Period must include the record's timestamp, unless it is nil.
+	Period *kafkaread.Period
 	// Where must return true for the record, unless it is nil.
 	Where func(*Record) bool
 
 	needle, folded []byte
 }
 
-// Match reports whether the filter selects a record. An unreadable record always matches, so that a
-// search does not hide what it could not examine.
+// Match reports whether the filter selects a record. An unreadable record matches unless it is known
+// to be outside the period, so that a search does not hide what it could not examine.
 func (f *Filter) Match(r *Record) bool {
+	undecodedBatch := r.Unreadable != "" && r.Size == 0 // its records may have any timestamp
 	switch {
+	case f.Period != nil && !f.Period.Includes(r.Timestamp) && !undecodedBatch:
+		return false
 	case r.Unreadable != "":
 		return true
 	case f.Key != nil && (r.Key == nil || !bytes.Equal(f.Key, r.Key)), f.Where != nil && !f.Where(r):
@@ -38,6 +45,11 @@ func (f *Filter) Match(r *Record) bool {
 		}
 	}
 	return false
+}
+
+// selective reports whether the filter can reject a record.
+func (f *Filter) selective() bool {
+	return f.Text != "" || f.Key != nil || f.Period != nil || f.Where != nil
 }
 
 // foldBytes is how much of a value is case-folded at a time.

@@ -42,21 +42,3 @@ func TestLinesAreCompleteAndBelongToTheLowestKeys(t *testing.T) {
 }
 
 func keyName(key []byte) string { return strconv.FormatBool(key == nil) + string(key) }
-
-func TestSamplesFindTimestampsOutOfOrder(t *testing.T) {
-	const count = 40_000
-	for name, c := range map[string]struct {
-		timestampOf func(int64) int64
-		want        bool
-	}{
-		"in order":         {func(offset int64) int64 { return 100 + offset/3 }, true},
-		"sorted by sensor": {func(offset int64) int64 { return 100 + offset%15_000 }, false},
-		"newest first":     {func(offset int64) int64 { return 100 + count - offset }, false},
-		"before the end":   {func(offset int64) int64 { return offset }, false},
-	} {
-		got, err := readerOf(numberedLog(count, 500, c.timestampOf)).ascendFrom(t.Context(), []Range{{0, 0, count}}, 100)
-		if err != nil || got != c.want {
-			t.Errorf("%s: got %v (%v)", name, got, err)
-		}
-	}
-}

@@ -11,6 +11,7 @@ import (
 
 // Query describes one page of records.
 type Query struct {
+	// Ranges are ordered by partition and offset.
 	Ranges []Range
 	// Newest reads the ranges from their ends, and returns the newest record first.
 	Newest bool
@@ -41,6 +42,8 @@ type Page struct {
 	// ScannedRecords and ScannedBytes count what was read, including records that did not match.
 	ScannedRecords, ScannedBytes int64
 	Failures                     Failures
+	// BudgetSpent is set if the budget has ended the search of a partition.
+	BudgetSpent bool
 }
 
 // Page reads the first records of the ranges that match the filter.
@@ -48,7 +51,7 @@ type Page struct {
 //  1. Each partition gets an equal share of the remaining budget, and yields a run: its first
 //     matching records, up to a page of them.
 //  2. The run is merged into the page, and the page is cut to its limits.
-//  3. The range of a partition whose records were cut is rewound to the first of those records.
+//  3. The ranges of a partition whose records were cut are rewound to the first of those records.
 //
 // So at most two pages are in memory, however many partitions there are.
 func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
@@ -61,39 +64,35 @@ func (rd *Reader) Page(ctx context.Context, q Query) (Page, error) {
 	garbage.afterMatches(0) // the previous page is garbage now
 	var page []ranked
 	cutAt := int64(math.MaxInt64) // the lowest rank that was cut from the page
-	for i := range rest {
-		left := int64(len(rest) - i)
+	groups, whole, budgetSpent := byPartition(rest), byPartition(slices.Clone(rest)), false
+	for i, group := range groups {
+		left := int64(len(groups) - i)
 		s := share{rd: rd, bytesEnd: math.MaxInt64}
-		if q.Filter.Text != "" || q.Filter.Key != nil || q.Filter.Where != nil || rd.test != nil { // without a filter, the limit bounds the work
+		if q.Filter.selective() || rd.test != nil { // without a filter, the limit bounds the work
 			s.bytesEnd = rd.bytes + (q.Budget.Bytes-(rd.bytes-bytesBefore))/left
 			s.deadline = time.Now().Add((q.Budget.Time - time.Since(start)) / time.Duration(left))
 		}
-		take := rd.takeOldest
-		if q.Newest {
-			take = rd.takeNewest
-		}
-		run, err := take(ctx, &rest[i], &q, s)
+		found, err := rd.take(ctx, group, &q, s)
 		if err != nil {
 			return Page{}, err
 		}
-		copied := 0
-		for j := range run {
-			copied += run[j].memory()
-		}
-		page = merge(page, rank(run, i, q.Newest))
+		budgetSpent = budgetSpent || (Count(group) > 0 && !found.full(q.Limit))
+		page = merge(page, rank(found.records, i, q.Newest))
 		keep := fitting(page, q.Limit, cutAt)
 		for _, cut := range page[keep:] {
 			cutAt = min(cutAt, cut.rank)
-			if r := &rest[cut.source]; q.Newest {
+			j := slices.IndexFunc(whole[cut.source], func(r Range) bool { return cut.Offset < r.End })
+			if r := &groups[cut.source][j]; q.Newest {
 				r.End = max(r.End, cut.Offset+1)
 			} else {
 				r.Start = min(r.Start, cut.Offset)
 			}
 		}
 		page = slices.Delete(page, keep, len(page))
-		garbage.afterMatches(copied)
+		garbage.afterMatches(found.bytes)
 	}
 	out := Page{Rest: slices.DeleteFunc(rest, Range.empty), ScannedRecords: rd.records - recordsBefore, ScannedBytes: rd.bytes - bytesBefore, Failures: rd.failures}
+	out.BudgetSpent = budgetSpent
 	for _, r := range page {
 		out.Records = append(out.Records, r.Record)
 		garbage.addMatches(r.memory())
@@ -125,9 +124,23 @@ func (r *run) full(limit int) bool {
 	return len(r.records) >= limit || r.bytes >= limits.RecordPageBytes
 }
 
-// takeOldest returns the first matching records of a range, and advances the range's start.
-func (rd *Reader) takeOldest(ctx context.Context, r *Range, q *Query, s share) ([]Record, error) {
-	var found run
+// take returns the first matching records of one partition's ranges, in the query's order, and shortens
+// the ranges by what it has read.
+func (rd *Reader) take(ctx context.Context, ranges []Range, q *Query, s share) (found run, err error) {
+	for i := range ranges {
+		r, take := &ranges[i], rd.takeOldest
+		if q.Newest {
+			r, take = &ranges[len(ranges)-1-i], rd.takeNewest
+		}
+		if err = take(ctx, r, q, s, &found); err != nil || !r.empty() || found.full(q.Limit) || s.spent() {
+			break
+		}
+	}
+	return found, err
+}
+
+// takeOldest adds the first matching records of a range to a run, and advances the range's start.
+func (rd *Reader) takeOldest(ctx context.Context, r *Range, q *Query, s share, found *run) error {
 	var checked int64 // rd.bytes when the share was last checked
 	err := rd.scanMatching(ctx, r, &q.Filter, func(rec *Record, match bool) error {
 		if match {
@@ -145,21 +158,20 @@ func (rd *Reader) takeOldest(ctx context.Context, r *Range, q *Query, s share) (
 		}
 		return nil
 	})
-	if err != nil && err != errStop {
-		return nil, err
+	if err == errStop {
+		return nil
 	}
-	return found.records, nil
+	return err
 }
 
 // windowBytes is the size at which takeNewest stops widening its window.
 const windowBytes = 4 << 20
 
-// takeNewest returns the last matching records of a range, newest first, and moves the range's end
-// back. A log can only be read forward, so it scans windows of offsets, starting at the end. A
+// takeNewest adds the last matching records of a range to a run, newest first, and moves the range's
+// end back. A log can only be read forward, so it scans windows of offsets, starting at the end. A
 // window that turns out far too large, because its records are large or many of them match, is
 // abandoned for a smaller one.
-func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share) ([]Record, error) {
-	var found run
+func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share, found *run) error {
 	for width := int64(q.Limit); !r.empty(); {
 		start := max(r.Start, r.End-width)
 		window, before := Range{r.Partition, start, r.End}, rd.bytes
@@ -187,7 +199,7 @@ func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share) (
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		slices.Reverse(last.records)
 		found.records, found.bytes, r.End = append(found.records, last.records...), last.bytes, start
@@ -198,14 +210,14 @@ func (rd *Reader) takeNewest(ctx context.Context, r *Range, q *Query, s share) (
 			width = min(4*width, r.End-r.Start)
 		}
 	}
-	return found.records, nil
+	return nil
 }
 
 // ranked is a record with its place in the page.
 type ranked struct {
 	Record
 	rank   int64
-	source int // the index of its range
+	source int // the index of its partition's ranges
 }
 
 // rank ranks a run by timestamp. Timestamps can go backward within a partition, but a page must keep

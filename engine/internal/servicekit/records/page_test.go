@@ -72,7 +72,7 @@ func readerOf(log interface {
 	}})
 }
 
-// drawLog returns a log with gaps, as compaction leaves them, and a range of each partition.
+// drawLog returns a log with gaps, as compaction leaves them, and ranges of each partition.
 func drawLog(t *rapid.T, ordered bool) (log fakeLog, ranges []Range, inRange []Record) {
 	log = fakeLog{}
 	for p := range rapid.Int32Range(1, 4).Draw(t, "partitions") {
@@ -94,8 +94,17 @@ func drawLog(t *rapid.T, ordered bool) (log fakeLog, ranges []Range, inRange []R
 			all = append(all, records...)
 		}
 		r := Range{p, rapid.Int64Range(0, 3).Draw(t, "start"), max(offset-rapid.Int64Range(0, 3).Draw(t, "cut"), 0)}
-		ranges = append(ranges, r)
-		inRange = append(inRange, slices.DeleteFunc(all, func(rec Record) bool { return rec.Offset < r.Start || rec.Offset >= r.End })...)
+		parts := []Range{r}
+		for _, rec := range all { // a period leaves out offsets in the middle
+			if last := &parts[len(parts)-1]; rec.Offset > last.Start && rec.Offset < last.End && rapid.IntRange(0, 7).Draw(t, "skip") == 7 {
+				last.End = rec.Offset
+				parts = append(parts, Range{p, rec.Offset + 1, r.End})
+			}
+		}
+		ranges = append(ranges, parts...)
+		inRange = append(inRange, slices.DeleteFunc(all, func(rec Record) bool {
+			return !slices.ContainsFunc(parts, func(r Range) bool { return rec.Offset >= r.Start && rec.Offset < r.End })
+		})...)
 	}
 	return log, ranges, inRange
 }

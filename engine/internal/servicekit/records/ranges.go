@@ -102,8 +102,8 @@ func (t *Topic) selected(partitions []int32) ([]int32, error) {
 // ErrCursor reports a cursor that was not returned for this topic.
 var ErrCursor = errors.New("the cursor is damaged, or belongs to another topic; start again without a cursor")
 
-// Cursor encodes ranges, which are ordered by partition, as a string that is safe in a URL. It is
-// base64 of:
+// Cursor encodes ranges, which are ordered by partition, as a string that is safe in a URL. It
+// joins the ranges of each partition, with the offsets between them. It is base64 of:
 //
 //	{ partitions skipped uvarint | start uvarint | length uvarint } | CRC-32 of the topic id and the ranges
 //
@@ -111,7 +111,8 @@ var ErrCursor = errors.New("the cursor is damaged, or belongs to another topic; 
 func (t *Topic) Cursor(ranges []Range) string {
 	var b []byte
 	next := int32(0)
-	for _, r := range ranges {
+	for _, group := range byPartition(ranges) {
+		r := Range{group[0].Partition, group[0].Start, group[len(group)-1].End}
 		b = binary.AppendUvarint(b, uint64(r.Partition-next))
 		b = binary.AppendUvarint(b, uint64(r.Start))
 		b = binary.AppendUvarint(b, uint64(max(r.End-r.Start, 0)))

@@ -34,7 +34,7 @@ type Reader struct {
 
 // Scan calls visit for each record of a range, in order, and advances the range's start past the
 // visited records. The Record is borrowed until visit returns. An error from visit ends the scan and
-// is returned. Records that are deleted during the scan are skipped.
+// is returned. Records that are deleted during the scan are skipped; see Topic.CheckComplete.
 func (rd *Reader) Scan(ctx context.Context, r *Range, visit func(*Record) error) error {
 	return inSteps(r, func(size int32) error { return rd.step(ctx, r, size, visit) })
 }

@@ -3,11 +3,14 @@ package records
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math/bits"
 	"slices"
 	"time"
 
+	"cairn/engine/api/kafkaread"
+	"cairn/engine/api/timefield"
 	"cairn/engine/limits"
 )
 
@@ -65,11 +68,21 @@ type SeriesQuery struct {
 	Ranges []Range
 	Fields []Field
 	Filter Filter
+	// Time, if not nil, replaces the records' timestamps.
+	Time *TimeField
 	// Points is the maximum number of points of a field, at least 2.
 	Points int
 	// Lines is the maximum number of keys that also get points of their own.
 	Lines  int
 	Budget Budget
+}
+
+// TimeField takes the times of a series from a field of the values.
+type TimeField struct {
+	Field  Field
+	Parser *timefield.Parser
+	// Period must include the time, unless it is nil.
+	Period *kafkaread.Period
 }
 
 // Series is the result of a SeriesQuery.
@@ -79,6 +92,8 @@ type Series struct {
 	// Sampled is set if the budget did not suffice to read every record.
 	Sampled        bool
 	ScannedRecords int64
+	// Unreadable describes the first selected record whose contents are missing, if there is one.
+	Unreadable string
 }
 
 // FieldSeries is the part of a Series that is about one field.
@@ -96,6 +111,7 @@ type FieldSeries struct {
 // seriesBuilder collects the values of a Series.
 type seriesBuilder struct {
 	Series
+	time   *TimeField
 	values []fieldValues
 }
 
@@ -107,7 +123,7 @@ type fieldValues struct {
 }
 
 func newSeriesBuilder(q *SeriesQuery) *seriesBuilder {
-	b := &seriesBuilder{}
+	b := &seriesBuilder{time: q.Time}
 	for _, f := range q.Fields {
 		points := linePointsMax / len(q.Fields)
 		lines := keyLines{linesMax: q.Lines, pointsMax: min(q.Points, points/max(q.Lines, 1))}
@@ -120,11 +136,22 @@ func (b *seriesBuilder) add(r *Record, match bool) {
 	if b.ScannedRecords++; !match {
 		return
 	}
+	if r.Unreadable != "" {
+		b.Unreadable = cmp.Or(b.Unreadable, fmt.Sprintf("offset %d of partition %d: %s", r.Offset, r.Partition, r.Unreadable))
+	}
+	at, timed := r.Timestamp, true
+	if b.time != nil {
+		parsed, err := b.time.Parser.Parse(b.time.Field.text(r.Value))
+		at, timed = parsed.Millis, err == nil
+		if timed && b.time.Period != nil && !b.time.Period.Includes(at) {
+			return
+		}
+	}
 	for i := range b.values {
 		f := &b.values[i]
-		if v, ok := f.field.number(r.Value); ok {
-			f.all.add(r.Timestamp, v)
-			f.lines.add(r.Key, r.Timestamp, v)
+		if v, ok := f.field.number(r.Value); ok && timed {
+			f.all.add(at, v)
+			f.lines.add(r.Key, at, v)
 		} else {
 			f.skipped++
 		}
@@ -142,9 +169,7 @@ func (b *seriesBuilder) result() Series {
 	return out
 }
 
-// ExactSeries is like Reader.Series, but reads every record, in offset order. The records of a short
-// period can be anywhere in a file that was sorted by sensor, and no index or batch header tells where
-// timestamps fall. Passing over the others is cheap, because their values are not parsed.
+// ExactSeries is like Reader.Series, but reads every record, in offset order.
 //
 // It calls use for a Reader once per q.Budget, so that other requests get their turns. It returns
 // false when the limit has passed, or earlier if its pace is less than half of what the limit needs.

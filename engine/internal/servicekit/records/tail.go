@@ -38,6 +38,8 @@ type Tail struct {
 	Predicate Predicate
 	Failures  Failures
 	Warnings  *Warnings
+	// Incomplete says, during a call of send, why records before those may be missing.
+	Incomplete string
 }
 
 // Follow calls send with the records that arrive, until ctx ends or a call fails. During the call,
@@ -104,7 +106,8 @@ func (t *Tail) catchUp(ctx context.Context, send func([]Record) error) error {
 			r.End = r.Start
 		}
 		changed := warnings != nil && !reflect.DeepEqual(warnings, t.Warnings)
-		if len(page.Records) > 0 || page.Failures.Count > 0 || changed {
+		t.Incomplete = t.Topic.Incomplete()
+		if len(page.Records) > 0 || page.Failures.Count > 0 || changed || t.Incomplete != "" {
 			t.Failures, t.Warnings = page.Failures, cmp.Or(warnings, t.Warnings)
 			if err := send(page.Records); err != nil {
 				return err

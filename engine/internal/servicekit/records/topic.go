@@ -31,6 +31,9 @@ type Topic struct {
 	log     kafkaread.Reader
 	fetches brokerconn.Client
 	buffer  *[]byte // for the response, during a fetch
+	// bytesPerOffset is the average of the last fetch, or 0.
+	bytesPerOffset int64
+	deleted        Range // see CheckComplete
 }
 
 // Open looks up a topic. It never creates one. The error wraps the broker's *kerr.Error.

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -89,15 +90,12 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string,
 	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime}).selection(f.Partitions, now); err != nil {
 		return s, err
 	}
-	// Timestamps need not grow within a partition: the journal's entries keep their own times. So
-	// the start time also applies to each record, and the end time applies only there.
-	times := s.selection
-	s.selection.ToTime = nil
-	if !byHeaders.Empty() || f.Search != "" || times.FromTime != nil || times.ToTime != nil {
+	// The journal's entries keep their own times, so the start time alone is a period too.
+	s.filter.Period, s.selection = s.selection.Period(), s.selection.WithoutTimes()
+	if !byHeaders.Empty() || f.Search != "" {
 		text := &records.Filter{Text: f.Search, MatchCase: f.MatchCase}
 		s.filter.Where = func(r *records.Record) bool {
-			return times.IncludesTime(r) &&
-				byHeaders.Match(r.LastHeader) && text.Match(&records.Record{Value: r.Value})
+			return byHeaders.Match(r.LastHeader) && text.Match(&records.Record{Value: r.Value})
 		}
 	}
 	s.topic, err = (&RecordFilter{TopicPath: f.TopicPath}).open(ctx, client)
@@ -118,19 +116,20 @@ func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsI
 		return out, err
 	}
 	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: search.filter, BytesMax: int(in.Truncate), Budget: records.DefaultBudget}
-	if in.After != "" {
-		q.Ranges, err = search.topic.ParseCursor(in.After)
-	} else {
-		q.Ranges, err = search.topic.Ranges(ctx, search.selection)
-		out.Tail = search.topic.Cursor(endsOf(q.Ranges))
-	}
-	if err != nil {
+	var times *period
+	if q.Ranges, times, err = pageRanges(ctx, search.topic, search.selection, nil, in.After); err != nil {
 		return out, recordsProblem(err)
 	}
+	if in.After == "" {
+		out.Tail = search.topic.Cursor(endsOf(q.Ranges))
+	}
+	times = cmp.Or(times, (*period)(q.Filter.Period))
+	q.Filter = times.narrow(q.Filter)
 	page, _, err := s.page(ctx, search.topic, nil, q)
 	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), api.Int64(records.Count(page.Rest)), api.Int64(page.ScannedRecords)
+	out.Incomplete = search.topic.Incomplete()
 	if len(page.Rest) > 0 {
-		out.Next = search.topic.Cursor(page.Rest)
+		out.Next = times.cursor(search.topic, page.Rest)
 	}
 	return out, err
 }
@@ -164,10 +163,23 @@ func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Strea
 		return recordsProblem(err)
 	}
 	tail := records.Tail{Topic: search.topic, Readers: s.readers, Positions: endsOf(ranges), AllPartitions: len(in.Partitions) == 0, Filter: search.filter, BytesMax: int(in.Truncate)}
-	if in.FromTime != "" && in.Last == 0 {
-		tail.Positions = ranges
+	if in.FromTime != "" && in.Last == 0 && in.After == "" {
+		if err := rewindToPeriod(ctx, &tail, ranges); err != nil {
+			return err
+		}
 	}
 	return follow(ctx, s, &tail, ranges, in.After, in.Last, out, func(list []records.Record) v1.LogTailEvent {
-		return v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions)}
+		return v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions), Incomplete: tail.Incomplete}
 	})
+}
+
+// rewindToPeriod moves a tail's positions from the ends of the ranges to the first offsets that can
+// hold its period.
+func rewindToPeriod(ctx context.Context, tail *records.Tail, ranges []records.Range) error {
+	narrowed, _, err := tail.Topic.NarrowQuickly(ctx, ranges, tail.Filter.Period)
+	for _, r := range narrowed {
+		i, _ := slices.BinarySearchFunc(ranges, r, func(a, b records.Range) int { return cmp.Compare(a.Partition, b.Partition) })
+		tail.Positions[i].Start = min(tail.Positions[i].Start, r.Start)
+	}
+	return err
 }

@@ -6,45 +6,59 @@ import (
 	"strconv"
 	"strings"
 
+	"cairn/engine/api/kafkaread"
 	"cairn/engine/internal/servicekit/records"
 )
 
-// period is the timestamps that a request with to_time selects. It applies to each record, because
-// timestamps need not grow within a partition. A nil period selects every record: from_time alone is a
-// position, as for a Kafka consumer.
-type period struct{ from, to int64 }
+// period is the timestamps that a request selects. It applies to each record, because timestamps need
+// not grow within a partition. A nil period selects every record.
+type period kafkaread.Period
 
-// selectRanges returns the offsets and the period of a selection.
-func (s *shared) selectRanges(ctx context.Context, topic *records.Topic, selection records.Selection) (ranges []records.Range, p *period, err error) {
+// periodOf returns the period of a page or an export of records. It is nil without to_time: from_time
+// alone is a position, as for a Kafka consumer.
+func periodOf(selection records.Selection) *period {
 	if selection.ToTime == nil {
+		return nil
+	}
+	return (*period)(selection.Period())
+}
+
+// selectRanges returns the offsets and the period of an export.
+func (s *shared) selectRanges(ctx context.Context, topic *records.Topic, selection records.Selection) (ranges []records.Range, p *period, err error) {
+	if p = periodOf(selection); p == nil {
 		ranges, err = topic.Ranges(ctx, selection)
-		return ranges, nil, err
+	} else {
+		ranges, err = topic.RangesOfTimes(ctx, selection)
 	}
-	if p = (&period{from: -1, to: *selection.ToTime}); selection.FromTime != nil { // a record without a timestamp has -1
-		p.from = *selection.FromTime
+	return ranges, p, err
+}
+
+// pageRanges returns one range for each partition that a page has to read, and the page's period. A
+// cursor replaces the selection and the given period.
+func pageRanges(ctx context.Context, topic *records.Topic, selection records.Selection, p *period, cursor string) ([]records.Range, *period, error) {
+	if cursor != "" {
+		return parsePageCursor(topic, cursor)
 	}
-	err = s.readers.Use(ctx, topic, func(rd *records.Reader) (err error) {
-		ranges, err = rd.RangesOfTimes(ctx, topic, selection)
-		return err
-	})
+	if p != nil {
+		selection = selection.WithoutTimes()
+	}
+	ranges, err := topic.Ranges(ctx, selection)
 	return ranges, p, err
 }
 
 // narrow returns a filter that also requires the period.
 func (p *period) narrow(f records.Filter) records.Filter {
-	if p != nil {
-		f.Where = records.Selection{FromTime: &p.from, ToTime: &p.to}.IncludesTime
-	}
+	f.Period = (*kafkaread.Period)(p)
 	return f
 }
 
-// cursor returns the topic's cursor, after "FROM.TO." if there is a period. Its checksum comes last, and
-// so detects a cursor that was cut short.
+// cursor returns the topic's cursor, after "FROM.TO." if there is a period. So a time such as -15m stays
+// the same for all pages. The checksum comes last, and so detects a cursor that was cut short.
 func (p *period) cursor(topic *records.Topic, rest []records.Range) string {
 	if p == nil {
 		return topic.Cursor(rest)
 	}
-	return fmt.Sprintf("%d.%d.%s", p.from, p.to, topic.Cursor(rest))
+	return fmt.Sprintf("%d.%d.%s", p.From, p.To, topic.Cursor(rest))
 }
 
 // parsePageCursor decodes the result of period.cursor, or returns records.ErrCursor.
@@ -56,7 +70,7 @@ func parsePageCursor(topic *records.Topic, cursor string) ([]records.Range, *per
 		if fromErr != nil || toErr != nil {
 			return nil, nil, records.ErrCursor
 		}
-		p, cursor = &period{from, to}, parts[2]
+		p, cursor = &period{From: from, To: to}, parts[2]
 	}
 	ranges, err := topic.ParseCursor(cursor)
 	return ranges, p, err

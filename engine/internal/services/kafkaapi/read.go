@@ -52,6 +52,7 @@ type RecordPage struct {
 	ScannedBytes   api.Int64       `json:"scanned_bytes"`
 	JQFailures     *FilterFailures `json:"jq_failures,omitempty"`
 	JQWarnings     *FilterWarnings `json:"jq_warnings,omitempty"`
+	Incomplete     string          `json:"incomplete,omitempty" doc:"Why selected records may be missing, apart from those of later pages."`
 }
 
 type readInput struct {
@@ -79,12 +80,7 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	}
 	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), BytesMax: int(in.Truncate), Budget: in.budget()}
 	var times *period
-	if in.After != "" {
-		q.Ranges, times, err = parsePageCursor(topic, in.After)
-	} else {
-		q.Ranges, times, err = s.selectRanges(ctx, topic, selection)
-	}
-	if err != nil {
+	if q.Ranges, times, err = pageRanges(ctx, topic, selection, periodOf(selection), in.After); err != nil {
 		return RecordPage{}, recordsProblem(err)
 	}
 	q.Filter = times.narrow(in.filter())
@@ -92,7 +88,7 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	out := RecordPage{
 		Items: recordsOf(page.Records), Remaining: api.Int64(records.Count(page.Rest)),
 		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
-		JQWarnings: (*FilterWarnings)(warnings),
+		JQWarnings: (*FilterWarnings)(warnings), Incomplete: topic.Incomplete(),
 	}
 	if len(page.Rest) > 0 {
 		out.Next = times.cursor(topic, page.Rest)
@@ -100,8 +96,12 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	return out, err
 }
 
-// page reads a page of the records that match the query and the predicate, which may be nil.
-func (s *shared) page(ctx context.Context, topic *records.Topic, p records.Predicate, q records.Query) (page records.Page, _ *records.Warnings, _ error) {
+// page reads a page of the records that match the query and the predicate, which may be nil. The
+// query has one range for each partition, of which page skips the parts outside the filter's period.
+func (s *shared) page(ctx context.Context, topic *records.Topic, p records.Predicate, q records.Query) (page records.Page, _ *records.Warnings, err error) {
+	if q.Ranges, _, err = topic.NarrowQuickly(ctx, q.Ranges, q.Filter.Period); err != nil {
+		return page, nil, err
+	}
 	warnings, err := s.readers.Search(ctx, topic, p, func(rd *records.Reader) (err error) {
 		page, err = rd.Page(ctx, q)
 		return err

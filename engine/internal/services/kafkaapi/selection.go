@@ -152,6 +152,8 @@ func recordsProblem(err error) error {
 		return kafkaadmin.Errorf(kerr.UnknownTopicOrPartition, "%v", err)
 	case errors.As(err, new(*records.UnreadableError)):
 		return api.Errorf(http.StatusConflict, "unreadable_record", "%v", err)
+	case errors.As(err, new(*records.DeletedError)):
+		return api.Errorf(http.StatusConflict, "records_deleted", "%v", err)
 	case errors.Is(err, records.ErrCursor):
 		return api.Invalid("%v", err)
 	}

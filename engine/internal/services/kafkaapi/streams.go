@@ -15,6 +15,7 @@ type TailEvent struct {
 	Next       string          `json:"next" doc:"The cursor from which a new tail resumes after these records."`
 	JQFailures *FilterFailures `json:"jq_failures,omitempty"`
 	JQWarnings *FilterWarnings `json:"jq_warnings,omitempty"`
+	Incomplete string          `json:"incomplete,omitempty" doc:"Why selected records may be missing before these."`
 }
 
 type tailInput struct {
@@ -44,7 +45,7 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 	tail := records.Tail{Topic: topic, Readers: s.readers, AllPartitions: len(in.Partitions) == 0, Filter: in.filter(), Predicate: predicate, BytesMax: int(in.Truncate)}
 	tail.Positions = endsOf(ranges)
 	return follow(ctx, s, &tail, ranges, in.After, in.Last, out, func(list []records.Record) TailEvent {
-		return TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures), (*FilterWarnings)(tail.Warnings)}
+		return TailEvent{recordsOf(list), topic.Cursor(tail.Positions), failuresOf(tail.Failures), (*FilterWarnings)(tail.Warnings), tail.Incomplete}
 	})
 }
 
@@ -61,7 +62,10 @@ func follow[E any](ctx context.Context, s *shared, tail *records.Tail, ranges []
 		q := records.Query{Ranges: ranges, Newest: true, Limit: int(count), Filter: tail.Filter, BytesMax: tail.BytesMax, Budget: records.DefaultBudget}
 		last, tail.Warnings, err = s.page(ctx, tail.Topic, tail.Predicate, q)
 		slices.Reverse(last.Records)
-		tail.Failures = last.Failures
+		tail.Failures, tail.Incomplete = last.Failures, tail.Topic.Incomplete()
+		if last.BudgetSpent || (len(last.Rest) > 0 && len(last.Records) < int(count)) {
+			tail.Incomplete = "the search for the latest records has reached the limits of one request, so some may be missing; read them in pages"
+		}
 	}
 	if err == nil && (cursor != "" || count == 0) {
 		err = tail.Predicate.Check(ctx)

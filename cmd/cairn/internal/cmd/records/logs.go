@@ -83,6 +83,9 @@ func LogsCommand() *cobra.Command {
 			if text, _ := f.GetString(bound[0]); f.Changed(bound[0]) {
 				t, err := quantity.Time(text, time.Now())
 				if p, invalid := kafkaops.ParsePosition(bound[0], text); invalid == nil && p.Kind == kafkaops.AtStart {
+					if bound[0] == "since" {
+						continue // a time would leave out the entries without a timestamp
+					}
 					t, err = time.UnixMilli(0), nil
 				}
 				if err != nil {
@@ -94,7 +97,8 @@ func LogsCommand() *cobra.Command {
 		if r.node, err = cli.ConsoleOf(c); err != nil {
 			return err
 		}
-		if !f.Changed("lines") {
+		r.defaultLines = !f.Changed("lines")
+		if r.defaultLines {
 			if *lines = logLinesDefault; f.Changed("since") {
 				*lines = -1
 			}
@@ -115,6 +119,10 @@ type logReader struct {
 	printer cli.Printer
 	records *recordPrinter // for a layout in --format
 	errs    io.Writer
+	// defaultLines is set if no flag has limited the number of entries.
+	defaultLines bool
+	// incomplete is set once the node has reported that entries are missing.
+	incomplete bool
 }
 
 // run prints the last entries, or all if lines is negative, and then follows new ones if asked to.
@@ -124,6 +132,8 @@ func (r *logReader) run(ctx context.Context, lines int, follow bool) error {
 		err = r.follow(ctx, cursor)
 	}
 	switch {
+	case err == nil && r.incomplete:
+		return errors.New("the output is incomplete")
 	case ctx.Err() == nil:
 		return err
 	case follow:
@@ -143,6 +153,7 @@ func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ 
 		}
 		err := getLogs(ctx, r, r.path, page, func(p *api.LogPage) error {
 			tail = cmp.Or(tail, p.Tail)
+			r.warn(p.Incomplete)
 			if page.Set("after", p.Next); lines < 0 {
 				return r.print(p.Items)
 			}
@@ -156,6 +167,9 @@ func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ 
 			break
 		}
 	}
+	if r.defaultLines && r.query.Has("to_time") && page.Get("after") != "" {
+		_, _ = fmt.Fprintf(r.errs, "cairn: printing only the last %d entries before --until; add --since or --lines for more\n", lines)
+	}
 	last = last[:min(len(last), max(lines, 0))]
 	slices.Reverse(last)
 	return tail, r.print(last)
@@ -167,6 +181,7 @@ func (r *logReader) follow(ctx context.Context, cursor string) error {
 	for reported := false; ; reported = true {
 		var printErr error
 		err := getLogs(ctx, r, r.path+"/tail", url.Values{"after": {cursor}}, func(event *api.LogTailEvent) error {
+			r.warn(event.Incomplete)
 			cursor, reported, printErr = event.Next, false, r.print(event.Entries)
 			return printErr
 		})
@@ -180,6 +195,14 @@ func (r *logReader) follow(ctx context.Context, cursor string) error {
 		if !backoff.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
+	}
+}
+
+// warn prints the node's reason why entries are missing, if there is one.
+func (r *logReader) warn(incomplete string) {
+	if incomplete != "" {
+		r.incomplete = true
+		_, _ = fmt.Fprintf(r.errs, "cairn: %s\n", plaintext.EscapeText(incomplete))
 	}
 }
 

@@ -87,6 +87,9 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 		} else if err := in.file.Check(c, in.flags, limits, times); err != nil {
 			return err
 		}
+		if timed && in.file != nil {
+			limits.BatchBytes = in.file.TimedBatchBytes(limits)
+		}
 		batchBytes.Store(limits.BatchBytes + batchLengthBytes)
 	}
 	n, err := p.all(c.Context(), in)
