@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"unicode/utf8"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 const (
@@ -27,30 +25,38 @@ var ErrUnknownSchema = errors.New("not found in the schema registry")
 //   - Integers and decimals are numbers with every digit. NaN and the infinities are strings.
 //   - Dates and timestamps are RFC 3339 text, and bytes are base64.
 //   - An absent Protobuf field is its default, or null if the field tracks presence.
+//     An absent google.protobuf.Value is omitted, because null is one of its values.
+//   - Protobuf fields that the schema lacks, and extensions, are in the member "@unknown" as base64.
 //   - JSON is checked for its syntax only.
-func (s *Schema) Decode(e Envelope) ([]byte, error) { return s.decode(e, nil) }
+func (s *Schema) Decode(e Envelope) ([]byte, error) { return s.decode(e, nil, false) }
 
 // decode reads the Protobuf message indexes only if message is nil.
-func (s *Schema) decode(e Envelope, message protoreflect.MessageDescriptor) (text []byte, err error) {
+func (s *Schema) decode(e Envelope, message *messageLayout, large bool) (text []byte, err error) {
 	defer contain(&err)
+	limit := JSONBytesMax
+	if large && s.format == Protobuf {
+		limit = min(max(limit, largeJSONFactor*min(len(e.payload), JSONBytesMax)), largeJSONBytesMax)
+	}
 	switch {
 	case len(e.payload) > JSONBytesMax:
 		err = errLarge
 	case s.format == Avro:
 		text, err = decodeAvro(s.avro, e.payload)
 	case message != nil:
-		text, err = printProtobuf(message, e.payload)
+		text, _, err = printProtobuf(message, e.payload, limit)
 	case s.format == Protobuf:
-		text, err = decodeProtobuf(s.protobuf, e)
+		text, err = decodeProtobuf(s.layout(), e, limit)
 	case !utf8.Valid(e.payload):
 		err = errors.New("invalid JSON: the text is not UTF-8")
 	default:
 		text, err = appendCompact(nil, e.payload)
 	}
-	if err != nil {
+	switch {
+	case err == errLarge && limit > JSONBytesMax && len(e.payload) <= JSONBytesMax:
+		return nil, fmt.Errorf("the record is larger than %d MiB as JSON", limit>>20)
+	case err != nil:
 		return nil, err
-	}
-	if len(text) > JSONBytesMax {
+	case len(text) > limit:
 		return nil, errLarge
 	}
 	return text, nil
@@ -61,6 +67,7 @@ type Decoder struct {
 	lookup func(Ref) (Source, error)
 	cache  map[Ref]cached
 	bytes  int
+	large  bool
 }
 
 type cached struct {
@@ -88,6 +95,10 @@ func NewDecoder(lookup func(Ref) (Source, error)) *Decoder {
 	return &Decoder{lookup: lookup, cache: map[Ref]cached{}}
 }
 
+// AllowLargeJSON lets a Protobuf record of up to JSONBytesMax become 32 times as much JSON, and at
+// most 64 MiB. It is for a process of its own: a node must not spend that on a request.
+func (d *Decoder) AllowLargeJSON() { d.large = true }
+
 // Decode decodes a key or value, with the header that Open takes. The error is ErrNoSchema, or wraps
 // the lookup's error, or describes the data. Ref and Format are set as far as they are known.
 func (d *Decoder) Decode(data, header []byte) (Decoded, error) {
@@ -98,7 +109,7 @@ func (d *Decoder) Decode(data, header []byte) (Decoded, error) {
 	decoded, found := Decoded{Ref: envelope.Ref}, d.find(envelope.Ref)
 	if err = found.err; err == nil {
 		decoded.Format = found.schema.format
-		decoded.JSON, err = found.schema.Decode(envelope)
+		decoded.JSON, err = found.schema.decode(envelope, nil, d.large)
 	}
 	if err != nil {
 		return decoded, fmt.Errorf("schema %s: %w", envelope.Ref, err)

@@ -26,17 +26,18 @@ func NewEncoder(source Source, id int32, message string) (*Encoder, error) {
 		return nil, err
 	}
 	e := &Encoder{schema: schema}
-	var indexes []byte
-	if schema.format == Protobuf {
-		if e.message, indexes, err = findMessage(schema.protobuf, message); err != nil {
+	path, err := schema.messagePath(message)
+	if err != nil {
+		return nil, err
+	}
+	e.prefix, _ = Ref{ID: id}.Append(nil) // only a GUID can be malformed
+	if path != nil {
+		e.message = path[len(path)-1].descriptor
+		if e.prefix, err = appendIndexes(e.prefix, schema.layout(), path); err != nil {
 			return nil, err
 		}
-	} else if message != "" {
-		return nil, fmt.Errorf("only Protobuf has messages, and the schema is %s", schema.format)
 	}
-	e.prefix, err = Ref{ID: id}.Append(nil)
-	e.prefix = append(e.prefix, indexes...)
-	return e, err
+	return e, nil
 }
 
 // Encode converts one JSON value, in the form that Schema.Decode writes. A field that the schema

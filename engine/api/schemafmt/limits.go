@@ -21,6 +21,10 @@ const (
 	// JSONBytesMax limits a record as JSON, which repeats the field names in each item of an array.
 	JSONBytesMax = 4 << 20
 
+	// largeJSONFactor and largeJSONBytesMax apply after AllowLargeJSON. An OpenTelemetry batch has
+	// about 15 times its size as JSON, mostly for the absent fields of its attributes.
+	largeJSONFactor, largeJSONBytesMax = 32, 64 << 20
+
 	// nameBytesMax limits qualified names, which parsers copy into every member.
 	nameBytesMax = 512
 	// tokenMemoryBytes is roughly what a parsed schema keeps for each token.

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
@@ -42,18 +44,24 @@ var builtin embed.FS
 // builds descriptors when the program starts.
 type protobufLinker struct {
 	texts      map[string]string
-	files      map[string]linker.File     // nil while the file is being compiled
-	paths      map[string]int             // through each file's public imports
-	extensions map[protoreflect.Name]bool // declared in any of the files
+	files      map[string]linker.File         // nil while the file is being compiled
+	paths      map[string]int                 // through each file's public imports
+	extensions map[protoreflect.Name]bool     // declared in any of the files
+	declared   map[protoreflect.FullName]bool // the map entries that are not implied by map<>
 	symbols    linker.Symbols
 	known      protoregistry.Files
 }
 
-func parseProtobuf(source Source) (protoreflect.FileDescriptor, error) {
+// parseProtobuf also returns a function that gives the file's layout, which only records need.
+func parseProtobuf(source Source) (protoreflect.FileDescriptor, func() *messageLayout, error) {
 	if strings.TrimSpace(source.Text) == "" {
-		return nil, errors.New("the schema is empty")
+		return nil, nil, errors.New("the schema is empty")
 	}
-	l := protobufLinker{texts: map[string]string{}, files: map[string]linker.File{}, paths: map[string]int{}, extensions: map[protoreflect.Name]bool{}}
+	declared := map[protoreflect.FullName]bool{}
+	l := protobufLinker{
+		texts: map[string]string{}, files: map[string]linker.File{}, paths: map[string]int{},
+		extensions: map[protoreflect.Name]bool{}, declared: declared,
+	}
 	for _, imported := range source.Imports {
 		l.texts[imported.Name] = imported.Text
 	}
@@ -61,7 +69,8 @@ func parseProtobuf(source Source) (protoreflect.FileDescriptor, error) {
 	for l.texts[name] != "" {
 		name += "_"
 	}
-	return l.compile(name, source.Text)
+	file, err := l.compile(name, source.Text)
+	return file, sync.OnceValue(func() *messageLayout { return newFileLayout(file, declared) }), err
 }
 
 func (l *protobufLinker) compile(name, text string) (linker.File, error) {
@@ -73,6 +82,8 @@ func (l *protobufLinker) compile(name, text string) (linker.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	marked := map[ast.Node]bool{}
+	removeEntryOptions(tree.Decls, marked)
 	parsed, err := parser.ResultFromAST(tree, true, handler)
 	if err != nil {
 		return nil, err
@@ -81,12 +92,16 @@ func (l *protobufLinker) compile(name, text string) (linker.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	entries := findMapEntries(parsed, marked)
 	defer l.hideUndefinedOptions(parsed.FileDescriptorProto())()
 	file, err := linker.Link(parsed, imports, &l.symbols, handler)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := options.InterpretOptions(file, handler); err != nil {
+		return nil, err
+	}
+	if err := l.markMapEntries(file.FileDescriptorProto(), entries); err != nil {
 		return nil, err
 	}
 	if err := file.ValidateOptions(handler, &l.symbols); err != nil {
@@ -110,6 +125,12 @@ func (l *protobufLinker) compileDescriptor(name string, serialized []byte) (link
 	if err != nil {
 		return nil, err
 	}
+	_ = walk.Descriptors(file, func(element protoreflect.Descriptor) error {
+		if message, ok := element.(protoreflect.MessageDescriptor); ok && message.IsMapEntry() {
+			l.declared[message.FullName()] = true
+		}
+		return nil // so the walk does not fail
+	})
 	return linker.NewFile(file, imports)
 }
 

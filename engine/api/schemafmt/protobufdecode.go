@@ -1,207 +1,321 @@
 package schemafmt
 
 import (
-	"encoding/binary"
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// These limits keep an unmarshaled record below about 10 MB.
-const protobufMessagesMax, protobufValuesMax = 10_000, 150_000
+const (
+	// unknownMember holds the fields that a message does not declare, as they are on the wire. No
+	// field can have this name.
+	unknownMember = "@unknown"
+	// pendingMax limits the runs and map entries that wait to be printed, to about 8 MB.
+	pendingMax = 150_000
+	// textFormBytesMax limits the messages that are unmarshaled to be printed.
+	textFormBytesMax = 64 << 10
+)
+
+var errPending = errors.New("the record has more than 150,000 entries in a map, or as many fields out of order")
+
+// exceedsLimit reports whether err is about cairn's limits, and not about the data's type.
+func exceedsLimit(err error) bool {
+	return errors.Is(err, errLarge) || errors.Is(err, errDeep) || errors.Is(err, errPending)
+}
 
 // protobufPrinter writes a message as JSON. Protobuf's own mapping omits zeros, quotes 64-bit
 // integers and renames fields, each of which makes filters and plots silently wrong.
-type protobufPrinter struct{ out []byte }
-
-// selectMessage reads the message indexes at the start of data, and returns the rest.
-func selectMessage(file protoreflect.FileDescriptor, data []byte) (message protoreflect.MessageDescriptor, rest []byte, err error) {
-	count, length := binary.Varint(data)
-	if length <= 0 || count < 0 {
-		return nil, nil, errors.New("the message indexes are invalid")
-	}
-	if count > 0 { // a count of 0 also serves as the index of the first message
-		data = data[length:]
-	}
-	messages := file.Messages()
-	for range max(count, 1) {
-		index, length := binary.Varint(data)
-		if length <= 0 || index < 0 || index >= int64(messages.Len()) {
-			return nil, nil, errors.New("the message indexes name no message of the schema")
-		}
-		message, data = messages.Get(int(index)), data[length:]
-		messages = message.Messages()
-	}
-	return message, data, nil
+//
+// It reads the wire format directly, because two bytes of input can be an unmarshaled message of
+// several hundred bytes. For each message, it:
+//
+//  1. splits the bytes into runs, of which encoders write one for each field;
+//  2. sorts the runs by the fields' declarations;
+//  3. prints each field from its runs, and then drops them.
+type protobufPrinter struct {
+	out     []byte
+	limit   int
+	runs    []run // of the messages that are being printed, the outermost first
+	entries int   // of the maps that are being printed
+	depth   int
+	unknown bool // a message had undeclared fields
 }
 
-func decodeProtobuf(file protoreflect.FileDescriptor, e Envelope) ([]byte, error) {
-	message, payload, err := selectMessage(file, e.rest)
-	if e.InHeader {
-		payload = e.payload
-	} else if err != nil && len(e.rest) > 0 && e.rest[0] >= 8 && file.Messages().Len() > 0 {
-		// KafkaJS writes no indexes, so the data starts with a field's tag.
-		message, payload, err = file.Messages().Get(0), e.rest, nil
+// printProtobuf returns at most limit bytes of JSON. unknown means that it has an unknownMember.
+func printProtobuf(m *messageLayout, payload []byte, limit int) (text []byte, unknown bool, err error) {
+	p := protobufPrinter{out: make([]byte, 0, min(64+2*len(payload), limit)), limit: limit}
+	err = p.single(&fieldLayout{message: m}, wireValue{content: payload})
+	if err == nil && len(p.out) > limit {
+		err = errLarge
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return printProtobuf(message, payload)
+	return p.out, p.unknown, nil
 }
 
-func printProtobuf(message protoreflect.MessageDescriptor, payload []byte) ([]byte, error) {
-	var count protobufCount
-	if err := count.add(message, payload, 0); err != nil {
-		return nil, err
-	}
-	if count.messages > protobufMessagesMax || count.values > protobufValuesMax {
-		return nil, fmt.Errorf("the record has more than %d messages or %d values", protobufMessagesMax, protobufValuesMax)
-	}
-	value := dynamicpb.NewMessage(message)
-	if err := (proto.UnmarshalOptions{Resolver: new(protoregistry.Types)}).Unmarshal(payload, value); err != nil {
-		return nil, err
-	}
-	var p protobufPrinter
-	err := p.message(value)
-	return p.out, err
-}
-
-// hasOwnJSON reports whether a well-known type has a special form in Protobuf's JSON mapping.
-func hasOwnJSON(message protoreflect.MessageDescriptor) bool {
-	switch message.FullName() {
-	case "google.protobuf.Timestamp", "google.protobuf.Duration", "google.protobuf.FieldMask",
-		"google.protobuf.Struct", "google.protobuf.Value", "google.protobuf.ListValue":
-		return true
-	}
-	return false
-}
-
-// wrappedField returns the only field of a wrapper such as google.protobuf.Int64Value, or nil.
-func wrappedField(message protoreflect.MessageDescriptor) protoreflect.FieldDescriptor {
-	if message.ParentFile().Path() != "google/protobuf/wrappers.proto" {
-		return nil
-	}
-	return message.Fields().ByNumber(1)
-}
-
-func (p *protobufPrinter) message(m protoreflect.Message) error {
-	if err := checkUnknown(m); err != nil {
-		return err
-	}
-	if field := wrappedField(m.Descriptor()); field != nil {
-		return p.single(field, m.Get(field))
-	}
-	if hasOwnJSON(m.Descriptor()) {
-		text, err := protojson.Marshal(m.Interface())
-		if err != nil {
-			return err
+// scan adds the runs of a message's bytes.
+func (p *protobufPrinter) scan(m *messageLayout, data []byte) error {
+	start := 0
+	for at := 0; at < len(data); {
+		number, value, length := readField(data[at:])
+		if length < 0 {
+			return errWire(length)
 		}
-		p.out, err = appendCompact(p.out, text) // protojson adds spaces at random
-		return err
+		field := m.byNumber[number]
+		switch {
+		case !number.IsValid():
+			return fmt.Errorf("the data is not valid Protobuf: it has the field number %d", number)
+		case field != nil && !field.accepts(value.kind):
+			return inField(field.name, errors.New("the data has another type, so it was written with another schema"))
+		case field == nil && (m.form != objectForm || m.descriptor.IsMapEntry()):
+			return fmt.Errorf("%s has no field %d, so the data was written with another schema", m.descriptor.FullName(), number)
+		case at > 0 && p.runs[len(p.runs)-1].field == field:
+		case len(p.runs)+p.entries >= pendingMax:
+			return errPending
+		default:
+			p.runs, start = append(p.runs, run{field: field}), at
+		}
+		at += length
+		p.runs[len(p.runs)-1].data = data[start:at]
 	}
-	p.out = append(p.out, '{')
-	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
-		field := fields.Get(i)
-		if p.out = appendName(p.out, string(field.Name())); len(p.out) > JSONBytesMax {
+	return nil
+}
+
+// take sorts the runs from base on. They stay valid until p.runs is cut to base.
+func (p *protobufPrinter) take(base int) []run {
+	runs := p.runs[base:]
+	slices.SortStableFunc(runs, func(a, b run) int { return cmp.Compare(a.slot(), b.slot()) })
+	return runs
+}
+
+// single prints one value.
+func (p *protobufPrinter) single(f *fieldLayout, value wireValue) (err error) {
+	if len(p.out) > p.limit {
+		return errLarge
+	}
+	if f.message == nil {
+		if f.kind == protoreflect.StringKind && !p.fits(value.content) {
 			return errLarge
 		}
-		if err := p.field(m, field); err != nil {
-			return inField(string(field.Name()), err)
+		p.out, err = appendScalar(p.out, f, value)
+		return err
+	}
+	base := len(p.runs)
+	if err := p.scan(f.message, value.content); err != nil {
+		return err
+	}
+	return p.message(f.message, base)
+}
+
+// fits reports whether a string stays within the limit. Each control character takes six bytes.
+func (p *protobufPrinter) fits(text []byte) bool {
+	room := p.limit - len(p.out) - len(text)
+	if room >= 5*len(text) {
+		return true
+	}
+	for _, c := range text {
+		if (c < ' ' && c != '\n') || c == 0x7f {
+			room -= 5
 		}
+	}
+	return room >= 0
+}
+
+// singular prints a field that is not repeated. Several values of a message are merged.
+func (p *protobufPrinter) singular(f *fieldLayout, runs []run) error {
+	if f.message == nil {
+		return p.single(f, lastValue(runs))
+	}
+	base := len(p.runs)
+	for c := valuesOf(runs); c.next(); {
+		if err := p.scan(f.message, c.value.content); err != nil {
+			return err
+		}
+	}
+	return p.message(f.message, base)
+}
+
+// message prints and drops the runs from base on.
+func (p *protobufPrinter) message(m *messageLayout, base int) (err error) {
+	if p.depth > DepthMax {
+		return errDeep
+	}
+	p.depth++
+	switch runs := p.take(base); m.form {
+	case objectForm:
+		err = p.object(m, runs)
+	case wrapperForm:
+		err = p.field(&m.fields[0], runs)
+	case valueForm:
+		err = p.value(runs)
+	case textForm:
+		err = p.text(m, runs)
+	}
+	p.depth--
+	p.runs = p.runs[:base]
+	return err
+}
+
+func (p *protobufPrinter) object(m *messageLayout, runs []run) error {
+	p.out = append(p.out, '{')
+	for i := range m.fields {
+		f := &m.fields[i]
+		own := runsOf(f, runs)
+		switch absent := len(own) == 0 && f.presence; {
+		case len(p.out) > p.limit:
+			return errLarge
+		case absent && f.required:
+			return inField(f.name, errors.New("the field is required, and the data lacks it"))
+		case absent && f.message != nil && f.message.form == valueForm: // null is one of its values
+		case absent:
+			p.out = append(append(appendComma(p.out), f.member...), "null"...)
+		default:
+			p.out = append(appendComma(p.out), f.member...)
+			if err := p.field(f, own); err != nil {
+				return inField(f.name, err)
+			}
+		}
+	}
+	if i := slices.IndexFunc(runs, func(r run) bool { return r.field == nil }); i >= 0 {
+		p.out, p.unknown = appendBase64(appendName(p.out, unknownMember), joinRuns(runs[i:])), true
 	}
 	p.out = append(p.out, '}')
 	return nil
 }
 
-// checkUnknown refuses a declared field with another wire type, which would be shown as zero.
-// Undeclared fields are skipped, as in every Protobuf reader.
-func checkUnknown(m protoreflect.Message) error {
-	for unknown := m.GetUnknown(); len(unknown) > 0; {
-		number, _, length := protowire.ConsumeField(unknown) // Unmarshal has validated it
-		if field := m.Descriptor().Fields().ByNumber(number); field != nil {
-			return inField(string(field.Name()), errors.New("the data has another type, so it was written with another schema"))
-		}
-		unknown = unknown[length:]
+func (p *protobufPrinter) field(f *fieldLayout, runs []run) error {
+	switch {
+	case f.isMap:
+		return p.mapField(f.message, runs)
+	case f.isList:
+		return p.list(f, runs)
 	}
-	return nil
+	return p.singular(f, runs)
 }
 
-func (p *protobufPrinter) field(m protoreflect.Message, field protoreflect.FieldDescriptor) error {
-	switch {
-	case field.IsMap():
-		return p.entries(field.MapValue(), m.Get(field).Map())
-	case field.IsList():
-		list := m.Get(field).List()
-		p.out = append(p.out, '[')
-		for i := range list.Len() {
+func (p *protobufPrinter) list(f *fieldLayout, runs []run) error {
+	p.out = append(p.out, '[')
+	kind := f.wireType()
+	for c := valuesOf(runs); c.next(); {
+		if c.value.kind == kind {
 			p.out = appendComma(p.out)
-			if err := p.single(field, list.Get(i)); err != nil {
+			if err := p.single(f, c.value); err != nil {
+				return err
+			}
+			continue
+		}
+		for packed := c.value.content; len(packed) > 0; {
+			item, length := readValue(0, kind, packed)
+			if length < 0 {
+				return errWire(length)
+			}
+			p.out, packed = appendComma(p.out), packed[length:]
+			if err := p.single(f, item); err != nil {
 				return err
 			}
 		}
-		p.out = append(p.out, ']')
-	case field.HasPresence() && !m.Has(field) && (!field.HasDefault() || field.ContainingOneof() != nil):
-		p.out = append(p.out, "null"...)
-	default:
-		return p.single(field, m.Get(field))
 	}
+	p.out = append(p.out, ']')
 	return nil
 }
 
-func (p *protobufPrinter) entries(field protoreflect.FieldDescriptor, entries protoreflect.Map) error {
-	keys := make([]protoreflect.MapKey, 0, entries.Len())
-	for key := range entries.Range {
-		keys = append(keys, key)
+// mapEntry has a key as text, and the bytes of its entry.
+type mapEntry struct{ key, data []byte }
+
+// mapField prints a map in the order of its keys. Of equal keys, the last applies.
+func (p *protobufPrinter) mapField(m *messageLayout, runs []run) error {
+	entries, err := p.readEntries(m, runs)
+	if err != nil {
+		return err
 	}
-	slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortStableFunc(entries, func(a, b mapEntry) int { return bytes.Compare(a.key, b.key) })
+	p.entries += len(entries)
 	p.out = append(p.out, '{')
-	for _, key := range keys {
-		p.out = appendName(p.out, key.String())
-		if err := p.single(field, entries.Get(key)); err != nil {
+	for i, entry := range entries {
+		if i+1 < len(entries) && bytes.Equal(entry.key, entries[i+1].key) {
+			continue
+		}
+		base := len(p.runs)
+		if err := p.scan(m, entry.data); err != nil {
 			return err
 		}
+		if !p.fits(entry.key) {
+			return errLarge
+		}
+		p.out = appendName(p.out, string(entry.key))
+		if err := p.singular(m.byNumber[2], runsOf(m.byNumber[2], p.take(base))); err != nil {
+			return err
+		}
+		p.runs = p.runs[:base]
 	}
 	p.out = append(p.out, '}')
+	p.entries -= len(entries)
 	return nil
 }
 
-func (p *protobufPrinter) single(field protoreflect.FieldDescriptor, value protoreflect.Value) error {
-	if len(p.out) > JSONBytesMax {
-		return errLarge
+func (p *protobufPrinter) readEntries(m *messageLayout, runs []run) ([]mapEntry, error) {
+	count := 0
+	for c := valuesOf(runs); c.next(); {
+		count++
 	}
-	switch field.Kind() {
-	case protoreflect.MessageKind, protoreflect.GroupKind:
-		return p.message(value.Message())
-	case protoreflect.BoolKind:
-		p.out = strconv.AppendBool(p.out, value.Bool())
-	case protoreflect.StringKind:
-		p.out = appendString(p.out, value.String())
-	case protoreflect.BytesKind:
-		p.out = appendBase64(p.out, value.Bytes())
-	case protoreflect.FloatKind:
-		p.out = appendFloat(p.out, value.Float(), 32)
-	case protoreflect.DoubleKind:
-		p.out = appendFloat(p.out, value.Float(), 64)
-	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind, protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		p.out = strconv.AppendUint(p.out, value.Uint(), 10)
-	case protoreflect.EnumKind:
-		if symbol := field.Enum().Values().ByNumber(value.Enum()); symbol != nil {
-			p.out = appendString(p.out, string(symbol.Name()))
-		} else {
-			p.out = strconv.AppendInt(p.out, int64(value.Enum()), 10)
+	if len(p.runs)+p.entries+count > pendingMax {
+		return nil, errPending
+	}
+	entries, keyField, base := make([]mapEntry, 0, count), m.byNumber[1], len(p.runs)
+	for c := valuesOf(runs); c.next(); {
+		if err := p.scan(m, c.value.content); err != nil {
+			return nil, err
 		}
-	default:
-		p.out = strconv.AppendInt(p.out, value.Int(), 10)
+		key, err := keyText(keyField, lastValue(runsOf(keyField, p.take(base))))
+		if err != nil {
+			return nil, err
+		}
+		entries, p.runs = append(entries, mapEntry{key, c.value.content}), p.runs[:base]
 	}
-	return nil
+	return entries, nil
+}
+
+// value prints a google.protobuf.Value.
+func (p *protobufPrinter) value(runs []run) error {
+	if len(runs) == 0 {
+		return errors.New("the " + valueName + " is empty")
+	}
+	f := runs[len(runs)-1].field
+	runs = runsOf(f, runs)
+	switch f.kind {
+	case protoreflect.EnumKind:
+		p.out = append(p.out, "null"...)
+		return nil
+	case protoreflect.DoubleKind:
+		if number := math.Float64frombits(lastValue(runs).bits); math.IsNaN(number) || math.IsInf(number, 0) {
+			return fmt.Errorf("a %s cannot be %v", valueName, number)
+		}
+	}
+	return p.field(f, runs)
+}
+
+// text prints a message in Protobuf's own mapping.
+func (p *protobufPrinter) text(m *messageLayout, runs []run) error {
+	data, message := joinRuns(runs), dynamicpb.NewMessage(m.descriptor)
+	if len(data) > textFormBytesMax {
+		return fmt.Errorf("a %s may have at most %d bytes", m.descriptor.FullName(), textFormBytesMax)
+	}
+	if err := proto.Unmarshal(data, message); err != nil {
+		return err
+	}
+	text, err := protojson.Marshal(message)
+	if err != nil {
+		return err
+	}
+	p.out, err = appendCompact(p.out, text) // protojson adds spaces at random
+	return err
 }

@@ -1,14 +1,13 @@
 package schemafmt
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -19,28 +18,6 @@ import (
 // protobufEncoder is the inverse of protobufPrinter. It also accepts the camel-case names and the
 // quoted numbers of Protobuf's own JSON mapping.
 type protobufEncoder struct{ scalars }
-
-// findMessage returns a message and its encoded indexes. The name may omit the package, and is
-// empty for the first message.
-func findMessage(file protoreflect.FileDescriptor, name string) (message protoreflect.MessageDescriptor, indexes []byte, err error) {
-	messages := file.Messages()
-	if messages.Len() == 0 {
-		return nil, nil, errors.New("the schema declares no message")
-	}
-	first, relative := messages.Get(0), strings.TrimPrefix(name, string(file.Package())+".")
-	if name == "" || relative == string(first.Name()) {
-		return first, []byte{0}, nil
-	}
-	path := strings.Split(relative, ".")
-	indexes = binary.AppendVarint(nil, int64(len(path)))
-	for _, part := range path {
-		if message = messages.ByName(protoreflect.Name(part)); message == nil {
-			return nil, nil, fmt.Errorf("the schema has no message %q; its first is %s", name, first.FullName())
-		}
-		indexes, messages = binary.AppendVarint(indexes, int64(message.Index())), message.Messages()
-	}
-	return message, indexes, nil
-}
 
 func (e protobufEncoder) encode(out []byte, message protoreflect.MessageDescriptor, value any) ([]byte, error) {
 	m := dynamicpb.NewMessage(message)
@@ -55,29 +32,126 @@ func (e protobufEncoder) message(m protoreflect.Message, value any) error {
 		return e.field(m, field, value)
 	}
 	if hasOwnJSON(m.Descriptor()) {
-		text, err := json.Marshal(value)
-		if err != nil || protojson.Unmarshal(text, m.Interface()) != nil {
-			if m.Descriptor().Name() == "Timestamp" {
-				return mismatch(value, "an RFC 3339 time such as 2026-03-14T10:00:00Z")
-			}
-			return mismatch(value, "the JSON form of "+string(m.Descriptor().FullName()))
-		}
-		return nil
+		return e.wellKnown(m, value)
 	}
 	object, ok := value.(map[string]any)
 	if !ok {
 		return mismatch(value, "an object")
 	}
+	given := make(map[protoreflect.FieldDescriptor]bool, len(object))
+	var nulls []protoreflect.FieldDescriptor // of the type Value
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		field := findField(m.Descriptor(), name)
-		if field == nil {
-			return inField(name, errUnknownField)
+		var err error
+		field, member := findField(m.Descriptor(), name), object[name]
+		switch {
+		case name == unknownMember:
+			err = e.unknown(m, member)
+		case field == nil:
+			err = errUnknownField
+		case given[field]:
+			err = errors.New("the field is given under two names")
+		case member == nil && !e.cells && holdsNull(field):
+			nulls = append(nulls, field)
+		case e.absent(member):
+			err = e.checkAbsent(field)
+		default:
+			err = e.field(m, field, member)
 		}
-		if e.absent(object[name]) {
+		if err != nil {
+			return inField(name, err)
+		}
+		given[field] = true
+	}
+	for _, field := range nulls {
+		if oneof := field.ContainingOneof(); oneof != nil && m.WhichOneof(oneof) != nil {
 			continue
 		}
-		if err := e.field(m, field, object[name]); err != nil {
-			return inField(name, err)
+		if err := e.field(m, field, nil); err != nil {
+			return inField(string(field.Name()), err)
+		}
+	}
+	return nil
+}
+
+// holdsNull reports whether null is a value of the field, and not its absence.
+func holdsNull(field protoreflect.FieldDescriptor) bool {
+	return field.HasPresence() && field.Message() != nil && field.Message().FullName() == valueName
+}
+
+// checkAbsent refuses null or an empty cell for a field whose absence readers take for a value. A
+// member that JSON omits is not missing: that is how Protobuf's mapping writes a default.
+func (e protobufEncoder) checkAbsent(field protoreflect.FieldDescriptor) error {
+	stored := "0"
+	switch kind := field.Kind(); {
+	case field.Cardinality() == protoreflect.Required:
+		return errors.New("the value is missing, and the field is required; declare it as optional in the schema")
+	case field.HasPresence() || field.Cardinality() == protoreflect.Repeated:
+		return nil
+	case kind == protoreflect.StringKind || kind == protoreflect.BytesKind:
+		if e.cells { // an empty cell is an empty string
+			return nil
+		}
+		stored = `""`
+	case kind == protoreflect.BoolKind:
+		stored = "false"
+	case kind == protoreflect.EnumKind:
+		stored = string(field.Enum().Values().Get(0).Name())
+	}
+	return fmt.Errorf("the value is missing, and would be read as %s; declare the field as optional in the schema", stored)
+}
+
+// unknown restores the fields that decoding has found no declaration for.
+func (e protobufEncoder) unknown(m protoreflect.Message, value any) error {
+	if e.absent(value) {
+		return nil
+	}
+	data, err := e.bytes(value)
+	if err != nil {
+		return err
+	}
+	for rest := data; len(rest) > 0; {
+		number, _, length := readField(rest)
+		if length < 0 || !number.IsValid() {
+			return mismatch(value, "Protobuf fields in base64")
+		}
+		if field := m.Descriptor().Fields().ByNumber(number); field != nil {
+			return fmt.Errorf("it has the field %d, which this schema declares as %s; decode the record with this schema", number, field.Name())
+		}
+		rest = rest[length:]
+	}
+	m.SetUnknown(data)
+	return nil
+}
+
+// wellKnown reads a message in Protobuf's own mapping.
+func (e protobufEncoder) wellKnown(m protoreflect.Message, value any) error {
+	text, err := json.Marshal(value)
+	if err == nil && protojson.Unmarshal(text, m.Interface()) == nil {
+		return e.checkDoubles(value)
+	}
+	if m.Descriptor().Name() == "Timestamp" {
+		return mismatch(value, "an RFC 3339 time such as 2026-03-14T10:00:00Z")
+	}
+	return mismatch(value, "the JSON form of "+string(m.Descriptor().FullName()))
+}
+
+// checkDoubles applies the rules of a double field to the numbers in a Struct, Value or ListValue.
+func (e protobufEncoder) checkDoubles(value any) error {
+	switch value := value.(type) {
+	case json.Number:
+		_, err := e.float(value, 64)
+		return err
+	case []any:
+		for i, item := range value {
+			if err := e.checkDoubles(item); err != nil {
+				return inField(strconv.Itoa(i), err)
+			}
+		}
+	case map[string]any:
+		for _, name := range slices.Sorted(maps.Keys(value)) {
+			if err := e.checkDoubles(value[name]); err != nil {
+				return inField(name, err)
+			}
 		}
 	}
 	return nil
@@ -85,8 +159,6 @@ func (e protobufEncoder) message(m protoreflect.Message, value any) error {
 
 func (e protobufEncoder) field(m protoreflect.Message, field protoreflect.FieldDescriptor, value any) error {
 	switch oneof := field.ContainingOneof(); {
-	case m.Has(field):
-		return errors.New("the field is given under two names")
 	case oneof != nil && m.WhichOneof(oneof) != nil:
 		return fmt.Errorf("%s of the same oneof is also given", m.WhichOneof(oneof).Name())
 	case field.IsMap():
@@ -126,6 +198,9 @@ func (e protobufEncoder) entries(entries protoreflect.Map, field protoreflect.Fi
 		if err != nil {
 			return inField(name, err)
 		}
+		if entries.Has(key.MapKey()) {
+			return inField(name, fmt.Errorf("the key %v is given twice", key))
+		}
 		single, err := e.single(field.MapValue(), object[name])
 		if err != nil {
 			return inField(name, err)
@@ -136,7 +211,8 @@ func (e protobufEncoder) entries(entries protoreflect.Map, field protoreflect.Fi
 }
 
 func (e protobufEncoder) single(field protoreflect.FieldDescriptor, value any) (protoreflect.Value, error) {
-	numbers := scalars{cells: true}
+	numbers := e.scalars
+	numbers.cells = true // Protobuf's mapping allows quoted numbers
 	switch field.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		m := dynamicpb.NewMessage(field.Message())
@@ -148,7 +224,11 @@ func (e protobufEncoder) single(field protoreflect.FieldDescriptor, value any) (
 	case protoreflect.BytesKind:
 		return protobufValue(e.bytes(value))
 	case protoreflect.DoubleKind:
-		return protobufValue(numbers.float(value, 64))
+		f, err := numbers.float(value, 64)
+		if math.IsNaN(f) {
+			f = math.Float64frombits(0x7ff8 << 48) // as Java, Python and C write it; Go sets one more bit
+		}
+		return protobufValue(f, err)
 	case protoreflect.FloatKind:
 		f, err := numbers.float(value, 32)
 		return protobufValue(float32(f), err)
@@ -165,7 +245,9 @@ func (e protobufEncoder) single(field protoreflect.FieldDescriptor, value any) (
 			return protobufValue(symbol.Number(), nil)
 		}
 		n, err := numbers.signed(value, 32)
-		if err != nil {
+		// Readers of a closed enum, as in proto2, take an undeclared number for an absent field. JSON
+		// may have one, because decoding shows it.
+		if err != nil || (e.cells && field.Enum().IsClosed() && field.Enum().Values().ByNumber(protoreflect.EnumNumber(n)) == nil) {
 			err = mismatch(value, "a value of "+string(field.Enum().FullName()))
 		}
 		return protobufValue(protoreflect.EnumNumber(n), err)

@@ -45,6 +45,7 @@ type Schema struct {
 	memoryBytes int // an estimate
 	avro        *AvroType
 	protobuf    protoreflect.FileDescriptor
+	layout      func() *messageLayout // of protobuf
 	json        *jsonSchema
 }
 
@@ -59,7 +60,7 @@ func Parse(source Source) (_ *Schema, err error) {
 	case Avro:
 		s.avro, err = parseAvro(source)
 	case Protobuf:
-		s.protobuf, err = parseProtobuf(source)
+		s.protobuf, s.layout, err = parseProtobuf(source)
 	case JSON:
 		s.json, err = parseJSONSchema(source)
 	default:

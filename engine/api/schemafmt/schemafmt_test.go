@@ -156,7 +156,7 @@ func TestDecodeBytes(t *testing.T) {
 		{protoOf(readingProto), "", id + "0802", `{"id":2,"name":"","celsius":null,"next":null}`},
 		{protoOf(readingProto), "", id + "0208", `!name no message`},
 		{protoOf(readingProto), "", id + "00" + "1001", `!another type`},
-		{protoOf(readingProto), "", id + "0202" + strings.Repeat("1200", 400_000), `!more than 10000 messages`},
+		{protoOf(readingProto), "", id + "0202" + strings.Repeat("1200", 400_000), `!more than 150,000 entries`},
 		{jsonOf(`{}`), "", id + "7b", `!invalid JSON`},
 	} {
 		data, _ := hex.DecodeString(c.data)

@@ -27,7 +27,8 @@ type printer struct {
 	depth   int
 	syntax  string
 	options *optionPrinter
-	sorted  bool // see SortedProtobuf
+	// entries spells maps as entry messages. fieldsFirst loses the position of implied messages.
+	entries, fieldsFirst bool
 }
 
 // scope holds the messages that a file or a message declares. Records identify a message by its
@@ -47,15 +48,35 @@ func Serialized(file protoreflect.FileDescriptor) (string, error) {
 }
 
 // Protobuf prints a file with full type names, sorted imports and options, and no comments.
-func Protobuf(file protoreflect.FileDescriptor) string { return printFile(file, false) }
+func Protobuf(file protoreflect.FileDescriptor) string {
+	return new(printer).file(file, protodesc.ToFileDescriptorProto(file))
+}
 
-// SortedProtobuf is like Protobuf, and also sorts the fields. That can change the indexes of nested
-// messages, so the result is only for comparisons.
-func SortedProtobuf(file protoreflect.FileDescriptor) string { return printFile(file, true) }
-
-func printFile(file protoreflect.FileDescriptor, sorted bool) string {
+// ProtobufWithEntries is like Protobuf, but declares the entry messages of maps, as Confluent's
+// registry does for a descriptor. Java then counts the same message indexes as the descriptor has. It
+// returns "" if no message follows a map, because map<> then gives the same indexes.
+func ProtobufWithEntries(file protoreflect.FileDescriptor) string {
 	f := protodesc.ToFileDescriptorProto(file)
-	p := &printer{syntax: cmp.Or(f.GetSyntax(), "proto2"), options: newOptionPrinter(file), sorted: sorted}
+	if !hasMessageAfterMap(f.MessageType) {
+		return ""
+	}
+	return (&printer{entries: true}).file(file, f)
+}
+
+func hasMessageAfterMap(messages []*message) bool {
+	for i, m := range messages {
+		if (i > 0 && isEntry(messages[i-1]) && !isEntry(m)) || hasMessageAfterMap(m.NestedType) {
+			return true
+		}
+	}
+	return false
+}
+
+func isEntry(m *message) bool { return m.GetOptions().GetMapEntry() }
+
+// file prints f, which describes file.
+func (p *printer) file(file protoreflect.FileDescriptor, f *descriptorpb.FileDescriptorProto) string {
+	p.syntax, p.options = cmp.Or(f.GetSyntax(), "proto2"), newOptionPrinter(file)
 	if p.syntax == "editions" {
 		// The linker hides the edition of a serialized descriptor, and the parser knows only this one.
 		edition := cmp.Or(f.GetEdition(), descriptorpb.Edition_EDITION_2023)
@@ -98,7 +119,7 @@ func (p *printer) newScope(name string, messages []*message, fields []*field) *s
 		s.index[name+"."+m.GetName()] = i
 	}
 	for _, f := range fields {
-		if i, own := s.index[f.GetTypeName()]; own && (p.isGroup(f) || messages[i].GetOptions().GetMapEntry() && len(messages[i].Field) == 2) {
+		if i, own := s.index[f.GetTypeName()]; own && (p.isGroup(f) || (!p.entries && isEntry(messages[i]) && len(messages[i].Field) == 2)) {
 			s.implicit[f.GetTypeName()] = true
 		}
 	}
@@ -124,7 +145,7 @@ func (p *printer) declarations(s *scope, extensions []*field, enums []*descripto
 // messagesBefore prints the messages that come before those which the fields declare.
 func (p *printer) messagesBefore(s *scope, fields ...*field) {
 	for _, f := range fields {
-		if s.implicit[f.GetTypeName()] && !p.sorted {
+		if s.implicit[f.GetTypeName()] && !p.fieldsFirst {
 			p.messages(s, s.index[f.GetTypeName()])
 		}
 	}
@@ -141,11 +162,7 @@ func (p *printer) messages(s *scope, end int) {
 func (p *printer) message(parent *scope, m *message) {
 	s := p.newScope(parent.name+"."+m.GetName(), m.NestedType, slices.Concat(m.Field, m.Extension))
 	p.statements(m.Options)
-	rest := slices.Clone(m.Field)
-	if p.sorted {
-		slices.SortFunc(rest, func(a, b *field) int { return cmp.Compare(a.GetNumber(), b.GetNumber()) })
-	}
-	for len(rest) > 0 {
+	for rest := m.Field; len(rest) > 0; {
 		first, n := rest[0], 1
 		for inOneof(first) && n < len(rest) && inOneof(rest[n]) && rest[n].GetOneofIndex() == first.GetOneofIndex() {
 			n++

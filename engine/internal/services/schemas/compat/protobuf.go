@@ -121,11 +121,13 @@ func isRequired(f protoreflect.FieldDescriptor) bool {
 	return f != nil && f.Cardinality() == protoreflect.Required
 }
 
+// oneofOf returns nil for an optional field, also if the text spells out its synthetic oneof.
 func oneofOf(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
-	if oneof := f.ContainingOneof(); oneof != nil && !oneof.IsSynthetic() {
-		return oneof
+	oneof := f.ContainingOneof()
+	if oneof == nil || oneof.IsSynthetic() || (oneof.Fields().Len() == 1 && oneof.Name() == "_"+f.Name()) {
+		return nil
 	}
-	return nil
+	return oneof
 }
 
 // encodingOf returns the same text for fields that can read each other's values.

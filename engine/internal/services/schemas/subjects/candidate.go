@@ -198,6 +198,9 @@ func (c *candidate) format(s *State, normalize bool) error {
 	case c.Format == schemafmt.Protobuf:
 		if serialized := !strings.ContainsAny(c.Text, ";{"); serialized || normalize {
 			c.Text = canonical.Protobuf(c.parsed.Protobuf())
+			if text := canonical.ProtobufWithEntries(c.parsed.Protobuf()); text != "" && !normalize {
+				c.Text, c.withoutEntries = text, c.Text
+			}
 			if _, err := s.Parse(c.Schema); err != nil {
 				return fmt.Errorf("%w (after its conversion to a .proto file)", err)
 			}

@@ -59,7 +59,7 @@ func (c *Schema) computeIdentity(parsed *schemafmt.Schema) *identity {
 	if c.Format != schemafmt.Protobuf {
 		return &identity{text, text, text}
 	}
-	return &identity{text, c.digest(canonical.Protobuf(parsed.Protobuf())), c.digest(canonical.SortedProtobuf(parsed.Protobuf()))}
+	return &identity{text, c.digest(canonical.Protobuf(parsed.Protobuf())), c.digest(canonical.EquivalentProtobuf(parsed.Protobuf(), true))}
 }
 
 // identityOf returns the identity of a stored schema without its contract, or nil if it is invalid.
