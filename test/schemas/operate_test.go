@@ -89,8 +89,8 @@ func TestBackupKeepsIDs(t *testing.T) {
 	})
 	to.CLI("restore", file, "--identity", key)
 	r.wantBody(pathOfID(kept.ID)+"/schema", avroWith("a"))
-	if next := r.register("next", avroWith("c")); next.ID != deleted.ID+1 {
-		t.Errorf("the next ID is %d, want %d", next.ID, deleted.ID+1)
+	if next := r.register("next", avroWith("c")); next.ID <= deleted.ID+100_000 {
+		t.Errorf("the next ID is %d, which may have been assigned after %d", next.ID, deleted.ID)
 	}
 }
 

@@ -33,6 +33,8 @@ type topicRestore struct {
 	in      records
 	plan    *plan
 	marker  *marker
+	// schemasOf is the ID of the backup's cluster if that had a schema registry.
+	schemasOf string
 }
 
 // RestoreTopic restores one topic of a full backup as a new topic, whose name the caller must have
@@ -102,6 +104,9 @@ func (r *topicRestore) open(file io.Reader, topic string) error {
 	if i < 0 {
 		return fmt.Errorf("the backup has no topic %.300q", topic)
 	}
+	if hasSchemas(in.Manifest) {
+		r.schemasOf = in.Manifest.Header.ClusterID
+	}
 	t := in.Manifest.Topics[i] // shares the partitions, whose start offsets Next may raise
 	t.Name, t.Settings = r.name, map[string]string{}
 	maps.Copy(t.Settings, in.Manifest.Topics[i].Settings)
@@ -159,6 +164,7 @@ func (r *topicRestore) load(ctx context.Context) error {
 		func() error { return l.appendRecords(ctx) },
 		stillOurs,
 		func() error { return l.moveStarts(ctx) },
+		func() error { return r.protectSchemaIDs(ctx) },
 		func() error {
 			if anyDiskCrowded(ctx, b) {
 				r.plan.notes = append(r.plan.notes, r.plan.adaptToCrowdedDisk(b.Catalog().Settings)...)

@@ -196,6 +196,7 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 		func() error { return l.commitOffsets(ctx) },
 		func() error { return l.restoreShareGroups(ctx, r.plan.shares) },
 		func() error { return r.restoreTopicSettings(ctx) },
+		func() error { return skipSchemaIDs(ctx, m) },
 		// An allocation that was in flight at the first call may have overwritten the skipped ids.
 		func() error { return skipProducerIDs(ctx, b, m, producerID) },
 	} {
@@ -204,6 +205,9 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 		}
 	}
 	r.noteExpired(l.oldest)
+	if hasSchemas(r.in.Manifest) {
+		r.notes = append(r.notes, schemasNote)
+	}
 	return nil
 }
 

@@ -22,6 +22,10 @@ const Latest = -1
 // ErrNotFound means that the registry's topic, read to its end, has no such schema.
 var ErrNotFound = errors.New("not found")
 
+// ErrLost accompanies ErrNotFound for an ID that was probably assigned after the backup from which
+// the registry was restored.
+var ErrLost = errors.New("the registry was restored from a backup that lacks it")
+
 // ErrRefused matches the errors of a request that a retry cannot cure.
 var ErrRefused = errors.New("refused")
 

@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/api/backoff"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/internal/servicekit/expiry"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -45,9 +46,8 @@ func parseIncidents(raw map[string]rawZnode, slot string) incidents {
 	return in
 }
 
-func (r *Runtime) stamp() ledger.Stamp {
-	now := r.deps.Clock.Now()
-	return ledger.Stamp{Time: now.Wall.UTC().Truncate(time.Second), Trusted: now.Undisputed() && r.deps.ClockSynchronised()}
+func (r *Runtime) stamp() expiry.Stamp {
+	return expiry.StampOf(r.deps.Clock.Now(), r.deps.ClockSynchronised())
 }
 
 // saveIncidents stores the incidents that no commit of the task carries, until stop is called.
@@ -156,7 +156,7 @@ func (c *connector) entryVersion(slot int32, code task.Code) entryVersion {
 	return entryVersion{c.id, slot, code, c.incidents[slot].book[code].Incidents}
 }
 
-// expireIncidents closes the entries that are older than ledger.Retention.
+// expireIncidents closes the entries that are older than expiry.Retention.
 func (r *Runtime) expireIncidents(ctx context.Context, s *snapshot) (err error) {
 	var open []entryVersion
 	for _, c := range s.connectors {
@@ -170,7 +170,7 @@ func (r *Runtime) expireIncidents(ctx context.Context, s *snapshot) (err error) 
 	r.ages = r.ages.Observe(open, now)
 	for _, c := range s.byName() {
 		if ops := c.closeOps(func(slot int32, code task.Code) bool {
-			return c.incidents[slot].book[code].Expired(now-r.ages[c.entryVersion(slot, code)], r.stamp())
+			return c.incidents[slot].book[code].Stamp.Expired(now-r.ages[c.entryVersion(slot, code)], r.stamp())
 		}); ops != nil {
 			err = errors.Join(err, r.store.Write(ctx, ops...))
 		}

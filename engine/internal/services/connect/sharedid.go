@@ -9,6 +9,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/expiry"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -72,7 +73,7 @@ func (c *connector) stateless() bool {
 
 // sharingOps returns the operations that record an incident if other connectors may have overwritten
 // the positions of c. That also applies to the one that keeps the ID. They must follow copyOps.
-func (s *snapshot) sharingOps(t *znode.Tree, c *connector, now ledger.Stamp) (ops []jute.Op) {
+func (s *snapshot) sharingOps(t *znode.Tree, c *connector, now expiry.Stamp) (ops []jute.Op) {
 	writers := slices.DeleteFunc(s.byName(), func(o *connector) bool {
 		return o.id != c.id || o.stateless() || !o.single() || o.keepsTopics()
 	})

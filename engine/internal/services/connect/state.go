@@ -18,6 +18,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/expiry"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/task"
@@ -48,7 +49,7 @@ type state struct {
 	path string
 	// account, if not nil, is stored with each commit, and stamp dates its entries.
 	account *ledger.Account
-	stamp   func() ledger.Stamp
+	stamp   func() expiry.Stamp
 	// book is what the slot had when it was acquired.
 	book ledger.Book
 

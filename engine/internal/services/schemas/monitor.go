@@ -12,6 +12,7 @@ import (
 	"cairn/engine/doctor"
 	"cairn/engine/internal/services/schemas/registry"
 	"cairn/engine/internal/services/schemas/rest"
+	"cairn/engine/internal/services/schemas/store"
 	"cairn/engine/internal/services/schemas/subjects"
 )
 
@@ -46,6 +47,7 @@ type monitor struct {
 	bytesMax int64
 	protect  func(topic string)
 	problem  atomic.Pointer[doctor.Finding]
+	loss     store.LossWatch // used only by run
 }
 
 func (m *monitor) run(ctx context.Context, ready <-chan struct{}) {
@@ -72,6 +74,7 @@ func (m *monitor) poll(ctx context.Context) *doctor.Finding {
 	if err != nil {
 		return &doctor.Finding{Grade: doctor.Bad, Code: codeUnavailable, Text: err.Error()}
 	}
+	_ = m.registry.Store.ExpireLoss(ctx, &m.loss) // the next poll tries again
 	if m.registry.IsMirror(state) {
 		return nil
 	}
@@ -82,6 +85,7 @@ func (m *monitor) poll(ctx context.Context) *doctor.Finding {
 		_ = m.registry.Store.RecordLoss(ctx, state.HighestID()+1, issued) // the next poll tries again
 	}
 	_ = m.registry.Store.RecordIssued(ctx, state.HighestID()) // the next poll tries again
+	_ = m.registry.Store.RecordGap(ctx, issued)               // likewise
 	return nil
 }
 

@@ -1,5 +1,6 @@
 // Package schemas is the schema registry's service. It wires the packages below it, and reports their
-// findings and metrics. Backups need no part of it, because the schemas are in a topic.
+// findings and metrics. Backups need no part of it, because the schemas are in a topic. A restore
+// only tells it to skip IDs (store/restored.go).
 //
 // With the registry enabled, one goroutine keeps the node's copy current. Without it, the service
 // only reads the topic on request, because another registry may own it.
@@ -39,6 +40,7 @@ func stateBytesMax(cfg *service.Config) int64 {
 func newRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
 	tree := metastore.New(env.Ensemble)
 	deps := store.Deps{Host: env.Host, Tree: tree, Require: env.Require, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
+	deps.ClockSynchronised = env.Health.ClockSynchronised
 	var permits func(*policy.Principal) (registry.Permits, error)
 	if env.Broker == nil {
 		err := subjects.Unavailable.Errorf("Schemas are unavailable, because Kafka is disabled on this node")

@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync"
 
+	"cairn/engine/internal/servicekit/expiry"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -101,7 +102,7 @@ func (a *Account) Dirty() bool {
 }
 
 // Prepare returns the book to store, and the function to call once that is durable.
-func (a *Account) Prepare(now Stamp) (book Book, saved func()) {
+func (a *Account) Prepare(now expiry.Stamp) (book Book, saved func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for code, e := range a.book {

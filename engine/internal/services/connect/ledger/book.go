@@ -1,4 +1,4 @@
-// Package ledger has the rules of a task's accounting: how incidents add up, when they expire, and when
+// Package ledger has the rules of a task's accounting: how incidents add up, and when
 // dead letters, failures or a backlog become a finding. The connector runtime stores and shows the
 // results. The package does no I/O, reads no clock and starts no goroutine.
 package ledger
@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"cairn/engine/internal/plural"
+	"cairn/engine/internal/servicekit/expiry"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -34,14 +34,7 @@ type Entry struct {
 	// Total is the value of the latest incident that had task.Incident.Total.
 	Total int64 `json:"total,omitempty"`
 	// Stamp is zero until the latest incident is stored.
-	Stamp Stamp `json:"stamp,omitzero"`
-}
-
-// Stamp is a reading of the wall clock.
-type Stamp struct {
-	Time time.Time `json:"time"`
-	// Trusted means that the clock was synchronised.
-	Trusted bool `json:"trusted,omitempty"`
+	Stamp expiry.Stamp `json:"stamp,omitzero"`
 }
 
 // Book has a task's entries. Only the task writes it. The number of codes in cairn bounds its size.
@@ -64,7 +57,7 @@ func (b Book) add(i task.Incident) (added int64, changed bool) {
 		}
 	}
 	if added > 0 || !i.Total {
-		e.Incidents, e.Records, e.Effect, e.Stamp = e.Incidents+1, e.Records+added, i.Effect, Stamp{}
+		e.Incidents, e.Records, e.Effect, e.Stamp = e.Incidents+1, e.Records+added, i.Effect, expiry.Stamp{}
 		if e.Text, e.Place = i.Text, i.Place; len(e.Text) > textBytesMax {
 			e.Text = strings.ToValidUTF8(e.Text[:textBytesMax], "") + "…"
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cairn/engine/api/backoff"
+	"cairn/engine/internal/servicekit/expiry"
 	"cairn/engine/internal/services/connect/task"
 )
 
@@ -27,7 +28,7 @@ func TestFindingsCountEachRecordOnce(t *testing.T) {
 				total += random.Int64N(3)
 				report()
 			case 2: // a write, which may meet another incident, and whose response may be lost
-				book, saved := a.Prepare(Stamp{Time: time.Unix(int64(step), 0).UTC()})
+				book, saved := a.Prepare(expiry.Stamp{Time: time.Unix(int64(step), 0).UTC()})
 				data, _ := json.Marshal(book)
 				disk, storedEvents, storedTotal = nil, events, total
 				json.Unmarshal(data, &disk)
@@ -100,29 +101,6 @@ func TestShareOfDeadLetters(t *testing.T) {
 		}
 		if found := a.Findings(); (found != nil) != c.high {
 			t.Errorf("%s: got %v", name, found)
-		}
-	}
-}
-
-func TestAWrongClockExpiresNothing(t *testing.T) {
-	const day = 24 * time.Hour
-	at := func(days int, trusted bool) Stamp {
-		return Stamp{time.Unix(0, 0).Add(time.Duration(days) * day), trusted}
-	}
-	for name, c := range map[string]struct {
-		then, now Stamp
-		observed  time.Duration
-		expired   bool
-	}{
-		"six days":             {at(0, true), at(6, true), 6 * day, false},
-		"seven with a restart": {at(0, true), at(7, true), day, true},
-		"just switched on":     {at(0, true), at(30, true), time.Minute, false},
-		"the clock was behind": {at(0, false), at(9000, true), day, false},
-		"the clock is ahead":   {at(0, true), at(9000, false), day, false},
-		"without a clock":      {at(9000, false), at(0, false), 7 * day, true},
-	} {
-		if (Entry{Stamp: c.then}).Expired(c.observed, c.now) != c.expired {
-			t.Errorf("%s: want expired = %v", name, c.expired)
 		}
 	}
 }

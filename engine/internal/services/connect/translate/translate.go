@@ -177,6 +177,9 @@ func (t *Translator) resolve(ctx context.Context, u use) (to *translation, _ ver
 	switch missing := errors.Is(err, lookup.ErrNotFound); {
 	case missing && expected:
 		return nil, unknown, nil
+	case errors.Is(err, lookup.ErrLost):
+		v, err := t.judgeLost(ctx, u)
+		return nil, v, err
 	case missing:
 		return nil, plain, nil
 	case err != nil:
@@ -193,6 +196,22 @@ func (t *Translator) resolve(ctx context.Context, u use) (to *translation, _ ver
 		to.Ref = schemafmt.Ref{GUID: copied.GUID}
 	}
 	return to, 0, err
+}
+
+// judgeLost decides about an ID that a restore may have lost, together with the topic's subject. The
+// data may be plain, but must not pass if the target would decode it with a schema of its own.
+func (t *Translator) judgeLost(ctx context.Context, u use) (verdict, error) {
+	_, err := t.target.Uses(ctx, u.ID)
+	if errors.Is(err, lookup.ErrNotFound) {
+		_, _, err = t.target.ByVersion(ctx, t.rename(u.topic)+"-"+u.part, lookup.Latest)
+	}
+	switch {
+	case errors.Is(err, lookup.ErrNotFound):
+		return plain, nil
+	case err == nil || errors.Is(err, ErrRefused): // a forbidden schema exists too
+		return unknown, nil
+	}
+	return 0, err
 }
 
 // choose returns the version whose subject is TOPIC-PART, or else TOPIC-RECORDNAME.

@@ -172,3 +172,30 @@ func TestConfirmationsAreLimited(t *testing.T) {
 		}
 	})
 }
+
+// lacking is a registry that fails with one error for all IDs, and with another for all subjects.
+type lacking struct {
+	registry
+	id, subject error
+}
+
+func (l lacking) ByID(context.Context, int32) (lookup.Schema, error)    { return lookup.Schema{}, l.id }
+func (l lacking) Uses(context.Context, int32) ([]lookup.Version, error) { return nil, l.id }
+
+func (l lacking) ByVersion(context.Context, string, int32) (lookup.Schema, lookup.Version, error) {
+	return lookup.Schema{}, lookup.Version{}, l.subject
+}
+
+func TestAnIDThatARestoreHasLostGetsNoMeaningInTheTarget(t *testing.T) {
+	missing := lookup.ErrNotFound
+	source := lacking{id: errors.Join(missing, lookup.ErrLost), subject: missing}
+	for target, want := range map[lacking]error{
+		{id: missing, subject: missing}: nil, {subject: missing}: ErrBadRecord, {id: missing}: ErrBadRecord, {id: ErrRefused}: ErrBadRecord, {id: io.EOF}: io.EOF,
+	} {
+		translator := &Translator{source: source, target: target, rename: strings.ToUpper}
+		translator.Fetched()
+		if err := translator.Record(t.Context(), "t", &delivery.Record{Value: []byte{0, 0, 0, 0, 2, 7}}); !errors.Is(err, want) {
+			t.Errorf("%v: got %v, want %v", target, err, want)
+		}
+	}
+}

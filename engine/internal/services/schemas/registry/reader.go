@@ -2,6 +2,8 @@ package registry
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"cairn/engine/access/acl"
 	"cairn/engine/internal/auth/policy"
@@ -31,7 +33,11 @@ func (r reader) TopicID() [16]byte { return r.registry.Store.TopicID() }
 
 func (r reader) ByID(ctx context.Context, id int32) (lookup.Schema, error) {
 	s := r.session()
-	return s.Resolved(s.ByID(ctx, id))
+	schema, err := s.Resolved(s.ByID(ctx, id))
+	if errors.Is(err, lookup.ErrNotFound) && r.registry.Store.LostByRestore(s.State, id) {
+		err = fmt.Errorf("%w: %w", err, lookup.ErrLost)
+	}
+	return schema, err
 }
 
 func (r reader) ByGUID(ctx context.Context, guid string) (lookup.Schema, error) {

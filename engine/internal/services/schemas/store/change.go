@@ -97,7 +97,11 @@ func (s *Store) attempt(ctx context.Context, c *change) error {
 		return err
 	}
 	v := s.current.Load()
-	if !c.replan(v.Reserving(issued)) {
+	skipped, err := s.skipped(ctx, issued)
+	if err != nil {
+		return err
+	}
+	if !c.replan(v.Reserving(max(issued, skipped))) {
 		return c.err
 	}
 	after := v.State

@@ -2,13 +2,9 @@ package store
 
 import (
 	"context"
-	"errors"
 	"strconv"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/control/metastore"
 )
 
 // issuedPath has the highest ID that the topic has ever had, in decimal. Records keep their IDs if the
@@ -33,21 +29,12 @@ func (s *Store) RecordIssued(ctx context.Context, id int32) error {
 }
 
 func (s *Store) raiseIssued(ctx context.Context, id int32) error {
-	for {
-		op, recorded := jute.Op{Type: jute.OpCreate2, Path: issuedPath, ACL: metastore.OpenACL}, int32(0)
-		err := s.deps.Tree.View(func(t *znode.Tree) {
-			if data, stat, exists := t.Peek(issuedPath); exists {
-				op, recorded = jute.Op{Type: jute.OpSetData, Path: issuedPath, Version: stat.Version}, parseID(data)
-			}
-		})
-		if err != nil || recorded >= id {
-			return err
+	return s.update(ctx, issuedPath, func(z stored) []byte {
+		if parseID(z.data) >= id {
+			return nil
 		}
-		op.Data = strconv.AppendInt(nil, int64(id), 10)
-		if err := s.deps.Tree.Write(ctx, op); !errors.Is(err, catalog.ErrNodeExists) && !errors.Is(err, catalog.ErrBadVersion) {
-			return err
-		}
-	}
+		return strconv.AppendInt(nil, int64(id), 10)
+	})
 }
 
 func parseID(data []byte) int32 {

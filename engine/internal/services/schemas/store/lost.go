@@ -5,42 +5,43 @@ import (
 	"encoding/json"
 	"time"
 
-	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/servicekit/expiry"
 )
 
-const (
-	// lostPath has the latest Loss. Without it, the next registration would hide the loss, because
-	// the topic then has the highest ID again.
-	lostPath = znode.PathCairn + "/lost-schema-ids"
-	// lossShownFor is how long a loss is open unless it is acknowledged.
-	lossShownFor = 7 * 24 * time.Hour
-)
+// lostPath has the latest Loss. Without it, the next registration would hide the loss, because the
+// topic then has the highest ID again.
+const lostPath = znode.PathCairn + "/lost-schema-ids"
 
 // Loss is a range of IDs that the topic has had, and has lost.
 type Loss struct {
-	First        int32 `json:"first"`
-	Last         int32 `json:"last"`
-	Acknowledged bool  `json:"acknowledged,omitempty"`
+	First int32 `json:"first"`
+	Last  int32 `json:"last"`
+	// Acknowledged is also set when the loss expires.
+	Acknowledged bool `json:"acknowledged,omitempty"`
+	// Stamp is zero if an earlier release has stored the loss.
+	Stamp expiry.Stamp `json:"stamp,omitzero"`
 }
+
+func (l Loss) open() bool { return l.Last > 0 && !l.Acknowledged }
 
 // OpenLoss returns the latest loss, unless it is acknowledged or has expired.
 func (s *Store) OpenLoss() (_ Loss, open bool) {
-	l, stat, err := s.readLoss()
-	return l, err == nil && s.isOpen(l, stat)
+	z, err := s.read(lostPath)
+	l := parseLoss(z, s.stamp())
+	return l, err == nil && l.open()
 }
 
 // RecordLoss stores a loss. It writes nothing for a loss that is already known.
 func (s *Store) RecordLoss(ctx context.Context, first, last int32) error {
-	return s.changeLoss(ctx, func(old Loss, open bool) Loss {
+	return s.changeLoss(ctx, func(old Loss) Loss {
 		switch {
 		case old.Last == last && old.First <= first:
 			return old
-		case open:
-			return Loss{First: min(old.First, first), Last: last}
+		case old.open():
+			return Loss{First: min(old.First, first), Last: last, Stamp: s.stamp()}
 		}
-		return Loss{First: first, Last: last}
+		return Loss{First: first, Last: last, Stamp: s.stamp()}
 	})
 }
 
@@ -49,39 +50,56 @@ func (s *Store) AcknowledgeLoss(ctx context.Context) error {
 	if err := s.deps.Tree.Sync(ctx); err != nil {
 		return err
 	}
-	return s.changeLoss(ctx, func(l Loss, open bool) Loss {
-		l.Acknowledged = l.Acknowledged || open
+	return s.changeLoss(ctx, func(l Loss) Loss {
+		l.Acknowledged = l.Acknowledged || l.open()
 		return l
 	})
 }
 
-func (s *Store) isOpen(l Loss, stat *jute.Stat) bool {
-	return stat != nil && !l.Acknowledged && s.deps.Clock.Now().Wall.Sub(time.UnixMilli(stat.Mtime)) < lossShownFor
+// LossWatch measures how long a process has seen a loss. The zero value has seen none.
+type LossWatch struct {
+	loss  Loss
+	since time.Duration // on the monotonic clock
 }
 
-// readLoss returns a nil stat if there has been no loss.
-func (s *Store) readLoss() (l Loss, stat *jute.Stat, _ error) {
-	err := s.deps.Tree.View(func(t *znode.Tree) {
-		if data, found, exists := t.Peek(lostPath); exists {
-			stat = &found
-			_ = json.Unmarshal(data, &l) // the next loss replaces what is unreadable
+// expired notes the latest loss, and reports whether it must be closed.
+func (w *LossWatch) expired(l Loss, mono time.Duration, now expiry.Stamp) bool {
+	if l != w.loss {
+		w.loss, w.since = l, mono
+	}
+	return l.open() && l.Stamp.Expired(mono-w.since, now)
+}
+
+// ExpireLoss closes the latest loss once it is old enough. Each poll calls it with the same watch.
+func (s *Store) ExpireLoss(ctx context.Context, w *LossWatch) error {
+	return s.changeLoss(ctx, func(l Loss) Loss {
+		if w.expired(l, s.deps.Clock.Now().Mono, s.stamp()) {
+			l.Acknowledged = true
 		}
+		return l
 	})
-	return l, stat, err
 }
 
-func (s *Store) changeLoss(ctx context.Context, change func(old Loss, open bool) Loss) error {
-	return s.deps.Tree.Retry(ctx, func() error {
-		old, stat, err := s.readLoss()
-		next := change(old, s.isOpen(old, stat))
-		if err != nil || next == old {
-			return err
+func (s *Store) stamp() expiry.Stamp {
+	return expiry.StampOf(s.deps.Clock.Now(), s.deps.ClockSynchronised())
+}
+
+// parseLoss returns the zero Loss if there has been none. Earlier releases close a loss by the age of
+// its znode, without a write. Such a loss stays closed.
+func parseLoss(z stored, now expiry.Stamp) (l Loss) {
+	_ = json.Unmarshal(z.data, &l) // the next loss replaces what is unreadable
+	if l.open() && l.Stamp.Time.IsZero() && now.Time.Sub(time.UnixMilli(z.stat.Mtime)) >= expiry.Retention {
+		l.Acknowledged = true
+	}
+	return l
+}
+
+func (s *Store) changeLoss(ctx context.Context, change func(Loss) Loss) error {
+	return s.update(ctx, lostPath, func(z stored) (data []byte) {
+		old := parseLoss(z, s.stamp())
+		if next := change(old); next != old {
+			data, _ = json.Marshal(next) // numbers and a time always encode
 		}
-		op := jute.Op{Type: jute.OpCreate2, Path: lostPath, ACL: metastore.OpenACL}
-		if stat != nil {
-			op = jute.Op{Type: jute.OpSetData, Path: lostPath, Version: stat.Version}
-		}
-		op.Data, _ = json.Marshal(next) // numbers always encode
-		return s.deps.Tree.Write(ctx, op)
+		return data
 	})
 }

@@ -70,6 +70,8 @@ type Deps struct {
 	HighWatermark func(*catalog.Topic) (int64, bool)
 	Clock         clock.Clock
 	Log           *slog.Logger
+	// ClockSynchronised reports whether the wall clock is reliable.
+	ClockSynchronised func() bool
 }
 
 // view is the state at one offset.

@@ -54,7 +54,7 @@ func (s *State) planDeletion(versions []*Version, permanent bool, soft Record) (
 		return numbers, []Record{soft}, nil
 	}
 	// Records with a deleted ID may still exist, so no other schema may get that ID.
-	records := []Record{newRecord(noopRecord, highestIDSubject, recordValue{ID: s.highestID})}
+	records := []Record{s.HighestIDRecord()}
 	for _, v := range versions {
 		records = append(records, s.tombstones(schemaRecord, subject, v.Number)...)
 	}

@@ -201,6 +201,11 @@ func (v *Version) record() Record {
 	return Record{Key: encodeKey(schemaRecord, v.Subject, v.Number), Value: encode(value)}
 }
 
+// HighestIDRecord returns the record that keeps HighestID even if no schema has that ID.
+func (s *State) HighestIDRecord() Record {
+	return newRecord(noopRecord, highestIDSubject, recordValue{ID: s.highestID})
+}
+
 func newRecord(typ, subject string, value recordValue) Record {
 	return Record{Key: encodeKey(typ, subject, 0), Value: encode(value)}
 }
