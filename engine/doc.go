@@ -49,7 +49,8 @@
 //	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure
 //	api/sitefile            parses and formats site files, and sends them to a node
 //	api/spelling            suggests the name that a mistyped one may stand for; pure
-//	api/timefield           parses the times that records state in their fields; pure
+//	api/stephelp            describes the types of a transform's steps, for help; pure
+//	api/timefield           parses the times in records' fields; the days and shifts of a zone; pure
 //
 // The control plane, in internal/control. Each package owns its state and gets its dependencies
 // from node:
@@ -95,6 +96,7 @@
 //	servicekit/localtopic   creates and describes the topics that services write to
 //	servicekit/records      reads, searches, exports and produces records in bounded memory
 //	servicekit/holder       maintains connectors' retention holds; reports backlogs and losses
+//	servicekit/expiry       when an unacknowledged incident is no longer shown
 //	servicekit/lookup       how services find schemas
 //	servicekit/resource     the contract of a site file's kind of resource, and the planner; pure
 //	servicekit/table        a service's typed rows in the tree, with their backup and site-file kind

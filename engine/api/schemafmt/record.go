@@ -35,6 +35,10 @@ func FindHeader[H ~Header](headers []H, name string) (value []byte) {
 // no schema.
 func (d *Decoder) ShowValue(data, header []byte) ([]byte, *api.RecordSchema) {
 	decoded, err := d.Decode(data, header)
+	return show(data, decoded, err)
+}
+
+func show(data []byte, decoded Decoded, err error) ([]byte, *api.RecordSchema) {
 	if err == ErrNoSchema {
 		return data, nil
 	}

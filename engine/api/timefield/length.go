@@ -52,6 +52,9 @@ func smallNumber(text string) int {
 	return int(n)
 }
 
+// Months returns 0 unless the length is a number of months.
+func (l Length) Months() int { return l.months }
+
 func (l Length) valid() bool {
 	if l.months > 0 {
 		return l.months <= 12*lengthYearsMax

@@ -43,6 +43,9 @@ var (
 	MQTTImport = define("mqtt-import")
 	// ShareProgress means that a group can have the setting cairn.share.progress.timeout.ms.
 	ShareProgress = define("share-progress")
+	// StepZonesAndSubjects means that a window step can follow a time zone, and that a decode step can
+	// have a subject.
+	StepZonesAndSubjects = define("step-zones-subjects")
 )
 
 // Feature is a format or a protocol that older releases do not support.

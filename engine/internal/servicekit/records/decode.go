@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -46,15 +47,18 @@ func (r *Record) stored() (key, value []byte) {
 // also limits the parsed schemas, and a tail finds schemas that are registered later.
 type decoding struct {
 	schemas    Schemas
+	assumption *schemafmt.Assumption // may be nil
 	topic      string
 	hasSubject func() bool // for the values of the topic
 	decoder    *schemafmt.Decoder
-	failure    error // of the registry; one timeout stands for all lookups
+	lost       map[int32]bool // the IDs that a restore has lost
+	failure    error          // of the registry; one timeout stands for all lookups
 }
 
 // apply decodes a record, and returns the bytes that this adds to the work of the read.
 func (d *decoding) apply(ctx context.Context, r *Record) int64 {
 	if d.decoder == nil {
+		d.lost = map[int32]bool{}
 		d.decoder = schemafmt.NewDecoder(func(ref schemafmt.Ref) (schemafmt.Source, error) { return d.find(ctx, ref, "") })
 		d.hasSubject = sync.OnceValue(func() bool {
 			_, err := d.find(ctx, schemafmt.Ref{}, d.topic+"-value")
@@ -62,8 +66,8 @@ func (d *decoding) apply(ctx context.Context, r *Record) int64 {
 		})
 	}
 	key, keySchema := d.decoder.ShowKey(r.Key, schemafmt.FindHeader(r.Headers, schemafmt.KeyHeader))
-	value, valueSchema := d.decoder.ShowValue(r.Value, schemafmt.FindHeader(r.Headers, schemafmt.ValueHeader))
-	if valueSchema != nil && valueSchema.Type == "" && !d.hasSubject() {
+	value, valueSchema := d.assumption.ShowValue(d.decoder, r.Value, schemafmt.FindHeader(r.Headers, schemafmt.ValueHeader))
+	if valueSchema != nil && valueSchema.Type == "" && d.assumption == nil && !d.lost[valueSchema.ID] && !d.hasSubject() {
 		// Plain binary values can start like an ID too, so the rule for keys applies.
 		value, valueSchema = d.decoder.ShowKey(r.Value, schemafmt.FindHeader(r.Headers, schemafmt.ValueHeader))
 	}
@@ -85,25 +89,32 @@ func (d *decoding) find(ctx context.Context, ref schemafmt.Ref, subject string) 
 	if !errors.Is(err, schemafmt.ErrUnknownSchema) && !errors.Is(err, ErrSchemaRefused) {
 		d.failure = err
 	}
+	if errors.Is(err, lookup.ErrLost) {
+		d.lost[ref.ID] = true
+	}
 	return source, err
 }
 
-// FindSchema returns a version of a subject, or without a subject the schema that ref names. An
-// error other than schemafmt.ErrUnknownSchema and ErrSchemaRefused may be temporary.
-func FindSchema(ctx context.Context, schemas Schemas, ref schemafmt.Ref, subject string, version int32) (_ schemafmt.Source, id int32, err error) {
+// FindSchema returns a version of a subject, or without a subject the schema that ref names,
+// whose Version has only the ID. An error other than schemafmt.ErrUnknownSchema and ErrSchemaRefused
+// may be temporary.
+func FindSchema(ctx context.Context, schemas Schemas, ref schemafmt.Ref, subject string, version int32) (_ schemafmt.Source, found lookup.Version, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var s lookup.Schema
 	switch {
 	case subject != "":
-		s, _, err = schemas.ByVersion(ctx, subject, version)
+		s, found, err = schemas.ByVersion(ctx, subject, version)
 	case ref.GUID != "":
 		s, err = schemas.ByGUID(ctx, ref.GUID)
 	default:
 		s, err = schemas.ByID(ctx, ref.ID)
 	}
-	if errors.Is(err, lookup.ErrNotFound) {
+	if errors.Is(err, lookup.ErrLost) {
+		err = fmt.Errorf("%w: %w", schemafmt.ErrUnknownSchema, lookup.ErrLost)
+	} else if errors.Is(err, lookup.ErrNotFound) {
 		err = schemafmt.ErrUnknownSchema
 	}
-	return schemafmt.NewSource(s.Type, s.Text, s.Imports), s.ID, err
+	found.ID = s.ID
+	return schemafmt.NewSource(s.Type, s.Text, s.Imports), found, err
 }

@@ -26,7 +26,7 @@ type buffers struct {
 }
 
 func (b *buffers) reader(t *Topic) *Reader {
-	return &Reader{topic: t, frame: &b.frame, streamer: &b.streamer, decoding: decoding{schemas: t.Schemas, topic: t.Name}}
+	return &Reader{topic: t, frame: &b.frame, streamer: &b.streamer, decoding: decoding{schemas: t.Schemas, assumption: t.Assumption, topic: t.Name}}
 }
 
 // NewReaders returns Readers that run up to n reads at once.

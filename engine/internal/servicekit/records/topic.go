@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/retry"
+	"cairn/engine/api/schemafmt"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/brokerconn"
 )
@@ -26,6 +27,8 @@ type Topic struct {
 	Committed bool
 	// Schemas, if not nil, makes reads return keys and values that name a schema as JSON.
 	Schemas Schemas
+	// Assumption, if not nil, also decodes the values that name no schema. It needs Schemas.
+	Assumption *schemafmt.Assumption
 
 	client  *kgo.Client
 	log     kafkaread.Reader

@@ -31,6 +31,7 @@ type KeySelection struct {
 	Partitions []int32 `query:"partition" doc:"Partitions, separated by commas. Default: all."`
 	Decode     bool    `query:"decode" doc:"Convert keys and values that name a schema to JSON. The parameter key remains the stored bytes."`
 	Truncate   int32   `query:"truncate" minimum:"0" doc:"Cut keys, values and header values to this many bytes. Default: do not cut."`
+	AssumedSchema
 }
 
 // withKey looks the key up, and calls f with a reader.
@@ -50,7 +51,7 @@ func (s *shared) withKey(ctx context.Context, client *kgo.Client, in *KeySelecti
 			return api.Invalid("key is not base64: %v", err)
 		}
 	}
-	topic, err := s.open(ctx, client, &RecordFilter{TopicPath: in.TopicPath, Decode: in.Decode})
+	topic, err := s.open(ctx, client, &RecordFilter{TopicPath: in.TopicPath, Decode: in.Decode, AssumedSchema: in.AssumedSchema})
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ type RecordFilter struct {
 	JQ         string  `query:"jq" maxLength:"2000" doc:"Only records for which this jq expression gives a result other than false and null, such as .temperature > 80. A record on which it fails does not match."`
 	Decode     bool    `query:"decode" doc:"Convert keys and values that name a schema to JSON. Filters and fields then apply to that JSON. An export in jsonl keeps the stored bytes."`
 	Isolation  string  `query:"isolation" enum:"read_uncommitted,read_committed" default:"read_uncommitted" doc:"read_committed skips aborted transactions, and stops at open ones."`
+	AssumedSchema
 }
 
 func (f *RecordFilter) filter() records.Filter {
@@ -85,8 +86,9 @@ func (f *RecordFilter) open(ctx context.Context, client *kgo.Client) (*records.T
 // read the schema, because a client that can produce could otherwise name any ID.
 func (s *shared) open(ctx context.Context, client *kgo.Client, f *RecordFilter) (*records.Topic, error) {
 	topic, err := f.open(ctx, client)
-	if err == nil && f.Decode {
+	if err == nil && (f.Decode || f.AssumedSchema != AssumedSchema{}) {
 		topic.Schemas = s.schemas.ReaderFor(api.CallerOf(ctx).Principal)
+		topic.Assumption, err = f.assume(ctx, topic.Schemas)
 	}
 	return topic, err
 }

@@ -45,7 +45,7 @@ func ConsumeCommand(schemas cli.Schemas) *cobra.Command {
 	f.StringVarP(&r.group, "group", "g", "", "consume as a member of this consumer group, and commit the offsets of printed records")
 	f.IntVarP(&r.most, "max", "n", 0, "stop after this many records; 0 means no limit")
 	f.DurationVar(&r.idle, "idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
-	f.Bool("decode", false, decodeHelp)
+	addDecodeFlags(c)
 	addSchemasFrom(c)
 	keys := f.Bool("keys", false, "print the key and a tab before each value")
 	format := f.StringP("format", "f", "", `layout of each record, as in rpk: %v value, %k key, %t topic, %p partition, %o offset, %d timestamp, %h{%k=%v } headers, \n newline`)

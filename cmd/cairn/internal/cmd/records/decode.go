@@ -11,12 +11,20 @@ import (
 	"cairn/engine/api"
 )
 
-const (
-	schemasFromFlag = "schemas-from"
-	decodeHelp      = "print Avro, Protobuf and JSON Schema records as JSON, with the schemas in the cluster's registry"
-)
+const schemasFromFlag = "schemas-from"
 
 var errUndecodable = errors.New("cannot decode")
+
+func addDecodeFlags(c *cobra.Command) {
+	c.Flags().Bool("decode", false, "print Avro, Protobuf and JSON Schema records as JSON, with the schemas in the cluster's registry")
+	cli.AddAssumedSchema(c)
+}
+
+// decodes reports whether the flags of addDecodeFlags ask for decoding.
+func decodes(c *cobra.Command) bool {
+	decode, _ := c.Flags().GetBool("decode")
+	return decode || cli.FirstSet(c, "schema", "schema-version", "schema-message") != ""
+}
 
 func addSchemasFrom(c *cobra.Command) {
 	c.Flags().String(schemasFromFlag, "", "host:port of the HTTP API that serves the schemas; consume also takes a comma-separated list of nodes (default: that of the cluster)")
@@ -27,6 +35,7 @@ type recordDecoder struct {
 	c       *cobra.Command
 	schemas cli.Schemas
 	node    *cli.ConsoleClient
+	assumed cli.AssumedSchema
 	// decoder fails if the registry is unavailable. The command then waits or ends, so that a group
 	// does not commit records that could have been decoded.
 	decoder cli.SchemaDecoder
@@ -35,15 +44,19 @@ type recordDecoder struct {
 	needKey, needValue bool
 }
 
-func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient) *recordDecoder {
-	return &recordDecoder{c: c, schemas: schemas, node: node, decoder: schemas.NewDecoder(c.Context(), node)}
+func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient) (*recordDecoder, error) {
+	assumed, err := cli.AssumedSchemaOf(c)
+	return &recordDecoder{c: c, schemas: schemas, node: node, assumed: assumed, decoder: schemas.NewDecoder(c.Context(), node, assumed)}, err
 }
 
 // decoderOf returns the decoder of a Kafka command, or nil without --decode.
 func decoderOf(c *cobra.Command, schemas cli.Schemas) (*recordDecoder, error) {
-	if decode, _ := c.Flags().GetBool("decode"); decode {
+	if decodes(c) {
 		node, err := cli.ConsoleBesideKafka(c, schemasFromFlag)
-		return newRecordDecoder(c, schemas, node), err
+		if err != nil {
+			return nil, err
+		}
+		return newRecordDecoder(c, schemas, node)
 	}
 	if c.Flags().Changed(schemasFromFlag) {
 		return nil, cli.Usage("--%s needs --decode", schemasFromFlag)

@@ -40,7 +40,7 @@ func GetCommand(schemas cli.Schemas) *cobra.Command {
 	at := f.String("at", "", "ignore records with a later timestamp: an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
 	partition := f.Int32P("partition", "p", 0, "search only this partition (default: all)")
 	encoded := f.Bool("base64", false, "KEY is in base64, for a binary key")
-	decode := f.Bool("decode", false, decodeHelp)
+	addDecodeFlags(c)
 	format := f.StringP("format", "f", "", "layout of each record, as in cairn consume")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if err := cli.Exclusive(c, []string{"format", "json"}); err != nil {
@@ -63,8 +63,10 @@ func GetCommand(schemas cli.Schemas) *cobra.Command {
 		if g.node, err = cli.ConsoleOf(c); err != nil {
 			return err
 		}
-		if *decode {
-			g.printer.decoder = newRecordDecoder(c, schemas, g.node)
+		if decodes(c) {
+			if g.printer.decoder, err = newRecordDecoder(c, schemas, g.node); err != nil {
+				return err
+			}
 		}
 		if *history {
 			err = g.printHistory(c.Context())

@@ -22,7 +22,8 @@ const lookupInterval = time.Second
 type Codec struct{}
 
 // NewDecoder implements cli.Schemas.
-func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient) cli.SchemaDecoder {
+func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSchema) cli.SchemaDecoder {
+	var assumption *schemafmt.Assumption
 	var failure error
 	var retried time.Time
 	decoder := schemafmt.NewDecoder(func(ref schemafmt.Ref) (schemafmt.Source, error) {
@@ -37,15 +38,34 @@ func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient) cli.Schema
 		}
 		return schemafmt.NewSource(s.Type, s.Schema, s.Imports), err
 	})
-	return func(r *kgo.Record) (key, value *api.RecordSchema, _ error) {
+	return func(r *kgo.Record) (key, value *api.RecordSchema, err error) {
+		if assumed.Subject != "" && assumption == nil {
+			if assumption, err = assume(ctx, node, assumed); err != nil {
+				return nil, nil, fmt.Errorf("--schema %s: %w", assumed.Subject, err)
+			}
+		}
 		if time.Since(retried) >= lookupInterval {
 			decoder.Retry()
 			retried = time.Now()
 		}
 		r.Key, key = decoder.ShowKey(r.Key, schemafmt.FindHeader(r.Headers, schemafmt.KeyHeader))
-		r.Value, value = decoder.ShowValue(r.Value, schemafmt.FindHeader(r.Headers, schemafmt.ValueHeader))
+		r.Value, value = assumption.ShowValue(decoder, r.Value, schemafmt.FindHeader(r.Headers, schemafmt.ValueHeader))
 		return key, value, failure
 	}
+}
+
+func assume(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSchema) (*schemafmt.Assumption, error) {
+	version := "latest"
+	if assumed.Version != 0 {
+		version = fmt.Sprint(assumed.Version)
+	}
+	var s api.Schema
+	if err := schemaArea.Call(ctx, node, http.MethodGet, versionPath(assumed.Subject, version), nil, &s); err != nil {
+		return nil, err
+	}
+	return schemafmt.Assume(schemafmt.Choice{
+		Source: schemafmt.NewSource(s.Type, s.Schema, s.Imports), ID: s.ID, Version: s.Version, Latest: assumed.Version == 0, Message: assumed.Message,
+	})
 }
 
 // NewEncoder implements cli.Schemas.

@@ -44,11 +44,11 @@ func Command() *cobra.Command {
 		Use: "transform", Aliases: []string{"transforms"}, Short: "Manage transforms, which filter, aggregate and score records",
 		Long: "A transform reads a topic, applies its steps to each record, and writes the results to other topics\n" +
 			"exactly once. It runs with the ACLs of the user who has created it. Until the cluster has users,\n" +
-			"run these commands on a node's own machine.",
+			"run these commands on a node's own machine.\n\n" + stepsOverview(),
 	}
 	cli.AddHTTP(c)
 	cli.Group(c)
-	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformTest(),
+	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformStepTypes(), transformTest(),
 		transforms.Action("pause", "paused", "Pause transforms; they keep their positions and their state"),
 		transforms.Action("resume", "resumed", "Resume paused transforms, or restart failed ones"),
 		transforms.Action("acknowledge", "acknowledged", "Clear the findings about records that transforms have lost or altered"),
@@ -123,6 +123,7 @@ func readSteps(c *cobra.Command, file string) (text string, err error) {
 func transformCreate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "create NAME --from TOPIC --to TOPIC (--jq EXPRESSION | --steps FILE)", Short: "Create a transform and start it", Args: cobra.ExactArgs(1),
+		Long: "Create a transform and start it. " + stepsHint,
 		Example: "  cairn transform create hot --from sensors --to alerts --jq 'select(.temp > 80)'\n" +
 			"  cairn transform create minutes --from sensors --to sensors.1m --steps minutes.toml",
 	}
@@ -164,7 +165,7 @@ func transformUpdate() *cobra.Command {
 	c := &cobra.Command{
 		Use: "update NAME", Aliases: []string{"alter"}, Short: "Change the steps or the topics of a transform", Args: cobra.ExactArgs(1),
 		Long: "Change what the flags name, and keep the rest. The transform continues from its position. A step keeps\n" +
-			"its state unless the change alters what that state means. Changing --from discards both.",
+			"its state unless the change alters what that state means. Changing --from discards both.\n" + stepsHint,
 		Example: "  cairn transform update hot --jq 'select(.temp > 75)'",
 	}
 	addTransformFlags(c)

@@ -25,7 +25,7 @@ func transformTest() *cobra.Command {
 		Short: "Preview the output of steps on a file or on a topic's newest records",
 		Long: "Run steps on the node, print the values that they would write, and store nothing. With NAME, that\n" +
 			"transform's steps and input are the default. The state starts empty, and all windows close at the\n" +
-			"end. A file is read as by `cairn produce --file`. The exit code is 1 if a record fails.",
+			"end. A file is read as by `cairn produce --file`. The exit code is 1 if a record fails.\n" + stepsHint,
 		Example: "  cairn transform test --from sensors --jq 'select(.temp > 80)'\n" +
 			"  cairn transform test --steps minutes.toml --file readings.csv --key-field sensor",
 	}

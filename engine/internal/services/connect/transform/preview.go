@@ -26,6 +26,10 @@ const previewInferenceBatch = 64
 // with `tonumber`. Only a preview reports this. Grade: note.
 const codeTypeMismatch task.Code = "transform-string-compared-with-number"
 
+// A window step has `time` and `time_zone`, but its windows are aligned to UTC. Add `day_start` to
+// make them follow the zone. Only a preview reports this. Grade: note.
+const codeZoneIgnored task.Code = "transform-windows-in-utc"
+
 // errFull ends a preview whose output has reached a limit.
 var errFull = errors.New("the preview is full")
 
@@ -43,8 +47,8 @@ type Preview struct {
 	Read            int
 	Counts          steps.Counts
 	Records, Errors []Sample
-	// Warnings are the findings that a transform would have after these records, and the
-	// comparisons of a string with a number.
+	// Warnings are the findings that a transform would have after these records, the comparisons
+	// of a string with a number, and the windows that do not follow their step's zone.
 	Warnings []task.Finding
 	// Truncated means that the preview has ended before the end of its input.
 	Truncated bool
@@ -109,6 +113,9 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config settings.Config, i
 		}
 		return v.run(p, input)
 	})
+	for i, text := range s.Outline.IgnoredZones(n.deps.Clock.Now().UnixMilli()) {
+		v.Warnings = append(v.Warnings, task.Finding{Code: codeZoneIgnored, Subject: "window/" + strconv.Itoa(i+1), Text: text})
+	}
 	return &v.Preview, err
 }
 

@@ -65,11 +65,11 @@ func (n *Node) schemaFinder(ctx context.Context, c *Caller) steps.SchemaFinder {
 			return schema, err
 		}
 		p.Owner = p.Owner && c.Admin // an anonymous caller has no user either
-		schema.Source, schema.ID, err = records.FindSchema(ctx, n.deps.Schemas.ReaderFor(p), q.Ref, q.Subject, q.Version)
+		source, version, err := records.FindSchema(ctx, n.deps.Schemas.ReaderFor(p), q.Ref, q.Subject, q.Version)
 		if errors.Is(err, records.ErrSchemaRefused) {
 			err = steps.SchemaRefusal(err.Error())
 		}
-		return schema, err
+		return steps.Schema{ID: version.ID, Source: source, Version: version.Version}, err
 	}
 }
 

@@ -27,3 +27,20 @@ func TestNewDurationsInStepsWaitForAllNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestZonesAndSubjectsInStepsWaitForAllNodes(t *testing.T) {
+	n := NewNode(limits.TransformOf(limits.Limits{}), Deps{Require: func(feature.Feature, feature.OfflinePolicy) error { return errors.New("node 2 is outdated") }})
+	for step, released := range map[string]bool{
+		`"window","size":"1d","time":"t","time_zone":"Europe/Vienna"`: true, `"decode"`: true, `"encode","subject":"s","version":1`: true,
+		`"window","size":"1d","time_zone":"Europe/Vienna"`: false, `"window","size":"1d","day_start":"06:00"`: false, `"window","size":"1mo"`: false,
+		`"decode","subject":"s"`: false,
+	} {
+		outline, err := steps.Outline(`[{"type":` + step + `}]`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.checkSupported(&Spec{Outline: outline}); (err == nil) != released {
+			t.Errorf("%s: got %v", step, err)
+		}
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"cairn/engine/internal/services/connect/transform/steps"
 )
 
-// CheckSchemas returns a Refusal if an encode step cannot use its schema.
+// CheckSchemas returns a Refusal if a step with a subject cannot use its schema.
 func (p *Process) CheckSchemas() error {
 	_, err := p.call(kindCheckSchemas, nil, nil)
 	return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/api/stephelp"
 	"cairn/engine/internal/services/connect/transform/onnx"
 	"cairn/engine/limits"
 )
@@ -46,6 +47,7 @@ type step struct {
 	prefix      string // of its entries, if it is keyed
 	expected    []expected
 	newDuration string
+	newSetting  string
 }
 
 // Anomaly names the field that an anomaly step watches, and the field that it adds.
@@ -65,7 +67,7 @@ func parse(text string, outline bool) (*Definition, error) {
 	}
 	d, stateBytes, layouts := &Definition{outline: outline}, int64(0), map[string]int{}
 	for i, table := range tables {
-		s, err := parseStep(i+1, table, outline)
+		s, err := parseStep(i+1, newSettings(table), outline)
 		if err != nil {
 			return nil, err
 		}
@@ -84,10 +86,13 @@ func parse(text string, outline bool) (*Definition, error) {
 	return d, nil
 }
 
-func parseStep(number int, table map[string]any, outline bool) (step, error) {
-	s := newSettings(table)
+func parseStep(number int, s *settings, outline bool) (step, error) {
 	s.require("type")
-	typ := s.choice("type", "jq", "window", "anomaly", "model", "inference", "decode", "encode")
+	var types []string
+	for _, t := range stephelp.Types() {
+		types = append(types, t.Name)
+	}
+	typ := s.choice("type", types...)
 	if s.err != nil {
 		return step{}, fmt.Errorf("step %d: %w", number, s.err)
 	}
@@ -111,7 +116,7 @@ func parseStep(number int, table map[string]any, outline bool) (step, error) {
 	if err := s.finish(); err != nil {
 		return step{}, fmt.Errorf("%s: %w", result.title, err)
 	}
-	result.expected, result.newDuration = result.expects(), s.newDuration
+	result.expected, result.newDuration, result.newSetting = result.expects(), s.newDuration, s.newSetting
 	return result, nil
 }
 
@@ -144,6 +149,17 @@ func (d *Definition) NewDuration() string {
 	for _, s := range d.steps {
 		if s.newDuration != "" {
 			return s.newDuration
+		}
+	}
+	return ""
+}
+
+// NewSetting describes a setting that 4e93a59a refuses in a step, or returns "". That release cannot
+// align windows, or decode payloads without a schema ID.
+func (d *Definition) NewSetting() string {
+	for _, s := range d.steps {
+		if s.newSetting != "" {
+			return s.newSetting + " in " + s.title
 		}
 	}
 	return ""

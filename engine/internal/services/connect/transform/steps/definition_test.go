@@ -108,6 +108,8 @@ func TestErrorsNameTheCause(t *testing.T) {
 		{file(`type = "window"; size = "1s"; max-keys = 1000000`), "at most 32 MiB are allowed: lower max_keys"},
 		{file(`type = "anomaly"; field = "a"; margin = "2%"`), "margin must be a number from 0 to 1000, not 2%"},
 		{file(`type = "anomaly"; field = "a"; into = "a.b"`), "top-level field"},
+		{file(`type = "jq"; expr = "."; time_zone = "UTC"`), "time is missing"},
+		{file(`type = "decode"; message = "Payload"`), "subject is missing"},
 		{file(`type = "model"; model = "m"`), "fields is missing"},
 		{file(`type = "inference"; url = "localhost:8080"; fields = "a"`), "url must be an address such as"},
 		{file(`type = "inference"; url = "http://a:b@h/infer"; fields = "a"`), "must not contain a user or a password"},

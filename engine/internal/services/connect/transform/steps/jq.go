@@ -41,7 +41,7 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 		textIn: s.choice("input", "json", "text") == "text", textOut: s.choice("output", "json", "text") == "text",
 		readsHeaders: strings.Contains(expr+key+topic+time+headers, "$headers"),
 		sources:      [...]string{expr, key, topic, time, headers},
-		times:        parseTimeReader(s, time != ""),
+		times:        parseTimeReader(s, time != "", false),
 	}
 	onlyExpr := key+topic+time+headers == "" && !c.textIn && !c.textOut
 	switch {

@@ -68,7 +68,7 @@ func (g tumbling) holdOf(s *series) hold {
 func (g tumbling) overdue(s *series, now int64) bool {
 	h, silence := g.holdOf(s), now-s.silentSince
 	if h != holdUnconfirmed {
-		return h == holdContested && silence >= g.size+g.grace+idleMargin
+		return h == holdContested && silence >= g.span()+idleMargin
 	}
 	lead := s.lead()
 	return silence >= quietMin && !slices.ContainsFunc(s.timelines, func(l timeline) bool {
@@ -83,7 +83,7 @@ func (g tumbling) expected(l, lead *timeline, now int64) bool {
 	if l.records == 1 {
 		interval = min(max(lead.stamp-l.stamp, l.stamp-lead.stamp), jitter)
 	}
-	span := g.size + g.grace
+	span := g.span()
 	return l.stamp-skewMax <= now && now-l.stamp < min((l.missed+2)*min(interval, span), span)
 }
 

@@ -25,6 +25,9 @@ const (
 	UnknownFail = "fail"
 )
 
+// latestVersion is the Version of a SchemaQuery for a subject's latest version, as in package lookup.
+const latestVersion = -1
+
 // SchemaQuery asks for a version of a subject, or without a subject for the schema that Ref names.
 type SchemaQuery struct {
 	Ref     schemafmt.Ref
@@ -35,16 +38,20 @@ type SchemaQuery struct {
 }
 
 func (q SchemaQuery) String() string {
-	if q.Subject != "" {
-		return fmt.Sprintf("version %d of subject %q", q.Version, q.Subject)
+	switch {
+	case q.Subject == "":
+		return "schema " + q.Ref.String()
+	case q.Version == latestVersion:
+		return fmt.Sprintf("the latest version of subject %q", q.Subject)
 	}
-	return "schema " + q.Ref.String()
+	return fmt.Sprintf("version %d of subject %q", q.Version, q.Subject)
 }
 
 // Schema is the result of a SchemaQuery.
 type Schema struct {
-	ID     int32
-	Source schemafmt.Source
+	ID      int32
+	Source  schemafmt.Source
+	Version int32 // 0 without a subject
 }
 
 // SchemaFinder returns a schema or ErrUnknownSchema. Any other error fails the call to the pipeline.
@@ -53,11 +60,13 @@ type SchemaFinder func(SchemaQuery) (Schema, error)
 // coder converts a key or value, given the record's schema header for it.
 type coder func(data, header []byte) ([]byte, error)
 
-// schemaConfig is a decode step, or with a subject an encode step.
+// schemaConfig is a decode or an encode step.
 type schemaConfig struct {
-	key     bool
+	encodes, key bool
+	// query has no subject if a decode step takes all schemas from its records.
 	query   SchemaQuery
 	message string
+	unknown string // the Unknown of the queries for those schemas
 }
 
 // schemaState is the parsed schemas of a step. All partitions share it.
@@ -68,18 +77,29 @@ type schemaState struct {
 }
 
 func parseDecode(s *settings) *schemaConfig {
-	return &schemaConfig{
-		key:   s.choice("part", "value", "key") == "key",
-		query: SchemaQuery{Unknown: s.choice("unknown_schema", UnknownAuto, UnknownWait, UnknownFail)},
+	c := parseSchemaStep(s)
+	c.unknown = s.choice("unknown_schema", UnknownAuto, UnknownWait, UnknownFail)
+	switch {
+	case c.query.Subject != "":
+		s.newSetting = "subject"
+	case s.get("subject") != nil || s.get("version") != nil || s.get("message") != nil:
+		s.fail("subject", "is missing: version and message apply to the subject that it names")
 	}
+	return c
 }
 
 // parseEncode requires a version, because the output must not depend on when a record is processed.
 func parseEncode(s *settings) *schemaConfig {
 	s.require("subject", "version")
+	c := parseSchemaStep(s)
+	c.encodes = true
+	return c
+}
+
+func parseSchemaStep(s *settings) *schemaConfig {
 	return &schemaConfig{
 		key: s.choice("part", "value", "key") == "key", message: s.text("message", ""),
-		query: SchemaQuery{Subject: s.text("subject", ""), Version: int32(s.integer("version", 1, 1, math.MaxInt32)), Unknown: UnknownWait},
+		query: SchemaQuery{Subject: s.text("subject", ""), Version: int32(s.integer("version", latestVersion, 1, math.MaxInt32)), Unknown: UnknownWait},
 	}
 }
 
@@ -87,32 +107,50 @@ func (c *schemaConfig) start() (stage, stateful) { return c, nil }
 
 func (c *schemaConfig) expects() []expected { return nil }
 
-func (c *schemaConfig) open(find SchemaFinder) (*schemaState, error) {
-	state := &schemaState{}
+func (c *schemaConfig) open(find SchemaFinder) (state *schemaState, err error) {
 	if c.query.Subject == "" {
-		state.decoder = schemafmt.NewDecoder(func(ref schemafmt.Ref) (schemafmt.Source, error) {
-			schema, err := find(SchemaQuery{Ref: ref, Unknown: c.query.Unknown})
-			if !errors.Is(err, ErrUnknownSchema) {
-				state.failure = err
-			}
-			return schema.Source, err
-		})
-		state.convert = func(data, header []byte) ([]byte, error) {
-			decoded, err := state.decoder.Decode(data, header)
-			return decoded.JSON, err
-		}
-		return state, nil
+		return c.decoding(find, nil), nil
 	}
-	var encoder *schemafmt.Encoder
 	schema, err := find(c.query)
 	if err == nil {
-		encoder, err = schemafmt.NewEncoder(schema.Source, schema.ID, c.message)
+		state, err = c.openWith(find, schema)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.query, err)
 	}
-	state.convert = func(data, _ []byte) ([]byte, error) { return encoder.Encode(data) }
 	return state, nil
+}
+
+// openWith is open for a step with a subject, which has the given schema.
+func (c *schemaConfig) openWith(find SchemaFinder, schema Schema) (*schemaState, error) {
+	if c.encodes {
+		encoder, err := schemafmt.NewEncoder(schema.Source, schema.ID, c.message)
+		return &schemaState{convert: func(data, _ []byte) ([]byte, error) { return encoder.Encode(data) }}, err
+	}
+	assumption, err := schemafmt.Assume(schemafmt.Choice{
+		Source: schema.Source, ID: schema.ID, Version: schema.Version, Latest: c.query.Version == latestVersion, Message: c.message,
+	})
+	return c.decoding(find, assumption), err
+}
+
+// decoding returns the state of a decode step. The assumption may be nil.
+func (c *schemaConfig) decoding(find SchemaFinder, assumption *schemafmt.Assumption) *schemaState {
+	state := &schemaState{}
+	state.decoder = schemafmt.NewDecoder(func(ref schemafmt.Ref) (schemafmt.Source, error) {
+		schema, err := find(SchemaQuery{Ref: ref, Unknown: c.unknown})
+		if !errors.Is(err, ErrUnknownSchema) {
+			state.failure = err
+		}
+		return schema.Source, err
+	})
+	state.convert = func(data, header []byte) ([]byte, error) {
+		decoded, err := assumption.Decode(state.decoder, data, header)
+		if err == schemafmt.ErrNoSchema {
+			err = fmt.Errorf("%w: for such payloads, give the step a subject", err)
+		}
+		return decoded.JSON, err
+	}
+	return state
 }
 
 func (c *schemaConfig) process(r *run, in, out []item) (_ []item, err error) {
@@ -164,7 +202,7 @@ func (c *schemaConfig) apply(convert coder, it *item) (err error) {
 	return err
 }
 
-// CheckSchemas returns an error unless each encode step has a schema that it can use.
+// CheckSchemas returns an error unless each step with a subject has a schema that it can use.
 func (d *Definition) CheckSchemas(find SchemaFinder) error {
 	for _, s := range d.steps {
 		if c, ok := s.config.(*schemaConfig); ok {

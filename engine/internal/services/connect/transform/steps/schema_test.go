@@ -13,9 +13,9 @@ func TestDecodeAndEncode(t *testing.T) {
 	p := start(t, file(`type = "decode"`, `type = "encode"; subject = "out"; version = 1`), Env{Schema: func(q SchemaQuery) (Schema, error) {
 		switch q.Ref.ID {
 		case 0:
-			return Schema{9, schemafmt.Source{Format: schemafmt.JSON, Text: `{"minimum":0}`}}, nil
+			return Schema{ID: 9, Source: schemafmt.Source{Format: schemafmt.JSON, Text: `{"minimum":0}`}}, nil
 		case 1:
-			return Schema{1, schemafmt.Source{Text: `"long"`}}, nil
+			return Schema{ID: 1, Source: schemafmt.Source{Text: `"long"`}}, nil
 		case 2:
 			return Schema{}, ErrUnknownSchema
 		}
@@ -38,5 +38,21 @@ func TestDecodeAndEncode(t *testing.T) {
 	}
 	if _, err := p.Process(t.Context(), []Record{{Value: []byte{0, 0, 0, 0, 3}}}); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("an unavailable registry must fail the call, and not the record: %v", err)
+	}
+}
+
+func TestDecodeWithASubject(t *testing.T) {
+	find := func(q SchemaQuery) (Schema, error) {
+		if q.Subject == "" {
+			return Schema{}, ErrUnknownSchema
+		}
+		return Schema{ID: 4, Version: 2, Source: schemafmt.Source{Format: schemafmt.Avro, Text: `"long"`}}, nil
+	}
+	p := start(t, file(`type = "decode"; subject = "s"; version = 2`), Env{Schema: find})
+	expect(t, process(p, record("k", 0, "\x0e"), Record{}, record("k", 0, "\x0e\x0e")),
+		"7", "tombstone", "step 1 (decode): assumed schema 4: the data ends at byte 1 of 2, so it was written with another schema")
+	latest, _ := Parse(file(`type = "decode"; subject = "s"`))
+	if err := latest.CheckSchemas(find); err == nil || !strings.Contains(err.Error(), "Avro needs the version") {
+		t.Errorf("without a version: %v", err)
 	}
 }

@@ -18,8 +18,8 @@ type settings struct {
 	values map[string]any
 	known  []string // the names that were asked for
 	err    error
-	// newDuration is a value for Definition.NewDuration.
-	newDuration string
+	// These are values for Definition.NewDuration and Definition.NewSetting.
+	newDuration, newSetting string
 }
 
 func newSettings(table map[string]any) *settings {

@@ -69,10 +69,20 @@ func (l *timeline) refuses(t int64) bool {
 }
 
 // tumbling is the shape of a step's windows.
-type tumbling struct{ size, grace int64 }
+type tumbling struct {
+	size, grace int64
+	aligned     *alignment // nil for multiples of size since 1970
+	stretch     int64      // what a clock change can add to size
+}
+
+// span returns how long a window can accept records.
+func (g tumbling) span() int64 { return g.size + g.stretch + g.grace }
+
+// earliest returns the start of the first possible window. An aligned one can start before 1970.
+func (g tumbling) earliest() int64 { return g.window(0).Start }
 
 // watermark returns the time before which a record closes the windows.
-func (g tumbling) watermark(t int64) int64 { return floorTo(t-g.grace, g.size) }
+func (g tumbling) watermark(t int64) int64 { return g.window(t - g.grace).Start }
 
 func (g tumbling) near(l *timeline, t int64) bool {
 	if t <= l.latest {
@@ -88,7 +98,7 @@ func (g tumbling) near(l *timeline, t int64) bool {
 // place returns the index of the timeline that a time continues, or -1 for a new timeline, or that
 // the time is late. stamp is the record's timestamp if the time is from a field, and else timeMax.
 func (g tumbling) place(s *series, t, stamp int64) (index int, late bool) {
-	_, open := s.search(floorTo(t, g.size))
+	_, open := s.search(g.window(t).Start)
 	closed := !open && s.hasClosed(t)
 	index = -1
 	for i := range s.timelines {
@@ -149,7 +159,7 @@ func (g tumbling) advance(s *series, index int, t, stamp, limit int64) (due int6
 	if index < 0 {
 		g.endSparse(s, t)
 		index = len(s.timelines)
-		s.timelines = append(s.timelines, timeline{from: g.watermark(t), closed: g.watermark(t), latest: t})
+		s.timelines = append(s.timelines, timeline{from: g.watermark(t), closed: g.watermark(t), written: g.earliest(), latest: t})
 	}
 	l := s.timelines[index]
 	copy(s.timelines[1:], s.timelines[:index])
@@ -178,7 +188,7 @@ func (g tumbling) advance(s *series, index int, t, stamp, limit int64) (due int6
 }
 
 // outlasted reports whether a timeline's windows have ended even if it has the right clock.
-func (g tumbling) outlasted(l *timeline) bool { return l.elapsed >= g.size+g.grace }
+func (g tumbling) outlasted(l *timeline) bool { return l.elapsed >= g.span() }
 
 // endSparse is called before a time starts a timeline. It ends the earlier timelines that were
 // short, because in sparse data each record or burst is a timeline of its own.

@@ -1,10 +1,12 @@
 package steps
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/itchyny/gojq"
 	"github.com/tidwall/gjson"
@@ -19,10 +21,12 @@ const timeMax = timefield.MillisEnd
 type timeReader struct {
 	unit, format, zone string
 	hasUnit            bool // time_unit is set
+	location           *time.Location
 	parser             *timefield.Parser
 }
 
-func parseTimeReader(s *settings, hasField bool) timeReader {
+// parseTimeReader refuses time_zone without a field, unless the zone has another use.
+func parseTimeReader(s *settings, hasField, usesZone bool) timeReader {
 	r := timeReader{unit: s.choice("time_unit", "auto", "s", "ms", "us", "ns"), format: s.text("time_format", ""), zone: s.text("time_zone", "")}
 	r.hasUnit = s.text("time_unit", "") != ""
 	o := timefield.Options{Format: r.format, Prefix: "time_"}
@@ -32,13 +36,15 @@ func parseTimeReader(s *settings, hasField bool) timeReader {
 			s.fail("time_zone", "%v", err)
 		}
 	}
+	r.location = cmp.Or(o.Zone, time.UTC)
 	if r.parser, err = timefield.New(o); err != nil {
 		s.fail("time_format", "%v", err)
 	}
 	switch {
 	case r.format != "" && r.unit != "auto":
 		s.fail("time_format", "cannot be combined with time_unit")
-	case r.format+r.zone != "" && !hasField:
+	case hasField:
+	case r.format != "" || (r.zone != "" && !usesZone):
 		s.fail("time", "is missing: time_format and time_zone apply to the field that it names")
 	}
 	return r

@@ -35,7 +35,7 @@ func TestInvalidTimeSettings(t *testing.T) {
 		`time = "t"; time_zone = "local"`:                  `time_zone "local" is not a time zone`,
 		`time = "t"; time_format = "dd.MM.yyyy"`:           "strftime pattern",
 		`time = "t"; time_format = "dmy"; time_unit = "s"`: "cannot be combined",
-		`time_zone = "UTC"`:                                "time is missing",
+		`time_format = "dmy"`:                              "time is missing",
 	} {
 		for _, step := range []string{`type = "window"; size = "1m"; `, `type = "jq"; expr = "."; `} {
 			if _, err := Parse(file(step + settings)); err == nil || !strings.Contains(err.Error(), want) {

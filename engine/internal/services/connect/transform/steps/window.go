@@ -154,7 +154,7 @@ func (w *windowStage) add(r *run, it *item) error {
 	index, late := w.placeItem(s, it, t)
 	s.silent, s.records = false, min(s.records+1, confirmRecords)
 	if late && !s.setBack(t) {
-		return w.refuse(r, it, t, max(s.timelines[0].closed, floorTo(t, w.size)+w.size))
+		return w.refuse(r, it, t, max(s.timelines[0].closed, w.window(t).End))
 	}
 	s.farLate, s.lastLate = 0, 0
 	w.insert(r, s, it, t)
@@ -192,7 +192,7 @@ func (w *windowStage) refuse(r *run, it *item, t, closed int64) error {
 
 // insert adds w.values to the window of a time.
 func (w *windowStage) insert(r *run, s *series, it *item, t int64) {
-	start := floorTo(t, w.size)
+	start := w.window(t).Start
 	at, found := s.search(start)
 	if !found {
 		if s.hasWritten(start) {
@@ -214,7 +214,7 @@ func (w *windowStage) closeDue(r *run, e *entry[series], it *item, index int, t 
 	s, limit, first := &e.state, int64(timeMax), len(w.out)
 	if it.input == 0 {
 		if limit = w.watermark(t); r.overtaking[it.source] {
-			limit = 0
+			limit = w.earliest()
 		}
 	}
 	held := w.holdOf(s) != holdNone
@@ -256,7 +256,7 @@ func (w *windowStage) emit(e *entry[series], index int, offset int64) {
 	s.open = slices.Delete(s.open, index, index+1)
 	for i := range s.timelines {
 		if l := &s.timelines[i]; l.from <= done.start && done.start <= l.latest {
-			l.written = max(l.written, done.start+w.size)
+			l.written = max(l.written, w.window(done.start).End)
 		}
 	}
 	w.keys.change(e)
@@ -324,7 +324,7 @@ func (w *windowStage) waiting() bool {
 
 func (w *windowStage) format(key []byte, of window) []byte {
 	out := fmt.Appendf(make([]byte, 0, 100+150*len(w.fields)), `{"key":%s,"start":"%s","end":"%s","count":%d`,
-		encode(textOrNull(key)), formatTime(of.start), formatTime(of.start+w.size), of.count)
+		encode(textOrNull(key)), w.formatBound(of.start), w.formatBound(w.window(of.start).End), of.count)
 	for i, f := range w.fields {
 		out = of.fields[i].appendJSON(append(append(append(out, ','), encode(f.name)...), ':'))
 	}

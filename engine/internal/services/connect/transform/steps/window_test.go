@@ -35,7 +35,7 @@ func TestTimeField(t *testing.T) {
 	const want = 1773475200123
 	f, _ := parseField("t")
 	read := func(value, unit string) (int64, error) {
-		return parseTimeReader(newSettings(map[string]any{"time_unit": unit}), true).read(f, document{text: `{"t":` + value + "}"}, 0)
+		return parseTimeReader(newSettings(map[string]any{"time_unit": unit}), true, false).read(f, document{text: `{"t":` + value + "}"}, 0)
 	}
 	for _, c := range [][2]string{
 		{`"2026-03-14T08:00:00.123Z"`, "auto"}, {`"2026-03-14 09:00:00.123456+01:00"`, "auto"}, {`"2026-03-14 08:00:00.123"`, "auto"},

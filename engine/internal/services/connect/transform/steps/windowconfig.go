@@ -29,13 +29,15 @@ type windowConfig struct {
 
 func parseWindow(s *settings) *windowConfig {
 	s.require("size")
-	c := &windowConfig{tumbling: tumbling{size: s.duration("size", 1, 1)}, fields: s.fields("fields", 64), key: s.field("key"), time: s.field("time")}
-	c.times = parseTimeReader(s, c.time != nil)
+	size, length := parseSize(s)
+	c := &windowConfig{tumbling: tumbling{size: size}, fields: s.fields("fields", 64), key: s.field("key"), time: s.field("time")}
+	c.times = parseTimeReader(s, c.time != nil, true)
+	c.align(s, length)
 	if c.grace = s.duration("grace", 0, 0); c.grace > limits.StepGraceWindowsMax*c.size {
 		s.fail("grace", "must be at most %d times the size", limits.StepGraceWindowsMax)
 	}
 	if idle, _ := s.get("idle").(string); !strings.EqualFold(idle, "never") {
-		c.idle = s.duration("idle", c.size+c.grace+idleMargin, 1)
+		c.idle = s.duration("idle", c.span()+idleMargin, 1)
 	}
 	c.keepLate = s.choice("late", "drop", "dead-letter") != "drop"
 	switch c.lateTopic = s.text("late_topic", ""); {
@@ -56,7 +58,11 @@ func parseWindow(s *settings) *windowConfig {
 }
 
 func (c *windowConfig) layout() string {
-	return fmt.Sprintf("window %d %q %q %q %s", c.size, c.fields, c.key, c.time, c.times.layout())
+	layout := fmt.Sprintf("window %d %q %q %q %s", c.size, c.fields, c.key, c.time, c.times.layout())
+	if c.aligned != nil {
+		layout += c.aligned.layout
+	}
+	return layout
 }
 
 // openWindows returns the number of windows that one timeline keeps open.
@@ -78,6 +84,10 @@ func (c *windowConfig) routes() []string {
 }
 
 func (c *windowConfig) start() (stage, stateful) {
-	w := &windowStage{windowConfig: c, keys: newStore[series](c.keysMax, len(c.fields))}
+	own := *c
+	if c.aligned != nil {
+		own.aligned = new(*c.aligned)
+	}
+	w := &windowStage{windowConfig: &own, keys: newStore[series](c.keysMax, len(c.fields))}
 	return w, w.keys
 }
