@@ -66,16 +66,21 @@ func Unmarshal(text []byte) (r Record, err error) {
 	if r.Key, r.Value, err = e.decode(); err != nil {
 		return r, err
 	}
-	for _, h := range e.Headers {
+	r.Headers, err = decodeHeaders(e.Headers)
+	return r, err
+}
+
+func decodeHeaders(pairs []pair) (headers []Header, _ error) {
+	for _, h := range pairs {
 		key, value, err := h.decode()
 		if err != nil {
-			return r, errors.New("a header's " + err.Error())
+			return nil, errors.New("a header's " + err.Error())
 		} else if key == nil {
-			return r, errors.New("a header has no key")
+			return nil, errors.New("a header has no key")
 		}
-		r.Headers = append(r.Headers, Header{string(key), value})
+		headers = append(headers, Header{string(key), value})
 	}
-	return r, nil
+	return headers, nil
 }
 
 func (p pair) decode() (key, value []byte, err error) {

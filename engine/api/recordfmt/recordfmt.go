@@ -1,12 +1,16 @@
-// Package recordfmt implements cairn's lossless JSON format of Kafka records. `cairn consume
-// --json` and GET /api/v1/topics/{topic}/export write one record per line, and `cairn produce
-// --file` reads such lines:
+// Package recordfmt implements cairn's two lossless formats of Kafka records. `cairn consume` and
+// GET /api/v1/topics/{topic}/export write them, and `cairn produce --file` reads them. The JSON
+// format has one record per line:
 //
 //	{"key":null,"offset":7,"partition":0,"timestamp":1767225600000,"topic":"t","value":"21.5"}
 //
 // A key or a value is null or a string. If it is not valid UTF-8, the field key_base64 or
 // value_base64 also holds its exact bytes. The optional field headers lists objects with a key and
 // a value in the same form.
+//
+// The CSV format is for spreadsheets. It has the columns partition, offset, time, key, value and
+// headers, which hold the whole record, and then copies of the fields of JSON values. Table
+// describes the cells.
 //
 // The package is pure.
 package recordfmt
