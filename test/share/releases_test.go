@@ -49,7 +49,7 @@ func TestShareGroupsNeedAllNodesUpgraded(t *testing.T) {
 	q.restartWith(q.Nodes[1], current)
 	refused()
 	q.Stop(last)
-	harness.Eventually(t, "the refusal", prints(first, "group reset jobs --share --topic jobs --to start", "a node is offline"))
+	harness.Eventually(t, "the refusal", prints(first, "group reset jobs --share --topic jobs --to start", "node 3 is offline"))
 	harness.Must(t, prints(first, "consume jobs --share jobs --max 1", "node 3 is offline")(),
 		prints(first, "group alter jobs --config errors.deadletterqueue.topic.name=dlq.jobs", "node 3 is offline")())
 	last.Use(current)
