@@ -122,8 +122,44 @@ func generateAvro(seed, variant int) string {
 	return string(text)
 }
 
-func TestAvroVerdictsEqualJavas(t *testing.T) {
+// runJava runs a program of testdata with Avro's library, and returns its output.
+func runJava(t *testing.T, program string, lines []string) string {
 	classes := harness.Download(t, "need javac openjdk-17-jdk-headless; maven_jars avro-1.12.2 org.apache.avro:avro:1.12.2", "$cache/avro-1.12.2/libs/*")
+	return harness.Output(t, strings.Join(lines, "\n"),
+		"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classes, harness.Source(t, "test/schemas/testdata/"+program))
+}
+
+func TestLookupsFindWhatJavaPrints(t *testing.T) {
+	r := start(t, harness.Config{}).at(0)
+	var written []string
+	for _, field := range []string{
+		`"type":"double","default":0.00010,"order":"ASCENDING","aliases":["b","a","b"]`,
+		`"type":"float","default":"1.5","doc":null,"order":"Descending"`,
+		`"type":"double","default":"NaN","range":[1e3,-0.0,12345678901234567890]`,
+		`"type":{"type":"array","name":"n","doc":"d","items":{"type":"int","doc":"d","size":4}}`,
+		`"type":{"type":"bytes","logicalType":"decimal","precision":64,"scale":127}`,
+		`"type":{"type":"bytes","logicalType":"decimal","precision":"9","scale":"2"}`,
+		`"type":["null",{"type":"enum","name":"E","namespace":"","aliases":["x.Old","Old"],"symbols":["A"],"default":"A"},"R"]`,
+	} {
+		written = append(written, `{"type":"record","name":"R","namespace":"a","aliases":["a.Old"],"fields":[{"name":"f",`+field+`}]}`)
+	}
+	for seed := range 200 {
+		written = append(written, generateAvro(seed, 0))
+	}
+	printed := strings.Split(strings.TrimSpace(runJava(t, "Printed.java", written)), "\n")
+	if len(printed) != len(written) {
+		t.Fatalf("Java has printed %d of %d schemas", len(printed), len(written))
+	}
+	for i, text := range written {
+		subject := fmt.Sprint("s", i)
+		id := r.register(subject, text).ID
+		if found, err := r.try("POST", "/subjects/"+subject, object{"schema": printed[i]}); err != nil || found.ID != id {
+			t.Errorf("%s\ndoes not find\n%s: %s, %v", printed[i], text, found.Body, err)
+		}
+	}
+}
+
+func TestAvroVerdictsEqualJavas(t *testing.T) {
 	r := start(t, harness.Config{}).at(0)
 	var pairs []string
 	var ours []reply
@@ -138,8 +174,7 @@ func TestAvroVerdictsEqualJavas(t *testing.T) {
 			}
 		}
 	}
-	verdicts := strings.Fields(harness.Output(t, strings.Join(pairs, "\n"),
-		"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classes, harness.Source(t, "test/schemas/testdata/Verdicts.java")))
+	verdicts := strings.Fields(runJava(t, "Verdicts.java", pairs))
 	counts := map[string]int{}
 	for i, verdict := range verdicts {
 		if counts[verdict]++; ours[i].Compatible != (verdict == "COMPATIBLE") {

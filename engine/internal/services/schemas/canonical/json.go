@@ -28,11 +28,16 @@ func Avro(text string) string {
 	return rewrite(text, func(document any) any { return avroType(document, "") })
 }
 
-func rewrite(text string, change func(any) any) string {
+func decode(text string) (document any, ok bool) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
-	var document any
-	if decoder.Decode(&document) != nil || strings.TrimSpace(text[decoder.InputOffset():]) != "" {
+	ok = decoder.Decode(&document) == nil && strings.TrimSpace(text[decoder.InputOffset():]) == ""
+	return document, ok
+}
+
+func rewrite(text string, change func(any) any) string {
+	document, ok := decode(text)
+	if !ok {
 		return text
 	}
 	var b strings.Builder
@@ -50,8 +55,7 @@ const namespaceBytesMax = 512
 func avroType(document any, namespace string) any {
 	switch t := document.(type) {
 	case string:
-		switch t {
-		case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
+		if isAvroPrimitive(t) {
 			return t
 		}
 		return qualify(t, namespace)
@@ -91,6 +95,14 @@ func avroDefinition(t map[string]any, namespace string) {
 			field["type"] = avroType(field["type"], namespace)
 		}
 	}
+}
+
+func isAvroPrimitive(name string) bool {
+	switch name {
+	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
+		return true
+	}
+	return false
 }
 
 func qualify(name, namespace string) string {

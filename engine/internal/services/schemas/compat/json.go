@@ -16,8 +16,9 @@ type conjunction []node
 
 // jsonCheck tries to prove that every value that is valid for the writer is valid for the reader.
 //
-//  1. It splits the writer into cases: one for each type, and for each branch of anyOf and oneOf.
-//  2. In each case, every keyword of the reader must follow from a keyword of the writer.
+//  1. It accepts whatever the writer has too, apart from annotations.
+//  2. It splits the writer into cases: one for each type, and for each branch of anyOf and oneOf.
+//  3. In each case, every keyword of the reader must follow from a keyword of the writer.
 //
 // What it cannot prove is incompatible, with the exceptions that are usual among registries: oneOf
 // counts as anyOf, format is ignored, and a required property may be missing if it has a default.
@@ -29,10 +30,18 @@ type jsonCheck struct {
 	assumed  [][2]node
 	patterns map[string]*regexp.Regexp
 	never    node // the schema false
+	same     equality
+}
+
+// splitting has the unions by which the writer is not split. Each split multiplies the cases.
+type splitting struct {
+	spared [][]node
+	used   bool // the writer has one of them
 }
 
 func checkJSON(b *budget, reader, writer node) string {
 	c := jsonCheck{budget: b, results: map[[2]node]string{}, patterns: map[string]*regexp.Regexp{}, never: &jsonschema.Schema{Bool: new(false)}}
+	c.same = equality{results: map[[2]node]bool{}}
 	return c.check(reader, writer)
 }
 
@@ -41,12 +50,17 @@ func (c *jsonCheck) check(r, w node) string {
 	if !c.spend(1) {
 		return tooComplex
 	}
-	if reason, seen := c.results[pair]; seen || r == nil {
+	if reason, seen := c.results[pair]; seen || r == nil || c.same.equal(r, w) {
 		return reason
 	}
 	before := len(c.assumed)
 	c.results[pair], c.assumed = "", append(c.assumed, pair)
-	reason := c.checkCases(r, nil, w, nil)
+	// A union that the reader has too rarely needs splitting. Ignoring it only widens the writer.
+	first := splitting{spared: c.unionsWithin(r)}
+	reason := c.checkCases(r, nil, w, nil, &first)
+	if reason != "" && first.used {
+		reason = c.checkCases(r, nil, w, nil, &splitting{})
+	}
 	if reason != "" {
 		for _, dependent := range c.assumed[before:] {
 			delete(c.results, dependent)
@@ -57,7 +71,7 @@ func (c *jsonCheck) check(r, w node) string {
 }
 
 // checkCases adds a schema to the writer, and checks each choice of branches from the open unions.
-func (c *jsonCheck) checkCases(r node, w conjunction, added node, unions [][]node) string {
+func (c *jsonCheck) checkCases(r node, w conjunction, added node, unions [][]node, split *splitting) string {
 	defer c.leave()
 	if !c.enter(pairSteps + len(w)) {
 		return tooComplex
@@ -65,12 +79,31 @@ func (c *jsonCheck) checkCases(r node, w conjunction, added node, unions [][]nod
 	known := len(w)
 	w, unions = c.flatten(slices.Clip(w), added), slices.Clip(unions)
 	for _, s := range w[known:] {
-		unions = append(unions, unionsOf(s)...)
+		for _, branches := range unionsOf(s) {
+			if c.same.hasUnion(split.spared, branches) {
+				split.used = true
+			} else {
+				unions = append(unions, branches)
+			}
+		}
 	}
 	if len(unions) > 0 {
-		return every(unions[0], func(branch node) string { return c.checkCases(r, w, branch, unions[1:]) })
+		return every(unions[0], func(branch node) string { return c.checkCases(r, w, branch, unions[1:], split) })
 	}
 	return every(c.typesOf(w), func(typ string) string { return c.checkType(r, w, typ) })
+}
+
+// unionsWithin returns the unions that may apply to a value of the schema.
+func (c *jsonCheck) unionsWithin(root node) (unions [][]node) {
+	seen := map[node]bool{nil: true}
+	for queue := []node{root}; len(queue) > 0 && c.same.steps <= stepsMax; queue = queue[1:] {
+		if s := queue[0]; !seen[s] {
+			seen[s], unions = true, append(unions, unionsOf(s)...)
+			queue = append(queue, slices.Concat(s.AllOf, s.AnyOf, s.OneOf, []node{s.Ref})...)
+		}
+		c.same.steps++
+	}
+	return unions
 }
 
 // checkType checks the writer's values of one type.
@@ -83,10 +116,16 @@ func (c *jsonCheck) checkType(r node, w conjunction, typ string) string {
 		if !c.spend(1 + len(w)) {
 			return tooComplex
 		}
+		if w.has(func(w node) bool { return c.same.equal(r, w) }) {
+			return ""
+		}
 		if reason := c.checkKeywords(r, w, typ); reason != "" {
 			return reason
 		}
 		return every(unionsOf(r), func(branches []node) (reason string) {
+			if w.has(func(w node) bool { return c.same.hasUnion(unionsOf(w), branches) }) {
+				return ""
+			}
 			for _, branch := range branches {
 				if c.spend(1) && c.allows(branch, typ) {
 					if reason = c.checkType(branch, w, typ); reason == "" {

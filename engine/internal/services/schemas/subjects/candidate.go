@@ -22,6 +22,9 @@ type candidate struct {
 	*Schema
 	parsed  *schemafmt.Schema // nil until it is needed
 	digests *identity
+
+	normalize   bool
+	equivalence *equivalence // nil until it is needed
 }
 
 // Source returns a schema with all that it references.
@@ -137,6 +140,7 @@ func errManyReferences() error {
 // identify resolves the references of a request, and computes its GUID.
 func (s *State) identify(subject string, q *api.NewSchema, deleted bool) (*candidate, error) {
 	c := &candidate{Schema: &Schema{Format: cmp.Or(schemafmt.Format(strings.ToUpper(q.Type)), schemafmt.Avro), Text: strings.TrimPrefix(q.Schema, "\uFEFF")}}
+	c.normalize = s.normalizes(subject, q)
 	switch {
 	case c.Format != schemafmt.Avro && c.Format != schemafmt.Protobuf && c.Format != schemafmt.JSON:
 		return nil, InvalidSchema.Errorf("Invalid schema type %.40q: use AVRO, PROTOBUF or JSON", q.Type)
@@ -215,10 +219,17 @@ func (c *candidate) format(s *State, normalize bool) error {
 	return nil
 }
 
-// among returns the newest of the versions that has the candidate's schema, or nil.
+// among returns the newest of the versions that has the candidate's schema, or else the newest that
+// has another spelling of it, or nil.
 func (c *candidate) among(s *State, versions []*Version) *Version {
 	for _, v := range slices.Backward(versions) {
 		if c.equals(s, v.Schema) {
+			return v
+		}
+	}
+	valid := len(versions) > 0 && c.parse(s) == nil
+	for _, v := range slices.Backward(versions) {
+		if valid && c.resembles(s, v.Schema) {
 			return v
 		}
 	}

@@ -89,7 +89,7 @@ func (s *State) Register(ctx context.Context, subject string, q *api.NewSchema) 
 				subject, config.Level, strings.Join(reasons, "; ")))
 		}
 	}
-	if err := c.format(s, q.Normalize || config.Normalize != nil && *config.Normalize); err != nil {
+	if err := c.format(s, c.normalize); err != nil {
 		return nil, nil, err
 	}
 	r := v.record()

@@ -60,6 +60,8 @@ type Schema struct {
 	withoutEntries string
 	// identity is a cache. It comes from Text, or from the last request that had this schema.
 	identity atomic.Pointer[identity]
+	// equivalence and normalized are caches too, for requests without and with normalization.
+	equivalence, normalized atomic.Pointer[equivalence]
 }
 
 // Contract holds the parts of a data contract, which clients interpret.

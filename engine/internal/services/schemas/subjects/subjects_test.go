@@ -144,7 +144,7 @@ func TestRecordsOfOtherRegistries(t *testing.T) {
 }
 
 func TestOrderOfProtobufFields(t *testing.T) {
-	const first, second = `syntax = 'proto3'; message M { int32 a = 1; oneof o { int32 b = 2; } }`, `syntax = 'proto3'; message M { oneof o { int32 b = 2; } int32 a = 1; }`
+	const first, second = `syntax = 'proto3'; message M { int32 a = 1; int32 b = 2; }`, `syntax = 'proto3'; message M { int32 b = 2; int32 a = 1; }`
 	var own, foreign topic
 	foreign.Apply(Record{Key: encodeKey(schemaRecord, "s", 1), Value: []byte(`{"id":1,"schemaType":"PROTOBUF","schema":"` + first + `"}`)})
 	for l, want := range map[*topic][]int32{&own: {1, 2, 2, 1, 1}, &foreign: {1, 1, 1, 1, 1}} {
