@@ -155,6 +155,26 @@ func TestCellsKeepTheirMeaning(t *testing.T) {
 	s.says(want, append(produce, "--dry-run")...)
 }
 
+func TestTimeFlagsApplyToFields(t *testing.T) {
+	s := start(t, "node")
+	s.register("t", `{"type":"record","name":"R","fields":[{"name":"day","type":{"type":"int","logicalType":"date"}},
+		{"name":"clock","type":{"type":"int","logicalType":"time-millis"}},{"name":"v","type":"float","default":0}]}`)
+	s.register("u", `{"type":"object","properties":{"at":{"type":"string","format":"date-time"}}}`)
+	split := []string{"produce", "t", "--schema", "t", "--dry-run", "--time-field", "day", "--time-field", "clock",
+		"--time-zone", "Europe/Vienna", "--file", s.Cluster.File("t.csv", "day,clock,v\n01/03/2026,00:01,48.20849123\n14/03/2026,00:02,n/a\n")}
+	s.says(`2026-02-28T23:01:00Z	{"day":"2026-03-01","clock":60000,"v":48.208492}`, split...)
+	s.says("such as 48.20849123 to 48.208492", split...)
+	s.says(`line 3: the value does not fit the schema of t: field "v": the cell is empty`, split...)
+	s.says(`"clock":120000,"v":0}`, append(split, "--schema-defaults")...)
+
+	// The order of the rows tells the two passes through the repeated hour apart.
+	night := "at\n2026-10-25 01:50\n2026-10-25 02:10\n2026-10-25 02:50\n2026-10-25 02:10\n2026-10-25 03:10\n"
+	local := []string{"produce", "u", "--schema", "u", "--dry-run", "--time-zone", "Europe/Vienna", "--file", s.Cluster.File("u.csv", night)}
+	s.says(`2026-10-25T01:10:00Z	{"at":"2026-10-25T01:10:00Z"}`, append(local, "--time-field", "at")...)
+	s.says(`{"at":"2026-10-24T23:50:00Z"}`, local...)
+	s.says("occurs twice", local...)
+}
+
 func TestLostIDsAreNotAssignedAgain(t *testing.T) {
 	s := start(t, "node")
 	s.register("a", record("x"))

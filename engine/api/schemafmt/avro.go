@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"strconv"
 	"strings"
 
@@ -32,6 +33,9 @@ type AvroType struct {
 	// Logical is the logical type, or empty if it is unknown or invalid for Kind.
 	Logical          string
 	Precision, Scale int
+
+	shape  uint64  // equal for records whose fields have the same names
+	doubts []doubt // see findDoubts
 }
 
 // AvroField is a field of a record.
@@ -48,6 +52,7 @@ type AvroField struct {
 type avroResolver struct {
 	defaults []any // indexed by the values of defaultProperty
 	named    map[string]*AvroType
+	unions   []*AvroType
 }
 
 func parseAvro(source Source) (*AvroType, error) {
@@ -70,6 +75,9 @@ func parseAvro(source Source) (*AvroType, error) {
 	node := parsed.Root()
 	r.declare(node)
 	root := r.resolve(node, "")
+	for _, union := range r.unions {
+		union.doubts = findDoubts(union.Branches)
+	}
 	if len(source.Imports) > 0 {
 		root = root.Fields[len(root.Fields)-1].Type
 	}
@@ -103,7 +111,8 @@ func combineAvro(source Source) (any, error) {
 	return map[string]any{"type": "record", "name": "_schema_with_references", "fields": fields}, nil
 }
 
-// prepare limits the names in a document, and moves the defaults of its fields to r.defaults.
+// prepare limits the names in a document, and moves the defaults of its fields to r.defaults. It
+// also rewrites what Java accepts and the library does not.
 func (r *avroResolver) prepare(document any) error {
 	children, _ := document.([]any)
 	if object, ok := document.(map[string]any); ok {
@@ -112,9 +121,14 @@ func (r *avroResolver) prepare(document any) error {
 		if err := checkName(namespace + name); err != nil {
 			return err
 		}
+		prepareDecimal(object)
 		fields, _ := object["fields"].([]any)
 		for _, field := range fields {
 			field, _ := field.(map[string]any)
+			liftDecimal(field)
+			if order, ok := field["order"].(string); ok {
+				field["order"] = strings.ToLower(order)
+			}
 			delete(field, defaultProperty)
 			if value, ok := field["default"]; ok {
 				delete(field, "default")
@@ -163,6 +177,7 @@ func (r *avroResolver) resolve(node *avro.SchemaNode, namespace string) *AvroTyp
 		for i := range node.Branches {
 			t.Branches = append(t.Branches, r.resolve(&node.Branches[i], namespace))
 		}
+		r.unions = append(r.unions, t)
 	case !isAvroPrimitive(node.Type):
 		if t = cmp.Or(r.named[qualify(node.Type, namespace)], r.named[node.Type]); t == nil {
 			panic(abort{fmt.Errorf("unknown type %q", node.Type)}) // the library has checked this
@@ -190,6 +205,7 @@ func (r *avroResolver) define(node *avro.SchemaNode) *AvroType {
 	for i := range node.Fields {
 		from, field := &node.Fields[i], &t.Fields[i]
 		*field = AvroField{Name: from.Name, Aliases: from.Aliases, Type: r.resolve(&from.Type, namespace)}
+		t.shape += uint64(crc32.ChecksumIEEE([]byte(field.Name)))
 		if index, ok := from.Props[defaultProperty].(int64); ok {
 			field.HasDefault, field.Default = true, r.defaults[index]
 		}

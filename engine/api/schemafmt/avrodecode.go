@@ -16,6 +16,9 @@ var errShort = errors.New("the record ends too early")
 // Here every value adds to the output, so the limit on the output also limits the time.
 type avroDecoder struct {
 	in, out []byte
+
+	probe       *avroEncoder // finds out how the values of unions would be read; nil until needed
+	probedBytes int
 }
 
 func decodeAvro(t *AvroType, payload []byte) ([]byte, error) {
@@ -76,7 +79,7 @@ func (d *avroDecoder) numbered(t *AvroType, depth int) error {
 	case err != nil:
 		return err
 	case t.Kind == "union" && 0 <= n && n < int64(len(t.Branches)):
-		return d.value(t.Branches[n], depth) // a branch is never a union
+		return d.union(t, int(n), depth) // a branch is never a union
 	case t.Kind == "enum" && 0 <= n && n < int64(len(t.Symbols)):
 		d.out = appendString(d.out, t.Symbols[n])
 	case t.Kind == "long", t.Kind == "int" && n == int64(int32(n)):

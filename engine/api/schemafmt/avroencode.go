@@ -1,7 +1,6 @@
 package schemafmt
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,12 +8,12 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 var (
 	errMissing      = errors.New("the field is missing, and has no default")
 	errUnknownField = errors.New("the schema has no such field")
+	errEmptyCell    = errors.New(`the cell is empty or marks a missing value, and the field cannot be null; add "null" to the field's type`)
 )
 
 // avroEncoder is the inverse of avroDecoder.
@@ -22,10 +21,19 @@ type avroEncoder struct {
 	scalars
 	// inDefault is set within a field's default, where bytes have one code point each.
 	inDefault bool
-	// stepsLeft bounds the search through nested unions, and the expansion of defaults.
+	// stepsLeft bounds the search through nested unions, and the expansion of defaults. Each byte of
+	// output allows further steps, so that a record that omits many fields is bounded by its size.
 	stepsLeft int
 	out       []byte
+
+	// trying is set while a branch of a union is tried. The output is then incomplete.
+	trying  bool
+	fit     fit
+	choices map[choiceKey]choice
 }
+
+// avroStepsFor is like stepsFor, and also allows for small values in unions with many branches.
+func avroStepsFor(size int) int { return stepsFor(size + 16*min(size, 64<<10)) }
 
 func (e *avroEncoder) top(t *AvroType, value any) error {
 	if t.Kind != "bytes" || t.Logical != "" {
@@ -38,7 +46,7 @@ func (e *avroEncoder) top(t *AvroType, value any) error {
 
 func (e *avroEncoder) value(t *AvroType, value any, depth int) error {
 	switch e.stepsLeft--; {
-	case e.stepsLeft < 0:
+	case e.stepsLeft+4*len(e.out) < 0:
 		return errSteps
 	case depth > DepthMax:
 		return errDeep
@@ -54,14 +62,19 @@ func (e *avroEncoder) value(t *AvroType, value any, depth int) error {
 		return e.entries(t, value, depth)
 	case "union":
 		return e.union(t, value, depth)
-	case "bytes", "fixed":
-		return e.binary(t, value)
 	}
-	return e.scalar(t, value)
+	start := len(e.out)
+	err := e.scalar(t, value)
+	if err == nil && e.trying && e.fit == exactFit && t.Kind != "string" && t.Kind != "null" && !spells(t, e.out[start:], value) {
+		e.fit = respelled
+	}
+	return err
 }
 
 func (e *avroEncoder) scalar(t *AvroType, value any) error {
 	switch t.Kind {
+	case "bytes", "fixed":
+		return e.binary(t, value)
 	case "boolean":
 		truth, err := e.boolean(value)
 		if e.out = append(e.out, 0); truth {
@@ -130,20 +143,17 @@ func (e *avroEncoder) record(t *AvroType, value any, depth int) error {
 		return mismatch(value, "an object")
 	}
 	used := 0
+	e.stepsLeft -= len(t.Fields) / 8
 	for i := range t.Fields {
 		field := &t.Fields[i]
 		member, given := object[field.Name]
 		if given {
 			used++
 		}
-		err := errMissing
-		switch nullable := slices.ContainsFunc(field.Type.Branches, isAvroNull); {
-		case field.HasDefault && (!given || e.cells && e.absent(member) && !nullable):
-			err = e.defaultOf(field, depth+1)
-		case given || nullable:
-			err = e.value(field.Type, member, depth+1)
+		if depth == 0 {
+			e.column = field.Name
 		}
-		if err != nil {
+		if err := e.field(field, member, given, depth+1); err != nil {
 			return inField(field.Name, err)
 		}
 	}
@@ -158,7 +168,43 @@ func (e *avroEncoder) record(t *AvroType, value any, depth int) error {
 	return inField(slices.Min(slices.Collect(maps.Keys(unknown))), errUnknownField)
 }
 
+func (e *avroEncoder) field(field *AvroField, value any, given bool, depth int) error {
+	if !given {
+		e.fit = omitting
+	}
+	switch {
+	case !given && field.HasDefault:
+		return e.defaultOf(field, depth)
+	case given && !(e.cells && e.absent(value)), slices.ContainsFunc(avroBranches(field.Type), isAvroNull):
+		return e.value(field.Type, value, depth)
+	case !given:
+		return errMissing
+	}
+	return e.emptyCell(field, depth)
+}
+
+// emptyCell encodes an empty cell in a field that cannot be null. Only text can be empty. A default
+// such as 0 would turn a failed reading into a measurement, so the user must ask for it.
+func (e *avroEncoder) emptyCell(field *AvroField, depth int) error {
+	isText := !slices.ContainsFunc(avroBranches(field.Type), func(t *AvroType) bool { return classesOf(t) != stringClass })
+	items, isArray := field.Default.([]any)
+	entries, isObject := field.Default.(map[string]any)
+	isEmpty := isText && field.Default == "" || isArray && len(items) == 0 || isObject && len(entries) == 0 && field.Type.Kind == "map"
+	switch {
+	case field.HasDefault && (e.defaults || isEmpty):
+		return e.defaultOf(field, depth)
+	case field.HasDefault:
+		return fmt.Errorf("%w, or store its default with --schema-defaults", errEmptyCell)
+	case isText:
+		return e.value(field.Type, "", depth)
+	}
+	return errEmptyCell
+}
+
 func (e *avroEncoder) defaultOf(field *AvroField, depth int) error {
+	if e.trying {
+		return nil
+	}
 	inner := avroEncoder{inDefault: true, stepsLeft: e.stepsLeft, out: e.out}
 	err := inner.value(field.Type, field.Default, depth)
 	e.out, e.stepsLeft = inner.out, inner.stepsLeft
@@ -202,71 +248,6 @@ func (e *avroEncoder) entries(t *AvroType, value any, depth int) error {
 	e.appendCount(0)
 	return nil
 }
-
-// union takes the first branch that holds the value without loss. It also accepts Avro's own JSON
-// encoding, {"branch": value}. A cell changes its type only if no branch fits otherwise.
-func (e *avroEncoder) union(t *AvroType, value any, depth int) error {
-	if i := slices.IndexFunc(t.Branches, isAvroNull); i >= 0 && e.absent(value) {
-		e.appendCount(i)
-		return nil
-	}
-	if e.cells {
-		e.cells = false
-		err := e.union(t, value, depth)
-		if e.cells = true; err == nil {
-			return nil
-		}
-	}
-	var first error
-	for lossy := range 3 {
-		for i, branch := range t.Branches {
-			if lossiness(branch) == lossy && !isAvroNull(branch) {
-				err := e.branch(t, i, value, depth)
-				if err == nil || err == errSteps {
-					return err
-				}
-				first = cmp.Or(first, err)
-			}
-		}
-	}
-	object, _ := value.(map[string]any)
-	var names []string
-	for i, branch := range t.Branches {
-		names = append(names, cmp.Or(branch.Name, branch.Kind))
-		if inner, ok := object[names[i]]; ok && len(object) == 1 {
-			return e.branch(t, i, inner, depth)
-		}
-	}
-	if len(names) == 2 && slices.Contains(names, "null") {
-		return first
-	}
-	return mismatch(value, fmt.Sprintf("one of [%.200s]", strings.Join(names, ", ")))
-}
-
-// branch encodes one branch of a union, or appends nothing.
-func (e *avroEncoder) branch(t *AvroType, i int, value any, depth int) error {
-	start := len(e.out)
-	e.appendCount(i)
-	err := e.value(t.Branches[i], value, depth)
-	if err != nil {
-		e.out = e.out[:start]
-	}
-	return err
-}
-
-// lossiness ranks the types that accept more than they should: floating-point types round, and
-// ordinary words are valid base64.
-func lossiness(t *AvroType) int {
-	switch {
-	case t.Kind == "float":
-		return 2
-	case t.Kind == "double", t.Logical == "" && (t.Kind == "bytes" || t.Kind == "fixed"):
-		return 1
-	}
-	return 0
-}
-
-func isAvroNull(t *AvroType) bool { return t.Kind == "null" }
 
 func (e *avroEncoder) appendCount(n int) { e.out = binary.AppendVarint(e.out, int64(n)) }
 

@@ -12,7 +12,7 @@ func (e *Encoder) Column(name string) (text, float bool) {
 	var kinds []string
 	switch e.schema.format {
 	case Avro:
-		kinds = avroKinds(e.schema.avro, name)
+		kinds = avroKinds(e.avroType(), name)
 	case Protobuf:
 		if field := findField(e.message, name); field != nil {
 			if field.Message() != nil && wrappedField(field.Message()) != nil {

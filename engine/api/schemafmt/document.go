@@ -7,6 +7,10 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/tidwall/gjson"
 )
 
 // exponentMax keeps exact arithmetic cheap. It covers every float64.
@@ -49,6 +53,71 @@ func checkDocument(value any, depth int) error {
 		}
 	}
 	return nil
+}
+
+// checkLossless refuses valid JSON of which parseDocument has lost a part: all but the last of the
+// members with one name, or half of a surrogate pair.
+func checkLossless(text string, document any) error {
+	members, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			quoted = !quoted
+		case c == ':' && !quoted:
+			members++
+		case c != '\\':
+		case !utf16.IsSurrogate(escapedRune(text[i:])):
+			i++
+		case utf16.DecodeRune(escapedRune(text[i:]), escapedRune(text[i+6:])) == utf8.RuneError:
+			return fmt.Errorf("invalid JSON: %s is half of a surrogate pair", text[i:i+6])
+		default:
+			i += 11
+		}
+	}
+	if members == countMembers(document) {
+		return nil
+	}
+	return findRepeated(gjson.Parse(strings.TrimPrefix(text, "\uFEFF")), 0)
+}
+
+// escapedRune returns the value of the escape \uXXXX at the start of valid JSON, or 0.
+func escapedRune(text string) rune {
+	if !strings.HasPrefix(text, `\u`) {
+		return 0
+	}
+	n, _ := strconv.ParseUint(text[2:6], 16, 16)
+	return rune(n)
+}
+
+func countMembers(value any) (n int) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			n += countMembers(item)
+		}
+	case map[string]any:
+		for _, member := range value {
+			n += 1 + countMembers(member)
+		}
+	}
+	return n
+}
+
+func findRepeated(value gjson.Result, depth int) (err error) {
+	if depth > DepthMax {
+		return errDeep
+	}
+	seen := map[string]bool{}
+	value.ForEach(func(key, child gjson.Result) bool {
+		if value.IsObject() && seen[key.Str] {
+			err = errors.New("the field occurs twice")
+		} else if child.Type == gjson.JSON {
+			err = findRepeated(child, depth+1)
+		}
+		seen[key.Str], err = true, inField(key.String(), err)
+		return err == nil
+	})
+	return err
 }
 
 // checkNumber limits the digits and the exponent of a JSON number.

@@ -2,12 +2,18 @@ package schemafmt
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"unicode/utf8"
 
+	"github.com/santhosh-tekuri/jsonschema/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"cairn/engine/api/timefield"
 )
 
 // Encoder converts JSON to keys or values with one schema. It is safe for concurrent use, and equal
@@ -16,14 +22,31 @@ type Encoder struct {
 	schema  *Schema
 	prefix  []byte
 	message protoreflect.MessageDescriptor
+	branch  *AvroType // the selected record of a union, or nil
+}
+
+// Input says how to read a JSON value. The zero value is the form that Schema.Decode writes.
+type Input struct {
+	// Cells means that the value is a row of a table, or a single cell. Each cell takes the type of
+	// its field. An empty cell is null, or else empty text, or else an error.
+	Cells bool
+	// Defaults gives an empty cell the default of its field, if the field cannot be null.
+	Defaults bool
+	// Times, unless it is nil, reads the fields whose types are dates or times.
+	Times *timefield.Row
+	// Rounded, unless it is nil, is called for a number with more digits than its floating-point type.
+	Rounded func(number, result string)
 }
 
 // NewEncoder returns an encoder for the schema with the given ID. message selects a Protobuf
-// message, and is empty for the first.
+// message, and is empty for the first. If an Avro schema is a union, message may select a record.
 func NewEncoder(source Source, id int32, message string) (*Encoder, error) {
 	schema, err := Parse(source)
 	if err != nil {
 		return nil, err
+	}
+	if schema.avro != nil && schema.avro.Kind == "union" && message != "" {
+		return newBranchEncoder(schema, id, message)
 	}
 	e := &Encoder{schema: schema}
 	path, err := schema.messagePath(message)
@@ -42,13 +65,15 @@ func NewEncoder(source Source, id int32, message string) (*Encoder, error) {
 
 // Encode converts one JSON value, in the form that Schema.Decode writes. A field that the schema
 // lacks is an error, unless a JSON Schema allows it.
-func (e *Encoder) Encode(text []byte) ([]byte, error) { return e.encode(text, scalars{}) }
+func (e *Encoder) Encode(text []byte) ([]byte, error) { return e.EncodeInput(text, Input{}) }
 
-// EncodeRow converts a JSON object whose members are the cells of a table. Each cell takes the type
-// of its field, and an empty cell is null or the default.
-func (e *Encoder) EncodeRow(text []byte) ([]byte, error) { return e.encode(text, scalars{cells: true}) }
+// EncodeRow converts a JSON object whose members are the cells of a table. See Input.Cells.
+func (e *Encoder) EncodeRow(text []byte) ([]byte, error) {
+	return e.EncodeInput(text, Input{Cells: true})
+}
 
-func (e *Encoder) encode(text []byte, convert scalars) (_ []byte, err error) {
+// EncodeInput is like Encode for a value in another form.
+func (e *Encoder) EncodeInput(text []byte, in Input) (_ []byte, err error) {
 	defer contain(&err)
 	if len(text) > JSONBytesMax {
 		return nil, errLarge
@@ -56,24 +81,73 @@ func (e *Encoder) encode(text []byte, convert scalars) (_ []byte, err error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("invalid JSON: the text is not UTF-8")
 	}
-	document, err := parseDocument(string(text))
+	source := string(text)
+	document, err := parseDocument(source)
 	if err != nil {
 		return nil, err
 	}
+	// A key that is spelled null is not an empty cell.
+	convert := scalars{cells: in.Cells && document != nil, defaults: in.Defaults, rounded: in.Rounded, times: in.Times}
 	out := append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...)
-	switch e.schema.format {
-	case Avro:
-		encoder := avroEncoder{scalars: convert, stepsLeft: stepsFor(len(text)), out: out}
-		if err := encoder.top(e.schema.avro, document); err != nil {
+	if keepsText := e.schema.format == JSON && !in.Cells && in.Times == nil; !keepsText {
+		if err := checkLossless(source, document); err != nil {
 			return nil, err
 		}
-		return encoder.out, nil
-	case Protobuf:
-		return protobufEncoder{convert}.encode(out, e.message, document)
 	}
-	if row, ok := document.(map[string]any); ok && convert.cells {
+	switch e.schema.format {
+	case JSON:
+		return e.encodeJSON(out, text, document, convert)
+	case Protobuf:
+		return e.encodeProtobuf(out, document, convert)
+	}
+	encoder := avroEncoder{scalars: convert, stepsLeft: avroStepsFor(len(text)), out: out}
+	if err := encoder.top(e.avroType(), document); err != nil {
+		return nil, err
+	}
+	return encoder.out, nil
+}
+
+func newBranchEncoder(schema *Schema, id int32, name string) (*Encoder, error) {
+	i := findBranch(schema.avro, name)
+	if i < 0 || schema.avro.Branches[i].Kind != "record" {
+		return nil, fmt.Errorf("the schema's union has no record with the full name %.200q", name)
+	}
+	prefix, err := Ref{ID: id}.Append(nil)
+	return &Encoder{schema: schema, prefix: binary.AppendVarint(prefix, int64(i)), branch: schema.avro.Branches[i]}, err
+}
+
+func (e *Encoder) avroType() *AvroType { return cmp.Or(e.branch, e.schema.avro) }
+
+func (e *Encoder) encodeProtobuf(out []byte, document any, convert scalars) (_ []byte, err error) {
+	if row, ok := document.(map[string]any); ok && convert.cells && convert.defaults {
+		maps.DeleteFunc(row, func(name string, cell any) bool { return convert.absent(cell) && findField(e.message, name) != nil })
+	}
+	if convert.times != nil {
+		if document, err = (&timeRewriter{scalars: convert}).protobuf(e.message, document, 0); err != nil {
+			return nil, err
+		}
+	}
+	return protobufEncoder{convert}.encode(out, e.message, document)
+}
+
+// encodeJSON keeps the text, unless it has to convert a part of it.
+func (e *Encoder) encodeJSON(out, text []byte, document any, convert scalars) (_ []byte, err error) {
+	times := timeRewriter{scalars: convert}
+	if convert.times != nil {
+		root, err := e.schema.json.withFormats()
+		if err == nil {
+			document, err = times.json([]*jsonschema.Schema{root}, document, 0)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	row, isRow := document.(map[string]any)
+	if isRow = isRow && convert.cells; isRow {
 		e.schema.json.convertCells(row)
-		if text, err = json.Marshal(row); err != nil {
+	}
+	if isRow || times.changed {
+		if text, err = json.Marshal(document); err != nil {
 			return nil, err
 		}
 	}

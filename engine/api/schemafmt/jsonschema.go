@@ -26,6 +26,8 @@ type jsonSchema struct {
 	source   Source
 	// columnTypes caches propertyTypes.
 	columnTypes func() map[string][]string
+	// withFormats caches a copy that has the keyword format, which recent drafts do not validate.
+	withFormats func() (*jsonschema.Schema, error)
 
 	// mu protects validator, which is built by the first Encode, and is held while it runs.
 	mu        sync.Mutex
@@ -36,6 +38,7 @@ type jsonSchema struct {
 type jsonCompiler struct {
 	library *jsonschema.Compiler
 	imports []Import
+	formats bool // compile the keyword format in every draft
 	// anchors are the locations of subschemas that may be reachable only through $dynamicRef.
 	anchors                   []string
 	subschemas, pointersBytes int
@@ -46,12 +49,16 @@ type jsonCompiler struct {
 func parseJSONSchema(source Source) (*jsonSchema, error) {
 	compiled, err := new(jsonCompiler).compile(source)
 	types := sync.OnceValue(func() map[string][]string { return propertyTypes(compiled) })
-	return &jsonSchema{compiled: compiled, source: source, columnTypes: types}, err
+	withFormats := sync.OnceValues(func() (*jsonschema.Schema, error) { return (&jsonCompiler{formats: true}).compile(source) })
+	return &jsonSchema{compiled: compiled, source: source, columnTypes: types, withFormats: withFormats}, err
 }
 
 func (c *jsonCompiler) compile(source Source) (*jsonschema.Schema, error) {
 	c.library, c.imports = jsonschema.NewCompiler(), source.Imports
 	c.library.DefaultDraft(jsonschema.Draft7)
+	if c.formats {
+		c.library.AssertFormat()
+	}
 	c.library.UseLoader(c)
 	c.library.UseRegexpEngine(c.patterns.parse)
 	document, err := c.read(jsonBase, source.Text)

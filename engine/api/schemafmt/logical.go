@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/avro"
+
+	"cairn/engine/api/timefield"
 )
 
 const (
@@ -19,57 +21,109 @@ const (
 	decimalDigitsMax = 400
 )
 
-// timeLayout returns the text form of an Avro logical type and its units per second. The layout is
-// empty for a type that is not a timestamp.
-func timeLayout(logical string) (layout string, perSecond int64) {
-	layout = time.RFC3339Nano
-	logical, local := strings.CutPrefix(logical, "local-")
-	if local {
-		layout = "2006-01-02T15:04:05.999999999"
+// avroTime returns what a logical type holds, or false if it is no time.
+func avroTime(logical string) (timefield.Target, bool) {
+	name, unit := logical, time.Duration(0)
+	if i := strings.LastIndexByte(logical, '-'); i >= 0 {
+		switch name = logical[:i]; logical[i+1:] {
+		case "millis":
+			unit = time.Millisecond
+		case "micros":
+			unit = time.Microsecond
+		case "nanos":
+			unit = time.Nanosecond
+		}
 	}
-	switch logical {
-	case "timestamp-millis":
-		return layout, 1e3
-	case "timestamp-micros":
-		return layout, 1e6
-	case "timestamp-nanos":
-		return layout, 1e9
+	switch name {
+	case "timestamp":
+		return timefield.Target{Kind: timefield.Instant, Unit: unit}, true
+	case "local-timestamp":
+		return timefield.Target{Kind: timefield.LocalTime, Unit: unit}, true
+	case "time":
+		return timefield.Target{Kind: timefield.TimeOfDay, Unit: unit}, true
+	case "date":
+		return timefield.Target{Kind: timefield.Date, Unit: secondsPerDay * time.Second}, true
 	}
-	return "", 1
+	return timefield.Target{}, false
+}
+
+// timeLayouts has the text form of each kind of time. A time of day stays a number.
+var timeLayouts = [...]string{
+	timefield.Instant: time.RFC3339Nano, timefield.LocalTime: "2006-01-02T15:04:05.999999999",
+	timefield.Date: time.DateOnly, timefield.TimeOfDay: "",
 }
 
 // appendAvroInteger appends dates and timestamps as text, unless their year has no four digits.
 func appendAvroInteger(out []byte, logical string, n int64) []byte {
-	layout, perSecond := timeLayout(logical)
-	seconds := n / perSecond
-	if logical == "date" {
-		layout, seconds = time.DateOnly, n*secondsPerDay
-	}
-	if layout == "" || seconds < secondsMin || seconds > secondsMax {
+	target, isTime := avroTime(logical)
+	if !isTime || target.Kind == timefield.TimeOfDay {
 		return strconv.AppendInt(out, n, 10)
 	}
-	at := time.Unix(seconds, n%perSecond*(1e9/perSecond)).UTC()
-	return append(at.AppendFormat(append(out, '"'), layout), '"')
+	seconds, nanos := n*secondsPerDay, int64(0)
+	if perSecond := int64(time.Second / target.Unit); perSecond > 0 {
+		seconds, nanos = n/perSecond, n%perSecond*int64(target.Unit)
+	}
+	if seconds < secondsMin || seconds > secondsMax {
+		return strconv.AppendInt(out, n, 10)
+	}
+	return append(time.Unix(seconds, nanos).UTC().AppendFormat(append(out, '"'), timeLayouts[target.Kind]), '"')
 }
 
-// avroInteger is the inverse of appendAvroInteger. Digits below a timestamp's unit are dropped.
+// avroInteger is the inverse of appendAvroInteger. It never drops the digits of a time.
 func (s scalars) avroInteger(value any, logical string, bits int) (int64, error) {
-	layout, perSecond := timeLayout(logical)
-	if logical == "date" {
-		layout = time.DateOnly
-	}
-	if _, isNumber := s.number(value); isNumber || layout == "" {
+	target, isTime := avroTime(logical)
+	if !isTime {
 		return s.signed(value, bits)
 	}
-	text, _ := value.(string)
-	at, err := time.Parse(layout, strings.Replace(text, " ", "T", 1))
-	if err != nil || perSecond == 1e9 && !time.Unix(0, at.UnixNano()).Equal(at) {
-		return 0, mismatch(value, fmt.Sprintf("a %s such as %s, or an integer", logical, time.Unix(1800000000, 0).UTC().Format(layout)))
+	at, found, err := s.readTime(value, target)
+	if err == nil && !found {
+		if _, isNumber := s.number(value); isNumber {
+			return s.signed(value, bits)
+		}
+		at, err = s.parseTime(value, logical, target.Kind)
 	}
-	if logical == "date" {
+	switch nanos := time.Duration(at.Nanosecond()); {
+	case err != nil:
+		return 0, err
+	case target.Kind == timefield.Date:
 		return at.Unix() / secondsPerDay, nil
+	case nanos%target.Unit != 0:
+		return 0, tooPrecise(value, logical)
+	case target.Unit == time.Nanosecond && !time.Unix(0, at.UnixNano()).Equal(at):
+		return 0, mismatch(value, "a "+logical+" in the years 1678 to 2261")
+	default:
+		return at.Unix()*int64(time.Second/target.Unit) + int64(nanos/target.Unit), nil
 	}
-	return at.Unix()*perSecond + int64(at.Nanosecond())/(1e9/perSecond), nil
+}
+
+// parseTime parses the text form of a time. A cell may also have a time of day.
+func (s scalars) parseTime(value any, logical string, kind timefield.Kind) (time.Time, error) {
+	text, _ := value.(string)
+	if kind == timefield.TimeOfDay {
+		if at, err := timefield.ParseTimeOfDay(text); err == nil && s.cells {
+			return at, nil
+		}
+		return time.Time{}, mismatch(value, "a "+logical+", which counts from midnight")
+	}
+	at, err := time.Parse(timeLayouts[kind], strings.Replace(text, " ", "T", 1))
+	if err != nil {
+		example := time.Unix(1800000000, 0).UTC().Format(timeLayouts[kind])
+		err = mismatch(value, fmt.Sprintf("a %s such as %s, or an integer", logical, example))
+		if s.cells {
+			err = fmt.Errorf("%w; for other spellings, set --time-zone or --time-format", err)
+		}
+		return at, err
+	}
+	fraction := text[strings.IndexAny(text, ".,")+1:]
+	fraction = fraction[:len(fraction)-len(strings.TrimLeft(fraction, "0123456789"))]
+	if len(strings.TrimRight(fraction, "0")) > 9 { // package time drops these digits
+		return at, tooPrecise(value, logical)
+	}
+	return at, nil
+}
+
+func tooPrecise(value any, logical string) error {
+	return fmt.Errorf("%.60q has more digits than a %s holds; round it, or use a type with a finer unit", fmt.Sprint(value), logical)
 }
 
 // appendDecimal appends a big-endian two's complement integer, divided by 10^scale.

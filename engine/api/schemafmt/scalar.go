@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"cairn/engine/api/timefield"
 )
 
 // scalars converts JSON values to the scalar types of a schema.
@@ -17,6 +19,11 @@ type scalars struct {
 	// cells means that the values come from a table, which has no types. Text, numbers and booleans
 	// then convert to each other.
 	cells bool
+	// defaults, rounded and times are those of Input. column is the top-level field of the value.
+	defaults bool
+	rounded  func(number, result string)
+	times    *timefield.Row
+	column   string
 }
 
 // absent reports whether a value stands for no value.
@@ -85,16 +92,52 @@ func (s scalars) unsigned(value any, bits int) (uint64, error) {
 	return n, nil
 }
 
+// float rounds a fraction to the nearest number of the type. It refuses to change a whole number,
+// which is more likely a count or an ID than a measurement, and to turn a small number into 0.
 func (s scalars) float(value any, bits int) (float64, error) {
 	text, _ := s.number(value)
 	if name, _ := value.(string); name == "NaN" || name == "Infinity" || name == "-Infinity" {
 		text = name
 	}
 	f, err := strconv.ParseFloat(text, bits)
-	if err != nil {
+	switch {
+	case err != nil:
 		return 0, mismatch(value, fmt.Sprintf("a floating-point number of %d bits", bits))
+	case math.IsNaN(f):
+		return math.Float64frombits(0x7ff8 << 48), nil // as in Java and C; Go's has another payload
+	case !keepsNumber(text, f, bits):
+		return 0, fmt.Errorf("%.40s would become %s as a floating-point number of %d bits", text, appendFloat(nil, f, bits), bits)
+	case s.rounded != nil && losesDigits(text, f):
+		s.rounded(text, string(appendFloat(nil, f, bits)))
 	}
 	return f, nil
+}
+
+// losesDigits reports whether f differs from its text within the text's significant digits.
+func losesDigits(text string, f float64) bool {
+	significant := func(number string) string {
+		significand, _, _ := strings.Cut(strings.ToLower(number), "e")
+		return strings.Trim(strings.Replace(significand, ".", "", 1), "-0")
+	}
+	if len(text) <= 6 || math.IsInf(f, 0) { // every type holds six digits
+		return false
+	}
+	digits := significant(text)
+	return digits != significant(strconv.FormatFloat(f, 'e', len(digits)-1, 64))
+}
+
+// keepsNumber applies the rules of scalars.float to the result of parsing text.
+func keepsNumber(text string, f float64, bits int) bool {
+	if f == 0 {
+		significand, _, _ := strings.Cut(strings.ToLower(text), "e")
+		return strings.Trim(significand, "-0.") == ""
+	}
+	if math.Abs(f) < 1<<24 || math.IsInf(f, 0) || strings.ContainsAny(text, "eE") {
+		return true
+	}
+	whole, fraction, _ := strings.Cut(text, ".")
+	return strings.Trim(fraction, "0") != "" ||
+		whole == strconv.FormatFloat(f, 'f', -1, bits) || whole == strconv.FormatFloat(f, 'f', 0, 64)
 }
 
 func cellText(value any) (string, bool) {

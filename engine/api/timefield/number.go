@@ -17,7 +17,7 @@ func Unix(number, unit string) (millis int64, ok bool) {
 		return 0, false
 	}
 	if unit == "" {
-		unit = [...]string{"s", "ms", "us", "ns"}[min((int(math.Log10(n))-8)/3, 3)]
+		unit = unitOf(n)
 	}
 	whole := int64(max(min(n, 9e18), -1))
 	if exact, err := strconv.ParseInt(number, 10, 64); err == nil && exact >= 0 {
@@ -33,6 +33,11 @@ func Unix(number, unit string) (millis int64, ok bool) {
 		return whole / 1e6, true
 	}
 	return whole, true
+}
+
+// unitOf returns the unit that the magnitude of a Unix time shows. The number is at least 1e8.
+func unitOf(n float64) string {
+	return [...]string{"s", "ms", "us", "ns"}[min((int(math.Log10(n))-8)/3, 3)]
 }
 
 func isNumber(text string) bool {

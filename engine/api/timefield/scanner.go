@@ -120,6 +120,11 @@ func (s *scanner) fraction(c *civil) bool {
 	for ; n < 3; n++ {
 		c.milli *= 10
 	}
+	if finer := strings.TrimRight(s.rest[:n-3], "0"); len(finer) > 6 {
+		c.nano = -1
+	} else if finer != "" {
+		(&scanner{finer + "00000"}).number(&c.nano, 6, 6)
+	}
 	s.rest = s.rest[n-3:]
 	return true
 }

@@ -30,6 +30,8 @@ const (
 // order of its parts. 14/03/2026 gets it too, or a source would work only after the 12th of a month.
 var ErrDateOrder = errors.New("does not show the order of day, month and year")
 
+var errLong = fmt.Errorf("is longer than the %d bytes that a time may have", textBytesMax)
+
 // Options say how to read times. The zero value recognizes the spelling, and assumes UTC.
 type Options struct {
 	// Format is one of these:
@@ -50,6 +52,7 @@ type Options struct {
 // Parser parses times. It is immutable.
 type Parser struct {
 	zone   *time.Location
+	zoned  bool // Options.Zone is set
 	prefix string
 	// At most one of these is set.
 	order, unit, pattern string
@@ -66,7 +69,7 @@ type Time struct {
 
 // New returns a parser, or an error if the format is invalid. The error does not name the option.
 func New(o Options) (*Parser, error) {
-	p := &Parser{zone: cmp.Or(o.Zone, time.UTC), prefix: o.Prefix}
+	p := &Parser{zone: cmp.Or(o.Zone, time.UTC), zoned: o.Zone != nil, prefix: o.Prefix}
 	var err error
 	switch name := strings.ToLower(strings.TrimSpace(o.Format)); name {
 	case "", "auto":
@@ -109,17 +112,10 @@ func parseRFC3339(text string) (Time, bool) {
 }
 
 func (p *Parser) parse(text string) (Time, error) {
-	var c civil
-	var err error
 	switch {
 	case len(text) > textBytesMax:
-		return Time{}, fmt.Errorf("is longer than the %d bytes that a time may have", textBytesMax)
-	case p.pattern != "":
-		if !c.match(p.pattern, text) {
-			return Time{}, fmt.Errorf("does not match %sformat %q", p.prefix, p.pattern)
-		}
-	case p.serial:
-		c, err = serialDate(text)
+		return Time{}, errLong
+	case p.pattern != "", p.serial:
 	case p.unit != "":
 		millis, ok := Unix(text, p.unit)
 		if !ok {
@@ -136,10 +132,23 @@ func (p *Parser) parse(text string) (Time, error) {
 		if t, ok := parseRFC3339(text); ok {
 			return t, nil
 		}
-		c, err = p.recognize(text)
 	}
+	c, err := p.parseCivil(text)
 	if err != nil {
 		return Time{}, err
 	}
 	return p.resolve(c)
+}
+
+// parseCivil parses a time that is not a Unix time.
+func (p *Parser) parseCivil(text string) (c civil, _ error) {
+	switch {
+	case p.serial:
+		return serialDate(text)
+	case p.pattern == "":
+		return p.recognize(text)
+	case !c.match(p.pattern, text):
+		return c, fmt.Errorf("does not match %sformat %q", p.prefix, p.pattern)
+	}
+	return c, nil
 }

@@ -64,6 +64,7 @@ func (e *RepeatedError) Near(millis int64) (int64, bool) {
 type civil struct {
 	year, month, day            int
 	hour, minute, second, milli int
+	nano                        int  // within the millisecond; -1 if there are further digits
 	half                        byte // 'a' or 'p' with a 12-hour clock
 
 	offset       int // seconds east of UTC

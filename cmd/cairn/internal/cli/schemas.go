@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/api"
+	"cairn/engine/api/timefield"
 )
 
 // Schemas converts records with the schemas of a cluster's registry. The commands for schemas
@@ -63,10 +64,16 @@ type SchemaDecoder func(*kgo.Record) (key, value *api.RecordSchema, _ error)
 
 // SchemaEncoder has the methods of schemafmt.Encoder.
 type SchemaEncoder interface {
-	Encode(text []byte) ([]byte, error)
-	EncodeRow(text []byte) ([]byte, error)
+	EncodeInput(text []byte, in SchemaInput) ([]byte, error)
 	Preview(data []byte) ([]byte, error)
 	Column(name string) (text, float bool)
+}
+
+// SchemaInput has the fields of schemafmt.Input.
+type SchemaInput struct {
+	Cells, Defaults bool
+	Times           *timefield.Row
+	Rounded         func(number, result string)
 }
 
 // PathSegment escapes a name. It also escapes dots, so that . and .. reach the node's validation.

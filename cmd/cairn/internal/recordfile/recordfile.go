@@ -19,6 +19,7 @@ import (
 	"path"
 	"strings"
 
+	"cairn/engine/api/timefield"
 	"cairn/platform/lazy"
 )
 
@@ -52,6 +53,8 @@ type Record struct {
 	Headers    []Header
 	Partition  *int32 // nil if the file specifies none
 	Timestamp  *int64 // in milliseconds since the epoch; nil if the file specifies none
+	// Times reads the record's other times as its timestamp was read. It is nil without time fields.
+	Times *timefield.Row
 }
 
 // Header is a record header.

@@ -32,6 +32,7 @@ type timeReader struct {
 	TimeOptions
 	names  []string // of the fields, in full; nil before the first record
 	parser *timefield.Parser
+	latest string // the text that parse has read last
 	// zoneFrom is the field whose name has given the zone. unclearZone is a field whose name has only
 	// an abbreviation.
 	zoneFrom, unclearZone string
@@ -54,6 +55,7 @@ func (t *timeReader) parse(r Record) (timefield.Time, error) {
 			return timefield.Time{}, err
 		}
 	}
+	t.latest = text
 	at, err := t.parser.Parse(text)
 	switch {
 	case err != nil && clockOnly().MatchString(text):
@@ -167,6 +169,7 @@ func (t *timeReader) stamp(passes *repeats, yield func(Record) error) func(Recor
 	return func(r Record) error {
 		at, err := t.parse(r)
 		if twice, ok := errors.AsType[*timefield.RepeatedError](err); ok {
+			at.Local = true
 			if repeated++; passes != nil {
 				at.Millis, err = passes.meaning(repeated, twice), nil
 			} else if near, ok := twice.Near(previous); ok {
@@ -176,7 +179,8 @@ func (t *timeReader) stamp(passes *repeats, yield func(Record) error) func(Recor
 		if err != nil {
 			return t.errorAt(r.Line, err)
 		}
-		previous, r.Timestamp = at.Millis, new(at.Millis)
+		r.Times = &timefield.Row{Parser: t.parser, Names: t.names, Text: t.latest, Stamp: at}
+		previous, r.Timestamp = at.Millis, &r.Times.Stamp.Millis
 		return yield(r)
 	}
 }

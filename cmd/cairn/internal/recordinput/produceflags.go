@@ -2,6 +2,7 @@ package recordinput
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -28,13 +29,15 @@ type RecordFlags struct {
 	times                  recordfile.TimeOptions
 	zone                   string
 	allowExpired           bool
-	// Encode applies the schemas to a record.
-	Encode func(*kgo.Record) error
+	// Encode applies the schemas to a record. The row is nil without a time flag.
+	Encode func(*kgo.Record, *timefield.Row) error
 
 	// The fields below are set by parse.
 	HasKey  bool
 	headers []kgo.RecordHeader
 	Options recordfile.Options
+	// schemaTimes applies --time-format and --time-zone to records without --time-field.
+	schemaTimes *timefield.Row
 }
 
 // AddRecordFlags adds the flags that describe the input records.
@@ -44,7 +47,7 @@ func AddRecordFlags(c *cobra.Command) *RecordFlags {
 	f.StringVar(&r.separator, "key-separator", "", `string that separates the key from the value in each line; \t stands for a tab (default: records have no key)`)
 	f.StringVar(&r.keyField, "key-field", "", "CSV column or top-level JSON field whose value becomes the record's key")
 	f.StringArrayVar(&r.times.Fields, "time-field", nil, "CSV column or top-level JSON field whose value becomes the record's timestamp; repeat it for separate date and time columns")
-	f.StringVar(&r.times.Format, "time-format", "", "format of --time-field: dmy, mdy or ymd for the order of a date, s, ms, us or ns for a Unix time, excel, or a strftime pattern such as '%d.%m.%Y %H:%M' (default: detected)")
+	f.StringVar(&r.times.Format, "time-format", "", "format of --time-field, and of the dates and times of --schema: dmy, mdy or ymd for the order of a date, s, ms, us or ns for a Unix time, excel, or a strftime pattern such as '%d.%m.%Y %H:%M' (default: detected)")
 	f.StringVar(&r.zone, "time-zone", "", "zone of times that have no offset: a name such as Europe/Berlin, an offset such as +01:00, or local (default: the offset in the column's name, or UTC)")
 	f.BoolVar(&r.allowExpired, "allow-expired", false, "produce records even if --time-field is older than the topic's retention.ms, so that retention may delete them at once")
 	f.StringArrayVarP(&r.headerTexts, "header", "H", nil, "header to add to every record, as name=value or name:value; a name alone has a null value (repeatable)")
@@ -142,13 +145,13 @@ func (r *RecordFlags) parseFileOptions() error {
 }
 
 func (r *RecordFlags) parseTimeOptions(c *cobra.Command) (err error) {
-	for _, name := range []string{"time-format", "time-zone", "allow-expired"} {
-		if c.Flags().Changed(name) && !r.HasTimeField() {
-			return cli.Usage("--%s requires --time-field", name)
-		}
-	}
-	if _, err := timefield.New(timefield.Options{Format: r.times.Format}); err != nil {
-		return cli.Usage("--time-format %w", err)
+	given := cli.FirstSet(c, "time-format", "time-zone")
+	switch {
+	case r.HasTimeField():
+	case given != "" && cli.FirstSet(c, "schema", "key-schema") == "":
+		return cli.Usage("--%s requires --time-field or --schema", given)
+	case c.Flags().Changed("allow-expired"):
+		return cli.Usage("--allow-expired requires --time-field")
 	}
 	if r.Options.Time = r.times; strings.EqualFold(r.zone, "local") {
 		r.Options.Time.Zone = time.Local
@@ -156,6 +159,13 @@ func (r *RecordFlags) parseTimeOptions(c *cobra.Command) (err error) {
 		if r.Options.Time.Zone, err = timefield.LoadZone(r.zone); err != nil {
 			return cli.Usage("--time-zone %w", err)
 		}
+	}
+	parser, err := timefield.New(timefield.Options{Format: r.times.Format, Zone: r.Options.Time.Zone, Prefix: "--time-"})
+	if err != nil {
+		return cli.Usage("--time-format %w", err)
+	}
+	if given != "" {
+		r.schemaTimes = &timefield.Row{Parser: parser}
 	}
 	return nil
 }
@@ -222,7 +232,7 @@ func cutKey(line []byte, separator string) (key, value []byte, found bool) {
 // Encoded is like Record, and also applies Encode.
 func (r *RecordFlags) Encoded(in recordfile.Record) (*kgo.Record, error) {
 	out := r.Record(in)
-	err := r.Encode(out)
+	err := r.Encode(out, cmp.Or(in.Times, r.schemaTimes))
 	if err != nil && in.Line > 0 {
 		err = &recordfile.Error{Line: in.Line, Cause: err.Error()}
 	}

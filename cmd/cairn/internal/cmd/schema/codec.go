@@ -74,7 +74,15 @@ func (Codec) NewEncoder(ctx context.Context, node *cli.ConsoleClient, subject, v
 	if err := schemaArea.Call(ctx, node, http.MethodGet, versionPath(subject, version), nil, &s); err != nil {
 		return nil, err
 	}
-	return schemafmt.NewEncoder(schemafmt.NewSource(s.Type, s.Schema, s.Imports), s.ID, message)
+	e, err := schemafmt.NewEncoder(schemafmt.NewSource(s.Type, s.Schema, s.Imports), s.ID, message)
+	return encoder{e}, err
+}
+
+// encoder implements cli.SchemaEncoder.
+type encoder struct{ *schemafmt.Encoder }
+
+func (e encoder) EncodeInput(text []byte, in cli.SchemaInput) ([]byte, error) {
+	return e.Encoder.EncodeInput(text, schemafmt.Input(in))
 }
 
 // DropHeader implements cli.Schemas.
