@@ -50,6 +50,7 @@
 //	api/sitefile            parses and formats site files, and sends them to a node
 //	api/spelling            suggests the name that a mistyped one may stand for; pure
 //	api/stephelp            describes the types of a transform's steps, for help; pure
+//	api/summaryfmt          the lines of a summary's stream; pure
 //	api/timefield           parses the times in records' fields; the days and shifts of a zone; pure
 //
 // The control plane, in internal/control. Each package owns its state and gets its dependencies
@@ -116,6 +117,7 @@
 //	  services/adminapi     the routes for the security policy, the CA, the scrub and backups
 //	  services/kafkaapi     the routes for topics, records, groups, ACLs and quotas
 //	    kafkaapi/lag        the lag of consumer groups over the last 24 hours, in memory
+//	    kafkaapi/summary    exact counts, sums and means by interval and group; pure
 //	  services/znodeapi     the routes for znodes
 //	  services/audit        audit trails: Merkle trees, checkpoints and their znodes; pure
 //	    audit/auditor       hashes audited topics, and stores and publishes their checkpoints

@@ -31,6 +31,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/security"
 	"cairn/cmd/cairn/internal/cmd/server"
 	"cairn/cmd/cairn/internal/cmd/site"
+	"cairn/cmd/cairn/internal/cmd/summarize"
 	"cairn/cmd/cairn/internal/cmd/topic"
 	"cairn/cmd/cairn/internal/cmd/transaction"
 	"cairn/cmd/cairn/internal/cmd/transform"
@@ -56,7 +57,7 @@ func rootCommand() *cobra.Command {
 	}
 	root := cli.NewRoot(
 		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand(), notify.Command()),
-		section("Write and read data", records.ProduceCommand(schemas), records.ConsumeCommand(schemas), records.GetCommand(schemas), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
+		section("Write and read data", records.ProduceCommand(schemas), records.ConsumeCommand(schemas), records.GetCommand(schemas), summarize.Command(), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
 		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand(), fleet.Command()),

@@ -31,6 +31,8 @@ var kafkaRows = []row{
 	{ID: "getKey", Path: "/topics/roles-keys/key?key=k", Want: reading, Prepare: prepareKeys},
 	{ID: "getKeyHistory", Path: "/topics/roles-keys/key/history?key=k", Want: reading, Prepare: prepareKeys},
 	{ID: "readSeries", Path: "/topics/roles/series", Want: reading, Prepare: prepareTopic},
+	{ID: "getSummary", Path: "/topics/roles/summary?key=none", Want: reading, Prepare: prepareTopic},
+	{ID: "streamSummary", Path: "/topics/roles/summary/stream?key=none", Want: reading, Prepare: prepareTopic},
 	{ID: "tailRecords", Path: "/topics/roles/tail", Want: reading, Prepare: prepareTopic},
 	{ID: "readLogs", Path: "/topics/roles/logs", Want: reading, Prepare: prepareTopic},
 	{ID: "tailLogs", Path: "/topics/roles/logs/tail", Want: reading, Prepare: prepareTopic},

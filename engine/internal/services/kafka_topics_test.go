@@ -95,7 +95,7 @@ func TestTopicLifecycle(t *testing.T) {
 	h.wantValues(path+"/records", "5 6 7 8 9")
 
 	h.do("DELETE", path, nil).want(204)
-	for _, route := range []string{"", "/settings", "/records", "/tail", "/series", "/export", "/transactions"} {
+	for _, route := range []string{"", "/settings", "/records", "/tail", "/series", "/export", "/summary", "/summary/stream", "/transactions"} {
 		h.do("GET", path+route, nil).wantError(404, "unknown_topic_or_partition")
 	}
 	h.do("POST", path+"/value", "1").wantError(404, "unknown_topic_or_partition")
@@ -166,7 +166,7 @@ func TestACLsDecideWhatAUserCanDoOverHTTP(t *testing.T) {
 		}}).want(204)
 	}
 	grant("write")
-	readRoutes := []string{"/records", "/series", "/tail", "/export"}
+	readRoutes := []string{"/records", "/series", "/tail", "/export", "/summary", "/summary/stream"}
 	for _, route := range readRoutes { // while the topic is empty, too
 		alice.do("GET", path+route, nil).wantError(403, "topic_authorization_failed")
 	}

@@ -4,8 +4,8 @@
 // Every handler is a Kafka client that runs as the caller. The brokers authorize and throttle it, so
 // this package decides nothing about access, and must not read a broker's state in any other way.
 // The lag history is served only for what the brokers have just shown to the caller.
-// Its state is that history, and the bound on concurrent reads. Its goroutines end with their
-// request.
+// Its state is that history, and the bounds on concurrent reads and on summaries. Its goroutines
+// end with their request.
 package kafkaapi
 
 import (
@@ -17,6 +17,7 @@ import (
 	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/kafkaapi/lag"
+	"cairn/engine/internal/services/kafkaapi/summary"
 	"cairn/engine/limits"
 	"cairn/platform/clock"
 )
@@ -30,6 +31,8 @@ type shared struct {
 	lag     *lag.Recorder
 	readers *records.Readers
 	schemas records.SchemaRegistry
+	// summaries is the memory for the rows of all running summaries.
+	summaries *summary.Memory
 	// requestBytesMax is the size of the largest request that a broker accepts.
 	requestBytesMax int
 	jq              records.JQ // nil until the routes are added, and without transforms
@@ -42,6 +45,7 @@ func Entry() service.Entry {
 
 func open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s := &shared{clock: env.Clock, lag: newLagRecorder(env), schemas: env.Schemas(), readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
+	s.summaries = summary.NewMemory(summary.BytesFor(cfg.Limits.Memory))
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}
@@ -97,6 +101,7 @@ func recordRoutes(t *api.Table, s *shared) {
 	handle(t, route("readSeries", "GET", "/series", "Read a numeric JSON field over time", "Reduces the values to points for a plot, by the records' timestamps."), s.readSeries)
 	keyRoutes(t, s)
 	logRoutes(t, s)
+	summaryRoutes(t, s)
 	stream := routesOf("Records")
 	api.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)
 	api.HandleDownload(t, stream("exportRecords", "GET", "/topics/{topic}/export", "Export records as JSON Lines or CSV",
