@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -181,12 +182,13 @@ func extraPorts(t *testing.T) func(*harness.Node) int {
 }
 
 // mqttFiles counts the files that mention MQTT, which includes the raft log if a znode does. Only
-// a broker's registration may name the feature.
+// a broker's registration may name the features.
 func mqttFiles(t *testing.T) func(*harness.Node) int {
+	features := regexp.MustCompile(`"cairn\.mqtt[a-z-]*":`)
 	return func(n *harness.Node) (count int) {
 		harness.Must(t, filepath.WalkDir(n.Data(), func(path string, _ os.DirEntry, _ error) error {
 			data, _ := os.ReadFile(path) // it may be a directory, or gone
-			if strings.Contains(path+strings.ReplaceAll(string(data), `"cairn.mqtt":`, ""), "mqtt") {
+			if strings.Contains(path+features.ReplaceAllString(string(data), ""), "mqtt") {
 				count++
 			}
 			return nil
