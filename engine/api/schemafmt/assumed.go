@@ -57,7 +57,7 @@ func (a *Assumption) Decode(d *Decoder, data, header []byte) (Decoded, error) {
 	decoded := Decoded{Ref: a.ref, Format: a.plain.Format()}
 	text, err := a.plain.schema.decode(Envelope{payload: data}, a.plain.message, d.large)
 	if err == nil && a.plain.message != nil {
-		err = checkDeclared(a.plain.message.descriptor, data)
+		err = checkDeclared(a.plain.message.descriptor, data, 0)
 	}
 	// Much Avro starts like a prefix, so only this schema's own ID is tried.
 	if prefixed && e.Ref == a.ref {
@@ -81,9 +81,12 @@ func (a *Assumption) ShowValue(d *Decoder, data, header []byte) ([]byte, *api.Re
 }
 
 // checkDeclared refuses a field that its message does not declare, reserve or leave to extensions.
-// Otherwise a payload of another type could decode as a message of zeros. data must have been
-// decoded, which proves its syntax and limits its depth.
-func checkDeclared(message protoreflect.MessageDescriptor, data []byte) error {
+// Otherwise a payload of another type could decode as a message of zeros. Decoding does not limit the
+// depth for it, because it skips the values that later ones replace.
+func checkDeclared(message protoreflect.MessageDescriptor, data []byte, depth int) error {
+	if depth > 2*DepthMax { // a map's entry is a level here
+		return errDeep
+	}
 	for len(data) > 0 {
 		number, kind, length := protowire.ConsumeField(data)
 		if length < 0 {
@@ -102,7 +105,7 @@ func checkDeclared(message protoreflect.MessageDescriptor, data []byte) error {
 		default:
 			content, _ = protowire.ConsumeBytes(content)
 		}
-		if err := checkDeclared(field.Message(), content); err != nil {
+		if err := checkDeclared(field.Message(), content, depth+1); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,6 @@ package schemafmt
 type PlainDecoder struct {
 	schema  *Schema
 	message *messageLayout
-	large   bool
 }
 
 // NewPlainDecoder returns a decoder for one schema. message selects a Protobuf message, and is empty
@@ -26,14 +25,11 @@ func NewPlainDecoder(source Source, message string) (*PlainDecoder, error) {
 	return d, nil
 }
 
-// AllowLargeJSON is like Decoder.AllowLargeJSON. It must be called before Decode.
-func (d *PlainDecoder) AllowLargeJSON() { d.large = true }
-
 // Format returns the schema's format.
 func (d *PlainDecoder) Format() Format { return d.schema.format }
 
 // Decode converts a payload to JSON as Schema.Decode does. The payload has neither a schema ID nor
 // message indexes.
 func (d *PlainDecoder) Decode(payload []byte) ([]byte, error) {
-	return d.schema.decode(Envelope{payload: payload}, d.message, d.large)
+	return d.schema.decode(Envelope{payload: payload}, d.message, false)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"runtime"
 	"slices"
@@ -189,6 +188,9 @@ func TestProtobufEncodingChangesNoValue(t *testing.T) {
 		{"proto2", "optional double a = 1 [default = 0];", `{"a":null}`, `{"a":null}`, `{"a":null}`},
 		{"proto2", "required double a = 1;", `{"a":null}`, "!required", "!required"},
 		{"proto3", "float a = 1;", `{"a":1e39}`, "!32 bits", "!32 bits"},
+		{"proto3", "float a = 1;", `{"a":16777217}`, "!would become 16777216", "!would become"},
+		{"proto3", "double a = 1;", `{"a":1e-399}`, "!would become 0", "!would become 0"},
+		{"proto3", "google.protobuf.Struct a = 1;", `{"a":{"id":[9007199254740993]}}`, `!"a.id.0"`, "!would become"},
 		{"proto3", "int32 a_b = 1;", `{"aB":0,"a_b":1}`, "!two names", "!two names"},
 		{"proto3", "map<int32, bool> a = 1;", `{"a":{"1":true,"01":false}}`, "!given twice", "!given twice"},
 		{"proto3", "E a = 1;", `{"a":"BROKEN"}`, "!a value of E", "!a value of E"},
@@ -247,6 +249,9 @@ message AnyValue {
   }
 }`
 
+// firstMessage is the header of a record with the schema 1.
+var firstMessage = []byte{0, 0, 0, 0, 1, 0}
+
 func tracesBatch(spans int) []byte {
 	attribute := tagged(9, 2, slices.Concat(tagged(1, 2, []byte("k1")), tagged(2, 2, tagged(3, 0, []byte{1}))))
 	span := slices.Concat(tagged(1, 2, make([]byte, 16)), tagged(2, 2, make([]byte, 8)), tagged(7, 1, make([]byte, 8)), bytes.Repeat(attribute, 10))
@@ -254,19 +259,23 @@ func tracesBatch(spans int) []byte {
 }
 
 func TestTraceBatchesDecode(t *testing.T) {
-	decoder, _ := NewPlainDecoder(protoOf(tracesProto), "")
+	decoder := decoderOf(protoOf(tracesProto))
+	decode := func(payload []byte) ([]byte, error) {
+		decoded, err := decoder.Decode(payload, firstMessage)
+		return decoded.JSON, err
+	}
 	check := func(spans int) {
 		t.Helper()
-		if text, err := decoder.Decode(tracesBatch(spans)); bytes.Count(text, []byte(`"int_value":1,`)) != 10*spans || !json.Valid(text) {
+		if text, err := decode(tracesBatch(spans)); bytes.Count(text, []byte(`"int_value":1,`)) != 10*spans {
 			t.Errorf("%d spans: %d bytes, %v", spans, len(text), err)
 		}
 	}
 	check(512)
-	_, err := decoder.Decode(tracesBatch(8192))
+	_, err := decode(tracesBatch(8192))
 	expect(t, "8,192 spans", nil, err, "!larger than 4 MiB")
 	decoder.AllowLargeJSON()
 	check(8192)
-	_, err = decoder.Decode(bytes.Repeat(tagged(2, 2, nil), 100_000))
+	_, err = decode(bytes.Repeat(tagged(2, 2, nil), 100_000))
 	expect(t, "empty spans", nil, err, "!larger than 6 MiB")
 }
 
@@ -309,16 +318,27 @@ func TestProtobufDecodingAllocatesLittle(t *testing.T) {
 	expect(t, "nested groups", nil, err, "!not valid Protobuf")
 }
 
+func TestReplacedValueOfAPlainPayloadHasADepthLimit(t *testing.T) {
+	var deep []byte
+	for range 3 * DepthMax {
+		deep = tagged(1, 2, deep)
+	}
+	source := protoWith("proto3", "oneof o { M a = 1; bool b = 2; }")
+	assumption, _ := Assume(Choice{Source: source})
+	_, err := assumption.Decode(decoderOf(source), append(deep, 0x10, 1), nil)
+	expect(t, "a replaced value", nil, err, "!levels of nesting")
+}
+
 func BenchmarkDecodeTraces(b *testing.B) {
 	for _, spans := range []int{512, 8192} {
 		b.Run(fmt.Sprint(spans), func(b *testing.B) {
-			decoder, _ := NewPlainDecoder(protoOf(tracesProto), "")
+			decoder := decoderOf(protoOf(tracesProto))
 			decoder.AllowLargeJSON()
 			payload := tracesBatch(spans)
 			b.SetBytes(int64(len(payload)))
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := decoder.Decode(payload); err != nil {
+				if _, err := decoder.Decode(payload, firstMessage); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 
@@ -97,7 +96,11 @@ func (e protobufEncoder) checkAbsent(field protoreflect.FieldDescriptor) error {
 	case kind == protoreflect.EnumKind:
 		stored = string(field.Enum().Values().Get(0).Name())
 	}
-	return fmt.Errorf("the value is missing, and would be read as %s; declare the field as optional in the schema", stored)
+	advice := "declare the field as optional in the schema"
+	if e.cells {
+		advice += ", or use --schema-defaults"
+	}
+	return fmt.Errorf("the value is missing, and would be read as %s; %s", stored, advice)
 }
 
 // unknown restores the fields that decoding has found no declaration for.
@@ -224,11 +227,7 @@ func (e protobufEncoder) single(field protoreflect.FieldDescriptor, value any) (
 	case protoreflect.BytesKind:
 		return protobufValue(e.bytes(value))
 	case protoreflect.DoubleKind:
-		f, err := numbers.float(value, 64)
-		if math.IsNaN(f) {
-			f = math.Float64frombits(0x7ff8 << 48) // as Java, Python and C write it; Go sets one more bit
-		}
-		return protobufValue(f, err)
+		return protobufValue(numbers.float(value, 64))
 	case protoreflect.FloatKind:
 		f, err := numbers.float(value, 32)
 		return protobufValue(float32(f), err)

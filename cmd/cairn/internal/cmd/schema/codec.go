@@ -38,6 +38,7 @@ func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cl
 		}
 		return schemafmt.NewSource(s.Type, s.Schema, s.Imports), err
 	})
+	decoder.AllowLargeJSON()
 	return func(r *kgo.Record) (key, value *api.RecordSchema, err error) {
 		if assumed.Subject != "" && assumption == nil {
 			if assumption, err = assume(ctx, node, assumed); err != nil {

@@ -143,6 +143,7 @@ func (c *schemaConfig) decoding(find SchemaFinder, assumption *schemafmt.Assumpt
 		}
 		return schema.Source, err
 	})
+	state.decoder.AllowLargeJSON() // steps run in a child process with a memory limit
 	state.convert = func(data, header []byte) ([]byte, error) {
 		decoded, err := assumption.Decode(state.decoder, data, header)
 		if err == schemafmt.ErrNoSchema {
