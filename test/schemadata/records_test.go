@@ -189,7 +189,7 @@ func TestLostIDsAreNotAssignedAgain(t *testing.T) {
 
 	s.deleteRegistry()
 	s.Cluster.Restart()
-	s.says("records may have IDs up to 3", "doctor")
+	s.says("has lost the schemas with the IDs 1 to 3", "doctor")
 	s.says("with ID 4", "schema", "create", "d", s.Cluster.File("d.avsc", record("litres")))
 	s.produce("_schemas", `{"id":4,"schema":"\"int\""}`, "--key", `{"keytype":"SCHEMA","subject":"d","version":1,"magic":1}`)
 	s.says("has replaced the schema with the ID 4", "doctor")
