@@ -166,7 +166,7 @@ func (p *parameter) bind(registry huma.Registry, field reflect.Value, texts []st
 	case p.Explode == nil && len(texts) > 1:
 		return errors.New("this parameter may appear only once")
 	case p.Explode != nil && !*p.Explode:
-		texts = strings.FieldsFunc(strings.Join(texts, ","), func(r rune) bool { return r == ',' })
+		texts = splitList(strings.Join(texts, ","))
 	}
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.New(field.Type().Elem()))
@@ -181,6 +181,22 @@ func (p *parameter) bind(registry huma.Registry, field reflect.Value, texts []st
 		return errors.New(detailOf(result.Errors[0]).Message)
 	}
 	return nil
+}
+
+// splitList splits a list at the commas that no backslash escapes. The items keep their backslashes,
+// and empty items are dropped.
+func splitList(list string) (items []string) {
+	for start, i := 0, 0; i <= len(list); i++ {
+		if i+1 < len(list) && list[i] == '\\' {
+			i++
+		} else if i == len(list) || list[i] == ',' {
+			if i > start {
+				items = append(items, list[start:i])
+			}
+			start = i + 1
+		}
+	}
+	return items
 }
 
 // parseValue sets a field, and returns its value in the form that huma validates. There is exactly one

@@ -1,18 +1,10 @@
 package records
 
 import (
-	"bufio"
 	"context"
-	"encoding/base64"
-	"encoding/csv"
 	"fmt"
 	"io"
 	"math"
-	"strconv"
-	"strings"
-	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"cairn/engine/api/recordfmt"
 )
@@ -29,12 +21,12 @@ func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, p Pre
 	rd := new(buffers).reader(t)
 	write := func(rec *Record, match bool) error {
 		switch {
+		case !match:
+			return nil
 		case rec.Unreadable != "":
 			return &UnreadableError{*rec}
-		case match:
-			return e.Write(rec)
 		}
-		return nil
+		return e.Write(rec)
 	}
 	for _, r := range ranges {
 		var err error
@@ -46,6 +38,9 @@ func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, p Pre
 		if err != nil {
 			return err
 		}
+	}
+	if err := t.CheckComplete(); err != nil {
+		return err
 	}
 	return e.Flush()
 }
@@ -80,108 +75,45 @@ type jsonLines struct {
 	topic string
 }
 
-// NewJSONLines returns an Exporter that writes the format of package recordfmt.
+// NewJSONLines returns an Exporter that writes the JSON format of package recordfmt.
 func NewJSONLines(w io.Writer, topic string) Exporter { return jsonLines{w, topic} }
 
 func (e jsonLines) Write(r *Record) error {
-	key, value := r.stored()
-	_, err := e.w.Write(recordfmt.Marshal(recordfmt.Record{
-		Topic: e.topic, Partition: &r.Partition, Offset: &r.Offset, Timestamp: &r.Timestamp, Key: key, Value: value, Headers: exportedHeaders(r),
-	}))
+	line := r.exported()
+	line.Topic = e.topic
+	line.Key, line.Value = r.stored()
+	_, err := e.w.Write(recordfmt.Marshal(line))
 	return err
-}
-
-func exportedHeaders(r *Record) (list []recordfmt.Header) {
-	for _, h := range r.Headers {
-		list = append(list, recordfmt.Header(h))
-	}
-	return list
 }
 
 func (jsonLines) Flush() error { return nil }
 
-type csvRows struct {
-	w      *csv.Writer
-	fields []Field
-}
-
-// NewCSV returns an Exporter for spreadsheets. It writes a row for each record, with an extra column
-// for each of the fields of JSON values. The file starts with a byte order mark, without which Excel
-// does not read UTF-8.
-func NewCSV(w io.Writer, fields []Field) Exporter {
-	buffer := bufio.NewWriter(w) // it keeps an error for the next write; the csv.Writer adopts it
-	_, _ = buffer.WriteString("\ufeff")
-	e := csvRows{csv.NewWriter(buffer), fields}
-	titles := []string{"partition", "offset", "time", "key", "value", "headers"}
-	for _, f := range fields {
-		titles = append(titles, cell([]byte(f.name)))
+func (r *Record) exported() recordfmt.Record {
+	e := recordfmt.Record{Partition: &r.Partition, Offset: &r.Offset, Timestamp: &r.Timestamp, Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		e.Headers = append(e.Headers, recordfmt.Header(h))
 	}
-	_ = e.w.Write(titles)
 	return e
 }
 
+type csvRows struct{ *recordfmt.CSV }
+
+// NewCSV returns an Exporter that writes the CSV format of package recordfmt.
+func NewCSV(w io.Writer, o recordfmt.CSVOptions) Exporter { return csvRows{recordfmt.NewCSV(w, o)} }
+
 func (e csvRows) Write(r *Record) error {
-	var headers []byte
-	if len(r.Headers) > 0 {
-		headers = recordfmt.MarshalHeaders(exportedHeaders(r))
+	unlisted, err := e.CSV.Write(r.exported())
+	if len(unlisted) > 0 { // the schema registry may have been unavailable during the first pass
+		return fmt.Errorf("offset %d of partition %d has the field %.80q, which the search for columns did not find; repeat the export",
+			r.Offset, r.Partition, unlisted[0])
 	}
-	row := []string{
-		strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z"),
-		cell(r.Key), cell(r.Value), cell(headers),
-	}
-	for _, f := range e.fields {
-		row = append(row, cell([]byte(f.text(r.Value))))
-	}
-	return e.w.Write(row)
+	return err
 }
 
-func (e csvRows) Flush() error {
-	e.w.Flush()
-	return e.w.Error()
-}
+type fieldFinder struct{ fields *recordfmt.FieldSet }
 
-// cell returns bytes as the text of a cell that a spreadsheet cannot take for a formula.
-//
-//   - Bytes that are not text become "base64:" and their base64 encoding.
-//   - An apostrophe is put before a leading =, +, - or @, unless the cell is a number.
-//   - It is also put before those characters after a semicolon, a tab or a line break. In many
-//     locales a spreadsheet splits lines at semicolons, and then ignores the quotes of the cell.
-func cell(b []byte) string {
-	text := string(b)
-	if !utf8.Valid(b) || strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\n' && r != '\r' }) {
-		return "base64:" + base64.StdEncoding.EncodeToString(b)
-	}
-	if isNumber(text) {
-		return text
-	}
-	var out strings.Builder
-	starts := true // a spreadsheet could start a cell here
-	for i, r := range text {
-		switch {
-		case starts && strings.ContainsRune("=+-@＝＋－＠", r):
-			end := i + 1
-			for end < len(text) && strings.IndexByte("0123456789.", text[end]) >= 0 {
-				end++
-			}
-			if number := i > 0 && isNumber(text[i:end]) && (end == len(text) || strings.IndexByte(";\t\r\n", text[end]) >= 0); !number {
-				out.WriteByte('\'')
-			}
-			starts = false
-		case r == ';' || r == '\t' || r == '\n' || r == '\r':
-			starts = true
-		case r != '"' && !unicode.IsSpace(r) && r != '\ufeff':
-			starts = false
-		}
-		out.WriteRune(r)
-	}
-	return out.String()
-}
+// FindFields returns an Exporter that only adds the fields of the values to a set.
+func FindFields(fields *recordfmt.FieldSet) Exporter { return fieldFinder{fields} }
 
-// isNumber reports whether text is a decimal number, such as -1.5e3.
-func isNumber(text string) bool {
-	if strings.Trim(text, "0123456789.eE+-") != "" {
-		return false
-	}
-	_, err := strconv.ParseFloat(text, 64)
-	return err == nil
-}
+func (e fieldFinder) Write(r *Record) error { return e.fields.Add(r.Value) }
+func (fieldFinder) Flush() error            { return nil }

@@ -1,13 +1,11 @@
 package records
 
 import (
-	"bytes"
-	"errors"
 	"math"
 	"strconv"
 	"strings"
 
-	"github.com/tidwall/gjson"
+	"cairn/engine/api/recordfmt"
 )
 
 // Field is the path of a field in a JSON value.
@@ -16,61 +14,24 @@ type Field struct {
 	path string // in gjson's syntax; empty for the value itself
 }
 
-// ParseField parses a path such as "sensors.0.temperature": object keys and array indexes, separated
-// by dots. A backslash escapes a dot or a backslash in a key. The empty path is the value itself.
+// ParseField is like recordfmt.ParseField.
 func ParseField(path string) (Field, error) {
-	var out strings.Builder
-	escaped, depth := false, 0
-	for _, c := range []byte(path) {
-		switch {
-		case c == '\\' && !escaped:
-			escaped = true
-			continue
-		case c == '.' && !escaped:
-			depth++
-		case c < 0x80 && (c < '0' || c > '9'): // all else is literal, whatever it means to gjson
-			out.WriteByte('\\')
-		}
-		out.WriteByte(c)
-		escaped = false
-	}
-	if escaped || depth >= 32 || strings.HasPrefix(path, ".") {
-		return Field{}, errors.New(`want up to 32 keys or array indexes separated by dots, such as sensors.0.temperature; write a dot in a key as \. and a backslash as \\`)
-	}
-	return Field{path, out.String()}, nil
+	f, err := recordfmt.ParseField(path)
+	return Field{f.Name, f.Query}, err
 }
 
-// ParseFields parses paths that are separated by commas. A backslash escapes a comma in a key.
+// ParseFields is like recordfmt.ParseFields.
 func ParseFields(list string) (fields []Field, _ error) {
-	for start, i := 0, 0; list != "" && i <= len(list); i++ {
-		if i+1 < len(list) && list[i] == '\\' {
-			i++
-		} else if i == len(list) || list[i] == ',' {
-			f, err := ParseField(list[start:i])
-			if err != nil {
-				return nil, err
-			}
-			fields, start = append(fields, f), i+1
-		}
+	parsed, err := recordfmt.ParseFields(list)
+	for _, f := range parsed {
+		fields = append(fields, Field{f.Name, f.Query})
 	}
-	return fields, nil
+	return fields, err
 }
 
-// text returns the field's value: a string without its quotes, and anything else as it is written,
-// so that a number keeps every digit. It returns "" for a missing field and for null.
+// text is like recordfmt.Field.Text.
 func (f Field) text(value []byte) string {
-	value = bytes.TrimPrefix(value, []byte("\ufeff"))
-	if f.path == "" {
-		return string(bytes.Trim(value, "\" \t\r\n"))
-	}
-	switch found := gjson.GetBytes(value, f.path); found.Type {
-	case gjson.String:
-		return found.Str
-	case gjson.Null:
-		return ""
-	default:
-		return found.Raw
-	}
+	return recordfmt.Field{Name: f.name, Query: f.path}.Text(value)
 }
 
 // number returns the field's value as a number. A string that holds a number counts, and so do true
