@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"slices"
 	"strings"
 
 	"cairn/platform/lazy"
@@ -20,6 +21,7 @@ type column struct {
 	name      string
 	forceText bool
 	float     bool // see CSVOptions.Schema
+	missing   []*mark
 
 	numbers, booleans, others int // cells of each type; missing values do not count
 	placeholders              int // missing values that are not empty, such as n/a
@@ -27,6 +29,10 @@ type column struct {
 	codes bool
 	// The first cell of each class.
 	firstOther, pointOnly, commaOnly example
+	// texts has the different cells that are not numbers, up to one more than marksMax.
+	texts []string
+	// sentinel is the first number that instruments commonly write for a missing reading.
+	sentinel string
 	// These cells are numbers with both decimal separators, but different ones: 1.234 and 1,234.
 	ambiguousPoint, ambiguousComma example
 
@@ -57,6 +63,10 @@ func isPlaceholder(cell string) bool {
 // observe records a cell. The decimal separator is 0 if it is not known yet.
 func (c *column) observe(line int, cell string, decimal rune) {
 	cell = strings.TrimSpace(cell)
+	if m := c.markOf(cell); m != nil {
+		m.cells++
+		return
+	}
 	if cell == "" || c.forceText || c.nonFinite(cell) != "" {
 		return
 	}
@@ -68,6 +78,9 @@ func (c *column) observe(line int, cell string, decimal rune) {
 		c.codes = true
 	case isPoint || isComma:
 		c.numbers++
+		if c.sentinel == "" && isSentinel(cell) {
+			c.sentinel = cell
+		}
 		switch {
 		case !isComma:
 			c.pointOnly.keepFirst(line, cell)
@@ -83,10 +96,17 @@ func (c *column) observe(line int, cell string, decimal rune) {
 		c.placeholders++
 	case strings.EqualFold(cell, "true"), strings.EqualFold(cell, "false"):
 		c.booleans++
-		c.firstOther.keepFirst(line, cell)
+		c.observeText(line, cell)
 	default:
 		c.others++
-		c.firstOther.keepFirst(line, cell)
+		c.observeText(line, cell)
+	}
+}
+
+func (c *column) observeText(line int, cell string) {
+	c.firstOther.keepFirst(line, cell)
+	if cell = cell[:min(len(cell), markBytesMax+1)]; len(c.texts) <= marksMax && !slices.Contains(c.texts, cell) {
+		c.texts = append(c.texts, strings.Clone(cell))
 	}
 }
 
@@ -134,16 +154,27 @@ func settle(columns []column, delimiter, requested rune) error {
 	return nil
 }
 
-// settleKind returns an error for a column that has mostly numbers, because a single typing error
-// must not silently turn all of those numbers into strings.
+// mixed reports whether a column has both numbers and text.
+func (c *column) mixed() bool { return !c.codes && c.numbers > 0 && c.booleans+c.others > 0 }
+
+// spoiled reports whether a mixed column has mostly numbers, or no text but error marks. A typing
+// error or a failed sensor must not silently turn all of those numbers into strings.
+func (c *column) spoiled() bool {
+	isText := func(cell string) bool { return !errorMark().MatchString(cell) }
+	return c.mixed() && (c.numbers >= c.booleans+c.others || (len(c.texts) <= marksMax && !slices.ContainsFunc(c.texts, isText)))
+}
+
+func (c *column) notANumber() string {
+	return "column " + excerpt(c.name) + " has numbers, but " + c.firstOther.text + " is not a number"
+}
+
 func (c *column) settleKind() error {
-	notNumbers := c.booleans + c.others
 	switch {
 	case c.codes:
-	case c.numbers > 0 && notNumbers == 0:
+	case c.onlyNumbers():
 		c.kind = numberKind
-	case c.numbers > 0 && c.numbers >= notNumbers:
-		return errorAt(c.firstOther.line, "column %s has numbers, but %s is not a number; %s", excerpt(c.name), c.firstOther.text, c.textAdvice())
+	case c.spoiled():
+		return errorAt(c.firstOther.line, "%s; --csv-missing makes a mark for missing values null; otherwise %s", c.notANumber(), c.textAdvice())
 	case c.booleans > 0 && c.numbers+c.others == 0:
 		c.kind = booleanKind
 	}
@@ -176,6 +207,9 @@ func (c *column) nonFinite(cell string) string {
 
 // literal returns the JSON text of a cell. It returns false if the cell is a string.
 func (c *column) literal(cell string) (string, bool) {
+	if c.markOf(cell) != nil {
+		return "null", true
+	}
 	if name := c.nonFinite(cell); name != "" {
 		return name, true
 	}
@@ -202,6 +236,9 @@ func (c *column) describe() string {
 	details := []string{[]string{textKind: "text", numberKind: "number", booleanKind: "boolean"}[c.kind]}
 	if c.kind == textKind && withUnit().MatchString(c.firstOther.text) {
 		details = append(details, "because "+c.firstOther.text+" has a unit")
+	}
+	if c.mixed() && len(c.texts) <= marksMax {
+		details = append(details, "it also has numbers, which --csv-missing keeps if "+c.firstOther.text+" marks a missing value")
 	}
 	if c.decimal == ',' && c.commaOnly.line+c.ambiguousComma.line+c.ambiguousPoint.line > 0 {
 		details = append(details, "decimal comma")

@@ -23,6 +23,12 @@ type CSVOptions struct {
 	HeaderLine int
 	// DataLine is the line of the first data row. The rows between it and the header row are skipped.
 	DataLine int
+	// FooterLines is the number of lines below the table, up to FooterLinesMax. Blank ones do not count.
+	FooterLines int
+	// Missing lists the marks of missing values, each as MARK or COLUMN=MARK. Such cells become null.
+	Missing []string
+	// ShortRows accepts rows that omit their last cells, which become null.
+	ShortRows bool
 	// Columns names the columns. Unless HeaderLine is also set, the file then has no header row.
 	Columns []string
 	// Text lists the columns whose cells stay strings, whatever they contain.
@@ -34,56 +40,76 @@ type CSVOptions struct {
 }
 
 func (o CSVOptions) isSet() bool {
-	return o.Delimiter != 0 || o.Decimal != 0 || o.HeaderLine != 0 || o.DataLine != 0 || o.Columns != nil || o.Text != nil || o.KeepTotals
+	return o.Delimiter != 0 || o.Decimal != 0 || o.HeaderLine != 0 || o.DataLine != 0 || o.Columns != nil || o.Text != nil || o.KeepTotals ||
+		o.FooterLines != 0 || o.Missing != nil || o.ShortRows
 }
 
 // table is the layout of a CSV file.
 type table struct {
-	dialect  dialect
-	skipped  int // rows above the table
-	header   row // has no cells if the file has no header row
-	columns  []column
-	ruler    int   // the line of a row of dashes below the header row, or 0
-	units    []row // rows below the header row that describe the columns
-	dataLine int   // as in CSVOptions
+	dialect   dialect
+	skipped   int // rows above the table
+	header    row // has no cells if the file has no header row
+	columns   []column
+	ruler     int   // the line of a row of dashes below the header row, or 0
+	units     []row // rows below the header row that describe the columns
+	dataLine  int   // as in CSVOptions
+	shortRows bool
+	marks     []*mark
+	footer    []textLine
+
+	// Why the table was refused, if it was:
+	unclearLine int // a row may hold units, names or data
+	totalsLine  int // the rows from this line on seem not to be data
 
 	campbell       bool // the file is from a Campbell Scientific logger
 	failedReadings int  // cells that clearFailedReadings empties
 }
 
-// openTable reads the whole file, because every cell of a column can affect the column's type.
-func openTable(text text, o CSVOptions) (*table, error) {
-	t := &table{campbell: isCampbell(text.head, o), dataLine: o.DataLine}
+// openTable reads the whole file, because every cell of a column can affect the column's type. With
+// an error, it returns what it has found so far.
+func openTable(text text, o CSVOptions) (_ *table, err error) {
+	t := &table{campbell: isCampbell(text.head, o), dataLine: o.DataLine, shortRows: o.ShortRows}
 	if t.campbell {
 		o.HeaderLine = campbellHeaderLine
 	}
-	t.dialect, t.skipped = detectDialect(text.head, o)
+	endLine := 0
+	if t.footer, err = lastLines(text, o.FooterLines); err != nil {
+		return t, err
+	} else if len(t.footer) > 0 {
+		endLine = t.footer[0].number
+	}
+	t.dialect, t.skipped = detectDialect(text.head, o, endLine)
+	if endLine > 0 && endLine <= t.dialect.firstLine {
+		return t, errorAt(endLine, "--csv-footer-lines %d skips the whole table", o.FooterLines)
+	}
 	if err := t.readHeader(text, o); err != nil {
-		return nil, err
+		return t, err
 	}
+	t.marks = assignMarks(t.columns, o.Missing)
 	if o.DataLine > 0 && o.DataLine <= t.header.line {
-		return nil, errorAt(o.DataLine, "--csv-data-line: the data must begin below the header row, which is on line %d", t.header.line)
+		return t, errorAt(o.DataLine, "--csv-data-line: the data must begin below the header row, which is on line %d", t.header.line)
 	}
-	last, err := t.survey(text, o)
-	if err != nil {
-		return nil, err
+	var end tableEnd
+	if err := t.survey(text, o, &end); err != nil {
+		return t, err
 	}
 	hasNumbers := slices.ContainsFunc(t.columns, func(c column) bool { return c.numbers > 0 })
-	if hasNumbers && !o.KeepTotals && last.width() > 0 && isTotals(last) {
-		return nil, errorAt(last.line, "the last row seems to hold totals, not data; delete the row, or produce it too with --csv-keep-totals")
+	if line := end.totalsLine(); hasNumbers && !o.KeepTotals && line > 0 {
+		t.totalsLine = line
+		return t, errorAt(line, "the rows from here on seem to hold totals or remarks, not data; skip them with --csv-footer-lines, or produce them too with --csv-keep-totals")
 	}
 	return t, settle(t.columns, t.dialect.delimiter, o.Decimal)
 }
 
-// survey finds the rows that are not data, shows the others to the columns, and returns the last.
-func (t *table) survey(text text, o CSVOptions) (last row, _ error) {
+// survey finds the rows that are not data, and shows the others to the columns and to end.
+func (t *table) survey(text text, o CSVOptions, end *tableEnd) error {
 	var leading []leadingRow
 	var next row // the first row after the leading ones
 	err := t.rows(text.reader(nil), func(r row) error {
 		if t.campbell {
 			t.failedReadings += t.clearFailedReadings(r)
 		}
-		last = r
+		end.observe(r)
 		atTop := next.line == 0 && t.header.line > 0 && o.DataLine == 0
 		repeated := slices.IndexFunc(leading, func(l leadingRow) bool { return slices.Equal(l.cells, r.cells) })
 		switch {
@@ -103,9 +129,9 @@ func (t *table) survey(text text, o CSVOptions) (last row, _ error) {
 		return nil
 	})
 	if err != nil {
-		return last, err
+		return err
 	}
-	return last, t.settleLeading(leading, next, o)
+	return t.settleLeading(leading, next, o)
 }
 
 func (t *table) observe(r row, decimal rune) {
@@ -169,6 +195,9 @@ func (t *table) rows(text io.Reader, yield func(row) error) error {
 	return t.dialect.rows(text, func(r row) error {
 		if t.skips(r) {
 			return nil
+		}
+		if missing := len(t.columns) - len(r.cells); missing > 0 && t.shortRows {
+			r.cells = append(r.cells, make([]string, missing)...)
 		}
 		if len(r.cells) < len(t.columns) || r.width() > len(t.columns) {
 			return t.wrongWidth(r)
@@ -276,7 +305,10 @@ func (t *table) notes() (notes []string) {
 	if t.dataLine > 0 {
 		notes = append(notes, fmt.Sprintf("the data begins on line %d", t.dataLine))
 	}
-	notes = append(notes, t.unitNotes()...)
+	if len(t.footer) > 0 {
+		notes = append(notes, fmt.Sprintf("skipping the text from line %d on, which begins with %s", t.footer[0].number, excerpt(string(t.footer[0].text))))
+	}
+	notes = slices.Concat(notes, t.unitNotes(), t.markNotes())
 	const shown = 30
 	var list []string
 	for i := range t.columns {

@@ -32,8 +32,11 @@ func ValidDelimiter(r rune) bool {
 
 // detectDialect finds the delimiter and the first line of the table. The second result is the
 // number of rows above the table, such as a title.
-func detectDialect(head []byte, o CSVOptions) (d dialect, skipped int) {
-	d = dialect{delimiter: o.Delimiter, firstLine: max(o.HeaderLine, 1)}
+func detectDialect(head []byte, o CSVOptions, endLine int) (d dialect, skipped int) {
+	d = dialect{delimiter: o.Delimiter, firstLine: max(o.HeaderLine, 1), endLine: endLine}
+	if o.Columns != nil && o.HeaderLine == 0 {
+		d.firstLine = max(o.DataLine, 1)
+	}
 	if m := sepLine().FindSubmatch(head); m != nil {
 		if d.firstLine = max(d.firstLine, 2); d.delimiter == 0 {
 			d.delimiter, _ = utf8.DecodeRune(m[1])
@@ -42,7 +45,7 @@ func detectDialect(head []byte, o CSVOptions) (d dialect, skipped int) {
 	if d.delimiter == 0 {
 		d.delimiter = detectDelimiter(head, d)
 	}
-	if rows := d.sample(head); len(rows) > 0 && o.HeaderLine == 0 && o.Columns == nil {
+	if rows := d.sample(head, sampleRows); len(rows) > 0 && o.HeaderLine == 0 && o.Columns == nil {
 		skipped = findHeader(rows)
 		d.firstLine = rows[skipped].line
 	}
@@ -51,10 +54,10 @@ func detectDialect(head []byte, o CSVOptions) (d dialect, skipped int) {
 
 // sample returns the first rows. It splits a line with a stray quote, such as a title, at every
 // delimiter. Reading the whole file reports that error, if the line is part of the table.
-func (d dialect) sample(head []byte) (rows []row) {
-	for len(rows) < sampleRows {
+func (d dialect) sample(head []byte, count int) (rows []row) {
+	for len(rows) < count {
 		err := d.rows(bytes.NewReader(head), func(r row) error {
-			if rows = append(rows, r); len(rows) == sampleRows {
+			if rows = append(rows, r); len(rows) == count {
 				return io.EOF
 			}
 			return nil
@@ -75,7 +78,7 @@ func (d dialect) sample(head []byte) (rows []row) {
 func detectDelimiter(head []byte, d dialect) rune {
 	best, fewest := ',', sampleRows
 	for _, d.delimiter = range delimiters {
-		rows, rowsByCells, usual := d.sample(head), map[int]int{}, 0
+		rows, rowsByCells, usual := d.sample(head, sampleRows), map[int]int{}, 0
 		for _, r := range rows {
 			if rowsByCells[len(r.cells)]++; len(r.cells) > 1 {
 				usual = max(usual, rowsByCells[len(r.cells)])

@@ -45,6 +45,7 @@ func (r row) filled() (n int) {
 type dialect struct {
 	delimiter rune
 	firstLine int // the lines before this one are skipped without being parsed
+	endLine   int // unless it is 0, the table ends before this line
 }
 
 // rows calls yield for every row that is not blank. It removes the white space around cells, unless
@@ -68,13 +69,13 @@ func (d dialect) rows(text io.Reader, yield func(row) error) error {
 	parser.TrimLeadingSpace = !unicode.IsSpace(d.delimiter) // it would also trim such delimiters
 	for blank := false; ; {
 		cells, err := parser.Read()
-		if err == io.EOF {
+		emptyLines := w.skip("\r\n")
+		r := row{line: w.lineAt(emptyLines), cells: cells, afterBlank: blank || emptyLines > 0}
+		if err == io.EOF || (d.endLine > 0 && r.line >= d.endLine) {
 			return nil
 		} else if err != nil {
 			return d.explain(err, w)
 		}
-		emptyLines := w.skip("\r\n")
-		r := row{line: w.lineAt(emptyLines), cells: cells, afterBlank: blank || emptyLines > 0}
 		d.trim(cells, parser, w)
 		w.consume(parser.InputOffset())
 		if blank = r.width() == 0; blank {
@@ -109,7 +110,7 @@ func (d dialect) explain(err error, w *window) error {
 	syntax, ok := errors.AsType[*csv.ParseError](err)
 	switch {
 	case errors.Is(err, errTooLong):
-		return errorAt(start, "the row is longer than the limit of %d MiB; is a closing quote missing?", rowBytesMax>>20)
+		return errorAt(start, "the row is longer than the limit of %d MiB; is a closing quote missing?", w.bytesMax>>20)
 	case !ok:
 		return err
 	case errors.Is(err, csv.ErrBareQuote):

@@ -59,8 +59,9 @@ func (t *table) settleLeading(leading []leadingRow, next row, o CSVOptions) erro
 				continue
 			}
 			if cells := t.aboveNumbers(r.row); len(t.columns) > 1 && cells != nil && i == len(leading)-1 && r.count == 1 {
+				t.unclearLine = r.line
 				return errorAt(r.line, "the row seems to hold units or a second header, not data; skip it with --csv-data-line %d; "+
-					"if it is data, correct %s, or keep its column as text with --csv-text", below.line, excerpt(cells[0]))
+					"if it is data, correct %s, make it null with --csv-missing, or keep its column as text with --csv-text", below.line, excerpt(cells[0]))
 			}
 		}
 		for range r.count {
@@ -73,7 +74,7 @@ func (t *table) settleLeading(leading []leadingRow, next row, o CSVOptions) erro
 // aboveNumbers returns the row's text in the columns that otherwise have only numbers.
 func (t *table) aboveNumbers(r row) (cells []string) {
 	for i := range t.columns {
-		if cell := r.cells[i]; t.columns[i].onlyNumbers() && cell != "" && !isPlaceholder(cell) {
+		if cell := r.cells[i]; t.columns[i].onlyNumbers() && cell != "" && !isPlaceholder(cell) && !errorMark().MatchString(cell) && t.columns[i].markOf(cell) == nil {
 			cells = append(cells, cell)
 		}
 	}

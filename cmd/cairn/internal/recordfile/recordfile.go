@@ -1,5 +1,5 @@
 // Package recordfile turns files into Kafka records: lines, JSON Lines, JSON arrays, CSV, and the
-// lossless export that `cairn consume --json` writes.
+// lossless exports that `cairn consume --json` and `--csv` write.
 //
 // It reads files as spreadsheets and editors save them. If a file is invalid or ambiguous, it
 // returns an Error with the line and the cause. The messages name the flags of `cairn produce`.
@@ -7,7 +7,8 @@
 // The package is pure: it reads only the reader that it is given, and starts no goroutine. Its
 // memory use depends on the longest record, not on the size of the file. Therefore it reads a file
 // several times: once for the encoding, once for the types of a CSV file's columns, up to twice
-// for its times, and once for each call of File.Each.
+// for its times, and once for each call of File.Each. To find the flags that would read a file that
+// it refuses, it reads the file a few more times.
 package recordfile
 
 import (
@@ -19,6 +20,7 @@ import (
 	"path"
 	"strings"
 
+	"cairn/engine/api/recordfmt"
 	"cairn/engine/api/timefield"
 	"cairn/platform/lazy"
 )
@@ -40,7 +42,7 @@ const (
 	JSONLines Format = "jsonl"   // each line that is not blank is a JSON value
 	JSON      Format = "json"    // a JSON array of values, or a sequence of JSON values
 	CSV       Format = "csv"     // each row becomes a JSON object
-	Export    Format = "records" // whole records, as `cairn consume --json` prints them
+	Export    Format = "records" // whole records, as `cairn consume --json` or `--csv` prints them
 )
 
 // Formats lists the valid values of Format.
@@ -93,11 +95,12 @@ type File struct {
 	// Notes tell the user how the file is interpreted. They can contain text from the file.
 	Notes []string
 
-	text     text
-	keyField string
-	table    *table      // only for CSV
-	times    *timeReader // nil without time fields
-	repeats  *repeats
+	text            text
+	keyField        string
+	table           *table      // only for CSV
+	exportDelimiter rune        // 0 unless the file is an Export in CSV
+	times           *timeReader // nil without time fields
+	repeats         *repeats
 }
 
 // Open detects the encoding and the layout of a file. The name serves only as a hint of the format.
@@ -108,7 +111,14 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 		return nil, err
 	}
 	f := &File{Format: o.Format, text: t, keyField: o.KeyField}
-	if f.Format == Auto || f.Format == "" {
+	auto := f.Format == Auto || f.Format == ""
+	mayBeExport := auto && !o.CSV.isSet() && o.KeyField == "" && o.Time.Fields == nil && t.encodingName != Binary
+	if f.Format == Export || mayBeExport {
+		f.exportDelimiter = recordfmt.DetectCSV(t.head)
+	}
+	if f.exportDelimiter != 0 {
+		f.Format = Export
+	} else if auto {
 		f.Format = detectFormat(name, t, o.CSV.isSet())
 		if f.Format == Lines && o.Time.Fields != nil && t.encodingName != Binary { // only a table or JSON has fields
 			if f.Format = CSV; startOfJSON().Match(t.head) {
@@ -124,11 +134,17 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 		how += " (a guess: if accented letters come out wrong, use --encoding)"
 	}
 	f.Notes = []string{how}
+	if f.exportDelimiter != 0 {
+		f.Notes = append(f.Notes, "each row is a whole record, and the columns after headers are ignored; to produce the rows as JSON objects, use --input-format csv")
+	}
 	if f.Format == CSV {
-		if f.table, err = openTable(t, o.CSV); err != nil {
+		if f.table, err = openTableOrAdvise(t, o.CSV); err != nil {
 			return nil, err
 		}
 		f.Notes = append(f.Notes, f.table.notes()...)
+		if mayBeExport && f.table.resemblesExport() {
+			f.Notes = append(f.Notes, "warning: the rows become JSON objects; to restore the records of an export, its first line must begin with partition,offset,time,key,value,headers")
+		}
 	}
 	if o.Time.Fields != nil {
 		err = f.surveyTimes(o.Time)
@@ -167,6 +183,9 @@ func (o Options) check(f Format) error {
 // an error from yield unchanged. If progress is not nil, Each calls it with the number of the
 // file's bytes read so far.
 func (f *File) Each(progress func(bytes int64), yield func(Record) error) error {
+	if f.exportDelimiter != 0 {
+		return eachExportedRow(f.text, f.exportDelimiter, progress, yield)
+	}
 	r := f.text.reader(progress)
 	if f.times != nil {
 		yield = f.times.stamp(f.repeats, yield)

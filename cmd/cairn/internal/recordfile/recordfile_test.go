@@ -289,6 +289,7 @@ func TestATruncatedFileIsAnError(t *testing.T) {
 func FuzzOpen(f *testing.F) {
 	for _, seed := range []string{
 		"sep=;\nT\n\na;b\n1,5;\" x\"\"\n\"\n", "a\tb\r1\tTRUE\r", "[{\"a\":1},\n2]", exportLine, "\xff\xfea\x00\n\x00", "a,b\nK\xfcche,1e5",
+		"partition,offset,time,key,value,headers\n0,0,2026-03-14T08:00:00Z,\"\",\"\r\",\n", "# a, b\nt,v,v\n1,ERR,2\n2,3,4\nend",
 		toa5, "t,v\n-,°C\n13/02/26,1\n", autumn("01:00 02:00 02:00 03:00"),
 	} {
 		for format := range Formats {

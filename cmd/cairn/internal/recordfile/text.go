@@ -39,11 +39,16 @@ func openText(source io.ReaderAt, size int64, encodingName string) (text, error)
 func (t *text) raw() io.Reader { return io.NewSectionReader(t.source, t.start, t.size-t.start) }
 
 func (t *text) reader(progress func(int64)) io.Reader {
+	return transform.NewReader(t.decoded(progress), lineEnds{loneCR: t.loneCR})
+}
+
+// decoded returns a reader of the text with its original line ends.
+func (t *text) decoded(progress func(int64)) io.Reader {
 	var r io.Reader = &meter{r: t.raw(), read: t.start, size: t.size, report: progress}
 	if t.encoding != nil {
 		r = t.encoding.NewDecoder().Reader(r)
 	}
-	return transform.NewReader(r, lineEnds{loneCR: t.loneCR})
+	return r
 }
 
 // meter reports progress, and detects a file that has become shorter since it was opened.

@@ -55,12 +55,15 @@ func AddRecordFlags(c *cobra.Command) *RecordFlags {
 	f.Int32VarP(&r.Partition, "partition", "p", -1, "partition to write all records to; with -1, the producer chooses the partitions")
 	f.BoolVar(&r.Repartition, "repartition", false, "ignore the partitions of exported records, and let the producer choose the partitions by key")
 	f.StringVar(&r.File, "file", "", "file to read the records from, or - for standard input; the whole file is checked before any record is produced")
-	f.StringVar(&r.format, "input-format", string(recordfile.Auto), "format of the input: lines, jsonl, json, csv, records (the output of consume --json), or auto, which detects the format of --file")
+	f.StringVar(&r.format, "input-format", string(recordfile.Auto), "format of the input: lines, jsonl, json, csv, records (the output of consume --json or --csv), or auto, which detects the format of --file")
 	f.StringVar(&r.encoding, "encoding", "", "character encoding of --file, such as windows-1250, or binary to keep the bytes of each line (default: detected)")
 	f.StringVar(&r.delimiter, "csv-delimiter", "", "character that separates the cells, or tab (default: detected)")
 	f.StringVar(&r.decimal, "csv-decimal", "", "decimal separator of numbers: point or comma (default: detected)")
 	f.IntVar(&r.csv.HeaderLine, "csv-header-line", 0, "number of the line that has the column names (default: detected)")
 	f.IntVar(&r.csv.DataLine, "csv-data-line", 0, "number of the first line with data, to skip rows of units below the column names (default: detected)")
+	f.IntVar(&r.csv.FooterLines, "csv-footer-lines", 0, "number of lines to skip at the end of the file, such as statistics below the table; blank lines do not count")
+	f.StringArrayVar(&r.csv.Missing, "csv-missing", nil, "mark for a missing value, such as ERR or -9999, whose cells become null; COLUMN=MARK applies to one column (repeatable)")
+	f.BoolVar(&r.csv.ShortRows, "csv-short-rows", false, "accept rows that omit their last cells, which become null")
 	f.StringSliceVar(&r.csv.Columns, "csv-columns", nil, "comma-separated column names, for a file without a header row")
 	f.StringArrayVar(&r.csv.Text, "csv-text", nil, "column whose cells stay strings even if they look like numbers, or * for all columns (repeatable)")
 	f.BoolVar(&r.csv.KeepTotals, "csv-keep-totals", false, "produce the last row even if it seems to hold totals")
@@ -106,7 +109,8 @@ func (r *RecordFlags) Parse(c *cobra.Command, values []string) error {
 	case r.HasTimeField() && !r.StreamsJSON():
 		return cli.Usage("--time-field requires --file or --input-format jsonl")
 	}
-	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-data-line", "csv-columns", "csv-text", "csv-keep-totals"} {
+	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-data-line", "csv-columns", "csv-text", "csv-keep-totals",
+		"csv-footer-lines", "csv-missing", "csv-short-rows"} {
 		if c.Flags().Changed(name) {
 			return cli.Usage("--%s requires --file; use --file - for standard input", name)
 		}
@@ -140,6 +144,9 @@ func (r *RecordFlags) parseFileOptions() error {
 	}
 	if r.csv.DataLine < 0 {
 		return cli.Usage("--csv-data-line %d, want 1 or more", r.csv.DataLine)
+	}
+	if r.csv.FooterLines < 0 || r.csv.FooterLines > recordfile.FooterLinesMax {
+		return cli.Usage("--csv-footer-lines %d, want 0 to %d", r.csv.FooterLines, recordfile.FooterLinesMax)
 	}
 	return nil
 }

@@ -1,0 +1,118 @@
+package recordfile
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"cairn/platform/lazy"
+)
+
+// A refusal suggests at most marksMax marks for missing values, of at most markBytesMax bytes each.
+const marksMax, markBytesMax = 8, 40
+
+// mark is a value of --csv-missing.
+type mark struct {
+	given  string // with its column, if it has one
+	text   string
+	number float64 // NaN unless the text is a number
+	cells  int     // that have matched
+}
+
+// assignMarks gives each mark to its column, or else to all columns.
+func assignMarks(columns []column, missing []string) (marks []*mark) {
+	for _, given := range missing {
+		only := slices.IndexFunc(columns, func(c column) bool { return c.name != "" && strings.HasPrefix(given, c.name+"=") })
+		m := &mark{given: given, text: given}
+		if only >= 0 {
+			m.text = given[len(columns[only].name)+1:]
+		}
+		m.text = strings.TrimSpace(m.text)
+		m.number = plainNumber(m.text)
+		for i := range columns {
+			if only < 0 || only == i {
+				columns[i].missing = append(columns[i].missing, m)
+			}
+		}
+		marks = append(marks, m)
+	}
+	return marks
+}
+
+// plainNumber returns the value of a number without thousands separators, or else NaN.
+func plainNumber(text string) float64 {
+	if text != "" && strings.Trim(text, "0123456789.,eE+-") == "" {
+		if n, err := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64); err == nil {
+			return n
+		}
+	}
+	return math.NaN()
+}
+
+// markOf returns the mark that a cell matches, or nil. Numbers match by value, because instruments
+// format a mark such as -9999 as they format the column's readings.
+func (c *column) markOf(cell string) *mark {
+	for _, m := range c.missing {
+		if cell = strings.TrimSpace(cell); cell == m.text || (!math.IsNaN(m.number) && plainNumber(cell) == m.number) {
+			return m
+		}
+	}
+	return nil
+}
+
+// errorMark matches what instruments write instead of a reading.
+var errorMark = lazy.Regexp(`^(?i:[-+]?(?:inf(?:inity)?|nan|1\.#[a-z]+0*|o\.?l\.?|over|under)|[-+*#?_ ]{2,}|[-*]+[.,][-*]+|#-?\d+|` +
+	`#?err(?:or)?[ .:#_-]?\d*!?|(?:over|under)[ _]?(?:range|flow|load)|burn ?out|no ?data|invalid|missing)$`)
+
+// sentinel matches the numbers that instruments commonly write instead of a reading. 9.9E+37 is SCPI's
+// infinity, and 9.91E+37 its NaN.
+var sentinel = lazy.Regexp(`^(?:-(?:[679]999|999|99999+)(?:[.,](?:0+|9+0*))?|[-+]?9[.,]91?0*[eE]\+?0?37)$`)
+
+func isSentinel(cell string) bool {
+	return (strings.HasSuffix(cell, "37") && len(cell) > 5 || cell[0] == '-' && strings.Contains(cell, "999")) && sentinel().MatchString(cell)
+}
+
+// likelyMarks returns the texts that spoil columns of numbers. It returns nil if they are too many
+// or too long to be marks, or if one is a number with the other decimal separator.
+func (t *table) likelyMarks() (marks []string) {
+	for i := range t.columns {
+		if c := &t.columns[i]; c.spoiled() {
+			marks = append(marks, c.texts...)
+		}
+	}
+	slices.Sort(marks)
+	marks = slices.Compact(marks)
+	unlikely := func(text string) bool {
+		return len(text) > markBytesMax || !printable(text) || !math.IsNaN(plainNumber(text))
+	}
+	if len(marks) > marksMax || slices.ContainsFunc(marks, unlikely) {
+		return nil
+	}
+	return marks
+}
+
+func printable(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) })
+}
+
+// markNotes says how many cells have become null, and names a number that may be a mark too.
+func (t *table) markNotes() (notes []string) {
+	for _, m := range t.marks {
+		if m.cells == 0 {
+			notes = append(notes, fmt.Sprintf("warning: no cell matches --csv-missing %s; names and marks are case-sensitive", excerpt(m.given)))
+		} else {
+			notes = append(notes, fmt.Sprintf("%s becomes null (cells: %d)", excerpt(m.given), m.cells))
+		}
+	}
+	var named []string
+	for i := range t.columns {
+		if c := &t.columns[i]; c.kind == numberKind && c.sentinel != "" && len(named) < marksMax && !slices.Contains(named, c.sentinel) {
+			named = append(named, c.sentinel)
+			notes = append(notes, fmt.Sprintf("warning: column %s has the number %s; if that marks a missing value, use --csv-missing %[2]s", excerpt(c.name), c.sentinel))
+		}
+	}
+	return notes
+}
