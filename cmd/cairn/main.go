@@ -37,6 +37,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/transform"
 	"cairn/cmd/cairn/internal/cmd/zk"
 	"cairn/cmd/cairn/internal/completion"
+	"cairn/engine/node"
 )
 
 // version is set by the build.
@@ -51,13 +52,13 @@ func main() {
 // rootCommand returns the root command with all its subcommands.
 func rootCommand() *cobra.Command {
 	topics, schemas := topic.Command(), schema.Codec{}
-	topics.AddCommand(cli.Shortcut(records.ProduceCommand(schemas), "cairn produce"), cli.Shortcut(records.ConsumeCommand(schemas), "cairn consume"))
+	topics.AddCommand(cli.Shortcut(records.ProduceCommand(schemas), "cairn produce"), cli.Shortcut(records.ConsumeCommand(schemas, node.CompileJQ), "cairn consume"))
 	section := func(title string, commands ...*cobra.Command) cli.Section {
 		return cli.Section{Title: title, Commands: commands}
 	}
 	root := cli.NewRoot(
 		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand(), notify.Command()),
-		section("Write and read data", records.ProduceCommand(schemas), records.ConsumeCommand(schemas), records.GetCommand(schemas), summarize.Command(), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
+		section("Write and read data", records.ProduceCommand(schemas), records.ConsumeCommand(schemas, node.CompileJQ), records.GetCommand(schemas), summarize.Command(), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),
 		section("Form and reach clusters", cluster.Command(), cluster.JoinCommand(), contextcmd.Command(), security.ClientConfigCommand(), fleet.Command()),

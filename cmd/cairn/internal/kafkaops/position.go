@@ -42,6 +42,11 @@ type Position struct {
 
 // ParsePosition parses a flag's value in one of the PositionForms.
 func ParsePosition(flag, text string) (Position, error) {
+	return ParsePositionAt(flag, text, time.Now())
+}
+
+// ParsePositionAt is like ParsePosition. Ages count from now, and local times are in the zone of now.
+func ParsePositionAt(flag, text string, now time.Time) (Position, error) {
 	switch strings.ToLower(text) {
 	case "start", "earliest", "beginning", "oldest":
 		return Position{Kind: AtStart}, nil
@@ -54,11 +59,14 @@ func ParsePosition(flag, text string) (Position, error) {
 		}
 		return Position{Kind: AtOffset, Offset: int64(offset)}, nil
 	}
-	if t, err := quantity.Time(text, time.Now()); err == nil {
+	if t, err := quantity.Time(text, now); err == nil {
 		return Position{Kind: atTime, millis: max(t.UnixMilli(), 0)}, nil // negative times have special meanings
 	}
 	return Position{}, cli.Usage("--%s %q, want %s", flag, text, PositionForms)
 }
+
+// Time returns the position in milliseconds since the epoch, if it is a time.
+func (p Position) Time() (millis int64, ok bool) { return p.millis, p.Kind == atTime }
 
 // ClientOffset returns the position in the Kafka client's terms.
 func (p Position) ClientOffset() kgo.Offset {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/api"
+	"cairn/engine/api/recordfmt"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/platform/vfs"
@@ -23,6 +24,8 @@ type (
 	UnusedTopic func(view func(func(*znode.Tree)) error, fs vfs.FS, data string) string
 	// SetReplicationFactor starts the reassignments that change a topic's replication factor.
 	SetReplicationFactor func(ctx context.Context, client *kgo.Client, topic string, partitions, factor int) error
+	// CompileJQ compiles a jq expression for the command line. A node must not run the result.
+	CompileJQ func(expr string) (recordfmt.Program, error)
 )
 
 // Types of Service.Offers.

@@ -19,10 +19,12 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/kafkaread"
+	"cairn/engine/api/recordfmt"
 )
 
 // ConsumeCommand returns `cairn consume`.
-func ConsumeCommand(schemas cli.Schemas) *cobra.Command {
+func ConsumeCommand(schemas cli.Schemas, compileJQ func(expr string) (recordfmt.Program, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use: "consume TOPIC…", Short: "Consume records and print one per line, until interrupted or a limit is reached",
 		Args: cobra.MinimumNArgs(1),
@@ -30,43 +32,52 @@ func ConsumeCommand(schemas cli.Schemas) *cobra.Command {
 			"  cairn consume sensors --last 5 --format '%p:%o %k %v\\n'\n" +
 			"  cairn consume sensors --from 2h --to-end\n" +
 			"  cairn consume sensors --to-end --committed --json > sensors.jsonl\n" +
+			"  cairn consume sensors --from 2026-03-14 --to 2026-03-15 --time-zone Europe/Vienna --csv > day.csv\n" +
+			"  cairn consume sensors --to-end --jq 'select(.temperature > 80) | {sensor: $key, temperature}'\n" +
 			"  cairn consume logs --group shipper\n" +
 			"  cairn consume jobs --share workers --exec ./resize.sh",
 	}
 	cli.AddBootstrap(c)
 	r, f := &consumer{}, c.Flags()
-	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+kafkaops.PositionForms+"; with --to-end, the default is start")
+	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+kafkaops.PositionForms+"; with --to-end or --to, the default is start")
 	cli.AliasFlag(c, "since", "from")
-	beginning := f.Bool("from-beginning", false, "the same as --from start")
+	f.Bool("from-beginning", false, "the same as --from start")
+	to := f.String("to", "", "stop before this time or offset, in the forms of --from; implies --to-end; with a time, print exactly the records whose timestamps are in the period, also those that arrived late")
+	cli.AliasFlag(c, "until", "to")
+	zoneName := f.String("time-zone", "", "zone of the times in --from, --to and the output of --csv: a name such as Europe/Berlin, an offset such as +01:00, or local (default: local for the flags, and UTC for CSV)")
 	f.Int64Var(&r.last, "last", 0, "print the last N records of each partition, and stop unless --follow is set")
 	follow := f.Bool("follow", false, "keep printing new records, which is the default without --last and --to-end")
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated list (default: all)")
 	f.BoolVarP(&r.toEnd, "to-end", "e", false, "stop after the records that exist when the command starts")
 	f.StringVarP(&r.group, "group", "g", "", "consume as a member of this consumer group, and commit the offsets of printed records")
-	f.IntVarP(&r.most, "max", "n", 0, "stop after this many records; 0 means no limit")
+	f.IntVarP(&r.most, "max", "n", 0, "stop after this many records, not counting those that --jq filters out; 0 means no limit")
 	f.DurationVar(&r.idle, "idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
 	addDecodeFlags(c)
 	addSchemasFrom(c)
 	keys := f.Bool("keys", false, "print the key and a tab before each value")
 	format := f.StringP("format", "f", "", `layout of each record, as in rpk: %v value, %k key, %t topic, %p partition, %o offset, %d timestamp, %h{%k=%v } headers, \n newline`)
 	f.BoolVar(&r.committed, "committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
+	jq, csv := addJQFlags(c, compileJQ), addCSVFlags(c)
 	w := addWorkerFlags(c, r)
 	c.RunE = func(c *cobra.Command, topics []string) (err error) {
 		if err := w.checkFlags(c); err != nil {
 			return err
 		}
 		err = cli.Exclusive(c, []string{"from", "from-beginning", "last"}, []string{"group", "last"}, []string{"group", "partition"},
-			[]string{"to-end", "follow"}, []string{"format", "keys"}, []string{"format", "json"})
+			[]string{"to-end", "follow"}, []string{"format", "keys"}, []string{"format", "json"},
+			[]string{"to", "follow"}, []string{"to", "last"}, []string{"to", "group"})
 		if err != nil {
 			return err
 		}
 		if f.Changed("last") && r.last < 1 {
 			return cli.Usage("--last %d, want 1 or more", r.last)
 		}
-		if r.toEnd = r.toEnd || r.last > 0 && !*follow; *beginning || r.last > 0 || r.toEnd && !f.Changed("from") {
-			*from = "start"
+		r.toEnd = r.toEnd || f.Changed("to") || (r.last > 0 && !*follow)
+		zone, err := loadZone(c, *zoneName)
+		if err != nil {
+			return err
 		}
-		if r.from, err = kafkaops.ParsePosition("from", *from); err != nil {
+		if err := r.parseBounds(c, *from, *to, time.Now().In(cmp.Or(zone, time.Local))); err != nil {
 			return err
 		}
 		if r.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, *keys); err != nil {
@@ -76,6 +87,12 @@ func ConsumeCommand(schemas cli.Schemas) *cobra.Command {
 			return err
 		}
 		r.errs, r.topics = c.ErrOrStderr(), slices.Compact(slices.Sorted(slices.Values(topics)))
+		if r.printer.jq, err = jq.open(); err != nil {
+			return err
+		}
+		if r.printer.csv, err = csv.open(r.printer.out, r.topics, zone); err != nil {
+			return err
+		}
 		if w.share != "" {
 			return w.run(c)
 		}
@@ -102,7 +119,8 @@ type consumer struct {
 	topics           []string
 	partitions       []int32 // nil for all
 	group            string
-	from             kafkaops.Position
+	from, to         kafkaops.Position
+	period           *kafkaread.Period // nil unless --to is a time
 	last             int64
 	most             int
 	idle             time.Duration
@@ -114,6 +132,7 @@ type consumer struct {
 	printer      *recordPrinter
 	errs         io.Writer
 	count        int
+	deleted      bool // offsets were deleted before they could be read
 	// spans is what a member of a group reads with --to-end, unless the group has committed offsets.
 	spans map[kafkaops.TopicPartition]kafkaops.Span
 }
@@ -140,7 +159,7 @@ func (r *consumer) clientOptions() []kgo.Opt {
 			kgo.OnPartitionsRevoked(r.fetchTracker.revoke), kgo.OnPartitionsLost(r.fetchTracker.revoke))
 	}
 	if r.idle > 0 {
-		opts = append(opts, kgo.FetchMaxWait(max(min(fetchWait, r.idle/2), time.Millisecond)))
+		opts = append(opts, kgo.FetchMaxWait(max(min(fetchWait, r.idle/2), 10*time.Millisecond))) // the client allows no less
 	} else if r.toEnd {
 		opts = append(opts, kgo.FetchMaxWait(fetchWait))
 	}
@@ -161,7 +180,13 @@ func (r *consumer) run(c *cobra.Command) (err error) {
 	if ctx.Err() != nil && r.toEnd {
 		err = errors.New("interrupted before the end: the output is incomplete")
 	}
-	return cmp.Or(err, r.printer.flush())
+	if err == nil {
+		err = r.printer.csv.finish()
+	}
+	if err == nil && r.deleted && r.period != nil {
+		err = errors.New("records were deleted during the read: the period may be incomplete")
+	}
+	return cmp.Or(err, r.printer.flush(), r.printer.jq.report())
 }
 
 func (r *consumer) read(ctx context.Context) error {
@@ -251,7 +276,7 @@ func (r *consumer) poll(ctx context.Context) error {
 			continue
 		}
 		last = time.Now()
-		if err := r.print(fetches); err != nil {
+		if err := r.print(ctx, fetches); err != nil {
 			return err
 		}
 		if err := r.printer.flush(); err != nil {
@@ -321,12 +346,41 @@ func (r *consumer) pollLimit() int {
 	return min(r.most-r.count, 10000)
 }
 
-func (r *consumer) print(fetches kgo.Fetches) (err error) {
+func (r *consumer) print(ctx context.Context, fetches kgo.Fetches) (err error) {
+	// A group commits whole polls, so an interrupt gives --jq some time to finish this one.
+	grace, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(pollTime, cancel) })()
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		for i := 0; i < len(p.Records) && err == nil; i++ {
-			err = r.printer.print(&p.FetchPartition, p.Records[i])
-			r.count++
+			err = r.take(grace, &p.FetchPartition, p.Records[i], r.printer.write)
 		}
 	})
+	return err
+}
+
+// recordFunc gets a record and its partition.
+type recordFunc func(*kgo.FetchPartition, *kgo.Record) error
+
+// take decodes a record, and calls yield for it or for each result of --jq. The record counts
+// toward --max unless it has no result.
+func (r *consumer) take(ctx context.Context, p *kgo.FetchPartition, record *kgo.Record, yield recordFunc) error {
+	record, err := r.printer.decode(record)
+	if err != nil {
+		return err
+	}
+	if r.printer.jq == nil {
+		r.count++
+		return yield(p, record)
+	}
+	values, err := r.printer.jq.run(ctx, record)
+	if len(values) > 0 {
+		r.count++
+	}
+	for i := 0; i < len(values) && err == nil; i++ {
+		result := *record
+		result.Value = values[i]
+		err = yield(p, &result)
+	}
 	return err
 }

@@ -14,8 +14,8 @@ import (
 	"cairn/engine/api/retry"
 )
 
-// This file reads spans of offsets, for --to-end and --last. Package kafkaread says why the client's
-// consumer cannot.
+// This file reads spans of offsets, for --to-end, --to and --last. Package kafkaread says why the
+// client's consumer cannot.
 
 // spanFetchBytes is the size limit of a Fetch response.
 const spanFetchBytes = 1 << 20
@@ -32,7 +32,10 @@ func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
 	for i := 0; i < len(spans) && r.last > 0 && err == nil; i++ {
 		spans[i].From, err = r.startOfLast(ctx, spans[i])
 	}
-	return spans, err
+	if err != nil {
+		return nil, err
+	}
+	return r.narrow(ctx, spans)
 }
 
 // retry calls f until it succeeds, fails for good, or has failed for too long.
@@ -85,12 +88,40 @@ func (r *consumer) assign(ctx context.Context, spans []kafkaops.Span) {
 
 // printSpans prints one partition after the other.
 func (r *consumer) printSpans(ctx context.Context, spans []kafkaops.Span) error {
+	if csv := r.printer.csv; csv != nil {
+		if err := r.findColumns(ctx, spans); err != nil {
+			return err
+		}
+		csv.start()
+	}
+	return r.takeSpans(ctx, spans, r.printer.write)
+}
+
+// findColumns reads the spans a first time, for the fields that --csv needs. What is wrong with a
+// record is reported when it is read again.
+func (r *consumer) findColumns(ctx context.Context, spans []kafkaops.Span) error {
+	csv := r.printer.csv
+	if csv.options.All == nil {
+		return nil
+	}
+	r.printer.setQuiet(true)
+	defer r.printer.setQuiet(false)
+	err := r.takeSpans(ctx, spans, func(_ *kgo.FetchPartition, record *kgo.Record) error { return csv.addFields(record) })
+	r.count = 0
+	return err
+}
+
+// takeSpans calls take for the records of the spans that are in the period, up to --max.
+func (r *consumer) takeSpans(ctx context.Context, spans []kafkaops.Span, yield recordFunc) error {
 	for _, s := range spans {
 		err := r.scan(ctx, s, func(p *kgo.FetchPartition, record *kgo.Record) error {
-			if err := r.printer.print(p, record); err != nil {
+			if r.period != nil && !r.period.Includes(record.Timestamp.UnixMilli()) {
+				return nil
+			}
+			if err := r.take(ctx, p, record, yield); err != nil {
 				return err
 			}
-			if r.count++; r.count == r.most {
+			if r.most > 0 && r.count == r.most {
 				return errEnough
 			}
 			return nil
@@ -135,9 +166,8 @@ func (r *consumer) groupAtEnd(ctx context.Context, emptyPoll bool) (bool, error)
 }
 
 // scan calls yield for each record of a span. It stops without an error if yield returns errEnough.
-func (r *consumer) scan(ctx context.Context, s kafkaops.Span, yield func(*kgo.FetchPartition, *kgo.Record) error) error {
-	broker := func(id int32) kmsg.Requestor { return r.client.Broker(int(id)) }
-	log := &kafkaread.Reader{Topic: s.Topic, TopicID: s.TopicID, Metadata: r.client, Broker: broker, Retry: r.retry}
+func (r *consumer) scan(ctx context.Context, s kafkaops.Span, yield recordFunc) error {
+	log := r.readerOf(s)
 	for s.From < s.To {
 		p, next, err := r.fetch(ctx, log, s)
 		if err != nil {
@@ -158,10 +188,17 @@ func (r *consumer) scan(ctx context.Context, s kafkaops.Span, yield func(*kgo.Fe
 	return nil
 }
 
+// readerOf returns a reader of a span's topic.
+func (r *consumer) readerOf(s kafkaops.Span) *kafkaread.Reader {
+	broker := func(id int32) kmsg.Requestor { return r.client.Broker(int(id)) }
+	return &kafkaread.Reader{Topic: s.Topic, TopicID: s.TopicID, Metadata: r.client, Broker: broker, Retry: r.retry}
+}
+
 // fetch reads the first records of a span, and returns the offset at which to continue.
 func (r *consumer) fetch(ctx context.Context, log *kafkaread.Reader, s kafkaops.Span) (p kgo.FetchPartition, next int64, _ error) {
 	chunk, err := log.Fetch(ctx, s.Partition, s.From, s.To, spanFetchBytes, r.committed)
 	if chunk.Deleted {
+		r.deleted = true
 		_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", s.From, chunk.Next-1, s.TopicPartition)
 	}
 	if err != nil || len(chunk.RecordBatches) == 0 {

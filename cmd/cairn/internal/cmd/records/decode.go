@@ -42,6 +42,8 @@ type recordDecoder struct {
 	outage  *outage // nil if the command ends
 	// needKey and needValue make decode return errUndecodable instead of that part's raw bytes.
 	needKey, needValue bool
+	// quiet omits the reasons why parts keep their bytes.
+	quiet bool
 }
 
 func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient) (*recordDecoder, error) {
@@ -93,7 +95,7 @@ func (d *recordDecoder) decode(stored *kgo.Record) (*kgo.Record, error) {
 
 func (d *recordDecoder) settle(r *kgo.Record, part string, schema *api.RecordSchema) {
 	switch {
-	case schema == nil:
+	case schema == nil, schema.Error != "" && d.quiet:
 	case schema.Error != "":
 		cli.Note(d.c, "cannot decode the %s at offset %d of %s-%d: %s", part, r.Offset, r.Topic, r.Partition, cli.OneLine(schema.Error))
 	default:

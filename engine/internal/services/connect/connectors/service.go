@@ -22,6 +22,7 @@ import (
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/stored"
 	"cairn/engine/internal/services/connect/transform"
+	"cairn/engine/internal/services/connect/transform/steps"
 	"cairn/engine/internal/services/connect/transform/transformapi"
 	"cairn/engine/internal/storage/bucket"
 	"cairn/engine/internal/storage/objects"
@@ -36,7 +37,9 @@ const (
 
 // Entry returns the service.
 func Entry() service.Entry {
-	return service.Entry{Name: "connectors", Open: open, Offers: offer.Set{service.Check(check), objects.OpenBucket(bucket.Open)}}
+	return service.Entry{Name: "connectors", Open: open, Offers: offer.Set{
+		service.Check(check), objects.OpenBucket(bucket.Open), service.CompileJQ(steps.CompileProgram),
+	}}
 }
 
 func open(cfg service.Config, env *service.Env) (service.Service, error) {

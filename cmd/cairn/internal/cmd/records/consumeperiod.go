@@ -1,0 +1,89 @@
+package records
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api/kafkaread"
+	"cairn/engine/api/timefield"
+)
+
+// loadZone returns the zone of --time-zone, or nil without that flag.
+func loadZone(c *cobra.Command, name string) (*time.Location, error) {
+	if !c.Flags().Changed("time-zone") {
+		return nil, nil
+	} else if strings.EqualFold(name, "local") {
+		return time.Local, nil
+	}
+	zone, err := timefield.LoadZone(name)
+	if err != nil {
+		return nil, cli.Usage("--time-zone %w", err)
+	}
+	return zone, nil
+}
+
+// parseBounds parses --from and --to, in the zone of now.
+func (r *consumer) parseBounds(c *cobra.Command, from, to string, now time.Time) (err error) {
+	f := c.Flags()
+	if beginning, _ := f.GetBool("from-beginning"); beginning || r.last > 0 || (r.toEnd && !f.Changed("from")) {
+		from = "start"
+	}
+	if !f.Changed("to") {
+		to = "end"
+	}
+	if r.from, err = kafkaops.ParsePositionAt("from", from, now); err != nil {
+		return err
+	}
+	if r.to, err = kafkaops.ParsePositionAt("to", to, now); err != nil {
+		return err
+	}
+	start, startsAtTime := r.from.Time()
+	end, endsAtTime := r.to.Time()
+	switch {
+	case r.to.Kind == kafkaops.AtStart, endsAtTime && end <= start, r.to.Kind == kafkaops.AtOffset && r.to.Offset <= r.from.Offset:
+		return cli.Usage("--to %q is not after --from %q; the records end before --to, so a whole day needs the next day's date", to, from)
+	case !endsAtTime:
+		return nil
+	case end > now.UnixMilli():
+		cli.Note(c, "--to %s is in the future, so the output has only the records that exist now", to)
+	}
+	r.period = &kafkaread.Period{From: math.MinInt64, To: end}
+	if startsAtTime {
+		r.period.From, r.from = start, kafkaops.Position{Kind: kafkaops.AtStart} // narrow finds the start
+	}
+	return nil
+}
+
+// narrow applies --to. For a period, it returns the parts of the spans that can have its records,
+// wherever in a partition those have arrived.
+func (r *consumer) narrow(ctx context.Context, spans []kafkaops.Span) (parts []kafkaops.Span, _ error) {
+	if r.period == nil {
+		for i := 0; i < len(spans) && r.to.Kind == kafkaops.AtOffset; i++ {
+			spans[i].To = min(spans[i].To, r.to.Offset)
+		}
+		return spans, nil
+	}
+	for len(spans) > 0 {
+		part := spans[0]
+		var ranges []kafkaread.Range
+		for ; len(spans) > 0 && spans[0].Topic == part.Topic; spans = spans[1:] {
+			ranges = append(ranges, kafkaread.Range{Partition: spans[0].Partition, Start: spans[0].From, End: spans[0].To})
+		}
+		ranges, err := r.readerOf(part).Narrow(ctx, ranges, *r.period)
+		if err != nil {
+			return nil, fmt.Errorf("find the period in %s: %w", part.Topic, err)
+		}
+		for _, found := range ranges {
+			part.Partition, part.From, part.To = found.Partition, found.Start, found.End
+			parts = append(parts, part)
+		}
+	}
+	return parts, nil
+}
