@@ -17,10 +17,14 @@ import (
 // schemathesisPath is the program of Schemathesis.
 var schemathesisPath string
 
+// pandasPython is a Python interpreter that has pandas.
+var pandasPython string
+
 // TestMain gives the tests a network with only loopback. So the manual's default ports are free, and no
 // generated address leads to another host.
 func TestMain(m *testing.M) {
 	schemathesisPath = harness.NeedDownload("TEST_SCHEMATHESIS", "need curl curl; need jq jq; python_env schemathesis", "$venv/bin/st")
+	pandasPython = harness.NeedDownload("TEST_PANDAS", "python_env pandas", "$venv/bin/python")
 	harness.MainIsolated(m)
 }
 
