@@ -133,7 +133,7 @@ func TestLookupsFindWhatJavaPrints(t *testing.T) {
 	r := start(t, harness.Config{}).at(0)
 	var written []string
 	for _, field := range []string{
-		`"type":"double","default":0.00010,"order":"ASCENDING","aliases":["b","a","b"]`,
+		`"type":"double","default":0.00010,"order":"ASCENDING","aliases":["b","a","c"]`,
 		`"type":"float","default":"1.5","doc":null,"order":"Descending"`,
 		`"type":"double","default":"NaN","range":[1e3,-0.0,12345678901234567890]`,
 		`"type":{"type":"array","name":"n","doc":"d","items":{"type":"int","doc":"d","size":4}}`,

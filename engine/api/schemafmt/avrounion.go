@@ -176,7 +176,7 @@ func (e *avroEncoder) union(t *AvroType, value any, depth int) error {
 	return err
 }
 
-// choose changes the type of a cell only if no branch fits otherwise. It remembers its choices within
+// choose changes the type of a cell only if no branch fits otherwise. It remembers its choices in
 // a trial, or recursive unions would take exponential time.
 func (e *avroEncoder) choose(t *AvroType, value any, depth int) choice {
 	key := choiceKey{union: t, cells: e.cells}

@@ -34,7 +34,7 @@ type Input struct {
 	Defaults bool
 	// Times, unless it is nil, reads the fields whose types are dates or times.
 	Times *timefield.Row
-	// Rounded, unless it is nil, is called for a number with more digits than its floating-point type.
+	// Rounded, if set, is called for a number with more digits than its floating-point type.
 	Rounded func(number, result string)
 }
 

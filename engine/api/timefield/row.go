@@ -47,7 +47,7 @@ type Row struct {
 }
 
 // Read converts the text of a field, or of a JSON number. name is the top-level field that has it.
-// Except for an Instant, the result has the clock's reading in UTC, and a TimeOfDay is on 1970-01-01.
+// Except for an Instant, the result has the clock's reading in UTC. A TimeOfDay is on 1970-01-01.
 // Read returns false for a number that already counts in the target's unit.
 func (r *Row) Read(name, text string, target Target) (_ time.Time, found bool, err error) {
 	var at exact
