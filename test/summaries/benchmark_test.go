@@ -13,8 +13,8 @@ import (
 	"cairn/test/harness"
 )
 
-// pipeline computes the figures of the query hourly in one pass. It relies on each key's records being in
-// order, and prints the key, the start, and the figures.
+// pipeline computes the figures of the query hourly in one pass. It relies on each key's records
+// being in order, and prints the key, the start, and the figures.
 const pipeline = `kcat -C -e -q -b "$0" -t plant -f '["%k",%T,%s]\n' | jq -rn '
 	reduce inputs as [$key, $time, {$temp}] ({};
 		"\($key),\($time / 3600000 | floor * 3600)" as $row | .[$row] as $r |
@@ -23,8 +23,8 @@ const pipeline = `kcat -C -e -q -b "$0" -t plant -f '["%k",%T,%s]\n' | jq -rn '
 		else [1, $temp, $temp, $temp, $temp, $temp] end)
 	| to_entries[] | (.key | split(",") | .[1] |= (tonumber | todate)) + (.value | .[:3] + [.[3] / .[0]] + .[3:]) | @csv'`
 
-// BenchmarkAgainstKcatAndJq summarizes a million records on a node with 64 MiB. cairn's CPU time is that
-// of the node and the command. The pipeline's leaves out the node.
+// BenchmarkAgainstKcatAndJq summarizes a million records on a node with 64 MiB. cairn's CPU time is
+// that of the node and the command. The pipeline's leaves out the node.
 func BenchmarkAgainstKcatAndJq(b *testing.B) {
 	harness.Need(b, "kcat", "kcat")
 	harness.Need(b, "jq", "jq")

@@ -122,8 +122,8 @@ func (u upload) describe(e *json.Encoder) error {
 	return nil
 }
 
-// compare compares cairn's rows with DuckDB's, whose first cell is the start in milliseconds. Every figure
-// must be equal, except that DuckDB's mean is a float64.
+// compare compares cairn's rows with DuckDB's, whose first cell is the start in milliseconds. Every
+// figure must be equal, except that DuckDB's mean is a float64.
 func compare(q query, got, want [][]string) error {
 	if len(got) != len(want) || len(want) == 0 {
 		return fmt.Errorf("cairn has %d rows, and DuckDB %d", len(got), len(want))

@@ -80,7 +80,8 @@ func newTopic(seed uint64) topic {
 	}
 	var all []*kgo.Record
 	for i := range count {
-		// Times are whole multiples of five minutes or just before, so that many are at a bound or equal.
+		// Times are whole multiples of five minutes or just before, so that many are at a bound or
+		// equal.
 		at := centre.Add(time.Duration(i*6*24*12/count-3*24*12)*5*time.Minute - time.Duration(r.IntN(2))*time.Millisecond)
 		record := &kgo.Record{Topic: t.Topic, Partition: r.Int32N(t.partitions), Timestamp: at, Key: fmt.Append(nil, "m", i%keys), Value: newValue(r)}
 		if r.IntN(10) > 0 {
@@ -141,8 +142,8 @@ func newValue(r *rand.Rand) []byte {
 	return []byte("{" + strings.Join(members, ",") + "}")
 }
 
-// divide makes uploads of records in the order of their times. One upload comes late, and one is sent
-// in an aborted transaction before its repetition.
+// divide makes uploads of records in the order of their times. One upload comes late, and one is
+// sent in an aborted transaction before its repetition.
 func divide(r *rand.Rand, all []*kgo.Record) []upload {
 	var uploads []upload
 	for records := range slices.Chunk(all, len(all)/5+1) {

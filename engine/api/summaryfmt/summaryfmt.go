@@ -4,9 +4,9 @@ package summaryfmt
 
 import "cairn/engine/api"
 
-// SummaryEvent is one line of a summary's stream, and has exactly one member. The lines are Progress
-// while the node reads, Columns, the result as Rows or Text, and Report. A stream that ends without a
-// Report is incomplete.
+// SummaryEvent is one line of a summary's stream, and has exactly one member. The lines are
+// Progress while the node reads, Columns, the result as Rows or Text, and Report. A stream that
+// ends without a Report is incomplete.
 type SummaryEvent struct {
 	Progress *SummaryProgress `json:"progress,omitempty"`
 	Columns  []SummaryColumn  `json:"columns,omitempty"`

@@ -14,9 +14,9 @@ type FullScan struct {
 	Predicate Predicate // may be nil
 	// TurnTime is how long the scan keeps a Reader before other requests get their turns.
 	TurnTime time.Duration
-	// Visit gets each record that is read, in the order of the ranges, and whether it passes the Filter
-	// and the Predicate. The record is borrowed, and may lack its contents if it does not pass. Visit must
-	// not wait for an HTTP client.
+	// Visit gets each record that is read, in the order of the ranges, and whether it passes the
+	// Filter and the Predicate. The record is borrowed, and may lack its contents if it does not
+	// pass. Visit must not wait for an HTTP client.
 	Visit func(r *Record, match bool) error
 	// AfterTurn runs between two turns, without a Reader. It may be nil.
 	AfterTurn func(ScanState) error

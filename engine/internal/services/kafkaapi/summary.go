@@ -19,11 +19,12 @@ import (
 	"cairn/engine/limits"
 )
 
-// turnTime is how long a summary reads before other requests get their turns. With a jq filter, each turn
-// starts a process, and so lasts as long as a search.
+// turnTime is how long a summary reads before other requests get their turns. With a jq filter,
+// each turn starts a process, and so lasts as long as a search.
 const turnTime = 250 * time.Millisecond
 
-// warningsMax and warningBytesMax keep the headers of a response within the 4 KiB that nginx accepts.
+// warningsMax and warningBytesMax keep the headers of a response within the 4 KiB that nginx
+// accepts.
 const (
 	warningsMax     = 8
 	warningBytesMax = 300
@@ -128,8 +129,8 @@ func (t *textEvents) send(n int) error {
 	return t.out.Send(summaryfmt.SummaryEvent{Text: piece})
 }
 
-// summarize computes a summary, and calls respond only if it is complete. progress may be nil. Its first
-// call follows the checks of the parameters and of the caller's rights.
+// summarize computes a summary, and calls respond only if it is complete. progress may be nil. Its
+// first call follows the checks of the parameters and of the caller's rights.
 func (s *shared) summarize(ctx context.Context, p *SummaryParameters, format string, progress func(records.ScanState) error, respond func(*summary.Result) error) error {
 	q, err := p.query(format, s.clock.Now().Wall)
 	if err != nil {

@@ -70,8 +70,8 @@ func (p *SummaryParameters) query(format string, now time.Time) (q summary.Query
 	return q, p.parsePeriod(&q, now.In(q.Zone))
 }
 
-// invalidParameter returns a problem whose message starts with the parameter's name. Its details have
-// the name too, so that `cairn summarize` can name its flag instead.
+// invalidParameter returns a problem whose message starts with the parameter's name. Its details
+// have the name too, so that `cairn summarize` can name its flag instead.
 func invalidParameter(name, format string, args ...any) error {
 	message := fmt.Sprintf(format, args...)
 	p := api.Invalid("%s %s", name, message)
@@ -177,9 +177,9 @@ func (p *SummaryParameters) parsePeriod(q *summary.Query, now time.Time) error {
 
 var allTime = kafkaread.Period{From: math.MinInt64, To: math.MaxInt64}
 
-// parseLocalTime is like parseTime, but also accepts the forms of the command line, in the zone of now.
-// Like the start of an interval, a local time stands for the first moment at which the clock shows it or
-// a later time.
+// parseLocalTime is like parseTime, but also accepts the forms of the command line, in the zone of
+// now. Like the start of an interval, a local time stands for the first moment at which the clock
+// shows it or a later time.
 func parseLocalTime(name, text string, now time.Time) (*int64, error) {
 	if millis, err := parseTime(name, text, now); err == nil {
 		return millis, nil

@@ -23,8 +23,8 @@ type output struct {
 	progress progress
 	columns  []summaryfmt.SummaryColumn
 	widths   []int
-	// pieces are parts of a file. For a table, they are lines of escaped cells with tabs between them,
-	// which take a tenth of the memory that a tabwriter would.
+	// pieces are parts of a file. For a table, they are lines of escaped cells with tabs between
+	// them, which take a tenth of the memory that a tabwriter would.
 	pieces []string
 	report *summaryfmt.SummaryReport
 }
@@ -108,8 +108,8 @@ func (o *output) print(c *cobra.Command) error {
 	return nil
 }
 
-// dropNeedlessMark removes the byte order mark from CSV that is all ASCII. Excel does not need it then,
-// and scripts would take it for a part of the first heading.
+// dropNeedlessMark removes the byte order mark from CSV that is all ASCII. Excel does not need it
+// then, and scripts would take it for a part of the first heading.
 func (o *output) dropNeedlessMark() {
 	if len(o.pieces) == 0 {
 		return

@@ -1,5 +1,5 @@
-// Package summarize is `cairn summarize`. The node computes the summary, and this package only turns
-// flags into the route's parameters, and prints the response.
+// Package summarize is `cairn summarize`. The node computes the summary, and this package only
+// turns flags into the route's parameters, and prints the response.
 package summarize
 
 import (

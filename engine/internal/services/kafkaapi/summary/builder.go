@@ -39,6 +39,7 @@ type Builder struct {
 	groups    groups
 	table     table
 	intervals intervalCache
+	members   [membersMax]member // of the current record
 
 	scanned, matched int64
 	skipped          skips // whole records
@@ -68,8 +69,8 @@ func NewBuilder(q Query, m *Memory) *Builder {
 func (b *Builder) Close() { b.account.release() }
 
 // Add adds a record that was read. match says whether it passes the filters, which must include the
-// period unless the query has a time field. Records must come in the order of partition and offset, which
-// decides between values with equal times. The error matches ErrTooLarge or ErrBusy.
+// period unless the query has a time field. Records must come in the order of partition and offset,
+// which decides between values with equal times. The error matches ErrTooLarge or ErrBusy.
 func (b *Builder) Add(r *records.Record, match bool) error {
 	b.scanned++
 	if !match {
@@ -106,7 +107,7 @@ func (b *Builder) open(r *records.Record) (d document, at int64, _ reason, detai
 	case r.Decoded != nil && r.Decoded.Value != nil && r.Decoded.Value.Error != "":
 		return d, 0, undecodable, r.Decoded.Value.Error
 	}
-	d, valid := parseDocument(r.Value)
+	d, valid := parseDocument(r.Value, &b.members)
 	switch {
 	case !valid && b.needsJSON:
 		return d, 0, notJSON, d.text

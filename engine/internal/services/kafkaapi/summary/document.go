@@ -25,15 +25,27 @@ type document struct {
 	nested bool
 	// escaped means that the text has a backslash, so that a key could have several spellings.
 	escaped bool
+	// members is nil unless the text is a flat object.
+	members []member
 }
 
 // stringOrNonFinite matches JSON strings, and the words for NaN and infinity outside of them.
 var stringOrNonFinite = lazy.Regexp(`"(?:[^"\\]|\\.)*"|[-+]?\b(?i:nan|infinity|inf)\b`)
 
-// parseDocument reports whether a value is JSON. Python and printf write NaN for a failed reading, which
-// JSON does not allow. Such words become strings, so that the record's other fields still count.
-func parseDocument(value []byte) (d document, valid bool) {
-	d.text = strings.TrimSpace(strings.TrimPrefix(borrow(value), "\ufeff"))
+// parseDocument reports whether a value is JSON. The document borrows the buffer too.
+func parseDocument(value []byte, buffer *[membersMax]member) (_ document, valid bool) {
+	text := strings.TrimSpace(strings.TrimPrefix(borrow(value), "\ufeff"))
+	if members, flat := splitFlat(buffer[:0], text); flat {
+		return document{text: text, nested: true, members: members}, true
+	}
+	return parseAny(text)
+}
+
+// parseAny is parseDocument without the fast path. Python and printf write NaN for a failed
+// reading, which JSON does not allow. Such words become strings, so that the other fields still
+// count.
+func parseAny(text string) (d document, valid bool) {
+	d.text = text
 	nested := d.text != "" && (d.text[0] == '{' || d.text[0] == '[')
 	valid = isJSON(d.text)
 	if !valid && nested {
@@ -87,8 +99,8 @@ func newFinder(field recordfmt.Field) finder {
 	return f
 }
 
-// text borrows the field's value: a string without its quotes, and anything else as it is written. The
-// reason is accepted, missing, null or duplicate.
+// text borrows the field's value: a string without its quotes, and anything else as it is written.
+// The reason is accepted, missing, null or duplicate.
 func (f *finder) text(d document) (string, reason) {
 	var found gjson.Result
 	switch {
@@ -96,6 +108,8 @@ func (f *finder) text(d document) (string, reason) {
 		return d.text, accepted
 	case len(f.keys) == 0:
 		found = gjson.Parse(d.text)
+	case d.members != nil:
+		return f.textInFlat(d.members)
 	case !d.nested:
 		return "", missing
 	case f.mayRepeat(d) && repeats(gjson.Parse(d.text), f.keys):
@@ -124,8 +138,8 @@ func (f *finder) mayRepeat(d document) bool {
 	return false
 }
 
-// repeats reports whether an object on the path has the path's key twice. Parsers disagree on which of
-// the two counts.
+// repeats reports whether an object on the path has the path's key twice. Parsers disagree on which
+// of the two counts.
 func repeats(parent gjson.Result, keys []string) bool {
 	for _, key := range keys {
 		var child gjson.Result
@@ -152,8 +166,8 @@ func repeats(parent gjson.Result, keys []string) bool {
 // numericBranch matches a number of an Avro union whose other branches could hold it too.
 var numericBranch = lazy.Regexp(`^\{\s*"(?:int|long|float|double)"\s*:\s*([-+.\w]+)\s*\}$`)
 
-// number returns the field's value, and its text. As in plots, a string that holds a number counts, and
-// so do true (1) and false (0).
+// number returns the field's value, and its text. As in plots, a string that holds a number counts,
+// and so do true (1) and false (0).
 func (f *finder) number(d document) (_ number, text string, _ reason) {
 	text, why := f.text(d)
 	if why != accepted {

@@ -50,7 +50,8 @@ func (r *Result) WriteJSON(w io.Writer) error {
 // WriteJSONLines writes one object for each row.
 func (r *Result) WriteJSONLines(w io.Writer) error { return r.writeObjects(w, "", "", "") }
 
-// writeObjects writes each row as a flat JSON object on its own line. Numbers have all their digits.
+// writeObjects writes each row as a flat JSON object on its own line. Numbers have all their
+// digits.
 func (r *Result) writeObjects(w io.Writer, prefix, separator, suffix string) error {
 	names := make([][]byte, len(r.Columns))
 	for i, c := range r.Columns {
@@ -98,7 +99,8 @@ func textOf(cell []byte) string {
 	return string(cell)
 }
 
-// SendCells calls send with the rows, about PieceBytes at a time. They are borrowed until send returns.
+// SendCells calls send with the rows, about PieceBytes at a time. They are borrowed until send
+// returns.
 func (r *Result) SendCells(send func([][]*string) error) error {
 	var piece [][]*string
 	size := 0

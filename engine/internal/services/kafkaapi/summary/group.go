@@ -62,8 +62,8 @@ func (g *Grouping) describe() string {
 	return fmt.Sprintf("the %s %q", [...]string{fromHeader: "header", fromField: "field"}[g.source], g.name)
 }
 
-// groups numbers the combinations of values that the groupings have. An ID is their encoding: for each
-// grouping, four bytes with the value's length plus 1, or 0 for null, and the value.
+// groups numbers the combinations of values that the groupings have. An ID is their encoding: for
+// each grouping, four bytes with the value's length plus 1, or 0 for null, and the value.
 type groups struct {
 	account *account
 	by      []Grouping

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// int128 is a signed integer in two's complement. Its operations fail from a magnitude of about 2^126,
-// so that no addition can overflow.
+// int128 is a signed integer in two's complement. Its operations fail from a magnitude of about
+// 2^126, so that no addition can overflow.
 type int128 struct {
 	high int64
 	low  uint64

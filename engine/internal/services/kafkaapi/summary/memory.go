@@ -18,8 +18,8 @@ type Memory struct {
 	used     atomic.Int64
 }
 
-// BytesFor returns the budget of a node with the given memory. With 64 MiB, it holds the 25 hours of a long
-// day for 10,000 keys.
+// BytesFor returns the budget of a node with the given memory. With 64 MiB, it holds the 25 hours
+// of a long day for 10,000 keys.
 func BytesFor(memory uint64) int64 { return int64(min(memory/5*2, 256<<20)) }
 
 // NewMemory returns a budget of the given size.
@@ -31,8 +31,8 @@ type account struct {
 	held   int64
 }
 
-// charge takes bytes from the Memory, or returns them if the number is negative. After an error, the
-// summary must end. It does not wait, because two summaries could wait for each other.
+// charge takes bytes from the Memory, or returns them if the number is negative. After an error,
+// the summary must end. It does not wait, because two summaries could wait for each other.
 func (a *account) charge(bytes int64) error {
 	a.held += bytes
 	switch used := a.memory.used.Add(bytes); {

@@ -54,10 +54,7 @@ func parseNumber(text string) (n number, _ reason) {
 }
 
 func cutDigits(text string) (digits, rest string) {
-	i := 0
-	for i < len(text) && '0' <= text[i] && text[i] <= '9' {
-		i++
-	}
+	i := skipDigits(text, 0)
 	return text[:i], text[i:]
 }
 

@@ -94,7 +94,8 @@ func describeField(name string) string {
 	return fmt.Sprintf("the field %q", name)
 }
 
-// NoValuesError reports that records were selected, but that none has a number where the query expects one.
+// NoValuesError reports that records were selected, but that none has a number where the query
+// expects one.
 type NoValuesError struct{ Notes []string }
 
 func (e *NoValuesError) Error() string {
@@ -145,8 +146,8 @@ func (b *Builder) cutsInterval(bound int64) bool {
 	return false
 }
 
-// looksMistaken reports whether an empty result is more likely due to the query than to a sensor that has
-// had no readings.
+// looksMistaken reports whether an empty result is more likely due to the query than to a sensor
+// that has had no readings.
 func (b *Builder) looksMistaken() bool {
 	hasNull := slices.ContainsFunc(b.fields, func(f fieldState) bool { return f.skipped[null].Count > 0 })
 	return b.table.count == 0 && b.matched > b.skipped[tombstone].Count && !hasNull

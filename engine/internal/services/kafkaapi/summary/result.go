@@ -27,8 +27,8 @@ type Result struct {
 	b *Builder
 }
 
-// Finish returns the result, or a *NoValuesError. The failures are those of the jq filter. No record can
-// be added afterwards.
+// Finish returns the result, or a *NoValuesError. The failures are those of the jq filter. No
+// record can be added afterwards.
 func (b *Builder) Finish(filterFailures records.Failures) (*Result, error) {
 	b.skipped[filterFailed] = filterFailures
 	report := b.report()
@@ -57,7 +57,8 @@ func (q *Query) columns() (columns []summaryfmt.SummaryColumn) {
 	return columns
 }
 
-// columnName returns the name of a header or field, with its prefix if another column could have that name.
+// columnName returns the name of a header or field, with its prefix if another column could have
+// that name.
 func (q *Query) columnName(g *Grouping) string {
 	taken := slices.Concat(timeColumns, figureColumns, []string{fieldColumn})
 	for i := range q.By {
@@ -71,8 +72,8 @@ func (q *Query) columnName(g *Grouping) string {
 	return g.name
 }
 
-// rows yields the cells of each row, ordered by interval, group and field. A nil cell is null. The cells
-// are valid until the next row.
+// rows yields the cells of each row, ordered by interval, group and field. A nil cell is null. The
+// cells are valid until the next row.
 func (r *Result) rows() iter.Seq[[][]byte] {
 	return func(yield func([][]byte) bool) {
 		b := r.b

@@ -11,8 +11,8 @@ const (
 	keptValues
 )
 
-// row accumulates the values of one series in one interval. It is compact and has no pointers, because
-// a small node holds 250,000 of them. A row whose numbers do not fit has a wideRow instead.
+// row accumulates the values of one series in one interval. It is compact and has no pointers,
+// because a small node holds 250,000 of them. A row whose numbers do not fit has a wideRow instead.
 type row struct {
 	start               int64 // of the interval
 	firstTime, lastTime int64
@@ -32,8 +32,8 @@ type wideRow struct {
 	sum   number
 }
 
-// add adds a value to a row that is not wide. It changes nothing and returns false if a number would
-// not fit. Of values with equal times, the one that is added first stays first.
+// add adds a value to a row that is not wide. It changes nothing and returns false if a number
+// would not fit. Of values with equal times, the one that is added first stays first.
 func (r *row) add(v number, time int64) bool {
 	exponent := int8(v.exponent)
 	if v.large != nil || int(exponent) != v.exponent || r.count == math.MaxUint32 {
@@ -63,7 +63,8 @@ func (r *row) add(v number, time int64) bool {
 	return true
 }
 
-// observe records the time of a value, and reports whether that value is now the first and the last.
+// observe records the time of a value, and reports whether that value is now the first and the
+// last.
 func (r *row) observe(time int64) (isFirst, isLast bool) {
 	isFirst, isLast = time < r.firstTime, time >= r.lastTime
 	r.firstTime, r.lastTime = min(r.firstTime, time), max(r.lastTime, time)
@@ -96,8 +97,8 @@ func (w *wideRow) add(r *row, v number, time int64) {
 	w.count++
 }
 
-// mean returns the mean with 17 significant digits, which tell any two float64 apart. It has more if the
-// minimum or the maximum has more, so it is always between them.
+// mean returns the mean with 17 significant digits, which tell any two float64 apart. It has more
+// if the minimum or the maximum has more, so it is always between them.
 func (w *wideRow) mean() number {
 	if w.count == 1 {
 		return w.sum

@@ -305,7 +305,7 @@ func FuzzDocument(f *testing.F) {
 	}
 	field := newFinder(must(recordfmt.ParseField("a.v")))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		d, _ := parseDocument(value)
+		d, _ := parseDocument(value, new([membersMax]member))
 		new(fieldNames).collect(d)
 		_, text, why := field.number(d)
 		var outer, inner map[string]json.RawMessage

@@ -10,7 +10,8 @@ import (
 const (
 	// rowBytes is the memory of a row and of its part of the index.
 	rowBytes = 96
-	// pageRows rows are allocated at a time, so that growth copies none. They fill whole pages of the heap.
+	// pageRows rows are allocated at a time, so that growth copies none. They fill whole pages of
+	// the heap.
 	pageRows = 1024
 )
 
@@ -20,8 +21,8 @@ type table struct {
 	pages   []*[pageRows]row
 	count   uint32
 	wide    []*wideRow
-	// index is a hash table with linear probing. An entry is a row's position plus 1, or 0 if it is free.
-	// Its length is a power of two, and at most three quarters of it are used.
+	// index is a hash table with linear probing. An entry is a row's position plus 1, or 0 if it is
+	// free. Its length is a power of two, and at most three quarters of it are used.
 	index []uint32
 	seed  maphash.Seed
 }
@@ -101,8 +102,8 @@ func (t *table) figures(r *row) wideRow {
 	return r.widened()
 }
 
-// sort turns the index into a list of the entries, by interval and then by the rank of their series. No
-// value can be added afterwards.
+// sort turns the index into a list of the entries, by interval and then by the rank of their
+// series. No value can be added afterwards.
 func (t *table) sort(rank func(series uint32) uint32) {
 	t.index = t.index[:t.count]
 	for i := range t.index {
