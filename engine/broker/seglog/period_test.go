@@ -28,6 +28,7 @@ func newTimedLog(t *testing.T, seed uint64) *timedLog {
 	g := &timedLog{mem: vfs.NewMem(), rand: rand.New(rand.NewPCG(seed, 0)), now: 1000 * hourMs}
 	g.use(mustRig(t, g.mem))
 	g.l = g.create()
+	g.mustFlush(g.l)
 	return g
 }
 
