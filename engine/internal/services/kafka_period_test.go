@@ -215,7 +215,7 @@ func TestAnHourOfThirtyDaysReadsAtMostTwoPercent(t *testing.T) {
 		for _, topic := range topics {
 			var size int64
 			for p := range topic.partitions {
-				size += must(vfs.OS().Stat(fmt.Sprintf("%s/kafka/%s-%d/%020d.log", c.data(1), topic.name, p, 0)))(t).Size
+				size += must(vfs.OS().Stat(fmt.Sprintf("%s/topics/%s-%d/%020d.log", c.data(1), topic.name, p, 0)))(t).Size
 			}
 			counter.take()
 			got := exportedPositions(c.anonymous(), fmt.Sprintf("/topics/%s/export?from_time=%d&to_time=%d", topic.name, from, from+hourMs))
