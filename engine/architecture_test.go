@@ -125,7 +125,7 @@ var pure = []string{
 	"cairn/engine/internal/services/mqtt/topic", "cairn/engine/internal/services/mqtt/packet", "cairn/engine/internal/services/mqtt/state", "cairn/engine/internal/services/mqtt/hub",
 	"cairn/engine/internal/servicekit/logline", "cairn/engine/internal/services/connect/transform/steps", "cairn/engine/internal/services/connect/transform/onnx",
 	"cairn/engine/api/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
-	"cairn/engine/api/schemafmt", "cairn/engine/api/spelling", "cairn/engine/api/summaryfmt", "cairn/engine/internal/services/kafkaapi/summary", "cairn/engine/api/stephelp",
+	"cairn/engine/api/schemafmt", "cairn/engine/api/spelling", "cairn/engine/api/periodquery", "cairn/engine/api/summaryfmt", "cairn/engine/internal/services/kafkaapi/summary", "cairn/engine/api/stephelp",
 	"cairn/engine/api/timefield", "cairn/engine/internal/servicekit/resource", "cairn/engine/internal/servicekit/settings", "cairn/engine/internal/servicekit/offer",
 	"cairn/engine/internal/services/schemas/subjects", "cairn/engine/internal/services/schemas/compat", "cairn/engine/internal/services/schemas/canonical",
 }

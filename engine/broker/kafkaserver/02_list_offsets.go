@@ -56,7 +56,8 @@ func (s *Server) handle02ListOffsets(r *request) {
 		return
 	}
 	if query := taggedQuery(req, periodquery.Tag); query != nil {
-		r.respond(findPeriod(s, r, req, query))
+		lookup := periodLookup{s: s, r: r}
+		r.respond(lookup.run(req, query))
 		return
 	}
 	snap := s.deps.Catalog.Current()

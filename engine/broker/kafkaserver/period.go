@@ -7,6 +7,7 @@ import (
 	"cairn/engine/access/acl"
 	"cairn/engine/api/periodquery"
 	"cairn/engine/broker/batch"
+	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,43 +17,56 @@ import (
 // periodSearchTime is how long one request may extend the period index. The client then sends another.
 const periodSearchTime = 300 * time.Millisecond
 
-// findPeriod serves a ListOffsets request that carries a query of package periodquery, on the
-// connection's reader goroutine. It needs the right to read the topic. A malformed query, or one for
-// several topics, gets INVALID_REQUEST.
-func findPeriod(s *Server, r *request, req *kmsg.ListOffsetsRequest, query []byte) *kmsg.ListOffsetsResponse {
-	ctx, deadline := r.context(), s.deps.Clock.Now().Mono+periodSearchTime
-	search := seglog.PeriodSearch{Turn: s.searchTurn, Expired: func() bool { return s.deps.Clock.Now().Mono >= deadline }}
+// periodLookup serves one ListOffsets request that carries a query of package periodquery, on the
+// connection's reader goroutine. Its partitions share one search, and so one time limit.
+type periodLookup struct {
+	s         *Server
+	r         *request
+	search    seglog.PeriodSearch
+	rangesMax int
+}
+
+// run needs the right to read the topic. A malformed query, or one for several topics, gets
+// INVALID_REQUEST.
+func (l *periodLookup) run(req *kmsg.ListOffsetsRequest, query []byte) *kmsg.ListOffsetsResponse {
+	clock := l.s.deps.Clock
+	deadline := clock.Now().Mono + periodSearchTime
+	l.search.Turn, l.search.Expired = l.s.searchTurn, func() bool { return clock.Now().Mono >= deadline }
 	resp := kmsg.NewPtrListOffsetsResponse()
 	for i := range req.Topics {
 		in := &req.Topics[i]
-		topic, code := r.findTopic(s.deps.Catalog.Current(), in.Topic, [16]byte{}, false, acl.Read)
+		topic, code := l.r.findTopic(l.s.deps.Catalog.Current(), in.Topic, [16]byte{}, false, acl.Read)
 		period, ranges, ok := periodquery.ParseQuery(query, len(in.Partitions))
 		if !ok || len(req.Topics) > 1 {
 			code = kerr.InvalidRequest.Code
 		}
-		search.Times = spanOf(period)
+		l.search.Times, l.rangesMax = spanOf(period), periodquery.RangesMax(len(in.Partitions))
 		out := kmsg.ListOffsetsResponseTopic{Topic: in.Topic}
 		for j := range in.Partitions {
 			p := kmsg.NewListOffsetsResponseTopicPartition()
 			p.Partition, p.ErrorCode = in.Partitions[j].Partition, code
+			if code == codeNone {
+				p.ErrorCode = l.find(topic, ranges[j], &p)
+			}
 			out.Partitions = append(out.Partitions, p)
-			if code != codeNone {
-				continue
-			}
-			result := &out.Partitions[j]
-			_, v, leaderCode := s.findLeader(topic, p.Partition)
-			if result.ErrorCode = leaderCode; leaderCode != codeNone {
-				continue
-			}
-			found := periodquery.Collector{Max: periodquery.RangesMax(len(in.Partitions))}
-			next := search.Run(ctx, v.Log, ranges[j].Start, ranges[j].End, func(start, end int64) {
-				found.Add(periodquery.Range{Start: start, End: end})
-			})
-			result.UnknownTags.Set(periodquery.Tag, periodquery.EncodeResult(next, found.Ranges()))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
+}
+
+// find searches a range of one partition, and sets the result or returns an error code.
+func (l *periodLookup) find(t *catalog.Topic, r periodquery.Range, out *kmsg.ListOffsetsResponseTopicPartition) int16 {
+	_, v, code := l.s.findLeader(t, out.Partition)
+	if code != codeNone {
+		return code
+	}
+	found := periodquery.Collector{Max: l.rangesMax}
+	next := l.search.Run(l.r.context(), v.Log, r.Start, r.End, func(start, end int64) {
+		found.Add(periodquery.Range{Start: start, End: end})
+	})
+	out.UnknownTags.Set(periodquery.Tag, periodquery.EncodeResult(next, found.Ranges()))
+	return codeNone
 }
 
 // spanOf returns the timestamps that a period includes.
