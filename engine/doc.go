@@ -44,6 +44,7 @@
 //	api/kafkaadmin          shared admin requests, groups' lag, the replica planner, transactions
 //	api/quantity            parses durations, sizes and times in flags, settings and requests; pure
 //	api/kafkaread           reads ranges of partitions, and their offsets, from the leaders
+//	api/periodquery         the query for the offsets that can hold a period's records; pure
 //	api/recordfmt           the lossless JSON and CSV formats of exported records; pure
 //	api/retry               which requests are repeated during an election, and for how long
 //	api/schemafmt           Avro, Protobuf and JSON Schema: parsing, decoding and encoding; pure
