@@ -122,6 +122,7 @@ func (o *owner) awaitSpace(err error) bool {
 		if o.disk.device.retryAt != 0 && err == nil {
 			o.disk.device.retryAt = 0
 			o.e.logWaits.Store(false)
+			o.e.leftBehind.Store(false)
 			o.e.deps.Observer.Log.Info("disk space is available again; the raft log has resumed writing", "directory", o.e.cfg.Dir)
 		}
 		return false
@@ -147,11 +148,20 @@ func (o *owner) yieldWhileFull() {
 		o.elections.resign(func() {})
 	}
 	behind := !o.raft.Leads() && o.node.BasicStatus().HardState.GetCommit() > o.applied
-	if behind && o.now.Mono-o.disk.device.waitsSince >= o.e.cfg.LeaderlessMax && o.e.serving.Load() {
+	if !behind || o.now.Mono-o.disk.device.waitsSince < o.e.cfg.LeaderlessMax {
+		return
+	}
+	o.e.leftBehind.Store(true)
+	if o.e.serving.Load() {
 		o.e.deps.Observer.Log.Error("disconnecting clients: the disk is full, and this node has fallen behind the ensemble", "directory", o.e.cfg.Dir)
 		o.stopServing(errors.Join(ErrNoQuorum, raftlog.ErrNoRoom))
 	}
 }
+
+// LeftBehind reports whether the other nodes have committed entries that this node cannot append for
+// lack of space. It stays true until the log has space. The node serves no clients meanwhile, but
+// keeps its own session, and so its roles, unless it withdraws (see Participate).
+func (e *Ensemble) LeftBehind() bool { return e.leftBehind.Load() }
 
 // snapshotSpaceInterval is how often free space is checked after a snapshot failed on a full disk.
 const snapshotSpaceInterval = 10 * time.Second

@@ -3,15 +3,18 @@
 package slow
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"cairn/engine/api/backoff"
 	"cairn/test/harness"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -52,6 +55,34 @@ func TestOneHungDiskOfThree(t *testing.T) {
 			s.verify()
 		})
 	}
+}
+
+// A node whose raft log has no space still responds to heartbeats, which would keep its session.
+func TestAFullRaftLogMovesTheRoles(t *testing.T) {
+	s := startStallSite(t, harness.Config{})
+	full := s.other(s.raftLeader())
+	s.startLoad(s.other(full))
+	filling, stop := context.WithCancel(t.Context())
+	var filler sync.WaitGroup
+	t.Cleanup(filler.Wait)
+	filler.Go(func() { // also takes the space that the node releases
+		for backoff.Sleep(filling, 100*time.Millisecond) {
+			full.Disk.Fill()
+		}
+	})
+	harness.Eventually(t, "a full raft log", func() error {
+		_, err := s.zk.Set("/n0", make([]byte, 500<<10), -1)
+		log, _ := os.ReadFile(full.Log)
+		return errors.Join(err, harness.Expect(strings.Contains(string(log), "has fallen behind the ensemble"), "it has space"))
+	})
+	awaitLogged(t, full, "(?s)has fallen behind the ensemble.*a connector has stopped")
+	s.awaitProgress()
+	stop()
+	filler.Wait()
+	full.Disk.Free()
+	s.awaitHealthy()
+	s.Kill(s.other(full))
+	s.verify()
 }
 
 func TestAShortStallAndAPauseMoveNothing(t *testing.T) {

@@ -12,7 +12,8 @@
 //  5. Once the disk has worked for a backoff period, or the majority needs the node, it catches up
 //     and registers again (policy.go).
 //
-// Package linkguard uses steps 3 to 5 for a node with a faulty network (network.go).
+// Steps 2 to 5 also apply to a node whose raft log has no space while the others go on. Package
+// linkguard uses steps 3 to 5 for a node with a faulty network (network.go).
 //
 // Safety does not depend on any of this. To the other nodes, a withdrawn node is a partitioned one,
 // and writes that complete later are fenced by raft terms and leader epochs.

@@ -54,6 +54,7 @@ type Guard struct {
 	// Only the event loop uses the fields below.
 	policy        policy
 	networkPolicy policy
+	spacePolicy   policy
 	sampleAt      time.Duration // 0 while the node does no I/O
 	culprits      []bool        // by directory: it has stalled, and the node has not yet recovered
 }
@@ -74,7 +75,7 @@ func Open(cfg Config, rt mailbox.Runtime, fs vfs.FS, log *slog.Logger) (*Guard, 
 		g.dirs = append(g.dirs, logDirs...)
 	}
 	g.policy, g.culprits = policy{timeout: g.timeout}, make([]bool, len(g.dirs))
-	g.networkPolicy = policy{timeout: networkTimeout}
+	g.networkPolicy, g.spacePolicy = policy{timeout: faultTimeout}, policy{timeout: faultTimeout}
 	g.network.Store(&network{})
 	g.view.Store(&view{ages: make([]time.Duration, len(g.dirs))})
 	g.inbox = mailbox.New(rt, "disk guard", 1, g)
@@ -151,10 +152,13 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 	}
 	r.checkRaftLoop(age)
 	// Ask one sample early, so that the responses are there when the timeout expires.
-	needed := age+sampleInterval >= g.timeout || p.withdrawn
-	p.step(now, age, r.voters.healthyMajority(now, needed, p.withdrawn))
-	g.stepNetwork(now)
-	if p.withdrawn || g.networkPolicy.withdrawn {
+	full, away := r.Ensemble.LeftBehind(), p.withdrawn || g.spacePolicy.withdrawn
+	replaceable := r.voters.healthyMajority(now, age+sampleInterval >= g.timeout || full || away, away)
+	p.step(now, age, replaceable)
+	g.spacePolicy.stepFault(now, full, replaceable)
+	n := g.network.Load()
+	g.networkPolicy.stepFault(now, n.faulty, n.replaceable)
+	if g.away() {
 		r.withdraw(now)
 	} else {
 		r.rejoin()
@@ -162,10 +166,15 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 	return r.phase != serving
 }
 
+// away reports whether a policy keeps the node from its roles.
+func (g *Guard) away() bool {
+	return g.policy.withdrawn || g.networkPolicy.withdrawn || g.spacePolicy.withdrawn
+}
+
 // publish replaces the view, and logs what has changed.
 func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
 	before, log := g.view.Load(), g.observer.Log
-	v := &view{ages: ages, away: g.policy.withdrawn || g.networkPolicy.withdrawn, withdrawn: withdrawn}
+	v := &view{ages: ages, away: g.away(), withdrawn: withdrawn}
 	for i, dir := range g.dirs {
 		stalled := ages[i] >= g.timeout
 		switch was := before.ages[i] >= g.timeout; {
@@ -185,12 +194,14 @@ func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
 	}
 	g.view.Store(v)
 	switch {
+	case withdrawn && !before.withdrawn && g.spacePolicy.withdrawn:
+		log.Error("giving up this node's roles until there is space for the raft log", "backoff", g.spacePolicy.backoff())
 	case withdrawn && !before.withdrawn && !g.policy.withdrawn:
 		log.Error("giving up this node's roles because of a faulty link or stalled writes", "backoff", g.networkPolicy.backoff())
 	case withdrawn && !before.withdrawn:
 		log.Error("giving up this node's roles until its disk works again", "backoff", g.policy.backoff())
 	case before.withdrawn && !withdrawn && g.roles.Load() != nil && len(before.stalls) == 0:
-		log.Info("this node has rejoined the cluster after a network fault")
+		log.Info("this node has rejoined the cluster after a network fault or a full disk")
 	case before.withdrawn && !withdrawn && g.roles.Load() != nil:
 		log.Info("this node has rejoined the cluster after a disk stall")
 	}

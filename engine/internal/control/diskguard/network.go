@@ -1,13 +1,6 @@
 package diskguard
 
-import (
-	"slices"
-	"time"
-)
-
-// networkTimeout takes the place of the disk timeout in the policy for network faults. The node
-// rejoins one second after the first repair, and up to 64 s after repeated faults.
-const networkTimeout = 4 * time.Second
+import "slices"
 
 // network holds the arguments of SetNetwork.
 type network struct{ faulty, replaceable bool }
@@ -32,13 +25,4 @@ func (g *Guard) SetNetwork(faulty, replaceable bool) {
 func (g *Guard) State() State {
 	v := g.view.Load()
 	return State{Impaired: len(v.stalls) > 0 || slices.Max(v.ages) >= g.timeout/2, Withdrawn: v.away, Absent: v.withdrawn}
-}
-
-// stepNetwork applies the policy to the last call of SetNetwork.
-func (g *Guard) stepNetwork(now time.Duration) {
-	n, age := g.network.Load(), time.Duration(0)
-	if n.faulty {
-		age = networkTimeout
-	}
-	g.networkPolicy.step(now, age, n.replaceable)
 }

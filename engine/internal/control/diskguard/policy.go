@@ -7,6 +7,9 @@ const (
 	doublingsMax = 6
 	// forgetTimeouts is how many timeouts without a stall reset the backoff, by default 30 minutes.
 	forgetTimeouts = 90
+	// faultTimeout takes the place of the disk timeout for a faulty network and a full disk. The node
+	// rejoins one second after the first repair, and up to 64 s after repeated faults.
+	faultTimeout = 4 * time.Second
 )
 
 // policy decides when the node gives up its roles, and when it takes them back. It is pure.
@@ -35,6 +38,15 @@ func (p *policy) step(now, age time.Duration, replaceable bool) {
 		p.slowAt = now
 	}
 	p.withdrawn = replaceable && (p.stalled || p.withdrawn && now-p.slowAt < p.backoff())
+}
+
+// stepFault is like step, for a fault that needs no time to be recognized.
+func (p *policy) stepFault(now time.Duration, faulty, replaceable bool) {
+	var age time.Duration
+	if faulty {
+		age = p.timeout
+	}
+	p.step(now, age, replaceable)
 }
 
 // backoff returns how long the disk must work before the node rejoins.
