@@ -29,3 +29,7 @@ const (
 // RecordReadsMax is how many requests for records a node with the given memory works on at once.
 // Further requests wait.
 func RecordReadsMax(memory uint64) int { return int(clamp(memory/(64<<20), 1, 8)) }
+
+// SummaryBytes is the memory that all running summaries of a node share. With 64 MiB, it holds the
+// 25 hours of a long day for 10,000 keys.
+func SummaryBytes(memory uint64) int64 { return int64(min(memory/5*2, 256<<20)) }

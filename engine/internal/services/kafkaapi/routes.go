@@ -45,7 +45,7 @@ func Entry() service.Entry {
 
 func open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s := &shared{clock: env.Clock, lag: newLagRecorder(env), schemas: env.Schemas(), readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
-	s.summaries = summary.NewMemory(summary.BytesFor(cfg.Limits.Memory))
+	s.summaries = summary.NewMemory(limits.SummaryBytes(cfg.Limits.Memory))
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}

@@ -18,10 +18,6 @@ type Memory struct {
 	used     atomic.Int64
 }
 
-// BytesFor returns the budget of a node with the given memory. With 64 MiB, it holds the 25 hours
-// of a long day for 10,000 keys.
-func BytesFor(memory uint64) int64 { return int64(min(memory/5*2, 256<<20)) }
-
 // NewMemory returns a budget of the given size.
 func NewMemory(bytesMax int64) *Memory { return &Memory{bytesMax: bytesMax} }
 

@@ -21,6 +21,7 @@ import (
 	"cairn/engine/api/recordfmt"
 	"cairn/engine/api/timefield"
 	"cairn/engine/internal/servicekit/records"
+	"cairn/engine/limits"
 )
 
 func must[T any](v T, err error) T {
@@ -257,7 +258,7 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 	if size := unsafe.Sizeof(row{}); size+8 > rowBytes {
 		t.Errorf("a row has %d bytes", size)
 	}
-	memory := NewMemory(BytesFor(64 << 20))
+	memory := NewMemory(limits.SummaryBytes(64 << 20))
 	fill := func(b *Builder, hours int64) (err error) {
 		r := records.Record{Value: []byte("0.30000000000000004")}
 		for i := int64(0); i < hours*10_000 && err == nil; i++ {
