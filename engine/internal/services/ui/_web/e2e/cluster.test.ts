@@ -206,3 +206,28 @@ test('nodes: a standalone node without users becomes a cluster, and gets its fir
   await t.see('This is the last user')
   await t.kill(4)
 })
+
+// The suite's nodes listen only on loopback, so the finding is added to the node's response.
+test('overview: open ports show although the cluster is healthy', async (t) => {
+  const text = 'these listeners are open to the network without authentication, so any client can read and write: kafka ([::]:9092)'
+  await t.open('/topics')
+  await t.page.route('**/api/v1/doctor', (route) =>
+    route.fulfill({ json: { healthy: true, findings: [{ code: 'listeners-unauthenticated', grade: 'note', subject: '1', text }] } }),
+  )
+  await t.open('/')
+  await t.see('The cluster is healthy')
+  await t.see('kafka ([::]:9092)')
+  await t.check('overview-open')
+})
+
+test('nodes: settings without effect show on request', async (t) => {
+  await t.open('/settings')
+  await t.row('auto.leader.rebalance.enable').waitFor()
+  assert.equal(await t.row(/No effect.*Default/).count(), 0)
+  await t.check('settings')
+  await t.field(/^Show \d+ settings without effect$/).check()
+  await t
+    .row(/No effect.*Default/)
+    .first()
+    .waitFor()
+})

@@ -157,3 +157,16 @@ test('mqtt: a full tree says what it leaves out, and a filter finds it', async (
   await t.field('Topic filter').fill('lamps/+/7')
   await t.see('101 topics · 101 messages')
 })
+
+test('mqtt: client settings and the listeners of a node', async (t) => {
+  await start(t)
+  await t.open('/clients?user=alice')
+  await t.field('Client').selectOption({ label: 'MQTT: mosquitto' })
+  await t.see(/mosquitto_pub -h 127\.0\.0\.1 -p \d+ --cafile ca\.pem -u alice/)
+  await t.check('clients-mqtt')
+  const port = /-p (\d+)/.exec(await t.field('Settings').innerText())?.[1]
+  await t.open(`/nodes/${(await t.api('GET', '/cluster')).node}`)
+  await t.page.locator('.facts > div', { hasText: new RegExp(`^MQTT.*:${port}$`) }).waitFor()
+  await t.see('Schema registry')
+  await t.check('node-listeners')
+})

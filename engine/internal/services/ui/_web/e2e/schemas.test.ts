@@ -142,7 +142,6 @@ test('schemas: records are decoded to browse, search, follow and plot', async (t
   await rowsStartWith(t, 'Records', /"celsius":7/)
   await t.button('Export').click()
   await t.field('Format').selectOption('csv')
-  await t.see('celsius, note')
   assert.match(await t.download(() => t.submit('Download')), /,59,hot/)
   await t.field('Decode').uncheck()
   await rowsStartWith(t, 'Records', /00 00 00|\\x00\\x00/)
@@ -167,4 +166,27 @@ test("schemas: a transform's form offers the steps decode and encode", async (t)
     .row(/\\x00\\x00|00 00 00/)
     .first()
     .waitFor()
+})
+
+test('schemas: a chosen message decodes values without a prefix', async (t) => {
+  t.allow(400) // until the message is named
+  await t.withServices()
+  await register(t, 'scales', 'syntax = "proto3"; message Hello { string name = 1; } message Weight { int32 grams = 1; }', 'PROTOBUF')
+  await createTopic(t, 'scales')
+  await produce(
+    t,
+    'scales',
+    [17, 42].map((grams) => ({ key: { text: 'scale' }, value: { base64: Buffer.from([8, grams]).toString('base64') } })),
+  )
+  await t.open('/topics/scales')
+  await t.field('Schema').selectOption('scales')
+  await t.field('Protobuf message').fill('Weight')
+  await rowsStartWith(t, 'Records', /"grams":42/, /"grams":17/)
+  await t.check('records-schema')
+  await t.open('/topics/scales/plot?schema=scales&schema-message=Weight')
+  await t.see(/^2 values · min 17/)
+  await t.link('Summarize').click()
+  await rowsStartWith(t, 'Summary', /^scale 2 17 42 29\.5 59/)
+  await t.see('--schema scales --schema-message Weight')
+  await t.check('summary-schema')
 })

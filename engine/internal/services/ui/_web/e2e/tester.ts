@@ -55,6 +55,8 @@ interface Place {
   user?: string
   node?: number
   proxy?: boolean
+  /** The time zone of a new browser profile. */
+  zone?: string
 }
 
 /** One test's browser tab, and its access to the cluster. */
@@ -83,10 +85,10 @@ export class Tester {
   }
 
   /** Loads a route. Another user or node gets a new browser profile, and logs in. */
-  async open(route: string, { user = 'admin', node = this.home, proxy = false }: Place = {}) {
+  async open(route: string, { user = 'admin', node = this.home, proxy = false, zone = 'UTC' }: Place = {}) {
     const root = proxy ? environment.proxy : (environment.nodes[node - 1] as string)
     const fresh = this.place !== `${user} ${root}`
-    if (fresh) await this.newPage(new URL(root).host)
+    if (fresh) await this.newPage(new URL(root).host, zone)
     else await this.page.goto('about:blank')
     this.place = `${user} ${root}`
     await this.page.goto(`${root}/ui/#${route}`)
@@ -100,12 +102,12 @@ export class Tester {
     await this.page.locator('.shell').waitFor()
   }
 
-  private async newPage(host: string) {
+  private async newPage(host: string, timezoneId: string) {
     await this.page?.context().close()
     const context = await this.browser.newContext({
       viewport: desktop,
       locale: 'en-US',
-      timezoneId: 'UTC',
+      timezoneId,
       reducedMotion: 'reduce',
       ignoreHTTPSErrors: true,
     })

@@ -75,7 +75,9 @@ function resolve(route: RouteName, args: AnyArgs): { method: string; path: strin
     })
   })
   const pairs = Object.entries(args.query ?? {}).filter(([, value]) => value !== undefined && String(value) !== '')
-  const query = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString()
+  // A text in a list can have a comma, so each gets a parameter of its own. A list of numbers can be long.
+  const texts = (value: unknown) => (Array.isArray(value) && typeof value[0] === 'string' ? value : [String(value)])
+  const query = new URLSearchParams(pairs.flatMap(([name, value]) => texts(value).map((text) => [name, text]))).toString()
   return { method, path: query ? `${path}?${query}` : path }
 }
 

@@ -20,7 +20,7 @@ export type AuditTree = { checkpoint: string; subtrees: Array<AuditSubtree> }
 export type Bytes = { base64?: string; text?: string }
 export type CARotation = { changed: boolean; current: string; next?: string; offline: Array<number>; pem: string; reissue: Array<string>; retired?: string; sites?: Array<string> }
 export type CARotationRequest = { force?: boolean; step: "replace" | "begin" | "finish" | "cancel" }
-export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListener>; zookeeper: Array<string> }
+export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListener>; mqtt: Array<string>; mqtt_listeners: Array<string>; zookeeper: Array<string> }
 export type ClientListener = { name: string; protocol: string }
 export type ClientSettings = { needs_ca: boolean; note?: string; text: string }
 export type ClusterCA = { pem: string }
@@ -75,8 +75,8 @@ export type LagHistory = { interval_seconds: number; now: number; peak_interval_
 export type LagSeries = { topic: string; values: Array<number | null> }
 export type ListenerSecurity = { address: string; authentication: string; name?: string; service: string; tls: string }
 export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?: string; message: Bytes; offset: string; partition: number; pid?: string; severity?: string; timestamp_ms: string; truncated?: boolean; unreadable?: string }
-export type LogPage = { items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string }
-export type LogTailEvent = { entries: Array<LogEntry>; next: string }
+export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string }
+export type LogTailEvent = { entries: Array<LogEntry>; incomplete?: string; next: string }
 export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
 export type MQTTACL = { filter: string; mosquitto?: "topic" | "pattern"; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
@@ -152,7 +152,7 @@ export type RebalanceWaiting = { in_sync: Array<number>; lost: Array<number>; pa
 export type Record = { headers?: Array<RecordHeader>; key?: Bytes; key_schema?: RecordSchema; offset: string; partition: number; size_bytes: number; timestamp_ms: string; truncated?: boolean; unreadable?: string; value?: Bytes; value_schema?: RecordSchema }
 export type RecordBatch = { records: Array<NewRecord> }
 export type RecordHeader = { key: Bytes; value?: Bytes }
-export type RecordPage = { items: Array<Record>; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
+export type RecordPage = { incomplete?: string; items: Array<Record>; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
 export type RecordSchema = { error?: string; guid?: string; id?: number; type?: string }
 export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
@@ -176,7 +176,7 @@ export type SecurityChange = { applied: boolean; offline: Array<number>; omitted
 export type SecurityEnabling = { dry_run?: boolean; force?: boolean; no_acls?: boolean; no_authentication?: boolean; no_tls?: boolean; open_node_port?: boolean; transition?: boolean }
 export type SecurityPolicy = { acls: "off" | "transition" | "required"; authentication: "off" | "transition" | "required"; open_node_port?: boolean; tls: "off" | "transition" | "required" }
 export type SecurityStatus = { findings: Array<Finding>; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
-export type Series = { interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; more_fields?: Array<FieldSeries>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
+export type Series = { incomplete?: string; interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; more_fields?: Array<FieldSeries>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<SeriesPoint> }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
 export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
@@ -192,7 +192,12 @@ export type SitePlan = { applied: boolean; changes: Array<SiteChange>; faults?: 
 export type SiteTable = { kind: string; list?: boolean; name?: string; values: { [key: string]: string } }
 export type SiteUpload = { adopt?: boolean; allow_loss?: Array<string>; content: string; dry_run?: boolean; files?: { [key: string]: string }; name: string; variables?: string }
 export type StreamError = { error: Problem }
-export type TailEvent = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
+export type SummaryColumn = { name: string; type: "time" | "text" | "number" }
+export type SummaryEvent = { columns?: Array<SummaryColumn>; progress?: SummaryProgress; report?: SummaryReport; rows?: Array<Array<string | null>>; text?: string }
+export type SummaryProgress = { bytes: string; done: number; records: string }
+export type SummaryReport = { matched_records: string; notes: Array<string>; rows: string; scanned_records: string; skipped: Array<SummarySkip> }
+export type SummarySkip = { count: string; field?: string; offset: string; partition: number; reason: string }
+export type TailEvent = { incomplete?: string; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
 export type TimeConfirmation = { time_ms: string | number }
 export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
 export type TopicCreated = { id: string; name: string; partition_count?: number; replication_factor?: number }
@@ -373,19 +378,21 @@ export interface Routes {
   "GET /topics/{topic}/audit/{partition}/consistency": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; from: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/proof": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; offset: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/tree": { args: { path: { topic: string; partition: number | string } }; result: AuditTree }
-  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string> } }; result: undefined }
-  "GET /topics/{topic}/key": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string } }; result: KeyRecord }
-  "GET /topics/{topic}/key/history": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: KeyHistory }
+  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string>; all_fields?: boolean; header_only?: boolean; time_zone?: string; decimal?: "point" | "comma" } }; result: undefined }
+  "GET /topics/{topic}/key": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string; schema?: string; schema_version?: number | string; schema_message?: string } }; result: KeyRecord }
+  "GET /topics/{topic}/key/history": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string; schema?: string; schema_version?: number | string; schema_message?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: KeyHistory }
   "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
   "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
   "POST /topics/{topic}/partitions": { args: { path: { topic: string }; body: PartitionCountChange }; result: undefined }
-  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
+  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
   "POST /topics/{topic}/records": { args: { path: { topic: string }; body: RecordBatch }; result: Produced }
   "PUT /topics/{topic}/replication-factor": { args: { path: { topic: string }; body: ReplicationChange }; result: ReplicationPlan }
-  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; more_fields?: string; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
+  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; more_fields?: string; time_field?: string; exact?: boolean; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
   "GET /topics/{topic}/settings": { args: { path: { topic: string } }; result: Settings }
   "PATCH /topics/{topic}/settings": { args: { path: { topic: string }; body: SettingsChange }; result: undefined }
-  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
+  "GET /topics/{topic}/summary": { args: { path: { topic: string }; query?: { field?: Array<string>; by?: Array<string>; every?: string; day_start?: string; time_zone?: string; from_time?: string; to_time?: string; time_field?: string; time_format?: string; partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; strict?: boolean; decimal?: "point" | "comma"; schema?: string; schema_version?: number | string; schema_message?: string; format?: "json" | "csv" } }; result: undefined }
+  "GET /topics/{topic}/summary/stream": { args: { path: { topic: string }; query?: { field?: Array<string>; by?: Array<string>; every?: string; day_start?: string; time_zone?: string; from_time?: string; to_time?: string; time_field?: string; time_format?: string; partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; strict?: boolean; decimal?: "point" | "comma"; schema?: string; schema_version?: number | string; schema_message?: string; format?: "cells" | "csv" | "jsonl" } }; result: SummaryEvent }
+  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
   "GET /topics/{topic}/transactions": { args: { path: { topic: string } }; result: OpenTransactions }
   "POST /topics/{topic}/transactions/abort": { args: { path: { topic: string }; body: HangingTransaction }; result: undefined }
   "POST /topics/{topic}/trim": { args: { path: { topic: string }; body: Trim }; result: TrimResult }

@@ -52,6 +52,8 @@ export function duration(ms: Numeric): string {
 
 export const percent = (ratio: number) => `${Number((ratio * 100).toFixed(ratio < 0.1 ? 1 : 0))}%`
 
+export const browserZone = new Intl.DateTimeFormat().resolvedOptions().timeZone
+
 /** Formats milliseconds since the epoch in the browser's time zone. */
 export function dateTime(ms: Numeric, withMillis = false): string {
   const d = new Date(Number(ms))

@@ -15,3 +15,11 @@ export const hasCRLF = (text: string) => text.includes('\r\n') && !/(?<!\r)\n/.t
 
 /** Reports whether an editor can show and return the text unchanged. */
 export const isEditable = (text: string) => !hidden.test(text.replace(hasCRLF(text) ? /\r\n|\t/g : /[\n\t]/g, ''))
+
+/** Quotes text as one word for a shell. Hidden characters become escapes of their bytes, so that the word can be read and pasted. */
+export function shellWord(text: string): string {
+  if (/^[\w%+,./:@-]+$/.test(text)) return text
+  if (!hidden.test(text)) return `'${text.replaceAll("'", "'\\''")}'`
+  const octal = (c: string) => [...new TextEncoder().encode(c)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')
+  return `$'${text.replace(/[\\']/g, '\\$&').replace(new RegExp(`${hidden.source}|!`, 'gu'), octal)}'`
+}

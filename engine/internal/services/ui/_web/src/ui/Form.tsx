@@ -45,7 +45,7 @@ interface TextProps extends Labelled {
 }
 
 interface InputProps extends TextProps {
-  type?: 'text' | 'search' | 'password' | 'number' | 'datetime-local' | 'url'
+  type?: 'text' | 'search' | 'password' | 'number' | 'datetime-local' | 'date' | 'time' | 'url'
   min?: number | string
   max?: number | string
   step?: number | string

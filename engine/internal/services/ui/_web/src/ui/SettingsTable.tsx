@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { Setting, SettingsChange } from '../api/schema'
-import { bytes, duration, missing } from '../lib/format'
+import { bytes, duration, missing, plural } from '../lib/format'
 import { useParam } from '../lib/router'
 import { Button } from './Button'
 import { confirm, FormDialog } from './Dialog'
@@ -31,7 +31,12 @@ export function SettingsTable({ settings, own, onChange }: Props) {
   const [filter, setFilter] = useParam('setting')
   const [changedOnly, setChangedOnly] = useState(false)
   const [editing, setEditing] = useState<Setting>()
-  const rows = settings.filter((s) => s.name.includes(filter.trim().toLowerCase()) && (!changedOnly || s.source !== 'default'))
+  const [withIgnored, setWithIgnored] = useState(false)
+  const matching = settings.filter((s) => s.name.includes(filter.trim().toLowerCase()) && (!changedOnly || s.source !== 'default'))
+  // A setting that has been changed always shows, so that its owner learns that it has no effect.
+  const relevant = matching.filter((s) => s.has_effect || s.source !== 'default')
+  const ignored = matching.length - relevant.length
+  const rows = withIgnored ? matching : relevant
   const reset = (s: Setting) =>
     confirm({
       title: `Reset ${s.name}?`,
@@ -59,13 +64,16 @@ export function SettingsTable({ settings, own, onChange }: Props) {
       <Toolbar>
         <SearchField label="Filter settings" value={filter} onInput={setFilter} />
         <Checkbox label="Only changed" checked={changedOnly} onChange={setChangedOnly} />
+        {ignored > 0 && (
+          <Checkbox label={`Show ${plural(ignored, 'setting')} without effect`} checked={withIgnored} onChange={setWithIgnored} />
+        )}
       </Toolbar>
       <Card flush>
         <Table
           label="Settings"
           rows={rows}
           rowKey={(s) => s.name}
-          empty={<Empty title="No setting matches" />}
+          empty={<Empty title={ignored > 0 ? 'Only settings without effect match' : 'No setting matches'} />}
           columns={[
             {
               title: 'Name',

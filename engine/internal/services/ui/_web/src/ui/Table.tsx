@@ -1,5 +1,5 @@
 import { type ComponentChildren, Fragment } from 'preact'
-import { useState } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import type { Paging } from '../api/hooks'
 import { count } from '../lib/format'
 import { setParams, useParam } from '../lib/router'
@@ -74,11 +74,11 @@ export function Table<T>({ label, rows, rowKey, empty, pageSize = 50, pages, det
   const { order, wantedPage, show } = useView(props.sort, props.linked)
   const setPage = (page: number) => show(order, page)
   const [expanded, setExpanded] = useState(props.open === undefined ? [] : [props.open])
-  if (rows.length === 0 && !pages?.previous) return <>{empty ?? <Empty title="Nothing to show" />}</>
-
   const columns = props.columns.filter((c) => !!c)
   const key = columns.find((c) => c.title === order?.by)?.sort
-  const ordered = key ? sorted(rows, key, order?.descending) : rows
+  const ordered = useMemo(() => (key ? sorted(rows, key, order?.descending) : rows), [rows, key, order?.descending])
+  if (rows.length === 0 && !pages?.previous) return <>{empty ?? <Empty title="Nothing to show" />}</>
+
   const page = Math.min(wantedPage, Math.ceil(rows.length / pageSize) - 1)
   const shown = pages ? ordered : ordered.slice(page * pageSize, (page + 1) * pageSize)
   const paging = pages ?? {

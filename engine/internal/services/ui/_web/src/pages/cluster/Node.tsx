@@ -3,6 +3,7 @@ import type { ClusterNode, NodeMachine } from '../../api/schema'
 import { bytes, count, duration, missing, seconds, words } from '../../lib/format'
 import { href, type PageProps } from '../../lib/router'
 import { Card, Empty, Facts, Load, Meter, Notice, Page, Table, Tabs, Text } from '../../ui'
+import { serviceListeners } from '../security/protection'
 import { SettingsEditor } from './BrokerSettings'
 import { celsius, Metrics, useHistory } from './Metrics'
 import { NodeState, usedOf } from './NodeTable'
@@ -46,6 +47,7 @@ export function Node({ params }: PageProps) {
 function Machine({ node }: { node: ClusterNode }) {
   const machine = useQuery('GET /machine', { query: { node: node.id } }, 10_000)
   const history = useHistory([node.id])
+  const security = useQuery('GET /security', {}, 30_000).data?.nodes.find((n) => n.id === node.id)
   const s = node.summary
   const ahead = Number(s?.clock_ahead_ms)
   const offset = Math.abs(ahead) >= 1000 ? `, ${duration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}` : ''
@@ -71,6 +73,7 @@ function Machine({ node }: { node: ClusterNode }) {
               s?.kafka && ['Kafka', s.kafka],
               s?.zookeeper && ['ZooKeeper', s.zookeeper],
               s?.http && ['HTTP', s.http],
+              ...serviceListeners(security?.listeners ?? []),
               node.address && ['Other nodes', node.address],
             ]}
           />

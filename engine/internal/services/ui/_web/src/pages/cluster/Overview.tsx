@@ -4,7 +4,7 @@ import type { ClusterStatus, DoctorReport, Finding } from '../../api/schema'
 import { capitalize, compact, count, missing, plural, rate, seconds } from '../../lib/format'
 import { href } from '../../lib/router'
 import { useSession } from '../../lib/session'
-import { Card, Empty, Icon, Load, Message, Page, Stat, Stats } from '../../ui'
+import { Card, Empty, Icon, Load, Message, Notice, Page, Stat, Stats } from '../../ui'
 import { recent } from './history'
 import { Metrics, useHistory } from './Metrics'
 import { isRemoved, NodeTable } from './NodeTable'
@@ -35,6 +35,9 @@ function ClusterOverview() {
       actions={useSession().admin && <SiteNameButton />}
     >
       {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
+      {doctor.data?.findings.filter(isExposure).map((f) => (
+        <Exposure key={f.text} finding={f} />
+      ))}
       <Load query={cluster}>{(data) => <Activity cluster={data} />}</Load>
     </Page>
   )
@@ -63,8 +66,20 @@ function Findings({ findings }: { findings: Finding[] }) {
   )
 }
 
+/** Open ports do not make a cluster unhealthy, but its owner must not overlook them. */
+const isExposure = (f: Finding) => f.code === 'listeners-unauthenticated' && f.grade === 'note'
+
+function Exposure({ finding }: { finding: Finding }) {
+  return (
+    <Notice tone="warn" title="Ports are open without a login">
+      <Message text={capitalize(finding.text)} />. To require a login, enable the <a href={href(['security'])}>security policy</a>.
+    </Notice>
+  )
+}
+
 function Health({ report }: { report: DoctorReport }) {
-  const [problems = [], notes = [], passed = []] = ['bad', 'note', 'ok'].map((grade) => report.findings.filter((f) => f.grade === grade))
+  const others = report.findings.filter((f) => !isExposure(f))
+  const [problems = [], notes = [], passed = []] = ['bad', 'note', 'ok'].map((grade) => others.filter((f) => f.grade === grade))
   return (
     <section class={`card health ${report.healthy ? 'healthy' : 'unhealthy'}`}>
       <Icon name={report.healthy ? 'ok' : 'alert'} />

@@ -1,36 +1,36 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { api, download } from '../../api/client'
-import { visible } from '../../lib/text'
+import { type Args, api, download, text } from '../../api/client'
+import { browserZone } from '../../lib/format'
 import { Checkbox, FormDialog, Select } from '../../ui'
-import { wholeValue } from './fields'
-import { type Filter, useFields } from './sample'
 
-type Props = { topic: string; query: Filter; notice: ComponentChildren; onClose: () => void }
+type Query = NonNullable<Args<'GET /topics/{topic}/export'>['query']>
+
+type Props = { topic: string; query: Query; notice: ComponentChildren; onClose: () => void }
 
 export function Export({ topic, query, notice, onClose }: Props) {
   const [format, setFormat] = useState<'jsonl' | 'csv'>('jsonl')
   const [columns, setColumns] = useState(true)
-  // The route separates fields by commas.
-  const fields = (useFields(topic, query, false).data ?? []).filter((f) => f !== wholeValue && !f.includes(','))
-  const split = format === 'csv' && fields.length > 0
+  const [localTimes, setLocalTimes] = useState(false)
+  const [decimalComma, setDecimalComma] = useState(false)
+  const csv: Query = { all_fields: columns, time_zone: localTimes ? browserZone : undefined, decimal: decimalComma ? 'comma' : undefined }
+  const file = { ...query, format, ...(format === 'csv' && csv) }
   const submit = async () => {
-    // The page cannot read the error of a download, so a short read finds a missing right or leader, or a wrong filter, first.
+    const path = { topic }
+    // The page cannot read the error of a download. These requests find a missing right or leader, a wrong filter, or too many fields.
     await api('GET /topics/{topic}/records', {
-      path: { topic },
+      path,
       query: { partition: query.partition, jq: query.jq, limit: 1, truncate: 1, scan_ms: 10 },
     })
-    await download(
-      'GET /topics/{topic}/export',
-      { path: { topic }, query: { ...query, format, fields: split && columns ? fields : undefined } },
-      `${topic}.${format}`,
-    )
+    if (format === 'csv') await text('GET /topics/{topic}/export', { path, query: { ...file, header_only: true } })
+    await download('GET /topics/{topic}/export', { path, query: file }, `${topic}.${format}`)
   }
   return (
     <FormDialog title="Export records" submit="Download" onClose={onClose} onSubmit={submit}>
       <p>
         The file has every record that the current filters select, not only this page.
         {query.jq && ' It lacks those on which the jq filter fails.'}
+        {query.from_time && !query.to_time && ' Without an end time, it also has older records that arrived later.'}
       </p>
       {notice}
       <Select
@@ -47,13 +47,24 @@ export function Export({ topic, query, notice, onClose }: Props) {
             : 'Lossless, and never decoded. cairn produce --file imports it.'
         }
       />
-      {split && (
-        <Checkbox
-          label="A column for each JSON field"
-          checked={columns}
-          onChange={setColumns}
-          hint={visible(fields.join(', ')).slice(0, 200)}
-        />
+      {format === 'csv' && (
+        <>
+          <Checkbox
+            label="A column for each JSON field"
+            checked={columns}
+            onChange={setColumns}
+            hint="The node first reads all selected records to find their fields."
+          />
+          <Checkbox
+            label="Decimal commas"
+            checked={decimalComma}
+            onChange={setDecimalComma}
+            hint="With semicolons between the columns, as spreadsheets in many languages expect."
+          />
+          {browserZone !== 'UTC' && (
+            <Checkbox label={`Times in ${browserZone} instead of UTC`} checked={localTimes} onChange={setLocalTimes} />
+          )}
+        </>
       )}
     </FormDialog>
   )

@@ -94,7 +94,7 @@ export function Logs({ name, topic, version }: ReaderProps) {
           table={table}
           follow={(after, signal, receive) =>
             stream('GET /topics/{topic}/logs/tail', { path, query: { ...filter, after, last: pageItems }, signal }, (e) =>
-              receive(e.entries, e.next),
+              receive(e.entries, e.next, e),
             )
           }
         />

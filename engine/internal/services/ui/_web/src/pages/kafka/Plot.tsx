@@ -1,19 +1,22 @@
+import { useMemo, useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useLoad } from '../../api/hooks'
 import type { Series } from '../../api/schema'
-import { plural } from '../../lib/format'
+import { browserZone, plural } from '../../lib/format'
 import { href } from '../../lib/router'
-import { Button, Card, Checkbox, Empty, Load, toast } from '../../ui'
-import { Undecoded } from './decoding'
+import { Button, Card, Checkbox, Empty, ErrorNotice, Load, Select, toast } from '../../ui'
+import { SchemaFields, Undecoded, useDecoding } from './decoding'
 import { Chips, Filters } from './Filters'
-import { fieldList, likelyMeasurement, parseColumns, wholeValue } from './fields'
+import { fieldList, fieldName, parseColumns, wholeValue } from './fields'
 import { allPoints } from './keyLines'
+import { offersOf } from './offers'
 import { PlotLines, summary } from './PlotLines'
-import { PartitionSelect, refreshMs } from './parts'
+import { Incomplete, PartitionSelect, refreshMs } from './parts'
 import type { ReaderProps } from './readers'
 import { firstScanMs } from './reading'
-import { type Filter, useFields, useKeys } from './sample'
+import { type Filter, useKeys, useSample } from './sample'
 import { ParamField, PeriodFields, select, usePartitions, useValue } from './selection'
+import { toParams } from './summary/query'
 
 /** The charts have 10 colors, solid and dashed. */
 const linesMax = 20
@@ -23,18 +26,23 @@ const fieldsMax = 10
 /** How long the node may try to read every record of a fixed period or of one key. */
 const exactMs = 10_000
 
-const nameOf = (field: string) => (field === wholeValue ? 'The whole value' : field)
+/** The value of the parameter `time` for the records' timestamps. No path starts with a dot. */
+const byTimestamp = '.'
 
 export function Plot({ name, topic, version }: ReaderProps) {
   const { selected, partition, notice } = usePartitions(topic)
-  const filter = { partition, key: useValue('key'), decode: true }
+  const filter = { partition, key: useValue('key'), ...useDecoding() }
   const from = useValue('from')
   const to = useValue('to')
   const combined = useValue('combined') !== ''
-  const suggested = useFields(name, filter, true, version)
+  const sample = useSample(name, filter, version)
+  const offers = useMemo(() => offersOf(sample.data ?? []), [sample.data])
+  const time = useValue('time', offers.windowStart ?? byTimestamp)
+  const timeField = time === byTimestamp ? '' : time
+  const timeFields = [...new Set([...offers.times, timeField])].filter(Boolean)
   const keys = useKeys(name, filter, version)
   const typed = useValue('field').trim()
-  const field = typed || likelyMeasurement(suggested.data ?? [])
+  const field = typed || offers.measurement
   const more = parseColumns(useValue('more'))
   const fields = [...new Set([field ?? '', ...more])].filter(Boolean).slice(0, fieldsMax)
   function toggle(name: string) {
@@ -45,35 +53,38 @@ export function Plot({ name, topic, version }: ReaderProps) {
     else if (first) select({ field: first, more: rest.length > 0 ? JSON.stringify(rest) : '' })
   }
   const lines = combined ? 0 : Math.min(keysMax, Math.floor(linesMax / fields.length))
-  const chart = { topic: name, filter, from, to, version, lines, onKeys: keys.add }
+  const chart = { topic: name, filter, from, to, timeField, version, lines, onKeys: keys.add }
   return (
     <>
-      <Filters params={['key', 'partition', 'from', 'to', 'combined']}>
+      <Filters params={['key', 'partition', 'from', 'to', 'time', 'combined', 'schema']}>
         <div class="kafka-filters">
           <div class="kafka-grow">
-            <ParamField name="field" label="Field" placeholder={field ? nameOf(field) : 'sensors.0.temperature'} />
+            <ParamField name="field" label="Field" placeholder={field ? fieldName(field) : 'sensors.0.temperature'} />
           </div>
           <ParamField name="key" label="Key" placeholder="Any" suggestions={keys.known} />
           <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
           <PeriodFields from={from} to={to} />
+          <SchemaFields />
+          {timeFields.length > 0 && (
+            <Select
+              label="Time axis"
+              value={time}
+              options={[[byTimestamp, 'Timestamp'], ...timeFields.map((f) => [f, f] as const)]}
+              onChange={(time) => select({ time })}
+            />
+          )}
           <div class="kafka-options">
             <Checkbox label="One line per key" checked={!combined} onChange={(on) => select({ combined: on ? '' : '1' })} />
           </div>
         </div>
       </Filters>
-      <Chips
-        legend="Fields"
-        names={[...new Set([...(suggested.data ?? []), ...fields])]}
-        chosen={fields}
-        label={nameOf}
-        onChoose={toggle}
-      />
+      <Chips legend="Fields" names={[...new Set([...offers.numbers, ...fields])]} chosen={fields} label={fieldName} onChoose={toggle} />
       {notice}
       <Undecoded topic={name} newest={keys.newest} />
       {fields.length > 0 ? (
         <FieldChart key={JSON.stringify(fields)} fields={fields} {...chart} />
       ) : (
-        <Load query={suggested}>
+        <Load query={sample}>
           {() => (
             <Card>
               <Empty title="No numeric field found">
@@ -93,16 +104,17 @@ interface ChartProps {
   filter: Filter
   from: string
   to: string
+  timeField: string
   version: number
   lines: number
   onKeys: (keys: string[]) => void
 }
 
-function FieldChart({ topic, fields, filter, from, to, version, lines, onKeys }: ChartProps) {
+function FieldChart({ topic, fields, filter, from, to, timeField, version, lines, onKeys }: ChartProps) {
   const [field, ...more] = fields.map((path) => (path === wholeValue ? '' : path))
-  const names = fields.map(nameOf)
-  const query = { ...filter, field, more_fields: fieldList(more), from_time: from, to_time: to, points: 600, lines }
-  async function read(signal: AbortSignal, effort: { scan_ms?: number; exact_ms?: number }) {
+  const names = fields.map(fieldName)
+  const query = { ...filter, field, more_fields: fieldList(more), from_time: from, to_time: to, time_field: timeField, points: 600, lines }
+  async function read(signal: AbortSignal, effort: { scan_ms?: number; exact_ms?: number; exact?: boolean }) {
     const s = await api('GET /topics/{topic}/series', { path: { topic }, query: { ...query, ...effort }, signal })
     onKeys([...(s.lines ?? []).map((l) => l.key), ...(s.omitted_keys ?? [])].flatMap((key) => key?.text ?? []))
     return s
@@ -112,18 +124,38 @@ function FieldChart({ topic, fields, filter, from, to, version, lines, onKeys }:
   const moving = from.startsWith('-')
   const refine = !quick.loading && (moving || quick.data?.sampled === true)
   const exact = !moving && !!(from || to || filter.key)
+  const [exactFor, setExactFor] = useState('') // the query for which the user has asked for every record
+  const unlimited = exactFor === JSON.stringify(query)
   const full = useLoad(
-    async (signal) => (refine ? read(signal, exact ? { exact_ms: exactMs } : {}) : undefined),
-    [query, version, refine],
-    moving ? 3 * refreshMs : undefined,
+    async (signal) => (refine ? read(signal, unlimited ? { exact: true } : exact ? { exact_ms: exactMs } : {}) : undefined),
+    [query, version, refine, unlimited],
+    moving && !unlimited ? 3 * refreshMs : undefined,
   )
   const series = refine && !full.loading && full.data ? full : quick
   const advice =
-    quick.loading || full.loading
-      ? 'Reading more records…'
-      : exact
-        ? 'A shorter period helps if the records are in time order.'
-        : 'Zoom in for exact figures.'
+    quick.loading || full.loading ? (
+      'Reading more records…'
+    ) : (
+      <>
+        {!exact && 'Zoom in for exact figures. '}
+        <Button small onClick={() => setExactFor(JSON.stringify(query))}>
+          Read every record
+        </Button>
+      </>
+    )
+  const [partition = ''] = filter.partition?.length === 1 ? filter.partition : []
+  const schema = { schema: filter.schema ?? '', 'schema-message': filter.schema_message ?? '' }
+  const question = {
+    ...schema,
+    fields,
+    groups: ['key'],
+    from,
+    to,
+    key: filter.key ?? '',
+    partition: String(partition),
+    'time-field': timeField,
+  }
+  const summaryLink = href(['topics', topic, 'summary'], toParams({ ...question, 'time-zone': browserZone }))
   const allTime = (label: string) => (
     <Button small onClick={() => select({ from: '', to: '' })}>
       {label}
@@ -134,11 +166,11 @@ function FieldChart({ topic, fields, filter, from, to, version, lines, onKeys }:
       {(s) => {
         if (!s) return null
         const first = allPoints(s)[0]
+        const period = timeField ? {} : { start: 'time', time: first?.timestamp_ms, to }
         const actions = first && (
           <>
-            <a href={href(['topics', topic, 'records'], { start: 'time', time: first.timestamp_ms, key: filter.key ?? '' })}>
-              Show records
-            </a>
+            <a href={summaryLink}>Summarize</a>
+            <a href={href(['topics', topic, 'records'], { ...period, ...schema, key: filter.key ?? '' })}>Show records</a>
             {filter.key && (
               <Button small onClick={() => select({ key: '' })}>
                 All keys
@@ -149,17 +181,25 @@ function FieldChart({ topic, fields, filter, from, to, version, lines, onKeys }:
           </>
         )
         return (
-          <Card title={names.join(', ')} description={first && summary(s)} actions={actions}>
-            {first ? (
-              <PlotLines names={names} series={s} advice={advice} />
-            ) : (
-              <Empty title="No values to plot" action={(from || to) && allTime('Show all time')}>
-                {s.skipped_records === '0'
-                  ? 'No record matches the filters.'
-                  : `${more.length > 0 ? 'The fields are not numbers' : 'The field is not a number'} in ${plural(Number(s.skipped_records), 'record')}.`}
-              </Empty>
-            )}
-          </Card>
+          <>
+            {unlimited && <ErrorNotice title="The plot is still sampled" error={full.error} retry={full.reload} />}
+            <Incomplete reason={s.incomplete} />
+            <Card title={names.join(', ')} description={first && summary(s)} actions={actions}>
+              {first ? (
+                <PlotLines names={names} series={s} advice={advice} summaryLink={summaryLink} />
+              ) : (
+                <Empty title="No values to plot" action={(from || to) && allTime('Show all time')}>
+                  {s.sampled ? (
+                    <>A sample of the records has no value, but others may. {advice}</>
+                  ) : s.skipped_records === '0' ? (
+                    'No record matches the filters.'
+                  ) : (
+                    `${more.length > 0 ? 'The fields are not numbers' : 'The field is not a number'} in ${plural(Number(s.skipped_records), 'record')}.`
+                  )}
+                </Empty>
+              )}
+            </Card>
+          </>
         )
       }}
     </Load>

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { FieldSeries, Series, SeriesLine } from '../../api/schema'
 import { count, dateTime, duration, plural } from '../../lib/format'
@@ -36,7 +37,7 @@ export function summary(s: Series) {
   const { values, min, mean, max } = statistics(points)
   const [from, to] = [points[0], points.at(-1)].map((p) => dateTime(p?.timestamp_ms ?? 0).slice(0, -3))
   const parts = [
-    plural(values, 'value'),
+    plural(values, s.sampled ? 'sampled value' : 'value'),
     !s.more_fields && linesOf(s).length <= 1 && `min ${number(min)} · mean ${rounded(mean)} · max ${number(max)}`,
     !s.more_fields && s.skipped_records !== '0' && `${count(s.skipped_records)} without this number`,
     from === to ? from : `${from} to ${to}`,
@@ -44,8 +45,10 @@ export function summary(s: Series) {
   return parts.filter(Boolean).join(' · ')
 }
 
+type Props = { names: string[]; series: Series; advice: ComponentChildren; summaryLink: string }
+
 /** `names` are those of the series' fields, and `advice` follows the notice about sampling. */
-export function PlotLines({ names, series, advice }: { names: string[]; series: Series; advice: string }) {
+export function PlotLines({ names, series, advice, summaryLink }: Props) {
   const fields = fieldsIn(series)
   const several = fields.length > 1
   const drawn = drawnLines(names, fields)
@@ -90,7 +93,7 @@ export function PlotLines({ names, series, advice }: { names: string[]; series: 
       {omitted > 0 && (
         <Notice tone="warn">
           The plot shows the first {plural(cut[0]?.lines?.length ?? 0, 'key')}, and leaves out {plural(omitted, 'value')} of other keys.
-          Choose a key in the filters to see its line.
+          Choose a key in the filters to see its line, or <a href={summaryLink}>summarize all keys</a>.
         </Notice>
       )}
       {series.sampled && (

@@ -7,7 +7,7 @@ import { bytes, capitalize, count } from '../../lib/format'
 import { href } from '../../lib/router'
 import { visible } from '../../lib/text'
 import { Badge, BytesView, editable, Facts, Load, Notice, Table, Text, Time } from '../../ui'
-import { SchemaLink } from './decoding'
+import { SchemaLink, useDecoding } from './decoding'
 import { fieldText, parseExactly } from './fields'
 import { none } from './parts'
 import { tailItemsMax } from './reading'
@@ -81,7 +81,7 @@ export function RecordTable({ topic, records, open, fields = [], decode }: Table
 
 /** Loads a record without truncation, and shows it. */
 export function WholeRecord({ topic, at, decode }: { topic: string; at: { partition: number; offset: string }; decode?: boolean }) {
-  const query = { partition: [at.partition], from_offset: at.offset, to_offset: String(BigInt(at.offset) + 1n), decode }
+  const query = { partition: [at.partition], from_offset: at.offset, to_offset: String(BigInt(at.offset) + 1n), ...useDecoding(!!decode) }
   const page = useLoad((signal) => api('GET /topics/{topic}/records', { path: { topic }, query, signal }), [at.partition, at.offset])
   return (
     <Load query={page}>

@@ -1,18 +1,19 @@
-import { useState } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { api, stream } from '../../api/client'
 import type { Record as KafkaRecord } from '../../api/schema'
 import { setParams } from '../../lib/router'
 import { Button, Checkbox, Empty, Notice, Select } from '../../ui'
-import { Undecoded } from './decoding'
+import { SchemaFields, Undecoded, useDecoding } from './decoding'
 import { Export } from './Export'
 import { Chips, FilterNotices, Filters } from './Filters'
-import { parseColumns, wholeValue } from './fields'
+import { fieldsOf, parseColumns, wholeValue } from './fields'
 import { integer } from './input'
+import { valuesOf } from './offers'
 import { PartitionSelect, TimeField } from './parts'
 import { RecordTable } from './RecordTable'
 import { Follower, type ReaderProps, Scanner } from './readers'
 import { type FilterReport, firstScanMs, pageItems } from './reading'
-import { useFields, useKeys } from './sample'
+import { useKeys, useSample } from './sample'
 import { hourAgo, ParamField, select, usePartitions, useValue } from './selection'
 
 /** A list loads this many bytes of each value, or more to find its fields. An opened record is loaded whole. */
@@ -31,11 +32,13 @@ export function Records({ name, topic, version }: ReaderProps) {
   const start = useValue('start', 'newest')
   const offset = useValue('offset')
   const time = useValue('time')
+  const to = useValue('to')
   const { selected, partition, notice } = usePartitions(topic)
   const committed = useValue('committed') !== ''
   const decode = useValue('raw') === ''
+  const decoding = useDecoding(decode)
   const filter = {
-    decode,
+    ...decoding,
     partition,
     search: useValue('search'),
     match_case: useValue('case') !== '',
@@ -44,8 +47,9 @@ export function Records({ name, topic, version }: ReaderProps) {
     isolation: committed ? ('read_committed' as const) : undefined,
   }
   const columns = parseColumns(useValue('columns'))
-  const suggested = useFields(name, { partition, decode }, false, version).data?.filter((field) => field !== wholeValue) ?? []
-  const keys = useKeys(name, { partition, decode }, version)
+  const sample = useSample(name, { partition, ...decoding }, version).data
+  const suggested = useMemo(() => fieldsOf(valuesOf(sample ?? []), false).filter((field) => field !== wholeValue), [sample])
+  const keys = useKeys(name, { partition, ...decoding }, version)
   const truncate = columns.length > 0 ? fieldsBytes : listBytes
   function toggleColumn(field: string) {
     const next = columns.includes(field) ? columns.filter((other) => other !== field) : [...columns, field]
@@ -59,6 +63,8 @@ export function Records({ name, topic, version }: ReaderProps) {
   } catch (e) {
     problem = (e as Error).message
   }
+  if (to && start !== 'live') bounds = { ...bounds, to_time: to }
+  if (to && start === 'time' && Number(to) <= Number(time)) problem = 'The end time must be after the start time.'
   const path = { topic: name }
   const searching = filter.search !== '' || filter.key !== '' || filter.jq !== ''
   const key = JSON.stringify([start, bounds, filter, truncate])
@@ -72,7 +78,7 @@ export function Records({ name, topic, version }: ReaderProps) {
     />
   )
   const notices = (report: FilterReport) => <FilterNotices topic={name} report={report} />
-  const whole = !searching && !committed && start !== 'offset' && start !== 'time'
+  const whole = !searching && !committed && !to && start !== 'offset' && start !== 'time'
   const list =
     start === 'live' ? (
       <Follower<KafkaRecord>
@@ -119,7 +125,7 @@ export function Records({ name, topic, version }: ReaderProps) {
     )
   return (
     <>
-      <Filters params={['start', 'partition', 'key', 'search', 'jq', 'committed', 'raw']}>
+      <Filters params={['start', 'to', 'partition', 'key', 'search', 'jq', 'committed', 'raw', 'schema']}>
         <div class="kafka-filters">
           <Select
             label="Show"
@@ -129,8 +135,10 @@ export function Records({ name, topic, version }: ReaderProps) {
           />
           {start === 'offset' && <ParamField name="offset" label="Offset" placeholder="0" />}
           {start === 'time' && <TimeField label="Time" value={time} onChange={(time) => select({ time })} />}
+          {start !== 'live' && <TimeField label="End time" value={to} onChange={(to) => select({ to })} />}
           <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
           <ParamField name="key" label="Key" placeholder="Any" suggestions={keys.known} />
+          {decode && <SchemaFields />}
           <div class="kafka-grow">
             <ParamField name="search" label="Search" placeholder="Key, value, header" />
           </div>

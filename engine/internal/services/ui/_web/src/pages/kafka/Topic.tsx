@@ -13,11 +13,12 @@ import { Plot } from './Plot'
 import { Produce } from './Produce'
 import { amount, none, refreshMs, size } from './parts'
 import { Records } from './Records'
+import { Summary } from './summary/Summary'
 import { AddPartitions, ChangeReplication, TrimTopic } from './TopicChanges'
 import { DamageNotice, TopicHealth, useDamage } from './TopicHealth'
 import { TopicTransactions } from './Transactions'
 
-const tabs = ['Records', 'Key', 'Plot', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Audit', 'Settings']
+const tabs = ['Records', 'Key', 'Plot', 'Summary', 'Logs', 'Partitions', 'Groups', 'Transactions', 'Audit', 'Settings']
 const dialogs = { 'Add partitions': AddPartitions, 'Change replication factor': ChangeReplication, 'Delete old records': TrimTopic }
 
 export function TopicPage({ params }: PageProps) {
@@ -66,6 +67,7 @@ export function TopicPage({ params }: PageProps) {
     records: () => <Records {...reader} />,
     key: () => <Key {...reader} />,
     plot: () => <Plot {...reader} />,
+    summary: () => <Summary {...reader} />,
     logs: () => <Logs {...reader} />,
     partitions: () => <Load query={query}>{(t) => <Partitions topic={t} />}</Load>,
     groups: () => <TopicGroups topic={name} />,

@@ -1,10 +1,38 @@
 // Shows with which schema the node has decoded a key or a value, or why it could not.
 
+import { useQuery } from '../../api/hooks'
 import type { Record as KafkaRecord, RecordSchema } from '../../api/schema'
 import { count, plural } from '../../lib/format'
 import { href } from '../../lib/router'
-import { Notice, Text } from '../../ui'
+import { Notice, Select, Text } from '../../ui'
 import { formatName } from '../schemas/text'
+import { ParamField, select, useValue } from './selection'
+
+/** Returns the parameters that decode records, with the schema that the URL names for values without a prefix. */
+export function useDecoding(decode = true): { decode: boolean; schema?: string; schema_message?: string } {
+  const schema = useValue('schema')
+  const message = useValue('schema-message').trim()
+  return decode && schema ? { decode, schema, schema_message: message } : { decode }
+}
+
+/** Chooses that schema. It shows nothing while the registry has no subjects. */
+export function SchemaFields() {
+  const schema = useValue('schema')
+  const subjects = useQuery('GET /schemas', {}).data?.subjects.map((s) => s.name) ?? []
+  const options = [...new Set([...subjects, schema])].filter(Boolean).map((name) => [name, name] as const)
+  if (options.length === 0) return null
+  return (
+    <>
+      <Select
+        label="Schema"
+        value={schema}
+        options={[['', 'Automatic'], ...options]}
+        onChange={(schema) => select({ schema, 'schema-message': '' })}
+      />
+      {schema && <ParamField name="schema-message" label="Protobuf message" placeholder="Its name" />}
+    </>
+  )
+}
 
 /** Links to a record's schema, if the registry has it. */
 export function SchemaLink({ schema: { id = 0, guid, type } }: { schema: RecordSchema }) {

@@ -5,6 +5,8 @@ import type { Record as KafkaRecord } from '../../api/schema'
 /** Stands for a value that is a number itself. No path starts with a dot. */
 export const wholeValue = '.'
 
+export const fieldName = (field: string) => (field === wholeValue ? 'The whole value' : field)
+
 const fieldsMax = 40
 const depthMax = 6
 const elementsMax = 4

@@ -1,10 +1,10 @@
 // Small pieces that several Kafka pages share.
 
 import { useState } from 'preact/hooks'
-import { bytes, count } from '../../lib/format'
+import { bytes, capitalize, count } from '../../lib/format'
 import { href } from '../../lib/router'
 import { useSession } from '../../lib/session'
-import { Badge, Empty, Select, Text, TextField } from '../../ui'
+import { Badge, Empty, Message, Notice, Select, Text, TextField } from '../../ui'
 import { fromLocalInput, toLocalInput } from './input'
 
 /** How often lists and figures are refreshed, in milliseconds. */
@@ -22,6 +22,16 @@ export const TopicLink = ({ name }: { name: string }) => (
     <Text value={name} />
   </a>
 )
+
+/** Shows why the node could not read every selected record. */
+export function Incomplete({ reason }: { reason?: string }) {
+  if (!reason) return null
+  return (
+    <Notice tone="warn" title="This result is incomplete">
+      <Message text={capitalize(reason)} />
+    </Notice>
+  )
+}
 
 /** The empty state of a list. Only an admin can be sure that ACLs hide nothing. */
 export function NoneYet({ things, children }: { things: string; children: string }) {

@@ -9,6 +9,7 @@ import { count, plural } from '../../lib/format'
 import { navigate, setParams, useParam } from '../../lib/router'
 import { Button, Card, Empty, ErrorNotice, Spacer } from '../../ui'
 import { LiveBar, useLive } from './live'
+import { Incomplete } from './parts'
 import { addReports, type Batch, type FilterReport, prepend, type Scan, scan, tailItemsMax } from './reading'
 
 /** What the tabs that read records get. They do not wait for the description, which is slow while a node fails. */
@@ -76,12 +77,15 @@ function ScannedPage<T>({
   return (
     <>
       {error !== undefined && <ErrorNotice error={error} retry={() => setState('running')} />}
+      <Incomplete reason={s.filter?.incomplete} />
       {s.filter && notices?.(s.filter)}
       <Card flush>
         <div class="kafka-bar">
           <span role="status">
             {status}
-            {!running && !!s.remaining && <span class="muted wide"> · {count(s.remaining)} more to read</span>}
+            {!running && !!s.remaining && (
+              <span class={s.state === 'paused' ? 'muted' : 'muted wide'}> · {count(s.remaining)} more to read</span>
+            )}
           </span>
           {searching && (running || s.state === 'paused') && (
             <progress aria-label="Search progress" value={s.scanned} max={s.scanned + (s.remaining ?? 1)} />
@@ -159,6 +163,7 @@ export function Follower<T>({ noun, table, notices, follow }: TailProps<T>) {
   return (
     <>
       <ErrorNotice error={live.error} />
+      <Incomplete reason={shown.filter?.incomplete} />
       {shown.filter && notices?.(shown.filter)}
       <Card flush>
         <LiveBar live={live}>

@@ -11,8 +11,8 @@ export const scanRequestsMax = 30
 /** The first request of a search or a plot scans only this long, so that the page shows something at once. */
 export const firstScanMs = 150
 
-/** What a page, or an event of a tail, says about the jq filter. */
-export type FilterReport = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings }
+/** What a page, or an event of a tail, says about the jq filter, and about records that it lacks. */
+export type FilterReport = { jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; incomplete?: string }
 
 export type Batch<T> = FilterReport & { items: T[]; next?: string; remaining: string; scanned_records: string }
 
@@ -43,6 +43,7 @@ function addWarnings(a?: FilterWarnings, b?: FilterWarnings): FilterWarnings | u
 export const addReports = (a?: FilterReport, b?: FilterReport): FilterReport => ({
   jq_failures: addFailures(a?.jq_failures, b?.jq_failures),
   jq_warnings: addWarnings(a?.jq_warnings, b?.jq_warnings),
+  incomplete: a?.incomplete ?? b?.incomplete,
 })
 
 /** Follows cursors until a page is full, the range ends, or the scan has used its requests. */

@@ -55,7 +55,7 @@ export function ParamField({
 }
 
 /** Relative times as the API takes them. */
-const periods: [string, string][] = [
+export const periods: [string, string][] = [
   ['', 'All time'],
   ['-15m', 'Last 15 minutes'],
   ['-1h', 'Last hour'],

@@ -17,30 +17,29 @@ export function Clients() {
 }
 
 function Chooser({ choices }: { choices: ClientChoices }) {
-  const clients = [...choices.kafka, ...choices.zookeeper]
+  const protocols = { Kafka: choices.kafka, MQTT: choices.mqtt, ZooKeeper: choices.zookeeper }
+  const options = Object.entries(protocols).flatMap(([protocol, names]) => names.map((c) => [c, `${protocol}: ${c}`] as const))
+  const clients = options.map(([c]) => c)
   const [client, setClient] = useParam('client', clients.includes('java') ? 'java' : clients[0])
   const [user, setUser] = useParam('user', useSession().user)
   const [listener, setListener] = useParam('listener')
   const users = [...new Set([...(useUserNames() ?? []), user])].filter(Boolean)
   const kafka = choices.kafka.includes(client)
-  const settings = useQuery('GET /clients/{client}', { path: { client }, query: { user, listener: kafka ? listener : undefined } })
+  const listeners = kafka ? choices.listeners.map((l) => l.name) : choices.mqtt.includes(client) ? choices.mqtt_listeners : []
+  const ofOtherProtocol = !listeners.includes(listener)
+  const settings = useQuery('GET /clients/{client}', { path: { client }, query: { user, listener: ofOtherProtocol ? '' : listener } })
   const saveCA = async () => save((await api('GET /ca')).pem, 'ca.pem')
   return (
     <>
       <Toolbar>
-        <Select
-          label="Client"
-          value={client}
-          onChange={setClient}
-          options={clients.map((c) => [c, `${choices.kafka.includes(c) ? 'Kafka' : 'ZooKeeper'}: ${c}`] as const)}
-        />
+        <Select label="Client" value={client} onChange={setClient} options={options} />
         {users.length > 0 && <Select label="User" value={user} onChange={setUser} options={users.map((u) => [u, u] as const)} />}
-        {kafka && choices.listeners.length > 1 && (
+        {listeners.length > 1 && (
           <Select
             label="Listener"
-            value={listener}
+            value={ofOtherProtocol ? '' : listener}
             onChange={setListener}
-            options={[['', 'The most secure'], ...choices.listeners.map((l) => [l.name, l.name] as const)]}
+            options={[['', kafka ? 'The most secure' : 'Default'], ...listeners.map((name) => [name, name] as const)]}
           />
         )}
       </Toolbar>

@@ -8,6 +8,20 @@ export const serviceName = (service: string) => (Object.hasOwn(services, service
 
 export const portName = (l: ListenerSecurity) => [serviceName(l.service), l.name].filter(Boolean).join(' ')
 
+/** Returns the addresses of a node's MQTT server and schema registry, if it has them. */
+export function serviceListeners(listeners: ListenerSecurity[]): [string, string][] {
+  const addresses = (is: (l: ListenerSecurity) => boolean) =>
+    listeners
+      .filter(is)
+      .map((l) => l.address)
+      .join(', ')
+  const all: [string, string][] = [
+    ['MQTT', addresses((l) => l.service === 'mqtt')],
+    ['Schema registry', addresses((l) => l.name === 'schema-registry')],
+  ]
+  return all.filter(([, list]) => list !== '')
+}
+
 /** Returns the services with a port that accepts clients without a login. */
 export function openServices({ nodes }: SecurityStatus): string[] {
   const open = nodes.flatMap((n) => n.listeners).filter((l) => l.authentication === 'off' || l.authentication === 'transition')
