@@ -101,12 +101,18 @@ func (t *table) proposeLayout(text text, o CSVOptions, b block, last []textLine)
 	if len(b.rows) == 0 {
 		return p
 	}
-	if o.Columns == nil && !t.campbell && !b.dataAbove() {
-		t.proposeHeader(p, b)
-	}
-	if names, cells := b.above[b.header()].width(), len(b.rows[0].cells); names > cells && len(b.rows) > 1 && !o.ShortRows && !b.dataAbove() {
-		p.ShortRows, p.flags = true, append(p.flags, "--csv-short-rows")
-		p.because(b.rows[0].line, "the rows have only %d cells for %d columns", cells, names)
+	switch header, mayName := b.header(), o.Columns == nil && !t.campbell; {
+	case b.dataAbove():
+	case header < 0 && mayName && o.HeaderLine == 0:
+		p.nameColumns(b)
+	case header >= 0:
+		if mayName {
+			t.proposeHeader(p, b)
+		}
+		if names, cells := b.above[header].width(), len(b.rows[0].cells); names > cells && len(b.rows) > 1 && !o.ShortRows {
+			p.ShortRows, p.flags = true, append(p.flags, "--csv-short-rows")
+			p.because(b.rows[0].line, "the rows have only %d cells for %d columns", cells, names)
+		}
 	}
 	endLine := t.dialect.endLine
 	if footer := b.footer(last); len(footer) > o.FooterLines && !o.KeepTotals {
@@ -148,6 +154,19 @@ func (t *table) proposeHeader(p *proposal, b block) {
 		p.flag("--csv-columns", strings.TrimSuffix(list.String(), "\n"))
 		p.because(header.line, "two columns have the name %s", excerpt(firstRepeated(header.cells)))
 	}
+}
+
+// nameColumns selects a block that has no header row.
+func (p *proposal) nameColumns(b block) {
+	first := b.rows[0]
+	for i := range first.cells {
+		p.Columns = append(p.Columns, "c"+strconv.Itoa(i+1))
+	}
+	p.DataLine = first.line
+	p.flag("--csv-data-line", strconv.Itoa(p.DataLine))
+	p.flag("--csv-columns", strings.Join(p.Columns, ","))
+	p.because(first.line, "the data seems to begin on line %d (%s), below other text, and no row names its %d columns",
+		first.line, excerpt(strings.Join(first.cells, string(b.delimiter))), len(first.cells))
 }
 
 func (p *proposal) skipFooter(lines int) {

@@ -62,6 +62,13 @@ func TestAdvisedFlagsReadTheFile(t *testing.T) {
 		"first failures": {"room,t\nkiln,ERR\noven,ERR\nhall,21\n", "--csv-missing ERR", `{"room":"hall","t":21}`},
 		"last failure":   {"room,t\nhall,21\noven,22\nkiln,offline\n", "--csv-missing offline", `{"room":"kiln","t":null}`},
 		"flow meter":     {"time;flow\n08:00;1,25\n08:05;#-1\n", "--csv-missing '#-1'", `{"time":"08:05","flow":null}`},
+		"second column":  {"n,time,t\n1,08:00,20.5\n2,08:01,21.5\n,Min,20.5\n,Max,21.5\n", "--csv-footer-lines 2", `{"n":2,"time":"08:01","t":21.5}`},
+		"named months":   {"time,t\nMar 14 2026 8:00,20.5\nMar 14 2026 8:01,21.5\nMaximum,21.5\n", "--csv-footer-lines 1", `{"time":"Mar 14 2026 8:01","t":21.5}`},
+		"days":           {"day,t\n2026-03-14,20.5\n2026-03-15,21.5\nAverage,21\n", "--csv-footer-lines 1", `{"day":"2026-03-15","t":21.5}`},
+		"no header row": {
+			"#\tRecorder\tProbe\tSite\n#\tData:\t40\t14.03.2026\n" + strings.Repeat("1\t08:00\t20,5\n", 40),
+			"--csv-data-line 3 --csv-columns c1,c2,c3", `{"c1":1,"c2":"08:00","c3":20.5}`,
+		},
 		"InfluxDB": {
 			"#group,false,false,false\n#datatype,string,long,double\n#default,_result,,\n,result,table,_value\n,,0,20.5\n,,0,21.5\n",
 			"--csv-header-line 4", `{"index":null,"result":null,"table":0,"_value":21.5}`,
@@ -110,6 +117,23 @@ func TestNoAdviceSkipsData(t *testing.T) {
 			if flags, _ := follow(err); err == nil || flags != "" {
 				t.Errorf("%q: %v", content, err)
 			}
+		}
+	}
+}
+
+func TestNoAdviceSkipsWiderRows(t *testing.T) {
+	_, _, err := readAll("a.csv", "room,t\nhall,20\nkiln,21\noven,22\nyard,23,4\nshed,24,4\n", Options{})
+	if flags, _ := follow(err); err == nil || flags != "" {
+		t.Error(err)
+	}
+}
+
+func TestNamesAreNotTakenForRemarks(t *testing.T) {
+	for _, pair := range [][2]string{
+		{"10.0.12.1", "gateway"}, {"00:11:22:33:44:55", "a4:5e:60:00:00:01"}, {"1.2.10", "nightly"}, {"12-34-567", "A-100"}, {"2026-03-14", "TBD"}, {"Anna", "Max"},
+	} {
+		if got, _, err := readAll("a.csv", fmt.Sprintf("name,n\n%s,1\n%[1]s,2\n%s,3\n", pair[0], pair[1]), Options{}); err != nil || len(got) != 3 {
+			t.Errorf("%v: %v", pair, err)
 		}
 	}
 }

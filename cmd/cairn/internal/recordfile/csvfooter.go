@@ -3,6 +3,7 @@ package recordfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"io"
 	"slices"
 
@@ -52,25 +53,37 @@ func lastLines(t text, count int) ([]textLine, error) {
 // timeLike matches the start of a date or of a time of day.
 var timeLike = lazy.Regexp(`^(\d{1,4}[-./](\d\d?|\pL{3})[-./]\d{2}|\d\d?:\d\d)`)
 
+// instant matches a whole time of day, or a date with one. Unlike timeLike, it matches no address,
+// version or part number.
+var instant = lazy.Regexp(`^(?:\S.{4,20}[ T_])?\d\d?:\d\d(?::\d\d(?:[.,:]\d+)?)? ?(?i:[ap]m|z|utc|[-+]\d\d:?\d\d)?$`)
+
+// statistic matches the labels of figures below a table.
+var statistic = lazy.Regexp(`(?i)^(?:min|max|m[aáií][nx]im\pL+|avg|average|mean|median|mittel\pL*|durchschnitt|moyenne|count|std|st\.? ?dev|standard ?(?:dev|abw)\pL+)(?:$|[ .:(])`)
+
 // tableEnd finds rows at the end of a table that fit its columns, but are not data.
 type tableEnd struct {
 	last      row
-	timed     bool // a row has begun with a date or a time
-	labelLine int  // of the first later row that begins with other text, or 0
+	column    int  // that of the times
+	timed     bool // the first row of data has a date or a time
+	instants  bool // it begins with a time of day, so any label is out of place
+	labelLine int  // of the first later row that has other text in that column, or 0
+	figures   bool // one of the labels names a statistic
 	irregular bool // such a row was not at the end
 }
 
 func (e *tableEnd) observe(r row) {
 	e.last = r
-	switch first := r.cells[0]; {
+	switch cell := r.cells[e.column]; {
 	case !e.timed && !e.irregular:
-		e.timed = timeLike().MatchString(first)
+		i := slices.IndexFunc(r.cells, func(cell string) bool { return timeLike().MatchString(cell) || instant().MatchString(cell) })
+		e.column, e.timed, e.instants = max(i, 0), i >= 0, instant().MatchString(r.cells[0])
 		e.irregular = !e.timed && hasData(r)
-	case first == "" || e.irregular:
-	case first[0] >= '0' && first[0] <= '9':
+	case cell == "" || e.irregular:
+	case isDigits(cell[:1]) || instant().MatchString(cell):
 		e.irregular = e.labelLine > 0
-	case e.labelLine == 0 && !isPlaceholder(first):
-		e.labelLine = r.line
+	case !isPlaceholder(cell):
+		e.labelLine = cmp.Or(e.labelLine, r.line)
+		e.figures = e.figures || statistic().MatchString(cell) || totalsLabel().MatchString(cell)
 	}
 }
 
@@ -78,7 +91,7 @@ func (e *tableEnd) observe(r row) {
 // of a last row that is labelled as totals. It returns 0 if there is none.
 func (e *tableEnd) totalsLine() int {
 	switch {
-	case e.labelLine > 0 && !e.irregular:
+	case e.labelLine > 0 && !e.irregular && (e.instants || e.figures):
 		return e.labelLine
 	case e.last.width() > 0 && isTotals(e.last):
 		return e.last.line

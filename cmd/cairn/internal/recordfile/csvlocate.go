@@ -15,6 +15,8 @@ const (
 	locateRows = 1000
 	// headerDistanceMax is how many rows above the data are searched for the header row.
 	headerDistanceMax = 6
+	// unnamedFactor is how many times more values a block needs to be chosen without a header row.
+	unnamedFactor = 4
 )
 
 // block is a run of rows that have values, and the same number of cells.
@@ -43,7 +45,11 @@ func countValues(r row) (n int) {
 
 // findBlock returns the block with the most values among those that have a header row. Unless the
 // delimiter is given, it tries each. The result has no rows if there is no such block.
+//
+// Lines about the instrument can form a small block with a header row. So a much larger block of
+// another width is preferred, even though it has none.
 func findBlock(head []byte, given rune) (best block) {
+	var unnamed block
 	candidates := delimiters
 	if given != 0 {
 		candidates = []rune{given}
@@ -61,9 +67,15 @@ func findBlock(head []byte, given rune) (best block) {
 			}
 			if b.rows = rows[start:end]; b.values > best.values && b.header() >= 0 {
 				best = b
+			} else if b.values > unnamed.values && len(b.rows) > 2 && start > 0 && b.header() < 0 && sameShape(b.rows[0], b.rows[1]) {
+				unnamed = b
 			}
 			start = max(end, start+1)
 		}
+	}
+	if unnamed.values > unnamedFactor*best.values && !unnamed.dataAbove() &&
+		(best.rows == nil || (best.delimiter == unnamed.delimiter && len(best.rows[0].cells) != len(unnamed.rows[0].cells))) {
+		return unnamed
 	}
 	return best
 }
@@ -105,12 +117,17 @@ func (b block) lead() int {
 	return slices.IndexFunc(b.rows[0].cells, func(cell string) bool { return cell != "" })
 }
 
+// sameShape reports whether two rows have values in the same cells, and other text in the others.
+func sameShape(a, b row) bool {
+	return slices.EqualFunc(a.cells, b.cells, func(x, y string) bool { return isValue(x) == isValue(y) })
+}
+
 // dataAbove reports whether rows like those of the block are also above it. What seems to be the
 // header row is then a damaged row in the middle of the table.
 func (b block) dataAbove() bool {
 	first, alike := b.rows[0], 0
 	for _, r := range b.above {
-		if slices.EqualFunc(r.cells, first.cells, func(x, y string) bool { return isValue(x) == isValue(y) }) {
+		if sameShape(r, first) {
 			alike++
 		}
 	}
@@ -129,14 +146,20 @@ func (b block) footer(last []textLine) []textLine {
 	return nil
 }
 
-// resembles reports whether a row could be data, even if it is cut off or mistyped.
+// resembles reports whether a row could be data, even if it is cut off, mistyped or too long.
 func (b block) resembles(r row) bool {
 	first, lead := b.rows[0], b.lead()
 	fits := len(r.cells) == len(first.cells) && (r.filled() > 1 || countValues(r) > 0) && !isTotals(r)
+	if lead < len(r.cells) && instant().MatchString(first.cells[lead]) && statistic().MatchString(r.cells[lead]) {
+		return false
+	}
 	if lead >= len(r.cells) || !isValue(first.cells[lead]) {
-		return fits
+		return fits || (len(r.cells) > len(first.cells) && sameShape(row{cells: r.cells[:len(first.cells)]}, first) && !isTotals(r))
 	}
 	cell := r.cells[lead]
+	if cell == "" && slices.ContainsFunc(r.cells, statistic().MatchString) {
+		return false
+	}
 	return isValue(cell) || (fits && (cell == "" || isDigits(cell[:1]) || isPlaceholder(cell) || errorMark().MatchString(cell)))
 }
 

@@ -42,19 +42,24 @@ func recordOf(line int, e recordfmt.Record) Record {
 	return record
 }
 
+// recordColumns are the first columns of an export.
+var recordColumns = []string{"partition", "offset", "time", "key", "value", "headers"}
+
 // timeColumn is the index of the column time in an export.
 const timeColumn = 2
 
 // resemblesExport reports whether a table has the columns of an export, in any order and case.
 func (t *table) resemblesExport() bool {
-	return !slices.ContainsFunc([]string{"partition", "offset", "time", "key", "value", "headers"}, func(name string) bool {
+	return !slices.ContainsFunc(recordColumns, func(name string) bool {
 		return !slices.ContainsFunc(t.columns, func(c column) bool { return strings.EqualFold(c.name, name) })
 	})
 }
 
 // eachExportedRow reads an export in CSV. Unlike the cells of other tables, its cells keep their
 // white space and their carriage returns.
-func eachExportedRow(t text, delimiter rune, progress func(int64), yield func(Record) error) error {
+func (f *File) eachExportedRow(progress func(int64), yield func(Record) error) error {
+	t, delimiter := f.text, f.exportDelimiter
+	var fields []fieldColumn
 	in := transform.NewReader(&quotedCRHider{r: t.decoded(progress)}, lineEnds{loneCR: t.loneCR})
 	w := &window{r: in, line: 1, bytesMax: TextBytesMax}
 	parser := csv.NewReader(w)
@@ -71,7 +76,9 @@ func eachExportedRow(t text, delimiter rune, progress func(int64), yield func(Re
 		w.consume(parser.InputOffset())
 		switch isHeader := strings.TrimPrefix(cells[0], "\ufeff") == "partition"; {
 		case isHeader: // concatenated files repeat it
-			columns = len(cells)
+			if columns = len(cells); f.detected {
+				fields = fieldColumns(cells)
+			}
 			continue
 		case strings.TrimSpace(strings.Join(cells, "")) == "":
 			continue
@@ -82,6 +89,9 @@ func eachExportedRow(t text, delimiter rune, progress func(int64), yield func(Re
 		e, err := recordfmt.UnmarshalRow(exportedCells(cells, parser, !quotesAll), delimiter)
 		if err != nil {
 			return errorAt(r.line, "invalid exported record: %v; to produce the rows as JSON objects, use --input-format csv", err)
+		}
+		if err := checkUnedited(r, fields, e.Value); err != nil {
+			return err
 		}
 		if err := yield(recordOf(r.line, e)); err != nil {
 			return err

@@ -87,3 +87,33 @@ func TestExportsInCSV(t *testing.T) {
 		}
 	}
 }
+
+func TestEditsOfAnExportAreNotIgnored(t *testing.T) {
+	for _, c := range []struct {
+		value, cell string
+		edited      bool
+	}{
+		{`{"t":250}`, "68", true}, {`{"t":21.5}`, "21,6", true}, {`{"t":250}`, "", true}, {"", "250", true},
+		{`{"t":21.50}`, "21,5", false}, {`{"t":21.456}`, "21.46", false}, {`{"t":12345678901234567890}`, "1,23457E+19", false},
+		{`{"t":12345678901234567890}`, "12345678901234500000", false}, {`{"t":"007"}`, "7", false}, {`{"t":21.5}`, "21. Mai", false}, {`{"t":1,`, "", false},
+	} {
+		content := "partition;offset;time;key;value;headers;t\n0;0;2026-03-14T08:00:00.000Z;;"
+		if c.value != "" {
+			content += `"` + strings.ReplaceAll(c.value, `"`, `""`) + `"`
+		}
+		content += ";;" + c.cell + "\n"
+		if _, _, err := readAll("a.csv", content, Options{}); (err != nil) != c.edited || (c.edited && !strings.Contains(err.Error(), `column "t" has`)) {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if got, _, err := readAll("a.csv", content, Options{Format: Export}); err != nil || string(got[0].Value) != c.value {
+			t.Errorf("%+v as records: %v", c, err)
+		}
+	}
+}
+
+func TestAStreamOfCSVIsNamed(t *testing.T) {
+	err := Stream(strings.NewReader("\ufeffpartition,offset,time,key,value,headers\n"), Options{Format: Export}, nil)
+	if err == nil || !strings.Contains(err.Error(), "--file -") {
+		t.Error(err)
+	}
+}

@@ -99,6 +99,7 @@ type File struct {
 	keyField        string
 	table           *table      // only for CSV
 	exportDelimiter rune        // 0 unless the file is an Export in CSV
+	detected        bool        // the options did not name the format
 	times           *timeReader // nil without time fields
 	repeats         *repeats
 }
@@ -110,8 +111,8 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Format: o.Format, text: t, keyField: o.KeyField}
-	auto := f.Format == Auto || f.Format == ""
+	auto := o.Format == Auto || o.Format == ""
+	f := &File{Format: o.Format, text: t, keyField: o.KeyField, detected: auto}
 	mayBeExport := auto && !o.CSV.isSet() && o.KeyField == "" && o.Time.Fields == nil && t.encodingName != Binary
 	if f.Format == Export || mayBeExport {
 		f.exportDelimiter = recordfmt.DetectCSV(t.head)
@@ -184,7 +185,7 @@ func (o Options) check(f Format) error {
 // file's bytes read so far.
 func (f *File) Each(progress func(bytes int64), yield func(Record) error) error {
 	if f.exportDelimiter != 0 {
-		return eachExportedRow(f.text, f.exportDelimiter, progress, yield)
+		return f.eachExportedRow(progress, yield)
 	}
 	r := f.text.reader(progress)
 	if f.times != nil {
@@ -208,6 +209,9 @@ func Stream(r io.Reader, o Options, yield func(Record) error) error {
 	buffered := bufio.NewReader(r)
 	if first, _, err := buffered.ReadRune(); err == nil && first != '\ufeff' {
 		_ = buffered.UnreadRune() // cannot fail after ReadRune
+	}
+	if head, _ := buffered.Peek(buffered.Buffered()); o.Format == Export && recordfmt.DetectCSV(head) != 0 {
+		return errorAt(1, "the input is an export in CSV, which cannot be streamed; add --file -")
 	}
 	return each(buffered, o.Format, withKeyField(o.KeyField, yield))
 }

@@ -1,0 +1,67 @@
+package recordfile
+
+import (
+	"encoding/json"
+	"math"
+	"strconv"
+	"strings"
+
+	"cairn/engine/api/recordfmt"
+	"cairn/platform/lazy"
+)
+
+// An export has each field twice: in the column value, and in a column of its own. Users correct the
+// latter, so an import that takes only the former must not ignore the difference.
+
+// comparedColumnsMax bounds the work for a row, because each comparison searches the value.
+const comparedColumnsMax = 100
+
+type fieldColumn struct {
+	recordfmt.Field
+	index int
+}
+
+func fieldColumns(header []string) (list []fieldColumn) {
+	for i := len(recordColumns); i < len(header) && len(list) < comparedColumnsMax; i++ {
+		if field, err := recordfmt.ParseField(header[i]); err == nil && field.Name != "" {
+			list = append(list, fieldColumn{field, i})
+		}
+	}
+	return list
+}
+
+// element matches the path of an array's element, whose cell is empty if the array is long.
+var element = lazy.Regexp(`(^|\.)\d+(\.|$)`)
+
+// checkUnedited fails if a number in the column of a field is not that of the value.
+func checkUnedited(r row, columns []fieldColumn, value []byte) error {
+	for _, c := range columns {
+		cell, stored := r.cells[c.index], c.Text(value)
+		var edited bool
+		switch number := plainNumber(stored); {
+		case value == nil:
+			edited = !math.IsNaN(plainNumber(cell))
+		case cell == stored || math.IsNaN(number):
+		case cell == "":
+			edited = !element().MatchString(c.Name) && json.Valid(value)
+		default:
+			edited = differs(cell, number)
+		}
+		if edited {
+			return errorAt(r.line, "the file is an export, but column %s has %s where the column value has %s; to produce the rows with such changes as "+
+				"JSON objects, use --input-format csv; to restore the records without them, use --input-format records", excerpt(c.Name), excerpt(cell), excerpt(stored))
+		}
+	}
+	return nil
+}
+
+// differs reports whether a cell has a number that is not the given one, even if a spreadsheet has
+// rounded that to the digits of the cell, or to 15.
+func differs(cell string, number float64) bool {
+	digits, exponent, _ := strings.Cut(strings.ToLower(cell), "e")
+	place, _ := strconv.Atoi(exponent) // of the last digit
+	if i := strings.IndexAny(digits, ".,"); i >= 0 {
+		place -= len(digits) - i - 1
+	}
+	return math.Abs(plainNumber(cell)-number) > math.Pow10(place)/2+math.Abs(number)*1e-14 // false for NaN
+}
