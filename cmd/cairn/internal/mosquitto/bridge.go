@@ -80,6 +80,11 @@ func (s *Setup) bridgeSettings(b *section) (map[string]string, error) {
 	for _, l := range o {
 		s.convertOption(l, config)
 	}
+	if config["mqtt.try.private"] == "false" && config["mqtt.version"] != "5" && slices.ContainsFunc(b.topics, goesBothWays) {
+		delete(config, "mqtt.version") // the connector would be refused with only MQTT 3.1.1
+		s.note(o["try_private"].Place, "try_private: the connector uses MQTT 5, so that topics that go both ways do not return; "+
+			"if the other broker lacks MQTT 5, the connector needs mqtt.match.echoes=true")
+	}
 	var errs [3]error
 	config["url"], errs[0] = s.bridgeURL(o)
 	config["mqtt.topics"], errs[1] = bridgeTopics(b.topics)
@@ -165,6 +170,11 @@ func bridgeTopics(lines []line) (string, error) {
 		return "", errors.New("it has no topic")
 	}
 	return strings.Join(converted, "\n"), nil
+}
+
+func goesBothWays(topic line) bool {
+	words := topic.words()
+	return len(words) > 1 && strings.EqualFold(words[1], "both")
 }
 
 // sendsStatistics reports whether the words of a topic line forward the broker's $SYS topics.

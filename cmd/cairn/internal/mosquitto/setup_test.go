@@ -174,6 +174,15 @@ func TestABridgeThatTheClusterRefusesIsNamed(t *testing.T) {
 	}
 }
 
+func TestATwoWayBridgeWithoutTheFlagMayUseMQTT5(t *testing.T) {
+	for direction, version := range map[string]string{"both": "", "out": "3.1.1"} {
+		p := files{"mosquitto.conf": "connection a\naddress h\ntry_private false\ntopic t " + direction}.read(t, 0).Plan(secured(), false)
+		if len(p.Bridges) != 1 || p.Bridges[0].Config["mqtt.version"] != version || strings.Contains(fmt.Sprint(p.Remarks), "MQTT 5") != (version == "") {
+			t.Errorf("%s: the bridges are %v, with %v", direction, p.Bridges, p.Remarks)
+		}
+	}
+}
+
 func TestAPlanNeverWidensARight(t *testing.T) {
 	base := files{"mosquitto.conf": "listener 1883\npassword_file passwd\nacl_file acl\n", "passwd": "pump:" + hash7 + "\nann:" + hash6, "acl": "pattern read %c\nuser ann\ntopic read #"}
 	setup := base.read(t, 0)
