@@ -50,7 +50,7 @@ type Ensemble struct {
 	raftID       atomic.Uint64
 	wantsTree    atomic.Bool // the tree has diverged and must be replaced
 	logWaits     atomic.Bool // the log is waiting for free disk space
-	leftBehind   atomic.Bool // see LeftBehind
+	leftBehind   atomic.Bool // see Status.LeftBehind
 	metrics      *metricSet
 	verifier     verifier
 	supplier     supplier

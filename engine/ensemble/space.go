@@ -158,11 +158,6 @@ func (o *owner) yieldWhileFull() {
 	}
 }
 
-// LeftBehind reports whether the other nodes have committed entries that this node cannot append for
-// lack of space. It stays true until the log has space. The node serves no clients meanwhile, but
-// keeps its own session, and so its roles, unless it withdraws (see Participate).
-func (e *Ensemble) LeftBehind() bool { return e.leftBehind.Load() }
-
 // snapshotSpaceInterval is how often free space is checked after a snapshot failed on a full disk.
 const snapshotSpaceInterval = 10 * time.Second
 

@@ -36,7 +36,10 @@ type Status struct {
 	// Differs is true if this node's tree has diverged from the other nodes' trees. The node serves
 	// again once it has received the leader's snapshot.
 	Differs bool
-	Failed  error
+	// LeftBehind means that the other nodes have committed entries for which this node's log has no
+	// space. The node then serves no clients, but keeps its own session unless it withdraws.
+	LeftBehind bool
+	Failed     error
 	// TimeoutFactor is the result of Ensemble.TimeoutFactor.
 	TimeoutFactor int
 
@@ -72,6 +75,7 @@ type SnapshotStatus struct {
 func (e *Ensemble) Status() Status {
 	s := *e.status.Load()
 	s.ReadsWaiting, s.TimeoutFactor = int(e.readsWaiting.Load()), e.TimeoutFactor()
+	s.LeftBehind = e.leftBehind.Load()
 	return s
 }
 

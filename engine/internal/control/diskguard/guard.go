@@ -152,7 +152,7 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 	}
 	r.checkRaftLoop(age)
 	// Ask one sample early, so that the responses are there when the timeout expires.
-	full, away := r.Ensemble.LeftBehind(), p.withdrawn || g.spacePolicy.withdrawn
+	full, away := r.Ensemble.Status().LeftBehind, p.withdrawn || g.spacePolicy.withdrawn
 	replaceable := r.voters.healthyMajority(now, age+sampleInterval >= g.timeout || full || away, away)
 	p.step(now, age, replaceable)
 	g.spacePolicy.stepFault(now, full, replaceable)
