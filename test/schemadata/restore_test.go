@@ -90,3 +90,22 @@ func TestAMirrorOfARestoredRegistry(t *testing.T) {
 		t.Errorf("after a new copy: %s", got)
 	}
 }
+
+func TestAnUplinkOfARestoredRegistry(t *testing.T) {
+	old, centre, s := start(t, "old"), start(t, "centre"), start(t, "site")
+	old.register("unit", record("litres"))
+	old.link("schemas", "uplink", centre, "topics=_schemas", "topic.template={topic}")
+	centre.says("litres", "schema", "get", "unit")
+	file := old.backUp("file")
+	old.register("unit", record("celsius"))
+	centre.says("celsius", "schema", "get", "unit")
+	old.Cluster.Stop()
+
+	s.CLI("restore", file)
+	s.CLI("connect", "resume", "schemas")
+	s.register("prices", record("euros"))
+	s.says("which the restore has lost", "doctor", "--json")
+	s.CLI("schema", "alter", "unit", "--mode", "import")
+	s.register("unit", record("celsius"), "--id", "2")
+	centre.says("euros", "schema", "get", "prices")
+}

@@ -99,12 +99,7 @@ func (c *copies) add(offset int64, r *delivery.Record, stamped bool) {
 	if c.next = offset + 1; c.only != nil && !c.only(r) {
 		return
 	}
-	origin := ""
-	for _, h := range r.Headers {
-		if h.Key == pathHeader {
-			origin = string(h.Value[bytes.LastIndexByte(h.Value, ' ')+1:])
-		}
-	}
+	origin := copiedFrom(r)
 	switch i := slices.Index(c.clusters, origin); {
 	case origin == "", i < 0 && !c.exclusive:
 		c.foreign++
@@ -131,4 +126,14 @@ func (c *copies) take(r *delivery.Record) bool {
 	found := c.list[i]
 	c.list, c.taken, c.foreign, c.base = c.list[i+1:], found.offset+1, c.foreign-(found.foreign-c.base), found.foreign
 	return true
+}
+
+// copiedFrom returns the cluster from which a link has last copied a record, or "".
+func copiedFrom(r *delivery.Record) (cluster string) {
+	for _, h := range r.Headers {
+		if h.Key == pathHeader {
+			cluster = string(h.Value[bytes.LastIndexByte(h.Value, ' ')+1:])
+		}
+	}
+	return cluster
 }

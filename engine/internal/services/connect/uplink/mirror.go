@@ -20,8 +20,8 @@ import (
 )
 
 // A link does not copy into the topic `_schemas`, because the target's registry has other schemas,
-// whose IDs could collide. Translate the IDs instead. It is bad once the refusal has lasted.
-// Grade: note or bad.
+// whose IDs could collide, or versions that a restore has lost. Translate the IDs instead, or import
+// those versions. It is bad once the refusal has lasted. Grade: note or bad.
 const codeMirrorRefused task.Code = "link-mirror-refused"
 
 var (
@@ -36,6 +36,7 @@ type inspection struct {
 	topicID [16]byte
 	next    int64 // the offset up to which it was read
 	foreign bool
+	former  formerVersions
 }
 
 // copiesRegistry reports whether a link copies the registry's topic under its own name.
@@ -147,6 +148,9 @@ func (r *runner) guardRegistry(ctx context.Context, s *stream, meta *kafkaclient
 	err := r.inspect(ctx, t, &c)
 	if t.inspected.next, t.inspected.foreign = c.next, c.foreign > 0; t.inspected.foreign {
 		return errTargetSchemas
+	}
+	if err == nil {
+		err = r.guardLostVersions(ctx, t)
 	}
 	if delivery.Withheld(err) {
 		return fmt.Errorf("the topic has records that cannot be read (%w), so the link assumes that %w", err, errTargetSchemas)

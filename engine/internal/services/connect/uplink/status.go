@@ -254,7 +254,7 @@ func (r *runner) findings() []task.Finding {
 	for _, s := range r.streams {
 		if s.err != nil && (s.waiting() || s.hasWork()) && s.keepsFailing() && s.topic != shown && r.link.err == nil && len(list) < findingsMax {
 			code := codeTopicWaiting
-			if kafkaclient.Is(s.err, errOwnSchemas, errTargetSchemas) {
+			if kafkaclient.Is(s.err, errOwnSchemas, errTargetSchemas, errLostVersion) {
 				code = codeMirrorRefused
 			}
 			add(code, "topic/"+s.topic.name, needsOperator(s.err) || s.failures > 10, "topic %s waits: %v", s.topic.name, s.err)
@@ -299,7 +299,7 @@ func sourceFinding(topic string, err error) task.Finding {
 func needsOperator(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	code, refused := errors.AsType[*kerr.Error](err)
-	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errAudited, translate.ErrRefused, remotekafka.ErrTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
+	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errLostVersion, errAudited, translate.ErrRefused, remotekafka.ErrTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 // roughly formats a number of seconds for people.

@@ -1,0 +1,84 @@
+package uplink
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"cairn/engine/internal/servicekit/lookup"
+	"cairn/engine/internal/services/connect/delivery"
+)
+
+// A restored registry skips IDs, but its version numbers continue from the backup. A copy of its topic
+// would thus replace the versions that only the target still has. Their IDs would be lost there, and
+// each schema that references one of them would get a new meaning.
+
+var errLostVersion = errors.New("the copy could overwrite it; import that version here with its ID and number, " +
+	"or translate the IDs instead")
+
+// formerVersions has the target's versions that this cluster has sent before a restore, until the
+// restored registry is known to have them too.
+type formerVersions struct {
+	next  int64 // the offset up to which the target was read
+	done  bool
+	byKey map[string]lookup.Version
+}
+
+// observe takes the target's next record. former has the IDs of this cluster before its restores.
+func (f *formerVersions) observe(r *delivery.Record, former []string) {
+	delete(f.byKey, string(r.Key))
+	var v lookup.Version
+	if isSchemaRecord(r) && slices.Contains(former, copiedFrom(r)) && json.Unmarshal(r.Value, &v) == nil {
+		if f.byKey == nil {
+			f.byKey = map[string]lookup.Version{}
+		}
+		f.byKey[string(r.Key)] = v
+	}
+}
+
+// check returns errLostVersion for the first version that a restore has lost.
+func (f *formerVersions) check(ctx context.Context, registry lookup.Reader) error {
+	byID := func(a, b string) int { return cmp.Compare(f.byKey[a].ID, f.byKey[b].ID) }
+	for _, key := range slices.SortedFunc(maps.Keys(f.byKey), byID) {
+		want := f.byKey[key]
+		_, have, err := registry.ByVersion(ctx, want.Subject, want.Version)
+		replaced := err == nil && have.ID != want.ID
+		if errors.Is(err, lookup.ErrNotFound) { // it was lost or deleted
+			_, err = registry.ByID(ctx, want.ID)
+		}
+		switch {
+		case replaced || errors.Is(err, lookup.ErrLost):
+			return fmt.Errorf("the target has version %d of subject %.300q with ID %d, which the restore has lost, and %w",
+				want.Version, want.Subject, want.ID, errLostVersion)
+		case err != nil && !errors.Is(err, lookup.ErrNotFound) && !errors.Is(err, lookup.ErrRefused):
+			return fmt.Errorf("read this cluster's schemas: %w", err)
+		}
+		delete(f.byKey, key)
+	}
+	return nil
+}
+
+// guardLostVersions refuses to copy a restored registry while the target has versions that it lacks.
+func (r *runner) guardLostVersions(ctx context.Context, t *topic) error {
+	if r.direction != up || len(r.Former) == 0 || !hasRegistry(r.env) {
+		return nil
+	}
+	f := &t.inspected.former
+	if !f.done {
+		c := copies{next: f.next, only: func(record *delivery.Record) bool {
+			f.observe(record, r.Former)
+			return false
+		}}
+		err := r.inspect(ctx, t, &c)
+		if f.next, f.done = c.next, err == nil; err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	return f.check(ctx, r.env.Schemas)
+}
