@@ -38,6 +38,9 @@ const (
 	// No record has had a field that a step reads. Its name is probably misspelled. It is bad if
 	// the step needs the field. Grade: note or bad.
 	codeFieldMissing task.Code = "transform-field-missing"
+	// An `encode` step has rounded a number that has more digits than its `float` or `double`. Use
+	// a wider type, or round the number in an earlier step. Grade: note.
+	codeRounded task.Code = "transform-number-rounded"
 	// The transform's input does not exist, or cannot be read at the moment. It is bad after an
 	// hour. Grade: note or bad.
 	codeInputUnavailable task.Code = "transform-input-unavailable"
@@ -110,13 +113,29 @@ func incidentsOf(h steps.Harm) []task.Incident {
 
 func findingsOf(missing []steps.Missing) (list []task.Finding) {
 	for _, m := range missing {
-		step, _, _ := strings.Cut(strings.TrimPrefix(m.Step, "step "), " ")
 		list = append(list, task.Finding{
-			Code: codeFieldMissing, Subject: "step/" + step + "/field/" + m.Field, Bad: m.Required,
+			Code: codeFieldMissing, Subject: "step/" + stepNumber(m.Step) + "/field/" + m.Field, Bad: m.Required,
 			Text: fmt.Sprintf("%s has never found the field %q, which is missing or null in every record; check its spelling and case", m.Step, m.Field),
 		})
 	}
 	return list
+}
+
+func roundingFindings(titles []string) (list []task.Finding) {
+	for _, title := range titles {
+		list = append(list, task.Finding{
+			Code: codeRounded, Subject: "step/" + stepNumber(title),
+			Text: title + " rounds numbers that have more digits than their floating-point type, which is about 7 for a float; " +
+				"use a wider type, or round them in an earlier step",
+		})
+	}
+	return list
+}
+
+// stepNumber takes a title such as "step 1 (jq)".
+func stepNumber(title string) string {
+	number, _, _ := strings.Cut(strings.TrimPrefix(title, "step "), " ")
+	return number
 }
 
 func crashFindings(c *child.Crashes, now time.Duration) []task.Finding {

@@ -136,7 +136,8 @@ func (v *previewer) run(p *child.Process, input []Sample) error {
 	if err == nil {
 		summary, err = p.Summarize(1)
 	}
-	v.Warnings = append(warningsOf(v.Counts.Harm, summary.Missing), mismatchWarnings(steps.Mismatches(summary.Survey))...)
+	v.Warnings = slices.Concat(warningsOf(v.Counts.Harm, summary.Missing), roundingFindings(summary.Rounding),
+		mismatchWarnings(steps.Mismatches(summary.Survey)))
 	if crash, ok := errors.AsType[*child.Crash](err); ok {
 		v.current.Reason = crash.Reason
 		v.Errors, err = append(v.Errors, v.current), errFull

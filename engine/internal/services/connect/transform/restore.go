@@ -155,7 +155,7 @@ func (s *session) loadEntries(rd *records.Reader, all records.Range, last *check
 	if last.Checksum != nil && *last.Checksum != summary.Checksum {
 		return s.stateLost("a part of the steps' state")
 	}
-	s.status.setMissing(summary.Missing)
+	s.status.setSummary(summary)
 	s.counts.Harm.Discarded += summary.Obsolete
 	s.dirty = s.dirty || summary.Obsolete > 0
 	return nil

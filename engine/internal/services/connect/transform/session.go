@@ -244,7 +244,7 @@ func (s *session) commit() error {
 		return err
 	}
 	s.cadence.committed = s.now()
-	s.status.setMissing(summary.Missing)
+	s.status.setSummary(summary)
 	s.committed()
 	return nil
 }

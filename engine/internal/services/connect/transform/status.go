@@ -55,6 +55,7 @@ type status struct {
 	totals  Totals
 	notes   [noteCount]string
 	missing []steps.Missing
+	rounded []string
 	crashes child.Crashes
 }
 
@@ -71,10 +72,10 @@ func (s *status) commit(t Totals) {
 	s.loaded, s.totals = true, t
 }
 
-func (s *status) setMissing(fields []steps.Missing) {
+func (s *status) setSummary(summary child.Summary) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.missing = fields
+	s.missing, s.rounded = summary.Missing, summary.Rounding
 }
 
 // crashed calls child.Crashes.Add.
@@ -98,7 +99,7 @@ func (s *status) report() (r task.Report) {
 			r.Findings = append(r.Findings, task.Finding{Code: noteCodes[n], Bad: note(n) >= noteInference, BadAfter: noteBadAfter[n], Text: text})
 		}
 	}
-	r.Findings = slices.Concat(r.Findings, findingsOf(s.missing), crashFindings(&s.crashes, now))
+	r.Findings = slices.Concat(r.Findings, findingsOf(s.missing), roundingFindings(s.rounded), crashFindings(&s.crashes, now))
 	return r
 }
 

@@ -38,6 +38,7 @@ type Summary struct {
 	Obsolete int64
 	Survey   []byte
 	Missing  []steps.Missing
+	Rounding []string
 }
 
 // ModelInfo describes a model.

@@ -74,6 +74,17 @@ type schemaState struct {
 	convert coder
 	decoder *schemafmt.Decoder // nil for encode
 	failure error              // of the SchemaFinder
+	rounded bool               // see Group.Rounding
+}
+
+// Rounding returns the titles of the encode steps that have rounded a number to its floating-point type.
+func (g *Group) Rounding() (titles []string) {
+	for _, s := range g.Survey.definition.steps {
+		if c, ok := s.config.(*schemaConfig); ok && g.schemas[c] != nil && g.schemas[c].rounded {
+			titles = append(titles, s.title)
+		}
+	}
+	return titles
 }
 
 func parseDecode(s *settings) *schemaConfig {
@@ -125,12 +136,21 @@ func (c *schemaConfig) open(find SchemaFinder) (state *schemaState, err error) {
 func (c *schemaConfig) openWith(find SchemaFinder, schema Schema) (*schemaState, error) {
 	if c.encodes {
 		encoder, err := schemafmt.NewEncoder(schema.Source, schema.ID, c.message)
-		return &schemaState{convert: func(data, _ []byte) ([]byte, error) { return encoder.Encode(data) }}, err
+		return encodingWith(encoder), err
 	}
 	assumption, err := schemafmt.Assume(schemafmt.Choice{
 		Source: schema.Source, ID: schema.ID, Version: schema.Version, Latest: c.query.Version == latestVersion, Message: c.message,
 	})
 	return c.decoding(find, assumption), err
+}
+
+// encodingWith returns the state of an encode step.
+func encodingWith(encoder *schemafmt.Encoder) *schemaState {
+	state := &schemaState{}
+	var in schemafmt.Input
+	in.Rounded = func(_, _ string) { state.rounded, in.Rounded = true, nil } // later records are spared the check
+	state.convert = func(data, _ []byte) ([]byte, error) { return encoder.EncodeInput(data, in) }
+	return state
 }
 
 // decoding returns the state of a decode step. The assumption may be nil.

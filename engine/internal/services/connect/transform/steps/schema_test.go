@@ -56,3 +56,17 @@ func TestDecodeWithASubject(t *testing.T) {
 		t.Errorf("without a version: %v", err)
 	}
 }
+
+func TestEncodeReportsRounding(t *testing.T) {
+	p := start(t, file(`type = "encode"; subject = "s"; version = 1`), Env{Schema: func(SchemaQuery) (Schema, error) {
+		return Schema{ID: 4, Source: schemafmt.Source{Text: `"float"`}}, nil
+	}})
+	process(p, record("k", 0, "21.1"))
+	if got := p.env.Group.Rounding(); got != nil {
+		t.Errorf("without a loss of digits: %v", got)
+	}
+	process(p, record("k", 0, "48.20849123"), record("k", 0, "16.37208123"))
+	if got := p.env.Group.Rounding(); len(got) != 1 || got[0] != "step 1 (encode)" {
+		t.Errorf("got %v", got)
+	}
+}
