@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -126,6 +127,7 @@ func (r *avroResolver) prepare(document any) error {
 		for _, field := range fields {
 			field, _ := field.(map[string]any)
 			liftDecimal(field)
+			dropRepeatedAliases(field)
 			if order, ok := field["order"].(string); ok {
 				field["order"] = strings.ToLower(order)
 			}
@@ -144,6 +146,22 @@ func (r *avroResolver) prepare(document any) error {
 		}
 	}
 	return nil
+}
+
+// dropRepeatedAliases removes the aliases that repeat another one, or the field's name.
+func dropRepeatedAliases(field map[string]any) {
+	aliases, ok := field["aliases"].([]any)
+	if !ok {
+		return
+	}
+	name, _ := field["name"].(string)
+	seen := map[string]bool{name: true}
+	field["aliases"] = slices.DeleteFunc(aliases, func(alias any) bool {
+		text, isText := alias.(string)
+		repeated := isText && seen[text]
+		seen[text] = true
+		return repeated
+	})
 }
 
 // declare allocates the named types, because a reference may come before the definition.

@@ -133,6 +133,7 @@ func TestAvroIsBoundedByBytes(t *testing.T) {
 func TestValuesAreNotChangedSilently(t *testing.T) {
 	one := func(typ string) Source { return avroOf(avroRecord("R", avroField("v", typ))) }
 	row, defaults := Input{Cells: true}, Input{Cells: true, Defaults: true}
+	key := Input{Cells: true, NoEmptyCells: true}
 	for _, c := range []struct {
 		source   Source
 		input    Input
@@ -150,6 +151,14 @@ func TestValuesAreNotChangedSilently(t *testing.T) {
 		{one(`"string","default":"OK"`), row, `{"v":null}`, `!--schema-defaults`},
 		{one(`{"type":"array","items":"int"},"default":[]`), row, `{"v":null}`, `{"v":[]}`},
 		{one(`["float","long"],"default":1`), Input{}, `{}`, `{"v":1.0}`},
+		{one(`"string"`), key, `{"v":null}`, `!expected a string`},
+		{one(`"string"`), key, `{"v":7}`, `{"v":"7"}`},
+		{one(`["null","string"]`), key, `{"v":""}`, `{"v":""}`},
+		{one(`["null","string"]`), key, `{"v":null}`, `{"v":null}`},
+		{protoOf(`syntax = "proto3"; message M { string v = 1; }`), key, `{"v":null}`, `!as optional`},
+		{protoOf(`syntax = "proto3"; message M { optional string v = 1; }`), key, `{"v":""}`, `{"v":""}`},
+		{jsonOf(`{"properties":{"v":{"type":"string"}}}`), key, `{"v":null}`, `!want string`},
+		{one(`"int","aliases":["a","v","a"]`), Input{}, `{"v":1}`, `{"v":1}`},
 		{avroOf(`"string"`), row, `null`, `!expected a string`},
 		{protoOf(`syntax = "proto3"; message M { double v = 1; }`), defaults, `{"v":null}`, `{"v":0}`},
 		{one(`"float"`), row, `{"v":16777217}`, `!16777217 would become 16777216`},
@@ -171,6 +180,27 @@ func TestValuesAreNotChangedSilently(t *testing.T) {
 	} {
 		got, err := convert(t, c.source, c.in, c.input)
 		expect(t, c.in+" in "+c.source.Text, got, err, c.want)
+	}
+}
+
+func TestAMissingValueIsNoEmptyString(t *testing.T) {
+	one := func(typ string) Source { return avroOf(avroRecord("R", avroField("v", typ))) }
+	message := func(field string) Source { return protoOf(`syntax = "proto3"; message M { ` + field + ` v = 1; }`) }
+	for _, c := range []struct {
+		source   Source
+		defaults bool
+		want     string
+	}{
+		{one(`"string"`), true, "!cannot be null"},
+		{one(`"string","default":""`), false, "!--schema-defaults"},
+		{one(`"string","default":""`), true, ""},
+		{one(`["string","null"]`), false, ""},
+		{message("string"), false, "!--schema-defaults"},
+		{message("string"), true, ""},
+		{message("optional string"), false, ""},
+	} {
+		encoder, _ := NewEncoder(c.source, 1, "")
+		expect(t, c.source.Text, nil, encoder.CheckMissing("v", c.defaults), c.want)
 	}
 }
 

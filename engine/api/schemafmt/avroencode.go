@@ -175,7 +175,7 @@ func (e *avroEncoder) field(field *AvroField, value any, given bool, depth int) 
 	switch {
 	case !given && field.HasDefault:
 		return e.defaultOf(field, depth)
-	case given && !(e.cells && e.absent(value)), slices.ContainsFunc(avroBranches(field.Type), isAvroNull):
+	case given && !(e.hasEmptyCells() && e.absent(value)), slices.ContainsFunc(avroBranches(field.Type), isAvroNull):
 		return e.value(field.Type, value, depth)
 	case !given:
 		return errMissing
@@ -193,10 +193,17 @@ func (e *avroEncoder) emptyCell(field *AvroField, depth int) error {
 	switch {
 	case field.HasDefault && (e.defaults || isEmpty):
 		return e.defaultOf(field, depth)
-	case field.HasDefault:
-		return fmt.Errorf("%w, or store its default with --schema-defaults", errEmptyCell)
-	case isText:
+	case isText && !field.HasDefault:
 		return e.value(field.Type, "", depth)
+	}
+	return errNotNullable(field)
+}
+
+const defaultsAdvice = ", or store its default with --schema-defaults"
+
+func errNotNullable(field *AvroField) error {
+	if field.HasDefault {
+		return fmt.Errorf("%w%s", errEmptyCell, defaultsAdvice)
 	}
 	return errEmptyCell
 }

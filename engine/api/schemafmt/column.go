@@ -1,6 +1,7 @@
 package schemafmt
 
 import (
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -34,6 +35,32 @@ func (e *Encoder) Column(name string) (text, float bool) {
 		}
 	}
 	return text && !others, float
+}
+
+// CheckMissing returns an error if a column cannot have a missing value. A row does not tell one from
+// an empty cell, which may be an empty string. defaults is Input.Defaults.
+func (e *Encoder) CheckMissing(column string, defaults bool) (err error) {
+	switch e.schema.format {
+	case Avro:
+		for _, record := range avroBranches(e.avroType()) {
+			i := slices.IndexFunc(record.Fields, func(f AvroField) bool { return f.Name == column })
+			if i < 0 {
+				continue
+			}
+			field := &record.Fields[i]
+			if slices.ContainsFunc(avroBranches(field.Type), isAvroNull) || defaults && field.HasDefault {
+				return nil
+			}
+			err = errNotNullable(field)
+		}
+	case Protobuf:
+		if field := findField(e.message, column); field != nil && !defaults {
+			if err = (protobufEncoder{}).checkAbsent(field); err != nil && !field.HasPresence() {
+				err = fmt.Errorf("%w%s", err, defaultsAdvice)
+			}
+		}
+	}
+	return err
 }
 
 // avroKinds returns the kinds that a field can have. The record and the field may be unions.

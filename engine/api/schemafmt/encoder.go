@@ -30,6 +30,8 @@ type Input struct {
 	// Cells means that the value is a row of a table, or a single cell. Each cell takes the type of
 	// its field. An empty cell is null, or else empty text, or else an error.
 	Cells bool
+	// NoEmptyCells, with Cells, converts only the types. null and "" then stand for themselves.
+	NoEmptyCells bool
 	// Defaults gives an empty cell the default of its field, if the field cannot be null.
 	Defaults bool
 	// Times, unless it is nil, reads the fields whose types are dates or times.
@@ -87,7 +89,9 @@ func (e *Encoder) EncodeInput(text []byte, in Input) (_ []byte, err error) {
 		return nil, err
 	}
 	// A key that is spelled null is not an empty cell.
-	convert := scalars{cells: in.Cells && document != nil, defaults: in.Defaults, rounded: in.Rounded, times: in.Times}
+	convert := scalars{
+		cells: in.Cells && document != nil, noEmptyCells: in.NoEmptyCells, defaults: in.Defaults, rounded: in.Rounded, times: in.Times,
+	}
 	out := append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...)
 	if keepsText := e.schema.format == JSON && !in.Cells && in.Times == nil; !keepsText {
 		if err := checkLossless(source, document); err != nil {
@@ -144,7 +148,7 @@ func (e *Encoder) encodeJSON(out, text []byte, document any, convert scalars) (_
 	}
 	row, isRow := document.(map[string]any)
 	if isRow = isRow && convert.cells; isRow {
-		e.schema.json.convertCells(row)
+		e.schema.json.convertCells(row, convert.hasEmptyCells())
 	}
 	if isRow || times.changed {
 		if text, err = json.Marshal(document); err != nil {

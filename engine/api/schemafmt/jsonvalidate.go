@@ -103,7 +103,7 @@ func (j *jsonSchema) validate(document any, size int) (err error) {
 
 // convertCells gives the cells of a row the types that the schema's properties require. It omits an
 // empty cell that its property cannot hold.
-func (j *jsonSchema) convertCells(row map[string]any) {
+func (j *jsonSchema) convertCells(row map[string]any, hasEmptyCells bool) {
 	for name, cell := range row {
 		types := j.columnTypes()[name]
 		text, _ := cellText(cell)
@@ -111,7 +111,7 @@ func (j *jsonSchema) convertCells(row map[string]any) {
 		truth, isBool := cellBool(cell)
 		_, isString := cell.(string)
 		switch {
-		case len(types) == 0, isString && slices.Contains(types, "string"):
+		case len(types) == 0, isString && slices.Contains(types, "string"), text == "" && !hasEmptyCells:
 		case text == "" && slices.Contains(types, "null"):
 			row[name] = nil
 		case text == "":

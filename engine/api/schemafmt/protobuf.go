@@ -107,6 +107,9 @@ func (l *protobufLinker) compile(name, text string) (linker.File, error) {
 	if err := file.ValidateOptions(handler, &l.symbols); err != nil {
 		return nil, err
 	}
+	if strings.Contains(text, strings.TrimSpace(IndexedMapsComment)) {
+		l.declareAllEntries(file)
+	}
 	file.RemoveAST()
 	return file, handler.Error()
 }
@@ -125,12 +128,7 @@ func (l *protobufLinker) compileDescriptor(name string, serialized []byte) (link
 	if err != nil {
 		return nil, err
 	}
-	_ = walk.Descriptors(file, func(element protoreflect.Descriptor) error {
-		if message, ok := element.(protoreflect.MessageDescriptor); ok && message.IsMapEntry() {
-			l.declared[message.FullName()] = true
-		}
-		return nil // so the walk does not fail
-	})
+	l.declareAllEntries(file)
 	return linker.NewFile(file, imports)
 }
 

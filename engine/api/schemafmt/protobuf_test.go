@@ -108,6 +108,7 @@ func TestMessageIndexesAfterAMap(t *testing.T) {
 	pump := func(body string) Source { return protoOf(`syntax = "proto3"; message Pump {` + body + `}`) }
 	short, reordered := pump(labels+nested), pump(nested+labels)
 	java := pump(`repeated .Pump.LabelsEntry labels = 1; message LabelsEntry { option map_entry = true; string key = 1; string value = 2; }` + nested)
+	commented := protoOf(short.Text + IndexedMapsComment)
 	parsed, _ := Parse(short)
 	serialized, _ := proto.Marshal(protodesc.ToFileDescriptorProto(parsed.Protobuf()))
 	descriptor := protoOf(base64.StdEncoding.EncodeToString(serialized))
@@ -129,6 +130,7 @@ func TestMessageIndexesAfterAMap(t *testing.T) {
 		{java, "040002" + "0a016d1805", `{"motor":"m","@unknown":"GAU="}`},
 		{java, "040002" + "0801", "!another type"},
 		{java, "040004" + "0a016d", reason},
+		{commented, "040002" + "0a016d", motor},
 		{descriptor, "040002" + "0a016d", motor},
 		{reordered, "040000" + "0a016d", motor},
 		{reordered, "040002" + "0a016d", reason},
@@ -144,8 +146,10 @@ func TestMessageIndexesAfterAMap(t *testing.T) {
 	}{
 		{short, "Pump", "00"},
 		{short, "Pump.Started", "040000"},
-		{short, "Pump.Stopped", "!declare nested messages before the map fields"},
-		{short, "Pump.Started.Cause", "!would mistake Pump.Started.Cause"},
+		{short, "Pump.Stopped", "040004"},
+		{short, "Pump.Started.Cause", "06000200"},
+		{pump(labels + nested + "message Failed {}"), "Pump.Stopped", "!would mistake Pump.Stopped"},
+		{commented, "Pump.Started", "040002"},
 		{short, "Pump.LabelsEntry", "!no message"},
 		{java, "Pump.Started", "040002"},
 		{java, ".Pump.Stopped", "040004"},

@@ -49,7 +49,7 @@ func (e protobufEncoder) message(m protoreflect.Message, value any) error {
 			err = errUnknownField
 		case given[field]:
 			err = errors.New("the field is given under two names")
-		case member == nil && !e.cells && holdsNull(field):
+		case member == nil && !e.hasEmptyCells() && holdsNull(field):
 			nulls = append(nulls, field)
 		case e.absent(member):
 			err = e.checkAbsent(field)
@@ -87,7 +87,7 @@ func (e protobufEncoder) checkAbsent(field protoreflect.FieldDescriptor) error {
 	case field.HasPresence() || field.Cardinality() == protoreflect.Repeated:
 		return nil
 	case kind == protoreflect.StringKind || kind == protoreflect.BytesKind:
-		if e.cells { // an empty cell is an empty string
+		if e.hasEmptyCells() { // an empty cell is an empty string
 			return nil
 		}
 		stored = `""`
@@ -97,8 +97,8 @@ func (e protobufEncoder) checkAbsent(field protoreflect.FieldDescriptor) error {
 		stored = string(field.Enum().Values().Get(0).Name())
 	}
 	advice := "declare the field as optional in the schema"
-	if e.cells {
-		advice += ", or use --schema-defaults"
+	if e.hasEmptyCells() {
+		advice += defaultsAdvice
 	}
 	return fmt.Errorf("the value is missing, and would be read as %s; %s", stored, advice)
 }

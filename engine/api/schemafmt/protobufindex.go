@@ -161,12 +161,13 @@ func (s *Schema) messagePath(name string) (path []*messageLayout, _ error) {
 	return path, nil
 }
 
-// appendIndexes appends the indexes that the schema's text gives a message, as Java reads them. It
-// fails if a consumer that counts a descriptor would find another declared message, or none.
+// appendIndexes appends the indexes that the schema's text gives a message, as Java reads them. If a
+// consumer that counts a descriptor would then find another declared message, or none, it appends the
+// descriptor's indexes. It fails if those can mean another message too.
 func appendIndexes(out []byte, file *messageLayout, path []*messageLayout) ([]byte, error) {
-	var indexes []int64
+	var indexes, highest []int64
 	for _, m := range path {
-		indexes = append(indexes, m.textIndex)
+		indexes, highest = append(indexes, m.textIndex), append(highest, m.highestIndex)
 	}
 	if len(indexes) == 1 && indexes[0] == 0 {
 		return append(out, 0), nil
@@ -174,8 +175,10 @@ func appendIndexes(out []byte, file *messageLayout, path []*messageLayout) ([]by
 	differs := func(m *messageLayout) bool { return m.textIndex != m.highestIndex }
 	last := path[len(path)-1]
 	if slices.ContainsFunc(path[:len(path)-1], differs) || (differs(last) && len(file.readings(indexes)) > 1) {
-		return nil, fmt.Errorf("consumers would mistake %s for another message, because they disagree on whether a map field takes an index; %s",
-			last.descriptor.FullName(), reorderAdvice)
+		if indexes = highest; len(file.readings(indexes)) > 1 {
+			return nil, fmt.Errorf("consumers would mistake %s for another message, because they disagree on whether a map field takes an index; %s",
+				last.descriptor.FullName(), reorderAdvice)
+		}
 	}
 	out = binary.AppendVarint(out, int64(len(indexes)))
 	for _, index := range indexes {

@@ -19,21 +19,24 @@ type scalars struct {
 	// cells means that the values come from a table, which has no types. Text, numbers and booleans
 	// then convert to each other.
 	cells bool
-	// defaults, rounded and times are those of Input. column is the top-level field of the value.
-	defaults bool
-	rounded  func(number, result string)
-	times    *timefield.Row
-	column   string
+	// The next four are those of Input. column is the top-level field of the value.
+	noEmptyCells bool
+	defaults     bool
+	rounded      func(number, result string)
+	times        *timefield.Row
+	column       string
 }
 
+func (s scalars) hasEmptyCells() bool { return s.cells && !s.noEmptyCells }
+
 // absent reports whether a value stands for no value.
-func (s scalars) absent(value any) bool { return value == nil || s.cells && value == "" }
+func (s scalars) absent(value any) bool { return value == nil || s.hasEmptyCells() && value == "" }
 
 func (s scalars) text(value any) (string, error) {
 	if text, ok := value.(string); ok {
 		return text, nil
 	}
-	if text, ok := cellText(value); ok && s.cells {
+	if text, ok := cellText(value); ok && s.cells && (value != nil || s.hasEmptyCells()) {
 		return text, nil
 	}
 	return "", mismatch(value, "a string")
@@ -107,7 +110,7 @@ func (s scalars) float(value any, bits int) (float64, error) {
 		return math.Float64frombits(0x7ff8 << 48), nil // as in Java and C; Go's has another payload
 	case !keepsNumber(text, f, bits):
 		return 0, fmt.Errorf("%.40s would become %s as a floating-point number of %d bits", text, appendFloat(nil, f, bits), bits)
-	case s.rounded != nil && losesDigits(text, f):
+	case s.rounded != nil && (bits == 32 || len(text) > 15) && losesDigits(text, f): // a double holds 15 digits
 		s.rounded(text, string(appendFloat(nil, f, bits)))
 	}
 	return f, nil

@@ -67,13 +67,14 @@ type SchemaEncoder interface {
 	EncodeInput(text []byte, in SchemaInput) ([]byte, error)
 	Preview(data []byte) ([]byte, error)
 	Column(name string) (text, float bool)
+	CheckMissing(column string, defaults bool) error
 }
 
 // SchemaInput has the fields of schemafmt.Input.
 type SchemaInput struct {
-	Cells, Defaults bool
-	Times           *timefield.Row
-	Rounded         func(number, result string)
+	Cells, NoEmptyCells, Defaults bool
+	Times                         *timefield.Row
+	Rounded                       func(number, result string)
 }
 
 // PathSegment escapes a name. It also escapes dots, so that . and .. reach the node's validation.

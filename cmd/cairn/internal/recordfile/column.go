@@ -28,7 +28,7 @@ type column struct {
 	// codes is true if a cell has digits that a number would lose, as in 007 or +4930123456.
 	codes bool
 	// The first cell of each class.
-	firstOther, pointOnly, commaOnly example
+	firstMark, firstOther, pointOnly, commaOnly example
 	// texts has the different cells that are not numbers, up to one more than marksMax.
 	texts []string
 	// sentinel is the first number that instruments commonly write for a missing reading.
@@ -64,7 +64,9 @@ func isPlaceholder(cell string) bool {
 func (c *column) observe(line int, cell string, decimal rune) {
 	cell = strings.TrimSpace(cell)
 	if m := c.markOf(cell); m != nil {
-		m.cells++
+		if m.cells++; c.firstMark.line == 0 {
+			c.firstMark.keepFirst(line, cell)
+		}
 		return
 	}
 	if cell == "" || c.forceText || c.nonFinite(cell) != "" {

@@ -37,6 +37,8 @@ type CSVOptions struct {
 	KeepTotals bool
 	// Schema, if not nil, reports whether a column is text, or can hold NaN and the infinities.
 	Schema func(column string) (text, float bool)
+	// CheckMissing, if not nil, returns an error for a column that must not have a mark of Missing.
+	CheckMissing func(column string) error
 }
 
 func (o CSVOptions) isSet() bool {
@@ -97,6 +99,9 @@ func openTable(text text, o CSVOptions) (_ *table, err error) {
 	if line := end.totalsLine(); hasNumbers && !o.KeepTotals && line > 0 {
 		t.totalsLine = line
 		return t, errorAt(line, "the rows from here on seem to hold totals or remarks, not data; skip them with --csv-footer-lines, or produce them too with --csv-keep-totals")
+	}
+	if err := t.checkMarks(o.CheckMissing); err != nil {
+		return t, err
 	}
 	return t, settle(t.columns, t.dialect.delimiter, o.Decimal)
 }

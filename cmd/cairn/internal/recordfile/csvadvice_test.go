@@ -2,6 +2,7 @@ package recordfile
 
 import (
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -176,5 +177,19 @@ func TestMarksBecomeNull(t *testing.T) {
 		if !strings.Contains(notes, want) {
 			t.Errorf("%q is not in\n%s", want, notes)
 		}
+	}
+}
+
+func TestASchemaCanRefuseAMark(t *testing.T) {
+	columns := []column{{name: "note"}, {name: "state"}}
+	table := &table{columns: columns, marks: assignMarks(columns, []string{"ERR"})}
+	refuse := func(string) error { return errors.New("it cannot be null") }
+	columns[0].observe(2, "", 0)
+	if err := table.checkMarks(refuse); err != nil {
+		t.Errorf("an empty cell: %v", err)
+	}
+	columns[1].observe(3, "ERR", 0)
+	if err := table.checkMarks(refuse); !strings.Contains(fmt.Sprint(err), `line 3: "ERR" in column "state"`) {
+		t.Errorf("a mark: %v", err)
 	}
 }

@@ -63,6 +63,18 @@ func (c *column) markOf(cell string) *mark {
 	return nil
 }
 
+// checkMarks applies CSVOptions.CheckMissing to the columns that have a mark.
+func (t *table) checkMarks(check func(column string) error) error {
+	for i := range t.columns {
+		if c := &t.columns[i]; check != nil && c.firstMark.line > 0 {
+			if err := check(c.name); err != nil {
+				return errorAt(c.firstMark.line, "%s in column %s does not fit the schema: %v", c.firstMark.text, excerpt(c.name), err)
+			}
+		}
+	}
+	return nil
+}
+
 // errorMark matches what instruments write instead of a reading.
 var errorMark = lazy.Regexp(`^(?i:[-+]?(?:inf(?:inity)?|nan|1\.#[a-z]+0*|o\.?l\.?|over|under)|[-+*#?_ ]{2,}|[-*]+[.,][-*]+|#-?\d+|` +
 	`#?err(?:or)?[ .:#_-]?\d*!?|(?:over|under)[ _]?(?:range|flow|load)|burn ?out|no ?data|invalid|missing)$`)

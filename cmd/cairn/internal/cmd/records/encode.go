@@ -63,10 +63,11 @@ func (e *recordEncoder) open(c *cobra.Command) error {
 // encode replaces a record's key and value, unless they are null. times may be nil.
 func (e *recordEncoder) encode(r *kgo.Record, times *timefield.Row) (err error) {
 	if e.key != nil && r.Key != nil {
-		if !json.Valid(r.Key) && utf8.Valid(r.Key) {
+		in := cli.SchemaInput{Cells: true, NoEmptyCells: json.Valid(r.Key), Times: times, Rounded: e.rounded}
+		if !in.NoEmptyCells && utf8.Valid(r.Key) {
 			r.Key, _ = json.Marshal(string(r.Key)) // a string always encodes
 		}
-		if r.Key, err = e.key.EncodeInput(r.Key, cli.SchemaInput{Cells: true, Times: times, Rounded: e.rounded}); err != nil {
+		if r.Key, err = e.key.EncodeInput(r.Key, in); err != nil {
 			return fmt.Errorf("the key does not fit the schema of %s: %w", e.keySubject, err)
 		}
 		e.schemas.DropHeader(r, true)

@@ -60,6 +60,7 @@ func ProduceCommand(schemas cli.Schemas) *cobra.Command {
 		}
 		if encoder.value != nil {
 			flags.Options.CSV.Schema = encoder.value.Column
+			flags.Options.CSV.CheckMissing = func(column string) error { return encoder.value.CheckMissing(column, encoder.defaults) }
 		}
 		in := &input{c: c, flags: flags, values: args[1:]}
 		if flags.File != "" {

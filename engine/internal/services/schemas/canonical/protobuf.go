@@ -53,23 +53,37 @@ func Protobuf(file protoreflect.FileDescriptor) string {
 }
 
 // ProtobufWithEntries is like Protobuf, but declares the entry messages of maps, as Confluent's
-// registry does for a descriptor. Java then counts the same message indexes as the descriptor has. It
-// returns "" if no message follows a map, because map<> then gives the same indexes.
+// registry does for a descriptor. Java then counts the same message indexes as the descriptor has.
 func ProtobufWithEntries(file protoreflect.FileDescriptor) string {
-	f := protodesc.ToFileDescriptorProto(file)
-	if !hasMessageAfterMap(f.MessageType) {
-		return ""
-	}
-	return (&printer{entries: true}).file(file, f)
+	return (&printer{entries: true}).file(file, protodesc.ToFileDescriptorProto(file))
 }
 
-func hasMessageAfterMap(messages []*message) bool {
-	for i, m := range messages {
-		if (i > 0 && isEntry(messages[i-1]) && !isEntry(m)) || hasMessageAfterMap(m.NestedType) {
-			return true
+// MessagesAfterMap returns the largest number of nested messages that follow a map in one message.
+func MessagesAfterMap(parent messageParent) (most int) {
+	afterMap, count := false, 0
+	for i := range parent.Messages().Len() {
+		m := parent.Messages().Get(i)
+		if afterMap = afterMap || m.IsMapEntry(); afterMap && !m.IsMapEntry() {
+			count++
+		}
+		most = max(most, count, MessagesAfterMap(m))
+	}
+	return most
+}
+
+// MessageIndexes returns the index that a descriptor gives each message other than a map's entry.
+func MessageIndexes(parent messageParent) (indexes []int) {
+	for i := range parent.Messages().Len() {
+		if m := parent.Messages().Get(i); !m.IsMapEntry() {
+			indexes = append(append(indexes, i), MessageIndexes(m)...)
 		}
 	}
-	return false
+	return indexes
+}
+
+// messageParent is a file or a message.
+type messageParent interface {
+	Messages() protoreflect.MessageDescriptors
 }
 
 func isEntry(m *message) bool { return m.GetOptions().GetMapEntry() }

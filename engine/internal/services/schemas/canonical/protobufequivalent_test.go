@@ -57,8 +57,8 @@ func TestEquivalentProtobuf(t *testing.T) {
 }
 
 func TestDeclaredEntriesGiveTheSameDescriptor(t *testing.T) {
-	if text := ProtobufWithEntries(parseProtobuf(t, `message M { message N {} map<int32, N> a = 1; }`).Protobuf()); text != "" {
-		t.Errorf("no message follows a map in\n%s", text)
+	if n := MessagesAfterMap(parseProtobuf(t, `message M { message N {} map<int32, N> a = 1; }`).Protobuf()); n != 0 {
+		t.Errorf("%d messages follow the map", n)
 	}
 	const body = `message O { message M { message First {} map<int32, M> a_b = 1; message Third {} map<string, bytes> c = 2; } }`
 	for _, syntax := range []string{``, `syntax = "proto3"; package p;`, `edition = "2023";`} {

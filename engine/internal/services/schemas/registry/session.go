@@ -163,6 +163,11 @@ func (s *Session) Serialized(ctx context.Context, c *subjects.Schema) (string, e
 	return parse(ctx, s.registry, func() (string, error) { return s.State.Serialized(c) })
 }
 
+// TextWithEntries is subjects.State.TextWithEntries for the result of the last call.
+func (s *Session) TextWithEntries(ctx context.Context, c *subjects.Schema) (string, error) {
+	return parse(ctx, s.registry, func() (string, error) { return s.State.TextWithEntries(c) })
+}
+
 // Register adds a version unless the subject has the schema. Serializers register their schemas at
 // each start, so a known one needs only the right to read it.
 func (s *Session) Register(ctx context.Context, subject string, q *api.NewSchema) (v *subjects.Version, _ error) {

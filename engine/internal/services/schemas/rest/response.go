@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"strings"
 
 	v1 "cairn/engine/api"
 	"cairn/engine/api/schemafmt"
@@ -55,6 +56,9 @@ func (q *request) formatted(ctx context.Context, v *subjects.Version, err error)
 	}
 	if v.Format == schemafmt.Protobuf && q.query.Get("format") == "serialized" {
 		body.Schema, err = q.Serialized(ctx, v.Schema)
+	} else if v.HasIndexedMaps() && strings.Contains(q.http.UserAgent(), "Java/") {
+		// Only Java needs entry messages. Go's client refuses them, and KafkaJS reads the map as a list.
+		body.Schema, err = q.TextWithEntries(ctx, v.Schema)
 	}
 	return body, err
 }

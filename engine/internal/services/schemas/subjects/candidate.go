@@ -24,6 +24,7 @@ type candidate struct {
 	digests *identity
 
 	normalize   bool
+	counting    counting
 	equivalence *equivalence // nil until it is needed
 }
 
@@ -140,7 +141,7 @@ func errManyReferences() error {
 // identify resolves the references of a request, and computes its GUID.
 func (s *State) identify(subject string, q *api.NewSchema, deleted bool) (*candidate, error) {
 	c := &candidate{Schema: &Schema{Format: cmp.Or(schemafmt.Format(strings.ToUpper(q.Type)), schemafmt.Avro), Text: strings.TrimPrefix(q.Schema, "\uFEFF")}}
-	c.normalize = s.normalizes(subject, q)
+	c.normalize, c.counting = s.normalizes(subject, q), c.countingOf(q.Normalize)
 	switch {
 	case c.Format != schemafmt.Avro && c.Format != schemafmt.Protobuf && c.Format != schemafmt.JSON:
 		return nil, InvalidSchema.Errorf("Invalid schema type %.40q: use AVRO, PROTOBUF or JSON", q.Type)
@@ -200,10 +201,10 @@ func (c *candidate) parse(s *State) (err error) {
 func (c *candidate) format(s *State, normalize bool) error {
 	switch {
 	case c.Format == schemafmt.Protobuf:
-		if serialized := !strings.ContainsAny(c.Text, ";{"); serialized || normalize {
+		if c.isDescriptor() || normalize {
 			c.Text = canonical.Protobuf(c.parsed.Protobuf())
-			if text := canonical.ProtobufWithEntries(c.parsed.Protobuf()); text != "" && !normalize {
-				c.Text, c.withoutEntries = text, c.Text
+			if c.counting == withEntries && canonical.MessagesAfterMap(c.parsed.Protobuf()) > 0 {
+				c.Text += schemafmt.IndexedMapsComment
 			}
 			if _, err := s.Parse(c.Schema); err != nil {
 				return fmt.Errorf("%w (after its conversion to a .proto file)", err)
@@ -219,17 +220,28 @@ func (c *candidate) format(s *State, normalize bool) error {
 	return nil
 }
 
-// among returns the newest of the versions that has the candidate's schema, or else the newest that
-// has another spelling of it, or nil.
+// among is like newestMatch, and prefers the versions that count message indexes as the client does.
 func (c *candidate) among(s *State, versions []*Version) *Version {
+	if c.counting == withEntries {
+		same := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return v.countingOf(false) != withEntries })
+		if v := c.newestMatch(s, same); v != nil {
+			return v
+		}
+	}
+	return c.newestMatch(s, versions)
+}
+
+// newestMatch returns the newest of the versions that has the candidate's schema, or else the newest
+// that has another spelling of it, or nil.
+func (c *candidate) newestMatch(s *State, versions []*Version) *Version {
 	for _, v := range slices.Backward(versions) {
-		if c.equals(s, v.Schema) {
+		if c.equals(s, v.Schema) && !c.miscounts(s, v.Schema) {
 			return v
 		}
 	}
 	valid := len(versions) > 0 && c.parse(s) == nil
 	for _, v := range slices.Backward(versions) {
-		if valid && c.resembles(s, v.Schema) {
+		if valid && c.resembles(s, v.Schema) && !c.miscounts(s, v.Schema) {
 			return v
 		}
 	}
@@ -238,10 +250,10 @@ func (c *candidate) among(s *State, versions []*Version) *Version {
 
 // equals ignores the order of Protobuf fields if another registry has stored the schema.
 func (c *candidate) equals(s *State, stored *Schema) bool {
-	equal := stored.GUID == c.GUID
+	equal := stored.GUID.sameContent(c.GUID)
 	if !equal && stored.Format == c.Format {
 		known := s.identityOf(stored)
-		equal = known != nil && (stored.derived || known.guid != stored.GUID) && known.sorted == c.digests.sorted
+		equal = known != nil && (stored.derived || !known.guid.sameContent(stored.GUID)) && known.sorted == c.digests.sorted
 	}
 	if equal && c.Format == schemafmt.Protobuf {
 		stored.identity.Store(c.digests)

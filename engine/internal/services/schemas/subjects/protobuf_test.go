@@ -32,18 +32,53 @@ func TestBothSpellingsOfAMapAreOneSchema(t *testing.T) {
 }
 
 func TestDescriptorKeepsItsMessageIndexes(t *testing.T) {
-	var l topic
-	descriptor, _ := l.Serialized(&Schema{Format: "PROTOBUF", Text: pumpWithMap})
-	l.register(t, "s", api.NewSchema{Type: "PROTOBUF", Schema: descriptor})
-	stored, _ := l.compacted().ByID(1)
-	if again, _ := l.Serialized(stored); again != descriptor || !strings.Contains(stored.Text, "map_entry") {
-		t.Errorf("the schema is served as\n%s", stored.Text)
+	for _, normalize := range []bool{false, true} {
+		var l topic
+		descriptor, _ := l.Serialized(&Schema{Format: "PROTOBUF", Text: pumpWithMap})
+		l.register(t, "s", api.NewSchema{Type: "PROTOBUF", Schema: descriptor, Normalize: normalize})
+		stored, _ := l.compacted().ByID(1)
+		if again, _ := l.Serialized(stored); again != descriptor || !stored.HasIndexedMaps() || strings.Contains(stored.Text, "map_entry") {
+			t.Errorf("the schema is served as\n%s", stored.Text)
+		}
+		if text, _ := l.TextWithEntries(stored); !strings.Contains(text, "map_entry") {
+			t.Errorf("Java gets\n%s", text)
+		}
 	}
-	// An earlier release reads only "schema", and drops the other text when it rewrites the record.
-	v, _ := l.Version("s", 1, false)
-	earlier := &Version{Schema: &Schema{ID: 1, GUID: v.GUID, Format: v.Format, Text: v.recordText()}, Subject: "s", Number: 1, Deleted: true}
-	l.Apply(earlier.record())
-	if !strings.Contains(earlier.Text, "map<") || l.Redefined() != 0 {
-		t.Errorf("an earlier release reads\n%s\nand ID %d is redefined", earlier.Text, l.Redefined())
+}
+
+func TestClientsThatCountDifferentlyShareNoID(t *testing.T) {
+	const started, both = "message Started {}", "message Started {} message Stopped {}"
+	var l topic
+	descriptorOf := func(text string) string {
+		descriptor, _ := l.Serialized(&Schema{Format: "PROTOBUF", Text: text})
+		return descriptor
+	}
+	python := api.NewSchema{Type: "PROTOBUF", Schema: descriptorOf(strings.Replace(pumpWithMap, started, both, 1))}
+	java := api.NewSchema{Type: "PROTOBUF", Schema: strings.Replace(pumpWithEntries, started, both, 1)}
+	normalizing := java
+	normalizing.Normalize = true
+	reordered := api.NewSchema{
+		Type: "PROTOBUF", Normalize: true, Schema: descriptorOf(`syntax = "proto3"; message Pump { ` + both + ` map<string, string> labels = 1; }`),
+	}
+	l.register(t, "s", python)
+	if _, err := l.Find("s", &normalizing, false); CodeOf(err) != SchemaNotFound || !strings.Contains(err.Error(), "normalize.schemas") {
+		t.Errorf("a lookup: %v", err)
+	}
+	for i, c := range []struct {
+		subject string
+		schema  api.NewSchema
+		id      int32
+	}{
+		{"s", normalizing, 2}, {"s", python, 1}, {"s", java, 1}, {"s", normalizing, 2},
+		{"t", normalizing, 2}, {"u", python, 1}, {"u", reordered, 3},
+	} {
+		if v, code := l.register(t, c.subject, c.schema); code != 0 || v.ID != c.id {
+			t.Fatalf("request %d: code %d in\n%s", i, code, &l)
+		}
+	}
+	if second, _ := l.ByID(2); second.countingOf(false) != unknownCounting {
+		t.Errorf("the second schema is\n%s", second.Text)
+	} else if found, _ := l.ByGUID(second.GUID); found != second {
+		t.Errorf("its GUID names ID %d", found.ID)
 	}
 }

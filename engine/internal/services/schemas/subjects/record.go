@@ -62,9 +62,6 @@ type recordValue struct {
 	Text       string                `json:"schema,omitempty"`
 	Deleted    *bool                 `json:"deleted,omitempty"`
 	Mode       string                `json:"mode,omitempty"`
-	// WithEntries replaces Text. It declares the entry messages of Protobuf maps, which 4e93a59a cannot
-	// parse. That release and other registries ignore it.
-	WithEntries string `json:"schemaWithMapEntries,omitempty"`
 	Config
 	*Contract
 }
@@ -130,9 +127,6 @@ func (s *State) applySchema(subject string, number int32, value *recordValue, co
 	if schema.GUID, err = ParseGUID(value.GUID); err != nil {
 		schema.GUID, schema.derived = schema.digest(schema.Text), true
 	}
-	if value.WithEntries != "" {
-		schema.Text, schema.withoutEntries = value.WithEntries, value.Text
-	}
 	s.put(Version{schema, subject, number, value.Deleted != nil && *value.Deleted, copied})
 	return nil
 }
@@ -182,15 +176,9 @@ func (s *State) tombstones(typ, subject string, version int32) []Record {
 	return records
 }
 
-// recordText returns the text that every registry reads from the schema's record.
-func (c *Schema) recordText() string { return cmp.Or(c.withoutEntries, c.Text) }
-
 func (v *Version) record() Record {
 	value := recordValue{
-		Subject: v.Subject, Version: v.Number, ID: v.ID, References: v.References, Text: v.recordText(), Deleted: &v.Deleted, Contract: v.Contract,
-	}
-	if v.withoutEntries != "" {
-		value.WithEntries = v.Text
+		Subject: v.Subject, Version: v.Number, ID: v.ID, References: v.References, Text: v.Text, Deleted: &v.Deleted, Contract: v.Contract,
 	}
 	if !v.derived {
 		value.GUID = v.GUID.String()

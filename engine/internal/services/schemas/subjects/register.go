@@ -49,6 +49,9 @@ func (s *State) Find(subject string, q *api.NewSchema, deleted bool) (*Version, 
 	if v := c.among(s, versions); v != nil {
 		return v, nil
 	}
+	if i := slices.IndexFunc(versions, func(v *Version) bool { return c.equals(s, v.Schema) }); i >= 0 {
+		return nil, errMiscounts(versions[i])
+	}
 	return nil, cmp.Or(c.parse(s), SchemaNotFound.Errorf("Schema not found"))
 }
 
@@ -136,7 +139,12 @@ func (s *State) chooseID(c *candidate, all []*Version, asked int32, importing bo
 			return served, nil
 		}
 	}
-	if known, _ := s.ByGUID(c.GUID); known != nil {
+	known, _ := s.ByGUID(c.GUID)
+	if known != nil && c.miscounts(s, known) {
+		c.GUID = c.GUID.twin()
+		known, _ = s.ByGUID(c.GUID)
+	}
+	if known != nil {
 		return known, nil
 	}
 	if s.highestID == math.MaxInt32 {

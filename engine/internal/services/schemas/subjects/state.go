@@ -56,8 +56,6 @@ type Schema struct {
 	References []api.SchemaReference
 	// Contract is nil unless another registry has stored one.
 	Contract *Contract
-	// withoutEntries is Text with map<>, if cairn has printed Text with the entry messages of maps.
-	withoutEntries string
 	// identity is a cache. It comes from Text, or from the last request that had this schema.
 	identity atomic.Pointer[identity]
 	// equivalence and normalized are caches too, for requests without and with normalization.
@@ -230,10 +228,10 @@ func (s *State) Redefined() int32 {
 // originalOf returns the entry of State.originals that applies once v is put, or "".
 func (s *State) originalOf(v *Version) string {
 	original, _ := s.originals.Get(numberKey(v.ID))
-	if old, ok := s.versions.Get(versionKey(v.Subject, v.Number)); original == "" && ok && old.ID == v.ID && old.recordText() != v.recordText() {
-		original = old.digest(old.recordText()).String()
+	if old, ok := s.versions.Get(versionKey(v.Subject, v.Number)); original == "" && ok && old.ID == v.ID && old.Text != v.Text {
+		original = old.digest(old.Text).String()
 	}
-	if original != "" && original == v.digest(v.recordText()).String() {
+	if original != "" && original == v.digest(v.Text).String() {
 		return ""
 	}
 	return original
@@ -291,12 +289,12 @@ func (s *State) remove(subject string, number int32) {
 func (s *State) serve(id string, schema *Schema) {
 	if old, ok := s.ids.Get(id); ok {
 		s.ids, s.guids = s.ids.Without(id), s.guids.Without(string(old.GUID[:])+id)
-		s.Bytes -= int64(entryBytes + len(old.Text) + len(old.withoutEntries))
+		s.Bytes -= int64(entryBytes + len(old.Text))
 		s.Bytes += assign(&s.originals, id, "")
 	}
 	if schema != nil {
 		s.ids, s.guids = s.ids.Put(id, schema), s.guids.Put(string(schema.GUID[:])+id, schema)
-		s.Bytes += int64(entryBytes + len(schema.Text) + len(schema.withoutEntries))
+		s.Bytes += int64(entryBytes + len(schema.Text))
 	}
 }
 
