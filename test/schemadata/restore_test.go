@@ -105,7 +105,7 @@ func TestAnUplinkOfARestoredRegistry(t *testing.T) {
 	s.CLI("connect", "resume", "schemas")
 	s.register("prices", record("euros"))
 	s.says("which the restore has lost", "doctor", "--json")
-	s.CLI("schema", "alter", "unit", "--mode", "import")
+	s.CLI("schema", "alter", "unit", "--mode", "import", "--force")
 	s.register("unit", record("celsius"), "--id", "2")
 	centre.says("euros", "schema", "get", "prices")
 }

@@ -37,8 +37,8 @@ func (e *Encoder) Column(name string) (text, float bool) {
 	return text && !others, float
 }
 
-// CheckMissing returns an error if a column cannot have a missing value. A row does not tell one from
-// an empty cell, which may be an empty string. defaults is Input.Defaults.
+// CheckMissing returns an error if a column cannot have a missing value. A row does not tell one
+// from an empty cell, which may be an empty string. defaults is Input.Defaults.
 func (e *Encoder) CheckMissing(column string, defaults bool) (err error) {
 	switch e.schema.format {
 	case Avro:

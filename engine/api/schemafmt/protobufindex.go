@@ -161,9 +161,9 @@ func (s *Schema) messagePath(name string) (path []*messageLayout, _ error) {
 	return path, nil
 }
 
-// appendIndexes appends the indexes that the schema's text gives a message, as Java reads them. If a
-// consumer that counts a descriptor would then find another declared message, or none, it appends the
-// descriptor's indexes. It fails if those can mean another message too.
+// appendIndexes appends the indexes that the schema's text gives a message, as Java reads them. If
+// a consumer that counts a descriptor would then find another declared message, or none, it appends
+// the descriptor's indexes. It fails if those can mean another message too.
 func appendIndexes(out []byte, file *messageLayout, path []*messageLayout) ([]byte, error) {
 	var indexes, highest []int64
 	for _, m := range path {

@@ -22,8 +22,9 @@ import (
 // Like protoc, the compiler refuses that option. So the option is removed from the syntax tree, and
 // set in the descriptor after compiling. The result is the descriptor of map<string, int32>.
 
-// IndexedMapsComment ends a .proto file whose map<> fields take a message index, because it was printed
-// from a descriptor. Unlike entry messages, a comment suits every parser and earlier releases.
+// IndexedMapsComment ends a .proto file whose map<> fields take a message index, because it was
+// printed from a descriptor. Unlike entry messages, a comment suits every parser and earlier
+// releases.
 const IndexedMapsComment = "\n// Map fields take a message index.\n"
 
 // declareAllEntries makes all map entries of a file take a message index.

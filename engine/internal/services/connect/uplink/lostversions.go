@@ -13,9 +13,9 @@ import (
 	"cairn/engine/internal/services/connect/delivery"
 )
 
-// A restored registry skips IDs, but its version numbers continue from the backup. A copy of its topic
-// would thus replace the versions that only the target still has. Their IDs would be lost there, and
-// each schema that references one of them would get a new meaning.
+// A restored registry skips IDs, but its version numbers continue from the backup. A copy of its
+// topic would thus replace the versions that only the target still has. Their IDs would be lost
+// there, and each schema that references one of them would get a new meaning.
 
 var errLostVersion = errors.New("the copy could overwrite it; import that version here with its ID and number, " +
 	"or translate the IDs instead")
@@ -62,7 +62,8 @@ func (f *formerVersions) check(ctx context.Context, registry lookup.Reader) erro
 	return nil
 }
 
-// guardLostVersions refuses to copy a restored registry while the target has versions that it lacks.
+// guardLostVersions refuses to copy a restored registry while the target has versions that it
+// lacks.
 func (r *runner) guardLostVersions(ctx context.Context, t *topic) error {
 	if r.direction != up || len(r.Former) == 0 || !hasRegistry(r.env) {
 		return nil

@@ -20,8 +20,8 @@ import (
 )
 
 // A link does not copy into the topic `_schemas`, because the target's registry has other schemas,
-// whose IDs could collide, or versions that a restore has lost. Translate the IDs instead, or import
-// those versions. It is bad once the refusal has lasted. Grade: note or bad.
+// whose IDs could collide, or versions that a restore has lost. Translate the IDs instead, or
+// import those versions. It is bad once the refusal has lasted. Grade: note or bad.
 const codeMirrorRefused task.Code = "link-mirror-refused"
 
 var (

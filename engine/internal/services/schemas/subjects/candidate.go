@@ -220,7 +220,8 @@ func (c *candidate) format(s *State, normalize bool) error {
 	return nil
 }
 
-// among is like newestMatch, and prefers the versions that count message indexes as the client does.
+// among is like newestMatch, and prefers the versions that count message indexes as the client
+// does.
 func (c *candidate) among(s *State, versions []*Version) *Version {
 	if c.counting == withEntries {
 		same := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return v.countingOf(false) != withEntries })
@@ -231,8 +232,8 @@ func (c *candidate) among(s *State, versions []*Version) *Version {
 	return c.newestMatch(s, versions)
 }
 
-// newestMatch returns the newest of the versions that has the candidate's schema, or else the newest
-// that has another spelling of it, or nil.
+// newestMatch returns the newest of the versions that has the candidate's schema, or else the
+// newest that has another spelling of it, or nil.
 func (c *candidate) newestMatch(s *State, versions []*Version) *Version {
 	for _, v := range slices.Backward(versions) {
 		if c.equals(s, v.Schema) && !c.miscounts(s, v.Schema) {

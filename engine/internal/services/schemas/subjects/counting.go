@@ -11,8 +11,8 @@ import (
 )
 
 // counting says whether the entry message of a Protobuf map takes a message index. Clients disagree
-// on that, and a record does not show it. Readers follow the text of a schema that counts the entries,
-// so a client that skips them must not get its ID.
+// on that, and a record does not show it. Readers follow the text of a schema that counts the
+// entries, so a client that skips them must not get its ID.
 type counting int
 
 const (
@@ -23,8 +23,8 @@ const (
 
 var entryOption = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bmap_entry\s*=\s*true\b`) })
 
-// countingOf returns the counting of the client that sends a schema. Only Java sends entry messages,
-// and it skips them if it asks for normalization.
+// countingOf returns the counting of the client that sends a schema. Only Java sends entry
+// messages, and it skips them if it asks for normalization.
 func (c *Schema) countingOf(asksToNormalize bool) counting {
 	switch {
 	case c.Format != schemafmt.Protobuf:
@@ -41,13 +41,15 @@ func (c *Schema) countingOf(asksToNormalize bool) counting {
 
 func (c *Schema) isDescriptor() bool { return !strings.ContainsAny(c.Text, ";{") }
 
-// HasIndexedMaps reports whether map<> takes a message index. Java sees that only in TextWithEntries.
+// HasIndexedMaps reports whether map<> takes a message index. Java sees that only in
+// TextWithEntries.
 func (c *Schema) HasIndexedMaps() bool {
 	return c.Format == schemafmt.Protobuf && strings.Contains(c.Text, strings.TrimSpace(schemafmt.IndexedMapsComment))
 }
 
-// miscounts reports whether readers of a stored schema would mistake the candidate's nested messages
-// for each other. Normalization causes that, because it also ignores the position of a map.
+// miscounts reports whether readers of a stored schema would mistake the candidate's nested
+// messages for each other. Normalization causes that, because it also ignores the position of a
+// map.
 func (c *candidate) miscounts(s *State, stored *Schema) bool {
 	if !c.normalize || stored.countingOf(false) != withEntries || c.parse(s) != nil {
 		return false

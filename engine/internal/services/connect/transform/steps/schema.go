@@ -77,7 +77,8 @@ type schemaState struct {
 	rounded bool               // see Group.Rounding
 }
 
-// Rounding returns the titles of the encode steps that have rounded a number to its floating-point type.
+// Rounding returns the titles of the encode steps that have rounded a number to its floating-point
+// type.
 func (g *Group) Rounding() (titles []string) {
 	for _, s := range g.Survey.definition.steps {
 		if c, ok := s.config.(*schemaConfig); ok && g.schemas[c] != nil && g.schemas[c].rounded {
