@@ -62,24 +62,20 @@ func (f *formerVersions) check(ctx context.Context, registry lookup.Reader) erro
 	return nil
 }
 
-// guardLostVersions refuses to copy a restored registry while the target has versions that it
-// lacks.
-func (r *runner) guardLostVersions(ctx context.Context, t *topic) error {
-	if r.direction != up || len(r.Former) == 0 || !hasRegistry(r.env) {
-		return nil
-	}
-	f := &t.inspected.former
+// guard refuses to copy a restored registry while the target has versions that it lacks. read
+// extends a range to the end of the target.
+func (f *formerVersions) guard(ctx context.Context, registry lookup.Reader, former []string, read func(*copies) error) error {
 	if !f.done {
 		c := copies{next: f.next, only: func(record *delivery.Record) bool {
-			f.observe(record, r.Former)
+			f.observe(record, former)
 			return false
 		}}
-		err := r.inspect(ctx, t, &c)
+		err := read(&c)
 		if f.next, f.done = c.next, err == nil; err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	return f.check(ctx, r.env.Schemas)
+	return f.check(ctx, registry)
 }

@@ -149,8 +149,8 @@ func (r *runner) guardRegistry(ctx context.Context, s *stream, meta *kafkaclient
 	if t.inspected.next, t.inspected.foreign = c.next, c.foreign > 0; t.inspected.foreign {
 		return errTargetSchemas
 	}
-	if err == nil {
-		err = r.guardLostVersions(ctx, t)
+	if err == nil && r.direction == up && len(r.Former) > 0 && hasRegistry(r.env) {
+		err = t.inspected.former.guard(ctx, r.env.Schemas, r.Former, func(c *copies) error { return r.inspect(ctx, t, c) })
 	}
 	if delivery.Withheld(err) {
 		return fmt.Errorf("the topic has records that cannot be read (%w), so the link assumes that %w", err, errTargetSchemas)
