@@ -2,11 +2,16 @@ package services_test
 
 import (
 	"fmt"
+	"io"
 	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"cairn/engine/api/recordfmt"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/limits"
 )
 
 func TestCSVExportKeepsEveryField(t *testing.T) {
@@ -37,5 +42,38 @@ func TestCSVExportKeepsEveryField(t *testing.T) {
 	h.do("GET", export+"all_fields=true", nil).wantError(422, "too_many_fields")
 	for _, path := range []string{export + "all_fields=true&fields=a", export + "time_zone=Mars", topic + "/export?all_fields=true"} {
 		h.do("GET", path, nil).want(400)
+	}
+}
+
+func TestAnExportCountsWhatItLeavesOut(t *testing.T) {
+	c := openCluster(t)
+	h := c.anonymous()
+	name, topic := h.newTopic(1, nil)
+	list := []*kgo.Record{
+		{Value: []byte(`{"v":1}`)}, {Value: []byte("offline")}, {Value: []byte(`{"v":"x"}`)},
+		{Value: []byte(`{"v":2}`), Headers: make([]kgo.RecordHeader, limits.RecordHeadersMax+1)},
+		{Value: []byte(`{"v":3,"pad":"` + strings.Repeat("x", 300<<10) + `"}`)}, {Value: []byte("offline")},
+	}
+	if err := c.kafka(kgo.DefaultProduceTopic(name)).ProduceSync(t.Context(), list...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	export := topic + "/export?" + jqParameter(".v + 1 > 0")
+	h.do("GET", export+"&to_offset=4", nil).wantError(409, "unreadable_record") // although a record precedes it
+	h.do("GET", export+"&to_offset=3&strict=true", nil).wantError(409, "values_skipped")
+	h.do("GET", export+"&to_offset=1&strict=true", nil).want(200)
+	const three = "skipped 3 records: the jq filter fails (first at offset 1 of partition 0"
+	for query, want := range map[string]struct{ header, trailer string }{
+		"&to_offset=3":                {header: "skipped 2 records: the jq filter fails"},
+		"&from_offset=3&to_offset=4":  {header: "skipped 1 record or batch"},
+		"&format=csv&all_fields=true": {header: three},
+		"":                            {trailer: three},
+	} {
+		r := h.send("GET", api.Prefix+export+"&skip_unreadable=true"+query, nil)
+		_, err := io.Copy(io.Discard, r.Body)
+		r.Body.Close()
+		header, trailer := r.Header.Get("Warning"), r.Trailer.Get("Warning")
+		if err != nil || r.StatusCode != 200 || !strings.Contains(header, want.header) || !strings.Contains(trailer, want.trailer) || header != "" && trailer != "" {
+			t.Errorf("%q: status %d, %v, header %q, trailer %q", query, r.StatusCode, err, header, trailer)
+		}
 	}
 }

@@ -41,9 +41,14 @@ type callKey struct{}
 
 func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
 
-// Warn adds a Warning header with the code 299 to the response. The text must be printable ASCII.
+// Warn adds a Warning header with the code 299 to the response, or a trailer if its body has
+// begun. The text must be printable ASCII.
 func Warn(ctx context.Context, text string) {
-	callOf(ctx).out.w.Header().Add("Warning", "299 - "+strconv.Quote(text))
+	out, name := callOf(ctx).out, "Warning"
+	if out.hasStarted() {
+		name = http.TrailerPrefix + name
+	}
+	out.w.Header().Add(name, "299 - "+strconv.Quote(text))
 }
 
 // CallerOf returns the caller of the request whose handler was given ctx. On a Public route, that

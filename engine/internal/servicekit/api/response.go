@@ -93,19 +93,29 @@ func (r *response) writeJSON(status int, contentType string, value any) error {
 	return nil
 }
 
+func (r *response) hasStarted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.started
+}
+
+// canReport reports whether fail can still send an error, instead of aborting the connection.
+func (r *response) canReport() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.started || r.lines && !r.saved
+}
+
 // fail reports an error in the way that the state of the response still allows.
 func (r *response) fail(p *Problem) {
-	r.mu.Lock()
-	started, lines := r.started, r.lines
-	r.mu.Unlock()
 	switch {
-	case !started:
+	case !r.hasStarted():
 		if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 			r.w.Header().Set("Retry-After", "5")
 		}
 		r.w.Header().Del("Content-Disposition")
 		_ = r.writeJSON(int(p.Status), problemType, p) // a problem always encodes
-	case lines && !r.saved:
+	case r.canReport():
 		line, _ := Line(streamError{p})
 		_ = r.write(0, line, false)
 	default:

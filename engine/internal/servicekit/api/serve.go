@@ -115,7 +115,9 @@ func (a *API) serve(op *operation, w http.ResponseWriter, r *http.Request) {
 	if p.Status == http.StatusUnauthorized && !fromScript(r.Header) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
 	}
-	if p.Status == http.StatusInternalServerError {
+	// A download that has begun cannot carry its error, so only the log has the cause.
+	aborted := !c.out.canReport() && r.Context().Err() == nil
+	if p.Status == http.StatusInternalServerError || aborted {
 		if times, due := a.logLimit.Due(op.ID, a.deps.Now()); due {
 			a.deps.Log.Warn("HTTP API request failed", "route", op.ID, "error", err, "times", times)
 		}

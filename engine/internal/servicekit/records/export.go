@@ -15,42 +15,62 @@ type Exporter interface {
 	Flush() error
 }
 
-// Export writes the matching records of the ranges, one partition after another. p may be nil. It waits
-// for the Exporter in the middle of a batch, so it has a Reader of its own instead of one from Readers.
-func (t *Topic) Export(ctx context.Context, ranges []Range, filter Filter, p Predicate, e Exporter) error {
-	rd := new(buffers).reader(t)
+// Export selects the records of a file.
+type Export struct {
+	Topic     *Topic
+	Ranges    []Range
+	Filter    Filter
+	Predicate Predicate // may be nil
+	// SkipUnreadable counts unreadable records, instead of failing with an *UnreadableError.
+	SkipUnreadable bool
+}
+
+// Omitted counts what an export has left out, although it may match.
+type Omitted struct {
+	// Unreadable counts a batch that cannot be decoded once.
+	Unreadable Failures
+	// Undecided are the records on which the Predicate has failed.
+	Undecided Failures
+}
+
+// Run writes the matching records, one partition after another. It waits for the Exporter in the middle
+// of a batch, so it has a Reader of its own instead of one from Readers.
+func (x *Export) Run(ctx context.Context, e Exporter) (omitted Omitted, err error) {
+	rd := new(buffers).reader(x.Topic)
 	write := func(rec *Record, match bool) error {
 		switch {
 		case !match:
 			return nil
-		case rec.Unreadable != "":
+		case rec.Unreadable == "":
+			return e.Write(rec)
+		case !x.SkipUnreadable:
 			return &UnreadableError{*rec}
 		}
-		return e.Write(rec)
+		omitted.Unreadable.add(rec, rec.Unreadable)
+		return nil
 	}
-	for _, r := range ranges {
-		var err error
-		if p == nil {
-			err = rd.scanMatching(ctx, &r, &filter, write)
+	for _, r := range x.Ranges {
+		if x.Predicate == nil {
+			err = rd.scanMatching(ctx, &r, &x.Filter, write)
 		} else {
-			err = rd.scanInPages(ctx, r, filter, p, write)
+			err = x.scanInPages(ctx, rd, r, &omitted.Undecided, write)
 		}
 		if err != nil {
-			return err
+			return omitted, err
 		}
 	}
-	if err := t.CheckComplete(); err != nil {
-		return err
+	if err := x.Topic.CheckComplete(); err != nil {
+		return omitted, err
 	}
-	return e.Flush()
+	return omitted, e.Flush()
 }
 
 // scanInPages visits the matching records of a range. The Predicate does not run during a visit.
-func (rd *Reader) scanInPages(ctx context.Context, r Range, filter Filter, p Predicate, visit matchVisitor) error {
+func (x *Export) scanInPages(ctx context.Context, rd *Reader, r Range, undecided *Failures, visit matchVisitor) error {
 	for page := (Page{Rest: []Range{r}}); len(page.Rest) > 0; {
-		_, err := p(ctx, func(test Test) (err error) {
+		_, err := x.Predicate(ctx, func(test Test) (err error) {
 			rd.test = test
-			page, err = rd.Page(ctx, Query{Ranges: page.Rest, Limit: math.MaxInt, Filter: filter, Budget: DefaultBudget}) // its bytes limit a page
+			page, err = rd.Page(ctx, Query{Ranges: page.Rest, Limit: math.MaxInt, Filter: x.Filter, Budget: DefaultBudget}) // its bytes limit a page
 			return err
 		})
 		for i := 0; err == nil && i < len(page.Records); i++ {
@@ -59,6 +79,7 @@ func (rd *Reader) scanInPages(ctx context.Context, r Range, filter Filter, p Pre
 		if err != nil {
 			return err
 		}
+		undecided.merge(page.Failures)
 	}
 	return nil
 }

@@ -161,3 +161,12 @@ func (f *Failures) add(r *Record, reason string) {
 		f.Partition, f.Offset, f.Reason = r.Partition, r.Offset, reason
 	}
 }
+
+// merge adds the failures of later records.
+func (f *Failures) merge(later Failures) {
+	if f.Count == 0 {
+		*f = later
+	} else {
+		f.Count += later.Count
+	}
+}

@@ -3,10 +3,15 @@ package kafkaapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
+	"time"
 
 	"cairn/engine/api/recordfmt"
 	"cairn/engine/api/timefield"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
 )
@@ -22,6 +27,9 @@ type exportInput struct {
 	HeaderOnly bool     `query:"header_only" doc:"Return only the header row of the CSV file."`
 	TimeZone   string   `query:"time_zone" maxLength:"100" doc:"The zone of the CSV column time: a name such as Europe/Vienna, or an offset such as +01:00. Default: UTC."`
 	Decimal    string   `query:"decimal" enum:"point,comma" default:"point" doc:"With comma, the CSV columns of fields have decimal commas, and semicolons separate the cells."`
+
+	SkipUnreadable bool `query:"skip_unreadable" doc:"Leave out records that are too large and batches that cannot be decoded, instead of failing. A Warning header or trailer counts them."`
+	Strict         bool `query:"strict" doc:"Fail instead of leaving out a record, such as one on which the jq filter fails."`
 }
 
 // csvOptions validates the parameters for CSV. The caller fills the set of all fields.
@@ -77,46 +85,100 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 	if err != nil {
 		return err
 	}
-	filter := times.narrow(in.filter())
-	if options.All != nil {
-		err := topic.Export(ctx, ranges, filter, predicate, records.FindFields(options.All))
-		if errors.Is(err, recordfmt.ErrTooManyFields) {
+	export := records.Export{Topic: topic, Ranges: ranges, Filter: times.narrow(in.filter()), Predicate: predicate, SkipUnreadable: in.SkipUnreadable}
+	return recordsProblem(in.write(ctx, &export, options, out))
+}
+
+// write sends the file, with a warning for each kind of record that it lacks.
+func (in *exportInput) write(ctx context.Context, export *records.Export, options recordfmt.CSVOptions, out *api.Download) error {
+	var notes []string // those that were sent
+	run := func(e records.Exporter) error {
+		omitted, err := export.Run(ctx, e)
+		found := omissionNotes(omitted)
+		switch {
+		case errors.Is(err, recordfmt.ErrTooManyFields):
 			return api.Errorf(http.StatusUnprocessableEntity, "too_many_fields", "%v; name the fields that you need, select fewer records, or export JSON Lines", err)
-		} else if err != nil {
-			return recordsProblem(err)
+		case err == nil && in.Strict && len(found) > 0:
+			return api.Errorf(http.StatusConflict, "values_skipped", "the export would be incomplete: %s", strings.Join(found, "; "))
+		case err == nil && !slices.Equal(found, notes):
+			warn(ctx, found)
+			notes = found
+		}
+		return err
+	}
+	if options.All != nil {
+		if err := run(records.FindFields(options.All)); err != nil {
+			return err
 		}
 	}
 	if in.HeaderOnly {
-		ranges = nil
+		export.Ranges = nil
 	}
-	// The download starts with its first byte, so that an early failure still gets an error response.
-	w := &lazyDownload{Download: out, contentType: api.LinesType, name: topic.Name + ".jsonl"}
-	exporter := records.NewJSONLines(w, topic.Name)
+	name := export.Topic.Name
+	w := &heldDownload{out: out, contentType: api.LinesType, name: name + ".jsonl", since: time.Now()}
+	exporter := records.NewJSONLines(w, name)
 	if in.Format == "csv" {
-		w.contentType, w.name, exporter = csvType+"; charset=utf-8", topic.Name+".csv", records.NewCSV(w, options)
+		w.contentType, w.name, exporter = csvType+"; charset=utf-8", name+".csv", records.NewCSV(w, options)
 	}
-	if err := topic.Export(ctx, ranges, filter, predicate, exporter); err != nil {
-		return recordsProblem(err)
+	if err := run(exporter); err != nil {
+		return err
 	}
-	w.start()
-	return nil
+	return w.start()
 }
 
-// lazyDownload starts a download at the first write.
-type lazyDownload struct {
-	*api.Download
+func omissionNotes(o records.Omitted) (notes []string) {
+	add := func(f records.Failures, what, why string) {
+		if f.Count > 0 {
+			notes = append(notes, fmt.Sprintf("skipped %s: %s (%soffset %d of partition %d: %.300s)",
+				what, why, plural.Choose(f.Count, "at ", "first at "), f.Offset, f.Partition, f.Reason))
+		}
+	}
+	add(o.Undecided, plural.Count(o.Undecided.Count, "record"), "the jq filter fails")
+	add(o.Unreadable, fmt.Sprint(o.Unreadable.Count, plural.Choose(o.Unreadable.Count, " record or batch", " records or batches")), "the node cannot read the contents")
+	return notes
+}
+
+// A download is held back until it has heldBytesMax, or gets more bytes after heldTimeMax.
+const (
+	heldBytesMax = 256 << 10
+	heldTimeMax  = 5 * time.Second
+)
+
+// heldDownload holds back the beginning of a download. Until then, a failure still gets an error
+// response, and a warning is still a header.
+type heldDownload struct {
+	out               *api.Download
 	contentType, name string
+	since             time.Time
+	held              []byte
 	started           bool
 }
 
-func (d *lazyDownload) start() {
-	if !d.started {
-		d.started = true
-		d.Start(d.contentType, d.name)
+// start sends what is held, unless the download has started.
+func (d *heldDownload) start() error {
+	if d.started {
+		return nil
 	}
+	d.out.Start(d.contentType, d.name)
+	_, err := d.out.Write(d.held)
+	d.started, d.held = true, nil
+	return err
 }
 
-func (d *lazyDownload) Write(b []byte) (int, error) {
-	d.start()
-	return d.Download.Write(b)
+// Write implements io.Writer.
+func (d *heldDownload) Write(b []byte) (int, error) {
+	if d.started {
+		return d.out.Write(b)
+	}
+	if len(d.held)+len(b) <= heldBytesMax && time.Since(d.since) < heldTimeMax {
+		d.held = append(d.held, b...)
+		return len(b), nil
+	}
+	if err := d.start(); err != nil {
+		return 0, err
+	}
+	if _, err := d.out.Write(b); err != nil {
+		return 0, err
+	}
+	return len(b), d.out.Flush() // a response needs chunked encoding to have trailers
 }

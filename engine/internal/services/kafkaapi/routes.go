@@ -105,7 +105,8 @@ func recordRoutes(t *api.Table, s *shared) {
 	stream := routesOf("Records")
 	api.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)
 	api.HandleDownload(t, stream("exportRecords", "GET", "/topics/{topic}/export", "Export records as JSON Lines or CSV",
-		"Writes the partitions one after another, up to their end offsets at the time of the request."), []string{api.LinesType, csvType}, s.exportRecords)
+		"Writes the partitions one after another, up to their end offsets at the time of the request. "+
+			"Warning headers count the records that are left out. They are trailers if the file has begun by then."), []string{api.LinesType, csvType}, s.exportRecords)
 }
 
 func groupRoutes(t *api.Table, s *shared) {

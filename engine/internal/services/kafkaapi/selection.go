@@ -153,7 +153,7 @@ func recordsProblem(err error) error {
 	case errors.As(err, new(*records.PartitionError)):
 		return kafkaadmin.Errorf(kerr.UnknownTopicOrPartition, "%v", err)
 	case errors.As(err, new(*records.UnreadableError)):
-		return api.Errorf(http.StatusConflict, "unreadable_record", "%v", err)
+		return api.Errorf(http.StatusConflict, "unreadable_record", "%v; add skip_unreadable=true to export the other records", err)
 	case errors.As(err, new(*records.DeletedError)):
 		return api.Errorf(http.StatusConflict, "records_deleted", "%v", err)
 	case errors.Is(err, records.ErrCursor):

@@ -162,7 +162,7 @@ func (s *shared) summarize(ctx context.Context, p *SummaryParameters, format str
 	if p.Strict && len(omissions) > 0 {
 		return api.Errorf(http.StatusConflict, "values_skipped", "the summary would be incomplete: %s", strings.Join(omissions, "; "))
 	}
-	report.Notes = slices.Concat(open, report.Notes, filterNotes(state.Warnings))
+	report.Notes = append([]string{}, slices.Concat(open, report.Notes, filterNotes(state.Warnings))...) // never null in JSON
 	return respond(result)
 }
 
