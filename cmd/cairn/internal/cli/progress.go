@@ -28,6 +28,11 @@ type progressMeter struct {
 
 // NewProgressMeter starts a meter. It shows nothing with --quiet or --json.
 func NewProgressMeter(c *cobra.Command, activity string) *progressMeter {
+	return NewProgressMeterAt(c, activity, 0, 0)
+}
+
+// NewProgressMeterAt is like NewProgressMeter, for work that has already begun.
+func NewProgressMeterAt(c *cobra.Command, activity string, bytes int64, done float64) *progressMeter {
 	m := &progressMeter{w: c.ErrOrStderr(), activity: activity}
 	if quiet, _ := c.Flags().GetBool("quiet"); quiet || NewPrinter(c).JSON {
 		m.w = io.Discard
@@ -35,7 +40,7 @@ func NewProgressMeter(c *cobra.Command, activity string) *progressMeter {
 	if f, ok := m.w.(*os.File); ok {
 		m.terminal = terminal.Is(f)
 	}
-	m.Update(0, 0)
+	m.Update(bytes, done)
 	return m
 }
 

@@ -210,8 +210,11 @@ func (r *consumer) fetch(ctx context.Context, log *kafkaread.Reader, s kafkaops.
 	}
 	// The client can stop before chunk.Next, at a batch that it cannot decompress.
 	p, next = kgo.ProcessFetchPartition(options, &chunk.FetchResponseTopicPartition, kgo.DefaultDecompressor(), nil)
-	if p.Err == nil && next <= s.From {
+	switch {
+	case p.Err != nil:
+		return p, next, fmt.Errorf("the batch at offset %d cannot be decoded: %w", max(next, s.From), p.Err)
+	case next <= s.From:
 		return p, next, fmt.Errorf("the batch at offset %d cannot be decoded", s.From)
 	}
-	return p, next, p.Err
+	return p, next, nil
 }

@@ -161,7 +161,7 @@ func (p *progress) update(state *summaryfmt.SummaryProgress) {
 		if !watched && time.Since(p.began) < quietTime {
 			return
 		}
-		p.meter = cli.NewProgressMeter(p.command, "summarizing")
+		p.meter = cli.NewProgressMeterAt(p.command, "summarizing", int64(state.Bytes), state.Done)
 	}
 	p.meter.Update(int64(state.Bytes), state.Done)
 }

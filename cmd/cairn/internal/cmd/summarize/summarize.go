@@ -57,7 +57,7 @@ func Command() *cobra.Command {
 	f.String("to", "", "end of the period, exclusive, in the same forms (default: the newest record)")
 	cli.AliasFlag(c, "since", "from")
 	cli.AliasFlag(c, "until", "to")
-	f.String("time-zone", "", "zone of the intervals, and of times without an offset, such as Europe/Vienna (default: UTC)")
+	f.String("time-zone", "", "zone of the intervals, and of times without an offset, such as Europe/Vienna or local (default: UTC)")
 	f.String("time-field", "", "take each record's time from this field instead of its timestamp; reads the whole topic")
 	f.String("time-format", "", "format of --time-field, as in cairn produce (default: recognize it)")
 	f.String("jq", "", "use only the records for which this jq expression is true")
@@ -92,7 +92,13 @@ func run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return out.print(c)
+	if err := out.print(c); err != nil {
+		return err
+	}
+	if note := zoneNote(query, time.Now()); note != "" {
+		cli.Note(c, "%s", note)
+	}
+	return nil
 }
 
 // queryOf returns the route's parameters. The node validates them.
@@ -120,6 +126,13 @@ func queryOf(c *cobra.Command) (url.Values, error) {
 		} else if _, err := quantity.Time(text, time.Now()); err != nil { // the route would take 20261222 for milliseconds
 			return nil, cli.Usage("--%s %q, want a date such as 2026-12-22, a time such as '2026-12-22 06:00', or an age such as 7d", name, text)
 		}
+	}
+	if strings.EqualFold(query.Get("time_zone"), "local") {
+		name, ok := localZoneName()
+		if !ok {
+			return nil, cli.Usage("--time-zone local: this machine's zone has no known name; give one such as Europe/Vienna")
+		}
+		query.Set("time_zone", name)
 	}
 	csv, _ := f.GetBool("csv")
 	switch asJSON := cli.NewPrinter(c).JSON; {
