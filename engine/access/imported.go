@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"context"
 	"crypto/pbkdf2"
 	"crypto/sha512"
@@ -45,6 +46,9 @@ func ParseMosquittoHash(text string) (MosquittoHash, error) {
 	}
 	if h.digest, err = base64.StdEncoding.DecodeString(text[at+1:]); err != nil || len(h.digest) != sha512.Size {
 		return h, errors.New("the password hash is cut off, or is followed by other text")
+	}
+	if bytes.Equal(h.digest, h.digestOf("")) {
+		return h, errors.New("the password is empty, so Mosquitto refuses this user too")
 	}
 	return h, nil
 }

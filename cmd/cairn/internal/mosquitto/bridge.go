@@ -57,6 +57,9 @@ func (s *Setup) convertBridge(b *section) {
 		if sendsStatistics(l.words()) {
 			s.note(l.Place, "topic: the connector does not forward the server's own $SYS topics")
 		}
+		if words := l.words(); len(words) > 2 && words[2] == "2" {
+			s.note(l.Place, "topic: the connector carries QoS 2 as QoS 1, so a broken connection can repeat a message")
+		}
 	}
 	settings := api.ConnectorSettings{Type: bridgeType, Config: config}
 	s.bridges = append(s.bridges, bridge{b.Place, api.ConnectorCreation{Name: name, ConnectorSettings: settings, Target: "PAUSED"}})

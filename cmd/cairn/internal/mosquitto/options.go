@@ -76,6 +76,7 @@ var reasons = []struct{ prefixes, text string }{
 	{"cafile capath crlfile", "cairn verifies only client certificates from its own CA; add intermediate CAs to the file of mqtt-certificate"},
 	{"psk_ bridge_psk bridge_identity", "cairn does not support pre-shared keys"},
 	{"use_identity_as_username use_subject_as_username", "these clients need a password, or a certificate from `cairn user certificate`"},
+	{"use_username_as_clientid", "cairn uses each client's own ID, so only one of the devices that share an ID can connect"},
 	{"bind_interface socket_domain", "write the address to listen on in the setting mqtt-listen"},
 	{"local_", "not needed, because a bridge is not a client of cairn's own server"},
 	{"start_type idle_timeout threshold restart_timeout round_robin", "the connector stays connected to one address, and retries by itself"},

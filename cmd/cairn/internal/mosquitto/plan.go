@@ -2,6 +2,7 @@ package mosquitto
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -53,6 +54,7 @@ func (s *Setup) Plan(cluster *Cluster, merge bool) *Plan {
 		p.existing[u.Name] = u
 	}
 	p.planUsers()
+	p.reportRemovedUsers()
 	p.planACLs()
 	p.planBridges()
 	p.checkCluster()
@@ -86,7 +88,39 @@ func (p *planner) planUsers() {
 	}
 }
 
+// reportRemovedUsers names the imported users that Mosquitto no longer accepts.
+func (p *planner) reportRemovedUsers() {
+	listed := map[string]bool{}
+	for _, u := range p.setup.users {
+		listed[u.name] = true
+	}
+	for _, u := range p.cluster.Users {
+		if u.Imported != "" && !listed[u.Name] {
+			p.note(p.setup.passwordFile, "user %q of an earlier import is not in the password file, but can still log in: remove it with `cairn user delete`", u.Name)
+		}
+	}
+}
+
+// restrictedUsers returns the users that get the file's denials. Those of an earlier import are
+// among them even if their passwords have changed, because they keep that import's rights.
+func (p *planner) restrictedUsers() map[string]bool {
+	users := setOf(p.moved)
+	for _, u := range p.cluster.Users {
+		if u.Imported != "" {
+			users[u.Name] = true
+		}
+	}
+	for _, a := range p.cluster.ACLs {
+		if _, exists := p.existing[a.User]; exists && a.Mosquitto != "" {
+			users[a.User] = true
+		}
+	}
+	return users
+}
+
 func (p *planner) planACLs() {
+	restricted := p.restrictedUsers()
+	patternUsers := map[string][]string{allow: p.moved, deny: slices.Sorted(maps.Keys(restricted))}
 	moved, have, wanted := setOf(p.moved), setOf(p.cluster.ACLs), map[api.MQTTACL]bool{}
 	// An ACL for * would also reach the users that did not come from this broker.
 	others := !p.merge && slices.ContainsFunc(p.cluster.Users, func(u api.MQTTTargetUser) bool { return !u.Admin && !moved[u.Name] })
@@ -94,10 +128,10 @@ func (p *planner) planACLs() {
 		_, exists := p.existing[r.User]
 		users := []string{r.User}
 		switch {
-		case have[r.MQTTACL], moved[r.User], p.merge && exists:
+		case have[r.MQTTACL], moved[r.User], p.merge && exists, r.Permission == deny && restricted[r.User]:
 		case r.User == everyone && others:
-			p.note(r.Place, "the cluster has users of its own, so this applies only to the imported users; --merge applies it to all")
-			users = p.moved
+			p.note(r.Place, "the cluster has other users or passwords than the file, so this applies only to the imported users; --merge applies it to all")
+			users = patternUsers[r.Permission]
 		case r.User != everyone:
 			p.note(r.Place, "the line is left out, because %s", p.whyNotMoved(r.User))
 			continue
@@ -116,7 +150,7 @@ func (p *planner) planACLs() {
 		}
 	}
 	slices.SortStableFunc(p.ACLs, func(a, b api.MQTTACL) int { return cmp.Compare(b.Permission, a.Permission) }) // deny first
-	p.reportOtherACLs(moved, wanted)
+	p.reportOtherACLs(restricted, wanted)
 }
 
 // rules returns the ACL file's rules. Without that file, Mosquitto allows everything, which takes
@@ -135,6 +169,9 @@ func (p *planner) rules() []rule {
 func (p *planner) whyNotMoved(name string) string {
 	if name == anonymous {
 		return "topic lines before the first user are for anonymous clients, which Mosquitto refuses"
+	}
+	if p.existing[name].Imported != "" {
+		return "user " + name + " was imported with another password; --merge gives it these rights"
 	}
 	if _, exists := p.existing[name]; exists {
 		return "user " + name + " is one of the cluster's own; --merge gives it these rights"

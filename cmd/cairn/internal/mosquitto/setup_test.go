@@ -128,6 +128,7 @@ func TestEachProblemIsNamedWithItsLine(t *testing.T) {
 		{"passwd", "pump:" + hash7[:60], "cut off", false},
 		{"passwd", "pump:$argon2id$v=19$m=1$a$b", "neither $6$", false},
 		{"passwd", "pump:" + hash7 + "\npump:" + hash6, "passwd:2: user \"pump\" is left out, because line 1", false},
+		{"passwd", "pump:$6$c2FsdA==$Lj/Od8+MTHR4qW0gfBw5cViSyshKGMvsm2NPS8IrOQtIzTCk3y5+u67mXDRqZixb4tEkQTIvekusgho4LErwkQ==", "the password is empty", false},
 		{"passwd", "ANONYMOUS:" + hash7, "special meaning", false},
 		{"passwd", "Jos\xe9:" + hash7, "invalid UTF-8", false},
 		{"acl", "user *\ntopic #", "acl:2: the line is left out with its user", false},
@@ -145,6 +146,8 @@ func TestEachProblemIsNamedWithItsLine(t *testing.T) {
 		{"mosquitto.conf", "acl_file gone", "conf:1: acl_file: \"gone\" does not exist", true},
 		{"mosquitto.conf", head + "include_dir gone", "conf:4: include_dir", true},
 		{"mosquitto.conf", head + "plugin dynsec.so", "conf:4: cairn cannot load a plugin", true},
+		{"mosquitto.conf", head + "use_username_as_clientid true", "only one of the devices that share an ID can connect", false},
+		{"mosquitto.conf", head + "connection b\naddress h\ntopic a out 2", "conf:6: topic: the connector carries QoS 2 as QoS 1", false},
 		{"mosquitto.conf", head + "mount_point a/", "conf:4: cairn has no mount_point", true},
 		{"mosquitto.conf", head + "require_certificate true", "conf:4: cairn has no require_certificate", true},
 		{"mosquitto.conf", head + "clientid_prefixes a", "conf:4: clientid_prefixes restricts", true},
@@ -229,6 +232,27 @@ func TestASecondPlanIsEmpty(t *testing.T) {
 	c.Users = append(c.Users, api.MQTTTargetUser{Name: "pump", Imported: setup.users[0].parameters}, api.MQTTTargetUser{Name: "José M"}) // with a new password
 	if p := setup.Plan(c, false); len(p.Users)+len(p.ACLs)+len(p.Bridges) > 0 || p.Blocked() || p.PresentACLs != len(first.ACLs) {
 		t.Errorf("the second plan is:\n%s", describe(p))
+	}
+}
+
+func TestASecondPlanRestrictsChangedAndRemovedUsers(t *testing.T) {
+	setup := files{
+		"mosquitto.conf": "listener 1883\npassword_file passwd\nacl_file acl\n", "passwd": "changed:" + hash7 + "\nreset:" + hash6,
+		"acl": "pattern deny p\npattern read q\nuser changed\ntopic deny a\ntopic b\nuser own\ntopic deny a",
+	}.read(t, 0)
+	c := secured()
+	c.Users = []api.MQTTTargetUser{{Name: "changed", Imported: "$6$a"}, {Name: "own"}, {Name: "removed", Imported: "$6$b"}, {Name: "reset"}}
+	c.ACLs = []api.MQTTACL{{User: "reset", Permission: allow, Operation: read, Filter: "p", Mosquitto: patternLine}}
+	p := setup.Plan(c, false)
+	reads := slices.DeleteFunc(p.ACLs, func(a api.MQTTACL) bool { return a.Operation != read })
+	const want = "[{changed deny read p pattern} {removed deny read p pattern} {reset deny read p pattern} {changed deny read a topic}]"
+	if got := fmt.Sprint(reads); got != want {
+		t.Errorf("the ACLs are %s", got)
+	}
+	for _, want := range []string{`user "removed" of an earlier import`, "user changed was imported with another password", "lets reset read p"} {
+		if !strings.Contains(fmt.Sprint(p.Remarks), want) {
+			t.Errorf("no remark has %q: %v", want, p.Remarks)
+		}
 	}
 }
 

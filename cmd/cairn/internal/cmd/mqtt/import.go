@@ -42,7 +42,7 @@ func importCommand() *cobra.Command {
 			"take over, and asks for confirmation. It refuses if a client could gain a right, for example\n" +
 			"because the cluster does not enforce ACLs. It changes no existing user, and can be run again.\n\n" +
 			"Devices keep their passwords, which are valid only for MQTT. Bridges become paused connectors:\n" +
-			"resume them once Mosquitto has stopped.",
+			"resume them once Mosquitto has stopped and the devices have reconnected.",
 		Example: "  cairn mqtt import /etc/mosquitto/mosquitto.conf --dry-run\n" +
 			"  cairn mqtt import mosquitto.conf --mosquitto-user backup --mosquitto-password-file password.txt --yes",
 	}

@@ -111,6 +111,6 @@ func (i *importer) printResult(out cli.Printer) {
 		out.Line("The retained messages were read back from the cluster, and match.")
 	}
 	for _, b := range p.Bridges {
-		out.Line("Once Mosquitto has stopped, run `cairn connect resume " + b.Name + "`.")
+		out.Line("Once Mosquitto has stopped and the devices have reconnected, run `cairn connect resume " + b.Name + "`.")
 	}
 }
