@@ -178,6 +178,23 @@ func TestBridgeCarriesEachMessageOnce(t *testing.T) {
 	}
 }
 
+func TestBridgeLeavesEqualRetainedStatesAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	site, cloud := startWithServer(t), startWithServer(t)
+	local, remote := dialDevice(t, site, "#"), dialDevice(t, cloud, "#")
+	site.Create("up", "mqtt-bridge", map[string]string{"url": "mqtt://" + cloud.Address(1, "mqtt"), "mqtt.topics": "# both 1"})
+	awaitConnected(site, "up")
+	setTarget(t, site, "up", connect.Paused)
+	local.publish("a=local!", "b=local!", "c=!", "d=local!")
+	remote.publish("a=remote!", "b=!", "c=remote!")
+	setTarget(t, site, "up", connect.Running)
+	local.expect("a=remote!", "b=!", "c=remote!")
+	remote.expect("a=local", "b=local", "c=", "d=local!")
+	for _, c := range []*connecttest.Cluster{site, cloud} {
+		dialDevice(t, c, "+").expect("a=remote!", "c=remote!", "d=local!")
+	}
+}
+
 // MQTT 3.1.1 cannot tell an echo from another client's equal message, so the owner must choose.
 func TestBridgeRefusesTwoWayTopicsWithABrokerThatEchoes(t *testing.T) {
 	t.Parallel()

@@ -22,6 +22,8 @@ type importer struct {
 	bridge   *bridge
 	queue    chan imported // has room for a connection's window
 	received atomic.Int64
+	// pending counts the queued messages that the built-in server has not committed.
+	pending atomic.Int64
 	// discarded counts the messages that were taken for echoes.
 	discarded atomic.Int64
 }
@@ -34,7 +36,7 @@ type imported struct {
 
 func newImporter(b *bridge, s *server.Server) *importer {
 	return &importer{
-		localPublisher: localPublisher{obstacle: obstacle{env: b.env}, server: s, clientID: b.id},
+		localPublisher: localPublisher{obstacle: obstacle{env: b.env}, server: s, clientID: b.id, bridges: true},
 		bridge:         b, queue: make(chan imported, limits.MQTTInFlightMax),
 	}
 }
@@ -84,6 +86,7 @@ func (i *importer) put(ctx context.Context, d *mqttclient.Delivery, done func(er
 	}
 	select {
 	case i.queue <- imported{local, done}:
+		i.pending.Add(1)
 	case <-ctx.Done():
 		done(context.Cause(ctx))
 	}
@@ -117,6 +120,7 @@ func (i *importer) publishAll(ctx context.Context, all []imported) error {
 	}
 	return i.publish(ctx, messages, func(n int) {
 		i.received.Add(1)
+		i.pending.Add(-1)
 		i.env.Meters.Records.Add(1)
 		i.env.Meters.Bytes.Add(int64(len(messages[n].Topic) + len(messages[n].Payload)))
 		i.env.Settle(task.Outcome{Inputs: 1, Delivered: 1})

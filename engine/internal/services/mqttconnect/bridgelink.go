@@ -45,6 +45,10 @@ type bridgeConn struct {
 	// subscribing means that new subscriptions wait until the exporter calls caughtUp.
 	subscribing atomic.Bool
 	caughtUp    func()
+	opened      time.Duration // monotonic
+	// drained means that the session's backlog has arrived, and current that the bridge's own has
+	// been sent. Both belong to the exporter.
+	drained, current bool
 }
 
 func (l *bridgeLink) init(b *bridge) {
@@ -98,6 +102,7 @@ func (l *bridgeLink) dial(ctx context.Context) (*mqttclient.Client, error) {
 func (l *bridgeLink) prepare(ctx context.Context, client *mqttclient.Client, subscribes bool) {
 	ready := make(chan struct{})
 	c := &bridgeConn{Client: client, returns: l.returns(client), caughtUp: sync.OnceFunc(func() { close(ready) })}
+	c.opened = l.bridge.env.Clock.Now().Mono
 	c.subscribing.Store(subscribes && l.bridge.topics.twoWay())
 	l.publishState(ctx, c, true)
 	l.mu.Lock()

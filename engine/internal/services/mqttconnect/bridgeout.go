@@ -156,10 +156,12 @@ func (e *exporter) round(ctx, finishing, saving context.Context, wait time.Durat
 			return 0, err
 		}
 	}
-	if err := e.forward(finishing, saving, b); err != nil || b.More {
+	readOn := e.conn // after a reconnection, more messages may wait
+	if err := e.forward(finishing, saving, b); err != nil || b.More || e.conn != readOn {
 		return 0, err
 	}
 	e.env.Meters.BacklogRecords.Store(0)
+	e.conn.current = true
 	e.conn.caughtUp()
 	return idleTime, nil
 }
@@ -180,6 +182,9 @@ func (e *exporter) next(ctx context.Context, wait time.Duration) (*server.Batch,
 // forward sends a batch, and moves the position past the messages that are complete.
 func (e *exporter) forward(ctx, saving context.Context, b *server.Batch) error {
 	began, out := e.env.Clock.Now().Mono, e.sender.prepare(e.feedStream(), b.Messages, b.Now)
+	if err := e.resolveConflicts(ctx); err != nil {
+		return err
+	}
 	if len(out.Records) > 0 {
 		e.env.Meters.BacklogRecords.Store(max(b.Feed.Behind, int64(len(out.Records))))
 		if err := e.setSending(saving, true); err != nil {
@@ -212,6 +217,7 @@ func (e *exporter) retainedID() uint32 {
 // others.
 func (e *exporter) sendRetained(ctx, finishing context.Context) error {
 	e.stored.Retained = e.retainedID() // a connection without a session resets it meanwhile
+	e.awaitBacklog(ctx)
 	filters := e.bridge.topics.out.filters()
 	for i, filter := range filters {
 		for after, more := "", true; more; {
@@ -245,6 +251,9 @@ func (e *exporter) connect(ctx context.Context) (*mqttclient.Client, error) {
 	}
 	if e.conn = c; !c.SessionPresent { // the broker may have lost its retained messages too
 		e.stored.Retained = 0
+	}
+	if err := e.resolveConflicts(ctx); err != nil { // for the batch that the outage has interrupted
+		return nil, err
 	}
 	return c.Client, nil
 }

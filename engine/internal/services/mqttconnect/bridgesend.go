@@ -39,6 +39,8 @@ type outgoing struct {
 	// expires is the monotonic time at which the message expires, or 0.
 	expires time.Duration
 	expired bool
+	// kept means that the built-in server has retained the message.
+	kept bool
 	// fault says why the message is a dead letter.
 	fault error
 }
@@ -58,7 +60,7 @@ func (s *exportSender) prepare(stream string, messages []server.Message, now sta
 	b.Records = make([]records.Record, 0, len(messages)) // it must not move
 	for i := range messages {
 		m := &messages[i]
-		o := &outgoing{Message: describe(m)}
+		o := &outgoing{Message: describe(m), kept: m.Keep}
 		if m.ClientID == bridge.id || bridge.passed(&o.Message) {
 			continue
 		}

@@ -62,10 +62,11 @@ type localPublisher struct {
 	obstacle
 	server   *server.Server
 	clientID string
+	bridges  bool // see server.Identity.Bridge
 }
 
 func (s *localPublisher) identity() server.Identity {
-	return server.Identity{Owner: true, ClientID: s.clientID}
+	return server.Identity{Owner: true, ClientID: s.clientID, Bridge: s.bridges}
 }
 
 // publish sends messages together, and calls delivered with the index of each. After a failure it

@@ -186,6 +186,13 @@ func (e *echoes) remove(id echoID, n int) {
 	}
 }
 
+// silence returns the time since the connection's latest message.
+func (e *echoes) silence(now time.Duration) time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return now - e.arrived
+}
+
 // crowded reports whether the sender should wait for echoes. It need not if none are coming.
 func (e *echoes) crowded(now time.Duration) bool {
 	e.mu.Lock()

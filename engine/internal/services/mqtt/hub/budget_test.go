@@ -225,3 +225,17 @@ func TestForbiddenMessagesAreNotAClientsLoss(t *testing.T) {
 		t.Errorf("the client's dropped count is %d", n)
 	}
 }
+
+func TestAFullRetainedStoreDoesNotBlockABridge(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.Limits.RetainedMemory = 1 })
+	device := r.join(clean("device"), packet.RetainedNever, "#")
+	messages := []state.Message{{Topic: "state", Payload: []byte("1"), QoS: 1, Retain: true}, {Topic: "command", QoS: 1}}
+	err := ErrQuota
+	r.hub.Publish(Identity{Owner: true, Bridge: true}, messages, func(result error) { err = result })
+	r.settle()
+	refused := r.hub.state.Tallies[state.RefusedRetained].Open(r.hub.now, state.LossLifetime)
+	if got := device.drain(); err != nil || len(got) != 2 || refused != 1 || r.hub.state.Retained.Len() != 0 {
+		t.Errorf("the device has %q, %d refusals are counted, and the error is %v", got, refused, err)
+	}
+	r.compareWithReplay()
+}

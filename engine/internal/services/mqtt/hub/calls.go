@@ -35,7 +35,7 @@ func (h *Hub) Publish(who Identity, messages []state.Message, done func(error)) 
 			err = fmt.Errorf("%w to publish to %q", ErrDenied, m.Topic)
 		case reason.Failed() && h.diskFull:
 			err = fmt.Errorf("%w: its disk is full", ErrQuota)
-		case reason.Failed():
+		case reason.Failed() && !who.Bridge:
 			err = fmt.Errorf("%w: there is no space to retain %q; delete retained messages, or raise --memory", ErrQuota, m.Topic)
 		default:
 			h.publish(m, nil)

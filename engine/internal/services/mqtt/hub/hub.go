@@ -49,6 +49,9 @@ type Identity struct {
 	Owner bool
 	// AnyClient asks what the user may receive under at least one client ID.
 	AnyClient bool
+	// Bridge has a message delivered even if there is no space to retain it. A refusal would block
+	// all later messages, until the other broker drops them.
+	Bridge bool
 }
 
 // Rights authorizes one Identity. Its methods are called for each message, and must not block.
