@@ -84,7 +84,7 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		{state.DroppedMemory, codeDropped, doctor.Bad, "message", "dropped %[1]s from the longest queues (%[3]s), so delete unused sessions or raise --memory"},
 		{state.DroppedLog, codeDropped, doctor.Bad, "message", "dropped %[1]s from the largest queues to limit its log (%[3]s), so delete unused sessions"},
 		{state.DroppedEvicted, codeDropped, doctor.Bad, "message", "dropped %[1]s with evicted sessions (%[3]s), so give clients stable IDs or clean sessions, or raise --memory"},
-		{state.DroppedForbidden, codeDropped, doctor.Bad, "message", "dropped %[1]s that it had to acknowledge to MQTT 3 clients without permission (%[3]s), so allow those topics"},
+		{state.DroppedForbidden, codeDropped, doctor.Bad, "message", "dropped %[1]s that it had to acknowledge to MQTT 3 clients without permission (%[3]s), so allow those topics, or move them out of $SYS and $share"},
 		{state.DroppedDiskFull, codeDropped, doctor.Bad, "message", "not recorded or retained %[1]s with QoS 0 because its disk was full"},
 		{state.DroppedSlow, codeDropped, doctor.Note, "message", "dropped %s with QoS 0 for slow subscribers (latest: %q)"},
 		{state.DroppedTooLarge, codeDropped, doctor.Note, "message", "dropped %s above a subscriber's maximum packet size (latest: %q)"},

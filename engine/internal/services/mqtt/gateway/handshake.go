@@ -29,7 +29,7 @@ func handshakeCause(err error, own bool) string {
 	case noCipher && !own:
 		return ", because it has no cipher suite for the server's ECDSA certificate; for a device that supports only RSA, set mqtt-certificate to an RSA certificate"
 	case noCipher:
-		return ", because it has no cipher suite for mqtt-certificate: check whether it needs an RSA key; pre-shared keys, DHE, CCM, 3DES and RC4 are not supported"
+		return ", because it has no cipher suite for mqtt-certificate: it needs another type of key, or offers only pre-shared keys, DHE, CCM, AES-256-CBC with SHA-2, 3DES or RC4, which are not supported"
 	case says("no key exchanges supported", "no supported elliptic curves", "no ECDHE curve"):
 		return ", because it has no elliptic curve in common with the server"
 	case says("remote error: tls: unknown certificate authority"):

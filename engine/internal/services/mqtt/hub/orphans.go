@@ -10,8 +10,8 @@ import (
 // orphans has the wills of the clients whose node or hub was lost. Such a will waits for its client,
 // which may return under another client ID. So it is discarded once it is outdated:
 //
-//   - A retained will is a state. Any newer message on its topic outdates it, and so does any newer
-//     connection with a will on that topic.
+//   - A retained will is a state. A newer retained message on its topic outdates it, and so does a
+//     newer connection with a will on that topic, unless that is a known client with another payload.
 //   - Another will is an event, and several devices may report theirs on one topic. A newer message
 //     outdates it only if no other client has used the topic for a will. A new client ID with the same
 //     topic and payload replaces one such will.
@@ -93,7 +93,7 @@ func (o *orphans) noteConnection(c *Conn, name string, payload []byte) {
 	older := func(w orphanWill) bool { return w.heard <= c.opened && w.session.ID != c.who.ClientID && w.waits() }
 	if states := o.byTopic[willKey{name, true}]; states != nil {
 		for _, w := range states.wills {
-			if older(w) {
+			if other := c.returned && !bytes.Equal(w.payload, payload); !other && older(w) {
 				o.discard(w.session)
 			}
 		}
@@ -114,10 +114,10 @@ func (o *orphans) noteConnection(c *Conn, name string, payload []byte) {
 }
 
 // noteMessage precedes the publication of a message that is not a will.
-func (o *orphans) noteMessage(name string) {
+func (o *orphans) noteMessage(name string, retained bool) {
 	for _, key := range []willKey{{name, true}, {name, false}} {
 		list := o.byTopic[key]
-		if list == nil || (list.shared && !key.retain) {
+		if list == nil || (list.shared && !key.retain) || (key.retain && !retained) {
 			continue
 		}
 		for _, w := range list.wills {

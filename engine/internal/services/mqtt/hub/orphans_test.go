@@ -80,6 +80,16 @@ func TestDevicesThatShareATopicKeepTheirWills(t *testing.T) {
 	r.expectWills(2)
 }
 
+func TestOtherClientsDoNotKeepALostDeviceOnline(t *testing.T) {
+	r := newRig(t)
+	for _, name := range []string{"returns", "gone"} {
+		r.join(withWill(clean(name), "state", name, true), 0)
+	}
+	r.crash(0)
+	r.join(withWill(clean("returns"), "state", "returns", true), 0).publish(packet.Publish{Topic: "state", Payload: []byte("not retained")})
+	r.expectWills(1)
+}
+
 func TestADeniedWillOutdatesNone(t *testing.T) {
 	r := newRig(t, withACLs)
 	r.join(withWill(as("ann", "a"), "not-bob", "off", true), 0)

@@ -113,7 +113,7 @@ func (h *Hub) publish(m *state.Message, from *Conn) bool {
 	h.received++
 	h.traffic.payloadBytesReceived += int64(len(m.Payload))
 	if len(h.orphans.byTopic) > 0 && !m.Will && !m.Restored {
-		h.orphans.noteMessage(m.Topic)
+		h.orphans.noteMessage(m.Topic, m.Retain)
 	}
 	if !m.Restored {
 		m.Time = h.log.Timestamp

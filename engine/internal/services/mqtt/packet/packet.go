@@ -78,11 +78,12 @@ func Split(b []byte) (f Frame, size int, err error) {
 }
 
 // varint decodes a variable byte integer. n is 0 if b is too short, and -1 if the encoding is invalid.
+// It accepts padding, because some firmware gives the remaining length a fixed number of bytes.
 func varint(b []byte) (v, n int) {
 	for i, c := range b {
 		v |= int(c&0x7f) << (7 * i)
 		switch {
-		case c == 0 && i > 0, c >= 0x80 && i == 3: // [MQTT-1.5.5-1]
+		case c >= 0x80 && i == 3:
 			return 0, -1
 		case c < 0x80:
 			return v, i + 1

@@ -74,6 +74,7 @@ func TestInvalidPackets(t *testing.T) {
 		want       Reason
 	}{
 		{"five length bytes", "\x30\x80\x80\x80\x80\x01", Malformed},
+		{"padded length of properties", "\x30\x05\x00\x01a\x80\x00", Malformed},
 		{"type 0", "\x00\x00", Malformed},
 		{"QoS 3", "\x36\x06\x00\x01a\x00\x01\x00", Malformed},
 		{"wildcard", "\x30\x04\x00\x01#\x00", Malformed},
@@ -89,6 +90,14 @@ func TestInvalidPackets(t *testing.T) {
 	} {
 		if _, _, err := reencode([]byte(c.data), V5); err != c.want {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+		}
+	}
+}
+
+func TestTheRemainingLengthMayBePadded(t *testing.T) {
+	for _, length := range []string{"\x84\x00", "\x84\x80\x80\x00"} {
+		if _, got, err := reencode([]byte("\x30"+length+"\x00\x01ax"), V311); err != nil || string(got) != "\x30\x04\x00\x01ax" {
+			t.Errorf("%x gives %x: %v", length, got, err)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (r *reader) u32() uint32 { return uint32(r.u16())<<16 | uint32(r.u16()) }
 
 func (r *reader) varint() int {
 	v, n := varint(r.b)
-	r.require(n > 0, Malformed)
+	r.require(n == varintSize(v), Malformed) // [MQTT-1.5.5-1]
 	r.take(n)
 	return v
 }

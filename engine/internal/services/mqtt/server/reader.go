@@ -104,10 +104,11 @@ func (r *reader) forward(ctx context.Context, silenceMax time.Duration, send fun
 // of pings.
 func measure(b []byte) (whole, next, pings int, err error) {
 	for {
-		if _, next, err = packet.Split(b[whole:]); err != nil || next > len(b)-whole {
+		var f packet.Frame
+		if f, next, err = packet.Split(b[whole:]); err != nil || next > len(b)-whole {
 			return whole, next, pings, err
 		}
-		if next == len(pingRequest) && b[whole] == pingRequest[0] {
+		if len(f.Body) == 0 && b[whole] == pingRequest[0] {
 			pings++
 		}
 		whole += next
