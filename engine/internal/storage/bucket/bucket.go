@@ -137,10 +137,23 @@ func (b *Bucket) open(ctx context.Context, name, span string) (body io.ReadClose
 	}
 	r := b.route()
 	body, info, header, err := r.client.GetObject(ctx, r.bucket, path.Join(r.prefix, name), options)
+	if isForeignNotFound(err) && b.responds(ctx, name) {
+		// Either an outage has just ended, or a proxy replaces the error for a missing object.
+		body, info, header, err = r.client.GetObject(ctx, r.bucket, path.Join(r.prefix, name), options)
+		if isForeignNotFound(err) {
+			err = objects.ErrMissing
+		}
+	}
 	if err == nil {
 		b.readable.Store(&name)
 	}
 	return body, info.Size, header, err
+}
+
+// responds reports whether the bucket serves or denies the listing below an object, which is empty.
+func (b *Bucket) responds(ctx context.Context, name string) bool {
+	_, err := b.list(ctx, b.route(), name)
+	return err == nil || errors.Is(explain(err), objects.ErrDenied)
 }
 
 // Probe implements Store. The response to HEAD would tell neither a wrong key from a missing

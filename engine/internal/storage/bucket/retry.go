@@ -116,6 +116,9 @@ func explain(err error) error {
 	if !ok {
 		return err
 	}
+	if isForeignNotFound(e) {
+		return temporary{errors.New("the server responded with status 404, but not as S3 does: check the URL, and the proxy in front of the bucket")}
+	}
 	text := fmt.Sprintf("the server responded with status %d, %.300q", e.StatusCode, e.Code+": "+e.Message)
 	switch e.Code {
 	case "NoSuchKey":
@@ -142,6 +145,13 @@ func explain(err error) error {
 	return errors.New(text)
 }
 
+// isForeignNotFound recognizes a status 404 without an S3 error, for which the client invents a code.
+// A reverse proxy can send it for every object while its backend restarts.
+func isForeignNotFound(err error) bool {
+	e, _ := errors.AsType[minio.ErrorResponse](err)
+	return e.StatusCode == http.StatusNotFound && e.XMLName.Local == "" && e.RequestID == ""
+}
+
 func mayPass(e minio.ErrorResponse) bool {
 	switch e.StatusCode {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests:
@@ -165,7 +175,9 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.reached.Store(true)
+	if response.StatusCode != http.StatusNotFound { // a wrong URL must fail quickly
+		o.reached.Store(true)
+	}
 	if id := response.Header.Get("X-Amz-Version-Id"); (id != "" && id != "null") || response.Header.Get("X-Amz-Delete-Marker") == "true" {
 		o.versioned.Store(true)
 	}

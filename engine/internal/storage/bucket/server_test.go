@@ -265,6 +265,30 @@ func TestOutages(t *testing.T) {
 	}
 }
 
+func TestAProxysNotFoundIsAnOutageUnlessTheBucketResponds(t *testing.T) {
+	inServer(t, "/backups/", func(t *testing.T, s *server) {
+		ctx, b := t.Context(), s.open("https://s3.example.com/backups", objects.BucketConfig{OutageMax: 20 * time.Minute})
+		s.objects["a"] = []byte("data")
+		var until time.Time
+		b.cfg.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			response, err := s.RoundTrip(r)
+			if response.StatusCode == http.StatusNotFound || time.Now().Before(until) {
+				w := httptest.NewRecorder()
+				http.NotFound(w, r)
+				response = w.Result()
+			}
+			return response, err
+		})
+		if err := b.Probe(ctx, "b"); !errors.Is(err, objects.ErrMissing) {
+			t.Errorf("a missing object gives %v", err)
+		}
+		until = time.Now().Add(time.Minute)
+		if data, err := b.Get(ctx, "a", 4); string(data) != "data" {
+			t.Errorf("the outage gives %v", err)
+		}
+	})
+}
+
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
