@@ -69,6 +69,7 @@ func (c *Confirmation) find(ctx context.Context, r *Repository, run Run) error {
 
 // checkPacks probes the packs that a listing does not show to be readable.
 func (c *Confirmation) checkPacks(ctx context.Context, store objects.Store, series string, packs map[Ref]bool) error {
+	empty := map[Ref]bool{} // as a power cut at the target leaves them
 	if !c.ListDenied {
 		entries, err := store.List(ctx, series+"/"+packsFolder)
 		if err != nil {
@@ -76,7 +77,9 @@ func (c *Confirmation) checkPacks(ctx context.Context, store objects.Store, seri
 		}
 		c.Cost += len(entries)
 		for _, e := range entries {
-			if !e.Archived {
+			if e.Bytes == 0 {
+				empty[Ref(e.Name)] = true
+			} else if !e.Archived {
 				delete(packs, Ref(e.Name))
 			}
 		}
@@ -87,7 +90,11 @@ func (c *Confirmation) checkPacks(ctx context.Context, store objects.Store, seri
 		}
 		name := ref.in(series, packsFolder)
 		c.Cost += requestCost
-		if err := c.Damage.add(named(name, store.Probe(ctx, name))); err != nil {
+		err := named(name, store.Probe(ctx, name))
+		if err == nil && empty[ref] {
+			_, err = (&Repository{Store: store}).getHashed(ctx, series, packsFolder, ref, packBytesMax)
+		}
+		if err := c.Damage.add(err); err != nil {
 			return err
 		}
 	}

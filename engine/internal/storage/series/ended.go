@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/internal/storage/archive"
 	"cairn/engine/internal/storage/objects"
 )
 
@@ -45,7 +46,9 @@ func PruneAcross(ctx context.Context, store objects.Store, current string, earli
 			p, err = r.Prune(ctx, last, 0, false)
 			last -= p.Kept
 		}
-		if err != nil {
+		if errors.Is(err, archive.ErrDamaged) { // that has ended the series; it stays until it is due
+			return nil
+		} else if err != nil {
 			return err
 		}
 	}
@@ -53,7 +56,7 @@ func PruneAcross(ctx context.Context, store objects.Store, current string, earli
 }
 
 // ErrMaybeInUse means that nothing shows that a connector has left a series.
-var ErrMaybeInUse = errors.New("no other series has a newer run with records, so a connector may still write to this one")
+var ErrMaybeInUse = errors.New("no other series of its cluster has a newer, complete run with records, so this one may still be needed")
 
 // DeleteSeries deletes the series r.Series. Unless force is true, it fails with ErrMaybeInUse if no
 // other series has replaced it: a connector that may not read would go on adding incomplete runs.
@@ -77,10 +80,12 @@ func (r *Repository) DeleteSeries(ctx context.Context, force, dryRun bool) (Prun
 	return r.deleteSeries(ctx, r.Series, numbers, dryRun)
 }
 
-// checkReplaced returns ErrMaybeInUse unless another series has a newer run with records.
+// checkReplaced returns ErrMaybeInUse unless another series of the same cluster has a newer run with
+// records, which lacks no object.
 func (r *Repository) checkReplaced(ctx context.Context) error {
 	began, _ := time.Parse(dayLayout, dayOf(r.Series))
-	own, others := began.AddDate(0, 0, 1), time.Time{} // the first applies without an intact run
+	own := Run{Time: began.AddDate(0, 0, 1)} // applies without an intact run
+	var others []Run
 	all := *r
 	all.Series = ""
 	err := all.eachSeries(ctx, func(series string, numbers []int64) error {
@@ -88,16 +93,24 @@ func (r *Repository) checkReplaced(ctx context.Context) error {
 		switch {
 		case m == nil:
 		case series == r.Series:
-			own = m.Time
-		case m.hasRecords() && m.Time.After(others):
-			others = m.Time
+			own = m.Run
+		case m.hasRecords():
+			others = append(others, m.Run)
 		}
 		return err
 	})
-	if (err == nil || errors.Is(err, ErrNoRuns)) && !others.After(own) {
-		return ErrMaybeInUse
+	if err != nil && !errors.Is(err, ErrNoRuns) {
+		return err
 	}
-	return err
+	for _, other := range others {
+		if !other.Time.After(own.Time) || (own.Series != "" && other.ClusterID != own.ClusterID) {
+			continue
+		}
+		if c, err := Confirm(ctx, r.Store, other); err != nil || len(c.Damage) == 0 {
+			return err
+		}
+	}
+	return ErrMaybeInUse
 }
 
 func (r *Repository) deleteSeries(ctx context.Context, series string, numbers []int64, dryRun bool) (p Pruned, _ error) {

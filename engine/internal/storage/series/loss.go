@@ -16,6 +16,8 @@ import (
 	"cairn/engine/internal/storage/objects"
 )
 
+var errForbidden = errors.New("access to this object is denied, although others can be read")
+
 // Damage has one line for each object that is missing, altered or archived.
 type Damage []string
 
@@ -35,7 +37,7 @@ func (d *Damage) sort() {
 
 // isDamage reports whether an error concerns one object. EIO is that of a file on a bad sector.
 func isDamage(err error) bool {
-	return slices.ContainsFunc([]error{ErrAltered, objects.ErrMissing, objects.ErrArchived, objects.ErrTooLarge, syscall.EIO},
+	return slices.ContainsFunc([]error{ErrAltered, errForbidden, objects.ErrMissing, objects.ErrArchived, objects.ErrTooLarge, syscall.EIO},
 		func(kind error) bool { return errors.Is(err, kind) })
 }
 

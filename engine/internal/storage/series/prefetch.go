@@ -3,6 +3,7 @@ package series
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -147,6 +148,8 @@ func (r *Repository) readPacks(ctx context.Context, series string, packs []Ref, 
 		data, err := r.getHashed(ctx, series, packsFolder, ref, packBytesMax)
 		if err == nil {
 			err = use(ref, data)
+		} else if errors.Is(err, objects.ErrDenied) && r.mayReadPacks(ctx, series, packs) {
+			err = named(ref.in(series, packsFolder), errForbidden)
 		}
 		if err := damage.add(err); err != nil {
 			return err
@@ -155,4 +158,12 @@ func (r *Repository) readPacks(ctx context.Context, series string, packs []Ref, 
 		progress(bytes, float64(done)/float64(total))
 	}
 	return nil
+}
+
+// mayReadPacks reports whether the oldest or the newest pack can be read now. A denial then concerns
+// single objects, such as those of a retired KMS key, and not the credentials.
+func (r *Repository) mayReadPacks(ctx context.Context, series string, packs []Ref) bool {
+	return slices.ContainsFunc([]Ref{packs[len(packs)-1], packs[0]}, func(ref Ref) bool {
+		return ref.run() > 0 && r.Store.Probe(ctx, ref.in(series, packsFolder)) == nil
+	})
 }

@@ -30,6 +30,7 @@ type memory struct {
 	mu       sync.Mutex // protects changes
 	objects  map[string][]byte
 	archived string
+	denied   string // a prefix
 	failIn   int
 }
 
@@ -61,6 +62,9 @@ func (m *memory) Get(ctx context.Context, name string, _ int64) ([]byte, error) 
 func (m *memory) Probe(_ context.Context, name string) error {
 	if m.objects[name] == nil {
 		return objects.ErrMissing
+	}
+	if m.denied != "" && strings.HasPrefix(name, m.denied) {
+		return objects.ErrDenied
 	}
 	if name == m.archived {
 		return objects.ErrArchived

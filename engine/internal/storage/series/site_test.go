@@ -26,6 +26,7 @@ type site struct {
 	partitions int
 	end        int64
 
+	cluster      string
 	mergeIndexes int
 	compacted    bool
 	own          []archive.Znode
@@ -64,7 +65,7 @@ func (s *site) run() {
 		Store: s.store, Recipients: Recipients{s.identity.Recipient()}, SigningKey: "key", MergeIndexes: s.mergeIndexes,
 		Save: func(*State) error { return nil }, Stored: func(bytes int) { s.uploaded += bytes },
 	}, s.state)
-	must(0, w.Begin(&archive.Manifest{Header: archive.Header{Time: hour(s.state.Next)}, Topics: []archive.Topic{topic}, State: s.own}, strings.NewReader(""), 0))
+	must(0, w.Begin(&archive.Manifest{Header: archive.Header{Time: hour(s.state.Next), ClusterID: s.cluster}, Topics: []archive.Topic{topic}, State: s.own}, strings.NewReader(""), 0))
 	for i := range s.partitions {
 		key := KeyOf(topic.ID, i)
 		p, _ := w.Position(key)

@@ -30,7 +30,7 @@ type Verified struct {
 }
 
 // Verify checks the hash of every object that a run needs. With quick, it checks only that the packs
-// exist and are not archived. It needs no private key; see NameTopics.
+// exist, and are neither empty nor archived. It needs no private key; see NameTopics.
 func (r *Repository) Verify(ctx context.Context, quick bool, progress Progress) (Verified, error) {
 	v := Verified{Damage: Damage{}, Lost: []Loss{}}
 	err := r.eachSeries(ctx, func(series string, numbers []int64) error {
@@ -109,7 +109,7 @@ func (r *Repository) checkPacks(ctx context.Context, series string, packs map[Re
 	var unread []Ref
 	for _, ref := range slices.Sorted(maps.Keys(packs)) {
 		e, exists := listed[ref]
-		if !quick || !exists {
+		if !quick || !exists || e.Bytes == 0 {
 			unread = append(unread, ref)
 			continue
 		}

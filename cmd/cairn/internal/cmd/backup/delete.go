@@ -17,7 +17,7 @@ func deleteCommand() *cobra.Command {
 			"The command refuses a series that no other has replaced, because a connector may be writing to it.",
 		Example: "  cairn backup delete https://s3.example.com/backups/shop7 --series 20260301-k3v7q2ma",
 	}
-	force := c.Flags().Bool("force", false, "delete the series even if no other series has a newer run")
+	force := c.Flags().Bool("force", false, "delete the series even if no other series of its cluster has a newer, complete run")
 	dryRun := c.Flags().Bool("dry-run", false, "only show what would be deleted")
 	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
 		if r.Series == "" {
