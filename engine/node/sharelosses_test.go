@@ -38,8 +38,14 @@ func TestAQueueWithoutProgressIsReported(t *testing.T) {
 		m.want(m.beat(-1), "<nil>")
 		time.Sleep(time.Minute) // of virtual time, in which only the marker waits
 		m.want(len(n.broker.ShareReports()), "0")
+		var all kadm.Offsets
+		all.AddOffset("t", 0, 3, -1)
+		_, err := kadm.NewClient(c).DeleteRecords(inTime(t), all)
+		m.want(err, "<nil>")
+		time.Sleep(time.Minute) // the marker's deletion is no loss
+		m.want(len(n.broker.ShareReports()), "0")
 		produce(t, c, "t", 3, 1)
-		eventually(t, "the missing workers", func() bool { return shareReport(n).Stalled == 2 && shareReport(n).Workers == 0 })
+		eventually(t, "the missing workers", func() bool { return shareReport(n).Stalled == 1 && shareReport(n).Workers == 0 })
 	})
 }
 

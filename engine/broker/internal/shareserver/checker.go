@@ -21,7 +21,7 @@ const checkPauseMin, checkPauseMax = time.Second, 30 * time.Second
 // checker does the work that must not wait for a member's next fetch:
 //
 //   - A coordinator sends its stored states to the partitions' leaders. A leader loads a state only
-//     if it has dead letters to write or deleted records to count, so a check normally writes nothing.
+//     for dead letters, deleted records or a final marker, so a check normally writes nothing.
 //     It responds with the number of waiting records, from which the coordinator finds stalls.
 //   - A leader drops the reports of deleted groups.
 //
@@ -176,13 +176,18 @@ func (s *Server) checkState(id string, o sharegroup.Offset) *int64 {
 	}
 	_, end := v.Log.EpochEnd(o.LeaderEpoch)
 	state := o.State.Truncated(end)
-	if state.NeedsLeader(v.Start) && s.bytes.Load() <= s.bytesMax()/2 {
+	overrides, _ := snap.GroupOverrides(id)
+	lag, hasJobs := waiting(v, state, snap.Settings.ShareGroup(overrides).ReadCommitted)
+	onlyMarkers := lag > 0 && !hasJobs
+	if (onlyMarkers || state.NeedsLeader(v.Start)) && s.bytes.Load() <= s.bytesMax()/2 {
 		if p := s.sessions.partition(id, o.Partition, r); p != nil {
 			p.catchUp()
 		}
 	}
-	overrides, _ := snap.GroupOverrides(id)
-	return new(waiting(v, state, snap.Settings.ShareGroup(overrides).ReadCommitted))
+	if onlyMarkers {
+		lag = 0
+	}
+	return &lag
 }
 
 // catchUp loads or verifies the state, and then trims it, unless members are at work.
@@ -201,6 +206,7 @@ func (p *partition) finishCatchUp() {
 	if v := p.replica.View(); p.store.background && p.leads(v) {
 		if !p.awaitsFuller(v) {
 			p.window.Trim(v.Start)
+			p.passMarkers(v)
 		}
 		p.settle()
 	}

@@ -131,24 +131,6 @@ func (p *partition) backlog(d share.Demand, most int) int {
 	return span.Length
 }
 
-// waiting returns how many offsets a state has not finished, or 0 if no worker would get a record
-// from them. A transaction's marker, for example, can follow the last job.
-func waiting(v *replica.View, state share.State, committed bool) int64 {
-	const inspectedMax, inspectedBytes = 1000, 64 << 10
-	end := visibleEnd(v, committed)
-	lag := state.Lag(v.Start, end)
-	if lag == 0 || lag > inspectedMax {
-		return lag
-	}
-	start, _ := state.Start() // stored states have been validated
-	r, err := readBatches(v, max(start, v.Start), end, committed, readLimit{inspectedBytes, true})
-	defer r.span.Release()
-	if n := len(r.batches); err != nil || r.hasJobs || (n > 0 && r.batches[n-1].End < end) {
-		return lag
-	}
-	return 0
-}
-
 func visibleEnd(v *replica.View, committed bool) int64 {
 	if committed {
 		return v.LastStable
