@@ -259,7 +259,7 @@ topic = "plant"
 		{`name = "shop8"`, `name = "shop7"`, "site"}, {"site = \"shop8\"\nboot", "site = \"shop7\"\nboot", "fleet"},
 		{"site = \"shop8\"\n[conn", "site = \"shop7\"\n[conn", "connector/cloud"}, {"/shop8", "/shop7", "backup/offsite"},
 		{`"SSL"`, `"PLAINTEXT"`, "fleet"}, {"ping.url", "#", "notification/owner"}, {`"deny"`, `"allow"`, "acl/"}, {"'deny'", "'allow'", "mqtt_acl/"},
-		{"signing.key", "#", "backup/offsite"}, {"access.key.id", "state = 'paused'\naccess.key.id", "backup/offsite"},
+		{"/ping", "/other", "notification/owner"}, {"signing.key", "#", "backup/offsite"}, {"access.key.id", "state = 'paused'\naccess.key.id", "backup/offsite"},
 		{`topics = "orders"`, "topics = 'orders'\nenable.idempotence = false", "connector/cloud"},
 		{"mqtt.topics", "mqtt.qos = 0\nmqtt.topics", "connector/plant"}, {"mqtt.topics", "client.id = 'b'\nmqtt.topics", "connector/plant"},
 	} {

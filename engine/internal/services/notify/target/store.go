@@ -33,6 +33,7 @@ func NewStore(env *service.Env) *table.Settings {
 	s.TooMany = func(int) error { return ErrTooMany }
 	s.Loss = "deletes the target's secret address"
 	s.UpdateLoss = updateLoss
+	s.Identity = []string{pingSetting} // this site's pings would hide the failure of another
 	s.Admit = func(name string, values resource.Values) error { return admit(env, name, values) }
 	s.RestoreNote = "the backup's notification targets are active; if the original cluster still runs, remove them here with `cairn notify delete`"
 	return s
