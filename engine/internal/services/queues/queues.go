@@ -64,7 +64,7 @@ const (
 )
 
 // findingsMax bounds a node's summary, since any client can create groups.
-const findingsMax = 20
+const findingsMax = 100
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
@@ -82,12 +82,15 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	}}, nil
 }
 
-// findings returns the findings of each group and topic, the bad ones first.
+// findings returns the findings of each group and topic, the bad ones first. Among those, losses
+// come last, because they stay for a week and would hide a queue that has just stopped.
 func findings(node int32, reports []broker.ShareReport) (found []doctor.Finding) {
 	for _, r := range sumByTopic(reports) {
 		found = append(append(found, leaderFindings(node, r)...), groupFindings(r)...)
 	}
-	slices.SortStableFunc(found, func(a, b doctor.Finding) int { return cmp.Compare(a.Grade, b.Grade) })
+	slices.SortStableFunc(found, func(a, b doctor.Finding) int {
+		return cmp.Or(cmp.Compare(a.Grade, b.Grade), cmp.Compare(a.Effect, b.Effect))
+	})
 	if more := len(found) - findingsMax; more > 0 {
 		found = append(found[:findingsMax], doctor.Finding{Grade: found[findingsMax].Grade, Code: codeUnlisted,
 			Text: fmt.Sprintf("node %d has at least %s about share groups; resolve the listed ones first", node, plural.Count(more, "more finding"))})

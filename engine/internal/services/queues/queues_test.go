@@ -39,3 +39,13 @@ func TestStallsAndLossesAreBad(t *testing.T) {
 		}
 	}
 }
+
+func TestLossesHideNoStall(t *testing.T) {
+	reports := []broker.ShareReport{{Group: "z", Stalled: 1}}
+	for i := range findingsMax {
+		reports = append(reports, broker.ShareReport{Group: fmt.Sprint(i), Rejected: 1})
+	}
+	if found := findings(1, reports); found[0].Code != codeNoWorkers || !found[findingsMax].Code.StandsFor(codeRejected) {
+		t.Errorf("the first is %+v, and the last %+v", found[0], found[findingsMax])
+	}
+}

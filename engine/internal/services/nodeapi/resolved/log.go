@@ -60,6 +60,15 @@ func (p *Problem) continuesAt(ms int64) bool {
 	return p.open() || ms-p.Resolved <= returnWindow.Milliseconds()
 }
 
+// mayLast reports whether a problem that is not shown may have been cut from a list, or has only
+// become a note because a restart has reset its age.
+func (p *Problem) mayLast(findings []doctor.Finding) bool {
+	return slices.ContainsFunc(findings, func(f doctor.Finding) bool {
+		unlisted := f.Grade == doctor.Bad && f.Code.StandsFor(p.Code)
+		return unlisted || (!p.seenSinceStart && f.Grade == doctor.Note && p.key() == key{f.Code, f.Subject})
+	})
+}
+
 // Log holds one node's problems. It is pure.
 type Log []Problem
 
@@ -78,7 +87,7 @@ func (l *Log) Observe(f *doctor.Facts, findings []doctor.Finding, now time.Time,
 			latest.Since = p.Since
 			*p = latest
 			delete(shown, p.key())
-		case p.open() && f.Current() && (p.seenSinceStart || !p.OfService || uptime >= warmUp):
+		case p.open() && f.Current() && (p.seenSinceStart || !p.OfService || uptime >= warmUp) && !p.mayLast(findings):
 			p.Resolved, changed = max(ms, p.Since), true
 		}
 		if p.open() {

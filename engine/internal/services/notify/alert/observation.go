@@ -36,6 +36,8 @@ type Observation struct {
 	Node     int32         `json:"node"`
 	Uptime   time.Duration `json:"uptime_ns"`
 	Problems []Problem     `json:"problems,omitempty"`
+	// Notes has the keys of the notes that the target would want if they were bad.
+	Notes []string `json:"notes,omitempty"`
 	// Current means that the node has an up-to-date view of the cluster. Otherwise, or if the list is
 	// Truncated, the absence of a finding proves nothing.
 	Current   bool `json:"current"`
@@ -64,6 +66,13 @@ func Observe(f *doctor.Facts, findings []doctor.Finding) Observation {
 
 // Filtered returns the observation with the first ProblemsMax findings that a target wants.
 func (o Observation) Filtered(wants func(doctor.Finding) bool) Observation {
+	for _, p := range o.Problems {
+		worse := p.Finding
+		worse.Grade = doctor.Bad
+		if !wants(p.Finding) && wants(worse) && len(o.Notes) < ProblemsMax {
+			o.Notes = append(o.Notes, p.Key())
+		}
+	}
 	o.Problems = slices.DeleteFunc(slices.Clone(o.Problems), func(p Problem) bool { return !wants(p.Finding) })
 	if len(o.Problems) > ProblemsMax {
 		o.Problems, o.Truncated = o.Problems[:ProblemsMax], true

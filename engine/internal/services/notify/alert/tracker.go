@@ -80,6 +80,18 @@ func (r *Round) wouldShow(e Entry) bool {
 	})
 }
 
+// mayOmit reports whether a node has cut short the list that would have the entry's finding.
+func (r *Round) mayOmit(e Entry) bool {
+	return slices.ContainsFunc(r.Observations, func(o Observation) bool {
+		return slices.ContainsFunc(o.Problems, func(p Problem) bool { return p.Code.StandsFor(e.Code) })
+	})
+}
+
+// hasNote reports whether the entry's finding is still there as a note.
+func (r *Round) hasNote(e Entry) bool {
+	return slices.ContainsFunc(r.Observations, func(o Observation) bool { return slices.Contains(o.Notes, e.Key()) })
+}
+
 // reached compares with half an interval of tolerance, so that jitter does not cost a round.
 func (r *Round) reached(d time.Duration, delays int) bool {
 	return d+Interval(r.Delay)/2 >= time.Duration(delays)*r.Delay
@@ -237,6 +249,10 @@ func (w watch) resolves(r *Round, e Entry) bool {
 	// Another node's observation can be two intervals old, so it may predate the start.
 	seenSinceStart := w.seen && r.Now-w.lastSeen+2*Interval(r.Delay) < r.sinceStart()
 	if e.Gradual && !seenSinceStart && !r.reached(r.sinceStart(), warmUpDelays) {
+		return false
+	}
+	// A restart resets the age by which a note becomes bad.
+	if r.mayOmit(e) || (!seenSinceStart && r.hasNote(e)) {
 		return false
 	}
 	return r.reached(w.absent, resolveDelays<<(2*min(max(e.Flaps, 0), flapsMax)))

@@ -20,6 +20,7 @@ type cluster struct {
 	now                 time.Duration
 	nodes               [3]member
 	upgrading, noQuorum bool
+	onlyBad             bool
 	received            []Entry
 	perRound            int // limits the events that a node sends in a round
 }
@@ -64,7 +65,7 @@ func (c *cluster) step(self int) {
 	for i, m := range c.nodes {
 		if !m.down {
 			o := Observation{Node: int32(i + 1), Uptime: c.now - m.started, Problems: m.problems, Current: !c.noQuorum && !m.stale, Sending: m.sending}
-			r.Observations, n.book = append(r.Observations, o.Filtered(func(doctor.Finding) bool { return true })), n.book.Merged(m.book)
+			r.Observations, n.book = append(r.Observations, o.Filtered(func(f doctor.Finding) bool { return !c.onlyBad || f.Grade == doctor.Bad })), n.book.Merged(m.book)
 		}
 	}
 	n.book = n.book.Merged(n.tracker.Step(r, n.book))
@@ -114,6 +115,30 @@ func TestUnchangedProblemIsSentOnceAcrossRestarts(t *testing.T) {
 		c.show()
 		c.expect(t, 5*time.Minute, "resolved p")
 	})
+}
+
+func TestAProblemThatRestartsAsANoteStaysOpen(t *testing.T) {
+	c, bad, note := newCluster(), problem("p", "link"), problem("p", "link")
+	c.onlyBad, note.Grade = true, doctor.Note
+	c.show(bad)
+	c.expect(t, 2*time.Minute, "opened p")
+	c.start(1)
+	c.show(note)
+	c.expect(t, time.Hour, "")
+	c.show(bad)
+	c.expect(t, 5*time.Minute, "")
+	c.show(note)
+	c.expect(t, 5*time.Minute, "resolved p")
+}
+
+func TestAnUnlistedProblemStaysOpen(t *testing.T) {
+	c := newCluster()
+	c.show(problem("other", "a"), problem("share-p", "a"))
+	c.expect(t, 2*time.Minute, "opened other, opened share-p")
+	c.show(problem("share-findings-unlisted", ""))
+	c.expect(t, time.Hour, "opened share-findings-unlisted, resolved other")
+	c.show()
+	c.expect(t, 5*time.Minute, "resolved share-p, resolved share-findings-unlisted")
 }
 
 func TestRollingRestartIsSilent(t *testing.T) {
