@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"path"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -164,7 +165,8 @@ func setting(name, value string) (n int64, applies bool, err error) {
 // Time parses a point in time, in any of these forms:
 //
 //   - RFC 3339. A space may replace the T, and the seconds or the whole time of day may be omitted.
-//     A time without an offset is in the time zone of now.
+//     A time without an offset is in the time zone of now. If the clock repeats or skips it, it
+//     stands for the first moment at which the clock shows that time or a later one.
 //   - A duration before now: 2h, -2h or "2h ago".
 //   - @ and the seconds or milliseconds since the epoch. Twelve or more digits are milliseconds.
 func Time(text string, now time.Time) (time.Time, error) {
@@ -184,11 +186,33 @@ func Time(text string, now time.Time) (time.Time, error) {
 	}
 	text = strings.Replace(text, " ", "T", 1)
 	for _, clock := range []string{"T15:04:05", "T15:04", ""} {
-		for _, zone := range []string{"Z07:00", "Z0700", ""} {
+		if wall, err := time.Parse(time.DateOnly+clock, text); err == nil {
+			return firstMoment(wall, now.Location()), nil
+		}
+		for _, zone := range []string{"Z07:00", "Z0700"} {
 			if t, err := time.ParseInLocation(time.DateOnly+clock+zone, text, now.Location()); err == nil {
 				return t, nil
 			}
 		}
 	}
 	return time.Time{}, errTime
+}
+
+// firstMoment returns when a zone's clock first shows a time, which is given as if it were UTC, or
+// a later one. Near a clock change, time.ParseInLocation may choose either offset.
+func firstMoment(wall time.Time, zone *time.Location) time.Time {
+	const reach = 26 * time.Hour // exceeds every offset, and spans at most one change
+	offset := func(t time.Time) time.Duration {
+		_, seconds := t.In(zone).Zone()
+		return time.Duration(seconds) * time.Second
+	}
+	before, after := offset(wall.Add(-reach)), offset(wall.Add(reach))
+	for _, assumed := range []time.Duration{before, after} {
+		if t := wall.Add(-assumed); offset(t) == assumed {
+			return t.In(zone)
+		}
+	}
+	// The clock skips the time, so the result is the moment of the change.
+	second := func(i int) time.Time { return time.Unix(wall.Add(-after).Unix()+int64(i), 0).In(zone) }
+	return second(sort.Search(int((after - before).Seconds()), func(i int) bool { return offset(second(i)) == after }))
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "time/tzdata"
 )
 
 func TestDuration(t *testing.T) {
@@ -117,6 +118,23 @@ func TestTime(t *testing.T) {
 	for _, text := range []string{"", "-", "-0", "0 ", " +2h", "-5", "+2h", "--2h", "03/04/2026", "2026-02-30", "@", "@-1", "@1773475200000000"} {
 		if got, err := Time(text, now); err == nil {
 			t.Errorf("%q: %v", text, got)
+		}
+	}
+}
+
+func TestTimeInAClockChange(t *testing.T) {
+	for _, c := range []struct{ zone, text, want string }{
+		{"America/Santiago", "2026-09-06", "2026-09-06T01:00:00-03:00"},
+		{"America/New_York", "2026-11-01 01:30", "2026-11-01T01:30:00-04:00"},
+		{"Europe/Vienna", "2026-10-25 02:00", "2026-10-25T02:00:00+02:00"},
+		{"Europe/Vienna", "2026-10-25 02:00+01:00", "2026-10-25T02:00:00+01:00"},
+		{"Europe/Vienna", "2026-10-25 03:00", "2026-10-25T03:00:00+01:00"},
+		{"Europe/Vienna", "2026-03-29 02:30:00.5", "2026-03-29T03:00:00+02:00"},
+		{"Pacific/Apia", "2011-12-30 12:00", "2011-12-31T00:00:00+14:00"},
+	} {
+		zone, _ := time.LoadLocation(c.zone)
+		if got, err := Time(c.text, time.Unix(0, 0).In(zone)); err != nil || got.Format(time.RFC3339Nano) != c.want {
+			t.Errorf("%+v: %v, %v", c, got, err)
 		}
 	}
 }

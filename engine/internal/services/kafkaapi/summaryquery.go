@@ -178,8 +178,7 @@ func (p *SummaryParameters) parsePeriod(q *summary.Query, now time.Time) error {
 var allTime = kafkaread.Period{From: math.MinInt64, To: math.MaxInt64}
 
 // parseLocalTime is like parseTime, but also accepts the forms of the command line, in the zone of
-// now. Like the start of an interval, a local time stands for the first moment at which the clock
-// shows it or a later time.
+// now.
 func parseLocalTime(name, text string, now time.Time) (*int64, error) {
 	if millis, err := parseTime(name, text, now); err == nil {
 		return millis, nil
@@ -188,16 +187,5 @@ func parseLocalTime(name, text string, now time.Time) (*int64, error) {
 	if err != nil {
 		return nil, invalidParameter(name, "is %q; want a date such as 2026-12-22, a time such as 2026-12-22T06:00, or an age such as 7d", text)
 	}
-	millis := t.UnixMilli()
-	wall, _ := quantity.Time(text, now.UTC()) // the zone cannot make it fail
-	elsewhere, _ := quantity.Time(text, now.In(time.FixedZone("", 1)))
-	if local := !wall.Equal(elsewhere); local {
-		const day = 24 * time.Hour
-		days, err := timefield.NewGrid(timefield.LengthOf(day), now.Location(), wall.Sub(wall.Truncate(day)).Truncate(time.Millisecond))
-		if err != nil {
-			return nil, err
-		}
-		millis = days.At(t.Add(day / 2).UnixMilli()).Start
-	}
-	return new(max(millis, 0)), nil
+	return new(max(t.UnixMilli(), 0)), nil
 }
