@@ -45,6 +45,10 @@ func (s Selection) IncludesTime(r *Record) bool {
 // Ranges returns the selected offsets of each selected partition, ordered by partition. As for a
 // Kafka consumer, a time stands for the first offset whose record is not older.
 func (t *Topic) Ranges(ctx context.Context, s Selection) ([]Range, error) {
+	return t.ranges(ctx, s, t.Committed)
+}
+
+func (t *Topic) ranges(ctx context.Context, s Selection, committed bool) ([]Range, error) {
 	partitions, err := t.selected(s.Partitions)
 	if err != nil {
 		return nil, err
@@ -55,7 +59,7 @@ func (t *Topic) Ranges(ctx context.Context, s Selection) ([]Range, error) {
 			return
 		}
 		var found map[int32]int64
-		found, err = t.log.Offsets(ctx, partitions, *timestamp, t.Committed)
+		found, err = t.log.Offsets(ctx, partitions, *timestamp, committed)
 		for i, p := range partitions {
 			offset := found[p]
 			if offset < 0 { // all records are older

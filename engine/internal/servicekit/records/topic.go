@@ -37,6 +37,7 @@ type Topic struct {
 	// bytesPerOffset is the average of the last fetch, or 0.
 	bytesPerOffset int64
 	deleted        Range // see CheckComplete
+	stops          kafkaread.Stops
 }
 
 // Open looks up a topic. It never creates one. The error wraps the broker's *kerr.Error.

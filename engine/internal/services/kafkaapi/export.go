@@ -29,7 +29,7 @@ type exportInput struct {
 	Decimal    string   `query:"decimal" enum:"point,comma" default:"point" doc:"With comma, the CSV columns of fields have decimal commas, and semicolons separate the cells."`
 
 	SkipUnreadable bool `query:"skip_unreadable" doc:"Leave out records that are too large and batches that cannot be decoded, instead of failing. A Warning header or trailer counts them."`
-	Strict         bool `query:"strict" doc:"Fail instead of leaving out a record, such as one on which the jq filter fails."`
+	Strict         bool `query:"strict" doc:"Fail instead of leaving out a record, such as one on which the jq filter fails, or one behind an open transaction."`
 }
 
 // csvOptions validates the parameters for CSV. The caller fills the set of all fields.
@@ -91,19 +91,27 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 
 // write sends the file, with a warning for each kind of record that it lacks.
 func (in *exportInput) write(ctx context.Context, export *records.Export, options recordfmt.CSVOptions, out *api.Download) error {
-	var notes []string // those that were sent
+	var sent []string
+	report := func(notes ...string) error {
+		notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" || slices.Contains(sent, note) })
+		if in.Strict && len(notes) > 0 {
+			return api.Errorf(http.StatusConflict, "values_skipped", "the export would be incomplete: %s", strings.Join(notes, "; "))
+		}
+		warn(ctx, notes)
+		sent = append(sent, notes...)
+		return nil
+	}
 	run := func(e records.Exporter) error {
 		omitted, err := export.Run(ctx, e)
-		found := omissionNotes(omitted)
 		switch {
 		case errors.Is(err, recordfmt.ErrTooManyFields):
 			return api.Errorf(http.StatusUnprocessableEntity, "too_many_fields", "%v; name the fields that you need, select fewer records, or export JSON Lines", err)
-		case err == nil && in.Strict && len(found) > 0:
-			return api.Errorf(http.StatusConflict, "values_skipped", "the export would be incomplete: %s", strings.Join(found, "; "))
-		case err == nil && !slices.Equal(found, notes):
-			warn(ctx, found)
-			notes = found
+		case err != nil:
+			return err
 		}
+		return report(omissionNotes(omitted)...)
+	}
+	if err := report(export.Topic.Stops().Note("the export")); err != nil {
 		return err
 	}
 	if options.All != nil {

@@ -26,7 +26,7 @@ func periodOf(selection records.Selection) *period {
 // selectRanges returns the offsets and the period of an export.
 func (s *shared) selectRanges(ctx context.Context, topic *records.Topic, selection records.Selection) (ranges []records.Range, p *period, err error) {
 	if p = periodOf(selection); p == nil {
-		ranges, err = topic.Ranges(ctx, selection)
+		ranges, err = topic.ResultRanges(ctx, selection, nil)
 	} else {
 		ranges, err = topic.RangesOfTimes(ctx, selection)
 	}
@@ -42,7 +42,7 @@ func pageRanges(ctx context.Context, topic *records.Topic, selection records.Sel
 	if p != nil {
 		selection = selection.WithoutTimes()
 	}
-	ranges, err := topic.Ranges(ctx, selection)
+	ranges, err := topic.ResultRanges(ctx, selection, (*kafkaread.Period)(p))
 	return ranges, p, err
 }
 

@@ -190,7 +190,7 @@ func (c *seriesScan) run(ctx context.Context) (series records.Series, err error)
 // indexes, and reports whether those were complete at once.
 func (c *seriesScan) selectRanges(ctx context.Context) (indexed bool, err error) {
 	q := &c.query
-	if q.Ranges, err = c.topic.Ranges(ctx, c.selection.WithoutTimes()); err == nil {
+	if q.Ranges, err = c.topic.ResultRanges(ctx, c.selection.WithoutTimes(), q.Filter.Period); err == nil {
 		q.Ranges, indexed, err = c.topic.NarrowQuickly(ctx, q.Ranges, q.Filter.Period)
 	}
 	if err == nil && !indexed && c.exactTime > 0 {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -186,38 +185,11 @@ func (s *shared) planSummary(ctx context.Context, f *RecordFilter, q *summary.Qu
 	if q.TimeParser == nil && q.Period != allTime {
 		selection.FromTime, selection.ToTime, scan.Filter.Period = &q.Period.From, &q.Period.To, &q.Period
 	}
-	scan.Ranges, notes, err = stableRanges(ctx, scan.Topic, selection)
+	scan.Ranges, err = scan.Topic.RangesOfTimes(ctx, selection)
+	if note := scan.Topic.Stops().Note("the summary"); note != "" {
+		notes = []string{note}
+	}
 	return scan, notes, err
-}
-
-// stableRanges returns the ranges of a selection, up to each partition's first open transaction. It
-// returns a note if that cuts any of them short.
-func stableRanges(ctx context.Context, topic *records.Topic, selection records.Selection) (_ []records.Range, notes []string, _ error) {
-	topic.Committed = false
-	ranges, err := topic.RangesOfTimes(ctx, selection)
-	topic.Committed = true
-	if err != nil {
-		return nil, nil, err
-	}
-	stable, err := topic.Ranges(ctx, selection.WithoutTimes())
-	if err != nil {
-		return nil, nil, err
-	}
-	ends := map[int32]int64{}
-	for _, r := range stable {
-		ends[r.Partition] = r.End
-	}
-	var places []string
-	for i, r := range ranges {
-		if end := ends[r.Partition]; r.End > max(end, r.Start) {
-			ranges[i].End = max(end, r.Start)
-			places = append(places, fmt.Sprintf("offset %d of partition %d", end, r.Partition))
-		}
-	}
-	if len(places) > 0 {
-		notes = []string{"a transaction is still open, so the summary stops at " + plural.List(slices.Compact(places))}
-	}
-	return ranges, notes, nil
 }
 
 func filterNotes(w *records.Warnings) (notes []string) {

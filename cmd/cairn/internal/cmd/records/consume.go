@@ -56,7 +56,7 @@ func ConsumeCommand(schemas cli.Schemas, compileJQ func(expr string) (recordfmt.
 	addSchemasFrom(c)
 	keys := f.Bool("keys", false, "print the key and a tab before each value")
 	format := f.StringP("format", "f", "", `layout of each record, as in rpk: %v value, %k key, %t topic, %p partition, %o offset, %d timestamp, %h{%k=%v } headers, \n newline`)
-	f.BoolVar(&r.committed, "committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones")
+	f.BoolVar(&r.committed, "committed", false, "use read_committed isolation: skip aborted transactions and wait for open ones; --to, --to-end and --last stop at an open one instead, with a warning")
 	jq, csv := addJQFlags(c, compileJQ), addCSVFlags(c)
 	w := addWorkerFlags(c, r)
 	c.RunE = func(c *cobra.Command, topics []string) (err error) {

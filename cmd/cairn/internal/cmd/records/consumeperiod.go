@@ -63,22 +63,42 @@ func (r *consumer) parseBounds(c *cobra.Command, from, to string, now time.Time)
 
 // narrow applies --to. For a period, it returns the parts of the spans that can have its records,
 // wherever in a partition those have arrived.
-func (r *consumer) narrow(ctx context.Context, spans []kafkaops.Span) (parts []kafkaops.Span, _ error) {
+func (r *consumer) narrow(ctx context.Context, spans []kafkaops.Span) ([]kafkaops.Span, error) {
 	if r.period == nil {
 		for i := 0; i < len(spans) && r.to.Kind == kafkaops.AtOffset; i++ {
 			spans[i].To = min(spans[i].To, r.to.Offset)
 		}
 		return spans, nil
 	}
+	return r.mapRanges(spans, "find the period", func(log *kafkaread.Reader, ranges []kafkaread.Range) ([]kafkaread.Range, error) {
+		return log.Narrow(ctx, ranges, *r.period)
+	})
+}
+
+// cutToStable ends the spans at open transactions, and warns if that removes any offsets.
+func (r *consumer) cutToStable(ctx context.Context, spans []kafkaops.Span) ([]kafkaops.Span, error) {
+	return r.mapRanges(spans, "find the stable offsets", func(log *kafkaread.Reader, ranges []kafkaread.Range) ([]kafkaread.Range, error) {
+		stable, stops, err := log.CutToStable(ctx, ranges, nil)
+		if len(stops) > 0 {
+			_, _ = fmt.Fprintf(r.errs, "cairn: warning: %s\n", stops.Note("the output of topic "+log.Topic))
+		}
+		return stable, err
+	})
+}
+
+// mapRanges replaces the spans of each topic with the result of f. An error names the action.
+func (r *consumer) mapRanges(spans []kafkaops.Span, action string,
+	f func(*kafkaread.Reader, []kafkaread.Range) ([]kafkaread.Range, error),
+) (parts []kafkaops.Span, _ error) {
 	for len(spans) > 0 {
 		part := spans[0]
 		var ranges []kafkaread.Range
 		for ; len(spans) > 0 && spans[0].Topic == part.Topic; spans = spans[1:] {
 			ranges = append(ranges, kafkaread.Range{Partition: spans[0].Partition, Start: spans[0].From, End: spans[0].To})
 		}
-		ranges, err := r.readerOf(part).Narrow(ctx, ranges, *r.period)
+		ranges, err := f(r.readerOf(part), ranges)
 		if err != nil {
-			return nil, fmt.Errorf("find the period in %s: %w", part.Topic, err)
+			return nil, fmt.Errorf("%s in %s: %w", action, part.Topic, err)
 		}
 		for _, found := range ranges {
 			part.Partition, part.From, part.To = found.Partition, found.Start, found.End

@@ -26,16 +26,19 @@ var errEnough = errors.New("enough records")
 // plan returns the span to read of each selected partition.
 func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
 	err := r.retry(ctx, func() (err error) {
-		spans, err = kafkaops.ListSpans(ctx, r.client, r.topics, r.partitions, r.from, r.committed)
+		spans, err = kafkaops.ListSpans(ctx, r.client, r.topics, r.partitions, r.from, r.committed && !r.toEnd)
 		return err
 	})
+	if err == nil {
+		spans, err = r.narrow(ctx, spans)
+	}
+	if err == nil && r.committed && r.toEnd {
+		spans, err = r.cutToStable(ctx, spans)
+	}
 	for i := 0; i < len(spans) && r.last > 0 && err == nil; i++ {
 		spans[i].From, err = r.startOfLast(ctx, spans[i])
 	}
-	if err != nil {
-		return nil, err
-	}
-	return r.narrow(ctx, spans)
+	return spans, err
 }
 
 // retry calls f until it succeeds, fails for good, or has failed for too long.
