@@ -55,13 +55,13 @@ func (a *Assumption) Decode(d *Decoder, data, header []byte) (Decoded, error) {
 		return d.Decode(data, nil)
 	}
 	decoded := Decoded{Ref: a.ref, Format: a.plain.Format()}
-	text, err := a.plain.schema.decode(Envelope{payload: data}, a.plain.message, d.large)
+	text, err := a.plain.schema.decode(Envelope{payload: data}, a.plain.message, &d.how)
 	if err == nil && a.plain.message != nil {
 		err = checkDeclared(a.plain.message.descriptor, data, 0)
 	}
 	// Much Avro starts like a prefix, so only this schema's own ID is tried.
 	if prefixed && e.Ref == a.ref {
-		if rest, restErr := a.plain.schema.decode(e, nil, d.large); restErr == nil && err == nil {
+		if rest, restErr := a.plain.schema.decode(e, nil, &d.how); restErr == nil && err == nil {
 			err = errors.New("the data fits both with and without a prefix")
 		} else if restErr == nil {
 			text, err = rest, nil

@@ -15,14 +15,15 @@ var errShort = errors.New("the record ends too early")
 // which lose the order of fields, and whose size has no limit: a record of nulls takes no input.
 // Here every value adds to the output, so the limit on the output also limits the time.
 type avroDecoder struct {
-	in, out []byte
+	in, out                   []byte
+	bareNumbers, omittedNames bool // as in rendering
 
 	probe       *avroEncoder // finds out how the values of unions would be read; nil until needed
 	probedBytes int
 }
 
-func decodeAvro(t *AvroType, payload []byte) ([]byte, error) {
-	d := avroDecoder{in: payload, out: make([]byte, 0, 128+len(payload))}
+func decodeAvro(t *AvroType, payload []byte, how *rendering) ([]byte, error) {
+	d := avroDecoder{in: payload, out: make([]byte, 0, 128+len(payload)), bareNumbers: how.bareNumbers}
 	if t.Kind == "bytes" && t.Logical == "" { // the serializers write these without a length
 		return appendBase64(d.out, payload), nil
 	}
@@ -32,6 +33,7 @@ func decodeAvro(t *AvroType, payload []byte) ([]byte, error) {
 	if len(d.in) > 0 {
 		return nil, fmt.Errorf("the data ends at byte %d of %d, so it was written with another schema", len(payload)-len(d.in), len(payload))
 	}
+	how.omittedNames = how.omittedNames || d.omittedNames
 	return d.out, nil
 }
 

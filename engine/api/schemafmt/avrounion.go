@@ -370,17 +370,20 @@ func (d *avroDecoder) union(t *AvroType, i, depth int) error {
 		d.probe = &avroEncoder{stepsLeft: stepsFor(JSONBytesMax)}
 	}
 	var suffix string
-	var bare bool
+	var bare, isNumber bool
 	if text := d.out[start:]; text[0] == '{' {
 		bare = d.identifies(t, i, text)
 	} else {
 		suffix, bare = d.probe.bareSuffix(t, i, parseScalar(text))
+		isNumber = text[0] != '"' || isAvroFloat(t.Branches[i]) // NaN is a string
 	}
 	switch {
 	case d.probe.stepsLeft < 0:
 		return errors.New("decoding takes too many steps: simplify the schema's unions")
 	case bare:
 		d.out = append(d.out, suffix...)
+	case isNumber && d.bareNumbers:
+		d.omittedNames = true
 	default:
 		name := appendName([]byte{'{'}, branchName(t.Branches[i]))
 		d.out = append(slices.Insert(d.out, start, name...), '}')

@@ -28,20 +28,26 @@ var ErrUnknownSchema = errors.New("not found in the schema registry")
 //     An absent google.protobuf.Value is omitted, because null is one of its values.
 //   - Protobuf fields that the schema lacks, and extensions, are in the member "@unknown" as base64.
 //   - JSON is checked for its syntax only.
-func (s *Schema) Decode(e Envelope) ([]byte, error) { return s.decode(e, nil, false) }
+func (s *Schema) Decode(e Envelope) ([]byte, error) { return s.decode(e, nil, &rendering{}) }
+
+// rendering has a Decoder's choices for its JSON, and their effect.
+type rendering struct {
+	large, bareNumbers bool
+	omittedNames       bool // see Decoder.OmittedNames
+}
 
 // decode reads the Protobuf message indexes only if message is nil.
-func (s *Schema) decode(e Envelope, message *messageLayout, large bool) (text []byte, err error) {
+func (s *Schema) decode(e Envelope, message *messageLayout, how *rendering) (text []byte, err error) {
 	defer contain(&err)
 	limit := JSONBytesMax
-	if large && s.format == Protobuf {
+	if how.large && s.format == Protobuf {
 		limit = min(max(limit, largeJSONFactor*min(len(e.payload), JSONBytesMax)), largeJSONBytesMax)
 	}
 	switch {
 	case len(e.payload) > JSONBytesMax:
 		err = errLarge
 	case s.format == Avro:
-		text, err = decodeAvro(s.avro, e.payload)
+		text, err = decodeAvro(s.avro, e.payload, how)
 	case message != nil:
 		text, _, err = printProtobuf(message, e.payload, limit)
 	case s.format == Protobuf:
@@ -67,7 +73,7 @@ type Decoder struct {
 	lookup func(Ref) (Source, error)
 	cache  map[Ref]cached
 	bytes  int
-	large  bool
+	how    rendering
 }
 
 type cached struct {
@@ -97,7 +103,14 @@ func NewDecoder(lookup func(Ref) (Source, error)) *Decoder {
 
 // AllowLargeJSON lets a Protobuf record of up to JSONBytesMax become 32 times as much JSON, and at
 // most 64 MiB. It is for a process of its own: a node must not spend that on a request.
-func (d *Decoder) AllowLargeJSON() { d.large = true }
+func (d *Decoder) AllowLargeJSON() { d.how.large = true }
+
+// SetBareNumbers says whether a number in an Avro union omits the name of its branch even if an
+// encoder would then choose another branch. Filters, plots and tables need such numbers.
+func (d *Decoder) SetBareNumbers(bare bool) { d.how.bareNumbers, d.how.omittedNames = bare, false }
+
+// OmittedNames reports whether a number has lost such a name since the last call of SetBareNumbers.
+func (d *Decoder) OmittedNames() bool { return d.how.omittedNames }
 
 // Decode decodes a key or value, with the header that Open takes. The error is ErrNoSchema, or wraps
 // the lookup's error, or describes the data. Ref and Format are set as far as they are known.
@@ -109,7 +122,7 @@ func (d *Decoder) Decode(data, header []byte) (Decoded, error) {
 	decoded, found := Decoded{Ref: envelope.Ref}, d.find(envelope.Ref)
 	if err = found.err; err == nil {
 		decoded.Format = found.schema.format
-		decoded.JSON, err = found.schema.decode(envelope, nil, d.large)
+		decoded.JSON, err = found.schema.decode(envelope, nil, &d.how)
 	}
 	if err != nil {
 		return decoded, fmt.Errorf("schema %s: %w", envelope.Ref, err)

@@ -31,5 +31,5 @@ func (d *PlainDecoder) Format() Format { return d.schema.format }
 // Decode converts a payload to JSON as Schema.Decode does. The payload has neither a schema ID nor
 // message indexes.
 func (d *PlainDecoder) Decode(payload []byte) ([]byte, error) {
-	return d.schema.decode(Envelope{payload: payload}, d.message, false)
+	return d.schema.decode(Envelope{payload: payload}, d.message, &rendering{})
 }

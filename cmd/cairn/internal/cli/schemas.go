@@ -17,7 +17,8 @@ import (
 // Schemas converts records with the schemas of a cluster's registry. The commands for schemas
 // implement it, so that no other group imports the parsers.
 type Schemas interface {
-	NewDecoder(ctx context.Context, node *ConsoleClient, assumed AssumedSchema) SchemaDecoder
+	// NewDecoder takes bareNumbers as schemafmt.Decoder.SetBareNumbers does.
+	NewDecoder(ctx context.Context, node *ConsoleClient, assumed AssumedSchema, bareNumbers bool) SchemaDecoder
 	// NewEncoder gets a version of a subject. The message may be empty.
 	NewEncoder(ctx context.Context, node *ConsoleClient, subject, version, message string) (SchemaEncoder, error)
 	// DropHeader removes the header that names the schema of a record's key, or else of its value.

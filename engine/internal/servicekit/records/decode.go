@@ -60,6 +60,7 @@ func (d *decoding) apply(ctx context.Context, r *Record) int64 {
 	if d.decoder == nil {
 		d.lost = map[int32]bool{}
 		d.decoder = schemafmt.NewDecoder(func(ref schemafmt.Ref) (schemafmt.Source, error) { return d.find(ctx, ref, "") })
+		d.decoder.SetBareNumbers(true)
 		d.hasSubject = sync.OnceValue(func() bool {
 			_, err := d.find(ctx, schemafmt.Ref{}, d.topic+"-value")
 			return !errors.Is(err, schemafmt.ErrUnknownSchema)

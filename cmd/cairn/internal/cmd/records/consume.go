@@ -83,14 +83,14 @@ func ConsumeCommand(schemas cli.Schemas, compileJQ func(expr string) (recordfmt.
 		if r.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, *keys); err != nil {
 			return err
 		}
-		if r.printer.decoder, err = decoderOf(c, schemas); err != nil {
-			return err
-		}
 		r.errs, r.topics = c.ErrOrStderr(), slices.Compact(slices.Sorted(slices.Values(topics)))
 		if r.printer.jq, err = jq.open(); err != nil {
 			return err
 		}
 		if r.printer.csv, err = csv.open(r.printer.out, r.topics, zone); err != nil {
+			return err
+		}
+		if r.printer.decoder, err = decoderOf(c, schemas, r.printer.jq != nil || r.printer.csv != nil); err != nil {
 			return err
 		}
 		if w.share != "" {

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -44,21 +45,30 @@ type recordDecoder struct {
 	needKey, needValue bool
 	// quiet omits the reasons why parts keep their bytes.
 	quiet bool
+	// bareNumbers omits the names of numeric union branches, which only an encoder needs.
+	bareNumbers bool
 }
 
-func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient) (*recordDecoder, error) {
+func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient, bareNumbers bool) (*recordDecoder, error) {
 	assumed, err := cli.AssumedSchemaOf(c)
-	return &recordDecoder{c: c, schemas: schemas, node: node, assumed: assumed, decoder: schemas.NewDecoder(c.Context(), node, assumed)}, err
+	d := &recordDecoder{c: c, schemas: schemas, node: node, assumed: assumed, bareNumbers: bareNumbers}
+	d.connect(c.Context(), node)
+	return d, err
+}
+
+// connect makes the decoder get its schemas from a node.
+func (d *recordDecoder) connect(ctx context.Context, node *cli.ConsoleClient) {
+	d.decoder = d.schemas.NewDecoder(ctx, node, d.assumed, d.bareNumbers)
 }
 
 // decoderOf returns the decoder of a Kafka command, or nil without --decode.
-func decoderOf(c *cobra.Command, schemas cli.Schemas) (*recordDecoder, error) {
+func decoderOf(c *cobra.Command, schemas cli.Schemas, bareNumbers bool) (*recordDecoder, error) {
 	if decodes(c) {
 		node, err := cli.ConsoleBesideKafka(c, schemasFromFlag)
 		if err != nil {
 			return nil, err
 		}
-		return newRecordDecoder(c, schemas, node)
+		return newRecordDecoder(c, schemas, node, bareNumbers)
 	}
 	if c.Flags().Changed(schemasFromFlag) {
 		return nil, cli.Usage("--%s needs --decode", schemasFromFlag)

@@ -64,7 +64,7 @@ func GetCommand(schemas cli.Schemas) *cobra.Command {
 			return err
 		}
 		if decodes(c) {
-			if g.printer.decoder, err = newRecordDecoder(c, schemas, g.node); err != nil {
+			if g.printer.decoder, err = newRecordDecoder(c, schemas, g.node, false); err != nil {
 				return err
 			}
 		}

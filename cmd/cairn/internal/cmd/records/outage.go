@@ -43,7 +43,7 @@ func (r *consumer) outlastOutages(ctx context.Context, worker bool) {
 	if r.idle > 0 || r.toEnd {
 		d.outage.limit = max(kafkaops.GiveUpAfter, r.idle)
 	}
-	d.decoder = d.schemas.NewDecoder(ctx, d.node.Within(lookupTimeoutMin), d.assumed)
+	d.connect(ctx, d.node.Within(lookupTimeoutMin))
 }
 
 // retry repeats a failed attempt with the next node, until the registry is available.
@@ -62,7 +62,7 @@ func (o *outage) retry(d *recordDecoder, err error, attempt func() error) error 
 		}
 		backoff.Sleep(o.ctx, backoff.Delay(min(failures, lookupDoublingsMax)))
 		timeout := min(lookupTimeoutMin+time.Duration(failures)*time.Second, lookupTimeoutMax)
-		d.decoder = d.schemas.NewDecoder(o.ctx, o.nodes.Next(o.ctx, o.brokerHosts()).Within(timeout), d.assumed)
+		d.connect(o.ctx, o.nodes.Next(o.ctx, o.brokerHosts()).Within(timeout))
 		err = attempt()
 	}
 	return nil

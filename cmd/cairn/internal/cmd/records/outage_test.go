@@ -36,7 +36,7 @@ func TestSchemaLookupsOutlastAnOutage(t *testing.T) {
 		r := &consumer{}
 		r.printer, _ = newRecordPrinter(cli.Printer{W: io.Discard}, "", false)
 		var err error
-		if r.printer.decoder, err = decoderOf(c, schema.Codec{}); err != nil {
+		if r.printer.decoder, err = decoderOf(c, schema.Codec{}, false); err != nil {
 			t.Fatal(err)
 		}
 		r.client, _ = kgo.NewClient(kgo.SeedBrokers(nodes[0]))

@@ -22,7 +22,7 @@ const lookupInterval = time.Second
 type Codec struct{}
 
 // NewDecoder implements cli.Schemas.
-func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSchema) cli.SchemaDecoder {
+func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSchema, bareNumbers bool) cli.SchemaDecoder {
 	var assumption *schemafmt.Assumption
 	var failure error
 	var retried time.Time
@@ -39,6 +39,7 @@ func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cl
 		return schemafmt.NewSource(s.Type, s.Schema, s.Imports), err
 	})
 	decoder.AllowLargeJSON()
+	decoder.SetBareNumbers(bareNumbers)
 	return func(r *kgo.Record) (key, value *api.RecordSchema, err error) {
 		if assumed.Subject != "" && assumption == nil {
 			if assumption, err = assume(ctx, node, assumed); err != nil {

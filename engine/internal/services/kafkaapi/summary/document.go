@@ -163,9 +163,6 @@ func repeats(parent gjson.Result, keys []string) bool {
 	return false
 }
 
-// numericBranch matches a number of an Avro union whose other branches could hold it too.
-var numericBranch = lazy.Regexp(`^\{\s*"(?:int|long|float|double)"\s*:\s*([-+.\w]+)\s*\}$`)
-
 // number returns the field's value, and its text. As in plots, a string that holds a number counts,
 // and so do true (1) and false (0).
 func (f *finder) number(d document) (_ number, text string, _ reason) {
@@ -174,11 +171,6 @@ func (f *finder) number(d document) (_ number, text string, _ reason) {
 		return number{}, "", why
 	}
 	text = strings.TrimSpace(text)
-	if strings.HasPrefix(text, "{") {
-		if branch := numericBranch().FindStringSubmatch(text); branch != nil {
-			text = branch[1]
-		}
-	}
 	switch text {
 	case "true":
 		return number{small: 1}, text, accepted

@@ -80,6 +80,8 @@ type item struct {
 	Record
 	source   *Record // what its dead letter would hold
 	document document
+	// keyBranches and valueBranches are nil unless a decode step has omitted names of branches.
+	keyBranches, valueBranches *branches
 	// filtered and routed items have left the pipeline, but still tell later windows the time.
 	filtered, routed bool
 	// stale says what the steps since then would have changed. A window must not use those parts.

@@ -1,6 +1,8 @@
 package steps
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -57,8 +59,13 @@ type Schema struct {
 // SchemaFinder returns a schema or ErrUnknownSchema. Any other error fails the call to the pipeline.
 type SchemaFinder func(SchemaQuery) (Schema, error)
 
-// coder converts a key or value, given the record's schema header for it.
-type coder func(data, header []byte) ([]byte, error)
+// coder converts a key or value, given the record's schema header for it. It takes the branches
+// of its input and returns those of its result. Either may be nil.
+type coder func(data, header []byte, known *branches) ([]byte, *branches, error)
+
+// branches has decoded JSON without and with the names of its numeric Avro union branches. Steps
+// get the former, so that they can calculate. If they leave it unchanged, encode takes the latter.
+type branches struct{ bare, named []byte }
 
 // schemaConfig is a decode or an encode step.
 type schemaConfig struct {
@@ -137,7 +144,7 @@ func (c *schemaConfig) open(find SchemaFinder) (state *schemaState, err error) {
 func (c *schemaConfig) openWith(find SchemaFinder, schema Schema) (*schemaState, error) {
 	if c.encodes {
 		encoder, err := schemafmt.NewEncoder(schema.Source, schema.ID, c.message)
-		return encodingWith(encoder), err
+		return encodingWith(encoder, cmp.Or(schema.Source.Format, schemafmt.Avro)), err
 	}
 	assumption, err := schemafmt.Assume(schemafmt.Choice{
 		Source: schema.Source, ID: schema.ID, Version: schema.Version, Latest: c.query.Version == latestVersion, Message: c.message,
@@ -146,11 +153,20 @@ func (c *schemaConfig) openWith(find SchemaFinder, schema Schema) (*schemaState,
 }
 
 // encodingWith returns the state of an encode step.
-func encodingWith(encoder *schemafmt.Encoder) *schemaState {
+func encodingWith(encoder *schemafmt.Encoder, format schemafmt.Format) *schemaState {
 	state := &schemaState{}
 	var in schemafmt.Input
 	in.Rounded = func(_, _ string) { state.rounded, in.Rounded = true, nil } // later records are spared the check
-	state.convert = func(data, _ []byte) ([]byte, error) { return encoder.EncodeInput(data, in) }
+	state.convert = func(data, _ []byte, known *branches) ([]byte, *branches, error) {
+		if known != nil && format == schemafmt.Avro && bytes.Equal(data, known.bare) {
+			// This fails if the step's schema lacks the branches.
+			if encoded, err := encoder.EncodeInput(known.named, in); err == nil {
+				return encoded, nil, nil
+			}
+		}
+		encoded, err := encoder.EncodeInput(data, in)
+		return encoded, nil, err
+	}
 	return state
 }
 
@@ -165,12 +181,18 @@ func (c *schemaConfig) decoding(find SchemaFinder, assumption *schemafmt.Assumpt
 		return schema.Source, err
 	})
 	state.decoder.AllowLargeJSON() // steps run in a child process with a memory limit
-	state.convert = func(data, header []byte) ([]byte, error) {
+	state.convert = func(data, header []byte, _ *branches) ([]byte, *branches, error) {
+		state.decoder.SetBareNumbers(true)
 		decoded, err := assumption.Decode(state.decoder, data, header)
 		if err == schemafmt.ErrNoSchema {
 			err = fmt.Errorf("%w: for such payloads, give the step a subject", err)
 		}
-		return decoded.JSON, err
+		if err != nil || !state.decoder.OmittedNames() {
+			return decoded.JSON, nil, err
+		}
+		state.decoder.SetBareNumbers(false)
+		named, err := assumption.Decode(state.decoder, data, header)
+		return decoded.JSON, &branches{decoded.JSON, named.JSON}, err
 	}
 	return state
 }
@@ -209,16 +231,16 @@ func (c *schemaConfig) process(r *run, in, out []item) (_ []item, err error) {
 // apply converts an item's key or value, unless that is null. It removes the schema header, which
 // would make a consumer misread the result.
 func (c *schemaConfig) apply(convert coder, it *item) (err error) {
-	data, name := &it.Value, schemafmt.ValueHeader
+	data, known, name := &it.Value, &it.valueBranches, schemafmt.ValueHeader
 	if c.key {
-		data, name = &it.Key, schemafmt.KeyHeader
+		data, known, name = &it.Key, &it.keyBranches, schemafmt.KeyHeader
 	}
 	header := schemafmt.FindHeader(it.Headers, name)
 	if header != nil {
 		it.Headers = slices.DeleteFunc(slices.Clone(it.Headers), func(h Header) bool { return h.Key == name })
 	}
 	if *data != nil {
-		*data, err = convert(*data, header)
+		*data, *known, err = convert(*data, header, *known)
 		it.document = document{}
 	}
 	return err

@@ -70,3 +70,25 @@ func TestEncodeReportsRounding(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestStepsSeeTheNumbersOfAUnion(t *testing.T) {
+	find := func(q SchemaQuery) (Schema, error) {
+		typ := `["null","int","long","float","double"]`
+		if q.Subject == "plain" {
+			typ = `"long"`
+		}
+		return Schema{ID: 1, Source: schemafmt.Source{Text: `{"type":"record","name":"R","fields":[{"name":"t","type":` + typ + `}]}`}}, nil
+	}
+	const prefix, long7 = "\x00\x00\x00\x00\x01", "\x04\x0e"
+	const decode, encode = `type = "decode"`, `type = "encode"; subject = "s"; version = 1`
+	for steps, want := range map[string]string{
+		file(decode):         `{"t":7}`,
+		file(decode, encode): prefix + long7,
+		file(decode, `type = "jq"; expr = "select(.t < 9)"`, encode):        prefix + long7,
+		file(decode, `type = "jq"; expr = ".t += 1"`, encode):               prefix + "\x02\x10",
+		file(decode, `type = "jq"; expr = ".t |= {long: (. + 1)}"`, encode): prefix + "\x04\x10",
+		file(decode, `type = "encode"; subject = "plain"; version = 1`):     prefix + "\x0e",
+	} {
+		expect(t, process(start(t, steps, Env{Schema: find}), record("k", 0, prefix+long7)), want)
+	}
+}
