@@ -35,3 +35,12 @@ func TestReadersSeeTheNumbersOfAUnion(t *testing.T) {
 	s.says(`"max":250`, "transform", "test", "--from", "t", "--steps",
 		s.Cluster.File("steps.json", `[{"type":"decode"}, {"type":"window","size":"1h","fields":["t"]}]`))
 }
+
+func TestAnExportReportsUndecodedRecords(t *testing.T) {
+	s := start(t, "node", "t")
+	s.register("t-value", record("x"))
+	s.produce("t", "\x00\x00\x00\x00\x63x\n")
+	s.responds("t/export?decode=true&format=csv&fields=x", "skipped the fields of 1 record")
+	s.responds("t/export?decode=true&format=csv&all_fields=true&strict=true", "409 Conflict")
+	s.responds("t/export?decode=true&strict=true", "200 OK")
+}

@@ -35,6 +35,18 @@ type Decoded struct {
 	storedKey, storedValue []byte // a copy with a size limit does not have them
 }
 
+// failure returns why the value or the key was not decoded, or "". It may be called on nil.
+func (d *Decoded) failure() string {
+	switch {
+	case d == nil:
+	case d.Value != nil && d.Value.Error != "":
+		return d.Value.Error
+	case d.Key != nil:
+		return d.Key.Error
+	}
+	return ""
+}
+
 // stored returns the key and the value as they were before decoding.
 func (r *Record) stored() (key, value []byte) {
 	if r.Decoded != nil {

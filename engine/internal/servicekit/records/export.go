@@ -31,6 +31,8 @@ type Omitted struct {
 	Unreadable Failures
 	// Undecided are the records on which the Predicate has failed.
 	Undecided Failures
+	// Undecoded are written, but with the stored bytes of a key or value that names a schema.
+	Undecoded Failures
 }
 
 // Run writes the matching records, one partition after another. It waits for the Exporter in the middle
@@ -42,6 +44,7 @@ func (x *Export) Run(ctx context.Context, e Exporter) (omitted Omitted, err erro
 		case !match:
 			return nil
 		case rec.Unreadable == "":
+			omitted.Undecoded.add(rec, rec.Decoded.failure())
 			return e.Write(rec)
 		case !x.SkipUnreadable:
 			return &UnreadableError{*rec}

@@ -29,7 +29,7 @@ type exportInput struct {
 	Decimal    string   `query:"decimal" enum:"point,comma" default:"point" doc:"With comma, the CSV columns of fields have decimal commas, and semicolons separate the cells."`
 
 	SkipUnreadable bool `query:"skip_unreadable" doc:"Leave out records that are too large and batches that cannot be decoded, instead of failing. A Warning header or trailer counts them."`
-	Strict         bool `query:"strict" doc:"Fail instead of leaving out a record, such as one on which the jq filter fails, or one behind an open transaction."`
+	Strict         bool `query:"strict" doc:"Fail instead of leaving out a record, such as one on which the jq filter fails, or one behind an open transaction. CSV also fails on a record that its schema cannot decode."`
 }
 
 // csvOptions validates the parameters for CSV. The caller fills the set of all fields.
@@ -109,7 +109,7 @@ func (in *exportInput) write(ctx context.Context, export *records.Export, option
 		case err != nil:
 			return err
 		}
-		return report(omissionNotes(omitted)...)
+		return report(in.omissionNotes(omitted)...)
 	}
 	if err := report(export.Topic.Stops().Note("the export")); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (in *exportInput) write(ctx context.Context, export *records.Export, option
 	return w.start()
 }
 
-func omissionNotes(o records.Omitted) (notes []string) {
+func (in *exportInput) omissionNotes(o records.Omitted) (notes []string) {
 	add := func(f records.Failures, what, why string) {
 		if f.Count > 0 {
 			notes = append(notes, fmt.Sprintf("skipped %s: %s (%soffset %d of partition %d: %.300s)",
@@ -143,6 +143,9 @@ func omissionNotes(o records.Omitted) (notes []string) {
 	}
 	add(o.Undecided, plural.Count(o.Undecided.Count, "record"), "the jq filter fails")
 	add(o.Unreadable, fmt.Sprint(o.Unreadable.Count, plural.Choose(o.Unreadable.Count, " record or batch", " records or batches")), "the node cannot read the contents")
+	if in.Format == "csv" { // JSON Lines have the stored bytes in any case
+		add(o.Undecoded, "the fields of "+plural.Count(o.Undecoded.Count, "record"), "the key or value cannot be decoded")
+	}
 	return notes
 }
 
