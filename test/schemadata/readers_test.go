@@ -4,6 +4,7 @@ package schemadata
 
 import (
 	"io"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -43,4 +44,16 @@ func TestAnExportReportsUndecodedRecords(t *testing.T) {
 	s.responds("t/export?decode=true&format=csv&fields=x", "skipped the fields of 1 record")
 	s.responds("t/export?decode=true&format=csv&all_fields=true&strict=true", "409 Conflict")
 	s.responds("t/export?decode=true&strict=true", "200 OK")
+}
+
+func TestFiltersMatchADecodedKey(t *testing.T) {
+	s := start(t, "node", "t")
+	s.register("t-key", `"string"`, "--type", "avro")
+	s.produce("t", "\x00\x00\x00\x00\x01\x04m1=5\n\x00\x00\x00\x00\x01\x04m2=7\n", "--key-separator", "=")
+	for _, filter := range []string{`key=m1`, `key="m1"`, `jq=$key != "m2"`, `jq=$key == "\"m1\""`, `jq=($key | fromjson) == "m1"`} {
+		name, value, _ := strings.Cut(filter, "=")
+		s.responds("t/summary?"+name+"="+url.QueryEscape(value), `"sum":5,`)
+	}
+	s.responds("t/export?decode=true&key=m1", `"value":"5"`)
+	s.decodes("t", "7\n", "--jq", `select($key != "m1")`)
 }

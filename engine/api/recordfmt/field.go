@@ -75,3 +75,15 @@ func (f Field) Text(value []byte) string {
 		return found.Raw
 	}
 }
+
+// Unquote returns the text of a JSON string, and any other compact JSON unchanged. The result may
+// share memory with the argument.
+func Unquote(value []byte) []byte {
+	switch {
+	case len(value) < 2 || value[0] != '"':
+		return value
+	case bytes.IndexByte(value, '\\') < 0:
+		return value[1 : len(value)-1]
+	}
+	return []byte(gjson.ParseBytes(value).Str)
+}

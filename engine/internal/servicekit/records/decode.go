@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/api"
+	"cairn/engine/api/recordfmt"
 	"cairn/engine/api/schemafmt"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/servicekit/lookup"
@@ -45,6 +46,14 @@ func (d *Decoded) failure() string {
 		return d.Key.Error
 	}
 	return ""
+}
+
+// PlainKey borrows the key. A key that a schema has decoded to a string loses its quotes.
+func (r *Record) PlainKey() []byte {
+	if d := r.Decoded; d != nil && d.Key != nil && d.Key.Error == "" {
+		return recordfmt.Unquote(r.Key)
+	}
+	return r.Key
 }
 
 // stored returns the key and the value as they were before decoding.

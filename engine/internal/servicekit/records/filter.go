@@ -15,7 +15,7 @@ type Filter struct {
 	Text string
 	// MatchCase makes the search for Text compare bytes exactly.
 	MatchCase bool
-	// Key must equal the record's key, unless it is nil.
+	// Key must equal the record's Key or PlainKey, unless it is nil.
 	Key []byte
 	// Period must include the record's timestamp, unless it is nil.
 	Period *kafkaread.Period
@@ -34,7 +34,7 @@ func (f *Filter) Match(r *Record) bool {
 		return false
 	case r.Unreadable != "":
 		return true
-	case f.Key != nil && (r.Key == nil || !bytes.Equal(f.Key, r.Key)), f.Where != nil && !f.Where(r):
+	case f.Key != nil && !f.matchesKey(r), f.Where != nil && !f.Where(r):
 		return false
 	case f.Text == "" || f.contains(r.Value) || f.contains(r.Key):
 		return true
@@ -45,6 +45,10 @@ func (f *Filter) Match(r *Record) bool {
 		}
 	}
 	return false
+}
+
+func (f *Filter) matchesKey(r *Record) bool {
+	return r.Key != nil && (bytes.Equal(f.Key, r.Key) || bytes.Equal(f.Key, r.PlainKey()))
 }
 
 // selective reports whether the filter can reject a record.

@@ -57,6 +57,22 @@ func (p Predicate) run(ctx context.Context, f func(Test) error) (*Warnings, erro
 	return p(ctx, f)
 }
 
+// WithPlainKeys returns a Predicate that sees each record's PlainKey as its key.
+func (p Predicate) WithPlainKeys() Predicate {
+	return func(ctx context.Context, f func(Test) error) (*Warnings, error) {
+		return p(ctx, func(test Test) error {
+			var plain []Record
+			return f(func(list []Record) ([]Verdict, error) {
+				plain = append(plain[:0], list...)
+				for i := range plain {
+					plain[i].Key = list[i].PlainKey()
+				}
+				return test(plain)
+			})
+		})
+	}
+}
+
 // Check returns the error that any use of the Predicate would have. It may be called on nil.
 func (p Predicate) Check(ctx context.Context) error {
 	_, err := p.run(ctx, func(Test) error { return nil })

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/api/quantity"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
+	"cairn/platform/lazy"
 )
 
 // RecordFilter holds the parameters that select records by partition and contents.
@@ -46,8 +47,16 @@ func (s *shared) predicate(ctx context.Context, f *RecordFilter) (records.Predic
 	if s.jq == nil {
 		return nil, api.Invalid("this build has no transforms, and so cannot run jq")
 	}
-	return s.jq(ctx, f.Topic, f.JQ)
+	p, err := s.jq(ctx, f.Topic, f.JQ)
+	if err != nil || expectsQuotedKey().MatchString(f.JQ) {
+		return p, err
+	}
+	return p.WithPlainKeys(), nil
 }
+
+// expectsQuotedKey matches a filter that parses $key, or compares it with text in quotes. Release
+// 4e93a59a gave filters a decoded string as JSON, and those that allow for that must keep working.
+var expectsQuotedKey = lazy.Regexp(`\$key\s*(\|\s*fromjson|([=!]=|\|\s*\w+\()\s*"\^?\\")|\\""\s*[=!]=\s*\$key`)
 
 // FilterFailures describes the records on which a jq filter has failed.
 type FilterFailures struct {

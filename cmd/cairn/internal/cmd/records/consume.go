@@ -373,7 +373,11 @@ func (r *consumer) take(ctx context.Context, p *kgo.FetchPartition, record *kgo.
 		r.count++
 		return yield(p, record)
 	}
-	values, err := r.printer.jq.run(ctx, record)
+	input := *record
+	if d := r.printer.decoder; d != nil && d.keyIsJSON {
+		input.Key = recordfmt.Unquote(input.Key)
+	}
+	values, err := r.printer.jq.run(ctx, &input)
 	if len(values) > 0 {
 		r.count++
 	}

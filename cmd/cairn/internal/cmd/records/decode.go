@@ -47,6 +47,8 @@ type recordDecoder struct {
 	quiet bool
 	// bareNumbers omits the names of numeric union branches, which only an encoder needs.
 	bareNumbers bool
+	// keyIsJSON means that the key of the last record was decoded.
+	keyIsJSON bool
 }
 
 func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient, bareNumbers bool) (*recordDecoder, error) {
@@ -98,6 +100,7 @@ func (d *recordDecoder) decode(stored *kgo.Record) (*kgo.Record, error) {
 	case d.needValue && value != nil && value.Error != "":
 		return nil, fmt.Errorf("%w the value: %s", errUndecodable, cli.OneLine(value.Error))
 	}
+	d.keyIsJSON = key != nil && key.Error == ""
 	d.settle(&r, "key", key)
 	d.settle(&r, "value", value)
 	return &r, nil

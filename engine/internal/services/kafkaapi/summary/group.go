@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
 	"cairn/engine/api/recordfmt"
 	"cairn/engine/internal/servicekit/records"
 )
@@ -85,7 +83,7 @@ func (g *groups) read(r *records.Record, d document) (ambiguous *Grouping) {
 		var present bool
 		switch by := &g.by[i]; by.source {
 		case fromKey:
-			value, present = keyOf(r), r.Key != nil
+			value, present = borrow(r.PlainKey()), r.Key != nil
 		case fromHeader:
 			header := r.LastHeader(by.name)
 			value, present = borrow(header), header != nil
@@ -104,15 +102,6 @@ func (g *groups) read(r *records.Record, d document) (ambiguous *Grouping) {
 		g.current = append(binary.BigEndian.AppendUint32(g.current, length), value...)
 	}
 	return nil
-}
-
-// keyOf borrows a record's key. A key that a schema has decoded to a string loses its quotes.
-func keyOf(r *records.Record) string {
-	key := borrow(r.Key)
-	if d := r.Decoded; d != nil && d.Key != nil && d.Key.Error == "" && strings.HasPrefix(key, `"`) {
-		return gjson.Parse(key).Str
-	}
-	return key
 }
 
 // number returns the number of the current group, which it adds if necessary.
