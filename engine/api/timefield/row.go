@@ -118,6 +118,11 @@ func (r *Row) readTimeOfDay(text string) (time.Time, bool, error) {
 	case r.Parser.serial && 0 < days && days < 1:
 		const dayMillis = 86_400_000
 		return time.UnixMilli(min(int64(math.Round(days*dayMillis)), dayMillis-1)).UTC(), true, nil
+	case r.Parser.unit != "":
+		// A number beyond the day counts in the type's own unit, as in countsUnits.
+		if at, err := r.Parser.parseUnix(text); err == nil && at.Unix() >= 0 && at.UnixMilli() < dayMillis {
+			return at.Time, true, nil
+		}
 	}
 	return time.Time{}, false, nil
 }
