@@ -4,6 +4,7 @@ package schemadata
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -91,7 +92,9 @@ func TestAMirrorOfARestoredRegistry(t *testing.T) {
 	}
 }
 
-func TestAnUplinkOfARestoredRegistry(t *testing.T) {
+// restoreWithUplink returns a site that has lost version 2 of the subject unit, which its centre
+// has. The uplink is paused.
+func restoreWithUplink(t *testing.T) (centre, s *site) {
 	old, centre, s := start(t, "old"), start(t, "centre"), start(t, "site")
 	old.register("unit", record("litres"))
 	old.link("schemas", "uplink", centre, "topics=_schemas", "topic.template={topic}")
@@ -102,10 +105,33 @@ func TestAnUplinkOfARestoredRegistry(t *testing.T) {
 	old.Cluster.Stop()
 
 	s.CLI("restore", file)
+	return centre, s
+}
+
+func TestAnUplinkOfARestoredRegistry(t *testing.T) {
+	centre, s := restoreWithUplink(t)
 	s.CLI("connect", "resume", "schemas")
 	s.register("prices", record("euros"))
 	s.says("which the restore has lost", "doctor", "--json")
 	s.CLI("schema", "alter", "unit", "--mode", "import", "--force")
 	s.register("unit", record("celsius"), "--id", "2")
 	centre.says("euros", "schema", "get", "prices")
+}
+
+func TestAnUplinkAfterAVersionWasReused(t *testing.T) {
+	centre, s := restoreWithUplink(t)
+	id := strconv.Itoa(s.newID("unit"))
+	s.CLI("connect", "resume", "schemas")
+	s.says("and then import the lost version with its ID and number", "doctor", "--json")
+	s.CLI("schema", "alter", "unit", "--mode", "import", "--force")
+	s.register("unit", record("unit"), "--id", id, "--version", "3")
+	s.CLI("schema", "delete", "unit", "--version", "2")
+	s.CLI("schema", "delete", "unit", "--version", "2", "--permanent")
+	s.register("unit", record("celsius"), "--id", "2", "--version", "2")
+	s.CLI("schema", "alter", "unit", "--mode", "readwrite")
+	for _, registry := range []*site{s, centre} {
+		registry.says(`"name":"unit"`, "schema", "get", "--id", id)
+		registry.says("celsius", "schema", "get", "--id", "2")
+		registry.says("celsius", "schema", "get", "unit", "--version", "2")
+	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const schemasNote = "schemas that were registered after the backup are missing, and new schemas get much higher IDs; " +
-	"restart the producers, or import those schemas with their old IDs"
+	"import the missing schemas with their old IDs and versions if you have them, and only then restart the producers"
 
 // skipSchemaIDs makes the schema registry skip the IDs that may have been assigned after the backup,
 // even if that has no schemas. The registry's topic must be complete, and must not accept records yet.

@@ -17,8 +17,7 @@ import (
 // topic would thus replace the versions that only the target still has. Their IDs would be lost
 // there, and each schema that references one of them would get a new meaning.
 
-var errLostVersion = errors.New("the copy could overwrite it; import that version here with its ID and number, " +
-	"or translate the IDs instead")
+var errLostVersion = errors.New("the copy could overwrite it")
 
 // formerVersions has the target's versions that this cluster has sent before a restore, until the
 // restored registry is known to have them too.
@@ -51,15 +50,22 @@ func (f *formerVersions) check(ctx context.Context, registry lookup.Reader) erro
 			_, err = registry.ByID(ctx, want.ID)
 		}
 		switch {
-		case replaced || errors.Is(err, lookup.ErrLost):
-			return fmt.Errorf("the target has version %d of subject %.300q with ID %d, which the restore has lost, and %w",
-				want.Version, want.Subject, want.ID, errLostVersion)
+		case replaced:
+			return lostVersionError(want, fmt.Sprintf("that number now has ID %d here, so import ID %[1]d again as a version that neither cluster has, "+
+				"delete version %d here, also with --permanent, and then import the lost version", have.ID, want.Version))
+		case errors.Is(err, lookup.ErrLost):
+			return lostVersionError(want, "import that version here")
 		case err != nil && !errors.Is(err, lookup.ErrNotFound) && !errors.Is(err, lookup.ErrRefused):
 			return fmt.Errorf("read this cluster's schemas: %w", err)
 		}
 		delete(f.byKey, key)
 	}
 	return nil
+}
+
+func lostVersionError(lost lookup.Version, advice string) error {
+	return fmt.Errorf("the target has version %d of subject %.300q with ID %d, which the restore has lost, and %w; "+
+		"%s with its ID and number, or translate the IDs instead", lost.Version, lost.Subject, lost.ID, errLostVersion, advice)
 }
 
 // guard refuses to copy a restored registry while the target has versions that it lacks. read
