@@ -94,6 +94,7 @@ func TestEditsOfAnExportAreNotIgnored(t *testing.T) {
 		edited      bool
 	}{
 		{`{"t":250}`, "68", true}, {`{"t":21.5}`, "21,6", true}, {`{"t":250}`, "", true}, {"", "250", true},
+		{`{"t":250}`, "ERR", true}, {`{"t":250}`, "Err 5", true}, {`{"t":250}`, "#DIV/0!", true},
 		{`{"t":21.50}`, "21,5", false}, {`{"t":21.456}`, "21.46", false}, {`{"t":12345678901234567890}`, "1,23457E+19", false},
 		{`{"t":12345678901234567890}`, "12345678901234500000", false}, {`{"t":"007"}`, "7", false}, {`{"t":21.5}`, "21. Mai", false}, {`{"t":1,`, "", false},
 	} {
@@ -107,6 +108,20 @@ func TestEditsOfAnExportAreNotIgnored(t *testing.T) {
 		}
 		if got, _, err := readAll("a.csv", content, Options{Format: Export}); err != nil || string(got[0].Value) != c.value {
 			t.Errorf("%+v as records: %v", c, err)
+		}
+	}
+}
+
+func TestEditsOfRenamedColumnsAreNotIgnored(t *testing.T) {
+	for _, c := range []struct{ titles, value, cells string }{
+		{"value.value", `{"value":5}`, "5"}, {"value.time", `{"value":{"time":5}}`, "5"}, {"t;number", "5", ";5"},
+		{"value.value.time;value.time", `{"time":5}`, "5;"}, {"value.value.time;value.time", `{"time":1,"value":{"time":5}}`, "1;5"},
+	} {
+		start := "partition;offset;time;key;value;headers;" + c.titles + "\n0;0;2026-03-14T08:00:00.000Z;;\"" + strings.ReplaceAll(c.value, `"`, `""`) + `";;`
+		for _, number := range []string{"5", "7"} {
+			if _, _, err := readAll("a.csv", start+strings.Replace(c.cells, "5", number, 1), Options{}); (err == nil) != (number == "5") {
+				t.Errorf("%+v with %s: %v", c, number, err)
+			}
 		}
 	}
 }
