@@ -58,6 +58,7 @@ type table struct {
 	shortRows bool
 	marks     []*mark
 	footer    []textLine
+	times     timeRuns
 
 	// Why the table was refused, if it was:
 	unclearLine int // a row may hold units, names or data
@@ -127,6 +128,7 @@ func (t *table) survey(text text, o CSVOptions, end *tableEnd) error {
 		case atTop && !t.campbell && len(leading) < unitRowsMax && !hasData(r):
 			leading = append(leading, leadingRow{r, 1})
 		default:
+			t.times.observe(r)
 			if t.observe(r, o.Decimal); next.line == 0 {
 				next = r
 			}

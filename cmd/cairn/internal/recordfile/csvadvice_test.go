@@ -193,3 +193,24 @@ func TestASchemaCanRefuseAMark(t *testing.T) {
 		t.Errorf("a mark: %v", err)
 	}
 }
+
+func TestRowsWithoutATimeCauseAWarning(t *testing.T) {
+	const days = "2026-03-01,20.5\n2026-03-02,21\n"
+	for content, want := range map[string]string{
+		"sensor,time,t\na,2026-03-01 08:00,20.5\na,2026-03-01 08:01,21\nMaximum,,21\nAverage,,14\n": "--csv-footer-lines 2",
+
+		"day,t\n" + days + "Höchstwert,21\n":            "--csv-footer-lines 1",
+		"day,t\n" + days + "Monthly average,21\n":       "--csv-footer-lines 1",
+		"Model,X1\nSerial,123\nRate,10\n" + days:        "--csv-data-line 4",
+		"day,t\n" + days + ",3\n" + days + ",4\n":       "",
+		"host,n\n10.0.12.1,1\n10.0.12.2,2\ngateway,3\n": "",
+		"end,start\n08:05,08:00\n09:05,09:00\n,10:00\n": "",
+	} {
+		_, f, err := readAll("a.csv", content, Options{})
+		if err != nil {
+			t.Errorf("%q: %v", content, err)
+		} else if notes := strings.Join(f.Notes, "\n"); !strings.Contains(notes, want) || strings.Contains(notes, "warning") != (want != "") {
+			t.Errorf("%q: %s", content, notes)
+		}
+	}
+}

@@ -143,6 +143,7 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 			return nil, err
 		}
 		f.Notes = append(f.Notes, f.table.notes()...)
+		f.Notes = append(f.Notes, f.table.times.warnings(o.CSV)...)
 		if mayBeExport && f.table.resemblesExport() {
 			f.Notes = append(f.Notes, "warning: the rows become JSON objects; to restore the records of an export, its first line must begin with partition,offset,time,key,value,headers")
 		}
