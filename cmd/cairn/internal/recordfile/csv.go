@@ -104,6 +104,9 @@ func openTable(text text, o CSVOptions) (_ *table, err error) {
 	if err := t.checkMarks(o.CheckMissing); err != nil {
 		return t, err
 	}
+	if err := t.checkSecondHeader(); err != nil {
+		return t, err
+	}
 	return t, settle(t.columns, t.dialect.delimiter, o.Decimal)
 }
 

@@ -214,3 +214,10 @@ func TestRowsWithoutATimeCauseAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestNoAdviceSwapsColumns(t *testing.T) {
+	_, _, err := readAll("a.csv", "time,a,b\n08:00,1,10\n08:01,2,20\n08:02,3,30\ntime,b,a\n09:00,50,5\n09:01,60,6\n", Options{})
+	if text := fmt.Sprint(err); !strings.Contains(text, "split the file") || strings.Contains(text, "--csv") {
+		t.Error(err)
+	}
+}

@@ -88,7 +88,8 @@ func isSentinel(cell string) bool {
 }
 
 // likelyMarks returns the texts that spoil columns of numbers. It returns nil if they are too many
-// or too long to be marks, or if one is a number with the other decimal separator.
+// or too long to be marks, or if one is a number with the other decimal separator or the
+// name of a column.
 func (t *table) likelyMarks() (marks []string) {
 	for i := range t.columns {
 		if c := &t.columns[i]; c.spoiled() {
@@ -98,12 +99,27 @@ func (t *table) likelyMarks() (marks []string) {
 	slices.Sort(marks)
 	marks = slices.Compact(marks)
 	unlikely := func(text string) bool {
-		return len(text) > markBytesMax || !printable(text) || !math.IsNaN(plainNumber(text))
+		return len(text) > markBytesMax || !printable(text) || !math.IsNaN(plainNumber(text)) || t.hasColumn(text)
 	}
 	if len(marks) > marksMax || slices.ContainsFunc(marks, unlikely) {
 		return nil
 	}
 	return marks
+}
+
+func (t *table) hasColumn(name string) bool {
+	return slices.ContainsFunc(t.columns, func(c column) bool { return c.name == name })
+}
+
+// checkSecondHeader explains a column of numbers that has the name of a column in it. As a mark,
+// that name would hide that the later readings are in other columns.
+func (t *table) checkSecondHeader() error {
+	i := slices.IndexFunc(t.columns, func(c column) bool { return c.spoiled() })
+	if i < 0 || !t.hasColumn(t.columns[i].texts[0]) {
+		return nil
+	}
+	c := &t.columns[i]
+	return errorAt(c.firstOther.line, "%s; the row seems to be another header row, whose columns differ; split the file before this line", c.notANumber())
 }
 
 func printable(text string) bool {
