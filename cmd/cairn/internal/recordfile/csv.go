@@ -88,7 +88,7 @@ func openTable(text text, o CSVOptions) (_ *table, err error) {
 	if err := t.readHeader(text, o); err != nil {
 		return t, err
 	}
-	t.marks = assignMarks(t.columns, o.Missing)
+	t.marks = assignMarks(t.columns, o.Missing, o.Decimal)
 	if o.DataLine > 0 && o.DataLine <= t.header.line {
 		return t, errorAt(o.DataLine, "--csv-data-line: the data must begin below the header row, which is on line %d", t.header.line)
 	}

@@ -182,7 +182,7 @@ func TestMarksBecomeNull(t *testing.T) {
 
 func TestASchemaCanRefuseAMark(t *testing.T) {
 	columns := []column{{name: "note"}, {name: "state"}}
-	table := &table{columns: columns, marks: assignMarks(columns, []string{"ERR"})}
+	table := &table{columns: columns, marks: assignMarks(columns, []string{"ERR"}, 0)}
 	refuse := func(string) error { return errors.New("it cannot be null") }
 	columns[0].observe(2, "", 0)
 	if err := table.checkMarks(refuse); err != nil {
@@ -219,5 +219,21 @@ func TestNoAdviceSwapsColumns(t *testing.T) {
 	_, _, err := readAll("a.csv", "time,a,b\n08:00,1,10\n08:01,2,20\n08:02,3,30\ntime,b,a\n09:00,50,5\n09:01,60,6\n", Options{})
 	if text := fmt.Sprint(err); !strings.Contains(text, "split the file") || strings.Contains(text, "--csv") {
 		t.Error(err)
+	}
+}
+
+func TestMarksWithThousandsSeparators(t *testing.T) {
+	for _, c := range []struct {
+		cell    string
+		decimal rune
+		want    string
+	}{{"-9.999,0", 0, "null"}, {"-9,999.00", 0, "null"}, {"-9'999", 0, "null"}, {"-9.999", ',', "null"}, {"-9.999", '.', "-9.999"}} {
+		got, _, err := readAll("a.csv", "n;t\n1;"+c.cell+"\n", csvWith(CSVOptions{Decimal: c.decimal, Missing: []string{"-9999"}}))
+		if err != nil || values(got) != `{"n":1,"t":`+c.want+"}" {
+			t.Errorf("%+v: %s, %v", c, values(got), err)
+		}
+	}
+	if !isSentinel("-9.999,0") || isSentinel("-9.999") {
+		t.Error("only a number without doubt may cause the warning")
 	}
 }

@@ -16,22 +16,23 @@ const marksMax, markBytesMax = 8, 40
 
 // mark is a value of --csv-missing.
 type mark struct {
-	given  string // with its column, if it has one
-	text   string
-	number float64 // NaN unless the text is a number
-	cells  int     // that have matched
+	given   string // with its column, if it has one
+	text    string
+	number  float64 // NaN unless the text is a number
+	decimal rune    // as in CSVOptions
+	cells   int     // that have matched
 }
 
 // assignMarks gives each mark to its column, or else to all columns.
-func assignMarks(columns []column, missing []string) (marks []*mark) {
+func assignMarks(columns []column, missing []string, decimal rune) (marks []*mark) {
 	for _, given := range missing {
 		only := slices.IndexFunc(columns, func(c column) bool { return c.name != "" && strings.HasPrefix(given, c.name+"=") })
-		m := &mark{given: given, text: given}
+		m := &mark{given: given, text: given, decimal: decimal}
 		if only >= 0 {
 			m.text = given[len(columns[only].name)+1:]
 		}
 		m.text = strings.TrimSpace(m.text)
-		m.number = plainNumber(m.text)
+		m.number = groupedNumber(m.text, 0)
 		for i := range columns {
 			if only < 0 || only == i {
 				columns[i].missing = append(columns[i].missing, m)
@@ -52,11 +53,25 @@ func plainNumber(text string) float64 {
 	return math.NaN()
 }
 
+// groupedNumber is like plainNumber, but accepts thousands separators where the text or the decimal
+// separator, which may be 0, leaves no doubt about them.
+func groupedNumber(text string, decimal rune) float64 {
+	withPoint, isPoint := parseNumber(text, '.')
+	withComma, isComma := parseNumber(text, ',')
+	switch {
+	case isPoint && (!isComma || decimal == '.' || withPoint == withComma):
+		text = withPoint
+	case isComma && (!isPoint || decimal == ','):
+		text = withComma
+	}
+	return plainNumber(text)
+}
+
 // markOf returns the mark that a cell matches, or nil. Numbers match by value, because instruments
 // format a mark such as -9999 as they format the column's readings.
 func (c *column) markOf(cell string) *mark {
 	for _, m := range c.missing {
-		if cell = strings.TrimSpace(cell); cell == m.text || (!math.IsNaN(m.number) && plainNumber(cell) == m.number) {
+		if cell = strings.TrimSpace(cell); cell == m.text || (!math.IsNaN(m.number) && groupedNumber(cell, m.decimal) == m.number) {
 			return m
 		}
 	}
@@ -81,7 +96,7 @@ var errorMark = lazy.Regexp(`^(?i:[-+]?(?:inf(?:inity)?|nan|1\.#[a-z]+0*|o\.?l\.
 
 // sentinel matches the numbers that instruments commonly write instead of a reading. 9.9E+37 is SCPI's
 // infinity, and 9.91E+37 its NaN.
-var sentinel = lazy.Regexp(`^(?:-(?:[679]999|999|99999+)(?:[.,](?:0+|9+0*))?|[-+]?9[.,]91?0*[eE]\+?0?37)$`)
+var sentinel = lazy.Regexp(`^(?:-[679](?:\.999,|,999\.)(?:0+|9+0*)|-(?:[679]999|999|99999+)(?:[.,](?:0+|9+0*))?|[-+]?9[.,]91?0*[eE]\+?0?37)$`)
 
 func isSentinel(cell string) bool {
 	return (strings.HasSuffix(cell, "37") && len(cell) > 5 || cell[0] == '-' && strings.Contains(cell, "999")) && sentinel().MatchString(cell)
