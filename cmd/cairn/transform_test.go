@@ -41,6 +41,7 @@ func TestTransformCommands(t *testing.T) {
 		{line: "transform test --jq select( --from in", code: cli.ExitUsage, errs: "not valid jq"},
 		{line: "transform test --jq .", code: cli.ExitUsage, errs: "--file or --from"},
 		{line: "transform test --jq . --file " + file("empty.csv", "a,b\n"), errs: "read 0 records"},
+		{line: "transform test --jq . --csv-missing ERR --csv-footer-lines 1 --csv-short-rows --file " + file("marks.csv", "a,b,c\n1,2,3\n4,ERR\nEnd\n"), out: []string{`{"a":4,"b":null,"c":null}`}},
 		{line: "transform create hot --from in --jq .", code: cli.ExitUsage, errs: "--from and --to"},
 		{line: "transform create hot --from in --to out --steps " + file("empty.toml", "\n"), code: cli.ExitFailed, errs: "the file is empty"},
 		{line: "transform create hot --from in --to out --jq . --commit-interval 10ms", code: cli.ExitUsage, errs: "below the minimum"},

@@ -109,8 +109,7 @@ func (r *RecordFlags) Parse(c *cobra.Command, values []string) error {
 	case r.HasTimeField() && !r.StreamsJSON():
 		return cli.Usage("--time-field requires --file or --input-format jsonl")
 	}
-	for _, name := range []string{"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-data-line", "csv-columns", "csv-text", "csv-keep-totals",
-		"csv-footer-lines", "csv-missing", "csv-short-rows"} {
+	for _, name := range LayoutFlags() {
 		if c.Flags().Changed(name) {
 			return cli.Usage("--%s requires --file; use --file - for standard input", name)
 		}
@@ -244,4 +243,13 @@ func (r *RecordFlags) Encoded(in recordfile.Record) (*kgo.Record, error) {
 		err = &recordfile.Error{Line: in.Line, Cause: err.Error()}
 	}
 	return out, err
+}
+
+// LayoutFlags returns the names of the flags that describe a file's layout. A command that reads
+// files needs all of them, because a refusal may advise any.
+func LayoutFlags() []string {
+	return []string{
+		"encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-data-line", "csv-columns", "csv-text", "csv-keep-totals",
+		"csv-footer-lines", "csv-missing", "csv-short-rows",
+	}
 }

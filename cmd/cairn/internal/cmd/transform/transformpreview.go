@@ -35,10 +35,7 @@ func transformTest() *cobra.Command {
 	var produce cobra.Command
 	file := recordinput.AddRecordFlags(&produce)
 	produce.Flags().Lookup("file").Usage = "file whose first records are the input, or - for standard input"
-	for _, name := range []string{
-		"file", "key-field", "key-separator", "input-format", "encoding", "csv-delimiter", "csv-decimal", "csv-header-line", "csv-columns", "csv-text", "csv-keep-totals",
-		"csv-data-line", "time-field", "time-format", "time-zone",
-	} {
+	for _, name := range append(recordinput.LayoutFlags(), "file", "key-field", "key-separator", "input-format", "time-field", "time-format", "time-zone") {
 		c.Flags().AddFlag(produce.Flags().Lookup(name))
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
