@@ -18,7 +18,7 @@ test('share groups: members share a partition, and an empty group is reset and d
   await t.page.route('**/doctor', (route) => route.fulfill({ json: { healthy: true, findings: [finding] } }))
   await t.link(/^printers/).click()
   await t.see(finding.text)
-  await rowsStartWith(t, 'Offsets', /^jobs 0 2 members 60 100 40$/)
+  await rowsStartWith(t, 'Offsets', /^jobs 0 2 members 60 100 40 0$/)
   await t.button('Start offset').waitFor()
   await staysText(t.row('jobs (0)'))
   await t.check('share-group')
@@ -29,7 +29,7 @@ test('share groups: members share a partition, and an empty group is reset and d
   await t.button('Preview').click()
   await t.see('read 60 records again')
   await t.submit('Reset offsets')
-  await rowsStartWith(t, 'Offsets', /^jobs 0 – 0 100 100$/)
+  await rowsStartWith(t, 'Offsets', /^jobs 0 – 0 100 100 0$/)
   t.allow(404) // a refresh can overtake the deletion
   await t.choose('Group actions', 'Delete group')
   await t.see('share.auto.offset.reset')
