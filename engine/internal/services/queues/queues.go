@@ -89,7 +89,7 @@ func findings(node int32, reports []broker.ShareReport) (found []doctor.Finding)
 		found = append(append(found, leaderFindings(node, r)...), groupFindings(r)...)
 	}
 	slices.SortStableFunc(found, func(a, b doctor.Finding) int {
-		return cmp.Or(cmp.Compare(a.Grade, b.Grade), cmp.Compare(a.Effect, b.Effect))
+		return cmp.Or(cmp.Compare(a.Grade, b.Grade), cmp.Compare(min(a.Records, 1), min(b.Records, 1)))
 	})
 	if more := len(found) - findingsMax; more > 0 {
 		found = append(found[:findingsMax], doctor.Finding{Grade: found[findingsMax].Grade, Code: codeUnlisted,
