@@ -45,7 +45,7 @@ type Schema struct {
 	memoryBytes int // an estimate
 	avro        *AvroType
 	protobuf    protoreflect.FileDescriptor
-	layout      func() *messageLayout // of protobuf
+	lazyLayout  *func() *messageLayout // of protobuf; a pointer keeps Schema comparable, as released
 	json        *jsonSchema
 }
 
@@ -60,7 +60,8 @@ func Parse(source Source) (_ *Schema, err error) {
 	case Avro:
 		s.avro, err = parseAvro(source)
 	case Protobuf:
-		s.protobuf, s.layout, err = parseProtobuf(source)
+		s.lazyLayout = new(func() *messageLayout)
+		s.protobuf, *s.lazyLayout, err = parseProtobuf(source)
 	case JSON:
 		s.json, err = parseJSONSchema(source)
 	default:
@@ -104,3 +105,5 @@ func contain(err *error) {
 		*err = fmt.Errorf("%w: %v", errInternal, cause)
 	}
 }
+
+func (s *Schema) layout() *messageLayout { return (*s.lazyLayout)() }
