@@ -53,7 +53,8 @@ func TestExtremeSchemas(t *testing.T) {
 			repeated(60, `{"type":"record","name":"R%[2]d","fields":[{"name":"a","type":"R%[1]d"},{"name":"b","type":"R%[1]d"}]}`) + `]`, 200, 200},
 		"doubling JSON": {"JSON", `{"title":"EDIT","items":{"$ref":"#/definitions/d60"},"definitions":{"d0":{},` +
 			repeated(60, `"d%[2]d":{"properties":{"a":{"$ref":"#/definitions/d%[1]d"},"b":{"$ref":"#/definitions/d%[1]d"}}}`) + `}}`, 200, 200},
-		"many unions": {"JSON", `{"title":"EDIT","allOf":[` + repeated(60, `{"anyOf":[{"required":["a%d"]},{"required":["b%d"]}]}`) + `]}`, 200, 40901},
+		"retitled unions": {"JSON", `{"title":"EDIT","allOf":[` + repeated(60, `{"anyOf":[{"required":["a%d"]},{"required":["b%d"]}]}`) + `]}`, 200, 200},
+		"many unions":     {"JSON", `{"allOf":[{"required":["EDIT"]},` + repeated(60, `{"anyOf":[{"required":["a%d"]},{"required":["b%d"]}]}`) + `]}`, 200, 40901},
 	} {
 		began := time.Now()
 		r.want(c.first, "POST", versionsOf(name), object{"schemaType": c.typ, "schema": c.text})
@@ -105,7 +106,7 @@ func TestTenThousandSchemas(t *testing.T) {
 	measure("after a restart")
 
 	for i := 0; ; i++ { // at the limit, known schemas and deletions still work
-		got, err := r.try("POST", versionsOf("large"), object{"schema": fmt.Sprintf(`{"type":"int","doc":"%0200000d"}`, i)})
+		got, err := r.try("POST", versionsOf("large"), object{"schema": fmt.Sprintf(`{"type":"record","name":"R","fields":[],"doc":"%0200000d"}`, i)})
 		if harness.Must(t, err, harness.Expect(i < 100, "there is no limit")); got.Code == 42205 {
 			break
 		}
@@ -115,7 +116,7 @@ func TestTenThousandSchemas(t *testing.T) {
 	r.register("topic1-value", schema(1))
 	r.want(200, "DELETE", "/subjects/large", nil)
 	r.want(200, "DELETE", "/subjects/large?permanent=true", nil)
-	r.register("large", fmt.Sprintf(`{"type":"int","doc":"%0400000d"}`, 0))
+	r.register("large", fmt.Sprintf(`{"type":"record","name":"R","fields":[],"doc":"%0400000d"}`, 0))
 }
 
 func (c *cluster) awaitFinding(code string) {
