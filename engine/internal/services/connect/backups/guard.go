@@ -22,8 +22,8 @@ type guardedStore struct {
 	store     objects.Store
 	allowance *allowance
 
-	begun, ended atomic.Int64
-	lastPut      atomic.Int64 // the size of the last upload
+	begun, ended, succeeded atomic.Int64
+	lastPut                 atomic.Int64 // the size of the last upload
 }
 
 func (g *guardedStore) do(ctx context.Context, bytes int, request func() error) error {
@@ -32,7 +32,11 @@ func (g *guardedStore) do(ctx context.Context, bytes int, request func() error) 
 	}
 	g.begun.Add(1)
 	defer g.ended.Add(1)
-	return request()
+	err := request()
+	if err == nil {
+		g.succeeded.Add(1)
+	}
+	return err
 }
 
 // Put implements objects.Store.
@@ -77,13 +81,14 @@ func (s *scheduler) watch(ctx context.Context) (stop func()) {
 	s.env.Go(&watching, func() {
 		var stalled time.Duration
 		for {
-			ended, progress := s.store.ended.Load(), s.target.progress()
+			// A timeout is no progress: record needs the length of the stall that it ends.
+			ended, succeeded, progress := s.store.ended.Load(), s.store.succeeded.Load(), s.target.progress()
 			waiting := s.store.begun.Load() > ended
 			if !backoff.Sleep(ctx, stallInterval) {
 				return
 			}
 			stalled += stallInterval
-			if !waiting || s.store.ended.Load() != ended || s.target.progress()-progress >= stallBytes {
+			if !waiting || s.store.succeeded.Load() != succeeded || s.target.progress()-progress >= stallBytes {
 				stalled = 0
 			}
 			s.update(func(st *status) { st.stalled = stalled })
