@@ -299,7 +299,13 @@ func TestACLsAndQuotasOfShareGroups(t *testing.T) {
 		}
 		m.want(m.beat(0), "<nil>")
 		m.want(m.fetch(0, 1), "[]")
-		produce(t, c, "t", 0, 200)
+		// The quota allows one batch, and a client splits records that wait for its metadata.
+		producer := kafkaClient(t, n, kgo.ManualFlushing())
+		for i := range 199 {
+			producer.Produce(t.Context(), &kgo.Record{Topic: "t", Key: fmt.Append(nil, i), Value: fmt.Append(nil, i)}, nil)
+		}
+		time.Sleep(time.Second) // of virtual time
+		produce(t, producer, "t", 199, 1)
 		_, err := admin.AlterClientQuotas(inTime(t), []kadm.AlterClientQuotaEntry{
 			{Entity: kadm.ClientQuotaEntity{{Type: "client-id"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 150}}},
 		})
