@@ -223,10 +223,13 @@ func (s *site) isolate(step) {
 // refuse writes.
 func (s *site) fillDisks(st step) {
 	bulk, large := s.feeds["bulk"], s.newProducer("bulk").numbers(256<<10)
+	kept := false
 	s.underLoad(func() {
+		var stored snapshot
 		s.whileDown("cloud", func() {
 			s.burst("bulk", 8+st.random.IntN(8), large)
-			unsent := s.awaitRecords(snapshot{"bulk": bulk.recent()})["bulk"]
+			stored = s.awaitRecords(snapshot{"bulk": bulk.recent()})
+			unsent := stored["bulk"]
 			harness.Eventually(s.t, "the effects of full disks", func() error {
 				for _, n := range s.Nodes {
 					n.Disk.Fill()
@@ -248,7 +251,17 @@ func (s *site) fillDisks(st step) {
 			s.risks = append(s.risks, ledger.Risk{Subject: "cluster", Code: "mqtt-limit"}) // the meters retry refused messages
 		})
 		s.advance()
-		s.awaitFinding("node/", "records-deleted-early")
+		// If a replica had not trimmed its log when the space returned, the records are back.
+		harness.Eventually(s.t, "the remaining records", func() error {
+			left, err := s.read(s.local, "", "bulk")
+			kept = len(without(stored["bulk"], left["bulk"])) == 0
+			return err
+		})
+		if kept {
+			s.awaitFinding("node/", "replica-trimmed")
+		} else {
+			s.awaitFinding("node/", "records-deleted-early")
+		}
 		for node := range s.Nodes {
 			s.mayBlame(node, "replica-trimmed")
 			s.risks = append(s.risks, ledger.Risk{Subject: step{node: node}.subject(), Effect: ledger.Dropped, Code: "records-deleted-early", Records: len(bulk.inputs())})
@@ -256,5 +269,7 @@ func (s *site) fillDisks(st step) {
 		s.interrupted(s.connectors...) // the quorum can fail too while the disks are full
 		s.mayRestart()
 	})
-	s.awaitNotification("connector/cloud", "input-deleted")
+	if !kept {
+		s.awaitNotification("connector/cloud", "input-deleted")
+	}
 }
