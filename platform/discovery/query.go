@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"cairn/platform/internal/uplinkonly"
 )
 
 // Limits of one query.
@@ -64,7 +66,8 @@ func multicastInterfaces() ([]net.Interface, error) {
 		return nil, fmt.Errorf("list network interfaces: %w", err)
 	}
 	all = slices.DeleteFunc(all, func(i net.Interface) bool {
-		return i.Flags&net.FlagUp == 0 || i.Flags&net.FlagMulticast == 0 || i.Flags&net.FlagLoopback != 0
+		return i.Flags&net.FlagUp == 0 || i.Flags&net.FlagMulticast == 0 || i.Flags&net.FlagLoopback != 0 ||
+			uplinkonly.Is(i.Name)
 	})
 	return all[:min(len(all), linksMax)], nil
 }
@@ -106,6 +109,9 @@ func openLinks() ([]*link, error) {
 }
 
 func networks(i net.Interface) ([]netip.Prefix, error) {
+	if uplinkonly.Is(i.Name) { // no other machine can connect to its addresses
+		return nil, nil
+	}
 	addresses, err := i.Addrs()
 	if err != nil {
 		return nil, fmt.Errorf("list addresses of %s: %w", i.Name, err)

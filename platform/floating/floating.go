@@ -20,6 +20,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"cairn/platform/internal/arp"
+	"cairn/platform/internal/uplinkonly"
 )
 
 // Lifetime is how long the kernel keeps the address after Hold, also if the process has crashed.
@@ -55,7 +56,8 @@ func Locate(ip netip.Addr) (found Address, _ error) {
 		case !subnet.Contains(ip.Prev()) || !subnet.Contains(ip.Next()):
 			return Address{}, fmt.Errorf("it is the network or broadcast address of %s", subnet.Masked())
 		default:
-			if i, err := net.InterfaceByIndex(a.LinkIndex); err == nil && i.Flags&net.FlagRunning != 0 && len(i.HardwareAddr) == len(found.MAC) {
+			i, err := net.InterfaceByIndex(a.LinkIndex)
+			if err == nil && i.Flags&net.FlagRunning != 0 && len(i.HardwareAddr) == len(found.MAC) && !uplinkonly.Is(i.Name) {
 				found = Address{ip, i.Name, [6]byte(i.HardwareAddr), i.Index}
 			}
 		}
