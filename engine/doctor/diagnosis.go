@@ -79,6 +79,8 @@ type Facts struct {
 	Incidents quorum.Incidents
 	// Devices describes each device for which a disk image lacks a driver or firmware.
 	Devices []string
+	// Appliance lists the other problems of a machine with a disk image.
+	Appliance []ApplianceProblem
 	// Certificate is the earliest expiry time of the server certificates that the operator
 	// provided, or zero if there are none. Certificates issued by the cluster's own CA do not
 	// expire.
@@ -170,6 +172,7 @@ func Diagnose(f *Facts) []Finding {
 	for _, problem := range f.Devices {
 		d.addf(Note, codeDeviceUnsupported, about(d.node), "%s", problem)
 	}
+	d.appliance(f.Appliance)
 	d.time(f)
 	d.clocks(&f.ClusterTime)
 	d.certificate(f)

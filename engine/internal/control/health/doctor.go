@@ -101,6 +101,9 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 	}
 	f.Incidents = metastore.New(d.Ensemble).Incidents()
 	f.Machine, f.Devices = d.Host.Sample(), d.Host.DeviceProblems()
+	for _, p := range d.Host.Problems() {
+		f.Appliance = append(f.Appliance, doctor.ApplianceProblem(p))
+	}
 	for _, result := range results {
 		(<-result)(f)
 	}

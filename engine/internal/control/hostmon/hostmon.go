@@ -147,6 +147,14 @@ func (m *Monitor) DeviceProblems() []string {
 	return m.deps.Host.DeviceProblems()
 }
 
+// Problems returns the other problems that the init process of a disk image has found.
+func (m *Monitor) Problems() []host.Problem {
+	if m.deps.Host == "" {
+		return nil
+	}
+	return m.deps.Host.Problems()
+}
+
 // WriteMetrics takes a sample and writes it in the Prometheus text format. It holds the Monitor's
 // lock while it writes, so w should be a buffer.
 func (m *Monitor) WriteMetrics(w io.Writer) {
