@@ -20,6 +20,7 @@ type applianceSettings struct {
 	Admin   settings.Admin   `toml:"admin"`
 	Network settings.Network `toml:"network"`
 	Disks   settings.Disks   `toml:"disks"`
+	Kernel  settings.Kernel  `toml:"kernel"`
 }
 
 // unsupportedOnAppliance lists the settings that are not allowed on a machine that runs the cairn
@@ -71,7 +72,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	if err := checkCase("", node); err != nil {
 		return s, err
 	}
-	s = settings.Settings{Secret: own.Secret, Admin: own.Admin, Network: own.Network, Disks: own.Disks}
+	s = settings.Settings{Secret: own.Secret, Admin: own.Admin, Network: own.Network, Disks: own.Disks, Kernel: own.Kernel}
 	maps.DeleteFunc(node, func(key string, _ any) bool { return strings.EqualFold(key, "admin") })
 	if s.WithoutAdmin, err = toml.Marshal(node); err != nil {
 		return s, err

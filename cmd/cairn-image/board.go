@@ -23,6 +23,10 @@ type board struct {
 // two A/B update slots.
 type bootFiles func(b board, packages string, s *system, version, cmdline string) ([]fat.File, error)
 
+// raspberryQuirks disables UAS for the USB-SATA bridges of ASMedia, VIA and JMicron that hang with it
+// on a Raspberry Pi. Home Assistant OS lists the same devices.
+const raspberryQuirks = "usb-storage.quirks=174c:55aa:u,174c:0829:u,2109:0715:u,152d:0578:u,152d:1561:u,152d:1576:u"
+
 // boards lists the supported boards. About their kernel command lines:
 //   - console and loglevel show kernel notices, which include cairn's messages, on the screen and
 //     the serial port. A Raspberry Pi 5 has ttyAMA10, and older models have ttyS1.
@@ -39,7 +43,7 @@ type bootFiles func(b board, packages string, s *system, version, cmdline string
 var boards = []board{
 	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs hugepages=0", efi("x64"), true},
 	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs cma=16M", efi("aa64"), true},
-	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed", raspberryPi, false},
+	{"pi", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed " + raspberryQuirks, raspberryPi, false},
 	{"armv7", "armhf", elf.EM_ARM, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs", nil, true},
 }
 

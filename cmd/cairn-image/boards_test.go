@@ -52,6 +52,10 @@ func TestSupportedBoardsOverlays(t *testing.T) {
 	if got := tool("fdtget", "-t", "x", pi5Tree, "/reserved-memory/"+raspberry.MessageNode, "reg"); got != "0 10000000 0 1000" {
 		t.Errorf("the Pi 5 reserves %q for messages to the firmware", got)
 	}
+	controller := tool("fdtget", pi5Tree, "/soc/"+ledController, "phandle")
+	if got := tool("fdtget", pi5Tree, "/leds/led-act", "gpios"); got != controller+" 9 1" {
+		t.Errorf("the LED of the Pi 5 is on %q, and the controller is %s", got, controller)
+	}
 	for _, tree := range []string{"bcm2837-rpi-3-b.dtb", "bcm2837-rpi-3-b-plus.dtb", "bcm2711-rpi-4-b.dtb"} {
 		for _, chip := range clockChips {
 			tool("fdtoverlay", "-i", tree, "-o", "applied.dtb", "overlays/rtc-"+chip.name+".dtbo")

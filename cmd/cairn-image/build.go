@@ -126,6 +126,9 @@ func (o *buildOptions) run(out io.Writer) error {
 	}
 	files = append(files, fat.File{Name: licencesName, Data: licences})
 	image := disk.Layout{Version: o.version, Board: b.name, Index: o.index, Time: written, Boot: files, Hybrid: b.name == "pi"}
+	if !image.Hybrid {
+		image.Setup = disk.NewSetup()
+	}
 	if settings != nil {
 		addSettings(&image, settings)
 	}

@@ -86,6 +86,9 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 			continue // a kernel that predates the D0 stepping has no network on a Pi 5
 		}
 		tree, err := withMessage(s.trees[name])
+		if err == nil && (name == pi5Tree || name == pi5D0Tree) {
+			tree, err = withActivityLED(tree)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("device tree %s: %w", name, err)
 		}

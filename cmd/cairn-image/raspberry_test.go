@@ -88,7 +88,7 @@ func TestRaspberryPiImage(t *testing.T) {
 		"fixup4.dat":                    "firmware fixup4.dat",
 		"cairn-a/kernel8.img":           "the kernel",
 		"cairn-a/initramfs.img":         string(read(t, out("initrd"))),
-		"cairn-a/cmdline.txt":           "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed\n",
+		"cairn-a/cmdline.txt":           "console=tty0 console=ttyAMA10,115200 console=ttyS1,115200 panic=10 loglevel=6 gpt rootfstype=ramfs iomem=relaxed " + raspberryQuirks + "\n",
 		"cairn-a/bcm2711-rpi-4-b.dtb":   reserved(t, 2, 1),
 		"cairn-a/bcm2712-rpi-5-b.dtb":   reserved(t, 2, 2),
 		"cairn-a/bcm2712-d-rpi-5-b.dtb": reserved(t, 2, 2),

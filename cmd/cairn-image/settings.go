@@ -2,12 +2,14 @@ package main
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	"cairn/cmd/cairn-image/disk"
 	"cairn/cmd/cairn-image/fat"
 	"cairn/configs"
+	"cairn/platform/appliance/kmodule"
 	"cairn/platform/plaintext"
 )
 
@@ -27,8 +29,25 @@ func readSettings(name string) ([]byte, error) {
 	return text, nil
 }
 
-// addSettings adds the configuration file to the boot partition, replacing any existing one.
+// addSettings adds a valid configuration file to the boot partition, replacing any existing one. It
+// adds the file's kernel options too, because the first boot may need them to read the disk.
 func addSettings(l *disk.Layout, text []byte) {
-	l.Boot = slices.DeleteFunc(l.Boot, func(old fat.File) bool { return strings.EqualFold(old.Name, settingsName) })
-	l.Boot = append(l.Boot, fat.File{Name: settingsName, Data: text})
+	put := func(name string, data []byte) {
+		l.Boot = slices.DeleteFunc(l.Boot, func(old fat.File) bool { return strings.EqualFold(old.Name, name) })
+		if data != nil {
+			l.Boot = append(l.Boot, fat.File{Name: name, Data: data})
+		}
+	}
+	put(settingsName, text)
+	s, _ := configs.ForMachine(text) // readSettings has checked it
+	for i, f := range l.Boot {
+		if path.Base(f.Name) == "cmdline.txt" {
+			l.Boot[i].Data = []byte(kmodule.WithOptions(string(f.Data), s.Kernel.Options))
+		}
+	}
+	var options []byte
+	if !l.Hybrid && len(s.Kernel.Options) > 0 {
+		options = []byte(strings.Join(s.Kernel.Options, " ") + "\n")
+	}
+	put(kmodule.OptionsFile, options)
 }

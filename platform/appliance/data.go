@@ -14,6 +14,7 @@ import (
 	"cairn/platform/appliance/ext4"
 	"cairn/platform/appliance/gpt"
 	"cairn/platform/appliance/slot"
+	"cairn/platform/host"
 	"cairn/platform/vfs"
 )
 
@@ -57,13 +58,8 @@ func findOwnDisk() (disk, error) {
 // openData finds the data partition, which may be on a data disk. It grows the partition to fill its
 // disk and mounts it. It returns the partition's size.
 func (m *machine) openData() (size int64, _ error) {
-	if grown, err := m.disk.fill(); err != nil {
-		m.log.Warn("cannot grow the data partition", "error", err)
-	} else if grown {
-		m.log.Info("grew the data partition to fill the disk", "disk", m.disk.name)
-		if err := os.Setenv(bootedVariable, m.disk.table.Partitions[0].ID.String()); err != nil {
-			return 0, err
-		}
+	if err := m.arrangeSystemDisk(); err != nil {
+		return 0, err
 	}
 	// always found: the disks function skips disks without a data partition
 	if err := m.eraseIfWanted(m.disk.device(m.disk.number(gpt.DataName))); err != nil {
@@ -77,10 +73,11 @@ func (m *machine) openData() (size int64, _ error) {
 	d := diskOf(found)
 	if d.name != m.disk.name {
 		m.log.Info("the data are on a data disk", "disk", found.String())
-		if _, err := d.fill(); err != nil {
+		if err := d.repartition(d.filled(found.Number)); err != nil {
 			m.log.Warn("cannot grow the data partition", "error", err)
 		}
 	}
+	warnOf(m.log, "partition", d.unusedSpace(found.Number))
 	device := d.device(found.Number)
 	if repaired, err := repairSuperblock(device); err != nil {
 		m.log.Error("cannot repair the data file system", "error", err)
@@ -103,9 +100,12 @@ func (m *machine) growData(size int64) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		var problems []host.Problem
 		if err := growFileSystem(dataDir, size); err != nil {
-			m.log.Warn("cannot grow the data file system to fill its partition", "error", err)
+			text := "cannot grow the data file system to fill its partition: " + err.Error()
+			problems = append(problems, host.Problem{Kind: host.UnusedSpace, Text: text})
 		}
+		warnOf(m.log, "file-system", problems)
 	}()
 	select {
 	case <-done:
@@ -113,13 +113,12 @@ func (m *machine) growData(size int64) {
 	}
 }
 
-// eraseIfWanted performs a factory reset if an admin has requested one, or if the boot partition
+// eraseIfWanted performs a factory reset if an admin has requested one, or if a FAT partition
 // has a factory-reset file. After a power failure the reset starts over.
 func (m *machine) eraseIfWanted(device string) error {
-	file := findFile(bootDir, resetNames...)
 	// An admin's request for a reset is stored in the META partition. If that partition is
 	// unreadable, assume that there is no request.
-	if meta, _ := m.versions.meta(); !meta.Reset && file == "" {
+	if meta, _ := m.versions.meta(); !meta.Reset && m.boot.holding(resetNames...) == nil {
 		return nil
 	}
 	if err := m.eraseDataDisk(); err != nil {
@@ -133,8 +132,10 @@ func (m *machine) eraseIfWanted(device string) error {
 	if err := errors.Join(ext4.Write(f), f.Sync(), f.Close()); err != nil {
 		return fmt.Errorf("factory reset: %w", err)
 	}
-	if file != "" {
-		err = m.boot.change(func() error { return errors.Join(os.Remove(file), vfs.OS().SyncDir(bootDir)) })
+	for b := m.boot.holding(resetNames...); b != nil && err == nil; b = m.boot.holding(resetNames...) {
+		err = b.change(func() error {
+			return errors.Join(os.Remove(findFile(b.dir, resetNames...)), vfs.OS().SyncDir(b.dir))
+		})
 	}
 	return errors.Join(err, m.versions.note(func(meta *slot.Meta) { meta.Reset = false }))
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,7 +49,7 @@ func disks(sys, dev string) (found []disk) {
 
 // number returns the 1-based number of the named partition, or 0 if there is none.
 func (d disk) number(name string) int {
-	return 1 + slices.IndexFunc(d.table.Partitions, func(p gpt.Partition) bool { return p.Name == name })
+	return 1 + d.table.Index(name)
 }
 
 // device returns the device file of a partition. The kernel inserts a p if the disk's name ends in
@@ -105,44 +104,6 @@ func efiText(sys, name string) string {
 // bootedFrom returns the GUID of the boot loader's partition, or "".
 func bootedFrom(sys string) string { return efiText(sys, "LoaderDevicePartUUID") }
 
-// partitionGrain is the alignment of partition ends, in sectors. It is a multiple of the flash
-// erase block size.
-const partitionGrain = 4 << 20 / gpt.SectorSize
-
-// fill extends the data partition to the end of the disk, and informs the kernel. If there is space
-// to grow, the disk was just flashed and still has the GUIDs of its image. fill then also generates
-// new GUIDs, so that two disks flashed from the same image can be told apart.
-func (d *disk) fill() (grown bool, err error) {
-	table, grown := d.table.Grow(d.sectors, partitionGrain)
-	if !grown {
-		return false, nil
-	}
-	// The repair of a damaged copy keeps the GUIDs: it then cannot tear the intact copy, and the
-	// firmware's boot entry stays valid.
-	if table.Sectors != d.table.Sectors {
-		table.ID = randomGUID()
-		for i := range table.Partitions {
-			if table.Partitions[i].Type != (gpt.GUID{}) {
-				table.Partitions[i].ID = randomGUID()
-			}
-		}
-	}
-	f, err := os.OpenFile("/dev/"+d.name, os.O_RDWR|unix.O_SYNC, 0)
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = f.Close() }()
-	if err := table.Write(f); err != nil {
-		return false, err
-	}
-	d.table = table
-	last := len(table.Partitions)
-	if err := resize(f, table.Partitions[last-1], last); err != nil {
-		return false, fmt.Errorf("tell the kernel the new size of %s: %w", d.device(last), err)
-	}
-	return true, nil
-}
-
 // randomGUID generates a random (version 4) UUID as defined in RFC 9562. In GPT byte order the
 // third field, which holds the version, is little-endian.
 func randomGUID() (id gpt.GUID) {
@@ -150,25 +111,6 @@ func randomGUID() (id gpt.GUID) {
 	id[7] = id[7]&0x0f | 0x40
 	id[8] = id[8]&0x3f | 0x80
 	return id
-}
-
-// resize tells the kernel a partition's new size (include/uapi/linux/blkpg.h).
-func resize(f *os.File, p gpt.Partition, number int) error {
-	partition := struct {
-		start, length int64
-		number        int32
-		names         [128]byte
-	}{start: p.Offset(), length: p.Size(), number: int32(number)}
-	request := struct {
-		operation, flags, size int32
-		data                   unsafe.Pointer
-	}{operation: unix.BLKPG_RESIZE_PARTITION, size: int32(unsafe.Sizeof(partition)), data: unsafe.Pointer(&partition)}
-	_, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&request)))
-	runtime.KeepAlive(&partition)
-	if errno != 0 {
-		return errno
-	}
-	return nil
 }
 
 // repairSuperblock applies ext4.RepairSuperblock to a partition, unless that is already mounted.

@@ -7,13 +7,14 @@
 //
 //  1. It mounts /dev, /proc and /sys (mount.go).
 //  2. It loads the kernel modules for the machine's devices, including devices that are plugged in
-//     later (hardware.go).
+//     later (hardware.go, modem.go), with the owner's options (kerneloptions.go).
 //  3. It arms a watchdog, which reboots the machine if the boot or the node hangs (guard.go,
 //     watchdog.go).
 //  4. It finds the boot disk (disk.go). If a power failure interrupted a system update, it
 //     completes that update or rolls it back (boot.go, versions.go).
 //  5. It grows the data partition to fill the disk, and erases that partition if a factory reset
-//     was requested (data.go). If the data are on a data disk, it waits for that disk (locate.go).
+//     was requested (partitions.go, data.go). If the data are on a data disk, it waits for that disk
+//     (locate.go).
 //  6. It loads the settings. If an operator has copied a cairn.toml to the boot partition, that
 //     file replaces the stored settings (settings.go). It then finishes a move of the system or
 //     the data to another disk (moves.go).
@@ -39,7 +40,8 @@
 // All output goes to the kernel log, which appears on the screen and the serial port
 // (kernellog.go). After a failure, the end of that log is written to the boot partition, where an
 // operator can read it on another computer. The status LED shows whether the machine is starting,
-// serving or broken (lights.go). A Go panic is reported after the reboot that follows it (crash.go).
+// serving or broken (lights.go). A Go panic is reported after the reboot that follows it (crash.go),
+// and so is every other boot without a shutdown before it (boots.go).
 //
 // Only the binary in the disk image includes this package (build tag appliance in cmd/cairn). The
 // subpackages settings, status and bundle are also used by other programs.

@@ -49,7 +49,7 @@ func TestScanLoadsTheModulesOfTheCPU(t *testing.T) {
 	var loaded []string
 	h := hardware{
 		index: &kmodule.Index{Modules: []kmodule.Module{{Name: "coretemp", Aliases: []string{"cpu:type:x86,ven0000fam*mod*:feature:*01C0*"}}}},
-		load:  func(file string) error { loaded = append(loaded, file); return nil },
+		load:  func(file, _ string) error { loaded = append(loaded, file); return nil },
 		done:  map[string]bool{},
 	}
 	if h.scan(sys); !slices.Equal(loaded, []string{kmodule.File("", "coretemp")}) {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"cairn/platform/appliance/internal/bootlog"
 )
 
 const (
@@ -69,15 +71,13 @@ func (m *machine) guard(modules *hardware) {
 	starving := false
 	for began := time.Now(); ; time.Sleep(feedPause) {
 		dogs.arm(time.Since(began))
-		m.mu.Lock()
-		alive := m.service.alive(time.Since(m.began))
-		m.mu.Unlock()
+		alive := !m.starving()
 		for _, dog := range dogs.armed {
 			// To trigger the reboot, stop sending keep-alives but leave the device open. Closing it
 			// counts as a keep-alive, and permanently stops some hardware watchdogs
 			// (drivers/watchdog/watchdog_dev.c, watchdog_release).
 			if !alive && !starving {
-				m.log.Error("the node is making no progress: the watchdog will restart the machine", "within", dog.Time)
+				m.log.Error(bootlog.Starving, "within", dog.Time)
 			} else if alive {
 				if err := dog.feed(); err != nil {
 					m.log.Error("cannot send a keep-alive to the watchdog", "error", err)
@@ -86,6 +86,13 @@ func (m *machine) guard(modules *hardware) {
 		}
 		starving = !alive
 	}
+}
+
+// starving reports whether the watchdog is about to restart the machine.
+func (m *machine) starving() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.service.alive(time.Since(m.began))
 }
 
 // expectProgress sets a deadline for the step that starts now: unless expectProgress is called

@@ -6,20 +6,23 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/kmodule"
+	"cairn/platform/host"
 )
 
 // hardware loads the kernel modules that the machine's devices need. It is not safe for concurrent
 // use.
 type hardware struct {
-	index *kmodule.Index
-	load  func(file string) error
-	done  map[string]bool // modules already attempted
-	log   *slog.Logger
+	index   *kmodule.Index
+	options kmodule.Options
+	load    func(file, parameters string) error
+	done    map[string]bool // modules already attempted
+	log     *slog.Logger
 }
 
 // newHardware reads the module index of the running kernel.
@@ -36,13 +39,16 @@ func newHardware(log *slog.Logger) (*hardware, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &hardware{index: index, load: loadModule, done: map[string]bool{}, log: log}, nil
+	cmdline, delivered := bootOptionsOf("/")
+	h := &hardware{index: index, options: append(cmdline, delivered...), load: loadModule, done: map[string]bool{}, log: log}
+	warnOf(log, "built-in-options", h.applyOptions("/", delivered))
+	return h, nil
 }
 
 // clone returns a separate module loader for use by another goroutine. The two loaders need no
 // coordination, because the kernel refuses to load a module twice.
 func (h *hardware) clone() *hardware {
-	return &hardware{index: h.index, load: h.load, done: map[string]bool{}, log: h.log}
+	return &hardware{index: h.index, options: h.options, load: h.load, done: map[string]bool{}, log: h.log}
 }
 
 // want loads the named modules, each after its dependencies. A module that finds no device (ENODEV)
@@ -54,7 +60,7 @@ func (h *hardware) want(names ...string) {
 				continue
 			}
 			h.done[m.Name] = true
-			err := h.load(kmodule.File(h.index.Release, m.Name))
+			err := h.loadWithOptions(m.Name)
 			if err != nil && !errors.Is(err, unix.EEXIST) && !errors.Is(err, unix.ENODEV) {
 				h.log.Warn("kernel module not loaded", "module", m.Name, "error", err)
 			}
@@ -62,8 +68,33 @@ func (h *hardware) want(names ...string) {
 	}
 }
 
-// device loads the modules that match a device's modalias.
-func (h *hardware) device(modalias string) { h.want(h.index.Match(modalias)...) }
+// loadWithOptions loads a module without its options if it rejects them: the machine may need the driver
+// to receive better ones.
+func (h *hardware) loadWithOptions(module string) error {
+	file, parameters := kmodule.File(h.index.Release, module), h.options.For(module)
+	err := h.load(file, parameters)
+	if parameters == "" || errors.Is(err, unix.EEXIST) || errors.Is(err, unix.ENODEV) {
+		return err
+	}
+	if err == nil {
+		// The kernel only logs an unknown parameter (kernel/module/main.c, unknown_module_param_cb).
+		if log, _ := kernelLog(); strings.Contains(string(log), module+": unknown parameter") {
+			warnOf(h.log, module, []host.Problem{optionProblem(parameters, "has a name that "+module+" does not know")})
+		}
+		return nil
+	}
+	warnOf(h.log, module, []host.Problem{optionProblem(parameters, fmt.Sprintf("is rejected by %s: %v", module, err))})
+	return h.load(file, "")
+}
+
+// device loads the modules that match a device's modalias, or switches a modem to Ethernet mode.
+func (h *hardware) device(modalias string) {
+	if commands := modeSwitchFor(modalias, h.options); commands != nil {
+		go h.switchModems(modalias, commands)
+		return
+	}
+	h.want(slices.DeleteFunc(h.index.Match(modalias), h.options.Blocks)...)
+}
 
 // scan loads the modules for all devices that the kernel has found so far.
 func (h *hardware) scan(sys string) {
@@ -78,13 +109,13 @@ func (h *hardware) scan(sys string) {
 }
 
 // loadModule loads a compressed module. The kernel decompresses it and verifies its signature.
-func loadModule(file string) error {
+func loadModule(file, parameters string) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // read-only
-	return unix.FinitModule(int(f.Fd()), "", unix.MODULE_INIT_COMPRESSED_FILE)
+	return unix.FinitModule(int(f.Fd()), parameters, unix.MODULE_INIT_COMPRESSED_FILE)
 }
 
 // events is a netlink socket that receives the kernel's hotplug events (lib/kobject_uevent.c).

@@ -85,14 +85,29 @@ func parts(line []byte) (all []string) {
 // kernelLog returns the contents of the kernel's ring buffer, one line per message, each prefixed
 // with the seconds since boot.
 func kernelLog() ([]byte, error) {
+	fd, err := openMessages()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = unix.Close(int(fd)) }() // opened read-only
+	return fd.read()
+}
+
+// messages is a file descriptor that reads the kernel's ring buffer.
+type messages int
+
+func openMessages() (messages, error) {
 	fd, err := unix.Open("/dev/kmsg", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("read the kernel's log: %w", err)
+		return 0, fmt.Errorf("read the kernel's log: %w", err)
 	}
-	defer func() { _ = unix.Close(fd) }() // opened read-only
-	var all []byte
+	return messages(fd), nil
+}
+
+// read returns the lines since the last call.
+func (fd messages) read() (all []byte, _ error) {
 	for buf := make([]byte, messageMax); ; {
-		n, err := unix.Read(fd, buf)
+		n, err := unix.Read(int(fd), buf)
 		switch {
 		case errors.Is(err, unix.EPIPE), errors.Is(err, unix.EINTR): // EPIPE: unread messages were overwritten
 			continue

@@ -281,6 +281,7 @@ func (m *machine) finishMoves() error {
 
 // lastPass completes an order while no node runs. It returns only if the order was not committed.
 func (m *machine) lastPass(o move.Order, resumed bool) (err error) {
+	endBoot(m.log) // the copy must not look like the disk of a machine that lost power
 	var s move.Machine
 	var staged move.Disk
 	if resumed {

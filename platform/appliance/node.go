@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -238,15 +236,7 @@ func (m *machine) writeReport(boot *bootPartition, why string) {
 		m.log.Error("cannot read the kernel log", "error", err)
 	}
 	text = append([]byte(why+"\n\n"+m.crash), text[max(len(text)-reportBytes, 0):]...)
-	err = boot.change(func() error {
-		f, err := os.Create(filepath.Join(bootDir, reportName))
-		if err != nil {
-			return err
-		}
-		_, err = f.Write(text)
-		return errors.Join(err, f.Sync(), f.Close())
-	})
-	if err != nil {
+	if err := boot.writeAll(reportName, text); err != nil {
 		m.log.Error("cannot write the log to the boot partition", "error", err)
 	}
 }

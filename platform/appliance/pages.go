@@ -30,7 +30,7 @@ type Page struct {
 // operations returns what an admin can do with the machine.
 func (m *machine) operations() status.Operations {
 	return status.Operations{
-		Status: m.describe, Log: kernelLog, Update: m.installUpdate, Time: m.setTime, Reset: m.reset, Disks: m.listDisks, Move: m.requestMove,
+		Status: m.describe, Log: machineLog, Update: m.installUpdate, Time: m.setTime, Reset: m.reset, Disks: m.listDisks, Move: m.requestMove,
 		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 	}

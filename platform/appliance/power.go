@@ -137,6 +137,7 @@ func shutDown(how exitAction, dirs []string, log *slog.Logger) {
 		if err := timekeeping.Remember(timekeeping.System(), filepath.Join(dataDir, timeFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			log.Warn("cannot save the current time; a machine without a clock battery will boot with an older time", "error", err)
 		}
+		endBoot(log)
 		showCrashes() // closes the crash file, which would keep the data partition busy
 		unix.Sync()
 		for _, dir := range dirs {

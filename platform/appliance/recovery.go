@@ -94,6 +94,7 @@ func (m *machine) restartIfLogDirFailed(up time.Duration) {
 // afterExit decides what to do after the node exits, and records the decision in m.ending.
 func (m *machine) afterExit(code int) {
 	m.expectProgress(stopMax)
+	m.saveKernelOptions()
 	if m.ending.get() == powerOff {
 		return
 	}
@@ -174,8 +175,12 @@ func (m *machine) reopenBoot() (*bootPartition, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Unmount(bootDir, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: not mounted
-		return nil, fmt.Errorf("unmount %s: %w", bootDir, err)
+	for _, dir := range []string{bootDir, setupDir} {
+		err := unix.Unmount(dir, unix.MNT_DETACH)
+		if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) { // not mounted
+			return nil, fmt.Errorf("unmount %s: %w", dir, err)
+		}
 	}
-	return openBoot(d)
+	boot, err := openBoot(d)
+	return boot, errors.Join(err, boot.openSetup(d))
 }

@@ -21,7 +21,11 @@ func (m *machine) confirmSettings() error {
 	if m.versions.waits.Load() != nil && m.settingsStore.left() > 0 {
 		return errConfirmOnTrial
 	}
-	return m.settingsStore.confirm()
+	if err := m.settingsStore.confirm(); err != nil {
+		return err
+	}
+	m.saveKernelOptions()
+	return nil
 }
 
 // dropStaleCopies removes each checksummed copy (engine/internal/storage/smallfile) that is older than its

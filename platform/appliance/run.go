@@ -47,7 +47,10 @@ const (
 // essentialModules are the kernel modules that are loaded explicitly, because no device requests
 // them. One of them is evdev, which the power button needs. A button with a built-in driver appears
 // before PID 1 starts, so PID 1 misses the button's request for that module.
-var essentialModules = []string{"evdev", "ext4", "vfat", "nls_cp437", "nls_ascii", "efivarfs", "8021q", "ledtrig_timer", "zram"}
+var essentialModules = []string{
+	"evdev", "ext4", "vfat", "nls_cp437", "nls_ascii", "efivarfs", "efi_pstore", "ledtrig_timer", "zram",
+	"8021q", "tcp_diag", "udp_diag", "sch_ingress", "cls_bpf",
+}
 
 // machine holds the state of the running appliance.
 type machine struct {
@@ -175,6 +178,8 @@ func (m *machine) prepare() (err error) {
 		return err
 	}
 	m.recordCrashes()
+	m.recordBoot()
+	m.saveKernelOptions()
 	m.growData(dataSize)
 	m.tune()
 	m.connect()

@@ -57,11 +57,13 @@ func (m *machine) openSettings() *settingsStore {
 	w := &settingsStore{
 		kept: filepath.Join(dataDir, settingsName), tried: "/run/cairn-trial", run: "/run/cairn-settings", read: m.program.Settings, now: uptime, log: m.log,
 	}
-	if taken, err := w.take(bootDir, m.boot.change); err != nil {
-		m.log.Error("cannot import the settings on the boot partition: fix the file and restart the machine", "error", err)
-		m.report("cannot import the settings on the boot partition: " + err.Error())
-	} else if taken {
-		m.log.Info("imported the settings from the boot partition")
+	for _, b := range m.boot.all() {
+		if taken, err := w.take(b.dir, b.change); err != nil {
+			m.log.Error("cannot import the settings on the boot partition: fix the file and restart the machine", "error", err)
+			m.report("cannot import the settings on the boot partition: " + err.Error())
+		} else if taken {
+			m.log.Info("imported the settings from the boot partition")
+		}
 	}
 	if err := w.open(); err != nil {
 		m.log.Error("cannot load the machine's settings: continuing without them", "error", err)

@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -20,7 +21,14 @@ const (
 )
 
 func (m *machine) siteFile() *firstboot.Site {
-	return &firstboot.Site{Boot: bootDir, Kept: filepath.Join(dataDir, "site-file"), Change: m.boot.change, Wipe: wipe, Load: m.program.SiteFile}
+	site := &firstboot.Site{Boot: bootDir, Kept: filepath.Join(dataDir, "site-file"), Change: m.boot.change, Wipe: wipe, Load: m.program.SiteFile}
+	// The other names remain if a power failure has interrupted the wipe.
+	b := cmp.Or(m.boot.holding(firstboot.FileName, firstboot.FileName+".txt"),
+		m.boot.holding(firstboot.VariablesName, firstboot.VariablesName+".txt", "secrets", "models", "steps"))
+	if b != nil {
+		site.Boot, site.Change = b.dir, b.change
+	}
+	return site
 }
 
 // takeSiteFile imports a site file from the boot partition.

@@ -4,10 +4,11 @@
 //	0           4 MiB    (partition table)
 //	4 MiB       256 MiB  1 cairn-boot  FAT32   firmware, systemd-boot, kernels with cairn, cairn.toml
 //	260 MiB     1 MiB    2 cairn-meta          which slot is good: package platform/appliance/slot
-//	264 MiB     64 MiB   3 cairn-data  ext4    grows on first boot to the end of the disk
+//	261 MiB     3 MiB    3 cairn-setup FAT16   the files of users; a Raspberry Pi has no such partition
+//	264 MiB     64 MiB   4 cairn-data  ext4    grows on first boot to the end of the disk
 //	328 MiB     1 MiB    (backup of the partition table)
 //
-// Partitions begin at multiples of 4 MiB, the erase block size of common SD cards. The same Layout
+// Large partitions begin at multiples of 4 MiB, the erase block size of SD cards. The same Layout
 // always produces the same bytes, and writing the result of Read reproduces the image. That is how
 // a file is added to an existing image. The package starts no goroutine. It must not write to real
 // disks, which is the job of package flash.
@@ -34,9 +35,10 @@ const (
 	bootSize = 256 * mib
 	metaAt   = bootAt + bootSize
 	dataAt   = metaAt + alignment
+	setupAt  = dataAt - gpt.SetupSize
 
 	SystemAt  = bootAt            // the first byte after the partition table
-	SystemEnd = metaAt + MetaSize // the end of the system partitions; only data follows
+	SystemEnd = metaAt + MetaSize // the end of the system partitions; only users' files follow
 
 	MetaSize = slot.MetaSize              // size of the cairn-meta partition in bytes
 	Size     = dataAt + ext4.Size + 1*mib // size of an image in bytes
@@ -63,10 +65,14 @@ type Layout struct {
 	Time    time.Time
 	Boot    []fat.File
 	Meta    []byte // contents of the cairn-meta partition; at most MetaSize bytes
+	Setup   []byte // contents of the cairn-setup partition; nil if the image has none
 
 	// Hybrid also lists the boot partition in the MBR, as the Raspberry Pi firmware requires.
 	Hybrid bool
 }
+
+// NewSetup returns the contents of a new cairn-setup partition.
+func NewSetup() []byte { return gpt.SetupVolume(setupAt / gpt.SectorSize) }
 
 // Write writes an image of Size bytes. w must initially contain only zeros, like a new file.
 func Write(w io.WriterAt, l Layout) error {
@@ -89,24 +95,38 @@ func Write(w io.WriterAt, l Layout) error {
 	if err := ext4.Write(io.NewOffsetWriter(w, dataAt)); err != nil {
 		return fmt.Errorf("partition %s: %w", gpt.DataName, err)
 	}
-	return table(l.Hybrid).Write(w)
+	t := table(l.Hybrid)
+	if l.Setup != nil {
+		if len(l.Setup) > gpt.SetupSize {
+			return fmt.Errorf("%d bytes do not fit into the partition %s", len(l.Setup), gpt.SetupName)
+		}
+		if _, err := w.WriteAt(l.Setup, setupAt); err != nil {
+			return fmt.Errorf("partition %s: %w", gpt.SetupName, err)
+		}
+		t, _ = t.WithSetup(gpt.ImageID(4)) // the table has the gap
+	}
+	return t.Write(w)
 }
 
-// table returns the partition table that every image has. PID 1 may later assign new IDs to the
+// table returns the partitions that every image has. PID 1 may later assign new IDs to the
 // disk and its partitions.
 func table(hybrid bool) gpt.Table {
-	part := func(kind gpt.GUID, id, name string, at, size int64) gpt.Partition {
+	part := func(kind gpt.GUID, id byte, name string, at, size int64) gpt.Partition {
 		return gpt.Partition{
-			Type: kind, ID: gpt.MustGUID("6361726E-0000-4000-8000-" + id), Name: name,
+			Type: kind, ID: gpt.ImageID(id), Name: name,
 			First: at / gpt.SectorSize, Last: (at+size)/gpt.SectorSize - 1,
 		}
 	}
+	bootType := gpt.TypeEFI
+	if hybrid { // a Raspberry Pi also boots from the type that desktops show
+		bootType = gpt.TypeBasicData
+	}
 	return gpt.Table{
-		ID: gpt.MustGUID("6361726E-0000-4000-8000-000000000000"), Sectors: Size / gpt.SectorSize, Hybrid: hybrid,
+		ID: gpt.ImageID(0), Sectors: Size / gpt.SectorSize, Hybrid: hybrid,
 		Partitions: []gpt.Partition{
-			part(gpt.TypeEFI, "000000000001", gpt.BootName, bootAt, bootSize),
-			part(typeMeta, "000000000002", gpt.MetaName, metaAt, MetaSize),
-			part(gpt.TypeLinux, "000000000003", gpt.DataName, dataAt, ext4.Size),
+			part(bootType, 1, gpt.BootName, bootAt, bootSize),
+			part(typeMeta, 2, gpt.MetaName, metaAt, MetaSize),
+			part(gpt.TypeLinux, 3, gpt.DataName, dataAt, ext4.Size),
 		},
 	}
 }
@@ -119,12 +139,13 @@ func Renewed(d io.ReaderAt, size int64, image Layout) (gpt.Table, error) {
 	if err != nil {
 		return t, fmt.Errorf("%w: %w", ErrNotCairn, err)
 	}
-	for i, p := range table(false).Partitions {
-		if len(t.Partitions) <= i || t.Partitions[i].Name != p.Name || t.Partitions[i].First != p.First {
+	for _, p := range table(false).Partitions {
+		if i := t.Index(p.Name); i < 0 || t.Partitions[i].First != p.First {
 			return t, fmt.Errorf("%w: unexpected partition layout", ErrNotCairn)
 		}
 	}
 	t.Hybrid = image.Hybrid
+	t.Partitions[t.Index(gpt.BootName)].Type = table(image.Hybrid).Partitions[0].Type
 	return t, nil
 }
 
@@ -134,7 +155,11 @@ func Read(r io.ReaderAt, size int64) (Layout, gpt.Table, error) {
 	if err != nil {
 		return Layout{}, t, fmt.Errorf("%w: %w", ErrNotCairn, err)
 	}
-	if len(t.Partitions) != 3 || t.Partitions[0].Name != gpt.BootName || t.Partitions[1].Name != gpt.MetaName || t.Partitions[2].Name != gpt.DataName {
+	data, hasSetup := 2, t.Index(gpt.SetupName) == 2
+	if hasSetup {
+		data++
+	}
+	if len(t.Partitions) != data+1 || t.Index(gpt.BootName) != 0 || t.Index(gpt.MetaName) != 1 || t.Index(gpt.DataName) != data {
 		return Layout{}, t, fmt.Errorf("%w: unexpected partition layout", ErrNotCairn)
 	}
 	if t.Sectors*gpt.SectorSize > size {
@@ -148,6 +173,12 @@ func Read(r io.ReaderAt, size int64) (Layout, gpt.Table, error) {
 	l := Layout{Time: volume.Time, Hybrid: t.Hybrid, Meta: make([]byte, MetaSize)}
 	if _, err := r.ReadAt(l.Meta, meta.Offset()); err != nil {
 		return l, t, fmt.Errorf("partition %s: %w", gpt.MetaName, err)
+	}
+	if hasSetup {
+		l.Setup = make([]byte, gpt.SetupSize)
+		if _, err := r.ReadAt(l.Setup, t.Partitions[2].Offset()); err != nil {
+			return l, t, fmt.Errorf("partition %s: %w", gpt.SetupName, err)
+		}
 	}
 	for _, f := range files {
 		if f.Name != about {

@@ -51,8 +51,13 @@ var groups = []group{
 	{"amd64 arm64", "i40e ice iavf igbvf ixgbevf bnx2 bnxt_en mlx5_core"},
 	// USB network adapters.
 	{"", "r8152 r8153_ecm asix ax88179_178a aqc111 cdc_ether cdc_ncm smsc75xx smsc95xx lan78xx"},
-	// VLANs.
-	{"", "8021q"},
+	// USB modems and phones that do not use one of the above.
+	{"", "rndis_host cdc_eem"},
+	// VLANs, the list of connections for failover, and the packet filter of uplink-only interfaces.
+	{"", "8021q tcp_diag udp_diag sch_ingress cls_bpf"},
+
+	// The log of a kernel panic, in UEFI variables.
+	{"amd64 arm64", "efi_pstore"},
 
 	// Watchdogs. A PC's iTCO watchdog is discovered through its bus controllers. softdog is for
 	// machines without a hardware watchdog.

@@ -84,19 +84,21 @@ type Table struct {
 
 // Grow returns the table adjusted for a disk with the given number of sectors. The last partition
 // is extended to the end of the disk, and its end is rounded down to a multiple of the align
-// parameter. Grow also reports whether the table must be written, because the disk has grown or a
+// parameter. Grow also reports whether the table must be written, because it has changed or a
 // copy of the table is damaged.
 func (t Table) Grow(sectors, align int64) (Table, bool) {
 	damaged := t.Damaged
 	t.Damaged = false
-	if sectors <= t.Sectors || len(t.Partitions) == 0 {
+	if sectors < t.Sectors || len(t.Partitions) == 0 {
 		return t, damaged
 	}
+	moved := sectors > t.Sectors
 	t.Sectors = sectors
 	t.Partitions = slices.Clone(t.Partitions)
 	last := &t.Partitions[len(t.Partitions)-1]
+	before := last.Last
 	last.Last = max(last.Last, (t.lastUsable()+1)/align*align-1)
-	return t, true
+	return t, damaged || moved || last.Last > before
 }
 
 // Check validates the table.

@@ -125,9 +125,16 @@ func TestAPowerCutLeavesATable(t *testing.T) {
 	}
 }
 
-func TestGrowLeavesADiskOfTheSameSize(t *testing.T) {
-	if _, grown := sample(13*mib).Grow(13*mib, 1); grown {
-		t.Error("a disk of the same size grew")
+func TestGrowLeavesAFullDisk(t *testing.T) {
+	table := sample(13 * mib)
+	full, grown := table.Grow(table.Sectors, 1)
+	if !grown {
+		t.Error("the free space of a disk of the same size is not used")
+	}
+	for _, sectors := range []int64{table.Sectors, table.Sectors - 1} {
+		if _, grown := full.Grow(sectors, 1); grown {
+			t.Errorf("a full disk of %d sectors grew", sectors)
+		}
 	}
 }
 

@@ -15,7 +15,19 @@ type GUID [16]byte
 var (
 	TypeEFI   = MustGUID("C12A7328-F81F-11D2-BA4B-00A0C93EC93B") // the EFI system partition
 	TypeLinux = MustGUID("0FC63DAF-8483-4772-8E79-3D69D8477DE4")
+	// TypeBasicData is the type of the FAT partitions that desktops mount.
+	TypeBasicData = MustGUID("EBD0A0A2-B9E5-4433-87C0-68B6B72699C7")
 )
+
+// ImageID returns an ID that is the same in every image: 0 is the disk's, and others are partitions'.
+func ImageID(n byte) GUID {
+	id := MustGUID("6361726E-0000-4000-8000-000000000000")
+	id[15] = n
+	return id
+}
+
+// OfImage reports whether g is an ImageID, and so not unique.
+func (g GUID) OfImage() bool { return g == ImageID(g[15]) }
 
 // MustGUID parses a GUID in its usual text form. It panics on invalid input, so use it only for
 // constants.

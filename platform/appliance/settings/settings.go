@@ -24,6 +24,8 @@ type Settings struct {
 	Network Network
 	// Disks names the disks to which the machine moves its system and its data.
 	Disks Disks
+	// Kernel holds options for drivers.
+	Kernel Kernel
 	// Node holds the node's settings, as a cairn.toml for `cairn start --config`.
 	Node []byte
 	// WithoutAdmin is the whole cairn.toml with the admin removed.
@@ -49,7 +51,7 @@ func (s Settings) Check() error {
 	} else if n := utf8.RuneCountInString(s.Admin.Password); n > 0 && (n < 8 || n > 256 || strings.ContainsFunc(s.Admin.Password, invalidInPassword)) {
 		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only Western European letters, digits, spaces and punctuation"))
 	}
-	return errors.Join(append(errs, s.Network.Check(), s.Disks.check())...)
+	return errors.Join(append(errs, s.Network.Check(), s.Disks.check(), s.Kernel.check())...)
 }
 
 // invalidInPassword reports whether a character is not allowed in a password. The cluster would
