@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/timekeeping"
 	"cairn/platform/clock"
+	"cairn/platform/host"
 )
 
 // Files on the data partition that store the DHCP leases and the last known time.
@@ -33,9 +35,14 @@ func (m *machine) connect() {
 				m.log.Warn("cannot set the host name", "error", err)
 			}
 		},
+		Stalled: func(link string) { go m.rebootForNetwork(link) },
 		Changed: func(s network.State) {
-			m.log.Info("network: " + strings.ReplaceAll(strings.TrimSpace(s.String()), "\n", "; "))
-			if before := m.network.Swap(&s); hasNewLink(before, s) {
+			before := m.network.Swap(&s)
+			if before == nil || before.String() != s.String() {
+				m.log.Info("network: " + strings.ReplaceAll(strings.TrimSpace(s.String()), "\n", "; "))
+				publish(m.log, "network", networkProblems(s))
+			}
+			if hasNewLink(before, s) {
 				wake(linkUp)
 			}
 			wake(changed)
@@ -62,6 +69,34 @@ func (m *machine) connect() {
 		Synchronised: func(s timekeeping.Source) { m.clock.source.Store(&s) },
 		Report:       func(what string) { m.log.Info("clock: " + what) },
 	})
+}
+
+// networkProblems returns what `cairn doctor` shows of the network.
+func networkProblems(s network.State) (problems []host.Problem) {
+	if len(s.Failures) > 0 {
+		problems = append(problems, host.Problem{Kind: host.FailedRoute, Text: strings.Join(s.Failures, "; ")})
+	}
+	for _, l := range s.Links {
+		if l.Reset {
+			text := l.Name + " was reset, because it had a link but nothing responded; if the network was up, " +
+				"try eee = false and offloads = false in its [[network.card]]"
+			problems = append(problems, host.Problem{Kind: host.StalledNetwork, Text: text})
+		}
+	}
+	return problems
+}
+
+// rebootForNetwork reboots a machine whose interface has stalled, unless it has done so too often.
+func (m *machine) rebootForNetwork(link string) {
+	why := "nothing responds on " + link + ", even after resets"
+	if record := boots.Load(); record == nil || !record.AllowReboot(time.Now()) {
+		m.log.Error(why + ", and the machine has reached its limit of reboots")
+		return
+	}
+	m.log.Error(why + ": restarting the machine")
+	m.expectProgress(stopMax)
+	m.report(why)
+	m.ending.now(reboot)
 }
 
 // hasNewLink reports whether a link has carrier that had none in the earlier state, which may be nil.

@@ -179,7 +179,7 @@ func (m *machine) describe() status.Status {
 		s.Kept, s.Trial = false, *why
 	}
 	if n := m.network.Load(); n != nil {
-		s.Network = n.String()
+		s.Network = n.String() + n.Routing()
 	}
 	return s
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/network/lease"
+	"cairn/platform/internal/uplinkonly"
 )
 
 // found is the state of a network link as read from the kernel.
@@ -27,6 +28,7 @@ type found struct {
 	random   bool           // the hardware has no permanent MAC address, so each boot gets a random address
 	all      []netip.Prefix // all addresses, including those not set by this package
 	gateways []netip.Addr   // gateways of all default routes
+	routers  []netip.Addr   // those from IPv6 router advertisements
 }
 
 // ours is the netlink route protocol with which this package marks the routes that it creates.
@@ -44,7 +46,10 @@ func observe() ([]found, error) {
 	add := func(l netlink.Link, parent string, vlan int) {
 		a := l.Attrs()
 		links = append(links, found{
-			Link:  Link{Name: a.Name, MAC: a.HardwareAddr.String(), Parent: parent, VLAN: vlan, MTU: a.MTU, Up: a.Flags&net.FlagUp != 0, SLAAC: usesSLAAC(a.Name)},
+			Link: Link{
+				Name: a.Name, MAC: a.HardwareAddr.String(), Parent: parent, VLAN: vlan, MTU: a.MTU, Up: a.Flags&net.FlagUp != 0,
+				SLAAC: ipv6Switch(a.Name, acceptRA), noRouters: !ipv6Switch(a.Name, acceptRouters), UplinkOnly: a.Alias == uplinkonly.Alias,
+			},
 			index: a.Index, mac: a.HardwareAddr, carrier: a.RawFlags&unix.IFF_LOWER_UP != 0 && a.Flags&net.FlagUp != 0,
 			// The kernel records a permanent address only if the driver finds one in the hardware
 			// (register_netdevice).
@@ -115,6 +120,9 @@ func (f *found) addRoute(r netlink.Route) {
 	if to.Bits() == 0 && via.IsValid() && !slices.Contains(f.gateways, via) {
 		f.gateways = append(f.gateways, via)
 	}
+	if to.Bits() == 0 && via.IsValid() && r.Protocol == unix.RTPROT_RA {
+		f.routers = append(f.routers, via)
+	}
 	if r.Protocol == ours {
 		f.Routes = append(f.Routes, Route{lease.Route{To: to, Via: via}, r.Priority})
 	}
@@ -135,23 +143,52 @@ func isWireless(name string) bool {
 	return err == nil
 }
 
-func acceptRouters(name string) string {
-	return filepath.Join("/proc/sys/net/ipv6/conf", name, "accept_ra")
-}
+// Switches of a link's IPv6 configuration.
+const (
+	ipv6Conf      = "/proc/sys/net/ipv6/conf"
+	acceptRA      = "accept_ra"
+	acceptRouters = "accept_ra_defrtr"
+)
 
-// usesSLAAC reports whether a link accepts IPv6 router advertisements. Without IPv6 it returns
-// true, the default, because there is nothing to disable.
-func usesSLAAC(name string) bool {
-	b, err := os.ReadFile(acceptRouters(name))
+// ipv6Switch reports whether a switch is on. Without IPv6 it returns true, the default, because there is
+// nothing to disable.
+func ipv6Switch(link, name string) bool {
+	b, err := os.ReadFile(filepath.Join(ipv6Conf, link, name))
 	return err != nil || strings.TrimSpace(string(b)) != "0"
 }
 
-// apply carries out one step.
-func apply(s Step) error {
-	if err := s.apply(); err != nil {
-		return fmt.Errorf("%s: %w", s, err)
+func setIPv6Switch(link, name string, on bool) error {
+	err := os.WriteFile(filepath.Join(ipv6Conf, link, name), []byte{'0' + byte(number(on))}, 0o644)
+	return ignoreMissing(err, fs.ErrNotExist)
+}
+
+// forgetRouters deletes the default routes that a link has from router advertisements.
+func forgetRouters(l netlink.Link) error {
+	routes, err := netlink.RouteList(l, netlink.FAMILY_V6)
+	for _, r := range routes {
+		if r.Protocol == unix.RTPROT_RA && (r.Dst == nil || prefixOf(r.Dst).Bits() == 0) {
+			err = errors.Join(err, ignoreMissing(netlink.RouteDel(&r), unix.ESRCH))
+		}
 	}
-	return nil
+	return err
+}
+
+// apply carries out the steps. A link whose packet filter fails is not configured further.
+func apply(steps []Step) error {
+	var errs []error
+	unfiltered := ""
+	for _, s := range steps {
+		if s.link.Name == unfiltered {
+			continue
+		}
+		if err := s.apply(); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", s, err))
+			if s.do == setFilter {
+				unfiltered = s.link.Name
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func (s Step) apply() error {
@@ -176,11 +213,11 @@ func (s Step) apply() error {
 	case setMTU:
 		return netlink.LinkSetMTU(l, s.link.MTU)
 	case setSLAAC:
-		err := os.WriteFile(acceptRouters(s.link.Name), []byte{'0' + byte(number(s.link.SLAAC))}, 0o644)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
+		return setIPv6Switch(s.link.Name, acceptRA, s.link.SLAAC)
+	case setRouters:
+		return errors.Join(setIPv6Switch(s.link.Name, acceptRouters, !s.link.noRouters), forgetRouters(l))
+	case setFilter:
+		return filterLink(l, s.link.UplinkOnly)
 	case setUp:
 		return netlink.LinkSetUp(l)
 	case addAddress:
@@ -217,44 +254,4 @@ func (r Route) request(l netlink.Link) *netlink.Route {
 		q.Scope = netlink.SCOPE_LINK
 	}
 	return q
-}
-
-// gatewayReachable reports whether the kernel's neighbour table shows a gateway as reachable. It
-// also triggers a new probe of the gateway, whose result the next call sees. The last argument is
-// the result of the previous call, and is returned again while a probe is pending.
-func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
-	// With NTF_USE the kernel sends a probe if it has no MAC address for the neighbour, and changes
-	// nothing else (neigh_event_send).
-	ask := netlink.Neigh{LinkIndex: index, Family: netlink.FAMILY_V4, IP: gateway.AsSlice(), Flags: netlink.NTF_USE}
-	if gateway.Is6() {
-		ask.Family = netlink.FAMILY_V6
-	}
-	now := false
-	if neighbours, err := netlink.NeighList(index, ask.Family); err == nil {
-		for _, n := range neighbours {
-			if a, _ := netip.AddrFromSlice(n.IP); a.Unmap() != gateway {
-				continue
-			}
-			now = verdict(n.State, before)
-			// The neighbour entry is stale. Request a probe now, because the kernel itself would
-			// wait 5 s.
-			if n.State&(netlink.NUD_STALE|netlink.NUD_DELAY) != 0 {
-				// Keep NTF_ROUTER: a neighbour that loses this flag loses its routes too.
-				ask.Flags, ask.State, ask.HardwareAddr = n.Flags&netlink.NTF_ROUTER, netlink.NUD_PROBE, n.HardwareAddr
-			}
-		}
-	}
-	// A failure shows up in the neighbour's state at the next call.
-	_ = netlink.NeighSet(&ask)
-	return now
-}
-
-func verdict(state int, before bool) bool {
-	switch {
-	case state&(netlink.NUD_REACHABLE|netlink.NUD_PERMANENT|netlink.NUD_NOARP) != 0:
-		return true
-	case state&(netlink.NUD_STALE|netlink.NUD_DELAY|netlink.NUD_PROBE) != 0:
-		return before
-	}
-	return false
 }

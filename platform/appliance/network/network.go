@@ -9,12 +9,10 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -64,6 +62,9 @@ type Config struct {
 	// Changed, if not nil, is called with the new state after each change. It must not block on the
 	// Network.
 	Changed func(State)
+	// Stalled, if not nil, is called when resets have not revived an interface that once worked, and the
+	// machine is cut off. It must not block on the Network.
+	Stalled func(link string)
 }
 
 // Network configures this machine's network interfaces.
@@ -85,6 +86,9 @@ type Network struct {
 	problems  map[string]string // error texts, keyed by operation
 	written   map[string]string // last written content, by file name
 	announcer announcer
+	paths     paths
+	// withoutRules is set while the kernel is known to have none of the rules of replies.go.
+	withoutRules bool
 	// published is the State last passed to Config.Changed. It is kept as text, because State
 	// contains slices and cannot be compared with ==.
 	published string
@@ -122,6 +126,7 @@ func (n *Network) Run(ctx context.Context) error {
 		return err
 	}
 	n.restore()
+	defer n.paths.close()
 	defer func() {
 		for _, p := range n.ports {
 			n.close(p)
@@ -132,7 +137,7 @@ func (n *Network) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		timer.Reset(n.step())
+		timer.Reset(n.step(ctx))
 		select {
 		case <-ctx.Done():
 			return nil
@@ -192,7 +197,7 @@ func (n *Network) watch(changes *nl.NetlinkSocket) {
 }
 
 // step does all work that is due, and returns the time until more is due.
-func (n *Network) step() time.Duration {
+func (n *Network) step(ctx context.Context) time.Duration {
 	for {
 		now := n.clock.Now()
 		if n.dirty || now.Mono >= n.nextPoll {
@@ -200,7 +205,7 @@ func (n *Network) step() time.Duration {
 			n.nextPoll = now.Mono + pollInterval
 			n.reconcile(now)
 		}
-		next := n.nextPoll
+		next := min(n.nextPoll, n.watchPaths(ctx, now.Mono))
 		for _, p := range n.ports {
 			next = min(next, n.tick(p, now))
 		}
@@ -239,7 +244,7 @@ func (n *Network) reconcile(now clock.Now) {
 			if p != nil {
 				n.close(p)
 			}
-			p = &port{mtu: originalMTU(f.Link), answering: map[netip.Addr]bool{}}
+			p = &port{mtu: originalMTU(f.Link)}
 			n.ports[f.Name] = p
 		}
 		n.follow(p, f, a, need[f.index], now)
@@ -247,7 +252,11 @@ func (n *Network) reconcile(now clock.Now) {
 			n.remember(p, p.client.Lease().At(now))
 		}
 		p.granted = p.current()
-		grants[f.Name] = linkFacts{leases: p.granted, mac: n.stable(f).String(), mtu: p.mtu, alive: p.alive(now)}
+		grants[f.Name] = linkFacts{
+			leases: p.granted, mac: n.stable(f).String(), mtu: p.mtu, alive: p.alive(now),
+			several: len(links) > 1, routers: f.routers, failed: p.failedGateways(),
+		}
+		n.tune(p)
 	}
 	for name, p := range n.ports {
 		if !slices.ContainsFunc(links, func(f found) bool { return f.Name == name }) {
@@ -259,14 +268,15 @@ func (n *Network) reconcile(now clock.Now) {
 		have = append(have, f.Link)
 	}
 	wanted := want(n.config.Settings, cards, grants)
-	var errs []error
-	for _, s := range plan(have, wanted) {
-		errs = append(errs, apply(s))
-	}
-	n.problem("apply", errors.Join(errs...))
+	detours := n.paths.steer(wanted)
+	n.problem("apply", apply(plan(have, wanted)))
+	n.problem("rules", n.routeReplies(wanted))
+	n.moveConnections(wanted)
 	n.write("resolv.conf", resolver(wanted))
 	n.announcer.observe(now.Mono, links)
-	n.publish(links)
+	n.probeGateways(now.Mono, wanted)
+	n.recoverStalls(now.Mono)
+	n.publish(links, wanted, detours)
 }
 
 // mtuVariable is the prefix of an environment variable whose name ends in an interface name. The
@@ -413,51 +423,4 @@ func (n *Network) remember(p *port, l *lease.Lease) {
 		err = vfs.WriteFile(vfs.OS(), n.config.Leases, b)
 	}
 	n.problem("leases", err)
-}
-
-// publish probes the gateways, builds the State, and reports it if it has changed.
-func (n *Network) publish(links []found) {
-	s := State{HostName: n.name, TimeServers: n.config.Settings.TimeServers}
-	for _, f := range links {
-		p := n.ports[f.Name]
-		if p == nil {
-			continue
-		}
-		l := LinkState{Name: f.Name, MAC: f.mac.String(), Connected: f.carrier, Addresses: f.all, Gateways: f.gateways}
-		for _, g := range f.gateways {
-			p.answering[g] = f.carrier && gatewayReachable(f.index, g, p.answering[g])
-			if p.answering[g] {
-				l.Answering = append(l.Answering, g)
-			}
-		}
-		if f.carrier && len(l.Answering) < len(f.gateways) {
-			n.nextPoll = min(n.nextPoll, n.clock.Now().Mono+min(pollRetryMin<<min(p.unanswered, 10), pollRetryMax))
-			p.unanswered++
-		} else {
-			p.unanswered = 0
-		}
-		if p.client != nil {
-			l.Waiting = p.client.Silent(n.clock.Now()) >= dhcpTimeout
-		}
-		for _, given := range p.granted {
-			if len(n.config.Settings.TimeServers) > 0 {
-				break
-			}
-			for _, t := range given.TimeServers {
-				s.TimeServers, s.FromDHCP = append(s.TimeServers, t.String()), true
-			}
-		}
-		s.Links = append(s.Links, l)
-	}
-	for _, text := range n.problems {
-		s.Problems = append(s.Problems, strings.ReplaceAll(text, "\n", "; "))
-	}
-	slices.Sort(s.Problems)
-	type whole State // a type without State's String method, so that %+v prints every field
-	if text := fmt.Sprintf("%+v", whole(s)); text != n.published {
-		n.published = text
-		if n.config.Changed != nil {
-			n.config.Changed(s)
-		}
-	}
 }

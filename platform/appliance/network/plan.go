@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -9,10 +10,6 @@ import (
 	"cairn/platform/appliance/network/lease"
 	"cairn/platform/appliance/settings"
 )
-
-// metricMin is the route metric of the first interface. Later interfaces get higher metrics, so
-// that the first working interface is used.
-const metricMin = 100
 
 // Link is the current or desired state of a network interface or a VLAN.
 type Link struct {
@@ -28,6 +25,10 @@ type Link struct {
 
 	NameServers []netip.Addr // for resolv.conf, not for the kernel
 	Search      []string
+
+	UplinkOnly bool // a packet filter closes all ports (filter.go)
+	noRouters  bool // IPv6 router advertisements create no default route
+	rank       int  // orders the name servers, as a metric does
 }
 
 // Route is a route with its metric. Of two routes to the same network, the kernel uses the one with
@@ -43,19 +44,21 @@ type linkFacts struct {
 	mac    string // desired MAC address; "" keeps the current one
 	mtu    int    // the interface's original MTU
 	alive  bool   // the link has carrier, or lost it only a moment ago
+
+	several bool         // the machine has other links
+	routers []netip.Addr // from IPv6 router advertisements
+	failed  []netip.Addr // gateways that do not respond
 }
 
 // want computes the desired state of all links. The cards parameter lists the observed network
 // interfaces; earlier interfaces get lower route metrics.
 func want(s settings.Network, cards []found, grants map[string]linkFacts) (links []Link) {
+	var addressing []settings.Addressing
 	add := func(l Link, a settings.Addressing) {
 		g := grants[l.Name]
-		l.Up, l.SLAAC, l.MAC = true, a.TakesSLAAC(), g.mac
-		if l.MTU == 0 {
-			l.MTU = g.mtu
-		}
-		l.address(a, g, metricMin+len(links))
-		links = append(links, l)
+		l.Up, l.SLAAC, l.MAC, l.MTU = true, a.TakesSLAAC(), g.mac, cmp.Or(l.MTU, g.mtu)
+		l.UplinkOnly, l.noRouters = a.UplinkOnly, !a.HasDefaultRoute()
+		links, addressing = append(links, l), append(addressing, a)
 	}
 	for _, f := range cards {
 		c := s.Of(f.Name, f.mac)
@@ -63,6 +66,9 @@ func want(s settings.Network, cards []found, grants map[string]linkFacts) (links
 		for _, v := range c.VLANs {
 			add(Link{Name: vlanName(f.Name, v.ID), Parent: f.Name, VLAN: v.ID, MTU: c.MTU}, v.Addressing)
 		}
+	}
+	for i, metric := range assignMetrics(addressing) {
+		links[i].address(addressing[i], grants[links[i].Name], metric)
 	}
 	return links
 }
@@ -75,7 +81,6 @@ func vlanName(card string, id int) string {
 }
 
 // address fills in the link's addresses, routes and name servers from the settings and the leases.
-// A link that has lost carrier gets no routes, so that traffic uses another link.
 func (l *Link) address(a settings.Addressing, g linkFacts, metric int) {
 	for _, text := range a.Addresses {
 		if p, err := netip.ParsePrefix(text); err == nil {
@@ -109,12 +114,7 @@ func (l *Link) address(a settings.Addressing, g linkFacts, metric int) {
 	if len(a.Search) > 0 {
 		l.Search = a.Search
 	}
-	if !g.alive {
-		return
-	}
-	for _, r := range routes {
-		l.Routes = append(l.Routes, Route{r, metric})
-	}
+	l.route(a, g, routes, metric)
 }
 
 // everywhere returns the destination of the default route (0.0.0.0/0 or ::/0) for the family of the
@@ -134,6 +134,8 @@ const (
 	setMAC
 	setMTU
 	setSLAAC
+	setRouters
+	setFilter
 	setUp
 	addAddress
 	addRoute
@@ -162,6 +164,10 @@ func (s Step) String() string {
 		return fmt.Sprintf("ip link set %s mtu %d", name, s.link.MTU)
 	case setSLAAC:
 		return fmt.Sprintf("sysctl net.ipv6.conf.%s.accept_ra=%d", strings.ReplaceAll(name, ".", "/"), number(s.link.SLAAC))
+	case setRouters:
+		return fmt.Sprintf("sysctl net.ipv6.conf.%s.accept_ra_defrtr=%d", strings.ReplaceAll(name, ".", "/"), number(!s.link.noRouters))
+	case setFilter:
+		return fmt.Sprintf("tc filter %s dev %s ingress", map[bool]string{true: "replace", false: "delete"}[s.link.UplinkOnly], name)
 	case setUp:
 		return fmt.Sprintf("ip link set %s up", name)
 	case addAddress:
@@ -212,6 +218,12 @@ func plan(have, want []Link) (steps []Step) {
 		if w.SLAAC != h.SLAAC { // set before the link comes up and receives router advertisements
 			steps = append(steps, Step{do: setSLAAC, link: w})
 		}
+		if w.noRouters != h.noRouters {
+			steps = append(steps, Step{do: setRouters, link: w})
+		}
+		if w.UplinkOnly != h.UplinkOnly {
+			steps = append(steps, Step{do: setFilter, link: w})
+		}
 		if w.Up != h.Up {
 			steps = append(steps, Step{do: setUp, link: w})
 		}
@@ -240,16 +252,34 @@ func without[T comparable](all, gone []T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(t T) bool { return slices.Contains(gone, t) })
 }
 
-// resolver returns the content of resolv.conf. The name servers of earlier links come first. The
-// timeouts are short, because a site's only name server may be down.
-func resolver(links []Link) string {
-	var servers, search []string
-	for _, l := range links {
-		for _, s := range l.NameServers {
-			if line := "nameserver " + s.String(); len(servers) < settings.NameServersMax && !slices.Contains(servers, line) {
-				servers = append(servers, line)
+// nameServersOf returns the name servers to use, those of the preferred link first. The next link keeps
+// a place, because the path behind the first may die.
+func nameServersOf(links []Link) (servers []netip.Addr) {
+	byRank := func(a, b Link) int { return cmp.Compare(a.rank, b.rank) }
+	var spare []netip.Addr
+	for _, l := range slices.SortedStableFunc(slices.Values(links), byRank) {
+		for i, s := range l.NameServers {
+			switch {
+			case slices.Contains(servers, s) || slices.Contains(spare, s):
+			case i < settings.NameServersMax-1:
+				servers = append(servers, s)
+			default:
+				spare = append(spare, s)
 			}
 		}
+	}
+	servers = append(servers, spare...)
+	return servers[:min(len(servers), settings.NameServersMax)]
+}
+
+// resolver returns the content of resolv.conf. The timeouts are short, because a site's only name server
+// may be down.
+func resolver(links []Link) string {
+	var servers, search []string
+	for _, s := range nameServersOf(links) {
+		servers = append(servers, "nameserver "+s.String())
+	}
+	for _, l := range links {
 		for _, d := range l.Search {
 			if d = strings.TrimSuffix(d, "."); len(search) < settings.SearchMax && settings.IsDomain(d) && !slices.Contains(search, d) {
 				search = append(search, d)

@@ -47,8 +47,11 @@ type port struct {
 	checked  netip.Addr    // the leased address, once it may be used
 	declined int           // consecutive addresses that were in use
 
-	answering  map[netip.Addr]bool // reachability of each gateway
-	unanswered int                 // consecutive passes with an unreachable gateway
+	health     map[netip.Addr]*gatewayHealth // of the gateways of all routes
+	unanswered int                           // consecutive passes with an unreachable gateway
+	witnesses  []netip.Addr                  // neighbours that were known when one last responded
+	stall      stall
+	tuned      bool // disableFeatures has succeeded since the link came up
 }
 
 func (p *port) alive(now clock.Now) bool {

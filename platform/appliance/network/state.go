@@ -11,9 +11,11 @@ import (
 type State struct {
 	HostName    string
 	Links       []LinkState
-	TimeServers []string // from the settings, or else from DHCP
-	FromDHCP    bool     // TimeServers came from DHCP
-	Problems    []string // errors from configuring the network
+	TimeServers []string     // from the settings, or else from DHCP
+	FromDHCP    bool         // TimeServers came from DHCP
+	Problems    []string     // errors from configuring the network
+	NameServers []netip.Addr // in the order in which they are asked
+	Failures    []string     // failed links, gateways and paths, if there are gateways on several links
 }
 
 // LinkState is the state of a network interface or a VLAN.
@@ -25,6 +27,10 @@ type LinkState struct {
 	Gateways  []netip.Addr
 	Answering []netip.Addr // the gateways that are reachable
 	Waiting   bool         // no DHCP server has responded yet
+
+	Routes     []Route
+	UplinkOnly bool
+	Reset      bool // in the last day, because nothing responded
 }
 
 // Reaches reports whether any link has carrier, a routable address, and a reachable gateway. These
@@ -64,13 +70,35 @@ func (s State) String() string {
 				fmt.Fprintf(&b, "; gateway %s is unreachable", g)
 			}
 		}
+		if l.UplinkOnly {
+			b.WriteString("; uplink only")
+		}
+		if l.Reset {
+			b.WriteString("; was reset, because nothing responded")
+		}
 		b.WriteByte('\n')
 	}
 	if len(s.Links) == 0 {
 		b.WriteString("no wired network interface\n")
 	}
-	for _, p := range s.Problems {
+	for _, p := range slices.Concat(s.Failures, s.Problems) {
 		b.WriteString(p + "\n")
+	}
+	return b.String()
+}
+
+// Routing returns a line for each route, the preferred ones first, and for each name server.
+func (s State) Routing() string {
+	var b strings.Builder
+	var links []Link
+	for _, l := range s.Links {
+		links = append(links, Link{Name: l.Name, Routes: l.Routes})
+	}
+	for _, e := range exitsOf(links) {
+		fmt.Fprintf(&b, "route %s on %s\n", e.Route, e.link)
+	}
+	for _, server := range s.NameServers {
+		fmt.Fprintf(&b, "name server %s\n", server)
 	}
 	return b.String()
 }

@@ -40,6 +40,8 @@ type Network struct {
 	TimeServers []string `toml:"time-servers"`
 	// Cards configures network interfaces. Interfaces that are not listed use DHCP and SLAAC.
 	Cards []Card `toml:"card"`
+	// StallRecovery resets an interface on which nothing responds, and later reboots. It defaults to on.
+	StallRecovery *bool `toml:"stall-recovery"`
 }
 
 // Card holds the settings of a network interface, selected by its name or its MAC address.
@@ -47,6 +49,9 @@ type Card struct {
 	Name string `toml:"name"`
 	MAC  string `toml:"mac"`
 	MTU  int    `toml:"mtu"` // 0 keeps the interface's default
+	// EEE and Offloads, if false, disable Energy-Efficient Ethernet and segmentation offloads.
+	EEE      *bool `toml:"eee"`
+	Offloads *bool `toml:"offloads"`
 	Addressing
 	VLANs []VLAN `toml:"vlan"`
 }
@@ -68,6 +73,13 @@ type Addressing struct {
 	// NameServers and Search override the values from DHCP.
 	NameServers []string `toml:"name-servers"`
 	Search      []string `toml:"search"`
+	// Metric orders the routes of different interfaces: the lowest is preferred.
+	Metric *int `toml:"metric"`
+	// DefaultRoute, if false, limits the interface to its subnets and Routes.
+	DefaultRoute *bool   `toml:"default-route"`
+	Routes       []Route `toml:"routes"`
+	// UplinkOnly closes all ports on the interface, and hides its addresses from the cluster.
+	UplinkOnly bool `toml:"uplink-only"`
 }
 
 var label = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$`)
@@ -155,6 +167,7 @@ func (a Addressing) check(at string, taken map[netip.Addr]string) (errs []error)
 		taken[p.Addr()] = at
 		networks = append(networks, p)
 	}
+	a.checkRoutes(fault, networks)
 	families := map[bool]bool{}
 	for _, text := range a.Gateways {
 		g, err := netip.ParseAddr(text)
