@@ -62,7 +62,7 @@ packages: ## Build .deb, .rpm, archives and an OCI image in bin/packages (ARCH=a
 	cd packaging && $(GO) run ./build -out ../bin/packages -arch '$(ARCH)'
 
 .PHONY: image
-image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_KEY=FILE adds signed updates; SECURE_BOOT_KEY=FILE signs for Secure Boot)
+image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_KEY=FILE adds signed updates; SECURE_BOOT_KEY=FILE signs for Secure Boot; SETUP=code or off restricts the setup in a browser)
 	cd cmd/cairn-image && $(BUILD) -o ../../bin/cairn-image .
 	mkdir -p bin/images
 	set -e; export SOURCE_DATE_EPOCH=$$(packaging/version --epoch); for board in $(BOARDS); do \
@@ -71,7 +71,7 @@ image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_K
 		[ '$(FETCH)' = no ] || cmd/cairn-image/fetch $(if $(filter backports,$(KERNEL)),--backports) bin/debian $$arch || \
 			{ echo 'cannot check for a newer kernel; make image FETCH=no builds from the packages in bin/debian' >&2; exit 1; }; \
 		bin/cairn-image build --board $$board --version '$(VERSION)' --cairn bin/images/cairn-$$arch \
-			--packages bin/debian --out bin/images/cairn-$$board.img --trust '$(firstword $(UPDATE_KEY))' \
+			--packages bin/debian --out bin/images/cairn-$$board.img --trust '$(firstword $(UPDATE_KEY))' --setup '$(or $(SETUP),open)' \
 			$$([ -n '$(SECURE_BOOT_KEY)' ] && [ $$board != pi ] || echo --xz); \
 		[ -z '$(SECURE_BOOT_KEY)' ] || [ $$board = pi ] || bin/cairn-image sign --key '$(SECURE_BOOT_KEY)' \
 			--out bin/images/cairn-$$board.img --xz bin/images/cairn-$$board.img; \

@@ -23,7 +23,7 @@ import (
 type buildOptions struct {
 	board, cairn, packages, version, cmdline string
 	out, kernelOut, initrdOut                string
-	trust                                    string
+	trust, setup                             string
 	index                                    uint64
 	config                                   string
 	xz                                       bool
@@ -55,6 +55,8 @@ SOURCE_DATE_EPOCH (Unix time) sets the timestamp of the files on the boot partit
 	f.Uint64Var(&o.index, "index", 0, "rollback index: machines reject updates with a lower index than their installed version, so increase it to prevent downgrades")
 	f.StringVar(&o.cmdline, "cmdline", "", "kernel command line (default: the built-in command line for --board)")
 	f.StringVar(&o.config, "config", "", "configuration file for the machines, copied to the boot partition as "+settingsName)
+	f.StringVar(&o.setup, "setup", bundle.SetupOpen,
+		"setup of a new machine in a browser: open (to its subnet), code (needs the code on its screen) or off")
 	f.StringVar(&o.out, "out", "", "file to write the image to")
 	f.BoolVar(&o.xz, "xz", false, "also write an xz-compressed copy, with the suffix .xz, for Raspberry Pi Imager and Etcher")
 	f.StringVar(&o.kernelOut, "kernel-out", "", "write the kernel here, for qemu's -kernel")
@@ -159,14 +161,21 @@ func (o *buildOptions) writeImage(image disk.Layout) error {
 	})
 }
 
-// identity returns the initramfs files that tell a running image its version and which update keys
-// to trust.
+// identity returns the initramfs files that tell a running image its version, how it may be
+// claimed, and which update keys to trust.
 func (o *buildOptions) identity() ([]initramfs.File, error) {
 	release, err := bundle.ReleaseText(bundle.Manifest{Version: o.version, Board: o.board, Index: o.index})
 	if err != nil {
 		return nil, err
 	}
 	files := []initramfs.File{{Path: "/" + bundle.ReleaseFile, Body: release}}
+	switch o.setup {
+	case bundle.SetupOpen, "":
+	case bundle.SetupCode, bundle.SetupOff:
+		files = append(files, initramfs.File{Path: "/" + bundle.SetupFile, Body: []byte(o.setup)})
+	default:
+		return nil, fmt.Errorf("--setup %q: want open, code or off", o.setup)
+	}
 	if o.trust == "" {
 		return files, nil
 	}
