@@ -209,6 +209,17 @@ func (n *memNode) sync() {
 	n.pending = nil
 }
 
+// syncTree makes the node and everything below it durable, as far as they are on the device.
+func (n *memNode) syncTree(device *memDevice) {
+	if n.device == device {
+		n.sync()
+		n.commitNames(len(n.pendingNames))
+	}
+	for _, child := range n.names {
+		child.syncTree(device)
+	}
+}
+
 // free releases the node's blocks once it is unlinked and no longer open.
 func (n *memNode) free() {
 	if !n.unlinked || n.opens > 0 {
