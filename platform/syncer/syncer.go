@@ -2,7 +2,6 @@ package syncer
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -147,7 +146,7 @@ type owner struct {
 	rt       mailbox.Runtime
 	box      *mailbox.Mailbox[message]
 	cfg      Config
-	waiting  [classes][]group
+	waiting  [classes][]submission
 	index    map[waitKey]*[]func(error)
 	running  [kinds]*round // the running batch of each kind, or nil
 	raftOnly bool          // the last batch held only Raft jobs, although Log jobs were waiting
@@ -204,30 +203,6 @@ type waitKey struct {
 	kind int
 }
 
-// group is one job and the callbacks of all its submissions.
-type group struct {
-	job  Job
-	done *[]func(error)
-}
-
-// round is a batch of jobs that are flushed together, by several concurrent workers (lanes).
-type round struct {
-	kind   int
-	groups []group
-	lanes  []lane
-	left   int // workers that have not reported back yet; accessed only by the syncer's actor
-	began  time.Duration
-}
-
-// lane is one of the n workers that flush a batch of jobs; it flushes every n-th job. The worker
-// runs either on the goroutine spawned for it or inside Syncer.Close, whichever claims it first.
-// Close cannot simply wait for the spawned goroutine, because in tests mailbox.Scheduler may not
-// have started that goroutine yet.
-type lane struct {
-	taken atomic.Bool
-	ended sync.WaitGroup
-}
-
 // Step queues new submissions. It then starts a batch of flushes for each kind of batch that is not
 // already running.
 func (o *owner) Step(now clock.Now, batch []message) time.Duration {
@@ -236,7 +211,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			m.round.left--
 			if m.round.left == 0 {
 				if r := m.round; r.kind == foregroundRound {
-					o.recordRound(now.Mono-r.began, (len(r.groups)+len(r.lanes)-1)/len(r.lanes))
+					o.recordRound(now.Mono-r.began, r.inTurn)
 				}
 				o.running[m.round.kind] = nil
 			}
@@ -272,7 +247,7 @@ func (o *owner) add(m message) {
 	}
 	waiters := &[]func(error){m.done}
 	o.index[at] = waiters
-	o.waiting[m.class] = append(o.waiting[m.class], group{m.job, waiters})
+	o.waiting[m.class] = append(o.waiting[m.class], submission{m.job, waiters})
 }
 
 // refuseAll fails all waiting submissions with ErrClosed. Flushes in progress continue.
@@ -295,10 +270,10 @@ func (o *owner) refuseAll() {
 // If partition logs had to wait for such a batch, the next batch takes both Raft and Log jobs.
 // Otherwise a busy raft log would starve the partitions.
 func (o *owner) start(kind int, now clock.Now) {
-	var groups []group
+	var jobs []submission
 	take := func(classes ...Class) {
 		for _, c := range classes {
-			groups = append(groups, o.waiting[c]...)
+			jobs = append(jobs, o.waiting[c]...)
 			o.waiting[c] = nil
 		}
 	}
@@ -318,52 +293,22 @@ func (o *owner) start(kind int, now clock.Now) {
 		take(Raft, Log)
 		o.raftOnly = false
 	}
-	if len(groups) == 0 {
+	if len(jobs) == 0 {
 		return
 	}
-	for _, g := range groups {
+	for _, g := range jobs {
 		delete(o.index, waitKey{g.job, kind})
 	}
-	lanes := min(len(groups), lanesMax)
-	r := &round{kind: kind, groups: groups, lanes: make([]lane, lanes), left: lanes, began: now.Mono}
-	for i := range r.lanes {
-		r.lanes[i].ended.Add(1)
-	}
+	r := newRound(kind, jobs, lanesMax, now.Mono)
 	o.running[kind] = r
-	o.flushes.Add(len(groups))
+	o.flushes.Add(len(jobs))
 	switch kind {
 	case foregroundRound:
 		o.rounds.Inc()
 	case catchUpRound:
-		o.behind.Add(len(groups))
+		o.behind.Add(len(jobs))
 	}
 	for i := range r.lanes {
 		o.rt.Spawn("flush", func() { r.flush(i) }, func() { o.box.Post(message{round: r}) })
-	}
-}
-
-// finish waits until all jobs of the batch are flushed. If a worker goroutine has not started yet,
-// finish flushes that worker's jobs itself.
-func (r *round) finish() {
-	for i := range r.lanes {
-		r.flush(i)
-		r.lanes[i].ended.Wait()
-	}
-}
-
-// flush flushes the jobs of worker i, unless another goroutine has already claimed them. It calls a
-// job's completion callbacks as soon as that job is flushed.
-func (r *round) flush(i int) {
-	l := &r.lanes[i]
-	if !l.taken.CompareAndSwap(false, true) {
-		return
-	}
-	defer l.ended.Done()
-	for ; i < len(r.groups); i += len(r.lanes) {
-		g := r.groups[i]
-		err := g.job.Flush()
-		for _, done := range *g.done {
-			done(err)
-		}
 	}
 }
