@@ -35,6 +35,7 @@ const (
 	intervalSet                              // cairn.commit.interval.ms has changed
 	wearIntervalSet                          // the node has chosen another interval
 	wearLimitSet                             // the longest interval that the node may choose has changed
+	roundsSet                                // the node takes part in rounds of replication
 	closing
 )
 
@@ -46,6 +47,7 @@ type commitMessage struct {
 	bytes       int64
 	records     int64
 	interval    time.Duration
+	gathered    func(time.Duration) time.Duration
 	result      *commitResult
 	tasks       []task // the journal checkpoint to do, or the task that must run again
 }
@@ -57,7 +59,8 @@ type committer struct {
 	rt     mailbox.Runtime
 	closed bool
 
-	wearInterval, wearLimit time.Duration // see Journal.SetWearInterval
+	wearInterval, wearLimit time.Duration                     // see Journal.SetWearInterval
+	gathered                func(time.Duration) time.Duration // see Journal.SetRounds; may be nil
 
 	pacer      journal.Pacer
 	waiting    []flushRequest
@@ -87,6 +90,7 @@ func (c *committer) Step(now clock.Now, batch []commitMessage) time.Duration {
 	c.pacer.WearInterval = min(c.wearInterval, c.wearLimit)
 	interval := max(c.pacer.Interval, c.pacer.WearInterval)
 	c.j.interval.Store(int64(interval))
+	c.j.slow.Store(c.pacer.Slow())
 	c.j.pacing.Store(c.pacer.Slow() || interval > 0)
 	if c.switchAt != 0 && now.Mono >= c.switchAt {
 		c.switchAt, c.tasks = 0, append(c.tasks, task{kind: switchTask}, task{kind: pointsTask})
@@ -107,6 +111,9 @@ func earliest(times ...time.Duration) (first time.Duration) {
 func (c *committer) handle(now time.Duration, m *commitMessage) {
 	switch m.kind {
 	case requested:
+		if c.gathered != nil && c.pacer.Slow() {
+			c.pacer.Gather(c.gathered(now))
+		}
 		c.waiting = append(c.waiting, m.request)
 		c.pacer.Requested(now, m.accompanied)
 		fallthrough
@@ -130,6 +137,8 @@ func (c *committer) handle(now time.Duration, m *commitMessage) {
 		c.wearInterval = m.interval
 	case wearLimitSet:
 		c.wearLimit = m.interval
+	case roundsSet:
+		c.gathered = m.gathered
 	case closing:
 		c.closed = true
 	}

@@ -24,7 +24,7 @@ type Config struct {
 	// entries.
 	IndexInterval int
 	// PreallocateStep is how many bytes at a time are preallocated beyond the end of the active
-	// segment. 0 disables preallocation.
+	// segment, while the log grows fast. 0 disables preallocation.
 	PreallocateStep int64
 	// DeleteOld (cleanup.policy includes delete) allows segments to be deleted, by retention or
 	// when the log directory exceeds its disk space limit.

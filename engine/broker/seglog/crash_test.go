@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"cairn/platform/vfs"
@@ -13,7 +14,11 @@ import (
 // power once more, strictly, and checks that what was found is still there.
 func recoverAndVerify(t *testing.T, m *model, mem *vfs.Mem, context string) {
 	t.Helper()
-	r, err := newRig(t, mem, 3)
+	var options []rigOption
+	if strings.HasSuffix(t.Name(), "group") { // see eachMode
+		options = append(options, withGroups)
+	}
+	r, err := newRig(t, mem, 3, options...)
 	if err != nil {
 		t.Fatalf("%s: %v", context, err)
 	}

@@ -57,8 +57,9 @@ type DirConfig struct {
 	// while an older release might have to open the directory after a crash.
 	JournalAllowed func() bool
 
-	bugs               bugs // see WithBug
-	keepCorruptJournal bool // see ReplayJournal
+	bugs               bugs  // see WithBug
+	keepCorruptJournal bool  // see ReplayJournal
+	groupLogsMin       int64 // replaces the constant in tests
 }
 
 // Deps holds the dependencies of a log directory.
@@ -107,6 +108,7 @@ type Dir struct {
 	clean     bool // the last shutdown was clean
 	jobs      [scopesCount]checkpointJob
 	retireJob retireJob
+	group     flushGroup
 	ballast   *vfs.Ballast
 	budget    int64     // bytes that logs may use, computed when the directory was opened
 	pool      sync.Pool // of *[]byte, chunkSize long
@@ -155,7 +157,7 @@ type Dir struct {
 type counters struct {
 	cutBytes, removed, rebuilt    *observe.Counter
 	checkpoints, full, misleading *observe.Counter
-	relieved                      *observe.Counter
+	relieved, groupSyncs          *observe.Counter
 }
 
 // final is the state of a closed log, kept for the next checkpoint.
@@ -201,6 +203,7 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		checkpoints: metrics.Counter("cairn_log_checkpoints_total", "dir", cfg.Path),
 		full:        metrics.Counter("cairn_log_refused_full_total", "dir", cfg.Path),
 		relieved:    metrics.Counter("cairn_log_descriptor_syncs_total", "dir", cfg.Path),
+		groupSyncs:  metrics.Counter("cairn_log_group_syncs_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
 	d.Integrity.dir, d.Orphans.dir, d.PeerOffsets.dir = d, d, d
@@ -220,11 +223,13 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		return nil, fmt.Errorf("open log directory %s: %w", cfg.Path, err)
 	}
 	d.openBallast()
+	d.group.d, d.group.volume = d, vfs.OpenVolume(d.fs, cfg.Path+"/"+nameLock)
 	err := d.forgetRetired()
 	if err == nil {
 		err = d.Journal.open(deps.Runtime)
 	}
 	if err != nil {
+		d.group.volume.Close()
 		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", cfg.Path, err), d.lock.Close())
 	}
 	d.budget = math.MaxInt64
@@ -556,6 +561,7 @@ func (d *Dir) Close() error {
 			err = syncDir(d.fs, d.cfg.Path)
 		}
 	}
+	d.group.volume.Close()
 	if d.own {
 		d.files.Close()
 	}

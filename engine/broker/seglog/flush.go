@@ -68,46 +68,75 @@ func (l *Log) requestFlush(sealed bool) {
 // flush syncs the dirty segments in order, then the other dirty files, then the directories. It
 // runs on the syncer's goroutines, or on the goroutine that writes the log.
 func (j *flushJob) flush() (int64, error) {
+	p, err := j.begin()
+	if err == nil {
+		err = j.end(&p, j.l.syncAll(p.segments, p.names, p.dir, p.root))
+	}
+	return j.l.FlushedEnd(), err
+}
+
+// pendingFlush is what a flush must sync, and what is durable afterwards.
+type pendingFlush struct {
+	segments  []dirtySegment
+	names     []string
+	dir, root bool
+	end       hint
+	cuts      int
+	bytes     int64
+}
+
+// begin takes the log's unsynced changes. Unless it fails, it keeps other flushes of the log out until
+// the caller has synced those changes and called end.
+func (j *flushJob) begin() (pendingFlush, error) {
 	l := j.l
 	l.flushing.Lock()
-	defer l.flushing.Unlock()
 	l.journal.writing.Lock()
-	defer l.journal.writing.Unlock()
-	if err := l.dir.Failed(); err != nil {
-		return l.FlushedEnd(), err
-	}
 	l.mu.Lock()
-	if l.deleted {
-		l.mu.Unlock()
-		return l.FlushedEnd(), fmt.Errorf("flush %v: %w", l.tp, ErrClosed)
+	defer l.mu.Unlock()
+	err := l.dir.Failed()
+	if err == nil && l.deleted {
+		err = fmt.Errorf("flush %v: %w", l.tp, ErrClosed)
 	}
-	segments, names, dir, root := l.dirty, l.dirtyNames, l.dirtyDir, l.dirtyRoot
-	l.dirty, l.dirtyNames, l.dirtyDir, l.dirtyRoot = nil, nil, false, false
-	end, position, active := l.view.end, l.view.tail.size, l.view.segs[len(l.view.segs)-1].files
-	cuts, bytes := l.view.cuts, l.unflushed
-	l.unflushed = 0
-	l.mu.Unlock()
+	if err != nil {
+		j.unlock()
+		return pendingFlush{}, err
+	}
+	p := pendingFlush{
+		segments: l.dirty, names: l.dirtyNames, dir: l.dirtyDir, root: l.dirtyRoot,
+		end:  hint{files: l.view.segs[len(l.view.segs)-1].files, offset: l.view.end, position: l.view.tail.size},
+		cuts: l.view.cuts, bytes: l.unflushed,
+	}
+	l.dirty, l.dirtyNames, l.dirtyDir, l.dirtyRoot, l.unflushed = nil, nil, false, false, 0
+	return p, nil
+}
 
-	err := l.syncAll(segments, names, dir, root)
-	for _, s := range segments {
+// end completes a flush, given the result of its syncs.
+func (j *flushJob) end(p *pendingFlush, err error) error {
+	defer j.unlock()
+	l := j.l
+	for _, s := range p.segments {
 		s.handle.Release()
 	}
 	if isGone(err) && l.isDeleted() {
-		return l.FlushedEnd(), fmt.Errorf("flush %v: %w", l.tp, ErrClosed)
+		return fmt.Errorf("flush %v: %w", l.tp, ErrClosed)
 	}
 	if err != nil {
-		return l.FlushedEnd(), l.dir.fail(fmt.Sprintf("flush %v", l.tp), err)
+		return l.dir.fail(fmt.Sprintf("flush %v", l.tp), err)
 	}
-
 	l.mu.Lock()
-	if l.view.cuts == cuts && end > l.journal.synced {
-		l.flushedEnd.Store(end)
-		l.hint = hint{files: active, offset: end, position: position}
-		l.journal.synced, l.journal.writtenBack = end, position&^(writeBehindBytes-1)
+	if l.view.cuts == p.cuts && p.end.offset > l.journal.synced {
+		l.flushedEnd.Store(p.end.offset)
+		l.hint = p.end
+		l.journal.synced, l.journal.writtenBack = p.end.offset, p.end.position&^(writeBehindBytes-1)
 	}
 	l.mu.Unlock()
-	l.dir.flushed(bytes)
-	return l.FlushedEnd(), nil
+	l.dir.flushed(p.bytes)
+	return nil
+}
+
+func (j *flushJob) unlock() {
+	j.l.journal.writing.Unlock()
+	j.l.flushing.Unlock()
 }
 
 func (l *Log) syncAll(segments []dirtySegment, names []string, dir, root bool) error {
@@ -160,6 +189,9 @@ func (l *Log) syncName(name string) error {
 // A write that fails for lack of space is retried by the next call; a failed sync is never retried.
 func (l *Log) syncIndexes(end int64) error {
 	l.mu.Lock()
+	if l.dir.group.covers(l) {
+		l.unindexed = nil
+	}
 	files, known := l.unindexed, l.view.epochs.cutEnd(end)
 	unsaved, more := l.unsaved && !(l.hasEpochs && slices.Equal(known, l.saved)), l.unsaved && len(known) < len(l.view.epochs)
 	unsyncedTopicID, unsyncedSnapshot := l.unsyncedTopicID, l.unsyncedSnapshot

@@ -39,6 +39,7 @@ type Journal struct {
 
 	active     atomic.Bool  // the files are open, and meta.properties says so
 	pacing     atomic.Bool  // commits may be delayed, so the committer needs to know of each append
+	slow       atomic.Bool  // see Slow
 	misses     atomic.Int64 // small direct flushes while the journal was not active
 	transforms transformProducers
 	journalCounters
@@ -134,6 +135,16 @@ func (j *Journal) SetWearLimit(limit time.Duration) {
 	j.post(commitMessage{kind: wearLimitSet, interval: limit})
 }
 
+// Slow reports whether commits take long enough to be worth delaying.
+func (j *Journal) Slow() bool { return j.slow.Load() }
+
+// SetRounds aligns commits with the cluster's rounds of replication. gathered gets the monotonic time
+// of each flush request. It returns when the appends of the round in progress should all have arrived,
+// or 0 outside that part of a round. It must not block.
+func (j *Journal) SetRounds(gathered func(now time.Duration) time.Duration) {
+	j.post(commitMessage{kind: roundsSet, gathered: gathered})
+}
+
 func (j *Journal) post(m commitMessage) {
 	if j.inbox != nil {
 		j.inbox.Post(m)
@@ -160,6 +171,10 @@ func (j *Journal) open(rt mailbox.Runtime) error {
 		d.clean = false
 		if err := j.replay(); err != nil {
 			return fmt.Errorf("replay the commit journal: %w", err)
+		}
+	} else if !d.clean {
+		if _, err := d.group.syncFound(); err != nil {
+			return err
 		}
 	}
 	if u, err := d.fs.Usage(d.cfg.Path); err == nil {

@@ -32,10 +32,10 @@ type Log struct {
 	tail     tail
 	active   *segmentFiles
 	writer   *vfs.Handle // handle of the active .log file; nil while the log is idle
-	reserved int64       // position in the active .log file up to which space is preallocated
 	age      segmentAge
 	recovery Recovery
 	markers  markerSpace
+	preallocation
 	gapFiles
 	snapshotFiles
 	closed bool
@@ -75,8 +75,9 @@ type Log struct {
 	// unindexed lists the segments whose index files have unsynced writes. The recovery point
 	// cannot pass them until they are synced.
 	unindexed       []*segmentFiles
-	unsaved         bool // leader epochs have changed since their checkpoint was written
-	unsyncedTopicID bool // partition.metadata must be synced before a checkpoint lists the log
+	unindexedAt     int64 // flushGroup.begun after the latest of those writes
+	unsaved         bool  // leader epochs have changed since their checkpoint was written
+	unsyncedTopicID bool  // partition.metadata must be synced before a checkpoint lists the log
 	// unsyncedSnapshot is the path of the producer snapshot that holds the state of deleted
 	// segments, or empty. The snapshot must be synced before the new log start offset is
 	// checkpointed.
@@ -202,7 +203,8 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 	if err != nil {
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
-	l.journal.accompanied.Store(l.dir.Journal.transforms.recognize(l.tp.Topic, b))
+	l.journal.accompanied.Store(l.dir.Journal.transforms.recognize(l, b))
+	l.countGrowth(now.Mono, len(b))
 	for len(b) > 0 {
 		run := l.fitting(b, now)
 		if run == 0 {
@@ -367,22 +369,6 @@ func (l *Log) undoAppend(f vfs.File, cause error) error {
 	return err
 }
 
-// preallocate preallocates another Config.PreallocateStep bytes beyond the end of the file. It
-// ignores errors, because a device without space for a whole step may still have space for the
-// append.
-func (l *Log) preallocate(f vfs.File, end int64) {
-	if l.cfg.PreallocateStep <= 0 || end <= l.reserved {
-		return
-	}
-	from := max(l.reserved, l.tail.size)
-	upTo := max(end, min(end+l.cfg.PreallocateStep, max(l.dir.share(l.cfg.SegmentBytes), end)))
-	if l.dir.allowance.Add(from-upTo) < 0 {
-		return // the disk is nearly full, and preallocation must not use the reserved space
-	}
-	l.reserved = upTo
-	_ = f.Preallocate(from, upTo-from)
-}
-
 func (l *Log) openWriter() error {
 	if l.writer != nil {
 		return nil
@@ -418,10 +404,11 @@ func (l *Log) markDirty(files *segmentFiles) error {
 	return nil
 }
 
-// markUnindexed notes that a segment's index files have bytes to be synced.
+// markUnindexed notes that a segment's index files have bytes to be synced. It follows the write.
 func (l *Log) markUnindexed(files *segmentFiles) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.unindexedAt = l.dir.group.begun.Load()
 	for _, f := range l.unindexed {
 		if f == files {
 			return

@@ -135,7 +135,7 @@ func (d *Dir) Open(tp TopicPartition, cfg Config) (*Log, error) {
 		return nil, fmt.Errorf("open %v: %w", tp, err)
 	}
 	l := d.newLog(tp, ID{}, cfg)
-	o := opening{d: d, l: l, read: map[*segmentFiles]bool{}, collected: -1}
+	o := opening{d: d, l: l, read: map[*segmentFiles]bool{}, collected: -1, durable: d.group.touch(tp)}
 	if err := o.run(); err != nil {
 		return nil, fmt.Errorf("open %v: %w", tp, o.explain(err))
 	}
@@ -185,7 +185,9 @@ type opening struct {
 	segs    []*segment
 	read    map[*segmentFiles]bool // segments that extend beyond the recovery point or were truncated
 	last    loaded
-	changed bool // something was written, or may not be durable yet
+	changed bool // recovery has written something
+	beyond  bool // the log extends beyond its recovery point
+	durable bool // all that recovery has found is durable already; see flushGroup.syncFound
 
 	collected int64 // loadPlan.previous
 }
@@ -393,9 +395,8 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	}
 	sealed := next != math.MaxInt64
 	// An active segment that is unchanged since the checkpoint needs no write and no sync.
-	if got.cut != nil || got.tail.next != o.point || sealed || !indexed {
-		o.changed = true
-	}
+	o.changed = o.changed || got.cut != nil || got.tail.size != size || sealed || !indexed
+	o.beyond = o.beyond || got.tail.next != o.point
 	commit := func() error { return d.commitTail(files, &got.tail, size, sealed) }
 	if sealed && !indexed {
 		commit = func() error { return d.commitRebuilt(files, &got.tail, size) }
@@ -508,20 +509,8 @@ func (o *opening) finish(files foundFiles) error {
 		}
 		o.changed = true
 	}
-	if o.changed || o.report.Cut {
-		if err := o.makeDurable(); err != nil {
-			return err
-		}
-	}
-	if o.point == 0 {
-		// The log has no recovery point yet. The process that created it may have died before its
-		// first flush, so its directory entries may not be durable.
-		l.unsyncedTopicID, l.dirtyRoot, l.dirtyDir, l.dirtyNames = true, true, true, append(l.dirtyNames, l.path+"/"+namePartition)
-		if end > 0 { // flush now, because the records are about to be served
-			if _, err := l.job.flush(); err != nil {
-				return err
-			}
-		}
+	if err := o.makeDurable(); err != nil {
+		return err
 	}
 	torn := o.point
 	if d.clean {
@@ -551,7 +540,7 @@ func (o *opening) finish(files foundFiles) error {
 	case !d.clean && !d.closedCleanly(l.tp):
 		last = min(end, max(o.point-1, start))
 	}
-	if err := l.keepSnapshots(files.snapshots, last); err != nil {
+	if err := o.keepSnapshots(files.snapshots, last); err != nil {
 		return err
 	}
 	if hw, ok := d.HighWatermark(l.tp); ok {
@@ -582,32 +571,5 @@ func (o *opening) firstTimestamp(files *segmentFiles) error {
 		return &CorruptionError{files.logName, 0, errors.Join(err, errDamaged)}
 	}
 	t.first = r.h.MaxTimestamp
-	return nil
-}
-
-// makeDurable syncs the segments that extend beyond the recovery point. After a process kill, their
-// data may be only in the page cache, and must not be served and then lost in a power failure.
-// Truncated data must not reappear after a power failure either.
-func (o *opening) makeDurable() error {
-	l := o.l
-	for _, s := range o.segs {
-		if !o.read[s.files] && s.files != l.active {
-			continue
-		}
-		h, err := s.files.open(suffixLog)
-		if err != nil {
-			return err
-		}
-		err = h.File().Sync()
-		h.Release()
-		if err != nil {
-			return o.d.fail(fmt.Sprintf("sync %s", s.files.logName), err)
-		}
-		l.unindexed = append(l.unindexed, s.files)
-	}
-	if err := syncDir(o.d.fs, l.path); err != nil {
-		return o.d.fail("sync "+l.path, err)
-	}
-	l.dirtyDir = false
 	return nil
 }

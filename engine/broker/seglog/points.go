@@ -141,6 +141,9 @@ func (d *Dir) tryCheckpoint(logs []*Log) error {
 	if err := d.Failed(); err != nil {
 		return err
 	}
+	if err := d.group.syncIndexes(logs); err != nil {
+		return err
+	}
 	states := make([]durableState, 0, len(logs))
 	for _, l := range logs {
 		v, ok, err := l.prepareCheckpoint()

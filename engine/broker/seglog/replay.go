@@ -189,21 +189,33 @@ func (r *replayer) writeAll() error {
 	return nil
 }
 
-// sync makes all segments durable. It writes them all back first, so that their syncs share one
-// commit of the file system's metadata.
+// sync makes all segments durable. It writes them all back first, so that they share one commit of
+// the file system's metadata even if each needs its own sync.
 func (r *replayer) sync() error {
 	if err := r.writeAll(); err != nil {
 		return err
 	}
-	for _, step := range [...]func(vfs.File) error{func(f vfs.File) error { return vfs.WriteBack(f, 0, 0) }, vfs.File.Sync} {
-		for _, s := range r.written {
-			if err := r.withFile(s.name, step); err != nil {
-				return err
-			}
-		}
+	if err := r.eachFile(func(f vfs.File) error { return vfs.WriteBack(f, 0, 0) }); err != nil {
+		return err
+	}
+	synced, err := r.d.group.syncFound()
+	if err == nil && !synced {
+		err = r.eachFile(vfs.File.Sync)
+	}
+	if err != nil {
+		return err
 	}
 	for _, s := range r.written {
 		r.d.files.Forget(r.d.fs, s.name) // recovery may rename or remove the file
+	}
+	return nil
+}
+
+func (r *replayer) eachFile(do func(vfs.File) error) error {
+	for _, s := range r.written {
+		if err := r.withFile(s.name, do); err != nil {
+			return err
+		}
 	}
 	return nil
 }

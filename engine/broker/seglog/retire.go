@@ -120,6 +120,9 @@ func (d *Dir) retire(suffix string, tps ...TopicPartition) []error {
 	if err != nil && !full {
 		return all(err)
 	}
+	for _, tp := range tps {
+		d.group.touch(tp)
+	}
 	if err := d.Journal.forget(tps...); err != nil {
 		return all(err)
 	}

@@ -40,10 +40,11 @@ type rig struct {
 // rigOption changes how a rig's directory is opened.
 type rigOption func(*DirConfig, *Deps, *rig)
 
-// eachMode runs a parallel test without and with the commit journal.
+// eachMode runs a parallel test without and with the commit journal, and with syncs of the file system.
 func eachMode(t *testing.T, name string, test func(t *testing.T, options ...rigOption)) {
 	t.Run(name, func(t *testing.T) { t.Parallel(); test(t) })
 	t.Run(name+" journal", func(t *testing.T) { t.Parallel(); test(t, withJournal(5)) })
+	t.Run(name+" group", func(t *testing.T) { t.Parallel(); test(t, withJournal(5), withGroups) })
 }
 
 func smallConfig() Config {

@@ -212,8 +212,8 @@ func (l *Log) Rest() error {
 	if err := l.writeIndexes(); err != nil {
 		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}
-	if l.markers.openTransactions() > 0 {
-		l.closeWriter() // keep the space preallocated for the markers
+	if l.markers.openTransactions() > 0 || (l.reserved == l.markers.end && l.reserved-l.tail.size < 2*blockBytes) {
+		l.closeWriter() // keep the space for the markers, which the next transaction would need again
 	} else if err := l.release(); err != nil {
 		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}

@@ -37,6 +37,7 @@ func (g *Integrity) Salvage(tp TopicPartition, cfg Config) (*Salvage, error) {
 		err = ErrExist
 	}
 	if err == nil {
+		d.group.touch(tp)
 		err = d.Journal.revoke(tp)
 	}
 	s := &Salvage{}

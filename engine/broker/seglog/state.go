@@ -168,18 +168,23 @@ func (l *Log) snapshotName(offset int64) string {
 // at the removed snapshots' offsets. After a crash, an old snapshot could otherwise be mistaken for
 // the state of those new records.
 func (l *Log) keepSnapshots(found []int64, offset int64) error {
+	if removed, err := removeSnapshotsAfter(l, found, offset); !removed {
+		return err
+	}
+	return syncDir(l.dir.fs, l.path)
+}
+
+// removeSnapshotsAfter is Log.keepSnapshots without the sync. It reports whether one is needed.
+func removeSnapshotsAfter(l *Log, found []int64, offset int64) (removed bool, err error) {
 	slices.Sort(found)
 	n, _ := slices.BinarySearch(found, offset+1)
 	for _, gone := range found[n:] {
 		if err := l.dir.fs.Remove(l.snapshotName(gone)); err != nil && !errors.Is(err, vfs.ErrNotExist) {
-			return err
+			return false, err
 		}
 	}
 	l.snapshots = found[:n]
-	if n == len(found) {
-		return nil
-	}
-	return syncDir(l.dir.fs, l.path)
+	return n < len(found), nil
 }
 
 // thinSnapshots removes the producer snapshots that are neither at a segment's base offset nor

@@ -19,6 +19,8 @@ const (
 	// companionWait is how long an append waits for its companions. On average, at most one such wait
 	// starts per companionSpacing, after a burst of companionBurst.
 	companionWait, companionSpacing, companionBurst = 10 * time.Millisecond, 100 * time.Millisecond, 10
+	// lateMax is how long a commit waits for a round whose appends are still arriving, as on a slow CPU.
+	lateMax = 5 * time.Millisecond
 	// timesKept is the number of recent commits whose median time is used.
 	timesKept = 16
 )
@@ -49,6 +51,7 @@ type Pacer struct {
 	bytes   int64         // bytes waiting for the next commit
 	entries int           // entries of the latest commit
 
+	gatherUntil     time.Duration // see Gather
 	companionsUntil time.Duration // when the wait for companions ends; 0 without one
 	companionsPaid  time.Duration // when the earlier waits are paid for, at companionSpacing each
 }
@@ -61,6 +64,14 @@ func (p *Pacer) Requested(now time.Duration, accompanied bool) {
 		p.companionsUntil = 0
 	case p.bytes == 0 && p.companionsPaid < now+companionBurst*companionSpacing:
 		p.companionsUntil, p.companionsPaid = now+companionWait, max(p.companionsPaid, now)+companionSpacing
+	}
+}
+
+// Gather makes the next commit wait for a round of replication, whose appends should arrive by the given
+// time. 0 means that there is no round. Only the first call for a commit counts.
+func (p *Pacer) Gather(until time.Duration) {
+	if p.bytes == 0 {
+		p.gatherUntil = until
 	}
 }
 
@@ -83,7 +94,7 @@ func (p *Pacer) Began(now time.Duration) (backedOff bool) {
 	} else {
 		p.backoff = backoff{}
 	}
-	p.began, p.bytes, p.companionsUntil = now, 0, 0
+	p.began, p.bytes, p.companionsUntil, p.gatherUntil = now, 0, 0, 0
 	return backedOff
 }
 
@@ -109,6 +120,9 @@ func (p *Pacer) Due() time.Duration {
 	var due time.Duration
 	if p.Slow() && p.entries > 1 && p.bytes < nearlyFull {
 		due = min(p.arrived+p.median/2, p.began+min(4*p.median, lingerMax))
+	}
+	if p.Slow() && p.gatherUntil != 0 && p.bytes < urgentBytes {
+		due = min(max(p.gatherUntil, p.arrived+slowCommit/2), p.gatherUntil+lateMax)
 	}
 	if p.bytes < nearlyFull {
 		due = max(due, p.companionsUntil)

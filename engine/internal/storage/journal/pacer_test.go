@@ -92,3 +92,26 @@ func TestPacerWaitsForCompanions(t *testing.T) {
 		t.Errorf("a busy transform waits for %v of a minute", waited)
 	}
 }
+
+func TestACommitWaitsForItsRound(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		commit, arrived, want time.Duration
+		bytes                 int64
+	}{
+		"even with a full block": {3 * ms, 101 * ms, 104 * ms, BlockBytes},
+		"and for late appends":   {3 * ms, 105 * ms, 105*ms + slowCommit/2, 100},
+		"but not for long":       {3 * ms, 120 * ms, 104*ms + lateMax, 100},
+		"not in a bulk load":     {3 * ms, 101 * ms, 0, urgentBytes},
+		"not on a fast disk":     {ms / 2, 101 * ms, 0, 100},
+	} {
+		var p Pacer
+		p.Began(0)
+		p.Ended(tc.commit, 1)
+		p.Gather(104 * ms)
+		p.Arrived(tc.arrived, tc.bytes)
+		if got := p.Due(); got != tc.want {
+			t.Errorf("%s: due at %v, want %v", name, got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package seglog
+
+import (
+	"time"
+
+	"cairn/platform/vfs"
+)
+
+// Preallocation keeps the segments of busy logs contiguous. But it writes several blocks of the file
+// system's metadata, and so does its release when the log goes idle. A log therefore gets it only if
+// it grows by 1/fastShare of Config.PreallocateStep within growthWindow.
+const (
+	growthWindow = 10 * time.Second
+	fastShare    = 16
+)
+
+// preallocation is the space beyond the end of the active segment.
+type preallocation struct {
+	reserved int64 // position in the active .log file up to which space is preallocated
+	// grown is the size of the appends since the monotonic time grownSince.
+	grown      int64
+	grownSince time.Duration
+}
+
+func (p *preallocation) countGrowth(now time.Duration, bytes int) {
+	if now-p.grownSince >= growthWindow {
+		p.grown, p.grownSince = 0, now
+	}
+	p.grown += int64(bytes)
+}
+
+// preallocate preallocates another Config.PreallocateStep bytes beyond the end of the file. It
+// ignores errors, because a device without space for a whole step may still have space for the
+// append.
+func (l *Log) preallocate(f vfs.File, end int64) {
+	if l.cfg.PreallocateStep <= 0 || end <= l.reserved || l.grown < l.cfg.PreallocateStep/fastShare {
+		return
+	}
+	from := max(l.reserved, l.tail.size)
+	upTo := max(end, min(end+l.cfg.PreallocateStep, max(l.dir.share(l.cfg.SegmentBytes), end)))
+	if l.dir.allowance.Add(from-upTo) < 0 {
+		return // the disk is nearly full, and preallocation must not use the reserved space
+	}
+	l.reserved = upTo
+	_ = f.Preallocate(from, upTo-from)
+}

@@ -1,0 +1,31 @@
+package seglog
+
+import (
+	"testing"
+	"time"
+
+	"cairn/platform/vfs"
+)
+
+func TestOnlyFastLogsPreallocate(t *testing.T) {
+	plan := vfs.NewPlan()
+	r := mustRig(t, vfs.WithErrors(vfs.NewMem(), plan))
+	r.cfg = DefaultConfig()
+	p := &player{rig: r, m: &model{epoch: 1}, l: r.create()}
+	plan.Arm(vfs.Fault{Ops: vfs.OpPreallocate | vfs.OpTruncate, Name: suffixLog, Sticky: true})
+	for range 100 { // more in total than a fast log needs
+		p.write(1, 4000)
+		r.clk.Advance(time.Minute)
+		if err := p.l.Rest(); err != nil || plan.Injected() > 0 {
+			t.Fatalf("a quiet log has changed its allocation: %v", err)
+		}
+	}
+	plan.Disarm()
+	p.write(3, 100<<10)
+	if ahead := p.l.reserved - p.l.tail.size; ahead != r.cfg.PreallocateStep {
+		t.Errorf("a fast log has %d bytes preallocated", ahead)
+	}
+	if err := p.l.Rest(); err != nil || p.l.reserved != 0 {
+		t.Errorf("an idle log keeps space up to position %d: %v", p.l.reserved, err)
+	}
+}
