@@ -344,7 +344,7 @@
 //  2. Package remote sends the request as a Fetch in a fetch session, over the link.
 //  3. The leader responds with the records up to its log end offset, or with the point at which the
 //     logs diverge (kafkaserver/01_fetch.go:readFollower). It reads only the partitions that have
-//     changed (kafkaserver/followersession.go).
+//     changed (kafkaserver/fetch_changes.go).
 //  4. The follower validates and appends the batches (replica/copy.go:copyBatches), or truncates
 //     its log (replica/copy.go:truncate). If the leader has purged tombstones or markers that the
 //     follower never received, the follower rejects the batches (replica/purge.go), and the replica

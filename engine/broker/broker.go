@@ -26,6 +26,7 @@ import (
 	"cairn/engine/broker/internal/listenerkeys"
 	"cairn/engine/broker/internal/logdirs"
 	"cairn/engine/broker/internal/registration"
+	"cairn/engine/broker/internal/rounds"
 	"cairn/engine/broker/internal/shareserver"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/peer"
@@ -182,6 +183,7 @@ type Broker struct {
 	topics       *topics.Topics
 	care         topics.Care
 	fetcher      *fetcher.Fetcher // nil on a standalone node
+	rounds       *rounds.Rounds   // nil on a standalone node
 	trim         *trim.Trim
 	coordinators *coordination.Coordinators
 	shares       *shareserver.Server
@@ -212,7 +214,7 @@ func Open(cfg Config, deps Deps) (*Broker, error) {
 	b := &Broker{cfg: cfg, deps: deps}
 	b.running, b.stop = context.WithCancel(context.Background())
 	_, _ = rand.Read(b.incarnation[:]) // never fails
-	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openShares, b.openServer, b.startShareChecks} {
+	for _, step := range []func() error{b.resolveSettings, b.openCatalog, b.openCoordinators, b.openFetcher, b.openLogs, b.openRounds, b.openShares, b.openServer, b.startShareChecks} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
@@ -334,6 +336,7 @@ func (b *Broker) openServer() error {
 		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.deps.Tree.ReadIndex, AwaitLeader: b.topics.AwaitLeader,
 		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction,
 		Shares:         b.shares.Serve,
+		Rounds:         b.rounds,
 		AwaitsFuller:   b.topics.AwaitsFuller,
 		TrackProducers: func() kafkaserver.ConnectedProducers { return b.coordinators.Budget.Connections.Open() },
 	}

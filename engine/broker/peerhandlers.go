@@ -53,6 +53,7 @@ func (b *Broker) handlers() *peer.Handlers {
 			rpcIntact:      peer.Answer(b.handleIntact),
 		},
 		Vouch: b.onDurableOffset,
+		Phase: b.rounds.Follow,
 		Serve: func(c net.Conn, broker int32) { b.server.ServeBox(c, broker) },
 	}
 	maps.Copy(h.Questions, b.router.Handlers())

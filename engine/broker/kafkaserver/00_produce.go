@@ -152,6 +152,9 @@ func (s *Server) handle00Produce(r *request) {
 			a.fail(code, nil)
 		}
 	}
+	if s.deps.Rounds.Slow() {
+		r.conn.pacing.kind = p.roundKind()
+	}
 	if p.req.TransactionID != nil {
 		p.joinTransaction()
 	}

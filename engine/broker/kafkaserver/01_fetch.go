@@ -28,7 +28,8 @@ import (
 //
 //   - The first partition with data returns a whole batch even if that exceeds the size limits
 //     (KIP-74). The total is also limited by fetch.max.bytes.
-//   - Fetch sessions (KIP-227) are in fetch_session.go.
+//   - Fetch sessions (KIP-227) are in fetch_session.go. They read only the partitions that have
+//     changed (fetch_changes.go).
 //   - Leader epochs are checked (KIP-320), and a diverging log is reported with the offset at which
 //     it diverges (KIP-595).
 //   - From version 16 on, a client that fetches from the wrong node is told the leader (KIP-951).
@@ -41,9 +42,8 @@ import (
 // A fetch on a connection from another node (ServeBox) is a follower fetch. It reads up to the log
 // end offset, and waits until that advances or until the follower sends another request. Unlike in
 // Kafka, its fetch offset acknowledges nothing, and the replica id in the request is ignored.
-// Follower sessions have their own cache, and poll only partitions that have changed
-// (followersession.go). An out-of-sync follower reads a throttled replica at no more than
-// leader.replication.throttled.rate (KIP-73).
+// Follower sessions have their own cache. An out-of-sync follower reads a throttled replica at no
+// more than leader.replication.throttled.rate (KIP-73).
 //
 // From version 11 on, a consumer may fetch from a follower, up to the high watermark that the
 // follower knows (KIP-392). If replica.selector.class is set, the leader redirects a consumer that
@@ -92,8 +92,9 @@ type fetch struct {
 	r       *request
 	version int16
 	session *fetchSession
-	id      int32 // the session id for the response
-	full    bool  // the response lists all partitions
+	turn    uint64 // from changeList.claim
+	id      int32  // the session id for the response
+	full    bool   // the response lists all partitions
 
 	maxBytes, minBytes int
 	committed          bool
@@ -187,10 +188,7 @@ func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 		}
 	}
 	if f.session != nil {
-		f.id = f.session.id
-		if f.session.followed == nil {
-			f.parts = sessions.list(f.session, f.parts)
-		}
+		f.id, f.turn = f.session.id, f.session.changes.claim()
 		return codeNone
 	}
 	for i := range req.Topics {
@@ -220,21 +218,6 @@ func (f *fetch) beginSession(req *kmsg.FetchRequest) {
 	}
 }
 
-// followed returns the extra state that a follower's fetch session has for tracking changed
-// partitions. It returns nil if the fetch has no session or comes from a client.
-func (f *fetch) followed() *followed {
-	if f.session == nil {
-		return nil
-	}
-	return f.session.followed
-}
-
-// upToDate reports whether the follower has fetched up to the log end offset, and has already
-// received a successful response for the partition in this leader epoch.
-func (p *fetchPart) upToDate() bool {
-	return p.code == codeNone && p.diverging == nil && p.view != nil && p.offset == p.view.End && p.cached.told
-}
-
 // newToFollower reports whether the follower has not been told the partition's current log start
 // offset. That happens if the follower has had no response in this leader epoch, or if the offset
 // has moved. The response must then be sent at once: the follower needs a response before it can
@@ -258,11 +241,12 @@ func (f *fetch) poll(last bool) {
 	f.stopThrottleTimer()
 	f.held = 0
 	f.snap = f.s.deps.Catalog.Current()
-	if f.followed() != nil {
-		f.parts = f.r.conn.sessions().take(f.session, f.parts)
+	if f.session != nil && !f.r.conn.sessions().take(f, f.basis()) {
+		clear(f.parts)
+		f.parts, last = f.parts[:0], true
 	}
 	bytes, ready := f.readAll()
-	if ready || bytes >= f.minBytes || last || len(f.parts) == 0 && f.followed() == nil || f.deadline <= f.r.now() {
+	if ready || bytes >= f.minBytes || last || (len(f.parts) == 0 && f.session == nil) || f.deadline <= f.r.now() {
 		f.answer()
 		return
 	}
@@ -472,16 +456,18 @@ func (f *fetch) park() {
 	if f.held > 0 {
 		f.again = time.AfterFunc(f.held, wake)
 	}
-	if list := f.followed(); list != nil {
+	if f.r.conn.isPeer() {
 		f.r.onNext(func() { f.r.later(func() { f.poll(true) }) })
-		f.watch(list)
-		list.park(wake)
+		wake = f.s.deps.Rounds.Replication(wake)
+	}
+	if f.session != nil {
+		f.watch()
+		f.session.changes.park(f.turn, wake)
 		return
 	}
 	f.waiter = replica.NewWaiter(wake)
 	if f.r.conn.isPeer() {
 		f.waiter = replica.NewFollowerWaiter(wake)
-		f.r.onNext(func() { f.r.later(func() { f.poll(true) }) })
 	}
 	n := 0
 	for i := range f.parts {
@@ -496,12 +482,12 @@ func (f *fetch) park() {
 	}
 }
 
-// watch asks the replica of each partition in this fetch to notify the follower's session of its
-// next change. The session then queues that partition to be read again.
-func (f *fetch) watch(list *followed) {
+// watch asks the replica of each partition in this fetch to notify the session of its next
+// change. The session then queues that partition to be read again.
+func (f *fetch) watch() {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.replica != nil {
-			list.watch(f.r.context(), p.cached, p.replica, p.view)
+			f.session.changes.watch(f.r.context(), p)
 		}
 	}
 }
@@ -530,8 +516,8 @@ func (f *fetch) unpark() {
 		f.timer.Stop()
 		f.timer = nil
 	}
-	if list := f.followed(); list != nil {
-		list.unpark()
+	if f.session != nil {
+		f.session.changes.unpark(f.turn)
 	}
 }
 
@@ -542,10 +528,8 @@ func (f *fetch) answer() {
 	f.unpark()
 	if f.session != nil {
 		f.r.conn.sessions().settle(f.session, f.parts, !f.full)
-	}
-	if list := f.followed(); list != nil {
-		f.watch(list)
-		list.giveBack(f.parts, (*fetchPart).upToDate)
+		f.watch()
+		f.session.changes.giveBack(f.turn, f.parts, f.upToDate)
 	}
 	taken := 0
 	for i := range f.parts {

@@ -48,6 +48,7 @@ type conn struct {
 	software  atomic.Pointer[string]
 	login     login
 	producers ConnectedProducers
+	pacing    producePacing
 	identity  atomic.Pointer[principal] // cached identity for authorization
 
 	work  chan struct{} // wakes the responder; capacity 1
@@ -179,7 +180,11 @@ func (c *conn) next() error {
 	if err != nil {
 		return err
 	}
-	c.handle(r)
+	if route.Key == wire.KeyProduce && c.server.deps.Rounds.Slow() {
+		c.handleInRound(r, length)
+	} else {
+		c.handle(r)
+	}
 	return c.login.failed
 }
 

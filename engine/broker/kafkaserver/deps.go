@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/internal/rounds"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
@@ -84,6 +85,8 @@ type Deps struct {
 	// CheckHanging calls coordinator.Transactions.CheckHanging on the given broker. If it is nil,
 	// WriteTxnMarkers trusts the client.
 	CheckHanging func(broker int32, q txn.Hanging, done func(error))
+	// Rounds times small appends and their replication on slow storage. It may be nil.
+	Rounds *rounds.Rounds
 	// SessionID generates the id of a new fetch session: any positive number that does not repeat
 	// soon.
 	SessionID func() int32

@@ -1,7 +1,9 @@
 package kafkaserver
 
 import (
+	"cmp"
 	"container/list"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -40,6 +42,7 @@ type partitionKey struct {
 // offsets last sent to the client.
 type sessionPartition struct {
 	key              partitionKey
+	rank             uint64 // partitions are read in this order
 	offset           int64
 	maxBytes         int32
 	leaderEpoch      int32
@@ -48,8 +51,9 @@ type sessionPartition struct {
 	highWatermark, lastStable, logStart int64
 	told                                bool  // if false, the next response includes the partition even if nothing has changed
 	knownStart                          int64 // the log start offset that the follower knows, or -1
+	led                                 bool  // fetchPart.led, until the client changes the partition's parameters
 
-	// These fields are used only in a follower's session, and followed.mu protects them:
+	// changeList.mu protects these fields:
 	//
 	//   - noted: the partition has changed and is queued to be read again;
 	//   - held: the in-flight Fetch request is reading the partition;
@@ -63,11 +67,11 @@ type fetchSession struct {
 	id         int32
 	epoch      int32 // the session epoch that the next request must have
 	byID       bool
-	partitions map[partitionKey]*list.Element // each partition's element in the order list
-	order      *list.List                     // *sessionPartition; the front is served first
+	partitions map[partitionKey]*sessionPartition
+	ranks      uint64 // the highest rank so far
 	used       time.Duration
 	ageEntry   *list.Element // the session's element in the LRU list, fetchSessions.age
-	followed   *followed     // set for a follower's session, nil for a client's
+	changes    changeList
 }
 
 // fetchSessions is a bounded cache of fetch sessions. Clients and followers have separate caches,
@@ -129,10 +133,7 @@ func (f *fetchSessions) begin(now time.Duration, req *kmsg.FetchRequest) *fetchS
 		}
 		f.remove(oldest)
 	}
-	s := &fetchSession{epoch: 1, byID: req.Version >= 13, used: now, partitions: map[partitionKey]*list.Element{}, order: list.New()}
-	if f.peers {
-		s.followed = &followed{}
-	}
+	s := &fetchSession{epoch: 1, byID: req.Version >= 13, used: now, partitions: map[partitionKey]*sessionPartition{}}
 	for s.id <= 0 || f.byID[s.id] != nil {
 		s.id = f.newID() & 0x7fffffff
 	}
@@ -167,7 +168,7 @@ func (f *fetchSessions) next(now time.Duration, req *kmsg.FetchRequest) (*fetchS
 		f.remove(s)
 		return nil, kerr.FetchSessionIDNotFound.Code
 	}
-	if s.order.Len() == 0 {
+	if len(s.partitions) == 0 {
 		f.remove(s)
 		return nil, codeNone
 	}
@@ -191,10 +192,8 @@ func (f *fetchSessions) end(id int32) {
 func (f *fetchSessions) remove(s *fetchSession) {
 	delete(f.byID, s.id)
 	f.age.Remove(s.ageEntry)
-	f.partitions -= s.order.Len()
-	if s.followed != nil {
-		s.followed.end(s)
-	}
+	f.partitions -= len(s.partitions)
+	s.changes.end(s)
 }
 
 func (f *fetchSessions) forget(s *fetchSession, req *kmsg.FetchRequest) {
@@ -203,10 +202,7 @@ func (f *fetchSessions) forget(s *fetchSession, req *kmsg.FetchRequest) {
 		for _, p := range t.Partitions {
 			key := partitionKey{t.Topic, t.TopicID, p}
 			if e := s.partitions[key]; e != nil {
-				if s.followed != nil {
-					s.followed.forget(e.Value.(*sessionPartition))
-				}
-				s.order.Remove(e)
+				s.changes.forget(e)
 				delete(s.partitions, key)
 				f.partitions--
 			}
@@ -226,8 +222,8 @@ func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 		for j := range t.Partitions {
 			in := &t.Partitions[j]
 			key := partitionKey{t.Topic, t.TopicID, in.Partition}
-			e := s.partitions[key]
-			if e == nil {
+			p := s.partitions[key]
+			if p == nil {
 				if f.partitions >= f.partitionsMax {
 					return false
 				}
@@ -235,48 +231,38 @@ func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 					name = strings.Clone(t.Topic)
 				}
 				key.topic = name
-				e = s.order.PushBack(&sessionPartition{key: key})
-				s.partitions[key] = e
+				s.ranks++
+				p = &sessionPartition{key: key, rank: s.ranks}
+				s.partitions[key] = p
 				f.partitions++
 			}
-			p := e.Value.(*sessionPartition)
 			if p.leaderEpoch != in.CurrentLeaderEpoch {
 				// The leader epoch has changed. Include the partition in the next response even
 				// without new data, so that a follower learns that its log matches the new
 				// leader's.
 				p.told = false
 			}
-			p.offset, p.maxBytes = in.FetchOffset, in.PartitionMaxBytes
+			p.offset, p.maxBytes, p.led = in.FetchOffset, in.PartitionMaxBytes, false
 			p.leaderEpoch, p.lastFetchedEpoch, p.knownStart = in.CurrentLeaderEpoch, in.LastFetchedEpoch, in.LogStartOffset
-			if s.followed != nil {
-				s.followed.note(p, false)
-			}
+			s.changes.note(p, false)
 		}
 	}
 	return true
 }
 
-// take appends to the given slice those partitions of a follower's session that have changed since
-// they were last read.
-func (f *fetchSessions) take(s *fetchSession, to []fetchPart) []fetchPart {
+// take adds to a request's partitions those that have changed since the session last read them. It
+// returns false if a newer request has taken the session over.
+func (f *fetchSessions) take(request *fetch, basis fetchBasis) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s.followed.take(to, func(p *sessionPartition) {
+	s := request.session
+	current := s.changes.take(request.turn, basis, s.partitions, request.parts, func(p *sessionPartition) {
 		part := partOf(p)
-		part.follows, part.knownStart = true, p.knownStart
-		to = append(to, part)
+		part.follows, part.knownStart, part.led = f.peers, p.knownStart, p.led
+		request.parts = append(request.parts, part)
 	})
-	return to
-}
-
-// list appends all partitions of a session to the given slice, in the order in which they are read.
-func (f *fetchSessions) list(s *fetchSession, to []fetchPart) []fetchPart {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for e := s.order.Front(); e != nil; e = e.Next() {
-		to = append(to, partOf(e.Value.(*sessionPartition)))
-	}
-	return to
+	slices.SortFunc(request.parts, func(a, b fetchPart) int { return cmp.Compare(a.cached.rank, b.cached.rank) })
+	return current
 }
 
 func partOf(p *sessionPartition) fetchPart {
@@ -296,6 +282,7 @@ func (f *fetchSessions) settle(s *fetchSession, parts []fetchPart, incremental b
 	for i := range parts {
 		p := &parts[i]
 		c := p.cached
+		c.led = p.led && p.code == codeNone
 		p.tell = !incremental || !c.told || p.length() > 0 || p.code != codeNone || p.diverging != nil || p.preferred >= 0 ||
 			p.highWatermark != c.highWatermark || p.lastStable != c.lastStable || p.logStart != c.logStart
 		if !p.tell {
@@ -308,9 +295,8 @@ func (f *fetchSessions) settle(s *fetchSession, parts []fetchPart, incremental b
 			c.knownStart = p.logStart
 		}
 		if p.length() > 0 {
-			if e := s.partitions[c.key]; e != nil && e.Value == c {
-				s.order.MoveToBack(e)
-			}
+			s.ranks++
+			c.rank = s.ranks
 		}
 	}
 }

@@ -46,21 +46,22 @@ func partitionsIn(resp *kmsg.FetchResponse) (partitions []int32) {
 
 // lookedAt is how many partitions of the one session the next look is about, and how many are at
 // rest.
-func (r *rig) lookedAt() (looked, resting int) {
-	sessions := r.Server.follows
+func (r *rig) lookedAt() (looked, resting int) { return countChanges(r.Server.follows) }
+
+func countChanges(sessions *fetchSessions) (looked, resting int) {
 	sessions.mu.Lock()
 	defer sessions.mu.Unlock()
 	for _, s := range sessions.byID {
-		s.followed.mu.Lock()
-		for e := s.order.Front(); e != nil; e = e.Next() {
-			switch p := e.Value.(*sessionPartition); {
+		s.changes.mu.Lock()
+		for _, p := range s.partitions {
+			switch {
 			case p.held || p.noted:
 				looked++
 			case p.watcher != nil:
 				resting++
 			}
 		}
-		s.followed.mu.Unlock()
+		s.changes.mu.Unlock()
 	}
 	return looked, resting
 }
@@ -202,13 +203,15 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	r.wait("two in sync", func() bool { return rep.View().InSync == 2 })
 	r.dial().produceAcks(1, "t", 0, "a")
 
-	f, c := &followed{}, &sessionPartition{key: partitionKey{topic: "t"}, told: true}
+	f, c := &changeList{}, &sessionPartition{key: partitionKey{topic: "t"}, told: true}
 	look := func(parts []fetchPart) []fetchPart {
-		f.take(parts, func(c *sessionPartition) { parts = append(parts, fetchPart{cached: c}) })
+		f.take(0, fetchBasis{}, nil, parts, func(c *sessionPartition) {
+			parts = append(parts, fetchPart{cached: c, replica: rep, follows: true, preferred: -1})
+		})
 		for i := range parts {
 			p, v := &parts[i], rep.View()
 			p.view, p.offset, p.highWatermark = v, v.End, v.HighWatermark
-			f.watch(t.Context(), p.cached, rep, v)
+			f.watch(t.Context(), p)
 		}
 		return parts
 	}
@@ -217,7 +220,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	before := look(nil)
 	rep.Vouch(second, 1, 1)
 	r.wait("the high watermark to be noted", noted)
-	f.giveBack(before, (*fetchPart).upToDate)
+	f.giveBack(0, before, new(fetch).upToDate)
 	after := look(nil)
 	if len(before) != 1 || before[0].highWatermark != 0 || len(after) != 1 || after[0].highWatermark != 1 {
 		t.Fatalf("looked at before: %+v, after: %+v", before, after)
@@ -228,7 +231,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	rep.Vouch(second, 1, 2)
 	r.wait("the next high watermark to be noted", noted)
 	after = look(after)
-	f.giveBack(after, (*fetchPart).upToDate)
+	f.giveBack(0, after, new(fetch).upToDate)
 	if again := look(nil); len(after) != 1 || after[0].highWatermark != 2 || len(again) != 0 {
 		t.Fatalf("looked at last: %+v, and again: %+v", after, again)
 	}
@@ -285,8 +288,8 @@ func TestAFollowersSessionEndsWithItsConnection(t *testing.T) {
 	if n := r.Server.follows.count(); n != 1 {
 		t.Fatalf("%d sessions of one connection", n)
 	}
-	for e := s.order.Front(); e != nil; e = e.Next() {
-		if p := e.Value.(*sessionPartition); p.watcher != nil {
+	for _, p := range s.partitions {
+		if p.watcher != nil {
 			t.Errorf("partition %d of an ended session is watched", p.key.partition)
 		}
 	}

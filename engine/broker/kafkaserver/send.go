@@ -113,6 +113,7 @@ func (c *conn) finish(batch []*request) {
 	}
 	c.mu.Lock()
 	c.dequeue(len(batch))
+	c.pacing.responded = now
 	c.mu.Unlock()
 	for _, r := range batch {
 		recycle(r)

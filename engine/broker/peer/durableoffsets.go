@@ -3,6 +3,7 @@ package peer
 import (
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
@@ -25,6 +26,24 @@ func (p *Peers) Vouch(to int32, vouchers []fetcher.Voucher) {
 		n := min(len(vouchers), vouchersMax)
 		p.link.Send(uint64(to), appendVouchers(make([]byte, 0, n*voucherBytes), vouchers[:n]))
 		vouchers = vouchers[n:]
+	}
+}
+
+// SendPhase tells a broker how long ago this node's current round of replication began. The message is
+// a report for the topic id 0, with nanoseconds as its offset. No topic has that id, so older releases
+// ignore it.
+func (p *Peers) SendPhase(to int32, elapsed time.Duration) {
+	p.Vouch(to, []fetcher.Voucher{{Partition: phasePartition, Offset: int64(elapsed)}})
+}
+
+const phasePartition = -1
+
+// receive dispatches one report.
+func (h *Handlers) receive(v fetcher.Voucher) {
+	if !v.Topic.IsZero() || v.Partition != phasePartition {
+		h.Vouch(v)
+	} else if h.Phase != nil {
+		h.Phase(v.Member.Broker, time.Duration(v.Offset))
 	}
 }
 
@@ -59,7 +78,7 @@ func (p *Peers) Message(from uint64, b []byte) {
 	if h == nil {
 		return // not serving yet; the message can be dropped, because the sender repeats its reports
 	}
-	if err := eachVoucher(int32(from), b, h.Vouch); err != nil {
+	if err := eachVoucher(int32(from), b, h.receive); err != nil {
 		p.log.Error("cannot decode a message from another broker", "broker", from, "error", err)
 	}
 }

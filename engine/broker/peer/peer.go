@@ -37,6 +37,8 @@ type Handlers struct {
 	// Vouch receives a follower's report of the offset up to which it has flushed a partition. It
 	// must not block.
 	Vouch func(fetcher.Voucher)
+	// Phase receives what another broker has sent with SendPhase. It may be nil, and must not block.
+	Phase func(broker int32, elapsed time.Duration)
 	// Serve serves a connection in Kafka's protocol, and returns when the connection has ended.
 	Serve func(c net.Conn, broker int32)
 }

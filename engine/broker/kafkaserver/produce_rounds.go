@@ -1,0 +1,59 @@
+package kafkaserver
+
+import (
+	"time"
+
+	"cairn/engine/broker/batch"
+	"cairn/engine/broker/internal/rounds"
+	"cairn/engine/broker/partition"
+)
+
+// producePacing is a connection's part in the rounds of replication (package rounds). Its times are
+// monotonic.
+type producePacing struct {
+	responded time.Duration // the latest response; protected by conn.mu
+
+	// Only the reader goroutine uses the fields below.
+	producer rounds.Producer
+	kind     rounds.Kind
+	handled  time.Duration // the end of the latest Produce handler
+	buffered bool          // the next request had arrived by then
+}
+
+// handleInRound is like handle for a Produce request, but may wait for the next round. The requests that
+// arrive meanwhile stay in the socket, and are then read together.
+func (c *conn) handleInRound(r *request, bytes int) {
+	p, deps := &c.pacing, &c.server.deps
+	c.mu.Lock()
+	request := rounds.Request{
+		Kind: p.kind, Bytes: bytes, InFlight: len(c.queue) - 1,
+		SinceResponse: r.arrived - p.responded, SinceRequest: r.arrived - p.handled,
+	}
+	c.mu.Unlock()
+	if p.buffered {
+		request.SinceRequest = 0
+	}
+	time.Sleep(deps.Rounds.Hold(&p.producer, request))
+	c.handle(r)
+	p.handled, p.buffered = deps.Clock.Now().Mono, c.reader.Buffered() > 0
+}
+
+// roundKind classifies a request whose leaders are known.
+func (p *produce) roundKind() (kind rounds.Kind) {
+	if p.acks != -1 || p.req.TransactionID != nil {
+		return rounds.Unsuited
+	}
+	for _, a := range p.appends[:p.used] {
+		if a.out.ErrorCode != codeNone {
+			return rounds.Unsuited
+		}
+		if v := a.leader.View(); v.InSync < 2 || v.Config.Durability != partition.Flushed {
+			return rounds.Unsuited
+		}
+		kind = rounds.Plain
+		if h, err := batch.Parse(a.Batch); err == nil && h.ProducerID >= 0 {
+			kind = rounds.Idempotent
+		}
+	}
+	return kind
+}
