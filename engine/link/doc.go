@@ -18,8 +18,9 @@
 // network partition, one-way or two-way, within an election timeout; TCP alone would take much
 // longer. Detection takes longer if recent round trips were slow. The link then resets all lanes to
 // that peer, so the peer learns of a one-way partition immediately if the reset reaches it. Lanes
-// that carry no messages are probed less often (prober.go). A peer whose kernel acknowledges the
-// probes is slow, not partitioned, and gets at least five seconds to respond.
+// that carry no messages are probed less often, the more so in a large cluster (prober.go). A peer
+// whose kernel acknowledges the probes is slow, not partitioned, and gets at least five seconds to
+// respond.
 //
 // Connections use plaintext TCP until SetKeys requires keys. From then on they use mutual TLS, and
 // each node authenticates with its own key (secure.go).

@@ -36,7 +36,8 @@ type incoming struct {
 	by       uint64 // the process id from the hello
 	ensemble string
 	// lastRead is when the last message or heartbeat arrived, measured from the link's creation.
-	lastRead atomic.Int64
+	// lastMessage leaves the heartbeats out, and is 0 before the first message.
+	lastRead, lastMessage atomic.Int64
 
 	// Protected by Link.mu. These fields are set when the first message or heartbeat arrives. Only
 	// then does this connection count as the peer's current connection for its protocol and kind.
@@ -225,12 +226,22 @@ func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 // counts as alive.
 const liveMax = 4 * urgentProbe
 
+// alive reports whether the process behind an urgent connection still runs. A lane that may be quiet
+// gets more time in a large cluster, where its probes are rarer.
+func (in *incoming) alive(now time.Duration, peers int) bool {
+	lastRead, limit := time.Duration(in.lastRead.Load()), liveMax
+	if lastRead-time.Duration(in.lastMessage.Load()) >= quietAfter/2 {
+		limit = quietInterval(kindUrgent, peers) + liveMax/2
+	}
+	return lastRead != 0 && now-lastRead < limit
+}
+
 // hasDuplicate reports whether a different live process is connected under the same node id. If so,
 // one of the two machines has a copy of the other's disk. The caller holds mu.
 func (l *Link) hasDuplicate(box, process uint64) bool {
 	for _, other := range l.incoming {
-		lastRead := time.Duration(other.lastRead.Load())
-		if other.greeted && other.from == box && other.by != process && other.id.kind == kindUrgent && lastRead != 0 && time.Since(l.began)-lastRead < liveMax {
+		if other.greeted && other.from == box && other.by != process && other.id.kind == kindUrgent &&
+			other.alive(time.Since(l.began), len(l.peers)) {
 			return true
 		}
 	}
@@ -287,6 +298,7 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 			}
 			continue
 		}
+		in.lastMessage.Store(in.lastRead.Load())
 		if m, ok := decodeTunneled(b); ok && h.protocol == Raft {
 			l.tunnel.receive(h.from, m)
 			continue

@@ -174,7 +174,7 @@ func (w *lane) disconnected() {
 // connection close would conclude that this node had died.
 func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	talk := sockio.Direct(c)
-	prober := newProber(w.id.kind, w.l.began, &w.used, w.probes)
+	prober := newProber(w.id.kind, w.l.began, &w.used, &w.l.peerCount, w.probes)
 	defer func() { w.probes = prober.stop() }()
 	failed := make(chan struct{})
 	w.l.running.Add(1)

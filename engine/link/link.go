@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/platform/descriptors"
@@ -93,6 +94,8 @@ var ErrClosed = errors.New("the target node is not a known peer, or the inter-no
 
 // Link is this node's end of the inter-node transport. It is safe for concurrent use.
 type Link struct {
+	peerCount atomic.Int32 // len(peers), for the probers
+
 	listener *door.Door
 	cfg      Config
 	deps     Deps

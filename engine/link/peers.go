@@ -82,6 +82,7 @@ func (l *Link) ensembleNow() string {
 // lane is left out, because brokers send no urgent messages and its probes would only repeat those
 // of raft's urgent lane. The caller holds mu.
 func (l *Link) lanesToAll() {
+	l.peerCount.Store(int32(len(l.peers)))
 	for to := range l.peers {
 		for p, h := range l.handlers {
 			if h != nil && Protocol(p) != Probe {

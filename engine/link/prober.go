@@ -14,10 +14,25 @@ import (
 // normal interval, and so does a probe that stays unanswered for that interval.
 const quietAfter = 2 * time.Second
 
-// quietFactor is the probe interval of a quiet lane, as a multiple of probeInterval. The result
-// must stay well below liveMax for an urgent lane and below idleMax for a bulk lane, which released
-// builds enforce too.
-var quietFactor = [kinds]int{kindBulk: 4, kindUrgent: 2}
+// quietMax is the longest probe interval. It must stay well below idleMax, which released builds
+// enforce too.
+const quietMax = 2 * time.Second
+
+// quietInterval returns the probe interval of a quiet lane, on a node with so many peers.
+//
+// The urgent lanes to and from the raft leader are never quiet, and they alone decide how fast a failed
+// node is replaced. The others share the probe rate that a follower has in a cluster of three. All
+// intervals divide quietMax, so that the probes share their wake-ups.
+func quietInterval(k kind, peers int) time.Duration {
+	if k != kindUrgent {
+		return quietMax
+	}
+	interval := 2 * urgentProbe
+	for lanes := 1; lanes < peers-1 && interval < quietMax; lanes *= 2 {
+		interval *= 2
+	}
+	return interval
+}
 
 // prober schedules the probes on one connection of a lane. Waking the process costs far more CPU
 // time than a probe, so the prober avoids wake-ups:
@@ -27,12 +42,13 @@ var quietFactor = [kinds]int{kindBulk: 4, kindUrgent: 2}
 //   - The goroutine that reads a response also restarts the timer. It wakes the writing goroutine
 //     only if that goroutine has asked for it.
 type prober struct {
-	interval, quietInterval time.Duration
-	origin                  time.Time    // quiet lanes probe at multiples of quietInterval from here
-	used                    *atomic.Bool // set when a message is queued; cleared by the prober
-	timer                   *time.Timer  // fires when the next probe is due
-	answers                 chan struct{}
-	slowMax                 time.Duration // idleMax, or longer while nodes are slow; used only by the writer
+	interval      time.Duration
+	quietInterval func() time.Duration
+	origin        time.Time    // quiet lanes probe at multiples of quietInterval from here
+	used          *atomic.Bool // set when a message is queued; cleared by the prober
+	timer         *time.Timer  // fires when the next probe is due
+	answers       chan struct{}
+	slowMax       time.Duration // idleMax, or longer while nodes are slow; used only by the writer
 
 	mu        sync.Mutex // protects the fields below; a leaf lock
 	probes    probes
@@ -44,11 +60,12 @@ type prober struct {
 
 // newProber returns the prober for a connection on which the first probe is about to be sent. The
 // caller is notified of the first response.
-func newProber(k kind, origin time.Time, used *atomic.Bool, history probes) *prober {
+func newProber(k kind, origin time.Time, used *atomic.Bool, peers *atomic.Int32, history probes) *prober {
 	now, interval := time.Now(), probeInterval[k]
 	return &prober{
-		interval: interval, quietInterval: time.Duration(quietFactor[k]) * interval, origin: origin, used: used,
-		timer: time.NewTimer(interval), answers: make(chan struct{}, 1), slowMax: idleMax,
+		interval: interval, origin: origin, used: used,
+		quietInterval: func() time.Duration { return quietInterval(k, int(peers.Load())) },
+		timer:         time.NewTimer(interval), answers: make(chan struct{}, 1), slowMax: idleMax,
 		probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
 	}
 }
@@ -132,7 +149,8 @@ func (p *prober) answered() {
 		p.busyUntil = now.Add(quietAfter)
 	}
 	if p.quiet = now.After(p.busyUntil); p.quiet {
-		wait = p.quietInterval - now.Sub(p.origin)%p.quietInterval
+		wait = p.quietInterval()
+		wait -= now.Sub(p.origin) % wait
 	}
 	p.timer.Reset(wait)
 	if p.notify {

@@ -15,7 +15,7 @@ import (
 func probed(d, messageInterval time.Duration, responds func(time.Duration) bool) (alone, accompanied []time.Duration, silentAt time.Duration) {
 	var used atomic.Bool
 	began := time.Now()
-	p := newProber(kindUrgent, began, &used, probes{})
+	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{})
 	defer p.stop()
 	messages := time.NewTicker(messageInterval)
 	defer messages.Stop()
@@ -63,7 +63,7 @@ func TestQuietLanesProbeLessOften(t *testing.T) {
 			}
 		}
 	})
-	if quiet := time.Duration(quietFactor[kindBulk]) * probeInterval[kindBulk]; quiet > idleMax/2 {
+	if quiet := quietInterval(kindBulk, 100); quiet > idleMax/2 {
 		t.Errorf("a quiet bulk lane is probed every %v, but closed after %v", quiet, idleMax)
 	}
 }
@@ -110,4 +110,22 @@ func TestRaftWatchesTheBrokersLane(t *testing.T) {
 			t.Errorf("the connection was replaced after %v", took)
 		}
 	})
+}
+
+func TestQuietProbesDoNotGrowWithTheCluster(t *testing.T) {
+	for peers := 2; peers <= 9; peers++ {
+		interval := quietInterval(kindUrgent, peers)
+		if rate := float64(peers-1) / interval.Seconds(); rate > 4 || quietMax%interval != 0 {
+			t.Errorf("%d peers: %v probes a second, every %v", peers, rate, interval)
+		}
+		var in incoming
+		in.lastRead.Store(int64(time.Minute))
+		if !in.alive(time.Minute+interval+urgentProbe, peers) {
+			t.Errorf("%d peers: a clone would be admitted between two probes", peers)
+		}
+		in.lastMessage.Store(int64(time.Minute - urgentProbe))
+		if in.alive(time.Minute+liveMax, peers) {
+			t.Errorf("%d peers: the leader would reject a restarted node for longer than liveMax", peers)
+		}
+	}
 }
