@@ -18,13 +18,14 @@ import (
 
 var (
 	wearInterval = flag.Duration("site.wear.interval", 0, "the commit.interval of the transforms and the linger.ms of the uplink, if not the defaults")
+	wearLife     = flag.Int("site.wear.life", 5, "the cairn.flash.life.years of the site")
 	wearReadings = flag.Int("site.wear", 0, "measure the bytes written during this many readings, at one a second")
 )
 
 const (
-	// wearGoal is the goal for the site's bytes as a multiple of a plain producer's, and wearLimit is
-	// the ratio above which the test fails.
-	wearGoal, wearLimit = 2.5, 8
+	// wearGoal is the goal for a node of a site with a target life, in GB a day. wearLimit is the multiple
+	// of a plain producer's bytes above which the test fails.
+	wearGoal, wearLimit = 2.0, 8
 	// wearWarmUp is the number of readings before the measurement. They start the commit journals, and
 	// outlast the first checkpoint of each log.
 	wearWarmUp = 30
@@ -46,6 +47,7 @@ func TestWear(t *testing.T) {
 	}
 	s := startSite(t, false, "")
 	s.manage("pause", "hook")
+	s.retry("broker", "alter", "--config", fmt.Sprint("cairn.flash.life.years=", *wearLife))
 	if *wearInterval > 0 {
 		s.retry("transform", "alter", "clean", "--commit-interval", wearInterval.String())
 		s.retry("transform", "alter", "windows", "--commit-interval", wearInterval.String())
@@ -81,7 +83,8 @@ func TestWear(t *testing.T) {
 		report += fmt.Sprintf("%-36s %10.2f %10.2f\n", row, each(siteAfter, siteBefore, row), each(plainAfter, plainBefore, row))
 	}
 	ratio := each(siteAfter, siteBefore, deviceBytes) / each(plainAfter, plainBefore, deviceBytes)
-	t.Logf("the site writes %.2f times what a plain producer does; the goal is %v\n%s", ratio, wearGoal, report)
+	t.Logf("a node writes %.2f GB a day, %.2f times what a plain producer does; the goal is %v GB\n%s",
+		each(siteAfter, siteBefore, deviceBytes)*86400/1e9, ratio, wearGoal, report)
 	if ratio > wearLimit {
 		t.Errorf("the ratio exceeds its limit of %v", wearLimit)
 	}

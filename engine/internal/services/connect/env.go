@@ -56,6 +56,9 @@ func (r *Runtime) call(ctx context.Context, name string, config settings.Config,
 			return r.peers(s, config.String(task.TypeSetting), ""), nil
 		},
 	}
+	if k := r.deps.Kafka; k != nil {
+		env.HasTargetLife = func() bool { return k.Catalog().Settings.Int("cairn.flash.life.years") > 0 }
+	}
 	if s := r.latest.Load(); s != nil && s.connectors[name] != nil {
 		env.Origin = cmp.Or(s.connectors[name].Origin, clusterID)
 	}

@@ -66,7 +66,7 @@ func addTransformFlags(c *cobra.Command) {
 	c.Flags().String("from", "", "topic to read")
 	c.Flags().String("to", "", "topic to write; it is created if it is missing")
 	c.Flags().String("dead-letters", "", "topic for the records that fail (default: the output's name followed by .dead-letters)")
-	c.Flags().Duration("commit-interval", time.Second, "shortest time between two commits, from 1s to 30s")
+	c.Flags().Duration("commit-interval", time.Second, "shortest time between two commits, from 1s to 30s; if it is not given, a target life adds up to 5s")
 }
 
 // transformBody returns the fields of a request for the flags that are set.

@@ -78,6 +78,8 @@ type Env struct {
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// Logins is the node's CPU budget for the TLS handshakes and password checks of a type that listens.
 	Logins *admission.Budget
+	// HasTargetLife reports whether cairn.flash.life.years is set. It may be nil.
+	HasTargetLife func() bool
 	// Fail ends the context of Run, and makes the error the cause of the task's failure.
 	Fail func(error)
 

@@ -1,6 +1,11 @@
 package transform
 
-import "time"
+import (
+	"time"
+
+	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/clock"
+)
 
 // A commit without output only saves work after a restart, but costs each replica four flushes. So a
 // trickle of records that open windows absorb, or that a filter drops, shares the next commit.
@@ -13,11 +18,30 @@ const (
 	trickleAgeMax = 10 * time.Second
 )
 
-// cadence holds the monotonic times of a session's latest commit and input. They are 0 before the first.
-type cadence struct{ committed, read time.Duration }
+// cadence decides when a session commits. Its times are monotonic, and 0 before the first event.
+type cadence struct {
+	committed, read time.Duration // the latest commit and input
+	shared          time.Duration // the first shared commit that the session's interval allows
+	// backlog is true if a fetch since the latest commit has not reached the end of the input.
+	backlog bool
+}
+
+// onCommit records a commit, after which the next one must wait for the interval.
+func (c *cadence) onCommit(now clock.Now, interval time.Duration) {
+	c.committed, c.shared, c.backlog = now.Mono, task.NextSharedCommit(now, interval), false
+}
+
+// share postpones the earliest time of a commit to the shared one. A record after a pause does not wait,
+// because that time has passed.
+func (c *cadence) share(earliest time.Duration) time.Duration {
+	if c.backlog {
+		return earliest
+	}
+	return max(earliest, c.shared)
+}
 
 // due returns when a session should commit the given number of input records, but not before earliest.
-func (c cadence) due(earliest time.Duration, records int64, output bool) time.Duration {
+func (c *cadence) due(earliest time.Duration, records int64, output bool) time.Duration {
 	if output || c.committed == 0 || records >= trickleRecordsMax {
 		return earliest
 	}

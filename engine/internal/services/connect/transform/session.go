@@ -162,7 +162,7 @@ func (s *session) accept(w *reader.Watch[*partition]) (err error) {
 	s.env.Meters.BacklogRecords.Store(s.input.lag())
 	if s.reportInput(); behind {
 		s.garbage.Collect()
-		delay = 0
+		delay, s.cadence.backlog = 0, true
 	} else {
 		s.input.Release() // an idle transform keeps no buffer
 	}
@@ -193,7 +193,11 @@ func (s *session) refreshModels() error {
 }
 
 func (s *session) commitDue() time.Duration {
-	return s.cadence.due(s.nextCommit, s.totals.Read-s.saved.Read, s.transaction.open)
+	earliest := s.nextCommit
+	if s.env.SharesCommits(IntervalSetting) {
+		earliest = s.cadence.share(earliest)
+	}
+	return s.cadence.due(earliest, s.totals.Read-s.saved.Read, s.transaction.open)
 }
 
 func (s *session) commitIfDue() error {
@@ -243,7 +247,7 @@ func (s *session) commit() error {
 	if s.nextCommit = s.now() + s.spec.Interval; err != nil {
 		return err
 	}
-	s.cadence.committed = s.now()
+	s.cadence.onCommit(s.env.Clock.Now(), s.spec.Interval)
 	s.status.setSummary(summary)
 	s.committed()
 	return nil

@@ -54,7 +54,8 @@ func Type(n *Node) *task.Type {
 			{Name: StartSetting, Default: "earliest", OneOf: []string{"earliest", Latest}, Doc: "Where a new transform starts to read."},
 			{
 				Name: IntervalSetting, Kind: settings.Duration, Default: "1s", Min: int64(time.Second), Max: int64(transactionTimeout / 2),
-				Doc: "The shortest time between two commits. A longer one delays the output, and writes less state.",
+				Doc: "The shortest time between two commits. A longer one delays the output, and writes less state. " +
+					"If it is not set, `cairn.flash.life.years` adds up to 5 s.",
 			},
 			{Name: HoldSetting, Kind: settings.Bool, Default: "true", Doc: "Whether retention keeps the records that the transform has not read."},
 			{Name: userSetting, Doc: "The user whose ACLs apply. Without one, the transform has full access."},

@@ -70,6 +70,8 @@ type runner struct {
 	lastRound time.Duration
 
 	garbage heap.Early
+
+	sharedCommit time.Duration // monotonic; see task.NextSharedCommit
 }
 
 // tally is what the task has measured since it started.
@@ -325,11 +327,23 @@ func (r *runner) wait(ctx context.Context) {
 		pause := backoff.Delay(0) // in case the broker does not wait
 		if r.source.finishWatch(w) {
 			r.pollDue = true
-			pause = r.env.Config.Duration("linger.ms") * time.Duration(min(1+r.tally.stateBytes/stateBytesPerLinger, lingersMax))
+			pause = r.linger()
 			r.publish()
 		}
 		backoff.Sleep(ctx, pause)
 	}
+}
+
+// linger returns how long to gather records after the first new one. The linger follows a shared commit,
+// so that it includes what the transforms have written then.
+func (r *runner) linger() time.Duration {
+	lingers, now := min(1+r.tally.stateBytes/stateBytesPerLinger, lingersMax), r.env.Clock.Now()
+	pause := r.env.Config.Duration("linger.ms") * time.Duration(lingers)
+	if r.env.SharesCommits("linger.ms") {
+		pause += max(r.sharedCommit-now.Mono, 0)
+		r.sharedCommit = task.NextSharedCommit(now, pause)
+	}
+	return pause
 }
 
 // rest writes the state that no plan has taken along, and frees the buffers of an idle task.
