@@ -87,11 +87,15 @@ func (m *machine) openData() (size int64, _ error) {
 	if err := identify(device); err != nil {
 		m.log.Warn("cannot give the data file system a unique UUID", "error", err)
 	}
-	if err := mountAll([]mount{{device, dataDir, "ext4", restrictedFlags | unix.MS_NOATIME, ""}}); err != nil {
+	if err := mountAll([]mount{{device, dataDir, "ext4", restrictedFlags | unix.MS_NOATIME, dataOptions}}); err != nil {
 		return 0, err
 	}
 	return d.table.Partitions[found.Number-1].Size(), m.data.check()
 }
+
+// dataOptions lets ext4 commit its journal as rarely as the kernel writes pages back. By default, it
+// would write the inode of every partition with a new record every 5 s. A sync still commits at once.
+const dataOptions = "commit=600"
 
 // growData makes the data file system fill its partition. The node sizes its reserve and its segments
 // by the file system that it finds, so growData waits, but only for growWait: a disk of several
