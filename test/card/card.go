@@ -26,6 +26,7 @@ type Card struct {
 	Dir string // the mount point
 
 	loop     string // name of the loop device, such as loop0
+	options  string // of ext4
 	child    *exec.Cmd
 	models   io.WriteCloser // the child's standard input
 	confirms io.Reader      // the child's standard output
@@ -82,6 +83,15 @@ func (c *Card) SetModel(model Model) error {
 	return nil
 }
 
+// Remount sets options of ext4, such as commit=600.
+func (c *Card) Remount(options string) error {
+	c.options = options
+	if err := unix.Mount("", c.Dir, "", unix.MS_REMOUNT|unix.MS_NOATIME, options); err != nil {
+		return fmt.Errorf("remount %s with %s: %w", c.Dir, options, err)
+	}
+	return nil
+}
+
 // PID is the process ID of the FUSE server.
 func (c *Card) PID() int { return c.child.Process.Pid }
 
@@ -134,7 +144,7 @@ func (c *Card) mount(bytes int64) error {
 	}
 	defer func() { _ = loop.Close() }()
 	c.loop = filepath.Base(loop.Name())
-	if err := unix.Mount(loop.Name(), c.Dir, "ext4", unix.MS_NOATIME, ""); err != nil {
+	if err := unix.Mount(loop.Name(), c.Dir, "ext4", unix.MS_NOATIME, c.options); err != nil {
 		return fmt.Errorf("mount %s: %w", loop.Name(), err)
 	}
 	return nil

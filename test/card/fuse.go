@@ -36,6 +36,7 @@ var native = binary.NativeEndian
 
 // server answers the kernel's requests for the card's file.
 type server struct {
+	dirty       int // bytes written since the image was last written back
 	fuse, image int // file descriptors
 	size        int64
 	model       atomic.Pointer[Model]
@@ -108,12 +109,22 @@ func (s *server) handle(op uint32, in, out []byte) (size int, cost time.Duration
 		if n, err := unix.Pwrite(s.image, data, position); err != nil || n != len(data) {
 			return 0, 0, unix.EIO
 		}
+		s.writeBack(len(data))
 		native.PutUint32(out, uint32(len(data)))
 		return 8, s.timing.write(position, int64(len(data))), 0
 	case opFsync:
 		return 0, s.timing.flush(), 0
 	}
 	return 0, 0, unix.ENOSYS
+}
+
+// writeBack keeps the image out of the machine's dirty pages, as the content of a real card is.
+func (s *server) writeBack(written int) {
+	const dirtyMax = 512 << 10
+	if s.dirty += written; s.dirty >= dirtyMax {
+		s.dirty = 0
+		go unix.SyncFileRange(s.image, 0, 0, unix.SYNC_FILE_RANGE_WRITE) //nolint:errcheck // nothing depends on it
+	}
 }
 
 // sleep blocks the thread. time.Sleep is only exact to about a millisecond.

@@ -51,7 +51,7 @@ func (c *Card) CutPower(stop func()) error {
 	if err := unix.Unmount(c.Dir, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", c.Dir, err)
 	}
-	if err := unix.Mount(loop.Name(), c.Dir, "ext4", unix.MS_NOATIME, ""); err != nil {
+	if err := unix.Mount(loop.Name(), c.Dir, "ext4", unix.MS_NOATIME, c.options); err != nil {
 		return fmt.Errorf("mount %s again: %w", loop.Name(), err)
 	}
 	return nil

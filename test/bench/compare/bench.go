@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"cairn/test/bench/measure"
@@ -20,9 +21,10 @@ const probeDuration = 4 * time.Second
 // bench is a run in progress.
 type bench struct {
 	options
-	file     *results.File
-	clusters map[clusterKey]*cluster // of the current scenario
-	serial   int                     // makes the names of topics and directories unique
+	file      *results.File
+	clusters  map[clusterKey]*cluster // of the current scenario
+	journaled string                  // the mount point of diskFor, if it has mounted one
+	serial    int                     // makes the names of topics and directories unique
 }
 
 type clusterKey struct {
@@ -33,9 +35,11 @@ type clusterKey struct {
 // run measures the rows, and saves the results after each. A failed trial ends only the
 // measurement of its system in its row.
 func (b *bench) run(ctx context.Context, rows []row) (err error) {
-	defer func() { err = errors.Join(err, b.stopClusters()) }()
+	defer func() { err = errors.Join(err, b.stopClusters(), b.unmountDisk()) }()
 	begin, before := time.Now(), b.file.Seconds
 	total, stolen := measure.Ticks()
+	long := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.table != "wear" })
+	rows = rows[:len(rows)-len(long)] // the long rows come last
 	for i, r := range rows {
 		if i > 0 && r.scenario != rows[i-1].scenario {
 			if err := b.stopClusters(); err != nil {
@@ -55,7 +59,34 @@ func (b *bench) run(ctx context.Context, rows []row) (err error) {
 			return err
 		}
 	}
-	return nil
+	if err := b.stopClusters(); err != nil {
+		return err
+	}
+	err = b.runTogether(ctx, long)
+	b.file.Seconds = before + time.Since(begin).Seconds()
+	return errors.Join(err, b.file.Write(b.out))
+}
+
+// runTogether measures rows at the same time. Each has its own card, and needs little CPU time.
+func (b *bench) runTogether(ctx context.Context, rows []row) error {
+	cells, errs := make([][]*results.Cell, len(rows)), make([]error, len(rows))
+	var running sync.WaitGroup
+	for i, r := range rows {
+		progress("row %s, beside the other long rows", r.id)
+		own := &bench{options: b.options, clusters: map[clusterKey]*cluster{}}
+		own.dir += "/" + r.id
+		running.Go(func() {
+			cells[i] = own.measureRow(ctx, r)
+			errs[i] = own.stopClusters()
+		})
+	}
+	running.Wait()
+	for i, r := range rows {
+		if ctx.Err() == nil {
+			b.store(r, cells[i])
+		}
+	}
+	return errors.Join(append(errs, ctx.Err())...)
 }
 
 // store adds a row to the results, or replaces the row from an earlier run.
@@ -179,6 +210,7 @@ func describe(s results.Sample) string {
 	add(s.Acknowledged > 0, "%.0f/s, p50 %.1f ms, p99 %.1f ms, ", s.Rate, s.P50, s.P99)
 	add(s.Offered > 0, "growth %.0f ms, send lag %.1f ms, ", s.Growth, s.SendLag)
 	add(s.Wear > 0, "%.1f bytes/byte, %.0f flushes/s, ", s.Wear, s.Flushes)
+	add(s.RestartFlushes > 0, "%.0f flushes for the restart, ", s.RestartFlushes)
 	add(s.JIT > 0, "JIT %.0f ms/s, ", s.JIT)
 	add(true, "CPU %.1f ms/s, %.0f MB", s.CPU, s.Memory)
 	add(s.Acknowledged > 0, ", read %d of %d", s.ReadBack, s.Acknowledged)
@@ -190,7 +222,12 @@ func (b *bench) cluster(ctx context.Context, key clusterKey, r row) (*cluster, e
 	if c := b.clusters[key]; c != nil {
 		return c, nil
 	}
-	c := &cluster{program: key.program, nodes: key.nodes, cardBytes: r.cardBytes, dir: b.dir + "/" + b.name(key.program.need)}
+	dir, err := b.diskFor(r)
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{program: key.program, nodes: key.nodes, cardBytes: r.cardBytes, mount: r.mount,
+		scratch: b.dir, dir: dir + "/" + b.name(key.program.need)}
 	b.clusters[key] = c
 	if err := c.start(ctx, &b.options, r.card); err != nil {
 		return nil, fmt.Errorf("start %s: %w", key.program.need, err)

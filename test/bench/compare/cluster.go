@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,8 @@ type cluster struct {
 	program   *program
 	nodes     int
 	cardBytes int64  // 0 for the default
+	mount     string // options of the cards
+	scratch   string // a directory on the disk that holds the images
 	dir       string // holds the configurations, the logs, and the data or the cards' mount points
 
 	data    []string     // each node's data directory
@@ -58,6 +61,9 @@ func (c *cluster) start(ctx context.Context, o *options, onCard bool) error {
 				return err
 			}
 			c.cards = append(c.cards, mounted)
+			if err := mounted.Remount(c.mount); err != nil {
+				return err
+			}
 		}
 		c.data = append(c.data, filepath.Join(disk, "data"))
 		if err := os.MkdirAll(c.data[i], 0o700); err != nil {
@@ -199,7 +205,7 @@ func (c *cluster) usage() (u usage, err error) {
 
 // syncedUsage writes the page cache of the cluster's file systems out, and then reads the counters.
 func (c *cluster) syncedUsage() (usage, error) {
-	for _, dir := range c.data {
+	for _, dir := range append(slices.Clip(c.data), c.scratch) {
 		f, err := os.Open(dir)
 		if err != nil {
 			return usage{}, err

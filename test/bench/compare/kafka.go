@@ -57,7 +57,7 @@ func (k *kafkaClient) createTopic(ctx context.Context, topic string, partitions 
 		for name, value := range settings {
 			configs[name] = &value
 		}
-		_, err := admin.CreateTopic(ctx, int32(partitions), int16(len(k.brokers)), configs, topic)
+		_, err := admin.CreateTopic(ctx, int32(partitions), int16(k.replicas()), configs, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the client may have retried
 			return err
 		}
@@ -67,7 +67,7 @@ func (k *kafkaClient) createTopic(ctx context.Context, topic string, partitions 
 				return err
 			}
 			for _, p := range details[topic].Partitions {
-				if len(p.ISR) < len(k.brokers) {
+				if len(p.ISR) < k.replicas() {
 					return fmt.Errorf("partition %d has the in-sync replicas %v", p.Partition, p.ISR)
 				}
 			}
@@ -79,6 +79,9 @@ func (k *kafkaClient) createTopic(ctx context.Context, topic string, partitions 
 		})
 	})
 }
+
+// replicas is the replication factor of all topics.
+func (k *kafkaClient) replicas() int { return min(len(k.brokers), 3) }
 
 // configure sets or deletes cluster-wide settings.
 func (k *kafkaClient) configure(ctx context.Context, settings map[string]string, set bool) error {

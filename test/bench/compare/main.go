@@ -37,7 +37,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.cairn, "cairn", "", "cairn's binary")
 	flag.StringVar(&o.release, "release", "", "binary of release 1fd5b15")
-	flag.StringVar(&o.latest, "latest", "", "binary of release 3a362fa")
+	flag.StringVar(&o.latest, "latest", "", "binary of release 4e93a59a")
 	flag.StringVar(&o.nats, "nats", "", "binary of nats-server")
 	flag.StringVar(&o.kafka, "kafka", "", "Kafka's class path")
 	flag.StringVar(&o.zookeeper, "zookeeper", "", "ZooKeeper's class path")

@@ -98,6 +98,9 @@ type row struct {
 	duration    time.Duration
 	broker      map[string]string // cluster-wide settings during the trial
 	cardBytes   int64             // if not the default; the row then needs its own scenario
+	mount       string            // options of the card; the row then needs its own scenario
+	ownDisk     bool              // never adds a journal to the fast disk; needs its own scenario too
+	restart     bool              // after the load, one cairn node is killed and started again
 	adapt       time.Duration     // unmeasured load at the row's rate before the trial
 	powerCut    bool              // the power fails under load before the records are read back; for one cairn node
 	raw         rawLoad           // for the client rawFrames
@@ -109,7 +112,7 @@ const wearDuration = 30 * time.Second
 
 // allRows returns the rows in the order in which they run.
 func allRows() []row {
-	return slices.Concat(cardRows(), fastRows(), queueRows(), releaseRows(), zooKeeperRows())
+	return slices.Concat(cardRows(), fastRows(), scaleRows(), queueRows(), releaseRows(), zooKeeperRows(), wearRows())
 }
 
 var brokers = []system{cairn, kafkaFlush, natsSync, kafkaDefault, natsDefault}
@@ -123,7 +126,7 @@ func cardRows() []row {
 	}
 	main := sensors(1000, 64, "1,000 records/s, 64 partitions", brokers...)
 	main.rounds = 3
-	idempotent := sensors(1000, 64, "1,000 records/s, 64 partitions, idempotent", cairn)
+	idempotent := sensors(1000, 64, "1,000 records/s, 64 partitions, idempotent librdkafka", cairn)
 	idempotent.id, idempotent.idempotent = idempotent.id+"-idempotent", true
 	interval := sensors(50, 64, "50 records/s, 64 partitions, `cairn.commit.interval.ms=500`", cairn)
 	interval.id, interval.broker = interval.id+"-interval", map[string]string{"cairn.commit.interval.ms": "500"}
@@ -184,8 +187,7 @@ func fastRows() []row {
 	}
 }
 
-// queueRows compare share consumers with Kafka's, and plain consumers with the last release without
-// share groups.
+// queueRows compare share consumers with Kafka's, and plain consumers with the latest release.
 func queueRows() []row {
 	queue := func(id, title string, peer system, rounds int, load queueLoad) row {
 		load.batchRecords = 100

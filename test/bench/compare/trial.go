@@ -93,17 +93,17 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 		defer following.stop()
 		defer func() { err = errors.Join(err, following.await(ctx, s.Acknowledged())) }()
 	}
+	if r.restart {
+		err = errors.Join(touch(ctx, s, send, r.partitions), c.awaitNoFlushes(ctx), touch(ctx, s, send, r.partitions))
+		if err == nil {
+			sample.RestartFlushes, err = b.restartFlushes(ctx, c, topic)
+		}
+		return sample, false, err
+	}
 	if err := b.prepare(ctx, c, s, send, r); err != nil {
 		return sample, false, fmt.Errorf("before the measurement: %w", err)
 	}
-	load := stream.Load{Rate: r.rate, InFlight: r.inFlight, Duration: b.scale(r.duration),
-		Timeout: recordTimeout + time.Duration(r.partitions)*partitionTimeout}
-	switch {
-	case r.kind == searched:
-		load.Timeout = stream.SustainedTimeout
-	case r.inFlight > 0: // the backlog is bounded, however slow the system is
-		load.Timeout += r.duration
-	}
+	load := b.loadOf(r)
 	before, err := c.syncedUsage()
 	if err != nil {
 		return sample, false, err
@@ -155,6 +155,18 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 	return sample, result.Sustained(), s.Drain(ctx, setupTimeout)
 }
 
+func (b *bench) loadOf(r row) stream.Load {
+	load := stream.Load{Rate: r.rate, InFlight: r.inFlight, Duration: b.scale(r.duration),
+		Timeout: recordTimeout + time.Duration(r.partitions)*partitionTimeout}
+	switch {
+	case r.kind == searched:
+		load.Timeout = stream.SustainedTimeout
+	case r.inFlight > 0: // the backlog is bounded, however slow the system is
+		load.Timeout += r.duration
+	}
+	return load
+}
+
 // cutPower cuts the power of a single cairn node under load, and starts the node again. The records
 // that were acknowledged just before are then on the card only in the commit journal.
 func (c *cluster) cutPower(ctx context.Context, s *stream.Stream, send stream.Send, rate float64) error {
@@ -189,7 +201,7 @@ func (b *bench) prepare(ctx context.Context, c *cluster, s *stream.Stream, send 
 		return err
 	}
 	if r.card {
-		if r.duration == wearDuration && c.program.settle > 0 {
+		if (r.duration == wearDuration || r.table == "wear") && c.program.settle > 0 {
 			pause(ctx, b.scale(c.program.settle+time.Duration(r.partitions)*partitionSettle))
 		}
 		if _, err := c.syncedUsage(); err != nil {

@@ -1,19 +1,34 @@
 package results
 
-// Goals compares the run with the goals for the loads in which a peer is close or ahead. Unlike a
-// limit, a goal may never have been met.
+// Goals compares the run with the goals for a site of three small machines. Unlike a limit, a goal may
+// never have been met. TestWear of package site measures the goal for pipelines.
 func (f *File) Goals() []Check {
+	one := func(row string) *Cell { return f.cell(row, Cairn, 1) }
+	bulk := ratio("Card: bulk throughput, 64 partitions ÷ one", one("card-bulk-64"), one("card-bulk-1"), rate, 0.7)
+	bulk.AtLeast = true
+	idle := ratio("Idle CPU time per node, nine nodes ÷ three",
+		f.cell("idle9", Cairn, 9), f.cell("idle9", Cairn, 3), cpu, 1.2)
+	idle.Value /= 3
 	return []Check{
-		f.pair("CPU time to serve a first bulk read, 64 partitions ÷ Kafka", "bulk-64", KafkaDefault, 1, consumeCPU, 1, false),
-		f.pair("CPU time with ten consumers that follow 64 partitions ÷ Kafka", "follow", KafkaDefault, 1, cpuPerRecord, 0.4, false),
-		f.pair("Durable bulk throughput, 64 partitions ÷ unflushed Kafka", "bulk-64", KafkaDefault, 1, rate, 0.9, true),
-		f.pair("One synchronous producer's rate ÷ flushing NATS", "sync", NATSSync, 1, rate, 1.05, true),
-		f.pair("Idle CPU time of three nodes ÷ NATS", "idle", NATSDefault, 3, cpu, 0.9, false),
-		f.pair("CPU time of three nodes on the card ÷ flushing NATS", "card3-1000x64", NATSSync, 3, cpuPerRecord, 1.5, false),
-		f.pair("Anonymous memory at 1,000 records/s ÷ default NATS", "card-1000x64", NATSDefault, 1, anonymous, 0.9, false),
-		f.pair("p99 of ZooKeeper writes on the card ÷ ZooKeeper", "zookeeper1-card", ZooKeeper, 1, p99, 1, false),
+		absolute("Card, 20 records/s, 1,000 partitions, commit interval 100 ms: GB written a day",
+			one("card-20x1000"), gigabytesPerDay, 10),
+		f.pair("CPU time of three nodes on the card ÷ flushing NATS", "card3-1000x64", NATSSync, 3, cpuPerRecord, 1.2, false),
+		absolute("The p50 of that load, in ms", f.cell("card3-1000x64", Cairn, 3), p50, 28),
+		f.pair("CPU time with ten consumers of 64 partitions ÷ Kafka", "follow", KafkaDefault, 1, cpuPerRecord, 0.33, false),
+		ratio("CPU time with one consumer at 50 records/s, 10,000 partitions ÷ 1,000",
+			one("follow-10000"), one("follow-1000"), cpu, 1.2),
+		bulk,
+		f.pair("Durable bulk throughput, 64 partitions ÷ unflushed Kafka, on the machine's own file system",
+			"bulk-64-own", KafkaDefault, 1, rate, 0.65, true),
+		absolute("Device flushes of a restart after a kill, 10,000 partitions", one("restart"), restartFlushes, 500),
+		idle,
 	}
 }
+
+// gigabytesPerDay is the wear of a fixed rate of 100-byte records.
+func gigabytesPerDay(s Sample) float64 { return s.Wear * s.Offered * 100 * 86400 / 1e9 }
+
+func restartFlushes(s Sample) float64 { return s.RestartFlushes }
 
 // pair checks cairn's figure, divided by that of another system in the same row.
 func (f *File) pair(name, row, system string, nodes int, of figure, limit float64, atLeast bool) Check {

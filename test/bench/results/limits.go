@@ -33,7 +33,7 @@ var targets = []struct {
 }{
 	{"card-1000x1", "1,000 records/s, 1 partition", 10, 20, 100},
 	{"card-1000x64", "1,000 records/s, 64 partitions", 8, 30, 150},
-	{"card-1000x64-idempotent", "1,000 records/s, 64 partitions, idempotent", 11, 80, 400},
+	{"card-1000x64-idempotent", "1,000 records/s, 64 partitions, idempotent librdkafka", 11, 80, 400},
 	{"card-1000x1000", "1,000 records/s, 1,000 partitions", 14, 40, 3500},
 	{"card-50x1", "50 records/s, 1 partition", 55, 15, 100},
 	{"card-50x64", "50 records/s, 64 partitions", 60, 15, 150},
@@ -59,7 +59,6 @@ func (f *File) Checks() (all []Check) {
 	}
 	const lifeName = "Card, 50 records/s, 64 partitions, target life of five years: "
 	life := f.cell("card-50x64-life", Cairn, 1)
-	gigabytesPerDay := func(s Sample) float64 { return s.Wear * s.Offered * 100 * 86400 / 1e9 } // 100-byte records
 	return append(all,
 		absolute(lifeName+"GB written a day", life, gigabytesPerDay, 10),
 		absolute(lifeName+"p50 in ms", life, p50, 100),
@@ -68,11 +67,11 @@ func (f *File) Checks() (all []Check) {
 		f.advantage("Card: sustained durable rate, cairn ÷ NATS", NATSSync),
 		f.pair("Fast disk: bulk throughput ÷ release 1fd5b15", "release-bulk", Release, 1, rate, 0.95, true),
 		f.pair("Fast disk: synchronous producer's rate ÷ release 1fd5b15", "release-sync", Release, 1, rate, 0.95, true),
-		f.pair("Fast disk: bulk throughput ÷ release 3a362fa", "release-bulk", Latest, 1, rate, 0.95, true),
-		f.pair("Fast disk: synchronous producer's rate ÷ release 3a362fa", "release-sync", Latest, 1, rate, 0.95, true),
+		f.pair("Fast disk: bulk throughput ÷ release 4e93a59a", "release-bulk", Latest, 1, rate, 0.95, true),
+		f.pair("Fast disk: synchronous producer's rate ÷ release 4e93a59a", "release-sync", Latest, 1, rate, 0.95, true),
 		f.pair("Share consumer, batches: CPU time ÷ Kafka", "share-batches", KafkaDefault, 1, cpuPerRecord, 0.5, false),
 		f.pair("Share consumer, single records: CPU time ÷ Kafka", "share-single", KafkaDefault, 1, cpuPerRecord, 0.5, false),
-		f.pair("Plain consumer's rate ÷ release 3a362fa", "plain-consumer", Latest, 1, rate, 0.98, true),
+		f.pair("Plain consumer's rate ÷ release 4e93a59a", "plain-consumer", Latest, 1, rate, 0.98, true),
 		replication("Fast disk: CPU time of three replicas ÷ one node, batches of 64 records", "replication-bulk"),
 		replication("Fast disk: CPU time of three replicas ÷ one node, single records", "replication-small"),
 		f.pair("Three idle nodes: CPU time ÷ release 1fd5b15", "idle", Release, 3, cpu, 0.5, false))

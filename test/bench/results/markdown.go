@@ -42,6 +42,8 @@ var tables = []struct {
 		{"Lowest rate that failed", func(_ *Row, c *Cell) string { return number(c.Unsustained) }},
 		confirmedColumn("p50, ms", p50), confirmedColumn("p99, ms", p99), confirmedColumn("Device bytes per byte", wear)}},
 	{"batched", "Large batches on the SD card model, without a latency bound", cardTable},
+	{"wear", "Wear of the SD card model over 30 minutes", []column{medianColumn("GB a day", gigabytesPerDay), p50Column, p99Column}},
+	{"restart", "A restart after a kill", []column{medianColumn("Device flushes", restartFlushes)}},
 	{"card3", "Three nodes, each on its own SD card model", cardTable},
 	{"fast", "Small records on the fast disk", latencyTable},
 	{"bulk", "Bulk throughput on the fast disk", []column{producedBytes, p99Column, cpuColumn, consumedBytes,

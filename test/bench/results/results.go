@@ -42,7 +42,7 @@ type Row struct {
 const (
 	Cairn        = "cairn"
 	Release      = "cairn 1fd5b15"
-	Latest       = "cairn 3a362fa"
+	Latest       = "cairn 4e93a59a"
 	KafkaFlush   = "Kafka, flush each"
 	KafkaDefault = "Kafka, default"
 	NATSSync     = "NATS, sync always"
@@ -65,25 +65,26 @@ type Cell struct {
 
 // Sample is one trial. CPU time and memory are summed over the nodes.
 type Sample struct {
-	Seconds      float64 `json:"seconds"`
-	Offered      float64 `json:"offered_per_s,omitempty"`
-	Rate         float64 `json:"records_per_s"`    // acknowledged; if Behind, stored
-	Behind       bool    `json:"behind,omitempty"` // a record timed out, so the latencies are lower bounds
-	P50          float64 `json:"p50_ms"`
-	P99          float64 `json:"p99_ms"`
-	Growth       float64 `json:"latency_growth_ms,omitempty"`
-	SendLag      float64 `json:"send_lag_p99_ms,omitempty"`       // high if the machine was busy
-	Wear         float64 `json:"device_bytes_per_byte,omitempty"` // mean of the nodes' cards
-	Flushes      float64 `json:"device_flushes_per_s,omitempty"`  // mean of the nodes' cards
-	CPU          float64 `json:"cpu_ms_per_s"`
-	CPUPerRecord float64 `json:"cpu_us_per_record"`
-	JIT          float64 `json:"jit_ms_per_s,omitempty"` // a JVM's compiler threads, which CPU excludes
-	Memory       float64 `json:"memory_mb"`              // proportional set size at the end of the trial
-	Anonymous    float64 `json:"anonymous_mb,omitempty"` // the part of it that no file backs
-	Acknowledged int     `json:"acknowledged"`           // including the trial's warm-up
-	ReadBack     int     `json:"read_back"`              // exceeds Acknowledged if retries caused duplicates
-	ConsumeRate  float64 `json:"consume_records_per_s,omitempty"`
-	ConsumeCPU   float64 `json:"consume_cpu_us_per_record,omitempty"`
+	Seconds        float64 `json:"seconds"`
+	Offered        float64 `json:"offered_per_s,omitempty"`
+	Rate           float64 `json:"records_per_s"`    // acknowledged; if Behind, stored
+	Behind         bool    `json:"behind,omitempty"` // a record timed out, so the latencies are lower bounds
+	P50            float64 `json:"p50_ms"`
+	P99            float64 `json:"p99_ms"`
+	Growth         float64 `json:"latency_growth_ms,omitempty"`
+	SendLag        float64 `json:"send_lag_p99_ms,omitempty"`       // high if the machine was busy
+	Wear           float64 `json:"device_bytes_per_byte,omitempty"` // mean of the nodes' cards
+	Flushes        float64 `json:"device_flushes_per_s,omitempty"`  // mean of the nodes' cards
+	RestartFlushes float64 `json:"restart_flushes,omitempty"`       // of the card, for a restart after a kill
+	CPU            float64 `json:"cpu_ms_per_s"`
+	CPUPerRecord   float64 `json:"cpu_us_per_record"`
+	JIT            float64 `json:"jit_ms_per_s,omitempty"` // a JVM's compiler threads, which CPU excludes
+	Memory         float64 `json:"memory_mb"`              // proportional set size at the end of the trial
+	Anonymous      float64 `json:"anonymous_mb,omitempty"` // the part of it that no file backs
+	Acknowledged   int     `json:"acknowledged"`           // including the trial's warm-up
+	ReadBack       int     `json:"read_back"`              // exceeds Acknowledged if retries caused duplicates
+	ConsumeRate    float64 `json:"consume_records_per_s,omitempty"`
+	ConsumeCPU     float64 `json:"consume_cpu_us_per_record,omitempty"`
 }
 
 // Read reads a file that Write has written.
