@@ -20,7 +20,9 @@
 //     the data to another disk (moves.go).
 //  7. It tunes the kernel (tuning.go), configures the network (connect.go) and synchronises the
 //     clock (clock.go).
-//  8. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,
+//  8. If the machine has neither settings nor data, it waits until an owner claims the machine in a
+//     browser (setup.go).
+//  9. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,
 //     service.go). It adds routes for managing the machine to the node's HTTP port (pages.go).
 //
 // While the node runs, a supervising goroutine (node.go) creates the cluster's first admin user. It
@@ -44,5 +46,5 @@
 // and so is every other boot without a shutdown before it (boots.go).
 //
 // Only the binary in the disk image includes this package (build tag appliance in cmd/cairn). The
-// subpackages settings, status and bundle are also used by other programs.
+// subpackages settings, status, claim and bundle are also used by other programs.
 package appliance

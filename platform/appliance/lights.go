@@ -11,9 +11,10 @@ import (
 type ledState int
 
 const (
-	starting ledState = iota // blinks once a second
-	serving                  // steadily on
-	broken                   // blinks five times a second
+	starting    ledState = iota // blinks once a second
+	serving                     // steadily on
+	broken                      // blinks five times a second
+	identifying                 // blinks ten times a second
 )
 
 // lights controls the board's status LEDs under /sys/class/leds. It leaves the LEDs of keyboards
@@ -40,7 +41,7 @@ func (l lights) show(s ledState) {
 		}
 		// the timer trigger creates the attributes delay_on and delay_off
 		setAttribute(light, "trigger", "timer")
-		half := strconv.Itoa(map[ledState]int{starting: 500, broken: 100}[s])
+		half := strconv.Itoa(map[ledState]int{starting: 500, broken: 100, identifying: 50}[s])
 		setAttribute(light, "delay_on", half)
 		setAttribute(light, "delay_off", half)
 	}

@@ -2,8 +2,10 @@ package appliance
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -70,33 +72,48 @@ func newLocal() *local {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return unixsocket.Dial(ctx, unixsocket.Path(nodeDir))
 	}
-	return &local{http.Client{Transport: &http.Transport{DialContext: dial}, Timeout: requestTimeout}}
+	return &local{http.Client{Transport: &http.Transport{DialContext: dial}}}
 }
 
 // ask calls an HTTP endpoint of the node. It POSTs the request argument as JSON, or sends a GET if
 // that argument is nil. If the response argument is not nil, the JSON reply is decoded into it.
 func (l *local) ask(path string, request, response any) error {
-	method, body := http.MethodGet, io.Reader(nil)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	if request == nil {
+		return l.call(ctx, http.MethodGet, path, nil, response)
+	}
+	return l.call(ctx, http.MethodPost, path, request, response)
+}
+
+// call is like ask, with any method and timeout.
+func (l *local) call(ctx context.Context, method, path string, request, response any) error {
+	var body io.Reader
 	if request != nil {
 		text, err := json.Marshal(request)
 		if err != nil {
 			return err
 		}
-		method, body = http.MethodPost, bytes.NewReader(text)
+		body = bytes.NewReader(text)
 	}
-	r, err := http.NewRequestWithContext(context.Background(), method, "http://node"+path, body)
+	r, err := http.NewRequestWithContext(ctx, method, "http://node"+path, body)
 	if err != nil {
 		return err
 	}
 	r.Header.Set("Content-Type", "application/json")
 	got, err := l.client.Do(r)
+	if errors.Is(err, os.ErrNotExist) {
+		return errors.New("the node is starting")
+	}
 	if err != nil {
 		return err
 	}
 	defer func() { _ = got.Body.Close() }() // a close error does not matter after reading
 	said, err := io.ReadAll(io.LimitReader(got.Body, 1<<20))
-	if err == nil && got.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the node responded with status %d: %s", got.StatusCode, bytes.TrimSpace(said))
+	if err == nil && got.StatusCode >= http.StatusMultipleChoices {
+		var failure struct{ Error, Message string }
+		_ = json.Unmarshal(said, &failure) // some routes respond with text
+		err = errors.New(cmp.Or(failure.Error, failure.Message, got.Status+": "+string(bytes.TrimSpace(said))))
 	}
 	if err != nil || response == nil {
 		return err
@@ -166,7 +183,7 @@ func (m *machine) supervise() {
 			}
 			return
 		}
-		if h.Joined && m.settingsStore.settings.Admin != (settings.Admin{}) && m.settingsStore.left() == 0 {
+		if h.Joined && m.settingsStore.settings.Admin != (settings.Admin{}) {
 			if err := m.makeAdmin(); err != nil && err.Error() != refused {
 				refused = err.Error()
 				m.log.Warn("cannot create the first admin yet", "error", err)
@@ -194,6 +211,8 @@ func (m *machine) supervise() {
 // makeAdmin creates the admin that the settings name, unless the cluster already has an admin.
 // Every machine that was given these settings calls it, even a machine that is added years later.
 func (m *machine) makeAdmin() error {
+	// If settings on trial have let the cluster form, the admin must log in to confirm them.
+	onTrial := m.settingsStore.left() > 0
 	var users []user
 	if err := m.node.ask("/users", struct{}{}, &users); err != nil {
 		return err
@@ -205,6 +224,9 @@ func (m *machine) makeAdmin() error {
 			return err // another machine was first, or the name or password is invalid
 		}
 		m.log.Info("created the first admin", "name", admin.Name)
+	}
+	if onTrial {
+		return nil
 	}
 	return m.settingsStore.forgetAdmin()
 }

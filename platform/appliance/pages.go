@@ -33,6 +33,7 @@ func (m *machine) operations() status.Operations {
 		Status: m.describe, Log: machineLog, Update: m.installUpdate, Time: m.setTime, Reset: m.reset, Disks: m.listDisks, Move: m.requestMove,
 		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
+		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
 	}
 }
 

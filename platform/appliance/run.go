@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
+	"cairn/platform/identity"
 )
 
 // Program is the cairn program, as the appliance runs it.
@@ -31,6 +33,13 @@ type Program struct {
 	Settings func(file []byte) (settings.Settings, error)
 	// SiteFile, if not nil, parses a site file from the boot partition.
 	SiteFile firstboot.Load
+	// Assets serves the web console's files below /ui/. If it is nil, there is no setup in a browser.
+	// Otherwise SiteFile and FindCluster are required.
+	Assets http.Handler
+	// FindCluster returns the host:port of a node that has the secret. Without an address, it searches.
+	FindCluster func(ctx context.Context, secret identity.Secret, address string) (string, error)
+	// SharedSettings, if not nil, returns the part of a cairn.toml that suits a further machine.
+	SharedSettings func(file []byte) (string, error)
 	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B
 	// slot, as when the running version is newly installed. The channel is closed once the version is
 	// permanent.
@@ -75,6 +84,7 @@ type machine struct {
 	network atomic.Pointer[network.State] // nil until the first interface appears
 	clock   wallClock
 	lights  lights
+	peers   peerList
 }
 
 // Run is the main function of PID 1. It does not return.
@@ -106,6 +116,7 @@ func Run(program Program) {
 	if m.versions.kept != nil && program.OnTrial != nil {
 		program.OnTrial(m.versions.kept)
 	}
+	stopSetup := m.awaitOwner(out)
 	code := -1
 	if m.ending.ctx.Err() == nil {
 		start := m.settingsStore.commandLine(m.log)
@@ -114,6 +125,7 @@ func Run(program Program) {
 		m.handOver(start, out)
 	}
 	m.expectProgress(stopMax)
+	stopSetup()
 	m.moves.stop()
 	m.afterExit(code)
 	m.ending.stop() // background tasks must not mistake the unmounting below for a failed disk

@@ -231,6 +231,10 @@ func (w *settingsStore) undo() bool {
 	return true
 }
 
+func (w *settingsStore) admin() (name, password string) {
+	return w.settings.Admin.Name, w.settings.Admin.Password
+}
+
 // forgetAdmin removes the first admin's name and plaintext password from the stored settings. It is
 // called once the cluster has an admin; the cluster stores only a hash of the password.
 func (w *settingsStore) forgetAdmin() error {

@@ -18,10 +18,12 @@ const (
 	sitePatience = 2 * time.Minute
 	// sitePauseMax is the longest time between two attempts.
 	sitePauseMax = time.Hour
+	// siteFileDir holds an imported site file, on the data partition.
+	siteFileDir = "site-file"
 )
 
 func (m *machine) siteFile() *firstboot.Site {
-	site := &firstboot.Site{Boot: bootDir, Kept: filepath.Join(dataDir, "site-file"), Change: m.boot.change, Wipe: wipe, Load: m.program.SiteFile}
+	site := &firstboot.Site{Boot: bootDir, Kept: filepath.Join(dataDir, siteFileDir), Change: m.boot.change, Wipe: wipe, Load: m.program.SiteFile}
 	// The other names remain if a power failure has interrupted the wipe.
 	b := cmp.Or(m.boot.holding(firstboot.FileName, firstboot.FileName+".txt"),
 		m.boot.holding(firstboot.VariablesName, firstboot.VariablesName+".txt", "secrets", "models", "steps"))

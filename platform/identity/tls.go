@@ -115,7 +115,7 @@ func (m *Machine) In(secret func() (Secret, bool)) *tls.Config {
 		return nil
 	})
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if !slices.Contains(hello.SupportedProtos, joinProtocol) {
+		if !AsksToJoin(hello) {
 			return link, nil
 		}
 		s, ok := secret()
@@ -140,6 +140,11 @@ func Join(s Secret) (*tls.Config, error) {
 		}
 		return nil
 	}), nil
+}
+
+// AsksToJoin reports whether a client is opening a join connection.
+func AsksToJoin(hello *tls.ClientHelloInfo) bool {
+	return slices.Contains(hello.SupportedProtos, joinProtocol)
 }
 
 // Joins reports whether c is a join connection.

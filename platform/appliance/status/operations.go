@@ -20,6 +20,14 @@ type Operations struct {
 	Reset       func(Erasing) error
 	Disks       func() (DiskList, error)
 	Move        func(MoveRequest) error
+
+	// AddPeer records the host:port of another node, and Peers returns those for the node to try.
+	AddPeer func(address string) error
+	Peers   func() []string
+	// Admin returns the admin of the settings, or empty strings. Call it only before the node is ready.
+	Admin func() (name, password string)
+	// SharedSettings returns the part of the settings that suits a further machine.
+	SharedSettings func() (string, error)
 }
 
 // MachineHandler is the handler of the endpoint Machine. A node that is given this handler offers

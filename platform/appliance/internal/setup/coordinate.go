@@ -1,0 +1,136 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"cairn/platform/appliance/claim"
+	"cairn/platform/vfs"
+)
+
+// idOf derives a claim's ID from the browser's token, which the other machines must not learn.
+func idOf(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return hex.EncodeToString(sum[:])
+}
+
+// serveOrder handles one order at a time, which also bounds the memory for their files.
+func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
+	if len(tokenOf(r)) < idLengthMin {
+		respond(w, nil, refuse(http.StatusBadRequest, "an order needs a random bearer token"))
+		return
+	}
+	id := idOf(tokenOf(r))
+	if p := s.currentPlan(); p != nil && equal(p.ID, id) {
+		respond(w, struct{}{}, nil) // the first response was lost
+		return
+	}
+	if err := s.unclaimed(); err != nil || !s.ordering.TryLock() {
+		respond(w, nil, fmt.Errorf("this machine: %w", cmp.Or(err, errReserved)))
+		return
+	}
+	defer s.ordering.Unlock()
+	var o order
+	err := decode(w, r, orderBytesMax, &o)
+	if err == nil {
+		err = s.coordinate(r.Context(), &o, id)
+	}
+	respond(w, struct{}{}, err)
+}
+
+// coordinate claims this machine, once all machines of the order are reserved.
+func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
+	slices.SortFunc(o.Machines, func(a, b claim.Target) int { return cmp.Compare(a.Fingerprint, b.Fingerprint) })
+	own := slices.IndexFunc(o.Machines, func(m claim.Target) bool { return m.Fingerprint == s.fingerprint })
+	if own < 0 || len(o.Machines) > claim.MachinesMax {
+		return fmt.Errorf("select the machine that serves this page, and at most %d in all", claim.MachinesMax)
+	}
+	code := o.Machines[own].Code
+	if !s.gate.accepts(code) { // before any file is parsed; the code never changes
+		return fmt.Errorf("this machine: %w", errCode)
+	}
+	p, err := s.planFor(ctx, o, id)
+	if err != nil {
+		return err
+	}
+	reserved, err := s.reserveAll(o.Machines, id)
+	if err == nil {
+		err = s.commit(claim.Request{ID: id, Code: code, Settings: p.Settings}, p)
+	}
+	if err != nil {
+		for _, m := range reserved {
+			_ = s.send(m, claim.PathRelease, claim.Request{ID: id}, s.release) // or the reservation expires
+		}
+	}
+	return err
+}
+
+func (s *Server) reserveAll(machines []claim.Target, id string) (reserved []claim.Target, _ error) {
+	for i, m := range machines {
+		if err := s.send(m, claim.PathReserve, claim.Request{ID: id}, s.reserve); err != nil {
+			return machines[:i], fmt.Errorf("%w. No machine was changed", err)
+		}
+	}
+	return machines, nil
+}
+
+// send sends a request to a machine, or calls local if the target is this machine.
+func (s *Server) send(to claim.Target, path string, q claim.Request, local func(claim.Request) error) error {
+	if to.Fingerprint != s.fingerprint {
+		return s.deps.Peers.Send(s.ctx, to, path, q)
+	}
+	q.Code = to.Code
+	if err := local(q); err != nil {
+		return fmt.Errorf("this machine: %w", err)
+	}
+	return nil
+}
+
+func (s *Server) reserve(q claim.Request) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.gate.reserve(q, s.deps.Uptime())
+}
+
+func (s *Server) release(q claim.Request) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gate.release(q.ID)
+	return nil
+}
+
+// commit claims this machine. The plan is nil unless this machine is the coordinator.
+func (s *Server) commit(q claim.Request, p *plan) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := s.gate
+	if err := next.take(q, s.deps.Uptime()); err != nil || s.stored {
+		return err
+	}
+	if err := s.checkSettings(q.Settings); err != nil {
+		return err
+	}
+	if p != nil {
+		if err := s.store.write(planName, p); err != nil {
+			return err
+		}
+	}
+	s.gate.holder, s.gate.claimed = next.holder, next.claimed
+	if err := vfs.WriteFile(s.deps.FS, s.cfg.SettingsFile, []byte(q.Settings)); err != nil {
+		return fmt.Errorf("%w; switch the machine off and on, or replace its disk", err)
+	}
+	s.deps.Log.Info("this machine has been claimed")
+	s.markStored(p)
+	return nil
+}
+
+// markStored is called once, with mu held or before the Server starts.
+func (s *Server) markStored(p *plan) {
+	s.stored, s.plan, s.closesAt = true, p, s.deps.Uptime()+Window
+	close(s.claimed)
+}

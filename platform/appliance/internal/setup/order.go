@@ -1,0 +1,159 @@
+package setup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"cairn/platform/appliance/claim"
+	"cairn/platform/appliance/firstboot"
+	"cairn/platform/appliance/settings"
+	"cairn/platform/identity"
+)
+
+const (
+	// orderBytesMax leaves room for 4 MiB of files in base64.
+	orderBytesMax = 6 << 20
+	adminName     = "admin"
+	siteLengthMax = 64
+	linkPort      = 9601
+	mqttSettings  = "mqtt-listen = \":1883\"\n"
+)
+
+// order is what the owner has entered on the page.
+type order struct {
+	Machines []claim.Target `json:"machines"` // includes the coordinator
+	MQTT     bool           `json:"mqtt"`
+	// Join names an existing cluster. The fields after it describe a new one.
+	Join     *existingCluster `json:"join"`
+	Site     string           `json:"site"`
+	Password string           `json:"password"`
+	// Files has site.toml and the files that it refers to, by base name: a browser reveals no folders.
+	Files map[string][]byte `json:"files"`
+	// Restore means that the owner will upload a backup once the cluster runs.
+	Restore bool `json:"restore"`
+}
+
+type existingCluster struct {
+	Secret  string `json:"secret"`
+	Address string `json:"address"` // may be empty where multicast works
+}
+
+// planFor validates an order. It changes nothing.
+func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err error) {
+	p = &plan{ID: id, MQTT: o.MQTT, Steps: []step{stepClaim, stepCluster}}
+	var peers []string
+	for i, m := range o.Machines {
+		at, err := s.deps.Peers.Resolve(m.Address)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(o.Machines[:i], func(t claim.Target) bool { return t.Fingerprint == m.Fingerprint }) {
+			return nil, fmt.Errorf("the machine at %s is selected twice, or its disk is a copy of another", at)
+		}
+		if m.Fingerprint != s.fingerprint {
+			p.Pending = append(p.Pending, m)
+		}
+		p.Machines = append(p.Machines, at.String())
+		peers = append(peers, netip.AddrPortFrom(at, linkPort).String())
+	}
+	if o.MQTT {
+		p.Settings = mqttSettings
+	}
+	if o.Join != nil {
+		err = s.planJoin(ctx, p, o)
+	} else {
+		err = s.planCluster(p, o, peers)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, s.checkSettings(p.Settings)
+}
+
+// planJoin tries the secret first, because a wrong one would leave the machines waiting forever.
+func (s *Server) planJoin(ctx context.Context, p *plan, o *order) error {
+	if o.Restore || len(o.Files) > 0 || o.Site+o.Password != "" {
+		return errors.New("machines that join a cluster take no site name, password, site file or backup")
+	}
+	secret, err := identity.ParseSecret(o.Join.Secret)
+	if err != nil {
+		return err
+	}
+	address, err := s.deps.Node.FindCluster(ctx, secret, strings.TrimSpace(o.Join.Address))
+	if err != nil {
+		return err
+	}
+	p.Secret = secret.Text()
+	p.Settings += claim.JoinSettings(p.Secret, []string{address})
+	return nil
+}
+
+func (s *Server) planCluster(p *plan, o *order, peers []string) error {
+	p.Site, p.Password, p.Files = strings.TrimSpace(o.Site), o.Password, o.Files
+	admin := settings.Settings{Admin: settings.Admin{Name: adminName, Password: o.Password}}
+	secret, err := identity.NewSecret(rand.Reader)
+	if err = errors.Join(err, checkSite(p.Site), admin.Check()); err != nil {
+		return err
+	}
+	p.Secret = secret.Text()
+	// Go and TOML quote the characters of a valid password alike.
+	p.Settings += claim.JoinSettings(p.Secret, peers) +
+		fmt.Sprintf("expect = %d\n\n[admin]\nname = %q\npassword = %q\n", len(peers), adminName, o.Password)
+	p.Steps = append(p.Steps, stepSecure)
+	switch {
+	case o.Restore && len(o.Files) > 0:
+		return errors.New("choose a site file or a backup, not both")
+	case o.Restore:
+		p.Steps = append(p.Steps, stepRestore, stepPassword)
+	case len(o.Files) > 0:
+		p.Steps = append(p.Steps, stepSiteFile)
+		_, err = s.deps.SiteFile(readFrom(o.Files))
+	}
+	p.Steps = append(p.Steps, stepName)
+	return err
+}
+
+// checkSite rejects early what the cluster would reject after the claim.
+func checkSite(name string) error {
+	hidden := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) }
+	if name == "" || utf8.RuneCountInString(name) > siteLengthMax || strings.ContainsFunc(name, hidden) {
+		return fmt.Errorf("the site name must be one line of 1 to %d characters", siteLengthMax)
+	}
+	return nil
+}
+
+func (s *Server) checkSettings(text string) error {
+	parsed, err := s.deps.Settings([]byte(text))
+	if err == nil && parsed.Secret == "" {
+		return errors.New("the settings have no join secret")
+	}
+	return err
+}
+
+// readFrom finds uploaded files as the boot partition would: in any case, and possibly with .txt.
+func readFrom(files map[string][]byte) firstboot.ReadFile {
+	usedFor := map[string]string{}
+	return func(name string, bytesMax int64) ([]byte, error) {
+		name = path.Clean(strings.ReplaceAll(name, `\`, "/"))
+		for base, content := range files {
+			if !strings.EqualFold(base, path.Base(name)) && !strings.EqualFold(base, path.Base(name)+".txt") {
+				continue
+			}
+			if other := usedFor[base]; other != "" && other != name {
+				return nil, fmt.Errorf("%s and %s have the same file name: rename one of them", other, name)
+			}
+			usedFor[base] = name
+			return content[:min(int64(len(content)), bytesMax+1)], nil
+		}
+		return nil, fmt.Errorf("%s is not among the selected files: %w", name, fs.ErrNotExist)
+	}
+}
