@@ -73,6 +73,7 @@
 //	control/listener        the listeners of services: TLS, logins and the security policy
 //	control/privatelog      a replicated log that one service on its leader appends to and trims
 //	control/admin           /cluster, /rebalance, /scrub and ZooKeeper's /commands
+//	control/rescue          TLS and logins for a machine without a working cluster
 //	control/restart         the lock of a rolling restart
 //	control/local           the Unix socket
 //	control/zkservice       ZooKeeper's client listeners, their TLS keys, and the server
@@ -114,7 +115,9 @@
 //	  services/ui           the web console at /ui/: the embedded bundle, and its source in _web
 //	  services/nodeapi      the routes for the cluster, its nodes and its users
 //	    nodeapi/history     the main metrics of the last 24 hours, in memory
+//	    nodeapi/reach       tries a connection step by step
 //	    nodeapi/resolved    the problems that have ended in the last seven days
+//	  services/adoption     adds an unclaimed machine with the image to the cluster
 //	  services/adminapi     the routes for the security policy, the CA, the scrub and backups
 //	  services/kafkaapi     the routes for topics, records, groups, ACLs and quotas
 //	    kafkaapi/lag        the lag of consumer groups over the last 24 hours, in memory

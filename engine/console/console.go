@@ -69,6 +69,9 @@ type Config struct {
 	TLS func() *tls.Config
 	// Certificate maps a client certificate to a user; nil disables certificate logins.
 	Certificate func(tls.ConnectionState) (*access.Client, error)
+	// AdminByKey, if not nil, reports whether a connection's TLS handshake has made its client an admin
+	// for a path.
+	AdminByKey func(c *tls.Conn, path string) bool
 	// HostNames, if not nil, returns the host names by which browsers may reach this port, besides
 	// localhost and IP addresses. The name *.example.com matches every subdomain of example.com.
 	HostNames func() []string

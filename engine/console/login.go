@@ -82,10 +82,12 @@ func (g *guard) admit(s *Section, r *http.Request, claim Claim) (Login, *Refusal
 }
 
 func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
-	from := addressOf(r)
+	from, over := addressOf(r), secured(r.Context())
 	switch local := from.IsLoopback() && !claim.Proxied; {
 	case g.Trusted:
 		r.RemoteAddr = "127.0.0.1:0" // handlers treat the client as local
+		return Login{Role: access.Admin}, nil
+	case g.AdminByKey != nil && over != nil && g.AdminByKey(over, r.URL.Path):
 		return Login{Role: access.Admin}, nil
 	case g.Passwords == nil || !g.Passwords.Needed() && (local || !g.Closed) && (g.LoginRequired == nil || !g.LoginRequired()):
 		if s.Here != "" && !local {

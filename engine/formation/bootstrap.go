@@ -349,14 +349,16 @@ func (f *Founding) Waits(now time.Duration) string {
 		}
 		return fmt.Sprintf("all %d machines to agree; all are reachable", len(promised.Machines))
 	case f.expect == 0:
-		return "a cluster with the same join secret"
+		return "a cluster with the same join secret" + withoutMulticast
 	case len(other) > 0:
 		return fmt.Sprintf("all machines to expect the same cluster size as this one (%d): %s", f.expect, strings.Join(other, ", "))
 	case n >= 2*f.expect && n > 1:
 		return fmt.Sprintf("the expected cluster size to be corrected: %d machines are present, at least twice the expected %d, so they could form two clusters", n, f.expect)
 	case n < f.expect:
-		return fmt.Sprintf("%d more of %d machines; found this machine and %s", f.expect-n, f.expect, cmp.Or(strings.Join(free, ", "), "no other"))
+		return fmt.Sprintf("%d more of %d machines; found this machine and %s", f.expect-n, f.expect, cmp.Or(strings.Join(free, ", "), "no other"+withoutMulticast))
 	default:
 		return fmt.Sprintf("the bootstrap to begin: enough machines are present (found %d, expected %d), but they first wait a few seconds in case more appear", n, f.expect)
 	}
 }
+
+const withoutMulticast = " (if the network drops multicast, put another machine's address into the setting join)"

@@ -9,6 +9,7 @@ import (
 	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/local"
 	"cairn/engine/internal/control/metastore"
+	"cairn/engine/internal/control/rescue"
 	"cairn/platform/discovery"
 	"cairn/platform/door"
 )
@@ -108,17 +109,23 @@ func (n *Node) serveHTTP(address string, sections []console.Section) (*console.C
 
 // openHTTP opens an HTTP listener with the given routes.
 func (n *Node) openHTTP(address string, sections []console.Section) (*console.Console, error) {
-	cfg := console.Config{
-		Door: door.Config{Address: address, Listen: n.deps.Listen, Logins: n.logins, Log: n.deps.Observer.Log}, Sections: sections,
-		HostNames: n.hostNames,
-	}
-	if n.accounts != nil { // nil during the bootstrap phase
-		n.accounts.EnableTLS(&cfg)
-		cfg.Closed, cfg.LoginRequired = n.cfg.HTTPLogin, func() bool { return n.policy.Get().Active() }
-		cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
-		cfg.Passwords = access.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
+	cfg := n.httpConfig(address, sections)
+	n.accounts.EnableTLS(&cfg)
+	cfg.Closed, cfg.LoginRequired = n.cfg.HTTPLogin, func() bool { return n.policy.Get().Active() }
+	cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
+	cfg.Passwords = access.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
+	if n.appliance() != nil && n.cfg.Secret != nil && address == n.cfg.HTTP {
+		rescue.AcceptSecret(&cfg, n.joinSecret)
 	}
 	return console.Open(cfg)
+}
+
+// httpConfig describes an HTTP listener without TLS and logins.
+func (n *Node) httpConfig(address string, sections []console.Section) console.Config {
+	return console.Config{
+		Door:     door.Config{Address: address, Listen: n.deps.Listen, Logins: n.logins, Log: n.deps.Observer.Log},
+		Sections: sections, HostNames: n.hostNames,
+	}
 }
 
 // hostNames returns the names by which browsers may reach the HTTP listeners.

@@ -9,10 +9,7 @@ import (
 	"cairn/engine/datadir"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/control/admin"
 	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/local"
-	"cairn/engine/internal/servicekit/api"
 	"cairn/platform/identity"
 )
 
@@ -48,22 +45,6 @@ func Form(ctx context.Context, cfg Config, deps Deps, f Forming) error {
 		}
 		return n.machine().Bootstrap(ctx, f, cluster.BootstrapDeps{Runtime: deps.Runtime, Listen: deps.Listen, Observer: deps.Observer, Refused: refused})
 	})
-}
-
-// serveBootstrapStatus opens the Unix socket and the HTTP port, so that operators can see what the
-// node is waiting for.
-func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() bool) {
-	sections := admin.Bootstrap(waitingFor, refused, api.Unavailable)
-	n.serveSocket(append(sections, admin.BootstrapDrain(waitingFor)), local.Deps{
-		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen
-		Unavailable:   func() error { return admin.NoCluster(waitingFor()) },
-	})
-	if n.cfg.HTTP == "" {
-		return
-	}
-	if _, err := n.serveHTTP(n.cfg.HTTP, sections); err != nil {
-		n.deps.Observer.Log.Warn("cannot serve the bootstrap status over HTTP", "address", n.cfg.HTTP, "error", err)
-	}
 }
 
 // Enter joins a stopped node to a cluster, effective from the node's next start.

@@ -18,12 +18,15 @@ var (
 
 // excluded lists the routes that Schemathesis cannot test.
 var excluded = map[string]string{
-	"enableSecurity": "locks out the clients of the test",
-	"inviteNodes":    "restarts the node",
-	"tailLogs":       "never returns",
-	"tailMQTT":       "never returns",
-	"tailRecords":    "never returns",
-	"watchZnode":     "never returns",
+	"findNewMachines": "it searches the LAN",
+	"blinkNewMachine": "it connects to the LAN",
+	"adoptNewMachine": "it connects to the LAN",
+	"enableSecurity":  "locks out the clients of the test",
+	"inviteNodes":     "restarts the node",
+	"tailLogs":        "never returns",
+	"tailMQTT":        "never returns",
+	"tailRecords":     "never returns",
+	"watchZnode":      "never returns",
 }
 
 // configuration keeps Schemathesis from changing its own user, whose name it would find in responses.

@@ -5,6 +5,7 @@ import (
 
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/adminapi"
+	"cairn/engine/internal/services/adoption"
 	"cairn/engine/internal/services/audit/auditapi"
 	"cairn/engine/internal/services/connect/connectors"
 	"cairn/engine/internal/services/fleet"
@@ -31,6 +32,7 @@ func List() []service.Entry {
 		named("API", serveAPI),
 		named("node API", nodeapi.Open),
 		named("admin API", adminapi.Open),
+		named("adoption", adoption.Open),
 		named("site name", site.Open),
 		named("site file", sitefile.Open),
 		named("schema registry", schemas.Open),

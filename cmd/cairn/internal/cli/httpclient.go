@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,6 +46,19 @@ func dialBuffered(ctx context.Context, network, address string) (net.Conn, error
 	return bufferedConn{c, bufio.NewReaderSize(c, 256<<10)}, nil
 }
 
+type tlsKey struct{}
+
+// UseTLS makes ConsoleOf ignore the login flags, because this TLS configuration authenticates both ends.
+func UseTLS(c *cobra.Command, config *tls.Config) {
+	c.SetContext(context.WithValue(c.Context(), tlsKey{}, config))
+}
+
+func secureClient(config *tls.Config) *http.Client {
+	t := Web.Transport.(*http.Transport).Clone()
+	t.TLSClientConfig, t.DialContext = config, dialBuffered
+	return &http.Client{Transport: t}
+}
+
 // ConsoleOf returns a client for the node that the flags select.
 func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
 	n, err := selectSocket(c, "http")
@@ -55,15 +69,16 @@ func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
 		return n.Console(), nil
 	}
 	address, _ := c.Flags().GetString("http")
+	if config, ok := c.Context().Value(tlsKey{}).(*tls.Config); ok {
+		return &ConsoleClient{Client: secureClient(config), Base: "https://" + address, At: address}, nil
+	}
 	at := &ConsoleClient{Client: Web, Base: "http://" + address, At: address}
 	secure, err := tlsOf(c)
 	if err != nil {
 		return nil, err
 	}
 	if secure != nil {
-		t := Web.Transport.(*http.Transport).Clone()
-		t.TLSClientConfig, t.DialContext = secure, dialBuffered
-		at.Client, at.Base = &http.Client{Transport: t}, "https://"+address
+		at.Client, at.Base = secureClient(secure), "https://"+address
 	}
 	at.Login, err = loginOf(c)
 	if host, _, _ := net.SplitHostPort(address); err == nil && at.Login.User != "" && secure == nil && !IsLoopback(host) {

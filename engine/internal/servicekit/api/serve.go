@@ -25,6 +25,8 @@ type Config struct {
 	ClusterID string
 	// Appliance means that the node runs the cairn image.
 	Appliance bool
+	// Waiting is set only on a node that has no cluster yet, and says why.
+	Waiting func() error
 	// DataForAll reports whether callers other than admins may use the routes for Kafka and ZooKeeper.
 	DataForAll func(context.Context) (bool, error)
 	// Routes adds all routes. It is called on the first request.

@@ -171,18 +171,22 @@ type LoginState struct {
 	LoginRequired bool     `json:"login_required"`
 	Session       *Session `json:"session,omitempty"`
 	Error         *Problem `json:"error,omitempty" doc:"The error of GET /session. Status 403 means that this connection accepts no login."`
+	Waiting       string   `json:"waiting,omitempty" doc:"Why a machine with the cairn image has no cluster yet. It then serves only /session and /appliance."`
 }
 
 func (a *API) loginState(ctx context.Context, _ *struct{}) (LoginState, error) {
-	c := callOf(ctx)
+	c, waiting := callOf(ctx), ""
+	if a.cfg.Waiting != nil {
+		waiting = a.cfg.Waiting().Error()
+	}
 	if err := a.identify(c, Users, console.Claim{}); err != nil {
 		p := ProblemOf(err)
 		if p.Status != http.StatusUnauthorized && p.Status != http.StatusForbidden {
 			return LoginState{}, err
 		}
-		return LoginState{LoginRequired: true, Error: p}, nil
+		return LoginState{LoginRequired: true, Error: p, Waiting: waiting}, nil
 	}
-	return LoginState{Session: new(a.describeSession(c))}, nil
+	return LoginState{Session: new(a.describeSession(c)), Waiting: waiting}, nil
 }
 
 func (a *API) logIn(ctx context.Context, in *struct{ Body Login }) (Session, error) {

@@ -8,6 +8,7 @@ import (
 
 	"cairn/engine/internal/servicekit/api"
 	"cairn/platform/appliance/status"
+	"cairn/platform/clock"
 	"cairn/platform/plaintext"
 )
 
@@ -30,8 +31,9 @@ func (a *Appliance) change(do func() error) (api.None, error) {
 	return api.None{}, nil
 }
 
-func (n *routes) addApplianceRoutes(t *api.Table) {
-	a := (*Appliance)(n.Appliance)
+// AddApplianceRoutes adds the routes that need no cluster. The machine may be nil.
+func AddApplianceRoutes(t *api.Table, machine *status.Operations, wall clock.Clock) {
+	a := (*Appliance)(machine)
 	route := api.Route{Path: "/appliance", Tag: "The image", Access: api.Admins}.With
 	command := func(do func() error) func(context.Context, *struct{}) (api.None, error) {
 		return func(context.Context, *struct{}) (api.None, error) { return a.change(do) }
@@ -57,6 +59,7 @@ func (n *routes) addApplianceRoutes(t *api.Table) {
 	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", ""), a.setTime)
 	api.Handle(t, route("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
 	api.Handle(t, route("moveAppliance", http.MethodPost, "/disks/move", "Move the system or the data to another disk", "The list of disks shows the progress."), a.move)
+	a.addNetworkRoutes(t, wall)
 }
 
 // ApplianceStatus is the state of a machine that runs the cairn image.

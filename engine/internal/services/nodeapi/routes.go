@@ -39,7 +39,7 @@ func (n *routes) close() {
 func (n *routes) add(t *api.Table) {
 	n.addStatusRoutes(t)
 	n.addMachineRoutes(t)
-	n.addApplianceRoutes(t)
+	AddApplianceRoutes(t, n.Appliance, n.Clock)
 	n.addClientRoutes(t)
 	n.addMemberRoutes(t)
 	n.addRebalanceRoutes(t)

@@ -34,11 +34,11 @@ var dist embed.FS
 
 // Open implements service.Open.
 func Open(service.Config, *service.Env) (service.Service, error) {
-	return service.Service{Sections: sections()}, nil
+	return service.Service{Sections: Sections()}, nil
 }
 
-// sections returns the HTTP routes of the web console.
-func sections() []console.Section {
+// Sections returns the HTTP routes of the web console.
+func Sections() []console.Section {
 	return []console.Section{
 		{Path: prefix, Title: "the web console", For: console.Everybody, Handler: http.HandlerFunc(serve)},
 		{Path: strings.TrimSuffix(prefix, "/"), For: console.Everybody, Handler: http.HandlerFunc(addSlash)},

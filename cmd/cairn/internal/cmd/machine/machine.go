@@ -23,15 +23,19 @@ func Command() *cobra.Command {
 		Example: "  cairn machine status --address press-3.lan --user anna --ca ca.pem",
 	}
 	cli.AddHTTP(c)
+	c.PersistentFlags().String("secret-file", "",
+		"authenticate with the join secret in this file, instead of --user and --ca; works without a cluster")
 	cli.Group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), machineInstall(), machineDataDisk(),
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
 		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
 		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
-		machineReset())
+		machineReset(), machineReach(), machineAddPeer())
 	for _, sub := range c.Commands() {
 		run := sub.RunE
-		sub.RunE = func(c *cobra.Command, args []string) error { return explainMissingRoute(run(c, args)) }
+		sub.RunE = func(c *cobra.Command, args []string) error {
+			return explainMissingRoute(withSecret(c, func() error { return run(c, args) }))
+		}
 	}
 	return c
 }

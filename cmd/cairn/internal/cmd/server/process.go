@@ -48,6 +48,9 @@ type process struct {
 // appliance.go.
 var machineSections []console.Section
 
+// machinePeers returns the addresses of other nodes that an admin has given to such a machine.
+var machinePeers = func() []string { return nil }
+
 // machineUpdateKept is node.Deps.UpdateKept on a machine that runs the cairn image.
 var machineUpdateKept <-chan struct{}
 
@@ -88,6 +91,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		Image: machineImage,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go joining.FindNodes(ctx, l.site, found)
+			go joining.LookUp(ctx, l.site, machinePeers(), func(address string) { found("", 0, address) })
 			// Each address found here is tried for every node, at the cost of a TLS handshake. With
 			// link-advertise that is wasted, because the other nodes can still reach this one.
 			if l.cfg.SecretFile != "" && l.cfg.LinkAdvertise == "" {

@@ -22,7 +22,7 @@ function build() {
     legalComments: 'none',
   })
   const files = new Map(outputFiles.map((file) => [basename(file.path), Buffer.from(file.contents)]))
-  for (const name of ['index.html', 'icon.svg']) files.set(name, readFileSync(`src/${name}`))
+  for (const name of ['index.html', 'setup.html', 'icon.svg']) files.set(name, readFileSync(`src/${name}`))
   const { dependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
   const licenses = Object.entries(dependencies).map(
     ([name, version]) => `${name} ${version}\n\n${readFileSync(`node_modules/${name}/LICENSE`)}`,

@@ -4,7 +4,9 @@ import './styles/controls.css'
 import './styles/content.css'
 import { render } from 'preact'
 import { applyTheme } from './lib/theme'
+import { Setup } from './setup/Setup'
 import { App } from './shell/App'
 
 applyTheme()
-render(<App />, document.getElementById('app') as HTMLElement)
+const root = document.getElementById('app') as HTMLElement
+render(root.dataset.page === 'setup' ? <Setup /> : <App />, root)

@@ -52,7 +52,7 @@ const unreachable = () =>
   })
 
 /** Returns the error for a response. A reverse proxy's errors are not JSON. */
-function errorOf(status: number, body: string): ApiError {
+export function errorOf(status: number, body: string): ApiError {
   try {
     const problem = JSON.parse(body)
     if (typeof problem.message === 'string') return new ApiError({ ...problem, status })

@@ -1,10 +1,13 @@
 // Code generated from the OpenAPI document by TestReferenceTypesOfTheConsole. DO NOT EDIT.
 
+export type AdoptedNode = { node: number }
+export type Adoption = { machine: SelectedMachine; replaces?: number; settings?: string }
 export type ApplianceDisk = { bus: string; bytes: string; data: boolean; erase_code?: string; holds: string; model: string; name: string; serial: string; system: boolean }
 export type ApplianceDisks = { disks: Array<ApplianceDisk>; move?: ApplianceMove }
 export type ApplianceFailure = { version: string; why: string }
 export type ApplianceMove = { disk: string; error?: string; percent?: number; purpose: "install" | "data"; state: "copying" | "waiting" | "done" | "failed" }
 export type ApplianceMoveRequest = { disk: string; erase?: string; purpose: "install" | "data" }
+export type AppliancePeer = { address: string }
 export type ApplianceReset = { keep_settings: boolean }
 export type ApplianceSettings = { text: string }
 export type ApplianceStatus = { board: string; failure?: ApplianceFailure; kept: boolean; network: string; settings_rollback_seconds?: number; slot: string; time_ms: string; time_source?: string; trial?: string; up_seconds: number; update_bytes_max: string; version: string }
@@ -78,7 +81,7 @@ export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?
 export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string }
 export type LogTailEvent = { entries: Array<LogEntry>; incomplete?: string; next: string }
 export type Login = { password: string; user: string }
-export type LoginState = { error?: Problem; login_required: boolean; session?: Session }
+export type LoginState = { error?: Problem; login_required: boolean; session?: Session; waiting?: string }
 export type MQTTACL = { filter: string; mosquitto?: "topic" | "pattern"; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
 export type MQTTACLs = { acls: Array<MQTTACL>; enforced: boolean }
 export type MQTTClient = { address?: string; connected: boolean; connected_ms?: string; disconnect_reason?: string; disconnected_ms?: string; dropped: string; gone?: boolean; id: string; keep_alive_seconds?: number; node?: number; persistent: boolean; queued: string; subscriptions: Array<MQTTSubscription>; user?: string; version?: string }
@@ -102,6 +105,8 @@ export type MetricHistory = { interval_seconds: number; node: number; series: Ar
 export type MetricSeries = { name: string; unit: string; values: Array<number | null> }
 export type Model = { bytes: string; features: number; name: string; operators: Array<string>; outputs: Array<string>; owner: string; sha256: string; uploaded_ms: string; used_by: Array<string>; version: number }
 export type NewMQTTACLs = { acls: Array<MQTTACL> }
+export type NewMachine = { address: string; board: string; fingerprint: string; name: string; needs_code: boolean; seconds_left: number; version: string }
+export type NewMachines = { machines: Array<NewMachine>; settings: string }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
 export type NewSchema = { id?: number; normalize?: boolean; references?: Array<SchemaReference>; schema: string; type?: string; version?: number }
 export type NodeClock = { ahead_ms: string; node: number; synchronised: boolean }
@@ -144,6 +149,9 @@ export type Produced = { records: Array<ProducedRecord> }
 export type ProducedRecord = { offset: string; partition: number; timestamp_ms: string }
 export type Quota = { client_id?: string; ip?: string; limits: { [key: string]: number }; user?: string }
 export type QuotaChange = { client_id?: string; ip?: string; set?: { [key: string]: number }; unset?: Array<string>; user?: string }
+export type ReachReport = { steps: Array<ReachStep> }
+export type ReachRequest = { address: string; settings?: { [key: string]: string }; tls?: boolean }
+export type ReachStep = { detail: string; name: "dns" | "route" | "tcp" | "proxy" | "tls"; ok: boolean }
 export type RebalanceAbsence = { away_seconds: number; directory?: string; left_seconds: number; node: number }
 export type RebalanceControl = { paused: boolean }
 export type RebalanceMove = { adding: Array<number>; in_sync: Array<number>; partition: number; removing: Array<number>; replicas: Array<number>; topic: string }
@@ -176,6 +184,7 @@ export type SecurityChange = { applied: boolean; offline: Array<number>; omitted
 export type SecurityEnabling = { dry_run?: boolean; force?: boolean; no_acls?: boolean; no_authentication?: boolean; no_tls?: boolean; open_node_port?: boolean; transition?: boolean }
 export type SecurityPolicy = { acls: "off" | "transition" | "required"; authentication: "off" | "transition" | "required"; open_node_port?: boolean; tls: "off" | "transition" | "required" }
 export type SecurityStatus = { findings: Array<Finding>; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
+export type SelectedMachine = { address: string; code?: string; fingerprint: string }
 export type Series = { incomplete?: string; interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; more_fields?: Array<FieldSeries>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<SeriesPoint> }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
@@ -247,7 +256,9 @@ export interface Routes {
   "GET /appliance/disks": { args: {  }; result: ApplianceDisks }
   "POST /appliance/disks/move": { args: { body: ApplianceMoveRequest }; result: undefined }
   "GET /appliance/log": { args: {  }; result: undefined }
+  "POST /appliance/peers": { args: { body: AppliancePeer }; result: undefined }
   "POST /appliance/power-off": { args: {  }; result: undefined }
+  "POST /appliance/reach": { args: { body: ReachRequest }; result: ReachReport }
   "POST /appliance/reboot": { args: {  }; result: undefined }
   "POST /appliance/reset": { args: { body: ApplianceReset }; result: undefined }
   "GET /appliance/settings": { args: {  }; result: ApplianceSettings }
@@ -269,6 +280,9 @@ export interface Routes {
   "POST /cluster/invitation": { args: { body?: ClusterInviting }; result: ClusterInvitation }
   "POST /cluster/join": { args: { body: ClusterJoining }; result: undefined }
   "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
+  "GET /cluster/new-machines": { args: { query?: { address?: string } }; result: NewMachines }
+  "POST /cluster/new-machines/adoption": { args: { body: Adoption }; result: AdoptedNode }
+  "POST /cluster/new-machines/blink": { args: { body: SelectedMachine }; result: undefined }
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "GET /cluster/time": { args: {  }; result: ClusterTime }

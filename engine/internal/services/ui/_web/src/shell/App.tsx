@@ -5,10 +5,13 @@ import { callerOf, SessionContext } from '../lib/session'
 import { useStore } from '../lib/store'
 import { ErrorNotice, Toasts } from '../ui'
 import { Gate, Login } from './Login'
+import { Rescue } from './Rescue'
 import { Shell } from './Shell'
 
 export function App() {
-  const state = useQuery('GET /session/state', {}, 30_000) // a role can change
+  const [waiting, setWaiting] = useState(false)
+  const state = useQuery('GET /session/state', {}, waiting ? 3000 : 30_000) // a role can change
+  useEffect(() => setWaiting(!!state.data?.waiting), [state.data])
   const session = state.data?.session
   const [expired, setExpired] = useState(false)
   // A logout closes the page at once, or its polls would use the ended session until the next state arrives.
@@ -40,10 +43,14 @@ export function App() {
         <Gate title="Logging out">{state.error !== undefined && <ErrorNotice error={state.error} retry={state.reload} />}</Gate>
       ) : session ? (
         <SessionContext.Provider value={callerOf(session)}>
-          <Shell key={session.user} onLogOut={logOut} />
+          {state.data?.waiting ? (
+            <Rescue waiting={state.data.waiting} silent={state.error !== undefined} onLogOut={logOut} />
+          ) : (
+            <Shell key={session.user} onLogOut={logOut} />
+          )}
         </SessionContext.Provider>
       ) : state.data ? (
-        <Login expired={expired} refusal={state.data.error} onDone={state.reload} />
+        <Login expired={expired} state={state.data} onDone={state.reload} />
       ) : (
         state.error !== undefined && (
           <Gate title="The console cannot start">

@@ -2,17 +2,18 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { ApiError, api, secret } from '../api/client'
 import { useAction } from '../api/hooks'
-import type { Problem } from '../api/schema'
-import { Button, ErrorNotice, Notice, TextField } from '../ui'
+import type { LoginState } from '../api/schema'
+import { capitalize } from '../lib/format'
+import { Button, ErrorNotice, Message, Notice, TextField } from '../ui'
 
 /** The frame of what is shown before there is a session. */
-export function Gate({ title, children }: { title: string; children: ComponentChildren }) {
+export function Gate({ title, wide, children }: { title: string; wide?: boolean; children: ComponentChildren }) {
   useEffect(() => {
     document.title = title
     document.querySelector('input')?.focus()
   }, [title])
   return (
-    <main class="gate">
+    <main class={wide ? 'gate wide' : 'gate'}>
       <div class="card">
         <img src="icon.svg" alt="" width="40" height="40" />
         <h1>{title}</h1>
@@ -22,7 +23,8 @@ export function Gate({ title, children }: { title: string; children: ComponentCh
   )
 }
 
-export function Login({ expired, refusal, onDone }: { expired: boolean; refusal?: Problem; onDone: () => void }) {
+export function Login({ expired, state, onDone }: { expired: boolean; state: LoginState; onDone: () => void }) {
+  const { error: refusal, waiting } = state
   const [user, setUser] = useState('')
   const [password, setPassword] = useState('')
   const login = useAction(async () => {
@@ -51,6 +53,16 @@ export function Login({ expired, refusal, onDone }: { expired: boolean; refusal?
   }
   return (
     <Gate title="Log in to cairn">
+      {waiting && (
+        <>
+          <Notice tone="warn">
+            <Message text={capitalize(waiting)} />
+          </Notice>
+          <p>
+            Log in as the admin of this machine's settings, or as <b>rescue</b> with the join secret.
+          </p>
+        </>
+      )}
       {expired && <Notice>Your session has ended. Log in to continue.</Notice>}
       <form
         class="stack"

@@ -29,6 +29,7 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
+import { AddPeer, Reach } from './Connectivity'
 import { Disks } from './Disks'
 
 const tabs = ['Status', 'Log', 'Settings', 'Disks'].map((label) => ({
@@ -90,6 +91,12 @@ export function Appliance({ params }: PageProps) {
             <Notices status={data} onChange={status.reload} />
             {admin && <Tabs label="Machine" current={tab} tabs={tabs} />}
             {tab === 'log' ? <Log /> : tab === 'settings' ? <Settings /> : tab === 'disks' ? <Disks /> : <Status status={data} />}
+            {admin && tab === 'status' && (
+              <div class="grid">
+                <AddPeer />
+                <Reach />
+              </div>
+            )}
           </>
         )}
       </Load>

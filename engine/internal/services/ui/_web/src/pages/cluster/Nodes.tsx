@@ -5,6 +5,7 @@ import type { ClusterNode, ClusterStatus, NodeEviction } from '../../api/schema'
 import { capitalize, dateTime, plural } from '../../lib/format'
 import { useSession } from '../../lib/session'
 import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice, Page, Text, toast } from '../../ui'
+import { Adopt } from './Adopt'
 import { AddNode, JoinCluster } from './Joining'
 import { isRemoved, NodeTable } from './NodeTable'
 import { Rebalancing } from './Rebalancing'
@@ -16,6 +17,7 @@ export function Nodes() {
   const cluster = useQuery('GET /cluster', {}, 3000)
   const [dialog, setDialog] = useState<'add' | 'join' | 'backup'>()
   const [evicted, setEvicted] = useState<NodeEviction>()
+  const [adopting, setAdopting] = useState<{ replacing: number }>()
   const close = () => setDialog(undefined)
   const status = cluster.data
 
@@ -59,6 +61,9 @@ export function Nodes() {
       label={`Actions for node ${node.id}`}
       items={[
         admin && node.alive && node.state === 'follower' && { label: 'Make leader', onSelect: () => lead(node) },
+        admin &&
+          !node.alive &&
+          !isRemoved(node) && { label: 'Replace with a new machine', onSelect: () => setAdopting({ replacing: node.id }) },
         admin && node.id !== status?.node && !isRemoved(node) && { label: 'Remove', danger: true, onSelect: () => remove(node) },
         admin && node.id !== status?.node && { label: 'Evict', danger: true, onSelect: () => evict(node) },
       ]}
@@ -70,6 +75,7 @@ export function Nodes() {
         Back up
       </Button>
       {isStandalone(status) && <Button onClick={() => setDialog('join')}>Join a cluster</Button>}
+      {!isStandalone(status) && <Button onClick={() => setAdopting({ replacing: 0 })}>Adopt a machine</Button>}
       <Button kind="primary" icon="plus" onClick={() => setDialog('add')}>
         Add node
       </Button>
@@ -95,6 +101,7 @@ export function Nodes() {
       {dialog === 'add' && status && <AddNode cluster={status} standalone={isStandalone(status)} onClose={close} />}
       {dialog === 'join' && <JoinCluster onClose={close} />}
       {dialog === 'backup' && <Backup quorum={status?.quorum !== false} onClose={close} />}
+      {adopting && status && <Adopt cluster={status} {...adopting} onClose={() => setAdopting(undefined)} />}
       {evicted && <AfterEviction eviction={evicted} onClose={() => setEvicted(undefined)} />}
     </Page>
   )

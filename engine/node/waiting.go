@@ -1,0 +1,72 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"cairn/engine/access"
+	"cairn/engine/console"
+	"cairn/engine/internal/control/admin"
+	"cairn/engine/internal/control/local"
+	"cairn/engine/internal/control/rescue"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/engine/internal/services"
+	"cairn/platform/identity"
+)
+
+// ConsoleFiles is the route of the web console's files below /ui/, for a machine that runs no node yet.
+func ConsoleFiles() console.Section { return services.ConsoleSections()[0] }
+
+// serveBootstrapStatus opens the Unix socket and the HTTP port, so that operators can see what the
+// node is waiting for.
+func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() bool) {
+	trouble := func() error { return admin.NoCluster(waitingFor()) }
+	sections := admin.Bootstrap(waitingFor, refused, api.Unavailable)
+	for i := range sections {
+		sections[i].For = console.Everybody
+	}
+	n.serveSocket(append(sections, admin.BootstrapDrain(waitingFor)), local.Deps{
+		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen
+		Unavailable:   trouble,
+	})
+	if n.cfg.HTTP == "" {
+		return
+	}
+	cfg := n.httpConfig(n.cfg.HTTP, slices.Concat(sections, services.ConsoleSections()))
+	cfg.TLS = rescue.TemporaryTLS(n.hostNames)
+	n.addRescue(&cfg, trouble)
+	c, err := console.Open(cfg)
+	if err != nil {
+		n.deps.Observer.Log.Warn("cannot serve the bootstrap status over HTTP", "address", n.cfg.HTTP, "error", err)
+		return
+	}
+	n.onClose("http server on "+n.cfg.HTTP, c.Close)
+}
+
+// addRescue lets an admin manage a waiting machine with the cairn image, which has no shell.
+func (n *Node) addRescue(cfg *console.Config, trouble func() error) {
+	machine, log := n.appliance(), n.deps.Observer.Log
+	if machine == nil || machine.Admin == nil || n.cfg.Secret == nil {
+		return
+	}
+	name, password := machine.Admin()
+	users, err := rescue.Users(*n.cfg.Secret, name, password)
+	if err != nil {
+		log.Warn("the admin of the settings cannot log in", "error", err)
+	}
+	cfg.Passwords = access.NewPasswords(users, func() time.Duration { return n.deps.Clock.Now().Mono })
+	cfg.LoginRequired = func() bool { return true }
+	routes := services.RescueSections(machine, users, n.deps.Clock, log, trouble)
+	cfg.Sections = slices.Concat(cfg.Sections, n.deps.Sections, routes)
+	rescue.AcceptSecret(cfg, func() (identity.Secret, bool) { return *n.cfg.Secret, true })
+}
+
+// joinSecret returns the cluster's join secret, also without a quorum. The configured one may have been
+// replaced, so it counts only until a new cluster has stored it.
+func (n *Node) joinSecret() (identity.Secret, bool) {
+	s, ok := n.cluster.LastSecret()
+	if !ok && n.cluster.Bootstrapping() {
+		return *n.cfg.Secret, true
+	}
+	return s, ok
+}
