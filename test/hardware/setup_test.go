@@ -114,6 +114,7 @@ func TestSetupByAddresses(t *testing.T) {
 // oldBackup returns a backup of a cluster with one record, another CA, and another password for admin.
 func oldBackup(o owner) string {
 	node := exec.Command(built("cairn"), "start", "--data", o.path("old"))
+	node.Env = []string{} // a node refuses workVariable, which is no setting
 	check(o.t, node.Start())
 	defer func() { _, _ = node.Process.Kill(), node.Wait() }()
 	(&vm{Machine: &machine.Machine{Address: "127.0.0.1"}, t: o.t}).serves()
