@@ -20,6 +20,8 @@ import (
 
 const (
 	pstoreDir = "/sys/fs/pstore"
+	// pstoreOptions limits a dump to about a stack trace, because UEFI variables are scarce and slow.
+	pstoreOptions = "kmsg_bytes=3072"
 	// logInterval is how often the machine looks for new lines in its log. It is less than
 	// watchdogTime, so that the reason for a reset is saved.
 	logInterval = 5 * time.Second
@@ -36,7 +38,7 @@ func openBoots() *bootlog.Record {
 
 // recordBoot reports a previous boot that ended without a shutdown, and starts to record this one.
 func (m *machine) recordBoot() {
-	_ = mountAll([]mount{{"pstore", pstoreDir, "pstore", restrictedFlags, ""}}) // not every kernel has it
+	_ = mountAll([]mount{{"pstore", pstoreDir, "pstore", restrictedFlags, pstoreOptions}}) // not every kernel has it
 	dump, files := bootlog.ReadPstore(os.DirFS(pstoreDir))
 	record, booted := openBoots(), time.Now().Add(-uptime())
 	unclean, err := record.Begin(booted, bootlog.Evidence{Kernel: dump, Crash: m.crash, Watchdog: resetByWatchdog()})

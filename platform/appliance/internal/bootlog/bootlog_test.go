@@ -56,6 +56,7 @@ func TestFindings(t *testing.T) {
 	if !strings.HasPrefix(dump, "[8] K") || !strings.HasSuffix(dump, "\n[9] last\n") || len(files) != 3 {
 		t.Fatalf("%q from %v", dump, files)
 	}
+	partial, _ := ReadPstore(fstest.MapFS{"dmesg-1": {Data: []byte("Panic#1 Part1\n<4>[9] last\n")}})
 	dir := t.TempDir()
 	r, unclean := begin(t, dir, 0, Evidence{Kernel: dump})
 	if unclean {
@@ -69,6 +70,7 @@ func TestFindings(t *testing.T) {
 		{`level=INFO msg="a login" user=anna`, Evidence{}, `was reset; cairn's last saved message was "a login"; `},
 		{"", Evidence{Kernel: dump}, "the kernel panicked (NMI"},
 		{"", Evidence{Kernel: dump, Crash: "trace"}, "cairn crashed; 3 boots"},
+		{"", Evidence{Kernel: partial}, "the kernel panicked"},
 		{Starving, Evidence{}, "the watchdog reset it"},
 		{"", Evidence{Watchdog: true}, "the watchdog reset it"},
 	} {
@@ -119,7 +121,7 @@ func TestABusyLogIsSavedRarely(t *testing.T) {
 func FuzzPstore(f *testing.F) {
 	f.Add([]byte("Panic#1 Part1\n<0>text\n"))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		if log, files := ReadPstore(fstest.MapFS{"dmesg-1": {Data: content}}); len(log) > len(content) || len(files) != 1 {
+		if log, files := ReadPstore(fstest.MapFS{"dmesg-1": {Data: content}}); len(log) > len(content)+len(lostReason) || len(files) != 1 {
 			t.Errorf("%q from %v", log, files)
 		}
 	})
