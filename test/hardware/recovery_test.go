@@ -11,24 +11,29 @@ import (
 	"cairn/test/image/machine"
 )
 
-func init() {
-	ownPreparations["TestRecoveryFromRelease"] = `
+// releaseImage returns the preparation that builds the image of a release.
+func releaseImage(commit, file string) string {
+	return strings.NewReplacer("COMMIT", commit, "FILE", file).Replace(`
 root=$PWD
 . test/conformance/downloads.sh
 release() {
 	mkdir "$1/source"
-	git archive 1fd5b15 | tar -x -C "$1/source"
+	git archive COMMIT | tar -x -C "$1/source"
 	export CGO_ENABLED=0
 	GOOS=linux GOARCH=amd64 go -C "$1/source" build -trimpath -buildvcs=false -tags appliance,nethttpomithttp2 \
-		-ldflags '-s -w -X main.version=1fd5b15' -o "$1/cairn" ./cmd/cairn &&
+		-ldflags '-s -w -X main.version=COMMIT' -o "$1/cairn" ./cmd/cairn &&
 		go -C "$1/source/cmd/cairn-image" build -trimpath -buildvcs=false -o "$1/cairn-image" . &&
 		"$1/source/cmd/cairn-image/fetch" "$1/packages" amd64 &&
 		rm -rf "$1/source"
 }
-cached image-1fd5b15 release
-old=$cache/image-1fd5b15
-[ "$1/release.img" -nt "$1/update.pub" ] || "$old/cairn-image" build --board amd64 --version 1fd5b15 \
-	--cairn "$old/cairn" --packages "$old/packages" --trust "$1/update.pub" --out "$1/release.img"`
+cached image-COMMIT release
+old=$cache/image-COMMIT
+[ "$1/FILE" -nt "$1/update.pub" ] || "$old/cairn-image" build --board amd64 --version COMMIT \
+	--cairn "$old/cairn" --packages "$old/packages" --trust "$1/update.pub" --out "$1/FILE"`)
+}
+
+func init() {
+	ownPreparations["TestRecoveryFromRelease"] = releaseImage("1fd5b15", "release.img")
 
 	// The kernel unpacks concatenated archives in turn, so the second /init replaces the first.
 	ownPreparations["TestRecoveryFromPanic"] = `
