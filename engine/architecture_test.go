@@ -100,7 +100,7 @@ var bans = []ban{
 	{"cairn/engine/api", "cairn/engine/internal", "a client of the API must not depend on the server"},
 	{"cairn/engine/api", "cairn/engine/node", "a client of the API must not depend on the server"},
 	{"cairn/engine/console", "cairn/engine/internal", "the console takes routes and knows no feature"},
-	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not build"},
+	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not run"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
 	{"cairn/cmd/cairn/internal", "cairn/cmd/cairn/internal/cmd", "only main knows the command groups; what they share is in the packages beside them"},
 	{"cairn", "cairn/cmd/cairn/internal/clitest", "it is for tests and is not shipped"},
@@ -134,7 +134,7 @@ var impure = []string{"os", "syscall", "math/rand", "math/rand/v2", "log", "log/
 
 // one names the modules that one package alone imports, so that each can be replaced in one place.
 var one = map[string][]string{
-	"golang.org/x/sys":                  {"cairn/platform/vfs", "cairn/platform/clock", "cairn/platform/sockio", "cairn/platform/terminal", "cairn/platform/appliance", "cairn/platform/appliance/network", "cairn/platform/appliance/slot", "cairn/platform/appliance/timekeeping", "cairn/cmd/cairn-image/flash", "cairn/engine/internal/services/connect/files"},
+	"golang.org/x/sys":                  {"cairn/platform/vfs", "cairn/platform/clock", "cairn/platform/sockio", "cairn/platform/terminal", "cairn/platform/appliance", "cairn/platform/appliance/network", "cairn/platform/appliance/slot", "cairn/platform/appliance/timekeeping", "cairn/cmd/cairn-image/flash", "cairn/engine/internal/services/connect/files", "cairn/cmd/cairn/internal/contexts"},
 	"go.etcd.io/raft":                   {"cairn/engine/ensemble"},
 	"github.com/tidwall/wal":            {"cairn/engine/ensemble/raftlog"},
 	"github.com/shirou/gopsutil":        {"cairn/platform/host"},

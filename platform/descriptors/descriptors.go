@@ -9,7 +9,6 @@ package descriptors
 
 import (
 	"errors"
-	"math"
 	"net"
 	"syscall"
 )
@@ -27,15 +26,6 @@ const (
 	Response                 // segments that a fetch response is sending
 	Peer                     // connections of other nodes
 )
-
-// Limit returns the process's limit on open files.
-func Limit() int {
-	var limit syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
-		return math.MaxInt32
-	}
-	return int(min(limit.Cur, math.MaxInt32))
-}
 
 // UnauthenticatedMax returns how many descriptors one server may spend on silent connections, and
 // again on logins in progress.

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
@@ -133,11 +132,7 @@ func openLink4(i net.Interface, near []netip.Prefix) (*link, error) {
 	if at < 0 {
 		return nil, nil
 	}
-	c, err := listen("udp4", netip.AddrPortFrom(near[at].Addr(), 0).String(), func(fd int) error {
-		return errors.Join( // Select the interface explicitly, so that no route to the group is needed.
-			syscall.SetsockoptIPMreqn(fd, syscall.IPPROTO_IP, syscall.IP_MULTICAST_IF, &syscall.IPMreqn{Ifindex: int32(i.Index)}),
-			syscall.SetsockoptInt(fd, syscall.IPPROTO_IP, syscall.IP_MULTICAST_TTL, 255))
-	})
+	c, err := querySocket4(netip.AddrPortFrom(near[at].Addr(), 0).String(), i)
 	if err != nil {
 		return nil, fmt.Errorf("open mDNS query socket on %s: %w", i.Name, err)
 	}
@@ -151,28 +146,11 @@ func openLink6(i net.Interface, near []netip.Prefix) (*link, error) {
 	if at < 0 {
 		return nil, nil
 	}
-	c, err := listen("udp6", netip.AddrPortFrom(near[at].Addr().WithZone(i.Name), 0).String(), func(fd int) error {
-		return syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_MULTICAST_HOPS, 255)
-	})
+	c, err := querySocket6(netip.AddrPortFrom(near[at].Addr().WithZone(i.Name), 0).String(), i)
 	if err != nil {
 		return nil, fmt.Errorf("open mDNS query socket on %s: %w", i.Name, err)
 	}
 	return &link{conn: c, group: &net.UDPAddr{IP: group6, Port: port, Zone: i.Name}, zone: i.Name, near: near}, nil
-}
-
-func listen(network, address string, set func(fd int) error) (*net.UDPConn, error) {
-	lc := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
-		var err error
-		if e := raw.Control(func(fd uintptr) { err = set(int(fd)) }); e != nil {
-			return e
-		}
-		return err
-	}}
-	c, err := lc.ListenPacket(context.Background(), network, address)
-	if err != nil {
-		return nil, err
-	}
-	return c.(*net.UDPConn), nil
 }
 
 // responseHandler is called for one mDNS response at a time, with the socket that received the

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path"
 	"strconv"
-	"syscall"
 )
 
 // Headroom returns how many bytes this process and its children can allocate before the kernel kills
@@ -85,7 +84,7 @@ func (r Root) OOMKills() OOMKills {
 		}
 		count, countErr := strconv.ParseInt(g.dir.fields(" ", file)["oom_kill"], 10, 64)
 		if info, err := os.Stat(string(g.dir)); err == nil && countErr == nil {
-			k.GroupID, k.Group = info.Sys().(*syscall.Stat_t).Ino, count
+			k.GroupID, k.Group = InodeOf(info).Number, count
 			break
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"strings"
 	"syscall"
@@ -93,16 +92,6 @@ func measure(ctx context.Context, files vfs.FS, name string) (Result, error) {
 	}
 	defer direct.Close() //nolint:errcheck // it was only read
 	return Measure(ctx, file, direct, time.Now)
-}
-
-// openDirect opens a file for reads that bypass the page cache (O_DIRECT in open(2)). It returns
-// nil if the file system does not support that.
-func openDirect(name string) (*os.File, error) {
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECT, 0)
-	if errors.Is(err, syscall.EINVAL) {
-		return nil, nil
-	}
-	return f, err
 }
 
 // Name returns the key under which a measurement is stored: the disk's serial number or, if it has

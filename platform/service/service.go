@@ -40,15 +40,6 @@ func stopContext(parent context.Context, exit func(int)) context.Context {
 	return ctx
 }
 
-// RestartRequests returns a channel that receives each SIGUSR1. The signal means that a new version
-// is installed. The receiver decides when to exit, and the service manager then starts the new
-// version.
-func RestartRequests() <-chan os.Signal {
-	requests := make(chan os.Signal, 1)
-	signal.Notify(requests, syscall.SIGUSR1)
-	return requests
-}
-
 // Watchdog sends keep-alive pings to the service manager until ctx is done. The stalled callback
 // returns the longest time for which any component has made no progress. Once that time reaches
 // half of the watchdog timeout, the pings stop and the service manager kills the process. Watchdog

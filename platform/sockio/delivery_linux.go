@@ -55,3 +55,10 @@ func SegmentBytes(c net.Conn) int {
 	}
 	return 0
 }
+
+func bytesAcknowledged(c net.Conn) (bytes uint64, known bool) {
+	if info := tcpInfo(c); info != nil {
+		return info.Bytes_acked, true
+	}
+	return 0, false
+}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"runtime"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -152,23 +151,6 @@ func (r *rawSender) full() (done bool) {
 	r.progress = false
 	r.err = r.extendDeadline()
 	return r.err != nil
-}
-
-func (r *rawSender) extendDeadline() error {
-	if r.w.cfg.StallTimeout <= 0 {
-		return nil
-	}
-	r.deadlineSet = true
-	return r.w.conn.SetWriteDeadline(r.w.cfg.Now().Add(r.w.cfg.StallTimeout))
-}
-
-// clearDeadline removes the write deadline, which would otherwise fail a later Send.
-func (r *rawSender) clearDeadline() error {
-	if !r.deadlineSet {
-		return nil
-	}
-	r.deadlineSet = false
-	return r.w.conn.SetWriteDeadline(time.Time{})
 }
 
 // iovector is a list of slices in the form that sendmsg(2) requires.

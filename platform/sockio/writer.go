@@ -332,8 +332,8 @@ func (w *Writer) resume(err error) bool {
 	if w.cfg.AllowSlow == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
 	}
-	info := tcpInfo(w.conn)
-	return info != nil && info.Bytes_acked-w.acked.Swap(info.Bytes_acked) >= progressMin && w.cfg.AllowSlow() &&
+	acked, known := bytesAcknowledged(w.conn)
+	return known && acked-w.acked.Swap(acked) >= progressMin && w.cfg.AllowSlow() &&
 		w.conn.SetWriteDeadline(w.cfg.Now().Add(w.cfg.StallTimeout)) == nil
 }
 

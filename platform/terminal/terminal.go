@@ -9,18 +9,12 @@ import (
 	"io"
 	"os"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // Is reports whether the reader is a terminal.
 func Is(in io.Reader) bool {
 	f, ok := in.(*os.File)
-	if !ok {
-		return false
-	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
+	return ok && isTerminal(f)
 }
 
 // Columns returns the width of the terminal that out writes to. It returns 0 for any other writer,
@@ -30,27 +24,16 @@ func Columns(out io.Writer) int {
 	if !ok {
 		return 0
 	}
-	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	if err != nil {
-		return 0
-	}
-	return int(size.Col)
+	return columns(f)
 }
 
 // Ask prints each prompt and reads a one-line answer to it from the terminal, with echo turned off.
 func Ask(in *os.File, out io.Writer, prompts ...string) (answers []string, err error) {
-	fd := int(in.Fd())
-	was, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	restore, err := hideInput(in)
 	if err != nil {
 		return nil, fmt.Errorf("terminal: %w", err)
 	}
-	silent := *was
-	silent.Lflag &^= unix.ECHO
-	silent.Lflag |= unix.ICANON | unix.ISIG
-	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &silent); err != nil {
-		return nil, fmt.Errorf("terminal: %w", err)
-	}
-	defer func() { err = errors.Join(err, unix.IoctlSetTermios(fd, unix.TCSETS, was)) }()
+	defer func() { err = errors.Join(err, restore()) }()
 	lines := bufio.NewReader(in)
 	for _, q := range prompts {
 		_, _ = fmt.Fprint(out, q)

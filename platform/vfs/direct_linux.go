@@ -2,20 +2,9 @@ package vfs
 
 import (
 	"errors"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
-
-// directAlignment is the alignment that direct I/O needs on devices with sectors of up to 4 KiB.
-const directAlignment = 4 << 10
-
-// Aligned returns n zero bytes that are aligned for a file on which BypassCache was called.
-func Aligned(n int) []byte {
-	b := make([]byte, n+directAlignment)
-	skip := int(-uintptr(unsafe.Pointer(&b[0])) % directAlignment)
-	return b[skip : skip+n : skip+n]
-}
 
 // BypassCache makes later reads and writes of the file go directly to the device (O_DIRECT), where
 // that works. Their buffers must come from Aligned, and their positions and lengths must be

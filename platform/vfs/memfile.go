@@ -1,12 +1,9 @@
 package vfs
 
 import (
-	"fmt"
 	"io"
 	"io/fs"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // memFile is an open file of a Mem.
@@ -184,24 +181,6 @@ func (m *memMapping) contents() ([]byte, error) {
 		return nil, fs.ErrClosed
 	}
 	return m.node.data, nil
-}
-
-// readBeyond handles a mapping that is longer than its file. An access beyond the last block must
-// fault, and only real memory protection can catch every access. So f gets a copy of the data,
-// followed by unreadable pages.
-func (m *memMapping) readBeyond(data []byte, f func(b []byte)) error {
-	b, err := unix.Mmap(-1, 0, int(m.length), unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_NORESERVE)
-	if err != nil {
-		return fmt.Errorf("mapping of %s, %d bytes: %w", m.name, m.length, err)
-	}
-	defer func() { _ = unix.Munmap(b) }()
-	if len(data) > 0 {
-		if err := unix.Mprotect(b[:roundBlocks(int64(len(data)))], unix.PROT_READ|unix.PROT_WRITE); err != nil {
-			return fmt.Errorf("mapping of %s, %d of %d bytes: %w", m.name, len(data), m.length, err)
-		}
-		copy(b, data)
-	}
-	return guard(m.name, b, f)
 }
 
 func (m *memMapping) Close() error {

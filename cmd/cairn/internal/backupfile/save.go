@@ -54,10 +54,11 @@ func (o *Output) ownsTemp() bool {
 
 // Discard deletes the temporary file, unless Save has renamed it.
 func (o *Output) Discard() {
-	if o.ownsTemp() {
+	owned := o.ownsTemp()
+	_ = o.temp.Close() // Save has flushed the file, or the file is not needed
+	if owned {
 		_ = os.Remove(o.temp.Name()) // the next backup removes a leftover file
 	}
-	_ = o.temp.Close() // Save has flushed the file, or the file is not needed
 }
 
 // Save copies a backup from a node into the file, and returns the file's size. It validates the backup
@@ -75,6 +76,7 @@ func (o *Output) Save(from io.Reader, e Encryption, progress Progress) (s broker
 	case !o.ownsTemp():
 		return s, 0, fmt.Errorf("another backup is writing to %s", o.name)
 	}
+	_ = o.temp.Close() // it is flushed, and Windows cannot rename an open file
 	if err := os.Rename(o.temp.Name(), o.name); err != nil {
 		return s, 0, err
 	}

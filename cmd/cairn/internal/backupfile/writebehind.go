@@ -81,7 +81,7 @@ func (w *writeBehind) finish() error {
 
 func (w *writeBehind) run() {
 	defer close(w.done)
-	w.direct = w.setFlags(syscall.O_DIRECT) == nil
+	w.direct = w.setFlags(directIO) == nil
 	position := int64(0)
 	for b := range w.filled {
 		if w.failed.Load() == nil {
@@ -110,12 +110,4 @@ func (w *writeBehind) writeAt(b []byte, position int64) error {
 		return err
 	}
 	return w.file.Sync()
-}
-
-// setFlags replaces the file's status flags.
-func (w *writeBehind) setFlags(flags uintptr) error {
-	if _, _, errno := syscall.Syscall(syscall.SYS_FCNTL, w.file.Fd(), syscall.F_SETFL, flags); errno != 0 {
-		return os.NewSyscallError("fcntl", errno)
-	}
-	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,7 +33,7 @@ func Advice(err error) string {
 		return "The server requires a client certificate: use --cert. `cairn user certificate NAME` issues one."
 	case strings.Contains(err.Error(), "remote error: tls: bad certificate"), strings.Contains(err.Error(), "remote error: tls: unknown certificate authority"):
 		return "The server rejected the certificate in --cert. `cairn user certificate NAME` issues a new one."
-	case errors.As(err, &exit) && exit.Code == ExitUnready && is(io.EOF, syscall.ECONNRESET):
+	case errors.As(err, &exit) && exit.Code == ExitUnready && is(io.EOF, errConnectionReset):
 		return "The server closed the connection. If the cluster's security policy requires TLS, use --ca with the cluster's CA certificate, and --user or --cert."
 	// The client library has no error value for a connection that is closed after the version handshake.
 	case strings.Contains(err.Error(), "is SASL missing?"):

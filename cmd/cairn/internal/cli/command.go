@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +33,9 @@ func NewRoot(sections ...Section) *cobra.Command {
 		Version:       Version,
 
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
+			if err := CheckSystem(c, runtime.GOOS); err != nil {
+				return err
+			}
 			if err := SelectCluster(c); err != nil {
 				return err
 			}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,9 +74,8 @@ func selectedSocket() LocalSocket {
 	if entries, err := os.ReadDir(data); err == nil && len(entries) == 0 {
 		return ""
 	}
-	const writable = 2 // W_OK of access(2)
 	path := unixsocket.Paths(data)[0]
-	if errors.Is(syscall.Access(path, writable), os.ErrPermission) {
+	if writeDenied(path) {
 		return ""
 	}
 	return LocalSocket(path)
@@ -137,8 +135,8 @@ func (n LocalSocket) trusted() bool {
 	if err != nil || filepath.Dir(string(n)) != usual || os.Getenv("CAIRN_DATA") != "" {
 		return err == nil
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	return ok && (int(owner.Uid) == os.Geteuid() || owner.Uid == 0)
+	owner := host.InodeOf(info).UID
+	return int(owner) == os.Geteuid() || owner == 0
 }
 
 func (n LocalSocket) dial(ctx context.Context) (net.Conn, error) {

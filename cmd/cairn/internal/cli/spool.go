@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"cairn/platform/vfs"
 )
 
 // spoolBytesMax is the maximum size of a pipe given as --file, which is copied to a temporary file.
@@ -14,14 +16,11 @@ var errSpoolFull = errors.New("a pipe is limited to 1 GiB; save the input to a f
 
 // Spool copies a stream to a temporary file that has no name, and so disappears with the process.
 func Spool(r io.Reader) (*os.File, int64, error) {
-	f, err := os.CreateTemp("", "cairn-produce")
+	f, err := vfs.CreateNameless("cairn-produce")
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
-	var size int64
-	if err = os.Remove(f.Name()); err == nil {
-		size, err = io.Copy(f, io.LimitReader(r, spoolBytesMax+1))
-	}
+	size, err := io.Copy(f, io.LimitReader(r, spoolBytesMax+1))
 	if err == nil && size > spoolBytesMax {
 		err = fmt.Errorf("%w, or omit --file to stream it", errSpoolFull)
 	}

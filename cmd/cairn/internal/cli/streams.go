@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -67,6 +68,9 @@ func TakeStdout(c *cobra.Command) (io.Writer, error) {
 // StdinAsFile returns a path at which a backup on standard input can be opened repeatedly, until
 // release is called.
 func StdinAsFile(c *cobra.Command) (path string, release func(), err error) {
+	if runtime.GOOS != "linux" {
+		return "", nil, Usage("reading a backup from standard input needs Linux: save it, and name the file")
+	}
 	if terminal.Is(c.InOrStdin()) {
 		return "", nil, Usage("standard input is a terminal: redirect it from a file or a pipe")
 	}

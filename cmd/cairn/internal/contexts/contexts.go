@@ -18,7 +18,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"syscall"
 
 	"cairn/platform/lazy"
@@ -116,14 +115,11 @@ func (s Store) Update(change func(*File) error) error {
 	if err := os.MkdirAll(string(s), 0o700); err != nil {
 		return err
 	}
-	dir, err := os.Open(string(s))
+	lock, err := s.lock()
 	if err != nil {
-		return err
-	}
-	defer func() { _ = dir.Close() }() // releases the lock
-	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
 		return fmt.Errorf("lock %s: %w", s, err)
 	}
+	defer func() { _ = lock.Close() }() // releases the lock
 	f, err := s.Load()
 	if err != nil {
 		return err
@@ -177,23 +173,6 @@ func (s Store) SavePassword(name, password string) (string, error) {
 func (s Store) CheckPassword(name string) error {
 	if err := checkPrivate(s.PasswordPath(name), 0o077, "accessed"); !errors.Is(err, fs.ErrNotExist) {
 		return err
-	}
-	return nil
-}
-
-// checkPrivate verifies that a file has none of the forbidden permissions, and that it belongs to
-// this user, to root, or to the user who ran sudo.
-func checkPrivate(path string, forbidden fs.FileMode, verb string) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	if info.Mode()&forbidden != 0 {
-		return fmt.Errorf("%s can be %s by other users: run `chmod 600` on it", path, verb)
-	}
-	stat, _ := info.Sys().(*syscall.Stat_t)
-	if owner := int(stat.Uid); owner != 0 && owner != os.Geteuid() && (os.Geteuid() != 0 || os.Getenv("SUDO_UID") != strconv.Itoa(owner)) {
-		return fmt.Errorf("%s belongs to another user", path)
 	}
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -24,6 +23,7 @@ import (
 	"cairn/engine/limits"
 	"cairn/engine/node"
 	"cairn/platform/clock"
+	"cairn/platform/descriptors"
 	"cairn/platform/host"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
@@ -82,13 +82,11 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		memory = facts.MemoryBytes / 4 // leave the rest to the page cache and other programs
 	}
 	bounds := limits.Derive(memory)
-	var files syscall.Rlimit // the Go runtime has raised the soft limit already
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
-		bounds.Storage.FitDescriptors(files.Cur)
-	}
-	if files.Cur > 0 && files.Cur < descriptorsAdvised {
+	files := descriptors.Limit() // the Go runtime has raised the soft limit already
+	bounds.Storage.FitDescriptors(uint64(files))
+	if files < descriptorsAdvised {
 		log.Warn("the limit on open files is low, which slows writes to many partitions; raise it with `ulimit -Hn` or LimitNOFILE",
-			"limit", files.Cur, "advised", descriptorsAdvised)
+			"limit", files, "advised", descriptorsAdvised)
 	}
 	if err := bounds.Check(); err != nil {
 		return node.Config{}, err

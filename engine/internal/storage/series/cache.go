@@ -9,6 +9,7 @@ import (
 	"filippo.io/age"
 
 	"cairn/engine/internal/storage/objects"
+	"cairn/platform/vfs"
 )
 
 // cache gives random access to verified packs. A restore proceeds by partition, so it returns to each
@@ -58,9 +59,8 @@ func (c *cache) add(ref Ref, data []byte) (err error) {
 		return nil
 	}
 	if c.spool == nil {
-		if c.spool, err = os.CreateTemp("", "cairn-restore-"); err == nil {
-			c.spooled, err = map[Ref]*io.SectionReader{}, os.Remove(c.spool.Name())
-		}
+		c.spooled = map[Ref]*io.SectionReader{}
+		c.spool, err = vfs.CreateNameless("cairn-restore-")
 	}
 	if err == nil {
 		_, err = c.spool.Write(data)

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -62,7 +61,7 @@ func Command() *cobra.Command {
 		case *users && *to == "":
 			return cli.Usage("--users requires --to: ZooKeeper's data format cannot store users")
 		case *users:
-			syscall.Umask(0o077) // make the backup, which has password hashes, readable only by its owner
+			cli.CreatePrivately() // the backup has password hashes
 			return backup(c, zkadmin.FormatCairnUsers, func(int64) string { return *to })
 		case *to != "":
 			return backup(c, zkadmin.FormatCairn, func(int64) string { return *to })

@@ -100,11 +100,11 @@ func chownToDirOwner(name string) error {
 	if err != nil {
 		return err
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || os.Geteuid() != 0 {
+	owner := host.InodeOf(info)
+	if os.Geteuid() != 0 {
 		return nil
 	}
-	return os.Chown(name, int(owner.Uid), int(owner.Gid))
+	return os.Chown(name, int(owner.UID), int(owner.GID))
 }
 
 func (p probeReport) String() string {

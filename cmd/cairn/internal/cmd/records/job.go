@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"cairn/cmd/cairn/internal/cli"
@@ -75,8 +74,7 @@ func (j *job) run(ctx context.Context, r *sharemember.Record, input []byte) erro
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), j.stdout, j.stderr
 	cmd.Env = append(os.Environ(), "RECORD_TOPIC="+r.Topic, fmt.Sprint("RECORD_PARTITION=", r.Partition),
 		fmt.Sprint("RECORD_OFFSET=", r.Offset), fmt.Sprint("RECORD_DELIVERY_COUNT=", r.Deliveries))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C stops the worker, and lets the command finish
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	detach(cmd)
 	cmd.WaitDelay = time.Second // a child in the background may keep the pipes open
 	err := cmd.Run()
 	switch status := cmd.ProcessState.ExitCode(); {

@@ -2,13 +2,15 @@ package files
 
 import (
 	"bytes"
-	"cairn/platform/descriptors"
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
 	"io"
 	"os"
 	"syscall"
+
+	"cairn/platform/descriptors"
+	"cairn/platform/host"
 )
 
 const (
@@ -48,8 +50,8 @@ type inode struct {
 }
 
 func inodeOf(info os.FileInfo) inode {
-	stat := info.Sys().(*syscall.Stat_t)
-	return inode{stat.Dev, stat.Ino}
+	stat := host.InodeOf(info)
+	return inode{stat.Device, stat.Number}
 }
 
 // content is an open file. Offsets in a compressed file are those of the decompressed bytes.
@@ -133,7 +135,7 @@ func (c *content) continues(p progress) bool {
 
 func (c *content) deleted() bool {
 	info, err := c.file.Stat()
-	return err == nil && info.Sys().(*syscall.Stat_t).Nlink == 0
+	return err == nil && host.InodeOf(info).Links == 0
 }
 
 func (c *content) endsAt(offset int64) bool {

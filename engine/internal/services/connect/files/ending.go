@@ -3,8 +3,6 @@ package files
 import (
 	"bytes"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -48,16 +46,6 @@ func (f *file) resize(size int64) {
 		f.Blocks = !f.content.compressed && (size%blockBytes == 0 || (size-f.Size)%blockBytes == 0)
 		f.Size, f.Complete = size, false
 	}
-}
-
-// mayHaveWriter returns false if no process has the file open for writing. Only then does the kernel
-// grant a read lease, and only to the file's owner or to root (fcntl(2), "Leases").
-func (c *content) mayHaveWriter() bool {
-	if _, err := unix.FcntlInt(c.file.Fd(), unix.F_SETLEASE, unix.F_RDLCK); err != nil {
-		return true
-	}
-	_, _ = unix.FcntlInt(c.file.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // fails only if the lease is gone
-	return false
 }
 
 // padding describes the NUL bytes at the end of a file. The position stays before them, because a

@@ -12,12 +12,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/bmatcuk/doublestar/v4"
 
 	"cairn/engine/internal/services/connect/collect"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/host"
 )
 
 // The codes of conditions.
@@ -128,7 +128,7 @@ func accessSettings(path string) (settings []string) {
 		return settings
 	}
 	if err == nil && info.Mode()&0o040 != 0 {
-		if gid := info.Sys().(*syscall.Stat_t).Gid; gid != 0 {
+		if gid := host.InodeOf(info).GID; gid != 0 {
 			name := strconv.Itoa(int(gid))
 			if group, err := user.LookupGroupId(name); err == nil {
 				name = group.Name

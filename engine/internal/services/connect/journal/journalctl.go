@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"cairn/engine/internal/services/connect/collect"
@@ -95,7 +94,7 @@ func (j journalctl) execute(ctx context.Context, args []string, next func(*bufio
 	var stderr firstBytes
 	cmd := exec.CommandContext(ctx, "journalctl", append(args, "--output=export", "--all", "--no-pager")...)
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH")} // without the node's secrets, and its socket to systemd
-	cmd.Stderr, cmd.WaitDelay, cmd.SysProcAttr = &stderr, time.Second, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr, cmd.WaitDelay, cmd.SysProcAttr = &stderr, time.Second, endWithParent()
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

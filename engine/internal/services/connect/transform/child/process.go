@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"cairn/engine/internal/services/connect/transform/steps"
@@ -64,7 +63,7 @@ func Start(ctx context.Context, memoryBytes int64, lean bool) (*Process, error) 
 	if lean {
 		p.cmd.Env = append(p.cmd.Env, leanVariable+"=1")
 	}
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	p.cmd.SysProcAttr = ownProcessGroup()
 	if err := p.start(); err != nil {
 		p.closeFiles()
 		return nil, fmt.Errorf("start a child process for the steps: %w", err)

@@ -5,7 +5,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -74,10 +73,4 @@ func (w *watchdog) check() {
 		os.Exit(exitTime)
 	}
 	w.timer.Reset(watchInterval)
-}
-
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

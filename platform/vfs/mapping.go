@@ -7,8 +7,6 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // pages is a reference-counted memory mapping. It is unmapped only after the last Read in progress
@@ -66,7 +64,7 @@ func (m *pages) release() error {
 	if m.refs.Add(-1) != 0 || m.b == nil {
 		return nil
 	}
-	if err := unix.Munmap(m.b); err != nil {
+	if err := unmap(m.b); err != nil {
 		return &fs.PathError{Op: "munmap", Path: m.name, Err: err}
 	}
 	return nil

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sys/unix"
 )
 
 // windowBytes is the size and the alignment of a window. It is small, because a partition's readers
@@ -43,11 +41,7 @@ type windows struct {
 
 // newWindows returns a set of at most the given size, and within the limit on locked memory.
 func newWindows(bytesMax int64) *windows {
-	var limit unix.Rlimit
-	if bytesMax > 0 && unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit) == nil {
-		bytesMax = int64(min(uint64(bytesMax), limit.Cur))
-	}
-	return &windows{capacity: int(bytesMax / windowBytes)}
+	return &windows{capacity: int(lockable(bytesMax) / windowBytes)}
 }
 
 // read fills p from the file's windows. If that is impossible, it returns the first missing window.
@@ -120,7 +114,7 @@ func (w *window) lock() (size, locked int64) {
 			return 0, 0
 		}
 	}
-	if w.pages.Read(func(b []byte) { err = unix.Mlock(b[:length]) }) != nil || err != nil {
+	if w.pages.Read(func(b []byte) { err = lockInMemory(b[:length]) }) != nil || err != nil {
 		return 0, 0
 	}
 	page := int64(os.Getpagesize())

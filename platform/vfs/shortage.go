@@ -3,10 +3,8 @@ package vfs
 import (
 	"errors"
 	"io/fs"
-	"path"
 	"slices"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Resource is something that a file operation can temporarily lack. Its text completes "out of".
@@ -27,17 +25,17 @@ const (
 func Lacked(err error) Resource {
 	switch {
 	case err == nil || hasSyncError(err):
-	case errors.Is(err, unix.EMFILE) || errors.Is(err, ErrCacheFull):
+	case errors.Is(err, syscall.EMFILE) || errors.Is(err, ErrCacheFull):
 		return Descriptors
-	case errors.Is(err, unix.ENFILE):
+	case errors.Is(err, syscall.ENFILE):
 		return SystemDescriptors
-	case errors.Is(err, unix.ENOMEM):
+	case errors.Is(err, syscall.ENOMEM):
 		return KernelMemory
-	case errors.Is(err, unix.EDQUOT):
+	case errors.Is(err, syscall.EDQUOT):
 		return Quota
 	case errors.Is(err, errNoInodes):
 		return Inodes
-	case errors.Is(err, unix.ENOSPC) || errors.Is(err, ErrNoSpace):
+	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, ErrNoSpace):
 		return Space
 	}
 	return ""
@@ -62,10 +60,3 @@ func hasSyncError(err error) bool {
 }
 
 var errNoInodes = errors.New("the file system has no free inodes")
-
-// outOfInodes reports whether err is about a new name on a file system without free inodes.
-func outOfInodes(err error) bool {
-	at, ok := errors.AsType[*fs.PathError](err)
-	var s unix.Statfs_t
-	return ok && (at.Op == "open" || at.Op == "mkdir") && unix.Statfs(path.Dir(at.Path), &s) == nil && s.Files > 0 && s.Ffree == 0
-}

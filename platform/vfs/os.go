@@ -3,14 +3,12 @@ package vfs
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
+	"unsafe"
 )
 
 // Permissions of new files and directories. Users outside the owner's group get no access, because
@@ -38,7 +36,7 @@ func (osFS) Open(name string, mode Mode) (File, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && info.IsDir() {
-		err = &fs.PathError{Op: "open", Path: name, Err: unix.EISDIR}
+		err = &fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
 	}
 	if err != nil {
 		_ = f.Close()
@@ -96,12 +94,6 @@ func (osFS) Stat(name string) (Info, error) {
 	return infoOf(info), nil
 }
 
-func (osFS) allocated(name string) (int64, error) {
-	var s unix.Stat_t
-	err := unix.Stat(name, &s)
-	return s.Blocks * 512, err // stat(2) always counts 512-byte blocks
-}
-
 func (osFS) Modified(name string) (time.Time, error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -115,70 +107,6 @@ func infoOf(info fs.FileInfo) Info {
 		return Info{Name: info.Name(), IsDir: true}
 	}
 	return Info{Name: info.Name(), Size: info.Size()}
-}
-
-// SyncDir makes the directory's entries durable. It ignores EINVAL, which means that the file
-// system does not support fsync on directories.
-func (osFS) SyncDir(dir string) error {
-	d, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
-	if err != nil {
-		return err
-	}
-	err = d.Sync()
-	if closeErr := d.Close(); err == nil {
-		err = closeErr
-	}
-	if errors.Is(err, unix.EINVAL) {
-		return nil
-	}
-	return noSpace(err)
-}
-
-// Lock uses flock(2), whose lock belongs to the open file. A second Lock in the same process
-// therefore fails too, and the kernel releases the lock however the process dies.
-func (osFS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, permFile)
-	if err != nil {
-		return nil, noSpace(err)
-	}
-	for {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
-	if err != nil {
-		_ = f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			err = ErrLocked
-		}
-		return nil, fmt.Errorf("lock %s: %w", name, err)
-	}
-	return f, nil
-}
-
-func (osFS) Usage(dir string) (Usage, error) {
-	var fsStat unix.Statfs_t
-	for {
-		err := unix.Statfs(dir, &fsStat)
-		if err == nil {
-			break
-		}
-		if err != unix.EINTR {
-			return Usage{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
-		}
-	}
-	var stat unix.Stat_t
-	if err := unix.Stat(dir, &stat); err != nil {
-		return Usage{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
-	}
-	// Block counts are in units of Frsize (statfs(2)), or of Bsize if the file system leaves Frsize
-	// 0. The conversions are for architectures where these fields are 32 bits wide.
-	unit := uint64(fsStat.Frsize) //nolint:unconvert // int64 or int32 by architecture
-	if unit == 0 {
-		unit = uint64(fsStat.Bsize) //nolint:unconvert // int64 or int32 by architecture
-	}
-	return Usage{Total: fsStat.Blocks * unit, Free: fsStat.Bavail * unit, Device: uint64(stat.Dev)}, nil //nolint:unconvert // as above
 }
 
 // osFile keeps the *os.File rather than a bare descriptor, because the garbage collector closes an
@@ -215,45 +143,6 @@ func (f *osFile) Size() (int64, error) {
 
 func (f *osFile) Truncate(size int64) error { return noSpace(f.f.Truncate(size)) }
 
-func (f *osFile) Preallocate(offset, length int64) error {
-	err := f.control("fallocate", func(fd int) error {
-		return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, offset, length)
-	})
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
-		return nil
-	}
-	return noSpace(err)
-}
-
-func (f *osFile) Sync() error { return noSpace(f.control("fdatasync", unix.Fdatasync)) }
-
-// control runs a system call on the descriptor and retries it on EINTR. The descriptor cannot be
-// closed during the call.
-func (f *osFile) control(op string, call func(fd int) error) error {
-	raw, err := f.f.SyscallConn()
-	if err != nil {
-		return &fs.PathError{Op: op, Path: f.f.Name(), Err: err}
-	}
-	var callErr error
-	err = raw.Control(func(fd uintptr) {
-		for {
-			callErr = call(int(fd))
-			if callErr != unix.EINTR {
-				return
-			}
-		}
-	})
-	runtime.KeepAlive(f)
-	if err != nil {
-		// Control fails only if the file is closed.
-		return &fs.PathError{Op: op, Path: f.f.Name(), Err: fs.ErrClosed}
-	}
-	if callErr != nil {
-		return &fs.PathError{Op: op, Path: f.f.Name(), Err: callErr}
-	}
-	return nil
-}
-
 func (f *osFile) Map(length int64) (Mapping, error) {
 	if err := checkMapLength(f.f.Name(), length); err != nil {
 		return nil, err
@@ -266,19 +155,6 @@ func (f *osFile) Map(length int64) (Mapping, error) {
 		return nil, err
 	}
 	return m, nil
-}
-
-// mapAt maps a range of the file that starts at a page boundary.
-func (f *osFile) mapAt(position, length int64) (*pages, error) {
-	var b []byte
-	err := f.control("mmap", func(fd int) (err error) {
-		b, err = unix.Mmap(fd, position, int(length), unix.PROT_READ, unix.MAP_SHARED)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return newPages(f.f.Name(), b), nil
 }
 
 func (f *osFile) Close() error { return noSpace(f.f.Close()) }
@@ -301,8 +177,18 @@ func (e *spaceError) Unwrap() []error { return []error{e.err, ErrNoSpace} }
 
 // noSpace makes ENOSPC and EDQUOT errors match ErrNoSpace.
 func noSpace(err error) error {
-	if err != nil && (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) {
+	if err != nil && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
 		return &spaceError{err: err}
 	}
 	return err
+}
+
+// directAlignment is the alignment that direct I/O needs on devices with sectors of up to 4 KiB.
+const directAlignment = 4 << 10
+
+// Aligned returns n zero bytes that are aligned for a file on which BypassCache was called.
+func Aligned(n int) []byte {
+	b := make([]byte, n+directAlignment)
+	skip := int(-uintptr(unsafe.Pointer(&b[0])) % directAlignment)
+	return b[skip : skip+n : skip+n]
 }

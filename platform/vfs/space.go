@@ -3,8 +3,7 @@ package vfs
 import (
 	"errors"
 	"io/fs"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // FoundNoSpace reports whether a write or open through package os failed because the device is
@@ -15,5 +14,5 @@ import (
 // instead.
 func FoundNoSpace(err error) bool {
 	var at *fs.PathError
-	return errors.As(err, &at) && (at.Op == "write" || at.Op == "open") && (errors.Is(at.Err, unix.ENOSPC) || errors.Is(at.Err, unix.EDQUOT))
+	return errors.As(err, &at) && (at.Op == "write" || at.Op == "open") && (errors.Is(at.Err, syscall.ENOSPC) || errors.Is(at.Err, syscall.EDQUOT))
 }

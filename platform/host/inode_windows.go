@@ -1,0 +1,6 @@
+package host
+
+import "io/fs"
+
+// InodeOf returns the zero value, because Windows has no inodes.
+func InodeOf(fs.FileInfo) Inode { return Inode{} }
