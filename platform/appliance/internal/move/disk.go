@@ -39,7 +39,7 @@ type Role int
 // The roles.
 const (
 	Foreign Role = iota // or blank
-	System              // has the three partitions of an image
+	System              // has the partitions of an image
 	Volume              // a data disk
 	Staged              // the target of a move that is not activated
 )
