@@ -51,11 +51,14 @@ uninstall: ## Remove what `make install` installed; data stays
 	rm -f '$(DESTDIR)$(PREFIX)/bin/cairn'
 
 .PHONY: dist
-dist: ## Build bin/cairn-linux-{amd64,arm64,armv7,riscv64}
+dist: ## Build bin/cairn-linux-{amd64,arm64,armv7,riscv64}, and the client commands for macOS and Windows
 	GOOS=linux GOARCH=amd64 $(BUILD) -o bin/cairn-linux-amd64 ./cmd/cairn
 	GOOS=linux GOARCH=arm64 $(BUILD) -o bin/cairn-linux-arm64 ./cmd/cairn
 	GOOS=linux GOARCH=arm GOARM=7 $(BUILD) -o bin/cairn-linux-armv7 ./cmd/cairn
 	GOOS=linux GOARCH=riscv64 $(BUILD) -o bin/cairn-linux-riscv64 ./cmd/cairn
+	GOOS=darwin GOARCH=arm64 $(BUILD) -o bin/cairn-darwin-arm64 ./cmd/cairn
+	GOOS=darwin GOARCH=amd64 $(BUILD) -o bin/cairn-darwin-amd64 ./cmd/cairn
+	GOOS=windows GOARCH=amd64 $(BUILD) -o bin/cairn-windows-amd64.exe ./cmd/cairn
 
 .PHONY: packages
 packages: ## Build .deb, .rpm, archives and an OCI image in bin/packages (ARCH=amd64 for one architecture)
