@@ -7,6 +7,26 @@ import (
 	"cairn/platform/vfs"
 )
 
+func TestQuietLogsRarelyWriteTheirIndexes(t *testing.T) {
+	r := mustRig(t, vfs.NewMem())
+	r.cfg = DefaultConfig()
+	p, writes := &player{rig: r, m: &model{epoch: 1}, l: r.create()}, 0
+	for range 200 {
+		p.write(1, 1000)
+		before := p.l.tail.indexOnDisk
+		if err := p.l.Rest(); err != nil {
+			t.Fatal(err)
+		}
+		if p.l.tail.indexOnDisk != before {
+			writes++
+		}
+	}
+	p.m.verifyLive(t, p.l.View())
+	if writes != 3 {
+		t.Errorf("the index was written %d times for 214 kB, want 3", writes)
+	}
+}
+
 func TestOnlyFastLogsPreallocate(t *testing.T) {
 	plan := vfs.NewPlan()
 	r := mustRig(t, vfs.WithErrors(vfs.NewMem(), plan))

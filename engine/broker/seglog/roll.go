@@ -202,14 +202,14 @@ func (f *segmentFiles) unlinkAs(ending string) error {
 	return nil
 }
 
-// Rest releases the resources of an idle log: it writes the buffered index entries, frees the
+// Rest releases the resources of an idle log: it writes out a long index buffer, frees the
 // preallocated space and closes the files. The next append acquires them again, so Rest may be
 // called at any time.
 func (l *Log) Rest() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := l.writeIndexes(); err != nil {
+	if err := restIndexes(l); err != nil {
 		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}
 	if l.markers.openTransactions() > 0 || (l.reserved == l.markers.end && l.reserved-l.tail.size < 2*blockBytes) {
@@ -297,3 +297,15 @@ func isGone(err error) bool { return errors.Is(err, vfs.ErrNotExist) || errors.I
 
 // isShort reports whether a read found the end of the file.
 func isShort(err error) bool { return errors.Is(err, io.ErrUnexpectedEOF) }
+
+// restIndexes writes the buffered index entries of an idle log, unless they cover so little that a
+// recovery rebuilds them with one read. Each write costs two pages now, and three syncs at the next
+// checkpoint, which is many times the records of a quiet partition.
+func restIndexes(l *Log) error {
+	const entriesMin, bytesMin = 16, 64 << 10
+	if t := &l.tail; len(l.View().late) == 0 && len(t.index) < entriesMin &&
+		(len(t.index) == 0 || t.size-int64(t.index[0].position) < min(bytesMin, l.cfg.SegmentBytes/entriesMin)) {
+		return nil
+	}
+	return l.writeIndexes()
+}
