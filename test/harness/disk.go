@@ -57,6 +57,12 @@ func newDisk(t testing.TB, dir string, bytes int64, inMemory bool) *Disk {
 	return d
 }
 
+// Remount sets options of ext4, until the next power cut.
+func (d *Disk) Remount(options string) {
+	d.t.Helper()
+	Must(d.t, unix.Mount("", d.dir, "", unix.MS_REMOUNT|unix.MS_NOATIME, options))
+}
+
 // Sync flushes all files.
 func (d *Disk) Sync() {
 	d.t.Helper()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ import (
 var (
 	wearInterval = flag.Duration("site.wear.interval", 0, "the commit.interval of the transforms and the linger.ms of the uplink, if not the defaults")
 	wearLife     = flag.Int("site.wear.life", 5, "the cairn.flash.life.years of the site")
+	wearMount    = flag.String("site.wear.mount", "commit=600", "the options of ext4; the default is that of the disk images")
 	wearReadings = flag.Int("site.wear", 0, "measure the bytes written during this many readings, at one a second")
 )
 
@@ -56,6 +58,9 @@ func TestWear(t *testing.T) {
 	s.openConsole(5 * time.Second)
 	plain := &site{t: t, Cluster: harness.StartCluster(t, harness.Config{Name: "plain", Nodes: nodeCount, Secure: true, DiskBytes: diskBytes})}
 	plain.CLI("topic", "create", "raw", "--replicas", "3", "--partitions", "2")
+	for _, n := range slices.Concat(s.Nodes, plain.Nodes) {
+		n.Disk.Remount(*wearMount)
+	}
 	producer := &feed{send: plain.newProducer("raw").numbers(64)}
 	load := func(readings int) {
 		tick := time.Tick(time.Second)

@@ -7,8 +7,8 @@ import (
 )
 
 // deferralMax is how long the record of a completion waits for another record. It covers the default
-// interval between the transactions of a transform.
-const deferralMax = 3 * time.Second
+// interval between the transactions of a transform, which is 5 s with a target life.
+const deferralMax = 6 * time.Second
 
 // deferral is a completion that has taken effect, but whose record is not committed yet.
 //
