@@ -66,6 +66,18 @@ func (v *Volume) Sync() error {
 	return v.err
 }
 
+// Holds reports whether a file is on the Volume. A mount or a symbolic link may lead to another one.
+func (v *Volume) Holds(f File) bool {
+	f, pending := unwatch(f)
+	defer pending.End()
+	own, other := innermost(v.file), innermost(f)
+	if v.native {
+		return sameDevice(own, other)
+	}
+	file, ok := other.(*memFile)
+	return ok && file.node.device == own.(*memFile).node.device
+}
+
 // Close closes the Volume's file. The receiver may be nil.
 func (v *Volume) Close() {
 	if v != nil {

@@ -42,6 +42,17 @@ func syncWhole(f File) error {
 	return f.Sync()
 }
 
+func sameDevice(a, b File) bool {
+	var stats [2]unix.Stat_t
+	for i, f := range [...]File{a, b} {
+		file, ok := f.(*osFile)
+		if !ok || file.control("fstat", func(fd int) error { return unix.Fstat(fd, &stats[i]) }) != nil {
+			return false
+		}
+	}
+	return stats[0].Dev == stats[1].Dev
+}
+
 // dirtyBytes returns how much the machine's page cache has yet to write, or the maximum if that is
 // unknown.
 func dirtyBytes() int64 {

@@ -19,6 +19,8 @@ const (
 	// groupDirtyBytesMax bounds that data while the node serves. Even as scattered pages, it takes a card
 	// less time than a disk may stall.
 	groupDirtyBytesMax = 16 << 20
+	// startDirtyBytesMax is the bound at a start, where it includes the metadata of all replayed logs.
+	startDirtyBytesMax = 128 << 20
 	// writeAheadBytes is how far a group starts its writes ahead of the log for which it waits.
 	writeAheadBytes = 4 << 20
 )
@@ -29,6 +31,7 @@ const (
 type flushGroup struct {
 	d      *Dir
 	volume *vfs.Volume // may be nil
+	split  atomic.Bool // a log is outside the volume
 
 	// The syncs are numbered. A write is durable if completed exceeds a value that begun had after it.
 	begun, completed atomic.Int64
@@ -44,17 +47,24 @@ func (j *flushJob) Group() syncer.Group { return &j.l.dir.group }
 // FlushAll implements syncer.Group. It runs for one round at a time, so no other caller waits for the
 // flush locks of several logs.
 //
-//  1. It writes the segments back. That is most of the work, in steps that show the disk's progress.
-//  2. It takes what each log has to flush, which includes the appends during step 1.
+//  1. If there is too much for one sync, it writes the segments back, in steps that show the disk's
+//     progress. If too much remains, the logs are flushed one by one.
+//  2. It takes what each log has to flush.
 //  3. It syncs the file system, and gives that one result to all logs.
 func (g *flushGroup) FlushAll(jobs []syncer.Job) []error {
-	logs := make([]*Log, len(jobs))
+	logs, allowed := make([]*Log, len(jobs)), int64(0)
 	for i, job := range jobs {
-		logs[i] = job.(*flushJob).l
+		l := job.(*flushJob).l
+		l.mu.Lock()
+		// The next round's logs may have as many bytes again.
+		logs[i], allowed = l, min(allowed+2*l.unflushed+bytesPerFlush, groupDirtyBytesMax)
+		l.mu.Unlock()
 	}
-	bytes := writeBackAll(logs) // the producers may have appended as much again
-	if g.d.Failed() != nil || !g.volume.Ready(min(bytes+int64(len(logs))*bytesPerFlush, groupDirtyBytesMax)) {
-		return nil
+	if !g.ready(allowed) {
+		writeBackAll(logs)
+		if g.d.Failed() != nil || !g.ready(allowed) {
+			return nil
+		}
 	}
 	flushes, results := make([]pendingFlush, len(logs)), make([]error, len(logs))
 	for i, l := range logs {
@@ -69,9 +79,8 @@ func (g *flushGroup) FlushAll(jobs []syncer.Job) []error {
 	return results
 }
 
-// writeBackAll writes the active segments to the device, and returns their unflushed bytes. An error
-// fails the directory.
-func writeBackAll(logs []*Log) (total int64) {
+// writeBackAll writes the active segments to the device. An error fails the directory.
+func writeBackAll(logs []*Log) {
 	start := func(f vfs.File) error { vfs.StartWriteBack(f); return nil }
 	wait := func(f vfs.File) error { return vfs.WriteBack(f, 0, 0) }
 	started, ahead := make([]int64, 0, len(logs)), int64(0)
@@ -80,10 +89,9 @@ func writeBackAll(logs []*Log) (total int64) {
 			bytes := logs[len(started)].job.withDirtySegment(start)
 			started, ahead = append(started, bytes), ahead+bytes
 		}
-		total += l.job.withDirtySegment(wait)
+		l.job.withDirtySegment(wait)
 		ahead -= started[i]
 	}
-	return total
 }
 
 // withDirtySegment applies a step of writeback to the newest unsynced segment, if there is one. It
@@ -110,6 +118,20 @@ func (j *flushJob) withDirtySegment(step func(vfs.File) error) int64 {
 	return bytes
 }
 
+func (g *flushGroup) ready(dirtyBytesMax int64) bool {
+	return !g.split.Load() && g.volume.Ready(dirtyBytesMax)
+}
+
+// admit is called for each existing segment that will be written. It reports whether the volume holds
+// the segment, and otherwise ends its use: an operator has moved a partition to another disk.
+func (g *flushGroup) admit(segment vfs.File) bool {
+	held := g.volume != nil && g.volume.Holds(segment)
+	if !held {
+		g.split.Store(true)
+	}
+	return held
+}
+
 // sync syncs the file system. An error fails the directory.
 func (g *flushGroup) sync() error {
 	number := g.begun.Add(1)
@@ -122,7 +144,9 @@ func (g *flushGroup) sync() error {
 }
 
 // covers reports whether a sync has made the index files of a log durable. The caller holds l.mu.
-func (g *flushGroup) covers(l *Log) bool { return g.completed.Load() > l.unindexedAt }
+func (g *flushGroup) covers(l *Log) bool {
+	return g.completed.Load() > l.unindexedAt && !g.split.Load()
+}
 
 // syncIndexes prepares a checkpoint of the logs, so that it need not sync their index files one by one.
 func (g *flushGroup) syncIndexes(logs []*Log) error {
@@ -135,7 +159,7 @@ func (g *flushGroup) syncIndexes(logs []*Log) error {
 		}
 		l.mu.Unlock()
 	}
-	if n < g.logsMin() || !g.volume.Ready(min(n*flushesPerLog*bytesPerFlush, groupDirtyBytesMax)) {
+	if n < g.logsMin() || !g.ready(min(n*flushesPerLog*bytesPerFlush, groupDirtyBytesMax)) {
 		return nil
 	}
 	return g.sync()
@@ -155,7 +179,7 @@ func (g *flushGroup) syncFound() (bool, error) {
 			found[tp] = true
 		}
 	}
-	if n := int64(len(found)); n < g.logsMin() || !g.volume.Ready(n*flushesPerLog*bytesPerFlush) {
+	if n := int64(len(found)); n < g.logsMin() || !g.ready(min(n*flushesPerLog*bytesPerFlush, startDirtyBytesMax)) {
 		return false, nil
 	}
 	if err := g.volume.Sync(); err != nil {

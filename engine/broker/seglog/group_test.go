@@ -159,7 +159,11 @@ func TestAFailedGroupFlushFailsEveryAppend(t *testing.T) {
 		"the last log's pages": {Ops: vfs.OpWrite, Nth: 8},
 	} {
 		g, plan := newTeam(8), vfs.NewPlan()
-		if err := errors.Join(g.start(t, vfs.WithErrors(vfs.NewMem(), plan), true), g.each("append 1 800")); err != nil {
+		fs := vfs.WithErrors(vfs.NewMem(), plan)
+		if fault.Ops == vfs.OpWrite {
+			fs = ungrouped{fs}
+		}
+		if err := errors.Join(g.start(t, fs, true), g.each("append 1 800")); err != nil {
 			t.Fatal(err)
 		}
 		plan.Arm(fault)
@@ -194,4 +198,23 @@ func TestSyncsDoNotGrowWithTheLogs(t *testing.T) {
 	expect("a restart with a journal and snapshots", 30, restart)
 	expect("the next checkpoint", 10, g.checkpoint)
 	g.verify(t, mem.CrashStrict(), "at the end")
+}
+
+func TestAPartitionOnAnotherDiskGetsItsOwnSyncs(t *testing.T) {
+	for _, before := range []string{"append 1 20", "append 1 800"} { // with and without a replay
+		g, mem := newTeam(8), vfs.NewMem()
+		mem.SetDevice("/data/orders-3", 2)
+		if err := errors.Join(g.start(t, ungrouped{mem}, true), g.each("append 1 800", "flush", before, "flush", before)); err != nil {
+			t.Fatal(err)
+		}
+		g.kill()
+		if err := g.start(t, mem, false); err != nil {
+			t.Fatal(err)
+		}
+		g.verify(t, mem.CrashStrict(), "after the recovery")
+		if err := errors.Join(g.each("append 1 800"), errors.Join(g.flushAll()...)); err != nil {
+			t.Fatal(err)
+		}
+		g.verify(t, mem.CrashStrict(), "after a flush")
+	}
 }

@@ -8,8 +8,13 @@ import (
 // makeDurable syncs what a recovered log is about to serve.
 func (o *opening) makeDurable() error {
 	l := o.l
-	changed := o.changed || o.report.Cut
-	o.durable = o.durable && !changed
+	h, err := l.active.open(suffixLog)
+	if err != nil {
+		return err
+	}
+	grouped, changed := o.d.group.admit(h.File()), o.changed || o.report.Cut
+	h.Release()
+	o.durable = o.durable && grouped && !changed
 	if o.durable {
 		if o.beyond {
 			l.markUnindexed(l.active)

@@ -195,7 +195,11 @@ func (r *replayer) sync() error {
 	if err := r.writeAll(); err != nil {
 		return err
 	}
-	if err := r.eachFile(func(f vfs.File) error { return vfs.WriteBack(f, 0, 0) }); err != nil {
+	err := r.eachFile(func(f vfs.File) error {
+		r.d.group.admit(f)
+		return vfs.WriteBack(f, 0, 0)
+	})
+	if err != nil {
 		return err
 	}
 	synced, err := r.d.group.syncFound()
