@@ -18,7 +18,7 @@ func (d *diagnosis) wear(f *Facts) {
 	}
 	if dirs := f.Machine.Unmanaged; len(dirs) > 0 {
 		d.addf(Note, codeFlashLifeIgnored, about(d.node, "setting", "cairn.flash.life.years"),
-			"cairn.flash.life.years has no effect on %s, whose disk is rotating, virtual or not visible to the node: "+
+			"cairn.flash.life.years has no effect on the commit interval of %s, whose disk is rotating, virtual or not visible to the node: "+
 				"set it to 0 for this node, and use cairn.commit.interval.ms if the disk is flash memory", strings.Join(dirs, ", "))
 	}
 	var interval time.Duration

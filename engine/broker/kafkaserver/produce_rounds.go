@@ -6,6 +6,8 @@ import (
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/internal/rounds"
 	"cairn/engine/broker/partition"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // producePacing is a connection's part in the rounds of replication (package rounds). Its times are
@@ -15,7 +17,7 @@ type producePacing struct {
 
 	// Only the reader goroutine uses the fields below.
 	producer rounds.Producer
-	kind     rounds.Kind
+	kind     rounds.Kind   // of the previous request, because a request is held before its topics are looked up
 	handled  time.Duration // the end of the latest Produce handler
 	buffered bool          // the next request had arrived by then
 }
@@ -24,6 +26,9 @@ type producePacing struct {
 // arrive meanwhile stay in the socket, and are then read together.
 func (c *conn) handleInRound(r *request, bytes int) {
 	p, deps := &c.pacing, &c.server.deps
+	if !suitsRounds(r.body.(*kmsg.ProduceRequest)) {
+		p.kind = rounds.Unsuited
+	}
 	c.mu.Lock()
 	request := rounds.Request{
 		Kind: p.kind, Bytes: bytes, InFlight: len(c.queue) - 1,
@@ -38,9 +43,11 @@ func (c *conn) handleInRound(r *request, bytes int) {
 	p.handled, p.buffered = deps.Clock.Now().Mono, c.reader.Buffered() > 0
 }
 
+func suitsRounds(req *kmsg.ProduceRequest) bool { return req.Acks == -1 && req.TransactionID == nil }
+
 // roundKind classifies a request whose leaders are known.
 func (p *produce) roundKind() (kind rounds.Kind) {
-	if p.acks != -1 || p.req.TransactionID != nil {
+	if !suitsRounds(p.req) {
 		return rounds.Unsuited
 	}
 	for _, a := range p.appends[:p.used] {

@@ -10,9 +10,9 @@ const (
 	bulkBytes, bulkRequests = 16 << 10, 64
 	// idempotentMax is how many requests an idempotent producer may have in flight (KIP-98).
 	idempotentMax = 5
-	// promptMin is the number of consecutive requests that must each follow the previous response at once
-	// to show that a producer waits.
-	promptMin = 3
+	// A producer counts as waiting if promptMin requests in a row each follow the previous response within
+	// promptWithin. That leaves it time to wait for the other brokers in between.
+	promptMin, promptWithin = 3, 10 * period
 	// tolerance is the share by which a rate may change, beyond chance, and still count as the same.
 	tolerance = 0.15
 	// recheckAfter is how often the rate is measured again without rounds.
@@ -74,7 +74,7 @@ func (p *Producer) admits(now time.Duration, r Request) bool {
 	if r.Kind == Idempotent && r.InFlight >= idempotentMax-1 {
 		p.limited++
 	}
-	if r.InFlight == 0 && r.SinceResponse < period/2 {
+	if r.InFlight == 0 && r.SinceResponse < promptWithin {
 		p.prompt = min(p.prompt+1, promptMin)
 	} else {
 		p.prompt = 0
