@@ -179,7 +179,7 @@ func (b *bench) measureRow(ctx context.Context, r row) (cells []*results.Cell) {
 			topics[i], err = b.idleTopic(ctx, c, r)
 			return err
 		})
-		pause(ctx, b.scale(idleSettle))
+		pause(ctx, b.scale(idleSettle+r.adapt))
 		for round := 0; round <= rounds; round++ {
 			if round > 0 {
 				pause(ctx, b.scale(r.duration))

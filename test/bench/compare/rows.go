@@ -101,6 +101,7 @@ type row struct {
 	mount       string            // options of the card; the row then needs its own scenario
 	ownDisk     bool              // never adds a journal to the fast disk; needs its own scenario too
 	restart     bool              // after the load, one cairn node is killed and started again
+	settles     bool              // waits for the one-time writes of a new topic
 	adapt       time.Duration     // unmeasured load at the row's rate before the trial
 	powerCut    bool              // the power fails under load before the records are read back; for one cairn node
 	raw         rawLoad           // for the client rawFrames

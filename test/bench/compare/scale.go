@@ -14,13 +14,13 @@ func scaleRows() []row {
 	follow := func(partitions int, title string) row {
 		id := fmt.Sprint("follow-", partitions)
 		return row{id: id, table: "fast", title: "50 records/s, one consumer, " + title, scenario: scenario{id, false, 1},
-			systems: only, rounds: 1, client: librdkafka, consumers: 1, partitions: partitions, recordBytes: 100, rate: 50,
-			adapt: 45 * time.Second, duration: 20 * time.Second} // by then, new logs are checkpointed and idle
+			systems: only, rounds: 1, client: franzGo, consumers: 1, partitions: partitions, recordBytes: 100, rate: 50,
+			settles: true, adapt: 10 * time.Second, duration: 20 * time.Second}
 	}
 	bulk := func(partitions int, title string) row {
 		return row{id: fmt.Sprint("card-bulk-", partitions), table: "batched", scenario: scenario{"card-bulk", true, 1},
 			title: "8,192 records of 1 KiB in flight, " + title, systems: only, rounds: 1, client: franzGo,
-			partitions: partitions, recordBytes: 1024, inFlight: 8192, duration: 20 * time.Second}
+			partitions: partitions, recordBytes: 1024, inFlight: 8192, settles: true, duration: 20 * time.Second}
 	}
 	return []row{
 		follow(1000, "1,000 partitions"), follow(10000, "10,000 partitions"),
@@ -32,7 +32,7 @@ func scaleRows() []row {
 			systems: only, rounds: 1, client: franzGo, partitions: 10000, recordBytes: 100, restart: true},
 		{id: "idle9", table: "idle", title: "The same with more nodes", scenario: scenario{"idle9", false, 3}, kind: idle,
 			systems: []system{cairn, cairn.times(9)}, rounds: 3, client: librdkafka, partitions: 64, recordBytes: 100,
-			duration: 8 * time.Second},
+			adapt: 25 * time.Second, duration: 8 * time.Second}, // by then, the partitions have closed their files
 	}
 }
 
@@ -42,7 +42,7 @@ func wearRows() (rows []row) {
 		return row{id: fmt.Sprintf("card-%dx%d", rate, partitions), table: "wear", title: title,
 			systems: []system{cairn}, rounds: 1, client: librdkafka, partitions: partitions, recordBytes: 100,
 			rate: float64(rate), broker: map[string]string{"cairn.commit.interval.ms": "100"},
-			adapt: time.Minute, duration: 30 * time.Minute}
+			settles: true, adapt: time.Minute, duration: 30 * time.Minute}
 	}
 	for _, r := range []row{
 		load(20, 4, "20 records/s, 4 partitions"), load(20, 64, "20 records/s, 64 partitions"),
@@ -77,19 +77,19 @@ func (b *bench) restartFlushes(ctx context.Context, c *cluster, topic string) (f
 	return float64(after.flushes - before.flushes), err
 }
 
-// awaitNoFlushes waits until the files that a server writes once for each new partition are complete.
-func (c *cluster) awaitNoFlushes(ctx context.Context) error {
-	const backgroundMax = 20
-	return retry(ctx, func(ctx context.Context) error {
+// awaitIdle waits until the files that a server writes once for each new partition are complete.
+func (c *cluster) awaitIdle(ctx context.Context) error {
+	const cpuMax, attemptsMax = 20, 50 // in ms/s
+	for range attemptsMax {
 		before, err := c.usage()
 		if err != nil {
 			return err
 		}
 		pause(ctx, c.program.settle)
 		after, err := c.usage()
-		if n := after.flushes - before.flushes; err == nil && n > backgroundMax {
-			err = fmt.Errorf("the card is still busy, with %d flushes in %v", n, c.program.settle)
+		if err != nil || after.since(before, 0).CPU <= cpuMax {
+			return err
 		}
-		return err
-	})
+	}
+	return fmt.Errorf("the servers are still busy %v after their first records", attemptsMax*c.program.settle)
 }

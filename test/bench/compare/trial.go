@@ -94,7 +94,7 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 		defer func() { err = errors.Join(err, following.await(ctx, s.Acknowledged())) }()
 	}
 	if r.restart {
-		err = errors.Join(touch(ctx, s, send, r.partitions), c.awaitNoFlushes(ctx), touch(ctx, s, send, r.partitions))
+		err = errors.Join(touch(ctx, s, send, r.partitions), c.awaitIdle(ctx), touch(ctx, s, send, r.partitions))
 		if err == nil {
 			sample.RestartFlushes, err = b.restartFlushes(ctx, c, topic)
 		}
@@ -200,8 +200,13 @@ func (b *bench) prepare(ctx context.Context, c *cluster, s *stream.Stream, send 
 	if err := touch(ctx, s, send, r.partitions); err != nil {
 		return err
 	}
+	if r.settles {
+		if err := c.awaitIdle(ctx); err != nil {
+			return err
+		}
+	}
 	if r.card {
-		if (r.duration == wearDuration || r.table == "wear") && c.program.settle > 0 {
+		if r.duration == wearDuration && c.program.settle > 0 {
 			pause(ctx, b.scale(c.program.settle+time.Duration(r.partitions)*partitionSettle))
 		}
 		if _, err := c.syncedUsage(); err != nil {
