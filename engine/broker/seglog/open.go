@@ -482,6 +482,7 @@ func (o *opening) finish(files foundFiles) error {
 		return err
 	}
 	l.active, l.tail = active.files, o.last.tail
+	l.inherited = !d.clean && l.tail.size > 0
 	o.segs[len(o.segs)-1] = &segment{base: active.base, files: active.files}
 	start := max(o.start, o.segs[0].base)
 	end := l.tail.next

@@ -17,6 +17,8 @@ const (
 // preallocation is the space beyond the end of the active segment.
 type preallocation struct {
 	reserved int64 // position in the active .log file up to which space is preallocated
+	// inherited means that a crashed process may have left preallocated space of unknown size.
+	inherited bool
 	// grown is the size of the appends since the monotonic time grownSince.
 	grown      int64
 	grownSince time.Duration

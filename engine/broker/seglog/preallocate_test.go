@@ -49,3 +49,22 @@ func TestOnlyFastLogsPreallocate(t *testing.T) {
 		t.Errorf("an idle log keeps space up to position %d: %v", p.l.reserved, err)
 	}
 }
+
+func TestSpaceThatACrashHasLeftIsReleased(t *testing.T) {
+	mem := vfs.NewMem()
+	r := mustRig(t, mem)
+	r.cfg = DefaultConfig()
+	p := &player{rig: r, m: &model{epoch: 1}, l: r.create()}
+	p.write(3, 100<<10)
+	r.mustFlush(p.l)
+	_ = r.dir.lock.Close() // as after a kill
+	p.rig = restartOn(t, mem, 2)
+	p.cfg = r.cfg
+	p.l = p.open()
+	p.write(1, 10)
+	before, _ := mem.Usage("/data")
+	err := p.l.Rest()
+	if after, _ := mem.Usage("/data"); err != nil || after.Free < before.Free+4e6 {
+		t.Errorf("free space went from %d to %d bytes: %v", before.Free, after.Free, err)
+	}
+}

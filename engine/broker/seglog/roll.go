@@ -101,7 +101,7 @@ func (l *Log) seal() (*segment, error) {
 
 // release frees the preallocated space and closes the writer's handle.
 func (l *Log) release() error {
-	if l.reserved > l.tail.size {
+	if l.reserved > l.tail.size || l.inherited {
 		if err := l.openWriter(); err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (l *Log) release() error {
 			return l.dir.check("release preallocated space", err)
 		}
 	}
-	l.reserved, l.markers.end = 0, 0
+	l.reserved, l.markers.end, l.inherited = 0, 0, false
 	l.closeWriter()
 	return nil
 }
@@ -212,7 +212,8 @@ func (l *Log) Rest() error {
 	if err := restIndexes(l); err != nil {
 		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
 	}
-	if l.markers.openTransactions() > 0 || (l.reserved == l.markers.end && l.reserved-l.tail.size < 2*blockBytes) {
+	onlyForMarkers := !l.inherited && l.reserved == l.markers.end && l.reserved-l.tail.size < 2*blockBytes
+	if l.markers.openTransactions() > 0 || onlyForMarkers {
 		l.closeWriter() // keep the space for the markers, which the next transaction would need again
 	} else if err := l.release(); err != nil {
 		return fmt.Errorf("release the files of idle log %v: %w", l.tp, err)
