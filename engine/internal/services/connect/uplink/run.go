@@ -335,11 +335,15 @@ func (r *runner) wait(ctx context.Context) {
 }
 
 // linger returns how long to gather records after the first new one. The linger follows a shared commit,
-// so that it includes what the transforms have written then.
+// so that it includes what the transforms have written then. A downlink does not wait for that, because
+// it would have to fetch the first records twice.
 func (r *runner) linger() time.Duration {
 	lingers, now := min(1+r.tally.stateBytes/stateBytesPerLinger, lingersMax), r.env.Clock.Now()
 	pause := r.env.Config.Duration("linger.ms") * time.Duration(lingers)
-	if r.env.SharesCommits("linger.ms") {
+	if r.direction == up && r.env.SharesCommits("linger.ms") {
+		for s := range r.source.stashes {
+			r.source.drop(s) // otherwise the next round would end with the records that are known now
+		}
 		pause += max(r.sharedCommit-now.Mono, 0)
 		r.sharedCommit = task.NextSharedCommit(now, pause)
 	}

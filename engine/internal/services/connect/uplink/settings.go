@@ -65,7 +65,7 @@ func copySettings(template string) []settings.Setting {
 		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another link has delivered, unless they have passed the target cluster."},
 		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
 		{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk. " +
-			"If it is not set, `cairn.flash.life.years` adds up to 5 s."},
+			"If it is not set, `cairn.flash.life.years` adds up to 5 s for an uplink."},
 		{Name: "max.connections", Kind: settings.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},
 		{Name: "max.record.bytes", Kind: settings.Bytes, Default: "8MiB", Min: 1024, Max: 128 << 20, Doc: "A record that is larger when uncompressed becomes a dead letter."},
 		{Name: "compression.type", Default: "auto", OneOf: []string{"auto", "zstd", "gzip", "none"}, Doc: "With auto, the first of zstd, gzip and none that the target accepts."},
