@@ -44,6 +44,7 @@ func lockInMemory([]byte) error { return errNeedsLinux }
 func lockable(int64) int64      { return 0 }
 func outOfInodes(error) bool    { return false }
 func syncsWhole(File) bool      { return false }
+func sameDevice(_, _ File) bool { return false }
 func syncWhole(File) error      { return errNeedsLinux }
 func dirtyBytes() int64         { return math.MaxInt64 }
 

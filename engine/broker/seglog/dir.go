@@ -121,11 +121,7 @@ type Dir struct {
 	// segmentBytesMax caps the size of each log's active segment, so that all active segments
 	// together fit on the disk. Dir.shareOut sets it.
 	segmentBytesMax atomic.Int64
-	// dirtyBytes counts the bytes that were flushed since the recovery points were last
-	// checkpointed, which crash recovery would have to reread. requested is true while a checkpoint
-	// triggered by this count is in flight.
-	dirtyBytes atomic.Int64
-	requested  atomic.Bool
+	checkpointTrigger
 
 	// checkpointing is held briefly, while the checkpoint files are computed and written. Lock
 	// order: Log.indexing, then checkpointing, then Dir.mu or Log.mu.

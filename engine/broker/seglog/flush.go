@@ -10,7 +10,11 @@ import (
 
 // flushJob is the job that a log submits to the syncer, which runs the device's fsyncs. The syncer
 // identifies jobs by pointer, so concurrent flush requests for one log are coalesced.
-type flushJob struct{ l *Log }
+type flushJob struct {
+	l *Log
+	// unindexedAt is flushGroup.begun after the latest write to Log.unindexed. Log.mu protects it.
+	unindexedAt int64
+}
 
 // Flush makes everything appended before the call durable.
 func (j *flushJob) Flush() error {

@@ -145,7 +145,7 @@ func (g *flushGroup) sync() error {
 
 // covers reports whether a sync has made the index files of a log durable. The caller holds l.mu.
 func (g *flushGroup) covers(l *Log) bool {
-	return g.completed.Load() > l.unindexedAt && !g.split.Load()
+	return g.completed.Load() > l.job.unindexedAt && !g.split.Load()
 }
 
 // syncIndexes prepares a checkpoint of the logs, so that it need not sync their index files one by one.

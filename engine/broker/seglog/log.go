@@ -75,9 +75,8 @@ type Log struct {
 	// unindexed lists the segments whose index files have unsynced writes. The recovery point
 	// cannot pass them until they are synced.
 	unindexed       []*segmentFiles
-	unindexedAt     int64 // flushGroup.begun after the latest of those writes
-	unsaved         bool  // leader epochs have changed since their checkpoint was written
-	unsyncedTopicID bool  // partition.metadata must be synced before a checkpoint lists the log
+	unsaved         bool // leader epochs have changed since their checkpoint was written
+	unsyncedTopicID bool // partition.metadata must be synced before a checkpoint lists the log
 	// unsyncedSnapshot is the path of the producer snapshot that holds the state of deleted
 	// segments, or empty. The snapshot must be synced before the new log start offset is
 	// checkpointed.
@@ -204,7 +203,7 @@ func (l *Log) append(now clock.Now, b []byte, inSync bool) (info AppendInfo, err
 		return info, fmt.Errorf("append %v at offset %d: %w", l.tp, l.tail.next, err)
 	}
 	l.journal.accompanied.Store(l.dir.Journal.transforms.recognize(l, b))
-	l.countGrowth(now.Mono, len(b))
+	l.growth.add(now.Mono, len(b))
 	for len(b) > 0 {
 		run := l.fitting(b, now)
 		if run == 0 {
@@ -408,7 +407,7 @@ func (l *Log) markDirty(files *segmentFiles) error {
 func (l *Log) markUnindexed(files *segmentFiles) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.unindexedAt = l.dir.group.begun.Load()
+	l.job.unindexedAt = l.dir.group.begun.Load()
 	for _, f := range l.unindexed {
 		if f == files {
 			return

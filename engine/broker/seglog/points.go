@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"cairn/platform/syncer"
 	"cairn/platform/vfs"
@@ -85,6 +86,15 @@ func (d *Dir) Checkpoint(done func(error)) {
 // not wait for the other logs to be synced.
 func (d *Dir) checkpointStarts(done func(error)) {
 	d.syncer.Submit(syncer.Directory, &d.jobs[scopeStarts], done)
+}
+
+// checkpointTrigger starts a checkpoint after enough data.
+type checkpointTrigger struct {
+	// dirtyBytes counts the bytes that were flushed since the recovery points were last
+	// checkpointed, which crash recovery would have to reread. requested is true while a checkpoint
+	// triggered by this count is in flight.
+	dirtyBytes atomic.Int64
+	requested  atomic.Bool
 }
 
 // flushed counts bytes that are durable but beyond the recovery points, and requests a checkpoint

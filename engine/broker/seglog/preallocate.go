@@ -19,23 +19,27 @@ type preallocation struct {
 	reserved int64 // position in the active .log file up to which space is preallocated
 	// inherited means that a crashed process may have left preallocated space of unknown size.
 	inherited bool
-	// grown is the size of the appends since the monotonic time grownSince.
-	grown      int64
-	grownSince time.Duration
+	growth    growth
 }
 
-func (p *preallocation) countGrowth(now time.Duration, bytes int) {
-	if now-p.grownSince >= growthWindow {
-		p.grown, p.grownSince = 0, now
+// growth is the size of the appends since a monotonic time.
+type growth struct {
+	bytes int64
+	since time.Duration
+}
+
+func (g *growth) add(now time.Duration, bytes int) {
+	if now-g.since >= growthWindow {
+		*g = growth{since: now}
 	}
-	p.grown += int64(bytes)
+	g.bytes += int64(bytes)
 }
 
 // preallocate preallocates another Config.PreallocateStep bytes beyond the end of the file. It
 // ignores errors, because a device without space for a whole step may still have space for the
 // append.
 func (l *Log) preallocate(f vfs.File, end int64) {
-	if l.cfg.PreallocateStep <= 0 || end <= l.reserved || l.grown < l.cfg.PreallocateStep/fastShare {
+	if l.cfg.PreallocateStep <= 0 || end <= l.reserved || l.growth.bytes < l.cfg.PreallocateStep/fastShare {
 		return
 	}
 	from := max(l.reserved, l.tail.size)

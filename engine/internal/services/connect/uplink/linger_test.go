@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/servicekit/settings"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/platform/clock"
 )
@@ -21,13 +22,15 @@ func TestLingerWithATargetLife(t *testing.T) {
 			t.Fatal(err)
 		}
 		now, s := clock.NewVirtual(time.Unix(1000, 0)), &stream{}
-		r := &runner{direction: tc.direction, source: &source{stashes: map[*stream]bool{s: true}}}
-		r.env = &task.Env{Config: config, Clock: now, HasTargetLife: func() bool { return true }}
+		var l linger
+		src := &source{Reader: &reader.Reader[*stream]{}, stashes: map[*stream]bool{s: true}}
+		src.Metered = tc.direction == down
+		env := &task.Env{Config: config, Clock: now, HasTargetLife: func() bool { return true }}
 		s.stash = []byte("the first record")
-		first := r.linger()
+		first := l.next(env, src, 0)
 		now.Advance(first)
 		want := map[bool]time.Duration{true: 5 * time.Second, false: time.Second}[tc.shares]
-		if second := r.linger(); first != time.Second || second != want || (s.stash == nil) != tc.shares {
+		if second := l.next(env, src, 0); first != time.Second || second != want || (s.stash == nil) != tc.shares {
 			t.Errorf("%s: lingers for %v and %v, and keeps the stash %q", name, first, second, s.stash)
 		}
 	}

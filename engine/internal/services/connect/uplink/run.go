@@ -71,7 +71,7 @@ type runner struct {
 
 	garbage heap.Early
 
-	sharedCommit time.Duration // monotonic; see task.NextSharedCommit
+	linger linger
 }
 
 // tally is what the task has measured since it started.
@@ -327,27 +327,11 @@ func (r *runner) wait(ctx context.Context) {
 		pause := backoff.Delay(0) // in case the broker does not wait
 		if r.source.finishWatch(w) {
 			r.pollDue = true
-			pause = r.linger()
+			pause = r.linger.next(r.env, r.source, r.tally.stateBytes)
 			r.publish()
 		}
 		backoff.Sleep(ctx, pause)
 	}
-}
-
-// linger returns how long to gather records after the first new one. The linger follows a shared commit,
-// so that it includes what the transforms have written then. A downlink does not wait for that, because
-// it would have to fetch the first records twice.
-func (r *runner) linger() time.Duration {
-	lingers, now := min(1+r.tally.stateBytes/stateBytesPerLinger, lingersMax), r.env.Clock.Now()
-	pause := r.env.Config.Duration("linger.ms") * time.Duration(lingers)
-	if r.direction == up && r.env.SharesCommits("linger.ms") {
-		for s := range r.source.stashes {
-			r.source.drop(s) // otherwise the next round would end with the records that are known now
-		}
-		pause += max(r.sharedCommit-now.Mono, 0)
-		r.sharedCommit = task.NextSharedCommit(now, pause)
-	}
-	return pause
 }
 
 // rest writes the state that no plan has taken along, and frees the buffers of an idle task.
