@@ -85,7 +85,7 @@ func TestIdlePartitionsNoticeNewLeadersAndTopics(t *testing.T) {
 		t.Fatalf("after a change of the leader: %s", got)
 	}
 	r.declare("t", 2, rigBroker)
-	s.expect(t, "0: 1/6/0 0/6/0", 0)
+	s.expect(t, "0: 0/6/0 1/6/0", 0)
 }
 
 func TestIdlePartitionsNoticeTheLastStableOffset(t *testing.T) {
