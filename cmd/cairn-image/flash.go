@@ -137,7 +137,11 @@ func (f *flasher) write(dev flash.Device, size int64, image *disk.Memory, layout
 	if err != nil {
 		return fmt.Errorf("found no data to keep: %w; %w", err, errNothingWritten)
 	}
-	if err := flash.Renew(dev, image, disk.SystemAt, disk.SystemEnd, f.progress()); err != nil {
+	end := int64(disk.SystemEnd)
+	if layout.Setup != nil {
+		end = disk.SetupEnd // a factory-reset that was left there would erase the kept data
+	}
+	if err := flash.Renew(dev, image, disk.SystemAt, end, f.progress()); err != nil {
 		return err
 	}
 	return table.Write(inOrder{dev})

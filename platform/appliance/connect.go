@@ -3,6 +3,7 @@ package appliance
 import (
 	"cmp"
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -88,6 +89,9 @@ func networkProblems(s network.State) (problems []host.Problem) {
 
 // rebootForNetwork reboots a machine whose interface has stalled, unless it has done so too often.
 func (m *machine) rebootForNetwork(link string) {
+	if _, err := os.Stat(nodeDir); err != nil {
+		return // a reboot would make an unclaimed machine claimable again, with no owner present
+	}
 	why := "nothing responds on " + link + ", even after resets"
 	if record := boots.Load(); record == nil || !record.AllowReboot(time.Now()) {
 		m.log.Error(why + ", and the machine has reached its limit of reboots")

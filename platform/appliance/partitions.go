@@ -69,9 +69,11 @@ func visible(t gpt.Table) gpt.Table {
 func (m *machine) arrangeSystemDisk() error {
 	d := &m.disk
 	before, table := d.table.Partitions[d.number(gpt.DataName)-1], d.filled(d.number(gpt.DataName))
-	// A mounted partition cannot change its number, and the target of a move has the old numbers.
+	// A mounted partition cannot change its number, and the target of a move has the old numbers. After a
+	// rollback, files on the new partition would be ignored, and then take effect with the next update.
 	staged := func(d move.Disk) bool { return d.Role == move.Staged }
-	if d.number(gpt.SetupName) == 0 && !mounted(dataDir) && !slices.ContainsFunc(ownDrives.Disks(), staged) {
+	if d.number(gpt.SetupName) == 0 && m.versions.trial == nil && !mounted(dataDir) &&
+		!slices.ContainsFunc(ownDrives.Disks(), staged) {
 		table = visible(table)
 	}
 	id := d.table.Partitions[0].ID

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"cairn/platform/appliance/claim"
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/internal/move"
 	"cairn/platform/appliance/internal/setup"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/unixsocket"
@@ -64,7 +66,11 @@ func (m *machine) openSetup(screen io.Writer) *setup.Server {
 	}
 	why := whyNotClaimable(mode, dataDir, m.cardDirs())
 	if why == "" {
-		server, err := setup.Open(cfg, m.setupDeps(screen))
+		var server *setup.Server
+		err := m.checkOtherDisks()
+		if err == nil {
+			server, err = setup.Open(cfg, m.setupDeps(screen))
+		}
 		if err != nil { // a node would create data, and the machine could never be claimed
 			m.log.Error("cannot start the setup", "error", err)
 			m.fail(err)
@@ -79,6 +85,17 @@ func (m *machine) openSetup(screen io.Writer) *setup.Server {
 		m.log.Error("cannot finish the setup: check the security policy in the console", "error", err)
 	}
 	return server
+}
+
+// checkOtherDisks fails if a disk has the data of an earlier system, which a new owner could erase.
+func (m *machine) checkOtherDisks() error {
+	m.settle()
+	s, err := m.snapshot()
+	if disks := move.OtherData(s); err == nil && disks != "" {
+		return fmt.Errorf("there are cairn data on %s: to continue with them, set data in [disks] of cairn.toml; "+
+			"to set up a new machine, disconnect or erase that disk", disks)
+	}
+	return err
 }
 
 // cardDirs returns the directories in which an operator may have put files, or nil if they are unreadable.

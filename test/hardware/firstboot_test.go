@@ -120,6 +120,9 @@ func TestFirstBootFixesByUpdate(t *testing.T) {
 	v.use("-find", "trial")
 
 	a.run("cluster", "update", bundle)
+	v.off()
+	v.on() // the first boot after the trial adds the partition
+	v.serves()
 	v.use("-find", "before")
 	v.use("-find", "trial")
 	v.off()

@@ -39,6 +39,7 @@ const (
 
 	SystemAt  = bootAt            // the first byte after the partition table
 	SystemEnd = metaAt + MetaSize // the end of the system partitions; only users' files follow
+	SetupEnd  = dataAt            // the end of the cairn-setup partition
 
 	MetaSize = slot.MetaSize              // size of the cairn-meta partition in bytes
 	Size     = dataAt + ext4.Size + 1*mib // size of an image in bytes

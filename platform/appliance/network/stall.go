@@ -74,7 +74,15 @@ func (n *Network) recoverStalls(now time.Duration) {
 	cards, serving := map[string]hearing{}, false
 	for _, p := range n.ports {
 		card, heard := cmp.Or(p.Parent, p.Name), p.carrier && p.hears(neighbours)
-		known := cards[card].known + len(p.witnesses) + 2*len(p.health)
+		if p.stall.silent && !heard && now-p.stall.since > resetPauseMax {
+			p.witnesses = nil // they have left
+		}
+		known := cards[card].known + len(p.witnesses)
+		for _, h := range p.health {
+			if h.everAnswered || !heard { // otherwise the link works, and the gateway does not exist
+				known += 2
+			}
+		}
 		cards[card] = hearing{cards[card].carrier || p.carrier, cards[card].heard || heard, known}
 		serving = serving || (heard && !p.UplinkOnly)
 	}

@@ -56,6 +56,15 @@ func Wanted(m Machine, s settings.Disks, followed []string) (Request, bool) {
 	return Request{}, false
 }
 
+// OtherData returns the names of the disks with cairn's data that the machine does not use, or "".
+func OtherData(m Machine) string {
+	return names(filter(m.Disks, func(d Disk) bool { return !m.InUse(d) && d.hasData() }))
+}
+
+func (d Disk) hasData() bool {
+	return (d.Role == Volume || d.Role == System) && d.Forward == nil && d.ID != gpt.GUID{} && !d.unused
+}
+
 // Adoptable returns the disk with cairn's data that a request names, unless the request confirms
 // that the disk may be erased. A machine that has no data yet continues with those data, and thus
 // becomes the node that wrote them.
@@ -68,7 +77,7 @@ func Adoptable(m Machine, r Request) (Disk, bool, error) {
 		named = filter(m.automatic(r), func(d Disk) bool { return d.Role == Volume })
 	}
 	found := filter(named, func(d Disk) bool {
-		return !r.confirms(d.Code(m.System.ID)) && d.Forward == nil && d.ID != gpt.GUID{} && !d.unused
+		return !r.confirms(d.Code(m.System.ID)) && d.hasData()
 	})
 	switch len(found) {
 	case 0:

@@ -96,6 +96,9 @@ func TestDisksThatAreNotAdopted(t *testing.T) {
 	h.move(other, data, external)
 	must(t, ext4.Write(io.NewOffsetWriter(sparse{flashed}, dataAt)))
 	m := h.snapshot(h.stick(false))
+	if got := OtherData(m); got != names([]Disk{external.Disk}) {
+		t.Errorf("the other disks with data are %q", got)
+	}
 	for name, want := range map[string]bool{"auto": false, "usb": true, "flashed": false} {
 		if d, found, err := Adoptable(m, Request{Purpose: data, Disk: name}); found != want || err != nil {
 			t.Errorf("%s: got %v, %v, %v", name, d, found, err)
