@@ -172,8 +172,8 @@ func TestTheCommitFollowsTheLastAppend(t *testing.T) {
 func TestAProducerThatWaitsForEachBrokerInTurnIsNotHeld(t *testing.T) {
 	for gap, want := range map[time.Duration]bool{16 * time.Millisecond: false, 8 * period: false, time.Second: true} {
 		var p Producer
-		for n := range time.Duration(50) {
-			if held := p.admits(n*gap, Request{Kind: Plain, Bytes: 200, SinceResponse: gap}); n >= promptMin && held != want {
+		for n := range 50 {
+			if held := p.admits(time.Duration(n)*gap, Request{Kind: Plain, Bytes: 200, SinceResponse: gap}); n >= promptMin && held != want {
 				t.Fatalf("request %d, %v after a response: held is %v", n, gap, held)
 			}
 		}
