@@ -97,7 +97,7 @@ func TestFindings(t *testing.T) {
 
 func TestRebootsAreLimited(t *testing.T) {
 	dir := t.TempDir()
-	for i, hour := range []time.Duration{0, 1, 2, 23, 24} {
+	for i, hour := range []int{0, 1, 2, 23, 24} {
 		r, _ := begin(t, dir, i, Evidence{})
 		if got := r.AllowReboot(noon.Add(time.Duration(hour) * time.Hour)); got != (hour != 23) {
 			t.Errorf("after %d hours: %v", hour, got)
