@@ -12,6 +12,7 @@ func (f *File) Goals() []Check {
 	return []Check{
 		absolute("Card, 20 records/s, 1,000 partitions, commit interval 100 ms: GB written a day",
 			one("card-20x1000"), gigabytesPerDay, 10),
+		absolute("The same with the mount options of the images", one("card-20x1000-image"), gigabytesPerDay, 10),
 		f.pair("CPU time of three nodes on the card ÷ flushing NATS", "card3-1000x64", NATSSync, 3, cpuPerRecord, 1.2, false),
 		absolute("The p50 of that load, in ms", f.cell("card3-1000x64", Cairn, 3), p50, 28),
 		f.pair("CPU time with ten consumers of 64 partitions ÷ Kafka", "follow", KafkaDefault, 1, cpuPerRecord, 0.33, false),
