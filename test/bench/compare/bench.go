@@ -86,7 +86,7 @@ func (b *bench) runTogether(ctx context.Context, rows []row) error {
 			b.store(r, cells[i])
 		}
 	}
-	return errors.Join(append(errs, ctx.Err())...)
+	return errors.Join(errors.Join(errs...), ctx.Err())
 }
 
 // store adds a row to the results, or replaces the row from an earlier run.
