@@ -184,27 +184,31 @@ func (l *logFlips) judge() {
 	}
 	w := l.f.w
 	for _, id := range w.ids {
-		if w.boxes[id].proc == nil {
-			w.failf("node %d is down before its scrub", id)
-			return
-		}
-		scrubber := w.boxes[id].proc.Scrubber
-		var status damage.ScrubStatus
-		// A partition that did not open on a full disk is skipped until its next attempt.
-		for range 10 {
-			if !w.runUntil(quietMax, func() bool { return scrubber.Start(damage.ScrubRequest{}) == nil }) ||
-				!w.runUntil(wholeMax, func() bool { return !scrubber.Status().Requested }) {
-				w.failf("node %d does not finish a scrub: %+v", id, scrubber.Status())
-				return
-			}
-			if status = scrubber.Status(); status.Skipped == 0 {
-				break
-			}
-			w.runUntil(2*time.Second, func() bool { return false })
-		}
-		if status.Skipped > 0 || slices.ContainsFunc(status.Damage, l.unexplained) {
+		if status := w.boxes[id].scrub(w); status.Skipped > 0 || slices.ContainsFunc(status.Damage, l.unexplained) {
 			w.failf("node %d has corruption after a scrub: %+v", id, status)
 		}
 	}
 	w.settle()
+}
+
+// scrub has the node verify and repair its partitions.
+func (b *box) scrub(w *world) (status damage.ScrubStatus) {
+	if b.proc == nil {
+		w.failf("node %d is down before its scrub", b.id)
+		return status
+	}
+	scrubber := b.proc.Scrubber
+	// A partition that did not open on a full disk is skipped until its next attempt.
+	for range 10 {
+		if !w.runUntil(quietMax, func() bool { return scrubber.Start(damage.ScrubRequest{}) == nil }) ||
+			!w.runUntil(wholeMax, func() bool { return !scrubber.Status().Requested }) {
+			w.failf("node %d does not finish a scrub: %+v", b.id, scrubber.Status())
+			return status
+		}
+		if status = scrubber.Status(); status.Skipped == 0 {
+			break
+		}
+		w.runUntil(2*time.Second, func() bool { return false })
+	}
+	return status
 }

@@ -318,6 +318,16 @@ func (s *singleFault) restoreFiles(data, ensemble rollback) {
 	w.faults.count(name, s.faulty.id, names)
 }
 
+// scrubOlderSegments stands in for the scheduled scrub. An older copy of a sealed segment shows only when
+// it is read, and the clients may have passed it. All replicas must be complete afterwards.
+func (s *singleFault) scrubOlderSegments() {
+	isSegment := func(name string) bool { return strings.HasSuffix(name, ".log") }
+	if s != nil && s.w.failure == "" && slices.ContainsFunc(s.disks.olderFiles, isSegment) {
+		s.faulty.scrub(s.w)
+		s.w.settle()
+	}
+}
+
 // hasOlderEpochs reports whether a follower has a leader-epoch checkpoint that is older than its log.
 // That cannot be told from a bit flip in a batch's epoch, and has the same remedy: see epochFlipped.
 func (s *singleFault) hasOlderEpochs(b *box, p partitionName, v *replica.View) bool {

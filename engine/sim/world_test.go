@@ -446,6 +446,7 @@ func (w *world) run() {
 	w.calmDown()
 	w.settle()
 	w.single.verify()
+	w.single.scrubOlderSegments()
 	w.faults.own.judge()
 	w.faults.logs.judge()
 	if w.kafka != nil && !w.kafka.whole() {
