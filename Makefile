@@ -142,7 +142,7 @@ released: build ## Test compatibility with the released builds, including a roll
 	test/released/run
 
 .PHONY: bench
-bench: build ## Compare cairn with Kafka, NATS, Mosquitto and ZooKeeper (needs root and an hour; ARGS="…" adds flags)
+bench: build ## Compare cairn with Kafka, NATS, Mosquitto and ZooKeeper (needs root and two hours; ARGS="…" adds flags)
 	test/bench/run-compare $(ARGS)
 
 .PHONY: bench-details
