@@ -26,6 +26,7 @@ const (
 	describeTimeout  = 8 * time.Second
 	requestTimeout   = 30 * time.Second // a commit waits for an SD card
 	responseBytesMax = 4 << 10
+	nodePort         = 9600
 )
 
 // ErrFingerprint means that the machine at an address is not the selected one. Nothing was sent to it.
@@ -122,6 +123,27 @@ func (c Client) Send(ctx context.Context, to Target, path string, q Request) err
 	return nil
 }
 
+// Ready reports whether a claimed machine runs a node that is ready, on the default HTTP port.
+func (c Client) Ready(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	at, err := c.Resolve(address)
+	if err != nil {
+		return false
+	}
+	probe := "http://" + netip.AddrPortFrom(at, nodePort).String() + "/readyz"
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, probe, nil)
+	if err != nil {
+		return false
+	}
+	response, err := c.transport(nil).RoundTrip(r)
+	if err != nil {
+		return false
+	}
+	_ = response.Body.Close() // unread
+	return response.StatusCode == http.StatusOK
+}
+
 // Resolve parses a machine's address, and checks that it is in one of this machine's subnets.
 func (c Client) Resolve(text string) (netip.Addr, error) {
 	host := strings.TrimSpace(text)
@@ -153,11 +175,7 @@ func (c Client) exchange(
 		return nil, err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	transport := http.Transport{
-		DialContext: c.Dial, TLSClientConfig: pinned(accept), TLSHandshakeTimeout: requestTimeout,
-		DisableKeepAlives: true, MaxResponseHeaderBytes: responseBytesMax,
-	}
-	response, err := transport.RoundTrip(r)
+	response, err := c.transport(pinned(accept)).RoundTrip(r)
 	if errors.Is(err, ErrFingerprint) {
 		return nil, err
 	}
@@ -174,6 +192,13 @@ func (c Client) exchange(
 		return nil, errForeign
 	}
 	return nil, refusal
+}
+
+func (c Client) transport(config *tls.Config) *http.Transport {
+	return &http.Transport{
+		DialContext: c.Dial, TLSClientConfig: config, TLSHandshakeTimeout: requestTimeout,
+		DisableKeepAlives: true, MaxResponseHeaderBytes: responseBytesMax,
+	}
 }
 
 func pinned(accept func(fingerprint string) bool) *tls.Config {

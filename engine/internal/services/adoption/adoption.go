@@ -9,9 +9,11 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"cairn/engine/api/backoff"
@@ -38,6 +40,7 @@ type members interface {
 type adopter struct {
 	cluster members
 	send    func(context.Context, claim.Target, string, claim.Request) error
+	ready   func(ctx context.Context, address string) bool
 }
 
 // adopt returns the new node's ID. It removes the replaced node only after the new one has joined.
@@ -60,7 +63,7 @@ func (a adopter) adopt(ctx context.Context, q Adoption) (id int32, _ error) {
 	if err != nil {
 		return 0, conflict("%v", err)
 	}
-	if id = a.awaitJoin(ctx, before); id == 0 {
+	if id = a.awaitJoin(ctx, before, q); id == 0 {
 		return 0, conflict("the machine has its settings, but has not joined yet, and no node was removed: "+
 			"its console on port 9600 of %s shows why", q.Machine.Address)
 	}
@@ -70,17 +73,33 @@ func (a adopter) adopt(ctx context.Context, q Adoption) (id int32, _ error) {
 	return id, nil
 }
 
-// awaitJoin returns the first new node that is running, or 0.
-func (a adopter) awaitJoin(ctx context.Context, before ensemble.Cluster) int32 {
+// awaitJoin returns the node of the adopted machine once it is running, or 0. Other machines may join at
+// the same time. A machine with two networks may join from its other address, so it is asked too.
+func (a adopter) awaitJoin(ctx context.Context, before ensemble.Cluster, q Adoption) int32 {
 	for backoff.Sleep(ctx, pollInterval) {
 		now, _ := a.cluster.AwaitStatus(ctx) // an election is no reason to give up
-		for _, m := range now.Members {
-			if m.Alive && m.State != "joining" && find(before, m.Server) == nil {
-				return int32(m.Server)
-			}
+		added := slices.DeleteFunc(slices.Clone(now.Members), func(m ensemble.ClusterMember) bool {
+			return find(before, m.Server) != nil
+		})
+		if i := slices.IndexFunc(added, q.hasAddressOf); i >= 0 {
+			added = added[i : i+1]
+		} else if len(added) == 0 || !a.ready(ctx, q.Machine.Address) {
+			continue
+		}
+		if !slices.ContainsFunc(added, stillJoining) {
+			return int32(added[len(added)-1].Server)
 		}
 	}
 	return 0
+}
+
+func stillJoining(m ensemble.ClusterMember) bool { return !m.Alive || m.State == "joining" }
+
+// hasAddressOf reports whether a member is at the machine's address, or at a static one of its settings.
+func (q Adoption) hasAddressOf(m ensemble.ClusterMember) bool {
+	host, _, err := net.SplitHostPort(m.Peer)
+	settings := strings.ReplaceAll(q.Settings, "'", `"`)
+	return err == nil && (host == q.Machine.Address || strings.Contains(settings, `"`+host+"/"))
 }
 
 // remove retries, because the cluster may be changing its voters for the new node.

@@ -55,9 +55,30 @@ func TestOnlyADeadNodeIsRemovedAndOnlyAfterTheJoin(t *testing.T) {
 				f.members = append(f.members, ensemble.ClusterMember{Server: 3, Alive: c.joins})
 				return nil
 			}
-			got := fmt.Sprint(adopter{f, send}.adopt(t.Context(), Adoption{Replaces: c.replaces, Settings: "[kafka]"}))
+			a := adopter{f, send, func(context.Context, string) bool { return c.joins }}
+			got := fmt.Sprint(a.adopt(t.Context(), Adoption{Replaces: c.replaces, Settings: "[kafka]"}))
 			if !strings.Contains(got, c.want) || f.removed != c.removed {
 				t.Errorf("%+v: got %q, and removed %q", c, got, f.removed)
+			}
+		})
+	}
+}
+
+func TestAnotherMachinesJoinRemovesNoNode(t *testing.T) {
+	for peer, want := range map[string]int32{"": 0, "192.0.2.4:9601": 4, "192.0.2.40:9601": 4} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fakeCluster{members: []ensemble.ClusterMember{{Server: 1, Alive: true}, {Server: 2}}}
+			send := func(context.Context, claim.Target, string, claim.Request) error {
+				f.members = append(f.members, ensemble.ClusterMember{Server: 3, Alive: true, Peer: "192.0.2.3:9601"})
+				if peer != "" {
+					f.members = append(f.members, ensemble.ClusterMember{Server: 4, Alive: true, Peer: peer})
+				}
+				return nil
+			}
+			q := Adoption{SelectedMachine{Address: "192.0.2.4"}, "addresses = ['192.0.2.40/24']", 2}
+			id, err := adopter{f, send, func(context.Context, string) bool { return false }}.adopt(t.Context(), q)
+			if id != want || (f.removed != "") != (want != 0) {
+				t.Errorf("%q: got node %d and %v, and removed %q", peer, id, err, f.removed)
 			}
 		})
 	}

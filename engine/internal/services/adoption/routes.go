@@ -120,6 +120,6 @@ func (s routes) adopt(ctx context.Context, in *struct{ Body Adoption }) (Adopted
 	if err := s.checkReachable(ctx); err != nil {
 		return AdoptedNode{}, err
 	}
-	id, err := adopter{s.env.Cluster, claim.LAN().Send}.adopt(ctx, in.Body)
+	id, err := adopter{s.env.Cluster, claim.LAN().Send, claim.LAN().Ready}.adopt(ctx, in.Body)
 	return AdoptedNode{id}, err
 }
