@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/platform/appliance/internal/setup"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
 	"cairn/platform/unixsocket"
@@ -186,7 +187,7 @@ func (m *machine) supervise() {
 		if h.Joined && m.settingsStore.settings.Admin != (settings.Admin{}) {
 			if err := m.makeAdmin(); err != nil && err.Error() != refused {
 				refused = err.Error()
-				m.log.Warn("cannot create the first admin yet", "error", err)
+				m.log.Warn("cannot apply [admin] of the settings yet", "error", err)
 			}
 		}
 		// A node without settings must stay unused, or it could not join a cluster once it has them.
@@ -224,6 +225,11 @@ func (m *machine) makeAdmin() error {
 			return err // another machine was first, or the name or password is invalid
 		}
 		m.log.Info("created the first admin", "name", admin.Name)
+	}
+	if m.settingsStore.settings.Admin.Secure {
+		if err := setup.Secure(m.ending.ctx, m.node.call); err != nil {
+			return fmt.Errorf("enable the security policy: %w", err)
+		}
 	}
 	if onTrial {
 		return nil

@@ -36,6 +36,8 @@ type Settings struct {
 type Admin struct {
 	Name     string `toml:"name"`
 	Password string `toml:"password"`
+	// Secure enables the security policy once there is an admin, unless the cluster has ever had one.
+	Secure bool `toml:"secure"`
 }
 
 // Check validates everything except the node's own settings, and returns all errors, joined.
@@ -46,7 +48,7 @@ func (s Settings) Check() error {
 			errs = append(errs, fmt.Errorf("secret: %w", err))
 		}
 	}
-	if (s.Admin.Name == "") != (s.Admin.Password == "") {
+	if s.Admin != (Admin{}) && (s.Admin.Name == "" || s.Admin.Password == "") {
 		errs = append(errs, errors.New("admin needs both a name and a password"))
 	} else if n := utf8.RuneCountInString(s.Admin.Password); n > 0 && (n < 8 || n > 256 || strings.ContainsFunc(s.Admin.Password, invalidInPassword)) {
 		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only Western European letters, digits, spaces and punctuation"))

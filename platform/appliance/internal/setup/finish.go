@@ -12,12 +12,14 @@ import (
 	"cairn/platform/identity"
 )
 
+// Call sends JSON to a route on the node's Unix socket. The request and the response may be nil.
+type Call func(ctx context.Context, method, path string, request, response any) error
+
 // Node is how the setup uses the cairn program.
 type Node struct {
 	// Socket is the path of the node's Unix socket.
 	Socket string
-	// Call sends JSON to a route on that socket. The request and the response may be nil.
-	Call func(ctx context.Context, method, path string, request, response any) error
+	Call   Call
 	// FindCluster returns the host:port of a node that has the secret. The address may be empty.
 	FindCluster func(ctx context.Context, secret identity.Secret, address string) (string, error)
 	// Restore restores a backup file, and returns the report for the owner.
@@ -177,8 +179,20 @@ func (s *Server) secure() error {
 	if s.call(http.MethodGet, "/api/v1/users/"+adminName, nil, nil) != nil {
 		return errors.New("the user admin is being created")
 	}
+	return Secure(s.ctx, s.deps.Node.Call)
+}
+
+// Secure enables the security policy, unless the cluster has ever had one. A machine that was off during
+// the setup thus cannot undo an admin's later choice.
+func Secure(ctx context.Context, call Call) error {
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
+	var current struct{ Policy *struct{} }
+	if err := call(ctx, http.MethodGet, "/api/v1/security", nil, &current); err != nil || current.Policy != nil {
+		return err
+	}
 	var change struct{ Applied bool }
-	err := s.call(http.MethodPut, "/api/v1/security/policy", map[string]bool{"force": true}, &change)
+	err := call(ctx, http.MethodPut, "/api/v1/security/policy", map[string]bool{"force": true}, &change)
 	if err == nil && !change.Applied {
 		err = errors.New("the cluster has not applied the security policy yet")
 	}

@@ -26,6 +26,8 @@ const (
 	siteLengthMax = 64
 	linkPort      = 9601
 	mqttSettings  = "mqtt-listen = \":1883\"\n"
+	// With secure, the other machines enable the policy even if the coordinator fails for good.
+	clusterSettings = "expect = %d\n\n[admin]\nname = %q\npassword = %q\nsecure = true\n"
 )
 
 // order is what the owner has entered on the page.
@@ -106,8 +108,7 @@ func (s *Server) planCluster(p *plan, o *order, peers []string) error {
 	}
 	p.Secret = secret.Text()
 	// Go and TOML quote the characters of a valid password alike.
-	p.Settings += claim.JoinSettings(p.Secret, peers) +
-		fmt.Sprintf("expect = %d\n\n[admin]\nname = %q\npassword = %q\n", len(peers), adminName, o.Password)
+	p.Settings += claim.JoinSettings(p.Secret, peers) + fmt.Sprintf(clusterSettings, len(peers), adminName, o.Password)
 	p.Steps = append(p.Steps, stepSecure)
 	switch {
 	case o.Restore && len(o.Files) > 0:

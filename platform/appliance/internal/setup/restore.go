@@ -105,25 +105,48 @@ func (s *Server) restore(p *plan) error {
 		q := restoreRequest{Skip: true}
 		select {
 		case q = <-s.restores:
-			if q.Skip { // an interrupted restore would keep Kafka clients out; usually there is none
-				_ = s.call(http.MethodDelete, "/api/v1/restore", nil, nil)
-			}
 		case <-s.portsClosed:
 		}
-		report, err := "No backup was restored.", s.ctx.Err()
-		if err != nil {
+		if err := s.ctx.Err(); err != nil {
 			return err
 		}
-		if q.Skip { // the admin may have changed the password by now
-			p.Steps = append(p.Steps[:p.Done+1:p.Done+1], stepName)
-		} else {
-			report, err = s.deps.Node.Restore(s.ctx, path.Join(s.cfg.Dir, backupName), q.RestoreOptions)
+		if q.Skip {
+			return s.skipRestore(p)
 		}
+		p.RestoreBegun = true
+		if err := s.save(*p); err != nil {
+			return err
+		}
+		report, err := s.deps.Node.Restore(s.ctx, path.Join(s.cfg.Dir, backupName), q.RestoreOptions)
 		if err == nil {
-			s.note(p, report)
-			_ = s.store.remove(backupName) // or it goes with the directory
+			s.endRestore(p, report)
 			return nil
 		}
 		failure = err.Error()
 	}
+}
+
+// skipRestore continues without the backup. It cancels the setup's own unfinished restore, which would
+// keep Kafka clients out.
+func (s *Server) skipRestore(p *plan) error {
+	if !p.RestoreBegun { // the admin may have changed the password by now
+		p.Steps = append(p.Steps[:p.Done+1:p.Done+1], stepName)
+		s.endRestore(p, "No backup was restored.")
+		return nil
+	}
+	err := s.deps.Node.Call(s.ctx, http.MethodDelete, "/api/v1/restore", nil, nil)
+	switch {
+	case err == nil:
+		s.endRestore(p, "The unfinished restore was cancelled. Use `cairn restore` to repeat it.")
+	case s.ready() != nil:
+		return err
+	default: // usually, the attempt has failed before its first change
+		s.endRestore(p, "The setup continued without a confirmed restore: "+err.Error()+".")
+	}
+	return nil
+}
+
+func (s *Server) endRestore(p *plan, report string) {
+	s.note(p, report)
+	_ = s.store.remove(backupName) // or it goes with the directory
 }

@@ -1,7 +1,9 @@
 package setup
 
 import (
+	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	mathrand "math/rand/v2"
 	"net/http"
@@ -181,6 +183,45 @@ func TestBackupAfterAWrongPassphraseAndAPowerCut(t *testing.T) {
 	anna.want(m, "backup", 1, 409, "not waiting")
 	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password of anna") {
 		t.Errorf("the password after the restore: %q", got)
+	}
+}
+
+func TestOwnerDoesNotReturnToARestore(t *testing.T) {
+	for _, begun := range []bool{false, true} {
+		l := newLAN(t, 1, false)
+		m, o := l.machines[0], l.order("anna")
+		o.Restore = true
+		anna.want(m, "order", o, 200, "")
+		anna.await(m, "needs_backup")
+		if begun {
+			anna.want(m, "restore", RestoreOptions{}, 200, "")
+			anna.await(m, "wrong passphrase.*needs_backup")
+		}
+		m.off()
+		m.disk.Store(m.disk.Load().CrashStrict())
+		m.boot()
+		until(t, "the last step", func() bool {
+			l.uptime.Add(int64(Window))
+			return l.called("PUT /api/v1/site") != ""
+		})
+		for _, route := range []string{"DELETE /api/v1/restore", "POST /users/passwd"} {
+			if called := l.called(route) != ""; called != begun {
+				t.Errorf("restore begun: %t, but %s called: %t", begun, route, called)
+			}
+		}
+	}
+}
+
+func TestSecureKeepsAnEarlierPolicy(t *testing.T) {
+	for status, want := range map[string]string{`{"applied":true}`: "GET PUT ", `{"policy":{"tls":"off"}}`: "GET "} {
+		methods := ""
+		must(t, Secure(t.Context(), func(_ context.Context, method, _ string, _, response any) error {
+			methods += method + " "
+			return json.Unmarshal([]byte(status), response)
+		}))
+		if methods != want {
+			t.Errorf("%s: the requests were %s", status, methods)
+		}
 	}
 }
 

@@ -40,6 +40,8 @@ type plan struct {
 	Steps    []step   `json:"steps"`
 	Done     int      `json:"done"` // the number of completed Steps
 	Notes    []string `json:"notes"`
+	// RestoreBegun means that a restore may have changed the cluster.
+	RestoreBegun bool `json:"restore_begun"`
 
 	// These are dropped after the last step.
 	Pending  []claim.Target    `json:"pending"` // the machines that have not confirmed their settings
