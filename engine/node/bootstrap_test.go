@@ -18,6 +18,15 @@ import (
 // form has machines with a secret wait for each other, until all belong to a cluster.
 func (s *servers) form(secret identity.Secret, expect int, known []string, ids ...uint64) {
 	s.t.Helper()
+	s.bootstrap(secret, expect, known, ids, func(id uint64) { s.open(id) }) // the others may still ask it
+	for _, id := range ids {
+		s.ready(id)
+	}
+}
+
+// bootstrap calls then for each machine, as soon as it belongs to a cluster.
+func (s *servers) bootstrap(secret identity.Secret, expect int, known []string, ids []uint64, then func(uint64)) {
+	s.t.Helper()
 	type formed struct {
 		id  uint64
 		err error
@@ -41,13 +50,35 @@ func (s *servers) form(secret identity.Secret, expect int, known []string, ids .
 			if f.err != nil {
 				s.t.Fatal(f.err)
 			}
-			s.open(f.id) // the others may still ask it
+			then(f.id)
 		case <-time.After(time.Minute):
 			s.t.Fatal("they do not find each other within a minute")
 		}
 	}
-	for _, id := range ids {
-		s.ready(id)
+}
+
+func TestLateMachineIsAnInitialMember(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	s := newServers(t, 0)
+	secret, err := identity.NewSecret(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var order []uint64
+	s.bootstrap(secret, 3, nil, []uint64{1, 2, 3}, func(id uint64) {
+		if order = append(order, id); len(order) == 3 {
+			s.ready(order[0])
+		}
+		s.open(id)
+	})
+	s.ready(order[2])
+	late := s.nodes[order[2]]
+	if late.ensemble.RaftID() == uint64(late.id.Number) {
+		t.Fatal("the late machine has kept its raft id")
+	}
+	if initial, err := late.cluster.InitialMember(); !initial || err != nil {
+		t.Errorf("the late machine is an initial member: %t, %v", initial, err)
 	}
 }
 
@@ -101,6 +132,9 @@ func TestMachinesFoundACluster(t *testing.T) {
 	s.form(secret, 3, known, 4)
 	if n := s.nodes[4]; n.id.Number != 4 || len(s.cluster(4).Members) != 4 {
 		t.Fatalf("the fourth has number %d, and sees %+v", n.id.Number, s.cluster(4))
+	}
+	if initial, err := s.nodes[4].cluster.InitialMember(); initial || err != nil {
+		t.Errorf("the fourth is an initial member: %t, %v", initial, err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/formation"
 	"cairn/engine/internal/control/metastore"
@@ -117,6 +118,16 @@ func NodeName(unique string) string {
 // Bootstrapping reports whether this node is an initial member of a new cluster whose join secret
 // may not be stored in the replicated tree yet. FinishBootstrap ends this state.
 func (m *Manager) Bootstrapping() bool { return m.bootstrapping.Load() }
+
+// InitialMember reports whether this node has taken part in the bootstrap of its cluster. The raft id
+// alone does not tell: an initial member that starts a few seconds after the others gets a new one.
+func (m *Manager) InitialMember() (bool, error) {
+	if quorum.IncarnationOf(m.ensemble.RaftID()) == 0 {
+		return true, nil
+	}
+	kept, err := lobby.Read(m.deps.Machine.FS, m.deps.Machine.Dir)
+	return kept.Promised != nil, err
+}
 
 // FinishBootstrap writes the join secret and the members' public keys to the replicated tree of a
 // new cluster, unless another member has done so. It blocks until they are stored or the ensemble

@@ -5,7 +5,6 @@ import (
 	"maps"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
 	"cairn/engine/internal/control/metastore"
@@ -39,11 +38,15 @@ func (s *site) whyNotInitial(mode string, have resource.State, owned resource.Re
 	if err := s.store.View(forget); err != nil {
 		return "", err
 	}
+	initial, err := s.env.Cluster.InitialMember()
+	if err != nil {
+		return "", err
+	}
 	restored, err := s.store.Read(restoredPath)
 	switch {
 	case err != nil:
 		return "", err
-	case quorum.IncarnationOf(s.env.Ensemble.RaftID()) != 0:
+	case !initial:
 		return "this node has joined an existing cluster", nil
 	case string(stage) == initialBegun:
 		return "", nil
