@@ -24,7 +24,11 @@ type progress struct {
 	Console  string   `json:"console"`
 	// Recovery is a cairn.toml with which a further machine joins the cluster.
 	Recovery string `json:"recovery"`
-	// CA and Clients are set once a new cluster is complete.
+	clientSettings
+}
+
+// clientSettings exist once a new cluster is complete.
+type clientSettings struct {
 	CA      string            `json:"ca,omitempty"`
 	Clients map[string]string `json:"clients,omitempty"`
 }
@@ -49,10 +53,19 @@ func (s *Server) progress(r *http.Request) (any, error) {
 	if p.Done < len(p.Steps) || !slices.Contains(p.Steps, stepSecure) {
 		return out, nil
 	}
-	return out, s.addClientSettings(out)
+	s.describing.Lock()
+	defer s.describing.Unlock()
+	err := s.loadClientSettings()
+	out.clientSettings = s.clients
+	return out, err
 }
 
-func (s *Server) addClientSettings(out *progress) error {
+// loadClientSettings keeps its result for the browser's next poll. The node asks its peers in each
+// call, so on slow machines all calls together take longer than the browser's timeout.
+func (s *Server) loadClientSettings() error {
+	if s.clients.Clients != nil {
+		return nil
+	}
 	var ca struct{ PEM string }
 	if err := s.call(http.MethodGet, "/api/v1/ca", nil, &ca); err != nil {
 		return err
@@ -61,14 +74,15 @@ func (s *Server) addClientSettings(out *progress) error {
 	if err := s.call(http.MethodGet, "/api/v1/clients", nil, &names); err != nil {
 		return err
 	}
-	out.CA, out.Clients = ca.PEM, map[string]string{}
+	texts := map[string]string{}
 	for _, name := range slices.Concat(names.Kafka, names.ZooKeeper, names.MQTT) {
 		var client struct{ Text string }
 		if err := s.call(http.MethodGet, "/api/v1/clients/"+name+"?user="+adminName, nil, &client); err != nil {
 			return err
 		}
-		out.Clients[name] = client.Text
+		texts[name] = client.Text
 	}
+	s.clients = clientSettings{ca.PEM, texts}
 	return nil
 }
 

@@ -74,6 +74,8 @@ type Server struct {
 	searching   sync.Mutex          // held during a search; protects found and foundAt
 	found       []claim.Machine
 	foundAt     time.Duration
+	describing  sync.Mutex // held while the settings for clients are read; protects clients
+	clients     clientSettings
 
 	mu       sync.Mutex // protects the fields below; held while the settings are stored
 	gate     gate

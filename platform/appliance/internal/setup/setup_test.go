@@ -212,6 +212,18 @@ func TestOwnerDoesNotReturnToARestore(t *testing.T) {
 	}
 }
 
+func TestClientSettingsAreReadOnce(t *testing.T) {
+	const route = "GET /api/v1/clients"
+	l := newLAN(t, 1, false)
+	anna.want(l.machines[0], "order", l.order("anna"), 200, "")
+	anna.await(l.machines[0], `"kcat":"settings"`)
+	_, first := l.calls.LoadAndDelete(route)
+	anna.want(l.machines[0], "progress", nil, 200, `"kcat":"settings"`)
+	if again := l.called(route) != ""; !first || again {
+		t.Errorf("read for the first poll: %t, and for the next: %t", first, again)
+	}
+}
+
 func TestSecureKeepsAnEarlierPolicy(t *testing.T) {
 	for status, want := range map[string]string{`{"applied":true}`: "GET PUT ", `{"policy":{"tls":"off"}}`: "GET "} {
 		methods := ""
