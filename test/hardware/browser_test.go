@@ -108,10 +108,11 @@ func (v *vm) shows(label string) string {
 	return strings.TrimSpace(value)
 }
 
-// dropMulticastDNS makes the LAN's switch drop UDP 5353.
+// dropMulticastDNS makes the LAN's switch drop UDP 5353. The queries of the test itself bypass that hook,
+// so their responses are dropped too.
 func dropMulticastDNS(t *testing.T) {
 	run(t, "nft", "add table bridge mdns; add chain bridge mdns in { type filter hook prerouting priority 0; }; "+
-		"add rule bridge mdns in udp dport 5353 drop")
+		"add rule bridge mdns in udp dport 5353 drop; add rule bridge mdns in udp sport 5353 drop")
 	t.Cleanup(func() { check(t, exec.Command("nft", "delete table bridge mdns").Run()) })
 }
 
