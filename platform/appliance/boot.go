@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/vfs"
 )
 
 // Where the boot partition and the setup partition are mounted.
@@ -83,6 +84,16 @@ func (b *bootPartition) writeAll(name string, text []byte) (err error) {
 			_, err = f.Write(text)
 			return errors.Join(err, f.Sync(), f.Close())
 		}))
+	}
+	return err
+}
+
+// removeAll deletes the files with one of the names from each partition.
+func (b *bootPartition) removeAll(names ...string) (err error) {
+	for p := b.holding(names...); p != nil && err == nil; p = b.holding(names...) {
+		err = p.change(func() error {
+			return errors.Join(os.Remove(findFile(p.dir, names...)), vfs.OS().SyncDir(p.dir))
+		})
 	}
 	return err
 }

@@ -2,8 +2,6 @@ package appliance
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,11 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cairn/platform/appliance/ext4"
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/slot"
 	"cairn/platform/host"
-	"cairn/platform/vfs"
 )
 
 // Paths on the data partition.
@@ -62,7 +57,7 @@ func (m *machine) openData() (size int64, _ error) {
 		return 0, err
 	}
 	// always found: the disks function skips disks without a data partition
-	if err := m.eraseIfWanted(m.disk.device(m.disk.number(gpt.DataName))); err != nil {
+	if err := m.eraseIfWanted(m.disk.number(gpt.DataName)); err != nil {
 		return 0, err
 	}
 	found, err := m.locateData()
@@ -116,37 +111,6 @@ func (m *machine) growData(size int64) {
 	case <-time.After(growWait):
 	}
 }
-
-// eraseIfWanted performs a factory reset if an admin has requested one, or if a FAT partition
-// has a factory-reset file. After a power failure the reset starts over.
-func (m *machine) eraseIfWanted(device string) error {
-	// An admin's request for a reset is stored in the META partition. If that partition is
-	// unreadable, assume that there is no request.
-	if meta, _ := m.versions.meta(); !meta.Reset && m.boot.holding(resetNames...) == nil {
-		return nil
-	}
-	if err := m.eraseDataDisk(); err != nil {
-		return fmt.Errorf("factory reset: %w", err)
-	}
-	m.log.Warn("factory reset: erasing the data partition")
-	f, err := os.OpenFile(device, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(ext4.Write(f), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("factory reset: %w", err)
-	}
-	for b := m.boot.holding(resetNames...); b != nil && err == nil; b = m.boot.holding(resetNames...) {
-		err = b.change(func() error {
-			return errors.Join(os.Remove(findFile(b.dir, resetNames...)), vfs.OS().SyncDir(b.dir))
-		})
-	}
-	return errors.Join(err, m.versions.note(func(meta *slot.Meta) { meta.Reset = false }))
-}
-
-// resetNames are the accepted names of the file that requests a factory reset. Editors append .txt
-// to names, and some operating systems hide that extension.
-var resetNames = []string{"factory-reset", "factory-reset.txt"}
 
 // findFile returns the path of a file in dir that has one of the names, ignoring case, or "".
 func findFile(dir string, names ...string) string {

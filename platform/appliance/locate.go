@@ -124,5 +124,9 @@ func (m *machine) eraseDataDisk() error {
 		return nil
 	}
 	m.log.Warn("factory reset: erasing the data disk", "disk", l.Disk.String())
-	return move.Erase(&m.moves, l.Disk)
+	if err := move.Erase(&m.moves, l.Disk); err != nil {
+		return err
+	}
+	m.discard("/dev/"+l.Disk.Name, l.Disk.Partition().Offset(), l.Disk.Partition().Size())
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 )
 
 func init() {
+	ownPreparations["TestFirstBootAfterReset"] = "test/check/need sgdisk gdisk"
 	ownPreparations["TestFirstBootAfterWindows"] = "test/check/need sgdisk gdisk"
 	ownPreparations["TestFirstBootFixesByUpdate"] = "test/check/need sgdisk gdisk" + releaseImage("4e93a59a", "previous.img")
 }
@@ -127,4 +128,29 @@ func TestFirstBootFixesByUpdate(t *testing.T) {
 	v.use("-find", "trial")
 	v.off()
 	wantFullDisk(t, file)
+}
+
+// The settings alone secure a cluster. A factory reset then leaves nothing of it on a disk with TRIM.
+func TestFirstBootAfterReset(t *testing.T) {
+	secret := strings.TrimSpace(run(t, "cairn", "cluster", "secret", "new"))
+	settings := fmt.Sprintf("secret = %q\nexpect = 1\n[admin]\nname = 'a'\npassword = '12345678'\nsecure = true", secret)
+	file := seenByWindows(t, flashedFile(t, built("cairn-amd64.img"), settings))
+	v := newVM(t, machine.Config{More: []string{"-drive", "if=virtio,format=raw,discard=unmap,file=" + file}})
+	hasSecret := func() bool { _, err := try(t, "grep", "-qzFe", secret, file); return err == nil }
+	v.on()
+	v.await("acls=required")
+	v.off()
+	before := hasSecret()
+	for _, name := range []string{"::factory-reset.txt", "::cairn.log"} {
+		run(t, "mcopy", "-o", "-i", file+setupAt, built("update.pub"), name)
+	}
+	v.on()
+	v.await("is ready for setup")
+	v.Kill()
+	if after := hasSecret(); !before || after {
+		t.Errorf("the secret is on the disk before the reset: %t, and after it: %t", before, after)
+	}
+	if files, _ := try(t, "mdir", "-b", "-i", file+setupAt); strings.Contains(files, "cairn.log") {
+		t.Errorf("the old log remains: %s", files)
+	}
 }

@@ -191,6 +191,10 @@ func machineReset() *cobra.Command {
 		if err == nil {
 			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}
+		if err == nil && *keep {
+			cli.NewPrinter(c).Line("if it is the only node, that includes the users and the security policy: run " +
+				"`cairn user create NAME --role admin --secret-file FILE`, and then `cairn security enable`")
+		}
 		return err
 	}
 	return c
