@@ -54,7 +54,8 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	meta, err := toml.Decode(text, &own)
 	if wrong, ok := errors.AsType[toml.ParseError](err); ok && (strings.EqualFold(wrong.LastKey, "secret") || strings.EqualFold(wrong.LastKey, "admin.password")) {
 		// Do not return the parser's error, because it would reveal part of the secret or password.
-		return s, fmt.Errorf("line %d: write %s in quotes", wrong.Position.Line, wrong.LastKey)
+		return s, fmt.Errorf(`line %d: write %s in quotes (plain "…", not typographic ones), and only once`,
+			wrong.Position.Line, wrong.LastKey)
 	}
 	if err != nil {
 		return s, hideConnectorValue(err)

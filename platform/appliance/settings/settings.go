@@ -51,7 +51,8 @@ func (s Settings) Check() error {
 	if s.Admin != (Admin{}) && (s.Admin.Name == "" || s.Admin.Password == "") {
 		errs = append(errs, errors.New("admin needs both a name and a password"))
 	} else if n := utf8.RuneCountInString(s.Admin.Password); n > 0 && (n < 8 || n > 256 || strings.ContainsFunc(s.Admin.Password, invalidInPassword)) {
-		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only Western European letters, digits, spaces and punctuation"))
+		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only "+
+			"printable ASCII characters and Western European letters: no €, § or typographic quotes"))
 	}
 	return errors.Join(append(errs, s.Network.Check(), s.Disks.check(), s.Kernel.check())...)
 }

@@ -73,6 +73,7 @@ func TestFindings(t *testing.T) {
 		{"", Evidence{Kernel: partial}, "the kernel panicked"},
 		{Starving, Evidence{}, "the watchdog reset it"},
 		{"", Evidence{Watchdog: true}, "the watchdog reset it"},
+		{`level=INFO msg="a login" level=WARN msg="the machine was not shut down"`, Evidence{}, `was "a login"`},
 	} {
 		r.Save([]byte(c.log))
 		r, _ = begin(t, dir, i+1, c.evidence)

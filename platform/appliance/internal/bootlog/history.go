@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,17 +41,20 @@ type Event struct {
 // Recent reports whether the last unclean boot is still a finding.
 func (h History) Recent(now time.Time) bool { return within(h.Unclean, now, shownFor) > 0 }
 
+const notShutDown = "the machine was not shut down"
+
 // Problems returns the findings. An unclean boot comes first.
 func (h History) Problems(now time.Time) (problems []host.Problem) {
 	if h.Recent(now) {
 		last, count := h.Unclean[len(h.Unclean)-1], within(h.Unclean, now, day)
-		text := fmt.Sprintf("the machine was not shut down before its boot at %s: %s",
+		text := fmt.Sprintf(notShutDown+" before its boot at %s: %s",
 			last.Time.UTC().Format("2006-01-02 15:04 UTC"), cmp.Or(last.Cause, "it lost power, crashed or was reset"))
 		if count > 1 {
 			text += fmt.Sprintf("; %d boots were unclean in the last day", count)
 		}
 		// Viewers read findings but not the log, so the message's attributes are left out.
-		if all := message.FindAllStringSubmatch(h.Log, -1); len(all) > 0 {
+		earlierFinding := func(match []string) bool { return strings.HasPrefix(match[1], notShutDown) }
+		if all := slices.DeleteFunc(message.FindAllStringSubmatch(h.Log, -1), earlierFinding); len(all) > 0 {
 			text += fmt.Sprintf(`; cairn's last saved message was "%.120s"`, all[len(all)-1][1])
 		}
 		text += "; `cairn machine log` begins with the end of the previous log"

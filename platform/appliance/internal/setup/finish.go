@@ -119,7 +119,7 @@ func (s *Server) attempt(p *plan, overdue bool) error {
 		return s.applySiteFile(p, overdue)
 	case stepRestore:
 		return s.restore(p)
-	case stepPassword: // a backup brings back its own password and role for the admin
+	case stepPassword: // a backup or a site file may have its own password and role for the admin
 		admin := map[string]any{"name": adminName, "password": p.Password, "zookeeper": true, "role": "admin"}
 		return errors.Join(s.call(http.MethodPost, "/users/passwd", admin, nil),
 			s.call(http.MethodPost, "/users/role", admin, nil))

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
+	"net"
 	"path"
 	"slices"
 	"strings"
@@ -24,7 +24,7 @@ const (
 	orderBytesMax = 6 << 20
 	adminName     = "admin"
 	siteLengthMax = 64
-	linkPort      = 9601
+	linkPort      = "9601"
 	mqttSettings  = "mqtt-listen = \":1883\"\n"
 	// With secure, the other machines enable the policy even if the coordinator fails for good.
 	clusterSettings = "expect = %d\n\n[admin]\nname = %q\npassword = %q\nsecure = true\n"
@@ -52,7 +52,6 @@ type existingCluster struct {
 // planFor validates an order. It changes nothing.
 func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err error) {
 	p = &plan{ID: id, MQTT: o.MQTT, Steps: []step{stepClaim, stepCluster}}
-	var peers []string
 	for i, m := range o.Machines {
 		at, err := s.deps.Peers.Resolve(m.Address)
 		if err != nil {
@@ -65,7 +64,6 @@ func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err
 			p.Pending = append(p.Pending, m)
 		}
 		p.Machines = append(p.Machines, at.String())
-		peers = append(peers, netip.AddrPortFrom(at, linkPort).String())
 	}
 	if o.MQTT {
 		p.Settings = mqttSettings
@@ -73,7 +71,7 @@ func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err
 	if o.Join != nil {
 		err = s.planJoin(ctx, p, o)
 	} else {
-		err = s.planCluster(p, o, peers)
+		err = s.planCluster(p, o)
 	}
 	if err != nil {
 		return nil, err
@@ -99,7 +97,7 @@ func (s *Server) planJoin(ctx context.Context, p *plan, o *order) error {
 	return nil
 }
 
-func (s *Server) planCluster(p *plan, o *order, peers []string) error {
+func (s *Server) planCluster(p *plan, o *order) error {
 	p.Site, p.Password, p.Files = strings.TrimSpace(o.Site), o.Password, o.Files
 	admin := settings.Settings{Admin: settings.Admin{Name: adminName, Password: o.Password}}
 	secret, err := identity.NewSecret(rand.Reader)
@@ -108,7 +106,7 @@ func (s *Server) planCluster(p *plan, o *order, peers []string) error {
 	}
 	p.Secret = secret.Text()
 	// Go and TOML quote the characters of a valid password alike.
-	p.Settings += claim.JoinSettings(p.Secret, peers) + fmt.Sprintf(clusterSettings, len(peers), adminName, o.Password)
+	p.Settings += p.joinSettings() + fmt.Sprintf(clusterSettings, len(p.Machines), adminName, o.Password)
 	p.Steps = append(p.Steps, stepSecure)
 	switch {
 	case o.Restore && len(o.Files) > 0:
@@ -116,11 +114,20 @@ func (s *Server) planCluster(p *plan, o *order, peers []string) error {
 	case o.Restore:
 		p.Steps = append(p.Steps, stepRestore, stepPassword)
 	case len(o.Files) > 0:
-		p.Steps = append(p.Steps, stepSiteFile)
+		p.Steps = append(p.Steps, stepSiteFile, stepPassword)
 		_, err = s.deps.SiteFile(readFrom(o.Files))
 	}
 	p.Steps = append(p.Steps, stepName)
 	return err
+}
+
+// joinSettings returns the settings with which a machine finds the selected ones, even without multicast.
+func (p *plan) joinSettings() string {
+	var peers []string
+	for _, address := range p.Machines {
+		peers = append(peers, net.JoinHostPort(address, linkPort))
+	}
+	return claim.JoinSettings(p.Secret, peers)
 }
 
 // checkSite rejects early what the cluster would reject after the claim.

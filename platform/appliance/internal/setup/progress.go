@@ -3,8 +3,6 @@ package setup
 import (
 	"net/http"
 	"slices"
-
-	"cairn/platform/appliance/claim"
 )
 
 // activity describes the plan's current step.
@@ -45,7 +43,7 @@ func (s *Server) progress(r *http.Request) (any, error) {
 	s.mu.Unlock()
 	out := &progress{
 		activity: now, Steps: p.Steps, Done: p.Done, Notes: p.Notes, Site: p.Site, Machines: p.Machines,
-		Console: "https://" + urlHost(s.ownAddress(r)) + ":9600/ui/", Recovery: claim.JoinSettings(p.Secret, nil),
+		Console: "https://" + urlHost(s.ownAddress(r)) + ":9600/ui/", Recovery: p.joinSettings(),
 	}
 	if p.MQTT {
 		out.Recovery += mqttSettings

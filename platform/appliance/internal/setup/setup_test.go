@@ -47,6 +47,13 @@ func TestThreeMachinesBecomeACluster(t *testing.T) {
 	if l.called("site file") != "hush" || other.blinks.Load() != 1 || m.blinks.Load() != 0 {
 		t.Errorf("site file %q, blinks %d", l.called("site file"), other.blinks.Load())
 	}
+	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password of anna") {
+		t.Errorf("the password after the site file: %q", got)
+	}
+	anna.want(m, "progress", nil, 200, `"recovery":"secret = .*join = .*127.0.0.12:9601`)
+	if text := other.settings(); !strings.Contains(text, "secure = true") {
+		t.Errorf("without the coordinator, these settings enable no policy: %s", text)
+	}
 	if stored, _ := vfs.ReadFile(m.deps.FS, "/data/setup/"+planName, 1e6); strings.Contains(string(stored), "of anna") {
 		t.Error("the finished plan still has the password")
 	}

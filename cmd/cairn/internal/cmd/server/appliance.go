@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -59,9 +60,13 @@ func findCluster(ctx context.Context, secret identity.Secret, address string) (_
 			return "", errors.New("no cluster with this join secret was found: enter the address of one of its nodes")
 		}
 	}
+	if u, err := url.Parse(address); err == nil && u.Host != "" { // the URL of the console
+		address = u.Hostname()
+	}
+	address = strings.TrimSuffix(address, ":9600")
 	list, _, err := configs.Addresses(strings.TrimPrefix(address, "cairn join "), joining.LinkPort)
 	if err != nil || len(list) != 1 {
-		return "", fmt.Errorf("the cluster's address is %.100q, want a host or host:port", address)
+		return "", fmt.Errorf("the cluster's address is %.100q, want a host, and its port if that is not 9601", address)
 	}
 	if _, err := node.Authority(ctx, new(discovery.Network).DialContext, list[0], secret); err != nil {
 		return "", fmt.Errorf("cannot join the cluster at %s: %w", list[0], err)

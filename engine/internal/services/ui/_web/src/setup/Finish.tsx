@@ -53,8 +53,17 @@ function Steps({ onDone }: { onDone: (result: Progress) => void }) {
           )}
           {data.steps[data.done] === 'restore' && <Restore wanted={!!data.needs_backup} onSent={reload} />}
           <p class="hint">
-            If a step is stuck, <a href={data.console}>the machine's console</a> has its log and settings.
+            If a step is stuck, log in to a machine as admin, to see its log and change its settings:
+            {data.machines.map((address) => (
+              <span key={address}>
+                {' '}
+                <a href={`https://${address.includes(':') ? `[${address}]` : address}:9600/ui/#/machine`}>{address}</a>
+              </span>
+            ))}
           </p>
+          <Button icon="download" onClick={() => saveRecoveryFile(data)}>
+            Recovery details
+          </Button>
         </>
       )}
     </Gate>
@@ -72,9 +81,12 @@ function recoveryFile({ site, console, machines, recovery, ca }: Progress): stri
     'To replace a lost password: cairn user passwd admin --secret-file cairn-recovery.toml',
     'On a machine that waits for its cluster, log in as rescue, with the secret as the password.',
     ...(ca ? ['To fetch ca.pem again: cairn cluster ca --secret-file cairn-recovery.toml'] : []),
+    `Where the network drops multicast, add --node ${machines[0]} to these commands.`,
   ]
   return `${comments.map((line) => `# ${line}`.trim()).join('\n')}\n\n${recovery}`
 }
+
+const saveRecoveryFile = (progress: Progress) => save(recoveryFile(progress), 'cairn-recovery.toml')
 
 function Result({ result }: { result: Progress }) {
   const { site, notes, ca, clients = {} } = result
@@ -94,7 +106,7 @@ function Result({ result }: { result: Progress }) {
       <h2>Save the recovery details</h2>
       <p>They hold the join secret, which adds machines and replaces a lost password. Keep them as safe as a password.</p>
       <div class="inline">
-        <Button kind="primary" icon="download" onClick={() => save(recoveryFile(result), 'cairn-recovery.toml')}>
+        <Button kind="primary" icon="download" onClick={() => saveRecoveryFile(result)}>
           Recovery details
         </Button>
         {ca && (
