@@ -254,6 +254,9 @@ function Reset({ onClose }: { onClose: () => void }) {
     >
       <p>This erases all of the machine's records, znodes, users and keys.</p>
       <Checkbox label="Keep cairn.toml" checked={keep} onChange={setKeep} />
+      {keep && (
+        <p class="hint">If this is the only node, its users and security policy are erased too. A new admin needs the join secret.</p>
+      )}
       <TextField label="Type erase to confirm" mono value={typed} onInput={setTyped} />
     </FormDialog>
   )
