@@ -52,8 +52,11 @@ type pipeline struct {
 // start runs the release until the first round has arrived everywhere.
 func (p *pipeline) start(ctx context.Context, count int) (err error) {
 	p.webhook = startWebhook()
-	if p.nodes, err = box.Join("", p.home, count, "env", "CAIRN_CONFIG="+filepath.Join(p.home, "cairn.toml")); err != nil {
+	if p.nodes, err = box.Join("", p.home, count); err != nil {
 		return err
+	}
+	for i, n := range p.nodes {
+		n.AddFlags("--config", p.fileOf(i, "cairn.toml"))
 	}
 	if p.center, err = box.Join("", filepath.Join(p.home, "center"), 1); err != nil {
 		return err
@@ -90,13 +93,22 @@ func (p *pipeline) startMosquitto(address string) error {
 	return p.mosquitto.Start(filepath.Join(p.home, "mosquitto.log"), nil, "mosquitto", "-c", config)
 }
 
-// configure writes the cairn.toml of all nodes. Each node's file source reads the same file.
-func (p *pipeline) configure(fileSource bool) error {
-	var text []byte
-	if fileSource {
-		text = fmt.Appendf(nil, "[connector.app]\ntype = 'file'\ntopic = 'lines'\npaths = [%q]\n", filepath.Join(p.home, "app.log"))
+// fileOf returns the path of a file beside a node's data directory.
+func (p *pipeline) fileOf(node int, name string) string {
+	return filepath.Join(filepath.Dir(p.nodes[node].Data()), name)
+}
+
+// configure writes the cairn.toml of all nodes. They share a host name, so each needs a log file of
+// its own: a node that found its lines in the topic would report that it has read them again.
+func (p *pipeline) configure(fileSource bool) (err error) {
+	for i := range p.nodes {
+		var text []byte
+		if fileSource {
+			text = fmt.Appendf(nil, "[connector.app]\ntype = 'file'\ntopic = 'lines'\npaths = [%q]\n", p.fileOf(i, "app.log"))
+		}
+		err = errors.Join(err, os.WriteFile(p.fileOf(i, "cairn.toml"), text, 0o644))
 	}
-	return os.WriteFile(filepath.Join(p.home, "cairn.toml"), text, 0o644)
+	return err
 }
 
 func (p *pipeline) create(ctx context.Context, broker string) error {
@@ -156,16 +168,21 @@ func (p *pipeline) round(ctx context.Context) error {
 	return p.verify(ctx)
 }
 
-// feed adds further numbers to the site's topic and its log file.
+// feed adds further numbers to the site's topic and its log files.
 func (p *pipeline) feed(ctx context.Context) error {
 	from := p.sent
 	p.sent += roundRecords
-	log, err := os.OpenFile(filepath.Join(p.home, "app.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
+	for i := range p.nodes {
+		log, err := os.OpenFile(p.fileOf(i, "app.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintln(log, strings.Join(ledger.IDs(numbers(from, p.sent)), "\n"))
+		if err = errors.Join(err, log.Close()); err != nil {
+			return err
+		}
 	}
-	_, err = fmt.Fprintln(log, strings.Join(ledger.IDs(numbers(from, p.sent)), "\n"))
-	return errors.Join(err, log.Close(), produceNumbers(ctx, p.nodes, "numbers", from, p.sent))
+	return produceNumbers(ctx, p.nodes, "numbers", from, p.sent)
 }
 
 // verify waits until the named hops, or all, have delivered each input once and in order.
