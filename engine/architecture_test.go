@@ -164,9 +164,9 @@ var one = map[string][]string{
 	"github.com/eclipse":                {"cairn/engine/internal/services/mqttconnect/mqttclient", "cairn/cmd/cairn/internal/mosquitto"},
 	"github.com/leodido/go-syslog":      {"cairn/engine/internal/services/connect/syslog"},
 	"github.com/bmatcuk/doublestar":     {"cairn/engine/internal/services/connect/files"},
-	"golang.org/x/mod":                  {"cairn/engine/internal/services/audit", "cairn/engine/internal/services/audit/auditor", "cairn/engine/internal/services/audit/auditapi", "cairn/cmd/cairn/internal/auditcheck"},
+	"golang.org/x/mod":                  {"cairn/engine/internal/services/audit", "cairn/engine/internal/services/audit/auditor", "cairn/engine/internal/services/audit/auditapi", "cairn/cmd/cairn/internal/auditcheck", "cairn/engine/api/fleet/order"},
 	"github.com/transparency-dev":       {}, // a reference for tests
-	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile", "cairn/engine/internal/storage/series"},
+	"filippo.io/age":                    {"cairn/cmd/cairn/internal/backupfile", "cairn/engine/internal/storage/series", "cairn/engine/api/fleet/order"},
 	"github.com/minio":                  {"cairn/engine/internal/storage/bucket"},
 	"github.com/anishathalye/porcupine": {"cairn/engine/sim/history"},
 }

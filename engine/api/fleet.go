@@ -18,6 +18,17 @@ type FleetReport struct {
 	Problems         []FleetProblem `json:"problems,omitempty"`
 	Notes            []string       `json:"notes,omitempty" doc:"The codes of the findings that are notes."`
 	Trust            []FleetTrust   `json:"trust,omitempty" doc:"For the site's reports, and for its links that differ. Earlier releases omit it."`
+	OrderSerial      *Int64         `json:"order_serial,omitempty" doc:"The highest serial of the orders that the site has received. Absent if it accepts no orders."`
+	Orders           []FleetOrder   `json:"orders,omitempty" doc:"The last order of each kind that changes the site, and the orders that it has rejected."`
+}
+
+// FleetOrder is the state of an order at a site.
+type FleetOrder struct {
+	Kind   string `json:"kind" doc:"apply, update, rotate, diff, diagnose or unknown."`
+	Serial Int64  `json:"serial"`
+	ID     string `json:"id,omitempty" doc:"Identifies the order's content."`
+	State  string `json:"state" doc:"received, waiting, trial, kept, refused, reverted, cancelled or rejected."`
+	Cause  string `json:"cause,omitempty" doc:"Why the order waits or has failed."`
 }
 
 // FleetTrust names the CAs of cairn clusters on which a site's connection depends. Both fields are

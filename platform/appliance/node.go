@@ -159,6 +159,7 @@ func (m *machine) health() slot.Health {
 //   - It writes a failure report if the machine gets no IP address.
 func (m *machine) supervise() {
 	shown, noAddressReported, refused := starting, false, ""
+	var centre centreCheck
 	applySiteFile := sync.OnceFunc(func() { go m.applySiteFile() })
 	for {
 		h := m.health()
@@ -170,6 +171,7 @@ func (m *machine) supervise() {
 		// while a newly installed version is on trial.
 		if m.versions.trial != nil {
 			h.Data = m.data.check() == nil
+			h.Network |= centre.check(m, h)
 		}
 		m.versions.checkTrial(uptime(), h)
 		if h.Joined {

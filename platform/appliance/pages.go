@@ -61,7 +61,7 @@ func (m *machine) installUpdate(file io.Reader) error {
 	if m.moves.order() != nil {
 		return errMoving
 	}
-	return m.versions.install(file, m.health())
+	return m.versions.install(file, m.healthWithCentre())
 }
 
 func (m *machine) trySettings(file []byte) error {

@@ -21,6 +21,7 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/fleet"
+	"cairn/engine/api/fleet/order"
 	"cairn/test/budget"
 	"cairn/test/harness"
 )
@@ -44,12 +45,16 @@ func numberAfter(t *testing.T, file, label string) (n int64) {
 // TestIdleSite counts all packets of one interval. Commands use the Unix socket, so the suite's network
 // carries nothing else.
 func TestIdleSite(t *testing.T) {
-	c := startCentre(t, 1)
-	site := startSite(t, harness.Config{Name: "site", DefaultClock: true}, c.add("shop7")).Nodes[0]
-	c.await("shop7", "ok")
+	o := newOwner(startCentre(t, 1))
+	site := o.site("shop7", harness.Config{DefaultClock: true}).Nodes[0]
+	o.order("rotate", "shop7")
+	o.order(o.push("[fleet]\ninterval = '2m'", "shop7")...)
+	site.Cluster.Restart() // the site reads its orders again
+	site.CLI("fleet", "link")
+	time.Sleep(interval / 12) // the traffic of the start ends
 	files := func() string { return harness.Output(t, "", "find", site.Data(), site.Log, "-printf", "%p %s %T@\n") }
 	traffic := numberAfter(t, "/proc/net/dev", "lo:")
-	time.Sleep(interval * 3 / 4) // the writes of the node's start end, and the next report is still to come
+	time.Sleep(interval * 2 / 3) // the writes of the node's start end, and the next report is still to come
 	before := files()
 	time.Sleep(interval / 3)
 	traffic = numberAfter(t, "/proc/net/dev", "lo:") - traffic
@@ -66,7 +71,8 @@ func sendReport(ctx context.Context, leader kmsg.Requestor, topic string, id [16
 	record := (&kmsg.Record{Value: fleet.Encode(api.FleetReport{
 		ClusterID: "Y2Fpcm4tZmxlZXQtdGVzdA", Node: 1, Sender: "1x7c0k2m9q4zt", Quorum: true, IntervalSeconds: int32(interval / time.Second),
 		Versions: []string{"3a362fa"}, Nodes: 3, NodesOnline: 3, DiskUsedPercent: 41, BacklogRecords: 120, BacklogBytes: 9000,
-		BackupAgeSeconds: new(api.Int64(7200)), Notes: []string{"clock-unsynchronised"},
+		BackupAgeSeconds: new(api.Int64(7200)), Notes: []string{"clock-unsynchronised"}, OrderSerial: new(api.Int64(9)),
+		Orders: []api.FleetOrder{{Kind: order.Apply, Serial: 9, ID: "5f0c21d9a7b3", State: order.Kept}},
 	})}).AppendTo(nil)[1:] // without its length
 	batch := (&kmsg.RecordBatch{
 		Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: append(binary.AppendVarint(nil, int64(len(record))), record...),
@@ -75,6 +81,17 @@ func sendReport(ctx context.Context, leader kmsg.Requestor, topic string, id [16
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks, request.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: topic, TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	response, err := request.RequestWith(ctx, leader)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+}
+
+func fetchOrders(ctx context.Context, leader kmsg.Requestor, topic kadm.TopicDetail) error {
+	request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	request.MinBytes, request.MaxBytes, partition.PartitionMaxBytes = 1, order.BytesMax/2, order.BytesMax/2
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	response, err := request.RequestWith(ctx, leader)
 	if err != nil {
 		return err
@@ -96,7 +113,10 @@ func simulate(t *testing.T, c *centre, count int) (reports []func() error) {
 	harness.Must(t, err)
 	for i, name := range names {
 		broker, topic := logIn(t, settings[i]).SeedBrokers()[0], topics[fleet.TopicPrefix+name]
-		reports = append(reports, func() error { return sendReport(t.Context(), broker, topic.Topic, topic.ID) })
+		orders := topics[order.TopicPrefix+name]
+		reports = append(reports, func() error {
+			return errors.Join(sendReport(t.Context(), broker, topic.Topic, topic.ID), fetchOrders(t.Context(), broker, orders))
+		})
 		harness.Eventually(t, "the first report", reports[i])
 	}
 	return reports
@@ -115,7 +135,7 @@ func cpuTime(t *testing.T, pid int) time.Duration {
 // TestManySites spreads the reports evenly, so that no two share a flush. The centre's doctor and
 // metrics are read every 30 s and every minute.
 func TestManySites(t *testing.T) {
-	c := startCentre(t, 1)
+	c := newOwner(startCentre(t, 1)).centre
 	reports := simulate(t, c, *siteCount+1)
 	silent := fmt.Sprint("site/site", *siteCount) // it has just sent its only report
 	began, cpu := time.Now(), cpuTime(t, c.PID())

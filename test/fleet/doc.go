@@ -1,4 +1,4 @@
-// Package fleet tests fleet health with real processes. It needs root and Java:
+// Package fleet tests fleet health, orders and support bundles with real processes. It needs root and Java:
 //
 //	test/check/suite fleet
 //

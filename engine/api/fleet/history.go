@@ -102,9 +102,9 @@ func lastEntry(b *kmsg.RecordBatch) Entry {
 func (h *History) add(e Entry) {
 	h.Entries = slices.Concat(h.Entries[max(len(h.Entries)+1-entriesMax, 0):], []Entry{e})
 	for i, old := range h.Entries[:len(h.Entries)-1] {
-		if r := old.Report; r != nil && len(r.Problems)+len(r.Notes)+len(r.Trust) > 0 && (!r.Quorum || e.Report != nil && e.Report.Quorum) {
+		if r := old.Report; r != nil && len(r.Problems)+len(r.Notes)+len(r.Trust)+len(r.Orders) > 0 && (!r.Quorum || e.Report != nil && e.Report.Quorum) {
 			brief := *r
-			brief.Problems, brief.Notes, brief.Trust = nil, nil, nil
+			brief.Problems, brief.Notes, brief.Trust, brief.Orders = nil, nil, nil, nil
 			h.Entries[i].Report = &brief
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"cairn/engine/api"
 )
 
-// With these limits, a report without problems and notes always fits into ReportBytesMax.
+// With these limits, a report without problems, notes and orders always fits into ReportBytesMax.
 const (
 	textBytesMax    = 400
 	subjectBytesMax = 120
@@ -19,10 +19,13 @@ const (
 	findingsMax     = 20
 	trustsMax       = 3
 	casMax          = 4
+	ordersMax       = 10
+	// causeBytesMax leaves room for problems in a report with three failed orders.
+	causeBytesMax = 600
 )
 
-// Encode returns a report as at most ReportBytesMax of JSON. It shortens texts, and then omits notes
-// and the last problems.
+// Encode returns a report as at most ReportBytesMax of JSON. It shortens texts, and then omits notes,
+// the last problems and the last orders.
 func Encode(r api.FleetReport) []byte {
 	for r = bounded(r); ; {
 		data, _ := json.Marshal(r) // the type has no value that JSON lacks
@@ -31,8 +34,10 @@ func Encode(r api.FleetReport) []byte {
 			return data
 		case r.Notes != nil:
 			r.Notes = nil
-		default:
+		case len(r.Problems) > 0:
 			r.Problems = r.Problems[:len(r.Problems)-1]
+		default:
+			r.Orders = r.Orders[:len(r.Orders)-1]
 		}
 	}
 }
@@ -75,6 +80,9 @@ func bounded(r api.FleetReport) api.FleetReport {
 		return api.FleetProblem{Code: code(p.Code), Subject: line(p.Subject, subjectBytesMax), Text: line(p.Text, textBytesMax)}
 	})
 	r.Notes = mapFirst(r.Notes, findingsMax, code)
+	r.Orders = mapFirst(r.Orders, ordersMax, func(o api.FleetOrder) api.FleetOrder {
+		return api.FleetOrder{Kind: code(o.Kind), Serial: o.Serial, ID: short(o.ID), State: code(o.State), Cause: line(o.Cause, causeBytesMax)}
+	})
 	r.Trust = mapFirst(r.Trust, trustsMax, func(t api.FleetTrust) api.FleetTrust {
 		last := t.CAs[max(len(t.CAs)-casMax, 0):] // a new CA is usually appended
 		return api.FleetTrust{CAs: mapFirst(last, casMax, caName), ClientCA: caName(t.ClientCA)}

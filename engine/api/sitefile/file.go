@@ -23,6 +23,8 @@ var singleKinds = []string{"site", "fleet"}
 type Sources struct {
 	// Variables override those in the file.
 	Variables map[string]string
+	// Site, if not empty, is the variable site unless Variables has that. The file need not use it.
+	Site string
 	// ReadFile reads at most one byte more than bytesMax. The name is relative to the site file.
 	ReadFile  func(name string, bytesMax int64) ([]byte, error)
 	LookupEnv func(name string) (string, bool)
@@ -65,6 +67,9 @@ func Parse(name string, content []byte, sources Sources) (*File, error) {
 	f := &File{Kept: map[string]error{}, name: name, sources: sources, lines: lines, models: map[string]model{}}
 	if f.variables, err = newVariables(document[variablesTable], sources.Variables); err != nil {
 		return nil, f.errorAt(variablesTable, err)
+	}
+	if sources.Site != "" {
+		f.variables.values["site"] = cmp.Or(sources.Variables["site"], sources.Site)
 	}
 	delete(document, variablesTable)
 	var tables []table

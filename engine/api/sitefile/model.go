@@ -37,6 +37,17 @@ func (f *File) addModel(t *table) error {
 	return nil
 }
 
+// Models returns the content of the models whose files exist, by SHA-256.
+func (f *File) Models() map[string][]byte {
+	all := map[string][]byte{}
+	for sum, m := range f.models {
+		if content, err := f.readModel(m, sum); err == nil { // a node may already have the others
+			all[sum] = content
+		}
+	}
+	return all
+}
+
 func (f *File) readModel(m model, sum string) ([]byte, error) {
 	if m.file == "" {
 		return nil, errors.New(`the cluster does not have this model: add file = "NAME.onnx"`)

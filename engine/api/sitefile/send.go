@@ -28,10 +28,18 @@ func (f *File) Send(ctx context.Context, call Call, q api.SiteRequest) (api.Site
 	if err == nil && plan.NeededFiles != nil {
 		err = errors.New("the cluster's models have changed meanwhile: try again")
 	}
-	for _, fault := range plan.Faults {
-		err = errors.Join(err, f.explain(fault))
+	if plan.Faults != nil {
+		err = errors.Join(err, f.Explain(plan.Faults))
 	}
 	return plan, err
+}
+
+// Explain returns an error that has the line of each fault, or nil. It wraps an Error.
+func (f *File) Explain(faults []api.SiteFault) (err error) {
+	for _, fault := range faults {
+		err = errors.Join(err, f.explain(fault))
+	}
+	return err
 }
 
 func (f *File) post(ctx context.Context, call Call, q api.SiteRequest, sums []string) (plan api.SitePlan, err error) {

@@ -46,6 +46,8 @@ var (
 	// StepZonesAndSubjects means that a window step can follow a time zone, and that a decode step can
 	// have a subject.
 	StepZonesAndSubjects = define("step-zones-subjects")
+	// Orders means that a node runs a fleet's orders, and drives rolling upgrades of the image.
+	Orders = define("orders")
 )
 
 // Feature is a format or a protocol that older releases do not support.

@@ -19,7 +19,9 @@ import (
 	"cairn/engine/internal/services/schemas"
 	"cairn/engine/internal/services/site"
 	"cairn/engine/internal/services/sitefile"
+	"cairn/engine/internal/services/support"
 	"cairn/engine/internal/services/ui"
+	"cairn/engine/internal/services/updates"
 	"cairn/engine/internal/services/znodeapi"
 )
 
@@ -42,7 +44,9 @@ func List() []service.Entry {
 		mqtt.Entries(),
 		[]service.Entry{connectors.Entry()},
 		[]service.Entry{recording.Entry()}, // needs MQTT and connectors
-		named("fleet", fleet.Open),
+		named("support bundle", support.Open),
+		named("image updates", updates.Open),
+		named("fleet", fleet.Open), // needs the site file and the two above
 		named("audit", auditapi.Open),
 		named("notifications", notify.Open),
 		named("floating address", floatingip.Open),

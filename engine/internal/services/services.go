@@ -5,6 +5,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ type Services struct {
 func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *listener.Set) (*Services, error) {
 	s := &Services{env: &env, listeners: listeners}
 	env.Host = newHost(&cfg, &env)
-	env.Diagnoses = diagnoses.New(cfg.Version, diagnoses.Deps{
+	env.Diagnoses = diagnoses.New(installedVersion(&cfg, &env), diagnoses.Deps{
 		Host: env.Host, Clock: env.Clock, Facts: env.Health.Facts, Diagnose: env.Health.Diagnose, Ready: env.Ready,
 	})
 	env.Shutdowns = shutdowns.New(cfg.NodeID, shutdowns.Deps{
@@ -162,4 +163,12 @@ func newHost(cfg *service.Config, env *service.Env) *host.Host {
 		deps.Dial = env.Pipes.Dial
 	}
 	return host.New(host.Config{NodeID: cfg.NodeID, Limits: limits.ServicesOf(cfg.Limits), ZooKeeperFrameBytesMax: env.ZooKeeperFrameBytesMax()}, deps)
+}
+
+// installedVersion prefers the image's version, because that is what an update names.
+func installedVersion(cfg *service.Config, env *service.Env) string {
+	if env.Appliance == nil || env.Appliance.Status == nil {
+		return cfg.Version
+	}
+	return cmp.Or(env.Appliance.Status().Version, cfg.Version)
 }

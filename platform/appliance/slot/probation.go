@@ -21,6 +21,7 @@ const (
 	Address                     // an interface has a routable address
 	Router                      // a gateway is reachable
 	Peer                        // another node of the cluster is reachable
+	Centre                      // the node can log in to the centre of its fleet
 )
 
 // Health is the result of a machine's health check.
@@ -47,6 +48,8 @@ func (h Health) lacks(before Health) string {
 		return "no other node can be reached"
 	case before.Joined && !h.Joined:
 		return "the node has not rejoined its cluster"
+	case missing&Centre != 0:
+		return "the node cannot reach the centre of its fleet"
 	}
 	return ""
 }

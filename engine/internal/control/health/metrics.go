@@ -23,15 +23,20 @@ func (r *Reporter) MetricsSection() console.Section {
 
 func (r *Reporter) serveMetrics(w http.ResponseWriter, request *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	r.WriteMetrics(request.Context(), w)
+}
+
+// WriteMetrics writes the content of /metrics.
+func (r *Reporter) WriteMetrics(ctx context.Context, w io.Writer) {
 	disks := r.deps.Disks
 	disks.WriteMetrics(w)
 	if disks.Stalled() == nil {
-		r.writeMetrics(request.Context(), w)
+		r.writeMetrics(ctx, w)
 		return
 	}
 	var all strings.Builder
 	text := "cairn_ready 0\n"
-	if disks.Collect(func() { r.writeMetrics(request.Context(), &all) }) {
+	if disks.Collect(func() { r.writeMetrics(ctx, &all) }) {
 		text = all.String()
 	}
 	_, _ = io.WriteString(w, text) // fails only if the client has disconnected

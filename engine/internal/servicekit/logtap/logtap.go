@@ -105,6 +105,13 @@ func (t *sink) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
+// Lines returns the lines that the tap holds.
+func (t *Tap) Lines() []Line {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.lines)
+}
+
 // Read waits for the lines that the named reader has not read yet, and returns none if the context
 // ends first. A new reader starts at the oldest line. missed counts the lines that a known reader has
 // lost.

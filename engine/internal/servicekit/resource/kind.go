@@ -105,6 +105,8 @@ type Kind struct {
 	Delete func(context.Context, *Run, *Change) error
 	// Download writes the file that belongs to a resource.
 	Download func(ctx context.Context, name string, w io.Writer) error
+	// Trial is nil unless putting the old values undoes a change without a loss.
+	Trial *Trial
 }
 
 // Run is what the changes of one request share.

@@ -54,6 +54,7 @@ type Plan struct {
 
 	file    []v1.SiteTable
 	idBytes int
+	held    []string // the IDs whose entries in the Record stay
 }
 
 // NewPlan compares a file with a cluster. The kinds must be ordered by stage.

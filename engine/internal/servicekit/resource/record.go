@@ -37,6 +37,10 @@ func (r Record) Finish(kinds []*Kind, p *Plan, have State) Record {
 			next[id] = digest
 		}
 	}
+	for _, id := range p.held {
+		next[id] = r[id]
+	}
+	Compact(next)
 	for _, c := range p.Changes {
 		if c.Blocked {
 			next[c.Resource] = pending

@@ -17,7 +17,7 @@ func (s *Settings) Kinds() []*resource.Kind {
 	return []*resource.Kind{{
 		Name: s.Schema.Name, Single: s.Single != "", Stage: resource.Reporting, Read: s.describe, Resolve: s.resolve,
 		Secret: func(_ resource.Values, key string) bool { return s.Schema.IsSecret(key) },
-		Loss:   s.loss, Identity: s.Identity, Check: s.check, Put: s.apply,
+		Loss:   s.loss, Identity: s.Identity, Check: s.check, Put: s.apply, Trial: &resource.Trial{Reveal: s.reveal},
 		Delete: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {
 			_, err := s.Delete(ctx, c.Name)
 			return err
@@ -45,6 +45,11 @@ func (s *Settings) describe(context.Context) (map[string]resource.Values, error)
 		}
 	}
 	return all, err
+}
+
+func (s *Settings) reveal(name string, _ resource.Values) (resource.Values, error) {
+	all, err := s.All()
+	return all[name], err
 }
 
 // complete is unmask with the errors of a site file.

@@ -18,6 +18,8 @@ type Meter struct {
 	BytesPerSecond int64
 	// Bytes is incremented for each byte, and Connections for as long as a connection is open.
 	Bytes, Connections *atomic.Int64
+	// Opened counts all connections so far.
+	Opened atomic.Int64
 
 	mu    sync.Mutex // protects the fields below
 	paid  time.Time  // when the bytes so far will have been earned
@@ -36,6 +38,7 @@ func (m *Meter) Dial(ctx context.Context, address string) (net.Conn, error) {
 // Wrap takes over a TCP connection that the caller has opened.
 func (m *Meter) Wrap(c net.Conn) net.Conn {
 	m.Connections.Add(1)
+	m.Opened.Add(1)
 	metered := &meteredConn{Conn: c, meter: m}
 	metered.open, metered.cancel = context.WithCancel(context.Background())
 	m.mu.Lock()

@@ -27,6 +27,9 @@ func (r routes) add(t *api.Table) {
 	api.Handle(t, route("getFleetLink", http.MethodGet, "/fleet/link", "Get the settings and the status of this site's reports", api.Admins), r.getLink)
 	api.Handle(t, route("setFleetLink", http.MethodPut, "/fleet/link", "Make this cluster report to a centre", api.Admins), r.setLink)
 	api.Handle(t, route("deleteFleetLink", http.MethodDelete, "/fleet/link", "Stop reporting, and delete the login", api.Admins), r.deleteLink)
+	probe := route("probeFleetLink", http.MethodPost, "/fleet/link/probe", "Log in to the centre from this node, on a new connection", api.Admins)
+	probe.Timeout = reporter.ProbeTimeout
+	api.Handle(t, probe, r.probeLink)
 }
 
 func (r routes) listSites(ctx context.Context, in *struct{ api.PageRequest }) (api.Page[v1.FleetSite], error) {
@@ -52,4 +55,11 @@ func (r routes) setLink(ctx context.Context, in *struct{ Body v1.FleetLinkSettin
 func (r routes) deleteLink(ctx context.Context, _ *struct{}) (api.None, error) {
 	_, err := r.store.Delete(ctx, "")
 	return api.None{}, api.ChangeProblem(err)
+}
+
+func (r routes) probeLink(ctx context.Context, _ *struct{}) (api.None, error) {
+	if err := r.reporter.Probe(ctx); err != nil {
+		return api.None{}, api.WithStatus(http.StatusConflict, err)
+	}
+	return api.None{}, nil
 }

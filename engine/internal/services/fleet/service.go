@@ -1,5 +1,5 @@
-// Package fleet is the service for fleet health. A cluster is a site if it has a link (packages link
-// and reporter), and a centre if it has a site's topic (package centre). It may be both.
+// Package fleet is the service for fleets. A cluster is a site if it has a link (packages link,
+// reporter and orders), and a centre if it has a site's topic (package centre). It may be both.
 //
 // This package only wires and serves routes, and starts no goroutine.
 package fleet
@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"cairn/engine/doctor"
+	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/services/fleet/centre"
 	"cairn/engine/internal/services/fleet/link"
@@ -21,7 +22,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		return service.Service{}, err
 	}
 	store := link.NewStore(env)
-	site, err := reporter.Open(cfg.NodeID, env, store)
+	site, err := reporter.Open(cfg, env, store)
 	if err != nil {
 		stopMonitor()
 		return service.Service{}, err
@@ -32,6 +33,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		Findings: func() []doctor.Finding { return append(site.Findings(), monitor.Findings()...) },
 		Backup:   store,
 		Kinds:    store.Kinds(),
+		Offers:   offer.Set{service.Centre(site)},
 		Start:    site.Start,
 		Close:    func() { site.Close(); stopMonitor() },
 	}, nil

@@ -22,6 +22,7 @@ type attempt struct {
 	site    *site
 	request *v1.SiteRequest
 	run     resource.Run
+	adjust  func(*resource.Plan, resource.Record) // nil unless the request is an order
 
 	// prepare sets these.
 	owned  resource.Record
@@ -30,6 +31,11 @@ type attempt struct {
 }
 
 func (s *site) apply(ctx context.Context, q *v1.SiteRequest, files map[string][][]byte) (v1.SitePlan, error) {
+	return (&attempt{site: s, request: q}).apply(ctx, files)
+}
+
+func (a *attempt) apply(ctx context.Context, files map[string][][]byte) (v1.SitePlan, error) {
+	s, q := a.site, a.request
 	// The caller has full access. A lease in its name would end when the file changes its password.
 	access := host.Request{Protocol: host.Kafka, Unlimited: true}
 	access.Principal.Owner = true
@@ -39,7 +45,7 @@ func (s *site) apply(ctx context.Context, q *v1.SiteRequest, files map[string][]
 	}
 	defer lease.End()
 	ctx = lease.Context()
-	a := &attempt{site: s, request: q, run: resource.Run{Files: files, Security: s.access.Security(ctx)}}
+	a.run = resource.Run{Files: files, Security: s.access.Security(ctx)}
 	if a.run.Kafka, err = lease.Kafka(); err != nil {
 		return v1.SitePlan{}, err
 	}
@@ -82,6 +88,9 @@ func (a *attempt) prepare(ctx context.Context) (proceed bool, err error) {
 		}
 	}
 	a.plan = resource.NewPlan(s.kinds(), q.Tables, have, a.owned)
+	if a.adjust != nil {
+		a.adjust(a.plan, a.owned)
+	}
 	if len(q.Tables) == 0 && len(a.plan.Changes) > 0 {
 		a.plan.Refuse(resource.NoTable, "site file", errors.New("it has no tables, and would remove everything that the last file owns"))
 	}

@@ -47,7 +47,7 @@ type site struct {
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s := &site{env: env, store: metastore.New(env.Ensemble), serving: make(chan struct{}, 1), fileBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8))}
 	s.lock, s.access = newLock(cfg.NodeID, s.store, env.Host), kinds.Access{NodeID: cfg.NodeID, Env: env}
-	opened := service.Service{Routes: s.addRoutes, Backup: backup{recordPath}}
+	opened := service.Service{Routes: s.addRoutes, Backup: backup{recordPath}, Offers: s.offers()}
 	if env.Broker != nil {
 		opened.Kinds, opened.Findings = kinds.All(env.Broker.Catalog, env.Accounts.Users, cfg.Limits.Storage.PartitionsMax, offer.Find[service.SetReplicationFactor](env.Offers)), s.findings
 	}

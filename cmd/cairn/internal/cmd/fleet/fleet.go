@@ -12,13 +12,14 @@ import (
 // Command returns `cairn fleet`.
 func Command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "fleet", Short: "Watch the health of many sites from a central cluster",
+		Use: "fleet", Short: "Watch, change and update many sites through a central cluster",
 		Long: "Each site sends a short report to the centre every two minutes, over a connection that the site\n" +
-			"opens. The centre may be any Kafka cluster. Run add, remove and status against the centre, and\n" +
-			"link and unlink against a site.",
+			"opens. The centre may be any Kafka cluster. After `cairn fleet init`, sites also fetch your\n" +
+			"signed orders from it. Run link and unlink against a site, and the others against the centre.",
 	}
 	cli.Group(c)
 	c.AddCommand(addCommand(), removeCommand(), cli.Repeatable(statusCommand()), linkCommand(), unlinkCommand())
+	c.AddCommand(initCommand(), diagnoseCommand(), diffCommand(), pushCommand(), updateCommand(), rotateCommand(), cancelCommand())
 	return c
 }
 

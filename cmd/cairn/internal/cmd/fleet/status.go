@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
 	"cairn/engine/api/fleet"
+	"cairn/engine/api/fleet/order"
 )
 
 func statusCommand() *cobra.Command {
@@ -30,8 +30,7 @@ func statusCommand() *cobra.Command {
 	cli.AddBootstrap(c)
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		now := time.Now() // before the reading, which may be slow
-		at := fleet.Client{Any: client, Broker: func(id int32) kmsg.Requestor { return client.Broker(int(id)) }}
-		histories, err := new(fleet.Reader).Read(c.Context(), at, args)
+		histories, err := new(fleet.Reader).Read(c.Context(), clientOf(client), args)
 		switch {
 		case err != nil:
 			return err
@@ -67,6 +66,7 @@ func printSites(out cli.Printer, sites []api.FleetSite) error {
 		return nil
 	}
 	var rows [][]any
+	withOrders := slices.ContainsFunc(sites, func(s api.FleetSite) bool { return s.Report != nil && s.Report.OrderSerial != nil })
 	for _, site := range sites {
 		version, nodes, disk, backlog, backup := "", "-", "-", "-", "-"
 		if r := site.Report; r != nil {
@@ -78,14 +78,38 @@ func printSites(out cli.Printer, sites []api.FleetSite) error {
 				backup = ago(new(*r.BackupAgeSeconds + *site.AgeSeconds))
 			}
 		}
-		rows = append(rows, []any{site.Name, site.State, ago(site.AgeSeconds), cmp.Or(version, "-"), nodes, disk, backlog, backup, cmp.Or(site.Reason, "-")})
+		row := []any{site.Name, site.State, ago(site.AgeSeconds), cmp.Or(version, "-"), nodes, disk, backlog, backup}
+		state, cause := mainOrder(site.Report)
+		if withOrders {
+			row = append(row, state)
+		}
+		rows = append(rows, append(row, cmp.Or(site.Reason, cause, "-")))
 	}
-	return out.Table([]string{"SITE", "STATE", "REPORTED", "VERSION", "NODES", "DISK", "BACKLOG", "BACKUP", "REASON"}, rows)
+	headings := []string{"SITE", "STATE", "REPORTED", "VERSION", "NODES", "DISK", "BACKLOG", "BACKUP"}
+	if withOrders {
+		headings = append(headings, "ORDER")
+	}
+	return out.Table(append(headings, "REASON"), rows)
+}
+
+// mainOrder describes the first order that has failed, or else the one with the highest serial.
+func mainOrder(r *api.FleetReport) (state, cause string) {
+	if r == nil || len(r.Orders) == 0 {
+		return "-", ""
+	}
+	o := slices.MaxFunc(r.Orders, func(a, b api.FleetOrder) int { return cmp.Compare(a.Serial, b.Serial) })
+	if i := slices.IndexFunc(r.Orders, func(o api.FleetOrder) bool { return order.Failed(o.State) && !order.Outdated(o) }); i >= 0 {
+		o = r.Orders[i]
+	}
+	return o.Kind + " " + o.State, o.Cause
 }
 
 func printFindings(out cli.Printer, r *api.FleetReport) {
-	if r.ProblemCount > 0 || r.Notes != nil {
+	if r.ProblemCount > 0 || r.Notes != nil || r.Orders != nil {
 		out.Line("")
+	}
+	for _, o := range r.Orders {
+		out.Line(strings.TrimSuffix(fmt.Sprintf("order %d, %s: %s: %s", o.Serial, o.Kind, o.State, o.Cause), ": "))
 	}
 	for _, p := range r.Problems {
 		out.Line(fmt.Sprintf("bad   %s: %s", p.Subject, p.Text))

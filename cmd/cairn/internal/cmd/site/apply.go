@@ -2,29 +2,22 @@ package site
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/siteops"
 	"cairn/engine/api"
 	"cairn/engine/api/sitefile"
-	"cairn/platform/plaintext"
 )
 
 // options are the flags that diff and apply share.
-type options struct {
-	variables    []string
-	variableFile string
-}
+type options struct{ siteops.Loader }
 
 func (o *options) add(c *cobra.Command) *cobra.Command {
-	c.Flags().StringArrayVar(&o.variables, "var", nil, "set a variable, as NAME=VALUE (repeatable)")
-	c.Flags().StringVar(&o.variableFile, "var-file", "", "TOML file with variables; --var overrides them")
+	o.AddVariables(c)
+	c.Flags().StringVar(&o.VariableFile, "var-file", "", "TOML file with variables; --var overrides them")
 	cli.AddHTTP(c)
 	return c
 }
@@ -41,13 +34,7 @@ func DiffCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			plan, err := o.send(c, args[0], api.SiteRequest{DryRun: true})
-			if exit, ok := errors.AsType[*cli.ExitError](err); err != nil && (!ok || exit.Code == cli.ExitFailed) {
-				return cli.Usage("%w", err) // 1 must mean only that there are differences
-			}
-			if err == nil && len(plan.Changes) > 0 {
-				return fmt.Errorf("found %s", cli.Count(len(plan.Changes), "difference"))
-			}
-			return err
+			return siteops.DiffResult(len(plan.Changes), err)
 		},
 	})
 }
@@ -83,9 +70,9 @@ func ApplyCommand() *cobra.Command {
 
 // send sends a file to the node, and prints the plan.
 func (o *options) send(c *cobra.Command, name string, q api.SiteRequest) (plan api.SitePlan, _ error) {
-	f, err := o.load(c, name)
+	f, err := o.Load(c, name)
 	if err != nil {
-		return plan, cli.Usage("%w", err)
+		return plan, err
 	}
 	call, err := connect(c)
 	if err == nil && slices.ContainsFunc(f.Tables, func(t api.SiteTable) bool { return t.Kind == "user" }) {
@@ -103,35 +90,5 @@ func (o *options) send(c *cobra.Command, name string, q api.SiteRequest) (plan a
 	} else if err != nil {
 		return plan, err
 	}
-	return plan, printPlan(c, &plan, len(f.Kept))
-}
-
-func (o *options) load(c *cobra.Command, name string) (*sitefile.File, error) {
-	sources := sitefile.Sources{Variables: map[string]string{}, LookupEnv: os.LookupEnv, ReadFile: func(other string, bytesMax int64) ([]byte, error) {
-		if !filepath.IsAbs(other) {
-			other = filepath.Join(filepath.Dir(name), other)
-		}
-		return cli.ReadInput(c, other, bytesMax)
-	}}
-	if o.variableFile != "" {
-		content, err := plaintext.ReadFile(o.variableFile)
-		if err == nil {
-			sources.Variables, err = sitefile.ParseVariables(o.variableFile, content)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	for _, text := range o.variables {
-		variable, value, ok := strings.Cut(text, "=")
-		if !ok || value == "" { // an unset shell variable must not reset a setting
-			return nil, fmt.Errorf("--var is %q, want NAME=VALUE", text)
-		}
-		sources.Variables[variable] = value
-	}
-	content, err := cli.ReadInput(c, name, plaintext.BytesMax)
-	if err != nil {
-		return nil, err
-	}
-	return sitefile.Parse(name, content, sources)
+	return plan, siteops.PrintPlan(c, &plan, len(f.Kept))
 }

@@ -87,5 +87,8 @@ func test(ctx context.Context, env *task.Env) []task.Check {
 	} else {
 		listing.Err = err
 	}
+	if task.TestMayWrite(ctx) {
+		return []task.Check{check, listing, {Name: "store an object", Err: t.Put(ctx, objects.Marker, []byte("cairn writes scheduled backups here.\n"))}}
+	}
 	return []task.Check{check, listing}
 }

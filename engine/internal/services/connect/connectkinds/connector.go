@@ -55,7 +55,7 @@ type connectors struct {
 
 func (a connectors) kind() *resource.Kind {
 	return &resource.Kind{
-		Name: a.table, Stage: resource.Tasks, Read: a.read, Resolve: a.resolve, Loss: a.loss, Identity: identityKeys(a.table), Leave: pause, Check: a.check,
+		Name: a.table, Stage: resource.Tasks, Read: a.read, Resolve: a.resolve, Loss: a.loss, Identity: identityKeys(a.table), Leave: pause, Check: a.check, Trial: a.trial(),
 		Secret: func(v resource.Values, key string) bool {
 			return a.runtime.Masked(a.configOf("", v))[key] == settings.Mask
 		},

@@ -20,6 +20,7 @@ type transforms struct {
 func (a transforms) kind() *resource.Kind {
 	k := a.connectors.kind()
 	k.Resolve, k.Loss, k.Check, k.Put = a.resolve, a.loss, a.check, a.put
+	k.Trial = nil // a transform has state, so its old settings do not undo a change
 	return k
 }
 

@@ -70,7 +70,7 @@ func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transf
 		Backup:       stored.Backup{},
 		Kinds:        connectkinds.All(r, transforms, env.Broker.Catalog), // unused without a broker
 		Registration: stored.Workers + "/" + strconv.Itoa(int(cfg.NodeID)),
-		Offers:       offer.Set{r, transformapi.JQ(transforms), fleetFigures(r)},
+		Offers:       offer.Set{r, transformapi.JQ(transforms), fleetFigures(r), supportFile(r)},
 		Drain:        stop,
 		Close:        func() { stop(context.Background()) },
 	}

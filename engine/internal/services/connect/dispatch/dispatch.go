@@ -224,7 +224,7 @@ func (d *Dispatcher) pause(ctx context.Context, t *trial, r Result) error {
 	switch {
 	case !d.classifier.Confirming():
 		if t.failures == 0 && r.Signal == peer.Rejected {
-			d.env.Log.Warn("the server rejects a record, and has accepted no other", "error", cmp.Or(r.Reason, r.Err))
+			d.env.Log.Warn("the server rejects a record, and has accepted no other", "reason", cmp.Or(r.Reason, r.Err))
 		}
 		d.peer.Failed(ctx, r.Err, r.Delay)
 	case r.Signal == peer.Unexplained:

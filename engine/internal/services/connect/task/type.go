@@ -134,3 +134,14 @@ func (p permanent) Unwrap() []error { return []error{p.error, ErrPermanent} }
 // Permanent marks an error of Run that needs an operator. The task stays failed until it is
 // restarted or reconfigured.
 func Permanent(err error) error { return permanent{err} }
+
+type testWriteKey struct{}
+
+// AllowTestWrite returns a context in which Type.Test may store something harmless at the remote
+// system. A trial needs that of a type that may not write anything else for hours.
+func AllowTestWrite(ctx context.Context) context.Context {
+	return context.WithValue(ctx, testWriteKey{}, true)
+}
+
+// TestMayWrite reports whether a context comes from AllowTestWrite.
+func TestMayWrite(ctx context.Context) bool { return ctx.Value(testWriteKey{}) != nil }

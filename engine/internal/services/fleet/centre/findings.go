@@ -64,7 +64,7 @@ var kinds = []kind{
 // Findings implements service.Service.Findings. It does not wait for Kafka.
 func (m *Monitor) Findings() []doctor.Finding {
 	r := m.latest.Load()
-	found := diagnose(r.diagnosed, r.groups)
+	found := append(diagnose(r.diagnosed, r.groups), diagnoseOrders(r.sites)...)
 	if m.deps.CA != nil {
 		found = append(found, diagnoseTrust(r.sites, m.deps.CA())...)
 	}

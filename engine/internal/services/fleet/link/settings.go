@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/api/fleet"
+	"cairn/engine/api/fleet/order"
 	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/settings"
 )
@@ -21,12 +22,22 @@ func Type() settings.Schema {
 			Name: "interval", Kind: settings.Duration, Default: fleet.IntervalDefault.String(), Min: int64(fleet.IntervalMin), Max: int64(fleet.IntervalMax),
 			Doc: "The time between two reports.",
 		},
+		{Name: order.KeysSetting, Kind: settings.List, Doc: "The owner's public keys. Without them, the site accepts no orders."},
+		{Name: order.IdentitySetting, Secret: true, Check: order.CheckIdentity, Doc: "The age identity that decrypts the site's orders."},
 	}, remotekafka.Settings()...)}
 }
 
 func validate(c settings.Config) error {
 	if c.Duration("interval")%time.Second != 0 {
 		return settings.Invalid("interval", "%s is not a whole number of seconds", c.String("interval"))
+	}
+	for _, key := range c.List(order.KeysSetting) {
+		if err := order.CheckKey(key); err != nil {
+			return settings.Invalid(order.KeysSetting, "%v", err)
+		}
+	}
+	if c.Has(order.KeysSetting) && !c.Has(order.IdentitySetting) {
+		return settings.Invalid(order.IdentitySetting, "%s needs this setting", order.KeysSetting)
 	}
 	return remotekafka.Validate(c, false)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/engine/api/fleet/order"
 	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/outbound"
@@ -32,7 +33,22 @@ func NewStore(env *service.Env) *table.Settings {
 	s.MayPut = func(ctx context.Context) error { return checkReleases(ctx, env) }
 	s.Loss = "ends the reports, and deletes the site's copy of its login"
 	s.Identity = []string{"site"}
-	s.UpdateLoss = outbound.TLSLoss
+	s.UpdateLoss = func(have, want map[string]string) string {
+		if have[order.KeysSetting] != "" && want[order.KeysSetting] == "" {
+			return "makes the site ignore its owner's orders"
+		}
+		return outbound.TLSLoss(have, want)
+	}
+	s.Admit = func(_ string, values map[string]string) error {
+		stored, _ := s.All() // the write fails too
+		if values[order.KeysSetting] == "" || stored[""][order.KeysSetting] != "" {
+			return nil
+		}
+		if err := env.Require(feature.Orders, feature.KnownNodes); err != nil { // an older leader would not even report
+			return fmt.Errorf("%w: %w", ErrOlderRelease, err)
+		}
+		return nil
+	}
 	return s
 }
 

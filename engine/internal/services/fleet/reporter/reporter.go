@@ -1,5 +1,5 @@
 // Package reporter sends a site's reports to its centre. The ensemble's leader reports for the
-// cluster. Without a quorum, each node reports for itself.
+// cluster. Without a quorum, each node reports for itself. After each report, it checks for orders.
 //
 // A report is made when it is sent, and is never stored: an uplink would stop without a quorum, with
 // a full disk and at its monthly limit, and would then replay outdated reports.
@@ -19,14 +19,16 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/api/backoff"
 	"cairn/engine/api/fleet"
+	"cairn/engine/api/fleet/order"
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/servicekit/host"
-	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/servicekit/table"
+	"cairn/engine/internal/services/fleet/centreclient"
 	"cairn/engine/internal/services/fleet/link"
+	"cairn/engine/internal/services/fleet/orders"
 )
 
 const (
@@ -43,7 +45,10 @@ type Reporter struct {
 	env         *service.Env
 	unsubscribe func()
 	started     chan struct{}
+	orders      *orders.Runner
+	nonce       uint64 // of FleetReport.Sender
 	running     sync.WaitGroup
+	reporting   sync.Mutex // held by a session's goroutine, so that the next begins after it has ended
 
 	session      atomic.Pointer[session] // nil without a link; only follow writes it
 	networkBytes atomic.Int64
@@ -67,8 +72,11 @@ type outcome struct {
 }
 
 // Open follows the link's settings.
-func Open(node int32, env *service.Env, store *table.Settings) (_ *Reporter, err error) {
-	r := &Reporter{node: node, env: env, started: make(chan struct{})}
+func Open(cfg service.Config, env *service.Env, store *table.Settings) (_ *Reporter, err error) {
+	r := &Reporter{node: cfg.NodeID, env: env, started: make(chan struct{}), nonce: rand.Uint64()}
+	if r.orders, err = orders.Open(cfg, env, store, r); err != nil {
+		return nil, err
+	}
 	env.Host.Answer(link.StatusQuery, host.Decoded(func(zxid int64) (any, error) { return r.localStatus(zxid), nil }))
 	r.unsubscribe, err = store.Follow(r.follow)
 	return r, err
@@ -84,6 +92,7 @@ func (r *Reporter) Close() {
 		s.cancel()
 	}
 	r.running.Wait()
+	r.orders.Close()
 }
 
 // follow runs under the ensemble's lock. It keeps the settings, because the tree cannot be read
@@ -132,26 +141,28 @@ func (r *Reporter) run(ctx context.Context, s *session) {
 	case <-time.After(min(startGrace, fleet.MissedMax*config.Duration("interval"))):
 	case <-ctx.Done():
 	}
-	out := sender{remote: outbound.Remote{Config: config, Clock: r.env.Clock, Log: r.env.Observer.Log}, bytes: &r.networkBytes}
-	defer out.close()
-	trust := remotekafka.TrustOf(s.values)
-	plan, nonce := schedule{interval: config.Duration("interval")}, rand.Uint64()
+	r.reporting.Lock()
+	defer r.reporting.Unlock()
+	client, plan := r.clientOf(config), schedule{interval: config.Duration("interval")}
+	defer client.Close()
+	defer r.orders.Forget()
 	for ctx.Err() == nil {
 		status, now := r.env.Ensemble.Status(), r.env.Clock.Now().Mono
 		switch {
 		case plan.due(roleOf(&status), now):
-			restarting := r.env.Shutdowns.Within(restartGrace) // nodes may return or stop during the collection
-			report := collect(ctx, r.env, trust)
-			demoteRestarts(&report, append(restarting, r.env.Shutdowns.Within(restartGrace)...))
-			report.Node, report.Quorum, report.IntervalSeconds = r.node, plan.role == leader, int32(plan.interval/time.Second)
-			report.Sender = strconv.FormatUint(nonce+status.Term, 36)
-			plan.attempted(r.send(ctx, s, &out, report), now, rand.Float64())
+			report := r.report(ctx, s, config, status.Term, plan.role == leader)
+			plan.attempted(r.send(ctx, s, config, client, report), now, rand.Float64())
 		case plan.role == follower:
-			out.close()
+			client.Close()
+			client.Rewind()
+			r.orders.Forget()
 			s.outcome.Store(nil)
 			backoff.Sleep(ctx, min(roleCheckInterval, plan.interval))
 		default:
 			backoff.Sleep(ctx, min(roleCheckInterval, plan.next-now))
+			if r.orders.Changed() {
+				plan.hurry()
+			}
 		}
 	}
 }
@@ -166,14 +177,28 @@ func roleOf(s *ensemble.Status) role {
 	return follower
 }
 
-func (r *Reporter) send(ctx context.Context, s *session, out *sender, report api.FleetReport) (succeeded bool) {
+func (r *Reporter) report(ctx context.Context, s *session, config settings.Config, term uint64, quorum bool) []byte {
+	states, serial := r.orders.Describe()              // first, so that no finding is older than an order's state
+	restarting := r.env.Shutdowns.Within(restartGrace) // nodes may return or stop during the collection
+	report := collect(ctx, r.env, remotekafka.TrustOf(s.values))
+	demoteRestarts(&report, append(restarting, r.env.Shutdowns.Within(restartGrace)...))
+	report.Node, report.Quorum, report.IntervalSeconds = r.node, quorum, int32(config.Duration("interval")/time.Second)
+	report.Sender = strconv.FormatUint(r.nonce+term, 36)
+	if config.Has(order.KeysSetting) {
+		report.Orders, report.OrderSerial = states, new(api.Int64(serial))
+	}
+	return fleet.Encode(report)
+}
+
+func (r *Reporter) send(ctx context.Context, s *session, config settings.Config, client *centreclient.Client, report []byte) (succeeded bool) {
 	limited, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	err := out.send(limited, fleet.Encode(report))
+	err := client.Report(limited, report)
 	if err == nil {
 		r.record(s, "")
+		r.orders.Poll(limited, config, client)
 	} else if ctx.Err() == nil {
-		r.record(s, out.remote.Config.Redact(err.Error()))
+		r.record(s, err.Error())
 	}
 	return err == nil
 }

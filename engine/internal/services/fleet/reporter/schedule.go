@@ -50,3 +50,10 @@ func (s *schedule) attempted(succeeded bool, began time.Duration, random float64
 	}
 	s.next = began + time.Duration(float64(delay)*(0.95+random/10))
 }
+
+// hurry makes a leader's next report due now, unless reports are failing.
+func (s *schedule) hurry() {
+	if s.role == leader && s.failures == 0 {
+		s.next = 0
+	}
+}

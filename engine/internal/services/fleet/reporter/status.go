@@ -71,6 +71,10 @@ func (r *Reporter) Findings() []doctor.Finding {
 	if s == nil {
 		return nil
 	}
+	return append(r.linkFindings(s), r.orders.Findings()...)
+}
+
+func (r *Reporter) linkFindings(s *session) []doctor.Finding {
 	status := r.status(context.Background(), s)
 	switch {
 	case status == nil:

@@ -156,7 +156,7 @@ export async function stream<R extends RouteName>(route: R, args: Args<R>, onIte
 }
 
 /** Sends a file, and reports the share that has been sent. Only XMLHttpRequest can do that over HTTP/1.1. */
-export function upload(route: RouteName, file: Blob, onProgress: (ratio: number) => void, signal: AbortSignal): Promise<void> {
+export function upload<R extends RouteName>(route: R, file: Blob, onProgress: (ratio: number) => void, signal: AbortSignal): Promise<Result<R>> {
   const { method, path } = resolve(route, {})
   return new Promise((done, fail) => {
     const request = new XMLHttpRequest()
@@ -167,7 +167,7 @@ export function upload(route: RouteName, file: Blob, onProgress: (ratio: number)
     request.onloadend = () => {
       if (request.status === 0) fail(unreachable())
       else if (request.status >= 300) fail(errorOf(request.status, request.responseText))
-      else done()
+      else done(request.responseText ? JSON.parse(request.responseText) : undefined)
     }
     signal.addEventListener('abort', () => request.abort())
     request.send(file)

@@ -231,7 +231,7 @@ function Update({ status, onClose }: { status: ApplianceStatus; onClose: () => v
     <FormDialog title="Update this machine" submit="Install and reboot" onClose={onClose} onSubmit={install}>
       <p>
         The machine checks the signature, and reboots into the new version. It goes back to this version if the new one fails. In a cluster,
-        update one machine at a time.
+        choose Update all on the Nodes page instead.
       </p>
       <FileField label="Update file" required hint={`A signed .update file for the board ${status.board}.`} onChange={setFile} />
       {sent !== undefined && <progress aria-label="Upload" value={sent} />}

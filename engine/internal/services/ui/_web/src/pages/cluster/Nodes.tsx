@@ -6,6 +6,7 @@ import { capitalize, dateTime, plural } from '../../lib/format'
 import { useSession } from '../../lib/session'
 import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice, Page, Text, toast } from '../../ui'
 import { Adopt } from './Adopt'
+import { UpdateDialog, UpdateProgress } from './ClusterUpdate'
 import { AddNode, JoinCluster } from './Joining'
 import { isRemoved, NodeTable } from './NodeTable'
 import { Rebalancing } from './Rebalancing'
@@ -13,9 +14,9 @@ import { Rebalancing } from './Rebalancing'
 const isStandalone = (cluster: ClusterStatus) => cluster.nodes.length === 1 && !cluster.nodes[0]?.address
 
 export function Nodes() {
-  const { admin } = useSession()
+  const { admin, appliance } = useSession()
   const cluster = useQuery('GET /cluster', {}, 3000)
-  const [dialog, setDialog] = useState<'add' | 'join' | 'backup'>()
+  const [dialog, setDialog] = useState<'add' | 'join' | 'backup' | 'update'>()
   const [evicted, setEvicted] = useState<NodeEviction>()
   const [adopting, setAdopting] = useState<{ replacing: number }>()
   const close = () => setDialog(undefined)
@@ -74,6 +75,7 @@ export function Nodes() {
       <Button icon="download" onClick={() => setDialog('backup')}>
         Back up
       </Button>
+      {appliance && <Button icon="upload" onClick={() => setDialog('update')}>Update all</Button>}
       {isStandalone(status) && <Button onClick={() => setDialog('join')}>Join a cluster</Button>}
       {!isStandalone(status) && <Button onClick={() => setAdopting({ replacing: 0 })}>Adopt a machine</Button>}
       <Button kind="primary" icon="plus" onClick={() => setDialog('add')}>
@@ -83,6 +85,7 @@ export function Nodes() {
   )
   return (
     <Page title="Nodes" actions={actions}>
+      {appliance && <UpdateProgress />}
       <Load query={cluster}>
         {(data) => (
           <>
@@ -99,6 +102,7 @@ export function Nodes() {
         )}
       </Load>
       {dialog === 'add' && status && <AddNode cluster={status} standalone={isStandalone(status)} onClose={close} />}
+      {dialog === 'update' && <UpdateDialog onClose={close} />}
       {dialog === 'join' && <JoinCluster onClose={close} />}
       {dialog === 'backup' && <Backup quorum={status?.quorum !== false} onClose={close} />}
       {adopting && status && <Adopt cluster={status} {...adopting} onClose={() => setAdopting(undefined)} />}

@@ -1,10 +1,11 @@
 import './cluster.css'
+import { download } from '../../api/client'
 import { useQuery } from '../../api/hooks'
 import type { ClusterStatus, DoctorReport, Finding } from '../../api/schema'
 import { capitalize, compact, count, missing, plural, rate, seconds } from '../../lib/format'
 import { href } from '../../lib/router'
 import { useSession } from '../../lib/session'
-import { Card, Empty, Icon, Load, Message, Notice, Page, Stat, Stats } from '../../ui'
+import { Button, Card, Empty, Icon, Load, Message, Notice, Page, Stat, Stats } from '../../ui'
 import { recent } from './history'
 import { Metrics, useHistory } from './Metrics'
 import { isRemoved, NodeTable } from './NodeTable'
@@ -32,7 +33,7 @@ function ClusterOverview() {
     <Page
       title="Overview"
       description={status && `Cluster ${status.id}, as seen by node ${status.node}`}
-      actions={useSession().admin && <SiteNameButton />}
+      actions={useSession().admin && <><Button icon="download" onClick={() => download('GET /support-bundle', {}, 'cairn-support.tar.gz')}>Support bundle</Button><SiteNameButton /></>}
     >
       {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
       {doctor.data?.findings.filter(isExposure).map((f) => (

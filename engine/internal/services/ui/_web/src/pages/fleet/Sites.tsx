@@ -1,6 +1,6 @@
 import { all } from '../../api/client'
 import { useLoad } from '../../api/hooks'
-import type { FleetReport, FleetSite } from '../../api/schema'
+import type { FleetOrder, FleetReport, FleetSite } from '../../api/schema'
 import { capitalize, count, duration, missing, plural } from '../../lib/format'
 import { setParams, useParam } from '../../lib/router'
 import { Badge, Card, type Column, Empty, Facts, Load, Notice, Page, SearchField, Stat, Stats, Table, Text, Time, Toolbar } from '../../ui'
@@ -25,6 +25,17 @@ const versions = (site: FleetSite) => site.report?.versions?.join(', ') ?? missi
 const disk = ({ report }: FleetSite) => (report ? `${report.disk_used_percent}%` : missing)
 const unsent = ({ report }: FleetSite) => backlog(report?.backlog_records ?? '0', report?.backlog_bytes ?? '0')
 
+const failed = (order: FleetOrder) => ['refused', 'reverted', 'rejected'].includes(order.state)
+/** A failed order comes before the latest one. */
+const mainOrder = ({ report }: FleetSite) =>
+  [...(report?.orders ?? [])].sort((a, b) => Number(failed(b)) - Number(failed(a)) || Number(b.serial) - Number(a.serial))[0]
+const orderLabel = (order?: FleetOrder) => (order ? capitalize(`${order.kind} ${order.state}`) : '')
+
+function OrderBadge({ order }: { order?: FleetOrder }) {
+  if (!order) return <>{missing}</>
+  return <Badge tone={failed(order) ? 'bad' : order.state === 'kept' ? 'ok' : 'neutral'}>{orderLabel(order)}</Badge>
+}
+
 const columns: Column<FleetSite>[] = [
   { title: 'Site', sort: (s) => s.name, cell: (s) => <span class="breakable">{s.name}</span> },
   {
@@ -38,10 +49,12 @@ const columns: Column<FleetSite>[] = [
     grow: true,
     cell: (s) => (
       <span class="muted">
-        <Text value={capitalize(s.reason ?? '')} />
+        <Text value={capitalize(s.reason ?? mainOrder(s)?.cause ?? '')} />
       </span>
     ),
   },
+  { title: 'Order', wide: true, sort: (s) => orderLabel(mainOrder(s)), cell: (s) => <OrderBadge order={mainOrder(s)} /> },
+  { title: 'Version', wide: true, sort: versions, cell: (s) => <Text value={versions(s)} /> },
   { title: 'Disk', wide: true, numeric: true, sort: (s) => s.report?.disk_used_percent, cell: disk },
   { title: 'Backlog', wide: true, numeric: true, sort: (s) => BigInt(s.report?.backlog_records ?? 0), cell: unsent },
   { title: 'Backup', wide: true, numeric: true, sort: backupAge, cell: (s) => ago(backupAge(s)) },
@@ -72,7 +85,7 @@ export function Sites() {
 function Fleet({ sites }: { sites: FleetSite[] }) {
   const [filter] = useParam('filter')
   const matches = (s: FleetSite) =>
-    [s.name, states[s.state].label, s.reason ?? '', versions(s)].some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()))
+    [s.name, states[s.state].label, s.reason ?? '', versions(s), orderLabel(mainOrder(s))].some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()))
   const silent = sites.filter((s) => s.state === 'silent').length
   const bad = sites.filter((s) => states[s.state].tone === 'bad').length - silent
   return (
@@ -107,6 +120,11 @@ function Detail({ site }: { site: FleetSite }) {
   return (
     <div class="stack">
       {report && <Problems report={report} />}
+      {report?.orders?.map((order, i) => (
+        <p key={i}>
+          <OrderBadge order={order} /> <Text value={`Order ${order.serial}${order.cause ? `: ${order.cause}` : ''}`} />
+        </p>
+      ))}
       <Facts
         items={[
           site.reason && ['Reason', <Text value={capitalize(site.reason)} />],

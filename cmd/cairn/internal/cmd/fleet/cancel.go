@@ -1,0 +1,65 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api"
+	"cairn/engine/api/fleet/order"
+)
+
+func cancelCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "cancel [SITE...]", Short: "Withdraw the sites' unfinished orders, and dismiss their failed ones",
+		Long: "After its next report, a site reverts a site file that is on trial, and updates no further machine.\n" +
+			"What it has already kept stays.",
+		Example: "  cairn fleet cancel shop7\n  cairn fleet cancel --all --kind update",
+	}
+	var sites selection
+	sites.add(c)
+	only := c.Flags().String("kind", "", "cancel only orders of this kind: apply, update, rotate, diff or diagnose")
+	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
+		if *only != "" && !slices.Contains(order.Kinds(), *only) {
+			return cli.Usage("--kind is %q; want apply, update, rotate, diff or diagnose", *only)
+		}
+		targets, err := o.targets(ctx, &sites, args)
+		out, cancelled := cli.NewPrinter(c), 0
+		for _, t := range targets {
+			for _, kind := range order.Kinds() {
+				if (*only != "" && kind != *only) || !t.hasOpen(kind) {
+					continue
+				}
+				sent, failure := o.send(ctx, t, kind, &order.Body{})
+				if failure == nil {
+					failure = out.Result(fmt.Sprintf("%s: sent the cancellation of its %s order", t.Name, kind), map[string]any{"site": t.Name, "kind": kind, "serial": sent.Serial})
+				}
+				err, cancelled = errors.Join(err, failure), cancelled+1
+			}
+		}
+		if err == nil && cancelled == 0 {
+			out.Line("No site has an unfinished or failed order.")
+		}
+		return err
+	})
+}
+
+// hasOpen reports whether the site has an order of a kind that is unseen, unfinished or failed. Any
+// order dismisses a record of an unknown kind, and an empty diagnose order has no other effect.
+func (t *target) hasOpen(kind string) bool {
+	r, sent := t.health.Report, t.Sent[kind]
+	if r == nil || r.OrderSerial == nil {
+		return sent != nil
+	}
+	if sent != nil && sent.StateIn(r, kind).State == "" && (!order.IsQuery(kind) || sent.Serial > int64(*r.OrderSerial)) {
+		return true
+	}
+	return slices.ContainsFunc(r.Orders, func(o api.FleetOrder) bool {
+		concerned := o.Kind == kind || (o.Kind == order.Unknown && kind == order.Diagnose)
+		return concerned && (order.Active(o.State) || order.Failed(o.State))
+	})
+}

@@ -1,0 +1,249 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/stages"
+	"cairn/engine/api/backoff"
+	"cairn/engine/api/fleet/order"
+)
+
+const (
+	pollInterval = time.Second
+	rolloutHelp  = "The sites get the order in stages. The rollout stops at the first refusal, revert, new problem or\n" +
+		"newly silent site. Offline sites get the order last, and run it when they return. After an\n" +
+		"interruption, run the same command to continue."
+)
+
+// rollout sends one kind of order to many sites, in stages.
+type rollout struct {
+	selection
+	stages string
+	soak   time.Duration
+	again  bool
+
+	kind, version string // see stages.Judge
+	// body returns a site's order. The other functions are optional. beforeSend runs just before the site
+	// gets its order, and afterKept when it has kept it. Both may run more than once.
+	body                  func(*target) (*order.Body, error)
+	beforeSend, afterKept func(*target) error
+
+	*owner
+	targets []*target
+	sites   []*participant
+	said    string
+}
+
+// participant is a site in a rollout.
+type participant struct {
+	*target
+	judge stages.Judge
+	body  *order.Body
+	said  string
+}
+
+func (r *rollout) addFlags(c *cobra.Command) {
+	r.add(c)
+	c.Flags().StringVar(&r.stages, "stages", "1,10%,100%", "how many of the sites have the order after each stage")
+	c.Flags().DurationVar(&r.soak, "soak", 10*time.Minute, "how long a stage's sites must stay well before the next stage")
+	c.Flags().BoolVar(&r.again, "again", false, "repeat the order at the sites where it has failed or, if there are none, at all sites")
+}
+
+// start selects the sites.
+func (r *rollout) start(ctx context.Context, o *owner, named []string) (err error) {
+	if _, err := stages.Sizes(r.stages, 1); err != nil {
+		return cli.Usage("--stages: %w", err)
+	}
+	r.owner = o
+	r.targets, err = o.targets(ctx, &r.selection, named)
+	return err
+}
+
+// run sends nothing unless it can make every site's order. It fails at the end if it has skipped a site.
+func (r *rollout) run(ctx context.Context) (skipped error) {
+	for _, t := range r.targets {
+		if err := t.check(); err != nil {
+			skipped = errors.Join(skipped, fmt.Errorf("skipped %w", err))
+		} else if err := r.enrol(t); err != nil {
+			return failed("site "+t.Name, err)
+		}
+	}
+	if r.sites == nil {
+		return skipped
+	}
+	if skipped != nil {
+		cli.Note(r.c, "%v", skipped)
+	}
+	if err := r.resume(ctx); err != nil {
+		return err
+	}
+	return errors.Join(r.follow(ctx), skipped)
+}
+
+func (r *rollout) enrol(t *target) error {
+	body, err := r.body(t)
+	if err != nil {
+		return err
+	}
+	p := &participant{target: t, judge: stages.Judge{Kind: r.kind, Version: r.version}, body: body}
+	id := r.signer.ID(t.ClusterID, *body)
+	if _, err := r.seal(t, r.kind, body, &stages.Sent{Serial: t.Serial + serialJumpMax, ID: id}); err != nil {
+		return cli.Usage("%w", err)
+	}
+	if sent := t.Sent[r.kind]; sent != nil && sent.ID == id {
+		p.judge.Sent = sent
+	}
+	r.sites = append(r.sites, p)
+	return nil
+}
+
+func (p *participant) state() string {
+	if p.judge.Sent == nil {
+		return ""
+	}
+	return p.judge.Sent.StateIn(p.health.Report, p.judge.Kind).State
+}
+
+// resume delivers each order again that its site has not seen. The last run may have ended too early,
+// or the centre may have lost it.
+func (r *rollout) resume(ctx context.Context) error {
+	anyFailed := slices.ContainsFunc(r.sites, func(p *participant) bool { return order.Failed(p.state()) })
+	if !r.again && !slices.ContainsFunc(r.sites, func(p *participant) bool { return p.state() != order.Kept }) {
+		cli.Note(r.c, "the sites have already kept this order; --again sends it once more")
+	}
+	for _, p := range r.sites {
+		switch state := p.state(); {
+		case state == order.Cancelled, r.again && (order.Failed(state) || !anyFailed):
+			p.judge.Sent = nil
+		case p.judge.Sent != nil && state == "" && !anyFailed:
+			if err := r.deliver(ctx, p.target, r.kind, p.body, p.judge.Sent); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *rollout) follow(ctx context.Context) error {
+	sizes, _ := stages.Sizes(r.stages, len(r.sites)) // start has checked them
+	for wellSince := time.Now(); ; {
+		progress, err := r.observe()
+		if err != nil {
+			return err
+		}
+		action, indexes := stages.Next(sizes, progress)
+		soaking := action == stages.Soak && time.Since(wellSince) < r.soak
+		switch {
+		case action == stages.Done:
+			return r.conclude(progress)
+		case action == stages.Stop:
+			return r.stopped(r.sites[indexes[0]], progress)
+		case soaking:
+			r.say(fmt.Sprintf("Watching %s for %v before the next stage.", cli.Count(count(progress, stages.Kept), "site"), r.soak))
+		case action != stages.Wait:
+			err = r.sendTo(ctx, indexes)
+		case progress[indexes[0]] == stages.Offline:
+			r.say("All sites are offline. Waiting for one that can try the order first.")
+		}
+		if !soaking {
+			wellSince = time.Now()
+		}
+		if err == nil {
+			err = r.awaitReports(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// awaitReports outlasts an outage of the centre, or of this machine's network.
+func (r *rollout) awaitReports(ctx context.Context) error {
+	for backoff.Sleep(ctx, pollInterval+time.Duration(len(r.sites))*10*time.Millisecond) {
+		err := r.refresh(ctx, r.targets)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			r.say(fmt.Sprintf("Retrying, because the reports cannot be read: %v", err))
+		}
+	}
+	return fmt.Errorf("the rollout was interrupted, and the same command continues it: %w", context.Cause(ctx))
+}
+
+// observe prints what has changed at each site.
+func (r *rollout) observe() (all []stages.Progress, err error) {
+	for _, p := range r.sites {
+		progress, text := p.judge.Observe(&p.health)
+		all = append(all, progress)
+		if text == p.said {
+			continue
+		}
+		p.said = text
+		fields := map[string]any{"site": p.Name, "serial": p.judge.Sent.Serial, "state": p.state(), "text": text}
+		err = errors.Join(err, cli.NewPrinter(r.c).Result(p.Name+": "+text, fields))
+		if r.afterKept != nil && p.state() == order.Kept {
+			err = errors.Join(err, failed("site "+p.Name, r.afterKept(p.target)))
+		}
+	}
+	return all, err
+}
+
+func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
+	for _, i := range indexes {
+		p := r.sites[i]
+		err = p.check()
+		if err == nil && r.beforeSend != nil {
+			err = failed("site "+p.Name, r.beforeSend(p.target))
+		}
+		if err == nil {
+			p.judge.Sent, err = r.send(ctx, p.target, r.kind, p.body)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *rollout) say(text string) {
+	if text != r.said {
+		r.said = text
+		cli.NewPrinter(r.c).Line(text)
+	}
+}
+
+func count(progress []stages.Progress, which ...stages.Progress) int {
+	return len(slices.DeleteFunc(slices.Clone(progress), func(p stages.Progress) bool { return !slices.Contains(which, p) }))
+}
+
+func (r *rollout) conclude(progress []stages.Progress) error {
+	kept, deferred, unsent := count(progress, stages.Kept), count(progress, stages.Deferred), count(progress, stages.Online, stages.Offline)
+	text := fmt.Sprintf("The order was kept at %d of %s.", kept, cli.Count(len(progress), "site"))
+	if deferred > 0 {
+		text += fmt.Sprintf(" It waits for %s; run this command again later to see the result.", cli.Count(deferred, "offline site"))
+	}
+	if unsent > 0 {
+		text += fmt.Sprintf(" The stages leave out %s.", cli.Count(unsent, "site"))
+	}
+	return cli.NewPrinter(r.c).Result(text, map[string]any{"kept": kept, "offline": deferred, "unsent": unsent})
+}
+
+func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
+	advice := fmt.Sprintf("The order went to %d of %s. Correct it, retry it with --again, or continue with --except %s",
+		len(progress)-count(progress, stages.Online, stages.Offline), cli.Count(len(progress), "site"), p.Name)
+	if len(progress) == 1 {
+		advice = "Correct the order, or retry it with --again"
+	}
+	if pending := count(progress, stages.Working, stages.Deferred); pending > 0 {
+		advice += fmt.Sprintf(". It is still pending at %s, unless you run `cairn fleet cancel`", cli.Count(pending, "site"))
+	}
+	return fmt.Errorf("the rollout has stopped at site %s: %s\n%s", p.Name, p.said, advice)
+}

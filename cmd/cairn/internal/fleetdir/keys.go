@@ -1,0 +1,116 @@
+package fleetdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"cairn/engine/api/fleet/order"
+)
+
+const (
+	keyFile    = "order.key"
+	spareFile  = "spare.key"
+	publicFile = "keys.pub"
+)
+
+// HasKeys reports whether Init has completed.
+func (d Dir) HasKeys() bool {
+	_, err := os.Stat(d.path(publicFile))
+	return err == nil
+}
+
+// Init creates the directory, the order key and its spare. It replaces no key.
+func (d Dir) Init() error {
+	for _, name := range []string{publicFile, keyFile, spareFile} {
+		if _, err := os.Lstat(d.path(name)); err == nil {
+			return fmt.Errorf("%s already exists; --renew replaces the order key by its spare", d.path(name))
+		}
+	}
+	secret, public, err := order.NewKey()
+	if err = errors.Join(err, os.MkdirAll(string(d), 0o700)); err != nil {
+		return err
+	}
+	return d.writeKeys(secret, public)
+}
+
+// Renew makes the spare the order key, and creates another spare. Sites accept the new order key at
+// once, because they already trust it.
+func (d Dir) Renew() error {
+	keys, err := d.Keys()
+	if err != nil {
+		return err
+	}
+	spare, secret, err := d.signer(spareFile)
+	if err != nil {
+		return fmt.Errorf("put the spare key back first: %w", err)
+	}
+	if !spare.In(keys) { // an interrupted call has already moved it
+		spare, secret, err = d.signer(keyFile)
+	}
+	if err != nil || !spare.In(keys[len(keys)-1:]) {
+		return fmt.Errorf("%s is not the last key in %s", d.path(spareFile), d.path(publicFile))
+	}
+	sites, err := d.Sites()
+	sites = slices.DeleteFunc(sites, func(name string) bool {
+		s, _ := d.Site(name) // an unreadable one counts as not confirmed
+		return spare.In(s.Keys)
+	})
+	switch {
+	case err != nil:
+		return err
+	case len(sites) > 0:
+		return fmt.Errorf("site %s has not confirmed the spare key, and would accept no further order: run `cairn fleet rotate --all` first", sites[0])
+	}
+	return d.writeKeys(secret, keys[len(keys)-1])
+}
+
+func (d Dir) writeKeys(secret, public string) error {
+	spare, sparePublic, err := order.NewKey()
+	for _, f := range [][2]string{{keyFile, secret}, {spareFile, spare}, {publicFile, public + "\n" + sparePublic}} {
+		if err == nil {
+			err = d.write(f[0], f[1])
+		}
+	}
+	return err
+}
+
+// Keys returns the public keys. There is at least one, and the spare is the last.
+func (d Dir) Keys() ([]string, error) {
+	text, err := d.text(publicFile)
+	keys := strings.Fields(text)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("the directory %s has no order keys: run `cairn fleet init`, or name its directory with --dir", string(d))
+	case err == nil && (len(keys) == 0 || slices.ContainsFunc(keys, func(key string) bool { return order.CheckKey(key) != nil })):
+		return nil, fmt.Errorf("%s does not have the public keys of `cairn fleet init`", d.path(publicFile))
+	}
+	return keys, err
+}
+
+// Signer returns the order key.
+func (d Dir) Signer() (*order.Signer, error) {
+	keys, err := d.Keys()
+	if err != nil {
+		return nil, err
+	}
+	s, _, err := d.signer(keyFile)
+	if err == nil && !s.In(keys) {
+		err = fmt.Errorf("%s is not among the keys in %s", d.path(keyFile), d.path(publicFile))
+	}
+	return s, err
+}
+
+func (d Dir) signer(name string) (_ *order.Signer, secret string, err error) {
+	if secret, err = d.text(name); err != nil {
+		return nil, "", err
+	}
+	s, err := order.NewSigner(secret)
+	if err != nil {
+		return nil, "", fmt.Errorf("%s: %w", d.path(name), err)
+	}
+	return s, secret, nil
+}

@@ -1,0 +1,72 @@
+// Package siteops has what a command for one cluster shares with its counterpart in `cairn fleet`: it
+// reads site files and update files, and presents plans and support bundles. It starts no goroutine.
+package siteops
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/sitefile"
+	"cairn/platform/plaintext"
+)
+
+// Loader reads one site file, possibly for several sites in turn.
+type Loader struct {
+	// Site is that of sitefile.Sources. VariableFile is a path, or "".
+	Site, VariableFile string
+
+	variables []string
+	content   []byte // standard input can be read only once
+}
+
+// AddVariables adds the flag --var.
+func (l *Loader) AddVariables(c *cobra.Command) {
+	c.Flags().StringArrayVar(&l.variables, "var", nil, "set a variable, as NAME=VALUE (repeatable)")
+}
+
+// Load parses the file. Its error is a usage error.
+func (l *Loader) Load(c *cobra.Command, name string) (*sitefile.File, error) {
+	f, err := l.load(c, name)
+	if err != nil {
+		return nil, cli.Usage("%w", err)
+	}
+	return f, nil
+}
+
+func (l *Loader) load(c *cobra.Command, name string) (*sitefile.File, error) {
+	sources := sitefile.Sources{Variables: map[string]string{}, Site: l.Site, LookupEnv: os.LookupEnv, ReadFile: func(other string, bytesMax int64) ([]byte, error) {
+		if !filepath.IsAbs(other) {
+			other = filepath.Join(filepath.Dir(name), other)
+		}
+		return cli.ReadInput(c, other, bytesMax)
+	}}
+	if l.VariableFile != "" {
+		content, err := plaintext.ReadFile(l.VariableFile)
+		if err == nil {
+			sources.Variables, err = sitefile.ParseVariables(l.VariableFile, content)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, text := range l.variables {
+		variable, value, ok := strings.Cut(text, "=")
+		if !ok || value == "" { // an unset shell variable must not reset a setting
+			return nil, fmt.Errorf("--var is %q, want NAME=VALUE", text)
+		}
+		sources.Variables[variable] = value
+	}
+	if l.content == nil {
+		content, err := cli.ReadInput(c, name, plaintext.BytesMax)
+		if err != nil {
+			return nil, err
+		}
+		l.content = content
+	}
+	return sitefile.Parse(name, l.content, sources)
+}

@@ -1,0 +1,55 @@
+package order
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// The topics at the centre. A site's name follows each prefix. Only partition 0 is used, without
+// compression.
+const (
+	TopicPrefix = "_fleet.orders."
+	ReplyPrefix = "_fleet.replies."
+	BlobTopic   = "_fleet.blobs"
+)
+
+// ChunkBytes is the size of a blob's records, and so the most that an interruption wastes.
+const ChunkBytes = 128 << 10
+
+// Blob locates a model or an update in BlobTopic. Blobs are not encrypted, because sites share them.
+type Blob struct {
+	SHA256 string `json:"sha256"`
+	Bytes  int64  `json:"bytes"`
+	// Offset is that of the first chunk. The others follow in order, possibly with other records
+	// between them.
+	Offset int64 `json:"offset"`
+	// BytesPerSecond limits the download, unless it is zero.
+	BytesPerSecond int64 `json:"bytes_per_second,omitempty"`
+}
+
+// ChunkKey returns the key of the record that begins at a position of the blob.
+func (b Blob) ChunkKey(position int64) string { return fmt.Sprint(b.SHA256, "/", position) }
+
+// TopicSettings returns the settings of a site's topic of orders. A site reads all of it after a
+// restart, so its segments are small.
+func TopicSettings() map[string]string {
+	return settingsOf(BytesMax, map[string]string{"cleanup.policy": "compact", "segment.bytes": "1048576", "segment.ms": "86400000", "message.timestamp.type": "LogAppendTime"})
+}
+
+// ReplySettings returns the settings of a site's topic of replies.
+func ReplySettings() map[string]string {
+	return settingsOf(partBytes, map[string]string{
+		"cleanup.policy": "delete", "segment.bytes": "1048576", "retention.bytes": "2097152", "retention.ms": "86400000", "message.timestamp.type": "LogAppendTime",
+	})
+}
+
+// BlobSettings returns the settings of BlobTopic. Blobs do not expire, because a site may be offline
+// for months.
+func BlobSettings() map[string]string {
+	return settingsOf(ChunkBytes, map[string]string{"cleanup.policy": "delete", "segment.bytes": "67108864", "retention.bytes": "1073741824", "retention.ms": "-1"})
+}
+
+func settingsOf(valueBytesMax int, settings map[string]string) map[string]string {
+	settings["compression.type"], settings["max.message.bytes"] = "producer", strconv.Itoa(valueBytesMax+1<<10)
+	return settings
+}
