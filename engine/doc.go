@@ -41,6 +41,7 @@
 //	api/backoff             the delays between retries, and waits that end with their context
 //	api/client              the Go client of /api/v1; api/example uses it
 //	api/fleet               the reports of sites: their format, their topics and the states they imply
+//	api/fleet/order         the format of signed orders, of their replies and of their files
 //	api/kafkaadmin          shared admin requests, groups' lag, the replica planner, transactions
 //	api/quantity            parses durations, sizes and times in flags, settings and requests; pure
 //	api/kafkaread           reads ranges of partitions, and their offsets, from the leaders
@@ -144,9 +145,14 @@
 //	    schemas/schemaapi   the routes in /api/v1
 //	    schemas/schemakinds the tables of the site file
 //	  services/queues       the findings about share groups
-//	  services/fleet        fleet health: wiring and routes
+//	  services/support      the support bundle
+//	  services/updates      rolling upgrades of the image, driven by the ensemble's leader
+//	  services/fleet        fleet health and orders: wiring and routes
 //	    fleet/link          the settings with which a site reaches its centre
 //	    fleet/reporter      a site's reports, sent from memory
+//	    fleet/centreclient  a site's requests to its centre
+//	    fleet/orders        verifies, stores and runs a site's orders
+//	    fleet/trial         the steps in which an ordered site file is tried, kept or reverted
 //	    fleet/centre        the states of the sites that report here, as findings and metrics
 //	  services/mqtt         the MQTT server: wiring, metrics, findings, retained messages in backups
 //	    mqtt/topic          topic names, filters and their indexes; pure

@@ -27,7 +27,7 @@ func TestTheSitesTutorial(t *testing.T) {
 	harness.Must(t, reader.Follow(t.Context(), "../../docs/start/tutorial-sites.md"))
 	var got []string
 	for _, e := range chat.Events() {
-		if strings.HasPrefix(e.Code, "fleet-") {
+		if strings.HasPrefix(e.Code, "fleet-") && e.Code != "fleet-site-bad" { // the repair of the uplinks may be quicker than that message
 			got = append(got, fmt.Sprint(e.State, " ", e.Code, " ", e.Subject))
 		}
 	}

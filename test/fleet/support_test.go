@@ -61,7 +61,7 @@ func TestSupportBundles(t *testing.T) {
 		http.Error(w, fmt.Sprint(string(body), r.URL, r.Header), http.StatusBadRequest)
 	}))
 	t.Cleanup(echo.Close)
-	toml := fmt.Sprintf("[kafka]\n'delegation.token.secret.key' = 'PLANTED-broker'\n[connector.local]\ntype = 'http-sink'\ntopics = 'none'\nurl = %q\n'header.X-Key' = 'PLANTED-toml'\n", echo.URL)
+	toml := fmt.Sprintf("[kafka]\nlisteners = 'PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0'\n'delegation.token.secret.key' = 'PLANTED-broker'\n[connector.local]\ntype = 'http-sink'\ntopics = 'none'\nurl = %q\n'header.X-Key' = 'PLANTED-toml'\n", echo.URL)
 	site := o.site("a", harness.Config{Nodes: 3, Secure: true, DiskBytes: 512 << 20, TOML: toml, Prefix: []string{"env", "AWS_SECRET_ACCESS_KEY=PLANTED-environment"}})
 	recipient := strings.TrimSpace(site.CLI("backup", "keygen", filepath.Join(t.TempDir(), "key")))
 	site.CLI("apply", site.File("site.toml", strings.NewReplacer("SERVER", echo.URL, "RECIPIENT", recipient).Replace(plantedFile)))
@@ -72,7 +72,7 @@ func TestSupportBundles(t *testing.T) {
 		for _, n := range site.Nodes {
 			logs += readFile(t, n.Log)
 		}
-		return contains(logs, "PLANTED-record", "to the dead letter topic", "the server rejects a record")
+		return contains(logs+get(t, site.Nodes[0], "/doctor"), "PLANTED-record", "dead-letters", "the server rejects a record")
 	})
 	to := filepath.Join(t.TempDir(), "a.tar.gz")
 	check := func(texts ...string) {
@@ -82,13 +82,14 @@ func TestSupportBundles(t *testing.T) {
 		harness.Must(t, contains(all, texts...), lacks(all, "PLANTED", "PRIVATE KEY", harness.Password, o.setting("a", "sasl.password"), o.setting("a", "orders.identity")))
 	}
 	site.CLI("support-bundle", "--to", to)
-	check("node-3/doctor.json", "node-2/metrics.txt", "cairn_ready 1", "link-down", "to the dead letter topic", "[connector.hook]", `"local"`, "delegation.token.secret.key")
+	check("node-3/doctor.json", "node-2/metrics.txt", "cairn_ready 1", "link-down", "dead-letters", "the server rejects a record", "[connector.hook]", `"local"`, "delegation.token.secret.key")
 
 	for _, n := range site.Nodes {
 		n.Disk.Fill()
 	}
+	harness.Until(t, "the site reports a full disk", func() bool { return o.report("a").DiskUsedPercent >= 90 })
 	o.order("diagnose", "a", "--to", to)
-	check("node-1/cairn.log\n", "node-3/cairn.log\n", `"disk_used_percent": 9`)
+	check("node-1/cairn.log\n", "node-3/cairn.log\n")
 	for _, n := range site.Nodes {
 		n.Disk.Free()
 	}

@@ -48,6 +48,7 @@ var cases = []struct {
 	{"journal-deb", "a downgrade or a removal with apt leaves no live commit journal to the older version", (*suite).journalDeb},
 	{"journal-rpm", "the same with rpm", (*suite).journalRPM},
 	{"signed", "apt and dnf install from the signed repositories", (*suite).signed},
+	{"unattended", "canaries update by themselves, and the others after the promotion", (*suite).unattended},
 	{"archive", "the archive's installer installs, upgrades and removes", (*suite).archive},
 	{"tutorial", "the tutorial on logs works word for word", (*suite).logTutorial},
 	{"rights", "the doctor prints the drop-in with which connectors get port 514, the journal and files", (*suite).logRights},

@@ -1,7 +1,7 @@
 // These routes exist only on the image, so the browser gets them from a stand-in. The type check keeps
 // the stand-in's responses in line with the API.
 import assert from 'node:assert/strict'
-import type { ApplianceDisks, ApplianceSettings, ApplianceStatus } from '../src/api/schema'
+import type { ApplianceDisks, ApplianceSettings, ApplianceStatus, ClusterUpdate, UpdateFile } from '../src/api/schema'
 import { test } from './harness'
 
 test('machine: log, update, disks, settings and reboot', async (t) => {
@@ -95,5 +95,25 @@ test('machine: log, update, disks, settings and reboot', async (t) => {
   await t.choose('More actions', 'Reboot')
   await t.submit('Reboot')
   assert.deepEqual(changes, ['refused', '/update', 'lan = false\n', '/settings/confirmation', '/reboot'])
+
+  let update: ClusterUpdate = { state: 'none' }
+  const file: UpdateFile = { version: '1.5.0', board: 'pi', sha256: 'c0de', bytes: '500' }
+  await t.page.route(/\/api\/v1\/cluster\/update/, (route) => {
+    const method = route.request().method()
+    if (method === 'GET' || method === 'POST') return route.fulfill({ json: method === 'GET' ? update : file })
+    if (method === 'PUT') assert.deepEqual(route.request().postDataJSON(), { files: [file], window: '02:00-04:00Z' })
+    update = { state: method === 'PUT' ? 'running' : 'cancelled', version: file.version, text: 'node 2 is installing version 1.5.0' }
+    return route.fulfill({ status: 204 })
+  })
+  await t.link('Nodes').click()
+  await t.button('Update all').click()
+  await choose(500)
+  await t.field('Maintenance window').fill('02:00-04:00Z')
+  await t.check('cluster-update')
+  await t.submit('Start update')
+  await t.see('Node 2 is installing')
+  await t.check('cluster-updating')
+  await t.button('Stop updating').click()
+  await t.gone('Updating to 1.5.0')
   await t.page.unrouteAll({ behavior: 'ignoreErrors' })
 })

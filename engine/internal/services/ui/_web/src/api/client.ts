@@ -156,7 +156,12 @@ export async function stream<R extends RouteName>(route: R, args: Args<R>, onIte
 }
 
 /** Sends a file, and reports the share that has been sent. Only XMLHttpRequest can do that over HTTP/1.1. */
-export function upload<R extends RouteName>(route: R, file: Blob, onProgress: (ratio: number) => void, signal: AbortSignal): Promise<Result<R>> {
+export function upload<R extends RouteName>(
+  route: R,
+  file: Blob,
+  onProgress: (ratio: number) => void,
+  signal: AbortSignal,
+): Promise<Result<R>> {
   const { method, path } = resolve(route, {})
   return new Promise((done, fail) => {
     const request = new XMLHttpRequest()

@@ -35,6 +35,8 @@ export type ClusterLeader = { node: number }
 export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string; witness?: boolean }
 export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
 export type ClusterTime = { clocks: Array<NodeClock>; source: "majority" | "ntp" | "admin" | "running-time" | "unknown"; time_ms: string; unconfirmed_ms: string }
+export type ClusterUpdate = { state: "none" | "running" | "done" | "failed" | "rolled-back" | "cancelled"; text?: string; unavailable?: string; version?: string }
+export type ClusterUpdateRequest = { files: Array<UpdateFile>; window?: string }
 export type Connector = { direction: string; files: Array<number>; findings: Array<ConnectorFinding>; name: string; placement: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; target: "RUNNING" | "PAUSED" | "STOPPED"; tasks: Array<ConnectorTask>; type: string }
 export type ConnectorCheck = { error?: string; name: string; note?: string; ok: boolean }
 export type ConnectorConfig = { config: { [key: string]: string }; name: string; type: string }
@@ -61,8 +63,9 @@ export type Finding = { code: string; effect?: string; grade: "bad" | "note" | "
 export type FleetLink = { settings: { [key: string]: string }; status?: FleetLinkStatus }
 export type FleetLinkSettings = { settings: { [key: string]: string } }
 export type FleetLinkStatus = { error?: string; failing_seconds?: string; node: number; sent_ms?: string }
+export type FleetOrder = { cause?: string; id?: string; kind: string; serial: string; state: string }
 export type FleetProblem = { code: string; subject: string; text: string }
-export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; trust?: Array<FleetTrust>; versions?: Array<string> }
+export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; order_serial?: string; orders?: Array<FleetOrder>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; trust?: Array<FleetTrust>; versions?: Array<string> }
 export type FleetSite = { age_seconds?: string; name: string; reason?: string; received_ms?: string; repeated?: boolean; report?: FleetReport; state: "silent" | "duplicate" | "invalid" | "bad" | "unknown" | "never-seen" | "ok" }
 export type FleetTrust = { cas?: Array<string>; client_ca?: string }
 export type Group = { deleted_unread?: string; lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
@@ -230,6 +233,7 @@ export type TransformUpdate = { commit_interval_ms?: string | number; dead_lette
 export type Trim = { all?: boolean; before_offset?: string | number; before_timestamp_ms?: string | number; dry_run?: boolean; partitions?: Array<number> }
 export type TrimResult = { partitions: Array<TrimmedPartition> }
 export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
+export type UpdateFile = { board: string; bytes: string | number; sha256: string; version: string }
 export type User = { certificate: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
 export type UserCertificate = { ca: string; key: string }
 export type UserCreation = { name: string; password: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
@@ -287,6 +291,10 @@ export interface Routes {
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "GET /cluster/time": { args: {  }; result: ClusterTime }
   "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }
+  "DELETE /cluster/update": { args: {  }; result: undefined }
+  "GET /cluster/update": { args: {  }; result: ClusterUpdate }
+  "PUT /cluster/update": { args: { body: ClusterUpdateRequest }; result: undefined }
+  "POST /cluster/update/files": { args: {  }; result: UpdateFile }
   "POST /connector-tests": { args: { body: ConnectorDraft }; result: ConnectorTest }
   "GET /connector-types": { args: {  }; result: ConnectorTypes }
   "POST /connector-validations": { args: { body: ConnectorCreation }; result: undefined }
@@ -310,6 +318,7 @@ export interface Routes {
   "DELETE /fleet/link": { args: {  }; result: undefined }
   "GET /fleet/link": { args: {  }; result: FleetLink }
   "PUT /fleet/link": { args: { body: FleetLinkSettings }; result: undefined }
+  "POST /fleet/link/probe": { args: {  }; result: undefined }
   "GET /fleet/sites": { args: { query?: { limit?: number | string; after?: string } }; result: PageFleetSite }
   "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string; topic?: string } }; result: PageGroup }
   "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
@@ -383,6 +392,7 @@ export interface Routes {
   "GET /site-file/text": { args: {  }; result: undefined }
   "POST /site-file/text": { args: { body: SiteUpload }; result: SitePlan }
   "GET /site-file/{kind}/{name}": { args: { path: { kind: string; name: string } }; result: undefined }
+  "GET /support-bundle": { args: {  }; result: undefined }
   "GET /topics": { args: { query?: { limit?: number | string; after?: string; filter?: string; internal?: boolean } }; result: PageTopic }
   "POST /topics": { args: { body: TopicCreation }; result: TopicCreated }
   "DELETE /topics/{topic}": { args: { path: { topic: string } }; result: undefined }

@@ -18,7 +18,11 @@ export function UpdateProgress() {
     </Button>
   )
   return (
-    <Notice tone={running ? undefined : 'warn'} title={running ? `Updating to ${data.version}` : `The update to ${data.version} has stopped`} action={action}>
+    <Notice
+      tone={running ? undefined : 'warn'}
+      title={running ? `Updating to ${data.version}` : `The update to ${data.version} has stopped`}
+      action={action}
+    >
       <Text value={capitalize(data.text ?? 'starting')} />
     </Notice>
   )
@@ -57,7 +61,13 @@ export function UpdateDialog({ onClose }: { onClose: () => void }) {
           Add another board type
         </Button>
       </div>
-      <TextField label="Maintenance window" mono hint="Such as 02:00-04:00+01:00. Leave it empty to begin now." value={hours} onInput={setHours} />
+      <TextField
+        label="Maintenance window"
+        mono
+        hint="Such as 02:00-04:00+01:00. Leave it empty to begin now."
+        value={hours}
+        onInput={setHours}
+      />
       {sent !== undefined && <progress aria-label="Upload" value={sent} />}
     </FormDialog>
   )

@@ -75,7 +75,11 @@ export function Nodes() {
       <Button icon="download" onClick={() => setDialog('backup')}>
         Back up
       </Button>
-      {appliance && <Button icon="upload" onClick={() => setDialog('update')}>Update all</Button>}
+      {appliance && (
+        <Button icon="upload" onClick={() => setDialog('update')}>
+          Update all
+        </Button>
+      )}
       {isStandalone(status) && <Button onClick={() => setDialog('join')}>Join a cluster</Button>}
       {!isStandalone(status) && <Button onClick={() => setAdopting({ replacing: 0 })}>Adopt a machine</Button>}
       <Button kind="primary" icon="plus" onClick={() => setDialog('add')}>

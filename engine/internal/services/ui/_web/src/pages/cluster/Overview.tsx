@@ -33,7 +33,16 @@ function ClusterOverview() {
     <Page
       title="Overview"
       description={status && `Cluster ${status.id}, as seen by node ${status.node}`}
-      actions={useSession().admin && <><Button icon="download" onClick={() => download('GET /support-bundle', {}, 'cairn-support.tar.gz')}>Support bundle</Button><SiteNameButton /></>}
+      actions={
+        useSession().admin && (
+          <>
+            <Button icon="download" onClick={() => download('GET /support-bundle', {}, 'cairn-support.tar.gz')}>
+              Support bundle
+            </Button>
+            <SiteNameButton />
+          </>
+        )
+      }
     >
       {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
       {doctor.data?.findings.filter(isExposure).map((f) => (

@@ -85,7 +85,9 @@ export function Sites() {
 function Fleet({ sites }: { sites: FleetSite[] }) {
   const [filter] = useParam('filter')
   const matches = (s: FleetSite) =>
-    [s.name, states[s.state].label, s.reason ?? '', versions(s), orderLabel(mainOrder(s))].some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()))
+    [s.name, states[s.state].label, s.reason ?? '', versions(s), orderLabel(mainOrder(s))].some((text) =>
+      text.toLowerCase().includes(filter.trim().toLowerCase()),
+    )
   const silent = sites.filter((s) => s.state === 'silent').length
   const bad = sites.filter((s) => states[s.state].tone === 'bad').length - silent
   return (
