@@ -28,7 +28,7 @@ type fleetOwner struct {
 
 func (o fleetOwner) command(args ...string) *exec.Cmd {
 	c := exec.CommandContext(o.t.Context(), built("cairn"), args...)
-	c.Dir, c.Env = o.dir, append(os.Environ(), "CAIRN_DATA=data")
+	c.Dir, c.Env = o.dir, []string{"CAIRN_DATA=data", "HOME=" + o.dir}
 	return c
 }
 
@@ -67,6 +67,7 @@ func (o fleetOwner) awaitStatus(pattern string) (match []string) {
 // refuse a version that cannot reach the centre.
 func TestFleetUpdate(t *testing.T) {
 	o, good, bad := fleetOwner{t, scratch(t)}, update(t, "good"), update(t, "bad")
+	run(t, "mount", "-t", "tmpfs", "centre", o.dir) // on a full disk, the centre would trim the update
 	check(t, o.command("start", "--data", "data", "--roles", "kafka", "--clock", "trusted", "--kafka-listen", centreAddress, "--http-listen", "127.0.0.1:19600").Start())
 	o.save("out", "user", "create", "owner", "--role", "admin", "--password-file", o.save("password", "backup", "keygen", "key"))
 	o.save("out", "security", "enable", "--yes")

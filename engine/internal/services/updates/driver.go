@@ -174,7 +174,13 @@ func (d *driver) install(ctx context.Context, j *job, next decision) error {
 		}
 	}
 	node, f := next.install.Number, next.needed[0]
-	if err := d.amend(ctx, j, func(stored *job) { stored.Attempts = slices.Concat(j.Attempts, []int32{node}) }); err != nil {
+	if err := d.amend(ctx, j, func(stored *job) error {
+		if len(stored.Attempts) != len(j.Attempts) {
+			return errors.New("another leader has begun an installation")
+		}
+		stored.Attempts = append(stored.Attempts, node)
+		return nil
+	}); err != nil {
 		return err
 	}
 	d.progress.Store(&next.text)
@@ -193,16 +199,18 @@ func (d *driver) install(ctx context.Context, j *job, next decision) error {
 
 func (d *driver) end(ctx context.Context, j *job, last decision) error {
 	d.env.Observer.Log.Info("the rolling upgrade ends", "state", last.state, "reason", last.text)
-	return d.amend(ctx, j, func(stored *job) { stored.State, stored.Cause = last.state, last.text })
+	return d.amend(ctx, j, func(stored *job) error {
+		stored.State, stored.Cause = last.state, last.text
+		return nil
+	})
 }
 
-// amend changes the job unless it has changed since the driver has read it.
-func (d *driver) amend(ctx context.Context, read *job, modify func(*job)) error {
+// amend changes the job unless it has ended or was replaced.
+func (d *driver) amend(ctx context.Context, read *job, modify func(*job) error) error {
 	return d.change(ctx, func(j *job) error {
-		if j.ID != read.ID || j.State != v1.UpdateRunning || len(j.Attempts) != len(read.Attempts) {
+		if j.ID != read.ID || j.State != v1.UpdateRunning {
 			return errReplaced
 		}
-		modify(j)
-		return nil
+		return modify(j)
 	})
 }

@@ -17,6 +17,8 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/fleet/order"
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/servicekit/table"
@@ -40,6 +42,7 @@ type Runner struct {
 	link          Link
 	settings      *table.Settings // of the link
 	store         store
+	clusterID     atomic.Pointer[string]
 	unsubscribe   func()
 	running       sync.WaitGroup
 	changed       atomic.Bool // the last report is out of date
@@ -68,6 +71,9 @@ func Open(cfg service.Config, env *service.Env, settings *table.Settings, link L
 		node: cfg.NodeID, modelBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8)), env: env, link: link, settings: settings, store: newStore(env),
 		arrived: map[string]*arrival{}, rejected: map[string]api.FleetOrder{}, waits: map[string]string{}, working: map[string]bool{},
 	}
+	if _, err := env.Ensemble.Subscribe(catalog.ClusterIDPath, r.followClusterID); err != nil {
+		return nil, err
+	}
 	r.unsubscribe, err = r.store.Follow(r.follow)
 	return r, err
 }
@@ -77,6 +83,16 @@ func (r *Runner) Close() {
 	r.unsubscribe()
 	r.running.Wait()
 }
+
+// followClusterID reads the tree, because a broker that starts without a quorum has no metadata.
+func (r *Runner) followClusterID(b ensemble.Batch) {
+	data, _, _ := b.Tree.Peek(catalog.ClusterIDPath)
+	stored, _ := table.DecodeJSON[struct{ ID string }]("", data) // a new cluster has none yet
+	r.clusterID.Store(&stored.ID)
+}
+
+// ClusterID returns the ID that orders must name, or "".
+func (r *Runner) ClusterID() string { return *r.clusterID.Load() }
 
 func (r *Runner) follow(rows table.Rows) {
 	r.mu.Lock()
@@ -92,7 +108,7 @@ func (r *Runner) follow(rows table.Rows) {
 
 // Poll checks for new orders, if the link's settings accept any.
 func (r *Runner) Poll(ctx context.Context, link settings.Config, client *centreclient.Client) {
-	receiver := order.Receiver{Site: link.String("site"), ClusterID: r.env.KafkaClusterID(), Keys: link.List(order.KeysSetting), Identity: link.String(order.IdentitySetting)}
+	receiver := order.Receiver{Site: link.String("site"), ClusterID: r.ClusterID(), Keys: link.List(order.KeysSetting), Identity: link.String(order.IdentitySetting)}
 	if len(receiver.Keys) == 0 {
 		return
 	}

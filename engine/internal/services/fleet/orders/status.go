@@ -20,7 +20,7 @@ const (
 	codeRejected doctor.Code = "fleet-order-rejected"
 )
 
-var errNoClusterID = errors.New("this node does not serve Kafka, or does not know its cluster's ID yet")
+var errNoClusterID = errors.New("orders need a cluster that serves Kafka")
 
 // Changed reports whether an order's state has changed since the last call of Describe.
 func (r *Runner) Changed() bool { return r.changed.Load() }

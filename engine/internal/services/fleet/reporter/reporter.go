@@ -185,7 +185,7 @@ func (r *Reporter) report(ctx context.Context, s *session, config settings.Confi
 	report.Node, report.Quorum, report.IntervalSeconds = r.node, quorum, int32(config.Duration("interval")/time.Second)
 	report.Sender = strconv.FormatUint(r.nonce+term, 36)
 	if config.Has(order.KeysSetting) {
-		report.Orders, report.OrderSerial = states, new(api.Int64(serial))
+		report.ClusterID, report.Orders, report.OrderSerial = r.orders.ClusterID(), states, new(api.Int64(serial))
 	}
 	return fleet.Encode(report)
 }
