@@ -134,9 +134,12 @@ func TestOrdersCannotBreakTheLink(t *testing.T) {
 	o.order(o.push(uplinkTo(cloud)+"[fleet]\ninterval = '3s'", "a")...)
 	o.await("a", "ok", `"interval_seconds":3`)
 	o.fails(o.push(strings.Replace(uplinkTo(cloud), cloud.Nodes[0].Kafka, harness.Address(t), 1), "a"), "refused: the new settings of connector/cloud")
-	o.fails(o.push(strings.Replace(uplinkTo(other), "connector.cloud", "connector.renamed", 1), "a"), "reverted: connector/renamed fails", "connector/renamed (paused)")
+	o.order(o.push("[fleet]\ninterval = '2s'", "a")...) // this leaves the uplink alone
+	renamed := o.push(strings.Replace(uplinkTo(other), "connector.cloud", "connector.renamed", 1), "a")
+	o.fails(renamed, "refused: the file omits connector/cloud")
+	o.fails(append(renamed, "--allow-loss", "connector/cloud"), "reverted: connector/renamed fails", "connector/renamed (paused)")
 	harness.Must(t, harness.Expect(strings.Count(site.CLI("export"), "paused") == 1, "%s", site.CLI("export")))
-	site.CLI("fleet", "link") // the last two files have no [fleet]
+	site.CLI("fleet", "link") // the last file has no [fleet]
 
 	// Only the open connection still works. The revert must not take back its repair.
 	o.CLI("user", "passwd", "fleet-a", "--password-file", harness.File(t, "password", harness.Password))
@@ -144,6 +147,45 @@ func TestOrdersCannotBreakTheLink(t *testing.T) {
 	o.fails(o.push(uplinkTo(third)+fmt.Sprintf("[fleet]\nsasl.password = %q", harness.Password), "a"), "reverted: connector/cloud fails", "changes remain in fleet")
 	site.Restart()
 	site.CLI("fleet", "link")
+}
+
+func TestOrdersStopAtAHarmedSite(t *testing.T) {
+	o := newOwner(startCentre(t, 1))
+	a, b := o.site("a", harness.Config{}), o.site("b", harness.Config{})
+	file := func(url string) string {
+		return fmt.Sprintf("[topic.sales]\npartitions = 1\n[notification.chat]\nurl = %q\n", url)
+	}
+	good := file(harness.NewInbox(t).URL)
+	wait, _ := o.start(o.push(good, "--all", "--soak", "15s")...)
+	o.awaitOrder("a", "apply kept")
+	o.order("cancel", "--all")
+	out, _ := wait()
+	harness.Must(t, contains(out, "another command has sent or cancelled"))
+	o.fails(o.push(file("http://"+harness.Address(t)), "--all"), "refused: the new settings of notification/chat")
+
+	_, kill := o.start(o.push(good+"[topic.extra]", "a", "--trial", "1h")...)
+	harness.Eventually(t, "the trial", func() error { return contains(a.CLI("export"), "extra") })
+	kill()
+	o.order("cancel", "a")
+	o.awaitOrder("a", "cancelled: changes remain in topic/extra")
+
+	a.CLI("produce", "sales", "1")
+	harmful := o.push(good+"[transform.fails]\nfrom = 'sales'\nto = 'out'\njq = 'error'", "--all", "--soak", "20s")
+	o.fails(harmful, "new problem (dead-letters)")
+	o.fails(append(harmful, "--again"), "new problem (dead-letters)")
+	harness.Must(t, harness.Expect(o.sent("b") == 0, "the second site has got an order"))
+	o.order(append(harmful, "--ignore", "dead-letters")...)
+
+	// An unfinished rotation at one site must not leave a retired key at the other.
+	a.Kill()
+	o.await("a", "silent")
+	o.order("rotate", "--all", "--login", "--soak", "0")
+	retired := strings.Fields(readFile(t, filepath.Join(o.dir, "keys.pub")))[0]
+	o.CLI("fleet", "init", "--renew", "--dir", o.dir)
+	o.order("rotate", "--all", "--login", "--soak", "0")
+	a.Start()
+	o.awaitOrder("a", "rotate kept")
+	harness.Must(t, lacks(a.CLI("export")+b.CLI("export"), retired))
 }
 
 // Good and bad files alternate, while one node or all three are killed at random moments.

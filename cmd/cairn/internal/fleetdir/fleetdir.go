@@ -47,6 +47,8 @@ type Site struct {
 	Serial    int64    `json:"serial"`
 	// Sent has the last order of each kind.
 	Sent map[string]*stages.Sent `json:"sent,omitempty"`
+	// Changes counts the orders and cancellations of each kind, so that a rollout notices other commands.
+	Changes map[string]int `json:"changes,omitempty"`
 	// NewUser and NewPassword are set while the site changes its login.
 	NewUser     string `json:"new_user,omitempty"`
 	NewPassword string `json:"new_password,omitempty"`
@@ -82,7 +84,7 @@ func (d Dir) Site(name string) (s Site, _ error) {
 
 // Change modifies or creates a site's file.
 func (d Dir) Change(ctx context.Context, name string, modify func(*Site)) error {
-	s := Site{Name: name, Sent: map[string]*stages.Sent{}}
+	s := Site{Name: name, Sent: map[string]*stages.Sent{}, Changes: map[string]int{}}
 	return d.change(ctx, name+siteSuffix, &s, func() error {
 		if s.Name != name {
 			return fmt.Errorf("%s belongs to site %s", d.path(name+siteSuffix), s.Name)

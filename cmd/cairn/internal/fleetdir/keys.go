@@ -38,8 +38,8 @@ func (d Dir) Init() error {
 }
 
 // Renew makes the spare the order key, and creates another spare. Sites accept the new order key at
-// once, because they already trust it.
-func (d Dir) Renew() error {
+// once, because they already trust it. force skips the check of that.
+func (d Dir) Renew(force bool) error {
 	keys, err := d.Keys()
 	if err != nil {
 		return err
@@ -62,8 +62,8 @@ func (d Dir) Renew() error {
 	switch {
 	case err != nil:
 		return err
-	case len(sites) > 0:
-		return fmt.Errorf("site %s has not confirmed the spare key, and would accept no further order: run `cairn fleet rotate --all` first", sites[0])
+	case len(sites) > 0 && !force:
+		return fmt.Errorf("site %s has not confirmed the spare key, and might accept no further order: run `cairn fleet rotate --all` first, or add --force", sites[0])
 	}
 	return d.writeKeys(secret, keys[len(keys)-1])
 }

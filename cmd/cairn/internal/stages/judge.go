@@ -19,6 +19,33 @@ type Sent struct {
 	Offline bool   `json:"offline,omitempty"`
 	// Problems has the results of ProblemsOf.
 	Problems []string `json:"problems,omitempty"`
+	// Omitted counts the problems that did not fit into the report.
+	Omitted int `json:"omitted,omitempty"`
+	// Caused has the problems with which this order, or one before it, has stopped a rollout.
+	Caused   []string `json:"caused,omitempty"`
+	Versions []string `json:"versions,omitempty"`
+}
+
+// Baseline returns a site's health for its next order. last may be nil. A problem that an order has
+// caused stays new for as long as it lasts, or a repeat of that order would pass.
+func Baseline(site *api.FleetSite, last *Sent) *Sent {
+	s := &Sent{Offline: IsOffline(site)}
+	for _, name := range ProblemsOf(site.Report) {
+		if last != nil && slices.Contains(last.Caused, name) {
+			s.Caused = append(s.Caused, name)
+		} else {
+			s.Problems = append(s.Problems, name)
+		}
+	}
+	if r := site.Report; r != nil {
+		s.Omitted, s.Versions = int(r.ProblemCount)-len(r.Problems), r.Versions
+	}
+	return s
+}
+
+// NewProblems returns those of a report that the baseline lacks.
+func (s *Sent) NewProblems(r *api.FleetReport) []string {
+	return slices.DeleteFunc(ProblemsOf(r), func(name string) bool { return slices.Contains(s.Problems, name) })
 }
 
 // ProblemsOf names the problems of a report, which may be nil.
@@ -49,7 +76,7 @@ func (s *Sent) StateIn(r *api.FleetReport, kind string) api.FleetOrder {
 		case o.Kind == kind && int64(o.Serial) == s.Serial && o.ID == s.ID:
 			return o
 		case o.Kind == kind && int64(o.Serial) >= s.Serial && o.State != order.Rejected:
-			return api.FleetOrder{State: order.Cancelled, Cause: fmt.Sprintf("order %d has replaced it", o.Serial)}
+			return api.FleetOrder{State: order.Cancelled, Cause: fmt.Sprintf("another command has sent order %d", o.Serial)}
 		case o.Kind == order.Unknown:
 			unseen.Cause = o.Cause
 		}
@@ -62,6 +89,8 @@ type Judge struct {
 	Kind string
 	// Version, if not empty, is what the site must run once it has kept the order.
 	Version string
+	// Ignored has the codes of the problems that do not stop the rollout.
+	Ignored []string
 	// Sent is nil until the site has the order.
 	Sent *Sent
 
@@ -86,39 +115,54 @@ func (j *Judge) Observe(site *api.FleetSite) (Progress, string) {
 	switch {
 	case order.Failed(o.State) || o.State == order.Cancelled:
 		return Failed, text
-	case j.Sent.Offline && IsOffline(site):
+	case j.Sent.Offline && IsOffline(site) && (o.State == "sent" || o.State == order.Received):
 		return Deferred, "offline; it gets the order when it returns"
 	case site.State == fleet.Unknown, site.State == fleet.Silent && rebooting:
 		return Working, site.State + ": " + site.Reason
 	case site.State != fleet.OK && site.State != fleet.Bad:
 		return Failed, site.State + ": " + site.Reason
+	case strings.HasPrefix(o.Cause, order.Unreadable): // sending the order may have created the topic
+		return j.unwell(site, 2), text
 	case o.State != order.Kept:
+		j.unwellSince = 0
 		return Working, text
 	}
-	return j.observeKept(site)
+	if fault := j.fault(site.Report); fault != "" {
+		return j.unwell(site, 1), "kept, but " + fault
+	}
+	j.unwellSince = 0
+	if o.Cause == order.Unchanged || slices.Equal(j.Sent.Versions, []string{j.Version}) {
+		return Unchanged, text
+	}
+	return Kept, text
 }
 
-// observeKept lets a new problem pass unless the next regular report still has one.
-func (j *Judge) observeKept(site *api.FleetSite) (Progress, string) {
-	r, text := site.Report, ""
-	switch i := slices.IndexFunc(ProblemsOf(r), func(name string) bool { return !slices.Contains(j.Sent.Problems, name) }); {
-	case i >= 0:
-		text = "kept, but has a new problem: " + r.Problems[i].Text
-	case !r.Quorum:
-		text = "kept, but has no quorum"
-	case j.Version != "" && !slices.Equal(r.Versions, []string{j.Version}):
-		text = "kept, but runs version " + strings.Join(r.Versions, " and ")
-	default:
-		j.unwellSince = 0
-		return Kept, order.Kept
+func (j *Judge) fault(r *api.FleetReport) string {
+	for i, name := range ProblemsOf(r) {
+		if p := r.Problems[i]; !slices.Contains(j.Sent.Problems, name) && !slices.Contains(j.Ignored, p.Code) {
+			return fmt.Sprintf("has a new problem (%s): %s", p.Code, p.Text)
+		}
 	}
+	switch count := int(r.ProblemCount); {
+	case count > len(r.Problems) && count > len(j.Sent.Problems)+j.Sent.Omitted:
+		return "has new problems that do not fit into its report"
+	case !r.Quorum:
+		return "has no quorum"
+	case j.Version != "" && !slices.Equal(r.Versions, []string{j.Version}):
+		return "runs version " + strings.Join(r.Versions, " and ")
+	}
+	return ""
+}
+
+// unwell lets a fault pass unless so many further regular reports have one too.
+func (j *Judge) unwell(site *api.FleetSite, reports int) Progress {
 	if j.unwellSince == 0 {
 		j.unwellSince = *site.ReceivedMs
 	}
-	if time.Duration(*site.ReceivedMs-j.unwellSince)*time.Millisecond >= max(fleet.IntervalOf(r)*3/4, problemTimeMin) {
-		return Failed, text
+	if time.Duration(*site.ReceivedMs-j.unwellSince)*time.Millisecond >= max(time.Duration(reports)*fleet.IntervalOf(site.Report)*3/4, problemTimeMin) {
+		return Failed
 	}
-	return Working, text
+	return Working
 }
 
 // problemTimeMin lets a site with a short interval finish an election.

@@ -38,6 +38,7 @@ const (
 	Deferred // it was offline when it got its order, and still is
 	Working
 	Kept
+	Unchanged // it has kept an order that changed nothing, which proves little
 	Failed
 )
 
@@ -59,20 +60,22 @@ func Next(sizes []int, sites []Progress) (Action, []int) {
 	for i, p := range sites {
 		with[p] = append(with[p], i)
 	}
+	last := len(sizes) - 1
 	sent := len(sites) - len(with[Online]) - len(with[Offline])
-	stage := slices.IndexFunc(sizes, func(size int) bool { return size > sent })
+	tried, left := sent-len(with[Unchanged]), sizes[last]-sent
+	stage := slices.IndexFunc(sizes, func(size int) bool { return size > tried })
 	switch {
 	case with[Failed] != nil:
 		return Stop, with[Failed]
 	case with[Working] != nil:
 		return Wait, with[Working]
-	case stage < 0:
+	case left <= 0:
 		return Done, nil
 	}
-	next := with[Online][:min(len(with[Online]), sizes[stage]-sent)]
+	next := with[Online][:min(len(with[Online]), sizes[stage]-tried, left)]
 	// Offline sites prove nothing, so they wait for the last stage, and for a site that has kept the order.
-	if last := len(sizes) - 1; last == 0 || (with[Kept] != nil && (stage == last || next == nil)) {
-		next = append(next, with[Offline][:min(len(with[Offline]), sizes[last]-sent-len(next))]...)
+	if last == 0 || (len(with[Kept])+len(with[Unchanged]) > 0 && (stage == last || next == nil)) {
+		next = append(next, with[Offline][:min(len(with[Offline]), left-len(next))]...)
 	}
 	switch {
 	case len(next) == 0:

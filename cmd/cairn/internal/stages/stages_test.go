@@ -52,16 +52,27 @@ func TestAGoodOrderReachesAllAndABadOneOnlyTheFirst(t *testing.T) {
 	}
 }
 
+func TestAnUnchangedSiteIsNoCanary(t *testing.T) {
+	if action, next := Next([]int{1, 4}, []Progress{Unchanged, Offline, Online, Online}); action != Send || !slices.Equal(next, []int{2}) {
+		t.Errorf("%v to %v", action, next)
+	}
+}
+
 func TestJudge(t *testing.T) {
 	for name, c := range map[string]struct {
 		change       func(*api.FleetSite, *api.FleetReport)
 		first, later Progress
 	}{
-		"an old problem":         {func(*api.FleetSite, *api.FleetReport) {}, Kept, Kept},
-		"a new problem":          {func(_ *api.FleetSite, r *api.FleetReport) { r.Problems[0].Subject = "node/2" }, Working, Failed},
-		"an old version":         {func(_ *api.FleetSite, r *api.FleetReport) { r.Versions = []string{"v2", "v1"} }, Working, Failed},
-		"silent":                 {func(s *api.FleetSite, _ *api.FleetReport) { s.State = fleet.Silent }, Failed, Failed},
-		"rebooting":              {func(s *api.FleetSite, r *api.FleetReport) { s.State, r.Orders[0].State = fleet.Silent, order.Waiting }, Working, Failed},
+		"an old problem":     {func(*api.FleetSite, *api.FleetReport) {}, Kept, Kept},
+		"a new problem":      {func(_ *api.FleetSite, r *api.FleetReport) { r.Problems[0].Subject = "node/2" }, Working, Failed},
+		"an old version":     {func(_ *api.FleetSite, r *api.FleetReport) { r.Versions = []string{"v2", "v1"} }, Working, Failed},
+		"silent":             {func(s *api.FleetSite, _ *api.FleetReport) { s.State = fleet.Silent }, Failed, Failed},
+		"rebooting":          {func(s *api.FleetSite, r *api.FleetReport) { s.State, r.Orders[0].State = fleet.Silent, order.Waiting }, Working, Failed},
+		"an omitted problem": {func(_ *api.FleetSite, r *api.FleetReport) { r.ProblemCount = 2 }, Working, Failed},
+		"nothing to change":  {func(_ *api.FleetSite, r *api.FleetReport) { r.Orders[0].Cause = order.Unchanged }, Unchanged, Unchanged},
+		"no right to read": {func(_ *api.FleetSite, r *api.FleetReport) {
+			r.Orders[0] = api.FleetOrder{Kind: order.Unknown, Cause: order.Unreadable}
+		}, Working, Failed},
 		"a duplicate":            {func(s *api.FleetSite, _ *api.FleetReport) { s.State = fleet.Duplicate }, Failed, Failed},
 		"the last order":         {func(_ *api.FleetSite, r *api.FleetReport) { r.Orders[0].Serial = 2 }, Working, Working},
 		"another laptop's order": {func(_ *api.FleetSite, r *api.FleetReport) { r.Orders[0].ID = "y" }, Failed, Failed},
@@ -74,7 +85,7 @@ func TestJudge(t *testing.T) {
 		site := &api.FleetSite{State: fleet.Bad, ReceivedMs: new(api.Int64(1)), AgeSeconds: new(api.Int64(400)), Report: r}
 		c.change(site, r)
 		first, _ := j.Observe(site)
-		*site.ReceivedMs, *site.AgeSeconds = 120_001, 3600
+		*site.ReceivedMs, *site.AgeSeconds = 240_001, 3600
 		if later, text := j.Observe(site); first != c.first || later != c.later {
 			t.Errorf("%s: %v, then %v: %s", name, first, later, text)
 		}

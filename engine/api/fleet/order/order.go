@@ -57,6 +57,14 @@ const (
 	Rejected  = "rejected" // the record is not a new, genuine order for this site
 )
 
+// Causes with a meaning for the command line.
+const (
+	// Unchanged is the cause of a site file that was kept without a trial.
+	Unchanged = "the site already matched the file"
+	// Unreadable begins the cause of an entry that stands for the site's whole topic.
+	Unreadable = "the site cannot read its orders"
+)
+
 // Active reports whether a site still works on an order in this state.
 func Active(state string) bool { return state == Received || state == Waiting || state == Trial }
 

@@ -23,14 +23,18 @@ type Problem struct {
 	Past bool
 }
 
-// HoldLosses takes the irreversible changes out of the plan. Their resources keep their entries in
+// ComesLast reports whether a change must wait for the end of a trial, because a revert would leave
+// its harm.
+func (c *Change) ComesLast() bool { return c.Loss != "" || c.Want == nil }
+
+// HoldLosses takes the changes that come last out of the plan. Their resources keep their entries in
 // the Record.
 func (p *Plan) HoldLosses() {
 	p.drop(func(c *Change) bool {
-		if c.Loss != "" {
+		if c.ComesLast() {
 			p.held = append(p.held, c.Resource)
 		}
-		return c.Loss != ""
+		return c.ComesLast()
 	})
 }
 

@@ -27,7 +27,7 @@ func (r routes) add(t *api.Table) {
 	api.Handle(t, route("getFleetLink", http.MethodGet, "/fleet/link", "Get the settings and the status of this site's reports", api.Admins), r.getLink)
 	api.Handle(t, route("setFleetLink", http.MethodPut, "/fleet/link", "Make this cluster report to a centre", api.Admins), r.setLink)
 	api.Handle(t, route("deleteFleetLink", http.MethodDelete, "/fleet/link", "Stop reporting, and delete the login", api.Admins), r.deleteLink)
-	probe := route("probeFleetLink", http.MethodPost, "/fleet/link/probe", "Log in to the centre from this node, on a new connection", api.Admins)
+	probe := route("probeFleetLink", http.MethodPost, "/fleet/link/probe", "Check that this node can log in to the centre, or could in the last minute", api.Admins)
 	probe.Timeout = reporter.ProbeTimeout
 	api.Handle(t, probe, r.probeLink)
 }
@@ -58,7 +58,7 @@ func (r routes) deleteLink(ctx context.Context, _ *struct{}) (api.None, error) {
 }
 
 func (r routes) probeLink(ctx context.Context, _ *struct{}) (api.None, error) {
-	if err := r.reporter.Probe(ctx); err != nil {
+	if err := r.reporter.ProbeUnlessRecent(ctx); err != nil {
 		return api.None{}, api.WithStatus(http.StatusConflict, err)
 	}
 	return api.None{}, nil

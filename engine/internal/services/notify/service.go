@@ -98,7 +98,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	env.Host.Answer(stateQuery, host.Decoded(s.answer))
 	return service.Service{
-		Routes: routes{s, targets}.add, Kinds: targets.Kinds(),
+		Routes: routes{s, targets}.add, Kinds: routes{s, targets}.kinds(),
 		Metrics: s.writeMetrics, Findings: s.findings, Backup: targets, Start: s.start, Close: s.close,
 	}, nil
 }

@@ -21,7 +21,8 @@ import (
 const (
 	pollInterval = 3 * time.Second
 	// retryMax is long, because each attempt may cost a login over a metered link.
-	retryMax = 2 * time.Minute
+	retryMax     = 2 * time.Minute
+	probeRetries = 3
 )
 
 // permanent marks an error that ends the job.
@@ -35,6 +36,7 @@ type driver struct {
 	attempted, allOnline time.Duration   // see timers
 	verified             map[string]bool // the files on this node's disk, by SHA-256
 	discarded            bool            // a corrupt file was already fetched again
+	probeFailures        int
 	retryDelay           time.Duration
 }
 
@@ -167,13 +169,12 @@ func (d *driver) verify(f v1.UpdateFile) error {
 }
 
 func (d *driver) install(ctx context.Context, j *job, next decision) error {
-	// A machine requires the centre during its trial only if it could reach the centre before.
+	node, f := next.install.Number, next.needed[0]
 	if j.Serial != 0 {
-		if err := offer.Find[service.Centre](d.env.Offers).Probe(ctx); err != nil {
+		if err := d.awaitCentre(ctx, node); err != nil {
 			return fmt.Errorf("no machine is updated while the centre is unreachable: %w", err)
 		}
 	}
-	node, f := next.install.Number, next.needed[0]
 	if err := d.amend(ctx, j, func(stored *job) error {
 		if len(stored.Attempts) != len(j.Attempts) {
 			return errors.New("another leader has begun an installation")
@@ -195,6 +196,25 @@ func (d *driver) install(ctx context.Context, j *job, next decision) error {
 		return fmt.Errorf("update node %d: %w", node, err)
 	}
 	return nil
+}
+
+// awaitCentre matters because a machine requires the centre during its trial only if it could reach
+// the centre before. A follower that keeps failing while the leader succeeds has no route to it.
+func (d *driver) awaitCentre(ctx context.Context, node int32) error {
+	if err := d.probe(ctx); err != nil || node == d.node {
+		return err
+	}
+	err := d.env.Host.Ask(ctx, node, probeQuery, nil, new(any))
+	if err != nil && d.probeFailures < probeRetries {
+		d.probeFailures++
+		return fmt.Errorf("node %d: %w", node, err)
+	}
+	d.probeFailures = 0
+	return nil
+}
+
+func (u *updates) probe(ctx context.Context) error {
+	return offer.Find[service.Centre](u.env.Offers).Probe(ctx)
 }
 
 func (d *driver) end(ctx context.Context, j *job, last decision) error {

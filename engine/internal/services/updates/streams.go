@@ -17,6 +17,7 @@ import (
 // implies, and an installation ends with an installResult.
 const (
 	stateQuery    = "update-state"
+	probeQuery    = "update-probe"
 	copyStream    = "update-copy"
 	installStream = "update-install"
 	// streamTimeout allows the largest file on a slow card.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/fleetdir"
 	"cairn/engine/api"
 	"cairn/engine/api/fleet/order"
 )
@@ -27,11 +28,17 @@ func cancelCommand() *cobra.Command {
 		if *only != "" && !slices.Contains(order.Kinds(), *only) {
 			return cli.Usage("--kind is %q; want apply, update, rotate, diff or diagnose", *only)
 		}
+		kinds := slices.DeleteFunc(order.Kinds(), func(kind string) bool { return *only != "" && kind != *only })
 		targets, err := o.targets(ctx, &sites, args)
 		out, cancelled := cli.NewPrinter(c), 0
 		for _, t := range targets {
-			for _, kind := range order.Kinds() {
-				if (*only != "" && kind != *only) || !t.hasOpen(kind) {
+			err = errors.Join(err, o.dir.Change(ctx, t.Name, func(s *fleetdir.Site) { // stops a rollout that has yet to reach the site
+				for _, kind := range kinds {
+					s.Changes[kind]++
+				}
+			}))
+			for _, kind := range kinds {
+				if !t.hasOpen(kind) {
 					continue
 				}
 				sent, failure := o.send(ctx, t, kind, &order.Body{})
@@ -42,7 +49,7 @@ func cancelCommand() *cobra.Command {
 			}
 		}
 		if err == nil && cancelled == 0 {
-			out.Line("No site has an unfinished or failed order.")
+			out.Line("No site has an unfinished or failed order. A running rollout stops before it reaches these sites.")
 		}
 		return err
 	})

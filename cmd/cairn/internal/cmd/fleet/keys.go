@@ -24,11 +24,12 @@ func initCommand() *cobra.Command {
 	}
 	dir := addDir(c)
 	renew := c.Flags().Bool("renew", false, "replace the order key by its spare, and create a new spare")
+	force := c.Flags().Bool("force", false, "renew even if a site may not trust the spare")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		cli.CreatePrivately()
 		create, text := dir.Init, "Created the order keys."
 		if *renew {
-			create, text = dir.Renew, "Replaced the order key. Sites trust the old one until you run `cairn fleet rotate --all`."
+			create, text = func() error { return dir.Renew(*force) }, "Replaced the order key. Sites trust the old one until you run `cairn fleet rotate --all`."
 		}
 		if err := create(); err != nil {
 			return err
@@ -57,13 +58,14 @@ func rotateCommand() *cobra.Command {
 			return err
 		}
 		settled := func(t *target) bool { return t.NewUser == "" }
-		if unsettled := slices.DeleteFunc(slices.Clone(r.targets), settled); *login && len(unsettled) > 0 {
-			cli.Note(c, "continuing the last rotation, at %s only", cli.Count(len(unsettled), "site"))
-			r.targets = unsettled
+		unsettled := slices.IndexFunc(r.targets, func(t *target) bool { return !settled(t) })
+		if *login && unsettled >= 0 {
+			cli.Note(c, "continuing the last rotation, so sites that have finished it keep their passwords; to begin another, add --except %s", r.targets[unsettled].Name)
+			r.targets = slices.DeleteFunc(r.targets, func(t *target) bool { return settled(t) && slices.Equal(t.Keys, keys) })
 		}
 		r.body = func(t *target) (_ *order.Body, err error) {
 			link := map[string]string{order.KeysSetting: strings.Join(keys, ",")}
-			if *login && settled(t) {
+			if *login && unsettled < 0 {
 				err = o.chooseLogin(ctx, t)
 			}
 			if !settled(t) { // also without --login, because this order replaces the last

@@ -126,7 +126,8 @@ func (o *owner) targets(ctx context.Context, s *selection, named []string) (all 
 	for _, t := range all {
 		if r := t.health.Report; r != nil && r.ClusterID != "" && t.health.State != fleet.Duplicate {
 			if t.ClusterID != "" && t.ClusterID != r.ClusterID {
-				cli.Note(o.c, "site %s has another cluster ID than at its last order, as after a restore", t.Name)
+				cli.Note(o.c, "site %s has another cluster ID than at its last order; after a restore, it trusts the keys of its backup until `cairn fleet rotate %[1]s`", t.Name)
+				t.Keys = nil
 			}
 			t.ClusterID = r.ClusterID
 		}
@@ -176,8 +177,16 @@ func (t *target) check() (err error) {
 
 // send gives an order the site's next serial. It records that first, so no serial is used twice.
 func (o *owner) send(ctx context.Context, t *target, kind string, body *order.Body) (*stages.Sent, error) {
-	sent := &stages.Sent{ID: o.signer.ID(t.ClusterID, *body), Offline: stages.IsOffline(&t.health), Problems: stages.ProblemsOf(t.health.Report)}
+	sent := stages.Baseline(&t.health, t.Sent[kind])
+	sent.ID = o.signer.ID(t.ClusterID, *body)
 	err := o.dir.Change(ctx, t.Name, func(s *fleetdir.Site) {
+		if s.Changes[kind] != t.Changes[kind] && !body.Cancels(kind) {
+			return
+		}
+		if s.ClusterID != "" && s.ClusterID != t.ClusterID {
+			s.Keys = nil
+		}
+		s.Changes[kind]++
 		if r := t.health.Report; r != nil && r.OrderSerial != nil {
 			s.Serial = max(s.Serial, min(int64(*r.OrderSerial), s.Serial+serialJumpMax))
 		}
@@ -186,6 +195,9 @@ func (o *owner) send(ctx context.Context, t *target, kind string, body *order.Bo
 	})
 	if err != nil {
 		return nil, err
+	}
+	if sent.Serial == 0 {
+		return nil, fmt.Errorf("another command has sent or cancelled an order for site %s meanwhile, so this one stops", t.Name)
 	}
 	return sent, o.deliver(ctx, t, kind, body, sent)
 }

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/fleetdir"
 	"cairn/cmd/cairn/internal/stages"
 	"cairn/engine/api/backoff"
 	"cairn/engine/api/fleet/order"
@@ -25,9 +28,10 @@ const (
 // rollout sends one kind of order to many sites, in stages.
 type rollout struct {
 	selection
-	stages string
-	soak   time.Duration
-	again  bool
+	stages  string
+	soak    time.Duration
+	again   bool
+	ignored []string
 
 	kind, version string // see stages.Judge
 	// body returns a site's order. The other functions are optional. beforeSend runs just before the site
@@ -53,6 +57,7 @@ func (r *rollout) addFlags(c *cobra.Command) {
 	r.add(c)
 	c.Flags().StringVar(&r.stages, "stages", "1,10%,100%", "how many of the sites have the order after each stage")
 	c.Flags().DurationVar(&r.soak, "soak", 10*time.Minute, "how long a stage's sites must stay well before the next stage")
+	c.Flags().StringSliceVar(&r.ignored, "ignore", nil, "codes of new problems that do not stop the rollout, such as dead-letters")
 	c.Flags().BoolVar(&r.again, "again", false, "repeat the order at the sites where it has failed or, if there are none, at all sites")
 }
 
@@ -92,7 +97,7 @@ func (r *rollout) enrol(t *target) error {
 	if err != nil {
 		return err
 	}
-	p := &participant{target: t, judge: stages.Judge{Kind: r.kind, Version: r.version}, body: body}
+	p := &participant{target: t, judge: stages.Judge{Kind: r.kind, Version: r.version, Ignored: r.ignored}, body: body}
 	id := r.signer.ID(t.ClusterID, *body)
 	if _, err := r.seal(t, r.kind, body, &stages.Sent{Serial: t.Serial + serialJumpMax, ID: id}); err != nil {
 		return cli.Usage("%w", err)
@@ -144,7 +149,7 @@ func (r *rollout) follow(ctx context.Context) error {
 		case action == stages.Done:
 			return r.conclude(progress)
 		case action == stages.Stop:
-			return r.stopped(r.sites[indexes[0]], progress)
+			return errors.Join(r.stopped(r.sites[indexes[0]], progress), r.recordProblems(ctx))
 		case soaking:
 			r.say(fmt.Sprintf("Watching %s for %v before the next stage.", cli.Count(count(progress, stages.Kept), "site"), r.soak))
 		case action != stages.Wait:
@@ -183,7 +188,7 @@ func (r *rollout) observe() (all []stages.Progress, err error) {
 	for _, p := range r.sites {
 		progress, text := p.judge.Observe(&p.health)
 		all = append(all, progress)
-		if text == p.said {
+		if text == p.said || (p.state() == order.Trial && withoutDigits(text) == withoutDigits(p.said)) {
 			continue
 		}
 		p.said = text
@@ -225,7 +230,7 @@ func count(progress []stages.Progress, which ...stages.Progress) int {
 }
 
 func (r *rollout) conclude(progress []stages.Progress) error {
-	kept, deferred, unsent := count(progress, stages.Kept), count(progress, stages.Deferred), count(progress, stages.Online, stages.Offline)
+	kept, deferred, unsent := count(progress, stages.Kept, stages.Unchanged), count(progress, stages.Deferred), count(progress, stages.Online, stages.Offline)
 	text := fmt.Sprintf("The order was kept at %d of %s.", kept, cli.Count(len(progress), "site"))
 	if deferred > 0 {
 		text += fmt.Sprintf(" It waits for %s; run this command again later to see the result.", cli.Count(deferred, "offline site"))
@@ -242,8 +247,34 @@ func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
 	if len(progress) == 1 {
 		advice = "Correct the order, or retry it with --again"
 	}
+	switch p.state() {
+	case order.Cancelled:
+		advice = "The same command starts it again"
+	case order.Kept:
+		advice = "The site keeps the order, so send a corrected one. If the order is not the cause, continue with --ignore CODE or --except " + p.Name
+	}
 	if pending := count(progress, stages.Working, stages.Deferred); pending > 0 {
 		advice += fmt.Sprintf(". It is still pending at %s, unless you run `cairn fleet cancel`", cli.Count(pending, "site"))
 	}
 	return fmt.Errorf("the rollout has stopped at site %s: %s\n%s", p.Name, p.said, advice)
+}
+
+// recordProblems keeps a stopped rollout's new problems out of the next order's baseline.
+func (r *rollout) recordProblems(ctx context.Context) (err error) {
+	for _, p := range r.sites {
+		if p.state() != order.Kept {
+			continue
+		}
+		err = errors.Join(err, r.dir.Change(ctx, p.Name, func(s *fleetdir.Site) {
+			if sent := s.Sent[r.kind]; sent != nil {
+				sent.Caused = p.judge.Sent.NewProblems(p.health.Report)
+			}
+		}))
+	}
+	return err
+}
+
+// withoutDigits drops the ports and durations by which the errors of retries differ.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }

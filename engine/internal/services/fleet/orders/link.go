@@ -26,7 +26,7 @@ func (r *Runner) mergeLink(changes map[string]string, fixed ...string) (map[stri
 	stored, merged := all[""], map[string]string{}
 	maps.Copy(merged, stored)
 	for key, value := range changes {
-		if value != resource.Hidden {
+		if value != resource.Hidden && value != strings.TrimRight(stored[key], "\r\n") { // a file's last newline is dropped
 			merged[key] = value
 		}
 	}

@@ -164,12 +164,15 @@ func admit(receiver *order.Receiver, kind string, d centreclient.Delivery, last 
 		return nil, api.FleetOrder{}
 	}
 	h, err := receiver.Verify(kind, d.Sealed)
+	plausible := err == nil || err == order.ErrKey // a past order may have a retired key
 	switch {
 	case d.Err != nil:
 		err = d.Err
-	case h.Serial == last.Serial && h.ID == last.ID && (err == nil || err == order.ErrKey): // the owner has sent it twice
+	case h.Serial == last.Serial && h.ID == last.ID && plausible: // the owner has sent it twice
 		return nil, api.FleetOrder{}
-	case err == nil && h.Serial <= last.Serial:
+	case plausible && h.ClusterID != receiver.ClusterID:
+		err = order.ErrOtherCluster
+	case plausible && h.Serial <= last.Serial:
 		err = order.ErrReplayed
 	}
 	if err != nil {

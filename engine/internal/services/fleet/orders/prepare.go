@@ -23,8 +23,13 @@ func (s *site) Prepare(ctx context.Context) (b trial.Baseline, _ error) {
 	if err != nil || len(changes) == 0 {
 		return trial.Baseline{Unchanged: true}, err
 	}
+	for _, c := range changes { // an incomplete file would stop every site's data, and look healthy
+		if c.Table == resource.NoTable && c.Changed("state") && !slices.Contains(s.body.Site.AllowLoss, c.Resource) {
+			return b, trial.Refuse("the file omits %s, which would pause it; add its table, or name it with --allow-loss", c.Resource)
+		}
+	}
 	if _, err := accepted(s.submit(ctx, true, false)); err != nil {
-		return b, fmt.Errorf("the file must work without its irreversible changes, which come last: %w", err)
+		return b, fmt.Errorf("the file must work without its deletions and irreversible changes, which come last: %w", err)
 	}
 	problems, err := s.Problems(ctx)
 	if err != nil {
@@ -66,7 +71,7 @@ func baselineOf(changes []*resource.Change, problems map[string][]resource.Probl
 	for _, c := range changes {
 		saved := api.SiteTable{Kind: c.Kind.Name, Name: c.Name}
 		switch t := c.Kind.Trial; {
-		case c.Loss != "" || !c.Writes():
+		case c.ComesLast() || !c.Writes():
 		case c.Resource == linkID && problems[linkID] != nil: // going back would cut the site off
 			remains = append(remains, c.Resource)
 		case t != nil && c.Have != nil:

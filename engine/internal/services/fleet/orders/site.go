@@ -35,8 +35,11 @@ func (s *site) submit(ctx context.Context, dryRun, withLosses bool) (v1.SitePlan
 	}
 	job := service.SiteJob{
 		SiteRequest: v1.SiteRequest{Tables: tables, AllowLoss: s.body.Site.AllowLoss, DryRun: dryRun, Adopt: true}, Attached: s.models,
-		Adjust: func(p *resource.Plan, _ resource.Record) {
+		Adjust: func(p *resource.Plan, owned resource.Record) {
 			p.Spare(linkID)
+			if len(tables) == 1 && tables[0].Kind == linkID {
+				p.HoldUnlisted(owned)
+			}
 			if !withLosses {
 				p.HoldLosses()
 			}

@@ -58,7 +58,7 @@ func (r *Runner) list() (list []api.FleetOrder, highest int64) {
 		}
 	}
 	if r.pollFailures >= fleet.MissedMax {
-		list = append(list, api.FleetOrder{Kind: order.Unknown, State: order.Rejected, Cause: "the site cannot read its orders: " + r.pollError})
+		list = append(list, api.FleetOrder{Kind: order.Unknown, State: order.Rejected, Cause: order.Unreadable + ", for which it needs the right Read: " + r.pollError})
 	}
 	return list, highest
 }

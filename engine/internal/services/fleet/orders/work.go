@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"cairn/engine/api"
@@ -86,8 +87,14 @@ func (r *Runner) accept(ctx context.Context, kind string) error {
 			return err
 		}
 	}
-	return r.save(ctx, kind, last, a.record, map[string]any{bodySuffix: a.body})
+	next := a.record
+	if rest, ok := strings.CutPrefix(last.Cause, replacedBy(a)+"; "); ok && next.Phase == order.Cancelled {
+		next.Cause = rest // what the revert has left
+	}
+	return r.save(ctx, kind, last, next, map[string]any{bodySuffix: a.body})
 }
+
+func replacedBy(a *arrival) string { return fmt.Sprintf("order %d has replaced it", a.Serial) }
 
 func (r *Runner) save(ctx context.Context, kind string, last, next record, attached map[string]any) error {
 	if err := ctx.Err(); err != nil { // the step may have failed only because of that
@@ -189,7 +196,7 @@ func (r *Runner) runTrial(ctx context.Context, last record, body *order.Body) er
 			return err
 		}
 		if _, newer := r.latest(kind); newer != nil {
-			t.Abandon(fmt.Sprintf("order %d has replaced it", newer.Serial))
+			t.Abandon(replacedBy(newer))
 		}
 		now := r.env.Clock.Now().Mono
 		if t.Phase == last.Phase { // a revert is stored before it begins

@@ -26,7 +26,20 @@ var ErrNoLink = errors.New("this cluster reports to no centre")
 func (r *Reporter) Probe(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
-	return r.connect(func(c *centreclient.Client) error { return c.Probe(ctx) })
+	err := r.connect(func(c *centreclient.Client) error { return c.Probe(ctx) })
+	if err == nil {
+		r.reachedUntil.Store(int64(r.env.Clock.Now().Mono + ProbeTimeout))
+	}
+	return err
+}
+
+// ProbeUnlessRecent accepts a Probe of the last minute. A node probes before it installs an ordered
+// update, and its machine must get the same result for the baseline of the trial.
+func (r *Reporter) ProbeUnlessRecent(ctx context.Context) error {
+	if r.session.Load() != nil && r.env.Clock.Now().Mono < time.Duration(r.reachedUntil.Load()) {
+		return nil
+	}
+	return r.Probe(ctx)
 }
 
 // Download implements service.Centre.

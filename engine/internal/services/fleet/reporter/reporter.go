@@ -52,6 +52,7 @@ type Reporter struct {
 
 	session      atomic.Pointer[session] // nil without a link; only follow writes it
 	networkBytes atomic.Int64
+	reachedUntil atomic.Int64 // a monotonic time; see ProbeUnlessRecent
 	sent, failed atomic.Int64
 }
 

@@ -2,9 +2,9 @@
 // file cannot be undone as a whole, so a trial tests first, and reverts only settings:
 //
 //  1. Checking: it plans, tests changed links on new connections, and saves the old settings.
-//  2. Applying: it makes every change that has no loss.
+//  2. Applying: it makes every change that is neither a loss nor a deletion.
 //  3. Watching: it waits until the site has been healthy for the trial's period.
-//  4. Committing: it makes the changes whose losses the owner has named.
+//  4. Committing: it makes the deletions, and the changes whose losses the owner has named.
 //
 // If something that worked still fails after three periods, it restores the saved settings instead.
 // The caller stores the State after each step. A step whose result is lost can be repeated.
@@ -149,7 +149,7 @@ func (t *Trial) check(ctx context.Context) {
 	case err != nil:
 		t.Cause = err.Error()
 	case baseline.Unchanged:
-		t.State = State{Phase: Committing}
+		t.State, t.Baseline = State{Phase: Committing}, baseline
 	default:
 		t.State, t.Baseline = State{Phase: Applying}, baseline
 	}
@@ -158,6 +158,8 @@ func (t *Trial) check(ctx context.Context) {
 func (t *Trial) conclude(err error, passed time.Duration, next Phase, failed State) {
 	t.Elapsed += passed
 	switch {
+	case err == nil && t.Baseline.Unchanged:
+		t.State = State{Phase: next, Cause: order.Unchanged}
 	case err == nil:
 		t.State = State{Phase: next}
 	case IsRefusal(err) || t.Elapsed >= retryTime:
