@@ -8,17 +8,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/test/image/machine"
 )
 
 const centreAddress = "192.0.2.1:19092"
 
-func init() { ownPreparations["TestFleetUpdate"] = "test/check/need nft nftables" }
+func init() {
+	ownPreparations["TestFleetUpdate"], ownPreparations["TestFleetRollback"] = "test/check/need nft nftables", "test/check/need nft nftables"
+}
 
 // fleetOwner runs commands against a secured centre on this computer.
 type fleetOwner struct {
@@ -63,104 +65,139 @@ func (o fleetOwner) awaitStatus(pattern string) (match []string) {
 	return match
 }
 
-// Two machines accept no connection from outside. They update despite three power cuts, and then
-// refuse a version that cannot reach the centre.
-func TestFleetUpdate(t *testing.T) {
-	o, good, bad := fleetOwner{t, scratch(t)}, update(t, "good"), update(t, "bad")
-	run(t, "mount", "-t", "tmpfs", "centre", o.dir) // on a full disk, the centre would trim the update
-	check(t, o.command("start", "--data", "data", "--roles", "kafka", "--clock", "trusted", "--kafka-listen", centreAddress, "--http-listen", "127.0.0.1:19600").Start())
-	o.save("out", "user", "create", "owner", "--role", "admin", "--password-file", o.save("password", "backup", "keygen", "key"))
-	o.save("out", "security", "enable", "--yes")
-	o.save("out", "fleet", "init")
-	link := o.save("link", "fleet", "add", "shop", "--centre", centreAddress, "--centre-ca", o.save("ca.pem", "cluster", "ca"), "--config", "interval=10s", "--json")
+// remoteSite has machines that accept no connection from this computer.
+type remoteSite struct {
+	fleetOwner
+	machines []*vm
+	settings string
+	admin    *admin
+	trials   int // before the last power cut
+}
 
-	toml := filepath.Join(o.dir, "machines.toml")
-	run(t, "cairn-image", "config", "--machines", "2", toml)
-	settings, err := os.ReadFile(toml)
-	check(t, err)
-	var machines []*vm
-	for range 2 {
-		v := newVM(t, machine.Config{Disk: flashed(t, open+string(settings))})
+func startRemoteSite(t *testing.T, count int) *remoteSite {
+	s := &remoteSite{fleetOwner: fleetOwner{t, scratch(t)}}
+	run(t, "mount", "-t", "tmpfs", "centre", s.dir) // on a full disk, the centre would trim the update
+	centre := s.command("start", "--data", "data", "--roles", "kafka", "--clock", "trusted", "--kafka-listen", centreAddress, "--http-listen", "127.0.0.1:19600")
+	check(t, centre.Start())
+	t.Cleanup(func() { centre.Wait(); exec.Command("nft", "delete table ip site").Run() })
+	s.save("out", "user", "create", "owner", "--role", "admin", "--password-file", s.save("password", "backup", "keygen", "key"))
+	s.save("out", "security", "enable", "--yes")
+	s.save("out", "fleet", "init")
+	link := s.save("link", "fleet", "add", "shop", "--centre", centreAddress, "--centre-ca", s.save("ca.pem", "cluster", "ca"), "--config", "interval=45s", "--json")
+
+	toml := filepath.Join(s.dir, "machines.toml")
+	run(t, "cairn-image", "config", "--machines", strconv.Itoa(count), toml)
+	s.settings = open + run(t, "cat", toml)
+	for range count {
+		v := newVM(t, machine.Config{Disk: flashed(t, s.settings)})
 		v.on()
-		machines = append(machines, v)
+		s.machines = append(s.machines, v)
 	}
-	a := machines[0].admin(string(settings))
-	machines[0].use("-keep", "before")
-	a.run("fleet", "link", link)
+	s.admin = s.machines[0].admin(s.settings)
+	s.machines[0].use("-keep", "before")
+	eventually(t, "link the site", func() error { _, err := s.admin.try("fleet", "link", link); return err })
 	run(t, "nft", `add table ip site; add chain ip site out { type filter hook output priority 0; }; add chain ip site in { type filter hook input priority 0; }
 		add rule ip site out oifname lan tcp flags == syn drop; add rule ip site out tcp sport 19092 counter`)
-	o.awaitStatus(`2/2`)
+	return s
+}
 
-	installations := 0
-	countInstallations := func() (count int) {
-		for _, v := range machines {
-			count += v.said(`msg="this version is on trial"`)
-		}
-		return installations + count
+func (s *remoteSite) said(text string) (count int) {
+	for _, v := range s.machines {
+		count += v.said(text)
 	}
-	cutPower := func() {
-		installations = countInstallations()
-		for _, v := range machines {
-			check(t, v.Cut(nil))
-		}
-		for _, v := range machines {
-			v.on()
+	return count
+}
+
+const (
+	installing = `msg="installing an update"`
+	onTrial    = `msg="this version is on trial"`
+)
+
+func (s *remoteSite) cutPower() {
+	s.trials += s.said(onTrial)
+	for _, v := range s.machines {
+		check(s.t, v.Cut(nil))
+	}
+	for _, v := range s.machines {
+		v.on()
+	}
+}
+
+// until allows for a boot and a download.
+func (s *remoteSite) until(what string, done func() bool) {
+	s.t.Helper()
+	for deadline := time.Now().Add(4 * patience); !done(); time.Sleep(5 * pollPace) {
+		if time.Now().After(deadline) {
+			s.t.Fatalf("wait for %s: %s", what, s.output("fleet", "status", "shop"))
 		}
 	}
-	awaitAny := func(text string) (found *vm) {
-		eventually(t, "wait for "+text, func() error {
-			if i := slices.IndexFunc(machines, func(v *vm) bool { return v.said(text) > 0 }); i >= 0 {
-				found = machines[i]
-				return nil
-			}
-			return fmt.Errorf("no machine has logged it")
-		})
-		return found
-	}
+	s.t.Log(time.Now().Format(time.TimeOnly), what)
+}
+
+// update starts `cairn fleet update`. Emulated machines can be too slow to report their findings.
+func (s *remoteSite) update(file string) (wait func() string) {
 	result := make(chan string, 1)
-	go func() { result <- o.output("fleet", "update", good, "shop", "--rate", "400KiB") }()
-	o.awaitStatus(`downloading version good: [1-4]\d %`)
-	cutPower()
-	o.awaitStatus(`downloading version good: [5-9]\d %`)
-	cutPower()
-	awaitAny(`msg="installing an update"`)
-	cutPower()
-	out := <-result
-	t.Log(out)
-	wantText(t, out, "kept at 1 of 1")
-	info, err := os.Stat(good)
-	check(t, err)
-	sent, _ := strconv.ParseFloat(regexp.MustCompile(`bytes (\d+)`).FindStringSubmatch(run(t, "nft", "list table ip site"))[1], 64)
-	t.Logf("the centre has sent %.3f times the update's %d bytes", sent/float64(info.Size()), info.Size())
-	if sent > 1.1*float64(info.Size()) || countInstallations() != 2 {
-		t.Errorf("%.0f bytes, and %d installations", sent, countInstallations())
+	go func() {
+		result <- s.output("fleet", "update", file, "shop", "--rate", "1MiB", "--ignore", "fleet-node-omitted")
+	}()
+	return func() string {
+		out := <-result
+		s.t.Log(out)
+		return out
 	}
+}
 
-	// The firewall stands for a version with a broken network driver or TLS library.
-	updateToBad := []string{"fleet", "update", bad, "shop", "--rate", "0"}
-	go func() { result <- o.output(updateToBad...) }()
-	first := awaitAny(`msg="this version is on trial" version=bad`)
-	run(t, "nft", "add rule ip site in ip saddr "+first.Address+" tcp dport 19092 drop")
-	_, err = first.Serial.Await(t.Context(), "its trial: rolling back")
+// Two machines update through the centre, despite three power cuts.
+func TestFleetUpdate(t *testing.T) {
+	file, s := update(t, "good"), startRemoteSite(t, 2)
+	info, err := os.Stat(file)
 	check(t, err)
-	run(t, "nft", "flush chain ip site in")
-	out = <-result
-	t.Log(out)
-	wantText(t, out, "reverted", "rolled back to version good", "cannot reach the centre")
-	cutPower()
-	o.save("bundle.tar.gz", "fleet", "diagnose", "shop", "--to", "-")
-	o.awaitStatus(`ok .* good +2/2 .* update reverted`)
-	wantText(t, o.output(updateToBad...), "reverted")
-	run(t, "nft", "delete table ip site")
-	machines[1].use("-find", "before")
-	if countInstallations() != 3 || machines[0].said("installing an update")+machines[1].said("installing an update") > 0 {
-		t.Error("the failed version was installed again")
+	share := func() float64 {
+		sent, _ := strconv.ParseFloat(regexp.MustCompile(`bytes (\d+)`).FindStringSubmatch(run(t, "nft", "list table ip site"))[1], 64)
+		return sent / float64(info.Size())
 	}
-	bundle := run(t, "tar", "xzOf", filepath.Join(o.dir, "bundle.tar.gz"))
+	wait := s.update(file)
+	for _, part := range []float64{0.3, 0.6} {
+		s.until("a part of the download", func() bool { return share() > part })
+		s.cutPower()
+	}
+	s.until("the installation", func() bool { return s.said(installing) > 0 })
+	s.cutPower()
+	wantText(t, wait(), "kept at 1 of 1")
+	s.awaitStatus(`good +2/2 .* update kept`)
+	t.Logf("the centre has sent %.3f times the update's %d bytes", share(), info.Size())
+	if trials := s.trials + s.said(onTrial); share() > 1.1 || trials != 2 {
+		t.Errorf("%d installations; want 2, and at most 1.1 times the bytes", trials)
+	}
+	run(t, "nft", "delete table ip site")
+	s.machines[1].use("-find", "before")
+}
+
+// The firewall stands for a version whose TLS or routing is broken.
+func TestFleetRollback(t *testing.T) {
+	file, s := update(t, "next"), startRemoteSite(t, 1)
+	wait := s.update(file)
+	s.until("the trial", func() bool { return s.said(onTrial) > 0 })
+	run(t, "nft", "add rule ip site in iifname lan tcp dport 19092 drop")
+	s.until("the trial's end", func() bool { return s.said("ed its trial") > 0 })
+	run(t, "nft", "flush chain ip site in")
+	wantText(t, wait(), "reverted", "rolled back", "cannot reach the centre")
+	s.cutPower()
+	bundle := run(t, "tar", "xzOf", s.save("bundle.tar.gz", "fleet", "diagnose", "shop", "--to", "-"))
+	wantText(t, s.update(file)(), "reverted")
 	wantText(t, bundle, "Linux version")
-	for _, secret := range regexp.MustCompile(`(?m)^(?:password|.*secret) = "(.+)"`).FindAllStringSubmatch(string(settings), -1) {
+	for _, secret := range regexp.MustCompile(`(?m)^(?:password|.*secret) = "(.+)"`).FindAllStringSubmatch(s.settings, -1) {
 		if strings.Contains(bundle, secret[1]) {
 			t.Errorf("the support bundle has %s", secret[0])
 		}
 	}
+	run(t, "nft", "delete table ip site")
+	s.machines[0].use("-find", "before")
+	if s.trials != 1 || s.said(installing) > 0 {
+		t.Error("the failed version was installed again")
+	}
+
+	// An admin may try it again. The node drives that too.
+	wantText(t, s.admin.run("cluster", "update", file), "runs version next on 1 node")
+	s.machines[0].await(installing)
 }

@@ -20,6 +20,8 @@ import (
 
 const (
 	pollInterval = 3 * time.Second
+	// waitInterval is added while a machine reboots or is on trial. Each survey connects to all nodes.
+	waitInterval = 10 * time.Second
 	// retryMax is long, because each attempt may cost a login over a metered link.
 	retryMax     = 2 * time.Minute
 	probeRetries = 3
@@ -91,6 +93,7 @@ func (d *driver) step(ctx context.Context, j *job) error {
 		return d.end(ctx, j, next)
 	case next.install == nil:
 		d.progress.Store(&next.text)
+		backoff.Sleep(ctx, waitInterval)
 		return nil
 	}
 	defer func() { d.attempted = d.env.Clock.Now().Mono }() // no node is late while none is updating
@@ -98,11 +101,23 @@ func (d *driver) step(ctx context.Context, j *job) error {
 		defer func() { d.allOnline += d.env.Clock.Now().Mono - now.Mono }()
 		return d.obtain(ctx, j, next.needed[i], members) // that may take hours, so decide again
 	}
-	if why := j.closed(now.Wall, d.env.Health.ClockSynchronised()); why != "" {
-		d.progress.Store(&why)
+	if d.awaitWindow(ctx) {
+		d.allOnline += d.env.Clock.Now().Mono - now.Mono
 		return nil
 	}
 	return d.install(ctx, j, next)
+}
+
+func (d *driver) awaitWindow(ctx context.Context) (waited bool) {
+	for ; ctx.Err() == nil; waited = true {
+		why := d.current.Load().closed(d.env.Clock.Now().Wall, d.env.Health.ClockSynchronised())
+		if why == "" {
+			return waited
+		}
+		d.progress.Store(&why)
+		backoff.Sleep(ctx, pollInterval)
+	}
+	return true
 }
 
 func (d *driver) survey(ctx context.Context) (members []member, _ error) {

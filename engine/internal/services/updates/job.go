@@ -107,6 +107,9 @@ func (u *updates) start(ctx context.Context, next job) error {
 
 // Order implements service.Updates.
 func (u *updates) Order(ctx context.Context, serial int64, body *order.Body) (v1.ClusterUpdate, error) {
+	if u.current.Load().Serial == serial {
+		return u.describe(ctx), nil
+	}
 	next := job{ClusterUpdateRequest: *body.Update, Serial: serial, Blobs: body.Blobs}
 	refusal := next.validate()
 	if u.env.Appliance == nil {

@@ -28,7 +28,6 @@ type nodeState struct {
 	Installing bool             `json:"installing"`
 	Installed  string           `json:"installed"`
 	Files      map[string]int64 `json:"files"`
-	Progress   string           `json:"progress"`
 
 	older bool // the node does not know the query
 }
@@ -40,7 +39,7 @@ func (u *updates) ownState() nodeState {
 	installed, _ := vfs.ReadFile(u.files.fs, u.files.path(installedName), 100) // before Installing, which is set earlier
 	return nodeState{
 		Installed: string(installed), Installing: u.machine.installing.Load(), Machine: new(u.machine.do.Status()),
-		Needed: u.env.Health.Condition().Needed, Files: u.files.sizes(), Progress: *u.progress.Load(),
+		Needed: u.env.Health.Condition().Needed, Files: u.files.sizes(),
 	}
 }
 

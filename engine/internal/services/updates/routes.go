@@ -54,9 +54,12 @@ func (u *updates) describe(ctx context.Context) v1.ClusterUpdate {
 		return out
 	}
 	out.Text = "the cluster currently has no leader"
-	if s := u.env.Ensemble.Status(); s.Serving {
-		leader, _ := u.stateOf(ctx, int32(s.Leader)) // the text is optional
-		out.Text = leader.Progress
+	switch s := u.env.Ensemble.Status(); {
+	case !s.Serving:
+	case int32(s.Leader) == u.node:
+		out.Text = *u.progress.Load()
+	case u.env.Host.Ask(ctx, int32(s.Leader), progressQuery, nil, &out.Text) != nil:
+		out.Text = "the cluster's leader is not responding"
 	}
 	return out
 }

@@ -18,6 +18,7 @@ import (
 const (
 	stateQuery    = "update-state"
 	probeQuery    = "update-probe"
+	progressQuery = "update-progress"
 	copyStream    = "update-copy"
 	installStream = "update-install"
 	// streamTimeout allows the largest file on a slow card.

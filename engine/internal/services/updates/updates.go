@@ -52,6 +52,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	env.Host.Answer(stateQuery, func(json.RawMessage) (any, error) { return u.ownState(), nil })
 	if env.Appliance != nil {
 		env.Host.Answer(probeQuery, func(json.RawMessage) (any, error) { return nil, u.probe(env.Host.Context()) })
+		env.Host.Answer(progressQuery, func(json.RawMessage) (any, error) { return u.progress.Load(), nil })
 		env.Host.Accept(copyStream, u.files.serveCopy)
 		env.Host.Accept(installStream, u.machine.serveInstall)
 	}

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	pollInterval = time.Second
+	pollInterval   = time.Second
+	updateInterval = 10 * time.Second // an update takes minutes or days
 	// retryMax is long, because each attempt may cost a login over a metered link.
 	retryMax = 2 * time.Minute
 )
@@ -174,6 +175,7 @@ func (r *Runner) runUpdate(ctx context.Context, rec record, body *order.Body) (r
 	case err != nil:
 	case u.State == api.UpdateRunning:
 		r.setWait(order.Update, cmp.Or(u.Text, "the update is starting"))
+		r.pause(ctx, order.Update, updateInterval)
 	case u.State == api.UpdateDone:
 		rec.end(order.Kept, "")
 	case u.State == api.UpdateRolledBack:
