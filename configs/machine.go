@@ -21,7 +21,12 @@ type applianceSettings struct {
 	Network settings.Network `toml:"network"`
 	Disks   settings.Disks   `toml:"disks"`
 	Kernel  settings.Kernel  `toml:"kernel"`
+
+	Encryption settings.Encryption `toml:"encryption"`
 }
+
+// secretKeys are the settings of a machine whose values no error may show.
+var secretKeys = []string{"secret", "admin.password", "encryption.recovery-key"}
 
 // unsupportedOnAppliance lists the settings that are not allowed on a machine that runs the cairn
 // image. Each value is the advice to show the user.
@@ -52,7 +57,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	}
 	var own applianceSettings
 	meta, err := toml.Decode(text, &own)
-	if wrong, ok := errors.AsType[toml.ParseError](err); ok && (strings.EqualFold(wrong.LastKey, "secret") || strings.EqualFold(wrong.LastKey, "admin.password")) {
+	if wrong, ok := errors.AsType[toml.ParseError](err); ok && slices.Contains(secretKeys, strings.ToLower(wrong.LastKey)) {
 		// Do not return the parser's error, because it would reveal part of the secret or password.
 		return s, fmt.Errorf(`line %d: write %s in quotes (plain "…", not typographic ones), and only once`,
 			wrong.Position.Line, wrong.LastKey)
@@ -74,11 +79,15 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 		return s, err
 	}
 	s = settings.Settings{Secret: own.Secret, Admin: own.Admin, Network: own.Network, Disks: own.Disks, Kernel: own.Kernel}
+	s.Encryption = own.Encryption
 	maps.DeleteFunc(node, func(key string, _ any) bool { return strings.EqualFold(key, "admin") })
 	if s.WithoutAdmin, err = toml.Marshal(node); err != nil {
 		return s, err
 	}
 	for key := range node {
+		if strings.EqualFold(key, "encryption") && s.Encryption.RecoveryKey == "" {
+			return s, fmt.Errorf("encryption.recovery-key: %w", settings.ErrRecoveryKey)
+		}
 		if why := unsupportedOnAppliance[strings.ToLower(key)]; why != "" {
 			return s, fmt.Errorf("%s: %s", key, why)
 		}

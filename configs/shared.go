@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/BurntSushi/toml"
 )
 
 // ownSettings describe one machine, or how it has come into its cluster.
@@ -22,17 +20,7 @@ var ownHost = regexp.MustCompile(`[\w\]]:\d`)
 
 // SharedSettings returns the part of a machine's cairn.toml that suits a further machine of its cluster.
 func SharedSettings(file []byte) (string, error) {
-	text, err := textOf(file)
-	if err != nil {
-		return "", err
-	}
-	all := map[string]any{}
-	if _, err := toml.Decode(text, &all); err != nil {
-		return "", err
-	}
-	dropOwnSettings("", all)
-	shared, err := toml.Marshal(all)
-	return string(shared), err
+	return editSettings(file, dropOwnSettings)
 }
 
 func dropOwnSettings(prefix string, table map[string]any) {

@@ -23,6 +23,8 @@ type Manifest struct {
 	// rollback index: once a machine keeps this update, it refuses updates with a lower index
 	Index uint64 `json:"index"`
 	Files []File `json:"files"`
+	// Encryption means that the version can open an encrypted data partition.
+	Encryption bool `json:"encryption,omitempty"`
 }
 
 // File describes one file of an update.

@@ -26,6 +26,8 @@ type Settings struct {
 	Disks Disks
 	// Kernel holds options for drivers.
 	Kernel Kernel
+	// Encryption encrypts the data partition.
+	Encryption Encryption
 	// Node holds the node's settings, as a cairn.toml for `cairn start --config`.
 	Node []byte
 	// WithoutAdmin is the whole cairn.toml with the admin removed.
@@ -54,7 +56,7 @@ func (s Settings) Check() error {
 		errs = append(errs, errors.New("admin: the password must be 8 to 256 characters long and contain only "+
 			"printable ASCII characters and Western European letters: no €, § or typographic quotes"))
 	}
-	return errors.Join(append(errs, s.Network.Check(), s.Disks.check(), s.Kernel.check())...)
+	return errors.Join(append(errs, s.Network.Check(), s.Disks.check(), s.Kernel.check(), s.Encryption.check(s.Secret))...)
 }
 
 // invalidInPassword reports whether a character is not allowed in a password. The cluster would

@@ -20,6 +20,7 @@ type Operations struct {
 	Reset       func(Erasing) error
 	Disks       func() (DiskList, error)
 	Move        func(MoveRequest) error
+	Encryption  *Encryption
 
 	// AddPeer records the host:port of another node, and Peers returns those for the node to try.
 	AddPeer func(address string) error
