@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -127,6 +128,9 @@ func (o *buildOptions) run(out io.Writer) error {
 		return err
 	}
 	files = append(files, fat.File{Name: licencesName, Data: licences})
+	if bytes.Contains(cairn, []byte(bundle.EncryptionMark)) {
+		files = append(files, fat.File{Name: bundle.EncryptionFile, Data: []byte("This image supports an encrypted data partition.\r\n")})
+	}
 	image := disk.Layout{Version: o.version, Board: b.name, Index: o.index, Time: written, Boot: files, Hybrid: b.name == "pi"}
 	if !image.Hybrid {
 		image.Setup = disk.NewSetup()

@@ -59,6 +59,9 @@ func signUpdate(out io.Writer, path, update string, names []string) error {
 		return err
 	}
 	m := bundle.Manifest{Version: l.Version, Board: l.Board, Index: l.Index}
+	for _, f := range l.Boot {
+		m.Encryption = m.Encryption || f.Name == bundle.EncryptionFile
+	}
 	if err := writeFile(update, func(f *os.File) error { return bundle.Write(f, m, ofVersion(l), keys...) }); err != nil {
 		return err
 	}

@@ -11,12 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/configs"
+	"cairn/platform/appliance/settings"
 	"cairn/platform/identity"
 )
 
 func configCommand() *cobra.Command {
 	var machines int
 	var admin string
+	var encrypt, tpm bool
 	c := &cobra.Command{
 		Use:   "config --machines N FILE",
 		Short: "Generate the configuration file for the machines of a new cluster",
@@ -32,15 +34,23 @@ An existing file is never overwritten.`,
 			if err != nil {
 				return err
 			}
+			if encrypt || tpm {
+				text = append(text, settings.Encryption{RecoveryKey: string(settings.NewRecoveryKey()), TPM: tpm}.Table()...)
+			}
 			if err := writeNew(args[0], func(f *os.File) error { _, err := f.Write(text); return err }); err != nil {
 				return err
 			}
 			_, _ = fmt.Fprintf(c.OutOrStdout(), nextSteps, args[0], admin, machines)
+			if encrypt || tpm {
+				_, _ = fmt.Fprintf(c.OutOrStdout(), "\n%s also has the recovery key. Keep a copy away from the machines.\n", args[0])
+			}
 			return nil
 		},
 	}
 	c.Flags().IntVar(&machines, "machines", 0, "initial number of machines in the cluster")
 	c.Flags().StringVar(&admin, "admin", "admin", "name of the cluster's first user, an admin")
+	c.Flags().BoolVar(&encrypt, "encrypt", false, "encrypt the machines' data, and generate a recovery key")
+	c.Flags().BoolVar(&tpm, "tpm", false, "also let each machine's TPM unlock it; implies --encrypt")
 	require(c, "machines")
 	return c
 }

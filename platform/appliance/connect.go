@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/network"
+	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/timekeeping"
 	"cairn/platform/clock"
 	"cairn/platform/host"
@@ -29,8 +30,36 @@ func (m *machine) connect() {
 	changed, linkUp := make(chan struct{}, 1), make(chan struct{}, 1)
 	go m.tuneLinks(linkUp)
 	m.clock.requests = make(chan timekeeping.Request)
+	m.startNetwork(m.settingsStore.settings.Network, filepath.Join(dataDir, leasesFile), m.id(), changed, linkUp)
+	go timekeeping.Run(context.Background(), timekeeping.Config{
+		Clock: timekeeping.System(), Built: clock.Built(), File: filepath.Join(dataDir, timeFile), Changed: changed,
+		Servers: func() timekeeping.Servers {
+			s := m.network.Load()
+			switch {
+			case s == nil:
+				return timekeeping.Servers{}
+			case s.FromDHCP:
+				return timekeeping.Servers{Learned: s.TimeServers}
+			}
+			return timekeeping.Servers{Set: s.TimeServers}
+		},
+		Peers: m.peerClocks, Requests: m.clock.requests,
+		Synchronised: func(s timekeeping.Source) { m.clock.source.Store(&s) },
+		Report:       func(what string) { m.log.Info("clock: " + what) },
+	})
+}
+
+// id returns network.Config.Machine.
+func (m *machine) id() string {
+	m.moves.mu.Lock()
+	defer m.moves.mu.Unlock()
+	return cmp.Or(m.moves.state.Machine, m.disk.table.ID.String())
+}
+
+// startNetwork signals the channels, which may be nil, after each change and for each new link.
+func (m *machine) startNetwork(cards settings.Network, leases, id string, changed, linkUp chan<- struct{}) {
 	n := network.New(network.Config{
-		Settings: m.settingsStore.settings.Network, Etc: "/etc", Leases: filepath.Join(dataDir, leasesFile), Machine: cmp.Or(m.moves.state.Machine, m.disk.table.ID.String()),
+		Settings: cards, Etc: "/etc", Leases: leases, Machine: id,
 		Named: func(name string) {
 			if err := unix.Sethostname([]byte(name)); err != nil {
 				m.log.Warn("cannot set the host name", "error", err)
@@ -54,22 +83,6 @@ func (m *machine) connect() {
 			m.log.Error("cannot configure the network", "error", err)
 		}
 	}()
-	go timekeeping.Run(context.Background(), timekeeping.Config{
-		Clock: timekeeping.System(), Built: clock.Built(), File: filepath.Join(dataDir, timeFile), Changed: changed,
-		Servers: func() timekeeping.Servers {
-			s := m.network.Load()
-			switch {
-			case s == nil:
-				return timekeeping.Servers{}
-			case s.FromDHCP:
-				return timekeeping.Servers{Learned: s.TimeServers}
-			}
-			return timekeeping.Servers{Set: s.TimeServers}
-		},
-		Peers: m.peerClocks, Requests: m.clock.requests,
-		Synchronised: func(s timekeeping.Source) { m.clock.source.Store(&s) },
-		Report:       func(what string) { m.log.Info("clock: " + what) },
-	})
 }
 
 // networkProblems returns what `cairn doctor` shows of the network.

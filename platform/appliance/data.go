@@ -51,7 +51,7 @@ func findOwnDisk() (disk, error) {
 }
 
 // openData finds the data partition, which may be on a data disk. It grows the partition to fill its
-// disk and mounts it. It returns the partition's size.
+// disk, unlocks it and mounts it. It returns the size to which the file system can grow.
 func (m *machine) openData() (size int64, _ error) {
 	if err := m.arrangeSystemDisk(); err != nil {
 		return 0, err
@@ -73,7 +73,11 @@ func (m *machine) openData() (size int64, _ error) {
 		}
 	}
 	warnOf(m.log, "partition", d.unusedSpace(found.Number))
-	device := d.device(found.Number)
+	found.Table = d.table
+	device, size, err := m.decrypt(found)
+	if err != nil {
+		return 0, err
+	}
 	if repaired, err := repairSuperblock(device); err != nil {
 		m.log.Error("cannot repair the data file system", "error", err)
 	} else if repaired {
@@ -82,10 +86,14 @@ func (m *machine) openData() (size int64, _ error) {
 	if err := identify(device); err != nil {
 		m.log.Warn("cannot give the data file system a unique UUID", "error", err)
 	}
-	if err := mountAll([]mount{{device, dataDir, "ext4", restrictedFlags | unix.MS_NOATIME, dataOptions}}); err != nil {
+	if err := mountData(device); err != nil {
 		return 0, err
 	}
-	return d.table.Partitions[found.Number-1].Size(), m.data.check()
+	return size, m.data.check()
+}
+
+func mountData(device string) error {
+	return mountAll([]mount{{device, dataDir, "ext4", restrictedFlags | unix.MS_NOATIME, dataOptions}})
 }
 
 // dataOptions lets ext4 commit its journal as rarely as the kernel writes pages back. By default, it

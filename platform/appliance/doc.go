@@ -14,7 +14,8 @@
 //     completes that update or rolls it back (boot.go, versions.go).
 //  5. It grows the data partition to fill the disk, and erases that partition if a factory reset
 //     was requested (partitions.go, data.go). If the data are on a data disk, it waits for that disk
-//     (locate.go).
+//     (locate.go). If they are encrypted, it waits until a TPM, a peer or the owner unlocks them
+//     (encrypted.go, locked.go). It encrypts a partition by formatting it (encrypt.go, remains.go).
 //  6. It loads the settings. If an operator has copied a cairn.toml to the boot partition, that
 //     file replaces the stored settings (settings.go). It then finishes a move of the system or
 //     the data to another disk (moves.go).
@@ -29,6 +30,8 @@
 // also watches changes that are on trial, meaning that they can still be rolled back: a newly
 // installed version is rolled back unless the machine is healthy with it, and changed settings are
 // rolled back unless an admin confirms them.
+//
+// A machine with encrypted peers keeps and serves the keys that unlock them (unlockkeys.go).
 //
 // The data partition is trimmed weekly (upkeep.go), and stays usable for the version to which the
 // machine may roll back (rollback.go).

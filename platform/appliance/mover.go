@@ -13,8 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/internal/luks"
 	"cairn/platform/appliance/internal/move"
 	"cairn/platform/appliance/internal/treecopy"
+	"cairn/platform/appliance/internal/vault"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"
 	"cairn/platform/vfs"
@@ -50,6 +52,7 @@ type copied struct {
 type mover struct {
 	drives
 	dataDisk string         // device name
+	vault    *vault.Vault   // nil unless the data are encrypted
 	wanted   settings.Disks // the table [disks] of the settings in effect
 
 	mu     sync.Mutex // protects what follows; held while a request is checked
@@ -135,15 +138,19 @@ func (v *mover) CopyData(target move.Disk) error {
 			v.alive()
 		}
 	}}
-	err = withTarget(target, func() error {
+	size := target.Partition().Size()
+	if v.vault != nil {
+		size -= luks.DataOffset
+	}
+	err = v.withTarget(target, func() error {
 		// The rest grows at the next boot; several terabytes would take minutes.
-		if err := growFileSystem(targetDir, min(target.Partition().Size(), 2*used+8<<30)); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: it is larger
+		if err := growFileSystem(targetDir, min(size, 2*used+8<<30)); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: it is larger
 			return err
 		}
 		return c.Pass(v.ctx)
 	})
 	if err == nil { // mounting again drops the cache
-		err = withTarget(target, func() error { return c.Verify(v.ctx) })
+		err = v.withTarget(target, func() error { return c.Verify(v.ctx) })
 	}
 	if err != nil {
 		return move.Explain(v, target, fmt.Errorf("copy the data to %s: %w", target, err))
@@ -153,11 +160,14 @@ func (v *mover) CopyData(target move.Disk) error {
 }
 
 // withTarget runs f with the target's file system mounted, and makes its changes durable.
-func withTarget(target move.Disk, f func() error) error {
+func (v *mover) withTarget(target move.Disk, f func() error) error {
 	if err := errors.Join(unmountTarget(), ownDrives.reread(target.Name)); err != nil {
 		return err
 	}
-	device := diskOf(target).device(target.Number)
+	device, err := v.targetDevice(target)
+	if err != nil {
+		return err
+	}
 	if err := errors.Join(os.MkdirAll(targetDir, 0o700), unix.Mount(device, targetDir, "ext4", restrictedFlags|unix.MS_NOATIME, "")); err != nil {
 		return fmt.Errorf("mount %s: %w", device, err)
 	}
@@ -168,11 +178,36 @@ func withTarget(target move.Disk, f func() error) error {
 	return errors.Join(err, unmountTarget())
 }
 
+// targetDevice returns the device with the target's file system. For encrypted data, it copies the
+// current keys to the target, and replaces the plain file system that move.Stage has written.
+func (v *mover) targetDevice(target move.Disk) (device string, _ error) {
+	if v.vault == nil {
+		return partitionOf(target), nil
+	}
+	var before vault.State
+	err := withPartition(partitionOf(target), func(f *os.File) (err error) {
+		if before, _, err = vault.Probe(f); err != nil {
+			return err
+		}
+		return v.vault.CopyTo(f, target.ID)
+	})
+	if err == nil { // closing the partition has dropped its cache
+		err = withPartition(partitionOf(target), func(f *os.File) error { return v.vault.CheckCopy(f) })
+	}
+	if err == nil {
+		device, err = targetMapping.open(v.vault, partitionOf(target), target.Partition().Size())
+	}
+	if err == nil && before != vault.Encrypted {
+		err = makeFileSystem(device)
+	}
+	return device, err
+}
+
 func unmountTarget() error {
 	if err := unix.Unmount(targetDir, 0); err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) { // not mounted
 		return fmt.Errorf("unmount %s: %w", targetDir, err)
 	}
-	return nil
+	return targetMapping.close()
 }
 
 // ReleaseData unmounts the data file system.
@@ -180,5 +215,6 @@ func (v *mover) ReleaseData() error {
 	if err := unix.Unmount(dataDir, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", dataDir, err)
 	}
+	_ = dataMapping.close() // or the next process replaces it
 	return nil
 }

@@ -319,10 +319,10 @@ func (m *machine) lastPass(o move.Order, resumed bool) (err error) {
 	return nil
 }
 
-// restartProcess starts again with the data partition unmounted. It does not return.
+// restartProcess starts the boot steps again. It does not return.
 func (m *machine) restartProcess() {
 	if how := m.ending.get(); how >= reboot {
-		shutDown(how, []string{bootDir}, m.log)
+		shutDown(how, []string{dataDir, bootDir}, m.log)
 	}
 	panic(unix.Exec("/init", []string{"/init"}, os.Environ()))
 }

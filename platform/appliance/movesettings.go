@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -29,6 +30,11 @@ func (m *machine) wantedMove(disks settings.Disks) (r move.Request, wanted bool)
 	return move.Wanted(s, disks, m.moves.state.Followed)
 }
 
+// wouldLock reports whether a move must wait for peers that can unlock the machine after its reboot.
+func (m *machine) wouldLock(r move.Request) bool {
+	return r.Purpose == status.PurposeInstall && m.needsRecoveryKey()
+}
+
 // settle waits until the set of disks has stopped changing.
 func (m *machine) settle() {
 	var before []string
@@ -47,7 +53,7 @@ func (m *machine) settle() {
 // disk that is missing, because the disk may hold the data of this machine's earlier system.
 func (m *machine) followSettingsFirst() error {
 	r, wanted := m.wantedMove(m.settingsStore.settings.Disks)
-	if !wanted || m.settingsStore.left() > 0 {
+	if !wanted || m.settingsStore.left() > 0 || m.wouldLock(r) {
 		return nil
 	}
 	var refusal error
@@ -81,6 +87,10 @@ func (m *machine) adopt(r move.Request) error {
 	if err := errors.Join(m.mayMove(), m.ending.ctx.Err()); err != nil {
 		return err
 	}
+	if m.crypt.on() && !d.Encrypted {
+		return fmt.Errorf("the settings ask for encryption, but %s has plain data: confirm its erase code %s, "+
+			"or flash the machine without [encryption]", d, d.Code(s.System.ID))
+	}
 	m.log.Info("continuing with the data and the settings on the data disk", "disk", d.String())
 	if err := m.moves.ReleaseData(); err != nil {
 		return err
@@ -103,7 +113,7 @@ func (m *machine) watchMoves(disks settings.Disks) {
 	if !wanted {
 		return
 	}
-	for !m.settingsStore.isKept(disks) || m.mayMove() != nil {
+	for !m.settingsStore.isKept(disks) || m.mayMove() != nil || m.wouldLock(r) {
 		if m.ending.wait(busyInterval); m.ending.ctx.Err() != nil {
 			return
 		}

@@ -266,6 +266,9 @@ func (m *machine) writeReport(boot *bootPartition, why string) {
 		m.log.Error("cannot read the kernel log", "error", err)
 	}
 	text = append([]byte(why+"\n\n"+m.crash), text[max(len(text)-reportBytes, 0):]...)
+	if !absent(volumeKeyFile) {
+		text = briefReport(why)
+	}
 	if err := boot.writeAll(reportName, text); err != nil {
 		m.log.Error("cannot write the log to the boot partition", "error", err)
 	}
@@ -287,7 +290,7 @@ func repeatsReport(file, why string, now time.Time) bool {
 		return false
 	}
 	text, _ := os.ReadFile(file) // an unreadable report is replaced
-	return bytes.HasPrefix(text, []byte(why+"\n\n"))
+	return bytes.HasPrefix(text, []byte(why+"\n\n")) || bytes.Equal(text, briefReport(why))
 }
 
 const (

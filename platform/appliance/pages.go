@@ -34,6 +34,7 @@ func (m *machine) operations() status.Operations {
 		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
+		Encryption: m.encryptionOperations(),
 	}
 }
 
@@ -61,6 +62,10 @@ func (m *machine) installUpdate(file io.Reader) error {
 	if m.moves.order() != nil {
 		return errMoving
 	}
+	file, err := m.crypt.admitUpdate(file)
+	if err != nil {
+		return err
+	}
 	return m.versions.install(file, m.healthWithCentre())
 }
 
@@ -77,6 +82,9 @@ func (m *machine) trySettings(file []byte) error {
 func (m *machine) reset(q status.Erasing) error {
 	if m.versions.owner == nil {
 		return errNoUpdates
+	}
+	if q.KeepSettings && m.crypt.on() {
+		return m.resetEncrypted()
 	}
 	if q.KeepSettings {
 		text, err := m.settingsStore.file()

@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -25,6 +26,9 @@ func (m *machine) confirmSettings() error {
 		return err
 	}
 	m.saveKernelOptions()
+	if err := m.tendKeys(); err != nil {
+		return fmt.Errorf("the settings are confirmed, but [encryption] is not applied yet: %w", err)
+	}
 	return nil
 }
 

@@ -40,6 +40,8 @@ type Program struct {
 	FindCluster func(ctx context.Context, secret identity.Secret, address string) (string, error)
 	// SharedSettings, if not nil, returns the part of a cairn.toml that suits a further machine.
 	SharedSettings func(file []byte) (string, error)
+	// WithoutMembership returns the part of a cairn.toml that stays when the machine joins as a new node.
+	WithoutMembership func(file []byte) (string, error)
 	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B
 	// slot, as when the running version is newly installed. The channel is closed once the version is
 	// permanent.
@@ -72,6 +74,8 @@ type machine struct {
 	versions      *versions
 	settingsStore *settingsStore
 	moves         mover
+	crypt         encryption
+	keys          unlockKeys
 	began         time.Time
 	crash         string // stack trace of the crash that ended the previous boot, or ""
 	reported      string // uptime at which an earlier process last wrote a failure report, or ""
@@ -182,6 +186,9 @@ func (m *machine) prepare() (err error) {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}
 	m.setClock(guessed) // check the clock again, now that the time saved on the data partition is readable
+	if err := m.settleEncryption(); err != nil {
+		return err
+	}
 	m.data.warnOfErrors(m.log)
 	dropStaleCopies(nodeDir, m.log)
 	m.settingsStore = m.openSettings()
@@ -195,6 +202,7 @@ func (m *machine) prepare() (err error) {
 	m.growData(dataSize)
 	m.tune()
 	m.connect()
+	m.startKeys()
 	if err := m.manage(); err != nil {
 		return err
 	}

@@ -34,8 +34,12 @@ type settingsStore struct {
 	tried string // tmpfs directory with the settings on trial and their deadline
 	run   string // tmpfs directory with the files that the node reads
 	read  func(file []byte) (settings.Settings, error)
+	// admit, if not nil, can refuse valid settings. onCard tells whether they are from the boot partition.
+	admit func(s settings.Settings, onCard bool) error
 	now   func() time.Duration // time since boot, the same in every process
 	log   *slog.Logger
+
+	imported bool // this process has taken the settings from the boot partition
 
 	mu       sync.Mutex        // held while settings are tried, confirmed or rolled back
 	settings settings.Settings // the settings in effect
@@ -56,12 +60,14 @@ var settingsNames = []string{settingsName, settingsName + ".txt"}
 func (m *machine) openSettings() *settingsStore {
 	w := &settingsStore{
 		kept: filepath.Join(dataDir, settingsName), tried: "/run/cairn-trial", run: "/run/cairn-settings", read: m.program.Settings, now: uptime, log: m.log,
+		admit: m.crypt.admitSettings,
 	}
 	for _, b := range m.boot.all() {
 		if taken, err := w.take(b.dir, b.change); err != nil {
 			m.log.Error("cannot import the settings on the boot partition: fix the file and restart the machine", "error", err)
 			m.report("cannot import the settings on the boot partition: " + err.Error())
 		} else if taken {
+			w.imported = true
 			m.log.Info("imported the settings from the boot partition")
 		}
 	}
@@ -105,13 +111,21 @@ func (w *settingsStore) take(boot string, change func(func() error) error) (bool
 	if len(bytes.TrimSpace(file)) == 0 {
 		return false, fmt.Errorf("%s is empty: copy it again, and eject the SD card before removing it", filepath.Base(from))
 	}
-	if _, err := w.read(file); err != nil {
+	if err := w.check(file, true); err != nil {
 		return false, fmt.Errorf("%s: %w", filepath.Base(from), err)
 	}
 	if err := vfs.WriteFile(vfs.OS(), w.kept, file); err != nil {
 		return false, fmt.Errorf("save the settings: %w", err)
 	}
 	return true, change(func() error { return wipe(from, len(file)) })
+}
+
+func (w *settingsStore) check(file []byte, onCard bool) error {
+	s, err := w.read(file)
+	if err == nil && w.admit != nil {
+		err = w.admit(s, onCard)
+	}
+	return err
 }
 
 // wipe overwrites a file and then deletes it, because deleting alone leaves the content on the SD
@@ -162,7 +176,7 @@ func (w *settingsStore) open() error {
 func (w *settingsStore) try(file []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if _, err := w.read(file); err != nil {
+	if err := w.check(file, false); err != nil {
 		return err
 	}
 	w.shown = false

@@ -41,7 +41,7 @@ func (m *machine) awaitOwner(screen io.Writer) (stop func()) {
 		if !server.Coordinates() {
 			server.Close()
 		}
-		if m.settingsStore.open() != nil || changesMachine(m.settingsStore.settings) {
+		if !absent(orderFile) || m.settingsStore.open() != nil || changesMachine(m.settingsStore.settings) {
 			m.ending.now(restartNode)
 		}
 	}
@@ -147,6 +147,12 @@ func (m *machine) setupDeps(screen io.Writer) setup.Deps {
 		FS: vfs.OS(), Log: m.log, Uptime: uptime, Listen: net.Listen, Peers: claim.LAN(), Show: display.Show,
 		Assets: m.program.Assets, Settings: m.program.Settings, SiteFile: m.program.SiteFile,
 		Name: m.hostName,
+		Encrypt: func(files map[string][]byte) error {
+			if err := m.mayEncrypt(); err != nil {
+				return err
+			}
+			return orderEncryption(files)
+		},
 		Blink: func() {
 			if blinking.Swap(true) {
 				return

@@ -2,9 +2,6 @@ package appliance
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -38,8 +35,13 @@ func (m *machine) takeSiteFile() {
 	if m.program.SiteFile == nil {
 		return
 	}
-	_, err := os.Stat(nodeDir)
-	if err := m.siteFile().Take(errors.Is(err, fs.ErrNotExist)); err != nil {
+	if m.crypt.on() && !m.settingsStore.imported && !absent(nodeDir) {
+		if m.boot.holding(firstboot.FileName, firstboot.FileName+".txt") != nil {
+			m.log.Error("cannot import the site file on the boot partition", "error", errPlanted)
+		}
+		return
+	}
+	if err := m.siteFile().Take(absent(nodeDir)); err != nil {
 		m.log.Error("cannot import the site file on the boot partition: fix the file and restart the machine", "error", err)
 		m.report("cannot import the site file on the boot partition: " + err.Error())
 	}

@@ -34,12 +34,23 @@ func (v volume) device() (string, error) {
 	return fmt.Sprintf("%d:%d", unix.Major(s.Dev), unix.Minor(s.Dev)), err
 }
 
+// partition returns the directory in sysfs of a block device or, for dm-crypt, of the partition below it.
+// A mapping outlasts its disk, but that directory does not.
+func (v volume) partition(device string) string {
+	dir := filepath.Join(v.sys, "dev/block", device)
+	if absent(filepath.Join(dir, "dm")) {
+		return dir
+	}
+	below, _ := filepath.Glob(filepath.Join(dir, "slaves", "*")) // the pattern is valid
+	return append(below, filepath.Join(dir, "slaves", "removed"))[0]
+}
+
 // statistics returns the I/O counters of the disk that holds the volume's partition, or "".
 func (v volume) statistics() string {
 	device, _ := v.device() // on error the result is ""; the attached method reports that error
 	// Avoid filepath.Join, which would remove ".." lexically: it must apply to the target of the
 	// symbolic link.
-	text, _ := os.ReadFile(v.sys + "/dev/block/" + device + "/../stat")
+	text, _ := os.ReadFile(v.partition(device) + "/../stat")
 	return string(text)
 }
 
@@ -51,7 +62,7 @@ func (v volume) attached() error {
 	if err != nil {
 		return writeFailure(err)
 	}
-	if _, err := os.Stat(filepath.Join(v.sys, "dev/block", device)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(v.partition(device)); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w (block device %s)", errDiskRemoved, device)
 	}
 	return nil

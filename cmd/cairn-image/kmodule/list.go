@@ -7,7 +7,8 @@ import (
 
 // group is a set of modules that an image includes for the same purpose. Each module must exist,
 // loadable or built in, in the kernels of all of the group's architectures. A module whose
-// name ends in * must exist only in kernels after Debian's stable one, stableSeries.
+// name ends in * must exist only in kernels after Debian's stable one, stableSeries. One whose name
+// ends in ! must exist only in that stable kernel.
 type group struct {
 	arches  string // Debian architecture names; empty means all
 	modules string
@@ -23,6 +24,11 @@ var groups = []group{
 	// File systems: the data partition, the boot partition with its two character sets, and the EFI
 	// variable that identifies the booted file.
 	{"", "ext4 vfat nls_ascii nls_cp437 efivarfs"},
+
+	// An encrypted data partition: AES-XTS and Adiantum. The drivers of most TPMs are built in.
+	{"", "dm_crypt xts adiantum nhpoly1305! chacha_generic! chacha*"},
+	{"amd64", "aesni_intel chacha_x86_64! nhpoly1305_sse2!"},
+	{"arm64", "aes_ce_blk chacha_neon! nhpoly1305_neon!"},
 
 	// Disks: SATA, NVMe, SD and eMMC, USB, and virtual disks.
 	{"", "ahci sd_mod nvme mmc_block sdhci_pci usb_storage uas virtio_blk virtio_scsi virtio_pci virtio_mmio"},
@@ -132,13 +138,17 @@ func Listed(arch string) []string { return ListedFor(arch, stableSeries) }
 // its kernel's release.
 func ListedFor(arch, release string) []string {
 	var names []string
+	foreign := "!"
+	if strings.HasPrefix(release, stableSeries) {
+		foreign = "*"
+	}
 	for _, g := range groups {
 		if g.arches != "" && !slices.Contains(strings.Fields(g.arches), arch) {
 			continue
 		}
 		for name := range strings.FieldsSeq(g.modules) {
-			if name, recent := strings.CutSuffix(name, "*"); !recent || !strings.HasPrefix(release, stableSeries) {
-				names = append(names, name)
+			if !strings.HasSuffix(name, foreign) {
+				names = append(names, strings.TrimRight(name, "*!"))
 			}
 		}
 	}

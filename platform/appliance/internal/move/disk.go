@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/internal/vault"
 	"cairn/platform/appliance/status"
 )
 
@@ -59,6 +60,8 @@ type Disk struct {
 	ID      gpt.GUID // of the data partition; zero if it has no valid content
 	Forward *Forward // nil unless the data partition holds a record instead of a file system
 	claim   gpt.GUID
+	// Encrypted is set if the data partition has a LUKS2 header, whose UUID is then the ID.
+	Encrypted bool
 
 	// Survey sets these.
 	Blank       bool
@@ -110,6 +113,7 @@ func decodeForward(b []byte) *Forward {
 // Inspect reads what cairn has written to the disk. After an error the disk counts as foreign.
 func (d *Disk) Inspect(r io.ReaderAt) error {
 	d.Role, d.Table, d.Number, d.ID, d.Forward, d.claim = Foreign, gpt.Table{}, 0, gpt.GUID{}, nil, gpt.GUID{}
+	d.Encrypted = false
 	sector := make([]byte, gpt.SectorSize)
 	if _, err := r.ReadAt(sector, 0); err != nil {
 		return fmt.Errorf("read %s: %w", d.Name, err)
@@ -138,6 +142,8 @@ func (d *Disk) Inspect(r io.ReaderAt) error {
 		d.ID = d.Forward.Self
 	} else if string(superblock[0x38:0x3a]) == extMagic {
 		d.ID = gpt.GUID(superblock[0x68:0x78])
+	} else if state, id, err := vault.Probe(io.NewSectionReader(r, p.Offset(), p.Size())); err == nil {
+		d.ID, d.Encrypted = id, state == vault.Encrypted
 	}
 	return nil
 }

@@ -39,5 +39,8 @@
 // A data partition's ID is the UUID of its file system, or the Self of its record. Partition GUIDs
 // would not do, because they change when a disk is enlarged.
 //
+// An encrypted partition has its ID in its LUKS2 header. Host.CopyData gives the target the same keys,
+// and step 6 destroys those on the source.
+//
 // The package assumes that a disk writes a sector atomically, and that Sync makes writes durable.
 package move

@@ -9,6 +9,7 @@ import (
 
 	"cairn/platform/appliance/ext4"
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/internal/vault"
 	"cairn/platform/appliance/status"
 )
 
@@ -195,6 +196,11 @@ func activateTarget(h Host, from, target Disk) error {
 	if err := flush(h, from); err != nil {
 		return err
 	}
+	if target.Encrypted && target.Role == Staged { // later evictions would miss the keys on the old disk
+		if err := destroyKeys(h, from); err != nil {
+			return err
+		}
+	}
 	table := target.Table
 	table.Partitions = slices.Clone(table.Partitions)
 	data := &table.Partitions[target.Number-1]
@@ -217,8 +223,17 @@ func activateTarget(h Host, from, target Disk) error {
 	return change(h, target, func(dev Device) error { return table.Write(inOrder{dev}) })
 }
 
+func destroyKeys(h Host, d Disk) error {
+	return change(h, d, func(dev Device) error { return vault.Destroy(dev, d.Partition().Offset()) })
+}
+
 // Erase makes a data disk blank, for a factory reset.
 func Erase(h Host, d Disk) error {
+	if d.Encrypted {
+		if err := destroyKeys(h, d); err != nil {
+			return err
+		}
+	}
 	return change(h, d, func(dev Device) error {
 		if _, err := (inOrder{dev}).WriteAt(make([]byte, mebibyte), d.Partition().Offset()); err != nil {
 			return err

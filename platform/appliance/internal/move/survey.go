@@ -139,6 +139,10 @@ func (d *Disk) describe(whole string, parts []string) string {
 		return "old cairn files, moved to " + d.Forward.Disk
 	case d.unused:
 		return "a cairn image that has never started"
+	case d.Role == System && d.Encrypted:
+		return "cairn system and encrypted data"
+	case d.Encrypted:
+		return "encrypted cairn data"
 	case d.Role == System:
 		return "cairn system and data"
 	case d.Role == Volume:

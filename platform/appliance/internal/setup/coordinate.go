@@ -115,6 +115,15 @@ func (s *Server) commit(q claim.Request, p *plan) error {
 	if err := s.checkSettings(q.Settings); err != nil {
 		return err
 	}
+	if parsed, _ := s.deps.Settings([]byte(q.Settings)); parsed.Encryption.Key() != "" { // they are valid
+		if err := s.handOver(q.Settings, p); err != nil {
+			return err
+		}
+		s.gate.holder, s.gate.claimed = next.holder, next.claimed
+		s.deps.Log.Info("this machine has been claimed, and encrypts its data partition")
+		s.markStored(nil)
+		return nil
+	}
 	if p != nil {
 		if err := s.store.write(planName, p); err != nil {
 			return err

@@ -16,6 +16,8 @@
 // in memory. A plan without its cairn.toml is deleted at the next boot. With it, step 4 resumes: each
 // machine keeps its certificate until it is claimed, so the owner's selection stays valid.
 //
+// A claim with encryption is stored only once the data partition is encrypted (encryption.go).
+//
 // The rules for claims are pure (gate.go). A Server owns its listeners and two goroutines, which end
 // with Close. The package reaches the node only through [Node].
 package setup

@@ -112,7 +112,7 @@ func (s *Server) attempt(p *plan, overdue bool) error {
 	case stepClaim:
 		return s.claimOthers(p, overdue)
 	case stepCluster:
-		return s.ready()
+		return s.awaitCluster(p, overdue)
 	case stepSecure:
 		return s.secure()
 	case stepSiteFile:

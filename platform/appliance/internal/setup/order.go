@@ -32,8 +32,9 @@ const (
 
 // order is what the owner has entered on the page.
 type order struct {
-	Machines []claim.Target `json:"machines"` // includes the coordinator
-	MQTT     bool           `json:"mqtt"`
+	Machines   []claim.Target    `json:"machines"` // includes the coordinator
+	MQTT       bool              `json:"mqtt"`
+	Encryption *encryptionChoice `json:"encryption"`
 	// Join names an existing cluster. The fields after it describe a new one.
 	Join     *existingCluster `json:"join"`
 	Site     string           `json:"site"`
@@ -73,7 +74,7 @@ func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err
 	} else {
 		err = s.planCluster(p, o)
 	}
-	if err != nil {
+	if err = errors.Join(err, p.encrypt(o.Encryption)); err != nil {
 		return nil, err
 	}
 	return p, s.checkSettings(p.Settings)

@@ -48,6 +48,7 @@ func (s *Server) progress(r *http.Request) (any, error) {
 	if p.MQTT {
 		out.Recovery += mqttSettings
 	}
+	out.Recovery += p.Encryption
 	if p.Done < len(p.Steps) || !slices.Contains(p.Steps, stepSecure) {
 		return out, nil
 	}

@@ -49,6 +49,7 @@ func (s *Server) secureRoutes() http.Handler {
 	mux.Handle("POST /setup/v1/machines/blink", s.whileUnclaimed(command(func(to claim.Target) error {
 		return s.send(to, claim.PathBlink, claim.Request{}, s.blink)
 	})))
+	mux.Handle("GET /setup/v1/recovery-key", s.whileUnclaimed(query(proposeKey)))
 	mux.HandleFunc("POST /setup/v1/order", s.serveOrder)
 	mux.Handle("GET /setup/v1/progress", s.forOwner(query(s.progress)))
 	mux.Handle("POST /setup/v1/backup", s.forOwner(s.receiveBackup))

@@ -14,17 +14,14 @@ import (
 
 	"cairn/platform/appliance/claim"
 	"cairn/platform/appliance/firstboot"
+	"cairn/platform/appliance/internal/webserver"
 	"cairn/platform/appliance/settings"
-	"cairn/platform/descriptors"
-	"cairn/platform/door"
 	"cairn/platform/vfs"
 )
 
 const (
-	connectionsMax = 64
-	headerBytesMax = 16 << 10
-	ioTimeout      = 2 * time.Minute
-	closeTimeout   = 3 * time.Second
+	ioTimeout    = 2 * time.Minute
+	closeTimeout = 3 * time.Second
 )
 
 // Config describes the machine.
@@ -55,6 +52,9 @@ type Deps struct {
 	Settings func(file []byte) (settings.Settings, error)
 	SiteFile firstboot.Load
 	Node     Node
+	// Encrypt takes the files of a claim with encryption, by path. Once Claimed is closed, the caller must
+	// close the Server, write the files to an encrypted file system, and call Resume.
+	Encrypt func(files map[string][]byte) error
 }
 
 // Server serves the setup on ports 80 and 443.
@@ -161,29 +161,15 @@ func (s *Server) start() error {
 
 type connectionKey struct{}
 
-func (s *Server) listen(port int, secure *tls.Config, routes http.Handler) (err error) {
-	var listener net.Listener
-	listener, err = door.NewQueue(door.Config{
-		What: "setup connection", Address: fmt.Sprint(":", port), Listen: s.deps.Listen, Log: s.deps.Log,
-		Priority: descriptors.Operator, Places: &door.Places{Max: connectionsMax, StrangersMax: connectionsMax},
-	})
-	if err != nil {
-		return err
-	}
-	if secure != nil {
-		listener = tls.NewListener(listener, secure)
-	}
+func (s *Server) listen(port int, secure *tls.Config, routes http.Handler) error {
 	server := &http.Server{
-		Handler: s.guard(routes), MaxHeaderBytes: headerBytesMax, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout,
-		// Every browser aborts its first handshake, and the log is the machine's screen.
-		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
+		Addr: fmt.Sprint(":", port), TLSConfig: secure, Handler: s.guard(routes), ReadTimeout: ioTimeout, WriteTimeout: ioTimeout,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, connectionKey{}, c)
 		},
 	}
 	s.listeners = append(s.listeners, server)
-	go func() { _ = server.Serve(listener) }() // it ends only with closePorts
-	return nil
+	return webserver.Start(server, "setup connection", s.deps.Listen, s.deps.Log)
 }
 
 // watch shows the machine's state until it is time to close the ports.

@@ -34,7 +34,8 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 		Settings: configs.ForMachineWith(MachineFiles),
 		SiteFile: LoadInitialSite,
 		Assets:   node.ConsoleFiles().Handler, FindCluster: findCluster, SharedSettings: configs.SharedSettings,
-		OnTrial: func(kept <-chan struct{}) { machineUpdateKept = kept },
+		WithoutMembership: configs.WithoutMembership,
+		OnTrial:           func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {
 				s := console.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "only an admin can change the machine: create one with `cairn user create NAME --role admin`"}
