@@ -119,6 +119,7 @@
 //	    nodeapi/reach       tries a connection step by step
 //	    nodeapi/resolved    the problems that have ended in the last seven days
 //	  services/adoption     adds an unclaimed machine with the image to the cluster
+//	  services/encryption   enrols and revokes the keys with which machines unlock each other
 //	  services/adminapi     the routes for the security policy, the CA, the scrub and backups
 //	  services/kafkaapi     the routes for topics, records, groups, ACLs and quotas
 //	    kafkaapi/lag        the lag of consumer groups over the last 24 hours, in memory

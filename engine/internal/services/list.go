@@ -8,6 +8,7 @@ import (
 	"cairn/engine/internal/services/adoption"
 	"cairn/engine/internal/services/audit/auditapi"
 	"cairn/engine/internal/services/connect/connectors"
+	"cairn/engine/internal/services/encryption"
 	"cairn/engine/internal/services/fleet"
 	"cairn/engine/internal/services/floatingip"
 	"cairn/engine/internal/services/kafkaapi"
@@ -35,6 +36,7 @@ func List() []service.Entry {
 		named("node API", nodeapi.Open),
 		named("admin API", adminapi.Open),
 		named("adoption", adoption.Open),
+		named("encryption", encryption.Open),
 		named("site name", site.Open),
 		named("site file", sitefile.Open),
 		named("schema registry", schemas.Open),

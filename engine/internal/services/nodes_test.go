@@ -46,6 +46,8 @@ var nodeRows = []row{
 	{ID: "moveAppliance", Path: "/appliance/disks/move", Body: fields{"purpose": "data", "disk": "sda"}, Want: forAdmins(404)},
 	{ID: "addAppliancePeer", Path: "/appliance/peers", Body: fields{"address": "127.0.0.1"}, Want: forAdmins(404)},
 	{ID: "reachFromAppliance", Path: "/appliance/reach", Body: fields{"address": ""}, Want: forAdmins(404)},
+	{ID: "encryptAppliance", Path: "/appliance/encryption", Body: fields{"recovery_key": ""}, Want: forAdmins(404)},
+	{ID: "getClusterEncryption", Path: "/cluster/encryption", Want: statuses{401, 403, 200, 200}},
 	{ID: "findNewMachines", Path: "/cluster/new-machines", Want: forAdmins(409)},
 	{ID: "blinkNewMachine", Path: "/cluster/new-machines/blink", Body: fields{"address": "", "fingerprint": ""}, Want: forAdmins(409)},
 	{ID: "adoptNewMachine", Path: "/cluster/new-machines/adoption", Body: fields{"machine": fields{"address": "", "fingerprint": ""}}, Want: forAdmins(409)},

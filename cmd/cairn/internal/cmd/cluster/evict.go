@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,7 +18,8 @@ func clusterEvict() *cobra.Command {
 		Use: "evict SERVER", Short: "Permanently revoke the access of a node that may be stolen or compromised", Args: cobra.ExactArgs(1),
 		Long: "Remove a node, revoke its key and replace the join secret, with immediate effect. The node's\n" +
 			"disk still holds data, password hashes and the CA's private key, so the command lists what else\n" +
-			"to replace. A node that is partitioned from the cluster learns of the eviction when it reconnects.",
+			"to replace. A node that is partitioned from the cluster learns of the eviction when it reconnects.\n" +
+			"With encrypted machines, the command fails until every node has deleted its unlock keys for the node.",
 		Example: "  cairn cluster evict 4",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, args []string) error {
 			server, err := strconv.ParseUint(args[0], 10, 32)
@@ -27,11 +29,17 @@ func clusterEvict() *cobra.Command {
 			if err != nil {
 				return cli.Usage("%q is not a node number", args[0])
 			}
+			before, unknown := fetchEncryption(c)
 			var result node.Eviction
 			if err := clusterPost(c, "/evict", map[string]uint64{"server": server}, &result); err != nil {
 				return err
 			}
-			return printEviction(cli.NewPrinter(c), server, result)
+			var unrevoked error
+			if mayHaveUnlockKeys(before, unknown) {
+				unrevoked = awaitRevocation(c, int32(server), revocationTimeout)
+			}
+			disk := describeEvictedDisk(before, int32(server), unrevoked == nil)
+			return errors.Join(printEviction(cli.NewPrinter(c), server, disk, result), unrevoked)
 		}),
 	}
 }
@@ -54,14 +62,14 @@ func nodeIDs(nodes []uint64) string {
 
 // printEviction says what an eviction has changed, what the evicted disk still holds, and what to
 // do next. It does not print the new join secret, because the output may end up in a log.
-func printEviction(out cli.Printer, server uint64, result node.Eviction) error {
+func printEviction(out cli.Printer, server uint64, disk string, result node.Eviction) error {
 	out.Line(fmt.Sprintf("Removed node %d from the cluster, revoked its key, and replaced the join secret.", server))
 	out.Line("Copies of the old join secret, such as secret files and spare disk images, no longer work.")
 	if len(result.Unstarted) > 0 {
 		out.Line("Also revoked the keys of the nodes that had joined but never started, which must join again: " + nodeIDs(result.Unstarted))
 	}
 	holds, steps := afterEviction(result)
-	out.Line(fmt.Sprintf("\nThe disk of node %d is not encrypted by cairn, and still holds:", server))
+	out.Line(fmt.Sprintf("\nThe disk of node %d %s:", server, disk))
 	for _, item := range holds {
 		out.Line("  - " + item)
 	}

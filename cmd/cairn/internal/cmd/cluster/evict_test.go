@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api"
 	"cairn/engine/node"
 )
 
@@ -33,7 +34,7 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 		if err := json.Unmarshal([]byte(test.response), &result); err != nil {
 			t.Fatal(err)
 		}
-		if err := printEviction(cli.Printer{W: &out}, 3, result); err != nil {
+		if err := printEviction(cli.Printer{W: &out}, 3, describeEvictedDisk(api.ClusterEncryption{}, 3, true), result); err != nil {
 			t.Fatal(err)
 		}
 		for _, text := range test.says {

@@ -30,11 +30,11 @@ func Command() *cobra.Command {
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
 		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
 		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
-		machineReset(), machineReach(), machineAddPeer())
+		machineReset(), machineReach(), machineAddPeer(), machineEncrypt(), machineUnlock())
 	for _, sub := range c.Commands() {
 		run := sub.RunE
 		sub.RunE = func(c *cobra.Command, args []string) error {
-			return explainMissingRoute(withSecret(c, func() error { return run(c, args) }))
+			return explainLocked(c, explainMissingRoute(withSecret(c, func() error { return run(c, args) })))
 		}
 	}
 	return c

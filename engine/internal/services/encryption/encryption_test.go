@@ -1,0 +1,69 @@
+package encryption
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/ensemble"
+	"cairn/platform/appliance/status"
+)
+
+func TestOnlySpareReplicasAreErased(t *testing.T) {
+	for _, c := range []struct {
+		replicas, isr, adding []int32
+		want                  string
+	}{
+		{[]int32{1, 2, 3}, []int32{1, 2, 3}, nil, "<nil>"},
+		{[]int32{1, 2}, []int32{2}, nil, "<nil>"},
+		{[]int32{2}, []int32{2}, nil, "<nil>"},
+		{[]int32{1}, []int32{1}, nil, "the only replica"},
+		{[]int32{1, 2, 3}, []int32{1, 2}, nil, "under-replicated"},
+		{[]int32{1, 9}, []int32{1, 9}, nil, "under-replicated"},
+		{[]int32{1, 2}, []int32{1, 2}, []int32{2}, "being reassigned"},
+	} {
+		topic := &catalog.Topic{Name: "sales", Partitions: []*catalog.Partition{{Replicas: c.replicas, ISR: c.isr, Adding: c.adding}}}
+		if err := checkReplicas(slices.Values([]*catalog.Topic{topic}), []int32{1, 2, 3}, 1); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%v: %v", c, err)
+		}
+	}
+}
+
+func TestConversionKeepsTheQuorum(t *testing.T) {
+	voter := ensemble.ClusterMember{State: "follower", Alive: true}
+	for want, third := range map[string]ensemble.ClusterMember{
+		"<nil>": voter, "is offline": {State: "follower"}, "needs 3 voters": {State: "joining", Alive: true},
+	} {
+		err := checkMembers(ensemble.Cluster{Serving: true, Members: []ensemble.ClusterMember{voter, voter, third}})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestFindings(t *testing.T) {
+	machines := map[int32]status.Enrolment{
+		1: {Cipher: "aes", Keys: map[int32]string{2: "a"}, Slots: map[int32]string{2: "b"}},
+		2: {Cipher: "aes", Keys: map[int32]string{1: "b"}, Slots: map[int32]string{1: "a"}},
+	}
+	for _, c := range []struct {
+		members, locked []int32
+		want            string
+	}{
+		{[]int32{3, 4}, nil, ""},
+		{[]int32{1, 2}, nil, ""},
+		{[]int32{1, 2}, []int32{2}, "machine-locked node/2;"},
+		{[]int32{1, 2, 3}, nil, "encryption-partial cluster;"},
+		{[]int32{1}, nil, "unlock-manual node/1;eviction-incomplete node/2;"},
+	} {
+		got := ""
+		for _, f := range diagnose(describe(1, status.Roster{Members: c.members, Machines: machines}, c.locked)) {
+			got += fmt.Sprintf("%s %s;", f.Code, f.Subject)
+		}
+		if got != c.want {
+			t.Errorf("%v: %s", c, got)
+		}
+	}
+}

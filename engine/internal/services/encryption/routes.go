@@ -1,0 +1,73 @@
+package encryption
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/platform/appliance/status"
+)
+
+func (k *keeper) addRoutes(t *api.Table) {
+	api.Handle(t, api.Route{
+		ID: "getClusterEncryption", Method: http.MethodGet, Path: "/cluster/encryption", Tag: "Nodes", Access: api.Viewers,
+		Summary: "Describe the encryption of the nodes' data partitions",
+	}, k.get)
+	api.Handle(t, api.Route{
+		ID: "encryptAppliance", Method: http.MethodPost, Path: "/appliance/encryption", Tag: "The image", Access: api.Admins,
+		Summary:     "Erase this machine, and rejoin with an encrypted data partition",
+		Description: "The request is refused unless the other nodes have all of this node's data.",
+	}, k.post)
+}
+
+func (k *keeper) get(ctx context.Context, _ *struct{}) (v1.ClusterEncryption, error) {
+	_, err := k.checkSpare(ctx, 0)
+	out := k.report()
+	out.Converting = k.conversion.Load() != nil
+	if err != nil {
+		out.Unsettled = err.Error()
+	}
+	return out, nil
+}
+
+func (k *keeper) post(ctx context.Context, in *struct{ Body v1.EncryptionRequest }) (api.None, error) {
+	if k.machine == nil {
+		return api.None{}, api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+	}
+	if err := k.convert(ctx, in.Body); err != nil {
+		return api.None{}, api.WithStatus(http.StatusConflict, err)
+	}
+	return api.None{}, nil
+}
+
+func (k *keeper) report() v1.ClusterEncryption {
+	r := k.roster()
+	r.Machines[k.node] = k.own()
+	if len(r.Members) == 0 {
+		r.Members = []int32{k.node}
+	}
+	out := describe(k.node, r, *k.locked.Load())
+	if len(*k.rows.Load()) > 0 {
+		out.OldSecret, out.OldCA = k.exposure()
+	}
+	return out
+}
+
+func describe(self int32, r status.Roster, locked []int32) v1.ClusterEncryption {
+	out := v1.ClusterEncryption{Node: self, Revocations: []v1.UnlockRevocation{}}
+	for _, node := range r.Members {
+		e := r.Machines[node]
+		out.Nodes = append(out.Nodes, v1.NodeEncryption{
+			Node: node, Cipher: e.Cipher, TPM: e.TPM, Fingerprint: e.Fingerprint,
+			UnlockedBy: append([]int32{}, r.Unlockers(node)...), Locked: slices.Contains(locked, node),
+		})
+	}
+	pending := r.Unrevoked()
+	for _, node := range slices.Sorted(maps.Keys(pending)) {
+		out.Revocations = append(out.Revocations, v1.UnlockRevocation{Node: node, Pending: pending[node]})
+	}
+	return out
+}
