@@ -1,6 +1,6 @@
 // What an owner does in a browser with real machines. test/hardware boots them, and runs one task at a time.
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import axe from 'axe-core'
 import { chromium } from 'playwright-core'
 
@@ -127,6 +127,43 @@ const tasks = {
     await click(/^Close the setup/)
     await logIn('admin', task.password)
     await see('Plant <b>Linz')
+  },
+
+  async encrypt() {
+    await begin()
+    await fill('Site name', 'Shop')
+    await fill('Password', task.password)
+    await fill('Repeat the password', task.password)
+    await page.getByLabel('Encrypt the data').check()
+    const [download] = await Promise.all([page.waitForEvent('download'), click('Download a new recovery key')])
+    await download.saveAs(`${task.dir}/${download.suggestedFilename()}`)
+    await fill('Recovery key', 'I have not saved it')
+    await click(/^Set up/)
+    await see('missing or mistyped')
+    await fill('Recovery key', readFileSync(`${task.dir}/cairn-recovery-key.txt`, 'utf8'))
+    await shot('cluster')
+    await click(/^Set up/)
+    await see('Shop is ready')
+    await saveResults()
+    await click(/^Close the setup/)
+    await logIn('admin', task.password)
+    await page.getByRole('link', { name: 'Nodes', exact: true }).first().click()
+    await see('Node 1 unlocks with node 2')
+    await see('Node 2 unlocks with node 1')
+    await shot('nodes')
+  },
+
+  async unlock() {
+    await assert.rejects(page.goto(`${task.url}#/machine`), /ERR_CERT/)
+    await passWarning()
+    await see('does not respond')
+    await fill('Recovery key', task.secret)
+    await click('Unlock')
+    await see('not the recovery key of this machine')
+    await shot('locked')
+    await fill('Recovery key', readFileSync(`${task.dir}/cairn-recovery-key.txt`, 'utf8').toUpperCase())
+    await click('Unlock')
+    await see('is unlocked')
   },
 
   async join() {

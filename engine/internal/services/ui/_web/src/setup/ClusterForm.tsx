@@ -2,7 +2,8 @@ import { useState } from 'preact/hooks'
 import { useAction } from '../api/hooks'
 import { bytes, plural } from '../lib/format'
 import { Button, Checkbox, ErrorNotice, FileField, Notice, Segmented, Select, Spacer, TextField } from '../ui'
-import { encode, type Order, setup } from './client'
+import { type EncryptionChoice, encode, type Order, setup } from './client'
+import { Encryption } from './Encryption'
 import { type Choice, targetOf } from './Machines'
 
 const filesBytesMax = 4 << 20
@@ -51,10 +52,11 @@ export function ClusterForm({ shown, machines, onBack, onClaimed }: ClusterFormP
   const [mode, setMode] = useState<'create' | 'join'>('create')
   const [form, setForm] = useState(blank)
   const [mqtt, setMQTT] = useState(true)
+  const [encryption, setEncryption] = useState<EncryptionChoice>()
   const set: FieldsProps['set'] = (change) => setForm((old) => ({ ...old, ...change }))
   const claim = useAction(async () => {
     const cluster = mode === 'join' ? { join: { secret: form.secret, address: form.address } } : await newCluster(form)
-    await setup.order({ machines: machines.map(targetOf), mqtt, ...cluster })
+    await setup.order({ machines: machines.map(targetOf), mqtt, encryption, ...cluster })
     onClaimed()
   })
   function submit(event: Event) {
@@ -70,6 +72,7 @@ export function ClusterForm({ shown, machines, onBack, onClaimed }: ClusterFormP
       )}
       {mode === 'create' ? <CreateFields form={form} set={set} /> : <JoinFields form={form} set={set} />}
       <Checkbox label="Accept MQTT clients on port 1883" checked={mqtt} onChange={setMQTT} />
+      <Encryption value={encryption} onChange={setEncryption} joining={mode === 'join'} machines={machines.length} />
       <ErrorNotice error={claim.error} />
       <div class="inline">
         <Button disabled={claim.busy} onClick={onBack}>

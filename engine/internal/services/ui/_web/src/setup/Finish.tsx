@@ -32,7 +32,9 @@ function Steps({ onDone }: { onDone: (result: Progress) => void }) {
   return (
     <Gate wide title="Setting up">
       {hasStatus(error, 0) ? (
-        <Notice tone="warn">The machine does not respond. After a power cut, the setup continues when it is on again.</Notice>
+        <Notice tone="warn">
+          The machine does not respond. It may be encrypting its disk. After a power cut, the setup continues when it is on again.
+        </Notice>
       ) : (
         <ErrorNotice error={error} />
       )}

@@ -4,9 +4,15 @@ import type { NewMachine, SelectedMachine } from '../api/schema'
 import { toBase64 } from '../lib/bytes'
 import { stored } from '../lib/store'
 
+export interface EncryptionChoice {
+  recovery_key: string
+  tpm: boolean
+}
+
 export interface Order {
   machines: SelectedMachine[]
   mqtt: boolean
+  encryption?: EncryptionChoice
   join?: { secret: string; address: string }
   site?: string
   password?: string
@@ -54,6 +60,7 @@ export const setup = {
   machine: () => call<NewMachine>('machine'),
   search: (address: string) => call<NewMachine[]>(`machines?${new URLSearchParams({ address })}`),
   blink: (machine: SelectedMachine) => call('machines/blink', machine),
+  recoveryKey: () => call<EncryptionChoice>('recovery-key'),
   order(order: Order) {
     if (!token.get()) token.set(toBase64(crypto.getRandomValues(new Uint8Array(24))))
     return call('order', order)

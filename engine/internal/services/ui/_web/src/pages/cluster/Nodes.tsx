@@ -7,6 +7,7 @@ import { useSession } from '../../lib/session'
 import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice, Page, Text, toast } from '../../ui'
 import { Adopt } from './Adopt'
 import { UpdateDialog, UpdateProgress } from './ClusterUpdate'
+import { Encryption } from './Encryption'
 import { AddNode, JoinCluster } from './Joining'
 import { isRemoved, NodeTable } from './NodeTable'
 import { Rebalancing } from './Rebalancing'
@@ -101,6 +102,7 @@ export function Nodes() {
             <Card flush>
               <NodeTable cluster={data} actions={menu} />
             </Card>
+            <Encryption />
             <Rebalancing cluster={data} />
           </>
         )}
@@ -134,6 +136,7 @@ function AfterEviction({ eviction, onClose }: { eviction: NodeEviction; onClose:
   const { also_revoked, ca_keys, password_hashes, zookeeper_users, delegation_tokens } = eviction
   return (
     <Dialog title="The node is evicted" onClose={onClose}>
+      <Encryption onlyEvictions />
       <p>The join secret has been replaced. The node's disk still holds its records and all znodes.</p>
       <ul class="steps">
         {ca_keys > 0 && (
