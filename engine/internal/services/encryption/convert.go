@@ -28,7 +28,11 @@ import (
 // votersMin keeps a quorum while one machine is away.
 const votersMin = 3
 
-const recheckPause = 200 * time.Millisecond
+const (
+	// checkTimeout allows for a new connection to the leader on a busy, slow machine.
+	checkTimeout = 45 * time.Second
+	recheckPause = time.Second
+)
 
 func (k *keeper) convert(ctx context.Context, q v1.EncryptionRequest) error {
 	if k.own().Cipher != "" {
@@ -65,6 +69,9 @@ func (k *keeper) commitConversion(ctx context.Context) {
 	if commit == nil {
 		return
 	}
+	// The node stops for this purpose, so the check may take longer than a drain.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout)
+	defer cancel()
 	_, err := k.checkSpare(ctx, k.node)
 	for err != nil && backoff.Sleep(ctx, recheckPause) { // a new leader may not have heard from all nodes yet
 		_, err = k.checkSpare(ctx, k.node)

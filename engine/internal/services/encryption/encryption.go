@@ -150,6 +150,9 @@ func (k *keeper) roster() status.Roster {
 
 // sync makes the roster include every change that a quorum has committed.
 func (k *keeper) sync(ctx context.Context) error {
+	if !k.env.Ensemble.Status().Serving { // or the waiting reads would pile up
+		return ensemble.ErrNoQuorum
+	}
 	store := metastore.New(k.env.Ensemble)
 	if err := store.Sync(ctx); err != nil {
 		return err
@@ -174,7 +177,7 @@ func (k *keeper) run(ctx context.Context) {
 
 // round brings this machine's keys up to date, and publishes the result.
 func (k *keeper) round(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, metastore.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if err := k.sync(ctx); err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/api/backoff"
 	"cairn/engine/doctor"
-	"cairn/engine/ensemble"
 	"cairn/engine/internal/servicekit/host"
 )
 
@@ -33,18 +32,16 @@ const (
 	codeFailed doctor.Code = "encryption-failed"
 )
 
-// watchLocks asks the encrypted members that are offline whether they are locked.
+// watchLocks asks the other encrypted members whether they are locked.
 func (k *keeper) watchLocks(ctx context.Context) {
 	for backoff.Sleep(ctx, interval) {
 		r := k.roster()
-		c, _ := k.env.Cluster.AwaitStatus(ctx) // without a status, all are asked
-		offline := slices.DeleteFunc(slices.Clone(r.Members), func(node int32) bool {
-			alive := func(m ensemble.ClusterMember) bool { return m.Server == uint64(node) && m.Alive }
-			return node == k.node || r.Machines[node].Cipher == "" || slices.ContainsFunc(c.Members, alive)
+		others := slices.DeleteFunc(slices.Clone(r.Members), func(node int32) bool {
+			return node == k.node || r.Machines[node].Cipher == ""
 		})
 		var locked []int32
 		ask := func(node int32) (bool, error) { return k.machine.IsLocked(ctx, r.Machines[node]), nil }
-		for _, response := range host.AskEach(offline, ask) {
+		for _, response := range host.AskEach(others, ask) {
 			if response.Value {
 				locked = append(locked, response.Node)
 			}

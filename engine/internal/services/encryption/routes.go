@@ -14,17 +14,25 @@ import (
 func (k *keeper) addRoutes(t *api.Table) {
 	api.Handle(t, api.Route{
 		ID: "getClusterEncryption", Method: http.MethodGet, Path: "/cluster/encryption", Tag: "Nodes", Access: api.Viewers,
+		Timeout: checkTimeout,
 		Summary: "Describe the encryption of the nodes' data partitions",
 	}, k.get)
 	api.Handle(t, api.Route{
 		ID: "encryptAppliance", Method: http.MethodPost, Path: "/appliance/encryption", Tag: "The image", Access: api.Admins,
+		Timeout:     checkTimeout,
 		Summary:     "Erase this machine, and rejoin with an encrypted data partition",
 		Description: "The request is refused unless the other nodes have all of this node's data.",
 	}, k.post)
 }
 
-func (k *keeper) get(ctx context.Context, _ *struct{}) (v1.ClusterEncryption, error) {
-	_, err := k.checkSpare(ctx, 0)
+func (k *keeper) get(ctx context.Context, in *struct {
+	Check bool `query:"check" doc:"Also ask the leader whether a machine can be converted."`
+},
+) (v1.ClusterEncryption, error) {
+	var err error
+	if in.Check {
+		_, err = k.checkSpare(ctx, 0)
+	}
 	out := k.report()
 	out.Converting = k.conversion.Load() != nil
 	if err != nil {

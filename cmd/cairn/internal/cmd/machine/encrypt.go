@@ -14,7 +14,7 @@ import (
 	"cairn/engine/api/backoff"
 )
 
-const conversionPoll = 5 * time.Second
+const conversionPoll = 10 * time.Second
 
 var encryptionRoutes = cli.APIArea{Feature: "encryption", Timeout: time.Minute}
 
@@ -55,7 +55,7 @@ func machineEncrypt() *cobra.Command {
 func awaitConversion(c *cobra.Command) (api.ClusterEncryption, error) {
 	for shown := ""; backoff.Sleep(c.Context(), conversionPoll); {
 		var e api.ClusterEncryption
-		err := encryptionRoutes.Send(c, http.MethodGet, "/cluster/encryption", nil, &e)
+		err := encryptionRoutes.Send(c, http.MethodGet, "/cluster/encryption?check=true", nil, &e)
 		own := slices.IndexFunc(e.Nodes, func(n api.NodeEncryption) bool { return n.Node == e.Node })
 		waiting := "the machine overwrites its plain data and rejoins; its screen shows the progress"
 		switch {
