@@ -30,7 +30,7 @@ func (m *machine) connect() {
 	changed, linkUp := make(chan struct{}, 1), make(chan struct{}, 1)
 	go m.tuneLinks(linkUp)
 	m.clock.requests = make(chan timekeeping.Request)
-	m.startNetwork(m.settingsStore.settings.Network, filepath.Join(dataDir, leasesFile), m.id(), changed, linkUp)
+	m.startNetwork(m.settingsStore.settings.Network, filepath.Join(dataDir, leasesFile), m.moves.machineID(m.disk), changed, linkUp)
 	go timekeeping.Run(context.Background(), timekeeping.Config{
 		Clock: timekeeping.System(), Built: clock.Built(), File: filepath.Join(dataDir, timeFile), Changed: changed,
 		Servers: func() timekeeping.Servers {
@@ -49,11 +49,11 @@ func (m *machine) connect() {
 	})
 }
 
-// id returns network.Config.Machine.
-func (m *machine) id() string {
-	m.moves.mu.Lock()
-	defer m.moves.mu.Unlock()
-	return cmp.Or(m.moves.state.Machine, m.disk.table.ID.String())
+// machineID returns network.Config.Machine.
+func (v *mover) machineID(system disk) string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return cmp.Or(v.state.Machine, system.table.ID.String())
 }
 
 // startNetwork signals the channels, which may be nil, after each change and for each new link.

@@ -74,7 +74,7 @@ func (m *machine) openData() (size int64, _ error) {
 	}
 	warnOf(m.log, "partition", d.unusedSpace(found.Number))
 	found.Table = d.table
-	device, size, err := m.decrypt(found)
+	device, size, err := m.crypt.decrypt(found)
 	if err != nil {
 		return 0, err
 	}

@@ -45,42 +45,42 @@ func orderEncryption(files map[string][]byte) error {
 }
 
 // convert implements status.Encryption.Convert.
-func (m *machine) convert(c status.Conversion) (commit func() error, _ error) {
-	if m.settingsStore.left() > 0 {
+func (c *encryption) convert(q status.Conversion) (commit func() error, _ error) {
+	if c.settings().left() > 0 {
 		return nil, errors.New("the settings are on trial: confirm them first")
 	}
-	file, err := m.settingsStore.file()
-	_, badKey := settings.ParseRecoveryKey(c.RecoveryKey)
-	if err = cmp.Or(err, badKey, m.mayEncrypt()); err != nil {
+	file, err := c.settings().file()
+	_, badKey := settings.ParseRecoveryKey(q.RecoveryKey)
+	if err = cmp.Or(err, badKey, c.mayEncrypt()); err != nil {
 		return nil, err
 	}
-	if c.TPM {
+	if q.TPM {
 		if _, err := ownTPM.Seal([]byte("test"), nil); err != nil {
 			return nil, err
 		}
 	}
-	own, err := m.program.WithoutMembership(file)
+	own, err := c.program.WithoutMembership(file)
 	if err != nil {
 		return nil, err
 	}
-	file = []byte(claim.JoinSettings(c.Secret, c.Join) + own + settings.Encryption{RecoveryKey: c.RecoveryKey, TPM: c.TPM}.Table())
-	if _, err := m.program.Settings(file); err != nil {
+	file = []byte(claim.JoinSettings(q.Secret, q.Join) + own + settings.Encryption{RecoveryKey: q.RecoveryKey, TPM: q.TPM}.Table())
+	if _, err := c.program.Settings(file); err != nil {
 		return nil, err
 	}
-	m.ending.whenSafe(restartNode)
+	c.ending.whenSafe(restartNode)
 	return func() error {
-		if err := m.mayEncrypt(); err != nil {
+		if err := c.mayEncrypt(); err != nil {
 			return err
 		}
-		return orderEncryption(map[string][]byte{keptSettings: file, predecessorFile: fmt.Append(nil, c.Node), overwriteFile: nil})
+		return orderEncryption(map[string][]byte{keptSettings: file, predecessorFile: fmt.Append(nil, q.Node), overwriteFile: nil})
 	}, nil
 }
 
-func (m *machine) mayEncrypt() error {
-	if m.moves.order() != nil {
+func (c *encryption) mayEncrypt() error {
+	if c.moves.order() != nil {
 		return errMoving
 	}
-	return m.mayMove() // the other version may not support encryption either
+	return c.mayMove() // the other version may not support encryption either
 }
 
 func predecessor() int32 {
@@ -90,8 +90,8 @@ func predecessor() int32 {
 }
 
 // resetEncrypted erases the data by changing the volume key, and keeps the settings off the card.
-func (m *machine) resetEncrypted() error {
-	if m.moves.order() != nil {
+func (c *encryption) resetEncrypted() error {
+	if c.moves.order() != nil {
 		return errMoving
 	}
 	file, err := os.ReadFile(keptSettings)
@@ -99,38 +99,38 @@ func (m *machine) resetEncrypted() error {
 		err = orderEncryption(map[string][]byte{keptSettings: file})
 	}
 	if err == nil {
-		m.ending.whenSafe(restartNode)
+		c.ending.whenSafe(restartNode)
 	}
 	return err
 }
 
 // encryptIfWanted does not return after a format.
-func (m *machine) encryptIfWanted() error {
+func (c *encryption) encryptIfWanted() error {
 	var s settings.Settings
 	files := map[string][]byte{}
 	order, err := os.ReadFile(orderFile)
 	switch {
 	case err == nil:
 		if err = errors.Join(os.Remove(orderFile), json.Unmarshal(order, &files)); err == nil {
-			s, err = m.program.Settings(files[keptSettings])
+			s, err = c.program.Settings(files[keptSettings])
 		}
-	case m.crypt.on() || !absent(nodeDir):
+	case c.on() || !absent(nodeDir):
 		return nil
 	default:
 		var found bool
-		if s, found = m.cardSettings(); !found {
+		if s, found = c.cardSettings(); !found {
 			return nil
 		}
 		if !absent(keptSettings) || !absent(filepath.Join(dataDir, siteFileDir)) {
 			files[overwriteFile] = nil
 		}
-		err = m.mayMove()
+		err = c.mayMove()
 	}
 	if err == nil {
-		err = m.encrypt(s, files)
+		err = c.encrypt(s, files)
 	}
 	if err == nil {
-		m.restartProcess()
+		c.restartProcess()
 	}
 	return err
 }
@@ -141,48 +141,48 @@ func absent(name string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-func (m *machine) encrypt(s settings.Settings, files map[string][]byte) error {
+func (c *encryption) encrypt(s settings.Settings, files map[string][]byte) error {
 	files[discardFile] = nil
 	for _, name := range []string{movesFile, filepath.Join(dataDir, leasesFile)} {
 		if content, err := os.ReadFile(name); err == nil {
 			files[name] = content
 		}
 	}
-	_ = m.moves.load() // for the machine's ID; finishMoves reports an error
+	_ = c.moves.load() // for the machine's ID; finishMoves reports an error
 	if err := errors.Join(unmount(dataDir), dataMapping.close()); err != nil {
 		return fmt.Errorf("release the data partition to encrypt it: %w", err)
 	}
 	// The partition keeps its ID, by which other disks point to it. The first boot has just changed that.
-	d, err := move.Named(m.moves.Disks(), m.crypt.disk.Name)
+	d, err := move.Named(c.moves.Disks(), c.disk.Name)
 	if err != nil {
 		return err
 	}
 	cpuinfo, _ := os.ReadFile("/proc/cpuinfo") // either cipher works everywhere
 	cipher := chooseCipher(string(cpuinfo))
-	m.log.Warn("encryption: formatting the data partition", "cipher", cipher)
-	return withPartition(partitionOf(m.crypt.disk), func(f *os.File) error {
+	c.log.Warn("encryption: formatting the data partition", "cipher", cipher)
+	return withPartition(partitionOf(c.disk), func(f *os.File) error {
 		v, err := vault.Format(f, vault.Formatting{
 			ID: d.ID, Cipher: cipher, RecoveryKey: s.Encryption.Key(), Note: files[setupCredentials],
 			Fill: func(v *vault.Vault) error {
 				if _, wanted := files[overwriteFile]; wanted { // eraseRemains overwrites the rest
-					if err := m.overwrite(f, luks.DataOffset, remainsAt); err != nil {
+					if err := c.overwrite(f, luks.DataOffset, remainsAt); err != nil {
 						return err
 					}
 				}
-				return m.fill(v, s, files)
+				return c.fill(v, s, files)
 			},
 		})
 		if err != nil {
 			return err
 		}
-		m.log.Info("encryption: the data partition is formatted")
-		return m.keepVolumeKey(v)
+		c.log.Info("encryption: the data partition is formatted")
+		return c.keepVolumeKey(v)
 	})
 }
 
 // fill creates and mounts the file system, and stores what the next boot needs to unlock it.
-func (m *machine) fill(v *vault.Vault, s settings.Settings, files map[string][]byte) error {
-	device, err := m.mapData(v)
+func (c *encryption) fill(v *vault.Vault, s settings.Settings, files map[string][]byte) error {
+	device, err := c.mapData(v)
 	if err == nil {
 		err = makeFileSystem(device)
 	}
@@ -198,7 +198,7 @@ func (m *machine) fill(v *vault.Vault, s settings.Settings, files map[string][]b
 	if s.Encryption.TPM {
 		_ = v.SetTPM(ownTPM.Seal) // tendKeys retries, and reports a failure
 	}
-	return v.SetNetwork(m.lockedNetwork(s))
+	return v.SetNetwork(c.lockedNetwork(s))
 }
 
 func makeFileSystem(device string) error {

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"cairn/platform/appliance/ext4"
 	"cairn/platform/appliance/internal/luks"
@@ -28,8 +30,40 @@ var ownTPM = tpm.Chip(func() (io.ReadWriteCloser, error) {
 	return f, err
 })
 
-// encryption is the state of the data partition's encryption. It is constant once the node starts.
+// encryptionDeps is what encryption needs of the machine. The functions are the machine's methods.
+type encryptionDeps struct {
+	program  *Program
+	log      *slog.Logger
+	hardware *hardware
+	system   *disk
+	boot     *bootPartition
+	versions *versions
+	moves    *mover
+	ending   *ending
+	lights   lights
+
+	settings       func() *settingsStore // nil until the data partition is mounted
+	hostName       func() string
+	mayMove        func() error
+	expectProgress func(time.Duration)
+	reportOnce     func(why string)
+	restartProcess func()
+	startNetwork   func(cards settings.Network, leases, id string, changed, linkUp chan<- struct{})
+}
+
+func (m *machine) encryptionDeps() encryptionDeps {
+	return encryptionDeps{
+		program: &m.program, log: m.log, hardware: m.hardware, system: &m.disk, boot: m.boot, versions: m.versions,
+		moves: &m.moves, ending: m.ending, lights: m.lights, settings: func() *settingsStore { return m.settingsStore },
+		hostName: m.hostName, mayMove: m.mayMove, expectProgress: m.expectProgress, reportOnce: m.reportOnce,
+		restartProcess: m.restartProcess, startNetwork: m.startNetwork,
+	}
+}
+
+// encryption formats and unlocks the data partition. Once the node starts, only its keys change.
 type encryption struct {
+	encryptionDeps
+	keys  unlockKeys
 	disk  move.Disk    // has the data partition
 	vault *vault.Vault // nil unless that partition is encrypted
 	// waited means that this process has started the network of a locked machine.
@@ -38,7 +72,7 @@ type encryption struct {
 	note []byte
 }
 
-func (e *encryption) on() bool { return e.vault != nil }
+func (c *encryption) on() bool { return c.vault != nil }
 
 func partitionOf(d move.Disk) string { return diskOf(d).device(d.Number) }
 
@@ -53,8 +87,8 @@ func withPartition(device string, f func(*os.File) error) error {
 
 // decrypt returns the device that holds a disk's data file system, and its size. It blocks while the
 // machine is locked.
-func (m *machine) decrypt(d move.Disk) (device string, size int64, _ error) {
-	m.crypt.disk = d
+func (c *encryption) decrypt(d move.Disk) (device string, size int64, _ error) {
+	c.disk = d
 	device, size = partitionOf(d), d.Partition().Size()
 	f, err := os.OpenFile(device, os.O_RDWR, 0) // a vault keeps it open
 	if err != nil {
@@ -62,55 +96,55 @@ func (m *machine) decrypt(d move.Disk) (device string, size int64, _ error) {
 	}
 	state, _, err := vault.Probe(f)
 	if state == vault.Unfinished {
-		m.log.Warn("encryption: the format was interrupted, so the data partition is empty")
-		m.crypt.note, err = vault.Abandon(f, ext4.Identity{UUID: d.ID, HashSeed: randomGUID()})
+		c.log.Warn("encryption: the format was interrupted, so the data partition is empty")
+		c.note, err = vault.Abandon(f, ext4.Identity{UUID: d.ID, HashSeed: randomGUID()})
 	}
 	if err != nil || state != vault.Encrypted {
 		return device, size, errors.Join(err, f.Close())
 	}
-	if m.crypt.vault, err = vault.Open(f); err == nil {
-		err = m.unlock()
+	if c.vault, err = vault.Open(f); err == nil {
+		err = c.unlock()
 	}
 	if err != nil {
 		return "", 0, err
 	}
-	m.moves.vault = m.crypt.vault
+	c.moves.vault = c.vault
 	if mounted(dataDir) {
 		device, err = dataMapping.device()
 	} else {
-		device, err = m.mapData(m.crypt.vault)
+		device, err = c.mapData(c.vault)
 	}
 	return device, size - luks.DataOffset, err
 }
 
-func (m *machine) mapData(v *vault.Vault) (string, error) {
-	m.hardware.clone().want(strings.Fields(cipherModules[v.Cipher()])...)
-	return dataMapping.open(v, partitionOf(m.crypt.disk), m.crypt.disk.Partition().Size())
+func (c *encryption) mapData(v *vault.Vault) (string, error) {
+	c.hardware.clone().want(strings.Fields(cipherModules[v.Cipher()])...)
+	return dataMapping.open(v, partitionOf(c.disk), c.disk.Partition().Size())
 }
 
 // unlock obtains the volume key.
-func (m *machine) unlock() error {
-	v := m.crypt.vault
+func (c *encryption) unlock() error {
+	v := c.vault
 	if key, err := os.ReadFile(volumeKeyFile); err == nil && v.Unlock(key) == nil {
 		return nil
 	}
-	m.log.Info("encryption: the data partition is locked", "cipher", v.Cipher())
+	c.log.Info("encryption: the data partition is locked", "cipher", v.Cipher())
 	by := "the recovery key in cairn.toml"
-	if s, found := m.cardSettings(); !found || v.Recover(s.Encryption.Key()) != nil {
+	if s, found := c.cardSettings(); !found || v.Recover(s.Encryption.Key()) != nil {
 		var err error
-		if by, err = m.awaitUnlock(); err != nil {
+		if by, err = c.awaitUnlock(); err != nil {
 			return err
 		}
 	}
-	m.log.Info("encryption: unlocked by " + by)
-	return m.keepVolumeKey(v)
+	c.log.Info("encryption: unlocked by " + by)
+	return c.keepVolumeKey(v)
 }
 
 // keepVolumeKey makes the key available to the next process, and no longer from the TPM.
-func (m *machine) keepVolumeKey(v *vault.Vault) error {
+func (c *encryption) keepVolumeKey(v *vault.Vault) error {
 	if v.Record().TPM != nil {
 		if err := ownTPM.Bar(); err != nil {
-			m.log.Warn("encryption: cannot extend PCR 15", "error", err)
+			c.log.Warn("encryption: cannot extend PCR 15", "error", err)
 		}
 	}
 	return os.WriteFile(volumeKeyFile, v.Key(), 0o600)
@@ -128,35 +162,35 @@ func unsealWithTPM(v *vault.Vault) error {
 }
 
 // cardSettings returns the settings in a valid cairn.toml on the card, if that has a recovery key.
-func (m *machine) cardSettings() (_ settings.Settings, found bool) {
-	for _, b := range m.boot.all() {
+func (c *encryption) cardSettings() (_ settings.Settings, found bool) {
+	for _, b := range c.boot.all() {
 		file, unreadable := plaintext.ReadFile(findFile(b.dir, settingsNames...))
 		if unreadable != nil {
 			continue
 		}
-		if s, err := m.program.Settings(file); err == nil && s.Encryption.Key() != "" { // openSettings reports errors
+		if s, err := c.program.Settings(file); err == nil && s.Encryption.Key() != "" { // openSettings reports errors
 			return s, true
 		}
 	}
 	return settings.Settings{}, false
 }
 
-// settleEncryption runs once the data partition is mounted, and before anything has a file open on it.
+// settle runs once the data partition is mounted, and before anything has a file open on it.
 // It does not return after a format, or after a wait for the key.
-func (m *machine) settleEncryption() error {
-	if m.crypt.waited {
+func (c *encryption) settle() error {
+	if c.waited {
 		if leases, err := os.ReadFile(lockedLeasesFile); err == nil {
 			_ = writeFiles(map[string][]byte{filepath.Join(dataDir, leasesFile): leases}) // or DHCP is asked again
 		}
-		m.restartProcess()
+		c.restartProcess()
 	}
-	if len(m.crypt.note) > 0 {
-		if err := writeFiles(map[string][]byte{setupCredentials: m.crypt.note}); err != nil {
+	if len(c.note) > 0 {
+		if err := writeFiles(map[string][]byte{setupCredentials: c.note}); err != nil {
 			return err
 		}
 	}
-	if err := m.encryptIfWanted(); err != nil || !m.crypt.on() {
+	if err := c.encryptIfWanted(); err != nil || !c.on() {
 		return err
 	}
-	return m.eraseRemains()
+	return c.eraseRemains()
 }

@@ -23,13 +23,13 @@ var (
 
 // admitSettings refuses settings that contradict the partition. Anyone who holds the card can write to
 // it, so a file there must prove that it is the owner's.
-func (e *encryption) admitSettings(s settings.Settings, onCard bool) error {
+func (c *encryption) admitSettings(s settings.Settings, onCard bool) error {
 	switch key := s.Encryption.Key(); {
-	case !e.on() && key != "":
+	case !c.on() && key != "":
 		return errHasPlainData
-	case e.on() && onCard && e.vault.Recover(key) != nil:
+	case c.on() && onCard && c.vault.Recover(key) != nil:
 		return errPlanted
-	case e.on() && key == "":
+	case c.on() && key == "":
 		return errKeepEncryption
 	}
 	return nil
@@ -37,8 +37,8 @@ func (e *encryption) admitSettings(s settings.Settings, onCard bool) error {
 
 // admitUpdate refuses a version that could not open the data. It returns a reader of the whole file,
 // whose signature the caller must verify.
-func (e *encryption) admitUpdate(file io.Reader) (io.Reader, error) {
-	if !e.on() {
+func (c *encryption) admitUpdate(file io.Reader) (io.Reader, error) {
+	if !c.on() {
 		return file, nil
 	}
 	var head bytes.Buffer

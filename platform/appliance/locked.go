@@ -45,38 +45,38 @@ type lockState struct {
 
 // awaitUnlock returns what has unlocked the vault. The wait ends otherwise only in a shutdown, or in the
 // rollback of a version on trial.
-func (m *machine) awaitUnlock() (by string, _ error) {
-	v, l := m.crypt.vault, &lockState{began: time.Now(), nextNotice: time.Now().Add(lockedNotice)}
+func (c *encryption) awaitUnlock() (by string, _ error) {
+	v, l := c.vault, &lockState{began: time.Now(), nextNotice: time.Now().Add(lockedNotice)}
 	if l.tryTPM(v) {
 		return "the TPM", nil
 	}
 	l.reasons.Store(&[]string{"it is asking its peers"})
-	ctx, recovered := context.WithCancel(m.ending.ctx)
+	ctx, recovered := context.WithCancel(c.ending.ctx)
 	defer recovered()
-	m.connectLocked(ctx)
-	closePage, err := m.serveLockedPage(l, recovered)
+	c.connectLocked(ctx)
+	closePage, err := c.serveLockedPage(l, recovered)
 	if err != nil {
 		return "", err
 	}
 	defer closePage()
 	for v.Locked() {
-		m.expectProgress(stopMax)
-		node, reasons := m.keys.client.Try(ctx)
+		c.expectProgress(stopMax)
+		node, reasons := c.keys.client.Try(ctx)
 		if node != 0 {
 			return fmt.Sprint("node ", node), nil
 		}
 		if !v.Locked() {
 			break
 		}
-		why := m.explainLock(l, reasons)
-		if m.ending.ctx.Err() != nil || (m.versions.trial != nil && uptime() > slot.TrialMax) {
+		why := c.explainLock(l, reasons)
+		if c.ending.ctx.Err() != nil || (c.versions.trial != nil && uptime() > slot.TrialMax) {
 			return "", errors.New(why)
 		}
 		if time.Now().After(l.nextNotice) {
 			if l.tryTPM(v) { // its driver may have been late
 				return "the TPM", nil
 			}
-			m.showLock(l, why)
+			c.showLock(l, why)
 		}
 		select {
 		case <-ctx.Done():
@@ -95,24 +95,24 @@ func (l *lockState) tryTPM(v *vault.Vault) bool {
 }
 
 // connectLocked starts the network with the settings that are stored outside the encryption.
-func (m *machine) connectLocked(ctx context.Context) {
-	m.crypt.waited = true
-	stored := m.crypt.vault.Record().Network
+func (c *encryption) connectLocked(ctx context.Context) {
+	c.waited = true
+	stored := c.vault.Record().Network
 	if stored.Settings.Check() != nil {
 		stored.Settings = settings.Network{}
 	}
 	if len(stored.Leases) > 0 {
 		_ = os.WriteFile(lockedLeasesFile, stored.Leases, 0o600) // or the machine depends on DHCP
 	}
-	m.startNetwork(stored.Settings, lockedLeasesFile, stored.Machine, nil, nil)
-	m.serveKeys(m.crypt.vault)
+	c.startNetwork(stored.Settings, lockedLeasesFile, stored.Machine, nil, nil)
+	c.serveKeys(c.vault)
 	go func() {
-		for ; ctx.Err() == nil; m.ending.wait(unlockPauseMax) {
+		for ; ctx.Err() == nil; c.ending.wait(unlockPauseMax) {
 			round, cancel := context.WithTimeout(ctx, unlockPauseMax)
 			// Without multicast, the stored addresses remain.
 			_ = new(discovery.Network).Browse(round, unlock.Service, func(s discovery.Service) {
 				for _, at := range s.Addresses[:min(len(s.Addresses), vault.AddressesMax)] {
-					m.keys.client.Hint(s.Instance, at)
+					c.keys.client.Hint(s.Instance, at)
 				}
 			})
 			cancel()
@@ -120,8 +120,8 @@ func (m *machine) connectLocked(ctx context.Context) {
 	}()
 }
 
-func (m *machine) serveLockedPage(l *lockState, recovered func()) (stop func(), _ error) {
-	identity := m.crypt.vault.Record().Identity
+func (c *encryption) serveLockedPage(l *lockState, recovered func()) (stop func(), _ error) {
+	identity := c.vault.Record().Identity
 	certificate, err := tls.X509KeyPair(identity, identity)
 	if err != nil { // the record is lost
 		if identity, err = vault.NewIdentity(""); err == nil {
@@ -133,10 +133,10 @@ func (m *machine) serveLockedPage(l *lockState, recovered func()) (stop func(), 
 	}
 	l.fingerprint = claim.Abbreviate(claim.Fingerprint(certificate.Certificate[0]))
 	page := unlock.Page{
-		Fingerprint: l.fingerprint, Name: m.hostName, Assets: m.program.Assets,
+		Fingerprint: l.fingerprint, Name: c.hostName, Assets: c.program.Assets,
 		Reasons: func() []string { return *l.reasons.Load() },
 		Recover: func(key settings.RecoveryKey) error {
-			err := m.crypt.vault.Recover(key)
+			err := c.vault.Recover(key)
 			if err == nil {
 				recovered()
 			}
@@ -151,11 +151,11 @@ func (m *machine) serveLockedPage(l *lockState, recovered func()) (stop func(), 
 		ctx, cancel := context.WithTimeout(context.Background(), unlockPauseMax)
 		defer cancel()
 		_ = server.Shutdown(ctx) // lets the response leave; the process restarts anyway
-	}, webserver.Start(server, "rescue connection", net.Listen, m.log)
+	}, webserver.Start(server, "rescue connection", net.Listen, c.log)
 }
 
 // explainLock adds the machine's own reasons to those about its peers, and returns all in one line.
-func (m *machine) explainLock(l *lockState, reasons []string) string {
+func (c *encryption) explainLock(l *lockState, reasons []string) string {
 	if len(reasons) == 0 {
 		reasons = append(reasons, "no other machine has a key for this one")
 	}
@@ -165,23 +165,23 @@ func (m *machine) explainLock(l *lockState, reasons []string) string {
 	if l.tpmFailure != nil {
 		reasons = append(reasons, l.tpmFailure.Error())
 	}
-	if m.boot.holding(settingsNames...) != nil {
+	if c.boot.holding(settingsNames...) != nil {
 		reasons = append(reasons, "the cairn.toml on its card is ignored, because it is invalid or lacks this machine's recovery key")
 	}
 	l.reasons.Store(&reasons)
 	return "this machine is locked: " + strings.Join(reasons, "; ")
 }
 
-func (m *machine) showLock(l *lockState, why string) {
+func (c *encryption) showLock(l *lockState, why string) {
 	l.nextNotice = time.Now().Add(time.Minute)
-	m.lights.show(broken)
-	m.log.Warn(why)
+	c.lights.show(broken)
+	c.log.Warn(why)
 	if own := discovery.OwnNetworks(); len(own) > 0 {
 		page := netip.AddrPortFrom(own[0].Addr(), rescuePort)
-		m.log.Warn("switch on another machine of its cluster, or enter the recovery key at https://"+page.String(), "fingerprint", l.fingerprint)
+		c.log.Warn("switch on another machine of its cluster, or enter the recovery key at https://"+page.String(), "fingerprint", l.fingerprint)
 	}
 	if !l.reported && time.Since(l.began) > lockedReport {
 		l.reported = true
-		m.reportOnce(why)
+		c.reportOnce(why)
 	}
 }

@@ -31,8 +31,8 @@ func (m *machine) wantedMove(disks settings.Disks) (r move.Request, wanted bool)
 }
 
 // wouldLock reports whether a move must wait for peers that can unlock the machine after its reboot.
-func (m *machine) wouldLock(r move.Request) bool {
-	return r.Purpose == status.PurposeInstall && m.needsRecoveryKey()
+func (c *encryption) wouldLock(r move.Request) bool {
+	return r.Purpose == status.PurposeInstall && c.needsRecoveryKey()
 }
 
 // settle waits until the set of disks has stopped changing.
@@ -53,7 +53,7 @@ func (m *machine) settle() {
 // disk that is missing, because the disk may hold the data of this machine's earlier system.
 func (m *machine) followSettingsFirst() error {
 	r, wanted := m.wantedMove(m.settingsStore.settings.Disks)
-	if !wanted || m.settingsStore.left() > 0 || m.wouldLock(r) {
+	if !wanted || m.settingsStore.left() > 0 || m.crypt.wouldLock(r) {
 		return nil
 	}
 	var refusal error
@@ -113,7 +113,7 @@ func (m *machine) watchMoves(disks settings.Disks) {
 	if !wanted {
 		return
 	}
-	for !m.settingsStore.isKept(disks) || m.mayMove() != nil || m.wouldLock(r) {
+	for !m.settingsStore.isKept(disks) || m.mayMove() != nil || m.crypt.wouldLock(r) {
 		if m.ending.wait(busyInterval); m.ending.ctx.Err() != nil {
 			return
 		}

@@ -34,7 +34,7 @@ func (m *machine) operations() status.Operations {
 		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
-		Encryption: m.encryptionOperations(),
+		Encryption: m.crypt.operations(),
 	}
 }
 
@@ -84,7 +84,7 @@ func (m *machine) reset(q status.Erasing) error {
 		return errNoUpdates
 	}
 	if q.KeepSettings && m.crypt.on() {
-		return m.resetEncrypted()
+		return m.crypt.resetEncrypted()
 	}
 	if q.KeepSettings {
 		text, err := m.settingsStore.file()

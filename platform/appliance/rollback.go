@@ -26,7 +26,7 @@ func (m *machine) confirmSettings() error {
 		return err
 	}
 	m.saveKernelOptions()
-	if err := m.tendKeys(); err != nil {
+	if err := m.crypt.tendKeys(); err != nil {
 		return fmt.Errorf("the settings are confirmed, but [encryption] is not applied yet: %w", err)
 	}
 	return nil

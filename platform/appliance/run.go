@@ -75,7 +75,6 @@ type machine struct {
 	settingsStore *settingsStore
 	moves         mover
 	crypt         encryption
-	keys          unlockKeys
 	began         time.Time
 	crash         string // stack trace of the crash that ended the previous boot, or ""
 	reported      string // uptime at which an earlier process last wrote a failure report, or ""
@@ -181,12 +180,13 @@ func (m *machine) prepare() (err error) {
 		loader, booted := bootLoader("/sys", "/proc")
 		m.versions.noteFallback(slot.Partition{Root: bootDir}, loader, booted)
 	}
+	m.crypt.encryptionDeps = m.encryptionDeps()
 	dataSize, err := m.openData()
 	if err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}
 	m.setClock(guessed) // check the clock again, now that the time saved on the data partition is readable
-	if err := m.settleEncryption(); err != nil {
+	if err := m.crypt.settle(); err != nil {
 		return err
 	}
 	m.data.warnOfErrors(m.log)
@@ -202,7 +202,7 @@ func (m *machine) prepare() (err error) {
 	m.growData(dataSize)
 	m.tune()
 	m.connect()
-	m.startKeys()
+	m.crypt.startKeys()
 	if err := m.manage(); err != nil {
 		return err
 	}

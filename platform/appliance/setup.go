@@ -148,7 +148,7 @@ func (m *machine) setupDeps(screen io.Writer) setup.Deps {
 		Assets: m.program.Assets, Settings: m.program.Settings, SiteFile: m.program.SiteFile,
 		Name: m.hostName,
 		Encrypt: func(files map[string][]byte) error {
-			if err := m.mayEncrypt(); err != nil {
+			if err := m.crypt.mayEncrypt(); err != nil {
 				return err
 			}
 			return orderEncryption(files)

@@ -42,30 +42,30 @@ type unlockKeys struct {
 }
 
 // startKeys starts to serve the keys of an unlocked machine, if it has any.
-func (m *machine) startKeys() {
-	if !m.crypt.on() {
+func (c *encryption) startKeys() {
+	if !c.on() {
 		if !absent(keyringFile) {
-			m.noteKeyFailure("cannot store the unlock keys", m.openKeyring())
+			c.noteKeyFailure("cannot store the unlock keys", c.openKeyring())
 		}
 		return
 	}
-	m.serveKeys(m.crypt.vault)
-	if m.boot.holding(settingsName, settingsName+".txt", firstboot.FileName, firstboot.FileName+".txt") != nil {
-		m.noteKeyFailure("a cairn.toml or site.toml on the card was refused",
+	c.serveKeys(c.vault)
+	if c.boot.holding(settingsName, settingsName+".txt", firstboot.FileName, firstboot.FileName+".txt") != nil {
+		c.noteKeyFailure("a cairn.toml or site.toml on the card was refused",
 			errors.New("any computer can read it there, so remove it; `cairn machine log` has the reason"))
 	}
 	go func() {
-		for ; m.ending.ctx.Err() == nil; m.ending.wait(tendInterval) {
-			if err := m.tendKeys(); m.ending.ctx.Err() == nil {
-				m.noteKeyFailure("cannot apply [encryption]", err)
+		for ; c.ending.ctx.Err() == nil; c.ending.wait(tendInterval) {
+			if err := c.tendKeys(); c.ending.ctx.Err() == nil {
+				c.noteKeyFailure("cannot apply [encryption]", err)
 			}
 		}
 	}()
 }
 
 // tendKeys gives the vault the confirmed settings. Those on trial must not outlast a reboot.
-func (m *machine) tendKeys() error {
-	k, v := &m.keys, m.crypt.vault
+func (c *encryption) tendKeys() error {
+	k, v := &c.keys, c.vault
 	if v == nil {
 		return nil
 	}
@@ -77,18 +77,18 @@ func (m *machine) tendKeys() error {
 	}
 	if k.applied == nil || !bytes.Equal(file, k.applied) {
 		k.applied = nil
-		if k.parsed, err = m.program.Settings(file); err != nil {
+		if k.parsed, err = c.program.Settings(file); err != nil {
 			return err
 		}
-		if err = m.applyEncryption(k.parsed.Encryption); err == nil {
+		if err = c.applyEncryption(k.parsed.Encryption); err == nil {
 			k.applied = file
 		}
 	}
-	return errors.Join(err, v.SetNetwork(m.lockedNetwork(k.parsed)))
+	return errors.Join(err, v.SetNetwork(c.lockedNetwork(k.parsed)))
 }
 
-func (m *machine) applyEncryption(e settings.Encryption) error {
-	v, seal := m.crypt.vault, ownTPM.Seal
+func (c *encryption) applyEncryption(e settings.Encryption) error {
+	v, seal := c.vault, ownTPM.Seal
 	if e.Key() == "" {
 		return errKeepEncryption
 	}
@@ -98,49 +98,49 @@ func (m *machine) applyEncryption(e settings.Encryption) error {
 	before := v.Record().TPM
 	err := errors.Join(v.SetRecoveryKey(e.Key()), v.SetTPM(seal))
 	if now := v.Record().TPM; now != nil && now != before {
-		m.log.Info("encryption: sealed the key with the TPM")
+		c.log.Info("encryption: sealed the key with the TPM")
 		err = errors.Join(err, ownTPM.Bar())
 	}
 	return err
 }
 
-func (m *machine) lockedNetwork(s settings.Settings) vault.Network {
+func (c *encryption) lockedNetwork(s settings.Settings) vault.Network {
 	leases, _ := os.ReadFile(filepath.Join(dataDir, leasesFile)) // there may be none
-	return vault.Network{Settings: s.Network, Machine: m.id(), Leases: leases}
+	return vault.Network{Settings: s.Network, Machine: c.moves.machineID(*c.system), Leases: leases}
 }
 
 // noteKeyFailure records the outcome of a task for `cairn doctor`, and logs a new failure.
-func (m *machine) noteKeyFailure(what string, err error) {
+func (c *encryption) noteKeyFailure(what string, err error) {
 	if err == nil {
-		m.keys.failures.Delete(what)
+		c.keys.failures.Delete(what)
 		return
 	}
 	text := what + ": " + err.Error()
-	if before, _ := m.keys.failures.Swap(what, text); before != text {
-		m.log.Error("encryption: " + text)
+	if before, _ := c.keys.failures.Swap(what, text); before != text {
+		c.log.Error("encryption: " + text)
 	}
 }
 
 // serveKeys responds to peers for the life of the process.
-func (m *machine) serveKeys(v *vault.Vault) {
-	m.keys.client = &unlock.Client{Vault: v, Dial: new(net.Dialer).DialContext}
-	m.keys.served.Store(v)
+func (c *encryption) serveKeys(v *vault.Vault) {
+	c.keys.client = &unlock.Client{Vault: v, Dial: new(net.Dialer).DialContext}
+	c.keys.served.Store(v)
 	server := &http.Server{
 		Addr: fmt.Sprint(":", unlock.Port), ReadTimeout: requestTimeout, WriteTimeout: requestTimeout,
-		Handler: (&unlock.Server{Vault: v, Log: m.log, Seen: m.keys.client.Hint}).Handler(),
+		Handler: (&unlock.Server{Vault: v, Log: c.log, Seen: c.keys.client.Hint}).Handler(),
 	}
-	m.noteKeyFailure("cannot unlock peers", webserver.Start(server, "unlock connection", net.Listen, m.log))
+	c.noteKeyFailure("cannot unlock peers", webserver.Start(server, "unlock connection", net.Listen, c.log))
 	go func() {
-		for ; m.ending.ctx.Err() == nil; m.ending.wait(time.Second) {
-			if name, id := m.hostName(), v.Record().ID; name != "" && id != "" {
-				new(discovery.Network).Announce(name, m.log).Set([]discovery.Service{{Kind: unlock.Service, Instance: id, Port: unlock.Port}})
+		for ; c.ending.ctx.Err() == nil; c.ending.wait(time.Second) {
+			if name, id := c.hostName(), v.Record().ID; name != "" && id != "" {
+				new(discovery.Network).Announce(name, c.log).Set([]discovery.Service{{Kind: unlock.Service, Instance: id, Port: unlock.Port}})
 				return
 			}
 		}
 	}()
 }
 
-func (m *machine) openKeyring() error {
+func (c *encryption) openKeyring() error {
 	if absent(keyringFile) { // with all its blocks, so that a key can be deleted on a full disk
 		if err := vfs.WriteFile(vfs.OS(), keyringFile, make([]byte, vault.KeyringSize)); err != nil {
 			return err
@@ -148,7 +148,7 @@ func (m *machine) openKeyring() error {
 	}
 	v, err := vault.OpenKeyring(closedFile(keyringFile))
 	if err == nil {
-		m.serveKeys(v)
+		c.serveKeys(v)
 	}
 	return err
 }
@@ -168,12 +168,12 @@ func (name closedFile) WriteAt(p []byte, at int64) (n int, err error) {
 
 func (closedFile) Sync() error { return nil }
 
-func (m *machine) encryptionOperations() *status.Encryption {
+func (c *encryption) operations() *status.Encryption {
 	return &status.Encryption{
-		Enrolment: m.enrolment, Enrol: m.enrol, IsLocked: (&unlock.Client{Dial: new(net.Dialer).DialContext}).IsLocked,
-		Convert: m.convert, Predecessor: predecessor, ForgetPredecessor: func() error { return os.Remove(predecessorFile) },
+		Enrolment: c.enrolment, Enrol: c.enrol, IsLocked: (&unlock.Client{Dial: new(net.Dialer).DialContext}).IsLocked,
+		Convert: c.convert, Predecessor: predecessor, ForgetPredecessor: func() error { return os.Remove(predecessorFile) },
 		Problems: func() (all []string) {
-			for _, text := range m.keys.failures.Range {
+			for _, text := range c.keys.failures.Range {
 				all = append(all, fmt.Sprint(text))
 			}
 			slices.Sort(all)
@@ -182,8 +182,8 @@ func (m *machine) encryptionOperations() *status.Encryption {
 	}
 }
 
-func (m *machine) enrolment() (e status.Enrolment) {
-	if v := m.keys.served.Load(); v != nil {
+func (c *encryption) enrolment() (e status.Enrolment) {
+	if v := c.keys.served.Load(); v != nil {
 		e = v.Enrolment()
 		own := discovery.OwnNetworks()
 		for _, p := range own[:min(len(own), vault.AddressesMax)] {
@@ -193,23 +193,23 @@ func (m *machine) enrolment() (e status.Enrolment) {
 	return e
 }
 
-func (m *machine) enrol(self int32, r status.Roster) (err error) {
-	defer func() { m.noteKeyFailure("cannot store the unlock keys", err) }()
-	if m.keys.served.Load() == nil {
-		if err := m.openKeyring(); err != nil {
+func (c *encryption) enrol(self int32, r status.Roster) (err error) {
+	defer func() { c.noteKeyFailure("cannot store the unlock keys", err) }()
+	if c.keys.served.Load() == nil {
+		if err := c.openKeyring(); err != nil {
 			return err
 		}
 	}
-	v := m.keys.served.Load()
+	v := c.keys.served.Load()
 	before := v.Record()
 	err = v.Enrol(self, r)
 	if now := v.Record(); len(now.Keys) != len(before.Keys) || len(now.Slots) != len(before.Slots) {
-		m.log.Info("encryption: the peers have changed", "can_unlock", len(now.Keys), "unlocked_by", len(now.Slots))
+		c.log.Info("encryption: the peers have changed", "can_unlock", len(now.Keys), "unlocked_by", len(now.Slots))
 	}
 	return err
 }
 
 // needsRecoveryKey reports whether only the owner could unlock the machine after a reboot.
-func (m *machine) needsRecoveryKey() bool {
-	return m.crypt.on() && m.crypt.vault.Record().TPM == nil && len(m.crypt.vault.Record().Slots) == 0
+func (c *encryption) needsRecoveryKey() bool {
+	return c.on() && c.vault.Record().TPM == nil && len(c.vault.Record().Slots) == 0
 }

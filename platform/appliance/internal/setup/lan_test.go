@@ -45,6 +45,7 @@ type machine struct {
 	disk   atomic.Pointer[vfs.Mem]
 	shown  atomic.Pointer[Presence]
 	blinks atomic.Int32
+	handed atomic.Pointer[map[string][]byte] // to Deps.Encrypt
 }
 
 func newLAN(t *testing.T, size int, code bool) *lan {
@@ -84,6 +85,8 @@ func parseSettings(file []byte) (s settings.Settings, _ error) {
 	if match := secretLine.FindSubmatch(file); match != nil {
 		s.Secret = string(match[1])
 	}
+	key, _ := settings.RecoveryKeyIn(string(file))
+	s.Encryption.RecoveryKey = string(key)
 	return s, nil
 }
 
@@ -102,7 +105,8 @@ func (m *machine) boot() {
 		Peers:  claim.Client{Networks: func() []netip.Prefix { return networks }, Dial: l.dialer(""), Browse: l.browse},
 		Show:   func(p Presence) { m.shown.Store(&p) }, Blink: func() { m.blinks.Add(1) },
 		Settings: parseSettings, SiteFile: l.loadSite,
-		Node: Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},
+		Encrypt: func(files map[string][]byte) error { m.handed.Store(&files); return nil },
+		Node:    Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},
 	}
 	var err error
 	if own, _ := parseSettings([]byte(m.settings())); own.Secret != "" {
