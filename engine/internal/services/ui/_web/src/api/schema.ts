@@ -27,6 +27,7 @@ export type ClientChoices = { kafka: Array<string>; listeners: Array<ClientListe
 export type ClientListener = { name: string; protocol: string }
 export type ClientSettings = { needs_ca: boolean; note?: string; text: string }
 export type ClusterCA = { pem: string }
+export type ClusterEncryption = { converting: boolean; node: number; nodes: Array<NodeEncryption>; old_ca: boolean; old_join_secret: boolean; revocations: Array<UnlockRevocation>; unsettled?: string }
 export type ClusterEvent = { text: string; time_ms: string }
 export type ClusterInvitation = { address?: string; restarting?: boolean; secret?: string }
 export type ClusterInviting = { address?: string; listen?: string }
@@ -56,6 +57,7 @@ export type DeletedSchemas = { versions: Array<number> }
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
 export type DownloadTicket = { expires_seconds: number; url: string }
+export type EncryptionRequest = { recovery_key: string; tpm?: boolean }
 export type FieldSeries = { interval_ms: string; lines?: Array<SeriesLine>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; skipped_records: string }
 export type FilterFailures = { count: string; offset: string; partition: number; reason: string }
 export type FilterWarnings = { comparisons?: Array<string>; missing_fields?: Array<string> }
@@ -115,6 +117,7 @@ export type NewSchema = { id?: number; normalize?: boolean; references?: Array<S
 export type NodeClock = { ahead_ms: string; node: number; synchronised: boolean }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
 export type NodeDrain = { left: boolean; node: number; waiting?: string }
+export type NodeEncryption = { cipher?: string; fingerprint?: string; locked: boolean; node: number; tpm: boolean; unlocked_by: Array<number> }
 export type NodeEviction = { also_revoked: Array<number>; ca_keys: number; delegation_tokens: number; password_hashes: number; zookeeper_users: Array<string> }
 export type NodeFlash = { kind: string; life_left_seconds?: number; life_used_percent?: number; name: string; spare?: string; written_bytes_per_day?: string }
 export type NodeMachine = { appliance?: boolean; disks: Array<NodeDisk>; flash: Array<NodeFlash>; memory_available_bytes?: string; memory_limit_bytes?: string; memory_own_bytes?: string; memory_total_bytes?: string; node: number; sensors: Array<NodeSensor>; under_voltage: boolean }
@@ -234,6 +237,7 @@ export type Trim = { all?: boolean; before_offset?: string | number; before_time
 export type TrimResult = { partitions: Array<TrimmedPartition> }
 export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
 export type UpdateFile = { board: string; bytes: string | number; sha256: string; version: string }
+export type UnlockRevocation = { node: number; pending: Array<number> }
 export type User = { certificate: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
 export type UserCertificate = { ca: string; key: string }
 export type UserCreation = { name: string; password: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
@@ -259,6 +263,7 @@ export interface Routes {
   "GET /appliance": { args: {  }; result: ApplianceStatus }
   "GET /appliance/disks": { args: {  }; result: ApplianceDisks }
   "POST /appliance/disks/move": { args: { body: ApplianceMoveRequest }; result: undefined }
+  "POST /appliance/encryption": { args: { body: EncryptionRequest }; result: undefined }
   "GET /appliance/log": { args: {  }; result: undefined }
   "POST /appliance/peers": { args: { body: AppliancePeer }; result: undefined }
   "POST /appliance/power-off": { args: {  }; result: undefined }
@@ -281,6 +286,7 @@ export interface Routes {
   "GET /cluster": { args: {  }; result: ClusterStatus }
   "DELETE /cluster/drain": { args: {  }; result: undefined }
   "POST /cluster/drain": { args: {  }; result: NodeDrain }
+  "GET /cluster/encryption": { args: { query?: { check?: boolean } }; result: ClusterEncryption }
   "POST /cluster/invitation": { args: { body?: ClusterInviting }; result: ClusterInvitation }
   "POST /cluster/join": { args: { body: ClusterJoining }; result: undefined }
   "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
