@@ -25,11 +25,6 @@ var groups = []group{
 	// variable that identifies the booted file.
 	{"", "ext4 vfat nls_ascii nls_cp437 efivarfs"},
 
-	// An encrypted data partition: AES-XTS and Adiantum. The drivers of most TPMs are built in.
-	{"", "dm_crypt xts adiantum nhpoly1305! chacha_generic! chacha*"},
-	{"amd64", "aesni_intel chacha_x86_64! nhpoly1305_sse2!"},
-	{"arm64", "aes_ce_blk chacha_neon! nhpoly1305_neon!"},
-
 	// Disks: SATA, NVMe, SD and eMMC, USB, and virtual disks.
 	{"", "ahci sd_mod nvme mmc_block sdhci_pci usb_storage uas virtio_blk virtio_scsi virtio_pci virtio_mmio"},
 	{"amd64", "ata_piix rtsx_pci_sdmmc rtsx_usb_sdmmc vmw_pvscsi"},
@@ -71,6 +66,11 @@ var groups = []group{
 	{"amd64 arm64", "i6300esb wdat_wdt"},
 	{"amd64", "iTCO_wdt lpc_ich i2c_i801 sp5100_tco"},
 	{"arm64", "sbsa_gwdt"},
+
+	// An encrypted data partition: AES-XTS and Adiantum. The drivers of most TPMs are built in.
+	{"", "dm_crypt xts adiantum nhpoly1305! chacha_generic! chacha*"},
+	{"amd64", "aesni_intel chacha_x86_64! nhpoly1305_sse2!"},
+	{"arm64", "aes_ce_blk chacha_neon! nhpoly1305_neon!"},
 
 	// Compressed swap in memory.
 	{"", "zram"},
