@@ -198,6 +198,7 @@ func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 // closed.
 func (w *lane) reach() net.Conn {
 	wait, slow, said := redialMin, 0, map[string]bool{}
+	lostAt := time.Now()
 	for failed := 0; w.ctx.Err() == nil; failed++ {
 		began := time.Now()
 		addresses := w.candidates()
@@ -219,6 +220,9 @@ func (w *lane) reach() net.Conn {
 		if what := addresses[turn] + reason(err); speaks && !said[what] && w.ctx.Err() == nil && !errors.Is(err, verdictUnnamed) {
 			said[what] = true
 			w.l.deps.Observer.Log.Info("cannot connect to another node", "box", w.id.to, "address", addresses[turn], "error", err)
+		}
+		if speaks && failed >= fastAttempts && time.Since(lostAt) >= w.l.extend(idleMax) {
+			w.l.abortPipes(w.id.to)
 		}
 		if turn < len(addresses)-1 {
 			continue // try the next address without a backoff

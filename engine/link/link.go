@@ -108,6 +108,7 @@ type Link struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	tunnel   *tunnel
+	pipes    sync.Map // each open *pipe is a key
 
 	mu       sync.Mutex // protects the fields below; acquired before lane.mu
 	peers    Peers

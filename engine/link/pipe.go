@@ -3,17 +3,52 @@ package link
 import (
 	"fmt"
 	"net"
+
+	"cairn/platform/door"
 )
 
 // Open opens a dedicated connection to the handler of protocol p on another node. It can block for
 // a second or two, so call it on a separate goroutine. The caller owns the connection and must
-// close it. The link sends no heartbeats on the connection and does not report when it ends.
+// close it. The link sends no heartbeats on the connection, but resets it once the node has been
+// unreachable for idleMax.
 func (l *Link) Open(p Protocol, to uint64) (net.Conn, error) {
 	c, err := l.dialDedicated(laneID{to, p, kindPipe})
 	if err != nil {
 		return nil, fmt.Errorf("open a connection to node %d: %w", to, err)
 	}
-	return c, nil
+	if p == Broker || p == Probe { // these have short timeouts, and use the socket directly
+		return c, nil
+	}
+	opened := &pipe{c, l, to}
+	l.pipes.Store(opened, nil)
+	return opened, nil
+}
+
+// pipe is an outgoing connection of Open.
+type pipe struct {
+	net.Conn
+	l  *Link
+	to uint64
+}
+
+// NetConn returns the wrapped connection.
+func (p *pipe) NetConn() net.Conn { return p.Conn }
+
+// Close implements net.Conn.
+func (p *pipe) Close() error {
+	p.l.pipes.Delete(p)
+	return p.Conn.Close()
+}
+
+// abortPipes resets the pipes to an unreachable node. A service would otherwise wait out its own
+// timeout, long after another node has taken over.
+func (l *Link) abortPipes(to uint64) {
+	for key := range l.pipes.Range {
+		if p := key.(*pipe); p.to == to {
+			l.pipes.Delete(p)
+			door.Abort(p.Conn)
+		}
+	}
 }
 
 // servePipe passes a connection to its handler and waits for the handler to return. The connection
