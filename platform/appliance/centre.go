@@ -16,20 +16,13 @@ const (
 	centreInterval = 30 * time.Second
 )
 
-func (m *machine) probeCentre() slot.Network {
-	ctx, cancel := context.WithTimeout(m.ending.ctx, centreTimeout)
+func (l *local) probeCentre(ctx context.Context) slot.Network {
+	ctx, cancel := context.WithTimeout(ctx, centreTimeout)
 	defer cancel()
-	if m.node.call(ctx, http.MethodPost, "/api/v1/fleet/link/probe", nil, nil) != nil {
+	if l.call(ctx, http.MethodPost, "/api/v1/fleet/link/probe", nil, nil) != nil {
 		return 0
 	}
 	return slot.Centre
-}
-
-// healthWithCentre returns the baseline of an update.
-func (m *machine) healthWithCentre() slot.Health {
-	h := m.health()
-	h.Network |= m.probeCentre()
-	return h
 }
 
 // centreCheck is the state of the probes during a trial. One success is enough: a later failure is the
@@ -41,7 +34,7 @@ type centreCheck struct {
 
 func (c *centreCheck) check(m *machine, now slot.Health) slot.Network {
 	if m.versions.trial.Before.Network&slot.Centre&^c.reached != 0 && now.Network&slot.Address != 0 && uptime() >= c.next {
-		c.reached = m.probeCentre()
+		c.reached = m.node.probeCentre(m.ending.ctx)
 		c.next = uptime() + centreInterval
 	}
 	return c.reached

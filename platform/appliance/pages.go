@@ -66,7 +66,9 @@ func (m *machine) installUpdate(file io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return m.versions.install(file, m.healthWithCentre())
+	before := m.health()
+	before.Network |= m.node.probeCentre(m.ending.ctx)
+	return m.versions.install(file, before)
 }
 
 func (m *machine) trySettings(file []byte) error {
