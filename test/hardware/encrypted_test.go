@@ -52,15 +52,15 @@ func setting(file, key string) string {
 	return append(regexp.MustCompile(`(?m)^\s*`+key+` = "(.*)"`).FindStringSubmatch(file), "", "")[1]
 }
 
-// machines returns machines that are off. Their CPU has no AES instructions. To boot faster, they have
+// machines returns machines that are off. By default, their CPU lacks AES. To boot faster, they have
 // no firmware, and the memory for an uncompressed initramfs.
-func (s *shop) machines(count int) (all []*vm) {
+func (s *shop) machines(count int, more ...string) (all []*vm) {
 	const commandLine = "console=ttyS0 loglevel=6 gpt panic=1 rootfstype=ramfs mitigations=off cryptomgr.notests " +
 		"initcall_blacklist=tracer_init_tracefs,trace_eval_init,ftrace_check_for_weak_functions"
 	run(s.t, "zstd", "-d", built("initrd-amd64"), "-o", s.path("initrd"))
 	for range count {
 		all = append(all, newVM(s.t, machine.Config{
-			Disk: flashed(s.t, s.settings), More: []string{"-cpu", "Nehalem"},
+			Disk: flashed(s.t, s.settings), More: append([]string{"-cpu", "Nehalem"}, more...),
 			Kernel: built("kernel-amd64"), Initrd: s.path("initrd"), CommandLine: commandLine, Memory: 512,
 		}))
 	}
