@@ -58,10 +58,7 @@ func signUpdate(out io.Writer, path, update string, names []string) error {
 	if err != nil {
 		return err
 	}
-	m := bundle.Manifest{Version: l.Version, Board: l.Board, Index: l.Index}
-	for _, f := range l.Boot {
-		m.Encryption = m.Encryption || f.Name == bundle.EncryptionFile
-	}
+	m := bundle.Manifest{Version: l.Version, Board: l.Board, Index: l.Index, Encryption: supportsEncryption(l)}
 	if err := writeFile(update, func(f *os.File) error { return bundle.Write(f, m, ofVersion(l), keys...) }); err != nil {
 		return err
 	}
@@ -87,4 +84,13 @@ func ofVersion(l disk.Layout) (files []bundle.Source) {
 		files = append(files, bundle.Source{Name: name, Content: bytes.NewReader(f.Data)})
 	}
 	return files
+}
+
+func supportsEncryption(l disk.Layout) bool {
+	for _, f := range l.Boot {
+		if f.Name == bundle.EncryptionFile {
+			return true
+		}
+	}
+	return false
 }

@@ -44,6 +44,9 @@ An existing file is never overwritten.`,
 			if encrypt || tpm {
 				_, _ = fmt.Fprintf(c.OutOrStdout(), "\n%s also has the recovery key. Keep a copy away from the machines.\n", args[0])
 			}
+			if encrypt && !tpm && machines < 3 {
+				_, _ = fmt.Fprintln(c.OutOrStdout(), "A machine that boots while no other is on stays locked until you enter that key, also after an\nupdate. Use three machines, or --tpm.")
+			}
 			return nil
 		},
 	}

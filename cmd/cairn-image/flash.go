@@ -15,6 +15,7 @@ import (
 
 	"cairn/cmd/cairn-image/disk"
 	"cairn/cmd/cairn-image/flash"
+	"cairn/platform/appliance/gpt"
 )
 
 var errNothingWritten = errors.New("nothing was written")
@@ -137,6 +138,9 @@ func (f *flasher) write(dev flash.Device, size int64, image *disk.Memory, layout
 	if err != nil {
 		return fmt.Errorf("found no data to keep: %w; %w", err, errNothingWritten)
 	}
+	if !supportsEncryption(layout) && slices.ContainsFunc(table.Partitions, func(p gpt.Partition) bool { return p.Name == gpt.DataName && isLUKS(dev, p) }) {
+		return fmt.Errorf("the data are encrypted, and version %s cannot open them; %w", layout.Version, errNothingWritten)
+	}
 	end := int64(disk.SystemEnd)
 	if layout.Setup != nil {
 		end = disk.SetupEnd // a factory-reset that was left there would erase the kept data
@@ -145,6 +149,12 @@ func (f *flasher) write(dev flash.Device, size int64, image *disk.Memory, layout
 		return err
 	}
 	return table.Write(inOrder{dev})
+}
+
+func isLUKS(dev flash.Device, p gpt.Partition) bool {
+	first := make([]byte, 4096)
+	_, err := dev.ReadAt(first, p.Offset())
+	return err == nil && strings.HasPrefix(string(first), "LUKS\xba\xbe")
 }
 
 // inOrder flushes each write before the next begins, as a safe update of the partition table

@@ -201,6 +201,11 @@ func TestFlashKeepsTheData(t *testing.T) {
 			t.Errorf("the data at byte %d are %q, %v; want %q", at, got, err, want)
 		}
 	}
+
+	card.WriteAt([]byte("LUKS\xba\xbe"), data.Offset())
+	if _, err := runFlash(host, "y\n", image, "/dev/sdb", "--keep-data"); !errors.Is(err, errNothingWritten) {
+		t.Errorf("an image without encryption over encrypted data: %v", err)
+	}
 }
 
 func TestFlashFindsNoDataToKeep(t *testing.T) {

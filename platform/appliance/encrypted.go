@@ -150,6 +150,27 @@ func (c *encryption) keepVolumeKey(v *vault.Vault) error {
 	return os.WriteFile(volumeKeyFile, v.Key(), 0o600)
 }
 
+// switchTo follows a new card's adoption of a data disk. The recovery key has left the card by then, so
+// it must open that disk now. The card's own keys would outlive a change of the recovery key.
+func (c *encryption) switchTo(d move.Disk) error {
+	if !c.on() {
+		return nil
+	}
+	c.keys.mu.Lock()
+	defer c.keys.mu.Unlock()
+	opened := withPartition(partitionOf(d), func(f *os.File) error {
+		v, err := vault.Open(f)
+		if err == nil {
+			err = v.Recover(c.settings().settings.Encryption.Key())
+		}
+		if err != nil {
+			return err
+		}
+		return c.keepVolumeKey(v)
+	})
+	return errors.Join(opened, withPartition(partitionOf(c.disk), func(f *os.File) error { return vault.Destroy(f, 0) }))
+}
+
 func unsealWithTPM(v *vault.Vault) error {
 	key, err := ownTPM.Unseal(v.Record().TPM)
 	if err == nil {

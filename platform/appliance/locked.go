@@ -178,7 +178,11 @@ func (c *encryption) showLock(l *lockState, why string) {
 	c.log.Warn(why)
 	if own := discovery.OwnNetworks(); len(own) > 0 {
 		page := netip.AddrPortFrom(own[0].Addr(), rescuePort)
-		c.log.Warn("switch on another machine of its cluster, or enter the recovery key at https://"+page.String(), "fingerprint", l.fingerprint)
+		advice := "enter the recovery key at https://" + page.String()
+		if len(c.vault.Record().Slots) > 0 {
+			advice = "switch on another machine of its cluster, or " + advice
+		}
+		c.log.Warn(advice, "fingerprint", l.fingerprint)
 	}
 	if !l.reported && time.Since(l.began) > lockedReport {
 		l.reported = true

@@ -98,6 +98,9 @@ func (m *machine) adopt(r move.Request) error {
 	if err := move.Point(&m.moves, s.System, d); err != nil {
 		return err
 	}
+	if err := m.crypt.switchTo(d); err != nil {
+		m.log.Warn("encryption: cannot change over to the data disk's keys", "error", err)
+	}
 	m.restartProcess()
 	return nil
 }

@@ -182,6 +182,9 @@ func (m *machine) prepare() (err error) {
 	}
 	m.crypt.encryptionDeps = m.encryptionDeps()
 	dataSize, err := m.openData()
+	if err != nil && m.crypt.on() && m.crypt.vault.Locked() {
+		return fmt.Errorf("%w. Nothing on the data partition was changed, and the recovery key opens it", err)
+	}
 	if err != nil {
 		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
 	}

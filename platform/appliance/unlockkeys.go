@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/appliance/internal/unlock"
 	"cairn/platform/appliance/internal/vault"
@@ -28,6 +30,8 @@ const (
 	keyringFile = dataDir + "/unlock-keys"
 	// tendInterval is how often a new DHCP lease is copied to the vault, and a failure is retried.
 	tendInterval = 15 * time.Second
+	// verifyInterval is how often the recovery key's keyslots are read, and repaired if necessary.
+	verifyInterval = 24 * time.Hour
 )
 
 // unlockKeys keeps the vault in step with the settings and the cluster.
@@ -36,9 +40,10 @@ type unlockKeys struct {
 	client   *unlock.Client              // for that vault
 	failures sync.Map                    // texts, by what has failed
 
-	mu      sync.Mutex // protects what follows; held while the vault is written
-	applied []byte     // the cairn.toml whose recovery key and TPM setting the vault has
-	parsed  settings.Settings
+	mu       sync.Mutex // protects what follows; held while the vault is written
+	applied  []byte     // the cairn.toml whose recovery key and TPM setting the vault has
+	parsed   settings.Settings
+	verified time.Duration // an uptime
 }
 
 // startKeys starts to serve the keys of an unlocked machine, if it has any.
@@ -82,6 +87,12 @@ func (c *encryption) tendKeys() error {
 		}
 		if err = c.applyEncryption(k.parsed.Encryption); err == nil {
 			k.applied = file
+		}
+	}
+	if err == nil && uptime()-k.verified >= verifyInterval {
+		uncache := func(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+		if err = errors.Join(withPartition(partitionOf(c.disk), uncache), v.SetRecoveryKey(k.parsed.Encryption.Key())); err == nil {
+			k.verified = uptime()
 		}
 	}
 	return errors.Join(err, v.SetNetwork(c.lockedNetwork(k.parsed)))

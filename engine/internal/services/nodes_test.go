@@ -52,6 +52,7 @@ var nodeRows = []row{
 	{ID: "blinkNewMachine", Path: "/cluster/new-machines/blink", Body: fields{"address": "", "fingerprint": ""}, Want: forAdmins(409)},
 	{ID: "adoptNewMachine", Path: "/cluster/new-machines/adoption", Body: fields{"machine": fields{"address": "", "fingerprint": ""}}, Want: forAdmins(409)},
 	{ID: "setApplianceTime", Path: "/appliance/time", Body: fields{"time_ms": 1}, Want: forAdmins(404)},
+	{ID: "forgetUnlockKeys", Path: "/cluster/encryption/9", Want: forAdmins(204)},
 	{ID: "getRebalance", Path: "/rebalance", Want: forViewers},
 	{ID: "acknowledgeTrims", Path: "/trims/acknowledge", Want: forAdmins(204)},
 	{ID: "setRebalance", Path: "/rebalance", Body: fields{"paused": false}, Want: forAdmins(204)},

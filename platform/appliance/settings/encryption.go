@@ -73,12 +73,12 @@ func ParseRecoveryKey(text string) (RecoveryKey, error) {
 	return RecoveryKey(secret.Text()), nil
 }
 
-// RecoveryKeyIn returns the key in a cairn.toml, or in a file that holds only the key.
+// RecoveryKeyIn returns the key in a cairn.toml, or in a file with only the key, a label and comments.
 func RecoveryKeyIn(file string) (RecoveryKey, error) {
-	if line := regexp.MustCompile(`(?mi)^\s*(?:encryption\.)?"?recovery-key"?\s*=(.*)$`).FindStringSubmatch(file); line != nil {
-		file, _, _ = strings.Cut(line[1], "#")
+	if line := regexp.MustCompile(`(?mi)^[^#\n]*recovery[- ]key"?[ \t]*[=:]\s*([^,}\n]*)`).FindStringSubmatch(file); line != nil {
+		file = line[1]
 	}
-	return ParseRecoveryKey(file)
+	return ParseRecoveryKey(strings.TrimSpace(regexp.MustCompile(`#.*`).ReplaceAllString(file, "")))
 }
 
 // Endorse returns the HMAC that a locked machine has in its certificate, for a public key in PKIX form.

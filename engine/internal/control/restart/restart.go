@@ -112,6 +112,14 @@ func (l *Lock) TryLock(ctx context.Context) error {
 	})
 }
 
+// Hold fails unless this node has the lock or can take it now. Unlike Acquire, it needs a quorum.
+func (l *Lock) Hold(ctx context.Context) error {
+	if err := l.Store.Sync(ctx); err != nil || l.holder() == l.self() {
+		return err
+	}
+	return l.TryLock(ctx)
+}
+
 // Release releases the lock once this node is ready and all its replicas are in sync. It returns
 // early if this node does not hold the lock, if the lock expires, or if the context ends.
 func (l *Lock) Release(ctx context.Context) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/restart"
+	"cairn/engine/internal/servicekit/api"
 	"cairn/platform/appliance/status"
 )
 
@@ -36,7 +38,7 @@ const (
 
 func (k *keeper) convert(ctx context.Context, q v1.EncryptionRequest) error {
 	if k.own().Cipher != "" {
-		return errors.New("this machine is already encrypted")
+		return api.Errorf(http.StatusConflict, "already_encrypted", "this machine is already encrypted")
 	}
 	c, err := k.checkSpare(ctx, k.node)
 	if err != nil {
@@ -72,9 +74,17 @@ func (k *keeper) commitConversion(ctx context.Context) {
 	// The node stops for this purpose, so the check may take longer than a drain.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTimeout)
 	defer cancel()
-	_, err := k.checkSpare(ctx, k.node)
+	check := func() error {
+		// Without a leader, nodes stop without the lock, and two of them could erase themselves together.
+		if err := (&restart.Lock{NodeID: k.node, Store: metastore.New(k.env.Ensemble)}).Hold(ctx); err != nil {
+			return fmt.Errorf("take the restart lock: %w", err)
+		}
+		_, err := k.checkSpare(ctx, k.node)
+		return err
+	}
+	err := check()
 	for err != nil && backoff.Sleep(ctx, recheckPause) { // a new leader may not have heard from all nodes yet
-		_, err = k.checkSpare(ctx, k.node)
+		err = check()
 	}
 	if err == nil {
 		err = (*commit)()

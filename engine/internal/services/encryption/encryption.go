@@ -3,7 +3,8 @@
 //
 // Each machine publishes a status.Enrolment in the tree, only after it has stored what that describes.
 // It derives its own keys and slots from the enrolments and the membership. An eviction is therefore
-// complete once no member's enrolment names the evicted node, however long a member stays offline.
+// complete once no member's enrolment names the evicted node, however long a member stays offline, and
+// no former member can unlock it (former.go).
 //
 // The package handles no private key. It writes nothing and starts no goroutine until a machine of the
 // cluster is encrypted. Backups omit its state, which belongs to particular disks.
@@ -194,7 +195,7 @@ func (k *keeper) round(ctx context.Context) error {
 		change.Delete = nil
 		now := k.roster()
 		for node := range now.Machines {
-			if !slices.Contains(now.Members, node) {
+			if !slices.Contains(now.Members, node) && !sharesKeys(now, node) {
 				change.Delete = append(change.Delete, strconv.Itoa(int(node)))
 			}
 		}

@@ -20,8 +20,8 @@ const (
 	// Neither a peer nor a TPM can unlock an encrypted machine, so its next boot needs the recovery
 	// key. It is bad after five minutes. Grade: note or bad.
 	codeManual doctor.Code = "unlock-manual"
-	// A machine was evicted or removed, and a member has not yet deleted the unlock keys that the two
-	// shared. It is bad after a minute. Grade: note or bad.
+	// A machine was evicted or removed, and another one has not yet deleted the unlock keys that the
+	// two shared. It is bad after a minute. Grade: note or bad.
 	codeUnrevoked doctor.Code = "eviction-incomplete"
 	// Some nodes have an encrypted data partition, and others have not. Grade: note.
 	codePartial doctor.Code = "encryption-partial"
@@ -82,7 +82,7 @@ func diagnose(e v1.ClusterEncryption) (all []doctor.Finding) {
 	for _, r := range e.Revocations {
 		note(codeUnrevoked, fmt.Sprint("node/", r.Node), time.Minute,
 			"the eviction or removal of node %d is incomplete, because its unlock keys remain on %s: "+
-				"a node deletes them once it is online", r.Node, nodeList(r.Pending))
+				"a member deletes them once it is online; erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, nodeList(r.Pending))
 	}
 	switch {
 	case len(plain) == len(e.Nodes):

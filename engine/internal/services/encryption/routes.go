@@ -23,6 +23,10 @@ func (k *keeper) addRoutes(t *api.Table) {
 		Summary:     "Erase this machine, and rejoin with an encrypted data partition",
 		Description: "The request is refused unless the other nodes have all of this node's data.",
 	}, k.post)
+	api.Handle(t, api.Route{
+		ID: "forgetUnlockKeys", Method: http.MethodDelete, Path: "/cluster/encryption/{id}", Tag: "Nodes", Access: api.Admins,
+		Summary: "Confirm that a removed node's machine was erased",
+	}, k.forget)
 }
 
 func (k *keeper) get(ctx context.Context, in *struct {
@@ -45,10 +49,7 @@ func (k *keeper) post(ctx context.Context, in *struct{ Body v1.EncryptionRequest
 	if k.machine == nil {
 		return api.None{}, api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
 	}
-	if err := k.convert(ctx, in.Body); err != nil {
-		return api.None{}, api.WithStatus(http.StatusConflict, err)
-	}
-	return api.None{}, nil
+	return api.None{}, api.ChangeProblem(k.convert(ctx, in.Body))
 }
 
 func (k *keeper) report() v1.ClusterEncryption {
@@ -73,7 +74,7 @@ func describe(self int32, r status.Roster, locked []int32) v1.ClusterEncryption 
 			UnlockedBy: append([]int32{}, r.Unlockers(node)...), Locked: slices.Contains(locked, node),
 		})
 	}
-	pending := r.Unrevoked()
+	pending := unrevoked(r)
 	for _, node := range slices.Sorted(maps.Keys(pending)) {
 		out.Revocations = append(out.Revocations, v1.UnlockRevocation{Node: node, Pending: pending[node]})
 	}

@@ -55,6 +55,13 @@ func TestEachNodeInstallsOnceAndARollbackStops(t *testing.T) {
 	}
 }
 
+func TestAnOrderRebootsNoMachineThatWouldStayLocked(t *testing.T) {
+	j := &job{ID: "job", Serial: 1, ClusterUpdateRequest: v1.ClusterUpdateRequest{Files: []v1.UpdateFile{{Version: "new"}}}}
+	if d := j.decide([]member{{rollout.Node{Alive: true}, nodeState{Machine: &status.Status{Kept: true}, Locks: true}}}, timers{}); d.state != v1.UpdateFailed {
+		t.Errorf("%+v", d)
+	}
+}
+
 func TestAWindowNeedsTheClock(t *testing.T) {
 	j, night := &job{ClusterUpdateRequest: v1.ClusterUpdateRequest{Window: "02:00-04:00Z"}}, time.Date(2027, 1, 5, 3, 0, 0, 0, time.UTC)
 	if j.closed(night, true) != "" || new(job).closed(night, false) != "" {

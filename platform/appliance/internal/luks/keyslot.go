@@ -23,8 +23,9 @@ const (
 	areaSize   = 256 << 10
 )
 
-// ownSlots take turns when the passphrase changes. They have the last numbers and the last areas,
-// because cryptsetup gives the first free ones to a keyslot that the owner adds.
+// ownSlots both have the passphrase, because one flipped bit destroys a keyslot. They have the last
+// numbers and the last areas, because cryptsetup gives the first free ones to a keyslot that the owner
+// adds.
 var ownSlots = [2]string{"30", "31"}
 
 func areaAt(slot int) int64 { return KeyslotsEnd - int64(len(ownSlots)-slot)*areaSize }
@@ -65,28 +66,33 @@ func (h *Header) Matches(key []byte) bool {
 
 // Open returns the volume key.
 func (h *Header) Open(r io.ReaderAt, passphrase string) ([]byte, error) {
-	_, key, err := h.find(r, passphrase)
-	return key, err
-}
-
-func (h *Header) find(r io.ReaderAt, passphrase string) (slot int, key []byte, failure error) {
-	failure = ErrPassphrase
-	for slot, name := range ownSlots {
-		var s struct{ KDF kdf }
-		if json.Unmarshal(h.meta.Keyslots[name], &s) != nil {
-			continue
+	failure := ErrPassphrase
+	for slot := range ownSlots {
+		key, err := h.openSlot(r, slot, passphrase)
+		if err == nil {
+			return key, nil
 		}
-		area, size := make([]byte, areaSize), keySizes[h.Cipher()]
-		if _, err := r.ReadAt(area, areaAt(slot)); err != nil {
-			failure = fmt.Errorf("read keyslot %s: %w", name, err)
-			continue
-		}
-		cryptArea(area, s.KDF, passphrase, (*xts.Cipher).Decrypt)
-		if key := merge(area, size); h.Matches(key) {
-			return slot, key, nil
+		if err != ErrPassphrase {
+			failure = err
 		}
 	}
-	return -1, nil, failure
+	return nil, failure
+}
+
+func (h *Header) openSlot(r io.ReaderAt, slot int, passphrase string) ([]byte, error) {
+	var s struct{ KDF kdf }
+	if json.Unmarshal(h.meta.Keyslots[ownSlots[slot]], &s) != nil {
+		return nil, ErrPassphrase
+	}
+	area := make([]byte, areaSize)
+	if _, err := r.ReadAt(area, areaAt(slot)); err != nil {
+		return nil, fmt.Errorf("read keyslot %s: %w", ownSlots[slot], err)
+	}
+	cryptArea(area, s.KDF, passphrase, (*xts.Cipher).Decrypt)
+	if key := merge(area, keySizes[h.Cipher()]); h.Matches(key) {
+		return key, nil
+	}
+	return nil, ErrPassphrase
 }
 
 // AddKeyslot writes a keyslot's area. The keyslot takes effect when the header is written.
@@ -95,6 +101,10 @@ func (h *Header) AddKeyslot(d Device, key []byte, passphrase string) error {
 	if h.meta.Keyslots[ownSlots[slot]] != nil {
 		slot = 1
 	}
+	return h.writeSlot(d, slot, key, passphrase)
+}
+
+func (h *Header) writeSlot(d Device, slot int, key []byte, passphrase string) error {
 	// The last stripe is chosen so that all stripes merge into the key.
 	area, k := random(areaSize), newKDF()
 	last := area[(stripes-1)*len(key):][:len(key)]
@@ -117,8 +127,8 @@ func (h *Header) AddKeyslot(d Device, key []byte, passphrase string) error {
 	return err
 }
 
-// Allow makes a passphrase open the volume, beside the previous one. It also repairs a corrupt keyslot
-// or copy of the header, and writes nothing if all is in order.
+// Allow makes a passphrase open the volume, beside the previous one. It also repairs a corrupt copy
+// of the header, and writes nothing if all is in order.
 func (h *Header) Allow(d Device, key []byte, passphrase string) error {
 	if _, err := h.Open(d, passphrase); err != nil {
 		if err := h.AddKeyslot(d, key, passphrase); err != nil {
@@ -130,29 +140,29 @@ func (h *Header) Allow(d Device, key []byte, passphrase string) error {
 	return h.Write(d)
 }
 
-// RevokeOthers destroys the keyslot of the previous passphrase.
+// RevokeOthers gives both keyslots a passphrase that opens one of them. That destroys the keyslot of
+// the previous passphrase, or repairs a corrupt one.
 func (h *Header) RevokeOthers(d Device, passphrase string) error {
-	if h.meta.Keyslots[ownSlots[0]] == nil || h.meta.Keyslots[ownSlots[1]] == nil {
-		return nil
+	for slot := range ownSlots {
+		if _, err := h.openSlot(d, slot, passphrase); err == nil {
+			continue
+		}
+		key, err := h.openSlot(d, 1-slot, passphrase)
+		if err == nil {
+			err = h.writeSlot(d, slot, key, passphrase)
+		}
+		if err != nil {
+			return err
+		}
+		return h.Write(d)
 	}
-	slot, _, err := h.find(d, passphrase)
-	if err == nil {
-		err = WriteDurably(d, make([]byte, areaSize), areaAt(1-slot))
-	}
-	if err != nil {
-		return err
-	}
-	h.setKeyslot(1-slot, nil)
-	return h.Write(d)
+	return nil
 }
 
 func (h *Header) setKeyslot(slot int, text []byte) {
 	name, d := ownSlots[slot], h.meta.Digests["0"]
 	d.Keyslots = slices.DeleteFunc(d.Keyslots, func(other string) bool { return other == name })
-	delete(h.meta.Keyslots, name)
-	if text != nil {
-		h.meta.Keyslots[name], d.Keyslots = text, append(d.Keyslots, name)
-	}
+	h.meta.Keyslots[name], d.Keyslots = text, append(d.Keyslots, name)
 	h.meta.Digests["0"] = d
 }
 

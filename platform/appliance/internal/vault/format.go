@@ -81,6 +81,7 @@ func Format(d luks.Device, f Formatting) (*Vault, error) {
 		func() error { return luks.WriteDurably(d, make([]byte, markAt), 0) }, // an earlier header
 		func() error { return Destroy(d, 0) },
 		func() error { return h.AddKeyslot(d, key, string(f.RecoveryKey)) },
+		func() error { return h.AddKeyslot(d, key, string(f.RecoveryKey)) }, // the second keyslot
 		func() error { return v.SetRecoveryKey(f.RecoveryKey) },
 		func() error { return f.Fill(v) },
 		func() error { return h.WriteCopy(d, 1) },

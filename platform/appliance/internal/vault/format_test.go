@@ -84,6 +84,21 @@ func TestPowerCutsDuringKeyChange(t *testing.T) {
 	})
 }
 
+func TestAFlippedBitInAKeyslotIsRepaired(t *testing.T) {
+	c, b := newCard(), make([]byte, luks.SectorSize)
+	must(0, format(c))
+	for _, at := range []int64{luks.KeyslotsEnd - 500<<10, luks.KeyslotsEnd - 200<<10, luks.KeyslotsEnd - 400<<10} {
+		must(c.ReadAt(b, at))
+		b[7] ^= 1
+		must(0, luks.WriteDurably(c, b, at))
+		v := recovered(c, ownerKey)
+		if v == nil {
+			t.Fatalf("a flipped bit at %d locks the owner out", at)
+		}
+		must(0, v.SetRecoveryKey(ownerKey))
+	}
+}
+
 func TestCopyAndLostRecord(t *testing.T) {
 	from, to := newCard(), newCard()
 	must(0, format(from))

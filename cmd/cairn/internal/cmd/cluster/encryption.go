@@ -36,7 +36,7 @@ func clusterEncryption() *cobra.Command {
 			return printEncryption(cli.NewPrinter(c), e)
 		},
 	}
-	c.AddCommand(&cobra.Command{
+	c.AddCommand(forgetCommand(), &cobra.Command{
 		Use: "new-key FILE", Short: "Generate a recovery key in a new file, without contacting a node", Args: cobra.ExactArgs(1),
 		Example: "  cairn cluster encryption new-key cairn-recovery-key.txt", RunE: newRecoveryKey,
 	}, &cobra.Command{
@@ -78,9 +78,24 @@ func printEncryption(out cli.Printer, e api.ClusterEncryption) error {
 	return cli.PrintJSON(out, e)
 }
 
+func forgetCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "forget ID", Short: "Confirm that a removed node's machine was erased", Args: cobra.ExactArgs(1),
+		Long:    "A machine that was removed after a theft can still unlock the stolen one. Reset it or destroy its\ndisk, and then run this command to complete the eviction.",
+		Example: "  cairn cluster encryption forget 3",
+		RunE: func(c *cobra.Command, args []string) error {
+			area := cli.APIArea{Feature: "encryption", Timeout: time.Minute}
+			if err := area.Send(c, http.MethodDelete, "/cluster/encryption/"+cli.PathSegment(args[0]), nil, nil); err != nil {
+				return err
+			}
+			return cli.NewPrinter(c).Result("Node "+args[0]+" no longer counts as holding unlock keys.", map[string]any{"ok": true})
+		},
+	}
+}
+
 func incomplete(r api.UnlockRevocation) error {
 	return fmt.Errorf("the eviction of node %d is incomplete, because these nodes have not deleted their unlock keys: %s. "+
-		"Each does once it is online, and `cairn cluster encryption` shows that", r.Node, strings.Trim(fmt.Sprint(r.Pending), "[]"))
+		"A member does once it is online. Erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, strings.Trim(fmt.Sprint(r.Pending), "[]"))
 }
 
 // newRecoveryKey writes no newline, so that the file also works as the --key-file of cryptsetup.

@@ -35,7 +35,10 @@ func machineEncrypt() *cobra.Command {
 			return err
 		}
 		request := api.EncryptionRequest{RecoveryKey: string(key), TPM: *tpm}
-		if err := encryptionRoutes.Send(c, http.MethodPost, "/appliance/encryption", request, nil); err != nil {
+		err = encryptionRoutes.Send(c, http.MethodPost, "/appliance/encryption", request, nil)
+		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == "already_encrypted" {
+			cli.Note(c, "the machine is already encrypted, and keeps its recovery key")
+		} else if err != nil {
 			return err
 		}
 		e, err := awaitConversion(c)

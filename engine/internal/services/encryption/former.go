@@ -1,0 +1,57 @@
+package encryption
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"cairn/engine/internal/servicekit/api"
+	"cairn/platform/appliance/status"
+)
+
+// A removed machine keeps its keys. That is harmless once the others have deleted the slots that those
+// keys open. A stolen machine deletes nothing, so the enrolments of such a pair stay in the tree until
+// the owner has erased one of the two.
+
+func opens(r status.Roster, holder, node int32) bool {
+	key := r.Machines[node].Slots[holder]
+	return key != "" && key == r.Machines[holder].Keys[node]
+}
+
+// sharesKeys reports whether a node can unlock another machine, or be unlocked by one.
+func sharesKeys(r status.Roster, node int32) bool {
+	for other := range r.Machines {
+		if opens(r, node, other) || opens(r, other, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// unrevoked adds the former members that can unlock each other to status.Roster.Unrevoked.
+func unrevoked(r status.Roster) map[int32][]int32 {
+	pending := r.Unrevoked()
+	former := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Machines)), func(node int32) bool { return slices.Contains(r.Members, node) })
+	for _, node := range former {
+		for _, holder := range former {
+			if opens(r, holder, node) {
+				pending[node] = append(pending[node], holder)
+			}
+		}
+	}
+	return pending
+}
+
+type nodePath struct {
+	ID int32 `path:"id"`
+}
+
+func (k *keeper) forget(ctx context.Context, in *nodePath) (api.None, error) {
+	if slices.Contains(*k.members.Load(), in.ID) {
+		return api.None{}, api.Errorf(http.StatusConflict, "still_member", "node %d is still a member, and deletes its keys once it is online", in.ID)
+	}
+	_, err := k.machines.Delete(ctx, strconv.Itoa(int(in.ID)))
+	return api.None{}, api.ChangeProblem(err)
+}
