@@ -51,6 +51,7 @@ func (m *machine) awaitOwner(screen io.Writer) (stop func()) {
 // changesMachine reports whether settings have more than the node's part, as those of an adoption may.
 func changesMachine(s settings.Settings) bool {
 	s.Secret, s.Admin, s.Node, s.WithoutAdmin = "", settings.Admin{}, nil, nil
+	s.Encryption = settings.Encryption{} // it is in effect once the settings are stored, as when a setup resumes
 	return !reflect.ValueOf(s).IsZero()
 }
 
