@@ -134,11 +134,11 @@ func (s *remoteSite) until(what string, done func() bool) {
 	s.t.Log(time.Now().Format(time.TimeOnly), what)
 }
 
-// update starts `cairn fleet update`. Emulated machines can be too slow to report their findings.
+// update starts `cairn fleet update`. The ignored problems come from slow emulators and the power cuts.
 func (s *remoteSite) update(file string) (wait func() string) {
 	result := make(chan string, 1)
 	go func() {
-		result <- s.output("fleet", "update", file, "shop", "--rate", "1MiB", "--ignore", "fleet-node-omitted")
+		result <- s.output("fleet", "update", file, "shop", "--rate", "1MiB", "--ignore", "fleet-node-omitted,boot-unclean")
 	}()
 	return func() string {
 		out := <-result

@@ -236,8 +236,8 @@ export type TransformUpdate = { commit_interval_ms?: string | number; dead_lette
 export type Trim = { all?: boolean; before_offset?: string | number; before_timestamp_ms?: string | number; dry_run?: boolean; partitions?: Array<number> }
 export type TrimResult = { partitions: Array<TrimmedPartition> }
 export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
-export type UpdateFile = { board: string; bytes: string | number; sha256: string; version: string }
 export type UnlockRevocation = { node: number; pending: Array<number> }
+export type UpdateFile = { board: string; bytes: string | number; sha256: string; version: string }
 export type User = { certificate: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
 export type UserCertificate = { ca: string; key: string }
 export type UserCreation = { name: string; password: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
@@ -287,6 +287,7 @@ export interface Routes {
   "DELETE /cluster/drain": { args: {  }; result: undefined }
   "POST /cluster/drain": { args: {  }; result: NodeDrain }
   "GET /cluster/encryption": { args: { query?: { check?: boolean } }; result: ClusterEncryption }
+  "DELETE /cluster/encryption/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/invitation": { args: { body?: ClusterInviting }; result: ClusterInvitation }
   "POST /cluster/join": { args: { body: ClusterJoining }; result: undefined }
   "PUT /cluster/leader": { args: { body: ClusterLeader }; result: undefined }
