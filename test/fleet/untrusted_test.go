@@ -86,7 +86,7 @@ func TestOrdersDoNotTrustTheCentre(t *testing.T) {
 	harness.Eventually(t, "the restore", func() error { _, err := restored.Nodes[0].TryCLI("", "restore", backup); return err })
 	o.awaitOrder("b", "rejected: "+order.ErrOtherCluster.Error())
 
-	// The centre replaces a model while the site is away, and claims that the serials have run out.
+	// The centre replaces a model while the site is offline, and claims that the serials have run out.
 	report := o.report("a")
 	a.Kill()
 	report.OrderSerial = new(api.Int64(1<<63 - 2))

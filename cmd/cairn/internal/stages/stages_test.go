@@ -58,7 +58,7 @@ func TestAnUnchangedSiteIsNoCanary(t *testing.T) {
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestTracker(t *testing.T) {
 	for name, c := range map[string]struct {
 		change       func(*api.FleetSite, *api.FleetReport)
 		first, later Progress
@@ -81,7 +81,7 @@ func TestJudge(t *testing.T) {
 			Quorum: true, IntervalSeconds: 120, Versions: []string{"v2"}, Problems: []api.FleetProblem{{Code: "disk-full", Subject: "node/1"}},
 			Orders: []api.FleetOrder{{Kind: order.Update, Serial: 3, ID: "x", State: order.Kept}},
 		}
-		j := Judge{Kind: order.Update, Version: "v2", Sent: &Sent{Serial: 3, ID: "x", Problems: ProblemsOf(r)}}
+		j := Tracker{Kind: order.Update, Version: "v2", Sent: &Sent{Serial: 3, ID: "x", Problems: ProblemsOf(r)}}
 		site := &api.FleetSite{State: fleet.Bad, ReceivedMs: new(api.Int64(1)), AgeSeconds: new(api.Int64(400)), Report: r}
 		c.change(site, r)
 		first, _ := j.Observe(site)

@@ -27,7 +27,7 @@ import (
 //  2. commitConversion checks that again while the node stops. Only then may the machine erase anything.
 //  3. The new node joins, and removePredecessor removes the old one, whose replicas are then re-created.
 
-// votersMin keeps a quorum while one machine is away.
+// votersMin keeps a quorum while one machine is offline.
 const votersMin = 3
 
 const (

@@ -12,7 +12,6 @@ package encryption
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -98,14 +97,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 func jsonTable[T any](env *service.Env, path, single string) *table.Table[T] {
 	return &table.Table[T]{
 		Ensemble: env.Ensemble, Path: path, Single: single, CountMax: machinesMax,
-		Encode: func(value T) []byte {
-			text, _ := json.Marshal(value) // both types always encode
-			return text
-		},
-		Decode: func(_ string, data []byte) (value T, _ error) {
-			err := json.Unmarshal(data, &value)
-			return value, err
-		},
+		Encode: table.EncodeJSON[T], Decode: table.DecodeJSON[T],
 	}
 }
 

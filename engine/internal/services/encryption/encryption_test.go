@@ -52,7 +52,7 @@ func TestFindings(t *testing.T) {
 		members, locked []int32
 		want            string
 	}{
-		{[]int32{3, 4}, nil, ""},
+		{[]int32{3, 4}, nil, "eviction-incomplete node/1;eviction-incomplete node/2;"}, // they unlock each other
 		{[]int32{1, 2}, nil, ""},
 		{[]int32{1, 2}, []int32{2}, "machine-locked node/2;"},
 		{[]int32{1, 2, 3}, nil, "encryption-partial cluster;"},

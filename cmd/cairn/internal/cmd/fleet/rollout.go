@@ -33,7 +33,7 @@ type rollout struct {
 	again   bool
 	ignored []string
 
-	kind, version string // see stages.Judge
+	kind, version string // see stages.Tracker
 	// body returns a site's order. The other functions are optional. beforeSend runs just before the site
 	// gets its order, and afterKept when it has kept it. Both may run more than once.
 	body                  func(*target) (*order.Body, error)
@@ -48,9 +48,9 @@ type rollout struct {
 // participant is a site in a rollout.
 type participant struct {
 	*target
-	judge stages.Judge
-	body  *order.Body
-	said  string
+	tracker stages.Tracker
+	body    *order.Body
+	said    string
 }
 
 func (r *rollout) addFlags(c *cobra.Command) {
@@ -97,23 +97,23 @@ func (r *rollout) enrol(t *target) error {
 	if err != nil {
 		return err
 	}
-	p := &participant{target: t, judge: stages.Judge{Kind: r.kind, Version: r.version, Ignored: r.ignored}, body: body}
+	p := &participant{target: t, tracker: stages.Tracker{Kind: r.kind, Version: r.version, Ignored: r.ignored}, body: body}
 	id := r.signer.ID(t.ClusterID, *body)
 	if _, err := r.seal(t, r.kind, body, &stages.Sent{Serial: t.Serial + serialJumpMax, ID: id}); err != nil {
 		return cli.Usage("%w", err)
 	}
 	if sent := t.Sent[r.kind]; sent != nil && sent.ID == id {
-		p.judge.Sent = sent
+		p.tracker.Sent = sent
 	}
 	r.sites = append(r.sites, p)
 	return nil
 }
 
 func (p *participant) state() string {
-	if p.judge.Sent == nil {
+	if p.tracker.Sent == nil {
 		return ""
 	}
-	return p.judge.Sent.StateIn(p.health.Report, p.judge.Kind).State
+	return p.tracker.Sent.StateIn(p.health.Report, p.tracker.Kind).State
 }
 
 // resume delivers each order again that its site has not seen. The last run may have ended too early,
@@ -126,9 +126,9 @@ func (r *rollout) resume(ctx context.Context) error {
 	for _, p := range r.sites {
 		switch state := p.state(); {
 		case state == order.Cancelled, r.again && (order.Failed(state) || !anyFailed):
-			p.judge.Sent = nil
-		case p.judge.Sent != nil && state == "" && !anyFailed:
-			if err := r.deliver(ctx, p.target, r.kind, p.body, p.judge.Sent); err != nil {
+			p.tracker.Sent = nil
+		case p.tracker.Sent != nil && state == "" && !anyFailed:
+			if err := r.deliver(ctx, p.target, r.kind, p.body, p.tracker.Sent); err != nil {
 				return err
 			}
 		}
@@ -186,13 +186,13 @@ func (r *rollout) awaitReports(ctx context.Context) error {
 // observe prints what has changed at each site.
 func (r *rollout) observe() (all []stages.Progress, err error) {
 	for _, p := range r.sites {
-		progress, text := p.judge.Observe(&p.health)
+		progress, text := p.tracker.Observe(&p.health)
 		all = append(all, progress)
 		if text == p.said || (p.state() == order.Trial && withoutDigits(text) == withoutDigits(p.said)) {
 			continue
 		}
 		p.said = text
-		fields := map[string]any{"site": p.Name, "serial": p.judge.Sent.Serial, "state": p.state(), "text": text}
+		fields := map[string]any{"site": p.Name, "serial": p.tracker.Sent.Serial, "state": p.state(), "text": text}
 		err = errors.Join(err, cli.NewPrinter(r.c).Result(p.Name+": "+text, fields))
 		if r.afterKept != nil && p.state() == order.Kept {
 			err = errors.Join(err, failed("site "+p.Name, r.afterKept(p.target)))
@@ -209,7 +209,7 @@ func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
 			err = failed("site "+p.Name, r.beforeSend(p.target))
 		}
 		if err == nil {
-			p.judge.Sent, err = r.send(ctx, p.target, r.kind, p.body)
+			p.tracker.Sent, err = r.send(ctx, p.target, r.kind, p.body)
 		}
 		if err != nil {
 			return err
@@ -267,7 +267,7 @@ func (r *rollout) recordProblems(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, r.dir.Change(ctx, p.Name, func(s *fleetdir.Site) {
 			if sent := s.Sent[r.kind]; sent != nil {
-				sent.Caused = p.judge.Sent.NewProblems(p.health.Report)
+				sent.Caused = p.tracker.Sent.NewProblems(p.health.Report)
 			}
 		}))
 	}

@@ -84,8 +84,8 @@ func (s *Sent) StateIn(r *api.FleetReport, kind string) api.FleetOrder {
 	return unseen
 }
 
-// Judge follows one site's reports during a rollout.
-type Judge struct {
+// Tracker follows one site's reports during a rollout.
+type Tracker struct {
 	Kind string
 	// Version, if not empty, is what the site must run once it has kept the order.
 	Version string
@@ -98,68 +98,68 @@ type Judge struct {
 }
 
 // Observe returns where the site stands, and a description unless it has no order.
-func (j *Judge) Observe(site *api.FleetSite) (Progress, string) {
+func (t *Tracker) Observe(site *api.FleetSite) (Progress, string) {
 	switch {
-	case j.Sent == nil && IsOffline(site):
+	case t.Sent == nil && IsOffline(site):
 		return Offline, ""
-	case j.Sent == nil:
+	case t.Sent == nil:
 		return Online, ""
 	}
-	o := j.Sent.StateIn(site.Report, j.Kind)
+	o := t.Sent.StateIn(site.Report, t.Kind)
 	if o.State == "" {
 		o.State = "sent"
 	}
 	text := strings.TrimSuffix(o.State+": "+o.Cause, ": ")
 	// A site with one machine is silent while that reboots, or until it rolls back.
-	rebooting := j.Kind == order.Update && o.State != order.Kept && site.AgeSeconds != nil && time.Duration(*site.AgeSeconds)*time.Second < rollout.BackMax
+	rebooting := t.Kind == order.Update && o.State != order.Kept && site.AgeSeconds != nil && time.Duration(*site.AgeSeconds)*time.Second < rollout.BackMax
 	switch {
 	case order.Failed(o.State) || o.State == order.Cancelled:
 		return Failed, text
-	case j.Sent.Offline && IsOffline(site) && (o.State == "sent" || o.State == order.Received):
+	case t.Sent.Offline && IsOffline(site) && (o.State == "sent" || o.State == order.Received):
 		return Deferred, "offline; it gets the order when it returns"
 	case site.State == fleet.Unknown, site.State == fleet.Silent && rebooting:
 		return Working, site.State + ": " + site.Reason
 	case site.State != fleet.OK && site.State != fleet.Bad:
 		return Failed, site.State + ": " + site.Reason
 	case strings.HasPrefix(o.Cause, order.Unreadable): // sending the order may have created the topic
-		return j.unwell(site, 2), text
+		return t.unwell(site, 2), text
 	case o.State != order.Kept:
-		j.unwellSince = 0
+		t.unwellSince = 0
 		return Working, text
 	}
-	if fault := j.fault(site.Report); fault != "" {
-		return j.unwell(site, 1), "kept, but " + fault
+	if fault := t.fault(site.Report); fault != "" {
+		return t.unwell(site, 1), "kept, but " + fault
 	}
-	j.unwellSince = 0
-	if o.Cause == order.Unchanged || slices.Equal(j.Sent.Versions, []string{j.Version}) {
+	t.unwellSince = 0
+	if o.Cause == order.Unchanged || slices.Equal(t.Sent.Versions, []string{t.Version}) {
 		return Unchanged, text
 	}
 	return Kept, text
 }
 
-func (j *Judge) fault(r *api.FleetReport) string {
+func (t *Tracker) fault(r *api.FleetReport) string {
 	for i, name := range ProblemsOf(r) {
-		if p := r.Problems[i]; !slices.Contains(j.Sent.Problems, name) && !slices.Contains(j.Ignored, p.Code) {
+		if p := r.Problems[i]; !slices.Contains(t.Sent.Problems, name) && !slices.Contains(t.Ignored, p.Code) {
 			return fmt.Sprintf("has a new problem (%s): %s", p.Code, p.Text)
 		}
 	}
 	switch count := int(r.ProblemCount); {
-	case count > len(r.Problems) && count > len(j.Sent.Problems)+j.Sent.Omitted:
+	case count > len(r.Problems) && count > len(t.Sent.Problems)+t.Sent.Omitted:
 		return "has new problems that do not fit into its report"
 	case !r.Quorum:
 		return "has no quorum"
-	case j.Version != "" && !slices.Equal(r.Versions, []string{j.Version}):
+	case t.Version != "" && !slices.Equal(r.Versions, []string{t.Version}):
 		return "runs version " + strings.Join(r.Versions, " and ")
 	}
 	return ""
 }
 
 // unwell lets a fault pass unless so many further regular reports have one too.
-func (j *Judge) unwell(site *api.FleetSite, reports int) Progress {
-	if j.unwellSince == 0 {
-		j.unwellSince = *site.ReceivedMs
+func (t *Tracker) unwell(site *api.FleetSite, reports int) Progress {
+	if t.unwellSince == 0 {
+		t.unwellSince = *site.ReceivedMs
 	}
-	if time.Duration(*site.ReceivedMs-j.unwellSince)*time.Millisecond >= max(time.Duration(reports)*fleet.IntervalOf(site.Report)*3/4, problemTimeMin) {
+	if time.Duration(*site.ReceivedMs-t.unwellSince)*time.Millisecond >= max(time.Duration(reports)*fleet.IntervalOf(site.Report)*3/4, problemTimeMin) {
 		return Failed
 	}
 	return Working
