@@ -43,7 +43,7 @@ func (s *suite) unattended(ctx context.Context) error {
 		}
 		recipe := strings.NewReplacer("sudo ", "", "https://files.example.com/cairn", "file://"+served).Replace(string(block[1]))
 		for _, stable := range []bool{false, true} {
-			if err := s.followRecipe(ctx, fmt.Sprint("auto", i, stable), u, recipe, stable); err != nil {
+			if err := s.followRecipe(ctx, fmt.Sprintf("auto-%d-%t", i, stable), u, recipe, stable); err != nil {
 				return fmt.Errorf("%s, stable=%t: %w", u.timer, stable, err)
 			}
 		}
@@ -61,7 +61,7 @@ func (s *suite) followRecipe(ctx context.Context, name string, u updater, recipe
 	restarts, last := -1, ""
 	after := func(script string, publish ...string) (installed string) {
 		if err == nil {
-			_, err = run(append([]string{"packaging/repositories.sh"}, publish...)...)
+			_, err = run(append([]string{"env", "CAIRN_GPG_KEY=" + os.Getenv("CAIRN_GPG_KEY"), "GNUPGHOME=" + os.Getenv("GNUPGHOME"), "packaging/repositories.sh"}, publish...)...)
 		}
 		if err == nil {
 			_, err = m.do("sh", "-ec", script)
