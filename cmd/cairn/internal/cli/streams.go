@@ -19,10 +19,10 @@ import (
 
 // pathFlags lists the flags that name a file or a directory and cannot stream, besides those whose
 // names end in -file or -dir.
-var pathFlags = []string{"ca", "centre-ca", "cert", "config", "data", "from-zookeeper", "identity", "journal", "root", "save-ca", "to-zookeeper", "zoo-cfg", "zookeeper-logs"}
+var pathFlags = []string{"ca", "centre-ca", "cert", "config", "data", "dir", "from-zookeeper", "identity", "journal", "root", "save-ca", "to-zookeeper", "zoo-cfg", "zookeeper-logs"}
 
 // pathCommands lists the commands whose arguments name files or directories and cannot stream.
-var pathCommands = []string{"backup keygen", "cluster encryption new-key", "cluster update", "data move", "data take", "dump", "machine settings"}
+var pathCommands = []string{"backup keygen", "cluster encryption new-key", "cluster update", "data move", "data take", "dump", "fleet update", "machine settings"}
 
 // RefuseDash returns a usage error if "-" stands for a path that cannot be a standard stream.
 func RefuseDash(c *cobra.Command, args []string) (err error) {
