@@ -191,6 +191,10 @@ func TestAStreamIsAnswered(t *testing.T) {
 func TestAPeerComesBack(t *testing.T) {
 	a, b, roomA, _ := pair(t)
 	address := b.Door().Address().String()
+	eventually(t, "its connection is in use", func() bool { // the end of an unused one means nothing
+		b.Send(Raft, 1, []byte("hello"), true)
+		return roomA.see(func(r *room) bool { return len(r.got) > 0 })
+	})
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
