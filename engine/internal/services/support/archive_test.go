@@ -34,7 +34,7 @@ func TestALargeFileDisplacesNoOther(t *testing.T) {
 		fmt.Fprintln(&metrics, "} 0")
 	}
 	fmt.Fprintln(&metrics, "ready 1")
-	archive, err := pack([]file{{"log", append(noise, "the last line"...), nil}, {"metrics", metrics.kept, nil}, {"dead", nil, errors.New("unreachable")}}, 1, time.Unix(1e9, 0), 100<<10)
+	archive, err := pack([]file{{"log", fmt.Append(noise, "the last line"), nil}, {"metrics", metrics.kept, nil}, {"dead", nil, errors.New("unreachable")}}, 1, time.Unix(1e9, 0), 100<<10)
 	if err != nil || len(archive) > 100<<10 {
 		t.Fatal(len(archive), err)
 	}
