@@ -41,8 +41,12 @@ func startLink(t *testing.T, address, server string, acknowledgements direction)
 
 // forward adds a server behind the link. Only the first server's acknowledgements take it down.
 func (l *link) forward(t *testing.T, address, server string) {
-	listener, err := net.Listen("tcp", address)
-	harness.Must(t, err)
+	var listener net.Listener
+	// Until its exec, another test's child process can hold the socket with which the port was found.
+	harness.Eventually(t, "the link listens", func() (err error) {
+		listener, err = net.Listen("tcp", address)
+		return err
+	})
 	t.Cleanup(func() { listener.Close() })
 	go func() {
 		for {
