@@ -1,8 +1,11 @@
 package authority
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
+	"sync/atomic"
 )
 
 // acceptableBytesMax limits the total size of the CA names in a TLS CertificateRequest. By default,
@@ -11,12 +14,23 @@ const acceptableBytesMax = 30 << 10
 
 // announceCAs makes a server configuration list the acceptable CAs whenever it requests a client
 // certificate (RFC 8446, section 4.2.4). Clients that hold several keys select a key by that list.
-// The list is built for each connection, because the CAs can change while the listener is open.
+// The CAs can change while the listener is open. Until then, connections share one configuration,
+// because each keeps it in memory.
 func (p *Policy) announceCAs(c *tls.Config) {
+	type announcement struct {
+		names  [][]byte
+		config *tls.Config
+	}
+	var last atomic.Pointer[announcement]
 	base := c.Clone()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		names := p.acceptableCAs()
+		if a := last.Load(); a != nil && slices.EqualFunc(a.names, names, bytes.Equal) {
+			return a.config, nil
+		}
 		next := base.Clone()
-		next.ClientCAs = namePool(p.acceptableCAs())
+		next.ClientCAs = namePool(names)
+		last.Store(&announcement{names, next})
 		return next, nil
 	}
 }

@@ -188,3 +188,17 @@ func TestBothCAsAreAnnouncedDuringAnOverlap(t *testing.T) {
 		t.Errorf("announced %q, want %q", got, want)
 	}
 }
+
+func TestConnectionsShareAConfigurationUntilTheCAsChange(t *testing.T) {
+	current, next := twoCAs(t)
+	c := new(tls.Config)
+	(&Policy{Authority: func() *Authority { return current }}).announceCAs(c)
+	first, _ := c.GetConfigForClient(nil)
+	if second, _ := c.GetConfigForClient(nil); second != first {
+		t.Error("the second connection has its own configuration")
+	}
+	current = next
+	if third, _ := c.GetConfigForClient(nil); !third.ClientCAs.Equal(namePool([][]byte{next.certificate.RawSubject})) {
+		t.Error("the new CA is not announced")
+	}
+}
