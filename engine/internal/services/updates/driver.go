@@ -44,7 +44,10 @@ type driver struct {
 
 // run ends with the job. For a job that has ended, it only deletes the files.
 func (d *driver) run(ctx context.Context) {
-	if metastore.New(d.env.Ensemble).Sync(ctx) != nil || ctx.Err() != nil {
+	for ctx.Err() == nil && metastore.New(d.env.Ensemble).Sync(ctx) != nil {
+		backoff.Sleep(ctx, pollInterval)
+	}
+	if ctx.Err() != nil {
 		return
 	}
 	if !d.Running() {
