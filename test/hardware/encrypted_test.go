@@ -57,7 +57,7 @@ func setting(file, key string) string {
 func (s *shop) machines(count int, more ...string) (all []*vm) {
 	const commandLine = "console=ttyS0 loglevel=6 gpt panic=1 rootfstype=ramfs mitigations=off cryptomgr.notests " +
 		"initcall_blacklist=tracer_init_tracefs,trace_eval_init,ftrace_check_for_weak_functions"
-	run(s.t, "zstd", "-d", built("initrd-amd64"), "-o", s.path("initrd"))
+	run(s.t, "zstd", "-df", built("initrd-amd64"), "-o", s.path("initrd"))
 	for range count {
 		all = append(all, newVM(s.t, machine.Config{
 			Disk: flashed(s.t, s.settings), More: append([]string{"-cpu", "Nehalem"}, more...),

@@ -29,6 +29,7 @@ func init() {
 	ownPreparations["TestEncryptionWithTPM"] = "test/check/need swtpm swtpm\ntest/check/need cryptsetup cryptsetup-bin"
 	ownPreparations["TestEncryptedSite"] = "test/check/need nft nftables\ntest/check/need zstd zstd"
 	ownPreparations["TestEncryptionOfARunningCluster"] = "test/check/need zstd zstd"
+	ownPreparations["TestEvictionWhileAPeerIsOffline"] = "test/check/need zstd zstd"
 	ownPreparations["TestEncryptionInBrowser"] = ownPreparations["TestSetupByName"]
 }
 
@@ -136,6 +137,38 @@ func steal(s *shop, a *admin, v *vm, id string) {
 	v.await("accepts files on its card only with")
 }
 
+// The fourth machine is an observer, so the cluster has a quorum without it and the stolen one.
+func TestEvictionWhileAPeerIsOffline(t *testing.T) {
+	s := newShop(t, 3, "--encrypt")
+	all := s.machines(3)
+	for _, v := range all {
+		v.on()
+	}
+	a := s.login(all[0])
+	a.awaitOutput(allEnrolled, "cluster", "encryption")
+	run(t, "cairn", "cluster", "encryption", "new-key", s.path("other-key"))
+	s.settings = strings.Replace(s.settings, s.read("key"), s.read("other-key"), 1)
+	stolen, offline := all[2], s.machines(1)[0]
+	offline.on()
+	offline.serves()
+	a.awaitOutput(`(?s)(node \d+ or node \d+ or node \d+.*){4}`, "cluster", "encryption")
+	stolenID, offlineID := a.at(stolen).nodeID(), a.at(offline).nodeID()
+	a.awaitOutput("another opens node "+offlineID, "doctor")
+	cutAll(stolen, offline)
+	s.write(all[0])
+	pending := "have not deleted their unlock keys: " + offlineID + "."
+	a.refused(pending, "cluster", "evict", stolenID)
+	a.awaitOutput("unlock keys remain on node "+offlineID, "doctor")
+	a.refused("still a member", "cluster", "encryption", "forget", offlineID)
+	a.run("cluster", "encryption", "forget", stolenID)
+	wantMatch(t, a.run("cluster", "encryption"), pending)
+	offline.on()
+	offline.serves()
+	a.awaitOutput(`"revocations": ?\[\]`, "cluster", "encryption", "--json")
+	stolen.on()
+	wantMatch(t, stolen.await(lockedLine), "(has deleted its key.*){3}")
+}
+
 // A plain cluster is converted while it serves. Its disks are also the control for the search.
 func TestEncryptionOfARunningCluster(t *testing.T) {
 	s := newShop(t, 3)
@@ -157,6 +190,7 @@ func TestEncryptionOfARunningCluster(t *testing.T) {
 	wantMatch(t, fmt.Sprint(err), "cannot be added to a machine that has data")
 	_, err = a.try("cluster", "encryption", "finish")
 	wantMatch(t, fmt.Sprint(err), "is not encrypted")
+	checkRecords := keepProducing(t, all)
 	for i, v := range all {
 		converted, other := make(chan error, 1), all[(i+1)%3]
 		go func() {
@@ -181,6 +215,7 @@ func TestEncryptionOfARunningCluster(t *testing.T) {
 		s.wantHidden(v.Disk())
 		t.Log(a.run("cluster", "encryption"))
 	}
+	checkRecords()
 	s.verify(all[0])
 	wantMatch(t, run(t, "cairn", "consume", "sales", "--from-beginning", "-n", "4", "--address", all[0].Address), "(?s)4000-1234.*during 0.*during 1.*during 2")
 	a.awaitOutput(allEnrolled, "cluster", "encryption")
