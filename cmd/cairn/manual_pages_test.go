@@ -181,10 +181,81 @@ func given(f *pflag.Flag) string {
 	return f.DefValue
 }
 
+// flagsOf returns a command's visible flags, including those that it inherits.
+func flagsOf(c *cobra.Command) (all []*pflag.Flag) {
+	c.InheritedFlags() // merges them into Flags
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Name != "help" && f.Name != "json" && !f.Hidden {
+			all = append(all, f)
+		}
+	})
+	return all
+}
+
+var (
+	addressFlags = []string{"address", "bootstrap", "http", "servers"}
+	loginFlags   = []string{"context", "user", "password-file", "ca", "ca-password-file", "cert", "cert-password-file"}
+)
+
+// connectionFlags returns the most common definition of each flag for an address or a login.
+func connectionFlags(root *cobra.Command) (all []*pflag.Flag) {
+	byName, uses := map[string][]*pflag.Flag{}, map[string]int{}
+	walk(root, func(c *cobra.Command) {
+		for _, f := range flagsOf(c) {
+			byName[f.Name] = append(byName[f.Name], f)
+			uses[f.Usage]++
+		}
+	})
+	for _, name := range slices.Concat(addressFlags, loginFlags) {
+		all = append(all, slices.MaxFunc(byName[name], func(a, b *pflag.Flag) int { return uses[a.Usage] - uses[b.Usage] }))
+	}
+	return all
+}
+
+func (p *page) flags(all []*pflag.Flag) {
+	p.table("flag | default | meaning")
+	for _, f := range all {
+		name := "--" + f.Name
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + "`, `" + name
+		}
+		p.row(code(name), code(given(f)), f.Usage)
+	}
+}
+
+// flagsOf lists a command's own flags, and links to the connection flags.
+func (p *page) flagsOf(c *cobra.Command, connection []*pflag.Flag) {
+	var own []*pflag.Flag
+	var addresses []string
+	all := flagsOf(c)
+	for _, f := range all {
+		same := func(other *pflag.Flag) bool { return other.Usage == f.Usage && other.DefValue == f.DefValue }
+		if !slices.ContainsFunc(connection, same) {
+			own = append(own, f)
+		} else if slices.Contains(addressFlags, f.Name) {
+			addresses = append(addresses, code("--"+f.Name))
+		}
+	}
+	if len(own) > 0 {
+		p.say("")
+		p.flags(own)
+	}
+	if len(addresses) > 0 {
+		p.say("\nIt takes the [connection flags](#connection-flags), with %s.", strings.Join(addresses, ", "))
+	} else if len(own) < len(all) {
+		p.say("\nIt takes the [connection flags](#connection-flags) for logging in.")
+	}
+}
+
 func commandsPage() string {
 	p := &page{}
 	p.say("# Commands\n\n%sThis page contains the help text of every command, which `cairn COMMAND --help` also prints. With\n`--json`, commands print JSON, one value per line. If the description of a flag ends in\n`[env: NAME]`, you can set the environment variable `NAME` instead of passing the flag.\n", generated)
 	root := rootCommand()
+	connection := connectionFlags(root)
+	p.say("## Connection flags\n")
+	p.prose("Commands that connect to a node take these flags. Such a command links to this table, and names the flags for addresses that it takes.")
+	p.flags(connection)
+	p.say("\n## List of commands\n")
 	p.table("command | description")
 	walk(root, func(c *cobra.Command) {
 		p.row(fmt.Sprintf("[%s](#%s)", c.CommandPath(), anchor(c.CommandPath())), sentence(c.Short))
@@ -205,22 +276,7 @@ func commandsPage() string {
 		if c.Example != "" {
 			p.say("\nExamples:\n\n```sh\n%s\n```", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
 		}
-		flags := 0
-		c.InheritedFlags() // joins those of the commands above
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if f.Name == "help" || f.Name == "json" || f.Hidden {
-				return
-			}
-			if flags++; flags == 1 {
-				p.say("")
-				p.table("flag | default | meaning")
-			}
-			name := "--" + f.Name
-			if f.Shorthand != "" {
-				name = "-" + f.Shorthand + "`, `" + name
-			}
-			p.row(code(name), code(given(f)), f.Usage)
-		})
+		p.flagsOf(c, connection)
 	})
 	return p.text()
 }

@@ -26,7 +26,7 @@ const (
 func NewRoot(sections ...Section) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cairn",
-		Short:         "A Kafka- and ZooKeeper-compatible server for a few cheap machines, in one binary",
+		Short:         "A Kafka, ZooKeeper and MQTT server for a few cheap machines, in one binary",
 		Example:       "  cairn start\n  cairn produce hello 'first record'\n  cairn consume hello --from start\n  cairn topic list --address node-1.lan",
 		SilenceUsage:  true,
 		SilenceErrors: true,
