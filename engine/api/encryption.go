@@ -19,6 +19,8 @@ type NodeEncryption struct {
 	TPM         bool    `json:"tpm" doc:"Whether its TPM can unlock it."`
 	Locked      bool    `json:"locked" doc:"Whether it is known to be on and locked."`
 	Fingerprint string  `json:"fingerprint,omitempty" doc:"The SHA-256 hash of the certificate that it presents while it is locked."`
+
+	RecoveryKeyID string `json:"recovery_key_id,omitempty" doc:"The same on nodes with the same recovery key."`
 }
 
 // UnlockRevocation is a former member whose unlock keys still exist.

@@ -46,7 +46,7 @@ func (m *machine) pages() []Page {
 		{Path: status.Machine, Title: "the machine's version, network and updates", Viewers: true, Handler: overview},
 		{Path: status.Log, Title: "the log of the kernel and cairn since boot", Handler: getFile("text/plain; charset=utf-8", do.Log)},
 		{Path: status.Licences, Title: "the licences and source versions of the software in this image", Viewers: true, Handler: get(serveLicences)},
-		{Path: status.Update, BytesMax: status.UpdateBytesMax + 1<<20, Handler: post(status.UpdateType, do.Update)},
+		{Path: status.Update, BytesMax: status.UpdateFileBytesMax, Handler: post(status.UpdateType, do.Update)},
 		{Path: status.Settings, Handler: serveSettings(do)},
 		{Path: status.Confirm, Handler: post("", func(io.Reader) error { return do.Confirm() })},
 		{Path: status.Restart, Handler: post("", func(io.Reader) error { do.Restart(); return nil })},
@@ -181,7 +181,7 @@ func (m *machine) describe() status.Status {
 	s := status.Status{
 		Version: v.release.Version, Board: v.release.Board, Slot: v.booted.String(), Kept: true, Failure: v.failed.Load(),
 		Undone: int(m.settingsStore.left() / time.Second), Up: int(uptime() / time.Second), Time: time.Now().UTC(),
-		SecureBoot: secureboot.Enforced(os.DirFS(efiVariables)),
+		SecureBoot: secureboot.Enforced(os.DirFS(efiVariables)), NeedsRecoveryKey: m.crypt.needsRecoveryKey(),
 	}
 	if source := m.clock.source.Load(); source != nil {
 		s.TimeSource = string(*source)

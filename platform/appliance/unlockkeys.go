@@ -38,6 +38,7 @@ const (
 type unlockKeys struct {
 	served   atomic.Pointer[vault.Vault] // nil on a plain machine that has never had an encrypted peer
 	client   *unlock.Client              // for that vault
+	keyID    atomic.Pointer[string]      // of the recovery key that opens the vault
 	failures sync.Map                    // texts, by what has failed
 
 	mu       sync.Mutex // protects what follows; held while the vault is written
@@ -80,19 +81,14 @@ func (c *encryption) tendKeys() error {
 	if err != nil {
 		return err
 	}
-	if k.applied == nil || !bytes.Equal(file, k.applied) {
+	if k.applied == nil || !bytes.Equal(file, k.applied) || uptime()-k.verified >= verifyInterval {
 		k.applied = nil
 		if k.parsed, err = c.program.Settings(file); err != nil {
 			return err
 		}
-		if err = c.applyEncryption(k.parsed.Encryption); err == nil {
-			k.applied = file
-		}
-	}
-	if err == nil && uptime()-k.verified >= verifyInterval {
 		uncache := func(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
-		if err = errors.Join(withPartition(partitionOf(c.disk), uncache), v.SetRecoveryKey(k.parsed.Encryption.Key())); err == nil {
-			k.verified = uptime()
+		if err = errors.Join(withPartition(partitionOf(c.disk), uncache), c.applyEncryption(k.parsed.Encryption)); err == nil {
+			k.applied, k.verified = file, uptime()
 		}
 	}
 	return errors.Join(err, v.SetNetwork(c.lockedNetwork(k.parsed)))
@@ -107,7 +103,11 @@ func (c *encryption) applyEncryption(e settings.Encryption) error {
 		seal = nil
 	}
 	before := v.Record().TPM
-	err := errors.Join(v.SetRecoveryKey(e.Key()), v.SetTPM(seal))
+	err := v.SetRecoveryKey(e.Key())
+	if err == nil {
+		c.keys.keyID.Store(new(e.Key().ID()))
+	}
+	err = errors.Join(err, v.SetTPM(seal))
 	if now := v.Record().TPM; now != nil && now != before {
 		c.log.Info("encryption: sealed the key with the TPM")
 		err = errors.Join(err, ownTPM.Bar())
@@ -196,6 +196,9 @@ func (c *encryption) operations() *status.Encryption {
 func (c *encryption) enrolment() (e status.Enrolment) {
 	if v := c.keys.served.Load(); v != nil {
 		e = v.Enrolment()
+		if id := c.keys.keyID.Load(); id != nil {
+			e.RecoveryKeyID = *id
+		}
 		own := discovery.OwnNetworks()
 		for _, p := range own[:min(len(own), vault.AddressesMax)] {
 			e.Addresses = append(e.Addresses, p.Addr())

@@ -89,3 +89,6 @@ func (k RecoveryKey) Endorse(publicKey []byte) string {
 	mac.Write(publicKey)
 	return hex.EncodeToString(mac.Sum(nil))
 }
+
+// ID tells keys apart without revealing them.
+func (k RecoveryKey) ID() string { return k.Endorse(nil)[:8] }

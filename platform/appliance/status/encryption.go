@@ -59,6 +59,8 @@ type Enrolment struct {
 	// Cipher is empty unless the data partition is encrypted.
 	Cipher string `json:"cipher,omitempty"`
 	TPM    bool   `json:"tpm,omitempty"`
+	// RecoveryKeyID is a settings.RecoveryKey.ID. It is empty until the machine has checked its keyslots.
+	RecoveryKeyID string `json:"recovery_key_id,omitempty"`
 	// Fingerprint identifies the certificate that the machine presents while it is locked.
 	Fingerprint string       `json:"fingerprint,omitempty"`
 	Addresses   []netip.Addr `json:"addresses,omitempty"`
@@ -74,10 +76,16 @@ type Roster struct {
 	Machines map[int32]Enrolment
 }
 
+// Opens reports whether the first node has a key that unlocks the second.
+func (r Roster) Opens(holder, node int32) bool {
+	key := r.Machines[node].Slots[holder]
+	return key != "" && key == r.Machines[holder].Keys[node]
+}
+
 // Unlockers returns the members that can unlock a node.
 func (r Roster) Unlockers(node int32) (holders []int32) {
 	for _, holder := range r.Members {
-		if key := r.Machines[node].Slots[holder]; key != "" && key == r.Machines[holder].Keys[node] {
+		if r.Opens(holder, node) {
 			holders = append(holders, holder)
 		}
 	}

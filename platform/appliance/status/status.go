@@ -31,6 +31,9 @@ const (
 // UpdateBytesMax is the maximum size of an update.
 const UpdateBytesMax = 100 << 20
 
+// UpdateFileBytesMax adds the size of an update's manifest and signature.
+const UpdateFileBytesMax = UpdateBytesMax + 1<<20
+
 // Status is the state of an appliance.
 type Status struct {
 	Version string `json:"version"`
@@ -45,6 +48,8 @@ type Status struct {
 	Failure *Failure `json:"failure,omitempty"`
 	// SecureBoot is true if the firmware enforces Secure Boot.
 	SecureBoot bool `json:"secure_boot,omitempty"`
+	// NeedsRecoveryKey is true if neither a peer nor a TPM could unlock the machine after a reboot.
+	NeedsRecoveryKey bool `json:"needs_recovery_key,omitempty"`
 	// Network has one line for each network interface.
 	Network string `json:"network"`
 	// Undone is the number of seconds until unconfirmed settings are rolled back, or 0 if all

@@ -14,6 +14,9 @@ import (
 	"cairn/engine/api/client"
 )
 
+// ErrOlderRelease means that a node lacks the routes of an APIArea.
+var ErrOlderRelease = errors.New("it may run an older release of cairn")
+
 // APIArea is a group of routes under /api/v1, such as those for connectors.
 type APIArea struct {
 	// Feature completes "… does not support".
@@ -85,7 +88,7 @@ func (a APIArea) errorOf(address string, problem *api.Problem) error {
 	case a.Advice[problem.Code] != "":
 		return errors.New(problem.Message + "; " + a.Advice[problem.Code])
 	case problem.Status == http.StatusNotFound && (problem.Code == "" || problem.Code == "unknown_route"):
-		return fmt.Errorf("%s does not support %s; it may run an older release of cairn", address, a.Feature)
+		return fmt.Errorf("%s does not support %s; %w", address, a.Feature, ErrOlderRelease)
 	case problem.Status == http.StatusRequestHeaderFieldsTooLarge:
 		return errors.New("the key or name is too long for an HTTP request")
 	case problem.Status == http.StatusServiceUnavailable:

@@ -23,7 +23,7 @@ func UpdateFiles(names []string) (files []api.UpdateFile, _ error) {
 		switch same := slices.IndexFunc(files, func(other api.UpdateFile) bool { return other.Board == f.Board }); {
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", name, err)
-		case f.Bytes > status.UpdateBytesMax+1<<20:
+		case f.Bytes > status.UpdateFileBytesMax:
 			return nil, fmt.Errorf("%s: an update has at most %d MiB", name, status.UpdateBytesMax>>20)
 		case files != nil && f.Version != files[0].Version:
 			return nil, cli.Usage("%s has version %s, but %s has version %s: all update files must have the same version", name, f.Version, names[0], files[0].Version)

@@ -67,3 +67,23 @@ func TestFindings(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferentRecoveryKeys(t *testing.T) {
+	for ids, want := range map[[3]string]string{
+		{"a", "a", "a"}: "",
+		{"a", "", "a"}:  "",
+		{"b", "a", "b"}: "one recovery key opens nodes 1, 3, and another opens node 2",
+	} {
+		r := status.Roster{Members: []int32{1, 2, 3}, Machines: map[int32]status.Enrolment{9: {RecoveryKeyID: "removed"}}}
+		for i, id := range ids {
+			r.Machines[r.Members[i]] = status.Enrolment{Cipher: "aes", TPM: true, RecoveryKeyID: id}
+		}
+		got := ""
+		for _, f := range diagnose(describe(1, r, nil)) {
+			got, _, _ = strings.Cut(f.Text, ":")
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q", ids, got, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package encryption
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,9 @@ const (
 	// A machine was evicted or removed, and another one has not yet deleted the unlock keys that the
 	// two shared. It is bad after a minute. Grade: note or bad.
 	codeUnrevoked doctor.Code = "eviction-incomplete"
+	// The encrypted machines have different recovery keys, so the owner may lack one of them. It is
+	// bad after an hour. Grade: note or bad.
+	codeKeysDiffer doctor.Code = "recovery-keys-differ"
 	// Some nodes have an encrypted data partition, and others have not. Grade: note.
 	codePartial doctor.Code = "encryption-partial"
 	// All nodes are encrypted, but the join secret or the CA was once on a plain disk. Grade: note.
@@ -84,6 +88,11 @@ func diagnose(e v1.ClusterEncryption) (all []doctor.Finding) {
 			"the eviction or removal of node %d is incomplete, because its unlock keys remain on %s: "+
 				"a member deletes them once it is online; erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, nodeList(r.Pending))
 	}
+	if groups := groupByRecoveryKey(e.Nodes); len(groups) > 1 {
+		note(codeKeysDiffer, "cluster", time.Hour, "one recovery key opens %s: "+
+			"give all machines the same key with `cairn machine settings`, and keep each key until then",
+			strings.Join(groups, ", and another opens "))
+	}
 	switch {
 	case len(plain) == len(e.Nodes):
 	case len(plain) > 0:
@@ -95,6 +104,19 @@ func diagnose(e v1.ClusterEncryption) (all []doctor.Finding) {
 		note(codeExposed, "cluster", 0, "the CA was once on a plain disk: complete its replacement with `cairn security rotate-ca`")
 	}
 	return all
+}
+
+// groupByRecoveryKey returns a list of nodes for each known recovery key.
+func groupByRecoveryKey(nodes []v1.NodeEncryption) (groups []string) {
+	byKey := map[string][]int32{}
+	for _, n := range nodes {
+		byKey[n.RecoveryKeyID] = append(byKey[n.RecoveryKeyID], n.Node)
+	}
+	delete(byKey, "")
+	for _, group := range slices.SortedFunc(maps.Values(byKey), slices.Compare) {
+		groups = append(groups, nodeList(group))
+	}
+	return groups
 }
 
 func nodeList(nodes []int32) string {

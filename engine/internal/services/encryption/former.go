@@ -15,15 +15,10 @@ import (
 // keys open. A stolen machine deletes nothing, so the enrolments of such a pair stay in the tree until
 // the owner has erased one of the two.
 
-func opens(r status.Roster, holder, node int32) bool {
-	key := r.Machines[node].Slots[holder]
-	return key != "" && key == r.Machines[holder].Keys[node]
-}
-
 // sharesKeys reports whether a node can unlock another machine, or be unlocked by one.
 func sharesKeys(r status.Roster, node int32) bool {
 	for other := range r.Machines {
-		if opens(r, node, other) || opens(r, other, node) {
+		if r.Opens(node, other) || r.Opens(other, node) {
 			return true
 		}
 	}
@@ -36,7 +31,7 @@ func unrevoked(r status.Roster) map[int32][]int32 {
 	former := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Machines)), func(node int32) bool { return slices.Contains(r.Members, node) })
 	for _, node := range former {
 		for _, holder := range former {
-			if opens(r, holder, node) {
+			if r.Opens(holder, node) {
 				pending[node] = append(pending[node], holder)
 			}
 		}

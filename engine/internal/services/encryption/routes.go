@@ -70,7 +70,7 @@ func describe(self int32, r status.Roster, locked []int32) v1.ClusterEncryption 
 	for _, node := range r.Members {
 		e := r.Machines[node]
 		out.Nodes = append(out.Nodes, v1.NodeEncryption{
-			Node: node, Cipher: e.Cipher, TPM: e.TPM, Fingerprint: e.Fingerprint,
+			Node: node, Cipher: e.Cipher, TPM: e.TPM, Fingerprint: e.Fingerprint, RecoveryKeyID: e.RecoveryKeyID,
 			UnlockedBy: append([]int32{}, r.Unlockers(node)...), Locked: slices.Contains(locked, node),
 		})
 	}

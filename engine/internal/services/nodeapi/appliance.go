@@ -44,7 +44,7 @@ func AddApplianceRoutes(t *api.Table, machine *status.Operations, wall clock.Clo
 	api.HandleDownload(t, route("getApplianceLog", http.MethodGet, "/log", "Get the log of the kernel and cairn since boot", ""), []string{"text/plain"}, a.log)
 
 	r = route("updateAppliance", http.MethodPost, "/update", "Install an update file", "The machine boots the new version, and rolls back unless it works.")
-	r.BodyBytesMax, r.Timeout, r.Consumes = status.UpdateBytesMax+1<<20, updateTimeout, []string{status.UpdateType}
+	r.BodyBytesMax, r.Timeout, r.Consumes = status.UpdateFileBytesMax, updateTimeout, []string{status.UpdateType}
 	api.Handle(t, r, a.update)
 
 	api.Handle(t, route("getApplianceSettings", http.MethodGet, "/settings", "Get this machine's cairn.toml", "The file may hold the join secret."), a.settings)
@@ -76,6 +76,8 @@ type ApplianceStatus struct {
 	Time           api.Int64         `json:"time_ms"`
 	TimeSource     string            `json:"time_source,omitempty" doc:"What last set the clock: ntp, cluster or admin."`
 	UpdateBytesMax api.Int64         `json:"update_bytes_max"`
+
+	NeedsRecoveryKey bool `json:"needs_recovery_key,omitempty" doc:"Whether only the recovery key would unlock the machine after a reboot."`
 }
 
 // ApplianceFailure describes the last update, if it was rolled back.
@@ -92,6 +94,7 @@ func (a *Appliance) describe(_ context.Context, _ *struct{}) (ApplianceStatus, e
 	out := ApplianceStatus{
 		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Network: s.Network, Rollback: int32(s.Undone), Up: int32(s.Up),
 		Time: api.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
+		NeedsRecoveryKey: s.NeedsRecoveryKey,
 	}
 	if f := s.Failure; f != nil {
 		out.Failure = &ApplianceFailure{f.Version, f.Why}

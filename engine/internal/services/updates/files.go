@@ -16,7 +16,7 @@ import (
 
 const (
 	// fileBytesMax allows for the manifest.
-	fileBytesMax = status.UpdateBytesMax + 1<<20
+	fileBytesMax = status.UpdateFileBytesMax
 	filesMax     = 8
 	// spareShare is the part of the disk that a file must leave free. A node that trims keeps 20 %
 	// free, and must still be able to update.

@@ -28,8 +28,6 @@ type nodeState struct {
 	Installing bool             `json:"installing"`
 	Installed  string           `json:"installed"`
 	Files      map[string]int64 `json:"files"`
-	// Locks means that only the recovery key would open the data partition after a reboot.
-	Locks bool `json:"locks"`
 
 	older bool // the node does not know the query
 }
@@ -41,7 +39,7 @@ func (u *updates) ownState() nodeState {
 	installed, _ := vfs.ReadFile(u.files.fs, u.files.path(installedName), 100) // before Installing, which is set earlier
 	return nodeState{
 		Installed: string(installed), Installing: u.machine.installing.Load(), Machine: new(u.machine.do.Status()),
-		Needed: u.env.Health.Condition().Needed, Files: u.files.sizes(), Locks: u.machine.locks(),
+		Needed: u.env.Health.Condition().Needed, Files: u.files.sizes(),
 	}
 }
 
@@ -60,14 +58,6 @@ type machine struct {
 	files      files
 	installing atomic.Bool
 	busy       sync.Mutex // held during install
-}
-
-func (m *machine) locks() bool {
-	if m.do.Encryption == nil {
-		return false
-	}
-	e := m.do.Encryption.Enrolment()
-	return e.Cipher != "" && !e.TPM && len(e.Slots) == 0
 }
 
 // install writes an update, after which the machine reboots as soon as that is safe. A refusal of the

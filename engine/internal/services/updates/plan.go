@@ -82,7 +82,7 @@ func (j *job) check(m *member) error {
 		return fmt.Errorf("node %d runs an older release, which only `cairn cluster update` can update", m.Number)
 	case s == nil:
 		return rollout.NoImage(m.Number)
-	case m.state.Locks && j.Serial != 0 && s.Version != j.version():
+	case s.NeedsRecoveryKey && j.Serial != 0 && s.Version != j.version():
 		return fmt.Errorf("node %d would stay locked after its reboot, because neither a peer nor a TPM can unlock it", m.Number)
 	case !slices.Contains(j.boards(), s.Board):
 		return rollout.NoFile(m.Number, s.Board, j.boards())

@@ -57,7 +57,7 @@ func TestEachNodeInstallsOnceAndARollbackStops(t *testing.T) {
 
 func TestAnOrderRebootsNoMachineThatWouldStayLocked(t *testing.T) {
 	j := &job{ID: "job", Serial: 1, ClusterUpdateRequest: v1.ClusterUpdateRequest{Files: []v1.UpdateFile{{Version: "new"}}}}
-	if d := j.decide([]member{{rollout.Node{Alive: true}, nodeState{Machine: &status.Status{Kept: true}, Locks: true}}}, timers{}); d.state != v1.UpdateFailed {
+	if d := j.decide([]member{{rollout.Node{Alive: true}, nodeState{Machine: &status.Status{Kept: true, NeedsRecoveryKey: true}}}}, timers{}); d.state != v1.UpdateFailed {
 		t.Errorf("%+v", d)
 	}
 }

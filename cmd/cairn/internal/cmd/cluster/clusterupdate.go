@@ -50,9 +50,10 @@ func clusterUpdate() *cobra.Command {
 		}
 		return cobra.MinimumNArgs(1)(c, args)
 	}
+	update := siteops.GuardReboot(c, runUpdate)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !*cancel {
-			return runUpdate(c, args)
+			return update(c, args)
 		}
 		if err := updateArea(time.Minute).Send(c, http.MethodDelete, updatePath, nil, nil); err != nil {
 			return err

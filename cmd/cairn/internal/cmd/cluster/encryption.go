@@ -84,8 +84,7 @@ func forgetCommand() *cobra.Command {
 		Long:    "A machine that was removed after a theft can still unlock the stolen one. Reset it or destroy its\ndisk, and then run this command to complete the eviction.",
 		Example: "  cairn cluster encryption forget 3",
 		RunE: func(c *cobra.Command, args []string) error {
-			area := cli.APIArea{Feature: "encryption", Timeout: time.Minute}
-			if err := area.Send(c, http.MethodDelete, "/cluster/encryption/"+cli.PathSegment(args[0]), nil, nil); err != nil {
+			if err := encryptionRoutes.Send(c, http.MethodDelete, "/cluster/encryption/"+cli.PathSegment(args[0]), nil, nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("Node "+args[0]+" no longer counts as holding unlock keys.", map[string]any{"ok": true})
@@ -161,7 +160,7 @@ func rotateAuditKey(c *cobra.Command, out cli.Printer) error {
 // mayHaveUnlockKeys takes the results of fetchEncryption. An earlier release lacks the route.
 func mayHaveUnlockKeys(e api.ClusterEncryption, err error) bool {
 	if err != nil {
-		return !strings.Contains(err.Error(), "does not support")
+		return !errors.Is(err, cli.ErrOlderRelease)
 	}
 	return slices.ContainsFunc(e.Nodes, func(n api.NodeEncryption) bool { return n.Cipher != "" })
 }

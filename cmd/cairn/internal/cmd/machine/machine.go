@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/internal/siteops"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
 )
@@ -26,10 +27,10 @@ func Command() *cobra.Command {
 	c.PersistentFlags().String("secret-file", "",
 		"authenticate with the join secret in this file, instead of --user and --ca; works without a cluster")
 	cli.Group(c)
-	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), machineInstall(), machineDataDisk(),
+	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), rebooting(machineInstall()), machineDataDisk(),
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
-		machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it"),
-		machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it"),
+		rebooting(machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it")),
+		rebooting(machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it")),
 		machineReset(), machineReach(), machineAddPeer(), machineEncrypt(), machineUnlock())
 	for _, sub := range c.Commands() {
 		run := sub.RunE
@@ -37,6 +38,11 @@ func Command() *cobra.Command {
 			return explainLocked(c, explainMissingRoute(withSecret(c, func() error { return run(c, args) })))
 		}
 	}
+	return c
+}
+
+func rebooting(c *cobra.Command) *cobra.Command {
+	c.RunE = siteops.GuardReboot(c, c.RunE)
 	return c
 }
 
@@ -66,6 +72,9 @@ func machineStatus() *cobra.Command {
 			}
 			if got.Undone > 0 {
 				out.Line(fmt.Sprintf("the settings will be rolled back in %v unless you run `cairn machine confirm`", time.Duration(got.Undone)*time.Second))
+			}
+			if got.NeedsRecoveryKey {
+				out.Line("the machine needs its recovery key at the next boot")
 			}
 			if !got.Time.IsZero() {
 				out.Line(describeMachineClock(got))

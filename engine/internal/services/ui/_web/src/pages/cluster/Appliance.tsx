@@ -120,6 +120,11 @@ function Notices({ status, onChange }: { status: ApplianceStatus; onChange: () =
           The new settings are rolled back in {duration(status.settings_rollback_seconds * 1000)}, unless an admin keeps them.
         </Notice>
       )}
+      {status.needs_recovery_key && (
+        <Notice tone="warn" title="This machine needs its recovery key at the next boot">
+          Neither a peer nor a TPM can unlock it. Check that you have the key before you reboot, power off, update or install it.
+        </Notice>
+      )}
       {!status.kept && (
         <Notice title="This version is on trial">
           <Text value={status.trial ?? 'The machine goes back to the previous version unless its node becomes healthy.'} />
