@@ -23,7 +23,7 @@ import (
 
 var packagesFlag = flag.String("packages", "", "directory into which cmd/cairn-image/fetch has downloaded the packages for arm64")
 
-// withoutDriver lists the devices for which Debian builds no driver. docs/deploy/hardware.md states the
+// withoutDriver lists the devices for which Debian builds no driver. docs/reference/hardware.md states the
 // consequences.
 var withoutDriver = []string{"fsl,imx8mm-tmu", "fsl,imx8mp-tmu"}
 
@@ -34,7 +34,7 @@ var generic = regexp.MustCompile(`^(snps,dwmac-mdio|arm,scpi-dvfs-clocks|etherne
 // TestSupportedBoards checks the device tree of each board in the manual against the modules of the
 // board's image. test/image/boards runs it.
 func TestSupportedBoards(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/deploy/hardware.md")
+	manual, err := os.ReadFile("../../../docs/reference/hardware.md")
 	if err != nil {
 		t.Fatal(err)
 	}

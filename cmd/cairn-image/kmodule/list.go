@@ -97,7 +97,7 @@ var groups = []group{
 	{"arm64", "sdhci_brcmstb* gpio_brcmstb* pinctrl_brcmstb_bcm2712* irq_bcm2712_mip* rp1_pci* clk_rp1* pinctrl_rp1* macb"},
 
 	// Other ARM boards: SD card and eMMC, SATA, PCIe, USB, network, power, watchdog, entropy, CPU
-	// frequency, thermal management and real-time clock. docs/deploy/hardware.md lists the boards whose
+	// frequency, thermal management and real-time clock. docs/reference/hardware.md lists the boards whose
 	// device trees are checked against this list. First the parts that several vendors use:
 	{"arm64", "dwc3 dwc3_of_simple onboard_usb_dev ahci_dwc dw_wdt pl330 pwm_fan gpio_fan pwm_regulator"},
 	// Rockchip
