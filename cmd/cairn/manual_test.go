@@ -76,7 +76,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"reference/metrics.md":  metricsPage(t, asked.metrics),
 		"reference/findings.md": findingsPage(t),
 		"reference/apis.md":     apisPage(asked),
-		"operate/sizing.md":     withTable(t, "operate/sizing.md", limitsTable()),
+		"reference/limits.md":   withTable(t, "reference/limits.md", limitsTable()),
 	} {
 		path = filepath.Join(manual, path)
 		if *writeManual {

@@ -35,7 +35,7 @@ const (
 )
 
 // startBenchmark starts the cluster of a benchmark. The benchmarks print the figures of
-// docs/operate/measurements.md, and fail only if they cannot measure them.
+// docs/reference/measurements.md, and fail only if they cannot measure them.
 func startBenchmark(t *testing.T) *cluster {
 	if !*benchmark {
 		t.Skip("needs -console.benchmark")

@@ -1,5 +1,5 @@
 // Command publish copies the results of `make bench` into the manual. It fills the marked sections
-// of docs/operate/performance.md, and writes the plots and the results to docs/operate/performance/.
+// of three pages, and writes the plots and the results to docs/operate/performance/.
 //
 // Usage, from the repository's root:
 //
@@ -12,10 +12,22 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"cairn/test/bench/results"
 )
+
+// Paths in the manual.
+const (
+	guidePage      = "operate/performance.md"  // the overviews
+	referencePage  = "reference/comparison.md" // the complete tables
+	developersPage = "benchmarks.md"           // the machine, the goals and the regression limits
+	plotsDir       = "operate/performance"
+)
+
+// releases lists the commits of the releases in the order in which docs/upgrade.md numbers them.
+var releases = []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59a"}
 
 func main() {
 	docs := flag.String("docs", "docs", "directory of the manual")
@@ -42,23 +54,55 @@ func main() {
 	}
 }
 
+// publish writes nothing unless the run fills all pages, so that they never show different runs.
 func publish(f *results.File, docs string) error {
-	path, dir := filepath.Join(docs, "operate", "performance.md"), filepath.Join(docs, "operate", "performance")
-	old, err := os.ReadFile(path)
-	if err != nil {
-		return err
+	forUsers := withoutReleases(f)
+	files := map[string]string{}
+	for page, run := range map[string]*results.File{guidePage: forUsers, referencePage: forUsers, developersPage: f} {
+		path := filepath.Join(docs, page)
+		old, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		text, err := run.Update(string(old))
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		files[path] = numberReleases(text)
 	}
-	page, err := f.Update(string(old))
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+	dir := filepath.Join(docs, plotsDir)
+	for name, image := range forUsers.Plots() {
+		files[filepath.Join(dir, name)] = image
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for name, image := range f.Plots() {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(image), 0o644); err != nil {
+	for path, text := range files {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
-	return errors.Join(f.Write(filepath.Join(dir, "results.json")), os.WriteFile(path, []byte(page), 0o644))
+	return f.Write(filepath.Join(dir, "results.json"))
+}
+
+// withoutReleases returns a copy of the run without the cells of cairn's earlier releases.
+func withoutReleases(f *results.File) *results.File {
+	current := *f
+	current.Rows = nil
+	for _, r := range f.Rows {
+		row := *r
+		row.Cells = slices.DeleteFunc(slices.Clone(r.Cells), func(c *results.Cell) bool {
+			return slices.Contains(releases, strings.TrimPrefix(c.System, results.Cairn+" "))
+		})
+		current.Rows = append(current.Rows, &row)
+	}
+	return &current
+}
+
+// numberReleases replaces each "release COMMIT" with "release NUMBER".
+func numberReleases(text string) string {
+	for i, commit := range releases {
+		text = strings.ReplaceAll(text, "release "+commit, fmt.Sprint("release ", i+1))
+	}
+	return text
 }

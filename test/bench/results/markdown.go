@@ -110,6 +110,9 @@ func (f *File) section(name string) (text string, known bool) {
 			return f.table(name, t.columns), true
 		}
 	}
+	if o, ok := overviews[name]; ok {
+		return o.table(f), true
+	}
 	return "", false
 }
 
@@ -156,6 +159,14 @@ func verdicts(checks []Check) string {
 // jitBusy is the CPU time of a JVM's compiler, in ms per second, above which the JVM was not warm.
 const jitBusy = 200
 
+// jitNote returns a remark for the figures of a JVM that was not warm, or "".
+func (c *Cell) jitNote() string {
+	if c.figures(func(s Sample) float64 { return s.JIT }).Median() > jitBusy {
+		return " (JIT still compiling)"
+	}
+	return ""
+}
+
 func (f *File) table(name string, columns []column) string {
 	headings := []string{"Load", "System", "Nodes", "Flushed before the acknowledgement"}
 	for _, c := range columns {
@@ -168,10 +179,7 @@ func (f *File) table(name string, columns []column) string {
 		}
 		title := r.Title // only on the row's first line
 		for _, c := range r.Cells {
-			system := c.System
-			if c.figures(func(s Sample) float64 { return s.JIT }).Median() > jitBusy {
-				system += " (JIT still compiling)"
-			}
+			system := c.System + c.jitNote()
 			line := []string{title, system, strconv.Itoa(c.Nodes), map[bool]string{true: "yes", false: "no"}[c.Durable]}
 			for _, column := range columns {
 				if c.measured() {
