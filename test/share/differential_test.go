@@ -59,7 +59,7 @@ func TestSameAsKafka(t *testing.T) {
 	}
 }
 
-// isDocumented reports whether docs/use/differences.md explains why cairn's line differs from the last
+// isDocumented reports whether docs/reference/queues.md explains why cairn's line differs from the last
 // line of Kafka's transcript.
 func isDocumented(kafka []string, cairn string) bool {
 	_, want, _ := strings.Cut(kafka[len(kafka)-1], " -> ")
