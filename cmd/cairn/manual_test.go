@@ -42,7 +42,7 @@ func allPages(t *testing.T) []string {
 // writtenPages is allPages without the generated reference.
 func writtenPages(t *testing.T) []string {
 	t.Helper()
-	return slices.DeleteFunc(allPages(t), func(page string) bool { return strings.HasPrefix(page, manual+"/reference/") })
+	return slices.DeleteFunc(allPages(t), func(page string) bool { return strings.Contains(read(t, page), "<!-- Generated") })
 }
 
 // The README stays short enough to read at once. Words are counted as by wc -w.
@@ -50,6 +50,19 @@ func TestLengthOfTheReadme(t *testing.T) {
 	const wordsMax = 700
 	if n := len(strings.Fields(read(t, readme))); n > wordsMax {
 		t.Errorf("README.md has %d words, want at most %d", n, wordsMax)
+	}
+}
+
+// Only the upgrade page names the commits of releases. Other pages use their numbers.
+func TestReleasesAreNamedOnce(t *testing.T) {
+	for _, commit := range []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59"} {
+		var pages []string
+		for _, page := range allPages(t) {
+			pages = append(pages, slices.Repeat([]string{page}, strings.Count(read(t, page), commit))...)
+		}
+		if !slices.Equal(pages, []string{manual + "/upgrade.md"}) {
+			t.Errorf("%s is named in %q, want once in upgrade.md", commit, pages)
+		}
 	}
 }
 

@@ -184,7 +184,7 @@ func (s *site) withdrawLostLines() int {
 			continue
 		}
 		s.mayReport("app", ledger.Gap, "file-truncated", cut)
-		// A few first lines cannot be told from the banner of a new file, as docs/connect/logs.md says.
+		// A few first lines cannot be told from the banner of a new file, as docs/reference/log-sources.md says.
 		if len(kept) <= 1 || 4*len(kept) < len(kept)+cut {
 			s.mayReport("app", ledger.Gap, "file-lost", cut)
 			s.mayHarm("app", ledger.Repeated, "file-read-again", kept)

@@ -136,7 +136,7 @@ def columns(estimator, *transformers):
 
 
 def keep_missing_branches(converted, trees):
-    """The recipe in docs/connect/models.md."""
+    """The recipe in docs/reference/transform-steps.md."""
     node = next(n for n in converted.graph.node if n.op_type.startswith("TreeEnsemble"))
     lists = {a.name: a.ints for a in node.attribute}
     lists["nodes_missing_value_tracks_true"][:] = [

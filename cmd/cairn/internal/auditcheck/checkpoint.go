@@ -1,5 +1,5 @@
 // Package auditcheck verifies audit trails on the client, from records, checkpoints and a public key.
-// It follows the formats in docs/use/audit.md, and shares no code with the node that signs. It trusts
+// It follows the formats in docs/reference/audit.md, and shares no code with the node that signs. It trusts
 // nothing that a cluster says unless a checkpoint confirms it, and starts no goroutine.
 package auditcheck
 

@@ -1,6 +1,6 @@
 // Package audit has the rules and the formats of audit trails: one RFC 6962 Merkle tree over the
 // committed records of a partition, and its signed checkpoints. Package auditor runs these rules. This
-// package is pure. docs/use/audit.md specifies leaves and checkpoints, which must never change.
+// package is pure. docs/reference/audit.md specifies leaves and checkpoints, which must never change.
 //
 // # Subtrees
 //

@@ -35,7 +35,7 @@ const (
 	// The connector was restored from a backup, and waits for `cairn connect resume`. It is bad
 	// after a minute. Grade: note or bad.
 	codeRestored task.Code = "connector-restored"
-	// A restore by 3a362fa made several connectors share their positions, so they may have skipped
+	// An earlier restore made several connectors share their positions, so they may have skipped
 	// or repeated records. Each now has its own. Grade: bad.
 	codeSharedState task.Code = "connector-positions-shared"
 	// No `cairn.toml` has the connector's table, but its position is kept. It is bad a day after

@@ -36,7 +36,7 @@ const (
 	diskWarning = 24 * time.Hour
 )
 
-// details is the status of a link, as docs/connect/uplink.md describes it.
+// details is the status of a link, as docs/reference/uplink.md describes it.
 type details struct {
 	Connected     bool   `json:"connected"`
 	Error         string `json:"error,omitempty"`

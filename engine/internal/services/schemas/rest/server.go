@@ -1,5 +1,5 @@
 // Package rest serves the REST API that Confluent's Schema Registry has established, for existing
-// serializers and tools. docs/use/schema-registry.md lists the differences.
+// serializers and tools. docs/reference/schemas.md lists the differences.
 //
 // It only translates between HTTP and package registry, and starts no goroutine.
 package rest
