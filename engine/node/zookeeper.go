@@ -9,6 +9,7 @@ import (
 // checkZooCfg logs the zoo.cfg settings that cairn ignores. It fails instead if ignoring one would
 // weaken durability or security, unless cairn's first release created the data directory.
 func (n *Node) checkZooCfg() error {
+	zkconfig.WarnOfZooKeeperData(n.deps.FS, n.cfg.zooCfg(), n.deps.Observer.Log)
 	return zkconfig.CheckIgnored(n.cfg.zooCfg(), n.id.Strict, n.deps.Observer.Log)
 }
 

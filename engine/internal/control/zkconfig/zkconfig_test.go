@@ -3,10 +3,14 @@ package zkconfig
 import (
 	"fmt"
 	"io/fs"
+	"log/slog"
+	"os"
+	"strings"
 	"testing"
 
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/ensemble/zkserver/zoocfg"
+	"cairn/platform/vfs"
 )
 
 // What a zoo.cfg says of throttles reaches the server.
@@ -29,6 +33,20 @@ func TestThrottlesOfAFile(t *testing.T) {
 		ApplyToServer(&c, f, false)
 		if got := fmt.Sprint(c.LargeRequestThreshold, c.LargeRequestBytesMax, c.ConnectionThrottle, c.RequestThrottle); got != want {
 			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}
+
+func TestZooKeepersOwnFilesCauseAWarning(t *testing.T) {
+	for name, want := range map[string]bool{"cairn/raft": false, "version-2": false, "version-2/snapshot.0": true} {
+		f := &zoocfg.Config{DataDir: t.TempDir()}
+		if err := os.MkdirAll(f.DataDir+"/"+name, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		WarnOfZooKeeperData(vfs.OS(), f, slog.New(slog.NewTextHandler(&log, nil)))
+		if strings.Contains(log.String(), "--from-zookeeper") != want {
+			t.Errorf("%s: the log has %q", name, &log)
 		}
 	}
 }
