@@ -14,6 +14,10 @@ const (
 	// expired. `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
 	// Grade: bad.
 	codeRecordsDeletedEarly Code = "records-deleted-early"
+	// Retention has deleted records whose timestamps had expired before they were written, usually
+	// because the producer's clock is wrong. `cairn cluster acknowledge-trims` clears this; otherwise
+	// it lasts seven days. Grade: bad.
+	codeRecordsArrivedExpired Code = "records-arrived-expired"
 	// For lack of disk space, a node has deleted its copy of records that other replicas keep.
 	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days. Grade: bad.
 	codeReplicaTrimmed Code = "replica-trimmed"
@@ -82,6 +86,14 @@ func (d *diagnosis) earlyDeletions(node int32, deleted catalog.EarlyDeletions) {
 		d.addf(Bad, codeReplicaTrimmed, about(node),
 			"node %d was short of disk space and has deleted its copy of up to %s early, which other replicas keep (last at %s; topics %s): free some space on its disk, then %s",
 			node, plural.Count(deleted.Offsets, "record"), when, topics, acknowledgeTrims)
+	}
+	if deleted.Backdated > 0 {
+		text := fmt.Sprintf("node %d has deleted up to %s that arrived with timestamps older than retention.ms (topics %s): "+
+			"correct the producer's clock, set message.timestamp.type=LogAppendTime, or raise retention.ms, then %s",
+			node, plural.Count(deleted.Backdated, "record"), strings.Join(deleted.BackdatedTopics, ", "), acknowledgeTrims)
+		d.found = append(d.found, Finding{
+			Grade: Bad, Code: codeRecordsArrivedExpired, Subject: about(node), Effect: "dropped", Records: deleted.Backdated, Text: text,
+		})
 	}
 	if len(deleted.Kept) > 0 {
 		d.addf(Bad, codeTrimmedLogKept, about(node),

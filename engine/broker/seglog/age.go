@@ -77,13 +77,26 @@ func classifyAge(newest, written, now int64, known bool, retention time.Duration
 // written.
 type Backdated struct {
 	Newest, Written time.Time // the highest timestamp, and the time of the last write
+	Offsets         int64     // how many offsets these records span
 }
 
 // aged is the result of time-based retention for a log.
 type aged struct {
-	segments  int // number of segments to delete, starting with the oldest
-	doubtful  int // index of the segment whose records must be scanned, or -1
-	backdated *Backdated
+	segments  int               // number of segments to delete, starting with the oldest
+	doubtful  int               // index of the segment whose records must be scanned, or -1
+	backdated map[int]Backdated // by the index of the segment
+}
+
+// backdatedIn sums up the backdated records of the first n segments. It returns nil if there are none.
+func (a aged) backdatedIn(n int) (sum *Backdated) {
+	var offsets int64
+	for i := range n {
+		if b, ok := a.backdated[i]; ok {
+			offsets += b.Offsets
+			sum = &Backdated{b.Newest, b.Written, offsets}
+		}
+	}
+	return sum
 }
 
 func (l *Log) aged(now clock.Now) (aged, error) {
@@ -119,7 +132,11 @@ func (l *Log) aged(now clock.Now) (aged, error) {
 		case old:
 			out.segments = i + 1
 			if known && written-newest.timestamp > l.cfg.Retention.Milliseconds() {
-				out.backdated = &Backdated{time.UnixMilli(newest.timestamp), time.UnixMilli(written)}
+				if out.backdated == nil {
+					out.backdated = map[int]Backdated{}
+				}
+				offsets := max(l.view.endOf(i)-max(s.base, l.view.start), 0)
+				out.backdated[i] = Backdated{time.UnixMilli(newest.timestamp), time.UnixMilli(written), offsets}
 			}
 		}
 	}

@@ -70,9 +70,7 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	}
 	out, err := l.remove(now, n, bound)
 	out.Doubt, out.Expired = doubt, expired
-	if out.Segments > 0 && old.backdated != nil {
-		out.Backdated = old.backdated
-	}
+	out.Backdated = old.backdatedIn(out.Segments)
 	return out, err
 }
 

@@ -224,6 +224,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			if m.removed.Segments > 0 {
 				o.sweep()
 			}
+			o.trimming.noteBackdated(m.part, m.removed.Backdated)
 			o.scanTimestamps(m.part, m.removed.Doubt)
 		case msgSwept:
 			o.onSwept(m.more)

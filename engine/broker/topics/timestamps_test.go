@@ -44,6 +44,8 @@ func TestRetentionLooksAtRecords(t *testing.T) {
 	g := openDirs(t, mem.Mem, mem, 1, []string{"/data"})
 	now := g.sched.Clock().Now().Wall
 	mem.written = now
+	tree := &trimRig{rig: g, znodes: map[string]catalog.Change{}, err: catalog.ErrNoQuorum}
+	g.topics.trimming.owner.deps.Tree = tree
 	g.feed(append(append([]catalog.Change{g.registration(incarnation)}, g.topic("lying", id(1), 1)...), append(g.topic("clockless", id(2), 1), g.topic("copied", id(3), 1)...)...)...)
 	g.topics.Start()
 	long := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -68,6 +70,7 @@ func TestRetentionLooksAtRecords(t *testing.T) {
 	if text := g.log.String(); !strings.Contains(text, "topic=clockless") || !strings.Contains(text, "2020-01-01") {
 		t.Errorf("nobody was told: %s", text)
 	}
+	tree.err = nil
 	g.sched.RunFor(7*24*time.Hour - 7*time.Minute)
 	if start := lying.View().Start; start != 0 {
 		t.Error("a record went before its time, because of its header")
@@ -81,6 +84,9 @@ func TestRetentionLooksAtRecords(t *testing.T) {
 	}
 	if strings.Contains(g.log.String(), "topic=lying") || strings.Contains(g.log.String(), "topic=copied") {
 		t.Errorf("a record that went in time is told of: %s", g.log.String())
+	}
+	if d := tree.deleted(); d.Backdated != 1 || strings.Join(d.BackdatedTopics, " ") != "clockless" {
+		t.Errorf("the cluster has the report %+v, want one record of clockless", d)
 	}
 	g.close()
 }

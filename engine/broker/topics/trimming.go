@@ -50,6 +50,9 @@ type trimming struct {
 	// unlisting holds the replicas that such a write removes from the list.
 	unlisting map[catalog.PartitionID]bool
 	kept      []string // logs that were set aside, and are not in the tree yet
+	// The offsets and topics for catalog.EarlyDeletions.Backdated that are not in the tree yet.
+	backdated       int64
+	backdatedTopics []string
 
 	removedOffsets, lostOffsets *observe.Counter
 }

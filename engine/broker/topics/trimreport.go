@@ -31,7 +31,7 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 	maps.DeleteFunc(next.Replicas, func(id catalog.PartitionID, _ catalog.Trimmed) bool { return gone(id) })
 	maps.DeleteFunc(next.Former, func(id catalog.PartitionID, _ catalog.FormerTrim) bool { return gone(id) })
 	maps.DeleteFunc(t.replicas, func(id catalog.PartitionID, _ *trimmedReplica) bool { return gone(id) })
-	added := catalog.EarlyDeletions{Kept: t.kept}
+	added := catalog.EarlyDeletions{Kept: t.kept, Backdated: t.backdated}
 	for _, id := range t.sorted() {
 		if p := t.open(id); p != nil {
 			t.reportReplica(p, usage[p.replica.View().Log.Dir()], next, &added)
@@ -42,10 +42,24 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 		next.Deleted = catalog.EarlyDeletions{
 			Offsets: was.Offsets + added.Offsets, Lost: was.Lost + added.Lost, LastMs: now.UnixMilli(),
 			Topics: firstNames(was.Topics, added.Topics), Kept: firstNames(was.Kept, added.Kept),
+			Backdated: was.Backdated + added.Backdated, BackdatedTopics: firstNames(was.BackdatedTopics, t.backdatedTopics),
 		}
 	}
 	if t.unsure || added.Any() || !maps.Equal(next.Replicas, stored.Replicas) || !maps.Equal(next.Former, stored.Former) {
 		t.write(stored, next, added)
+	}
+}
+
+// noteBackdated adds records that expired on arrival to the next report. Only the leader counts
+// them, because a follower that catches up also writes records long after their timestamps.
+func (t *trimming) noteBackdated(p *part, b *seglog.Backdated) {
+	if b == nil || b.Offsets == 0 || !p.leading {
+		return
+	}
+	t.backdated += b.Offsets
+	t.backdatedTopics = firstNames(t.backdatedTopics, []string{p.tp.Topic})
+	if t.at == 0 {
+		t.at = max(t.owner.now.Mono, 1)
 	}
 }
 
@@ -204,6 +218,10 @@ func (t *trimming) onWritten(written *catalog.Trims, added catalog.EarlyDeletion
 		return
 	}
 	t.unsure, t.unlisting, t.kept = false, nil, t.kept[len(added.Kept):]
+	t.backdated -= added.Backdated
+	if t.backdated == 0 {
+		t.backdatedTopics = nil
+	}
 	t.removedOffsets.Add(int(added.Offsets))
 	t.lostOffsets.Add(int(added.Lost))
 	if !t.waiting || o.stopping != nil {

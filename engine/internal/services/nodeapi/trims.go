@@ -17,7 +17,7 @@ const acknowledgeAttempts = 5
 func (n *routes) addTrimRoutes(t *api.Table) {
 	api.Handle(t, api.Route{
 		ID: "acknowledgeTrims", Method: http.MethodPost, Path: "/trims/acknowledge", Tag: "Nodes", Access: api.Admins,
-		Summary: "Clear the findings about records that nodes have deleted early for lack of disk space",
+		Summary: "Clear the findings about records that nodes have deleted early",
 	}, n.acknowledgeTrims)
 }
 
