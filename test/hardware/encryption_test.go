@@ -155,7 +155,7 @@ func TestEvictionWhileAPeerIsOffline(t *testing.T) {
 	stolenID, offlineID := a.at(stolen).nodeID(), a.at(offline).nodeID()
 	a.awaitOutput("another opens node "+offlineID, "doctor")
 	cutAll(stolen, offline)
-	s.write(all[0])
+	a.awaitOutput("2 of 3 voters are online", "doctor")
 	pending := "have not deleted their unlock keys: " + offlineID + "."
 	a.refused(pending, "cluster", "evict", stolenID)
 	a.awaitOutput("unlock keys remain on node "+offlineID, "doctor")
