@@ -21,6 +21,7 @@ import (
 	"github.com/transparency-dev/merkle/proof"
 	"github.com/transparency-dev/merkle/rfc6962"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/mod/sumdb/note"
@@ -41,6 +42,30 @@ func (c *cluster) produce(client *kgo.Client, records, size int) {
 		all = append(all, r)
 	}
 	harness.Must(c.t, client.ProduceSync(harness.Context(c.t), all...).FirstErr())
+}
+
+// produceBatches writes batches of an exact size to a single node. A producer may split its records
+// in other places, even with manual flushing.
+func (c *cluster) produceBatches(batches, records int) {
+	client, ctx := c.client(), harness.Context(c.t)
+	topics, err := kadm.NewClient(client).ListTopics(ctx, "ledger")
+	harness.Must(c.t, err)
+	b := batch.NewBuilder(batch.NewOptions())
+	for i := range records {
+		b.Append(time.Now().UnixMilli(), nil, fmt.Appendf(nil, "%3d", i))
+	}
+	raw, err := b.Build(nil)
+	harness.Must(c.t, err)
+	request := kmsg.NewPtrProduceRequest()
+	request.Acks = -1
+	request.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: "ledger", TopicID: topics["ledger"].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: raw}},
+	}}
+	for range batches {
+		response, err := request.RequestWith(ctx, client.SeedBrokers()[0])
+		harness.Must(c.t, err)
+		harness.Must(c.t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+	}
 }
 
 // checkpoint saves the key and a new checkpoint, and returns that as transparency-dev/formats reads it.
@@ -156,13 +181,7 @@ func TestARecordThatIsAlteredOnDiskFailsVerification(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1)
 			c.run("topic create ledger --partitions 1 --config cairn.audit=true")
-			client := c.client(kgo.ManualFlushing(), kgo.DefaultProduceTopic("ledger"))
-			for range 3 {
-				for i := range 10 {
-					client.Produce(harness.Context(c.t), kgo.StringRecord(fmt.Sprintf("%3d", i)), nil)
-				}
-				harness.Must(c.t, client.Flush(harness.Context(c.t)))
-			}
+			c.produceBatches(3, 10)
 			c.checkpoint("kept")
 			c.Stop(c.Nodes[0])
 			rewrite(c, x.change)
