@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,7 @@ type conn struct {
 	net        net.Conn
 	input      frameReader // beneath reader
 	reader     *bufio.Reader
+	readerSize int // what reader grows to once it is empty; reader goroutine only
 	writer     *sockio.Writer
 	clientAddr netip.Addr
 	localHost  string // the address of this node that the client connected to
@@ -75,6 +77,11 @@ type conn struct {
 // and larger bodies bypass the buffer.
 const readerBytes = 4 << 10
 
+// readerBytesTLS replaces readerBytes on a TLS connection until its client pipelines requests. TLS
+// has a buffer of its own, so ours saves no system calls. It only shows handleInRound that another
+// request has arrived.
+const readerBytesTLS = 256
+
 func newConn(s *Server, l *listener, nc net.Conn) *conn {
 	var input io.Reader = nc
 	if r, ok := nc.(*replayed); ok {
@@ -87,7 +94,11 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 		moved:  make(chan struct{}, 1),
 	}
 	c.input = frameReader{conn: c, from: input}
-	c.reader = bufio.NewReaderSize(&c.input, readerBytes)
+	c.readerSize = readerBytes
+	if _, encrypted := nc.(*tls.Conn); encrypted {
+		c.readerSize = readerBytesTLS
+	}
+	c.reader = bufio.NewReaderSize(&c.input, c.readerSize)
 	c.producers, c.login.mechanisms = s.deps.trackProducers(), l.config.Login
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.clientAddr = addrOf(nc.RemoteAddr())
@@ -144,6 +155,9 @@ func (c *conn) read() {
 // next reads one request and runs its handler.
 func (c *conn) next() error {
 	c.input.inFrame = false
+	if c.reader.Size() < c.readerSize && c.reader.Buffered() == 0 {
+		c.reader = bufio.NewReaderSize(&c.input, c.readerSize)
+	}
 	if c.login.raw {
 		return c.rawStep()
 	}

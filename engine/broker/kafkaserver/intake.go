@@ -70,6 +70,9 @@ func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, err
 	c.mu.Lock()
 	c.queue = append(c.queue, r)
 	c.bytes += r.queueCost
+	if len(c.queue) > 1 {
+		c.readerSize = readerBytes
+	}
 	c.mu.Unlock()
 	return r, nil
 }

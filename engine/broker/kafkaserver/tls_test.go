@@ -138,6 +138,32 @@ func TestCertificateEndsWithTheUser(t *testing.T) {
 	}
 }
 
+// The read buffer of a TLS connection is replaced while the client is sending.
+func TestPipeliningOverTLSKeepsEveryRequest(t *testing.T) {
+	const n = 100
+	r, a, trust := withTLS(t)
+	r.topic("t", 1)
+	id, err := r.deps.Users.NewCertificates(t.Context(), "anna", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nc, err := tls.Dial("tcp", r.Address("SSL").String(), &tls.Config{RootCAs: trust, Certificates: []tls.Certificate{certificateFor(t, a, "anna", id)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = nc.Close() }()
+	_ = nc.SetDeadline(time.Now().Add(30 * time.Second))
+	c, held := &client{t: t, conn: nc}, r.holdAppends()
+	c.flood(n, produceRequest("t", 0, -1, batchOf(nil, "v")))
+	r.wait("all appends", func() bool { return held.count() == n })
+	held.release(false)
+	for i := range int64(n) {
+		if p := receive(c, 9, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != i {
+			t.Fatalf("response %d: %+v", i, p)
+		}
+	}
+}
+
 // judgedThen is a policy, after whose judgement something happens.
 type judgedThen struct {
 	TLS
