@@ -114,7 +114,11 @@ func (r *topicRestore) open(file io.Reader, topic string) error {
 	r.in.Manifest = &archive.Manifest{Header: archive.Header{Time: in.Manifest.Header.Time}, Topics: []archive.Topic{t}}
 	r.in.Next = func() (archive.Partition, []byte, error) {
 		for {
-			if p, batches, err := in.Next(); err != nil || int(p.Topic) == i {
+			p, batches, err := in.Next()
+			if err == io.EOF { // the backup's notes follow its records
+				r.plan.notes = append(r.plan.notes, in.Notes...)
+			}
+			if err != nil || int(p.Topic) == i {
 				return archive.Partition{Index: p.Index}, batches, err
 			}
 		}

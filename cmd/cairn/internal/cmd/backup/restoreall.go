@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -185,6 +186,8 @@ func uploadBackup(c *cobra.Command, at *cli.ConsoleClient, content io.Reader, s 
 	if err := json.NewDecoder(body).Decode(&reply); err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", at.At, err)
 	}
+	// A node of an earlier release omits the backup's own notes when it restores one topic.
+	reply.Notes = slices.DeleteFunc(reply.Notes, func(note string) bool { return slices.Contains(notes, note) })
 	return append(notes, reply.Notes...), nil
 }
 

@@ -1,0 +1,31 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cairn/engine/internal/storage/archive"
+)
+
+func TestRestoreOfOneTopicReportsTheBackupsNotes(t *testing.T) {
+	m := &archive.Manifest{
+		Header: archive.Header{Time: time.Unix(1700000000, 0)},
+		Topics: []archive.Topic{{Name: "a", ReplicationFactor: 1, Partitions: []archive.Range{{End: 5}}}},
+	}
+	notes := []string{"topic a was deleted during the backup"}
+	var file bytes.Buffer
+	w := archive.NewWriter(&file)
+	r := &topicRestore{Service: &Service{}, name: "copy", plan: &plan{}}
+	r.cfg.Limits.Memory = 64 << 20
+	if err := errors.Join(w.Begin(m, strings.NewReader("")), w.End(notes), r.open(&file, "a")); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := r.in.Next(); err != io.EOF || !slices.Equal(r.plan.notes, notes) {
+		t.Errorf("got the notes %q, and the error %v", r.plan.notes, err)
+	}
+}
