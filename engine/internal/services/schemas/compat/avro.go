@@ -10,7 +10,10 @@ import (
 )
 
 // avroCheck applies the schema resolution of Avro's specification. Where that leaves a choice, it
-// agrees with org.apache.avro.SchemaCompatibility, which ignores logical types.
+// agrees with org.apache.avro.SchemaCompatibility.
+//
+// That class ignores logical types (AVRO-2078), whereas the specification requires two decimals to
+// have the same scale and precision. Only the scale is compared here, because only it changes a value.
 type avroCheck struct {
 	*budget
 	// records has the result of each pair of reader and writer. A pair in progress is compatible.
@@ -39,6 +42,8 @@ func (c avroCheck) check(r, w *schemafmt.AvroType) (reason string) {
 		return within(r.Kind, "", c.check(r.Items, w.Items))
 	case r.Kind == "fixed" && r.Size != w.Size:
 		return fmt.Sprintf("%s has %d bytes for the reader, and %d for the writer", describeAvro(r), r.Size, w.Size)
+	case scalesDiffer(r, w):
+		return fmt.Sprintf("the decimal has scale %d for the reader, and %d for the writer", r.Scale, w.Scale)
 	case r.Kind == "enum" && r.EnumDefault == "":
 		return c.checkSymbols(r, w)
 	case r.Kind == "record":
@@ -53,6 +58,14 @@ func (c avroCheck) check(r, w *schemafmt.AvroType) (reason string) {
 }
 
 func (c avroCheck) checkBranches(r, w *schemafmt.AvroType) (reason string) {
+	// A reader prefers the branch of the writer's own type to a promotion, such as bytes to string.
+	if w.Logical == "decimal" && c.spend(len(r.Branches)) {
+		for _, branch := range r.Branches {
+			if branch.Name == w.Name && scalesDiffer(branch, w) {
+				return c.check(branch, w)
+			}
+		}
+	}
 	for _, branch := range r.Branches {
 		if c.spend(1+len(branch.Aliases)) && avroMatches(branch, w) {
 			if reason = c.check(branch, w); reason == "" {
@@ -115,6 +128,11 @@ func avroMatches(r, w *schemafmt.AvroType) bool {
 		return w.Kind == "bytes" || w.Kind == "string"
 	}
 	return false
+}
+
+// scalesDiffer reports whether the reader would misplace the point of the writer's decimal.
+func scalesDiffer(r, w *schemafmt.AvroType) bool {
+	return r.Logical == "decimal" && w.Logical == "decimal" && r.Scale != w.Scale
 }
 
 func unqualified(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }

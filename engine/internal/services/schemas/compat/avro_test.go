@@ -1,0 +1,35 @@
+package compat
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"cairn/engine/api/schemafmt"
+)
+
+func TestDecimalsMustKeepTheirScale(t *testing.T) {
+	bytes := func(precision, scale int) string {
+		return fmt.Sprintf(`{"type":"bytes","logicalType":"decimal","precision":%d,"scale":%d}`, precision, scale)
+	}
+	fixed := func(name string, scale int) string {
+		return fmt.Sprintf(`{"type":"fixed","name":%q,"size":8,"logicalType":"decimal","precision":9,"scale":%d}`, name, scale)
+	}
+	union := func(branches ...string) string { return "[" + strings.Join(branches, ",") + "]" }
+	const rescaled = "the decimal has scale 3 for the reader, and 2 for the writer"
+	for _, c := range []struct{ reader, writer, reason string }{
+		{bytes(9, 3), bytes(9, 2), rescaled},
+		{fixed("F", 3), fixed("F", 2), rescaled},
+		{union(`"null"`, bytes(9, 3)), union(`"null"`, bytes(9, 2)), rescaled},
+		{union(`"string"`, bytes(9, 3)), bytes(9, 2), rescaled},
+		{union(fixed("a.F", 3), fixed("b.F", 2)), fixed("b.F", 2), ""},
+		{bytes(12, 2), bytes(9, 2), ""},
+		{bytes(9, 0), `{"type":"bytes","logicalType":"decimal","precision":9}`, ""},
+		{`"bytes"`, bytes(9, 2), ""},
+		{bytes(9, 2), `"bytes"`, ""},
+	} {
+		if got := Check(parse(t, schemafmt.Avro, c.reader), parse(t, schemafmt.Avro, c.writer)); got != c.reason {
+			t.Errorf("reader %s, writer %s: got %q, want %q", c.reader, c.writer, got, c.reason)
+		}
+	}
+}
