@@ -135,6 +135,21 @@ func checkHeader(r row) error {
 	return nil
 }
 
+// headerMayBeData reports whether a detected header row would also be valid as data. Only a name
+// above a column of numbers rules that out.
+func (t *table) headerMayBeData() bool {
+	if t.header.line == 0 || t.campbell {
+		return false
+	}
+	for i := range t.columns {
+		c, cell := &t.columns[i], strings.TrimSpace(t.header.cells[i])
+		if c.kind == numberKind && cell != "" && !isPlaceholder(cell) && c.markOf(cell) == nil {
+			return false
+		}
+	}
+	return true
+}
+
 // totalsLabel matches the label of a row of totals.
 var totalsLabel = lazy.Regexp(`(?i)^((grand |sub)?totals?|sum|summe|gesamt(summe|ergebnis)?|totale|totaal|suma|summa|razem|итого|合计|合計):?$`)
 

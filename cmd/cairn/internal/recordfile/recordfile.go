@@ -142,6 +142,9 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 		if f.table, err = openTableOrAdvise(t, o.CSV); err != nil {
 			return nil, err
 		}
+		if o.CSV.HeaderLine == 0 && f.table.headerMayBeData() {
+			f.Notes = append(f.Notes, fmt.Sprintf("taking line %d as the column names; if it is data, name the columns with --csv-columns", f.table.header.line))
+		}
 		f.Notes = append(f.Notes, f.table.notes()...)
 		f.Notes = append(f.Notes, f.table.times.warnings(o.CSV)...)
 		if mayBeExport && f.table.resemblesExport() {

@@ -190,6 +190,33 @@ func TestOptionsOverrideARowOfUnits(t *testing.T) {
 	}
 }
 
+func TestAHeaderRowThatMayBeDataIsNoted(t *testing.T) {
+	const note = "taking line 1 as the column names; if it is data, name the columns with --csv-columns"
+	for _, c := range []struct {
+		content string
+		o       CSVOptions
+		want    bool
+	}{
+		{"anna,north\nben,south\n", CSVOptions{}, true},
+		{"anna\n", CSVOptions{}, true},
+		{"anna,true\nben,false\n", CSVOptions{}, true},
+		{"anna,n/a\nben,2\n", CSVOptions{}, true},
+		{"anna,ERR\nben,2\n", CSVOptions{Missing: []string{"ERR"}}, true},
+		{",anna\n2,ben\n", CSVOptions{}, true},
+		{"name,age\nben,2\n", CSVOptions{}, false},
+		{"name,hall\nben,south\n", CSVOptions{HeaderLine: 1}, false},
+		{"anna,north\nben,south\n", CSVOptions{Columns: []string{"name", "hall"}}, false},
+	} {
+		_, f, err := readAll("a.csv", c.content, Options{CSV: c.o})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains(f.Notes, note) != c.want {
+			t.Errorf("%q has the notes %q", c.content, f.Notes)
+		}
+	}
+}
+
 func TestNotesSayWhatWasAssumed(t *testing.T) {
 	content, _ := charmap.Windows1252.NewEncoder().String("Title\nroom;t;price\nKüche;1,5;$3\nHall;n/a;$4\n")
 	_, f, err := readAll("a.csv", content, Options{})
