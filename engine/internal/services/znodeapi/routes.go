@@ -57,11 +57,12 @@ func addRoutes(t *api.Table, cfg Config) {
 	api.HandleStream(t, r, watch)
 
 	r = route("exportZnodes", http.MethodGet, "/export", "Export a subtree as JSON Lines")
-	r.Description = "Ephemeral znodes are left out, and so are /zookeeper and /cairn in an export of the root. The export is not a snapshot."
+	r.Description = "Ephemeral znodes are left out, and so are /zookeeper and /cairn in an export of the root. The export is not a snapshot. " +
+		"Container and TTL znodes are exported as persistent."
 	r.File = "znodes.jsonl"
 	api.HandleStream(t, r, export)
 	r = route("importZnodes", http.MethodPost, "/import", "Import an exported subtree")
-	r.Description = "The whole file is checked before anything is written. The writes are not atomic."
+	r.Description = "The whole file is checked before anything is written. The writes are not atomic. All new znodes are persistent."
 	r.Timeout, r.BodyBytesMax, r.Consumes = bulkTimeout, cfg.ImportBytesMax, []string{api.LinesType, "application/octet-stream"}
 	api.Handle(t, r, (&importer{busy: make(chan struct{}, 1)}).serve)
 }
