@@ -25,7 +25,7 @@ const (
 
 // A link copies schema IDs unchanged, and they can mean other schemas in the target cluster. Mirror
 // the registry or translate the IDs. If both clusters use one registry, set `schema.check=false`.
-// Grade: note.
+// Grade: bad.
 const codeSchemaIDs task.Code = "link-schema-ids"
 
 var errAudited = errors.New("the topic is audited, and its proofs would not match records with other schema IDs; copy it with a link that does not translate")
@@ -147,7 +147,7 @@ func (r *runner) surveySchemas(ctx context.Context) {
 			affected[topic] = true
 		}
 	}
-	part, advice := "records", "set "+translate.URLSetting+", or mirror the registry"
+	part, advice := "records", "set "+translate.URLSetting+", or mirror the registry; if both clusters use one registry, set "+schemaCheckSetting+"=false"
 	if lacksSchemas {
 		advice = "this cluster has no schemas to translate them from, so import the producers' schemas with their IDs"
 	} else if translates {
@@ -162,7 +162,7 @@ func (r *runner) surveySchemas(ctx context.Context) {
 		}
 		if t.meta != nil && len(r.schemas.findings) < findingsMax/2 &&
 			(affected[local] || lacksSchemas && t.schemaID != 0 || !translates && r.knowsSchema(ctx, t.schemaID)) {
-			r.schemas.findings = append(r.schemas.findings, task.Finding{Code: codeSchemaIDs, Subject: "topic/" + t.name,
+			r.schemas.findings = append(r.schemas.findings, task.Finding{Code: codeSchemaIDs, Subject: "topic/" + t.name, Bad: true,
 				Text: fmt.Sprintf("the %s of topic %s keep their schema IDs, which can mean other schemas in the target cluster; %s", part, t.name, advice)})
 		}
 	}

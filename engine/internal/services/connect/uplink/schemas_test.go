@@ -118,6 +118,11 @@ func TestSchemasAreReportedDespiteARefusedMirror(t *testing.T) {
 		if r.surveySchemas(t.Context()); len(r.schemas.findings) != want {
 			t.Errorf("with %q: findings %v", code, r.schemas.findings)
 		}
+		for _, f := range r.schemas.findings {
+			if !f.Bad {
+				t.Errorf("%s is only a note", f.Code)
+			}
+		}
 	}
 }
 
