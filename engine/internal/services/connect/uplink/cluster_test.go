@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/services/connect"
@@ -126,6 +127,32 @@ func TestRecreatedSourceTopic(t *testing.T) {
 	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Running))(t)
 	await(t, get, func(s status) bool { return s.Sent == 2500 && s.Lost == 7 && s.says("7 records were dropped") })
 	to.want("s.t", slices.Concat(numbered("old", 1000), numbered("new", 1500))...)
+}
+
+func TestDeleteRecordsInAnUnreadPartition(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	edge, center := connecttest.Start(t, connecttest.Options{}), connecttest.Start(t, connecttest.Options{})
+	from, to := kafkaOf(t, edge), kafkaOf(t, center)
+	createAndTrim := func(topic string) {
+		from.create(topic, 1)
+		from.produce(topic, numbered("r", 10)...)
+		var offsets kadm.Offsets
+		offsets.AddOffset(topic, 0, 7, -1)
+		must(from.admin.DeleteRecords(t.Context(), offsets))(t)
+	}
+	createAndTrim("t-old") // this precedes the link, so it is no loss
+	edge.Create("cloud", "uplink", keyValues{"bootstrap.servers": to.address, "topics": "t-*", "site": "s", "linger.ms": "10"})
+	get := statusOf(t, edge, "cloud")
+	await(t, get, sent(3))
+	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Paused))(t)
+	edge.Await(1, "cloud", connecttest.In(connect.Paused))
+	createAndTrim("t-new")
+	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Running))(t)
+	if s := await(t, get, sent(6)); s.Lost == 0 {
+		t.Fatalf("the loss is not counted: %+v", s)
+	}
+	await(t, get, func(s status) bool { return s.Lost == 7 && s.LostExact && s.says("7 records were dropped") })
 }
 
 // Both sides have three nodes. The task's node stops, and then a node of the center.

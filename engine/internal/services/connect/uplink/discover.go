@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -32,6 +33,8 @@ type selection struct {
 	// named lists the topics that are selected by name. With patterns, all topics must be listed.
 	named    []string
 	patterns bool
+	// checksum changes with the settings that select topics.
+	checksum uint32
 }
 
 func newSelection(c settings.Config) (sel selection, err error) {
@@ -40,7 +43,7 @@ func newSelection(c settings.Config) (sel selection, err error) {
 		return sel, err
 	}
 	sel.named = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(s.Topics))), func(name string) bool { return !sel.matcher.Matches(name) })
-	sel.patterns = len(s.Patterns) > 0
+	sel.patterns, sel.checksum = len(s.Patterns) > 0, crc32.ChecksumIEEE(s.Encode())
 	for _, pattern := range c.List("topics.priority") {
 		m, err := hold.Selector{Patterns: []string{expression(pattern)}}.Compile()
 		if err != nil {
@@ -91,7 +94,7 @@ func (r *runner) discover(ctx context.Context) error {
 		return fmt.Errorf("list the source's topics: %w", err)
 	}
 	r.notes, r.streams = nil, nil
-	settled, partitions := true, 0
+	settled, complete, partitions := true, true, 0
 	for _, t := range r.sortedTopics() {
 		meta := listed[t.name]
 		switch gone := meta == nil || errors.Is(meta.Err, kerr.UnknownTopicOrPartition); {
@@ -112,7 +115,9 @@ func (r *runner) discover(ctx context.Context) error {
 			r.notes = append(r.notes, sourceFinding(name, err))
 		}
 		settled = settled && !kafkaclient.Is(err, kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable)
+		complete = complete && (err == nil || errors.Is(err, kerr.UnknownTopicOrPartition))
 	}
+	r.recordSelection(complete)
 	if len(listed) == 0 {
 		r.notes, settled = append(r.notes, task.Finding{Code: codeTopicMissing, BadAfter: doctor.Deliberate, Text: "no topic of the source matches the setting topics"}), false
 	}
@@ -129,6 +134,36 @@ func (r *runner) discover(ctx context.Context) error {
 	}
 	r.scheduleDiscovery(settled)
 	return nil
+}
+
+// recordSelection updates totals.Selection after a discovery, which is complete if it has adopted
+// every listed topic. A downlink records nothing, because a new ACL can reveal an old topic.
+func (r *runner) recordSelection(complete bool) {
+	var checksum uint32
+	if r.direction == up && (complete || r.knowsOlderPartitions()) {
+		checksum = r.selection.checksum
+	}
+	if r.Selection != checksum {
+		r.Selection, r.dirty, r.urgent = checksum, true, true
+	}
+}
+
+// knowsOlderPartitions reports whether a partition without a stream must have been created after
+// the link selected its topic.
+func (r *runner) knowsOlderPartitions() bool {
+	return r.Selection != 0 && r.Selection == r.selection.checksum && r.restored == nil
+}
+
+// startOffset returns where to begin in a topic's newly discovered partitions.
+func (r *runner) startOffset(topic string) int64 {
+	switch {
+	case r.mirrors(topic):
+	case !r.Started && r.env.Config.String("start.from") == "latest":
+		return reader.Latest
+	case r.knowsOlderPartitions():
+		return 0 // unlike Earliest, this counts the records that are already deleted
+	}
+	return reader.Earliest
 }
 
 func (r *runner) scheduleDiscovery(settled bool) {
@@ -163,12 +198,9 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 	case added > 0 && (*partitions+added > limits.UplinkPartitionsMax || r.topics[t.name] == nil && len(r.topics) >= limits.UplinkTopicsMax):
 		return fmt.Errorf("a connector copies at most %d topics and %d partitions; divide them among several connectors", limits.UplinkTopicsMax, limits.UplinkPartitionsMax)
 	}
-	start := int64(reader.Earliest)
-	if !r.Started && r.env.Config.String("start.from") == "latest" && !r.mirrors(t.name) {
-		start = reader.Latest
-	}
 	*partitions += added
-	t.grow(len(meta.Leaders), start)
+	t.grow(len(meta.Leaders), r.startOffset(t.name))
+	r.pollDue = r.pollDue || (added > 0 && r.direction == up)
 	r.touch(t.streams[len(t.streams)-added:]...)
 	if t.id == [16]byte{} && meta.ID != t.id {
 		t.id = meta.ID

@@ -49,6 +49,9 @@ type totals struct {
 	// Mirrored means that the link has selected the registry's topic while the registry was enabled.
 	// Older releases drop it.
 	Mirrored bool `json:"mirrored,omitempty"`
+	// Selection is selection.checksum once an uplink has followed every selected partition, and
+	// otherwise 0. Older releases drop it.
+	Selection uint32 `json:"selection,omitempty"`
 	// Started means that start.from has been applied.
 	Started   bool  `json:"started,omitempty"`
 	Sent      int64 `json:"sent,omitempty"`
