@@ -166,16 +166,17 @@ func (l *bridgeLink) latest() (*bridgeConn, <-chan struct{}) {
 // expectEcho announces the echoes of a message that is about to be sent.
 func (l *bridgeLink) expectEcho(c *bridgeConn, m *mqttclient.Message) {
 	early := c.subscribing.Load()
-	returned, retained := c.returns && (!early || c.SessionPresent), early && m.Retain
+	returned := c.returns && (!early || c.SessionPresent)
+	retained := early && m.Retain && matching(l.bridge.source.subscriptions.selection.Load().added, m.Topic) > 0
 	if (!returned && !retained) || !l.bridge.topics.in.match(m.Topic) {
 		return
 	}
-	hash, now := hashOf(m), l.bridge.env.Clock.Now().Mono
+	now := l.bridge.env.Clock.Now().Mono
 	if returned {
-		l.echoes.expect(echoID{hash: hash}, now)
+		l.echoes.expect(echoID{hash: hashOf(m)}, now)
 	}
 	if retained {
-		l.echoes.expect(echoID{hash: hash, retained: true}, now)
+		l.echoes.expectRetained(m, now)
 	}
 }
 

@@ -18,6 +18,9 @@ type selection struct {
 	// added are the subscriptions that this connection makes, for which the broker sends retained
 	// messages. served are the filters whose retained messages the source already has.
 	added, served []string
+	// retainAsPublished means that live messages can have the retain flag too, so the flag does not
+	// show that a new subscription has brought a message.
+	retainAsPublished bool
 }
 
 // disposition is what becomes of a message.
@@ -55,29 +58,33 @@ type copySet struct {
 func (c *copies) reconnect() { *c = copies{open: c.open, retained: map[uint64]bool{}} }
 
 func (c *copies) classify(s *selection, d *mqttclient.Delivery) disposition {
+	replayed := d.Retain && !s.retainAsPublished
 	switch {
 	case s.unwanted(d.Topic),
-		d.Retain && !d.Duplicate && matching(s.added, d.Topic) > 0 && matching(s.served, d.Topic) > 0:
+		replayed && !d.Duplicate && matching(s.added, d.Topic) > 0 && matching(s.served, d.Topic) > 0:
 		return skip
 	case matching(s.overlaps, d.Topic) < 2:
 		return keep
 	}
 	switch hash := hashOf(&d.Message); {
-	case d.Retain:
-		return c.classifyRetained(hash)
+	case replayed:
+		return c.classifyRetained(hash, skip)
 	case d.Subscription == mqttclient.SeveralSubscriptions:
 		return keep
 	case slices.ContainsFunc(s.identified, func(f string) bool { return identifierOf(f) == d.Subscription }):
 		return c.classifyIdentified(hash, d.Subscription, matching(s.identified, d.Topic))
+	case d.Retain:
+		return c.classifyRetained(hash, keepPossibleCopy)
 	default:
 		return c.classifyAnonymous(hash)
 	}
 }
 
-func (c *copies) classifyRetained(hash uint64) disposition {
+// classifyRetained returns ifSeen for a message that equals an earlier one of the connection.
+func (c *copies) classifyRetained(hash uint64, ifSeen disposition) disposition {
 	switch {
 	case c.retained[hash]:
-		return skip
+		return ifSeen
 	case len(c.retained) == limits.MQTTRetainedMax:
 		return keepPossibleCopy
 	}

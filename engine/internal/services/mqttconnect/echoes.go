@@ -59,7 +59,7 @@ type echoes struct {
 }
 
 type echoID struct {
-	hash     uint64
+	hash     uint64 // of the topic alone if retained is set
 	retained bool
 	// overdue separates echoes that were late when an equal message was sent.
 	overdue bool
@@ -70,6 +70,8 @@ type expectation struct {
 	// sent is the time of the latest message, and then that of its acknowledgement.
 	sent     time.Duration
 	inFlight bool
+	// content is the hash of a retained message.
+	content uint64
 }
 
 func hashOf(m *mqttclient.Message) uint64 {
@@ -79,10 +81,13 @@ func hashOf(m *mqttclient.Message) uint64 {
 	return h.Sum64()
 }
 
-// expect announces an echo, before its message is sent.
-func (e *echoes) expect(id echoID, now time.Duration) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func retainedID(topic string) echoID {
+	return echoID{hash: hashOf(&mqttclient.Message{Topic: topic}), retained: true}
+}
+
+// makeRoom removes expired expectations, and reports whether the given one fits. If it does not, the
+// echo is delivered, and goes no further. The caller holds the mutex.
+func (e *echoes) makeRoom(id echoID, now time.Duration) bool {
 	if e.expected == nil {
 		e.expected = map[echoID]expectation{}
 	}
@@ -93,14 +98,28 @@ func (e *echoes) expect(id echoID, now time.Duration) {
 		}
 	}
 	e.expire(id, now)
-	x, found := e.expected[id]
-	if !found && len(e.expected) >= limits.MQTTRetainedMax {
-		return // the echo is delivered, and goes no further
+	_, found := e.expected[id]
+	return found || len(e.expected) < limits.MQTTRetainedMax
+}
+
+// expectRetained announces that a new subscription will return a retained message. The broker keeps
+// only the last one of each topic.
+func (e *echoes) expectRetained(m *mqttclient.Message, now time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if id := retainedID(m.Topic); e.makeRoom(id, now) {
+		e.expected[id] = expectation{count: 1, sent: now, content: hashOf(m)}
 	}
-	if id.retained { // the broker keeps only one
-		e.expected[id] = expectation{count: 1, sent: now}
+}
+
+// expect announces an echo, before its message is sent.
+func (e *echoes) expect(id echoID, now time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.makeRoom(id, now) {
 		return
 	}
+	x, found := e.expected[id]
 	if e.live == 0 {
 		e.moved = now
 	}
@@ -111,7 +130,7 @@ func (e *echoes) expect(id echoID, now time.Duration) {
 	if !x.inFlight {
 		e.unacknowledged = append(e.unacknowledged, id)
 	}
-	e.expected[id], e.live = expectation{x.count + 1, now, true}, e.live+1
+	e.expected[id], e.live = expectation{count: x.count + 1, sent: now, inFlight: true}, e.live+1
 }
 
 // acknowledged reports that the broker has all messages so far, so their echoes are due.
@@ -142,8 +161,11 @@ func (e *echoes) classify(m *mqttclient.Message, now time.Duration) verdict {
 	if e.arrived = now; len(e.expected) == 0 {
 		return foreign
 	}
-	hash := hashOf(m)
-	for _, id := range [...]echoID{{hash: hash, retained: true}, {hash: hash}, {hash: hash, overdue: true}} {
+	hash, retained := hashOf(m), retainedID(m.Topic)
+	if m.Retain && e.expected[retained].content != hash { // another client has replaced the message
+		delete(e.expected, retained)
+	}
+	for _, id := range [...]echoID{retained, {hash: hash}, {hash: hash, overdue: true}} {
 		e.expire(id, now)
 		if _, found := e.expected[id]; found && (m.Retain || !id.retained) {
 			return e.take(id, now)

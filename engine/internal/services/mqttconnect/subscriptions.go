@@ -94,7 +94,7 @@ type subscriptions struct {
 // resume loads the session for a new connection, before its first message is classified.
 func (s *subscriptions) resume(client *mqttclient.Client) {
 	s.known = s.load(client.SessionPresent)
-	first := &selection{wanted: s.wanted, merged: slices.Collect(maps.Keys(s.known.Merged))}
+	first := &selection{wanted: s.wanted, merged: slices.Collect(maps.Keys(s.known.Merged)), retainAsPublished: s.config.Bridge}
 	s.possible = slices.Collect(maps.Keys(s.known.Filters))
 	if declined := s.known.declinedMerges(first.wanted); len(declined) > 0 && !client.Identifiers {
 		s.separate, first.merged = true, append(first.merged, declined...) // their messages may still be queued
