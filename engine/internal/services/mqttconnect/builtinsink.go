@@ -42,7 +42,11 @@ func (s *builtinSink) deliver(ctx context.Context, batches []*sink.Batch) (int, 
 				return done, err
 			}
 		}
-		if err := s.publish(ctx, messages, func(i int) { b.Delivered(s.env, origins[i]) }); err != nil {
+		delivered := func(i int) {
+			countOmittedHeaders(s.env, b, origins[i])
+			b.Delivered(s.env, origins[i])
+		}
+		if err := s.publish(ctx, messages, delivered); err != nil {
 			return done, err
 		}
 	}

@@ -85,19 +85,31 @@ func loops(r *records.Record, kafkaTopic, sinkID string, relay bool) bool {
 	return !relay
 }
 
+// fitsProperty reports whether MQTT 5 can carry a header.
+func fitsProperty(h records.Header) bool {
+	const binaryBytesMax = 65535
+	if h.Key == correlationDataHeader {
+		return len(h.Value) <= binaryBytesMax
+	}
+	value := string(h.Value)
+	if h.Key == responseTopicHeader && mqttclient.CheckTopic(value) != nil {
+		return false
+	}
+	return mqttclient.IsString(h.Key) && mqttclient.IsString(value)
+}
+
 // addProperties gives an MQTT 5 message the record's headers, and the sink's mark. It leaves out those
 // that are not text, for which a broker would close the connection.
 func addProperties(m *mqttclient.Message, r *records.Record, kafkaTopic, sinkID string) {
-	const binaryBytesMax = 65535
 	relayed := string(r.LastHeader(sourceHeader)) == kafkaTopic
 	for _, h := range r.Headers {
 		switch value := string(h.Value); {
-		case h.Key == correlationDataHeader && len(value) <= binaryBytesMax:
+		case !fitsProperty(h):
+		case h.Key == correlationDataHeader:
 			m.CorrelationData = h.Value
-		case !mqttclient.IsString(h.Key) || !mqttclient.IsString(value):
 		case h.Key == contentTypeHeader:
 			m.ContentType = value
-		case h.Key == responseTopicHeader && mqttclient.CheckTopic(value) == nil:
+		case h.Key == responseTopicHeader:
 			m.ResponseTopic = value
 		case strings.HasPrefix(h.Key, userPrefix), h.Key == sinkHeader && relayed, !isReserved(h.Key):
 			m.Properties = append(m.Properties, mqttclient.Property{Name: strings.TrimPrefix(h.Key, userPrefix), Value: value})

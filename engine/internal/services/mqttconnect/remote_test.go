@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/internal/servicekit/outbound/peertest"
+	"cairn/engine/internal/services/connect"
 	"cairn/engine/internal/services/connect/connecttest"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
@@ -87,6 +88,41 @@ func TestSinkPassesARefusedRecord(t *testing.T) {
 				t.Errorf("%d dead letters, %d records, %d tunnels", m.DeadLetters.Load(), m.Records.Load(), proxy.Tunnels.Load())
 			}
 		})
+	}
+}
+
+func TestSinksCountOmittedHeaders(t *testing.T) {
+	t.Parallel()
+	url := serve(t, func(c net.Conn, p packets.Packet) bool {
+		switch p := p.(type) {
+		case *packets.Connect:
+			_, _ = c.Write([]byte{0x20, 3, 0, 0, 0})
+		case *packets.Publish:
+			_, _ = c.Write([]byte{0x40, 2, 0, byte(p.PacketID)})
+		}
+		return true
+	})
+	c := startWithServer(t)
+	kafka := c.Kafka(1, kgo.DefaultProduceTopic("out"))
+	if _, err := kadm.NewClient(kafka).CreateTopic(t.Context(), 1, 1, nil, "out"); err != nil {
+		t.Fatal(err)
+	}
+	for key, value := range map[string]string{
+		"trace": "\xff", "mqtt.response.topic": "#", // only these count
+		"unit": "bar", "mqtt.correlation.data": "\xff", "cairn.other": "\xff",
+	} {
+		r := &kgo.Record{Headers: []kgo.RecordHeader{{Key: key, Value: []byte(value)}}}
+		if err := kafka.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, config := range map[string]map[string]string{"builtin": {"topics": "out"}, "remote": {"topics": "out", "url": url}} {
+		c.Create(name, "mqtt-sink", config)
+		c.Await(1, name, func(s connect.Status) bool { return len(s.Tasks) == 1 && s.Tasks[0].Counters.Inputs == 5 })
+		got := c.Await(1, name, connecttest.In(connect.Running)).Findings
+		if len(got) != 1 || got[0].Code != "mqtt-headers-omitted" || got[0].Records != 2 || !got[0].Bad {
+			t.Errorf("the findings of the %s sink are %+v", name, got)
+		}
 	}
 }
 

@@ -59,6 +59,7 @@ func runSink(ctx context.Context, env *task.Env) error {
 	p.publisher = publisher{broker: b, dial: b.connect, encode: p.rules.encode, compose: p.messageOf, window: 1}
 	p.dispatcher = dispatch.New(env, b.Peer, dispatch.Link{
 		Encode: p.encode, Send: p.sendAlone, Route: func(b *sink.Batch) string { return b.Topic }, LastWins: true,
+		Delivered: p.delivered,
 	})
 	defer p.disconnect()
 	ctx, cancel := context.WithCancel(ctx)
@@ -124,6 +125,13 @@ func (p *remoteSink) deliver(ctx context.Context, batches []*sink.Batch) (int, e
 		}
 		return len(batches), nil
 	})
+}
+
+// delivered implements dispatch.Link. With MQTT 3.1.1, a sink publishes only values.
+func (p *remoteSink) delivered(x dispatch.Item) {
+	if p.client == nil || p.client.Version == mqttclient.V5 {
+		countOmittedHeaders(p.env, x.Batch, x.Record)
+	}
 }
 
 // messageOf implements publisher.compose.

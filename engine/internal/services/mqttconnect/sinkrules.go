@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"cairn/engine/internal/servicekit/records"
@@ -16,6 +18,10 @@ import (
 // An MQTT sink has skipped records that an MQTT source wrote, to prevent a loop. `relay=true` sends
 // them. Grade: note.
 const codeLoopSkipped task.Code = "mqtt-loop-skipped"
+
+// An MQTT sink has published records without headers that MQTT 5 cannot carry, such as binary ones.
+// Encode those headers as text, or remove them. Grade: bad.
+const codeHeadersOmitted task.Code = "mqtt-headers-omitted"
 
 var errLoop = errors.New("the record came from an mqtt-source")
 
@@ -53,6 +59,15 @@ func (s *sinkRules) messageOf(b *sink.Batch, r *records.Record, topic string, pr
 		addProperties(m, r, b.Topic, s.id)
 	}
 	return m
+}
+
+// countOmittedHeaders raises an incident if the properties of a delivered record lack a header.
+func countOmittedHeaders(env *task.Env, b *sink.Batch, r *records.Record) {
+	omitted := func(h records.Header) bool { return !strings.HasPrefix(h.Key, "cairn.") && !fitsProperty(h) }
+	if slices.ContainsFunc(r.Headers, omitted) {
+		env.Incident(task.Incident{Code: codeHeadersOmitted, Effect: task.Altered, Records: 1,
+			Text: "records of topic " + b.Topic + " were published without the headers that are not valid MQTT properties; encode those headers as text, or remove them"})
+	}
 }
 
 // skips reports whether a record could circulate, and then counts it as filtered.

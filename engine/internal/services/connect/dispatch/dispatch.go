@@ -72,6 +72,8 @@ type Link struct {
 	// Peek, if not nil, replaces sink.Batch.Peek, for batches that are not from package sink. Such
 	// a link must have one route.
 	Peek func(context.Context) []*sink.Batch
+	// Delivered, if not nil, is called for each item when it is counted as delivered.
+	Delivered func(Item)
 	// LastWins sends records again after a record that they have overtaken. Each request must then
 	// have one record.
 	LastWins bool

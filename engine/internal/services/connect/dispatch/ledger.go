@@ -66,7 +66,7 @@ func (d *Dispatcher) Suspect(x Item) {
 func (d *Dispatcher) Delivered(items ...Item) {
 	d.accepted(items)
 	for _, x := range items {
-		x.Batch.Delivered(d.env, x.Record)
+		d.count(x)
 	}
 }
 
@@ -88,9 +88,16 @@ func (d *Dispatcher) IsAhead(x Item) bool { return d.ahead[idOf(x)] }
 func (d *Dispatcher) Skip(x Item) bool {
 	ahead := d.IsAhead(x)
 	if ahead {
-		x.Batch.Delivered(d.env, x.Record)
+		d.count(x)
 	}
 	return ahead
+}
+
+func (d *Dispatcher) count(x Item) {
+	x.Batch.Delivered(d.env, x.Record)
+	if d.link.Delivered != nil {
+		d.link.Delivered(x)
+	}
 }
 
 func (d *Dispatcher) accepted(items []Item) {
