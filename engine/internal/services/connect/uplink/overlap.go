@@ -124,6 +124,10 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 		r.resend(s, unexplained, unmatched)
 		return nil
 	}
+	if r.sharesTarget(s.topic) {
+		r.resend(s, unexplained, "several source topics share that topic, and a copy does not name its source topic")
+		return nil
+	}
 	c := copies{seed: r.seed, clusters: r.Former, exclusive: r.direction == up && exclusive(r.env.Config), next: from, foreign: o.foreign, taken: s.written}
 	if r.direction == down {
 		c.clusters = []string{r.RemoteCluster}
@@ -158,6 +162,16 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 		r.resend(s, end.Offset-s.written-o.foreign, unmatched)
 	}
 	return nil
+}
+
+// sharesTarget reports whether the link copies another source topic to the same target topic.
+func (r *runner) sharesTarget(t *topic) bool {
+	for _, other := range r.topics {
+		if other != t && targetName(r.env.Config, other.name) == t.target {
+			return true
+		}
+	}
+	return false
 }
 
 // infer is compare for a target that cannot be read, and has gained so many records.

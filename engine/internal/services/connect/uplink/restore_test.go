@@ -110,6 +110,7 @@ func TestRestore(t *testing.T) {
 		"old-backup":        disaster{delivered: 700, counted: 700, old: true}.run,
 		"old-beyond":        disaster{delivered: 1050, counted: 1000, old: true}.run,
 		"old-latest":        disaster{delivered: 700, from: 1000, old: true, latest: true}.run,
+		"two-topics":        testRestoreWithTwoSourceTopics,
 		"downlink":          func(t *testing.T, s *scene) { testRestoredDownlink(t, s, false) },
 		"old-downlink":      func(t *testing.T, s *scene) { testRestoredDownlink(t, s, true) },
 	})
@@ -134,4 +135,22 @@ func testRestoredDownlink(t *testing.T, s *scene, old bool) {
 		t.Errorf("the status is %+v", st)
 	}
 	s.edge.want(s.topic, append(repeated, "a", "b", "c", "d")...)
+}
+
+// The copy of an equal record from another source topic is no proof of delivery.
+func testRestoreWithTwoSourceTopics(_ *testing.T, s *scene) {
+	other, now := s.topic+"-other", time.Now()
+	config := keyValues{"topics": s.topic + "," + other, "topic.template": s.target}
+	s.edge.create(s.topic, 1)
+	s.edge.create(other, 1)
+	s.edge.produce(s.topic, "a")
+	l := s.start(nil, config)
+	l.await(sent(1))
+	s.edge.write(other, &kgo.Record{Key: []byte("k"), Value: []byte("on"), Timestamp: now})
+	l.await(sent(2))
+	backup := l.shutDown()
+	s.edge.write(s.topic, &kgo.Record{Key: []byte("k"), Value: []byte("on"), Timestamp: now})
+	s.restoreEdge(backup, 2)
+	s.start(backup, config).await(sent(3))
+	s.center.want(s.target, "a", "on", "on")
 }
