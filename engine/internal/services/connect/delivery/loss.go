@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"cairn/engine/broker/batch"
 )
 
@@ -65,11 +67,7 @@ func (w *Writer) countLost(ctx context.Context, last *Plan) (int64, error) {
 	}
 	ask(AskEnd)
 	if ask(AskProducer); e.Known {
-		const sequences = 1 << 31
-		if behind := (int64(batch.AddSequence(last.Sequence, last.Count-1)) - int64(e.LastSequence)) & (sequences - 1); behind < sequences/2 {
-			return behind, e.Err
-		}
-		return 0, e.Err
+		return e.behind(batch.AddSequence(last.Sequence, last.Count-1)), e.Err
 	}
 	// The producer has expired, or all of its records are lost.
 	if e.End >= last.End+int64(last.Count) {
@@ -78,4 +76,39 @@ func (w *Writer) countLost(ctx context.Context, last *Plan) (int64, error) {
 		}
 	}
 	return int64(last.Sequence) + int64(last.Count), e.Err
+}
+
+// Gap describes acknowledged records that a partition has lost.
+type Gap struct {
+	// Records is their number, or 0 if the target does not tell.
+	Records int64
+	// End is the partition's end offset, or -1 if the target does not tell.
+	End int64
+}
+
+// FindGap reports whether a flight was Dropped because the target has lost the batches before it.
+func (s *Sender) FindGap(ctx context.Context, f *Flight) (_ Gap, found bool) {
+	if !errors.Is(f.Err, kerr.OutOfOrderSequenceNumber) || f.Sequence == 0 {
+		return Gap{}, false
+	}
+	gap, e := Gap{End: -1}, &Evidence{Plan: &f.Plan}
+	s.target.Ask(ctx, AskEnd, []*Evidence{e})
+	if e.Err == nil {
+		gap.End = e.End
+		s.target.Ask(ctx, AskProducer, []*Evidence{e})
+	}
+	if !e.Known {
+		return gap, f.lane != nil // a resumed flight is also out of order if a clone has overtaken it
+	}
+	gap.Records = e.behind(f.Sequence - 1)
+	return gap, gap.Records > 0
+}
+
+// behind returns how many records up to the given sequence number a Known producer lacks.
+func (e *Evidence) behind(sequence int32) int64 {
+	const sequences = 1 << 31
+	if n := (int64(sequence) - int64(e.LastSequence)) & (sequences - 1); n < sequences/2 {
+		return n
+	}
+	return 0
 }

@@ -47,6 +47,8 @@ type Flight struct {
 	Err error
 	// After is an offset of the target at or below all later batches, once this one is Delivered.
 	After int64
+	// BaseMax is the highest offset at which a Delivered batch can begin, or negative if unknown.
+	BaseMax int64
 	// Alone gives the batch a request of its own. ExtraTime extends that request's timeout.
 	Alone     bool
 	ExtraTime time.Duration
@@ -185,6 +187,7 @@ func (s *Sender) conclude(f *Flight, e *Evidence) {
 	case arrived, overtaken:
 		s.Cloned = s.Cloned || f.verdict == overtaken
 		s.delivered(f, e.End)
+		f.BaseMax = e.End - int64(f.Count)
 	case doubtful:
 		// Counted before it is sent, because the response may be lost. Storing the count also stops an
 		// owner that has been replaced.
@@ -251,6 +254,7 @@ func (s *Sender) settle(f *Flight, ack kafkaclient.Ack) {
 			s.Shared = append(s.Shared, f.Topic)
 		}
 		s.delivered(f, max(ack.Base, 0)+count)
+		f.BaseMax = ack.Base
 	case errors.Is(ack.Err, kerr.DuplicateSequenceNumber):
 		if f.verdict == doubtful {
 			s.PossiblyTwice -= count
@@ -272,7 +276,7 @@ func (s *Sender) settle(f *Flight, ack kafkaclient.Ack) {
 }
 
 func (s *Sender) delivered(f *Flight, end int64) {
-	f.Stage, f.Err, f.After = Delivered, nil, end
+	f.Stage, f.Err, f.After, f.BaseMax = Delivered, nil, end, -1
 	if w, ok := s.withdrawn[f.Partition]; ok {
 		if others := end - int64(f.Count) - w.end; others >= w.least {
 			s.PossiblyTwice += min(others, w.sum)

@@ -68,8 +68,9 @@ const (
 	// A link with `start.from=latest` has resumed from a backup without positions, and has skipped
 	// the records that were waiting. Grade: bad.
 	codeRestoreSkipped task.Code = "link-restore-skipped"
-	// A downlink's local topic has lost more than its latest records, for example in an unclean
-	// leader election. Lower the connector's offsets to copy the older ones again. Grade: bad.
+	// A link's target has lost acknowledged records that the link does not copy again by itself, for
+	// example in an unclean leader election, or because an uplink's target topic or cluster was
+	// replaced. Lower the connector's offsets to copy them again. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
 	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive
 	// twice. Grade: bad.

@@ -62,7 +62,7 @@ func (r *runner) connect(ctx context.Context) error {
 		return task.Permanent(fmt.Errorf("bootstrap.servers leads to cluster %s instead of %s; correct the address, or set remote.cluster.id=%s to continue with that cluster", id, want, id))
 	}
 	if id != r.RemoteCluster {
-		r.switchCluster(id)
+		r.switchCluster(ctx, id)
 	}
 	if r.link.failures > 0 {
 		if r.schemas.translator != nil { // the remote cluster may have been restored meanwhile
@@ -77,8 +77,9 @@ func (r *runner) connect(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) switchCluster(id string) {
+func (r *runner) switchCluster(ctx context.Context, id string) {
 	if r.RemoteCluster != "" {
+		r.checkNewCluster(ctx)
 		r.note(codeChanged, fmt.Sprintf("the remote cluster has changed from %s to %s", r.RemoteCluster, id))
 		for _, t := range r.topics {
 			for _, s := range t.streams {

@@ -77,7 +77,7 @@ func (r *runner) trackDelivery(s *stream) {
 	s.refill.delivered(s.checkpoint(s.flight.End), time.Now())
 }
 
-// refreshTargets fetches the current leader epochs of a downlink's local topics.
+// refreshTargets fetches the current metadata of the streams' target topics.
 func (r *runner) refreshTargets(ctx context.Context, streams []*stream) error {
 	var names []string
 	for _, s := range streams {

@@ -33,10 +33,12 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 			s.acquit()
 		}
 		r.trackDelivery(s)
+		r.checkOffset(s, f)
 		s.flight, s.piece, s.written = nil, nil, f.After
 		r.delivered(s, p)
 		return nil
 	case delivery.Dropped:
+		r.checkSequence(ctx, f)
 	}
 	s.flight, s.piece = nil, nil
 	r.source.forget(s)

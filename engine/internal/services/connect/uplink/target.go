@@ -114,6 +114,11 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 			return false
 		}
 		if t.targetID != [16]byte{} {
+			if err := r.checkReplacement(ctx, t); err != nil {
+				r.target.Forget(t.target)
+				r.targetFailed(s, err)
+				return false
+			}
 			r.note(codeChanged, fmt.Sprintf("target topic %s was replaced; the records that were sent before are not sent again", t.target))
 		}
 		t.targetID = meta.ID

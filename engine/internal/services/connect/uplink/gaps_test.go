@@ -1,0 +1,96 @@
+package uplink_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
+)
+
+// wantIncident fails unless the link has only the given incident, or none if records is 0.
+func (l *link) wantIncident(code task.Code, records int64) {
+	l.t.Helper()
+	if got := tasktest.Incidents(l.env); got[code].Records != records || len(got) != int(min(records, 1)) {
+		l.t.Errorf("the incidents are %v, want %d records for %s", got, records, code)
+	}
+}
+
+func (s *scene) deliverThree() *link {
+	s.edge.create(s.topic, 1)
+	s.edge.produce(s.topic, "a", "b", "c")
+	l := s.start(nil, nil)
+	l.await(sent(3))
+	return l
+}
+
+func TestTargetGaps(t *testing.T) {
+	runScenes(t, map[string]func(*testing.T, *scene){
+		"lower-offset": testLowerOffset, "lower-sequence": testLowerSequence, "idle-topic": testIdleTopicInOtherCluster,
+		"older-copy": replacedTarget("a"), "complete-copy": replacedTarget("a", "b", "c"),
+	})
+}
+
+func testLowerOffset(_ *testing.T, s *scene) {
+	l := s.start(s.deliverThree().shutDown(), nil)
+	s.proxy.set(func() {
+		s.proxy.alter = func(resp kmsg.Response) {
+			if r, ok := resp.(*kmsg.ProduceResponse); ok {
+				r.Topics[0].Partitions[0].BaseOffset -= 2
+			}
+		}
+	})
+	for i, value := range []string{"d", "e"} {
+		s.edge.produce(s.topic, value)
+		l.await(sent(4 + i))
+	}
+	l.wantIncident("link-target-gap", 2)
+}
+
+// Other producers have filled the lost offsets, so only the sequence numbers show the loss.
+func testLowerSequence(_ *testing.T, s *scene) {
+	l := s.deliverThree()
+	s.proxy.set(func() {
+		s.proxy.intercept = func(req kmsg.Request) kmsg.Response {
+			if batchesOf(req) == nil {
+				return nil
+			}
+			s.proxy.intercept = nil
+			return refuse(req, kerr.OutOfOrderSequenceNumber)
+		}
+		s.proxy.alter = func(resp kmsg.Response) {
+			if r, ok := resp.(*kmsg.DescribeProducersResponse); ok {
+				r.Topics[0].Partitions[0].ActiveProducers[0].LastSequence = 0
+			}
+		}
+	})
+	s.edge.produce(s.topic, "d")
+	l.await(sent(4))
+	l.wantIncident("link-target-gap", 2)
+}
+
+func replacedTarget(kept ...string) func(*testing.T, *scene) {
+	return func(_ *testing.T, s *scene) {
+		state := s.deliverThree().shutDown()
+		s.center.delete(s.target)
+		s.center.create(s.target, 1)
+		s.center.produce(s.target, kept...)
+		s.edge.produce(s.topic, "d")
+		l := s.start(state, nil)
+		l.await(sent(4))
+		l.wantIncident("link-target-gap", int64(3-len(kept)))
+	}
+}
+
+func testIdleTopicInOtherCluster(t *testing.T, s *scene) {
+	state := s.deliverThree().shutDown()
+	s.proxy.set(func() { s.proxy.upstream = s.edge.address })
+	l := s.start(state, keyValues{"remote.cluster.id": must(s.edge.admin.Metadata(t.Context()))(t).Cluster})
+	l.await(says("cluster has changed"))
+	l.wantIncident("link-target-gap", 3)
+	s.edge.produce(s.topic, "d")
+	l.await(sent(4))
+	l.wantIncident("link-target-gap", 3)
+}
