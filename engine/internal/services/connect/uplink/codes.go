@@ -37,9 +37,6 @@ const (
 	// In the last day, the link has replaced timestamps that the target would refuse. Check the
 	// clocks. Grade: note.
 	codeRestamped task.Code = "link-timestamps-replaced"
-	// In the last day, the link has sent records so old that the target's retention may delete
-	// them. Grade: note.
-	codeOldRecords task.Code = "link-old-records"
 )
 
 // The codes of events that have harmed no record.
@@ -72,6 +69,10 @@ const (
 	// example in an unclean leader election, or because an uplink's target topic or cluster was
 	// replaced. Lower the connector's offsets to copy them again. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
+	// A link has sent records that are older than the target topic's retention, so the target may
+	// delete them at once. Without `DescribeConfigs` on that topic, the link assumes seven days.
+	// Grade: bad.
+	codeOldRecords task.Code = "link-old-records"
 	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive
 	// twice. Grade: bad.
 	codeCloned task.Code = "link-cloned"

@@ -37,7 +37,6 @@ type piece struct {
 
 	first     int64 // the offset of the batch's first record
 	last      int64 // and that of its last one
-	oldest    int64 // its lowest timestamp
 	restamped int
 	visited   int64 // what quota.visit has accepted
 	skipped   int64 // to prevent a loop
@@ -114,7 +113,7 @@ func (b *builder) build(ctx context.Context, src *source, s *stream, from reader
 }
 
 func (b *builder) start(from reader.Position, q quota, rt *route, w window) {
-	b.piece, b.quota, b.route, b.window, b.opened = &piece{from: from, to: from, oldest: math.MaxInt64}, q, rt, w, 0
+	b.piece, b.quota, b.route, b.window, b.opened = &piece{from: from, to: from}, q, rt, w, 0
 	b.untranslated = nil
 	b.encoder.Reset(b.codec, q.bytes)
 }
@@ -215,8 +214,6 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 		}
 		if restamped {
 			b.restamped++
-		} else if out.Timestamp != batch.NoTimestamp {
-			b.oldest = min(b.oldest, out.Timestamp)
 		}
 		b.count, b.payload = b.count+1, b.payload+int64(len(r.Key)+len(r.Value))
 	}

@@ -79,12 +79,11 @@ type tally struct {
 	// passed counts the source's stored bytes that are delivered or skipped, and offsets their offsets.
 	passed, offsets int64
 	// rate is the passed bytes per second while there is a backlog.
-	rate               float64
-	repeated           int64 // the part of PossiblyTwice that has an incident
-	stateBytes         int   // of the last write
-	active, committed  time.Time
-	oldTopic           string // a topic whose records were older than a week, at oldAt
-	oldAt, restampedAt time.Time
+	rate              float64
+	repeated          int64 // the part of PossiblyTwice that has an incident
+	stateBytes        int   // of the last write
+	active, committed time.Time
+	restampedAt       time.Time
 }
 
 func run(ctx context.Context, env *task.Env, d direction) error {

@@ -12,9 +12,6 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
-// oldAge is Kafka's default retention. A target may acknowledge older records and delete them at once.
-const oldAge = 7 * 24 * time.Hour
-
 // deadLetterTimeout lets the other topics continue while the dead letter topic is unavailable.
 const deadLetterTimeout = 30 * time.Second
 
@@ -34,6 +31,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		}
 		r.trackDelivery(s)
 		r.checkOffset(s, f)
+		r.checkAge(ctx, s.topic, f, p)
 		s.flight, s.piece, s.written = nil, nil, f.After
 		r.delivered(s, p)
 		return nil
@@ -72,9 +70,6 @@ func (r *runner) delivered(s *stream, p *piece) {
 		if s.countMax *= 2; s.countMax > 1<<20 {
 			s.countMax = 0
 		}
-	}
-	if p.oldest > 0 && p.oldest < r.env.Clock.Now().Wall.Add(-oldAge).UnixMilli() {
-		r.tally.oldTopic, r.tally.oldAt = s.topic.target, time.Now()
 	}
 	if p.restamped > 0 {
 		r.tally.restampedAt = time.Now()

@@ -117,6 +117,7 @@ type topic struct {
 	schemaID  int32
 	unaudited *kafkaclient.Topic
 	inspected inspection
+	retention retention
 	// What the target's refusals have taught, and when.
 	bytesMax int
 	window   *window

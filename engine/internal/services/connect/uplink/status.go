@@ -274,9 +274,6 @@ func (r *runner) findings() []task.Finding {
 		add(codeRestamped, "", false, "%s got a new timestamp, because the target would have refused or expired the original, which is in the header %s; check the clocks",
 			plural.Count(r.Restamped, "record"), timestampHeader)
 	}
-	if r.tally.oldTopic != "" && time.Since(r.tally.oldAt) < 24*time.Hour {
-		add(codeOldRecords, "", false, "topic %s has received records that are more than 7 days old; its retention may delete them at once, unless it has message.timestamp.type=LogAppendTime", r.tally.oldTopic)
-	}
 	return list
 }
 

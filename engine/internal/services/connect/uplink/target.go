@@ -50,7 +50,7 @@ func (r *runner) unassign(t *topic) {
 			s.partition, s.written, s.refill = -1, 0, nil
 		}
 	}
-	t.merge.turns = nil
+	t.merge.turns, t.retention = nil, retention{}
 	r.touch(t.streams...)
 }
 
