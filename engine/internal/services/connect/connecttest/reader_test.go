@@ -204,6 +204,20 @@ func TestTasksContinueWhereALogWasCut(t *testing.T) {
 	s.wantIncident(task.CodeInputTruncated, 3)
 }
 
+func TestTasksCountDeleteRecordsInAnUnreadTopic(t *testing.T) {
+	s := newSite(t)
+	s.set(connect.Paused)
+	s.check(kadm.NewClient(s.Kafka(1)).DeleteTopic(t.Context(), "in"))
+	s.createInput()
+	s.produce("3 4 5")
+	var offsets kadm.Offsets
+	offsets.AddOffset("in", 0, 2, -1)
+	s.check(kadm.NewClient(s.Kafka(1)).DeleteRecords(t.Context(), offsets))
+	s.set(connect.Running)
+	s.want("1 2 5", "1 2 5")
+	s.wantIncident(task.CodeInputDeleted, 2)
+}
+
 func TestTasksResumeAfterARestore(t *testing.T) {
 	s := newSite(t)
 	s.flush() // the epochs are higher than the restored ones

@@ -1,6 +1,7 @@
 package sink
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -51,6 +52,9 @@ type runner struct {
 	lost    int64             // since the connector was created
 	// restoring means that the positions are still those of a backup.
 	restoring bool
+	// selection is the value of selectionKey. Unless it is nil, a partition without a position was
+	// created after the sink selected its topic.
+	selection []byte
 	// sending means that this task needs sendingKey, and crashed that an earlier one has left it and is
 	// not yet accounted for. interrupted means that the last delivery is incomplete.
 	sending, crashed, interrupted bool
@@ -69,6 +73,9 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 		return err
 	}
 	defer r.catalog.client.Close()
+	if !r.restoring && bytes.Equal(env.State.Get(selectionKey), r.catalog.checksum) {
+		r.selection = r.catalog.checksum
+	}
 	r.input = reader.New[*partition](reader.Config{Env: env, Client: r.catalog.client, Holder: env.Holder, Rewind: true})
 	defer r.input.Stop()
 	stored, err := loadTopics(env.State)
@@ -177,7 +184,10 @@ func (r *runner) refresh(ctx context.Context) error {
 	}
 	r.adopt(found) // again, for the topics that were restored or recreated
 	err = cmp.Or(err, r.repair(ctx))
-	if r.started = r.started || err == nil; r.crashed {
+	if err == nil {
+		r.started, r.selection = true, r.catalog.checksum
+	}
+	if r.crashed {
 		r.countCrash(ctx)
 	}
 	return err
@@ -185,6 +195,10 @@ func (r *runner) refresh(ctx context.Context) error {
 
 // adopt adds new topics and partitions, and gives all partitions their leaders.
 func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
+	start := int64(reader.Earliest)
+	if r.selection != nil {
+		start = 0 // unlike Earliest, this counts the records that are already deleted
+	}
 	for name, l := range found {
 		if r.topics[name] == nil {
 			r.topics[name] = newTopic(name, l.ID)
@@ -194,7 +208,7 @@ func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
 		l := found[name]
 		if l != nil && l.ID == t.id {
 			r.env.Meters.UseTopic(name)
-			t.grow(len(l.Leaders))
+			t.grow(len(l.Leaders), start)
 		} else {
 			l = nil
 		}
@@ -260,6 +274,9 @@ func (r *runner) commit(ctx context.Context) error {
 		} else if stored && !set {
 			put[key] = nil
 		}
+	}
+	if !bytes.Equal(r.env.State.Get(selectionKey), r.selection) {
+		put[selectionKey] = r.selection
 	}
 	if len(r.changed)+len(put) == 0 {
 		return nil
