@@ -1,8 +1,10 @@
 package mqttconnect
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
@@ -72,6 +74,31 @@ func TestBridgeExpectsOnlyTheCurrentRetainedMessage(t *testing.T) {
 		}
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%+v: the bridge delivers %q", c, got)
+		}
+	}
+}
+
+// discardingDestination accepts every message.
+type discardingDestination struct{ destination }
+
+func (discardingDestination) wants(*mqttclient.Delivery) bool { return true }
+
+func (discardingDestination) put(context.Context, *mqttclient.Delivery, func(error)) error {
+	return nil
+}
+
+func TestBridgeCountsRetainedMessagesOfAWidenedFilter(t *testing.T) {
+	for topics, want := range map[string]int64{"a/# in 1": 1, "a/b in 1, a/c in 1": 0} {
+		b, _ := resumedBridge(t, topics, true)
+		s := b.source
+		s.destination, s.writing, s.resumed = discardingDestination{}, t.Context(), time.Now()
+		for _, payload := range []string{"on", "off"} {
+			for _, topic := range []string{"a/b", "a/c"} {
+				s.store(&mqttclient.Delivery{Message: *retainedMessage(topic, payload), Subscription: identifierOf("a/#")})
+			}
+		}
+		if got := tasktest.Incidents(b.env); got[task.CodeDeliveryRepeated].Records != want {
+			t.Errorf("topics %q: the incidents are %v, want %d repeated", topics, got, want)
 		}
 	}
 }

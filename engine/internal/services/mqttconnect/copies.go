@@ -42,6 +42,8 @@ const (
 type copies struct {
 	open     []copySet
 	retained map[uint64]bool
+	// replays has the hashes of the topics for which mayBeReplay has reported true.
+	replays map[uint64]bool
 	// last is the latest message that overlapping subscriptions without identifiers match.
 	last     uint64
 	lastCopy bool // it was equal to the one before
@@ -55,7 +57,23 @@ type copySet struct {
 }
 
 // reconnect forgets what holds only for one connection.
-func (c *copies) reconnect() { *c = copies{open: c.open, retained: map[uint64]bool{}} }
+func (c *copies) reconnect() {
+	*c = copies{open: c.open, retained: map[uint64]bool{}, replays: map[uint64]bool{}}
+}
+
+// mayBeReplay reports whether a bridge's widened filter may have brought a retained message again.
+// That happens at most once for each topic.
+func (c *copies) mayBeReplay(s *selection, d *mqttclient.Delivery) bool {
+	if !s.retainAsPublished || !d.Retain || matching(s.added, d.Topic) == 0 || matching(s.served, d.Topic) == 0 {
+		return false
+	}
+	hash := retainedID(d.Topic).hash
+	seen := c.replays[hash]
+	if len(c.replays) < limits.MQTTRetainedMax {
+		c.replays[hash] = true
+	}
+	return !seen
+}
 
 func (c *copies) classify(s *selection, d *mqttclient.Delivery) disposition {
 	replayed := d.Retain && !s.retainAsPublished

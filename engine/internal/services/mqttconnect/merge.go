@@ -16,6 +16,8 @@ const (
 	surplusMax = 500
 	// backlogTime is how long after a session resumes its messages count as queued ones.
 	backlogTime = 30 * time.Second
+	// replayTime is how long after a session resumes a new subscription may bring retained messages.
+	replayTime = 10 * time.Minute
 )
 
 // While an MQTT source was away, the broker queued many messages that only a widened subscription

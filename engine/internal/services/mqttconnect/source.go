@@ -225,8 +225,13 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknow
 func (s *source) store(d *mqttclient.Delivery) unacknowledged {
 	u, disposition := unacknowledged{d, make(chan error, 1)}, s.copies.classify(s.subscriptions.selection.Load(), d)
 	s.weigh(d)
+	replay := time.Since(s.resumed) < replayTime && s.copies.mayBeReplay(s.subscriptions.selection.Load(), d)
 	if disposition != skip && !s.destination.wants(d) {
 		disposition = skip
+	}
+	if disposition == keep && replay {
+		s.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: 1,
+			Text: s.Name + " sent its retained messages again, because an incoming topic of the bridge was widened"})
 	}
 	if disposition == keepPossibleCopy {
 		s.env.Incident(task.Incident{Code: codeOverlapRepeated, Effect: task.Repeated, Records: 1,
