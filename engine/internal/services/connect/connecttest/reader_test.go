@@ -55,7 +55,7 @@ func newSite(t *testing.T) *site {
 			s.keys[key], s.received = true, append(s.received, string(body))
 		}
 		if s.refusing.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
+			w.WriteHeader(http.StatusGatewayTimeout) // unlike 503, this leaves the outcome unknown
 		}
 	}))
 	t.Cleanup(server.Close)
