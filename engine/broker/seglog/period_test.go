@@ -22,6 +22,8 @@ type timedLog struct {
 	epoch int32
 	now   int64
 	times []int64 // by offset
+	// truncated has, by epoch, the times before the truncation that ended the epoch.
+	truncated [][]int64
 }
 
 func newTimedLog(t *testing.T, seed uint64) *timedLog {
@@ -141,7 +143,11 @@ func (g *timedLog) restart(crash bool) {
 	}
 	g.use(restartOn(g.t, g.mem, 1))
 	g.l = g.open()
-	g.times = g.times[:g.l.View().EndOffset()]
+	v := g.l.View()
+	if last := v.epochs.at(v.EndOffset() - 1); last >= 0 && last < g.epoch { // a crash can undo a truncation
+		g.times = slices.Clone(g.truncated[last])
+	}
+	g.times = g.times[:v.EndOffset()]
 }
 
 func (g *timedLog) step() {
@@ -153,6 +159,7 @@ func (g *timedLog) step() {
 	case 2: // the files from before a truncation come back, as a copy of the directory could make them
 		stale := g.indexFiles()
 		g.must(g.l.Truncate(inLog))
+		g.truncated = append(g.truncated, slices.Clone(g.times))
 		g.times, g.epoch = g.times[:g.l.View().EndOffset()], g.epoch+1
 		for name, b := range stale {
 			g.must(vfs.WriteFile(g.mem, name, b))
