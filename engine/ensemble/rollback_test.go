@@ -135,7 +135,7 @@ func TestOlderFilesLoseNoWriteAfterAPowerCut(t *testing.T) {
 		s.stop(s.older, s.intact)
 		s.rollBack(subsets[seed%5]...)
 		s.start(s.older, s.lagging)
-		s.run(time.Duration(s.s.Rand().IntN(21))*time.Second, func() bool { return false })
+		s.run(time.Duration(s.s.Rand().IntN(int(membership.DefaultVoterWait/time.Second)))*time.Second, func() bool { return false })
 		s.start(s.intact)
 		s.serveWithin(10 * time.Second)
 		s.nothingIsLost()
