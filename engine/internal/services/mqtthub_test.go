@@ -19,7 +19,10 @@ func TestRetainedMQTTMessagesAreRestored(t *testing.T) {
 		eventually(t, "the message is published", func() bool {
 			return original.on(id).do("POST", "/mqtt/messages", retainedMessage(fmt.Sprint("$nodes/", id), payload)).Status == 204
 		})
-		original.on(id).do("POST", "/mqtt/messages", retainedMessage("$SYS/a", "b")).want(403)
+		eventually(t, "a hub has responded", func() bool { // the hub can move while the cluster is new
+			r := original.on(id).do("POST", "/mqtt/messages", retainedMessage("$SYS/a", "b"))
+			return r.Status != 503 && r.want(403).Status == 403
+		})
 	}
 	replacement := newCluster(t, clusterOptions{}).owner()
 	replacement.do("POST", "/restore", backupOf(original.on(2))).want(200)
