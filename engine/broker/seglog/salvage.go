@@ -141,6 +141,9 @@ func (s *Salvage) Begin(file string) (blame Blame, ok bool, err error) {
 		if err = seg.files.restoreOffsets(l, seg.size); err == nil {
 			err = seg.files.restoreBaseOffset(seg.size)
 		}
+		if err == nil && suffix == suffixOffsets && seg.files.offsetRows.Load() == 0 { // the file is missing or empty
+			err = seg.files.rebuildOffsets(l)
+		}
 	}
 	return blame, true, l.dir.check("repair "+file, err)
 }
