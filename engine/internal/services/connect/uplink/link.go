@@ -79,7 +79,7 @@ func (r *runner) connect(ctx context.Context) error {
 
 func (r *runner) switchCluster(ctx context.Context, id string) {
 	if r.RemoteCluster != "" {
-		r.checkNewCluster(ctx)
+		r.gaps.checkNewCluster(ctx)
 		r.note(codeChanged, fmt.Sprintf("the remote cluster has changed from %s to %s", r.RemoteCluster, id))
 		for _, t := range r.topics {
 			for _, s := range t.streams {

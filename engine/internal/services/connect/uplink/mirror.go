@@ -165,7 +165,7 @@ func isSchemaRecord(r *delivery.Record) bool {
 
 // inspect reads a target's first partition up to its end, or to a foreign record.
 func (r *runner) inspect(ctx context.Context, t *topic, c *copies) error {
-	start, end := r.targetLookup(t, 0, kafkaclient.Earliest), r.targetLookup(t, 0, kafkaclient.Latest)
+	start, end := r.target.newLookup(t, 0, kafkaclient.Earliest), r.target.newLookup(t, 0, kafkaclient.Latest)
 	r.target.Client.ListOffsets(ctx, []*kafkaclient.Lookup{start}, false)
 	r.target.Client.ListOffsets(ctx, []*kafkaclient.Lookup{end}, false)
 	if err := cmp.Or(start.Err, end.Err); err != nil {

@@ -14,7 +14,7 @@ import (
 func TestOnlyLastingFailuresAreFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &stream{topic: &topic{name: "t"}}
-		r := &runner{state: &state{}, target: &delivery.Cluster{Idempotent: true}, streams: []*stream{s}}
+		r := &runner{state: &state{}, target: targetCluster{&delivery.Cluster{Idempotent: true}}, streams: []*stream{s}}
 		r.notes = []task.Finding{sourceFinding("new", kerr.LeaderNotAvailable), sourceFinding("secret", kerr.TopicAuthorizationFailed)}
 		for _, want := range []int{1, 3} {
 			r.link.undiscovered.Observe(true)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/limits"
@@ -57,7 +58,7 @@ func (r *runner) countTopic(ctx context.Context, of *stream) error {
 	t := of.topic
 	var ends []*kafkaclient.Lookup
 	for i := range r.target.Topic(t.target).Leaders {
-		ends = append(ends, r.targetLookup(t, int32(i), kafkaclient.Latest))
+		ends = append(ends, r.target.newLookup(t, int32(i), kafkaclient.Latest))
 	}
 	r.target.Client.ListOffsets(ctx, ends, false)
 	var present int64
@@ -72,19 +73,6 @@ func (r *runner) countTopic(ctx context.Context, of *stream) error {
 		}
 	}
 	return nil
-}
-
-func (r *runner) targetLookup(t *topic, partition int32, timestamp int64) *kafkaclient.Lookup {
-	return &kafkaclient.Lookup{
-		Partition: kafkaclient.Partition{Topic: t.target, Index: partition}, Timestamp: timestamp,
-		Broker: r.target.Topic(t.target).LeaderOf(partition).Broker,
-	}
-}
-
-func (r *runner) askTarget(ctx context.Context, s *stream, timestamp int64) *kafkaclient.Lookup {
-	l := r.targetLookup(s.topic, s.partition, timestamp)
-	r.target.Client.ListOffsets(ctx, []*kafkaclient.Lookup{l}, false)
-	return l
 }
 
 // refilling reports whether a stream's overlap is from a refill. That of a restored downlink has no end.
@@ -115,7 +103,7 @@ func (r *runner) resend(s *stream, bound int64, cause string) int64 {
 // compare reads one response from the target, and skips the records that it has.
 func (r *runner) compare(ctx context.Context, s *stream) error {
 	const unmatched = "they could not be matched with the records there"
-	o, end := &s.overlap, r.askTarget(ctx, s, kafkaclient.Latest)
+	o, end := &s.overlap, r.target.listOffset(ctx, s, kafkaclient.Latest)
 	if end.Err != nil {
 		return end.Err
 	}
@@ -124,7 +112,7 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 		r.resend(s, unexplained, unmatched)
 		return nil
 	}
-	if r.sharesTarget(s.topic) {
+	if r.sharesTarget(r.env.Config, s.topic) {
 		r.resend(s, unexplained, "several source topics share that topic, and a copy does not name its source topic")
 		return nil
 	}
@@ -165,9 +153,9 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 }
 
 // sharesTarget reports whether the link copies another source topic to the same target topic.
-func (r *runner) sharesTarget(t *topic) bool {
-	for _, other := range r.topics {
-		if other != t && targetName(r.env.Config, other.name) == t.target {
+func (st *state) sharesTarget(c settings.Config, t *topic) bool {
+	for _, other := range st.topics {
+		if other != t && targetName(c, other.name) == t.target {
 			return true
 		}
 	}
@@ -196,7 +184,7 @@ func (r *runner) infer(ctx context.Context, s *stream, gained int64, shared bool
 		return nil
 	}
 	// Several records can have the newest timestamp. Another producer's in their place has a later one.
-	l, later := r.askTarget(ctx, s, newest.timestamp), r.askTarget(ctx, s, newest.timestamp+1)
+	l, later := r.target.listOffset(ctx, s, newest.timestamp), r.target.listOffset(ctx, s, newest.timestamp+1)
 	matches := last == newest.timestamp && newest == mark{l.Offset, l.Found} && (later.Offset < 0 || later.Offset >= next)
 	switch err := cmp.Or(l.Err, later.Err); {
 	case err != nil && !delivery.Withheld(err):

@@ -285,7 +285,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		r.sender.Send(ctx, flights)
 		took = time.Since(began)
 		if r.direction == down {
-			_ = r.refreshTargets(ctx, streams) // otherwise the epochs from before the request apply
+			_ = r.target.refresh(ctx, streams) // otherwise the epochs from before the request apply
 		}
 	})
 	inRound := map[*stream]bool{}

@@ -77,20 +77,10 @@ func (r *runner) trackDelivery(s *stream) {
 	s.refill.delivered(s.checkpoint(s.flight.End), time.Now())
 }
 
-// refreshTargets fetches the current metadata of the streams' target topics.
-func (r *runner) refreshTargets(ctx context.Context, streams []*stream) error {
-	var names []string
-	for _, s := range streams {
-		r.target.Forget(s.topic.target)
-		names = append(names, s.topic.target)
-	}
-	return r.target.Describe(ctx, names)
-}
-
 // checkTargets rewinds the streams whose target partition has lost records.
 func (r *runner) checkTargets(ctx context.Context) {
 	streams := slices.DeleteFunc(slices.Clone(r.streams), func(s *stream) bool { return s.refill == nil })
-	unavailable := r.refreshTargets(ctx, streams)
+	unavailable := r.target.refresh(ctx, streams)
 	for _, s := range streams {
 		err := unavailable
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -45,15 +46,25 @@ func (k *retention) expired(ageMilli int64) bool {
 	return ageMilli > assumedRetentionMilli
 }
 
+// retentionChecker reports delivered records that are older than their target topic's retention.
+type retentionChecker struct {
+	direction direction
+	target    *kafkaclient.Client
+	// link is marked as down if a remote target does not respond.
+	link     *link
+	nowMilli func() int64
+	incident func(task.Incident)
+}
+
 // checkAge counts a delivered batch that the target may delete at once. Retention never splits a
 // batch, so the newest timestamp decides.
-func (r *runner) checkAge(ctx context.Context, t *topic, f *delivery.Flight, p *piece) {
-	ageMilli := r.env.Clock.Now().UnixMilli() - f.MaxTimestamp
+func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.Flight, p *piece) {
+	ageMilli := c.nowMilli() - f.MaxTimestamp
 	if f.MaxTimestamp <= 0 || p.restamped > 0 || ageMilli < backlogAge.Milliseconds() {
 		return
 	}
 	if since := time.Since(t.retention.askedAt); since > lessonTime || (since > retentionRecheck && t.retention.expired(ageMilli)) {
-		r.describeRetention(ctx, t)
+		c.describe(ctx, t)
 	}
 	if !t.retention.expired(ageMilli) {
 		return
@@ -62,19 +73,19 @@ func (r *runner) checkAge(ctx context.Context, t *topic, f *delivery.Flight, p *
 	if !t.retention.known {
 		text = fmt.Sprintf("target topic %s received them after more than 7 days, and may delete them at once; check its retention, and grant DescribeConfigs on it", t.target)
 	}
-	r.env.Incident(task.Incident{Code: codeOldRecords, Effect: task.Gap, Records: int64(f.Count), Text: text})
+	c.incident(task.Incident{Code: codeOldRecords, Effect: task.Gap, Records: int64(f.Count), Text: text})
 }
 
-// describeRetention updates a topic's retention. After a failure, the last result stays.
-func (r *runner) describeRetention(ctx context.Context, t *topic) {
-	if !r.link.up {
+// describe updates a topic's retention. After a failure, the last result stays.
+func (c *retentionChecker) describe(ctx context.Context, t *topic) {
+	if !c.link.up {
 		return
 	}
-	settings, err := describeSettings(ctx, r.target.Client, t.target, retentionSetting, policySetting, timestampTypeSetting)
+	settings, err := describeSettings(ctx, c.target, t.target, retentionSetting, policySetting, timestampTypeSetting)
 	if err == nil {
 		milli, known := retentionOf(settings)
 		t.retention = retention{milli, known, time.Now()}
-	} else if r.direction == up && delivery.Unanswered(err) {
-		r.link.up = false // one timeout stands for the round's other topics
+	} else if c.direction == up && delivery.Unanswered(err) {
+		c.link.up = false // one timeout stands for the round's other topics
 	}
 }

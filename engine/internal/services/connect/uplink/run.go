@@ -39,11 +39,13 @@ type runner struct {
 	selection selection
 	remote    *kafkaclient.Client
 	source    *source
-	target    *delivery.Cluster
+	target    targetCluster
 	sender    *delivery.Sender
 	builder   builder
 	status    *status
 	schemas   schemas
+	gaps      gapDetector
+	retention retentionChecker
 
 	// streams are those of the selected topics, by topic and partition.
 	streams    []*stream
@@ -135,7 +137,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	}
 	r.source = &source{fetchBytes: 256 << 10, budget: governor.Ample, failed: r.sourceFailed, stashes: map[*stream]bool{}}
 	input := reader.Config{Env: env, Client: local, Holder: env.Holder}
-	r.target = &delivery.Cluster{Client: r.remote, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
+	r.target.Cluster = &delivery.Cluster{Client: r.remote, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
 	if d == down {
 		input, r.source.fetchBytes, r.target.Client = reader.Config{Env: env, Client: r.remote, Metered: true}, 1<<20, local
 	}
@@ -149,7 +151,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	}
 	r.fetchBytes = r.source.fetchBytes
 	r.loadRestore()
-	r.sender = delivery.NewSender(r.target, r.Ledger)
+	r.sender = delivery.NewSender(r.target.Cluster, r.Ledger)
 	r.builder = builder{codec: batch.Zstd, recordBytesMax: int(c.Int("max.record.bytes"))}
 	switch c.String("compression.type") {
 	case "gzip":
@@ -158,6 +160,14 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 		r.builder.codec = batch.None
 	}
 	r.link = link{counter: traffic.NewCounter(&env.Meters.NetworkBytes), saved: r.Usage.Bytes}
+	r.gaps = gapDetector{
+		direction: d, target: r.target, sender: r.sender, exclusive: exclusive(c),
+		streams: func() []*stream { return r.streams }, touch: r.touch, incident: r.incident,
+	}
+	r.retention = retentionChecker{
+		direction: d, target: r.target.Client, link: &r.link,
+		nowMilli: func() int64 { return env.Clock.Now().UnixMilli() }, incident: env.Incident,
+	}
 	r.tally.repeated = r.PossiblyTwice - r.Unreported
 	for _, t := range r.sortedTopics() {
 		if r.selection.matcher.Matches(t.name) {

@@ -30,13 +30,13 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 			s.acquit()
 		}
 		r.trackDelivery(s)
-		r.checkOffset(s, f)
-		r.checkAge(ctx, s.topic, f, p)
+		r.gaps.checkOffset(s, f)
+		r.retention.checkAge(ctx, s.topic, f, p)
 		s.flight, s.piece, s.written = nil, nil, f.After
 		r.delivered(s, p)
 		return nil
 	case delivery.Dropped:
-		r.checkSequence(ctx, f)
+		r.gaps.checkSequence(ctx, f)
 	}
 	s.flight, s.piece = nil, nil
 	r.source.forget(s)
@@ -148,13 +148,13 @@ func (r *runner) narrowWindow(s *stream, p *piece, refusal error) bool {
 		}
 		t.guesses++
 	}
-	r.learn(t)
+	t.learn()
 	t.window = &w
 	return true
 }
 
 // learn restarts the time for which a topic's limits apply.
-func (r *runner) learn(t *topic) {
+func (t *topic) learn() {
 	if t.window != nil {
 		t.window = new(t.window.after(time.Since(t.learned)))
 	}

@@ -189,6 +189,17 @@ func (st *state) touch(streams ...*stream) {
 	}
 }
 
+// unassign discards a topic's target partitions, and what is known about them.
+func (st *state) unassign(t *topic) {
+	for _, s := range t.streams {
+		if s.partition >= 0 {
+			s.partition, s.written, s.refill = -1, 0, nil
+		}
+	}
+	t.merge.turns, t.retention = nil, retention{}
+	st.touch(t.streams...)
+}
+
 func (st *state) remove(t *topic) {
 	for i := 0; i < len(t.streams); i += chunkPartitions {
 		st.removed, st.dirty = append(st.removed, t.key(i/chunkPartitions)), true

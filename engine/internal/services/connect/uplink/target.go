@@ -11,9 +11,58 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/services/connect/delivery"
 )
 
 var errOwnTopic = errors.New("the target is the source topic itself, which would get each record twice; correct bootstrap.servers or topic.template")
+
+// targetCluster is the cluster that the link writes to, addressed by source topics and streams.
+type targetCluster struct{ *delivery.Cluster }
+
+// refresh fetches the current metadata of the streams' target topics.
+func (c targetCluster) refresh(ctx context.Context, streams []*stream) error {
+	var names []string
+	for _, s := range streams {
+		c.Forget(s.topic.target)
+		names = append(names, s.topic.target)
+	}
+	return c.Describe(ctx, names)
+}
+
+func (c targetCluster) newLookup(t *topic, partition int32, timestamp int64) *kafkaclient.Lookup {
+	return &kafkaclient.Lookup{
+		Partition: kafkaclient.Partition{Topic: t.target, Index: partition}, Timestamp: timestamp,
+		Broker: c.Topic(t.target).LeaderOf(partition).Broker,
+	}
+}
+
+// listOffset looks up a timestamp in a stream's target partition.
+func (c targetCluster) listOffset(ctx context.Context, s *stream, timestamp int64) *kafkaclient.Lookup {
+	l := c.newLookup(s.topic, s.partition, timestamp)
+	c.Client.ListOffsets(ctx, []*kafkaclient.Lookup{l}, false)
+	return l
+}
+
+// endOffsets returns the end offsets of a described target topic. A missing topic has none.
+func (c targetCluster) endOffsets(ctx context.Context, t *topic) (map[int32]int64, error) {
+	meta := c.Topic(t.target)
+	if meta.Err != nil && !errors.Is(meta.Err, kerr.UnknownTopicOrPartition) {
+		return nil, meta.Err
+	}
+	var lookups []*kafkaclient.Lookup
+	for i := range meta.Leaders {
+		lookups = append(lookups, c.newLookup(t, int32(i), kafkaclient.Latest))
+	}
+	c.Client.ListOffsets(ctx, lookups, false)
+	ends := map[int32]int64{}
+	for _, l := range lookups {
+		if l.Err != nil {
+			return nil, l.Err
+		}
+		ends[l.Index] = l.Offset
+	}
+	return ends, nil
+}
 
 // targetPartition maps a source partition. If the topics have equally many partitions, it keeps its
 // number, and so each key its partition. Otherwise the sites are spread over the target.
@@ -42,16 +91,6 @@ func (r *runner) rename(t *topic) {
 		t.target, t.targetID = name, [16]byte{}
 		r.unassign(t)
 	}
-}
-
-func (r *runner) unassign(t *topic) {
-	for _, s := range t.streams {
-		if s.partition >= 0 {
-			s.partition, s.written, s.refill = -1, 0, nil
-		}
-	}
-	t.merge.turns, t.retention = nil, retention{}
-	r.touch(t.streams...)
 }
 
 // locate returns the metadata of a target topic, after describeTargets. It creates a missing topic.
@@ -114,7 +153,7 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 			return false
 		}
 		if t.targetID != [16]byte{} {
-			if err := r.checkReplacement(ctx, t); err != nil {
+			if err := r.gaps.checkReplacement(ctx, t); err != nil {
 				r.target.Forget(t.target)
 				r.targetFailed(s, err)
 				return false

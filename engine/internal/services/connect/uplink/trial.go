@@ -109,7 +109,7 @@ func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *p
 		if unanswered {
 			r.ceiling.lower(len(f.Data))
 		} else if signalOf(f.Err) == peer.Oversized {
-			r.learn(s.topic)
+			s.topic.learn()
 			s.topic.bytesMax = max(len(f.Data)/2, 512)
 		}
 		return nil
