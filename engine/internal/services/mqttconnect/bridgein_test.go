@@ -79,7 +79,7 @@ func TestBridgeExpectsOnlyTheCurrentRetainedMessage(t *testing.T) {
 }
 
 // discardingDestination accepts every message.
-type discardingDestination struct{ destination }
+type discardingDestination struct{}
 
 func (discardingDestination) wants(*mqttclient.Delivery) bool { return true }
 
