@@ -57,6 +57,7 @@ type attempt struct {
 	events []event
 	offset int64         // -1 if it was rejected
 	at     time.Duration // of the response
+	reason string        // of a rejection
 }
 
 // events is what the writers know together, as if they read the topic.
@@ -172,10 +173,10 @@ func (x *eventWriter) send(events []event, records []byte) {
 		switch p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]; {
 		case p.ErrorCode == 0:
 			x.options.BaseSequence += int32(len(events))
-			x.done(events, p.BaseOffset)
+			x.done(events, p.BaseOffset, "")
 		case p.ErrorCode == kerr.PolicyViolation.Code && len(p.ErrorRecords) == 1:
 			x.options.ProducerEpoch, x.options.BaseSequence = x.options.ProducerEpoch+1, 0 // as Kafka's Java client does
-			x.done(events, -1)
+			x.done(events, -1, fmt.Sprintf("node %d: %s", leader, *p.ErrorMessage))
 		case p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code || kerr.TypedErrorForCode(p.ErrorCode).Retriable:
 			retry()
 		default:
@@ -184,10 +185,10 @@ func (x *eventWriter) send(events []event, records []byte) {
 	})
 }
 
-func (x *eventWriter) done(events []event, offset int64) {
+func (x *eventWriter) done(events []event, offset int64, reason string) {
 	e := x.e
 	e.busy--
-	e.attempts = append(e.attempts, attempt{events, offset, x.w.now()})
+	e.attempts = append(e.attempts, attempt{events, offset, x.w.now(), reason})
 	for i, v := range events {
 		if last, ok := e.offsets[e.heads[v.key]]; offset >= 0 && (!ok || last < offset+int64(i)) {
 			e.heads[v.key], e.offsets[v.id] = v.id, offset+int64(i)
@@ -320,7 +321,7 @@ func (e *events) verifyLog(log []event) {
 			winner := successors[event{key: v.key, after: v.after}]
 			return winner != "" && winner != v.id && e.sentAt[winner] <= a.at
 		}) {
-			e.w.failf("%+v was rejected, although no other record had taken its place", a.events)
+			e.w.failf("%+v was rejected at %v (%s), although no other record had taken its place", a.events, a.at, a.reason)
 		}
 	}
 	if appended != len(log) {
