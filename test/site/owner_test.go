@@ -36,8 +36,14 @@ func (s *site) awaitNotification(subject, code string, sustain ...func()) {
 	if !*notify {
 		return
 	}
+	renew := func() {
+		for _, f := range sustain {
+			f()
+		}
+	}
 	var grade string
 	harness.Until(s.t, "the finding "+code, func() bool {
+		renew()
 		return slices.ContainsFunc(s.Nodes, func(n *harness.Node) bool {
 			var r report
 			return n.Running() && n.API("GET", "/doctor", nil, &r) == nil && slices.ContainsFunc(r.Findings, func(f ledger.Finding) bool {
@@ -48,9 +54,7 @@ func (s *site) awaitNotification(subject, code string, sustain ...func()) {
 	})
 	shown := time.Now()
 	harness.Eventually(s.t, "a notification", func() error {
-		for _, renew := range sustain {
-			renew()
-		}
+		renew()
 		return s.inboxes[grade].Has("opened", code, subject)
 	})
 	took := time.Since(shown)
