@@ -337,6 +337,7 @@ func (b *Broker) openServer() error {
 		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction,
 		Shares:         b.shares.Serve,
 		Rounds:         b.rounds,
+		AnchorHolds:    b.topics.AnchorHolds,
 		AwaitsFuller:   b.topics.AwaitsFuller,
 		TrackProducers: func() kafkaserver.ConnectedProducers { return b.coordinators.Budget.Connections.Open() },
 	}

@@ -41,7 +41,13 @@ func (s *Server) handle21DeleteRecords(r *request) {
 			name: req.Topics[i].Topic, count: len(in), needs: acl.Delete, refuse: deletable,
 			partition: func(j int) (int32, *int16) { return in[j].Partition, &out[j].ErrorCode },
 			ask: func(j int, leader Replica, done func()) {
-				s.deleteRecords(r.context(), leader, in[j].Offset, &out[j], done)
+				ctx := r.context()
+				remove := func() { s.deleteRecords(ctx, leader, in[j].Offset, &out[j], done) }
+				if s.deps.AnchorHolds == nil {
+					remove()
+					return
+				}
+				s.deps.AnchorHolds(req.Topics[i].Topic, in[j].Partition, remove)
 			},
 		}
 	}, func() { s.deletedEverywhere(r, req.TimeoutMillis, resp) })

@@ -53,6 +53,23 @@ func (t *Topics) Expired(topic catalog.UUID, partition int32) int64 {
 	return expired
 }
 
+// AnchorHolds stores a mark at the log start offset for each hold that has no position in a partition
+// yet. Without that mark, records that DeleteRecords then deletes would seem older than the hold. The
+// done callback is called once, on any goroutine, even if the mark could not be stored.
+func (t *Topics) AnchorHolds(topic string, partition int32, done func()) {
+	if r, err := t.Lookup(topic, partition); err == nil {
+		for _, at := range t.Holds().On(topic, hold.Partition{TopicID: r.TopicID(), Index: partition}) {
+			if at.Offset == hold.Unseen {
+				// The callback may wait for a busy replica, which the Topics goroutine must not do.
+				anchored := func() { t.holding.owner.deps.Runtime.Spawn("delete records", done, nil) }
+				t.holding.post(func() { t.holding.count(r.TopicPartition(), at.Partition, nil, anchored) })
+				return
+			}
+		}
+	}
+	done()
+}
+
 func (h *holdTable) publish() {
 	if h.own == nil {
 		h.current.Store(h.stored)
@@ -167,14 +184,19 @@ func (h *holding) close(p *part, done func(error)) {
 
 // countFor counts the records that were deleted beyond a connector's position, and calls done.
 func (h *holding) countFor(tp seglog.TopicPartition, id int64, at hold.Position, done func()) {
+	h.count(tp, at.Partition, map[int64]hold.Position{id: at}, done)
+}
+
+// count stores the marks at the log start offset. Without live positions, it also anchors the holds.
+func (h *holding) count(tp seglog.TopicPartition, key hold.Partition, live map[int64]hold.Position, done func()) {
 	p := h.owner.parts[tp]
-	if p == nil || p.phase != phaseOpen || p.key() != at.Partition || p.replica.View().Err != nil {
+	if p == nil || p.phase != phaseOpen || p.key() != key || p.replica.View().Err != nil {
 		done()
 		return
 	}
 	v := p.replica.View()
 	t := newTally(p, v, v.Start, "DeleteRecords", done)
-	t.live = map[int64]hold.Position{id: at}
+	t.live, t.anchors = live, live == nil
 	h.enqueue(t)
 }
 

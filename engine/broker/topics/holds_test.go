@@ -337,6 +337,30 @@ func TestLossesAreCountedExactly(t *testing.T) {
 	}
 }
 
+func TestDeleteRecordsCountsForAHoldWithoutAPosition(t *testing.T) {
+	for _, pause := range []time.Duration{0, 20 * time.Minute} { // retention may unlink the segments first
+		g, _, r := held(t, vfs.NewMem(), 1, map[string]string{"segment.ms": "100", "retention.ms": "-1"})
+		for range 10 {
+			if err := g.record(r, "k", []byte("v")); err != nil {
+				t.Fatal(err)
+			}
+			g.sched.RunFor(time.Second)
+		}
+		g.deleteRecords(r, 2) // as if before the hold
+		for _, cut := range []int64{5, 9} {
+			anchored := false
+			g.topics.AnchorHolds("t", 0, func() { anchored = true })
+			g.until("anchored", func() bool { return anchored })
+			g.deleteRecords(r, cut)
+			g.sched.RunFor(pause)
+		}
+		if next, lost := g.resume(position(hold.Unseen, 0)); next.Offset != 9 || lost != (hold.Loss{Records: 7, Exact: true}) {
+			t.Errorf("after %v, it resumes at %+v with %+v", pause, next, lost)
+		}
+		g.close()
+	}
+}
+
 func TestCompactionWaitsForAHold(t *testing.T) {
 	fs := vfs.NewMem()
 	fs.SetCapacity(1, 16<<20)

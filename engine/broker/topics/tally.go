@@ -19,6 +19,7 @@ type tally struct {
 	view    *replica.View
 	to      int64                   // the records below this offset are deleted
 	deleted bool                    // the whole topic is deleted
+	anchors bool                    // a hold without a position gets a mark, even if it loses nothing
 	live    map[int64]hold.Position // positions that are newer than the stored ones, by hold
 	cause   string                  // for the warning
 	then    func()                  // performs the deletion; called once, on the Topics goroutine
@@ -38,7 +39,8 @@ func (t *tally) run(table *hold.Table, canceled *atomic.Bool, log *slog.Logger) 
 			at = live
 		}
 		from := hold.Anchor(at, table.Marks(h.ID, t.key), t.view.Start, t.to)
-		if from.Offset >= t.to && !t.deleted {
+		anchor := t.anchors && at.Offset == hold.Unseen
+		if from.Offset >= t.to && !t.deleted && !anchor {
 			continue
 		}
 		c := counter{log: t.view.Log, canceled: canceled, mark: from.Skip(min(t.view.Log.FirstOffset(), t.to))}

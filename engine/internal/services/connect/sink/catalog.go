@@ -3,7 +3,6 @@ package sink
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"maps"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
@@ -16,14 +15,11 @@ type catalog struct {
 	client   *kafkaclient.Client
 	selector hold.Selector
 	matcher  *hold.Matcher
-	// checksum changes with the settings that select topics.
-	checksum []byte
 }
 
 // openCatalog returns a catalog whose client the caller must close.
 func openCatalog(env *task.Env) (c *catalog, err error) {
 	c = &catalog{selector: selector(env.Config)}
-	c.checksum = fmt.Appendf(nil, "%08x", crc32.ChecksumIEEE(c.selector.Encode()))
 	if c.matcher, err = c.selector.Compile(); err != nil {
 		return nil, err
 	}

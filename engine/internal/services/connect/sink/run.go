@@ -1,7 +1,6 @@
 package sink
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -52,9 +51,6 @@ type runner struct {
 	lost    int64             // since the connector was created
 	// restoring means that the positions are still those of a backup.
 	restoring bool
-	// selection is the value of selectionKey. Unless it is nil, a partition without a position was
-	// created after the sink selected its topic.
-	selection []byte
 	// sending means that this task needs sendingKey, and crashed that an earlier one has left it and is
 	// not yet accounted for. interrupted means that the last delivery is incomplete.
 	sending, crashed, interrupted bool
@@ -73,9 +69,6 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 		return err
 	}
 	defer r.catalog.client.Close()
-	if !r.restoring && bytes.Equal(env.State.Get(selectionKey), r.catalog.checksum) {
-		r.selection = r.catalog.checksum
-	}
 	r.input = reader.New[*partition](reader.Config{Env: env, Client: r.catalog.client, Holder: env.Holder, Rewind: true})
 	defer r.input.Stop()
 	stored, err := loadTopics(env.State)
@@ -184,10 +177,7 @@ func (r *runner) refresh(ctx context.Context) error {
 	}
 	r.adopt(found) // again, for the topics that were restored or recreated
 	err = cmp.Or(err, r.repair(ctx))
-	if err == nil {
-		r.started, r.selection = true, r.catalog.checksum
-	}
-	if r.crashed {
+	if r.started = r.started || err == nil; r.crashed {
 		r.countCrash(ctx)
 	}
 	return err
@@ -195,10 +185,6 @@ func (r *runner) refresh(ctx context.Context) error {
 
 // adopt adds new topics and partitions, and gives all partitions their leaders.
 func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
-	start := int64(reader.Earliest)
-	if r.selection != nil {
-		start = 0 // unlike Earliest, this counts the records that are already deleted
-	}
 	for name, l := range found {
 		if r.topics[name] == nil {
 			r.topics[name] = newTopic(name, l.ID)
@@ -208,7 +194,7 @@ func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
 		l := found[name]
 		if l != nil && l.ID == t.id {
 			r.env.Meters.UseTopic(name)
-			t.grow(len(l.Leaders), start)
+			t.grow(len(l.Leaders))
 		} else {
 			l = nil
 		}
@@ -274,9 +260,6 @@ func (r *runner) commit(ctx context.Context) error {
 		} else if stored && !set {
 			put[key] = nil
 		}
-	}
-	if !bytes.Equal(r.env.State.Get(selectionKey), r.selection) {
-		put[selectionKey] = r.selection
 	}
 	if len(r.changed)+len(put) == 0 {
 		return nil

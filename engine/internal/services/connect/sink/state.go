@@ -22,8 +22,6 @@ const (
 	// sendingKey exists from the first delivery to a target that is not repeatable, until the task stops
 	// in order. So the next task knows whether it may repeat records.
 	sendingKey = "sending"
-	// selectionKey has catalog.checksum once the sink has a position in every selected partition.
-	selectionKey = "selection"
 )
 
 // topic is the sink's state of one topic.
@@ -74,10 +72,10 @@ func newTopic(name string, id [16]byte) *topic {
 	return &topic{name: name, id: id, stream: rand.Text()}
 }
 
-// grow adds partitions at the given offset until there are n.
-func (t *topic) grow(n int, offset int64) {
+// grow adds partitions without a position until there are n.
+func (t *topic) grow(n int) {
 	for i := len(t.partitions); i < n; i++ {
-		t.partitions = append(t.partitions, &partition{Cursor: reader.NewCursor(t.name, t.id, i, reader.At(offset)), topic: t})
+		t.partitions = append(t.partitions, &partition{Cursor: reader.NewCursor(t.name, t.id, i, reader.At(reader.Earliest)), topic: t})
 	}
 }
 
@@ -132,7 +130,7 @@ func loadTopics(state task.State) (topics []*topic, err error) {
 			return nil, task.Permanent(fmt.Errorf("the stored position in topic %s is invalid; stop the connector and reset its offsets", name))
 		}
 		t := &topic{name: name, id: [16]byte(stored.ID), stream: stored.Stream}
-		t.grow(len(stored.Partitions), reader.Earliest)
+		t.grow(len(stored.Partitions))
 		for i, p := range t.partitions {
 			s := stored.Partitions[i]
 			p.At, p.plannedStream = reader.Stored(s.Offset, -1, s.Records), s.PlannedStream
@@ -193,7 +191,7 @@ func alterOffsets(ctx context.Context, env *task.Env, changes []task.Offset) err
 			topics[name] = newTopic(name, l.ID)
 		}
 		t := topics[name]
-		t.grow(len(l.Leaders), reader.Earliest)
+		t.grow(len(l.Leaders))
 		p := t.partitions[index]
 		p.At = reader.At(offset)
 		p.plan(p.At)

@@ -151,11 +151,8 @@ func (s *session) position(last *checkpoint, applies bool) error {
 			s.env.Log.Warn("the input of a transform is a different topic now; discarding the state", "topic", s.spec.From)
 		}
 		start := reader.At(reader.Earliest)
-		switch recreated := last != nil && last.Topic == s.spec.From; {
-		case !recreated && s.spec.Latest:
+		if s.spec.Latest && (last == nil || last.Topic != s.spec.From) {
 			start = reader.At(reader.Latest)
-		case recreated && len(last.Offsets) > 0 && !last.restored(s.stateID):
-			start = reader.At(0) // unlike Earliest, this counts the records that are already deleted
 		}
 		for _, p := range s.input.partitions {
 			p.At = start
