@@ -1,8 +1,10 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -59,24 +61,50 @@ func (w *Writer) countLost(ctx context.Context, last *Plan) (int64, error) {
 	if err != nil || t.ID != last.TopicID {
 		return 0, err
 	}
-	e := &Evidence{Plan: last}
-	ask := func(q Question) {
-		if e.Err == nil {
-			w.sender.target.Ask(ctx, q, []*Evidence{e})
-		}
-	}
-	ask(AskEnd)
-	if ask(AskProducer); e.Known {
-		return e.behind(batch.AddSequence(last.Sequence, last.Count-1)), e.Err
-	}
-	// The producer has expired, or all of its records are lost.
-	if e.End >= last.End+int64(last.Count) {
-		if ask(AskLog); e.Log != Absent {
-			return 0, e.Err
-		}
-	}
-	return int64(last.Sequence) + int64(last.Count), e.Err
+	e := w.sender.Verify(ctx, []*Plan{last})[0]
+	return e.Lost(), e.Err
 }
+
+// Verify gathers the evidence for Evidence.Lost about delivered batches with distinct destinations.
+// For a plan without records, it asks only for the end offset.
+func (s *Sender) Verify(ctx context.Context, plans []*Plan) (all []*Evidence) {
+	for _, p := range plans {
+		all = append(all, &Evidence{Plan: p})
+	}
+	open := slices.Clone(all)
+	ask := func(q Question, decided func(*Evidence) bool) {
+		open = slices.DeleteFunc(open, decided)
+		if len(open) > 0 {
+			s.target.Ask(ctx, q, open)
+		}
+		failed := map[string]error{} // the target has discarded the metadata of these topics
+		for _, e := range open {
+			failed[e.Plan.Topic] = cmp.Or(failed[e.Plan.Topic], e.Err)
+		}
+		for _, e := range open {
+			e.Err = failed[e.Plan.Topic]
+		}
+	}
+	ask(AskEnd, func(*Evidence) bool { return false })
+	ask(AskProducer, func(e *Evidence) bool { return e.Err != nil || e.Plan.Count == 0 })
+	ask(AskLog, func(e *Evidence) bool { return e.Err != nil || e.Known || e.short() })
+	return all
+}
+
+// Lost returns how many of the producer's records up to a verified batch the partition has lost. An
+// unknown producer has expired, or has lost all its records, so that count is an upper bound.
+func (e *Evidence) Lost() int64 {
+	switch p := e.Plan; {
+	case e.Known:
+		return e.behind(batch.AddSequence(p.Sequence, p.Count-1))
+	case e.short() || e.Log == Absent:
+		return int64(p.Sequence) + int64(p.Count)
+	}
+	return 0
+}
+
+// short reports whether the partition ends too early to have the batch.
+func (e *Evidence) short() bool { return e.End < e.Plan.End+int64(e.Plan.Count) }
 
 // Gap describes acknowledged records that a partition has lost.
 type Gap struct {

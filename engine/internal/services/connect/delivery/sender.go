@@ -49,6 +49,8 @@ type Flight struct {
 	After int64
 	// BaseMax is the highest offset at which a Delivered batch can begin, or negative if unknown.
 	BaseMax int64
+	// BaseMin is the lowest such offset.
+	BaseMin int64
 	// Alone gives the batch a request of its own. ExtraTime extends that request's timeout.
 	Alone     bool
 	ExtraTime time.Duration
@@ -187,7 +189,7 @@ func (s *Sender) conclude(f *Flight, e *Evidence) {
 	case arrived, overtaken:
 		s.Cloned = s.Cloned || f.verdict == overtaken
 		s.delivered(f, e.End)
-		f.BaseMax = e.End - int64(f.Count)
+		f.BaseMin, f.BaseMax = e.Start(), e.End-int64(f.Count)
 	case doubtful:
 		// Counted before it is sent, because the response may be lost. Storing the count also stops an
 		// owner that has been replaced.
@@ -254,7 +256,7 @@ func (s *Sender) settle(f *Flight, ack kafkaclient.Ack) {
 			s.Shared = append(s.Shared, f.Topic)
 		}
 		s.delivered(f, max(ack.Base, 0)+count)
-		f.BaseMax = ack.Base
+		f.BaseMin, f.BaseMax = max(ack.Base, 0), ack.Base
 	case errors.Is(ack.Err, kerr.DuplicateSequenceNumber):
 		if f.verdict == doubtful {
 			s.PossiblyTwice -= count
@@ -276,7 +278,7 @@ func (s *Sender) settle(f *Flight, ack kafkaclient.Ack) {
 }
 
 func (s *Sender) delivered(f *Flight, end int64) {
-	f.Stage, f.Err, f.After, f.BaseMax = Delivered, nil, end, -1
+	f.Stage, f.Err, f.After, f.BaseMin, f.BaseMax = Delivered, nil, end, f.End, -1
 	if w, ok := s.withdrawn[f.Partition]; ok {
 		if others := end - int64(f.Count) - w.end; others >= w.least {
 			s.PossiblyTwice += min(others, w.sum)

@@ -66,7 +66,7 @@ const (
 	// the records that were waiting. Grade: bad.
 	codeRestoreSkipped task.Code = "link-restore-skipped"
 	// A link's target has lost acknowledged records that the link does not copy again by itself, for
-	// example in an unclean leader election, or because an uplink's target topic or cluster was
+	// example in an unclean leader election, or because its target topic or cluster was
 	// replaced. Lower the connector's offsets to copy them again. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
 	// A link has sent records that are older than the target topic's retention, so the target may

@@ -9,6 +9,8 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/task"
+	"cairn/engine/internal/services/connect/task/tasktest"
 )
 
 // appendCopy appends a batch with a record as a link from the given cluster writes it.
@@ -71,6 +73,22 @@ func TestAnEqualValueIsNotAlwaysACopy(t *testing.T) {
 		c.add(test.offset, &have, true)
 		if got := c.take(&delivery.Record{Timestamp: 100, Value: []byte("on")}); got != test.matches || c.foreign != 0 {
 			t.Errorf("%s: the match is %t, and %d records are foreign", name, got, c.foreign)
+		}
+	}
+}
+
+func TestAnotherLinkCanShareTheTarget(t *testing.T) {
+	for _, test := range []struct {
+		topics, template string
+		shares           bool
+	}{
+		{"b", "s.a", true}, {"*", "s.a", true}, {"s.*", "{topic}", true}, {"s", "{topic}.a", true},
+		{"a", "s.a", false}, {"*", "{site}.{topic}", false}, {"b", "{topic}", false}, {"*", "other.{topic}", false},
+	} {
+		env := tasktest.NewEnv(t, Uplink(), map[string]string{"bootstrap.servers": "127.0.0.1:9092", "topics": test.topics, "site": "s", "topic.template": test.template})
+		env.Stored = func(string) []task.Peer { return []task.Peer{{Name: "other", Config: env.Config}} }
+		if got := peerSharesTarget(env, up, &topic{name: "a", target: "s.a"}); got != test.shares {
+			t.Errorf("%+v: got %t", test, got)
 		}
 	}
 }

@@ -137,10 +137,10 @@ func (r *runner) discover(ctx context.Context) error {
 }
 
 // recordSelection updates totals.Selection after a discovery, which is complete if it has adopted
-// every listed topic. A downlink records nothing, because a new ACL can reveal an old topic.
+// every listed topic. An uplink records nothing, because its hold counts deleted records.
 func (r *runner) recordSelection(complete bool) {
 	var checksum uint32
-	if r.direction == up && (complete || r.knowsOlderPartitions()) {
+	if r.direction == down && (complete || r.knowsOlderPartitions()) {
 		checksum = r.selection.checksum
 	}
 	if r.Selection != checksum {
@@ -200,7 +200,7 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 	}
 	*partitions += added
 	t.grow(len(meta.Leaders), r.startOffset(t.name))
-	r.pollDue = r.pollDue || (added > 0 && r.direction == up)
+	r.pollDue = r.pollDue || added > 0
 	r.touch(t.streams[len(t.streams)-added:]...)
 	if t.id == [16]byte{} && meta.ID != t.id {
 		t.id = meta.ID

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
@@ -13,7 +14,7 @@ import (
 // gapDetector reports the acknowledged records that an uplink's target has lost. An uplink does not
 // refill them as a downlink does: its hold has released them, and it may lack the permission to
 // compare. It does not use leader epochs either, because they are reliable only with a metadata
-// request for each batch.
+// request for each batch. For a downlink, it reports only a replaced topic.
 type gapDetector struct {
 	direction direction
 	target    targetCluster
@@ -25,6 +26,9 @@ type gapDetector struct {
 	// touch marks streams for the next write of the state.
 	touch    func(...*stream)
 	incident func(task.Incident)
+	// verifyAt is when all streams are verified again, and retryAt when the unverified ones are.
+	verifyAt, retryAt time.Time
+	retries           int
 }
 
 // checkOffset reports a loss if a delivered flight was stored below the end of an earlier one.
@@ -58,7 +62,7 @@ func (g *gapDetector) checkSequence(ctx context.Context, f *delivery.Flight) {
 // so a topic of this site alone is complete if its partitions end where they did.
 func (g *gapDetector) checkReplacement(ctx context.Context, t *topic) error {
 	sent := slices.DeleteFunc(slices.Clone(t.streams), func(s *stream) bool { return !s.hasSent() })
-	if g.direction == down || len(sent) == 0 {
+	if len(sent) == 0 {
 		return nil
 	}
 	ends, err := g.target.endOffsets(ctx, t)
@@ -73,7 +77,7 @@ func (g *gapDetector) checkReplacement(ctx context.Context, t *topic) error {
 		s.written = 0
 	}
 	g.touch(sent...)
-	if lost > 0 || uncertain {
+	if lost > 0 || (uncertain && g.direction == up) {
 		g.reportGap(lost, fmt.Sprintf("target topic %s was replaced", t.target))
 	}
 	return nil
@@ -107,8 +111,8 @@ func (s *stream) hasSent() bool { return s.partition >= 0 && s.written != 0 && s
 // once. It returns the number of lost offsets.
 func (g *gapDetector) lowerWritten(d delivery.Destination, end int64) (lost int64) {
 	for _, s := range g.streams() {
-		if s.written > end && s.destination() == d {
-			lost, s.written = max(lost, s.written-end), end
+		if s.destination() == d {
+			lost, s.written, s.receipt = max(lost, s.written-end), min(s.written, end), receipt{}
 			g.touch(s)
 		}
 	}

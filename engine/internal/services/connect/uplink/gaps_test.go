@@ -3,11 +3,13 @@ package uplink_test
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
+	"cairn/engine/internal/services/connect/uplink"
 )
 
 // wantIncident fails unless the link has only the given incident, or none if records is 0.
@@ -30,6 +32,8 @@ func TestTargetGaps(t *testing.T) {
 	runScenes(t, map[string]func(*testing.T, *scene){
 		"lower-offset": testLowerOffset, "lower-sequence": testLowerSequence, "idle-topic": testIdleTopicInOtherCluster,
 		"older-copy": replacedTarget("a"), "complete-copy": replacedTarget("a", "b", "c"),
+		"idle-truncated": testIdleTruncatedPartition, "filled-while-stopped": testFilledWhileStopped,
+		"idle-local-topic": testIdleLocalTopicIsDeleted,
 	})
 }
 
@@ -93,4 +97,73 @@ func testIdleTopicInOtherCluster(t *testing.T, s *scene) {
 	s.edge.produce(s.topic, "d")
 	l.await(sent(4))
 	l.wantIncident("link-target-gap", 3)
+}
+
+func testIdleTruncatedPartition(_ *testing.T, s *scene) {
+	state := s.deliverThree().shutDown()
+	s.proxy.set(func() {
+		s.proxy.alter = func(resp kmsg.Response) {
+			if r, ok := resp.(*kmsg.ListOffsetsResponse); ok {
+				r.Topics[0].Partitions[0].Offset = 1
+			}
+		}
+	})
+	l := s.start(state, nil)
+	l.await(says("has lost"))
+	l.wantIncident("link-target-gap", 2)
+}
+
+// The next run has a new producer ID, so its batches would show nothing.
+func testFilledWhileStopped(_ *testing.T, s *scene) {
+	s.edge.create(s.topic, 1)
+	var state *tasktest.State
+	for i, lost := range []int32{0, 0, 2, 0} {
+		s.proxy.set(func() {
+			s.proxy.alter = func(resp kmsg.Response) {
+				if r, ok := resp.(*kmsg.DescribeProducersResponse); ok {
+					for i := range r.Topics[0].Partitions[0].ActiveProducers {
+						r.Topics[0].Partitions[0].ActiveProducers[i].LastSequence -= lost
+					}
+				}
+			}
+		})
+		s.edge.produce(s.topic, "a", "b", "c")
+		l := s.start(state, keyValues{"target.exclusive": "false"})
+		l.await(sent(3 * (i + 1)))
+		l.wantIncident("link-target-gap", int64(lost))
+		state = l.shutDown()
+	}
+}
+
+func testIdleLocalTopicIsDeleted(_ *testing.T, s *scene) {
+	s.typ = uplink.Downlink()
+	s.center.create(s.topic, 1)
+	s.center.produce(s.topic, "a", "b", "c")
+	l := s.start(nil, nil)
+	l.await(sent(3))
+	state := l.shutDown()
+	s.edge.delete(s.topic)
+	l = s.start(state, nil)
+	l.await(says("was replaced"))
+	s.center.produce(s.topic, "d")
+	l.await(sent(4))
+	l.wantIncident("link-target-gap", 3)
+}
+
+func TestDownlinkCountsWhatANewTopicHasDeleted(t *testing.T) {
+	runScenes(t, map[string]func(*testing.T, *scene){"trimmed": func(t *testing.T, s *scene) {
+		s.typ = uplink.Downlink()
+		var state *tasktest.State
+		for i, topic := range []string{"trimmed-before", "trimmed-after"} {
+			s.center.create(topic, 1)
+			s.center.produce(topic, "a", "b", "c")
+			var offsets kadm.Offsets
+			offsets.AddOffset(topic, 0, 2, -1)
+			must(s.center.admin.DeleteRecords(t.Context(), offsets))(t)
+			l := s.start(state, keyValues{"topics": "trimmed-*"})
+			l.await(sent(i + 1))
+			l.wantIncident(task.CodeInputDeleted, int64(2*i))
+			state = l.shutDown()
+		}
+	}})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/settings"
@@ -112,7 +113,7 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 		r.resend(s, unexplained, unmatched)
 		return nil
 	}
-	if r.sharesTarget(r.env.Config, s.topic) {
+	if r.sharesTarget(r.env.Config, s.topic) || peerSharesTarget(r.env, r.direction, s.topic) {
 		r.resend(s, unexplained, "several source topics share that topic, and a copy does not name its source topic")
 		return nil
 	}
@@ -160,6 +161,27 @@ func (st *state) sharesTarget(c settings.Config, t *topic) bool {
 		}
 	}
 	return false
+}
+
+// peerSharesTarget reports whether another link may copy another source topic to the same target
+// topic. It ignores the links' addresses, because different ones can lead to the same cluster.
+func peerSharesTarget(env *task.Env, d direction, t *topic) bool {
+	kind := "downlink"
+	if d == up {
+		kind = "uplink"
+	}
+	return env.Stored != nil && slices.ContainsFunc(env.Stored(kind), func(p task.Peer) bool {
+		return p.Name != env.Name && copiesOtherTopic(p.Config, t.name, t.target)
+	})
+}
+
+// copiesOtherTopic reports whether a link's settings can map a topic other than source to target.
+func copiesOtherTopic(c settings.Config, source, target string) bool {
+	if fixed := targetName(c, "/"); !strings.Contains(fixed, "/") {
+		return fixed == target && !slices.Equal(c.List("topics"), []string{source})
+	}
+	name, copied := remoteNamer(c, down)(target)
+	return copied && name != source
 }
 
 // infer is compare for a target that cannot be read, and has gained so many records.

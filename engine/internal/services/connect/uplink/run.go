@@ -250,6 +250,9 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 	if r.direction == down {
 		r.checkTargets(ctx)
 	}
+	if r.restored == nil {
+		r.gaps.verifyTargets(ctx)
+	}
 	r.publish()
 	return r.transfer(ctx)
 }

@@ -23,9 +23,8 @@ type batchShape struct {
 func (c batchShape) run(t *testing.T, s *scene) {
 	s.typ = uplink.Downlink()
 	s.center.create(s.topic, int32(c.partitions), "max.message.bytes", "8000000")
-	if c.live { // a stream that returns from a failure replaces the long poll, whatever that is bringing
-		s.edge.create(s.topic, int32(c.partitions))
-	}
+	// A topic without a leader fails its stream, which then fetches the same batches again.
+	s.edge.create(s.topic, int32(c.partitions))
 	client := s.center.newClient(kgo.ProducerBatchMaxBytes(8e6), kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	start, total := sync.OnceValue(func() *link { return s.start(nil, nil) }), c.batches*c.records
 	for i, value := range noise(total, c.recordBytes) {

@@ -49,7 +49,7 @@ type totals struct {
 	// Mirrored means that the link has selected the registry's topic while the registry was enabled.
 	// Older releases drop it.
 	Mirrored bool `json:"mirrored,omitempty"`
-	// Selection is selection.checksum once an uplink has followed every selected partition, and
+	// Selection is selection.checksum once a downlink has followed every selected partition, and
 	// otherwise 0. Older releases drop it.
 	Selection uint32 `json:"selection,omitempty"`
 	// Started means that start.from has been applied.
@@ -82,10 +82,11 @@ type chunk struct {
 	Rows     [][]int64 `json:"rows"`
 	// Proofs has reader.Cursor.Proof for each row. Older releases drop it.
 	Proofs [][]int64 `json:"proofs,omitempty"`
-	// They also drop stream.written, overlap.end and refill of each row, and merge.before.
+	// They also drop stream.written, overlap.end, refill and receipt of each row, and merge.before.
 	Written  []int64         `json:"written,omitempty"`
 	Overlaps map[int]int64   `json:"overlaps,omitempty"`
 	Refills  map[int]*refill `json:"refills,omitempty"`
+	Receipts map[int]receipt `json:"receipts,omitempty"`
 	Before   int             `json:"before,omitempty"`
 }
 
@@ -138,6 +139,10 @@ type stream struct {
 	overlap overlap
 	// refill is nil until a downlink has delivered a batch to the target partition.
 	refill *refill
+	// receipt is zero unless an uplink's last batch went to a topic with other producers. unverified
+	// means that verifyTargets has yet to check the stream.
+	receipt    receipt
+	unverified bool
 	// flight, if not nil, holds the records of piece, which begins at the position At.
 	flight *delivery.Flight
 	piece  *piece
@@ -193,7 +198,7 @@ func (st *state) touch(streams ...*stream) {
 func (st *state) unassign(t *topic) {
 	for _, s := range t.streams {
 		if s.partition >= 0 {
-			s.partition, s.written, s.refill = -1, 0, nil
+			s.partition, s.written, s.refill, s.receipt = -1, 0, nil, receipt{}
 		}
 	}
 	t.merge.turns, t.retention = nil, retention{}
@@ -259,6 +264,7 @@ func (st *state) loadChunk(key string, value []byte) error {
 		}
 		s := t.streams[n*chunkPartitions+i]
 		s.load(row, proof)
+		s.receipt = c.Receipts[i]
 		if s.refill = c.Refills[i]; s.refill != nil {
 			s.refill.restartAt(s.refill.Flushed, time.Now())
 		}
@@ -329,13 +335,16 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 		if !slices.ContainsFunc(streams, func(s *stream) bool { return s.dirty }) {
 			continue
 		}
-		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Before: t.merge.before}
+		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Receipts: map[int]receipt{}, Before: t.merge.before}
 		for i, s := range streams {
 			if c.Written = append(c.Written, s.written); s.overlap.end > 0 {
 				c.Overlaps[i] = s.overlap.end
 			}
 			if s.refill != nil {
 				c.Refills[i] = s.refill
+			}
+			if s.receipt != (receipt{}) {
+				c.Receipts[i] = s.receipt
 			}
 			c.Rows, c.Proofs, s.dirty = append(c.Rows, s.row()), append(c.Proofs, s.Proof()), false
 		}

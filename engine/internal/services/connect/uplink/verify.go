@@ -1,0 +1,128 @@
+package uplink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/services/connect/delivery"
+)
+
+// verifyInterval is long because each verification costs an idle, metered link a connection.
+const verifyInterval = 24 * time.Hour
+
+// receipt identifies a delivered batch by its producer ID, producer epoch, sequence number, record
+// count and lowest possible offset. It shows a loss after other producers have filled the offsets.
+type receipt [5]int64
+
+// keepReceipt records a delivered flight, unless the previous receipt has yet to be verified.
+func (g *gapDetector) keepReceipt(s *stream, f *delivery.Flight) {
+	switch {
+	case s.unverified && s.receipt != receipt{}:
+	case g.direction == down || f.Exclusive || f.Producer.ID < 0:
+		s.receipt = receipt{}
+	default:
+		s.receipt = receipt{f.Producer.ID, int64(f.Producer.Epoch), int64(f.Sequence), int64(f.Count), f.BaseMin}
+	}
+}
+
+// lastPlan returns what is known about the stream's last delivered batch.
+func (s *stream) lastPlan() *delivery.Plan {
+	r := s.receipt
+	return &delivery.Plan{
+		Destination: s.destination(), Producer: delivery.Producer{ID: r[0], Epoch: int16(r[1])},
+		Sequence: int32(r[2]), Count: int32(r[3]), End: r[4],
+	}
+}
+
+// verifyTargets finds the losses that no batch would reveal. It runs when the task starts, because
+// the new producer ID has no history, and then daily for the sake of idle partitions.
+func (g *gapDetector) verifyTargets(ctx context.Context) {
+	now := time.Now()
+	if now.Before(g.retryAt) && now.Before(g.verifyAt) {
+		return
+	}
+	all := !now.Before(g.verifyAt)
+	if all {
+		g.verifyAt, g.retries = now.Add(verifyInterval), 0
+	}
+	g.retryAt = now.Add(time.Minute << g.retries)
+	g.retries++
+	var due []*stream
+	for _, s := range g.streams() {
+		s.unverified = (all || s.unverified) && s.hasSent()
+		if s.unverified && s.topic.meta != nil {
+			due = append(due, s)
+		}
+	}
+	if g.target.refresh(ctx, due) == nil {
+		g.verifyPartitions(ctx, g.verifyTopics(ctx, due))
+	}
+}
+
+// verifyTopics checks the replaced target topics, and returns an uplink's streams of the others.
+func (g *gapDetector) verifyTopics(ctx context.Context, due []*stream) (rest []*stream) {
+	for _, streams := range kafkaclient.GroupBy(due, func(s *stream) *topic { return s.topic }) {
+		t := streams[0].topic
+		meta := g.target.Topic(t.target)
+		replaced := errors.Is(meta.Err, kerr.UnknownTopicOrPartition) || (meta.Err == nil && meta.ID != t.targetID)
+		switch {
+		case replaced && !t.inFlight():
+			if g.checkReplacement(ctx, t) != nil {
+				return rest // one timeout stands for the rest
+			}
+		case replaced || meta.Err != nil:
+		case g.direction == up:
+			rest = append(rest, streams...)
+		default:
+			markVerified(streams)
+		}
+	}
+	return rest
+}
+
+// verifyPartitions compares each target partition with the last batch that it has acknowledged.
+func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
+	busy := map[delivery.Destination]bool{} // checkSequence would count the same loss again
+	for _, s := range g.streams() {
+		busy[s.destination()] = busy[s.destination()] || s.flight != nil
+	}
+	due = slices.DeleteFunc(due, func(s *stream) bool { return busy[s.destination()] })
+	slices.SortStableFunc(due, func(a, b *stream) int { return cmp.Compare(b.written, a.written) })
+	groups := kafkaclient.GroupBy(due, (*stream).destination)
+	plans := make([]*delivery.Plan, len(groups))
+	for i, group := range groups {
+		plans[i] = group[0].lastPlan()
+	}
+	for i, e := range g.sender.Verify(ctx, plans) {
+		if e.Err != nil {
+			continue
+		}
+		s := groups[i][0]
+		markVerified(groups[i])
+		lost := e.Lost()
+		if !e.Known && e.End < s.written {
+			lost = s.written - e.End
+		}
+		if lost > 0 {
+			g.lowerWritten(s.destination(), e.End)
+			g.sender.Retire(e.Plan.Partition)
+			g.reportGap(lost, fmt.Sprintf("target partition %s-%d has lost acknowledged records", e.Plan.Topic, e.Plan.Index))
+		} else if !e.Known && s.receipt != (receipt{}) { // searching the log every day would cost too much
+			s.receipt = receipt{}
+			g.touch(s)
+		}
+	}
+}
+
+func markVerified(streams []*stream) {
+	for _, s := range streams {
+		s.unverified = false
+	}
+}
