@@ -66,8 +66,9 @@ type EarlyDeletions struct {
 	// Kept lists the first few directories with logs that the broker has set aside, because they end
 	// before the start of a trimmed leader's log.
 	Kept []string `json:"kept,omitempty"`
-	// Backdated is the number of offsets that retention has deleted on this leader, and whose
-	// timestamps had expired before they were written. BackdatedTopics names the first few topics.
+	// Backdated is the number of offsets that retention has deleted on this leader, or is about to
+	// delete, and whose timestamps had expired before they were written.
+	// BackdatedTopics names the first few topics.
 	Backdated       int64    `json:"backdated,omitempty"`
 	BackdatedTopics []string `json:"backdated_topics,omitempty"`
 	// LastMs is the time of the latest deletion, in Unix milliseconds.

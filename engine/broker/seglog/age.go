@@ -80,11 +80,34 @@ type Backdated struct {
 	Offsets         int64     // how many offsets these records span
 }
 
+// Unreported describes backdated records that Log.RetentionReported has kept.
+type Unreported struct {
+	From, To int64 // the records are in [From, To), possibly among others
+	Offsets  int64 // how many offsets these records span
+}
+
 // aged is the result of time-based retention for a log.
 type aged struct {
 	segments  int               // number of segments to delete, starting with the oldest
 	doubtful  int               // index of the segment whose records must be scanned, or -1
 	backdated map[int]Backdated // by the index of the segment
+	// unreported has an element for each of those segments that must be reported first. Until then,
+	// only the first deletable segments may be deleted.
+	unreported []Unreported
+	deletable  int
+}
+
+// unreportedBelow sums up the unreported segments that end at or below bound. It returns nil if there
+// are none.
+func (a aged) unreportedBelow(bound int64) (sum *Unreported) {
+	var offsets int64
+	for _, u := range a.unreported {
+		if u.To <= bound {
+			offsets += u.Offsets
+			sum = &Unreported{a.unreported[0].From, u.To, offsets}
+		}
+	}
+	return sum
 }
 
 // backdatedIn sums up the backdated records of the first n segments. It returns nil if there are none.
@@ -99,7 +122,7 @@ func (a aged) backdatedIn(n int) (sum *Backdated) {
 	return sum
 }
 
-func (l *Log) aged(now clock.Now) (aged, error) {
+func (l *Log) aged(now clock.Now, reported int64) (aged, error) {
 	out := aged{doubtful: -1}
 	nowMs, retention := now.UnixMilli(), l.cfg.Retention+now.Grace(l.cfg.Retention)
 	for i, s := range l.view.segs {
@@ -137,6 +160,13 @@ func (l *Log) aged(now clock.Now) (aged, error) {
 				}
 				offsets := max(l.view.endOf(i)-max(s.base, l.view.start), 0)
 				out.backdated[i] = Backdated{time.UnixMilli(newest.timestamp), time.UnixMilli(written), offsets}
+				from, to := max(s.base, l.view.start, reported), l.view.endOf(i)
+				if from < to && nowMs-written <= retention.Milliseconds() {
+					out.unreported = append(out.unreported, Unreported{from, to, to - from})
+				}
+			}
+			if len(out.unreported) == 0 {
+				out.deletable = out.segments
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"cairn/platform/clock"
@@ -16,6 +17,8 @@ type Removed struct {
 	// Backdated is set if records were deleted soon after they were written, because their
 	// timestamps were old.
 	Backdated *Backdated
+	// Unreported is set if backdated records must be reported before retention by time deletes them.
+	Unreported *Unreported
 	// Doubt is set if a segment's records must be scanned before retention can decide on it.
 	Doubt *Doubt
 	// Expired is the offset below which Log.Retention would have removed the segments, if its bound has
@@ -34,6 +37,13 @@ type Removed struct {
 // classifyAge describes how a segment's age is determined. A segment whose age is uncertain is
 // returned in Removed.Doubt.
 func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, error) {
+	return l.RetentionReported(now, goodClock, bound, math.MaxInt64)
+}
+
+// RetentionReported is like Retention, but keeps Backdated records at or beyond the reported offset,
+// and returns them in Removed.Unreported. It still removes them for Config.RetentionBytes, and once
+// their segment's last write is older than Config.Retention.
+func (l *Log) RetentionReported(now clock.Now, goodClock bool, bound, reported int64) (Removed, error) {
 	if err := l.usable(); err != nil {
 		return Removed{}, err
 	}
@@ -46,10 +56,10 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 	old := aged{doubtful: -1}
 	if l.cfg.DeleteOld && l.cfg.Retention >= 0 && goodClock {
 		var err error
-		if old, err = l.aged(now); err != nil {
+		if old, err = l.aged(now, reported); err != nil {
 			return Removed{}, err
 		}
-		n = max(n, old.segments)
+		n = max(n, old.deletable)
 	}
 	if l.cfg.DeleteOld && l.cfg.RetentionBytes >= 0 {
 		over := v.Size() - l.cfg.RetentionBytes
@@ -65,12 +75,12 @@ func (l *Log) Retention(now clock.Now, goodClock bool, bound int64) (Removed, er
 		return Removed{StartOffset: v.start}, err
 	}
 	var expired int64
-	if n > 0 && v.endOf(n-1) > bound {
-		expired = v.endOf(n - 1)
+	if due := max(n, old.segments); due > 0 && v.endOf(due-1) > bound {
+		expired = v.endOf(due - 1)
 	}
 	out, err := l.remove(now, n, bound)
 	out.Doubt, out.Expired = doubt, expired
-	out.Backdated = old.backdatedIn(out.Segments)
+	out.Backdated, out.Unreported = old.backdatedIn(out.Segments), old.unreportedBelow(bound)
 	return out, err
 }
 

@@ -143,12 +143,12 @@ func (h *holding) retain(p *part, goodClock bool) {
 	}
 	v := r.View()
 	if floor := h.table().Floor(p.tp.Topic, p.key(), v.Start); v.Err != nil || floor >= v.Start || v.Log.FirstOffset() >= v.Start {
-		r.RetainBelow(goodClock, floor, removed)
+		r.RetainReported(goodClock, floor, h.owner.trimming.reportedTo(p), removed)
 		return
 	}
 	// DeleteRecords has passed a hold. The segments stay until their records are counted.
 	h.enqueue(newTally(p, v, v.Start, "DeleteRecords", func() {
-		r.RetainBelow(goodClock, h.table().Floor(p.tp.Topic, p.key(), v.Start), removed)
+		r.RetainReported(goodClock, h.table().Floor(p.tp.Topic, p.key(), v.Start), h.owner.trimming.reportedTo(p), removed)
 	}))
 }
 

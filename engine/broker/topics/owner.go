@@ -114,6 +114,7 @@ type part struct {
 	diverged    divergence
 	openedEnd   *int64 // the log end offset at startup, if the log was opened then
 	beyondHold  compactedBeyondHold
+	backdated   backdatedReport
 }
 
 // following holds the arguments of the last Deps.Follow call for a partition. The zero value means
@@ -224,7 +225,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			if m.removed.Segments > 0 {
 				o.sweep()
 			}
-			o.trimming.noteBackdated(m.part, m.removed.Backdated)
+			o.trimming.noteBackdated(m.part, m.removed.Unreported)
 			o.scanTimestamps(m.part, m.removed.Doubt)
 		case msgSwept:
 			o.onSwept(m.more)

@@ -82,7 +82,7 @@ func (o *owner) onRemoval(p *part) func(seglog.Removed, error) {
 		if b := removed.Backdated; b != nil {
 			o.warnBackdated(p, b, removed.StartOffset)
 		}
-		if removed.Segments > 0 || removed.Doubt != nil {
+		if removed.Segments > 0 || removed.Doubt != nil || removed.Unreported != nil {
 			o.inbox.Post(message{kind: msgRemoved, part: p, removed: removed})
 		}
 	}

@@ -44,7 +44,7 @@ func TestRetentionLooksAtRecords(t *testing.T) {
 	g := openDirs(t, mem.Mem, mem, 1, []string{"/data"})
 	now := g.sched.Clock().Now().Wall
 	mem.written = now
-	tree := &trimRig{rig: g, znodes: map[string]catalog.Change{}, err: catalog.ErrNoQuorum}
+	tree := &trimRig{rig: g, znodes: map[string]catalog.Change{}}
 	g.topics.trimming.owner.deps.Tree = tree
 	g.feed(append(append([]catalog.Change{g.registration(incarnation)}, g.topic("lying", id(1), 1)...), append(g.topic("clockless", id(2), 1), g.topic("copied", id(3), 1)...)...)...)
 	g.topics.Start()
@@ -63,15 +63,14 @@ func TestRetentionLooksAtRecords(t *testing.T) {
 	write(clockless, claiming(t, batch.None, long, long))
 	// A new replica writes today what is six days old.
 	write(g.leads("copied", id(3)), claiming(t, batch.None, now.Add(-6*24*time.Hour), now.Add(-6*24*time.Hour)))
-	g.sched.RunFor(6 * time.Minute)
+	g.sched.RunFor(11 * time.Minute)
 	if start := clockless.View().Start; start != 1 {
 		t.Errorf("records of 2020 are still there: the log starts at %d", start)
 	}
 	if text := g.log.String(); !strings.Contains(text, "topic=clockless") || !strings.Contains(text, "2020-01-01") {
 		t.Errorf("nobody was told: %s", text)
 	}
-	tree.err = nil
-	g.sched.RunFor(7*24*time.Hour - 7*time.Minute)
+	g.sched.RunFor(7*24*time.Hour - 12*time.Minute)
 	if start := lying.View().Start; start != 0 {
 		t.Error("a record went before its time, because of its header")
 	}

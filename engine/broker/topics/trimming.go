@@ -53,6 +53,7 @@ type trimming struct {
 	// The offsets and topics for catalog.EarlyDeletions.Backdated that are not in the tree yet.
 	backdated       int64
 	backdatedTopics []string
+	backdatedParts  []*part // the partitions that keep those records until then
 
 	removedOffsets, lostOffsets *observe.Counter
 }

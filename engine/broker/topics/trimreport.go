@@ -50,19 +50,6 @@ func (t *trimming) report(usage map[*seglog.Dir]seglog.Usage) {
 	}
 }
 
-// noteBackdated adds records that expired on arrival to the next report. Only the leader counts
-// them, because a follower that catches up also writes records long after their timestamps.
-func (t *trimming) noteBackdated(p *part, b *seglog.Backdated) {
-	if b == nil || b.Offsets == 0 || !p.leading {
-		return
-	}
-	t.backdated += b.Offsets
-	t.backdatedTopics = firstNames(t.backdatedTopics, []string{p.tp.Topic})
-	if t.at == 0 {
-		t.at = max(t.owner.now.Mono, 1)
-	}
-}
-
 // reportReplica updates one replica's entry in next, and adds its new deletions to added.
 func (t *trimming) reportReplica(p *part, usage seglog.Usage, next *catalog.Trims, added *catalog.EarlyDeletions) {
 	o, r, v := t.owner, t.replicas[p.id()], p.replica.View()
@@ -218,10 +205,7 @@ func (t *trimming) onWritten(written *catalog.Trims, added catalog.EarlyDeletion
 		return
 	}
 	t.unsure, t.unlisting, t.kept = false, nil, t.kept[len(added.Kept):]
-	t.backdated -= added.Backdated
-	if t.backdated == 0 {
-		t.backdatedTopics = nil
-	}
+	t.onBackdatedWritten(added.Backdated)
 	t.removedOffsets.Add(int(added.Offsets))
 	t.lostOffsets.Add(int(added.Lost))
 	if !t.waiting || o.stopping != nil {
