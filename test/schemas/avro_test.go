@@ -58,9 +58,9 @@ func (g *avroGenerator) typ(place string, inUnion bool) (any, string) {
 	case kind == "reference" && own > 0:
 		name := g.defined[g.choose(place+"target", own)]
 		return name, name
-	case kind == "logical": // the scale is constant, because cairn compares it and Java does not
+	case kind == "logical": // the scale and the time unit are constant, because cairn compares them and Java does not
 		t = []object{
-			{"type": "int", "logicalType": "date"}, {"type": "long", "logicalType": "timestamp-millis"}, {"type": "string", "logicalType": "uuid"},
+			{"type": "int", "logicalType": "time-millis"}, {"type": "long", "logicalType": "timestamp-millis"}, {"type": "string", "logicalType": "uuid"},
 			{"type": "bytes", "logicalType": "decimal", "precision": 5 + g.choose(place+"precision", 3), "scale": 2},
 		}[g.choose(place+"logical", 4)]
 		return t, t["type"].(string)

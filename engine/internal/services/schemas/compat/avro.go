@@ -14,6 +14,7 @@ import (
 //
 // That class ignores logical types (AVRO-2078), whereas the specification requires two decimals to
 // have the same scale and precision. Only the scale is compared here, because only it changes a value.
+// For the same reason, two dates or times must have the same unit.
 type avroCheck struct {
 	*budget
 	// records has the result of each pair of reader and writer. A pair in progress is compatible.
@@ -44,6 +45,8 @@ func (c avroCheck) check(r, w *schemafmt.AvroType) (reason string) {
 		return fmt.Sprintf("%s has %d bytes for the reader, and %d for the writer", describeAvro(r), r.Size, w.Size)
 	case scalesDiffer(r, w):
 		return fmt.Sprintf("the decimal has scale %d for the reader, and %d for the writer", r.Scale, w.Scale)
+	case unitsDiffer(r, w):
+		return fmt.Sprintf("the reader's %s and the writer's %s have different units", r.Logical, w.Logical)
 	case r.Kind == "enum" && r.EnumDefault == "":
 		return c.checkSymbols(r, w)
 	case r.Kind == "record":
@@ -64,6 +67,11 @@ func (c avroCheck) checkBranches(r, w *schemafmt.AvroType) (reason string) {
 			if branch.Name == w.Name && scalesDiffer(branch, w) {
 				return c.check(branch, w)
 			}
+		}
+	}
+	if timeUnit(w) != "" && c.spend(len(r.Branches)) {
+		if branch := branchForPrimitive(r, w); branch != nil {
+			return c.check(branch, w)
 		}
 	}
 	for _, branch := range r.Branches {
@@ -133,6 +141,41 @@ func avroMatches(r, w *schemafmt.AvroType) bool {
 // scalesDiffer reports whether the reader would misplace the point of the writer's decimal.
 func scalesDiffer(r, w *schemafmt.AvroType) bool {
 	return r.Logical == "decimal" && w.Logical == "decimal" && r.Scale != w.Scale
+}
+
+// unitsDiffer reports whether the reader would take the writer's date or time in another unit.
+func unitsDiffer(r, w *schemafmt.AvroType) bool {
+	read, written := timeUnit(r), timeUnit(w)
+	return read != "" && written != "" && read != written
+}
+
+// timeUnit returns the unit of a date or time, and "" for any other type.
+func timeUnit(t *schemafmt.AvroType) string {
+	switch t.Logical {
+	case "date":
+		return "days"
+	case "time-millis", "timestamp-millis", "local-timestamp-millis":
+		return "millis"
+	case "time-micros", "timestamp-micros", "local-timestamp-micros":
+		return "micros"
+	case "timestamp-nanos", "local-timestamp-nanos":
+		return "nanos"
+	}
+	return ""
+}
+
+// branchForPrimitive returns the branch of the union r that reads the primitive w: the branch of the
+// same kind, or else the first promotion. It returns nil if there is neither.
+func branchForPrimitive(r, w *schemafmt.AvroType) (promotion *schemafmt.AvroType) {
+	for _, branch := range r.Branches {
+		if branch.Kind == w.Kind {
+			return branch
+		}
+		if promotion == nil && avroMatches(branch, w) {
+			promotion = branch
+		}
+	}
+	return promotion
 }
 
 func unqualified(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }

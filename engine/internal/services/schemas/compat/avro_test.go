@@ -33,3 +33,38 @@ func TestDecimalsMustKeepTheirScale(t *testing.T) {
 		}
 	}
 }
+
+func TestTimesMustKeepTheirUnit(t *testing.T) {
+	long := func(logical string) string { return fmt.Sprintf(`{"type":"long","logicalType":%q}`, logical) }
+	union := func(branches ...string) string { return "[" + strings.Join(branches, ",") + "]" }
+	const date, timeMillis = `{"type":"int","logicalType":"date"}`, `{"type":"int","logicalType":"time-millis"}`
+	millis, micros := long("timestamp-millis"), long("timestamp-micros")
+	for _, c := range []struct {
+		reader, writer string
+		refused        bool
+	}{
+		{micros, millis, true},
+		{millis, long("timestamp-nanos"), true},
+		{long("local-timestamp-nanos"), long("local-timestamp-micros"), true},
+		{micros, long("local-timestamp-millis"), true},
+		{long("time-micros"), timeMillis, true},
+		{millis, date, true},
+		{timeMillis, date, true},
+		{union(`"null"`, micros), union(`"null"`, millis), true},
+		{union(`"double"`, micros), millis, true},
+		{union(`"long"`, timeMillis), date, true},
+		{union(millis, `"double"`), date, true},
+		{union(`"double"`, millis), date, false},
+		{union(millis, `"int"`), date, false},
+		{union(millis, date), union(date, millis), false},
+		{long("local-timestamp-millis"), millis, false},
+		{millis, long("date"), false}, // an invalid logical type is ignored
+		{millis, `"long"`, false},
+		{`"long"`, date, false},
+	} {
+		got := Check(parse(t, schemafmt.Avro, c.reader), parse(t, schemafmt.Avro, c.writer))
+		if (got != "") != c.refused || strings.Contains(got, "unit") != c.refused {
+			t.Errorf("reader %s, writer %s: got %q, want refused = %v", c.reader, c.writer, got, c.refused)
+		}
+	}
+}
