@@ -91,7 +91,7 @@ func (l *ledger) startWorker(q *queue, id int, options ...kgo.Opt) {
 				l.onDelivered(r, status)
 				r.Ack(status)
 			}
-			err := client.FlushAcks(ctx)
+			err := harness.FlushAcks(ctx, client)
 			mu.Lock()
 			for _, r := range accepted {
 				if err == nil && succeeded[r.Partition] {

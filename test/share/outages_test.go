@@ -101,6 +101,36 @@ func TestWorkersOutlastAHungNode(t *testing.T) {
 	}
 }
 
+// A worker resumes after the coordinator has failed to store an acknowledgement in time, even if the
+// worker has buffered records and so does not fetch.
+func TestAcknowledgementOutlastsAHungCoordinator(t *testing.T) {
+	const outage = 7 * time.Second // a leader waits 5 s for the coordinator
+	q := startCairn(t, harness.Config{Nodes: 3}).newQueue("jobs", 1)
+	q.place(2)
+	ctx, worker := harness.Context(t), q.connect(kgo.ShareGroup(q.name), kgo.ConsumeTopics(q.name))
+	q.produce("first")
+	harness.Must(t, worker.PollFetches(ctx).Err())
+	q.produce("second")
+	harness.Eventually(t, "the next fetch", func() error {
+		return harness.Expect(worker.BufferedFetchRecords() > 0, "the worker has no buffered record")
+	})
+	flushed := make(chan error, 1)
+	q.Nodes[1].WhilePaused(func() {
+		q.Nodes[2].WhilePaused(func() { // without a majority, no other coordinator is elected
+			worker.MarkAcks(kgo.AckAccept)
+			go func() { flushed <- harness.FlushAcks(ctx, worker) }()
+			time.Sleep(outage)
+		})
+	})
+	harness.Must(t, <-flushed)
+	go func() {
+		for ctx.Err() == nil {
+			worker.PollFetches(ctx) // accepts the records of the previous poll
+		}
+	}()
+	q.awaitFinished()
+}
+
 // reports returns a check that the running nodes report exactly these findings about the queue.
 func (q *queue) reports(want string) func() error {
 	return func() error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,6 +37,8 @@ func (p *producer) submitJob(ctx context.Context, n int) (ledger.Entry, error) {
 type workers struct {
 	mu   sync.Mutex // protects jobs
 	jobs map[string]job
+
+	flushing atomic.Int32 // workers that wait for acknowledgements instead of polling
 }
 
 type job struct {
@@ -63,7 +66,9 @@ func (w *workers) run(ctx context.Context, options []kgo.Opt) error {
 		for _, r := range records {
 			r.Ack(outcomeOf(r))
 		}
-		flushed := client.FlushAcks(ctx) == nil
+		w.flushing.Add(1)
+		flushed := harness.FlushAcks(ctx, client) == nil
+		w.flushing.Add(-1)
 		mu.Lock()
 		for _, r := range records {
 			w.record(r, flushed && confirms(results, r.Partition))
@@ -151,7 +156,7 @@ func (s *site) queueDrained() error {
 	described, err := kadm.NewClient(s.local).DescribeShareGroupOffsets(harness.Context(s.t), shareGroup)
 	offsets := described[shareGroup].Offsets.Sorted()
 	for _, o := range offsets {
-		err = errors.Join(err, o.Err, harness.Expect(o.Lag == 0, "the share group is at %+v", o))
+		err = errors.Join(err, o.Err, harness.Expect(o.Lag == 0, "the share group is at %+v; workers in FlushAcks: %d", o, s.services.workers.flushing.Load()))
 	}
 	return errors.Join(err, described.Error(), harness.Expect(len(offsets) > 0, "the share group has no offsets"))
 }
