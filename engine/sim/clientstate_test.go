@@ -93,8 +93,9 @@ type pin struct {
 // watch checks the accounts, and registers the long-lived producers as connected on every node.
 // Those retry for as long as a fault lasts, which a window of one second would not cover.
 func (c *churn) watch(pinned map[pin]bool) {
+	producers := append(slices.Sorted(maps.Keys(c.w.kafka.ids)), c.w.kafka.events.producerIDs()...)
 	for _, b := range c.budgets {
-		for _, producer := range slices.Sorted(maps.Keys(c.w.kafka.ids)) {
+		for _, producer := range producers {
 			if p := (pin{b, producer}); !pinned[p] {
 				pinned[p] = true
 				b.Connections.Open().Use(producer)

@@ -47,8 +47,14 @@ var tinyKeyIndex = limits.KeyIndex{RunRecords: 8, RunLogBytes: 1 << 20, TableByt
 
 var eventPartition = partitionName{"e", 0}
 
+const eventWriters = 3
+
 // eventKeys is the number of keys. Low numbers are chosen more often.
 const eventKeys = 30
+
+// eventFirstID is the first writer's producer id. It is above the ids that a run gives out, and below
+// churnFirstID.
+const eventFirstID = 1 << 39
 
 type event struct{ key, id, after string }
 
@@ -85,12 +91,23 @@ func startEvents(w *world) *events {
 		return nil
 	}
 	e := &events{w: w, heads: map[string]string{}, offsets: map[string]int64{}, sentAt: map[string]time.Duration{}}
-	for n := range 3 {
+	for n := range eventWriters {
 		x := &eventWriter{kafkaClient: newKafkaClient(w, fmt.Sprint("event writer ", n), 90+n), e: e}
-		x.options = batch.Options{LeaderEpoch: -1, ProducerID: 1<<40 + int64(n), Codec: batch.Codec(n)}
+		x.options = batch.Options{LeaderEpoch: -1, ProducerID: eventFirstID + int64(n), Codec: batch.Codec(n)}
 		x.again(x.create)
 	}
 	return e
+}
+
+// producerIDs returns the producer ids of the writers.
+func (e *events) producerIDs() (ids []int64) {
+	if e == nil {
+		return nil
+	}
+	for n := range int64(eventWriters) {
+		ids = append(ids, eventFirstID+n)
+	}
+	return ids
 }
 
 func (e *events) drain() {
@@ -315,6 +332,9 @@ func (e *events) verifyLog(log []event) {
 				e.w.failf("%+v was acknowledged at offset %d, and is not there", a.events, a.offset)
 			}
 			continue
+		}
+		if offset := slices.Index(log, a.events[0]); offset >= 0 {
+			e.w.failf("%+v was rejected at %v (%s), but is at offset %d", a.events, a.at, a.reason, offset)
 		}
 		// Every cairn-after names a record that was acknowledged before, so only a successor excuses.
 		if !slices.ContainsFunc(a.events, func(v event) bool {
