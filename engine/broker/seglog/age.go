@@ -122,21 +122,21 @@ func (a aged) backdatedIn(n int) (sum *Backdated) {
 	return sum
 }
 
-func (l *Log) aged(now clock.Now, reported int64) (aged, error) {
+func (v *View) aged(now clock.Now, configured time.Duration, reported int64) (aged, error) {
 	out := aged{doubtful: -1}
-	nowMs, retention := now.UnixMilli(), l.cfg.Retention+now.Grace(l.cfg.Retention)
-	for i, s := range l.view.segs {
-		if i == len(l.view.segs)-1 && l.tail.size == 0 {
+	nowMs, retention := now.UnixMilli(), configured+now.Grace(configured)
+	for i, s := range v.segs {
+		if i == len(v.segs)-1 && v.tail.size == 0 {
 			break
 		}
-		newest, err := l.view.newestOf(s)
+		newest, err := v.newestOf(s)
 		if err != nil {
-			return out, l.dir.check("read time index", err)
+			return out, v.log.dir.check("read time index", err)
 		}
 		written := int64(0)
 		if newest.timestamp == batch.NoTimestamp || nowMs-newest.timestamp > retention.Milliseconds() || newest.timestamp > nowMs {
 			if written, err = s.written(); err != nil {
-				return out, l.dir.check("read the modification time of a segment", err)
+				return out, v.log.dir.check("read the modification time of a segment", err)
 			}
 		}
 		known := s.dated.Load()
@@ -154,13 +154,13 @@ func (l *Log) aged(now clock.Now, reported int64) (aged, error) {
 			return out, nil
 		case old:
 			out.segments = i + 1
-			if known && written-newest.timestamp > l.cfg.Retention.Milliseconds() {
+			if known && written-newest.timestamp > configured.Milliseconds() {
 				if out.backdated == nil {
 					out.backdated = map[int]Backdated{}
 				}
-				offsets := max(l.view.endOf(i)-max(s.base, l.view.start), 0)
+				offsets := max(v.endOf(i)-max(s.base, v.start), 0)
 				out.backdated[i] = Backdated{time.UnixMilli(newest.timestamp), time.UnixMilli(written), offsets}
-				from, to := max(s.base, l.view.start, reported), l.view.endOf(i)
+				from, to := max(s.base, v.start, reported), v.endOf(i)
 				if from < to && nowMs-written <= retention.Milliseconds() {
 					out.unreported = append(out.unreported, Unreported{from, to, to - from})
 				}

@@ -56,7 +56,7 @@ func (l *Log) RetentionReported(now clock.Now, goodClock bool, bound, reported i
 	old := aged{doubtful: -1}
 	if l.cfg.DeleteOld && l.cfg.Retention >= 0 && goodClock {
 		var err error
-		if old, err = l.aged(now, reported); err != nil {
+		if old, err = v.aged(now, l.cfg.Retention, reported); err != nil {
 			return Removed{}, err
 		}
 		n = max(n, old.deletable)
