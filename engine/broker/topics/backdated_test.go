@@ -75,3 +75,17 @@ func TestBackdatedRecordsDoNotBlockRetention(t *testing.T) {
 		})
 	}
 }
+
+func TestBackdatedRecordsOfASteadyProducerAreDeleted(t *testing.T) {
+	g := leaderWithoutQuorum(t, vfs.NewMem(), 1)
+	g.err = nil
+	for range 30 {
+		g.writeBackdated()
+		g.sched.RunFor(time.Minute)
+	}
+	if start := g.view().Start; start < 15 {
+		t.Errorf("the log starts at %d of 30", start)
+	}
+	g.wantBackdated(30, 30)
+	g.close()
+}
