@@ -41,7 +41,10 @@ type site struct {
 	keys     map[string]bool
 }
 
-func newSite(t *testing.T) *site {
+func newSite(t *testing.T) *site { return newSiteWithHold(t, "true") }
+
+// newSiteWithHold takes the transform's hold.input.
+func newSiteWithHold(t *testing.T, hold string) *site {
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
@@ -62,7 +65,7 @@ func newSite(t *testing.T) *site {
 	s.startEmpty()
 	s.createInput()
 	s.Create("sink", "http-sink", map[string]string{"url": server.URL, "topics": "in", "format": "raw", "linger.ms": "0"})
-	s.Create("transform", "transform", map[string]string{"from": "in", "to": "out", "jq": "."})
+	s.Create("transform", "transform", map[string]string{"from": "in", "to": "out", "jq": ".", "hold.input": hold})
 	s.produce("1 2")
 	s.want("1 2", "1 2")
 	return s
@@ -205,7 +208,12 @@ func TestTasksContinueWhereALogWasCut(t *testing.T) {
 }
 
 func TestTasksCountDeleteRecordsInAnUnreadTopic(t *testing.T) {
-	s := newSite(t)
+	for _, hold := range []string{"true", "false"} {
+		t.Run("hold="+hold, func(t *testing.T) { testDeleteRecordsInAnUnreadTopic(t, newSiteWithHold(t, hold)) })
+	}
+}
+
+func testDeleteRecordsInAnUnreadTopic(t *testing.T, s *site) {
 	s.set(connect.Paused)
 	s.check(kadm.NewClient(s.Kafka(1)).DeleteTopic(t.Context(), "in"))
 	s.createInput()

@@ -151,8 +151,11 @@ func (s *session) position(last *checkpoint, applies bool) error {
 			s.env.Log.Warn("the input of a transform is a different topic now; discarding the state", "topic", s.spec.From)
 		}
 		start := reader.At(reader.Earliest)
-		if s.spec.Latest && (last == nil || last.Topic != s.spec.From) {
+		switch recreated := last != nil && last.Topic == s.spec.From; {
+		case !recreated && s.spec.Latest:
 			start = reader.At(reader.Latest)
+		case recreated && len(last.Offsets) > 0 && !last.restored(s.stateID) && !s.env.Config.Bool(HoldSetting):
+			start = reader.At(0) // without a hold, only this counts the records that are already deleted
 		}
 		for _, p := range s.input.partitions {
 			p.At = start
