@@ -61,23 +61,26 @@ func (w *Writer) countLost(ctx context.Context, last *Plan) (int64, error) {
 	if err != nil || t.ID != last.TopicID {
 		return 0, err
 	}
-	e := w.sender.Verify(ctx, []*Plan{last})[0]
+	e := w.sender.Verify(ctx, []*Plan{last}, func() bool { return true })[0]
 	return e.Lost(), e.Err
 }
 
+var errPostponed = errors.New("the search of the log is postponed")
+
 // Verify gathers the evidence for Evidence.Lost about delivered batches with distinct destinations.
-// For a plan without records, it asks only for the end offset.
-func (s *Sender) Verify(ctx context.Context, plans []*Plan) (all []*Evidence) {
+// For a plan without records, it asks only for the end offset. Searching a log is expensive, so the
+// remaining searches fail once maySearch returns false.
+func (s *Sender) Verify(ctx context.Context, plans []*Plan, maySearch func() bool) (all []*Evidence) {
 	for _, p := range plans {
 		all = append(all, &Evidence{Plan: p})
 	}
 	open := slices.Clone(all)
+	failed := map[string]error{} // the target has discarded the metadata of these topics
 	ask := func(q Question, decided func(*Evidence) bool) {
 		open = slices.DeleteFunc(open, decided)
 		if len(open) > 0 {
 			s.target.Ask(ctx, q, open)
 		}
-		failed := map[string]error{} // the target has discarded the metadata of these topics
 		for _, e := range open {
 			failed[e.Plan.Topic] = cmp.Or(failed[e.Plan.Topic], e.Err)
 		}
@@ -87,7 +90,16 @@ func (s *Sender) Verify(ctx context.Context, plans []*Plan) (all []*Evidence) {
 	}
 	ask(AskEnd, func(*Evidence) bool { return false })
 	ask(AskProducer, func(e *Evidence) bool { return e.Err != nil || e.Plan.Count == 0 })
-	ask(AskLog, func(e *Evidence) bool { return e.Err != nil || e.Known || e.short() })
+	for _, e := range open {
+		switch {
+		case e.Err != nil || e.Known || e.short():
+		case failed[e.Plan.Topic] != nil || !maySearch():
+			e.Err = errPostponed
+		default:
+			s.target.Ask(ctx, AskLog, []*Evidence{e})
+			failed[e.Plan.Topic] = e.Err
+		}
+	}
 	return all
 }
 

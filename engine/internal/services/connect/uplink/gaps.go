@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/servicekit/kafkaclient"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 )
@@ -25,7 +26,11 @@ type gapDetector struct {
 	streams func() []*stream
 	// touch marks streams for the next write of the state.
 	touch    func(...*stream)
+	unassign func(*topic)
 	incident func(task.Incident)
+	config   settings.Config
+	// hasAllowance reports whether the monthly allowance has bytes left.
+	hasAllowance func() bool
 	// verifyAt is when all streams are verified again, and retryAt when the unverified ones are.
 	verifyAt, retryAt time.Time
 	retries           int

@@ -33,7 +33,7 @@ func TestTargetGaps(t *testing.T) {
 		"lower-offset": testLowerOffset, "lower-sequence": testLowerSequence, "idle-topic": testIdleTopicInOtherCluster,
 		"older-copy": replacedTarget("a"), "complete-copy": replacedTarget("a", "b", "c"),
 		"idle-truncated": testIdleTruncatedPartition, "filled-while-stopped": testFilledWhileStopped,
-		"idle-local-topic": testIdleLocalTopicIsDeleted,
+		"idle-local-topic": testIdleLocalTopicIsDeleted, "former-target": testFormerTargetIsDeleted,
 	})
 }
 
@@ -148,6 +148,20 @@ func testIdleLocalTopicIsDeleted(_ *testing.T, s *scene) {
 	s.center.produce(s.topic, "d")
 	l.await(sent(4))
 	l.wantIncident("link-target-gap", 3)
+}
+
+func testFormerTargetIsDeleted(_ *testing.T, s *scene) {
+	s.typ = uplink.Downlink()
+	s.center.create(s.topic, 1)
+	s.center.produce(s.topic, "a", "b", "c")
+	l := s.start(nil, nil)
+	l.await(sent(3))
+	state := l.shutDown()
+	s.edge.delete(s.topic)
+	s.center.produce(s.topic, "d")
+	l = s.start(state, keyValues{"topic.template": "new.{topic}"})
+	l.await(sent(4))
+	l.wantIncident("link-target-gap", 0)
 }
 
 func TestDownlinkCountsWhatANewTopicHasDeleted(t *testing.T) {

@@ -124,6 +124,8 @@ type topic struct {
 	window   *window
 	guesses  int
 	learned  time.Time
+	// targetMissing means that the last verification has not found the target topic.
+	targetMissing bool
 }
 
 // stream is a source partition.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,9 @@ import (
 
 // verifyInterval is long because each verification costs an idle, metered link a connection.
 const verifyInterval = 24 * time.Hour
+
+// searchTime is how long searches of the target's logs may delay the transfer in one round.
+const searchTime = 5 * time.Second
 
 // receipt identifies a delivered batch by its producer ID, producer epoch, sequence number, record
 // count and lowest possible offset. It shows a loss after other producers have filled the offsets.
@@ -56,7 +60,7 @@ func (g *gapDetector) verifyTargets(ctx context.Context) {
 	g.retries++
 	var due []*stream
 	for _, s := range g.streams() {
-		s.unverified = (all || s.unverified) && s.hasSent()
+		s.unverified = (all || s.unverified) && s.hasSent() && s.topic.target == targetName(g.config, s.topic.name)
 		if s.unverified && s.topic.meta != nil {
 			due = append(due, s)
 		}
@@ -71,12 +75,13 @@ func (g *gapDetector) verifyTopics(ctx context.Context, due []*stream) (rest []*
 	for _, streams := range kafkaclient.GroupBy(due, func(s *stream) *topic { return s.topic }) {
 		t := streams[0].topic
 		meta := g.target.Topic(t.target)
-		replaced := errors.Is(meta.Err, kerr.UnknownTopicOrPartition) || (meta.Err == nil && meta.ID != t.targetID)
+		replaced := g.replaced(t, meta)
 		switch {
 		case replaced && !t.inFlight():
 			if g.checkReplacement(ctx, t) != nil {
 				return rest // one timeout stands for the rest
 			}
+			g.unassign(t)
 		case replaced || meta.Err != nil:
 		case g.direction == up:
 			rest = append(rest, streams...)
@@ -85,6 +90,17 @@ func (g *gapDetector) verifyTopics(ctx context.Context, due []*stream) (rest []*
 		}
 	}
 	return rest
+}
+
+// replaced reports whether a target topic has a new ID or is missing. A remote broker that has just
+// started may know no topics, so only the second such response in a row counts.
+func (g *gapDetector) replaced(t *topic, meta *kafkaclient.Topic) bool {
+	confirmed := t.targetMissing || g.direction == down
+	t.targetMissing = errors.Is(meta.Err, kerr.UnknownTopicOrPartition)
+	if meta.Err != nil {
+		return t.targetMissing && confirmed
+	}
+	return meta.ID != t.targetID && meta.ID != [16]byte{} && t.targetID != [16]byte{}
 }
 
 // verifyPartitions compares each target partition with the last batch that it has acknowledged.
@@ -100,12 +116,15 @@ func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 	for i, group := range groups {
 		plans[i] = group[0].lastPlan()
 	}
-	for i, e := range g.sender.Verify(ctx, plans) {
+	firstSearch := sync.OnceValue(time.Now)
+	maySearch := func() bool { return time.Since(firstSearch()) < searchTime && g.hasAllowance() }
+	for i, e := range g.sender.Verify(ctx, plans, maySearch) {
 		if e.Err != nil {
 			continue
 		}
 		s := groups[i][0]
 		markVerified(groups[i])
+		g.retries = 0
 		lost := e.Lost()
 		if !e.Known && e.End < s.written {
 			lost = s.written - e.End
