@@ -81,12 +81,6 @@ func (l *Log) RetentionReported(now clock.Now, goodClock bool, bound, reported i
 	out, err := l.remove(now, n, bound)
 	out.Doubt, out.Expired = doubt, expired
 	out.Backdated, out.Unreported = old.backdatedIn(out.Segments), old.unreportedBelow(bound)
-	if u := out.Unreported; err == nil && u != nil && u.To == l.tail.next && l.tail.size > 0 {
-		// Later records must not join these, or the segment would never be reported completely.
-		if err = l.roll(now, u.To); errors.Is(err, ErrFull) {
-			err = nil
-		}
-	}
 	return out, err
 }
 
