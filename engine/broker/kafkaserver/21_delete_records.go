@@ -42,9 +42,16 @@ func (s *Server) handle21DeleteRecords(r *request) {
 			partition: func(j int) (int32, *int16) { return in[j].Partition, &out[j].ErrorCode },
 			ask: func(j int, leader Replica, done func()) {
 				ctx := r.context()
-				remove := func() { s.deleteRecords(ctx, leader, in[j].Offset, &out[j], done) }
+				remove := func(anchored bool) {
+					if anchored {
+						s.deleteRecords(ctx, leader, in[j].Offset, &out[j], done)
+						return
+					}
+					out[j].ErrorCode = kerr.LeaderNotAvailable.Code // clients retry
+					done()
+				}
 				if s.deps.AnchorHolds == nil {
-					remove()
+					remove(true)
 					return
 				}
 				s.deps.AnchorHolds(req.Topics[i].Topic, in[j].Partition, remove)

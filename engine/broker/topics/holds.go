@@ -55,19 +55,19 @@ func (t *Topics) Expired(topic catalog.UUID, partition int32) int64 {
 
 // AnchorHolds stores a mark at the log start offset for each hold that has no position in a partition
 // yet. Without that mark, records that DeleteRecords then deletes would seem older than the hold. The
-// done callback is called once, on any goroutine, even if the mark could not be stored.
-func (t *Topics) AnchorHolds(topic string, partition int32, done func()) {
+// done callback is called once, on any goroutine. The deletion must not proceed unless anchored is true.
+func (t *Topics) AnchorHolds(topic string, partition int32, done func(anchored bool)) {
 	if r, err := t.Lookup(topic, partition); err == nil {
 		for _, at := range t.Holds().On(topic, hold.Partition{TopicID: r.TopicID(), Index: partition}) {
 			if at.Offset == hold.Unseen {
 				// The callback may wait for a busy replica, which the Topics goroutine must not do.
-				anchored := func() { t.holding.owner.deps.Runtime.Spawn("delete records", done, nil) }
+				anchored := func(ok bool) { t.holding.owner.deps.Runtime.Spawn("delete records", func() { done(ok) }, nil) }
 				t.holding.post(func() { t.holding.count(r.TopicPartition(), at.Partition, nil, anchored) })
 				return
 			}
 		}
 	}
-	done()
+	done(true)
 }
 
 func (h *holdTable) publish() {
@@ -184,18 +184,19 @@ func (h *holding) close(p *part, done func(error)) {
 
 // countFor counts the records that were deleted beyond a connector's position, and calls done.
 func (h *holding) countFor(tp seglog.TopicPartition, id int64, at hold.Position, done func()) {
-	h.count(tp, at.Partition, map[int64]hold.Position{id: at}, done)
+	h.count(tp, at.Partition, map[int64]hold.Position{id: at}, func(bool) { done() })
 }
 
 // count stores the marks at the log start offset. Without live positions, it also anchors the holds.
-func (h *holding) count(tp seglog.TopicPartition, key hold.Partition, live map[int64]hold.Position, done func()) {
+func (h *holding) count(tp seglog.TopicPartition, key hold.Partition, live map[int64]hold.Position, done func(stored bool)) {
 	p := h.owner.parts[tp]
 	if p == nil || p.phase != phaseOpen || p.key() != key || p.replica.View().Err != nil {
-		done()
+		done(false)
 		return
 	}
 	v := p.replica.View()
-	t := newTally(p, v, v.Start, "DeleteRecords", done)
+	t := newTally(p, v, v.Start, "DeleteRecords", nil)
+	t.then = func() { done(t.stored) }
 	t.live, t.anchors = live, live == nil
 	h.enqueue(t)
 }
@@ -236,7 +237,7 @@ func (h *holding) post(f func()) { h.owner.inbox.Post(message{kind: msgHolds, se
 func (h *holding) onCounted() {
 	o := h.owner
 	if h.counting = false; o.stopping != nil {
-		h.proceed()
+		h.proceed(false)
 		o.finishStop()
 		return
 	}
@@ -255,7 +256,7 @@ func (h *holding) onCounted() {
 		if err != nil {
 			o.deps.Observer.Log.Warn("cannot store the count of deleted unsent records; will retry", "error", err)
 		}
-		h.post(h.proceed)
+		h.post(func() { h.proceed(err == nil) })
 	})
 }
 
@@ -279,10 +280,11 @@ func (h *holding) warn(t *tally) {
 	}
 }
 
-func (h *holding) proceed() {
+func (h *holding) proceed(stored bool) {
 	all := h.running
 	h.running, h.busy = nil, false
 	for _, t := range all {
+		t.stored = stored
 		t.then()
 	}
 }
@@ -295,6 +297,6 @@ func (h *holding) stop() {
 	}
 	h.queue = nil
 	if !h.counting {
-		h.proceed()
+		h.proceed(false)
 	}
 }

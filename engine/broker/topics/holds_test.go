@@ -339,7 +339,7 @@ func TestLossesAreCountedExactly(t *testing.T) {
 
 func TestDeleteRecordsCountsForAHoldWithoutAPosition(t *testing.T) {
 	for _, pause := range []time.Duration{0, 20 * time.Minute} { // retention may unlink the segments first
-		g, _, r := held(t, vfs.NewMem(), 1, map[string]string{"segment.ms": "100", "retention.ms": "-1"})
+		g, tree, r := held(t, vfs.NewMem(), 1, map[string]string{"segment.ms": "100", "retention.ms": "-1"})
 		for range 10 {
 			if err := g.record(r, "k", []byte("v")); err != nil {
 				t.Fatal(err)
@@ -347,9 +347,16 @@ func TestDeleteRecordsCountsForAHoldWithoutAPosition(t *testing.T) {
 			g.sched.RunFor(time.Second)
 		}
 		g.deleteRecords(r, 2) // as if before the hold
+		tree.err = errors.New("no quorum")
+		for range 2 { // the second attempt finds the mark in memory
+			refused := false
+			g.topics.AnchorHolds("t", 0, func(ok bool) { refused = !ok })
+			g.until("refused", func() bool { return refused })
+		}
+		tree.err = nil
 		for _, cut := range []int64{5, 9} {
 			anchored := false
-			g.topics.AnchorHolds("t", 0, func() { anchored = true })
+			g.topics.AnchorHolds("t", 0, func(ok bool) { anchored = ok })
 			g.until("anchored", func() bool { return anchored })
 			g.deleteRecords(r, cut)
 			g.sched.RunFor(pause)

@@ -26,6 +26,7 @@ type tally struct {
 
 	marks  []hold.Mark
 	losers []string // the names of the holds that lose records
+	stored bool     // the marks are in the tree
 }
 
 func newTally(p *part, v *replica.View, to int64, cause string, then func()) *tally {
