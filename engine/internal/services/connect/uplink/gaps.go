@@ -20,8 +20,6 @@ type gapDetector struct {
 	direction direction
 	target    targetCluster
 	sender    *delivery.Sender
-	// exclusive means that the settings give this site its own target topics.
-	exclusive bool
 	// streams returns those of the selected topics, by topic and partition. Discovery changes them.
 	streams func() []*stream
 	// touch marks streams for the next write of the state.
@@ -75,7 +73,7 @@ func (g *gapDetector) checkReplacement(ctx context.Context, t *topic) error {
 		return err
 	}
 	var lost int64
-	uncertain := !g.exclusive || slices.Contains(g.sender.Shared, t.target)
+	uncertain := !exclusive(g.config) || slices.Contains(g.sender.Shared, t.target)
 	for _, s := range sent {
 		uncertain = uncertain || s.written == unknownOffset
 		lost += g.lowerWritten(s.destination(), ends[s.partition])

@@ -161,7 +161,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	}
 	r.link = link{counter: traffic.NewCounter(&env.Meters.NetworkBytes), saved: r.Usage.Bytes}
 	r.gaps = gapDetector{
-		direction: d, target: r.target, sender: r.sender, exclusive: exclusive(c),
+		direction: d, target: r.target, sender: r.sender,
 		streams: func() []*stream { return r.streams }, touch: r.touch, unassign: r.unassign, incident: r.incident,
 		config: c, hasAllowance: func() bool { r.account(); return r.allowance() != 0 },
 	}
