@@ -60,7 +60,13 @@ func TestWorkersOutlastAHungNode(t *testing.T) {
 				q.CLI("group", "alter", group, "--config", "share.auto.offset.reset=earliest")
 			}
 			var latest atomic.Value
-			library := s.connect(kgo.ShareGroup("jobs"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(500*time.Millisecond))
+			options := []kgo.Opt{kgo.ShareGroup("jobs"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(500 * time.Millisecond)}
+			if role == "both" {
+				// With its default, franz-go can miss the limit before it contacts any healthy node.
+				// docs/reference/queues.md states that, and recommends this option.
+				options = append(options, kgo.RequestTimeoutOverhead(5*time.Second))
+			}
+			library := s.connect(options...)
 			go func() {
 				for t.Context().Err() == nil {
 					for _, r := range library.PollFetches(t.Context()).Records() {
