@@ -83,6 +83,21 @@ func TestMQTTAQueueOfUnwantedMessagesIsReported(t *testing.T) {
 	n.awaitConnectorStatus("c", "mqtt-queue-crowded")
 }
 
+func TestMQTTSourceCountsWhatTheBrokerDrops(t *testing.T) {
+	eachMQTTVersion(t, func(t *testing.T, version string) {
+		m, n := startMosquitto(t, "max_queued_messages 1000"), startNode(t, "")
+		n.CLI("connect", "create", "c", "--type", "mqtt-source", m.url(), version, "mqtt.topics=a", "topic=in")
+		n.awaitConnectorStatus("c", `"connected":true`)
+		n.Cluster.Kill()
+		m.publish(strings.Join(decimals(0, 1700), "\n")+"\n", "-t", "a", "-l")
+		n.Cluster.Start()
+		n.await("in", func(all []*kgo.Record) bool { return len(all) >= 1000 })
+		m.publish("", "-t", "a", "-m", "last")
+		all := n.await("in", func(all []*kgo.Record) bool { return slices.Contains(recordValues(all), "last") })
+		n.awaitConnectorStatus("c", "mqtt-broker-dropped", strconv.Itoa(1701-len(all))+" records may be missing")
+	})
+}
+
 func TestMQTTSourceCountsWhatACrashRepeats(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		const messages = 10_000

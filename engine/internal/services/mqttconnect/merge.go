@@ -9,7 +9,7 @@ import (
 )
 
 // A merged subscription prevents copies, but the messages that it adds take room in the broker's
-// queue, whose overflow nothing reports. So with mergeAuto, a source gives it up once those messages
+// queue, which may then overflow. So with mergeAuto, a source gives it up once those messages
 // exceed the wanted ones by surplusMax. Copies are the lesser harm, because they are counted.
 const (
 	mergeAuto  = "auto"

@@ -114,9 +114,11 @@ type source struct {
 	// The goroutine of run owns the fields below.
 	copies       copies
 	handover     handover
-	surplus      int       // of unwanted messages over wanted ones
-	resumed      time.Time // when a connection last found its session
-	redelivering bool      // a message that is marked as a duplicate may have been stored
+	packetIDs    packetIDs
+	overflowDue  <-chan time.Time // nil without an unreported gap
+	surplus      int              // of unwanted messages over wanted ones
+	resumed      time.Time        // when a connection last found its session
+	redelivering bool             // a message that is marked as a duplicate may have been stored
 }
 
 func newSource(b *broker, to destination, target string) *source {
@@ -194,6 +196,7 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknow
 	if s.copies.reconnect(); client.SessionPresent {
 		s.resumed = time.Now()
 	}
+	s.packetIDs = packetIDs{}
 	s.subscriptions.resume(client)
 	s.env.Go(&group, func() {
 		if s.prepare != nil {
@@ -208,16 +211,22 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknow
 	for ctx.Err() == nil && client.Err() == nil {
 		select {
 		case d := <-client.Deliveries():
+			s.checkOverflow(client, d)
 			pending <- s.store(d) // the client's window leaves room
+		case <-s.overflowDue:
+			s.reportOverflow()
 		case <-client.Done():
 		case <-ctx.Done():
 		}
 	}
 	for range len(client.Deliveries()) { // the broker will send the others again
-		if d := <-client.Deliveries(); d.QoS == 0 {
+		d := <-client.Deliveries()
+		s.checkOverflow(client, d)
+		if d.QoS == 0 {
 			pending <- s.store(d)
 		}
 	}
+	s.reportOverflow()
 	close(pending)
 	return <-result
 }

@@ -112,6 +112,8 @@ type Delivery struct {
 	Duplicate bool
 	// Subscription is the identifier of the subscription that has matched, or 0.
 	Subscription int
+	// PacketID is 0 for QoS 0.
+	PacketID uint16
 
 	cost int // its share of the window
 	ack  func()

@@ -116,6 +116,9 @@ func (in *inlet) nextPublish(first byte, size int) ([]byte, error) {
 	}
 	const duplicateFlag = 1 << 3
 	d := &Delivery{cost: kept, Duplicate: first&duplicateFlag != 0, Truncated: size > in.cfg.PacketBytesMax}
+	if len(id) > 0 {
+		d.PacketID = binary.BigEndian.Uint16(id)
+	}
 	if in.cfg.Version == V5 {
 		d.Subscription, d.Fault = readProperties(rest)
 	}

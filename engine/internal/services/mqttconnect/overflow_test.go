@@ -1,0 +1,64 @@
+package mqttconnect
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"cairn/engine/internal/services/mqttconnect/mqttclient"
+)
+
+func TestPacketIDsCountWhatABrokerDrops(t *testing.T) {
+	for seed := range uint64(50) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var p packetIDs
+		sequence, copiesMax, want := math.MaxUint16-r.IntN(300), r.IntN(3), 0
+		for i := range 1000 {
+			skipped := r.IntN(copiesMax + 1)
+			if i >= consecutiveMin && r.IntN(100) == 0 {
+				skipped = copiesMax + 1 + r.IntN(60_000)
+				want += skipped
+			}
+			sequence += 1 + skipped
+			p.observe(&mqttclient.Delivery{PacketID: p.last - 5, Duplicate: true}, copiesMax)
+			p.observe(&mqttclient.Delivery{}, copiesMax) // QoS 0
+			p.observe(&mqttclient.Delivery{PacketID: uint16(sequence%math.MaxUint16) + 1}, copiesMax)
+			if got := p.skipped; got != want {
+				t.Fatalf("seed %d: %d are counted before message %d, want %d", seed, got, i, want)
+			}
+		}
+	}
+}
+
+func TestOtherPacketIDsShowNoGap(t *testing.T) {
+	for seed := range uint64(10) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var inFlight []uint16
+		for name, next := range map[string]func(i int) uint16{
+			"random":      func(int) uint16 { return uint16(r.IntN(math.MaxUint16)) + 1 },
+			"small range": func(i int) uint16 { return uint16(i%500) + 1 },
+			"wraps to 2":  func(i int) uint16 { return uint16(i%500) + 2 },
+			"reordered":   func(i int) uint16 { return uint16(i^(i/500)) + 1 },
+			"lowest free": func(int) uint16 {
+				if len(inFlight) == 300 {
+					inFlight = inFlight[1+r.IntN(300):]
+				}
+				id := uint16(1)
+				for slices.Contains(inFlight, id) {
+					id++
+				}
+				inFlight = append(inFlight, id)
+				return id
+			},
+		} {
+			var p packetIDs
+			for i := range 1000 {
+				p.observe(&mqttclient.Delivery{PacketID: next(i)}, 0)
+			}
+			if p.skipped != 0 {
+				t.Fatalf("seed %d, %s: %d are counted", seed, name, p.skipped)
+			}
+		}
+	}
+}
