@@ -9,13 +9,13 @@ cairn=$(realpath "${1:?usage: import.sh CAIRN_BINARY}")
 versions=${ZOOKEEPER_VERSIONS:-3.8.4 3.9.5}
 (cd "$root" && go build -o "$work/carry" ./test/conformance/zookeeper/carry)
 
-# zookeeper VERSION DIR [SNAPCOUNT] starts a real ZooKeeper on DIR/data. It sets port and server_id.
+# zookeeper VERSION DIR [SNAPCOUNT [SETTING…]] starts a real ZooKeeper on DIR/data. It sets port and server_id.
 zookeeper() {
 	ZOOKEEPER_VERSION=$1
 	jars commons-cli:commons-cli:1.5.0 io.dropwizard.metrics:metrics-core:4.1.12.1 org.xerial.snappy:snappy-java:1.1.10.5
 	port=$(free_port)
 	mkdir -p "$2"
-	printf '%s\n' tickTime=500 "dataDir=$2/data" "clientPort=$port" clientPortAddress=127.0.0.1 admin.enableServer=false >"$2/zoo.cfg"
+	printf '%s\n' tickTime=500 "dataDir=$2/data" "clientPort=$port" clientPortAddress=127.0.0.1 admin.enableServer=false "${@:4}" >"$2/zoo.cfg"
 	java -Xmx128m -Dzookeeper.extendedTypesEnabled=true -Dzookeeper.preAllocSize=64 -Dzookeeper.snapCount="${3:-1000}" \
 		-cp "$classpath" org.apache.zookeeper.server.quorum.QuorumPeerMain "$2/zoo.cfg" >>"$2/log" 2>&1 &
 	server_id=$!
@@ -46,8 +46,9 @@ counts_are_true() {
 
 # written VERSION DIR writes a tree to a real ZooKeeper, which dies by kill -9 twice, amid its snapshots.
 written() {
-	zookeeper "$1" "$2" && "$work/carry" write "127.0.0.1:$port" && killed "$server_id"
-	zookeeper "$1" "$2" 60 && "$work/carry" change "127.0.0.1:$port" && print_tree "127.0.0.1:$port" "$2/tree" && killed "$server_id"
+	local lasting=(minSessionTimeout=600000 maxSessionTimeout=600000) # the ephemerals must outlive a slow restart
+	zookeeper "$1" "$2" 1000 "${lasting[@]}" && "$work/carry" write "127.0.0.1:$port" && killed "$server_id"
+	zookeeper "$1" "$2" 60 "${lasting[@]}" && "$work/carry" change "127.0.0.1:$port" && print_tree "127.0.0.1:$port" "$2/tree" && killed "$server_id"
 }
 
 # box DATA [FLAG…] starts a cairn without Kafka. It sets zookeeper, http and cairn_id, as start_cairn does.
