@@ -266,6 +266,9 @@ func (k *kafka) deletedAt(box uint64, p partitionName) int64 {
 
 func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 	p := nameOf(r)
+	if v.Leader && v.Err == nil { // a scrub also reports the partitions that k.truth lacks
+		k.w.faults.logs.elected(b, p)
+	}
 	t := k.truth[p]
 	if t == nil || v.Err != nil {
 		return
@@ -277,7 +280,6 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 			k.w.failf("%v: boxes %d and %d lead in epoch %d", p, other, b.id, v.LeaderEpoch)
 		}
 		t.leaders[v.LeaderEpoch] = b.id
-		k.w.faults.logs.elected(b, p)
 		if v.LeaderEpoch == slices.Max(slices.Collect(maps.Keys(t.leaders))) && v.Start < t.deleted {
 			k.w.failf("%v: box %d leads in epoch %d from %d on, and everything before %d was deleted", p, b.id, v.LeaderEpoch, v.Start, t.deleted)
 		}
