@@ -98,6 +98,22 @@ func TestMQTTSourceCountsWhatTheBrokerDrops(t *testing.T) {
 	})
 }
 
+func TestMQTTSourceRemembersPacketIDsAcrossRestarts(t *testing.T) {
+	m, n := startMosquitto(t, "max_queued_messages 50"), startNode(t, "")
+	n.CLI("connect", "create", "c", "--type", "mqtt-source", m.url(), "mqtt.topics=a", "topic=in")
+	n.awaitConnectorStatus("c", `"connected":true`)
+	stored := 0
+	for i, count := range []int{45, 500, 1} {
+		n.CLI("connect", "pause", "c")
+		m.awaitTrace("Received DISCONNECT from cairn", i+1)
+		m.publish(strings.Repeat("m\n", count), "-t", "a", "-l")
+		n.CLI("connect", "resume", "c")
+		stored += min(count, 50)
+		n.await("in", func(all []*kgo.Record) bool { return len(all) >= stored })
+	}
+	n.awaitConnectorStatus("c", "450 records may be missing")
+}
+
 func TestMQTTSourceCountsWhatACrashRepeats(t *testing.T) {
 	eachMQTTVersion(t, func(t *testing.T, version string) {
 		const messages = 10_000

@@ -31,6 +31,8 @@ type handover struct {
 	QoS0 bool `json:"qos0,omitempty"`
 	// Copies is copies.open.
 	Copies []copySet `json:"copies,omitempty"`
+	// PacketIDs is stored only by a clean stop, and removed before the next message.
+	PacketIDs packetIDs `json:"packet_ids,omitzero"`
 }
 
 // takeOver continues from the previous task, or from a backup.
@@ -44,7 +46,7 @@ func (s *source) takeOver() error {
 			return err
 		}
 	}
-	s.copies.open = s.handover.Copies
+	s.copies.open, s.packetIDs = s.handover.Copies, s.handover.PacketIDs
 	return s.interrupted()
 }
 
@@ -68,7 +70,7 @@ func (s *source) arrived(d *mqttclient.Delivery, stored bool) error {
 			Text: s.Name + " sent them again, because a crash or a broken connection left them unacknowledged"})
 	}
 	qos0 := s.handover.QoS0 || d.QoS == 0 && !d.Retain && stored
-	if s.handover.Unacknowledged && s.handover.QoS0 == qos0 && s.handover.Copies == nil {
+	if s.handover.Unacknowledged && s.handover.QoS0 == qos0 && s.handover.Copies == nil && s.handover.PacketIDs.Last == 0 {
 		return nil
 	}
 	s.handover = handover{Unacknowledged: true, QoS0: qos0}
@@ -77,7 +79,7 @@ func (s *source) arrived(d *mqttclient.Delivery, stored bool) error {
 
 // handOver records a clean stop, in which every stored message was acknowledged.
 func (s *source) handOver() error {
-	s.handover = handover{Unacknowledged: s.redelivering, Copies: s.copies.open}
+	s.handover = handover{Unacknowledged: s.redelivering, Copies: s.copies.open, PacketIDs: s.packetIDs.reconnected(true)}
 	return s.saveHandover()
 }
 

@@ -21,37 +21,59 @@ const consecutiveMin = 90
 // reorderTime is how long a gap may still be filled. mochi-mqtt and FlashMQ can send IDs out of order.
 const reorderTime = 3 * time.Second
 
-// packetIDs finds gaps in the packet IDs of one connection. It is pure.
+// packetIDs finds gaps in the packet IDs of a session. It is pure.
 //
 // MQTT does not report an overflow, and lets a broker choose any unused ID. However, Mosquitto
 // increments the session's ID before it tries to queue a message (subs__send in src/subs.c).
 type packetIDs struct {
-	last        uint16
-	consecutive int  // stays at consecutiveMin, because an overloaded broker drops again and again
-	irregular   bool // the broker reorders or reuses IDs, so its gaps mean nothing
-	skipped     int  // the sum of the unreported gaps, each modulo 65,535
+	Last uint16 `json:"last"`
+	// Consecutive stays at consecutiveMin, because an overloaded broker drops again and again.
+	Consecutive int `json:"consecutive"`
+	// Lasting means that the IDs have continued across a reconnection. Aedes starts at a random ID.
+	Lasting bool `json:"lasting,omitempty"`
+
+	continuing bool // this connection has had a new message
+	irregular  bool // the broker reorders or reuses IDs, so its gaps mean nothing
+	skipped    int  // the sum of the unreported gaps, each modulo 65,535
+}
+
+// reconnected returns the state for the next connection.
+func (p *packetIDs) reconnected(sessionPresent bool) packetIDs {
+	if !sessionPresent || p.irregular {
+		return packetIDs{}
+	}
+	return packetIDs{Last: p.Last, Consecutive: p.Consecutive, Lasting: p.Lasting}
 }
 
 // observe takes the next message. Mosquitto also skips an ID for each copy that it suppresses, so up
 // to copiesMax IDs are no gap.
 func (p *packetIDs) observe(d *mqttclient.Delivery, copiesMax int) {
-	if d.PacketID == 0 || d.Duplicate || p.irregular {
+	if d.PacketID == 0 || p.irregular {
 		return
 	}
-	gap := (int(d.PacketID) - int(p.last) - 1 + math.MaxUint16) % math.MaxUint16
+	gap := (int(d.PacketID) - int(p.Last) - 1 + math.MaxUint16) % math.MaxUint16
+	if d.Duplicate {
+		if p.Last != 0 && gap <= copiesMax { // the previous connection ended before it arrived
+			p.Last = d.PacketID
+		}
+		return
+	}
 	switch {
-	case p.last == 0 || gap <= copiesMax:
-		p.consecutive = min(p.consecutive+1, consecutiveMin)
+	case p.Last == 0:
+		p.Consecutive = 1
+	case gap <= copiesMax:
+		p.Consecutive, p.Lasting = min(p.Consecutive+1, consecutiveMin), p.Lasting || !p.continuing
 	case d.PacketID <= 2: // the lowest free ID, or an early wraparound, after which Artemis omits 1
 		p.irregular, p.skipped = true, 0
-	case p.consecutive < consecutiveMin:
-		p.consecutive = 1
+	case p.Consecutive < consecutiveMin, !p.continuing && !p.Lasting:
+		p.Consecutive = 1
 	case p.skipped > 0 && gap >= math.MaxUint16-limits.MQTTInFlightMax: // a step back into a gap
 		p.irregular, p.skipped = true, 0
+	case !p.continuing && gap >= math.MaxUint16-2*limits.MQTTInFlightMax: // sent again without the flag
 	default:
 		p.skipped += gap
 	}
-	p.last = d.PacketID
+	p.Last, p.continuing = d.PacketID, true
 }
 
 // checkOverflow schedules a report if the broker has dropped messages before this one.

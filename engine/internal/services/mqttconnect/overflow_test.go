@@ -15,13 +15,16 @@ func TestPacketIDsCountWhatABrokerDrops(t *testing.T) {
 		var p packetIDs
 		sequence, copiesMax, want := math.MaxUint16-r.IntN(300), r.IntN(3), 0
 		for i := range 1000 {
+			if i%50 == 49 {
+				p, want = p.reconnected(true), 0
+			}
 			skipped := r.IntN(copiesMax + 1)
 			if i >= consecutiveMin && r.IntN(100) == 0 {
 				skipped = copiesMax + 1 + r.IntN(60_000)
 				want += skipped
 			}
 			sequence += 1 + skipped
-			p.observe(&mqttclient.Delivery{PacketID: p.last - 5, Duplicate: true}, copiesMax)
+			p.observe(&mqttclient.Delivery{PacketID: p.Last - 5, Duplicate: true}, copiesMax)
 			p.observe(&mqttclient.Delivery{}, copiesMax) // QoS 0
 			p.observe(&mqttclient.Delivery{PacketID: uint16(sequence%math.MaxUint16) + 1}, copiesMax)
 			if got := p.skipped; got != want {
@@ -59,6 +62,20 @@ func TestOtherPacketIDsShowNoGap(t *testing.T) {
 			if p.skipped != 0 {
 				t.Fatalf("seed %d, %s: %d are counted", seed, name, p.skipped)
 			}
+		}
+	}
+}
+
+func TestANewSequenceForEachConnectionShowsNoGap(t *testing.T) {
+	var p packetIDs
+	for _, first := range []uint16{500, 9000, 3000, 1, 700} {
+		p = p.reconnected(true)
+		p.observe(&mqttclient.Delivery{PacketID: p.Last + 1, Duplicate: true}, 0)
+		for i := range uint16(200) {
+			p.observe(&mqttclient.Delivery{PacketID: first + i}, 0)
+		}
+		if p.skipped != 0 {
+			t.Fatalf("%d are counted before ID %d", p.skipped, first)
 		}
 	}
 }

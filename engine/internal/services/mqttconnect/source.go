@@ -196,7 +196,7 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknow
 	if s.copies.reconnect(); client.SessionPresent {
 		s.resumed = time.Now()
 	}
-	s.packetIDs = packetIDs{}
+	s.packetIDs = s.packetIDs.reconnected(client.SessionPresent)
 	s.subscriptions.resume(client)
 	s.env.Go(&group, func() {
 		if s.prepare != nil {
