@@ -41,20 +41,7 @@ func (s *Server) handle21DeleteRecords(r *request) {
 			name: req.Topics[i].Topic, count: len(in), needs: acl.Delete, refuse: deletable,
 			partition: func(j int) (int32, *int16) { return in[j].Partition, &out[j].ErrorCode },
 			ask: func(j int, leader Replica, done func()) {
-				ctx := r.context()
-				remove := func(anchored bool) {
-					if anchored {
-						s.deleteRecords(ctx, leader, in[j].Offset, &out[j], done)
-						return
-					}
-					out[j].ErrorCode = kerr.LeaderNotAvailable.Code // clients retry
-					done()
-				}
-				if s.deps.AnchorHolds == nil {
-					remove(true)
-					return
-				}
-				s.deps.AnchorHolds(req.Topics[i].Topic, in[j].Partition, remove)
+				s.deleteCounted(r.context(), leader, req.Topics[i].Topic, in[j].Offset, &out[j], done)
 			},
 		}
 	}, func() { s.deletedEverywhere(r, req.TimeoutMillis, resp) })
@@ -99,6 +86,26 @@ func deletable(t *catalog.Topic) int16 {
 		return kerr.PolicyViolation.Code
 	}
 	return codeNone
+}
+
+// deleteCounted deletes records between two marks, which count them for connectors without a position.
+// Retention would store the second mark too, but a backup may come first.
+func (s *Server) deleteCounted(ctx context.Context, leader Replica, topic string, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, done func()) {
+	anchor := s.deps.AnchorHolds
+	if anchor == nil {
+		s.deleteRecords(ctx, leader, offset, out, done)
+		return
+	}
+	anchor(topic, out.Partition, func(anchored bool) {
+		if !anchored {
+			out.ErrorCode = kerr.LeaderNotAvailable.Code // clients retry
+			done()
+			return
+		}
+		s.deleteRecords(ctx, leader, offset, out, func() {
+			anchor(topic, out.Partition, func(bool) { done() })
+		})
+	})
 }
 
 func (s *Server) deleteRecords(ctx context.Context, leader Replica, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, done func()) {

@@ -82,7 +82,7 @@ type Deps struct {
 	// expires. In the callback, late[i] is true if starts[i] is not yet durable on all those
 	// replicas. AwaitStarts is nil if there are no other nodes.
 	AwaitStarts func(ctx context.Context, starts []LogStart, wait time.Duration, done func(late []bool))
-	// AnchorHolds precedes DeleteRecords, so that connectors can count what they lose. It calls the
+	// AnchorHolds surrounds DeleteRecords, so that connectors can count what they lose. It calls the
 	// done callback once, on any goroutine, with false if nothing may be deleted. It may be nil.
 	AnchorHolds func(topic string, partition int32, done func(anchored bool))
 	// CheckHanging calls coordinator.Transactions.CheckHanging on the given broker. If it is nil,

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,6 +129,28 @@ func TestARestoredConnectorResumes(t *testing.T) {
 	to.Open(1)
 	if run = to.next(); string(run.State.Get("line")) != "12" || run.State.Get(task.RestoredKey) == nil || run.Origin != original.ClusterID {
 		t.Fatalf("the connector of cairn.toml has the keys %q and the origin %s", run.State.Keys(), run.Origin)
+	}
+}
+
+func TestABackupKeepsTheLossOfAConnectorThatHasNeverRun(t *testing.T) {
+	from, ctx := newRig(t, 1, nil), t.Context()
+	kafka := from.Kafka(1)
+	_, err := kadm.NewClient(kafka).CreateTopic(ctx, 1, 1, nil, "held")
+	from.ok(err)
+	_, err = from.Runtime(1).Create(ctx, "a", map[string]string{task.TypeSetting: "once"}, connect.Paused)
+	from.ok(err)
+	for range 5 {
+		from.ok(kafka.ProduceSync(ctx, &kgo.Record{Topic: "held"}).FirstErr())
+	}
+	_, err = kadm.NewClient(kafka).DeleteRecords(ctx, kadm.OffsetsList{{Topic: "held", At: 3}}.Offsets())
+	from.ok(err)
+	for range 2 { // the next backup does not count them again
+		to := startRig(t, 1, nil)
+		to.post("/restore", "application/octet-stream", from.post("/backup", "application/json", []byte("{}")))
+		to.Await(1, "a", func(s connect.Status) bool {
+			return slices.ContainsFunc(s.Findings, func(f task.Finding) bool { return f.Code == "input-deleted-before-backup" && f.Records == 3 })
+		})
+		from = to
 	}
 }
 

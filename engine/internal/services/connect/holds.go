@@ -75,11 +75,15 @@ func (r *Runtime) addBacklog(ctx context.Context, c *connector, t *TaskStatus) {
 		return // the status is useful without it
 	}
 	t.Counters.BacklogRecords, t.Counters.BacklogBytes = backlog.Offsets, backlog.Bytes
+	bound := ""
+	if c.Restored { // its hold has no positions until it runs
+		bound = "up to "
+	}
 	if backlog.Offsets > 0 {
-		t.Summary = fmt.Sprintf("retention keeps %s for it", plural.Count(backlog.Offsets, "unsent record"))
+		t.Summary = fmt.Sprintf("retention keeps %s for it", bound+plural.Count(backlog.Offsets, "unsent record"))
 	}
 	if backlog.Lost > 0 {
 		t.Findings = append(t.Findings, task.Finding{Code: codeBacklogDeleted, Bad: true, Records: backlog.Lost,
-			Text: plural.Count(backlog.Lost, "unsent record") + " had to be deleted while it was not running"})
+			Text: bound + plural.Count(backlog.Lost, "unsent record") + " had to be deleted while it was not running"})
 	}
 }

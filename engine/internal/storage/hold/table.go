@@ -232,3 +232,18 @@ func (t *Table) Deleted(hold int64) map[Partition]string {
 	}
 	return all
 }
+
+// LostUnseen returns how many records the named hold has lost in partitions in which it has no
+// position. Only the marks show those losses.
+func (t *Table) LostUnseen(name string) (records int64) {
+	h := t.Named(name)
+	if h == nil {
+		return 0
+	}
+	for key, marks := range t.index {
+		if at := h.Positions.Of(key.partition); key.hold == h.ID && at.Offset == Unseen {
+			records += Anchor(at, marks, 0, Free).Records
+		}
+	}
+	return records
+}

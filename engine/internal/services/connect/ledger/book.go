@@ -69,6 +69,13 @@ func (b Book) add(i task.Incident) (added int64, changed bool) {
 	return added, true
 }
 
+// With returns a copy of the book with one more incident.
+func (b Book) With(i task.Incident) Book {
+	next := b.Merged(nil)
+	next.add(i)
+	return next
+}
+
 // Merged returns the later entry of each code in two versions of a book. In a tie, b wins.
 func (b Book) Merged(other Book) Book {
 	merged := Book{}

@@ -25,6 +25,7 @@ type Backup struct{}
 
 // Read implements ownstate.Part.
 func (Backup) Read(t *znode.Tree) (all []archive.Znode) {
+	holds := readHolds(t)
 	for _, name := range slices.Sorted(slices.Values(connectorNames(t))) {
 		definition, stat, _ := t.Peek(Definitions + "/" + name)
 		secrets, _, _ := t.Peek(Secrets + "/" + name)
@@ -35,6 +36,10 @@ func (Backup) Read(t *znode.Tree) (all []archive.Znode) {
 			}
 			return true
 		})
+		if lost := holds.LostUnseen(name); lost > 0 {
+			p := RestoredPath(name, 0, IncidentsName) // a connector with a hold has a single task
+			rows[p] = withLoss(rows[p], lost)
+		}
 		rows[Definitions+"/"+name], rows[Secrets+"/"+name] = definition, secrets
 		for _, p := range slices.Sorted(maps.Keys(rows)) {
 			all = append(all, archive.Znode{Path: p, Data: rows[p]})

@@ -222,7 +222,7 @@ func (st *status) report() task.Report {
 		findings = append(findings, task.Finding{Code: codeDiskFilling, Bad: true, Text: disk + "; then unsent records are deleted, or writes refused (cairn.full)"})
 	}
 	if unseen := d.Lost - v.Lost; unseen > 0 {
-		findings = append(findings, task.Finding{Code: codeBacklogDeleted, Bad: true, Text: plural.Count(unseen, "unsent record") + " had to be deleted; restore the link or add disk space"})
+		findings = append(findings, task.Finding{Code: codeBacklogDeleted, Bad: true, Text: plural.Count(unseen, "unsent record") + " had to be deleted; restore the link, and add disk space if the disk is full"})
 	}
 	switch backlog := plural.Count(d.BacklogRecords, "record") + " to send"; {
 	case d.BacklogRecords == 0:
