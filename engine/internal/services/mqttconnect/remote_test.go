@@ -132,15 +132,20 @@ func TestSourceCountsOnlyFaults(t *testing.T) {
 		t.Skip("too slow for -short")
 	}
 	cluster, present := connecttest.Start(t, connecttest.Options{}), make(chan byte, 1)
+	var hung sync.Mutex // the broker stops reading at an acknowledgement while this is locked
 	url := serve(t, func(c net.Conn, p packets.Packet) bool {
 		switch p := p.(type) {
 		case *packets.Connect:
 			if p.ClientID != "cairn-original-test" {
 				t.Errorf("the client ID is %s", p.ClientID)
 			}
-			_, _ = c.Write([]byte{0x20, 3, <-present, 0, 0, 0x3A, 6, 0, 1, 'a', 0, 1, 0, 0x32, 6, 0, 1, 'a', 0, 2, 0})
+			_, _ = c.Write([]byte{0x20, 3, <-present, 0, 0})
 		case *packets.Subscribe:
 			_, _ = c.Write([]byte{0x90, 4, 0, byte(p.PacketID), 0, 1})
+			_, _ = c.Write([]byte{0x3A, 6, 0, 1, 'a', 0, 1, 0, 0x32, 6, 0, 1, 'a', 0, 2, 0})
+		case *packets.Puback:
+			hung.Lock()
+			defer hung.Unlock()
 		}
 		return true
 	})
@@ -165,6 +170,12 @@ func TestSourceCountsOnlyFaults(t *testing.T) {
 	}
 	run(0, false)
 	run(1, true)
+	run(1, false, "mqtt-redelivered")
+	func() {
+		hung.Lock()
+		defer hung.Unlock()
+		run(1, false)
+	}()
 	run(1, false, "mqtt-redelivered")
 	run(0, false, "mqtt-session-lost")
 	if err := state.Commit(t.Context(), task.Change{Put: map[string][]byte{task.RestoredKey: {1}}}); err != nil {

@@ -167,6 +167,7 @@ func (s *source) run(ctx context.Context) error {
 			acknowledged := s.receive(ctx, client)
 			err = client.Err()
 			if client.Close(); err == nil && acknowledged {
+				s.redelivering = s.redelivering || !client.Confirmed()
 				return errors.Join(ctx.Err(), s.handOver())
 			}
 			if err := s.interrupted(); err != nil {

@@ -230,3 +230,7 @@ func (c *Client) Close() {
 	c.protocol.disconnect()
 	c.conn.fail(errClosed)
 }
+
+// Confirmed reports, after Close, whether the broker has read all acknowledgements. A broker shows
+// that by closing the connection in response to DISCONNECT.
+func (c *Client) Confirmed() bool { return c.conn.left.Load() || !c.conn.delivered.Load() }

@@ -33,6 +33,8 @@ type conn struct {
 
 	received                    atomic.Int64 // bytes
 	pinging, leaving, delivered atomic.Bool
+	// left means that the broker has closed the connection after Client.Close began.
+	left atomic.Bool
 
 	dirty  chan struct{}
 	mu     sync.Mutex // protects writer
@@ -62,6 +64,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.inlet.Read(p)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errBrokerClosed
+		c.left.Store(c.leaving.Load())
 	}
 	return n, err
 }
@@ -104,7 +107,9 @@ func (c *conn) Close() error {
 	c.inlet.window.close()
 	if c.leaving.Load() && c.delivered.Load() {
 		// Closing with unread data resets the connection, and the broker loses the last acknowledgements.
-		_, _ = io.Copy(io.Discard, c.Conn)
+		if _, err := io.Copy(io.Discard, c.Conn); err == nil {
+			c.left.Store(true)
+		}
 	}
 	return c.Conn.Close()
 }
