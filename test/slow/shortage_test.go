@@ -5,7 +5,9 @@ package slow
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -62,7 +64,7 @@ func (w *wideTopic) send(bytes int) {
 func awaitHarmlessAdvice(t *testing.T, n *harness.Node, want string) {
 	t.Helper()
 	harness.Eventually(t, fmt.Sprintf("%q from the doctor of node %d", want, n.ID), func() error {
-		text, err := n.Get("/doctor")
+		text, err := doctorReport(n)
 		if strings.Contains(string(text), "topic recover") {
 			t.Fatalf("doctor suggests a destructive command: %s", text)
 		}
@@ -71,6 +73,17 @@ func awaitHarmlessAdvice(t *testing.T, n *harness.Node, want string) {
 		}
 		return err
 	})
+}
+
+// doctorReport does not use Node.Get, which gives up while doctor still waits for another node.
+func doctorReport(n *harness.Node) ([]byte, error) {
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Get("http://" + n.HTTP + "/doctor")
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	return io.ReadAll(response.Body)
 }
 
 func TestFewDescriptors(t *testing.T) {
@@ -105,7 +118,7 @@ func TestNoDescriptorAtAll(t *testing.T) {
 	release := n.ExhaustDescriptors()
 	w.send(600 << 10) // rolls each segment, so the other nodes must take over
 	awaitHarmlessAdvice(t, c.Nodes[1], "out of file descriptors")
-	if text, err := c.Nodes[1].Get("/doctor"); err != nil || strings.Contains(string(text), "no leader") {
+	if text, err := doctorReport(c.Nodes[1]); err != nil || strings.Contains(string(text), "no leader") {
 		t.Errorf("the node must keep leading its partition without another replica: %v %s", err, text)
 	}
 	release()
