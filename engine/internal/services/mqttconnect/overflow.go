@@ -18,6 +18,9 @@ const codeBrokerDropped task.Code = "mqtt-broker-dropped"
 // 100, the default queue length of Mosquitto 1.
 const consecutiveMin = 90
 
+// resentMax is how far an ID can lie behind the last one because acknowledgements were lost.
+const resentMax = 2 * limits.MQTTInFlightMax
+
 // reorderTime is how long a gap may still be filled. mochi-mqtt and FlashMQ can send IDs out of order.
 const reorderTime = 3 * time.Second
 
@@ -52,28 +55,26 @@ func (p *packetIDs) observe(d *mqttclient.Delivery, copiesMax int) {
 		return
 	}
 	gap := (int(d.PacketID) - int(p.Last) - 1 + math.MaxUint16) % math.MaxUint16
-	if d.Duplicate {
-		if p.Last != 0 && gap <= copiesMax { // the previous connection ended before it arrived
-			p.Last = d.PacketID
-		}
-		return
-	}
+	back := math.MaxUint16 - gap
 	switch {
+	case d.Duplicate && (p.continuing || p.Last == 0 || back <= resentMax): // it has arrived before
+		return
 	case p.Last == 0:
 		p.Consecutive = 1
 	case gap <= copiesMax:
-		p.Consecutive, p.Lasting = min(p.Consecutive+1, consecutiveMin), p.Lasting || !p.continuing
+		p.Consecutive = min(p.Consecutive+1, consecutiveMin)
+		p.Lasting = p.Lasting || (!p.continuing && !d.Duplicate)
 	case d.PacketID <= 2: // the lowest free ID, or an early wraparound, after which Artemis omits 1
 		p.irregular, p.skipped = true, 0
 	case p.Consecutive < consecutiveMin, !p.continuing && !p.Lasting:
 		p.Consecutive = 1
-	case p.skipped > 0 && gap >= math.MaxUint16-limits.MQTTInFlightMax: // a step back into a gap
+	case !p.continuing && back <= resentMax: // sent again without the flag
+	case back <= consecutiveMin, p.skipped > 0 && back <= resentMax: // reordered
 		p.irregular, p.skipped = true, 0
-	case !p.continuing && gap >= math.MaxUint16-2*limits.MQTTInFlightMax: // sent again without the flag
 	default:
 		p.skipped += gap
 	}
-	p.Last, p.continuing = d.PacketID, true
+	p.Last, p.continuing = d.PacketID, !d.Duplicate
 }
 
 // checkOverflow schedules a report if the broker has dropped messages before this one.

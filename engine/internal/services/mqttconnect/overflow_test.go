@@ -79,3 +79,22 @@ func TestANewSequenceForEachConnectionShowsNoGap(t *testing.T) {
 		}
 	}
 }
+
+func TestPacketIDsAfterAReconnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		duplicates, fresh []uint16
+		copiesMax, want   int
+	}{
+		"a wraparound among duplicates": {duplicates: []uint16{32766, 32767, 1, 2, 3}, fresh: []uint16{4}},
+		"a gap among duplicates":        {duplicates: []uint16{32765, 32766, 32777, 32778}, fresh: []uint16{32779}, want: 10},
+		"reordered, with overlaps":      {fresh: []uint16{32767, 32769, 32768, 32770}, copiesMax: 1},
+	} {
+		p := packetIDs{Last: 32766, Consecutive: consecutiveMin, Lasting: true}
+		for i, id := range slices.Concat(c.duplicates, c.fresh) {
+			p.observe(&mqttclient.Delivery{PacketID: id, Duplicate: i < len(c.duplicates)}, c.copiesMax)
+		}
+		if p.skipped != c.want {
+			t.Errorf("%s: %d are counted, want %d", name, p.skipped, c.want)
+		}
+	}
+}
