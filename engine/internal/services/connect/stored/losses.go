@@ -31,5 +31,6 @@ func withLoss(incidents []byte, records int64) []byte {
 	var book ledger.Book
 	_ = json.Unmarshal(incidents, &book) // the task may have none
 	return Marshal(book.With(task.Incident{Code: codeDeletedBeforeBackup, Effect: task.Gap, Records: records,
-		Text: "they were deleted before the backup, while the connector was not reading their partitions"}))
+		Text: "they were deleted before the backup, while the connector was not reading their partitions; " +
+			"it may have delivered some before an earlier restore or a change of its offsets"}))
 }
