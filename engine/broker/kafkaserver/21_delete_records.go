@@ -41,7 +41,7 @@ func (s *Server) handle21DeleteRecords(r *request) {
 			name: req.Topics[i].Topic, count: len(in), needs: acl.Delete, refuse: deletable,
 			partition: func(j int) (int32, *int16) { return in[j].Partition, &out[j].ErrorCode },
 			ask: func(j int, leader Replica, done func()) {
-				s.deleteCounted(r.context(), leader, req.Topics[i].Topic, in[j].Offset, &out[j], done)
+				s.deleteRecords(r.context(), leader, req.Topics[i].Topic, in[j].Offset, &out[j], done)
 			},
 		}
 	}, func() { s.deletedEverywhere(r, req.TimeoutMillis, resp) })
@@ -88,13 +88,17 @@ func deletable(t *catalog.Topic) int16 {
 	return codeNone
 }
 
-// deleteCounted deletes records between two marks, which count them for connectors without a position.
+// deleteRecords deletes records between two marks, which count them for connectors without a position.
 // Retention would store the second mark too, but a backup may come first.
-func (s *Server) deleteCounted(ctx context.Context, leader Replica, topic string, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, done func()) {
+func (s *Server) deleteRecords(ctx context.Context, leader Replica, topic string, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, done func()) {
+	if offset < -1 {
+		out.ErrorCode = kerr.OffsetOutOfRange.Code
+		done()
+		return
+	}
 	anchor := s.deps.AnchorHolds
 	if anchor == nil {
-		s.deleteRecords(ctx, leader, offset, out, done)
-		return
+		anchor = func(_ string, _ int32, done func(bool)) { done(true) }
 	}
 	anchor(topic, out.Partition, func(anchored bool) {
 		if !anchored {
@@ -102,23 +106,12 @@ func (s *Server) deleteCounted(ctx context.Context, leader Replica, topic string
 			done()
 			return
 		}
-		s.deleteRecords(ctx, leader, offset, out, func() {
+		leader.DeleteRecords(ctx, offset, func(logStart int64, err error) {
+			out.ErrorCode = s.codeOf(err)
+			if err == nil {
+				out.LowWatermark = logStart
+			}
 			anchor(topic, out.Partition, func(bool) { done() })
 		})
-	})
-}
-
-func (s *Server) deleteRecords(ctx context.Context, leader Replica, offset int64, out *kmsg.DeleteRecordsResponseTopicPartition, done func()) {
-	if offset < -1 {
-		out.ErrorCode = kerr.OffsetOutOfRange.Code
-		done()
-		return
-	}
-	leader.DeleteRecords(ctx, offset, func(logStart int64, err error) {
-		out.ErrorCode = s.codeOf(err)
-		if err == nil {
-			out.LowWatermark = logStart
-		}
-		done()
 	})
 }
