@@ -43,7 +43,12 @@ type shareMember struct {
 
 func newShareMember(t *testing.T, n *Node, id string) *shareMember {
 	c := kafkaClient(t, n, kgo.ProducerBatchCompression(kgo.GzipCompression()))
-	return &shareMember{T: t, client: c, topic: created(t, c, "t").ID, id: id}
+	topic := created(t, c, "t")
+	eventually(t, "the replica leads", func() bool { // the metadata names its leader earlier
+		ends, err := kadm.NewClient(c).ListEndOffsets(inTime(t), "t")
+		return err == nil && ends.Error() == nil
+	})
+	return &shareMember{T: t, client: c, topic: topic.ID, id: id}
 }
 
 func (m *shareMember) want(got any, want string) {
