@@ -104,7 +104,10 @@ func awaitLines(t *testing.T, read func() []string, want ...string) {
 func (n *node) awaitConnectorStatus(name string, texts ...string) {
 	n.t.Helper()
 	harness.Eventually(n.t, "the status of "+name, func() error {
-		out := n.CLI("connect", "status", name, "--json")
+		out, err := n.TryCLI("", "connect", "status", name, "--json")
+		if err != nil { // a new node creates its default connector just after it is ready
+			return err
+		}
 		for _, text := range texts {
 			if !strings.Contains(out, text) {
 				return fmt.Errorf("%q is not in %s", text, out)
