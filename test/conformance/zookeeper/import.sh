@@ -9,7 +9,8 @@ cairn=$(realpath "${1:?usage: import.sh CAIRN_BINARY}")
 versions=${ZOOKEEPER_VERSIONS:-3.8.4 3.9.5}
 (cd "$root" && go build -o "$work/carry" ./test/conformance/zookeeper/carry)
 
-# zookeeper VERSION DIR [SNAPCOUNT [SETTING…]] starts a real ZooKeeper on DIR/data. It sets port and server_id.
+# zookeeper VERSION DIR [SNAPCOUNT [SETTING…]] starts a real ZooKeeper on DIR/data.
+# It sets port and server_id.
 zookeeper() {
 	ZOOKEEPER_VERSION=$1
 	jars commons-cli:commons-cli:1.5.0 io.dropwizard.metrics:metrics-core:4.1.12.1 org.xerial.snappy:snappy-java:1.1.10.5
@@ -46,7 +47,8 @@ counts_are_true() {
 
 # written VERSION DIR writes a tree to a real ZooKeeper, which dies by kill -9 twice, amid its snapshots.
 written() {
-	local lasting=(minSessionTimeout=600000 maxSessionTimeout=600000) # the ephemerals must outlive a slow restart
+	# The ephemerals must outlive a slow restart.
+	local lasting=(minSessionTimeout=600000 maxSessionTimeout=600000)
 	zookeeper "$1" "$2" 1000 "${lasting[@]}" && "$work/carry" write "127.0.0.1:$port" && killed "$server_id"
 	zookeeper "$1" "$2" 60 "${lasting[@]}" && "$work/carry" change "127.0.0.1:$port" && print_tree "127.0.0.1:$port" "$2/tree" && killed "$server_id"
 }
