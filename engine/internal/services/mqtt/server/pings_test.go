@@ -69,6 +69,12 @@ func (h *fakeHub) send(data string) {
 	h.route.deliver(frame{kind: frameData, id: 1, data: []byte(data)})
 }
 
+func (h *fakeHub) closeReason() packet.Reason {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.closed
+}
+
 // expect compares what the client gets within a time.
 func (h *fakeHub) expect(t *testing.T, d time.Duration, want string) {
 	t.Helper()
@@ -132,10 +138,10 @@ func TestAClientsOwnKeepAliveIsEnforced(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := startFakeHub(t, packet.Connect{Version: packet.V5, ClientID: "c", KeepAlive: keepAlive})
 			h.expect(t, 179*time.Second, "")
-			early := h.closed
+			early := h.closeReason()
 			h.expect(t, 2*time.Second, "")
-			if early != packet.Success || h.closed != want {
-				t.Errorf("with %d s, the reasons are %v and then %v", keepAlive, early, h.closed)
+			if late := h.closeReason(); early != packet.Success || late != want {
+				t.Errorf("with %d s, the reasons are %v and then %v", keepAlive, early, late)
 			}
 		})
 	}
