@@ -32,6 +32,8 @@ const (
 	blockBytesMin = 16 << 10
 	// pendingBlocksMax limits the blocks that wait to be stored.
 	pendingBlocksMax = 32
+	// pendingBytesMin keeps large batches from opening the file for every few appends.
+	pendingBytesMin = 2 << 20
 )
 
 // complete reports whether a block at a position in its segment is large enough. Blocks grow with the
@@ -146,7 +148,7 @@ func (r *recentBlocks) withOpen(blocks []block) []block {
 }
 
 // addBlock adds a block of a segment with the given size. To spare flash, it stores blocks only when
-// they cover 512 KiB together, and 1/128 of a larger segment.
+// there are pendingBlocksMax, or when they cover pendingBytesMin and 1/128 of the segment.
 func (f *segmentFiles) addBlock(topic ID, b block, size int64) {
 	r := &f.blocks
 	r.mu.Lock()
@@ -156,7 +158,7 @@ func (f *segmentFiles) addBlock(topic ID, b block, size int64) {
 	for i := range r.pending {
 		bytes += r.pending[i].bytes
 	}
-	if len(r.pending) >= pendingBlocksMax || bytes >= max(pendingBlocksMax*blockBytesMin, size/128) {
+	if len(r.pending) >= pendingBlocksMax || bytes >= max(pendingBytesMin, size/128) {
 		due, r.pending = r.pending, nil
 	}
 	r.mu.Unlock()
