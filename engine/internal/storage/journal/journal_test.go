@@ -181,6 +181,49 @@ func TestAnyFlippedBitIsCorrected(t *testing.T) {
 	}
 }
 
+// badBlock is a file system in which one block may be unreadable.
+type badBlock struct {
+	vfs.FS
+	name string
+	at   int64
+}
+
+func (b *badBlock) set(name string, block int64) { b.name, b.at = name, block*BlockBytes }
+
+func (b *badBlock) Open(name string, mode vfs.Mode) (vfs.File, error) {
+	f, err := b.FS.Open(name, mode)
+	if err == nil && name == b.name {
+		f = badFile{f, b.at}
+	}
+	return f, err
+}
+
+type badFile struct {
+	vfs.File
+	at int64
+}
+
+func (f badFile) ReadAt(p []byte, at int64) (int, error) {
+	if at <= f.at && f.at < at+int64(len(p)) {
+		return 0, errors.New("input/output error")
+	}
+	return f.File.ReadAt(p, at)
+}
+
+func TestAnUnreadableBlockIsALossOnlyWhereACommitMayBe(t *testing.T) {
+	fs := &badBlock{FS: vfs.NewMem()}
+	c, j := open(t, fs, "/d", 8)
+	long := string(bytes.Repeat([]byte{'b'}, 6000))
+	must(t, commit(j, "a1"))
+	must(t, commit(j, long))
+	fs.set(c.name(0), 3)
+	expect(t, c, true, "a1?")
+	for _, block := range []int64{0, 5, 7} {
+		fs.set(c.name(0), block)
+		expect(t, c, false, "a1", long)
+	}
+}
+
 func TestLostCommitsAreReported(t *testing.T) {
 	for name, tc := range map[string]struct {
 		damage func(*testing.T, Config)
@@ -190,10 +233,15 @@ func TestLostCommitsAreReported(t *testing.T) {
 		"end of the older file": {func(t *testing.T, c Config) { erase(t, c, 0, 3) }, []string{"a1?", "a2?", "a4", "a5"}},
 		"start of a file":       {func(t *testing.T, c Config) { erase(t, c, 1, 1) }, []string{"a1?", "a2?", "a3?", "a5"}},
 		"both headers":          {func(t *testing.T, c Config) { erase(t, c, 1, 0); erase(t, c, 1, 7) }, []string{"a1?", "a2?", "a3?"}},
-		"missing file":          {func(t *testing.T, c Config) { must(t, c.FS.Remove(c.name(0))) }, []string{"a4?", "a5?"}},
+		"unreadable end":        {func(_ *testing.T, c Config) { c.FS.(*badBlock).set(c.name(1), 2) }, []string{"a1?", "a2?", "a3?", "a4?"}},
+		"last two commits": {func(t *testing.T, c Config) {
+			erase(t, c, 1, 1)
+			change(t, c, 1, 2*BlockBytes+frameHeaderBytes, 8, func(b []byte) { clear(b) })
+		}, []string{"a1?", "a2?", "a3?"}},
+		"missing file": {func(t *testing.T, c Config) { must(t, c.FS.Remove(c.name(0))) }, []string{"a4?", "a5?"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, j := open(t, vfs.NewMem(), "/d", 8)
+			c, j := open(t, &badBlock{FS: vfs.NewMem()}, "/d", 8)
 			for i := 1; i <= 5; i++ {
 				must(t, commit(j, fmt.Sprint("a", i)))
 				if i == 3 {

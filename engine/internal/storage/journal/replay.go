@@ -98,12 +98,17 @@ func (r *Recovery) lose(d *Damage) {
 }
 
 // scan adds the frames of a file, and returns the block at which they end. A frame is written only
-// after the one before it is durable, so a gap before a valid frame is corruption.
+// after the one before it is durable, so a gap before the start of a frame is corruption. An I/O
+// error where the next frame would be may hide any number of commits.
 func (r *Recovery) scan(s *scanner, before frameRef) (end uint32) {
 	end = 1
 	for at := end; at+1 < s.blocks; {
+		failures := s.failures
 		f, ok := s.frameAt(at)
 		if !ok {
+			if at == end && s.failures > failures || at > end && f.started {
+				r.lose(s.damage(end, errFrames))
+			}
 			at++
 			continue
 		}

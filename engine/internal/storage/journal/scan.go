@@ -34,14 +34,19 @@ type scanner struct {
 	name string
 	header
 	buf []byte
+	// failures counts the reads that have failed with an I/O error in every attempt.
+	failures int
 }
 
-// scanned is a valid frame. Its entries are valid until the next read.
+// scanned is the result of reading a frame. Its entries are valid until the next read.
 type scanned struct {
 	entries   []byte
 	blocks    uint32
 	previous  uint32
 	corrected bool
+	// started is the only field that is set for an invalid frame. It reports that the block has the
+	// salt and the block number of a frame.
+	started bool
 }
 
 func (s *scanner) damage(block uint32, cause error) *Damage {
@@ -58,9 +63,10 @@ func (s *scanner) read(block, blocks uint32) []byte {
 		if n, err := s.ReadAt(b, int64(block)*BlockBytes); n == len(b) {
 			return b
 		} else if errors.Is(err, io.EOF) {
-			break
+			return nil
 		}
 	}
+	s.failures++
 	return nil
 }
 
@@ -87,6 +93,7 @@ func (s *scanner) frameAt(block uint32) (scanned, bool) {
 	for bit := 0; bit < 32 && !ok; bit++ {
 		f, ok = s.frameOf(block, length^1<<bit)
 	}
+	f.started = true
 	return f, ok
 }
 
@@ -103,7 +110,7 @@ func (s *scanner) frameOf(block, length uint32) (scanned, bool) {
 	if !ok || binary.BigEndian.Uint64(b[atSalt:]) != s.salt || binary.BigEndian.Uint32(b[atBlock:]) != block {
 		return scanned{}, false
 	}
-	return scanned{b[frameHeaderBytes:], blocksOf(len(b)), binary.BigEndian.Uint32(b[atPrevious:]), corrected}, true
+	return scanned{entries: b[frameHeaderBytes:], blocks: blocksOf(len(b)), previous: binary.BigEndian.Uint32(b[atPrevious:]), corrected: corrected}, true
 }
 
 // Extent is the part of a journal file that was written at some point in time.
