@@ -45,8 +45,8 @@ func (c avroCheck) check(r, w *schemafmt.AvroType) (reason string) {
 		return fmt.Sprintf("%s has %d bytes for the reader, and %d for the writer", describeAvro(r), r.Size, w.Size)
 	case scalesDiffer(r, w):
 		return fmt.Sprintf("the decimal has scale %d for the reader, and %d for the writer", r.Scale, w.Scale)
-	case unitsDiffer(r, w):
-		return fmt.Sprintf("the reader's %s and the writer's %s have different units", r.Logical, w.Logical)
+	case timesDiffer(r, w):
+		return fmt.Sprintf("the reader's %s and the writer's %s have different units or meanings", r.Logical, w.Logical)
 	case r.Kind == "enum" && r.EnumDefault == "":
 		return c.checkSymbols(r, w)
 	case r.Kind == "record":
@@ -69,7 +69,7 @@ func (c avroCheck) checkBranches(r, w *schemafmt.AvroType) (reason string) {
 			}
 		}
 	}
-	if timeUnit(w) != "" && c.spend(len(r.Branches)) {
+	if isTime(w) && c.spend(len(r.Branches)) {
 		if branch := branchForPrimitive(r, w); branch != nil {
 			return c.check(branch, w)
 		}
@@ -143,25 +143,19 @@ func scalesDiffer(r, w *schemafmt.AvroType) bool {
 	return r.Logical == "decimal" && w.Logical == "decimal" && r.Scale != w.Scale
 }
 
-// unitsDiffer reports whether the reader would take the writer's date or time in another unit.
-func unitsDiffer(r, w *schemafmt.AvroType) bool {
-	read, written := timeUnit(r), timeUnit(w)
-	return read != "" && written != "" && read != written
+// timesDiffer reports whether the reader would count the writer's date or time in another unit, or
+// from another origin.
+func timesDiffer(r, w *schemafmt.AvroType) bool {
+	return isTime(r) && isTime(w) && r.Logical != w.Logical
 }
 
-// timeUnit returns the unit of a date or time, and "" for any other type.
-func timeUnit(t *schemafmt.AvroType) string {
+func isTime(t *schemafmt.AvroType) bool {
 	switch t.Logical {
-	case "date":
-		return "days"
-	case "time-millis", "timestamp-millis", "local-timestamp-millis":
-		return "millis"
-	case "time-micros", "timestamp-micros", "local-timestamp-micros":
-		return "micros"
-	case "timestamp-nanos", "local-timestamp-nanos":
-		return "nanos"
+	case "date", "time-millis", "time-micros", "timestamp-millis", "timestamp-micros", "timestamp-nanos",
+		"local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos":
+		return true
 	}
-	return ""
+	return false
 }
 
 // branchForPrimitive returns the branch of the union r that reads the primitive w: the branch of the

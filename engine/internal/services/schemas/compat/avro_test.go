@@ -57,7 +57,9 @@ func TestTimesMustKeepTheirUnit(t *testing.T) {
 		{union(`"double"`, millis), date, false},
 		{union(millis, `"int"`), date, false},
 		{union(millis, date), union(date, millis), false},
-		{long("local-timestamp-millis"), millis, false},
+		{long("local-timestamp-millis"), millis, true},
+		{micros, long("time-micros"), true},
+		{millis, timeMillis, true},
 		{millis, long("date"), false}, // an invalid logical type is ignored
 		{millis, `"long"`, false},
 		{`"long"`, date, false},
