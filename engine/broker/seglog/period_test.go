@@ -261,3 +261,29 @@ func TestABatchThatCannotBeDecodedMayHoldAnyPeriod(t *testing.T) {
 		t.Errorf("found %v", found)
 	}
 }
+
+func TestPeriodIndexOfLargeBatchesIsWrittenEveryTwoMiB(t *testing.T) {
+	g := newTimedLog(t, 1)
+	g.stop(g.l)
+	g.use(restartOn(t, g.mem, 1))
+	g.cfg.SegmentBytes = 8 << 20
+	g.l = g.open()
+	for offset := range int64(24) {
+		g.now += hourMs
+		b := makeBatch(offset, 0, 1, 128<<10, g.now, 0)
+		_, err := g.l.Append(g.clk.Now(), b)
+		g.must(err)
+		var times batch.Times
+		times.Add(batch.TimeSpan{First: g.now, Last: g.now})
+		g.l.View().NoteTimes(b, &times)
+		g.times = append(g.times, g.now)
+		if written := len(g.indexFiles()) > 0; written != (len(g.times) >= 16) {
+			t.Fatalf("after %d batches of 128 KiB, written=%v", len(g.times), written)
+		}
+	}
+	g.mustFlush(g.l)
+	g.restart(true)
+	for range 50 {
+		g.check()
+	}
+}
