@@ -187,12 +187,17 @@ func machineReset() *cobra.Command {
 		Use: "reset", Short: "Erase all of the machine's data and settings, and restart it", Args: cobra.NoArgs,
 		Long: "Erase all of the machine's data and settings, and restart it. It then behaves like a freshly\n" +
 			"flashed SD card without a cairn.toml. Remove the node from its cluster first, or evict it\n" +
-			"afterwards.",
+			"afterwards. If it is the only node, the users and the security policy are erased even with\n" +
+			"--keep-settings.",
 		Example: "  cairn machine reset --i-know-that-data-are-lost",
 	}
 	keep := c.Flags().Bool("keep-settings", false, "erase only the data; the machine keeps its settings and rejoins the cluster as a new node")
 	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "confirm that the data will be erased")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if !*sure && *keep {
+			return cli.Usage("this command erases all of the machine's data. If it is the only node, it restarts without users and " +
+				"without the security policy. To proceed, add --i-know-that-data-are-lost")
+		}
 		if !*sure {
 			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
