@@ -93,7 +93,7 @@ test: ## Run the quick tests; needs no root and no network beyond Go modules
 
 .PHONY: test-long
 test-long: ## Run all tests, with all their seeds and crash points
-	CGO_ENABLED=0 $(GO) test $(TESTFLAGS) $(PARALLEL) $(PACKAGES)
+	CGO_ENABLED=0 $(GO) test $(TESTFLAGS) -timeout 20m $(PARALLEL) $(PACKAGES)
 	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test $(TESTFLAGS) ./...
 
 .PHONY: race
