@@ -256,6 +256,9 @@ func (c *Cluster) askProducer(ctx context.Context, list []*Evidence) {
 func (c *Cluster) searchLog(ctx context.Context, e *Evidence) (Presence, error) {
 	s, buffer := search{plan: e.Plan, next: e.Start()}, []byte(nil)
 	for read, step := 0, 64<<10; !s.found && s.next < e.End && read < limits.UplinkScanBytesMax; step = min(2*step, 1<<20) {
+		if e.End-s.next == 1 {
+			step = 1 // a broker returns the first batch whole (KIP-74)
+		}
 		data, err := c.Read(ctx, e.Plan.Partition, s.next, step, &buffer)
 		if err != nil {
 			return Unknown, err

@@ -115,7 +115,8 @@ func (s *stream) hasSent() bool { return s.partition >= 0 && s.written != 0 && s
 func (g *gapDetector) lowerWritten(d delivery.Destination, end int64) (lost int64) {
 	for _, s := range g.streams() {
 		if s.destination() == d {
-			lost, s.written, s.receipt = max(lost, s.written-end), min(s.written, end), receipt{}
+			lost, s.written = max(lost, s.written-end), min(s.written, end)
+			s.receipt, s.series = receipt{}, nil
 			g.touch(s)
 		}
 	}

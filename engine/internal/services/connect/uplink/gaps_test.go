@@ -1,12 +1,15 @@
 package uplink_test
 
 import (
+	"encoding/binary"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/broker/batch"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/connect/uplink"
@@ -34,6 +37,13 @@ func TestTargetGaps(t *testing.T) {
 		"older-copy": replacedTarget("a"), "complete-copy": replacedTarget("a", "b", "c"),
 		"idle-truncated": testIdleTruncatedPartition, "filled-while-stopped": testFilledWhileStopped,
 		"idle-local-topic": testIdleLocalTopicIsDeleted, "former-target": testFormerTargetIsDeleted,
+		"filled-while-running": changedFirstBatch(4, func(p *fetched) { p.RecordBatches[producerIDPosition]++ }),
+		"first-intact":         changedFirstBatch(0, func(*fetched) {}),
+		"first-compacted": changedFirstBatch(0, func(p *fetched) {
+			p.RecordBatches[producerIDPosition]++
+			binary.BigEndian.PutUint64(p.RecordBatches, 3)
+		}),
+		"first-expired": changedFirstBatch(0, func(p *fetched) { p.ErrorCode = kerr.OffsetOutOfRange.Code }),
 	})
 }
 
@@ -132,6 +142,52 @@ func testFilledWhileStopped(_ *testing.T, s *scene) {
 		l.await(sent(3 * (i + 1)))
 		l.wantIncident("link-target-gap", int64(lost))
 		state = l.shutDown()
+	}
+}
+
+type fetched = kmsg.FetchResponseTopicPartition
+
+const checksumPosition, producerIDPosition = 17, 43
+
+// changedFirstBatch changes what the target has at offset 0. The target accepts the link's later
+// batches and knows their producer, as after a truncation that has removed the producer's state.
+func changedFirstBatch(lost int64, change func(*fetched)) func(*testing.T, *scene) {
+	return func(t *testing.T, s *scene) {
+		var reads atomic.Int32
+		s.proxy.set(func() {
+			s.proxy.alter = func(resp kmsg.Response) {
+				r, ok := resp.(*kmsg.FetchResponse)
+				if !ok {
+					return
+				}
+				p := &r.Topics[0].Partitions[0]
+				if h, err := batch.Parse(p.RecordBatches); err == nil && h.BaseOffset == 0 {
+					for scan := batch.Scan(p.RecordBatches); scan.Next(); {
+						reads.Add(1)
+					}
+					change(p)
+					binary.BigEndian.PutUint32(p.RecordBatches[checksumPosition:], batch.Checksum(p.RecordBatches))
+				}
+			}
+		})
+		shared := keyValues{"target.exclusive": "false"}
+		s.edge.create(s.topic, 1)
+		s.edge.produce(s.topic, "a", "b", "c")
+		l := s.start(nil, shared)
+		l.await(sent(3))
+		for i := range 2 {
+			s.edge.produce(s.topic, "d")
+			l.await(sent(4 + i))
+		}
+		for i, want := range []int64{lost, 0} {
+			l = s.start(l.shutDown(), shared)
+			s.edge.produce(s.topic, "e")
+			l.await(sent(6 + i))
+			l.wantIncident("link-target-gap", want)
+		}
+		if n := reads.Load(); n != 1 {
+			t.Errorf("the check has downloaded %d batches, want 1", n)
+		}
 	}
 }
 

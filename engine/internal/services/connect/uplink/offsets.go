@@ -67,7 +67,7 @@ func alterOffsets(ctx context.Context, env *task.Env, list []task.Offset) error 
 		t.grow(int(*p.Partition)+1, reader.Earliest)
 		s := t.streams[*p.Partition]
 		s.At, s.flight, s.written, s.overlap, s.refill = reader.At(offset), nil, unknownOffset, overlap{}, nil
-		s.receipt = receipt{}
+		s.receipt, s.series = receipt{}, nil
 		st.touch(s)
 	}
 	_, err = st.commit(ctx, env.State, st.totals)

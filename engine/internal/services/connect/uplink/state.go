@@ -82,12 +82,13 @@ type chunk struct {
 	Rows     [][]int64 `json:"rows"`
 	// Proofs has reader.Cursor.Proof for each row. Older releases drop it.
 	Proofs [][]int64 `json:"proofs,omitempty"`
-	// They also drop stream.written, overlap.end, refill and receipt of each row, and merge.before.
-	Written  []int64         `json:"written,omitempty"`
-	Overlaps map[int]int64   `json:"overlaps,omitempty"`
-	Refills  map[int]*refill `json:"refills,omitempty"`
-	Receipts map[int]receipt `json:"receipts,omitempty"`
-	Before   int             `json:"before,omitempty"`
+	// They also drop stream.written, overlap.end, refill, receipt and series of each row, and merge.before.
+	Written  []int64          `json:"written,omitempty"`
+	Overlaps map[int]int64    `json:"overlaps,omitempty"`
+	Refills  map[int]*refill  `json:"refills,omitempty"`
+	Receipts map[int]receipt  `json:"receipts,omitempty"`
+	Series   map[int][]series `json:"series,omitempty"`
+	Before   int              `json:"before,omitempty"`
 }
 
 // state is the durable state of a task, and what the task attaches to it.
@@ -144,6 +145,7 @@ type stream struct {
 	// receipt is zero unless an uplink's last batch went to a topic with other producers. unverified
 	// means that verifyTargets has yet to check the stream.
 	receipt    receipt
+	series     []series
 	unverified bool
 	// flight, if not nil, holds the records of piece, which begins at the position At.
 	flight *delivery.Flight
@@ -200,7 +202,7 @@ func (st *state) touch(streams ...*stream) {
 func (st *state) unassign(t *topic) {
 	for _, s := range t.streams {
 		if s.partition >= 0 {
-			s.partition, s.written, s.refill, s.receipt = -1, 0, nil, receipt{}
+			s.partition, s.written, s.refill, s.receipt, s.series = -1, 0, nil, receipt{}, nil
 		}
 	}
 	t.merge.turns, t.retention = nil, retention{}
@@ -266,7 +268,7 @@ func (st *state) loadChunk(key string, value []byte) error {
 		}
 		s := t.streams[n*chunkPartitions+i]
 		s.load(row, proof)
-		s.receipt = c.Receipts[i]
+		s.receipt, s.series = c.Receipts[i], c.Series[i]
 		if s.refill = c.Refills[i]; s.refill != nil {
 			s.refill.restartAt(s.refill.Flushed, time.Now())
 		}
@@ -337,7 +339,10 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 		if !slices.ContainsFunc(streams, func(s *stream) bool { return s.dirty }) {
 			continue
 		}
-		c := chunk{ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Receipts: map[int]receipt{}, Before: t.merge.before}
+		c := chunk{
+			ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Before: t.merge.before,
+			Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Receipts: map[int]receipt{}, Series: map[int][]series{},
+		}
 		for i, s := range streams {
 			if c.Written = append(c.Written, s.written); s.overlap.end > 0 {
 				c.Overlaps[i] = s.overlap.end
@@ -347,6 +352,9 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 			}
 			if s.receipt != (receipt{}) {
 				c.Receipts[i] = s.receipt
+			}
+			if len(s.series) > 0 {
+				c.Series[i] = s.series
 			}
 			c.Rows, c.Proofs, s.dirty = append(c.Rows, s.row()), append(c.Proofs, s.Proof()), false
 		}

@@ -22,25 +22,31 @@ const verifyInterval = 24 * time.Hour
 const searchTime = 5 * time.Second
 
 // receipt identifies a delivered batch by its producer ID, producer epoch, sequence number, record
-// count and lowest possible offset. It shows a loss after other producers have filled the offsets.
-type receipt [5]int64
+// count, lowest possible offset, and highest possible offset plus one. The last is 0 if it is unknown,
+// and older releases drop it. A receipt shows a loss after other producers have filled the offsets.
+type receipt [6]int64
 
-// keepReceipt records a delivered flight, unless the previous receipt has yet to be verified.
+func (r receipt) producer() delivery.Producer { return delivery.Producer{ID: r[0], Epoch: int16(r[1])} }
+
+// searchEnd returns an offset below which the batch begins.
+func (r receipt) searchEnd(partitionEnd int64) int64 { return cmp.Or(r[5], partitionEnd) }
+
+// keepReceipt records a delivered flight. It does not replace a receipt that has yet to be verified.
 func (g *gapDetector) keepReceipt(s *stream, f *delivery.Flight) {
-	switch {
-	case s.unverified && s.receipt != receipt{}:
-	case g.direction == down || f.Exclusive || f.Producer.ID < 0:
-		s.receipt = receipt{}
-	default:
-		s.receipt = receipt{f.Producer.ID, int64(f.Producer.Epoch), int64(f.Sequence), int64(f.Count), f.BaseMin}
+	var r receipt
+	if g.direction == up && !f.Exclusive && f.Producer.ID >= 0 {
+		r = receipt{f.Producer.ID, int64(f.Producer.Epoch), int64(f.Sequence), int64(f.Count), f.BaseMin, max(f.BaseMax+1, 0)}
 	}
+	if !s.unverified || s.receipt == (receipt{}) {
+		s.receipt, r = r, s.receipt
+	}
+	s.addToSeries(r)
 }
 
-// lastPlan returns what is known about the stream's last delivered batch.
-func (s *stream) lastPlan() *delivery.Plan {
-	r := s.receipt
+// planOf returns what is known about a delivered batch of the stream.
+func (s *stream) planOf(r receipt) *delivery.Plan {
 	return &delivery.Plan{
-		Destination: s.destination(), Producer: delivery.Producer{ID: r[0], Epoch: int16(r[1])},
+		Destination: s.destination(), Producer: r.producer(),
 		Sequence: int32(r[2]), Count: int32(r[3]), End: r[4],
 	}
 }
@@ -103,7 +109,7 @@ func (g *gapDetector) replaced(t *topic, meta *kafkaclient.Topic) bool {
 	return meta.ID != t.targetID && meta.ID != [16]byte{} && t.targetID != [16]byte{}
 }
 
-// verifyPartitions compares each target partition with the last batch that it has acknowledged.
+// verifyPartitions compares each target partition with the batches that it has acknowledged.
 func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 	busy := map[delivery.Destination]bool{} // checkSequence would count the same loss again
 	for _, s := range g.streams() {
@@ -114,7 +120,7 @@ func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 	groups := kafkaclient.GroupBy(due, (*stream).destination)
 	plans := make([]*delivery.Plan, len(groups))
 	for i, group := range groups {
-		plans[i] = group[0].lastPlan()
+		plans[i] = group[0].planOf(group[0].receipt)
 	}
 	firstSearch := sync.OnceValue(time.Now)
 	maySearch := func() bool { return time.Since(firstSearch()) < searchTime && g.hasAllowance() }
@@ -123,12 +129,18 @@ func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 			continue
 		}
 		s := groups[i][0]
-		markVerified(groups[i])
-		g.retries = 0
-		lost := e.Lost()
+		lost, done := e.Lost(), true
 		if !e.Known && e.End < s.written {
 			lost = s.written - e.End
 		}
+		if lost == 0 {
+			lost, done = g.verifySeries(ctx, groups[i], e, maySearch)
+		}
+		if !done {
+			continue
+		}
+		markVerified(groups[i])
+		g.retries = 0
 		if lost > 0 {
 			g.lowerWritten(s.destination(), e.End)
 			g.sender.Retire(e.Plan.Partition)
