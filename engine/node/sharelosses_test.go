@@ -69,6 +69,38 @@ func TestJobsInAnAddedPartitionNeedWorkers(t *testing.T) {
 	})
 }
 
+func TestJobsInARecreatedTopicNeedWorkers(t *testing.T) {
+	for reset, losses := range map[string]string{"earliest": "[0 2 0]", "latest": "[0 2 3]"} {
+		synctest.Test(t, func(t *testing.T) {
+			n, c := configured(t, nil)
+			m := newShareMember(t, n, "a")
+			m.configure("share.auto.offset.reset=" + reset)
+			m.want(m.beat(0), "<nil>")
+			m.want(m.fetch(0, 1), "[]")
+			m.want(m.beat(-1), "<nil>")
+			_, err := kadm.NewClient(c).DeleteTopic(inTime(t), "t")
+			m.want(err, "<nil>")
+			time.Sleep(25 * time.Minute) // of virtual time, in which unused groups are removed
+			m = newShareMember(t, n, "b")
+			time.Sleep(3 * time.Minute)
+			m.want(len(n.broker.ShareReports()), "0")
+			produce(t, m.client, "t", 0, 5)
+			var before kadm.Offsets
+			before.AddOffset("t", 0, 2, -1)
+			_, err = kadm.NewClient(m.client).DeleteRecords(inTime(t), before)
+			m.want(err, "<nil>")
+			time.Sleep(2 * time.Minute)
+			r := shareReport(n)
+			m.want([]int64{r.Stalled, int64(r.Workers)}, "[5 0]")
+			m.want(m.beat(0), "<nil>")
+			m.fetch(time.Second, 1)
+			time.Sleep(10 * time.Second)
+			r = shareReport(n)
+			m.want([]int64{r.Stalled, r.Expired, r.Missed}, losses)
+		})
+	}
+}
+
 func TestLossesOfAnIdleShareGroupAreReportedUntilItIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, c := configured(t, nil)

@@ -210,7 +210,7 @@ func (g *groups) tick(now clock.Now) time.Duration {
 		at := groupTime(now)
 		at.GraceMs = now.Grace(g.kind.settings.Retention).Milliseconds()
 		g.Expire(at)
-		g.shares.RemoveUnused()
+		g.shares.Expire(g.kind.shareEnv())
 	}
 	g.holder.Set(g.Bytes())
 	g.kind.evict(g)

@@ -60,6 +60,9 @@ type shareGroup struct {
 	// Only the partitions that have a state have a ledger or a watch.
 	ledgers map[group.Partition]*ledger
 	watches map[group.Partition]watch
+	// topics is by name. topicsChanged means that storeTopics has yet to write it.
+	topics        map[string]*usedTopic
+	topicsChanged bool
 	// newUntil is set while the group's first members are starting on the partitions that they found.
 	newUntil time.Duration
 }
@@ -97,10 +100,11 @@ func (s *Groups) Delete(id string) *kerr.Error {
 	return nil
 }
 
-// RemoveUnused removes the groups that have neither members nor states, and returns their number.
+// RemoveUnused frees memory. It removes the groups that have no members, states or recreated
+// topics, and returns their number.
 func (s *Groups) RemoveUnused() (n int) {
 	for _, g := range s.sorted() {
-		if len(g.states) == 0 && s.Delete(g.id) == nil {
+		if len(g.states) == 0 && len(s.recreated(g)) == 0 && s.Delete(g.id) == nil {
 			n++
 		}
 	}
@@ -122,6 +126,10 @@ func (s *Groups) Tick(env Env) time.Duration {
 		for _, g := range s.sorted() {
 			// Metadata that is older than a state may not have its topic yet.
 			s.dropStates(g, func(p group.Partition) bool { return g.states[p].version <= version && env.Topics.Name(p.Topic) == "" })
+			for _, p := range sortedPartitions(g.states) { // earlier releases store no names
+				s.rememberTopic(g, p.Topic)
+			}
+			s.storeTopics(g)
 		}
 	}
 	return s.wake
@@ -199,7 +207,7 @@ func (s *Groups) ensure(id string) *shareGroup {
 	if !s.Has(id) {
 		s.groups[id] = &shareGroup{
 			id: id, members: map[string]*member{}, states: map[group.Partition]*stored{},
-			ledgers: map[group.Partition]*ledger{}, watches: map[group.Partition]watch{},
+			ledgers: map[group.Partition]*ledger{}, watches: map[group.Partition]watch{}, topics: map[string]*usedTopic{},
 		}
 		s.bytes += groupBytes + int64(len(id))
 	}
@@ -208,6 +216,7 @@ func (s *Groups) ensure(id string) *shareGroup {
 
 // forget drops a group that has neither members nor states.
 func (s *Groups) forget(g *shareGroup) {
+	s.replaceTopics(g, nil)
 	delete(s.groups, g.id)
 	s.bytes -= groupBytes + int64(len(g.id))
 }

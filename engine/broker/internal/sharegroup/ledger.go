@@ -92,8 +92,13 @@ func (s *Groups) countLosses(g *shareGroup, q *Store) share.Losses {
 
 // countSkipped counts the records before the first state of a share-partition. A new group is
 // expected to skip them, but a running one has missed jobs, for example in an added partition.
-func (s *Groups) countSkipped(g *shareGroup, q *Store) {
+// In a recreated topic, it has also missed the deleted ones. The result is whether there were any.
+func (s *Groups) countSkipped(g *shareGroup, q *Store) bool {
 	var added share.Losses
+	if s.predecessor(g, q.Topic) != nil && s.env.Settings(g.id).Lookback == 0 {
+		start, _ := q.State.Start() // Store.run has validated it
+		added[share.Expired] = max(start-q.Losses[share.Skipped], 0)
+	}
 	if s.env.Now.Mono < g.newUntil {
 		added[share.Skipped] = q.Losses[share.Skipped]
 	} else {
@@ -102,6 +107,7 @@ func (s *Groups) countSkipped(g *shareGroup, q *Store) {
 	l := g.ledgerOf(q.Partition)
 	l.add(s.env.Now, added)
 	s.putLedger(g, q.Partition, l)
+	return added != share.Losses{}
 }
 
 // currentLosses removes a share-partition's expired losses, and returns the others.

@@ -67,15 +67,17 @@ func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Answer {
 	} else if refusal := s.admit(g, e.size()); refusal != nil {
 		return refusal
 	}
-	skips := old == nil && q.Losses[share.Skipped] > 0
-	if skips {
-		s.countSkipped(g, q)
+	var lost bool
+	if old == nil {
+		lost = s.countSkipped(g, q)
+		s.rememberTopic(g, q.Topic)
+		s.storeTopics(g)
 	}
 	if old == nil || old.owner != q.Owner { // a repeated load must not reset the sequence
 		s.put(g, q.Partition, e)
 	}
 	return &Answer{
-		Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}, Created: g.states[q.Partition].sequence == 0, Counted: true, Lost: skips,
+		Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}, Created: g.states[q.Partition].sequence == 0, Counted: true, Lost: lost,
 	}
 }
 
@@ -84,6 +86,7 @@ func (*ReadOffsets) run(s *Groups, g *shareGroup) *Answer {
 	if g == nil {
 		return a
 	}
+	a.Recreated = s.recreated(g)
 	for p, e := range g.states {
 		a.Offsets = append(a.Offsets, Offset{p, e.state, e.leaderEpoch})
 	}
@@ -115,18 +118,22 @@ func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Answer {
 	if refusal := s.admit(g, growth); refusal != nil {
 		return refusal
 	}
-	if len(q.Offsets) > 0 {
-		g = s.ensure(q.Group)
-		s.advance(g, true)
+	if len(q.Offsets) == 0 {
+		return &Answer{}
 	}
+	g = s.ensure(q.Group)
+	s.advance(g, true)
 	for _, o := range q.Offsets {
 		var e *stored
 		if o.State != nil {
 			e = &stored{state: o.State, leaderEpoch: o.LeaderEpoch, version: s.env.Topics.Version()}
 			s.restartWatch(g, o.Partition)
+			s.setTopic(g, s.env.Topics.Name(o.Topic), nil) // it no longer counts as recreated
+			s.rememberTopic(g, o.Topic)
 		}
 		s.put(g, o.Partition, e)
 	}
+	s.storeTopics(g)
 	return &Answer{}
 }
 
@@ -137,7 +144,17 @@ func (q *DeleteOffsets) run(s *Groups, g *shareGroup) *Answer {
 	case len(g.members) > 0:
 		return Refuse(kerr.NonEmptyGroup, "")
 	}
-	return &Answer{Offsets: s.dropStates(g, func(p group.Partition) bool { return q.Topics[p.Topic] })}
+	var gone []Offset
+	for _, id := range s.recreated(g) {
+		if q.Topics[id] {
+			gone = append(gone, Offset{Partition: group.Partition{Topic: id}})
+		}
+	}
+	for id := range q.Topics {
+		s.setTopic(g, s.env.Topics.Name(id), nil)
+	}
+	s.storeTopics(g)
+	return &Answer{Offsets: append(gone, s.dropStates(g, func(p group.Partition) bool { return q.Topics[p.Topic] })...)}
 }
 
 func (s *Groups) dropStates(g *shareGroup, chosen func(group.Partition) bool) (gone []Offset) {

@@ -3,6 +3,8 @@ package sharegroup
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 
 	"cairn/engine/broker/group"
 
@@ -13,7 +15,8 @@ import (
 // earlier releases of cairn skip them. Strings are compact strings, and varints are zigzag-encoded.
 //
 //	group key     int16 9320 | group
-//	      value   int8 0 | epoch varint | hash int64 | time varint
+//	      value   int8 0 | epoch varint | hash int64 | time varint | used topic...
+//	used topic    name | topic id 16
 //	member key    int16 9321 | group | member id
 //	       value  int8 0 | rack (nullable) | client id | client host | topic...
 //	state key     int16 9322 | group | topic id 16 | partition varint
@@ -23,7 +26,7 @@ import (
 //	       value  int8 0 | owner int64 | waiting since varint | loss...
 //	loss          count varint | time varint | counted varint, in the order of share.Loss
 //
-// 4e93a59a reads the first three types, and skips ledgers.
+// 4e93a59a reads the first three types, and skips ledgers. Releases without used topics ignore them.
 //
 // Each value is complete, so compaction may keep only the last of a key, and any prefix of the log
 // is a valid state. A group's tombstone follows those of its members and states.
@@ -56,7 +59,20 @@ func partitionKey(kind int16, id string, p group.Partition) []byte {
 }
 
 func (g *shareGroup) marshal() []byte {
-	return kbin.AppendVarlong(kbin.AppendInt64(kbin.AppendVarint([]byte{0}, g.epoch), g.hash), g.changed)
+	b := kbin.AppendVarlong(kbin.AppendInt64(kbin.AppendVarint([]byte{0}, g.epoch), g.hash), g.changed)
+	for _, name := range slices.Sorted(maps.Keys(g.topics)) {
+		b = kbin.AppendUuid(kbin.AppendCompactString(b, name), g.topics[name].id)
+	}
+	return b
+}
+
+func readTopics(v *kbin.Reader) map[string]*usedTopic {
+	topics := map[string]*usedTopic{}
+	for len(v.Src) > 0 && v.Ok() {
+		name := v.CompactString()
+		topics[name] = &usedTopic{id: v.Uuid()}
+	}
+	return topics
 }
 
 func (m *member) marshal() []byte {
@@ -109,8 +125,11 @@ func (s *Groups) Replay(key, value []byte) error {
 	var put, remove func(*shareGroup)
 	switch kind {
 	case groupRecord:
-		epoch, hash, changed := v.Varint(), v.Int64(), v.Varlong()
-		put = func(g *shareGroup) { g.epoch, g.hash, g.changed = max(epoch, 1), hash, changed }
+		epoch, hash, changed, topics := v.Varint(), v.Int64(), v.Varlong(), readTopics(v)
+		put = func(g *shareGroup) {
+			g.epoch, g.hash, g.changed = max(epoch, 1), hash, changed
+			s.replaceTopics(g, topics)
+		}
 		remove = s.discard
 	case memberRecord:
 		m := &member{Member: Member{ID: k.CompactString(), Rack: v.CompactNullableString(), ClientID: v.CompactString(), ClientHost: v.CompactString()}}

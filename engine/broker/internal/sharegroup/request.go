@@ -118,6 +118,8 @@ type Answer struct {
 	// assignment.
 	Members []Assigned
 	Offsets []Offset
+	// Recreated holds, for ReadOffsets, the recreated topics on which the group has not started again.
+	Recreated [][16]byte `json:"-"`
 }
 
 // Refuse returns an answer with an error. The message may be empty.

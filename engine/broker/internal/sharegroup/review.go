@@ -23,6 +23,7 @@ type Review struct {
 }
 
 // Backlog is the number of records that wait in a partition at a state, according to its leader.
+// The state is nil for a topic in Answer.Recreated.
 type Backlog struct {
 	Offset
 	Waiting int64
@@ -71,12 +72,15 @@ func (q *Review) run(s *Groups, g *shareGroup) *Answer {
 			a.Troubles = append(a.Troubles, t)
 		}
 	}
+	for _, id := range s.recreated(g) {
+		s.reviewRecreated(g, id, q.Backlogs, a)
+	}
 	return a
 }
 
 // observe ignores a backlog whose records may have been finished since.
 func (s *Groups) observe(g *shareGroup, b Backlog) {
-	if e := g.states[b.Partition]; e == nil || e.state.Finished() != b.State.Finished() {
+	if e := g.states[b.Partition]; e == nil || b.State == nil || e.state.Finished() != b.State.Finished() {
 		return
 	}
 	w := g.watches[b.Partition]

@@ -115,10 +115,14 @@ func (c *checker) sendStates(groups []group.Listed) map[string][]sharegroup.Back
 		}
 	}
 	s, snap, remote := c.s, c.s.deps.Catalog(), map[int32][]relayed{}
-	offsets := map[string][]sharegroup.Offset{}
+	offsets, recreated := map[string][]sharegroup.Offset{}, map[group.Partition][]string{}
 	for _, g := range groups {
 		id := []byte(g.Group)
-		offsets[g.Group] = s.submit(&sharegroup.ReadOffsets{Target: group.To(g.Group)})().Offsets
+		a := s.submit(&sharegroup.ReadOffsets{Target: group.To(g.Group)})()
+		offsets[g.Group] = a.Offsets
+		for _, p := range partitionsOf(snap, a.Recreated) {
+			recreated[p] = append(recreated[p], g.Group)
+		}
 		for _, o := range offsets[g.Group] {
 			t := live(snap.TopicByID(o.Topic))
 			if o.State == nil || t == nil || t.Partition(o.Number) == nil {
@@ -139,6 +143,7 @@ func (c *checker) sendStates(groups []group.Listed) map[string][]sharegroup.Back
 	for id, found := range backlogs {
 		s.addUnfetched(snap, id, offsets[id], found)
 	}
+	s.addRecreated(snap, recreated, backlogs)
 	return backlogs
 }
 

@@ -2,6 +2,7 @@ package shareserver
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -31,6 +32,31 @@ func (s *Server) addUnfetched(snap *catalog.Snapshot, id string, offsets []share
 			backlogs[i].Waiting += r.End - r.Start
 		}
 	}
+}
+
+// addRecreated adds the partitions of recreated topics to the backlogs of their groups. Deleted
+// records count too, or else retention would end the report before anything has counted the loss.
+func (s *Server) addRecreated(snap *catalog.Snapshot, groups map[group.Partition][]string, backlogs map[string][]sharegroup.Backlog) {
+	if len(groups) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, unfetchedTimeout)
+	defer cancel()
+	for p, r := range s.LogRanges(ctx, snap, slices.SortedFunc(maps.Keys(groups), group.Partition.Compare)) {
+		for _, id := range groups[p] {
+			backlogs[id] = append(backlogs[id], sharegroup.Backlog{Offset: sharegroup.Offset{Partition: p}, Waiting: r.End})
+		}
+	}
+}
+
+func partitionsOf(snap *catalog.Snapshot, topics [][16]byte) (all []group.Partition) {
+	for _, id := range topics {
+		t := live(snap.TopicByID(id))
+		for n := int32(0); t != nil && int(n) < len(t.Partitions); n++ {
+			all = append(all, group.Partition{Topic: id, Number: n})
+		}
+	}
+	return all
 }
 
 // unlisted returns the other partitions of the topics that have an offset. The offsets are sorted.
