@@ -33,6 +33,8 @@ type handover struct {
 	Copies []copySet `json:"copies,omitempty"`
 	// PacketIDs is stored only by a clean stop, and removed before the next message.
 	PacketIDs packetIDs `json:"packet_ids,omitzero"`
+	// Stored is written only by a clean stop, whose last acknowledgements the broker may not have read.
+	Stored fingerprints `json:"stored,omitempty"`
 }
 
 // takeOver continues from the previous task, or from a backup.
@@ -46,12 +48,13 @@ func (s *source) takeOver() error {
 			return err
 		}
 	}
-	s.copies.open, s.packetIDs = s.handover.Copies, s.handover.PacketIDs
+	s.copies.open, s.packetIDs, s.inherited = s.handover.Copies, s.handover.PacketIDs, s.handover.Stored
 	return s.interrupted()
 }
 
 // interrupted accounts for the end of the previous connection.
 func (s *source) interrupted() error {
+	s.recent = nil // Unacknowledged covers these messages
 	if s.redelivering = s.handover.Unacknowledged; s.handover.QoS0 {
 		s.handover.QoS0 = false
 		s.env.Incident(task.Incident{Code: codeQoS0Gap, Effect: task.Gap,
@@ -63,9 +66,12 @@ func (s *source) interrupted() error {
 // arrived accounts for a message before it is stored or skipped.
 func (s *source) arrived(d *mqttclient.Delivery, stored bool) error {
 	if d.QoS > 0 && !d.Duplicate {
-		s.redelivering = false // a broker sends the unacknowledged messages first
+		s.redelivering, s.inherited = false, nil // a broker sends the unacknowledged messages first
 	}
-	if d.Duplicate && s.redelivering && stored {
+	if d.QoS > 0 && stored {
+		s.recent = s.recent.with(fingerprintOf(d))
+	}
+	if d.Duplicate && stored && (s.redelivering || s.inherited.contains(d)) {
 		s.env.Incident(task.Incident{Code: codeRedelivered, Effect: task.Repeated, Records: 1,
 			Text: s.Name + " sent them again, because a crash or a broken connection left them unacknowledged"})
 	}
@@ -77,9 +83,18 @@ func (s *source) arrived(d *mqttclient.Delivery, stored bool) error {
 	return s.saveHandover()
 }
 
+// leftUnread accounts for a message with QoS 1 that the broker will send again. A new message must
+// not then be mistaken for an equal one that had its packet ID before.
+func (s *source) leftUnread(d *mqttclient.Delivery) {
+	if !d.Duplicate {
+		s.inherited, s.recent = nil, s.recent.without(d.PacketID)
+	}
+}
+
 // handOver records a clean stop, in which every stored message was acknowledged.
 func (s *source) handOver() error {
 	s.handover = handover{Unacknowledged: s.redelivering, Copies: s.copies.open, PacketIDs: s.packetIDs.reconnected(true)}
+	s.handover.Stored = s.inherited.with(s.recent...)
 	return s.saveHandover()
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/eclipse/paho.golang/packets"
@@ -133,6 +134,7 @@ func TestSourceCountsOnlyFaults(t *testing.T) {
 	}
 	cluster, present := connecttest.Start(t, connecttest.Options{}), make(chan byte, 1)
 	var hung sync.Mutex // the broker stops reading at an acknowledgement while this is locked
+	var payload atomic.Int32
 	url := serve(t, func(c net.Conn, p packets.Packet) bool {
 		switch p := p.(type) {
 		case *packets.Connect:
@@ -142,7 +144,8 @@ func TestSourceCountsOnlyFaults(t *testing.T) {
 			_, _ = c.Write([]byte{0x20, 3, <-present, 0, 0})
 		case *packets.Subscribe:
 			_, _ = c.Write([]byte{0x90, 4, 0, byte(p.PacketID), 0, 1})
-			_, _ = c.Write([]byte{0x3A, 6, 0, 1, 'a', 0, 1, 0, 0x32, 6, 0, 1, 'a', 0, 2, 0})
+			n := byte(payload.Add(1))
+			_, _ = c.Write([]byte{0x3A, 7, 0, 1, 'a', 0, 1, 0, n, 0x32, 7, 0, 1, 'a', 0, 2, 0, n})
 		case *packets.Puback:
 			hung.Lock()
 			defer hung.Unlock()
@@ -169,6 +172,8 @@ func TestSourceCountsOnlyFaults(t *testing.T) {
 		}
 	}
 	run(0, false)
+	payload.Add(-1) // the broker has closed the connection without processing the acknowledgements
+	run(1, false, "mqtt-redelivered")
 	run(1, true)
 	run(1, false, "mqtt-redelivered")
 	func() {

@@ -119,6 +119,8 @@ type source struct {
 	surplus      int              // of unwanted messages over wanted ones
 	resumed      time.Time        // when a connection last found its session
 	redelivering bool             // a message that is marked as a duplicate may have been stored
+	// inherited is handover.Stored until the broker sends a new message. recent is of this connection.
+	inherited, recent fingerprints
 }
 
 func newSource(b *broker, to destination, target string) *source {
@@ -196,6 +198,8 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknow
 	defer cancel()
 	if s.copies.reconnect(); client.SessionPresent {
 		s.resumed = time.Now()
+	} else {
+		s.inherited = nil
 	}
 	s.packetIDs = s.packetIDs.reconnected(client.SessionPresent)
 	s.subscriptions.resume(client)
@@ -225,6 +229,8 @@ func (s *source) receive(ctx context.Context, client *mqttclient.Client) (acknow
 		s.checkOverflow(client, d)
 		if d.QoS == 0 {
 			pending <- s.store(d)
+		} else {
+			s.leftUnread(d)
 		}
 	}
 	s.reportOverflow()

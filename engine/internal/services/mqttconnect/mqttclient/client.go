@@ -231,6 +231,6 @@ func (c *Client) Close() {
 	c.conn.fail(errClosed)
 }
 
-// Confirmed reports, after Close, whether the broker has read all acknowledgements. A broker shows
-// that by closing the connection in response to DISCONNECT.
+// Confirmed reports, after Close, whether the broker seems to have read all acknowledgements. A
+// broker closes the connection in response to DISCONNECT, but a close for another reason looks alike.
 func (c *Client) Confirmed() bool { return c.conn.left.Load() || !c.conn.delivered.Load() }
