@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api/fleet/order"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
 	"cairn/engine/internal/storage/archive"
@@ -18,6 +19,11 @@ import (
 
 // produceOverhead is an upper bound on the bytes that a Produce request adds to a single batch.
 const produceOverhead = 1 << 10
+
+// ordersNote is for a fleet's centre. A restore cannot withhold the orders instead: they are
+// encrypted, so it would withhold the backup's cancellations too.
+const ordersNote = "an offline site will run the backup's orders, even those that you have cancelled or replaced since; " +
+	"before such a site reconnects, repeat each later `cairn fleet cancel`, `push` or `update`"
 
 // plan holds the Kafka metadata that a restore creates.
 type plan struct {
@@ -51,6 +57,9 @@ func makePlan(m *archive.Manifest, s *catalog.Snapshot, bounds *limits.Limits, o
 		}
 		for _, change := range t.changes {
 			changed[change] = append(changed[change], t.name)
+		}
+		if strings.HasPrefix(t.name, order.TopicPrefix) {
+			changed[ordersNote] = append(changed[ordersNote], t.name)
 		}
 		p.topics = append(p.topics, t)
 	}

@@ -67,6 +67,20 @@ func TestPlanSkipsShareGroupWithConsumerGroupName(t *testing.T) {
 	}
 }
 
+func TestPlanWarnsAboutFleetOrders(t *testing.T) {
+	bounds := limits.Derive(limits.MemoryMin)
+	for name, want := range map[string]bool{"_fleet.orders.shop7": true, "_fleet.status.shop7": false} {
+		m := &archive.Manifest{Topics: []archive.Topic{{Name: name, ReplicationFactor: 1}}}
+		p, err := makePlan(m, catalog.Empty(catalog.Base{}), &bounds, restoreOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(strings.Join(p.notes, " "), "cairn fleet cancel") != want {
+			t.Errorf("topic %s has the notes %q", name, p.notes)
+		}
+	}
+}
+
 func TestPlanRefusesWhatDoesNotFit(t *testing.T) {
 	bounds := limits.Derive(limits.MemoryMin)
 	for want, c := range map[string]struct {
