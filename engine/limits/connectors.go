@@ -16,7 +16,8 @@ const (
 	SinkAheadMax = 2 * MQTTInFlightMax
 	// MQTTCopiesMax is how many messages an MQTT source remembers while it expects further copies.
 	MQTTCopiesMax = 256
-	// MQTTRetainedMax is how many retained messages of overlapping filters an MQTT source remembers.
+	// MQTTRetainedMax is how many retained messages of overlapping filters an MQTT source remembers,
+	// and how many of two-way topics a bridge does.
 	MQTTRetainedMax = 32 << 10
 	// ProxyResponseBytesMax is the maximum size of a proxy's response to CONNECT.
 	ProxyResponseBytesMax = 16 << 10

@@ -104,6 +104,8 @@ type bridge struct {
 	source   *source
 	importer *importer
 	exporter *exporter
+
+	crossings crossings
 }
 
 func (b Builtin) runBridge(ctx context.Context, env *task.Env) error {
@@ -134,6 +136,7 @@ func (b *bridge) run(ctx context.Context) error {
 	b.env.Go(&helpers, func() { b.importer.run(importing) })
 	b.env.Go(&helpers, func() { b.importer.announceState(receiving) })
 	b.env.Go(&helpers, func() { b.exporter.measureBacklog(receiving) })
+	b.env.Go(&helpers, func() { b.watchCrossings(receiving) })
 	b.env.Go(&source, func() {
 		if err := b.source.run(receiving); receiving.Err() == nil {
 			b.env.Fail(err)
@@ -143,6 +146,7 @@ func (b *bridge) run(ctx context.Context) error {
 	b.link.leave(importing)
 	stopReceiving()
 	source.Wait()
+	b.reportCrossings(0) // the next task does not know them
 	err = errors.Join(err, b.link.suspend(importing))
 	stopImporting()
 	helpers.Wait()

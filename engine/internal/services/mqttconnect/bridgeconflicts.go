@@ -14,7 +14,8 @@ import (
 //  1. Retained messages on topics that go both ways wait for the backlog of the resumed session.
 //  2. One that a remote message has replaced is still forwarded, but without its retain flag.
 //
-// MQTT does not mark the end of a backlog, so a pause stands for it.
+// MQTT does not mark the end of a backlog, so a pause stands for it. Later conflicts are only
+// reported (crossings.go).
 const (
 	// backlogWaitMax is for a broker that never pauses.
 	backlogWaitMax = catchUpTime / 2

@@ -84,6 +84,9 @@ func (i *importer) put(ctx context.Context, d *mqttclient.Delivery, done func(er
 	if err != nil {
 		return err
 	}
+	if d.Retain {
+		i.bridge.crossings.received(name, d)
+	}
 	select {
 	case i.queue <- imported{local, done}:
 		i.pending.Add(1)

@@ -89,6 +89,7 @@ func (l *bridgeLink) dial(ctx context.Context) (*mqttclient.Client, error) {
 		b.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Text: "the session at " + b.Name +
 			" began without Mosquitto's bridge flag, so messages may return from there; change " + clientIDSetting + " to begin a new one"})
 	}
+	b.crossings.connected(client)
 	l.echoes.resume(l.session.Pending, b.env.Clock.Now().Mono)
 	l.session.Pending = nil
 	if err := l.save(b.source.writing); err != nil {

@@ -198,6 +198,7 @@ func (e *exporter) forward(ctx, saving context.Context, b *server.Batch) error {
 		e.at.Offset = b.Next
 		return err
 	}
+	e.bridge.crossings.forwarded(b.Messages, e.bridge.id, e.env.Clock.Now().Mono)
 	e.waited(e.env.Clock.Now().Mono - began)
 	if e.at.Offset = max(e.at.Offset, b.Next); b.Feed.Behind == 0 {
 		return nil

@@ -173,6 +173,9 @@ func (s *exportSender) messageOf(x dispatch.Item) *mqttclient.Message {
 	}
 	s.client.Restrict(&m)
 	s.exporter.bridge.link.expectEcho(s.exporter.conn, &m)
+	if b := s.exporter.bridge; m.Retain && b.topics.in.match(m.Topic) {
+		b.crossings.sending(s.client, string(x.Record.Key), &m)
+	}
 	return &m
 }
 

@@ -114,6 +114,9 @@ type Delivery struct {
 	Subscription int
 	// PacketID is 0 for QoS 0.
 	PacketID uint16
+	// AcksBefore is how many of the client's messages the broker had acknowledged on this connection
+	// when it sent this one. See Client.Published.
+	AcksBefore int64
 
 	cost int // its share of the window
 	ack  func()
@@ -142,8 +145,9 @@ type Client struct {
 	// Identifiers reports whether the broker supports subscription identifiers.
 	Identifiers bool
 
-	conn     *conn
-	protocol protocol
+	conn      *conn
+	protocol  protocol
+	published int64
 }
 
 // Connect speaks MQTT on a network connection, and takes ownership of it. The context applies only
@@ -195,8 +199,16 @@ func (c *Client) Publish(ctx context.Context, m *Message) (Receipt, error) {
 	}
 	// A write can block for as long as the broker does not read.
 	defer context.AfterFunc(ctx, func() { c.conn.fail(context.Cause(ctx)) })()
-	return c.protocol.publish(ctx, m)
+	receipt, err := c.protocol.publish(ctx, m)
+	if err == nil && m.QoS == 1 {
+		c.published++
+	}
+	return receipt, err
 }
+
+// Published returns the number of messages sent with QoS 1, which a broker acknowledges in order
+// (MQTT 5, section 4.6). It must not be called concurrently with Publish.
+func (c *Client) Published() int64 { return c.published }
 
 // Restrict removes the QoS and the retain flag from a message if the broker has announced that it
 // lacks them.

@@ -42,6 +42,7 @@ type inlet struct {
 	cfg       *Config
 	window    window
 	connected bool           // CONNACK has arrived
+	acks      int64          // the PUBACK packets so far
 	packet    []byte         // what Paho has not read yet
 	admitted  chan *Delivery // one for each PUBLISH that Paho has not delivered yet
 }
@@ -91,6 +92,9 @@ func (in *inlet) next() ([]byte, error) {
 	if !in.connected && size == 2 && body[1] == 1 {
 		return nil, ErrVersion
 	}
+	if first>>4 == packets.PUBACK {
+		in.acks++
+	}
 	in.connected = true
 	return packet, nil
 }
@@ -115,7 +119,7 @@ func (in *inlet) nextPublish(first byte, size int) ([]byte, error) {
 		return nil, errors.New("the MQTT broker sent a PUBLISH packet with an invalid header")
 	}
 	const duplicateFlag = 1 << 3
-	d := &Delivery{cost: kept, Duplicate: first&duplicateFlag != 0, Truncated: size > in.cfg.PacketBytesMax}
+	d := &Delivery{cost: kept, AcksBefore: in.acks, Duplicate: first&duplicateFlag != 0, Truncated: size > in.cfg.PacketBytesMax}
 	if len(id) > 0 {
 		d.PacketID = binary.BigEndian.Uint16(id)
 	}
