@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,6 +45,7 @@ func TestTargetGaps(t *testing.T) {
 			binary.BigEndian.PutUint64(p.RecordBatches, 3)
 		}),
 		"first-expired": changedFirstBatch(0, func(p *fetched) { p.ErrorCode = kerr.OffsetOutOfRange.Code }),
+		"slow-search":   testSlowSearch,
 	})
 }
 
@@ -188,6 +190,36 @@ func changedFirstBatch(lost int64, change func(*fetched)) func(*testing.T, *scen
 		if n := reads.Load(); n != 1 {
 			t.Errorf("the check has downloaded %d batches, want 1", n)
 		}
+	}
+}
+
+// The producer has expired, and the search for its last batch takes all of searchTime.
+func testSlowSearch(t *testing.T, s *scene) {
+	shared := keyValues{"target.exclusive": "false"}
+	s.edge.create(s.topic, 1)
+	l := s.start(nil, shared)
+	for i := range 2 {
+		s.edge.produce(s.topic, "a")
+		l.await(sent(1 + i))
+	}
+	state := l.shutDown()
+	var fetches atomic.Int32
+	s.proxy.set(func() {
+		s.proxy.alter = func(resp kmsg.Response) {
+			switch r := resp.(type) {
+			case *kmsg.DescribeProducersResponse:
+				r.Topics[0].Partitions[0].ActiveProducers = nil
+			case *kmsg.FetchResponse:
+				if fetches.Add(1) == 1 {
+					time.Sleep(5 * time.Second)
+				}
+			}
+		}
+	})
+	s.edge.produce(s.topic, "b")
+	s.start(state, shared).await(sent(3))
+	if n := fetches.Load(); n != 2 {
+		t.Errorf("got %d fetches, want one for the last batch and one for the first", n)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // verifyInterval is long because each verification costs an idle, metered link a connection.
 const verifyInterval = 24 * time.Hour
 
-// searchTime is how long searches of the target's logs may delay the transfer in one round.
+// searchTime is how long each kind of search of the target's logs may delay the transfer in a round.
 const searchTime = 5 * time.Second
 
 // receipt identifies a delivered batch by its producer ID, producer epoch, sequence number, record
@@ -122,9 +122,8 @@ func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 	for i, group := range groups {
 		plans[i] = group[0].planOf(group[0].receipt)
 	}
-	firstSearch := sync.OnceValue(time.Now)
-	maySearch := func() bool { return time.Since(firstSearch()) < searchTime && g.hasAllowance() }
-	for i, e := range g.sender.Verify(ctx, plans, maySearch) {
+	maySearchSeries := g.searchBudget() // Verify could use up a shared budget in every round
+	for i, e := range g.sender.Verify(ctx, plans, g.searchBudget()) {
 		if e.Err != nil {
 			continue
 		}
@@ -134,7 +133,7 @@ func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 			lost = s.written - e.End
 		}
 		if lost == 0 {
-			lost, done = g.verifySeries(ctx, groups[i], e, maySearch)
+			lost, done = g.verifySeries(ctx, groups[i], e, maySearchSeries)
 		}
 		if !done {
 			continue
@@ -150,6 +149,12 @@ func (g *gapDetector) verifyPartitions(ctx context.Context, due []*stream) {
 			g.touch(s)
 		}
 	}
+}
+
+// searchBudget returns a function that allows searches for searchTime from its first call.
+func (g *gapDetector) searchBudget() func() bool {
+	firstSearch := sync.OnceValue(time.Now)
+	return func() bool { return time.Since(firstSearch()) < searchTime && g.hasAllowance() }
 }
 
 func markVerified(streams []*stream) {
