@@ -129,7 +129,7 @@ func TestReleasedStateLoadsAndKeepsItsRows(t *testing.T) {
 		t.Errorf("the streams are %+v and %+v", *streams[0], *streams[1])
 	}
 	st.touch(streams...)
-	if changed, _ := st.topics["t"].changes(); string(changed["topic/t/0"][:len(released)-1])+"}" != released {
+	if changed, _ := st.topics["t"].changes(false); string(changed["topic/t/0"][:len(released)-1])+"}" != released {
 		t.Errorf("the chunk is written as %s", changed)
 	}
 }

@@ -10,6 +10,10 @@ import (
 // seriesMax bounds a stream's state, and the batches that its verification downloads.
 const seriesMax = 4
 
+// seriesStreamsMax is the number of streams up to which a link stores its series. A stream then takes
+// up to 1 KiB, and all chunks of a topic must fit in limits.TaskChangeBytesMax.
+const seriesStreamsMax = 500
+
 // series describes one producer's batches since a stream's last verification, except the batch of
 // stream.receipt. A partition that has lost all batches of a producer accepts any sequence number
 // from it, so the last batch proves nothing about the others. Such a loss includes the first one.
@@ -29,6 +33,26 @@ func (s *stream) addToSeries(r receipt) {
 		s.series[i].Records = max(s.series[i].Records, records)
 	default:
 		s.series = append(s.series[:min(len(s.series), seriesMax-1)], series{r, records})
+	}
+}
+
+// limitSeries sets state.large. A link that has become large rewrites the chunks that have series.
+func (st *state) limitSeries() {
+	streams := 0
+	for _, t := range st.topics {
+		streams += len(t.streams)
+	}
+	wasLarge := st.large
+	st.large = streams > seriesStreamsMax
+	if wasLarge || !st.large {
+		return
+	}
+	for _, t := range st.topics {
+		for _, s := range t.streams {
+			if len(s.series) > 0 {
+				st.touch(s)
+			}
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ type chunk struct {
 	Written  []int64          `json:"written,omitempty"`
 	Overlaps map[int]int64    `json:"overlaps,omitempty"`
 	Refills  map[int]*refill  `json:"refills,omitempty"`
-	Receipts map[int]receipt  `json:"receipts,omitempty"`
+	Receipts map[int][]int64  `json:"receipts,omitempty"`
 	Series   map[int][]series `json:"series,omitempty"`
 	Before   int              `json:"before,omitempty"`
 }
@@ -100,6 +100,8 @@ type state struct {
 	dirty bool
 	// removed lists the keys to delete.
 	removed []string
+	// large means that the link has too many streams to store their series.
+	large bool
 }
 
 // topic is a source topic. Its target and targetID change only while none of its streams has a flight.
@@ -268,7 +270,8 @@ func (st *state) loadChunk(key string, value []byte) error {
 		}
 		s := t.streams[n*chunkPartitions+i]
 		s.load(row, proof)
-		s.receipt, s.series = c.Receipts[i], c.Series[i]
+		copy(s.receipt[:], c.Receipts[i])
+		s.series = c.Series[i]
 		if s.refill = c.Refills[i]; s.refill != nil {
 			s.refill.restartAt(s.refill.Flushed, time.Now())
 		}
@@ -316,9 +319,10 @@ func (st *state) commit(ctx context.Context, to task.State, sums totals) (writte
 	for _, key := range st.removed {
 		put[key] = nil
 	}
+	st.limitSeries()
 	size := 0
 	for _, t := range st.topics {
-		changed, bytes := t.changes()
+		changed, bytes := t.changes(st.large)
 		if size+bytes > limits.TaskChangeBytesMax*7/8 {
 			if err := to.Commit(ctx, task.Change{Put: put}); err != nil {
 				return 0, err
@@ -332,8 +336,8 @@ func (st *state) commit(ctx context.Context, to task.State, sums totals) (writte
 	return written, to.Commit(ctx, task.Change{Put: put})
 }
 
-// changes returns the chunks that have changed since the last call, and their size.
-func (t *topic) changes() (changed map[string][]byte, bytes int) {
+// changes returns the chunks that have changed since the last call, and their size. See state.large.
+func (t *topic) changes(large bool) (changed map[string][]byte, bytes int) {
 	for first := 0; first < len(t.streams); first += chunkPartitions {
 		streams := t.streams[first:min(first+chunkPartitions, len(t.streams))]
 		if !slices.ContainsFunc(streams, func(s *stream) bool { return s.dirty }) {
@@ -341,7 +345,7 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 		}
 		c := chunk{
 			ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Before: t.merge.before,
-			Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Receipts: map[int]receipt{}, Series: map[int][]series{},
+			Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Receipts: map[int][]int64{}, Series: map[int][]series{},
 		}
 		for i, s := range streams {
 			if c.Written = append(c.Written, s.written); s.overlap.end > 0 {
@@ -351,9 +355,9 @@ func (t *topic) changes() (changed map[string][]byte, bytes int) {
 				c.Refills[i] = s.refill
 			}
 			if s.receipt != (receipt{}) {
-				c.Receipts[i] = s.receipt
+				c.Receipts[i] = s.receipt.stored(large)
 			}
-			if len(s.series) > 0 {
+			if len(s.series) > 0 && !large {
 				c.Series[i] = s.series
 			}
 			c.Rows, c.Proofs, s.dirty = append(c.Rows, s.row()), append(c.Proofs, s.Proof()), false

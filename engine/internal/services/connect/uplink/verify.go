@@ -31,6 +31,14 @@ func (r receipt) producer() delivery.Producer { return delivery.Producer{ID: r[0
 // searchEnd returns an offset below which the batch begins.
 func (r receipt) searchEnd(partitionEnd int64) int64 { return cmp.Or(r[5], partitionEnd) }
 
+// stored returns the fields to store. A large link omits the last, which only shortens a search.
+func (r receipt) stored(large bool) []int64 {
+	if large {
+		return r[:5]
+	}
+	return r[:]
+}
+
 // keepReceipt records a delivered flight. It does not replace a receipt that has yet to be verified.
 func (g *gapDetector) keepReceipt(s *stream, f *delivery.Flight) {
 	var r receipt
