@@ -29,3 +29,12 @@ func TestRestoreOfOneTopicReportsTheBackupsNotes(t *testing.T) {
 		t.Errorf("got the notes %q, and the error %v", r.plan.notes, err)
 	}
 }
+
+func TestRestoreOfATrimmedTopicAdvisesToResetShareGroups(t *testing.T) {
+	for start, want := range map[int64]bool{0: false, 5_000_000: true, 5_000_100: true} {
+		notes := topicNotes(archive.Topic{Name: "jobs", Partitions: []archive.Range{{}, {Start: start, End: 5_000_100}}})
+		if strings.Contains(notes[0], "cairn group reset GROUP --share --topic jobs") != want {
+			t.Errorf("start offset %d: got the notes %q", start, notes)
+		}
+	}
+}

@@ -166,7 +166,7 @@ func groupFindings(r broker.ShareReport) (found []doctor.Finding) {
 	switch {
 	case r.Stalled > 0 && r.Workers == 0:
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeNoWorkers},
-			"no worker is running for a backlog of %s, which has waited for over %v; start a worker, delete the group if it is unused, or raise %s if workers run only now and then",
+			"no worker is running for a backlog of up to %s, which has waited for over %v; start a worker, delete the group if it is unused, or raise %s if workers run only now and then",
 			plural.Count(r.Stalled, "record"), r.StalledFor, timeoutSetting)
 	case r.Stalled > 0:
 		add(doctor.Finding{Grade: doctor.Bad, Code: codeStalled},
