@@ -58,11 +58,12 @@ func (g *avroGenerator) typ(place string, inUnion bool) (any, string) {
 	case kind == "reference" && own > 0:
 		name := g.defined[g.choose(place+"target", own)]
 		return name, name
-	case kind == "logical": // the scale and the time unit are constant, because cairn compares them and Java does not
+	case kind == "logical": // a seed has one scale and one time type, because cairn compares them and Java does not
+		times := []object{{"type": "int", "logicalType": "time-millis"}, {"type": "long", "logicalType": "timestamp-millis"}}
 		t = []object{
-			{"type": "int", "logicalType": "time-millis"}, {"type": "long", "logicalType": "timestamp-millis"}, {"type": "string", "logicalType": "uuid"},
+			times[g.seed%2], {"type": "string", "logicalType": "uuid"},
 			{"type": "bytes", "logicalType": "decimal", "precision": 5 + g.choose(place+"precision", 3), "scale": 2},
-		}[g.choose(place+"logical", 4)]
+		}[g.choose(place+"logical", 3)]
 		return t, t["type"].(string)
 	case kind == "fixed":
 		t = g.named(kind, place)
