@@ -41,17 +41,9 @@ func (l *Log) truncate(offset int64) error {
 	if at.files == l.active {
 		size = l.tail.size
 	}
-	// Verify before truncating, because a corrupt header could cause too much to be removed.
-	if _, err := l.View().verifyRange(at, offset, 0); err != nil {
-		return err
-	}
-	if _, err := l.View().verifyAborted(at); err != nil {
-		return err
-	}
-	got, err := l.dir.load(at.files, l.cfg.IndexInterval, loadPlan{
-		base: at.base, size: size, verify: math.MaxInt64, durable: math.MaxInt64, before: offset})
+	got, err := l.findCut(at, size, offset)
 	if err != nil {
-		return l.dir.check("read the log", err)
+		return err
 	}
 	end := got.tail.next
 	start := int64(-1)
@@ -92,6 +84,28 @@ func (l *Log) truncate(offset int64) error {
 		return err
 	}
 	return l.relieveTruncated()
+}
+
+// findCut returns what remains of a segment after a truncation. It verifies the batches from the cut
+// to the offset, because a corrupt header could cause too much to be removed.
+func (l *Log) findCut(at *segment, size, offset int64) (loaded, error) {
+	v := l.View()
+	verified, err := v.verifyRange(at, offset, 0)
+	if err != nil {
+		return loaded{}, err
+	}
+	if _, err := v.verifyAborted(at); err != nil {
+		return loaded{}, err
+	}
+	got, err := l.dir.load(at.files, l.cfg.IndexInterval, loadPlan{
+		base: at.base, size: size, verify: math.MaxInt64, durable: math.MaxInt64, before: offset})
+	if err != nil {
+		return loaded{}, l.dir.check("read the log", err)
+	}
+	if got.tail.next < offset { // load can start at an earlier index entry than verifyRange
+		_, err = v.verifyRange(at, got.tail.next, verified)
+	}
+	return got, err
 }
 
 // hide prepares a truncation, before the files change. It marks the data to be removed as gone, so
