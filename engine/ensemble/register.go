@@ -1,6 +1,7 @@
 package ensemble
 
 import (
+	"errors"
 	"fmt"
 
 	"cairn/engine/ensemble/jute"
@@ -56,10 +57,12 @@ func (s *sessions) register(r *registering) {
 		s.waiting = append(s.waiting, r)
 		return
 	}
-	if s.nodeIncarnation == 0 {
+	if s.nodeClaims == 0 {
 		// The incarnation number distinguishes this process from the node's earlier processes. It
 		// must increase with every start, even if the previous process's session is no longer in
-		// the tree. So derive it from the zxid, which every registration advances.
+		// the tree. So derive it from the zxid, which every registration advances. The previous
+		// process's registration may still be uncommitted, and have the same number. So choose again
+		// for as long as the session cannot be this process's.
 		s.nodeIncarnation = uint64(s.e.tree.Zxid()) + 1
 		if old, ok := s.e.tree.BoxSession(s.e.cfg.Box); ok {
 			s.nodeIncarnation = max(s.nodeIncarnation, old.Incarnation+1)
@@ -69,7 +72,12 @@ func (s *sessions) register(r *registering) {
 		Kind: znode.KindRegister, Incarnation: s.nodeIncarnation, Ops: r.ops,
 		TimeoutMs: int32(s.e.cfg.SessionTimeoutMin.Milliseconds()),
 	}
+	s.nodeClaims++
 	s.writes.internal(entry, func(out Applied, err error) {
+		opened := err == nil && out.Err == jute.OK && out.Session == znode.SessionIDOf(out.Zxid, s.e.cfg.Box)
+		if !opened && !errors.Is(err, ErrUncertain) {
+			s.nodeClaims--
+		}
 		if err == nil && out.Err != jute.OK {
 			err = out.Err
 		}

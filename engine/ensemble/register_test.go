@@ -103,3 +103,23 @@ func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
 		})
 	}
 }
+
+// A process that is killed just after it has proposed its registration leaves that entry in flight.
+func TestARegistrationReplacesOneThatWasStillInFlight(t *testing.T) {
+	for _, ahead := range []uint64{1, 5} {
+		net := three(t, 5, limits.ZooKeeper{})
+		_, b, _ := net.followers(t)
+		net.s.RunFor(time.Second)
+		ops := func(data string) []jute.Op { return []jute.Op{create("/node", data, jute.Ephemeral)} }
+		b.Propose(Write{Entry: znode.Entry{
+			Kind: znode.KindRegister, Flags: znode.FlagInternal, Incarnation: uint64(b.tree.Zxid()) + ahead, Ops: ops("old"),
+		}}, func(Applied, error) {})
+		for _, want := range []string{"old", "new"} {
+			b.Register(Registration{Ops: ops("new")}, func(Registered, error) {})
+			net.s.RunFor(time.Second)
+			if got, _, _ := b.get("/node"); got != want {
+				t.Fatalf("with the old incarnation %d ahead, the znode has %q, want %q", ahead, got, want)
+			}
+		}
+	}
+}
