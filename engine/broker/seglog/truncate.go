@@ -41,7 +41,7 @@ func (l *Log) truncate(offset int64) error {
 	if at.files == l.active {
 		size = l.tail.size
 	}
-	got, err := l.findCut(at, size, offset)
+	got, err := l.View().findCut(at, size, offset, l.cfg.IndexInterval)
 	if err != nil {
 		return err
 	}
@@ -88,8 +88,7 @@ func (l *Log) truncate(offset int64) error {
 
 // findCut returns what remains of a segment after a truncation. It verifies the batches from the cut
 // to the offset, because a corrupt header could cause too much to be removed.
-func (l *Log) findCut(at *segment, size, offset int64) (loaded, error) {
-	v := l.View()
+func (v View) findCut(at *segment, size, offset int64, indexInterval int) (loaded, error) {
 	verified, err := v.verifyRange(at, offset, 0)
 	if err != nil {
 		return loaded{}, err
@@ -97,10 +96,10 @@ func (l *Log) findCut(at *segment, size, offset int64) (loaded, error) {
 	if _, err := v.verifyAborted(at); err != nil {
 		return loaded{}, err
 	}
-	got, err := l.dir.load(at.files, l.cfg.IndexInterval, loadPlan{
+	got, err := v.log.dir.load(at.files, indexInterval, loadPlan{
 		base: at.base, size: size, verify: math.MaxInt64, durable: math.MaxInt64, before: offset})
 	if err != nil {
-		return loaded{}, l.dir.check("read the log", err)
+		return loaded{}, v.log.dir.check("read the log", err)
 	}
 	if got.tail.next < offset { // load can start at an earlier index entry than verifyRange
 		_, err = v.verifyRange(at, got.tail.next, verified)
