@@ -283,12 +283,9 @@ func TestArrowsRunDown(t *testing.T) {
 	}
 }
 
-// Size limits for types. At a limit, move part of the code into a type or package with
-// its own state. hubs_test.go checks methodsMax.
-const (
-	methodsMax = 90
-	fieldsMax  = 40
-)
+// fieldsMax limits the state of a struct. At the limit, move some of it into a type or package of
+// its own.
+const fieldsMax = 40
 
 func TestHubsStaySmall(t *testing.T) {
 	for name, p := range load(t) {

@@ -287,8 +287,8 @@
 //	cmd → node → services → control → broker, ensemble → storage, auth → platform
 //
 // layers_test.go enforces this by folder. architecture_test.go has the bans within a layer, each
-// with its reason. hubs_test.go limits the methods of a type. semantics_test.go lists ZooKeeper's
-// rules by number, and checks that each has a test.
+// with its reason. hubs_test.go forbids new parts that point to their owner. semantics_test.go
+// lists ZooKeeper's rules by number, and checks that each has a test.
 //
 // # Owners
 //
