@@ -4,7 +4,9 @@ GO       ?= go
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
 LDFLAGS  := -s -w -X main.version=$(VERSION)
-BUILD    := CGO_ENABLED=0 $(GO) build -trimpath -tags nethttpomithttp2 -ldflags '$(LDFLAGS)'
+# The tests use these flags too, so that they reuse the packages that the build has compiled.
+COMPILE  := -trimpath -tags=nethttpomithttp2
+BUILD    := CGO_ENABLED=0 $(GO) build $(COMPILE) -ldflags '$(LDFLAGS)'
 PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 GOVULNCHECK := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0
 FUZZTIME ?= 20s
@@ -16,8 +18,10 @@ KERNEL   := stable
 TESTFLAGS ?=
 # Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
+# GOFLAGS also reaches the tests that run the go command.
+GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(TESTFLAGS)
 # The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
-QUICKTEST = CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB $(GO) test $(TESTFLAGS) -short -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
+QUICKTEST = GOGC=400 GOMEMLIMIT=1GiB $(GOTEST) -short -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
 RACE     := -race -tags invariants -timeout 20m -parallel 4
 # Whole nodes, the connector runtime, and the event loops and listeners below them.
 CONCURRENT := ./engine/node ./engine/internal/services/connect ./engine/broker ./engine/ensemble \
@@ -93,8 +97,8 @@ test: ## Run the quick tests; needs no root and no network beyond Go modules
 
 .PHONY: test-long
 test-long: ## Run all tests, with all their seeds and crash points
-	CGO_ENABLED=0 $(GO) test $(TESTFLAGS) -timeout 20m $(PARALLEL) $(PACKAGES)
-	cd cmd/cairn-image && CGO_ENABLED=0 $(GO) test $(TESTFLAGS) ./...
+	$(GOTEST) -timeout 20m $(PARALLEL) $(PACKAGES)
+	cd cmd/cairn-image && $(GOTEST) ./...
 
 .PHONY: race
 race: ## Run the tests with the race detector and invariant checks (needs a C compiler)
