@@ -37,7 +37,7 @@ linters:
     rules:
       - path: _test\.go
         linters: [errcheck, bodyclose, errorlint, predeclared, wastedassign, ineffassign, usestdlibvars]
-      - path: ^test/(bench|conformance|faults|nodes)/
+      - path: ^test/(bench|faults|nodes|suites/conformance|suites/faults)/
         linters: [errcheck, errorlint, nilerr, predeclared]
 formatters:
   enable: [gofmt]

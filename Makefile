@@ -135,15 +135,15 @@ fuzz-smoke: ## Run every fuzz target for FUZZTIME (default 20s)
 
 .PHONY: conformance
 conformance: build ## Test with real Kafka and ZooKeeper clients (installs what it needs)
-	test/conformance/run
+	test/suites/conformance/run
 
 .PHONY: faults
 faults: build ## Test nodes that are killed, paused, partitioned or out of disk space (needs root)
-	test/faults/run
+	test/suites/faults/run
 
 .PHONY: released
 released: build ## Test compatibility with the released builds, including a rolling upgrade
-	test/released/run
+	test/suites/released/run
 
 .PHONY: bench
 bench: build ## Compare cairn with Kafka, NATS, Mosquitto and ZooKeeper (needs root and two hours; ARGS="…" adds flags)

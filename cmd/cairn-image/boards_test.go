@@ -15,7 +15,7 @@ import (
 var packagesFlag = flag.String("packages", "", "directory into which cmd/cairn-image/fetch has downloaded the packages for arm64")
 
 // TestSupportedBoardsOverlays has libfdt's tools read the Raspberry Pi's device trees and apply the
-// overlays, as the firmware does. test/image/boards runs it.
+// overlays, as the firmware does. test/suites/image/boards runs it.
 func TestSupportedBoardsOverlays(t *testing.T) {
 	pi, err := boardOf("pi")
 	if err != nil {

@@ -29,7 +29,8 @@ func (h hangingStatfs) Usage(dir string) (vfs.Usage, error) {
 	return h.FS.Usage(dir)
 }
 
-// The leader's raft loop calls statfs itself. test/slow has the stalls that fsfreeze can cause.
+// The leader's raft loop calls statfs itself. test/suites/slow has the stalls that fsfreeze can
+// cause.
 func TestAHungStatfsOnTheRaftLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the disk timeout")

@@ -11,7 +11,7 @@ import (
 const (
 	// BinaryMB is the size of the stripped binary that points to a careless dependency.
 	BinaryMB = 60
-	// ImageMB is the size of a compressed disk image. test/image/twice reads the next line.
+	// ImageMB is the size of a compressed disk image. test/suites/image/twice reads the next line.
 	ImageMB = 60
 	// ImageMemoryMiB is the memory in which an image boots, and ImageDirectMemoryMiB that without UEFI.
 	ImageMemoryMiB       = 256

@@ -22,7 +22,7 @@ func run(t *testing.T, suites, command string) (string, int) {
 		t.Fatal(err)
 	}
 	c := exec.Command("sh", "-ec", `mkdir -p .ci test/check
-		cp "$0/.ci/run" .ci; cp "$0/test/conformance/downloads.sh" .; echo "$1" >.ci/suites
+		cp "$0/.ci/run" .ci; cp "$0/test/check/downloads.sh" .; echo "$1" >.ci/suites
 		echo build: >Makefile; echo >test/check/need; chmod +x test/check/need .ci/run
 		git init -q; git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m test
 		`+command, source, suites)

@@ -62,43 +62,44 @@ func TestTiersFitTheirTimeLimits(t *testing.T) {
 
 // A suite is a folder with a script named run, or with tests behind a build tag of its name.
 func TestEverySuiteIsListed(t *testing.T) {
-	folders, err := os.ReadDir(filepath.Join(root, "test"))
+	folders, err := os.ReadDir(filepath.Join(root, "test/suites"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := suites(t)
 	for _, folder := range folders {
 		name := folder.Name()
-		command := "test/" + name + "/run"
+		command := "test/suites/" + name + "/run"
 		if _, err := os.Stat(filepath.Join(root, command)); err != nil {
 			if command = "test/check/suite " + name; !hasTaggedTests(name) {
 				continue
 			}
 		}
 		listed := slices.ContainsFunc(all, func(s suite) bool { return strings.HasPrefix(s.command+" ", command+" ") })
-		if !listed && name != "bench" { // benchmarks need an idle machine
+		if !listed {
 			t.Errorf("%s is not in .ci/suites", command)
 		}
 	}
 }
 
 func hasTaggedTests(name string) bool {
-	files, _ := filepath.Glob(filepath.Join(root, "test", name, "*_test.go"))
+	files, _ := filepath.Glob(filepath.Join(root, "test/suites", name, "*_test.go"))
 	return slices.ContainsFunc(files, func(file string) bool {
 		text, _ := os.ReadFile(file)
 		return strings.HasPrefix(string(text), "//go:build "+name)
 	})
 }
 
-// Several suites share the parts of test/image/run, so a new part could be left out of all of them.
+// Several suites share the parts of test/suites/image/run, so a new part could be left out of all
+// of them.
 func TestEveryImagePartIsListed(t *testing.T) {
 	var listed []string
 	for _, s := range suites(t) {
-		if only, ok := strings.CutPrefix(s.command, "test/image/run --only "); ok {
+		if only, ok := strings.CutPrefix(s.command, "test/suites/image/run --only "); ok {
 			listed = append(listed, strings.Split(only, ",")...)
 		}
 	}
-	source, err := os.ReadFile(filepath.Join(root, "test/image/main.go"))
+	source, err := os.ReadFile(filepath.Join(root, "test/suites/image/main.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,9 +118,9 @@ func TestEveryImagePartIsListed(t *testing.T) {
 // and a suite whose tests were renamed would pass without running any.
 func TestEverySelectedTestIsListed(t *testing.T) {
 	selection, declaration := regexp.MustCompile(` -(run|skip) (\S+)`), regexp.MustCompile(`(?m)^func (Test\w+)\(\w+ \*testing\.T\)`)
-	for folder, command := range map[string]string{"hardware": "test/check/suite hardware ", "kubernetes": "test/kubernetes/run "} {
+	for folder, command := range map[string]string{"hardware": "test/check/suite hardware ", "kubernetes": "test/suites/kubernetes/run "} {
 		var names []string
-		files, _ := filepath.Glob(filepath.Join(root, "test", folder, "*_test.go"))
+		files, _ := filepath.Glob(filepath.Join(root, "test/suites", folder, "*_test.go"))
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			if err != nil {
@@ -142,7 +143,7 @@ func TestEverySelectedTestIsListed(t *testing.T) {
 			left = slices.DeleteFunc(left, selected)
 		}
 		if len(left) > 0 {
-			t.Errorf("no suite runs %v of test/%s", left, folder)
+			t.Errorf("no suite runs %v of test/suites/%s", left, folder)
 		}
 	}
 }

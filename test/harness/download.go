@@ -10,7 +10,7 @@ import (
 )
 
 // downloadFunctions defines need, cached, maven_jars, kafka_jars and python_env.
-const downloadFunctions = `root=$0; . "$root/test/conformance/downloads.sh"; . "$root/test/conformance/kafka/reference.sh"`
+const downloadFunctions = `root=$0; . "$root/test/check/downloads.sh"; . "$root/test/suites/conformance/kafka/reference.sh"`
 
 // Need installs a Debian package unless a command, or a file given by its absolute path, exists.
 func Need(t testing.TB, name, debian string) {

@@ -32,7 +32,7 @@ var withoutDriver = []string{"fsl,imx8mm-tmu", "fsl,imx8mp-tmu"}
 var generic = regexp.MustCompile(`^(snps,dwmac-mdio|arm,scpi-dvfs-clocks|ethernet-phy-ieee802\.3-c22|usb424,9514)$`)
 
 // TestSupportedBoards checks the device tree of each board in the manual against the modules of the
-// board's image. test/image/boards runs it.
+// board's image. test/suites/image/boards runs it.
 func TestSupportedBoards(t *testing.T) {
 	manual, err := os.ReadFile("../../../docs/reference/hardware.md")
 	if err != nil {

@@ -22,11 +22,11 @@ type reference struct {
 }
 
 // Genuine Kafka wants the same rights for each API, and refuses with the same errors. KAFKA_JUDGE
-// is the address of its listener SASL_PLAINTEXT; test/conformance/kafka/acls starts it.
+// is the address of its listener SASL_PLAINTEXT; test/suites/conformance/kafka/acls starts it.
 func TestKafkaJudgesAlike(t *testing.T) {
 	address := os.Getenv("KAFKA_JUDGE")
 	if address == "" {
-		t.Skip("KAFKA_JUDGE names no broker: test/conformance/kafka/acls does")
+		t.Skip("KAFKA_JUDGE names no broker: test/suites/conformance/kafka/acls does")
 	}
 	r := &reference{aclRig: &aclRig{groupRig: &groupRig{rig: &rig{t: t, address: address}}}}
 	r.admin = r.as("admin")

@@ -214,7 +214,7 @@ const (
 	// ioTenths, divided by 10, is the ratio between the CPU time of a whole exchange (waking up,
 	// reading the request and sending the response) and the CPU time of sending alone, which is the
 	// only part that is measured. It is calibrated against the whole process's CPU usage in
-	// test/access. The true ratio depends on the host's cost of system calls and wakeups, and lies
+	// test/suites/access. The true ratio depends on the host's cost of system calls and wakeups, and lies
 	// between 2.3 and 2.9 on the hosts measured.
 	ioTenths = 25
 )

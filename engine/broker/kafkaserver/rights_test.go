@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The table of all roles and operations needs whole nodes, and is in test/security.
+// The table of all roles and operations needs whole nodes, and is in test/suites/security.
 
 func adminClient(t *testing.T, address string, login ...sasl.Mechanism) *kadm.Client {
 	t.Helper()

@@ -76,7 +76,7 @@ func TestTwoCardsInOneNetwork(t *testing.T) {
 		return
 	}
 	if _, err := exec.LookPath("ping"); err != nil && os.Getenv("CAIRN_DNSMASQ") == "" {
-		t.Skip("needs ping; test/dhcp/run installs it")
+		t.Skip("needs ping; test/suites/dhcp/run installs it")
 	}
 	r := connect(t, "eth0")
 	r.run("ip link add switch type bridge && ip link set switch address 02:00:00:00:00:01 up && ip addr flush dev lan && ip link set lan master switch")

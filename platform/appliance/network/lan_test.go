@@ -42,7 +42,7 @@ func connectTo(t *testing.T, card, network string) *router {
 		if os.Getenv("CAIRN_DNSMASQ") != "" {
 			t.Fatal(err)
 		}
-		t.Skip("needs dnsmasq; test/dhcp/run installs it")
+		t.Skip("needs dnsmasq; test/suites/dhcp/run installs it")
 	}
 	c := exec.Command("sh", "-c", `while read -r line; do eval "$line"; echo "end $?"; done`)
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}

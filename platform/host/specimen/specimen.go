@@ -7,7 +7,7 @@
 //   - Raspberry Pi: bcm2711_defconfig and bcm2712_defconfig in github.com/raspberrypi/linux, the
 //     kernel's drivers/hwmon/raspberrypi-hwmon.c, and 98-rpi.conf in
 //     github.com/RPi-Distro/raspberrypi-sys-mods
-//   - Debian: the output of test/tune, which boots Debian's kernel
+//   - Debian: the output of test/suites/tune, which boots Debian's kernel
 //
 // Each file in machines/ describes one machine. Each line has one of these forms:
 //

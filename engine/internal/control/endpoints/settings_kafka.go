@@ -68,7 +68,7 @@ func (k kafkaSettings) remarks(comment string) string {
 //   - kafkajs: docs/Configuration.md;
 //   - kafka-python: KafkaClient.DEFAULT_CONFIG.
 //
-// test/conformance/kafka/client-config tests the output with the real clients.
+// test/suites/conformance/kafka/client-config tests the output with the real clients.
 func clientForms() map[string]func(kafkaSettings) string {
 	return map[string]func(kafkaSettings) string{
 		"java": javaSettings, "librdkafka": librdkafkaSettings, "franz-go": franzSettings, "kafkajs": kafkajsSettings, "kafka-python": pythonSettings,

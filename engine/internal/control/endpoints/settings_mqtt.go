@@ -25,7 +25,7 @@ type mqttSettings struct {
 // mqttForms maps each MQTT client to the function that renders its settings. Sources: the manual page
 // of mosquitto_sub, the helpers of Eclipse Paho for Python, and the options of MQTT.js.
 //
-// test/mqtt tests the output with the real clients.
+// test/suites/mqtt tests the output with the real clients.
 func mqttForms() map[string]func(mqttSettings) string {
 	return map[string]func(mqttSettings) string{"mosquitto": mosquittoSettings, "paho-mqtt": pahoSettings, "mqtt.js": mqttJSSettings}
 }

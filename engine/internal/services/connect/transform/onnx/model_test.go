@@ -15,7 +15,7 @@ import (
 	"cairn/engine/limits"
 )
 
-// The files in testdata are written by test/transforms/testdata/models.py.
+// The files in testdata are written by test/suites/transforms/testdata/models.py.
 
 func read(t testing.TB, file string, into any) []byte {
 	t.Helper()

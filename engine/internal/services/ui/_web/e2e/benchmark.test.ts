@@ -1,4 +1,4 @@
-// Measures how long each page takes to become usable. TestBenchmarkPages in test/console prepares the data.
+// Measures how long each page takes to become usable. TestBenchmarkPages in test/suites/console prepares the data.
 import assert from 'node:assert/strict'
 import { test } from './harness'
 import { environment } from './tester'

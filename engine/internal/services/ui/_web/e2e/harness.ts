@@ -1,4 +1,4 @@
-// Runs the browser tests one after the other, in one browser. test/console starts the cluster.
+// Runs the browser tests one after the other, in one browser. test/suites/console starts the cluster.
 import { chromium } from 'playwright-core'
 import { control, environment, Tester, until } from './tester'
 

@@ -19,7 +19,7 @@ interface Environment {
 }
 
 export const environment: Environment = JSON.parse(
-  process.env.CAIRN_CONSOLE_TEST ?? assert.fail('run: go test -tags console ./test/console'),
+  process.env.CAIRN_CONSOLE_TEST ?? assert.fail('run: go test -tags console ./test/suites/console'),
 )
 
 /** How long a test waits for something that must happen. Runs during development fail sooner. */

@@ -1,4 +1,4 @@
-// What an owner does in a browser with real machines. test/hardware boots them, and runs one task at a time.
+// What an owner does in a browser with real machines. test/suites/hardware boots them, and runs one task at a time.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import axe from 'axe-core'

@@ -1,0 +1,125 @@
+//go:build hardware
+
+package hardware
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"cairn/test/image/machine"
+)
+
+// releaseImage returns the preparation that builds the image of a release.
+func releaseImage(commit, file string) string {
+	return strings.NewReplacer("COMMIT", commit, "FILE", file).Replace(`
+root=$PWD
+. test/check/downloads.sh
+release() {
+	mkdir "$1/source"
+	git archive COMMIT | tar -x -C "$1/source"
+	export CGO_ENABLED=0
+	GOOS=linux GOARCH=amd64 go -C "$1/source" build -trimpath -buildvcs=false -tags appliance,nethttpomithttp2 \
+		-ldflags '-s -w -X main.version=COMMIT' -o "$1/cairn" ./cmd/cairn &&
+		go -C "$1/source/cmd/cairn-image" build -trimpath -buildvcs=false -o "$1/cairn-image" . &&
+		"$1/source/cmd/cairn-image/fetch" "$1/packages" amd64 &&
+		rm -rf "$1/source"
+}
+cached image-COMMIT release
+old=$cache/image-COMMIT
+[ "$1/FILE" -nt "$1/update.pub" ] || "$old/cairn-image" build --board amd64 --version COMMIT \
+	--cairn "$old/cairn" --packages "$old/packages" --trust "$1/update.pub" --out "$1/FILE"`)
+}
+
+func init() {
+	ownPreparations["TestRecoveryFromRelease"] = releaseImage("1fd5b15", "release.img")
+
+	// The kernel unpacks concatenated archives in turn, so the second /init replaces the first.
+	ownPreparations["TestRecoveryFromPanic"] = `
+test/check/need cpio cpio
+mkdir -p "$1/crash"
+CGO_ENABLED=0 GOOS=linux GOARCH=amd64 go build -trimpath -ldflags '-s -w' -o "$1/crash/init" ./test/suites/hardware/testdata/crash
+cp "$1/initrd-amd64" "$1/initrd-crash"
+truncate -s %4 "$1/initrd-crash"
+(cd "$1/crash" && echo init | cpio --quiet -o -H newc) >>"$1/initrd-crash"`
+}
+
+// A machine that was flashed with the release 1fd5b15 takes this build as an update. Power cuts
+// during the trial take it back with all its data, and a second attempt succeeds.
+func TestRecoveryFromRelease(t *testing.T) {
+	const oldKernel, journal = "Linux version 6.1.", "started the commit journal"
+	settings, file := managed(t), bundled(t, built("cairn-amd64.img"))
+	v := newVM(t, machine.Config{Memory: 384, Disk: diskOf(t, flashedFile(t, built("release.img"), settings), gigabyte)})
+	v.on()
+	wantText(t, v.await("Linux version"), oldKernel)
+	v.serves()
+	v.use("-keep", "before")
+	a := v.admin(settings)
+
+	outcome := make(chan error, 1)
+	go func() {
+		_, err := a.try("cluster", "update", file)
+		outcome <- err
+	}()
+	v.await(`msg="this version is on trial"`)
+	v.serves()
+	v.use("-find", "before")
+	v.use("-keep", "trial")
+	check(t, v.Cut(nil))
+	if v.said("passed its trial") > 0 {
+		t.Fatal("the clients took longer than the trial")
+	}
+	if v.said(journal) > 0 {
+		t.Error("a version on trial uses the commit journal")
+	}
+	for attempt := 2; ; attempt++ {
+		v.on()
+		if strings.Contains(v.await("Linux version"), oldKernel) {
+			break
+		}
+		if v.Kill(); attempt > 3 {
+			t.Fatalf("the boot loader tries the new version %d times", attempt)
+		}
+	}
+	v.serves()
+	wantText(t, fmt.Sprint(<-outcome), "rolled back to version 1fd5b15")
+	v.use("-find", "before")
+	v.use("-find", "trial")
+	v.use("-keep", "back")
+
+	a.run("cluster", "update", file)
+	if status := a.run("machine", "status"); strings.Contains(status, "1fd5b15") || strings.Contains(status, "on trial") {
+		t.Errorf("after the second attempt: %s", status)
+	}
+	for _, name := range []string{"before", "trial", "back"} {
+		v.use("-find", name)
+	}
+	eventually(t, "use the new format", func() error {
+		if v.use(); v.said(journal) == 0 {
+			return fmt.Errorf("the node has not logged %q", journal)
+		}
+		return nil
+	})
+}
+
+// A panic of PID 1 is reported after the reboot. The machine also has what packet steering needs:
+// four CPUs, and a gigabit card with one queue.
+func TestRecoveryFromPanic(t *testing.T) {
+	const message = "panic: the test's own bug"
+	image := flashedFile(t, built("cairn-amd64.img"), open)
+	v := newVM(t, machine.Config{
+		Kernel: built("kernel-amd64"), Initrd: built("initrd-crash"), CommandLine: "console=tty0 console=ttyS0,115200 panic=1 loglevel=6 gpt rootfstype=ramfs",
+		Processors: 4, Memory: 384, Card: "e1000e", More: []string{"-drive", "if=virtio,format=raw,cache=unsafe,file=" + image},
+	})
+	v.on()
+	v.await("crash: " + message) // from the kernel log, which every console shows
+	wantText(t, v.await("tuned the kernel for a network link"), "rps_cpus")
+	v.off()
+	if v.said("cannot unmount") > 0 {
+		t.Error("the crash file keeps the data partition busy")
+	}
+	log, err := os.ReadFile(extracted(t, image, "::cairn.log"))
+	check(t, err)
+	wantText(t, string(log), "cairn crashed", message, "\nmain.faultyComponent()")
+}
