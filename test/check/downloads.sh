@@ -45,7 +45,8 @@ fetch_jars() {
 		<groupId>local</groupId><artifactId>jars</artifactId><version>1</version>
 		<dependencies>$dependencies</dependencies></project>
 	X
-	mvn -B -q -f "$folder/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$folder/libs" >"$folder/mvn.log" 2>&1 ||
+	# Maven does not lock its local repository.
+	flock "$cache/maven.lock" mvn -B -q -f "$folder/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$folder/libs" >"$folder/mvn.log" 2>&1 ||
 		{ cat "$folder/mvn.log" >&2 && return 1; }
 }
 

@@ -8,7 +8,7 @@ done
 
 # fetch_kernel FOLDER unpacks Debian's package, so that nothing is installed.
 fetch_kernel() {
-	(cd "$1" && { download_kernel || { apt-get update -qq && download_kernel; }; }) >"$1/log" 2>&1 &&
+	(cd "$1" && { download_kernel || { flock /var/lib/apt apt-get update -qq && download_kernel; }; }) >"$1/log" 2>&1 &&
 		dpkg-deb -x "$1"/linux-image-*.deb "$1" && rm "$1"/linux-image-*.deb || { cat "$1/log" >&2 && return 1; }
 }
 download_kernel() {
