@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [ageing, backups, connectors, console, corruption, devices, events, failover, fleet, hardware, httpapi, kubernetes, mqtt, notify, schemadata, schemas, security, share, site, sitefile, slow, summaries, transforms, uplink]
+  build-tags: [ageing, backups, connectors, console, corruption, devices, events, failover, fleet, hardware, httpapi, kubernetes, mqtt, nethttpomithttp2, notify, schemadata, schemas, security, share, site, sitefile, slow, summaries, transforms, uplink]
 linters:
   default: standard
   enable:

@@ -1,5 +1,5 @@
-// Package ci tests .ci/run and its list of suites, and that suites pin their Python packages. It has
-// no other code.
+// Package ci tests the table in .ci/suites, and that suites pin their Python packages. It has no
+// other code.
 package ci
 
 import (
@@ -7,51 +7,50 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"cairn/test/internal/runner/catalog"
 )
 
 const root = "../.."
 
-type suite struct {
-	name, tier, command string
-	minutes             int
-}
-
-func suites(t *testing.T) (all []suite) {
+func suites(t *testing.T) []catalog.Suite {
 	text, err := os.ReadFile(filepath.Join(root, ".ci/suites"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := regexp.MustCompile(`^([a-z]\S*) *\| (\w+) *\| +(\d+) \| (.+)`)
-	for line := range strings.Lines(string(text)) {
-		if f := row.FindStringSubmatch(line); f != nil {
-			minutes, _ := strconv.Atoi(f[3])
-			all = append(all, suite{f[1], f[2], f[4], minutes})
-		} else if line != "\n" && line[0] != '#' {
-			t.Fatalf(".ci/suites has a malformed line: %s", line)
-		}
+	all, err := catalog.Parse(string(text))
+	if err != nil {
+		t.Fatal(err)
 	}
 	return all
 }
 
-func TestTiersFitTheirTimeLimits(t *testing.T) {
-	minutes, previous := map[string]int{}, ""
-	var gate []string
+func TestCommandsExist(t *testing.T) {
 	for _, s := range suites(t) {
-		if s.tier != previous && minutes[s.tier] > 0 {
-			t.Errorf("%s is apart from the rest of %s, so it would get a time limit of its own", s.name, s.tier)
-		}
-		previous = s.tier
-		minutes[s.tier] += s.minutes
-		if s.tier == "gate" {
-			gate = append(gate, s.name)
+		command := strings.Replace(s.Command, "test/check/suite ", "test/suites/", 1)
+		for word := range strings.FieldsSeq(command) {
+			if _, err := os.Stat(filepath.Join(root, word)); err != nil && strings.HasPrefix(word, "test/") {
+				t.Errorf("the suite %s: %v", s.Name, err)
+			}
 		}
 	}
-	for tier, sum := range minutes {
-		if sum > 60 || tier == "gate" && sum > 45 {
-			t.Errorf("%s takes %d minutes", tier, sum)
+}
+
+func TestTiersFitTheirTimeLimits(t *testing.T) {
+	wall := map[string]time.Duration{}
+	var gate []string
+	for _, s := range suites(t) {
+		wall[s.Tier] += s.Wall
+		if s.Tier == catalog.Gate {
+			gate = append(gate, s.Name)
+		}
+	}
+	for tier, sum := range wall {
+		if sum > time.Hour || (tier == catalog.Gate && sum > 45*time.Minute) {
+			t.Errorf("%s takes %v", tier, sum)
 		}
 	}
 	want := strings.Fields("tests build lint released race-short sim-short faults-short clients-short site")
@@ -72,10 +71,11 @@ func TestEverySuiteIsListed(t *testing.T) {
 		command := "test/suites/" + name + "/run"
 		if _, err := os.Stat(filepath.Join(root, command)); err != nil {
 			if command = "test/check/suite " + name; !hasTaggedTests(name) {
+				t.Errorf("test/suites/%s is not a suite: move libraries to test/internal", name)
 				continue
 			}
 		}
-		listed := slices.ContainsFunc(all, func(s suite) bool { return strings.HasPrefix(s.command+" ", command+" ") })
+		listed := slices.ContainsFunc(all, func(s catalog.Suite) bool { return strings.HasPrefix(s.Command+" ", command+" ") })
 		if !listed {
 			t.Errorf("%s is not in .ci/suites", command)
 		}
@@ -95,7 +95,7 @@ func hasTaggedTests(name string) bool {
 func TestEveryImagePartIsListed(t *testing.T) {
 	var listed []string
 	for _, s := range suites(t) {
-		if only, ok := strings.CutPrefix(s.command, "test/suites/image/run --only "); ok {
+		if only, ok := strings.CutPrefix(s.Command, "test/suites/image/run --only "); ok {
 			listed = append(listed, strings.Split(only, ",")...)
 		}
 	}
@@ -132,13 +132,13 @@ func TestEverySelectedTestIsListed(t *testing.T) {
 		}
 		left := slices.Clone(names)
 		for _, s := range suites(t) {
-			flag := selection.FindStringSubmatch(s.command)
-			if flag == nil || !strings.HasPrefix(s.command, command) {
+			flag := selection.FindStringSubmatch(s.Command)
+			if flag == nil || !strings.HasPrefix(s.Command, command) {
 				continue
 			}
 			selected := func(name string) bool { return regexp.MustCompile(flag[2]).MatchString(name) == (flag[1] == "run") }
 			if !slices.ContainsFunc(names, selected) {
-				t.Errorf("the suite %s runs no test", s.name)
+				t.Errorf("the suite %s runs no test", s.Name)
 			}
 			left = slices.DeleteFunc(left, selected)
 		}
