@@ -16,7 +16,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 150 # a shard and its retries
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init --volume /dev:/dev
@@ -41,4 +41,11 @@ jobs:
       - name: Run the suites
         env:
           SHARD: ${{ inputs.shard }}
-        run: .ci/run ${SHARD:+--full "$SHARD"}
+        run: .ci/run --results /tmp/runs ${SHARD:+--full "$SHARD"}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: results-${{ inputs.shard || 'gate' }}
+          path: |
+            /tmp/runs/*/run.json
+            /tmp/runs/*/*.log
