@@ -36,7 +36,7 @@ type dispatcher struct {
 	run     *results.Run
 	options options
 	suites  map[string]catalog.Suite // with the times that this machine has measured
-	cpus    int
+	machine schedule.Machine
 	began   time.Time // as if the run had never been interrupted
 	source  string    // the directory in which the suites run
 	env     []string
@@ -52,8 +52,9 @@ type completion struct {
 
 func newDispatcher(run *results.Run, history []*results.Run, o options) *dispatcher {
 	d := &dispatcher{
-		run: run, options: o, suites: map[string]catalog.Suite{}, cpus: runtime.GOMAXPROCS(0),
-		began: time.Now().Add(-run.Elapsed), ended: make(chan completion),
+		run: run, options: o, suites: map[string]catalog.Suite{},
+		machine: schedule.Machine{CPUs: runtime.GOMAXPROCS(0)},
+		began:   time.Now().Add(-run.Elapsed), ended: make(chan completion),
 		env: []string{"TEST_CAIRN_BINARY=" + cmp.Or(os.Getenv("TEST_CAIRN_BINARY"), "bin/cairn")},
 	}
 	for _, s := range run.Suites {
@@ -73,8 +74,8 @@ func (d *dispatcher) printForecast() {
 		fmt.Printf("%-13s %5.0f s %5.0f CPU s  %s\n", j.Name, j.Wall.Seconds(), j.CPU.Seconds(), basis)
 		wall, cpu = wall+j.Wall, cpu+j.CPU
 	}
-	fmt.Printf("%.0f minutes one after the other, %.0f CPU minutes, about %.0f minutes on this machine\n",
-		wall.Minutes(), cpu.Minutes(), schedule.Forecast(jobs, d.cpus).Minutes())
+	fmt.Printf("%.0f minutes one after the other, %.0f CPU minutes, about %.0f minutes on this machine if it is idle\n",
+		wall.Minutes(), cpu.Minutes(), schedule.Forecast(jobs, d.machine.CPUs).Minutes())
 }
 
 // execute returns when no suite is pending, or when ctx has ended and no suite runs any more.
@@ -124,25 +125,31 @@ func (d *dispatcher) dispatch(ctx context.Context) (failure error) {
 	defer cancel()
 	for {
 		waiting := d.waiting()
-		if i := schedule.Next(waiting, d.running, d.cpus); i >= 0 && ctx.Err() == nil {
+		if i := schedule.Next(waiting, d.running, d.machine); i >= 0 && ctx.Err() == nil {
 			d.start(ctx, waiting[i])
+			d.machine.Busy = true // until a sample includes this job
 			continue
 		}
 		if len(d.running) == 0 {
 			return errors.Join(failure, d.save())
 		}
-		c := <-d.ended
-		d.running = slices.DeleteFunc(d.running, func(j schedule.Job) bool { return j.Name == c.suite })
-		if ctx.Err() != nil { // an interrupted attempt does not count
-			continue
+		before := readTicks()
+		select {
+		case <-time.After(sampleInterval):
+			d.machine.Busy = readTicks().busySince(before)
+		case c := <-d.ended:
+			d.running = slices.DeleteFunc(d.running, func(j schedule.Job) bool { return j.Name == c.suite })
+			if ctx.Err() == nil { // an interrupted attempt does not count
+				failure = d.record(c)
+			}
 		}
-		if failure = d.record(c); failure != nil {
+		if failure != nil {
 			cancel()
 		}
 	}
 }
 
-// waiting returns the jobs to start. A retry runs alone, in case that other suites caused the failure.
+// waiting returns the jobs to start. A retry runs alone, in case other suites caused the failure.
 func (d *dispatcher) waiting() (jobs []schedule.Job) {
 	for _, pending := range d.run.Pending() {
 		s := d.suites[pending.Name]

@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// Forecast simulates a run without failures, in steps of a second, and returns its duration. A job
-// slows down in proportion to the CPU time that it lacks.
+// Forecast simulates a run without failures or bursts, in steps of a second, and returns its
+// duration. A job slows down in proportion to the CPU time that it lacks.
 func Forecast(jobs []Job, cpus int) (total time.Duration) {
 	waiting, progress := slices.Clone(jobs), map[string]float64{}
+	idle := Machine{CPUs: cpus}
 	var running []Job
 	for ; len(waiting)+len(running) > 0; total += time.Second {
-		for i := Next(waiting, running, cpus); i >= 0; i = Next(waiting, running, cpus) {
+		for i := Next(waiting, running, idle); i >= 0; i = Next(waiting, running, idle) {
 			running = append(running, waiting[i])
 			waiting = slices.Delete(waiting, i, i+1)
 		}

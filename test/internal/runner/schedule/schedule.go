@@ -35,32 +35,41 @@ type Job struct {
 	Wall, CPU time.Duration // on an otherwise idle machine
 }
 
+// Machine is where the jobs run.
+type Machine struct {
+	CPUs int
+	// Busy means that the CPUs are in use, whatever the jobs' averages say: by a burst, or by a
+	// developer. Shared jobs then start only up to one per CPU.
+	Busy bool
+}
+
 // Next returns the index of the waiting job to start now, or -1. If no job is running, it always
 // chooses one. Jobs of the class Alone come last, in their given order.
-func Next(waiting, running []Job, cpus int) int {
+func Next(waiting, running []Job, m Machine) int {
 	next := -1
 	for i, job := range waiting {
-		if job.fits(running, cpus) && (next < 0 || job.urgency() > waiting[next].urgency()) {
+		if job.fits(running, m) && (next < 0 || job.urgency() > waiting[next].urgency()) {
 			next = i
 		}
 	}
 	return next
 }
 
-func (j Job) fits(running []Job, cpus int) bool {
+func (j Job) fits(running []Job, m Machine) bool {
 	switch {
 	case j.Class == Alone || has(running, Alone):
 		return len(running) == 0
 	case j.Class == Background:
 		return !has(running, Background)
 	}
-	sum := j.reservation(cpus)
+	sum, count := j.reservation(m.CPUs), 1
 	for _, other := range running {
 		if other.Class == Shared {
-			sum += other.reservation(cpus)
+			sum += other.reservation(m.CPUs)
+			count++
 		}
 	}
-	return sum <= cpus*loadPerCPU
+	return sum <= m.CPUs*loadPerCPU && (!m.Busy || count <= m.CPUs)
 }
 
 // reservation leaves room for one light job beside the heaviest, which would otherwise leave the

@@ -31,10 +31,11 @@ func TestEveryJobRunsWithinTheLimits(t *testing.T) {
 		waiting, cpus := anyJobs.Draw(t, "jobs"), rapid.IntRange(1, 8).Draw(t, "cpus")
 		var running []Job
 		for len(waiting) > 0 {
-			if i := Next(waiting, running, cpus); i >= 0 {
+			m := Machine{CPUs: cpus, Busy: rapid.Bool().Draw(t, "busy")}
+			if i := Next(waiting, running, m); i >= 0 {
 				running = append(running, waiting[i])
 				waiting = slices.Delete(waiting, i, i+1)
-				checkLimits(t, running, cpus)
+				checkLimits(t, running, m)
 				continue
 			}
 			if len(running) == 0 {
@@ -51,7 +52,7 @@ func TestEveryJobRunsWithinTheLimits(t *testing.T) {
 	})
 }
 
-func checkLimits(t *rapid.T, running []Job, cpus int) {
+func checkLimits(t *rapid.T, running []Job, m Machine) {
 	count, load, lightest := map[Class]int{}, 0, loadPerCPU
 	for _, j := range running {
 		count[j.Class]++
@@ -63,9 +64,11 @@ func checkLimits(t *rapid.T, running []Job, cpus int) {
 	switch {
 	case count[Alone] > 0 && len(running) > 1:
 		t.Fatalf("a job is not alone: %v", running)
-	case count[Background] > 1, count[Shared] > 3*cpus:
+	case count[Background] > 1, count[Shared] > 3*m.CPUs:
 		t.Fatalf("too many jobs: %v", running)
-	case load > cpus*loadPerCPU && !mayOverload:
+	case m.Busy && running[len(running)-1].Class == Shared && count[Shared] > m.CPUs:
+		t.Fatalf("a further job has started on a busy machine: %v", running)
+	case load > m.CPUs*loadPerCPU && !mayOverload:
 		t.Fatalf("a load of %d%%: %v", load, running)
 	}
 }
