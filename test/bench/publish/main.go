@@ -27,7 +27,7 @@ const (
 )
 
 // releases lists the commits of the releases in the order in which docs/upgrade.md numbers them.
-var releases = []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59a"}
+var releases = []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59a", "5dc0186c"}
 
 func main() {
 	docs := flag.String("docs", "docs", "directory of the manual")

@@ -29,6 +29,22 @@ func runOn(ctx context.Context, binary, home string, node *box.Box, args ...stri
 	return string(out), err
 }
 
+// awaitOn repeats a command that changes nothing when it runs twice, until it succeeds.
+func awaitOn(ctx context.Context, binary, home string, node *box.Box, args ...string) (out string, err error) {
+	err = eventually(ctx, func() (err error) {
+		out, err = runOn(ctx, binary, home, node, args...)
+		return err
+	})
+	return out, err
+}
+
+// eventually repeats a check until it succeeds, for at most harness.Timeout.
+func eventually(ctx context.Context, check func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, harness.Timeout)
+	defer cancel()
+	return clients.Until(ctx, check)
+}
+
 // awaitInSync waits until all nodes are registered, and all replicas are in sync.
 func awaitInSync(ctx context.Context, at nodes) error {
 	return withKafka(ctx, at.Kafka(), func(ctx context.Context, admin *kadm.Client, _ *kgo.Client) error {

@@ -24,10 +24,6 @@ var connectorCases = []struct {
 
 // checkConnectors has the release start connectors and transforms, and the new build continue them.
 func (s *suite) checkConnectors(ctx context.Context) error {
-	if !s.atLeast(thirdRelease) {
-		s.outcome("the release has no connectors to continue", time.Now(), nil)
-		return nil
-	}
 	for i, c := range connectorCases {
 		began, p := time.Now(), &pipeline{suite: s, home: filepath.Join(s.dir, fmt.Sprintf("connectors-%d", i))}
 		err := p.start(ctx, c.nodes)

@@ -30,6 +30,7 @@ var dataCases = []struct {
 	{"one node with two log directories", 1, newNodeOfDirectories, ""},
 	{"one node with users and ACLs", 1, newSecuredNode, secondRelease},
 	{"three nodes", 3, newNodes, ""},
+	{"two nodes and a witness", 3, newWitnessed, fifthRelease},
 	{"one server of a zoo.cfg", 1, newEnsemble, ""},
 	{"three servers of a zoo.cfg", 3, newEnsemble, ""},
 }

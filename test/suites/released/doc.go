@@ -6,6 +6,11 @@
 //   - upgrade.go: nodes are upgraded one by one under load, and no client notices more than a lost connection
 //   - connectors.go: connectors and transforms continue after an upgrade, and after a restore
 //   - services.go: MQTT, share groups, schemas, the site file, notifications and backups continue too
+//   - witness.go: either data node serves with the vote of a released or an upgraded witness
+//   - clustertime.go: an unconfirmed step of the cluster's time stays unconfirmed
+//   - periods.go: a released period index finds exactly the records of a period
+//   - mosquitto.go: imported MQTT users keep their passwords and ACLs
+//   - orders.go: a waiting order runs, and the owner's fleet directory keeps working
 //   - features.go: a new feature waits for a node that was downgraded, also while it is offline
 //   - surface.go: every command, flag, setting, HTTP path and metric of the released build is there and does the same
 //

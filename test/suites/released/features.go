@@ -19,7 +19,7 @@ func (s *suite) checkFeatures(ctx context.Context) error {
 		s.outcome("the release needs no check of its record of features", time.Now(), nil)
 		return nil
 	}
-	began, home := time.Now(), filepath.Join(s.dir, "features")
+	home := filepath.Join(s.dir, "features")
 	made, err := box.Join("", home, 3)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (s *suite) checkFeatures(ctx context.Context) error {
 		)
 	}
 	deadLetters := []string{"group", "alter", "workers", "--config", "errors.deadletterqueue.topic.name=dlq.jobs"}
-	err = inOrder(
+	s.scenario("a feature waits for a downgraded node that is offline, but not for an upgraded one",
 		func() error { return all.Start(ctx, s.new) },
 		func() error { return await("", "topic", "create", "jobs", "--if-not-exists") },
 		func() error { return stopAfter(s.old) },
@@ -58,10 +58,5 @@ func (s *suite) checkFeatures(ctx context.Context) error {
 		func() error { return stopAfter(s.new) },
 		func() error { return await("", deadLetters...) },
 	)
-	var faults []string
-	if err != nil {
-		faults = strings.Split(err.Error(), "\n")
-	}
-	s.outcome("a feature waits for a downgraded node that is offline, but not for an upgraded one", began, faults)
 	return nil
 }

@@ -25,6 +25,9 @@ var thirdReleaseLines string
 //go:embed commands-4e93a59a.txt
 var fourthReleaseLines string
 
+//go:embed commands-5dc0186c.txt
+var fifthReleaseLines string
+
 //go:embed ensemble.txt
 var ensembleLines string
 

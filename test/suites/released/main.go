@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // suite holds one released build beside the new one.
@@ -22,17 +23,23 @@ type suite struct {
 
 // parts of the suite, in their order.
 var parts = []struct {
-	name string
-	run  func(*suite, context.Context) error
+	name  string
+	run   func(*suite, context.Context) error
+	since string // the first release that has what the part checks; empty: every one
 }{
-	{"data", (*suite).checkData},
-	{"journal", (*suite).checkJournal},
-	{"upgrade", (*suite).checkUpgrades},
-	{"connectors", (*suite).checkConnectors},
-	{"services", (*suite).checkServices},
-	{"features", (*suite).checkFeatures},
-	{"settings", (*suite).checkSettings},
-	{"surface", (*suite).checkSurface},
+	{"data", (*suite).checkData, ""},
+	{"journal", (*suite).checkJournal, ""},
+	{"upgrade", (*suite).checkUpgrades, ""},
+	{"connectors", (*suite).checkConnectors, thirdRelease},
+	{"services", (*suite).checkServices, fourthRelease},
+	{"witness", (*suite).checkWitness, fifthRelease},
+	{"time", (*suite).checkClusterTime, fifthRelease},
+	{"periods", (*suite).checkPeriods, fifthRelease},
+	{"mosquitto", (*suite).checkImportedUsers, fifthRelease},
+	{"orders", (*suite).checkOrders, fifthRelease},
+	{"features", (*suite).checkFeatures, ""},
+	{"settings", (*suite).checkSettings, ""},
+	{"surface", (*suite).checkSurface, ""},
 }
 
 func main() {
@@ -62,6 +69,10 @@ func main() {
 	defer stop()
 	for _, part := range parts {
 		if !slices.Contains(chosen, part.name) || ctx.Err() != nil {
+			continue
+		}
+		if !s.atLeast(part.since) {
+			s.outcome("the release has nothing for the part "+part.name, time.Now(), nil)
 			continue
 		}
 		if err := part.run(s, ctx); err != nil {

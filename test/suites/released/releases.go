@@ -18,6 +18,10 @@ const thirdRelease = "3a362fa"
 // fourthRelease is the first one with MQTT, share groups, schemas, the site file and backup series.
 const fourthRelease = "4e93a59a"
 
+// fifthRelease is the first one with witnesses, the cluster's time, period indexes, imported MQTT
+// users and orders.
+const fifthRelease = "5dc0186c"
+
 // atLeast reports whether the released build is the given release or a later one.
 func (s *suite) atLeast(release string) bool {
 	var commits []string

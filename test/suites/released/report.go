@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -10,6 +11,19 @@ const printedMax = 60
 
 // report prints the outcome of each case, and counts.
 type report struct{ passed, failed int }
+
+// step is one action or check of a scenario.
+type step = func() error
+
+// scenario runs steps until one fails, and reports them as one case.
+func (r *report) scenario(name string, steps ...step) {
+	began := time.Now()
+	var faults []string
+	if err := inOrder(steps...); err != nil {
+		faults = strings.Split(err.Error(), "\n")
+	}
+	r.outcome(name, began, faults)
+}
 
 // outcome prints one case. It failed if there are faults.
 func (r *report) outcome(name string, began time.Time, faults []string) {

@@ -10,11 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"cairn/platform/loopback"
-	"cairn/test/clients"
-	"cairn/test/harness"
 	"cairn/test/nodes/box"
 )
 
@@ -66,15 +63,11 @@ type shop struct {
 // checkServices has the release set up MQTT, a share group, schemas, a site file, a notification
 // target and a backup series. It then changes the nodes' builds while MQTT clients are at work.
 func (s *suite) checkServices(ctx context.Context) error {
-	if !s.atLeast(fourthRelease) {
-		s.outcome("the release has no services to continue", time.Now(), nil)
-		return nil
-	}
-	began, p := time.Now(), &shop{suite: s, home: filepath.Join(s.dir, "services"), schemas: Facts{}}
+	p := &shop{suite: s, home: filepath.Join(s.dir, "services"), schemas: Facts{}}
 	p.webhook = httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { p.notified.Add(1) }))
 	defer p.webhook.Close()
 	defer func() { p.devices.close(); p.nodes.Kill() }()
-	err := inOrder(
+	s.scenario("MQTT, share groups, schemas, the site file, notifications and backups continue through a rolling upgrade",
 		func() error { return p.start(ctx) },
 		func() error { return p.replace(ctx, 0, p.new, false) },
 		func() error { return p.replace(ctx, 1, p.new, true) },
@@ -86,11 +79,6 @@ func (s *suite) checkServices(ctx context.Context) error {
 		func() error { return p.devices.verify(ctx) },
 		func() error { return p.verifySeries(ctx) },
 	)
-	var faults []string
-	if err != nil {
-		faults = strings.Split(err.Error(), "\n")
-	}
-	s.outcome("MQTT, share groups, schemas, the site file, notifications and backups continue through a rolling upgrade", began, faults)
 	return nil
 }
 
@@ -258,13 +246,7 @@ func (p *shop) cli(ctx context.Context, node int, args ...string) (string, error
 	return runOn(ctx, p.builds[node], p.home, p.nodes[node], args...)
 }
 
-// await repeats a command that changes nothing when it runs twice, until it succeeds.
-func (p *shop) await(ctx context.Context, node int, args ...string) (out string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, harness.Timeout)
-	defer cancel()
-	err = clients.Until(ctx, func() (err error) {
-		out, err = p.cli(ctx, node, args...)
-		return err
-	})
-	return out, err
+// await is like cli, with the retries of awaitOn.
+func (p *shop) await(ctx context.Context, node int, args ...string) (string, error) {
+	return awaitOn(ctx, p.builds[node], p.home, p.nodes[node], args...)
 }

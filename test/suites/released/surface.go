@@ -35,6 +35,9 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	if s.atLeast(fourthRelease) {
 		lines = append(lines, linesOf(fourthReleaseLines)...)
 	}
+	if s.atLeast(fifthRelease) {
+		lines = append(lines, linesOf(fifthReleaseLines)...)
+	}
 	help, err := readHelp(ctx, s.old)
 	if err != nil {
 		return err
