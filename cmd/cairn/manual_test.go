@@ -254,6 +254,7 @@ func TestPathsOfTheManual(t *testing.T) {
 }
 
 func TestLinksOfTheManual(t *testing.T) {
+	anchorsOf := map[string][]string{}
 	for _, page := range allPages(t) {
 		for _, l := range link.FindAllStringSubmatch(fence.ReplaceAllString(read(t, page), ""), -1) {
 			path, section, _ := strings.Cut(l[1], "#")
@@ -268,7 +269,10 @@ func TestLinksOfTheManual(t *testing.T) {
 				t.Errorf("%s links to %s: %v", page, l[1], err)
 				continue
 			}
-			if section != "" && !slices.Contains(anchors(t, to), section) {
+			if section != "" && anchorsOf[to] == nil {
+				anchorsOf[to] = anchors(t, to)
+			}
+			if section != "" && !slices.Contains(anchorsOf[to], section) {
 				t.Errorf("%s links to %s, and there is no such heading", page, l[1])
 			}
 		}
