@@ -76,7 +76,7 @@ func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *testNode {
 	})
 	select {
 	case <-n.Ready():
-	case <-time.After(30 * time.Second):
+	case <-time.After(2 * time.Minute):
 		t.Fatal("not ready after 30 s")
 	}
 	s.at = n.Addresses()

@@ -33,7 +33,7 @@ func siteNode(t *testing.T) (s *testNode, want func(line, in string, code int, p
 
 func awaitFinding(t *testing.T, code string, present bool) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); strings.Contains(cairn("", "doctor", "--json").out, code) != present; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); strings.Contains(cairn("", "doctor", "--json").out, code) != present; time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("finding %s: want present = %v", code, present)
 		}

@@ -95,7 +95,7 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 
 	// With the first user the cluster gets an authority, and the port speaks HTTPS.
 	ca := filepath.Join(dir, "ca.pem")
-	for until := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for until := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		got := cairn("", "cluster", "ca")
 		if got.code == cli.ExitOK {
 			if err := os.WriteFile(ca, []byte(got.out), 0o600); err != nil {

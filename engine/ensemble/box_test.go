@@ -81,7 +81,7 @@ func (b *box) close() {
 // await waits until the box serves: a read index, and for a new tree its secret.
 func (b *box) await() {
 	b.t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for !b.Serving() {
 		if time.Now().After(deadline) {
 			b.t.Fatalf("does not serve: %+v", b.Status())

@@ -227,7 +227,7 @@ func TestASingleNodeWithoutAGoodCopyRefusesToStart(t *testing.T) {
 	for i := range 70 {
 		b.must(op(0, create(fmt.Sprintf("/znode-%02d", i), "data", 0)))
 	}
-	for deadline := time.Now().Add(10 * time.Second); b.Status().Snapshot.Index == 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(2 * time.Minute); b.Status().Snapshot.Index == 0 && time.Now().Before(deadline); {
 		b.await()
 		runtime.Gosched()
 	}

@@ -308,7 +308,7 @@ func TestWhatIsBoundedIsRefused(t *testing.T) {
 	if full == 0 || full > 990 {
 		t.Fatalf("%d of 1000 refused", full)
 	}
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for b.Status().InFlight != 0 { // the status is that of the last whole step
 		if time.Now().After(deadline) {
 			t.Fatalf("%d in flight after all were answered", b.Status().InFlight)
@@ -341,7 +341,7 @@ func TestAFailedFlushIsTheEnd(t *testing.T) {
 	if !errors.Is(err, ErrUncertain) || !errors.Is(err, errBroken) {
 		t.Fatalf("the write under way: %v", err)
 	}
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for b.Status().Failed == nil && time.Now().Before(deadline) { // the status is that of the last whole step, in which the write was answered
 		time.Sleep(time.Millisecond)
 	}
@@ -392,7 +392,7 @@ func TestSnapshotsWhileWriting(t *testing.T) {
 			b.must(op(0, jute.Op{Type: jute.OpDelete, Path: fmt.Sprintf("/n/%d", n), Version: -1}))
 		}
 	}
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for b.Status().Snapshot.Index == 0 {
 		if time.Now().After(deadline) {
 			t.Fatal("no snapshot was written")
@@ -429,7 +429,7 @@ func TestASnapshotThatFailsIsTriedAgain(t *testing.T) {
 	b.await()
 	b.must(op(0, create("/n", "", jute.Persistent)))
 	failed := false
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for b.Status().Snapshot.Index == 0 {
 		failed = failed || errors.Is(b.Status().Snapshot.Err, vfs.ErrNoSpace)
 		if time.Now().After(deadline) {

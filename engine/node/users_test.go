@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"cairn/engine/access"
 	"cairn/engine/datadir"
@@ -32,7 +31,7 @@ func brokersSeen(t *testing.T, at net.Addr, m ...sasl.Mechanism) (int, error) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	got, err := kadm.NewClient(cl).ListBrokers(ctx)
 	return len(got), err

@@ -210,11 +210,12 @@ func TestTheHandshakeTellsWhoItIs(t *testing.T) {
 // else waiting.
 func TestSilenceEndsAHandshake(t *testing.T) {
 	t.Parallel()
-	d := opened(t, Config{Handshake: overTLS(t), HandshakeTimeout: time.Second}, echo)
-	silent := dial(t, d)
+	d := opened(t, Config{Handshake: overTLS(t), HandshakeTimeout: time.Hour}, echo)
+	dial(t, d)
 	if !served(t, dialTLS(t, d)) {
 		t.Fatal("one that is silent keeps others out")
 	}
+	silent := dial(t, opened(t, Config{Handshake: overTLS(t), HandshakeTimeout: 10 * time.Millisecond}, echo))
 	_ = silent.SetDeadline(time.Now().Add(10 * time.Second))
 	if _, err := io.ReadAll(silent); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("it may be silent for ever")

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/broker/batch"
@@ -100,43 +101,45 @@ func TestHostileFrames(t *testing.T) {
 
 // Random damage to honest requests: answered or disconnected, never worse.
 func TestDamagedRequests(t *testing.T) {
-	r := newRig(t, withLimits(func(l *limits.Kafka) { l.FrameTimeout = 100 * time.Millisecond }))
-	r.topic("t", 1)
-	const seed = 42
-	random := rand.New(rand.NewPCG(seed, seed))
-	batches := batchOf(func(o *batch.Options) { o.Codec = batch.Zstd }, "a", "b")
-	template := &client{t: t}
-	frames := [][]byte{
-		template.frame(9, produceRequest("t", 0, -1, batches)), template.frame(12, fetchRequest("t", 0, 0)),
-		template.frame(9, metadataRequest("t", "u")), template.frame(3, kmsg.NewPtrApiVersionsRequest()),
-	}
-	var c *client
-	for i := range 600 {
-		if c == nil {
-			c = r.dial()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, withLimits(func(l *limits.Kafka) { l.FrameTimeout = 100 * time.Millisecond }))
+		r.topic("t", 1)
+		const seed = 42
+		random := rand.New(rand.NewPCG(seed, seed))
+		batches := batchOf(func(o *batch.Options) { o.Codec = batch.Zstd }, "a", "b")
+		template := &client{t: t}
+		frames := [][]byte{
+			template.frame(9, produceRequest("t", 0, -1, batches)), template.frame(12, fetchRequest("t", 0, 0)),
+			template.frame(9, metadataRequest("t", "u")), template.frame(3, kmsg.NewPtrApiVersionsRequest()),
 		}
-		frame := append([]byte(nil), frames[random.IntN(len(frames))]...)
-		for range 1 + random.IntN(3) {
-			frame[8+random.IntN(len(frame)-8)] = byte(random.Uint32())
-		}
-		copy(frame[8:], []byte{0, 0, 0, 9}) // keep the correlation id, and key, version and length before it
-		c.write(frame)
-		// A Produce may have become one with acks=0, a Fetch a long poll: those need not be
-		// answered soon.
-		waitCtx, quiet := 20*time.Second, frame[5] == wire.KeyProduce || frame[5] == wire.KeyFetch
-		if quiet {
-			waitCtx = 20 * time.Millisecond
-		}
-		_ = c.conn.SetReadDeadline(time.Now().Add(waitCtx))
-		if _, _, err := c.readFrame(); err != nil {
-			var ne net.Error
-			if errors.As(err, &ne) && ne.Timeout() && !quiet {
-				t.Fatalf("seed %d, frame %d: no answer and no end: %x", seed, i, frame)
+		var c *client
+		for i := range 600 {
+			if c == nil {
+				c = r.dial()
 			}
-			_ = c.conn.Close()
-			c = nil
+			frame := append([]byte(nil), frames[random.IntN(len(frames))]...)
+			for range 1 + random.IntN(3) {
+				frame[8+random.IntN(len(frame)-8)] = byte(random.Uint32())
+			}
+			copy(frame[8:], []byte{0, 0, 0, 9}) // keep the correlation id, and key, version and length before it
+			c.write(frame)
+			// A Produce may have become one with acks=0, a Fetch a long poll: those need not be
+			// answered soon.
+			waitCtx, quiet := 20*time.Second, frame[5] == wire.KeyProduce || frame[5] == wire.KeyFetch
+			if quiet {
+				waitCtx = 20 * time.Millisecond
+			}
+			_ = c.conn.SetReadDeadline(time.Now().Add(waitCtx))
+			if _, _, err := c.readFrame(); err != nil {
+				var ne net.Error
+				if errors.As(err, &ne) && ne.Timeout() && !quiet {
+					t.Fatalf("seed %d, frame %d: no answer and no end: %x", seed, i, frame)
+				}
+				_ = c.conn.Close()
+				c = nil
+			}
 		}
-	}
+	})
 }
 
 // Thousands of connections, most beyond the maximum: those within are served.

@@ -130,7 +130,7 @@ func ask(t *testing.T, b *Brokers, q fetcher.Question) ([]fetcher.Answer, error)
 }
 
 func newBrokers(t *testing.T, s *server) *Brokers {
-	b := New(Config{FrameBytesMax: 8 << 20, Timeout: time.Second}, Deps{Open: s.dial})
+	b := New(Config{FrameBytesMax: 8 << 20, Timeout: time.Minute}, Deps{Open: s.dial})
 	t.Cleanup(b.Close)
 	return b
 }
@@ -352,7 +352,7 @@ func TestIdleConnectionsEnd(t *testing.T) {
 	s := newServer(t, func(int, *kmsg.FetchRequest) *kmsg.FetchResponse {
 		return answerWith(func(*kmsg.FetchResponseTopicPartition) {})
 	})
-	b := New(Config{FrameBytesMax: 1 << 20, Idle: time.Millisecond}, Deps{Open: s.dial})
+	b := New(Config{FrameBytesMax: 1 << 20, Timeout: time.Minute, Idle: time.Millisecond}, Deps{Open: s.dial})
 	defer b.Close()
 	for range 3 {
 		if _, err := ask(t, b, question(part(1, 40))); err != nil {

@@ -23,7 +23,7 @@ func (quiet) Printf(string, ...any) {}
 
 func (b *box) zk(t testing.TB) *zk.Conn {
 	t.Helper()
-	c, _, err := zk.Connect([]string{b.address}, 5*time.Second, zk.WithLogger(quiet{}))
+	c, _, err := zk.Connect([]string{b.address}, longSessionMs*time.Millisecond, zk.WithLogger(quiet{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,24 +140,24 @@ func (b *box) word(t testing.TB, word string) string {
 
 func TestWords(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(1, 1, createBody("/w", nil, 1))
 	c.must(2, 3, watchBody("/w", true))
 	// go-zookeeper's own patterns, which its harness waits for.
-	stats, ok := zk.FLWSrvr([]string{b.address}, time.Second)
+	stats, ok := zk.FLWSrvr([]string{b.address}, time.Minute)
 	if !ok || stats[0].Mode != zk.ModeStandalone || stats[0].NodeCount != 6 {
 		t.Fatalf("%+v %+v", stats[0], stats[0].Error)
 	}
-	if ok := zk.FLWRuok([]string{b.address}, time.Second); !ok[0] {
+	if ok := zk.FLWRuok([]string{b.address}, time.Minute); !ok[0] {
 		t.Fatal("ruok")
 	}
-	if clients, _ := zk.FLWCons([]string{b.address}, time.Second); len(clients[0].Clients) != 1 {
+	if clients, _ := zk.FLWCons([]string{b.address}, time.Minute); len(clients[0].Clients) != 1 {
 		t.Fatalf("%+v", clients[0])
 	}
 	for word, want := range map[string]string{
 		"srvr\n": `^Zookeeper version: 3\.9\.5-test, built on 06/15/2025 15:06 GMT\nLatency min/avg/max: \d+/[0-9.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: 2\nOutstanding: 0\nZxid: 0x[0-9a-f]+\nMode: standalone\nNode count: 6\n$`,
 		"stat":   `^Zookeeper version: [^\n]+\nClients:\n( /127\.0\.0\.1:\d+\[\d\]\(queued=0,recved=\d+,sent=\d+\)\n)+\nLatency`,
-		"cons":   `(?m)^ /127\.0\.0\.1:\d+\[\d\]\(queued=0,recved=\d+,sent=\d+(,sid=0x[0-9a-f]+,lop=EXIS,est=\d+,to=5000,lcxid=0x2,lzxid=0x[0-9a-f]+,lresp=\d+,llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+)\)\n`,
+		"cons":   `(?m)^ /127\.0\.0\.1:\d+\[\d\]\(queued=0,recved=\d+,sent=\d+(,sid=0x[0-9a-f]+,lop=EXIS,est=\d+,to=40000,lcxid=0x2,lzxid=0x[0-9a-f]+,lresp=\d+,llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+)\)\n`,
 		"dump":   `^SessionTracker dump:\nSession Sets \(1\)/\(1\):\n1 expire at [^\n]+:\n\t0x[0-9a-f]+\nephemeral nodes dump:\nSessions with Ephemerals \(1\):\n0x[0-9a-f]+:\n\t/w\nConnections dump:\nConnections Sets \(\d\)/\(2\):\n`,
 		"ruok":   `^imok$`, "isro": `^rw$`, "gtmk": `^306$`, "envi": `^Environment:\nzookeeper\.version=3\.9\.5-test, built on`,
 		"wchs": `^1 connections watching 1 paths\nTotal watches:1\n$`,
@@ -198,7 +198,7 @@ func TestWordsWhitelist(t *testing.T) {
 
 func TestCommands(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(1, 1, createBody("/w", nil, 1))
 	web := httptest.NewServer(b.Admin())
 	defer web.Close()

@@ -26,6 +26,9 @@ import (
 // superDigest is super:test, which the test suites of ZooKeeper's clients use.
 const superDigest = "super:D/InIHSb7yEEbrWz8b9l71RjZJU="
 
+// longSessionMs is the session timeout of tests in real time, whose raw clients send no pings.
+const longSessionMs = 40_000
+
 // box is a server on a real ensemble of one.
 type box struct {
 	*Server

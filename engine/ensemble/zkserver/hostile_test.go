@@ -89,7 +89,7 @@ func TestHostileFrames(t *testing.T) {
 	// semantics 31: a frame beyond the maximum ends its connection.
 	for name, length := range map[string]uint32{"negative": 0xfffffffe, "most negative": 1 << 31, "above the maximum": 0xfffff + 1, "largest": 1<<31 - 1} {
 		t.Run("length "+name, func(t *testing.T) {
-			c := b.connect(t, 5000)
+			c := b.connect(t, longSessionMs)
 			_, _ = c.conn.Write(binary.BigEndian.AppendUint32(nil, length))
 			c.closed()
 			fresh := b.dial(t) // and before a handshake
@@ -116,7 +116,7 @@ func TestLengthAloneTakesNoMemory(t *testing.T) {
 	}
 	before := heap()
 	for range 50 {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		_, _ = c.conn.Write(append(binary.BigEndian.AppendUint32(nil, 0xfffff), make([]byte, 1000)...))
 	}
 	eventually(t, func() bool { return b.Stats().Received >= 50 })
@@ -171,7 +171,7 @@ func TestNeverReading(t *testing.T) {
 // TestReplyBeyondTheOutbox asks for more in one answer than a connection may have waiting.
 func TestReplyBeyondTheOutbox(t *testing.T) {
 	b := start(t, func(c *Config) { c.Limits.OutboxBytesMax = 2 << 20 })
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(1, jute.OpCreate, createBody("/big", make([]byte, 1_000_000), 0))
 	var ops []jute.Op
 	for range 1000 {
@@ -183,7 +183,7 @@ func TestReplyBeyondTheOutbox(t *testing.T) {
 
 func TestConnectionLimits(t *testing.T) {
 	b := start(t, func(c *Config) { c.Limits.ConnectionsPerAddressMax = 2 })
-	first, second := b.connect(t, 5000), b.connect(t, 5000)
+	first, second := b.connect(t, longSessionMs), b.connect(t, longSessionMs)
 	third := b.dial(t)
 	if n, _ := io.Copy(io.Discard, third.conn); n != 0 {
 		t.Fatalf("the third connection was sent %d bytes", n)
@@ -192,7 +192,7 @@ func TestConnectionLimits(t *testing.T) {
 	second.closed()
 	second.conn.Close()
 	eventually(t, func() bool { return b.Stats().Connections == 1 })
-	b.connect(t, 5000)
+	b.connect(t, longSessionMs)
 	first.must(1, jute.OpExists, watchBody("/", false))
 }
 
@@ -240,7 +240,7 @@ func FuzzConnection(f *testing.F) {
 // not grow goes on.
 func TestTreeFull(t *testing.T) {
 	b := start(t, func(c *Config) { c.Limits.TreeBytesMax = 1 << 20 })
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(1, jute.OpCreate, createBody("/small", nil, 0))
 	c.send(2, jute.OpCreate, createBody("/large", make([]byte, 900_000), 0))
 	c.send(3, jute.OpCreate, createBody("/larger", make([]byte, 900_000), 0))
@@ -257,7 +257,7 @@ func TestTreeFull(t *testing.T) {
 // TestEnsembleEnds closes the ensemble under a connection with requests under way.
 func TestEnsembleEnds(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	for i := range int32(50) {
 		c.send(i, jute.OpCreate, createBody("/n", nil, jute.PersistentSequential))
 		c.send(100+i, jute.OpExists, watchBody("/", false))
@@ -282,7 +282,7 @@ func TestEnsembleEnds(t *testing.T) {
 // A multiRead of small parts asks the long ACLs of their node once: it holds the ensemble's lock.
 func TestMultiReadOfLongACL(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	q := jute.CreateRequest{Path: "/long", ACL: make([]jute.ACL, 40000)}
 	for i := range q.ACL {
 		q.ACL[i] = jute.ACL{Perms: jute.PermRead, ID: jute.ID{Scheme: jute.SchemeIP, ID: fmt.Sprintf("9.%d.%d.1", i>>8, i&0xff)}}

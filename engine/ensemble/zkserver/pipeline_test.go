@@ -12,7 +12,7 @@ import (
 // 35: null data has no length.
 func TestReplies(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	xid := int32(0)
 	// Each step: op, body, the code that is wanted, and what the body must be, if it matters.
 	acl := jute.AppendACLs(pathBody("/a"), jute.OpenACL())
@@ -95,7 +95,7 @@ func TestReplies(t *testing.T) {
 // semantics 7: no zxid is lower than one before.
 func TestPipeline(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(1, jute.OpCreate, createBody("/n", nil, 0))
 	const rounds = 200
 	for i := range int32(rounds) {
@@ -138,7 +138,7 @@ func TestPipelineOfManyConnections(t *testing.T) {
 	b := start(t, func(c *Config) { c.OutstandingMax = 8; c.Limits.PipelineMax = 16 })
 	done := make(chan error, 8)
 	for n := range 8 {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		go func() {
 			done <- func() error {
 				path := fmt.Sprintf("/p%d", n)
@@ -177,7 +177,7 @@ func TestPipelineOfManyConnections(t *testing.T) {
 // setWatches tells of what was missed before it is answered.
 func TestWatches(t *testing.T) {
 	b := start(t, nil)
-	w, c := b.connect(t, 5000), b.connect(t, 5000)
+	w, c := b.connect(t, longSessionMs), b.connect(t, longSessionMs)
 	c.must(1, jute.OpCreate, createBody("/d", nil, 0))
 	w.must(1, jute.OpGetChildren, watchBody("/d", true))
 	w.call(2, jute.OpExists, watchBody("/d/x", true))
@@ -197,7 +197,7 @@ func TestWatches(t *testing.T) {
 		t.Fatalf("%+v, want %+v", w.events, want)
 	}
 	t.Run("caught up after a reconnect", func(t *testing.T) {
-		w := b.connect(t, 5000)
+		w := b.connect(t, longSessionMs)
 		zxid := w.must(1, jute.OpExists, watchBody("/d", false)).Zxid
 		c.must(5, jute.OpSetData, setBody("/d", nil, -1))
 		q := jute.SetWatches2Request{SetWatchesRequest: jute.SetWatchesRequest{RelativeZxid: zxid,

@@ -124,7 +124,7 @@ func TestEveryRequestWithAndWithoutRights(t *testing.T) {
 	users := access.New(new(access.Memory))
 	b := startWith(t, nil, func(d *Deps) { d.Users = users })
 	owner := func() *client {
-		c := b.connect(t, 4000)
+		c := b.connect(t, longSessionMs)
 		c.must(jute.XidAuth, jute.OpAuth, (&jute.AuthPacket{Scheme: "digest", Auth: []byte("owner:pw")}).Append(nil))
 		return c
 	}
@@ -170,7 +170,7 @@ func TestEveryRequestWithAndWithoutRights(t *testing.T) {
 	if _, code := b.stranger(t, jute.OpGetData, watchBody("/cairn/kafka/there", false)); code != jute.OK {
 		t.Errorf("before there are users: %v", code)
 	}
-	old := b.connect(t, 4000)
+	old := b.connect(t, longSessionMs)
 	if err := users.Create(t.Context(), "anna", "correct horse", access.Viewer, false); err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +208,7 @@ func TestStrangersWriteNothing(t *testing.T) {
 		t.Errorf("strangers have moved the tree from 0x%x to 0x%x, with %d sessions", before, now, sessions)
 	}
 	eventually(t, func() bool { return b.e.LocalSessions() == 0 })
-	c := b.connect(t, 4000)
+	c := b.connect(t, longSessionMs)
 	login := (&jute.AuthPacket{Scheme: "digest", Auth: []byte("anna:pw")}).Append(nil)
 	c.must(jute.XidAuth, jute.OpAuth, login)
 	c.must(1, jute.OpCreate, createBody("/mine", nil, jute.Ephemeral))
@@ -238,21 +238,21 @@ func TestStrangersMakeRoom(t *testing.T) {
 	defer d.Close() //nolint:errcheck // a test's listener
 	b.address = d.Address().String()
 	login := (&jute.AuthPacket{Scheme: "digest", Auth: []byte("anna:pw")}).Append(nil)
-	anna := b.connect(t, 4000)
+	anna := b.connect(t, longSessionMs)
 	anna.must(jute.XidAuth, jute.OpAuth, login)
 	anna.must(1, jute.OpExists, watchBody("/", false))
-	first := b.connect(t, 4000)
+	first := b.connect(t, longSessionMs)
 	for range 20 {
-		b.connect(t, 4000)
+		b.connect(t, longSessionMs)
 	}
 	first.closed()
 	for range 7 {
-		c := b.connect(t, 4000)
+		c := b.connect(t, longSessionMs)
 		c.must(jute.XidAuth, jute.OpAuth, login)
 		c.must(1, jute.OpExists, watchBody("/", false))
 	}
 	anna.must(2, jute.OpExists, watchBody("/", false))
-	ninth := b.connect(t, 4000)
+	ninth := b.connect(t, longSessionMs)
 	ninth.must(jute.XidAuth, jute.OpAuth, login)
 	ninth.send(1, jute.OpExists, watchBody("/", false))
 	ninth.closed()

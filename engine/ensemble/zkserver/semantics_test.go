@@ -43,7 +43,7 @@ func (b *box) reopen(t testing.TB, of *client) *client {
 // is told nothing.
 func TestAWatchAsksForNoPermission(t *testing.T) {
 	b := start(t, nil)
-	owner, other := b.connect(t, 5000), b.connect(t, 5000)
+	owner, other := b.connect(t, longSessionMs), b.connect(t, longSessionMs)
 	owner.must(jute.XidAuth, jute.OpAuth, authBody("digest", "u:p"))
 	owner.must(1, jute.OpCreate, private("/mine", "u:p"))
 	for _, c := range []*client{owner, other} {
@@ -70,13 +70,13 @@ func TestAWatchAsksForNoPermission(t *testing.T) {
 // stands for all of them.
 func TestIDsBelongToTheConnection(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(jute.XidAuth, jute.OpAuth, authBody("digest", "a:1"))
 	c.must(jute.XidAuth, jute.OpAuth, authBody("digest", "b:2"))
 	q := jute.CreateRequest{Path: "/mine", ACL: jute.CreatorAllACL()}
 	c.must(1, jute.OpCreate, q.Append(nil))
 	for _, user := range []string{"a:1", "b:2"} {
-		one := b.connect(t, 5000)
+		one := b.connect(t, longSessionMs)
 		if p := one.call(1, jute.OpGetData, watchBody("/mine", false)); p.Err != jute.NoAuth {
 			t.Errorf("nobody: %v", p.Err)
 		}
@@ -95,7 +95,7 @@ func TestIDsBelongToTheConnection(t *testing.T) {
 // with what they changed.
 func TestPingsKeepTheirPlace(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.must(1, jute.OpCreate, createBody("/n", nil, 0))
 	var want []int32
 	for i := range int32(100) {
@@ -134,7 +134,7 @@ func TestReadsDoNotWaitForOthersWrites(t *testing.T) {
 // semantics 15: of the reads of what is missing, exists alone leaves a watch.
 func TestWatchesOnWhatIsMissing(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	for i, op := range []jute.OpCode{jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2, jute.OpExists} {
 		path := fmt.Sprintf("/m%d", op)
 		if p := c.call(int32(i), op, watchBody(path, true)); p.Err != jute.NoNode {
@@ -209,7 +209,7 @@ func TestASessionThatWentElsewhere(t *testing.T) {
 // of the end.
 func TestTheEndTakesWhatIsUnderWay(t *testing.T) {
 	b := start(t, nil)
-	watcher, c := b.connect(t, 5000), b.connect(t, 5000)
+	watcher, c := b.connect(t, longSessionMs), b.connect(t, longSessionMs)
 	watcher.must(1, jute.OpAddWatch, typeBody("/", jute.AddWatchPersistentRecursive))
 	const ephemerals = 20
 	for i := range int32(ephemerals) {

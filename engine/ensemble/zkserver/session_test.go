@@ -49,7 +49,7 @@ func TestHandshakeForms(t *testing.T) {
 // answered with zeros; semantics 21: the connection that had it ends.
 func TestReattach(t *testing.T) {
 	b := start(t, nil)
-	first := b.connect(t, 5000)
+	first := b.connect(t, longSessionMs)
 	first.must(1, jute.OpCreate, createBody("/e", nil, jute.Ephemeral))
 	ask := func(passwd []byte, session int64) (jute.ConnectResponse, *client) {
 		c := b.dial(t)
@@ -84,13 +84,13 @@ func TestReattach(t *testing.T) {
 
 func TestPingAndUnknownOp(t *testing.T) {
 	b := start(t, nil)
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	c.send(jute.XidPing, jute.OpPing, nil)
 	if p := c.reply(); p.Xid != jute.XidPing || p.Err != jute.OK || p.Zxid == 0 {
 		t.Fatalf("%+v", p)
 	}
 	for _, op := range []jute.OpCode{99, 500, jute.OpCheck, jute.OpCreateSession, jute.OpDeleteContainer, jute.OpNotification, jute.OpError} {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		c.must(1, jute.OpCreate, createBody("/x", nil, jute.EphemeralSequential))
 		c.send(2, op, nil)
 		c.send(3, jute.OpExists, watchBody("/", false))
@@ -105,8 +105,8 @@ func TestPingAndUnknownOp(t *testing.T) {
 // not answered; semantics 20: nobody takes over a session that is closed.
 func TestCloseSession(t *testing.T) {
 	b := start(t, nil)
-	watcher := b.connect(t, 5000)
-	c := b.connect(t, 5000)
+	watcher := b.connect(t, longSessionMs)
+	c := b.connect(t, longSessionMs)
 	c.must(1, jute.OpCreate, createBody("/gone", []byte("x"), jute.Ephemeral))
 	watcher.must(1, jute.OpExists, watchBody("/gone", true))
 	c.send(2, jute.OpCloseSession, nil)
@@ -169,7 +169,7 @@ func TestAuth(t *testing.T) {
 		return q.Append(nil)
 	}
 	t.Run("unknown scheme", func(t *testing.T) {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		c.send(jute.XidAuth, jute.OpAuth, auth("kerberos", "x"))
 		if p := c.reply(); p.Xid != jute.XidAuth || p.Err != jute.AuthFailed || p.Zxid != 0 {
 			t.Fatalf("%+v", p)
@@ -177,13 +177,13 @@ func TestAuth(t *testing.T) {
 		c.closed()
 	})
 	t.Run("wrong ensemble", func(t *testing.T) {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		c.must(jute.XidAuth, jute.OpAuth, auth("ensemble", "ours"))
 		c.send(jute.XidAuth, jute.OpAuth, auth("ensemble", "theirs"))
 		c.closed()
 	})
 	t.Run("acl", func(t *testing.T) {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		if p := c.must(jute.XidAuth, jute.OpAuth, auth("digest", "user:pw")); p.Zxid != 0 {
 			t.Fatalf("%+v", p)
 		}
@@ -197,7 +197,7 @@ func TestAuth(t *testing.T) {
 		if len(p.ClientInfo) != 2 || p.ClientInfo[0] != (jute.ClientInfo{AuthScheme: "ip", User: "127.0.0.1"}) || p.ClientInfo[1] != (jute.ClientInfo{AuthScheme: "digest", User: "user"}) {
 			t.Fatalf("%+v", p)
 		}
-		other := b.connect(t, 5000)
+		other := b.connect(t, longSessionMs)
 		if p := other.call(1, jute.OpGetData, watchBody("/mine", true)); p.Err != jute.NoAuth {
 			t.Fatalf("%+v", p)
 		}
@@ -212,7 +212,7 @@ func TestAuth(t *testing.T) {
 		other.must(4, jute.OpSetData, setBody("/mine", nil, -1))
 	})
 	t.Run("long ids", func(t *testing.T) { // which every write of the connection would carry
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		c.must(jute.XidAuth, jute.OpAuth, auth("digest", strings.Repeat("u", 1000)+":p"))
 		if p := c.call(jute.XidAuth, jute.OpAuth, auth("digest", strings.Repeat("u", 500<<10)+":p")); p.Err != jute.AuthFailed {
 			t.Fatalf("%+v", p)
@@ -220,7 +220,7 @@ func TestAuth(t *testing.T) {
 		c.closed()
 	})
 	t.Run("too many ids", func(t *testing.T) {
-		c := b.connect(t, 5000)
+		c := b.connect(t, longSessionMs)
 		var p reply
 		for i := 0; i < b.cfg.Limits.AuthIDsMax && p.Err == jute.OK; i++ {
 			p = c.call(jute.XidAuth, jute.OpAuth, auth("digest", strings.Repeat("u", i+1)+":p"))
@@ -234,12 +234,12 @@ func TestAuth(t *testing.T) {
 
 func TestEnforcedAuth(t *testing.T) {
 	b := start(t, func(c *Config) { c.EnforceAuthSchemes = []string{"digest"} })
-	c := b.connect(t, 5000)
+	c := b.connect(t, longSessionMs)
 	if p := c.call(1, jute.OpExists, watchBody("/", false)); p.Err != jute.SessionClosedRequireSASLAuth {
 		t.Fatalf("%+v", p)
 	}
 	c.closed()
-	c = b.connect(t, 5000)
+	c = b.connect(t, longSessionMs)
 	q := jute.AuthPacket{Scheme: "digest", Auth: []byte("a:b")}
 	c.must(jute.XidAuth, jute.OpAuth, q.Append(nil))
 	c.must(1, jute.OpExists, watchBody("/", false))

@@ -40,7 +40,7 @@ type conn struct {
 }
 
 func dial(ctx context.Context, r *run, i int) (*conn, error) {
-	nc, err := dialFrom(ctx, i, r.plan.address(i))
+	nc, err := r.plan.connect(ctx, i)
 	if err != nil {
 		return nil, err
 	}
@@ -56,6 +56,13 @@ func dial(ctx context.Context, r *run, i int) (*conn, error) {
 	}
 	_ = nc.SetDeadline(time.Time{})
 	return c, nil
+}
+
+func (p *Plan) connect(ctx context.Context, i int) (net.Conn, error) {
+	if p.dial != nil {
+		return p.dial(), nil
+	}
+	return dialFrom(ctx, i, p.address(i))
 }
 
 // dialFrom dials from a loopback address that the i-th connection shares with few others.

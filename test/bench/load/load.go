@@ -45,6 +45,8 @@ type Plan struct {
 	// latency counts from its time in the schedule.
 	Rate float64
 	Mark func(begin bool) // if not nil, called when the measurement begins and when it ends
+
+	dial func() net.Conn // if not nil, replaces TCP, for tests in virtual time
 }
 
 // Result is what the measurement has seen, the warm-up left out.

@@ -6,16 +6,14 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/test/bench/frames"
 )
 
 // serve answers every getData on one listener with data bytes, or with an error after good replies.
-func serve(t *testing.T, data, good int) string { return serveSlowly(t, data, good, nil) }
-
-// serveSlowly is serve with something that is called before each answer.
-func serveSlowly(t *testing.T, data, good int, hold func()) string {
+func serve(t *testing.T, data, good int) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -27,30 +25,47 @@ func serveSlowly(t *testing.T, data, good int, hold func()) string {
 			if err != nil {
 				return
 			}
-			go func() {
-				defer c.Close()
-				reply := make([]byte, frames.GetDataReplyBytes(data))
-				reply[3] = byte(len(reply) - 4)
-				for n := 0; ; n++ {
-					request, err := ReadFrame(c, nil)
-					if err != nil {
-						return
-					}
-					if n == good {
-						reply[19] = 1
-					}
-					frames.SetCorrelation(reply, frames.XID(request))
-					if hold != nil {
-						hold()
-					}
-					if _, err := c.Write(reply); err != nil {
-						return
-					}
-				}
-			}()
+			go respond(c, data, good, func() {})
 		}
 	}()
 	return l.Addr().String()
+}
+
+// inMemory is serve for a test in virtual time. It calls hold before each response.
+func inMemory(hold func()) func() net.Conn {
+	return func() net.Conn {
+		near, far := net.Pipe()
+		go respond(far, 10, -1, hold)
+		return near
+	}
+}
+
+func respond(c net.Conn, data, good int, hold func()) {
+	defer c.Close()
+	requests := make(chan []byte, 64) // more than any window, because a pipe has no buffer
+	go func() {
+		defer close(requests)
+		for {
+			request, err := ReadFrame(c, nil)
+			if err != nil {
+				return
+			}
+			requests <- request
+		}
+	}()
+	reply := make([]byte, frames.GetDataReplyBytes(data))
+	reply[3] = byte(len(reply) - 4)
+	for request := range requests {
+		if good == 0 {
+			reply[19] = 1
+		}
+		good--
+		frames.SetCorrelation(reply, frames.XID(request))
+		hold()
+		if _, err := c.Write(reply); err != nil {
+			return
+		}
+	}
 }
 
 func getter(int) Talker {
@@ -66,13 +81,15 @@ func TestRunCountsEveryRequest(t *testing.T) {
 }
 
 func TestRunByTime(t *testing.T) {
-	marks := 0
-	plan := Plan{Address: serve(t, 10, -1), Connections: 2, Window: 8, Talker: getter, WarmUp: 20 * time.Millisecond, Measure: 50 * time.Millisecond,
-		Mark: func(bool) { marks++ }}
-	result, err := Run(context.Background(), plan)
-	if err != nil || result.Requests == 0 || marks != 2 {
-		t.Fatalf("%+v, %d marks, error %v", result, marks, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		marks := 0
+		plan := Plan{dial: inMemory(func() { time.Sleep(time.Millisecond) }), Connections: 2, Window: 8, Talker: getter, WarmUp: 20 * time.Millisecond, Measure: 50 * time.Millisecond,
+			Mark: func(bool) { marks++ }}
+		result, err := Run(context.Background(), plan)
+		if err != nil || result.Requests == 0 || marks != 2 {
+			t.Fatalf("%+v, %d marks, error %v", result, marks, err)
+		}
+	})
 }
 
 func TestRunUntilNothingMoreIsAsked(t *testing.T) {
@@ -98,28 +115,32 @@ func (l *limited) Append(dst []byte, id uint32) []byte {
 }
 
 func TestRunKeepsItsRate(t *testing.T) {
-	plan := Plan{Address: serve(t, 10, -1), Connections: 4, Window: 8, Talker: getter, Rate: 400, WarmUp: 100 * time.Millisecond, Measure: 500 * time.Millisecond}
-	result, err := Run(context.Background(), plan)
-	if err != nil || result.Requests < 150 || result.Requests > 250 {
-		t.Fatalf("%+v, error %v", result, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		plan := Plan{dial: inMemory(func() {}), Connections: 4, Window: 8, Talker: getter, Rate: 400, WarmUp: 100 * time.Millisecond, Measure: 500 * time.Millisecond}
+		result, err := Run(context.Background(), plan)
+		if err != nil || result.Requests < 150 || result.Requests > 250 {
+			t.Fatalf("%+v, error %v", result, err)
+		}
+	})
 }
 
 // A server that stalls must be seen in the latencies of what was due meanwhile, not only in that of
 // one request.
 func TestRunWithARateCountsFromTheSchedule(t *testing.T) {
-	stalled := false // one connection, hence one goroutine
-	stall := func() {
-		if !stalled {
-			stalled = true
-			time.Sleep(450 * time.Millisecond) // the stall is what is measured, not a wait for a state
+	synctest.Test(t, func(t *testing.T) {
+		stalled := false // one connection, hence one goroutine
+		stall := func() {
+			if !stalled {
+				stalled = true
+				time.Sleep(450 * time.Millisecond) // the stall is what is measured, not a wait for a state
+			}
 		}
-	}
-	plan := Plan{Address: serveSlowly(t, 10, -1, stall), Connections: 1, Window: 2, Talker: getter, Rate: 100, Measure: 600 * time.Millisecond}
-	result, err := Run(context.Background(), plan)
-	if err != nil || result.P50 < 20*time.Millisecond {
-		t.Fatalf("%+v, error %v: half of the requests were due during the stall", result, err)
-	}
+		plan := Plan{dial: inMemory(stall), Connections: 1, Window: 2, Talker: getter, Rate: 100, Measure: 600 * time.Millisecond}
+		result, err := Run(context.Background(), plan)
+		if err != nil || result.P50 < 20*time.Millisecond {
+			t.Fatalf("%+v, error %v: half of the requests were due during the stall", result, err)
+		}
+	})
 }
 
 func TestRunWithARateFailsOnAnError(t *testing.T) {

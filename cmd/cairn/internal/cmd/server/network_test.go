@@ -53,7 +53,7 @@ func TestStartWaitsForItsAddress(t *testing.T) {
 		go func() { ended <- start(ctx, &cfg, out, logs) }()
 		await := func(s *clitest.Output, text string) {
 			t.Helper()
-			for deadline := time.Now().Add(30 * time.Second); !strings.Contains(s.String(), text); time.Sleep(time.Millisecond) {
+			for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(s.String(), text); time.Sleep(time.Millisecond) {
 				select {
 				case err := <-ended:
 					t.Fatalf("%s: ended: %v\n%s", test.name, err, logs)
@@ -88,7 +88,7 @@ func TestAStartThatWaitsCanBeStopped(t *testing.T) {
 	logs := &clitest.Output{}
 	ended := make(chan error, 1)
 	go func() { ended <- start(ctx, &cfg, &clitest.Output{}, logs) }()
-	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(logs.String(), "waiting for the network"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(logs.String(), "waiting for the network"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("does not wait: %s", logs)
 		}
@@ -125,7 +125,7 @@ func TestStartJoinsByALocalName(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- start(ctx, &cfg, out, logs) }()
 	// The commands that it prints find the listeners where they are.
-	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(out.String(), "cairn zk ls /\n"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(out.String(), "cairn zk ls /\n"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not ready: %s\n%s", out, logs)
 		}

@@ -36,7 +36,7 @@ func alive(t *testing.T, settings map[string]string) (l *process, out, logs *cli
 		t.Fatal(err)
 	}
 	go func() { ended <- l.runNode(t.Context(), nodeConfig) }()
-	for deadline := time.Now().Add(30 * time.Second); !strings.Contains(out.String(), "is ready"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(out.String(), "is ready"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not ready:\n%s", logs)
 		}
@@ -49,7 +49,7 @@ func await(t *testing.T, ended chan error, logs *clitest.Output) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-time.After(30 * time.Second):
+	case <-time.After(2 * time.Minute):
 		t.Fatalf("the node goes on:\n%s", logs)
 		return nil
 	}

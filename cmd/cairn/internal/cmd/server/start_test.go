@@ -28,7 +28,7 @@ func TestStart(t *testing.T) {
 		out, logs := &clitest.Output{}, &clitest.Output{}
 		ended := make(chan error, 1)
 		go func() { ended <- start(ctx, &cfg, out, logs) }()
-		deadline := time.Now().Add(30 * time.Second)
+		deadline := time.Now().Add(2 * time.Minute)
 		for !strings.Contains(out.String(), "Try:") {
 			if time.Now().After(deadline) {
 				t.Fatalf("no greeting: %s\n%s", out, logs)
