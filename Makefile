@@ -18,8 +18,10 @@ KERNEL   := stable
 TESTFLAGS ?=
 # Parallel tests per package. Those that call t.Parallel mostly wait for timers.
 PARALLEL := -parallel 8
+# Only a test imports this generated parser, and optimizing it triples its long compilation.
+UNOPTIMIZED := -gcflags='github.com/leodido/go-syslog/v4/rfc3164=-N -dwarf=false'
 # GOFLAGS also reaches the tests that run the go command.
-GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(TESTFLAGS)
+GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(UNOPTIMIZED) $(TESTFLAGS)
 # The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
 QUICKTEST = GOGC=400 GOMEMLIMIT=1GiB $(GOTEST) -short -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
 RACE     := -race -tags invariants -timeout 20m -parallel 4
