@@ -77,7 +77,7 @@ func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *testNode {
 	select {
 	case <-n.Ready():
 	case <-time.After(2 * time.Minute):
-		t.Fatal("not ready after 30 s")
+		t.Fatal("not ready after two minutes")
 	}
 	s.at = n.Addresses()
 	return s

@@ -35,7 +35,7 @@ type user struct {
 
 func asUser(t *testing.T, at net.Addr, name string) user {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at.String()), kgo.SASL(scram.Auth{User: name, Pass: "correct horse"}.AsSha256Mechanism()), kgo.RequestRetries(3))
+	cl, err := kgo.NewClient(kafkaDialer, kgo.SeedBrokers(at.String()), kgo.SASL(scram.Auth{User: name, Pass: "correct horse"}.AsSha256Mechanism()), kgo.RequestRetries(3))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,40 +80,42 @@ func readers(topic string) *kadm.ACLBuilder {
 // controller is, and so does its end.
 func TestACLsAreTheClusters(t *testing.T) {
 	t.Parallel()
-	s := threeBrokersWith(t, withACLs)
-	for _, user := range []string{"boss", "anna"} {
-		if err := s.nodes[1].accounts.Users.Create(t.Context(), user, "correct horse", access.NoRole, false); err != nil {
-			t.Fatal(err)
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokersWith(t, withACLs)
+		for _, user := range []string{"boss", "anna"} {
+			if err := s.nodes[1].accounts.Users.Create(t.Context(), user, "correct horse", access.NoRole, false); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	for id, n := range s.nodes {
-		at := n.Addresses()[KafkaLogin]
-		waitSoon(t, "the users to be known", func() bool { return n.accounts.Users.Any() && len(n.accounts.Users.All()) == 2 })
-		boss, anna := asUser(t, at, "boss"), asUser(t, at, "anna")
-		topic := fmt.Sprint("t", id)
-		if anna.may(t, id, topic) {
-			t.Errorf("node %d: anna may see the topic without an ACL", id)
+		for id, n := range s.nodes {
+			at := n.Addresses()[KafkaLogin]
+			waitSoon(t, "the users to be known", func() bool { return n.accounts.Users.Any() && len(n.accounts.Users.All()) == 2 })
+			boss, anna := asUser(t, at, "boss"), asUser(t, at, "anna")
+			topic := fmt.Sprint("t", id)
+			if anna.may(t, id, topic) {
+				t.Errorf("node %d: anna may see the topic without an ACL", id)
+			}
+			if code := anna.grant(t, id, topic); code != kerr.ClusterAuthorizationFailed.Code {
+				t.Errorf("node %d: anna makes an ACL: %d", id, code)
+			}
+			if anna.may(t, id, topic) {
+				t.Errorf("node %d: anna has given herself a right", id)
+			}
+			if code := boss.grant(t, id, topic); code != 0 {
+				t.Fatalf("node %d: the boss makes an ACL: %d", id, code)
+			}
+			if !anna.may(t, id, topic) {
+				t.Errorf("node %d: the ACL does not count where it was made", id)
+			}
+			for other := range s.nodes {
+				waitSoon(t, fmt.Sprintf("the ACL to count on node %d", other), func() bool { return anna.may(t, other, topic) })
+			}
+			if gone, err := boss.DeleteACLs(t.Context(), readers(topic)); err != nil || len(gone) != 1 || len(gone[0].Deleted) != 1 {
+				t.Fatalf("%+v %v", gone, err)
+			}
+			waitSoon(t, "the ACL to count no more", func() bool { return !anna.may(t, id, topic) })
 		}
-		if code := anna.grant(t, id, topic); code != kerr.ClusterAuthorizationFailed.Code {
-			t.Errorf("node %d: anna makes an ACL: %d", id, code)
-		}
-		if anna.may(t, id, topic) {
-			t.Errorf("node %d: anna has given herself a right", id)
-		}
-		if code := boss.grant(t, id, topic); code != 0 {
-			t.Fatalf("node %d: the boss makes an ACL: %d", id, code)
-		}
-		if !anna.may(t, id, topic) {
-			t.Errorf("node %d: the ACL does not count where it was made", id)
-		}
-		for other := range s.nodes {
-			waitSoon(t, fmt.Sprintf("the ACL to count on node %d", other), func() bool { return anna.may(t, other, topic) })
-		}
-		if gone, err := boss.DeleteACLs(t.Context(), readers(topic)); err != nil || len(gone) != 1 || len(gone[0].Deleted) != 1 {
-			t.Fatalf("%+v %v", gone, err)
-		}
-		waitSoon(t, "the ACL to count no more", func() bool { return !anna.may(t, id, topic) })
-	}
+	})
 }
 
 // soon waits for a state.

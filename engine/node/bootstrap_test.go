@@ -86,56 +86,58 @@ func TestLateMachineIsAnInitialMember(t *testing.T) {
 // joins it, and all know the secret by which others may.
 func TestMachinesFoundACluster(t *testing.T) {
 	t.Parallel()
-	s := newServers(t, 0)
-	secret, err := identity.NewSecret(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.form(secret, 3, nil, 1, 2, 3)
-	produce(t, s.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)), "t", 0, 20)
-	numbers := map[int32]bool{}
-	for _, n := range s.nodes {
-		numbers[n.id.Number] = true
-		s.eventually("every node knows the secret", func() bool { got, err := n.cluster.Secret(); return err == nil && got == secret })
-	}
-	if len(numbers) != 3 {
-		t.Fatalf("they have the numbers %v", numbers)
-	}
-	for id := range s.nodes {
-		s.eventually("the founding is over", func() bool { return !s.nodes[id].cluster.Bootstrapping() })
-		if err := s.nodes[id].Close(); err != nil {
+	inBubble(t, func(t *testing.T) {
+		s := newServers(t, 0)
+		secret, err := identity.NewSecret(rand.Reader)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	s.open(1)
-	if _, err := s.nodes[1].cluster.Secret(); err == nil || !strings.Contains(err.Error(), "quorum") {
-		t.Errorf("reading the secret without a quorum: %v", err)
-	}
-	s.open(2)
-	s.open(3)
-	for id := range s.nodes {
-		s.ready(id)
-	}
-	consumeAll(t, s.kafka(kgo.ConsumeTopics("t")), 20)
-	s.eventually("each node says how all are", func() bool {
-		all := s.nodes[1].health.Conditions(t.Context())
-		replicas := 0
-		for _, c := range all {
-			replicas += c.Partitions
+		s.form(secret, 3, nil, 1, 2, 3)
+		produce(t, s.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)), "t", 0, 20)
+		numbers := map[int32]bool{}
+		for _, n := range s.nodes {
+			numbers[n.id.Number] = true
+			s.eventually("every node knows the secret", func() bool { got, err := n.cluster.Secret(); return err == nil && got == secret })
 		}
-		return len(all) == 3 && replicas >= 3 && all[2].Kafka != ""
+		if len(numbers) != 3 {
+			t.Fatalf("they have the numbers %v", numbers)
+		}
+		for id := range s.nodes {
+			s.eventually("the founding is over", func() bool { return !s.nodes[id].cluster.Bootstrapping() })
+			if err := s.nodes[id].Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.open(1)
+		if _, err := s.nodes[1].cluster.Secret(); err == nil || !strings.Contains(err.Error(), "quorum") {
+			t.Errorf("reading the secret without a quorum: %v", err)
+		}
+		s.open(2)
+		s.open(3)
+		for id := range s.nodes {
+			s.ready(id)
+		}
+		consumeAll(t, s.kafka(kgo.ConsumeTopics("t")), 20)
+		s.eventually("each node says how all are", func() bool {
+			all := s.nodes[1].health.Conditions(t.Context())
+			replicas := 0
+			for _, c := range all {
+				replicas += c.Partitions
+			}
+			return len(all) == 3 && replicas >= 3 && all[2].Kafka != ""
+		})
+		var known []string
+		for _, m := range s.cluster(1).Members {
+			known = append(known, m.Peer)
+		}
+		s.form(secret, 3, known, 4)
+		if n := s.nodes[4]; n.id.Number != 4 || len(s.cluster(4).Members) != 4 {
+			t.Fatalf("the fourth has number %d, and sees %+v", n.id.Number, s.cluster(4))
+		}
+		if initial, err := s.nodes[4].cluster.InitialMember(); initial || err != nil {
+			t.Errorf("the fourth is an initial member: %t, %v", initial, err)
+		}
 	})
-	var known []string
-	for _, m := range s.cluster(1).Members {
-		known = append(known, m.Peer)
-	}
-	s.form(secret, 3, known, 4)
-	if n := s.nodes[4]; n.id.Number != 4 || len(s.cluster(4).Members) != 4 {
-		t.Fatalf("the fourth has number %d, and sees %+v", n.id.Number, s.cluster(4))
-	}
-	if initial, err := s.nodes[4].cluster.InitialMember(); initial || err != nil {
-		t.Errorf("the fourth is an initial member: %t, %v", initial, err)
-	}
 }
 
 // Machines that found a cluster, and ask their clients for a login over TLS, have certificates for it:

@@ -127,16 +127,18 @@ func TestAConnectedProducerIsNotEvicted(t *testing.T) {
 // The doctor of any node reports the client state of all.
 func TestClientStateOfTheCluster(t *testing.T) {
 	t.Parallel()
-	s := threeBrokers(t)
-	for _, n := range s.nodes {
-		waitSoon(t, "the accounts of three nodes", func() bool {
-			limited := map[int32]bool{}
-			for _, u := range n.health.Facts().ClientState {
-				limited[u.Node] = limited[u.Node] || u.Kind == budget.Groups && u.Limit > 0
-			}
-			return limited[1] && limited[2] && limited[3]
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokers(t)
+		for _, n := range s.nodes {
+			waitSoon(t, "the accounts of three nodes", func() bool {
+				limited := map[int32]bool{}
+				for _, u := range n.health.Facts().ClientState {
+					limited[u.Node] = limited[u.Node] || u.Kind == budget.Groups && u.Limit > 0
+				}
+				return limited[1] && limited[2] && limited[3]
+			})
+		}
+	})
 }
 
 func TestUsersAreLimited(t *testing.T) {

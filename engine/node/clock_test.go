@@ -24,12 +24,13 @@ const month = 30 * 24 * time.Hour
 // steppedClock is a machine's clock that a test can step.
 type steppedClock struct {
 	clock.Clock
+	base  time.Duration // moves the clock of a bubble to a plausible date
 	ahead atomic.Int64
 }
 
 func (c *steppedClock) Now() clock.Now {
 	now := c.Clock.Now()
-	now.Wall = now.Wall.Add(time.Duration(c.ahead.Load()))
+	now.Wall = now.Wall.Add(c.base + time.Duration(c.ahead.Load()))
 	return now
 }
 
@@ -126,39 +127,43 @@ var byPartition = kgo.RecordPartitioner(kgo.ManualPartitioner())
 // Each node is the faulty one in turn, so the fault hits the leader, the coordinator and a follower.
 func TestOneWrongClockExpiresNothing(t *testing.T) {
 	t.Parallel()
-	s, clocks := newServers(t, 3), map[uint64]*steppedClock{}
-	for id, cfg := range s.configs {
-		deps := testDeps()
-		deps.Listen, cfg.Kafka, clocks[id] = s.listen, &broker.Asked{Listen: s.reserve()}, &steppedClock{Clock: clock.System()}
-		cfg.ClockTrusted = id == 1
-		s.nodes[id] = openStepped(t, cfg, deps, clocks[id])
-	}
-	for id := range s.nodes {
-		s.ready(id)
-	}
-	s.eventually("three brokers", func() bool { return s.each(func(n *Node) bool { return n.broker.Catalog().BrokerCount() == 3 }) })
-	step := func(id uint64, by time.Duration) {
-		clocks[id].ahead.Store(int64(by))
-		s.eventually("the finding on every node", func() bool {
-			return s.each(func(n *Node) bool { return diagnosed(n, doctor.Bad, "the clock of node") == (by != 0) })
-		})
-	}
-	client := s.kafka(byPartition)
-	p := perishables{t, client, kadm.NewClient(client), s.client()}
-	step(2, -month)
-	p.create(3, clocks[2].Now().Wall) // by a client on the slow machine
-	p.awaitExpiry(3)
-	step(2, 0)
-	for id := range clocks {
-		step(id, month)
+	today := time.Now()
+	inBubble(t, func(t *testing.T) {
+		base := time.Until(today)
+		s, clocks := newServers(t, 3), map[uint64]*steppedClock{}
+		for id, cfg := range s.configs {
+			deps := testDeps()
+			deps.Listen, cfg.Kafka, clocks[id] = s.listen, &broker.Asked{Listen: s.reserve()}, &steppedClock{Clock: clock.System(), base: base}
+			cfg.ClockTrusted = id == 1
+			s.nodes[id] = openStepped(t, cfg, deps, clocks[id])
+		}
+		for id := range s.nodes {
+			s.ready(id)
+		}
+		s.eventually("three brokers", func() bool { return s.each(func(n *Node) bool { return n.broker.Catalog().BrokerCount() == 3 }) })
+		step := func(id uint64, by time.Duration) {
+			clocks[id].ahead.Store(int64(by))
+			s.eventually("the finding on every node", func() bool {
+				return s.each(func(n *Node) bool { return diagnosed(n, doctor.Bad, "the clock of node") == (by != 0) })
+			})
+		}
+		client := s.kafka(byPartition)
+		p := perishables{t, client, kadm.NewClient(client), s.client()}
+		step(2, -month)
+		p.create(3, clocks[2].Now().Wall) // by a client on the slow machine
 		p.awaitExpiry(3)
-		p.want(3)
-		step(id, 0)
-	}
-	for _, c := range clocks {
-		c.ahead.Store(int64(month))
-	}
-	p.want(0)
+		step(2, 0)
+		for id := range clocks {
+			step(id, month)
+			p.awaitExpiry(3)
+			p.want(3)
+			step(id, 0)
+		}
+		for _, c := range clocks {
+			c.ahead.Store(int64(month))
+		}
+		p.want(0)
+	})
 }
 
 func TestAStepOnASingleNodeCountsOnceConfirmed(t *testing.T) {

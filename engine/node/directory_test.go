@@ -19,60 +19,62 @@ import (
 // lead what it led.
 func TestAFailedLogDirectoryHandsOn(t *testing.T) {
 	t.Parallel()
-	s := newServers(t, 3)
-	for id, cfg := range s.configs {
-		cfg.Kafka = &broker.Asked{Listen: s.reserve(), Settings: map[string]string{"offsets.topic.num.partitions": "2"}}
-		s.configs[id] = cfg
-		s.disks[id] = vfs.NewPlan()
-	}
-	for id := range s.configs {
-		s.open(id)
-	}
-	for id := range s.configs {
-		s.ready(id)
-	}
-	s.eventually("three brokers", func() bool {
-		return s.each(func(n *Node) bool { return n.broker.Catalog().BrokerCount() == 3 })
-	})
-	c := s.kafka()
-	if _, err := kadm.NewClient(c).CreateTopic(inTime(t), 3, 3, nil, "t"); err != nil {
-		t.Fatal(err)
-	}
-	leader := func(n *Node, partition int) int32 {
-		snapshot := n.broker.Catalog()
-		topic := snapshot.Topic("t")
-		if topic == nil {
-			return catalog.NoLeader
+	inBubble(t, func(t *testing.T) {
+		s := newServers(t, 3)
+		for id, cfg := range s.configs {
+			cfg.Kafka = &broker.Asked{Listen: s.reserve(), Settings: map[string]string{"offsets.topic.num.partitions": "2"}}
+			s.configs[id] = cfg
+			s.disks[id] = vfs.NewPlan()
 		}
-		return snapshot.LeaderOf(topic.Partitions[partition])
-	}
-	s.eventually("all have leaders", func() bool {
-		return s.each(func(n *Node) bool {
-			return leader(n, 0) != catalog.NoLeader && leader(n, 1) != catalog.NoLeader && leader(n, 2) != catalog.NoLeader
+		for id := range s.configs {
+			s.open(id)
+		}
+		for id := range s.configs {
+			s.ready(id)
+		}
+		s.eventually("three brokers", func() bool {
+			return s.each(func(n *Node) bool { return n.broker.Catalog().BrokerCount() == 3 })
 		})
-	})
-	produce(t, c, "t", 0, 30)
-
-	box := uint64(leader(s.nodes[1], 0))
-	other := s.nodes[box%3+1]
-	epoch := s.nodes[box].broker.Rooms(t).Epoch.Load()
-	s.disks[box].Arm(vfs.Fault{Ops: vfs.OpSync, Name: "topics/t-", Sticky: true})
-	produce(t, c, "t", 30, 60)
-	s.eventually("the others lead", func() bool {
-		for partition := range 3 {
-			if l := leader(other, partition); l == catalog.NoLeader || l == int32(box) {
-				return false
-			}
+		c := s.kafka()
+		if _, err := kadm.NewClient(c).CreateTopic(inTime(t), 3, 3, nil, "t"); err != nil {
+			t.Fatal(err)
 		}
-		return true
+		leader := func(n *Node, partition int) int32 {
+			snapshot := n.broker.Catalog()
+			topic := snapshot.Topic("t")
+			if topic == nil {
+				return catalog.NoLeader
+			}
+			return snapshot.LeaderOf(topic.Partitions[partition])
+		}
+		s.eventually("all have leaders", func() bool {
+			return s.each(func(n *Node) bool {
+				return leader(n, 0) != catalog.NoLeader && leader(n, 1) != catalog.NoLeader && leader(n, 2) != catalog.NoLeader
+			})
+		})
+		produce(t, c, "t", 0, 30)
+
+		box := uint64(leader(s.nodes[1], 0))
+		other := s.nodes[box%3+1]
+		epoch := s.nodes[box].broker.Rooms(t).Epoch.Load()
+		s.disks[box].Arm(vfs.Fault{Ops: vfs.OpSync, Name: "topics/t-", Sticky: true})
+		produce(t, c, "t", 30, 60)
+		s.eventually("the others lead", func() bool {
+			for partition := range 3 {
+				if l := leader(other, partition); l == catalog.NoLeader || l == int32(box) {
+					return false
+				}
+			}
+			return true
+		})
+		own := other.broker.Catalog().Broker(int32(box))
+		if s.nodes[box].Failed() != nil || own == nil || own.Epoch != epoch || own.HasDirectory(catalog.UUID(s.nodes[box].broker.Rooms(t).Dirs[0].ID())) {
+			t.Errorf("the node has failed: %v; it is registered as %+v", s.nodes[box].Failed(), own)
+		}
+		if !s.nodes[box].health.Condition().LogDirFailed || other.health.Condition().LogDirFailed {
+			t.Error("/cluster/nodes does not say which node's log directory has failed")
+		}
 	})
-	own := other.broker.Catalog().Broker(int32(box))
-	if s.nodes[box].Failed() != nil || own == nil || own.Epoch != epoch || own.HasDirectory(catalog.UUID(s.nodes[box].broker.Rooms(t).Dirs[0].ID())) {
-		t.Errorf("the node has failed: %v; it is registered as %+v", s.nodes[box].Failed(), own)
-	}
-	if !s.nodes[box].health.Condition().LogDirFailed || other.health.Condition().LogDirFailed {
-		t.Error("/cluster/nodes does not say which node's log directory has failed")
-	}
 }
 
 // A replica whose log is lost while its box is down does not lead and is not in sync, however the
@@ -210,22 +212,24 @@ func TestLogDirectoriesThatCannotBe(t *testing.T) {
 // The cluster is told how much of the space for logs is used, and again when that has changed.
 func TestTheSpaceForLogsIsTold(t *testing.T) {
 	t.Parallel()
-	s := threeBrokers(t)
-	b := s.nodes[2].broker.Rooms(t)
-	told := func(tenths int) {
-		t.Helper()
-		s.eventually(fmt.Sprint(tenths, " tenths are used"), func() bool {
-			return s.each(func(n *Node) bool {
-				r := n.broker.Catalog().Broker(2)
-				return r != nil && r.UsedTenths == tenths && r.Epoch == b.Epoch.Load()
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokers(t)
+		b := s.nodes[2].broker.Rooms(t)
+		told := func(tenths int) {
+			t.Helper()
+			s.eventually(fmt.Sprint(tenths, " tenths are used"), func() bool {
+				return s.each(func(n *Node) bool {
+					r := n.broker.Catalog().Broker(2)
+					return r != nil && r.UsedTenths == tenths && r.Epoch == b.Epoch.Load()
+				})
 			})
-		})
-	}
-	told(0)
-	b.UsedTenths.Store(7) // as LookAtSpace finds out
-	b.TellDirectories()
-	told(7)
-	b.LookAtSpace() // the disk of this test is not as full
-	b.TellDirectories()
-	told(0)
+		}
+		told(0)
+		b.UsedTenths.Store(7) // as LookAtSpace finds out
+		b.TellDirectories()
+		told(7)
+		b.LookAtSpace() // the disk of this test is not as full
+		b.TellDirectories()
+		told(0)
+	})
 }

@@ -100,27 +100,29 @@ func TestADataDirectoryThatIsNotMounted(t *testing.T) {
 // on apart from the others.
 func TestReconfigLeavesTwoVoters(t *testing.T) {
 	t.Parallel()
-	s := newServers(t, 3)
-	s.reconfigurable()
-	for id := uint64(1); id <= 3; id++ {
-		s.open(id)
-	}
-	for id := uint64(1); id <= 3; id++ {
-		s.ready(id)
-	}
-	c := s.client()
-	s.change(func() error {
-		_, err := c.IncrementalReconfig(nil, []string{"2", "3"}, -1)
-		if err == zk.ErrBadArguments {
-			return nil
+	inBubble(t, func(t *testing.T) {
+		s := newServers(t, 3)
+		s.reconfigurable()
+		for id := uint64(1); id <= 3; id++ {
+			s.open(id)
 		}
-		if err == nil {
-			t.Fatal("one voter is left")
+		for id := uint64(1); id <= 3; id++ {
+			s.ready(id)
 		}
-		return err
+		c := s.client()
+		s.change(func() error {
+			_, err := c.IncrementalReconfig(nil, []string{"2", "3"}, -1)
+			if err == zk.ErrBadArguments {
+				return nil
+			}
+			if err == nil {
+				t.Fatal("one voter is left")
+			}
+			return err
+		})
+		s.change(func() error { _, err := c.IncrementalReconfig(nil, []string{"3"}, -1); return err })
+		s.voters(1, 2)
 	})
-	s.change(func() error { _, err := c.IncrementalReconfig(nil, []string{"3"}, -1); return err })
-	s.voters(1, 2)
 }
 
 // What protects and cannot be honoured ends the start, and on the data of an older build is named

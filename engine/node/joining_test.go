@@ -202,18 +202,20 @@ func TestMachinesJoinAtOnce(t *testing.T) {
 // A machine that somebody uses loses nothing: it does not join.
 func TestAMachineThatIsUsedDoesNotJoin(t *testing.T) {
 	t.Parallel()
-	s := newServers(t, 0)
-	secret, address := s.invited()
-	s.joined(2)
-	s.open(2)
-	s.ready(2)
-	n := s.nodes[2]
-	if err := n.store.Write(t.Context(), jute.Op{Type: jute.OpCreate2, Path: "/mine", ACL: metastore.OpenACL}); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.cluster.Join(t.Context(), Joining{Address: address, Port: 9601}, secret); !errors.Is(err, cluster.ErrInUse) || strings.Contains(err.Error(), secret.Text()) || n.Failed() != nil {
-		t.Errorf("it joins, and would lose a znode: %v, %v", err, n.Failed())
-	}
+	inBubble(t, func(t *testing.T) {
+		s := newServers(t, 0)
+		secret, address := s.invited()
+		s.joined(2)
+		s.open(2)
+		s.ready(2)
+		n := s.nodes[2]
+		if err := n.store.Write(t.Context(), jute.Op{Type: jute.OpCreate2, Path: "/mine", ACL: metastore.OpenACL}); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.cluster.Join(t.Context(), Joining{Address: address, Port: 9601}, secret); !errors.Is(err, cluster.ErrInUse) || strings.Contains(err.Error(), secret.Text()) || n.Failed() != nil {
+			t.Errorf("it joins, and would lose a znode: %v, %v", err, n.Failed())
+		}
+	})
 }
 
 // A node that was evicted is heard no more, with its whole disk and the secret that it knew. Others
@@ -336,20 +338,22 @@ func TestAnEvictedLeader(t *testing.T) {
 // A change whose outcome an election has taken along is made again.
 func TestAChangeIsRepeated(t *testing.T) {
 	t.Parallel()
-	s := newServers(t, 0)
-	s.invited()
-	outcomes := []error{ensemble.ErrUncertain, metastore.ErrReconfigInProgress, nil, cluster.ErrEvictSelf}
-	change := func() error {
-		err := outcomes[0]
-		outcomes = outcomes[1:]
-		return err
-	}
-	if err := s.nodes[1].store.Retry(t.Context(), change); err != nil || len(outcomes) != 1 {
-		t.Errorf("%v, and %d outcomes are left", err, len(outcomes))
-	}
-	if err := s.nodes[1].store.Retry(t.Context(), change); !errors.Is(err, cluster.ErrEvictSelf) {
-		t.Errorf("a refusal: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		s := newServers(t, 0)
+		s.invited()
+		outcomes := []error{ensemble.ErrUncertain, metastore.ErrReconfigInProgress, nil, cluster.ErrEvictSelf}
+		change := func() error {
+			err := outcomes[0]
+			outcomes = outcomes[1:]
+			return err
+		}
+		if err := s.nodes[1].store.Retry(t.Context(), change); err != nil || len(outcomes) != 1 {
+			t.Errorf("%v, and %d outcomes are left", err, len(outcomes))
+		}
+		if err := s.nodes[1].store.Retry(t.Context(), change); !errors.Is(err, cluster.ErrEvictSelf) {
+			t.Errorf("a refusal: %v", err)
+		}
+	})
 }
 
 // A node that does not run joins at its next start, also where it has never run.

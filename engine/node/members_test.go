@@ -63,8 +63,7 @@ const noQuorum = "unknown error: -13"
 // may take its answer, and the next leader has not heard the others yet.
 func (s *servers) change(f func() error) {
 	s.t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
+	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		err := f()
 		if err == nil {
 			return
@@ -77,8 +76,7 @@ func (s *servers) change(f func() error) {
 
 func (s *servers) write(c *zk.Conn, path string) {
 	s.t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
+	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		_, err := c.Create(path, []byte("x"), 0, zk.WorldACL(zk.PermAll))
 		if err == nil || err == zk.ErrNodeExists {
 			return
@@ -92,7 +90,7 @@ func (s *servers) write(c *zk.Conn, path string) {
 // shows waits until a server shows a node.
 func (s *servers) shows(id uint64, path string) {
 	s.t.Helper()
-	c, _, err := zk.Connect([]string{s.nodes[id].Addresses()["zookeeper"].String()}, 4*time.Second, zk.WithLogInfo(false))
+	c, _, err := dialZooKeeper([]string{s.nodes[id].Addresses()["zookeeper"].String()}, 4*time.Second)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -115,79 +113,83 @@ func (s *servers) stop(id uint64) {
 // come back.
 func TestReconfigAddsAndRemoves(t *testing.T) {
 	t.Parallel()
-	s := newServers(t, 4)
-	s.reconfigurable()
-	for id := uint64(1); id <= 3; id++ { // the first three know nothing of the fourth
-		cfg := s.configs[id]
-		cfg.Ensemble.Voters = cfg.Ensemble.Voters[:3]
-		cfg.Ensemble.Servers.Servers = cfg.Ensemble.Servers.Servers[:3]
-		delete(cfg.Ensemble.Peers, 4)
-		s.open(id)
-	}
-	for id := uint64(1); id <= 3; id++ {
-		s.ready(id)
-	}
-	s.open(4)
-	c := s.client()
-	s.write(c, "/before")
-	line := s.configs[4].Ensemble.Servers.Servers[3]
-	s.change(func() error {
-		_, err := c.IncrementalReconfig([]string{fmt.Sprintf("server.4=%s", line.Text())}, nil, -1)
-		return err
-	})
-	s.ready(4)
-	s.voters(1, 2, 3, 4)
-	s.shows(4, "/before")
-	text, stat, err := c.Get("/zookeeper/config")
-	if err != nil || !strings.Contains(string(text), "server.4=127.0.0.1:") || stat.Version != -1 {
-		t.Fatalf("the configuration is %q (version %d), %v", text, stat.Version, err)
-	}
-	_, version, _ := strings.Cut(string(text), "version=")
-	for _, wrong := range []string{"server.5=x:1", "server.x=a:1:2", "nonsense"} {
-		if _, err := c.IncrementalReconfig([]string{wrong}, nil, -1); err != zk.ErrBadArguments {
-			t.Fatalf("joining %q: %v", wrong, err)
+	inBubble(t, func(t *testing.T) {
+		s := newServers(t, 4)
+		s.reconfigurable()
+		for id := uint64(1); id <= 3; id++ { // the first three know nothing of the fourth
+			cfg := s.configs[id]
+			cfg.Ensemble.Voters = cfg.Ensemble.Voters[:3]
+			cfg.Ensemble.Servers.Servers = cfg.Ensemble.Servers.Servers[:3]
+			delete(cfg.Ensemble.Peers, 4)
+			s.open(id)
 		}
-	}
-	if _, err := c.IncrementalReconfig(nil, []string{"2"}, 7); err != zk.ErrBadVersion {
-		t.Fatalf("a change of version 7, and it is %s: %v", version, err)
-	}
-	s.change(func() error { _, err := c.IncrementalReconfig(nil, []string{"1"}, -1); return err })
-	s.voters(2, 3, 4)
-	s.write(c, "/without-1")
-	lines := ""
-	for _, l := range s.configs[4].Ensemble.Servers.Servers {
-		lines += fmt.Sprintf("server.%d=%s\n", l.ID, l.Text())
-	}
-	s.change(func() error { _, err := c.Reconfig(strings.Split(strings.TrimSpace(lines), "\n"), -1); return err })
-	s.voters(1, 2, 3, 4)
-	s.shows(1, "/without-1")
+		for id := uint64(1); id <= 3; id++ {
+			s.ready(id)
+		}
+		s.open(4)
+		c := s.client()
+		s.write(c, "/before")
+		line := s.configs[4].Ensemble.Servers.Servers[3]
+		s.change(func() error {
+			_, err := c.IncrementalReconfig([]string{fmt.Sprintf("server.4=%s", line.Text())}, nil, -1)
+			return err
+		})
+		s.ready(4)
+		s.voters(1, 2, 3, 4)
+		s.shows(4, "/before")
+		text, stat, err := c.Get("/zookeeper/config")
+		if err != nil || !strings.Contains(string(text), "server.4=127.0.0.1:") || stat.Version != -1 {
+			t.Fatalf("the configuration is %q (version %d), %v", text, stat.Version, err)
+		}
+		_, version, _ := strings.Cut(string(text), "version=")
+		for _, wrong := range []string{"server.5=x:1", "server.x=a:1:2", "nonsense"} {
+			if _, err := c.IncrementalReconfig([]string{wrong}, nil, -1); err != zk.ErrBadArguments {
+				t.Fatalf("joining %q: %v", wrong, err)
+			}
+		}
+		if _, err := c.IncrementalReconfig(nil, []string{"2"}, 7); err != zk.ErrBadVersion {
+			t.Fatalf("a change of version 7, and it is %s: %v", version, err)
+		}
+		s.change(func() error { _, err := c.IncrementalReconfig(nil, []string{"1"}, -1); return err })
+		s.voters(2, 3, 4)
+		s.write(c, "/without-1")
+		lines := ""
+		for _, l := range s.configs[4].Ensemble.Servers.Servers {
+			lines += fmt.Sprintf("server.%d=%s\n", l.ID, l.Text())
+		}
+		s.change(func() error { _, err := c.Reconfig(strings.Split(strings.TrimSpace(lines), "\n"), -1); return err })
+		s.voters(1, 2, 3, 4)
+		s.shows(1, "/without-1")
+	})
 }
 
 // A server whose disk was lost comes back under a new raft id, with all of the tree, and votes.
 func TestAServerWhoseDiskWasLost(t *testing.T) {
 	t.Parallel()
-	s := threeServers(t)
-	c := s.client()
-	s.write(c, "/a")
-	lost := s.leader()
-	others := slices.DeleteFunc([]uint64{1, 2, 3}, func(id uint64) bool { return id == lost })
-	before := s.nodes[lost].ensemble.RaftID()
-	s.stop(lost)
-	s.write(c, "/b")
-	if err := os.RemoveAll(filepath.Join(s.configs[lost].Data, "ensemble")); err != nil {
-		t.Fatal(err)
-	}
-	s.open(lost)
-	s.ready(lost)
-	s.voters(1, 2, 3)
-	if after := s.nodes[lost].ensemble.RaftID(); after == before || after&0xffffffff != lost {
-		t.Fatalf("server %d had raft id %x and has %x on an empty disk", lost, before, after)
-	}
-	s.shows(lost, "/a")
-	s.shows(lost, "/b")
-	s.stop(others[0]) // its vote counts now: it is half of what is left
-	s.write(c, "/c")
-	s.shows(lost, "/c")
+	inBubble(t, func(t *testing.T) {
+		s := threeServers(t)
+		c := s.client()
+		s.write(c, "/a")
+		lost := s.leader()
+		others := slices.DeleteFunc([]uint64{1, 2, 3}, func(id uint64) bool { return id == lost })
+		before := s.nodes[lost].ensemble.RaftID()
+		s.stop(lost)
+		s.write(c, "/b")
+		if err := os.RemoveAll(filepath.Join(s.configs[lost].Data, "ensemble")); err != nil {
+			t.Fatal(err)
+		}
+		s.open(lost)
+		s.ready(lost)
+		s.voters(1, 2, 3)
+		if after := s.nodes[lost].ensemble.RaftID(); after == before || after&0xffffffff != lost {
+			t.Fatalf("server %d had raft id %x and has %x on an empty disk", lost, before, after)
+		}
+		s.shows(lost, "/a")
+		s.shows(lost, "/b")
+		s.stop(others[0]) // its vote counts now: it is half of what is left
+		s.write(c, "/c")
+		s.shows(lost, "/c")
+	})
 }
 
 // When the majority is lost for good, one box goes on from its own disk, and the others join it

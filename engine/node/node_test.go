@@ -72,7 +72,7 @@ func closeNode(t *testing.T, n *Node) {
 func kafkaClient(t *testing.T, n *Node, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	if timetest.InBubble() {
-		opts = append(opts, kgo.Dialer(timetest.DialContext))
+		opts = append(opts, kafkaDialer)
 	}
 	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.Addresses()["kafka"].String()), kgo.AllowAutoTopicCreation())...)
 	if err != nil {
@@ -155,7 +155,7 @@ func consume(t *testing.T, n *Node, group string, from, count int) {
 
 func zookeeperClient(t *testing.T, n *Node) *zk.Conn {
 	t.Helper()
-	conn, events, err := zk.Connect([]string{n.Addresses()["zookeeper"].String()}, 10*time.Second, zk.WithLogInfo(false))
+	conn, events, err := dialZooKeeper([]string{n.Addresses()["zookeeper"].String()}, 10*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}

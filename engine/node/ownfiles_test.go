@@ -121,32 +121,34 @@ func TestTheFirstNodeRecoversFromACorruptLog(t *testing.T) {
 	for name, keepsID := range map[string]bool{"entries are lost": true, "all records are lost": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := joinedBySecret(t)
-			before := s.nodes[1].ensemble.RaftID()
-			s.stop(1)
-			segment := filepath.Join(s.configs[1].Data, "ensemble/wal/00000000000000000001")
-			b, err := os.ReadFile(segment)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if keepsID {
-				clear(b[100 : len(b)/2])
-			} else {
-				clear(b[:len(b)-100])
-			}
-			if err := os.WriteFile(segment, b, 0o640); err != nil {
-				t.Fatal(err)
-			}
-			s.open(1)
-			s.eventually("the node is to be opened again", func() bool { return errors.Is(s.nodes[1].Failed(), ErrRejoin) })
-			s.stop(1)
-			s.open(1)
-			s.ready(1)
-			s.shows(1, "/znode-9")
-			s.awaitRepaired(1, []string{segment})
-			if after := s.nodes[1].ensemble.RaftID(); (after == before) != keepsID {
-				t.Errorf("raft id %d has become %d", before, after)
-			}
+			inBubble(t, func(t *testing.T) {
+				s := joinedBySecret(t)
+				before := s.nodes[1].ensemble.RaftID()
+				s.stop(1)
+				segment := filepath.Join(s.configs[1].Data, "ensemble/wal/00000000000000000001")
+				b, err := os.ReadFile(segment)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if keepsID {
+					clear(b[100 : len(b)/2])
+				} else {
+					clear(b[:len(b)-100])
+				}
+				if err := os.WriteFile(segment, b, 0o640); err != nil {
+					t.Fatal(err)
+				}
+				s.open(1)
+				s.eventually("the node is to be opened again", func() bool { return errors.Is(s.nodes[1].Failed(), ErrRejoin) })
+				s.stop(1)
+				s.open(1)
+				s.ready(1)
+				s.shows(1, "/znode-9")
+				s.awaitRepaired(1, []string{segment})
+				if after := s.nodes[1].ensemble.RaftID(); (after == before) != keepsID {
+					t.Errorf("raft id %d has become %d", before, after)
+				}
+			})
 		})
 	}
 }

@@ -200,7 +200,7 @@ func (s *servers) client() *zk.Conn {
 	for _, n := range s.nodes {
 		addresses = append(addresses, n.Addresses()["zookeeper"].String())
 	}
-	c, _, err := zk.Connect(addresses, 4*time.Second, zk.WithLogInfo(false))
+	c, _, err := dialZooKeeper(addresses, 4*time.Second)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -212,45 +212,38 @@ func (s *servers) client() *zk.Conn {
 // the session and its ephemeral, and a server that comes back catches up.
 func TestThreeServersServeAsOne(t *testing.T) {
 	t.Parallel()
-	s := threeServers(t)
-	c := s.client()
-	if _, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
-	session := c.SessionID()
-	for round := range 3 {
-		gone := s.leader()
-		closeNode(t, s.nodes[gone])
-		delete(s.nodes, gone)
-		deadline := time.Now().Add(patience)
-		path := fmt.Sprintf("/n%d", round)
-		for {
-			_, err := c.Create(path, []byte("x"), 0, zk.WorldACL(zk.PermAll))
-			if err == nil || err == zk.ErrNodeExists {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("round %d: no write goes through: %v", round, err)
-			}
-		}
-		s.open(gone)
-		s.ready(gone)
-		direct, _, err := zk.Connect([]string{s.nodes[gone].Addresses()["zookeeper"].String()}, 4*time.Second, zk.WithLogInfo(false))
-		if err != nil {
+	inBubble(t, func(t *testing.T) {
+		s := threeServers(t)
+		c := s.client()
+		if _, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := direct.Sync("/"); err != nil {
-			t.Fatalf("round %d: sync: %v", round, err)
+		session := c.SessionID()
+		for round := range 3 {
+			gone := s.leader()
+			closeNode(t, s.nodes[gone])
+			delete(s.nodes, gone)
+			path := fmt.Sprintf("/n%d", round)
+			s.write(c, path)
+			s.open(gone)
+			s.ready(gone)
+			direct, _, err := dialZooKeeper([]string{s.nodes[gone].Addresses()["zookeeper"].String()}, 4*time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := direct.Sync("/"); err != nil {
+				t.Fatalf("round %d: sync: %v", round, err)
+			}
+			if data, _, err := direct.Get(path); err != nil || string(data) != "x" {
+				t.Fatalf("round %d: the server that came back shows %q, %v", round, data, err)
+			}
+			if ok, _, err := direct.Exists("/e"); err != nil || !ok {
+				t.Fatalf("round %d: the ephemeral is gone, %v", round, err)
+			}
+			direct.Close()
 		}
-		if data, _, err := direct.Get(path); err != nil || string(data) != "x" {
-			t.Fatalf("round %d: the server that came back shows %q, %v", round, data, err)
+		if c.SessionID() != session {
+			t.Fatalf("session 0x%x became 0x%x", session, c.SessionID())
 		}
-		if ok, _, err := direct.Exists("/e"); err != nil || !ok {
-			t.Fatalf("round %d: the ephemeral is gone, %v", round, err)
-		}
-		direct.Close()
-	}
-	if c.SessionID() != session {
-		t.Fatalf("session 0x%x became 0x%x", session, c.SessionID())
-	}
+	})
 }

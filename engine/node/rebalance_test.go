@@ -17,7 +17,7 @@ import (
 // rebalance asks a box's HTTP door how it stands.
 func (s *servers) rebalance(id uint64) (got controller.RebalanceStatus) {
 	s.t.Helper()
-	resp, err := http.Get("http://" + s.nodes[id].Addresses()["http"].String() + "/rebalance")
+	resp, err := httpClient().Get("http://" + s.nodes[id].Addresses()["http"].String() + "/rebalance")
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func (s *servers) rebalance(id uint64) (got controller.RebalanceStatus) {
 
 func (s *servers) control(id uint64, what string) {
 	s.t.Helper()
-	resp, err := http.Post("http://"+s.nodes[id].Addresses()["http"].String()+"/rebalance/"+what, "application/json", strings.NewReader("{}"))
+	resp, err := httpClient().Post("http://"+s.nodes[id].Addresses()["http"].String()+"/rebalance/"+what, "application/json", strings.NewReader("{}"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestTopicsGrowAsBoxesJoin(t *testing.T) {
 	s.whole("t")
 
 	// Others may look and not change.
-	resp, err := http.Get("http://" + s.nodes[1].Addresses()["http"].String() + "/rebalance/pause")
+	resp, err := httpClient().Get("http://" + s.nodes[1].Addresses()["http"].String() + "/rebalance/pause")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,5 +117,4 @@ func TestTopicsGrowAsBoxesJoin(t *testing.T) {
 	if resp.StatusCode != http.StatusMethodNotAllowed || s.nodes[1].broker.Catalog().Rebalance != (catalog.Rebalance{Exists: true}) {
 		t.Errorf("GET pauses: %s", resp.Status)
 	}
-	http.DefaultClient.CloseIdleConnections()
 }

@@ -83,7 +83,7 @@ func (s *servers) options(more ...kgo.Opt) []kgo.Opt {
 	for _, n := range s.nodes {
 		seeds = append(seeds, n.Addresses()["kafka"].String())
 	}
-	return append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second)}, more...)
+	return append([]kgo.Opt{kafkaDialer, kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second)}, more...)
 }
 
 // produce sends numbered records with acks=all.
@@ -195,54 +195,58 @@ func (s *servers) lacks(topic string) string {
 // that goes, and is brought to it when it is back.
 func TestThreeBrokersReplicate(t *testing.T) {
 	t.Parallel()
-	s, producer := threeBrokersWritten(t, 3, 300)
-	consumeAll(t, s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), 300)
+	inBubble(t, func(t *testing.T) {
+		s, producer := threeBrokersWritten(t, 3, 300)
+		consumeAll(t, s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), 300)
 
-	gone := s.leader() // of the ensemble: the controller goes with it
-	if err := s.nodes[gone].Close(); err != nil {
-		t.Fatal(err)
-	}
-	delete(s.nodes, gone)
-	produce(t, producer, "t", 300, 300)
-	consumeAll(t, s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), 600)
-	s.open(gone)
-	s.ready(gone)
-	s.whole("t")
-	produce(t, producer, "t", 600, 100)
-	s.whole("t")
+		gone := s.leader() // of the ensemble: the controller goes with it
+		if err := s.nodes[gone].Close(); err != nil {
+			t.Fatal(err)
+		}
+		delete(s.nodes, gone)
+		produce(t, producer, "t", 300, 300)
+		consumeAll(t, s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), 600)
+		s.open(gone)
+		s.ready(gone)
+		s.whole("t")
+		produce(t, producer, "t", 600, 100)
+		s.whole("t")
 
-	// A group, its offsets and producer ids, which all need the controller, wherever it is.
-	group := s.kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
-	consumeAll(t, group, 700)
-	if err := group.CommitUncommittedOffsets(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	s.whole(catalog.GroupOffsetsTopic)
-	for range 3 {
-		produce(t, s.kafka(), "t", 1000, 1) // each with a producer id of its own
-	}
+		// A group, its offsets and producer ids, which all need the controller, wherever it is.
+		group := s.kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
+		consumeAll(t, group, 700)
+		if err := group.CommitUncommittedOffsets(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		s.whole(catalog.GroupOffsetsTopic)
+		for range 3 {
+			produce(t, s.kafka(), "t", 1000, 1) // each with a producer id of its own
+		}
+	})
 }
 
 // A broker retries a registration that fails for lack of a quorum, and one that succeeds but has
 // expired before the catalog shows it.
 func TestARegistrationThatFailsIsTriedAgain(t *testing.T) {
 	t.Parallel()
-	s := threeBrokers(t)
-	b := s.nodes[1].broker.Rooms(t)
-	var calls atomic.Int32
-	*b.Enroll = func(_ catalog.Registration, done func(error)) {
-		if calls.Add(1) < 3 {
-			done(catalog.ErrNoQuorum)
-			return
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokers(t)
+		b := s.nodes[1].broker.Rooms(t)
+		var calls atomic.Int32
+		*b.Enroll = func(_ catalog.Registration, done func(error)) {
+			if calls.Add(1) < 3 {
+				done(catalog.ErrNoQuorum)
+				return
+			}
+			done(nil)
 		}
-		done(nil)
-	}
-	b.Epoch.Store(0) // as after the end of its lease
-	b.Register()
-	s.eventually("four attempts", func() bool {
-		if calls.Load() < 4 {
-			b.Epoch.Store(0) // the catalog still shows the old registration
-		}
-		return calls.Load() >= 4
+		b.Epoch.Store(0) // as after the end of its lease
+		b.Register()
+		s.eventually("four attempts", func() bool {
+			if calls.Load() < 4 {
+				b.Epoch.Store(0) // the catalog still shows the old registration
+			}
+			return calls.Load() >= 4
+		})
 	})
 }

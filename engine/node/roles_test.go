@@ -96,23 +96,25 @@ func TestPartitionsMoveOntoANewNode(t *testing.T) {
 // a person has paused what the cluster does by itself.
 func TestWhatDecidesWhoVotes(t *testing.T) {
 	t.Parallel()
-	s := taking(t, "a", "a", "b")
-	knows := func(paused bool) func() bool {
-		return func() bool {
-			return s.each(func(n *Node) (knows bool) {
-				err := n.ensemble.View(func(z *znode.Tree, _ *ensemble.Watches) {
-					second, there := metastore.RackIn(z, 2)
-					third, too := metastore.RackIn(z, 3)
-					_, fourth := metastore.RackIn(z, 4)
-					knows = there && too && !fourth && second == "a" && third == "b" && metastore.PausedIn(z) == paused
+	inBubble(t, func(t *testing.T) {
+		s := taking(t, "a", "a", "b")
+		knows := func(paused bool) func() bool {
+			return func() bool {
+				return s.each(func(n *Node) (knows bool) {
+					err := n.ensemble.View(func(z *znode.Tree, _ *ensemble.Watches) {
+						second, there := metastore.RackIn(z, 2)
+						third, too := metastore.RackIn(z, 3)
+						_, fourth := metastore.RackIn(z, 4)
+						knows = there && too && !fourth && second == "a" && third == "b" && metastore.PausedIn(z) == paused
+					})
+					return knows && err == nil
 				})
-				return knows && err == nil
-			})
+			}
 		}
-	}
-	s.eventually("all know the racks", knows(false))
-	s.control(1, "pause")
-	s.eventually("all know that it is paused", knows(true))
-	s.control(1, "resume")
-	s.eventually("and that it is not", knows(false))
+		s.eventually("all know the racks", knows(false))
+		s.control(1, "pause")
+		s.eventually("all know that it is paused", knows(true))
+		s.control(1, "resume")
+		s.eventually("and that it is not", knows(false))
+	})
 }

@@ -82,31 +82,33 @@ func fromStart() kgo.Opt {
 // record, and the replica is repaired without a scrub.
 func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 	t.Parallel()
-	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"log.retention.check.interval.ms": "100"} })
-	writeSingly(t, s.kafka(), 3, 20)
-	s.whole("t")
-	state := func() (leader uint64, epoch int32) {
-		p := s.nodes[1].broker.Catalog().Topic("t").Partitions[0]
-		return uint64(p.Leader), p.LeaderEpoch
-	}
-	leader, epoch := state()
-	r, err := s.nodes[leader].broker.Rooms(t).Topics.Lookup("t", 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The fetch of a slow follower may have verified them.
-	s.eventually("the records are neither recent nor verified", func() bool {
-		log := r.View().Log
-		return log.RecentFrom() == 20 && !log.Verified(0, 0)
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"log.retention.check.interval.ms": "100"} })
+		writeSingly(t, s.kafka(), 3, 20)
+		s.whole("t")
+		state := func() (leader uint64, epoch int32) {
+			p := s.nodes[1].broker.Catalog().Topic("t").Partitions[0]
+			return uint64(p.Leader), p.LeaderEpoch
+		}
+		leader, epoch := state()
+		r, err := s.nodes[leader].broker.Rooms(t).Topics.Lookup("t", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The fetch of a slow follower may have verified them.
+		s.eventually("the records are neither recent nor verified", func() bool {
+			log := r.View().Log
+			return log.RecentFrom() == 20 && !log.Verified(0, 0)
+		})
+		garbleRecord(t, s.configs[leader].Data, 7)
+		consumeAll(t, s.kafka(fromStart()), 20)
+		s.eventually("the replica is repaired", func() bool { return slices.ContainsFunc(s.nodes[leader].scrub.Status().Damage, damage.Report.Repaired) })
+		s.whole("t")
+		if _, now := state(); now <= epoch {
+			t.Errorf("the leader epoch is still %d", now)
+		}
+		produce(t, s.kafka(), "t", 20, 1)
 	})
-	garbleRecord(t, s.configs[leader].Data, 7)
-	consumeAll(t, s.kafka(fromStart()), 20)
-	s.eventually("the replica is repaired", func() bool { return slices.ContainsFunc(s.nodes[leader].scrub.Status().Damage, damage.Report.Repaired) })
-	s.whole("t")
-	if _, now := state(); now <= epoch {
-		t.Errorf("the leader epoch is still %d", now)
-	}
-	produce(t, s.kafka(), "t", 20, 1)
 }
 
 // Another reader finds damage just after a scrub has started. The scrub waits for that repair.

@@ -95,20 +95,22 @@ func TestListenersOfKafka(t *testing.T) {
 // differs says so.
 func TestMinInSyncReplicasIsTheClusters(t *testing.T) {
 	t.Parallel()
-	s := threeBrokersWith(t, func(id uint64) map[string]string {
-		return map[string]string{"min.insync.replicas": map[uint64]string{1: "3", 2: "3", 3: "1"}[id]}
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokersWith(t, func(id uint64) map[string]string {
+			return map[string]string{"min.insync.replicas": map[uint64]string{1: "3", 2: "3", 3: "1"}[id]}
+		})
+		first := s.nodes[1].broker.Catalog()
+		is := first.Settings.Topic(nil).MinInSyncReplicas(3)
+		for id, n := range s.nodes {
+			snapshot := n.broker.Catalog()
+			if got := snapshot.Settings.Topic(nil).MinInSyncReplicas(3); got != is || got == 2 {
+				t.Errorf("node %d goes by %d, node 1 by %d", id, got, is)
+			}
+			file := map[uint64]int{1: 3, 2: 3, 3: 1}[id]
+			named := strings.Contains(fmt.Sprint(n.broker.Unkept()), "min.insync.replicas")
+			if named != (file != is) {
+				t.Errorf("node %d, whose file says %d of the cluster's %d, names it: %v", id, file, is, named)
+			}
+		}
 	})
-	first := s.nodes[1].broker.Catalog()
-	is := first.Settings.Topic(nil).MinInSyncReplicas(3)
-	for id, n := range s.nodes {
-		snapshot := n.broker.Catalog()
-		if got := snapshot.Settings.Topic(nil).MinInSyncReplicas(3); got != is || got == 2 {
-			t.Errorf("node %d goes by %d, node 1 by %d", id, got, is)
-		}
-		file := map[uint64]int{1: 3, 2: 3, 3: 1}[id]
-		named := strings.Contains(fmt.Sprint(n.broker.Unkept()), "min.insync.replicas")
-		if named != (file != is) {
-			t.Errorf("node %d, whose file says %d of the cluster's %d, names it: %v", id, file, is, named)
-		}
-	}
 }

@@ -46,7 +46,7 @@ func ask(t *testing.T, n *Node, method, command string, body io.Reader) (int, []
 
 func zkClient(t *testing.T, n *Node) *zk.Conn {
 	t.Helper()
-	c, _, err := zk.Connect([]string{n.Addresses()["zookeeper"].String()}, 4*time.Second, zk.WithLogInfo(false))
+	c, _, err := dialZooKeeper([]string{n.Addresses()["zookeeper"].String()}, 4*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}

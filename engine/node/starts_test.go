@@ -137,22 +137,24 @@ func TestADeletionWaitsForWhoMayLead(t *testing.T) {
 // Where there is no other replica nothing is waited for, neither a box nor the ensemble.
 func TestADeletionOfAnOnlyReplicaWaitsForNobody(t *testing.T) {
 	t.Parallel()
-	s := threeBrokers(t)
-	producer := s.kafka()
-	if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
-		t.Fatal(err)
-	}
-	produce(t, producer, "t", 0, 50)
-	snapshot := s.nodes[1].broker.Catalog()
-	b := s.nodes[uint64(snapshot.LeaderOf(snapshot.Topic("t").Partition(0)))].broker.Rooms(t).Trim
-	b.Recent = func(func(error)) { t.Error("the ensemble is asked") }
-	for range 100 {
-		got := make(chan []bool, 1)
-		b.Await(t.Context(), []kafkaserver.LogStart{{Topic: "t", Offset: 10}}, time.Hour, func(late []bool) { got <- late })
-		if late := <-got; late[0] {
-			t.Fatal("an only replica is late")
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokers(t)
+		producer := s.kafka()
+		if _, err := kadm.NewClient(producer).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+			t.Fatal(err)
 		}
-	}
+		produce(t, producer, "t", 0, 50)
+		snapshot := s.nodes[1].broker.Catalog()
+		b := s.nodes[uint64(snapshot.LeaderOf(snapshot.Topic("t").Partition(0)))].broker.Rooms(t).Trim
+		b.Recent = func(func(error)) { t.Error("the ensemble is asked") }
+		for range 100 {
+			got := make(chan []bool, 1)
+			b.Await(t.Context(), []kafkaserver.LogStart{{Topic: "t", Offset: 10}}, time.Hour, func(late []bool) { got <- late })
+			if late := <-got; late[0] {
+				t.Fatal("an only replica is late")
+			}
+		}
+	})
 }
 
 func part(topic catalog.UUID, partition int32, offset int64) trim.Part {
@@ -230,17 +232,19 @@ func TestWhatABoxSaysOfItsStarts(t *testing.T) {
 // A box that stops has closed its logs before it hears no more: they are there all the same.
 func TestABoxThatStopsHasFollowedNothing(t *testing.T) {
 	t.Parallel()
-	s, _ := threeBrokersWritten(t, 2, 30)
-	b := s.nodes[1].broker.Rooms(t)
-	id := b.Catalog.Current().Topic("t").ID
-	if err := b.Topics.Close(); err != nil {
-		t.Fatal(err)
-	}
-	answers := make(chan []int, 1)
-	askStarts(t, b.Trim, answers, 100, trim.Part{Topic: id, Offset: 5}, trim.Part{Topic: id, Partition: 1})
-	if late := <-answers; !slices.Equal(late, []int{0, 1}) {
-		t.Errorf("late: %v", late)
-	}
+	inBubble(t, func(t *testing.T) {
+		s, _ := threeBrokersWritten(t, 2, 30)
+		b := s.nodes[1].broker.Rooms(t)
+		id := b.Catalog.Current().Topic("t").ID
+		if err := b.Topics.Close(); err != nil {
+			t.Fatal(err)
+		}
+		answers := make(chan []int, 1)
+		askStarts(t, b.Trim, answers, 100, trim.Part{Topic: id, Offset: 5}, trim.Part{Topic: id, Partition: 1})
+		if late := <-answers; !slices.Equal(late, []int{0, 1}) {
+			t.Errorf("late: %v", late)
+		}
+	})
 }
 
 // A box that cannot follow is asked in peace, a request's wait ends when it says, and with the box.

@@ -26,7 +26,7 @@ const loginAnywhere = "SASL_PLAINTEXT://127.0.0.1:0"
 // brokersSeen is how many brokers a client that logs in is told of.
 func brokersSeen(t *testing.T, at net.Addr, m ...sasl.Mechanism) (int, error) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at.String()), kgo.SASL(m...), kgo.RequestRetries(0))
+	cl, err := kgo.NewClient(kafkaDialer, kgo.SeedBrokers(at.String()), kgo.SASL(m...), kgo.RequestRetries(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,38 +125,40 @@ func TestLoginThatCannotBeHonoured(t *testing.T) {
 // there at once, and the connections of one that is deleted end there.
 func TestUsersAreTheClusters(t *testing.T) {
 	t.Parallel()
-	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"listeners": loginAnywhere} })
-	here, there := s.nodes[1], s.nodes[3]
-	as := func(password string) sasl.Mechanism {
-		return scram.Auth{User: "anna", Pass: password}.AsSha256Mechanism()
-	}
-	if err := here.accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
-		t.Fatal(err)
-	}
-	s.eventually("the user logs in on another node", func() bool {
-		seen, err := brokersSeen(t, there.Addresses()[KafkaLogin], as("correct horse"))
-		return seen == 3 && err == nil
+	inBubble(t, func(t *testing.T) {
+		s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"listeners": loginAnywhere} })
+		here, there := s.nodes[1], s.nodes[3]
+		as := func(password string) sasl.Mechanism {
+			return scram.Auth{User: "anna", Pass: password}.AsSha256Mechanism()
+		}
+		if err := here.accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
+			t.Fatal(err)
+		}
+		s.eventually("the user logs in on another node", func() bool {
+			seen, err := brokersSeen(t, there.Addresses()[KafkaLogin], as("correct horse"))
+			return seen == 3 && err == nil
+		})
+		cl, err := kgo.NewClient(kafkaDialer, kgo.SeedBrokers(there.Addresses()[KafkaLogin].String()), kgo.SASL(as("correct horse")), kgo.RequestRetries(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		if err := cl.Ping(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		// The client stays connected: with its old password it could not come back.
+		if err := here.accounts.Users.SetPassword(t.Context(), "anna", "battery staple"); err != nil {
+			t.Fatal(err)
+		}
+		s.eventually("the old password counts no more", func() bool {
+			_, err := brokersSeen(t, there.Addresses()[KafkaLogin], as("correct horse"))
+			return errors.Is(err, kerr.SaslAuthenticationFailed)
+		})
+		if err := errors.Join(cl.Ping(t.Context()), here.accounts.Users.Delete(t.Context(), "anna")); err != nil {
+			t.Fatal(err)
+		}
+		s.eventually("the connection of the deleted user ends", func() bool { return cl.Ping(t.Context()) != nil })
 	})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(there.Addresses()[KafkaLogin].String()), kgo.SASL(as("correct horse")), kgo.RequestRetries(0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	if err := cl.Ping(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	// The client stays connected: with its old password it could not come back.
-	if err := here.accounts.Users.SetPassword(t.Context(), "anna", "battery staple"); err != nil {
-		t.Fatal(err)
-	}
-	s.eventually("the old password counts no more", func() bool {
-		_, err := brokersSeen(t, there.Addresses()[KafkaLogin], as("correct horse"))
-		return errors.Is(err, kerr.SaslAuthenticationFailed)
-	})
-	if err := errors.Join(cl.Ping(t.Context()), here.accounts.Users.Delete(t.Context(), "anna")); err != nil {
-		t.Fatal(err)
-	}
-	s.eventually("the connection of the deleted user ends", func() bool { return cl.Ping(t.Context()) != nil })
 }
 
 // On an older build's data, settings that protect count once somebody says so.

@@ -78,68 +78,72 @@ func (s *servers) awaitReplicas(id uint64, count int) {
 
 func TestEitherDataNodeMayFail(t *testing.T) {
 	t.Parallel()
-	s := withWitness(t)
-	s.start(1, 2)
-	if _, err := kadm.NewClient(kafkaClient(t, s.nodes[2])).CreateTopic(inTime(t), 1, -1, nil, "t"); err != nil {
-		t.Fatal(err)
-	}
-	produce(t, kafkaClient(t, s.nodes[2]), "t", 0, 10)
-	consume(t, s.nodes[2], "g", 0, 10)
-	s.start(3)
-	for i, stopped := range []uint64{2, 3} {
-		survivor, from := 5-stopped, 10*(i+1)
-		s.awaitReplicas(survivor, 2)
-		s.stop(stopped)
-		c := kafkaClient(t, s.nodes[survivor], kgo.TransactionalID("tx"))
-		if err := c.BeginTransaction(); err != nil {
+	inBubble(t, func(t *testing.T) {
+		s := withWitness(t)
+		s.start(1, 2)
+		if _, err := kadm.NewClient(kafkaClient(t, s.nodes[2])).CreateTopic(inTime(t), 1, -1, nil, "t"); err != nil {
 			t.Fatal(err)
 		}
-		produce(t, c, "t", from, 10)
-		if err := c.EndTransaction(inTime(t), kgo.TryCommit); err != nil {
-			t.Fatal(err)
+		produce(t, kafkaClient(t, s.nodes[2]), "t", 0, 10)
+		consume(t, s.nodes[2], "g", 0, 10)
+		s.start(3)
+		for i, stopped := range []uint64{2, 3} {
+			survivor, from := 5-stopped, 10*(i+1)
+			s.awaitReplicas(survivor, 2)
+			s.stop(stopped)
+			c := kafkaClient(t, s.nodes[survivor], kgo.TransactionalID("tx"))
+			if err := c.BeginTransaction(); err != nil {
+				t.Fatal(err)
+			}
+			produce(t, c, "t", from, 10)
+			if err := c.EndTransaction(inTime(t), kgo.TryCommit); err != nil {
+				t.Fatal(err)
+			}
+			consume(t, s.nodes[survivor], "g", from, 10)
+			s.awaitFinding(1, "partitions-single-copy")
+			s.start(stopped)
 		}
-		consume(t, s.nodes[survivor], "g", from, 10)
-		s.awaitFinding(1, "partitions-single-copy")
-		s.start(stopped)
-	}
-	s.awaitReplicas(2, 2)
-	s.awaitFinding(1, "partitions-in-sync")
-	c, err := s.nodes[2].cluster.AwaitStatus(inTime(t))
-	if err != nil || c.Leader == 1 || slices.IndexFunc(c.Members, func(m ensemble.ClusterMember) bool { return m.Witness != (m.Server == 1) }) >= 0 {
-		t.Errorf("the status is %+v, %v", c, err)
-	}
-	if err := metastore.Await(func(done func(error)) { s.nodes[2].ensemble.Transfer(1, done) }); err == nil {
-		t.Error("the leadership may be transferred to the witness")
-	}
-	if _, err := os.Stat(filepath.Join(s.configs[1].Data, broker.TopicsDir)); err == nil {
-		t.Error("the witness has a log directory")
-	}
+		s.awaitReplicas(2, 2)
+		s.awaitFinding(1, "partitions-in-sync")
+		c, err := s.nodes[2].cluster.AwaitStatus(inTime(t))
+		if err != nil || c.Leader == 1 || slices.IndexFunc(c.Members, func(m ensemble.ClusterMember) bool { return m.Witness != (m.Server == 1) }) >= 0 {
+			t.Errorf("the status is %+v, %v", c, err)
+		}
+		if err := metastore.Await(func(done func(error)) { s.nodes[2].ensemble.Transfer(1, done) }); err == nil {
+			t.Error("the leadership may be transferred to the witness")
+		}
+		if _, err := os.Stat(filepath.Join(s.configs[1].Data, broker.TopicsDir)); err == nil {
+			t.Error("the witness has a log directory")
+		}
+	})
 }
 
 // Node 3 misses writes, and returns after node 2 has failed. Only the witness can win that election. It
 // passes on the znodes, but the records wait for node 2.
 func TestWitnessUpdatesALaggingDataNode(t *testing.T) {
 	t.Parallel()
-	s := withWitness(t)
-	s.start(1, 2, 3)
-	produce(t, kafkaClient(t, s.nodes[2]), "t", 0, 10)
-	s.awaitReplicas(2, 2)
-	s.stop(3)
-	produce(t, kafkaClient(t, s.nodes[2]), "t", 10, 10)
-	if err := s.nodes[1].accounts.Users.Create(inTime(t), "anna", "correct horse", access.Admin, false); err != nil {
-		t.Fatal(err)
-	}
-	s.stop(2)
-	s.start(3)
-	s.eventually("the data node leads", func() bool { return s.nodes[1].ensemble.Status().Leader == 3 })
-	if !s.nodes[3].accounts.Users.Any() {
-		t.Error("node 3 lacks the user that was created without it")
-	}
-	if text := s.awaitFinding(3, "partitions-leaderless"); !strings.Contains(text, "t-0") {
-		t.Error(text)
-	}
-	s.start(2)
-	consume(t, s.nodes[3], "g", 0, 20)
+	inBubble(t, func(t *testing.T) {
+		s := withWitness(t)
+		s.start(1, 2, 3)
+		produce(t, kafkaClient(t, s.nodes[2]), "t", 0, 10)
+		s.awaitReplicas(2, 2)
+		s.stop(3)
+		produce(t, kafkaClient(t, s.nodes[2]), "t", 10, 10)
+		if err := s.nodes[1].accounts.Users.Create(inTime(t), "anna", "correct horse", access.Admin, false); err != nil {
+			t.Fatal(err)
+		}
+		s.stop(2)
+		s.start(3)
+		s.eventually("the data node leads", func() bool { return s.nodes[1].ensemble.Status().Leader == 3 })
+		if !s.nodes[3].accounts.Users.Any() {
+			t.Error("node 3 lacks the user that was created without it")
+		}
+		if text := s.awaitFinding(3, "partitions-leaderless"); !strings.Contains(text, "t-0") {
+			t.Error(text)
+		}
+		s.start(2)
+		consume(t, s.nodes[3], "g", 0, 20)
+	})
 }
 
 func TestDataNodeBecomesAWitness(t *testing.T) {
