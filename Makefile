@@ -135,6 +135,10 @@ sim-journal: ## Run 1,000 short seeds of the simulation with power cuts and a ti
 fuzz-smoke: ## Run every fuzz target for FUZZTIME (default 20s)
 	test/check/fuzz $(FUZZTIME)
 
+.PHONY: mutate
+mutate: ## Plant 60 random faults in the safety rules, and list those that the tests miss (ARGS="…" adds flags)
+	CGO_ENABLED=0 GOFLAGS='-trimpath -tags=nethttpomithttp2' $(GO) run ./test/internal/mutate $(ARGS)
+
 .PHONY: conformance
 conformance: build ## Test with real Kafka and ZooKeeper clients (installs what it needs)
 	test/suites/conformance/run
