@@ -267,8 +267,8 @@ func receiver(e ast.Expr) string {
 
 func within(path, prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
 
-// rigs start whole nodes for the tests of other packages. A ban keeps them out of shipped code.
-var rigs = []string{"cairn/engine/internal/nodetest", "cairn/engine/internal/services/connect/connecttest"}
+// rigs serve the tests of other packages. A ban keeps them out of shipped code.
+var rigs = []string{"cairn/engine/internal/nodetest", "cairn/engine/internal/scripttest/disktest", "cairn/engine/internal/services/connect/connecttest"}
 
 func TestArrowsRunDown(t *testing.T) {
 	for name, p := range load(t) {

@@ -35,12 +35,15 @@ func Run(t *testing.T, start func(t *testing.T, out io.Writer) func(Command)) {
 		t.Fatalf("found no scripts: %v", err)
 	}
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			s := &script{t: t, file: file}
-			s.do = start(t, &s.out)
-			s.run()
-		})
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) { RunFile(t, file, start) })
 	}
+}
+
+// RunFile is like Run, for one script.
+func RunFile(t *testing.T, file string, start func(t *testing.T, out io.Writer) func(Command)) {
+	s := &script{t: t, file: file}
+	s.do = start(t, &s.out)
+	s.run()
 }
 
 type script struct {
