@@ -24,6 +24,14 @@ func TestJudge(t *testing.T) {
 		want            verdict
 	}{
 		{"young", ago(time.Minute), ago(time.Minute), false, young},
+		{"at the retention time", ago(keep), 0, true, young},
+		{"just past it", ago(keep) - 1, 0, true, old},
+		{"written at the retention time", ago(keep) - 1, ago(keep), false, young},
+		{"written with the longest normal delay", ago(keep + lateMax), ago(keep), false, young},
+		{"written with a longer delay", ago(keep+lateMax) - 1, ago(keep), false, doubtful},
+		{"ahead by the tolerance", ago(-FutureTolerance), 0, false, young},
+		{"written ahead by the tolerance", -1, ago(-FutureTolerance), false, young},
+		{"ahead of its write by the tolerance", ago(2 * keep), ago(2*keep + FutureTolerance), false, old},
 		{"old, and written long ago", ago(2 * time.Hour), ago(2 * time.Hour), false, old},
 		{"old, and nobody knows when it was written", ago(2 * time.Hour), 0, false, old},
 		{"just old, and the last write is not", ago(keep + time.Second), ago(keep - time.Second), false, young},

@@ -3,6 +3,7 @@ package seglog
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"cairn/platform/vfs"
@@ -116,5 +117,24 @@ func TestTheStateStaysAsLongAsItsSegments(t *testing.T) {
 	l = restartOn(t, mem.CrashAll(), 2).open()
 	if offset, _, ok, err := l.ProducerState(l.View().EndOffset()); l.View().StartOffset() != 3 || err != nil || !ok || offset != 3 {
 		t.Errorf("killed before a checkpoint: the log begins at %d, the state is at %d, %v", l.View().StartOffset(), offset, err)
+	}
+}
+
+func TestSnapshotsAreThinnedToThoseThatRecoveryNeeds(t *testing.T) {
+	p := played(t, vfs.NewMem(), "append 1 50; roll; flush; checkpoint; start 100; retain -1")
+	for offset := 1; offset <= 7; offset++ {
+		p.must(p.run("state; append 1 50"))
+		if offset == 3 {
+			p.must(p.run("flush; checkpoint"))
+		}
+	}
+	// The segment's base, the last one below the recovery point, and the two newest.
+	want := []int64{1, 3, 6, 7}
+	if found, _ := listPartition(p.fs, p.l.path); !slices.Equal(found.snapshots, want) || !slices.Equal(p.l.snapshots, want) {
+		t.Errorf("the files are %v, and the list is %v", found.snapshots, p.l.snapshots)
+	}
+	p.must(p.fs.Remove(p.l.snapshotName(7)), p.l.Truncate(6))
+	if !slices.Equal(p.l.snapshots, want[:3]) {
+		t.Errorf("after a truncation to offset 6: %v", p.l.snapshots)
 	}
 }

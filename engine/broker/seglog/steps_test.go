@@ -1,0 +1,194 @@
+package seglog
+
+import (
+	"errors"
+	"io"
+	"maps"
+	"strings"
+	"testing"
+
+	"cairn/engine/internal/scripttest/disktest"
+	"cairn/platform/vfs"
+)
+
+// run plays script lines, which semicolons separate.
+func (p *player) run(script string) error {
+	for line := range strings.SplitSeq(script, ";") {
+		if err := p.step(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *player) must(errs ...error) {
+	p.t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// played returns a new log after a script.
+func played(t *testing.T, fs vfs.FS, script string, options ...rigOption) *player {
+	r, err := newRig(t, fs, 1, options...)
+	p := &player{rig: r, m: &model{epoch: 1}}
+	p.must(err)
+	p.cfg.PreallocateStep = 0
+	p.must(p.run("create;" + script))
+	return p
+}
+
+const (
+	// oneSegment has offset 0. fourOffsets has the segments 0, 2 and 3.
+	oneSegment  = "append 1 50; flush; checkpoint; wait"
+	fourOffsets = "append 1 50; append 1 50; roll; append 1 50; roll; append 1 50; state; flush; checkpoint; wait"
+	journaled   = "; append 1 50; flush"
+	logPath     = "/data/orders-0/"
+)
+
+func TestDiskSteps(t *testing.T) {
+	all := writingOperations(t)
+	maps.Copy(all, removingOperations(t))
+	maps.Copy(all, replacingOperations(t))
+	maps.Copy(all, recoveringOperations(t))
+	disktest.Run(t, all)
+}
+
+// scripted is an operation that plays one script after another has prepared the log.
+func scripted(t *testing.T, before, script string, options ...rigOption) func(vfs.FS) func() error {
+	return func(fs vfs.FS) func() error {
+		p := played(t, fs, before, options...)
+		return func() error { return p.run(script) }
+	}
+}
+
+func writingOperations(t *testing.T) disktest.Operations {
+	return disktest.Operations{
+		"first-flush":    scripted(t, "append 1 50", "flush"),
+		"flush":          scripted(t, oneSegment, "append 1 50; flush; flush"),
+		"flush-snapshot": scripted(t, oneSegment, "state; flush", withJournal(9)),
+		"flush-journal":  scripted(t, oneSegment, "append 1 50; flush; flush", withJournal(9)),
+		"flush-large":    scripted(t, oneSegment, "append 1 800; flush", withJournal(9)),
+		"checkpoint":     scripted(t, "append 1 200; append 1 200; flush", "rest; checkpoint"),
+		"retire-journal": func(fs vfs.FS) func() error {
+			j := played(t, fs, oneSegment+journaled, withJournal(9)).dir.Journal
+			j.switchFiles()
+			return func() error { return errors.Join(j.retirePrevious(), j.retirePrevious()) }
+		},
+		"make-path": func(fs vfs.FS) func() error {
+			return func() error { return (&Dir{fs: fs}).makePath("/a/b") }
+		},
+		"record-loss": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment)
+			p.must(vfs.WriteFile(fs, logPath+offsetName(0)+suffixLost+suffixTemporary, []byte("left over")))
+			return func() error { return p.dir.Integrity.RecordLoss(testTP, Loss{}) }
+		},
+		"close": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment)
+			p.must(p.l.Close())
+			p.dir.PeerOffsets.Write([]byte("offsets\n"))
+			return p.dir.Close
+		},
+		"close-with-open-log": func(fs vfs.FS) func() error { return played(t, fs, oneSegment).dir.Close },
+	}
+}
+
+func removingOperations(t *testing.T) disktest.Operations {
+	outdated := func(fs vfs.FS) *player {
+		p := played(t, fs, oneSegment)
+		p.must(p.l.Close(), p.dir.SetAsideOutdated(testTP))
+		return p
+	}
+	return disktest.Operations{
+		"truncate":         scripted(t, fourOffsets+journaled, "truncate 20; flush", withJournal(9)),
+		"truncate-segment": scripted(t, fourOffsets, "truncate 75; flush"),
+		"truncate-nothing": scripted(t, fourOffsets, "truncate 100; flush"),
+		"reset":            scripted(t, oneSegment+"; state; flush"+journaled, "startanew 5; flush", withJournal(9)),
+		"retention":        scripted(t, fourOffsets, "start 50; retain -1; checkpoint; sweep"),
+		"delete": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment+journaled, withJournal(9))
+			return func() error { return p.remove(p.l) }
+		},
+		"set-aside-tail": func(fs vfs.FS) func() error {
+			p := played(t, fs, fourOffsets)
+			return func() error { _, err := p.dir.Integrity.SetAsideTail(p.l.View(), Diverged{From: 1}); return err }
+		},
+		"acknowledge-tail": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment)
+			d, err := p.dir.Integrity.SetAsideTail(p.l.View(), Diverged{})
+			p.must(err)
+			return func() error { return p.dir.Integrity.AcknowledgeTail(d) }
+		},
+		"outdated-again": func(fs vfs.FS) func() error {
+			p := outdated(fs)
+			p.must(p.create().Close())
+			return func() error { return p.dir.SetAsideOutdated(testTP) }
+		},
+		"keep-outdated": func(fs vfs.FS) func() error {
+			p := outdated(fs)
+			return func() error { _, err := p.dir.KeepOutdated(testTP); return err }
+		},
+	}
+}
+
+// copyOfFirstSegment returns an unsealed rewrite of a log after fourOffsets.
+func (p *player) copyOfFirstSegment() *Rewrite {
+	w, err := p.l.View().Rewrite(0, 1, 150)
+	p.must(err)
+	p.must(w.Append(p.m.batches[0]), w.Append(p.m.batches[1]))
+	return w
+}
+
+func replacingOperations(t *testing.T) disktest.Operations {
+	salvage := func(same bool, segments ...int) func(vfs.FS) func() error {
+		return func(fs vfs.FS) func() error {
+			p := played(t, fs, fourOffsets)
+			p.must(p.l.Close())
+			s, err := p.dir.Integrity.Salvage(testTP, p.cfg)
+			p.must(err)
+			for _, i := range segments {
+				p.must(s.Rewrite(i, func(w io.Writer) error { _, err := w.Write(readWhole(t, fs, s.File(i))); return err }))
+			}
+			return func() error { return s.Commit(same) }
+		}
+	}
+	return disktest.Operations{
+		"seal": func(fs vfs.FS) func() error { return played(t, fs, fourOffsets).copyOfFirstSegment().Seal },
+		"replace": func(fs vfs.FS) func() error {
+			p := played(t, fs, fourOffsets+journaled, withJournal(9))
+			w := p.copyOfFirstSegment()
+			p.must(w.Seal())
+			return func() error { return errors.Join(p.l.Replace(w), p.flushed()) }
+		},
+		"salvage-same":    salvage(true, 0),
+		"salvage-changed": salvage(false, 0),
+		"salvage-two":     salvage(true, 1, 2),
+	}
+}
+
+func recoveringOperations(t *testing.T) disktest.Operations {
+	killed := func(script string, leftovers ...string) func(vfs.FS) func() error {
+		return func(fs vfs.FS) func() error {
+			p := played(t, fs, script)
+			for _, name := range leftovers { // each gets three more bytes
+				content, _ := vfs.ReadFile(fs, logPath+name, 1<<20)
+				p.must(vfs.WriteFile(fs, logPath+name, append(content, 1, 2, 3)))
+			}
+			p.must(p.dir.lock.Close())
+			p.rig = mustRig(t, fs)
+			return func() (err error) {
+				if p.l, err = p.dir.Open(testTP, p.cfg); err != nil {
+					return err
+				}
+				return p.run("flush; checkpoint")
+			}
+		}
+	}
+	return disktest.Operations{
+		"recover-intact":    killed(oneSegment),
+		"recover-new":       killed("append 1 50"),
+		"recover-unflushed": killed(fourOffsets + "; append 1 50; state"),
+		"recover-torn":      killed(oneSegment, offsetName(0)+suffixLog),
+		"recover-leftovers": killed(oneSegment, offsetName(0)+suffixLog+suffixCleaned, offsetName(9)+suffixIndex, offsetName(9)+suffixSnapshot),
+	}
+}
