@@ -97,3 +97,33 @@ func TestALeaderWaitsForWhoIsInSync(t *testing.T) {
 	s.Resign(2)
 	waits(false, "when it leads no more")
 }
+
+func TestFollowerJoinsAtTheHighWatermarkAndTheEpochStart(t *testing.T) {
+	for _, c := range []struct {
+		brokerEpoch, highWatermark, epochStart int64
+		joins                                  bool
+	}{{7, 5, 5, true}, {7, 6, 5, false}, {7, 5, 6, false}, {0, 5, 5, false}} {
+		f := followers{list: []follower{{Member: Member{2, c.brokerEpoch}, durable: 5, advancedAt: 1}}}
+		if _, joins := f.propose(c.highWatermark, c.epochStart, 10, 1, time.Minute); joins != c.joins || (f.bound() == 5) != c.joins {
+			t.Errorf("%+v: joins %t, bound %d", c, joins, f.bound())
+		}
+		_, again := f.propose(c.highWatermark, c.epochStart, 10, 1, time.Minute)
+		f.settle()
+		if again || f.bound() != noBound {
+			t.Errorf("%+v: proposed twice %t, bound %d after a refusal", c, again, f.bound())
+		}
+	}
+}
+
+func TestFollowerIsCaughtUpAsOfTheLogEndThatItReaches(t *testing.T) {
+	f := followers{list: []follower{{Member: Member{2, 7}, durable: -1}}}
+	for _, step := range []struct {
+		offset, end             int64
+		now, caughtUp, advanced time.Duration
+	}{{0, 10, 1, 0, 0}, {9, 20, 2, 0, 2}, {20, 30, 3, 2, 3}, {20, 30, 4, 2, 3}, {30, 30, 5, 5, 5}} {
+		f.recordDurable(Member{2, 7}, step.offset, step.end, step.now)
+		if w := f.list[0]; w.caughtUp != step.caughtUp || w.advancedAt != step.advanced {
+			t.Errorf("%+v: got %+v", step, w)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"math"
 	"testing"
 	"time"
 
@@ -111,5 +112,31 @@ func TestVerificationsExpire(t *testing.T) {
 	s.Expire(time.Hour, time.Minute)
 	if len(s.verifying) > 0 {
 		t.Error("a verification of an hour ago is kept")
+	}
+}
+
+func TestVerificationHoldsForItsTokenUntilItExpires(t *testing.T) {
+	var s Producers
+	token, h := verify(t, &s, inTxn(0, 0, batch.NoSequence), false), inTxn(0, 0, 0)
+	s.Expire(time.Second-1, time.Second)
+	if s.CheckVerified(h, token) != nil || s.CheckVerified(h, token+1) == nil {
+		t.Error("only the token of the verification must be accepted")
+	}
+	s.Expire(time.Second, time.Second)
+	if s.CheckVerified(h, token) == nil || s.CheckVerified(h, 0) == nil {
+		t.Error("a batch is accepted without a verification")
+	}
+}
+
+func TestTransactionInTheLastEpochContinuesAndEnds(t *testing.T) {
+	var s Producers
+	marker := markerOf(0, math.MaxInt16)
+	unknown := s.CheckMarker(marker, 1, true)
+	s.Marked(marker, true, 1)
+	_, _, first := s.Check(inTxn(1, math.MaxInt16, 5)) // only the marker is remembered
+	s.Appended(inTxn(1, math.MaxInt16, 5))
+	_, _, second := s.Check(inTxn(2, math.MaxInt16, 6))
+	if err := errors.Join(unknown, first, second, s.CheckMarker(marker, 1, true)); err != nil {
+		t.Error(err)
 	}
 }

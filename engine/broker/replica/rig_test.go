@@ -237,3 +237,28 @@ func index(t testing.TB, values []string) map[string]int {
 	}
 	return m
 }
+
+// failDisk fails the log directory, without the replica's notice.
+func (g *rig) failDisk() {
+	g.fs.PowerOff()
+	_ = g.r.own.log.TruncateFullyAndStartAt(0)
+	if g.dir.Failed() == nil {
+		g.t.Fatal("the log directory works without power")
+	}
+}
+
+// errNoResult means that a request has not completed.
+var errNoResult = errors.New("the callback was not called")
+
+// result returns the error with which a request completes.
+func (g *rig) result(request func(done func(error))) error {
+	err := errNoResult
+	request(func(e error) { err = e })
+	g.sched.RunFor(time.Second)
+	return err
+}
+
+// divergeAt gives a follower the response that the leader's epoch 1 ends at an offset.
+func (g *rig) divergeAt(end int64) error {
+	return g.take(&CopyRequest{Asked: g.r.View().Position(), Behind: g.r.own.behind, Answer: Answer{Diverging: &partition.EpochEnd{Epoch: 1, End: end}}})
+}

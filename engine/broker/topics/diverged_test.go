@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/catalog"
@@ -14,6 +17,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
 	"cairn/engine/internal/storage/damage"
+	"cairn/engine/internal/storage/logrepair"
 	"cairn/platform/vfs"
 )
 
@@ -200,6 +204,40 @@ func TestARollbackIsReported(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("offsets %d and %d: %q, want %q", c.offset, c.end, got, c.want)
+		}
+	}
+}
+
+func TestDivergedRecordsGoOnlyIfTheyAreKeptSomewhere(t *testing.T) {
+	for name, c := range map[string]struct {
+		records       int // of the leader's batch; the follower's has five, from offset 0
+		offset        int64
+		read, contest error
+		want          outcome
+		reports       int
+	}{
+		"the same batch":            {records: 5, want: truncate},
+		"another batch":             {records: 4, want: elect},
+		"at another offset":         {records: 5, offset: 1, want: elect},
+		"an unreachable leader":     {read: io.EOF, want: retry},
+		"an outdated leader":        {read: logrepair.ErrOutdated, want: elect},
+		"an unreachable controller": {contest: io.EOF, want: retry},
+		"an older release":          {read: logrepair.ErrUnsupported, contest: kerr.UnsupportedVersion, want: truncate, reports: 1},
+	} {
+		g := writtenLeader(t)
+		o, p := g.part()
+		o.deps.Contest = func(catalog.UUID, int32, int32) error { return c.contest }
+		o.deps.ReadIntact = func(_ int32, _ catalog.UUID, _ int32, offset int64) (got seglog.Intact, _ error) {
+			if c.records > 0 && offset == 4 {
+				got.Batches = g.records(c.records)
+				batch.Stamp(got.Batches, c.offset, 1)
+			}
+			return got, c.read
+		}
+		v := p.replica.View()
+		w := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, leader: 2, Divergence: replica.Divergence{Position: v.Position()}}
+		if got := w.run(); got != c.want || len(g.topics.Damage()) != c.reports {
+			t.Errorf("%s: outcome %d, with the reports %v", name, got, g.topics.Damage())
 		}
 	}
 }

@@ -52,3 +52,17 @@ func TestACleanShutdownDoesNotHideAPowerCut(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyACandidateWithUnflushedRecordsAwaitsACheck(t *testing.T) {
+	o, p := writtenLeader(t).part()
+	cp := p.topic.Partition(0)
+	for _, c := range []struct {
+		isr             []int32
+		unflushed, want bool
+	}{{[]int32{box, 2}, true, true}, {[]int32{box, 2}, false, false}, {[]int32{2, 3}, true, false}, {[]int32{box}, true, false}} {
+		cp.ISR, cp.Unflushed = c.isr, c.unflushed
+		if o.awaitsCheck(p) != c.want || o.awaitsCheck(&part{}) {
+			t.Errorf("want %+v", c)
+		}
+	}
+}

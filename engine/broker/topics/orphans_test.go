@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/seglog"
 	"cairn/platform/vfs"
 )
 
@@ -56,5 +57,47 @@ func TestATreeThatGoesBackDeletesNoLog(t *testing.T) {
 			t.Fatalf("seed %d: removed, and still reported: %v", seed, found)
 		}
 		g.close()
+	}
+}
+
+func TestLogFoundAtStartupIsMatchedByNameNumberAndID(t *testing.T) {
+	g := writtenLeader(t)
+	g.feed(g.held("moved", id(2), 0, 2)...)
+	o, _ := g.part()
+	for _, c := range []struct {
+		topic             string
+		partition         int32
+		id                catalog.UUID
+		belongs, orphaned bool
+	}{
+		{"t", 0, id(1), true, false},
+		{"t", 0, catalog.ZeroUUID, true, false},
+		{"t", 0, id(3), false, true},
+		{"t", 1, id(1), false, true},
+		{"unknown", 0, id(1), false, true},
+		{"moved", 0, id(2), false, false},
+	} {
+		f := seglog.Found{TopicPartition: seglog.TopicPartition{Topic: c.topic, Partition: c.partition}, TopicID: seglog.ID(c.id)}
+		if s := g.catalog.Current(); o.belongs(s, f, g.dir) != c.belongs || orphaned(s, f) != c.orphaned {
+			t.Errorf("want %+v", c)
+		}
+	}
+}
+
+func TestDeletionSparesOrphansAndLogsOfAnotherTopicID(t *testing.T) {
+	for _, c := range []struct {
+		stored seglog.ID
+		orphan bool
+		suffix string
+	}{{seglog.ID{1}, false, "-delete"}, {seglog.ID{}, false, "-delete"}, {seglog.ID{2}, false, "-stray"}, {seglog.ID{1}, true, "-stray"}} {
+		g := openBox(t, vfs.NewMem(), 1)
+		w := opening{dir: g.dir, tp: seglog.TopicPartition{Topic: "t"}, topicID: seglog.ID{1}, orphan: c.orphan, reports: g.topics.reports}
+		log, err := g.dir.Create(w.tp, c.stored, g.cfg.Log)
+		if err != nil || log.Close() != nil {
+			t.Fatal(err)
+		}
+		if err := w.delete(); err != seglog.ErrNotExist || g.count("t", c.suffix) != 1 {
+			t.Errorf("%+v: %v remain: %v", c, g.names(), err)
+		}
 	}
 }

@@ -248,3 +248,18 @@ func (g *rig) close() {
 	}
 	g.syncer.Close()
 }
+
+// part returns the owner, and its state of partition t-0 after it has opened.
+func (g *rig) part() (*owner, *part) {
+	o := g.topics.holding.owner
+	tp := g.replicaOf("t").TopicPartition()
+	return o, o.parts[tp]
+}
+
+// writtenLeader leads t-0 with five records. Broker 2 is registered, and is a replica outside the ISR.
+func writtenLeader(t *testing.T) *rig {
+	g := started(t, vfs.NewMem(), 1)
+	g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
+	g.write(g.leads("t", id(1)), 5)
+	return g
+}

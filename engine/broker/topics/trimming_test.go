@@ -446,3 +446,52 @@ func TestOneNodesShorterRetentionIsNotApplied(t *testing.T) {
 	}
 	g.close()
 }
+
+func TestReplicaTrimsOnlyWhileItIsSurelyListed(t *testing.T) {
+	for _, c := range []struct {
+		replicas          []int32
+		listed, unlisting bool
+		admitted          bool
+	}{
+		{[]int32{box, 2}, false, false, false},
+		{[]int32{box, 2}, true, false, true},
+		{[]int32{box, 2}, true, true, false},
+		{[]int32{box}, false, false, true},
+	} {
+		g := trimRig{rig: writtenLeader(t)}
+		o, p := g.part()
+		if c.listed {
+			g.list(box, catalog.Trimmed{})
+		}
+		p.topic.Partition(0).Replicas = c.replicas
+		o.trimming.unlisting = map[catalog.PartitionID]bool{p.id(): c.unlisting}
+		_, admitted := o.trimming.admit(p)
+		if admitted != c.admitted || o.trimming.waiting == admitted || o.trimming.replicas[p.id()].wantedAt != o.now.Mono {
+			t.Errorf("%+v: admitted %t, waiting %t", c, admitted, o.trimming.waiting)
+		}
+	}
+}
+
+func TestLeaderDelaysTrimmingOnlyForAReplicaThatCanTakeOver(t *testing.T) {
+	for name, change := range map[string]func(*part, *catalog.LogDir){
+		"a fuller replica": func(*part, *catalog.LogDir) {},
+		"not the leader":   func(p *part, _ *catalog.LogDir) { p.leading = false },
+		"it is full":       func(_ *part, dir *catalog.LogDir) { dir.Full = true },
+		"it has failed":    func(_ *part, dir *catalog.LogDir) { dir.Failed = true },
+	} {
+		g := trimRig{rig: writtenLeader(t)}
+		o, p := g.part()
+		g.list(box, catalog.Trimmed{})
+		cp, other := p.topic.Partition(0), g.catalog.Current().Broker(2)
+		cp.ISR, cp.Directories[1], other.LogDirs = cp.Replicas, id(9), []catalog.LogDir{{ID: id(9)}}
+		_, first := o.trimming.admit(p)
+		change(p, &other.LogDirs[0])
+		o.now.Mono += handOverTimeout - 1
+		_, early := o.trimming.admit(p)
+		o.now.Mono++
+		p.leading, other.LogDirs[0] = true, catalog.LogDir{ID: id(9)} // a wait that has ended starts again
+		if _, late := o.trimming.admit(p); first || early == late || late != (name == "a fuller replica") {
+			t.Errorf("%s: admitted at first %t, before the timeout %t, at the timeout %t", name, first, early, late)
+		}
+	}
+}

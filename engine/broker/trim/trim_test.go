@@ -94,3 +94,14 @@ func TestAReplicaThatComesMeanwhile(t *testing.T) {
 		t.Errorf("brokers %v were asked, want %v", asked, want)
 	}
 }
+
+func TestDeletionWaitsForReplicasThatAreOnlineOrMayLead(t *testing.T) {
+	s := heldBy(1, 2, 3)
+	p := s.Topic("t").Partition(0)
+	p.ISR, p.ELR, s.Broker(3).Offline = []int32{1}, []int32{4}, map[catalog.UUID][]int32{p.Topic: {0}}
+	for broker, want := range map[int32]bool{1: true, 2: true, 3: false, 4: true, 5: false} {
+		if followsOrLeads(s, p, broker) != want {
+			t.Errorf("broker %d: want %t", broker, want)
+		}
+	}
+}

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/storage/budget"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"cairn/engine/internal/storage/budget"
 )
 
 // evict evicts at least that many bytes, if it may.
@@ -197,5 +197,36 @@ func TestAFullAccountRefusesOnlyNewIDs(t *testing.T) {
 	}
 	if joined, again := c.join("old", p, 0, 0), c.finish("old", p, 0, true); joined.Err != nil || again.Err != nil {
 		t.Errorf("a transaction of a known id: %v, %v", joined.Err, again.Err)
+	}
+}
+
+func TestOnlyAnIdleIDExpiresOrIsEvicted(t *testing.T) {
+	for state, ended := range map[State]bool{Empty: true, CompleteCommit: true, CompleteAbort: true, Ongoing: false, PrepareCommit: false, PrepareAbort: false} {
+		for _, pending := range []*change{nil, {}} {
+			c, x := newCoordinator(usual), &transaction{metadata: metadata{state: state}, pending: pending}
+			c.Transactions.ids[""], c.cold.scan, c.cold.scans = x, &Scan{}, 1
+			idle := ended && pending == nil
+			if c.evictable(x) != idle || x.timesOut() != (state == Ongoing && pending == nil) {
+				t.Errorf("%v, changing %t: evictable %t, times out %t", state, pending != nil, c.evictable(x), x.timesOut())
+			}
+			for _, early := range []int64{1, 0} {
+				c.Expire(Time{Wall: usual.Expiration.Milliseconds() - early})
+				if expired := x.pending != pending; expired != (idle && early == 0) {
+					t.Errorf("%v, changing %t, %d ms early: expired %t", state, pending != nil, early, expired)
+				}
+			}
+		}
+	}
+}
+
+func TestDelayedRequestKeepsItsIDAndItsDeadline(t *testing.T) {
+	for _, c := range []struct {
+		state      State
+		until, due time.Duration
+	}{{Ongoing, 4, 4}, {Ongoing, 6, 5}, {Empty, 6, 6}} {
+		x := &transaction{metadata: metadata{state: c.state, timeout: 5}, delayed: []delayed{{until: c.until}}}
+		if x.due() != c.due || newCoordinator(usual).evictable(x) {
+			t.Errorf("%+v: due at %v, or evictable", c, x.due())
+		}
 	}
 }

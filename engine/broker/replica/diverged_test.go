@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"cairn/engine/broker/partition"
+)
+
+// guarded is like following, and collects the reported divergences. Offsets 0 and 1 are committed, and
+// offset 2 has the leader epoch 3.
+func guarded(t *testing.T) (*rig, *[]Divergence) {
+	g, reports := following(t), new([]Divergence)
+	g.r.shard.deps.Diverged = func(_ *Replica, d Divergence) { *reports = append(*reports, d) }
+	return g, reports
+}
+
+func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
+	g, reports := guarded(t)
+	response := &CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 9}}
+	for _, c := range []struct {
+		name               string
+		distrust           Distrust
+		from               int64
+		reported, unlikely bool
+	}{
+		{"the last committed record", Distrust{}, 1, true, false},
+		{"at the high watermark", Distrust{}, 2, false, false},
+		{"at the end of a distrusted leader", Distrust{Epoch: 4, Offset: 2, LastEpoch: 3}, 2, true, false},
+		{"within its log", Distrust{Epoch: 4, Offset: 3, LastEpoch: 3}, 2, false, false},
+		{"in an epoch that it lacked", Distrust{Epoch: 4, Offset: 3, LastEpoch: 2}, 2, true, false},
+		{"in its own epoch", Distrust{Epoch: 3}, 2, false, false},
+		{"no record", Distrust{Epoch: 4}, 3, false, false},
+		{"unlikely", Distrust{Epoch: 4, Unlikely: true}, 2, true, true},
+		{"unlikely, but committed", Distrust{Epoch: 4, Unlikely: true}, 1, true, false},
+		{"trusted again", Distrust{}, 2, false, false},
+	} {
+		var want []Divergence
+		if c.reported {
+			want = []Divergence{{response.Asked, c.from, 9, c.unlikely}}
+		}
+		*reports = nil
+		g.r.Distrust(c.distrust)
+		err := g.r.shard.checkTruncation(g.r, response, c.from)
+		if errors.Is(err, partition.ErrDiverged) != c.reported || !slices.Equal(*reports, want) {
+			t.Errorf("%s: got %v and %+v", c.name, err, *reports)
+		}
+	}
+}
+
+func TestDiscardAllowsOnlyTheReportedTruncation(t *testing.T) {
+	at := Position{Epoch: 5, Offset: 3, LastEpoch: 3}
+	for allowed, end := range map[Divergence]int64{
+		{Position: at, From: 1}: 1,
+		{Position: at, From: 2}: 3,
+		{Position: Position{Epoch: 4, Offset: 3, LastEpoch: 3}, From: 1}: 3,
+	} {
+		g, _ := guarded(t)
+		g.r.Discard(allowed)
+		if err := g.divergeAt(1); g.r.View().End != end || g.r.guard.allowed.Load() != nil {
+			t.Errorf("%+v: the log ends at %d: %v", allowed, g.r.View().End, err)
+		}
+	}
+}
+
+func TestResetBelowTheLogEndNeedsPermission(t *testing.T) {
+	for start, want := range map[int64]error{2: partition.ErrDiverged, 3: nil, 4: nil} {
+		g, _ := guarded(t)
+		err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Beyond: true, LogStart: start}})
+		if v := g.r.View(); !errors.Is(err, want) || (err == nil && (v.SharedStart() != start || v.LeadStart != start)) {
+			t.Errorf("a reset to %d: %v, start offset %d", start, err, v.SharedStart())
+		}
+	}
+}
+
+func TestRefetchOfACorruptBatchNeedsNoPermission(t *testing.T) {
+	g, _ := guarded(t)
+	g.r.Distrust(Distrust{Epoch: 4})
+	next := copied(t, g.r.View().Position(), 4, 1)
+	next.Behind = true
+	if err := g.take(next); err != nil || g.r.View().End != 2 {
+		t.Errorf("the log ends at %d: %v", g.r.View().End, err)
+	}
+}
