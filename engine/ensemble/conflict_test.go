@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
 	"cairn/platform/vfs"
@@ -189,5 +192,20 @@ func TestTheLastWriteBeforeAForkIsKept(t *testing.T) {
 	s.s.RunFor(time.Second)
 	if got := s.incidents(s.lagging, quorum.IncidentUnconfirmed); len(got) != 1 || !holds(t, got[0].Kept, "/acknowledged0") {
 		t.Fatalf("the incidents are %+v", got)
+	}
+}
+
+func TestWhichEntriesContradictTheCommittedLog(t *testing.T) {
+	c := conflicts{loop: &loop{disk: &storage{MemoryStorage: raft.NewMemoryStorage()}}, committed: 3}
+	for index := uint64(1); index <= 4; index++ {
+		c.disk.MemoryStorage.Append([]*pb.Entry{{Index: new(index), Term: new(2 * index)}})
+	}
+	c.disk.Compact(2)
+	for index, possible := range map[uint64][2]uint64{1: {0, 4}, 2: {4, 4}, 3: {6, 6}, 4: {6, 9}} {
+		for term := range uint64(10) {
+			if got := c.contradicts(index, term); got != (term < possible[0] || term > possible[1]) {
+				t.Errorf("index %d in term %d: contradicts %t", index, term, got)
+			}
+		}
 	}
 }

@@ -101,3 +101,32 @@ func TestAReadIndexIsAnsweredWhenTheDoorsAreOpen(t *testing.T) {
 	}
 	b.close()
 }
+
+func TestResponsesWaitForTheFlushThatCoversThem(t *testing.T) {
+	for _, c := range []struct {
+		unsynced, flushing bool
+		running, next      int
+	}{{true, false, 0, 1}, {true, true, 0, 1}, {false, true, 1, 0}} {
+		f := flushes{unsynced: c.unsynced, flushing: c.flushing}
+		f.sendAfterFlush([]*pb.Message{{}})
+		if len(f.inFlight) != c.running || len(f.unflushed) != c.next {
+			t.Errorf("%+v: %d wait for the running flush, and %d for the next", c, len(f.inFlight), len(f.unflushed))
+		}
+	}
+}
+
+func TestWhenNoFlushStarts(t *testing.T) {
+	for name, change := range map[string]func(*flushes){
+		"one is running":         func(f *flushes) { f.flushing = true },
+		"all is durable":         func(f *flushes) { f.unsynced = false },
+		"after a failure":        func(f *flushes) { f.over = true },
+		"the disk was just full": func(f *flushes) { f.disk.device.retryAt = 1 },
+	} {
+		f := flushes{loop: &loop{disk: &storage{}}, unsynced: true, last: 1}
+		change(&f)
+		f.flush()
+		if f.asked != 0 {
+			t.Errorf("%s: a flush has started", name)
+		}
+	}
+}

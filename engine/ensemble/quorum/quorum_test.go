@@ -243,3 +243,25 @@ func TestAServerThatAsksIsAdmittedToListen(t *testing.T) {
 		t.Errorf("a server that comes again elsewhere: %v, %v", next, err)
 	}
 }
+
+func TestForkExcludesEarlierTermsFromItsIndexOn(t *testing.T) {
+	for entry, want := range map[Fork]bool{{9, 2}: false, {10, 2}: true, {11, 2}: true, {10, 3}: false} {
+		if _, got := (Forks{{10, 3}}).Excludes(entry.Index, entry.Term); got != want {
+			t.Errorf("%+v: excluded %t", entry, got)
+		}
+	}
+}
+
+func TestRaftIDBelongsToOneDisk(t *testing.T) {
+	r := Found([]uint64{1, 2}, nil, map[uint64]string{2: "old"})
+	for id, disk := range map[uint64]string{0: "new", 1: "", 2: "new", RaftID(1, 1): "new"} {
+		if _, ok := r.Claim(id, disk); ok {
+			t.Errorf("disk %q claims the raft ID %x", disk, id)
+		}
+	}
+	claimed, _ := r.Claim(1, "new")
+	got := []Member{claimed.Members[0], r.Replace(1, "new").Members[0], r.Members[0]}
+	if want := []Member{{Server: 1, Raft: 1, Disk: "new"}, {Server: 1, Raft: RaftID(1, 1), Disk: "new"}, {Server: 1, Raft: 1}}; !slices.Equal(got, want) {
+		t.Errorf("claimed, replaced and original: %+v", got)
+	}
+}

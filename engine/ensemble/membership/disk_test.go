@@ -1,0 +1,34 @@
+package membership
+
+import (
+	"path"
+	"testing"
+
+	"cairn/engine/ensemble/raftlog"
+	"cairn/engine/internal/scripttest/disktest"
+	"cairn/platform/vfs"
+)
+
+func TestDiskSteps(t *testing.T) {
+	with := func(dirs ...string) func(vfs.FS) func() error {
+		return func(fs vfs.FS) func() error {
+			for _, dir := range dirs {
+				fs.MkdirAll("/ensemble/" + dir)
+			}
+			return func() error { return Directory{FS: fs, Path: "/ensemble"}.setAside("/ensemble/aside") }
+		}
+	}
+	disktest.Run(t, disktest.Operations{"set-aside": with("wal", "snap", "aside/wal"), "set-aside-again": with("snap", "aside/wal")})
+}
+
+func TestDiscardNeedsALogAndRemembersItsEnsemble(t *testing.T) {
+	d := &start(t).disk
+	d.Ensemble, d.Corrupt = "e", true
+	if d.Discard() == nil {
+		t.Error("a node without a log discards it")
+	}
+	d.in.FS.MkdirAll(path.Join(d.in.Path, raftlog.Directories[0]))
+	if err := d.Discard(); err != nil || d.Rejoin == "" || d.Left != "e" || d.Corrupt {
+		t.Errorf("%+v: %v", d, err)
+	}
+}
